@@ -9,11 +9,15 @@ function(pintle_settings target)
   target_compile_options(${target} PRIVATE ${PINTLE_WARNINGS} -ffile-prefix-map=${PROJECT_SOURCE_DIR}/=)
 endfunction()
 
-# A static library pintle_<name> from every .c file of DIR. A folder without sources yet gives no target.
+# A static library pintle_<name> from every .c file of DIR and of its SUBDIRS.
+# A folder with headers only passes its DEPS on.
 function(pintle_library name)
-  cmake_parse_arguments(A "" "DIR" "DEPS" ${ARGN})
-  file(GLOB sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${A_DIR}/*.c)
+  cmake_parse_arguments(A "" "DIR" "DEPS;SUBDIRS" ${ARGN})
+  list(TRANSFORM A_SUBDIRS REPLACE ".+" "${PROJECT_SOURCE_DIR}/${A_DIR}/\\0/*.c")
+  file(GLOB sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${A_DIR}/*.c ${A_SUBDIRS})
   if(NOT sources)
+    add_library(pintle_${name} INTERFACE)
+    target_link_libraries(pintle_${name} INTERFACE ${A_DEPS})
     return()
   endif()
   add_library(pintle_${name} STATIC ${sources})

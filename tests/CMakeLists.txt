@@ -130,3 +130,5 @@ endif()
 
 # Whole clusters on simulated disks, clocks and networks.
 add_subdirectory(sim)
+
+include(kube.cmake)

@@ -1,0 +1,33 @@
+# The Kubernetes layer, lowest folder first. A DEPS line lists what the folder may use.
+
+pintle_library(kube_schema    DIR api/kube/schema    DEPS pintle_base)
+
+pintle_library(kube_object    DIR api/kube/object    DEPS pintle_base pintle_kube_schema PkgConfig::YAML m)
+
+pintle_library(kube_rules     DIR api/kube/rules     SUBDIRS core groups DEPS pintle_kube_object PkgConfig::CRYPTO)
+
+pintle_library(kube_patch     DIR api/kube/patch     DEPS pintle_kube_object)
+
+pintle_library(kube_table     DIR api/kube/table     DEPS pintle_kube_object)
+
+pintle_library(kube_storage   DIR api/kube/storage   DEPS pintle_kube_object pintle_kube_rules pintle_store pintle_task)
+
+pintle_library(kube_request   DIR api/kube/request   DEPS pintle_kube_object pintle_kube_storage pintle_kube_table pintle_http pintle_task)
+
+pintle_library(kube_auth      DIR api/kube/auth      DEPS pintle_kube_request pintle_fetch PkgConfig::CRYPTO)
+
+pintle_library(kube_admit     DIR api/kube/admit     DEPS pintle_kube_request pintle_kube_auth pintle_kube_patch)
+
+pintle_library(kube_read      DIR api/kube/read      DEPS pintle_kube_request)
+
+pintle_library(kube_write     DIR api/kube/write     DEPS pintle_kube_request pintle_kube_admit pintle_kube_patch pintle_kube_read)
+
+pintle_library(kube_connect   DIR api/kube/connect   DEPS pintle_kube_request pintle_kube_admit pintle_fetch)
+
+pintle_library(kube_discovery DIR api/kube/discovery DEPS pintle_kube_request)
+
+pintle_library(kube_upkeep    DIR api/kube/upkeep    DEPS pintle_kube_write)
+
+pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintle_kube_write pintle_kube_connect pintle_kube_discovery pintle_kube_upkeep)
+
+pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_kube_serve)

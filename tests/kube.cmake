@@ -1,0 +1,23 @@
+# Tests of the Kubernetes layer.
+foreach(folder task fetch store)
+  pintle_tests(DIR api/${folder} DEPS pintle_${folder})
+endforeach()
+foreach(folder schema object rules patch table storage request auth admit read write connect discovery upkeep serve)
+  pintle_tests(DIR api/kube/${folder} DEPS pintle_kube_${folder})
+endforeach()
+
+# tests/fuzz/fuzz_kube_FOLDER_NAME.c links api/kube/FOLDER.
+file(GLOB harnesses CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/fuzz fuzz/fuzz_kube_*.c)
+foreach(source ${harnesses})
+  string(REGEX MATCH "^fuzz_((kube_[a-z]+).*)\\.c$" matched ${source})
+  pintle_fuzz(${CMAKE_MATCH_1} DEPS pintle_${CMAKE_MATCH_2})
+endforeach()
+
+# Tests against running programs.
+file(GLOB kube_tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/kube/test_*.py)
+foreach(source ${kube_tests})
+  get_filename_component(stem ${source} NAME_WE)
+  add_test(NAME kube/${stem} COMMAND /usr/bin/python3 ${source})
+  set_tests_properties(kube/${stem} PROPERTIES LABELS system TIMEOUT 900 SKIP_RETURN_CODE 77
+    ENVIRONMENT "PINTLE_BINARY_DIR=${PROJECT_BINARY_DIR}")
+endforeach()
