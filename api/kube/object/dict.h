@@ -1,0 +1,49 @@
+/* dict.h - a hash table from byte strings to pointers.
+ *
+ * What        Sets and indexes, in an arena for one request or on the heap for a long life.
+ *             `struct dict d = {.arena = a};` and `struct dict d = {0};` are empty tables.
+ * Callers     everything in api/kube and controllers.
+ * Thread      its owner's.
+ * Invariants  Keys are borrowed while they are in the table. Values are never NULL.
+ *             `entries` is in insertion order, except that a removal moves the last entry into
+ *             the gap. Hash values therefore never influence a result.
+ */
+#ifndef API_KUBE_OBJECT_DICT_H
+#define API_KUBE_OBJECT_DICT_H
+
+#include "api/kube/object/val.h"
+
+struct dict_entry {
+    struct slice key;
+    void *value;
+    uint32_t hash;  /* private */
+    uint32_t chain; /* private: 1 + the index of the bucket's next entry */
+};
+
+struct dict {
+    struct arena *arena; /* NULL: the heap, and dict_deinit frees it */
+    struct dict_entry *entries;
+    uint32_t n;
+    uint32_t capacity; /* private */
+};
+
+/* Visit each entry. The body must not change the table. */
+#define DICT_EACH(entry, dict)                                                                     \
+    for (struct dict_entry *entry = (dict)->entries;                                               \
+         (entry) != NULL && (entry) < (dict)->entries + (dict)->n; (entry)++)
+
+void dict_deinit(struct dict *d);
+void *dict_get(const struct dict *d, struct slice key);
+/* Insert, or replace both key and value. Returns the previous value or NULL. */
+void *dict_put(struct dict *d, struct slice key, const void *value);
+/* For sets: insert the key and return true, or return false when it is already there. */
+bool dict_add(struct dict *d, struct slice key);
+/* Returns the removed value or NULL. */
+void *dict_remove(struct dict *d, struct slice key);
+
+/* The members of `map` by key. */
+struct dict dict_of_members(struct arena *a, const struct val *map);
+/* The elements of `list` by the string at `path`. The first of equal ones is kept. */
+struct dict dict_of_elements(struct arena *a, const struct val *list, const char *path);
+
+#endif

@@ -1,0 +1,75 @@
+/* text.h - memory and strings in an arena.
+ *
+ * What        Allocation that does not fail, and the string helpers that every layer needs.
+ * Callers     everything in api/kube and controllers.
+ * Thread      the arena's owner.
+ * Invariants  These arenas have no cap. The decoders bound their input instead, and every step
+ *             that can multiply its input has a limit of its own.
+ */
+#ifndef API_KUBE_OBJECT_TEXT_H
+#define API_KUBE_OBJECT_TEXT_H
+
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/arena.h"
+#include "base/err.h"
+#include "base/slice.h"
+
+#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
+/* A NULL-terminated list of strings that lives until the end of the enclosing block. */
+#define STRINGS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+struct arena *kube_arena_create(size_t first_bytes);
+void *kube_alloc(struct arena *a, size_t size) __attribute__((returns_nonnull));
+void *kube_calloc(struct arena *a, size_t n, size_t size) __attribute__((returns_nonnull));
+
+static inline bool str_eq(const char *x, const char *y)
+{
+    return strcmp(x, y) == 0;
+}
+
+static inline bool str_starts(const char *s, const char *prefix)
+{
+    return strncmp(s, prefix, strlen(prefix)) == 0;
+}
+
+bool str_ends(const char *s, const char *suffix);
+/* Lists of strings end with NULL. A NULL list is empty. */
+bool str_in(const char *s, const char *const *list);
+/* A whole decimal number with an optional sign and nothing else. */
+bool str_to_int(const char *s, int64_t *out);
+
+char *str_copy(struct arena *a, const char *s);
+char *str_of_slice(struct arena *a, struct slice s);
+/* Move the content of `b` into the arena and free `b`. */
+char *str_take_bytes(struct arena *a, struct bytes *b);
+char *str_printf(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+char *str_vprintf(struct arena *a, const char *fmt, va_list args) PRINTF_LIKE(2, 0);
+char *str_lower(struct arena *a, const char *s); /* ASCII letters only */
+char *str_trim(struct arena *a, const char *s);  /* white space at both ends */
+/* In double quotes and escaped, as Go's %q. */
+char *str_quote(struct arena *a, const char *s);
+char *str_quote_slice(struct arena *a, struct slice s);
+/* The parts between separators. "" has no parts. */
+const char **str_split(struct arena *a, const char *s, char separator);
+char *str_join(struct arena *a, const char *const *list, const char *separator);
+
+enum base64_alphabet { BASE64_PADDED, BASE64_URL_UNPADDED };
+char *str_base64(struct arena *a, struct slice data, enum base64_alphabet alphabet);
+/* Line ends are skipped, as in Go. The result ends with a NUL that is not counted.
+ * On bad input it returns false, and out->len is the offset of the offending byte. */
+bool str_unbase64(struct arena *a, struct slice text, enum base64_alphabet alphabet,
+                  struct slice *out);
+
+#define TEXT_FILE_BYTES_MAX ((size_t)64 << 20) /* over: ERR_LIMIT */
+
+/* `text` as UTF-8 without a byte-order mark. UTF-16 is converted; other text is not copied. */
+struct slice str_to_utf8(struct arena *a, struct slice text);
+/* Read a text file as UTF-8 with \n line ends and a final NUL that is not counted.
+ * Errors name the file. */
+MUST_CHECK enum err str_read_file(struct arena *a, const char *path, struct slice *out,
+                                  struct err_ctx *ec);
+
+#endif

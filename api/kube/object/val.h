@@ -1,0 +1,146 @@
+/* val.h - the tree that holds any Kubernetes object.
+ *
+ * What        JSON's data model in an arena. Every codec reads and writes this one tree.
+ * Callers     everything in api/kube and controllers.
+ * Thread      the arena's owner.
+ * Invariants  A value has at most one parent. Keys and strings are immutable and end with a NUL,
+ *             which their lengths do not count. Readers accept NULL and values of another type,
+ *             and return the zero value for them.
+ * Paths       A `path` is member names joined by dots, "spec.template"; "" is the value itself.
+ *             A `key` is one name taken literally, as labels need.
+ * Cost        Members are a linked list. Use dict.h to join two collections of a client's size.
+ */
+#ifndef API_KUBE_OBJECT_VAL_H
+#define API_KUBE_OBJECT_VAL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "api/kube/object/text.h"
+#include "base/arena.h"
+#include "base/slice.h"
+
+enum val_type { VAL_NULL, VAL_BOOL, VAL_INT, VAL_DOUBLE, VAL_STRING, VAL_LIST, VAL_MAP };
+
+struct val {
+    struct val *next; /* the next child of the same parent */
+    const char *key;  /* of a map's member */
+    uint32_t key_len;
+    uint32_t len; /* STRING: bytes; LIST, MAP: children */
+    enum val_type type;
+    union {
+        bool boolean;
+        int64_t integer;
+        double real;
+        const char *string; /* a field of bytes holds its base64 text */
+        struct {
+            struct val *first;
+            struct val *last;
+        };
+    };
+};
+
+/* --- reading; as with strchr, a result is as writable as the argument was --- */
+
+static inline bool val_is(const struct val *v, enum val_type type)
+{
+    return v != NULL && v->type == type;
+}
+
+static inline struct val *val_first(const struct val *v)
+{
+    return v != NULL && v->type >= VAL_LIST ? v->first : NULL;
+}
+
+static inline struct slice val_key(const struct val *member)
+{
+    return slice_of(member->key, member->key_len);
+}
+
+/* Visit the children of a list or map. The body must not move `child` to another parent. */
+#define VAL_EACH(child, parent)                                                                    \
+    for (struct val *child = val_first(parent); (child) != NULL; (child) = (child)->next)
+
+/* The member `key`, even if it is a JSON null; NULL when absent. */
+struct val *val_get(const struct val *map, const char *key);
+struct val *val_get_slice(const struct val *map, struct slice key);
+/* The string under `key`; NULL when absent. */
+const char *val_get_str(const struct val *map, const char *key);
+/* The value at `path`; NULL when it is absent or a JSON null. */
+struct val *val_at(const struct val *v, const char *path);
+struct val *val_index(const struct val *list, size_t index);
+
+bool val_has(const struct val *v, const char *path);
+const char *val_str(const struct val *v, const char *path); /* "" when absent */
+struct slice val_slice(const struct val *v, const char *path);
+bool val_str_is(const struct val *v, const char *path, const char *expected);
+int64_t val_int(const struct val *v, const char *path);
+int64_t val_int_or(const struct val *v, const char *path, int64_t fallback);
+bool val_bool(const struct val *v, const char *path);
+bool val_bool_or(const struct val *v, const char *path, bool fallback);
+size_t val_count(const struct val *v, const char *path); /* children of a list or map */
+
+/* The first element of `list` with the string `expected` at `path`; NULL when there is none. */
+struct val *val_find(const struct val *list, const char *path, const char *expected);
+bool val_contains(const struct val *list, const char *string);
+
+/* Equal as JSON: the order of members does not count, 1 equals 1.0, NULL equals a JSON null. */
+bool val_equal(const struct val *x, const struct val *y);
+/* The same, but an absent value also equals a null, an empty list and an empty map. */
+bool val_equivalent(const struct val *x, const struct val *y);
+/* Values that are val_equal have the same hash, in every run. */
+uint64_t val_hash(const struct val *v);
+
+/* --- making --- */
+
+struct val *val_new(struct arena *a, enum val_type type); /* the type's zero value */
+struct val *val_new_map(struct arena *a);
+struct val *val_new_list(struct arena *a);
+struct val *val_new_bool(struct arena *a, bool boolean);
+struct val *val_new_int(struct arena *a, int64_t integer);
+struct val *val_new_double(struct arena *a, double real);
+struct val *val_new_str(struct arena *a, const char *string); /* copied */
+struct val *val_new_slice(struct arena *a, struct slice string);
+/* A deep copy that shares nothing with `v`. NULL gives NULL. */
+struct val *val_copy(struct arena *a, const struct val *v);
+/* A deep copy that shares keys and strings, so it lives no longer than `v`. NULL gives NULL. */
+struct val *val_clone(struct arena *a, const struct val *v);
+/* A deep copy in one heap block, for caches. Read only; release it with free(). */
+struct val *val_freeze(const struct val *v);
+
+/* --- changing; `child` must have no parent, and is returned --- */
+
+/* Append to a list, or to a map when the child's key is already set and known to be new. */
+struct val *val_push(struct val *parent, struct val *child);
+/* Append a member that is known to be new. `key` is borrowed for the life of the tree. */
+struct val *val_add(struct val *map, const char *key, struct val *child);
+/* Replace or append a member; the key is copied. A NULL child removes the member. */
+struct val *val_put(struct arena *a, struct val *map, const char *key, struct val *child);
+struct val *val_put_slice(struct arena *a, struct val *map, struct slice key, struct val *child);
+/* The same at a path; missing maps on the way are made. */
+struct val *val_set(struct arena *a, struct val *v, const char *path, struct val *child);
+void val_set_str(struct arena *a, struct val *v, const char *path, const char *string);
+void val_set_int(struct arena *a, struct val *v, const char *path, int64_t integer);
+void val_set_bool(struct arena *a, struct val *v, const char *path, bool boolean);
+/* Make `path` in `to` a copy of `path` in `from`, or remove it when `from` lacks it. */
+void val_carry(struct arena *a, struct val *to, const struct val *from, const char *path);
+/* The map or list at `path`, made when it is absent or of another type. */
+struct val *val_ensure(struct arena *a, struct val *v, const char *path, enum val_type type);
+/* Insert behind `previous`, or in front when that is NULL. */
+struct val *val_insert(struct val *parent, struct val *previous, struct val *child);
+/* Give `v` the content of `from`, whose children it takes. `v` keeps its key and its place. */
+void val_assign(struct val *v, const struct val *from);
+
+/* These return the detached value, or NULL. Its `next` stays valid, so VAL_EACH can go on. */
+struct val *val_remove(struct val *map, const char *key);
+struct val *val_unset(struct val *v, const char *path);
+struct val *val_detach(struct val *parent, struct val *child);
+/* In constant time: the child behind `previous`, or the first one when that is NULL. */
+struct val *val_detach_after(struct val *parent, struct val *previous);
+
+/* Stable sorts of the children. They accept NULL, and sorted input costs one pass. */
+void val_sort(struct val *parent, int (*compare)(const struct val *, const struct val *));
+void val_sort_keys(struct val *map);
+void val_sort_strings(struct val *list);
+
+#endif

@@ -1,0 +1,93 @@
+/* request.h - one API request, from its URL to its reply.
+ *
+ * What        api/kube/serve parses, authenticates and authorizes a request, finds its resource,
+ *             and calls a handler in the request's task. The handler either replies and returns
+ *             NULL, or returns a failure, which serve sends.
+ * Callers     every handler; background duties make requests without an exchange.
+ * Thread      the server's loop.
+ * Lifetime    The request and its arena end when the handler returns, unless the handler has
+ *             called kube_request_hold. Strings are never NULL unless a comment says so.
+ */
+#ifndef API_KUBE_REQUEST_REQUEST_H
+#define API_KUBE_REQUEST_REQUEST_H
+
+#include "api/http/exchange.h"
+#include "api/kube/object/status.h"
+#include "api/kube/request/server.h"
+#include "api/kube/request/user.h"
+
+#define KUBE_BODY_BYTES_MAX ((size_t)3 << 20) /* over: 413 */
+#define KUBE_WARNINGS_MAX 256u                /* further warnings are dropped */
+
+/* What method and URL ask for. Authorization decides on this alone. */
+struct kube_target {
+    bool is_resource;
+    const char *verb; /* get, list, watch, create, update, patch, delete, deletecollection;
+                         for other paths the method in lower case */
+    const char *group, *version, *plural, *subresource;
+    const char *namespace; /* for a Namespace object also its own name, as RBAC sees it */
+    const char *name;      /* for list and watch also from a metadata.name field selector */
+};
+
+struct kube_request {
+    struct kube_server *server;
+    struct task *task; /* NULL after the handler has returned */
+    struct arena *arena;
+    uint64_t deadline_ms; /* on the loop's clock */
+
+    /* What the client sent, copied into the arena. */
+    struct http_exchange *exchange; /* NULL for the server's own requests; void after the reply */
+    const char *method;
+    const char *path;     /* percent-decoded */
+    const char *raw_path; /* as it came */
+    const char *raw_query;
+    struct val *query;   /* map of decoded strings; a key may repeat */
+    struct val *headers; /* map of strings with keys in lower case; a key may repeat */
+    struct slice body;
+    bool upgrade; /* the client asks to switch protocols */
+
+    /* What serve found out. */
+    struct kube_target target;
+    struct kube_user user;                      /* after impersonation */
+    const struct kube_resource *resource;       /* NULL for other paths */
+    const struct kube_subresource *subresource; /* NULL for the object itself */
+    const char *namespace;                      /* "" for all, and for cluster-wide resources */
+    const char *name;                           /* from the path; "" for a collection */
+    const char *rest;                           /* the path behind the subresource: "" or "/..." */
+    const char *audit_id;
+
+    /* What goes into the reply and the audit log. */
+    int code;                /* set by the code that sends the reply's head */
+    struct val *warnings;    /* list of strings; may be NULL */
+    struct val *annotations; /* map of strings; may be NULL */
+    const char *reply_lines; /* further "Name: value\r\n" lines */
+    bool audit_bodies;       /* the audit policy wants the next two; they live in the arena */
+    struct slice request_json, reply_json;
+
+    unsigned holds;                         /* private */
+    void (*on_end)(struct kube_request *r); /* private to serve */
+    void *owner;                            /* private to serve */
+};
+
+/* A request of the server's own user, with a new arena and one hold. */
+struct kube_request *kube_request_create(struct kube_server *server, struct task *task);
+/* Keep a watch's or tunnel's request after its handler returns. Keep its arena small. */
+void kube_request_hold(struct kube_request *r);
+/* Drop a hold. The last one records the request in metrics and audit log, and frees it. */
+void kube_request_release(struct kube_request **r);
+
+/* The first value of a header, whose name is given in lower case; "" when absent. */
+const char *kube_header(const struct kube_request *r, const char *name);
+/* The first value of a query parameter; NULL when absent. */
+const char *kube_param(const struct kube_request *r, const char *name);
+/* As upstream reads booleans: true when present and neither "0" nor "false". */
+bool kube_param_bool(const struct kube_request *r, const char *name);
+
+/* Add a Warning header, unless an equal one is there. */
+void kube_warn(struct kube_request *r, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Add an annotation to the audit event. */
+void kube_annotate(struct kube_request *r, const char *key, const char *value);
+/* Add a header to the reply. Control characters in the value become spaces. */
+void kube_add_header(struct kube_request *r, const char *name, const char *value);
+
+#endif

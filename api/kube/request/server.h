@@ -1,0 +1,66 @@
+/* server.h - the parts of one API server, as its handlers reach them.
+ *
+ * What        Pointers to the components, and the settings that several of them share.
+ *             api/kube/serve creates the components in this order and destroys them in reverse,
+ *             after every task has returned and while the loop still runs.
+ * Callers     everything in api/kube that handles requests.
+ * Thread      the server's one loop.
+ */
+#ifndef API_KUBE_REQUEST_SERVER_H
+#define API_KUBE_REQUEST_SERVER_H
+
+#include "api/kube/object/val.h"
+#include "api/task/task.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/metrics.h"
+
+#define KUBE_VERSION_MAJOR "1"
+#define KUBE_VERSION_MINOR "36"
+#define KUBE_VERSION "v1.36.3" /* the upstream release whose API is served */
+#define KUBE_UID_BYTES 37u     /* with the NUL */
+
+struct kube_settings {
+    const char *advertise_address;
+    uint16_t secure_port;
+    const char *const *service_ranges; /* one CIDR for each IP family, the primary one first */
+    uint16_t node_port_first, node_port_last;
+    bool allow_privileged;
+    uint64_t request_timeout_ms;
+    uint64_t watch_timeout_min_ms; /* --min-request-timeout */
+};
+
+struct kube_server {
+    struct kube_settings settings;
+    struct loop *loop;
+    struct task_pool *tasks;
+    const struct clock *clock;
+    struct logger *log;
+    struct metrics *metrics;
+
+    struct kube_registry *registry;
+    struct kube_storage *storage;
+    struct kube_authn *authn;
+    struct kube_authz *authz;
+    struct kube_admit *admit;
+    struct kube_read *read;
+    struct kube_write *write;
+    struct kube_connect *connect;
+    struct kube_discovery *discovery;
+    struct kube_upkeep *upkeep;
+
+    uint64_t random[128]; /* private: drawn from the kernel in one call */
+    size_t n_random;      /* private: unused words of `random` */
+};
+
+/* Wall-clock time since 1970. */
+int64_t kube_now_s(const struct kube_server *server);
+int64_t kube_now_us(const struct kube_server *server);
+/* Unpredictable bits. */
+uint64_t kube_random(struct kube_server *server);
+/* A version 4 UUID. */
+const char *kube_new_uid(struct kube_server *server, struct arena *a);
+/* `prefix`, cut to 58 bytes, and five random characters: a name for generateName. */
+const char *kube_generate_name(struct kube_server *server, struct arena *a, const char *prefix);
+
+#endif
