@@ -1,0 +1,17 @@
+/* convert.h - the built-in kinds that are served in two versions.
+ *
+ * What        HorizontalPodAutoscaler between autoscaling/v1 and v2, and Event between v1 and
+ *             events.k8s.io/v1. What autoscaling/v1 cannot express travels in annotations.
+ * Callers     storage, read, write, admit.
+ * Thread      the arena's owner.
+ */
+#ifndef API_KUBE_RULES_CONVERT_H
+#define API_KUBE_RULES_CONVERT_H
+
+#include "api/kube/object/val.h"
+
+/* Convert the normalized `object` in place and set its apiVersion. `from` and `to` are API
+ * versions such as "autoscaling/v2". Between any other two versions only apiVersion changes. */
+void kube_convert(struct arena *a, struct val *object, const char *from, const char *to);
+
+#endif
