@@ -1,0 +1,43 @@
+/* upkeep.h - what an API server does by itself.
+ *
+ * What        Background tasks: they create the objects that every cluster has, announce this
+ *             server in the `kubernetes` service, and compact the store's history.
+ * Callers     api/kube/serve.
+ * Thread      the server's loop.
+ * Invariants  Several servers, ours or upstream's, can do the same on one store at once.
+ */
+#ifndef API_KUBE_UPKEEP_UPKEEP_H
+#define API_KUBE_UPKEEP_UPKEEP_H
+
+#include "api/kube/request/server.h"
+#include "api/store/store.h"
+
+/* Borrowed until kube_upkeep_destroy. Lists are NULL-terminated; files and lists may be NULL. */
+struct kube_upkeep_config {
+    struct store *store;
+    const char *prefix;              /* --etcd-prefix */
+    uint64_t compaction_interval_ms; /* --etcd-compaction-interval; 0: never */
+    bool rbac;                       /* RBAC is in --authorization-mode */
+    bool endpoints;                  /* --endpoint-reconciler-type is not "none" */
+    uint16_t service_node_port;      /* --kubernetes-service-node-port; 0: none */
+    /* Published for extension API servers. */
+    const char *client_ca_file;
+    const char *requestheader_client_ca_file;
+    const char *const *requestheader_allowed_names;
+    const char *const *requestheader_username_headers;
+    const char *const *requestheader_uid_headers;
+    const char *const *requestheader_group_headers;
+    const char *const *requestheader_extra_headers_prefix;
+};
+
+/* Start the tasks. They return after task_pool_stop, once this server has left the endpoints. */
+struct kube_upkeep *kube_upkeep_create(struct kube_server *server,
+                                       const struct kube_upkeep_config *config);
+void kube_upkeep_destroy(struct kube_upkeep **upkeep);
+
+/* The bootstrap objects exist: a condition of /readyz and /healthz. */
+bool kube_upkeep_ready(const struct kube_upkeep *upkeep);
+/* Shutdown begins: leave the endpoints of the `kubernetes` service while still serving. */
+void kube_upkeep_withdraw(struct kube_upkeep *upkeep);
+
+#endif
