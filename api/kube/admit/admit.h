@@ -1,0 +1,61 @@
+/* admit.h - the admission chain.
+ *
+ * What        Plugins that change or refuse a write after it was authorized. The mutating phase
+ *             runs before validation of the object and the validating phase after it. Deletes and
+ *             connects run one phase right after the other.
+ * Callers     api/kube/write and api/kube/connect.
+ * Thread      the server's loop. Both phases may suspend the request's task.
+ * Invariants  The order of the plugins is that of the list in admit.c, whatever the flags say.
+ */
+#ifndef API_KUBE_ADMIT_ADMIT_H
+#define API_KUBE_ADMIT_ADMIT_H
+
+#include "api/kube/request/request.h"
+
+/* Lists end with NULL, or are NULL. */
+struct kube_admit_config {
+    const char *const *enable;        /* --enable-admission-plugins */
+    const char *const *disable;       /* --disable-admission-plugins */
+    const char *config_file;          /* --admission-control-config-file; may be NULL */
+    int64_t not_ready_toleration_s;   /* --default-not-ready-toleration-seconds */
+    int64_t unreachable_toleration_s; /* --default-unreachable-toleration-seconds */
+};
+
+enum admit_operation { ADMIT_CREATE = 1, ADMIT_UPDATE = 2, ADMIT_DELETE = 4, ADMIT_CONNECT = 8 };
+
+/* One attempt at one write. Resource, subresource, namespace and user are the request's.
+ * Objects are normalized and defaulted, in the version and kind of the request: a Scale for
+ * /scale, an Eviction for /eviction, PodExecOptions for /exec. */
+struct kube_admission {
+    struct kube_request *request;
+    enum admit_operation operation; /* a patch is an update, or a create when it creates */
+    const char *name;               /* "" while it is still to be generated */
+    struct val *object;             /* changed in place; NULL for a delete */
+    const struct val *old;          /* for an update and a delete */
+    const struct val *options;      /* CreateOptions, UpdateOptions, DeleteOptions, or NULL */
+    bool dry_run;
+
+    /* The chain sets the rest for its plugins. */
+    struct arena *arena;
+    const char *group, *plural, *subresource;
+    const char *namespace; /* "" for cluster-wide resources */
+    void *state;           /* what the running plugin's `create` made */
+    void **memo;           /* the running plugin's own; lasts through both mutating rounds */
+    bool reinvoke;         /* a plugin sets it to ask for a second mutating round */
+    bool is_reinvocation;  /* this is the second round */
+};
+
+/* Errors: ERR_INVALID for a plugin that is unknown or in both lists, and for a bad file. */
+MUST_CHECK enum err kube_admit_create(struct kube_server *server,
+                                      const struct kube_admit_config *config,
+                                      struct kube_admit **out, struct err_ctx *ec);
+void kube_admit_destroy(struct kube_admit **admit);
+
+/* Run one phase. The first refusal ends it. */
+struct kube_status *kube_admit_mutate(struct kube_admission *admission);
+struct kube_status *kube_admit_validate(struct kube_admission *admission);
+
+/* The handler of a create for which kube_is_review is true: decode, admit, answer. */
+struct kube_status *kube_review_create(struct kube_request *r);
+
+#endif

@@ -1,0 +1,55 @@
+/* authn.h - find the identity behind a request.
+ *
+ * What        Tries, in this order: the in-process exchange, an authenticating proxy, a client
+ *             certificate, a bearer token (static, service account, bootstrap), anonymous access.
+ *             It also issues service account tokens and publishes their keys.
+ * Callers     api/kube/serve.
+ * Thread      the server's loop. Functions that take a request may suspend its task.
+ * Invariants  Wrong credentials give 401, even when anonymous access is on.
+ */
+#ifndef API_KUBE_AUTH_AUTHN_H
+#define API_KUBE_AUTH_AUTHN_H
+
+#include "api/kube/request/request.h"
+
+/* Unset strings are NULL or "". Lists end with NULL, or are NULL. */
+struct kube_authn_config {
+    bool anonymous;             /* --anonymous-auth */
+    bool bootstrap_tokens;      /* --enable-bootstrap-token-auth */
+    const char *token_file;     /* --token-auth-file */
+    const char *client_ca_file; /* --client-ca-file */
+
+    const char *proxy_ca_file;               /* --requestheader-client-ca-file */
+    const char *const *proxy_names;          /* --requestheader-allowed-names */
+    const char *const *proxy_user_headers;   /* --requestheader-username-headers */
+    const char *const *proxy_uid_headers;    /* --requestheader-uid-headers */
+    const char *const *proxy_group_headers;  /* --requestheader-group-headers */
+    const char *const *proxy_extra_prefixes; /* --requestheader-extra-headers-prefix */
+
+    const char *const *issuers;   /* --service-account-issuer; the first one issues */
+    const char *const *audiences; /* --api-audiences; the issuers when unset */
+    const char *const *key_files; /* --service-account-key-file */
+    const char *signing_key_file; /* --service-account-signing-key-file */
+    const char *jwks_uri;         /* --service-account-jwks-uri */
+    int64_t token_lifetime_max_s; /* --service-account-max-token-expiration; 0: no limit */
+    bool extend_tokens;           /* --service-account-extend-token-expiration */
+    bool lookup_legacy_tokens;    /* --service-account-lookup */
+};
+
+/* Read the files. `config` is copied; its strings and lists are borrowed until destroy. */
+MUST_CHECK enum err kube_authn_create(struct kube_server *server,
+                                      const struct kube_authn_config *config,
+                                      struct kube_authn **out, struct err_ctx *ec);
+void kube_authn_destroy(struct kube_authn **authn);
+
+/* Set r->user, or fail with 401. Credentials and the proxy's headers leave r->headers. */
+struct kube_status *kube_authenticate(struct kube_request *r);
+/* Authorize the Impersonate-* headers, remove them and replace r->user. Needs r->target.
+ * Without such headers r->user.name keeps its address. */
+struct kube_status *kube_impersonate(struct kube_request *r);
+
+/* Handlers of GET /.well-known/openid-configuration and GET /openid/v1/jwks. */
+struct kube_status *kube_openid_configuration(struct kube_request *r);
+struct kube_status *kube_openid_keys(struct kube_request *r);
+
+#endif

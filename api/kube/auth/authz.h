@@ -1,0 +1,50 @@
+/* authz.h - decide whether a user may do something.
+ *
+ * What        The group system:masters, then the modes of --authorization-mode in their order:
+ *             AlwaysAllow, AlwaysDeny, Node, RBAC. The first one that allows decides.
+ * Callers     api/kube/serve for each request; admission plugins and reviews for other questions.
+ * Thread      the server's loop. Functions that take a request may suspend its task.
+ */
+#ifndef API_KUBE_AUTH_AUTHZ_H
+#define API_KUBE_AUTH_AUTHZ_H
+
+#include "api/kube/request/request.h"
+
+struct kube_authz_config {
+    const char *const *modes; /* --authorization-mode; AlwaysAllow when NULL or empty */
+};
+
+/* One question. A NULL string counts as "". */
+struct kube_access {
+    const struct kube_user *user;
+    struct kube_target target;
+    const char *path;           /* when the target is no resource */
+    const char *field_selector; /* of a list, watch or deletecollection */
+};
+
+struct kube_decision {
+    bool allowed;
+    const char *reason; /* in the request's arena; may be "" */
+};
+
+/* Errors: ERR_INVALID for a mode that is unknown, not implemented or given twice. */
+MUST_CHECK enum err kube_authz_create(struct kube_server *server,
+                                      const struct kube_authz_config *config,
+                                      struct kube_authz **out, struct err_ctx *ec);
+void kube_authz_destroy(struct kube_authz **authz);
+
+/* May r->user do r->target? Fails with 403. Adds the decision to the audit annotations. */
+struct kube_status *kube_authorize(struct kube_request *r);
+/* Answer any question. */
+struct kube_decision kube_authz_decide(struct kube_request *r, const struct kube_access *access);
+/* The same, with upstream's 403 for a refusal. */
+struct kube_status *kube_authz_require(struct kube_request *r, const struct kube_access *access);
+/* May r->user do this to a resource? `is_resource` need not be set. */
+bool kube_authz_allows(struct kube_request *r, struct kube_target target);
+
+/* Refuse a role or binding that grants more than r->user holds. `old` is NULL on create.
+ * Call it after mutating admission and before validation. Other resources pass. */
+struct kube_status *kube_check_escalation(struct kube_request *r, const struct val *object,
+                                          const struct val *old);
+
+#endif
