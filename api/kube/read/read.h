@@ -1,0 +1,32 @@
+/* read.h - the verbs get, list and watch.
+ *
+ * What        Handlers for every stored resource, and for componentstatuses.
+ * Callers     api/kube/serve; api/kube/write selects the objects of deletecollection here.
+ * Thread      the server's loop.
+ */
+#ifndef API_KUBE_READ_READ_H
+#define API_KUBE_READ_READ_H
+
+#include "api/kube/request/request.h"
+#include "api/kube/storage/storage.h"
+
+struct kube_read *kube_read_create(struct kube_server *server);
+/* Shutdown: end every watch cleanly, now and from now on. */
+void kube_read_stop(struct kube_read *read);
+void kube_read_destroy(struct kube_read **read);
+/* End the watches of a resource that is no longer served as it was. */
+void kube_read_end_watches(struct kube_read *read, const struct kube_resource *resource);
+
+/* One object; also for subresources that show the whole object, such as status. */
+struct kube_status *kube_get(struct kube_request *r);
+/* The verbs list and watch, also under the old /watch/ paths. A watch holds its request. */
+struct kube_status *kube_list(struct kube_request *r);
+
+/* Visit the objects that a list with the request's parameters would return. `visit` is called as
+ * in storage_scan, so it may suspend. *revision is that of the list. */
+struct kube_status *kube_list_each(struct kube_request *r,
+                                   bool (*visit)(void *arg, struct arena *scratch,
+                                                 const struct storage_item *item),
+                                   void *arg, int64_t *revision);
+
+#endif

@@ -1,0 +1,47 @@
+/* reply.h - the answer to a request, in the form that the client asked for.
+ *
+ * What        Objects as JSON, YAML or protobuf, as Table or as PartialObjectMetadata; gzip; the
+ *             headers Audit-Id, Cache-Control and Warning, and those of kube_add_header.
+ * Callers     every handler, usually as `return kube_reply_stored(r, 200, &object);`.
+ * Thread      the server's loop. Nothing here suspends.
+ * Invariants  A function that returns a failure has sent nothing. Every reply sets r->code.
+ *             Without an exchange nothing is sent, and the JSON is left in r->reply_json.
+ */
+#ifndef API_KUBE_REQUEST_REPLY_H
+#define API_KUBE_REQUEST_REPLY_H
+
+#include "api/kube/request/accept.h"
+#include "api/kube/request/request.h"
+#include "api/kube/storage/storage.h"
+
+#define REPLY_GZIP_BYTES_MIN ((size_t)128 << 10) /* shorter bodies are not compressed */
+
+struct kube_type;
+
+/* The form of the reply, or 406. A handler that writes calls it first; `out` may be NULL. */
+struct kube_status *kube_negotiate(struct kube_request *r, struct kube_form *out);
+
+/* An object of r->resource as bytes. This is the fast path. */
+struct kube_status *kube_reply_stored(struct kube_request *r, int code,
+                                      const struct stored *object);
+/* A normalized tree of `type` with its kind and apiVersion: a Scale, a review, a discovery
+ * document. A NULL type prints the tree as it is, and has no protobuf. */
+struct kube_status *kube_reply_tree(struct kube_request *r, int code, const struct kube_type *type,
+                                    struct val *object);
+/* A list of r->resource with the code 200, as deletecollection answers. */
+struct kube_status *kube_reply_list(struct kube_request *r, const struct stored *items,
+                                    size_t n_items, int64_t revision);
+/* A Status, of failure or success. When the client accepts nothing, it gets JSON. */
+void kube_reply_status(struct kube_request *r, const struct kube_status *status);
+/* Bytes as they are. `content_type` may be NULL. Never compressed. */
+void kube_reply_bytes(struct kube_request *r, int code, const char *content_type,
+                      struct slice body);
+/* The same, but with gzip when the body is large and the client accepts it. */
+void kube_reply_compressible(struct kube_request *r, int code, const char *content_type,
+                             struct slice body);
+
+/* For handlers that use the exchange themselves: set r->code and return the reply's header lines,
+ * each "Name: value\r\n". `content_type` may be NULL. */
+const char *kube_reply_head(struct kube_request *r, int code, const char *content_type);
+
+#endif
