@@ -1,0 +1,94 @@
+/* rules.h - what each kind asks of a write: defaults, preparation, validation and warnings.
+ *
+ * What        Pure functions of normalized trees. A kind is one row of optional hooks.
+ *             A write calls kube_apply_defaults, mutating admission, kube_prepare, kube_validate.
+ * Callers     api/kube/write; storage and admission apply defaults too.
+ * Thread      any; nothing here reads a clock or keeps state.
+ * Invariants  A normalized tree stays normalized. The stored object is never changed.
+ */
+#ifndef API_KUBE_RULES_RULES_H
+#define API_KUBE_RULES_RULES_H
+
+#include "api/kube/object/names.h"
+#include "api/kube/object/status.h"
+
+#define KUBE_WARNINGS_MAX 256u /* of one write; further ones are dropped */
+
+struct check;
+struct kube_resource;
+struct kube_type;
+
+/* One create or update. Zero-initialise, then fill the inputs. */
+struct kube_change {
+    struct arena *arena;
+    const struct kube_resource *resource; /* of the URL; both objects have its type */
+    const struct kube_rules *rules;       /* NULL: kube_rules_find(resource) */
+    const char *subresource;              /* NULL or "" for the object itself, also for a scale */
+    struct val *object;
+    const struct val *old;  /* with its resourceVersion; NULL for a create */
+    const struct val *user; /* UserInfo: username, uid, groups, extra; may be NULL */
+    int64_t now_s;          /* Unix time */
+    bool allow_privileged;  /* --allow-privileged */
+    /* Outputs. */
+    struct kube_causes causes;
+    struct val *warnings; /* list of strings, or NULL */
+};
+
+/* The rules of one kind. Every hook is optional and serves creates and updates: `old` is NULL for
+ * a create. A cursor stands at the root of the object, and its metadata is checked beforehand. */
+struct kube_rules {
+    const char *group;
+    const char *plural;
+    enum name_format name; /* of metadata.name; NAME_DNS_SUBDOMAIN unless given */
+    /* Runs after the common preparation and before the generation is counted. */
+    void (*prepare)(struct kube_change *change);
+    void (*validate)(const struct check *c);
+    /* Runs only for a valid object. */
+    void (*warn)(const struct check *c);
+    /* These two replace the three above for any subresource. Validation may add warnings. */
+    void (*prepare_subresource)(struct kube_change *change);
+    void (*validate_subresource)(const struct check *c);
+    /* How often upstream repeats the metadata checks of an update in the kind's own validation. */
+    enum {
+        META_BOTH_AGAIN,   /* those of a create, then those of an update */
+        META_UPDATE_AGAIN, /* only those of an update */
+        META_CREATE_AGAIN, /* only those of a create */
+        META_ONCE,         /* none, and a create checks only the name as a path segment */
+    } metadata;
+    const void *context; /* for hooks that are made at run time */
+};
+
+/* One default of a type, wherever the type occurs. The rows of a type stand together and apply
+ * in order, before those of the value's members. A member that is a struct without a pointer
+ * gets its defaults even when it is absent. */
+struct kube_default {
+    const char *type;  /* "core.v1.Container" */
+    const char *field; /* set when absent; NULL with `apply` */
+    const char *value; /* "true", "false", "{}", a whole number, or else the string itself */
+    void (*apply)(struct arena *a, struct val *v);
+};
+
+/* The tables of rules/core and rules/groups. Each ends with a row of zeros. */
+extern const struct kube_rules kube_core_rules[], kube_group_rules[];
+extern const struct kube_default kube_core_defaults[], kube_group_defaults[];
+
+/* The row of a built-in resource, or a row without hooks. */
+const struct kube_rules *kube_rules_find(const struct kube_resource *resource);
+
+/* Fill in the defaults of a built-in type. Applying them twice changes nothing. */
+void kube_apply_defaults(struct arena *a, const struct kube_type *type, struct val *object);
+
+/* Restore or reset what the client may not choose: the status, everything outside a subresource,
+ * fields of disabled features, and metadata.generation.
+ * Before a create, the caller sets name, namespace, uid and creationTimestamp.
+ * An update gets uid (if absent), creationTimestamp and the deletion fields from `old`. */
+void kube_prepare(struct kube_change *change);
+
+/* Validate metadata and content. Returns the 422, or NULL with change->warnings filled.
+ * An update must have a resourceVersion by now. */
+struct kube_status *kube_validate(struct kube_change *change);
+
+/* Add one warning. */
+void kube_change_warn(struct kube_change *change, const char *fmt, ...) PRINTF_LIKE(2, 3);
+
+#endif
