@@ -1,0 +1,23 @@
+/* discovery.h - the documents in which a server describes its API.
+ *
+ * What        /api, /apis, their groups and versions, aggregated discovery, and OpenAPI v2 and v3.
+ *             A document is built on its first request and kept until the registry changes.
+ * Callers     api/kube/serve.
+ * Thread      the server's loop.
+ */
+#ifndef API_KUBE_DISCOVERY_DISCOVERY_H
+#define API_KUBE_DISCOVERY_DISCOVERY_H
+
+#include "api/kube/request/request.h"
+
+struct kube_discovery *kube_discovery_create(struct kube_server *server);
+void kube_discovery_destroy(struct kube_discovery **discovery);
+
+/* Any method on /api, /api/VERSION, /apis, /apis/GROUP and /apis/GROUP/VERSION. */
+struct kube_status *kube_discovery_serve(struct kube_request *r);
+/* Any method on a path below /openapi. */
+struct kube_status *kube_openapi_serve(struct kube_request *r);
+/* Append the paths of these documents to the list `paths`, for the index at "/". */
+void kube_discovery_paths(struct kube_request *r, struct val *paths);
+
+#endif

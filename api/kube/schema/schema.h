@@ -1,0 +1,111 @@
+/* schema.h - the shape of every API object.
+ *
+ * What        Types and their fields. Codecs, defaulting, patches and OpenAPI all interpret this
+ *             one description. Built-in types are generated from the tables in types/; the types
+ *             of custom resources are made at run time.
+ * Callers     everything in api/kube and controllers.
+ * Thread      any: types are immutable.
+ * Invariants  A list or map is a type of its own, which says how it is merged.
+ *             The fields of an embedded struct (VolumeSource in Volume) are fields of the outer
+ *             type, as in JSON. Lists of strings end with NULL; an absent list is NULL.
+ */
+#ifndef API_KUBE_SCHEMA_SCHEMA_H
+#define API_KUBE_SCHEMA_SCHEMA_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "api/kube/schema/ids.h" /* generated: enum kube_type_id, enum kube_resource_id */
+#include "base/slice.h"
+
+#define KUBE_FIELDS_MAX 64u   /* of a built-in struct; the generator checks it */
+#define KUBE_WIRE_PATH_MAX 3u /* a field's protobuf number and those of two embedded structs */
+
+enum kube_shape {
+    KUBE_STRING,
+    KUBE_INT32,
+    KUBE_INT64,
+    KUBE_BOOL,
+    KUBE_DOUBLE,
+    KUBE_BYTES, /* base64 text in the tree */
+    KUBE_QUANTITY,
+    KUBE_INT_OR_STRING,
+    KUBE_TIME,
+    KUBE_MICRO_TIME,
+    KUBE_RAW, /* any JSON */
+    KUBE_LIST,
+    KUBE_MAP,
+    KUBE_STRUCT,
+    KUBE_UNION, /* the value is one of `fields`, told apart by its JSON type */
+};
+
+/* How server-side apply merges a list. */
+enum kube_list_type { KUBE_LIST_ATOMIC, KUBE_LIST_SET, KUBE_LIST_MAP };
+
+struct kube_field {
+    const char *name;
+    const struct kube_type *type;
+    const char *default_json;       /* a default other than the zero value; else NULL */
+    const char *const *enum_values; /* of the field, or of its elements */
+    const char *merge_key;          /* strategic merge: the key of the list's elements, or NULL */
+    const char *description;        /* may be NULL */
+    uint32_t name_len;
+    uint8_t wire[KUBE_WIRE_PATH_MAX]; /* protobuf numbers, outermost first, padded with 0 */
+    bool pointer;                     /* the zero value differs from an absent one */
+    bool always;                      /* printed when absent: as null or as the zero value */
+    bool required;                    /* in OpenAPI; validation has its own rules */
+    bool gated;                       /* its feature gate is off: requests cannot set it */
+    bool patch_merge;                 /* strategic merge: merge this list, do not replace it */
+    bool patch_retain_keys;           /* strategic merge: clients send $retainKeys */
+    bool patch_replace;               /* strategic merge: replace this struct, do not merge it */
+};
+
+struct kube_type {
+    enum kube_shape shape;
+    enum kube_type_id id;    /* KUBE_TYPE_COUNT unless it is an element of kube_types */
+    const char *name;        /* "core.v1.Pod"; "" for scalars, lists and maps */
+    const char *description; /* may be NULL */
+
+    /* STRUCT, UNION */
+    const struct kube_field *fields; /* in the order of JSON */
+    uint32_t n_fields;
+    uint32_t slot_mask;        /* `slots` has this many elements and one more */
+    const uint32_t *slots;     /* hash table: 1 + the index of a field, or 0 */
+    const uint8_t *wire_order; /* indexes of `fields`, sorted by `wire`; built-in types only */
+    uint64_t always_mask;      /* bit i: fields[i].always */
+
+    /* LIST, MAP. A STRUCT of a custom resource that keeps unknown fields has their type here. */
+    const struct kube_type *element;
+    enum kube_list_type list_type;
+    const char *const *list_keys; /* KUBE_LIST_MAP */
+    bool wrapped;                 /* LIST: in protobuf it is field 1 of a message of its own */
+    bool atomic;                  /* STRUCT, MAP, RAW: server-side apply replaces it as a whole */
+
+    const struct kube_constraints *custom; /* a custom resource's schema; NULL when built in */
+};
+
+extern const struct kube_type kube_types[KUBE_TYPE_COUNT]; /* sorted by name */
+extern const struct kube_type kube_scalar_types[KUBE_RAW + 1];
+
+/* A built-in type by its name: KUBE_TYPE(core_v1_Pod). Its id is KUBE_TYPE_core_v1_Pod. */
+#define KUBE_TYPE(name) (&kube_types[KUBE_TYPE_##name])
+
+/* The built-in type "core.v1.Pod"; NULL when there is none. */
+const struct kube_type *kube_type_named(const char *name);
+/* The built-in type of ("apps/v1", "Deployment"). Kinds of meta/v1, such as Status and
+ * DeleteOptions, are found under every version. NULL when there is none. */
+const struct kube_type *kube_type_of_kind(const char *api_version, const char *kind);
+/* "Pod" of "core.v1.Pod". */
+const char *kube_type_short_name(const struct kube_type *type);
+
+/* In constant time. NULL when `type` is NULL, is no struct, or lacks the field. */
+const struct kube_field *kube_field_find(const struct kube_type *type, struct slice name);
+/* The type of a struct's field or of a map's value. NULL when it is unknown or `type` is NULL. */
+const struct kube_type *kube_member_type(const struct kube_type *type, struct slice name);
+
+/* For types made at run time: the number of slots that `n_fields` need, and filling that many
+ * zeroed slots. The type borrows them. */
+uint32_t kube_type_slot_count(uint32_t n_fields);
+void kube_type_index(struct kube_type *type, uint32_t *slots);
+
+#endif
