@@ -9,7 +9,7 @@
 
 #include "base/hash.h"
 #include "base/wire.h"
-#include "engine/auth_base64.h"
+#include "base/base64.h"
 #include "engine/auth_internal.h"
 #include "engine/auth_password.h"
 

@@ -20,7 +20,7 @@
 #include "api/etcd/auth_jwt_claims.h"
 #include "base/assert.h"
 #include "base/mem.h"
-#include "engine/auth_base64.h"
+#include "base/base64.h"
 
 enum family { FAMILY_RS, FAMILY_PS, FAMILY_ES, FAMILY_HS, FAMILY_ED };
 

@@ -2,7 +2,7 @@
 #include "api/etcd/auth_prepare.h"
 
 #include "base/wire.h"
-#include "engine/auth_base64.h"
+#include "base/base64.h"
 
 /* Field numbers; api/proto has the messages. */
 enum { USER_ADD_NAME = 1, USER_ADD_OPTIONS = 3, USER_ADD_HASHED = 4, OPTIONS_NO_PASSWORD = 1 };

@@ -13,7 +13,7 @@
 #include "api/etcd/auth_jwt_claims.h"
 #include "api/etcd/auth_token_simple.h"
 #include "base/assert.h"
-#include "engine/auth_base64.h"
+#include "base/base64.h"
 
 #define NOW 1700000000u
 #define SECRET "a secret"

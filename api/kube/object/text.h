@@ -14,10 +14,10 @@
 #include <stdint.h>
 
 #include "base/arena.h"
+#include "base/assert.h"
 #include "base/err.h"
 #include "base/slice.h"
 
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 /* A NULL-terminated list of strings that lives until the end of the enclosing block. */
 #define STRINGS(...) ((const char *const[]){__VA_ARGS__, NULL})
 

@@ -11,7 +11,7 @@
 
 #include "api/etcd/auth_jwt.h"
 #include "base/assert.h"
-#include "engine/auth_base64.h"
+#include "base/base64.h"
 
 #define NOW 1700000000u
 

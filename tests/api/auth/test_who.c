@@ -14,7 +14,7 @@
 #include "api/etcd/auth_prepare.h"
 #include "base/assert.h"
 #include "base/mem.h"
-#include "engine/auth_base64.h"
+#include "base/base64.h"
 #include "engine/store.h"
 
 /* --- a server with root and ann, who may nothing; and a clock

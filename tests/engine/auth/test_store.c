@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "auth_fixture.h"
-#include "engine/auth_base64.h"
+#include "base/base64.h"
 #include "engine/auth_password.h"
 
 static void test_order_of_checks(void **state)

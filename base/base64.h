@@ -1,11 +1,13 @@
-/* auth_base64.h - base64 as passwords and tokens travel.
+/* base64.h - base64 as Go reads and writes it.
  *
- * What        The standard alphabet with padding (hashedPassword of etcd's log entries) and the
- * URL-safe one without (JWT). Callers     engine/auth, api/etcd.   Thread  any. Source      RFC
- * 4648; Go's encoding/base64 StdEncoding and RawURLEncoding.
+ * What        The standard alphabet with padding (hashedPassword of etcd's log entries, bytes in
+ *             Kubernetes objects) and the URL-safe one without (JWT).
+ * Callers     engine/auth, api/etcd, api/kube.
+ * Thread      any.
+ * Source      RFC 4648; Go's encoding/base64 StdEncoding and RawURLEncoding.
  */
-#ifndef ENGINE_AUTH_BASE64_H
-#define ENGINE_AUTH_BASE64_H
+#ifndef BASE_BASE64_H
+#define BASE_BASE64_H
 
 #include "base/err.h"
 #include "base/slice.h"

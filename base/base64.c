@@ -1,5 +1,5 @@
-/* auth_base64.c - see auth_base64.h. */
-#include "engine/auth_base64.h"
+/* base64.c - see auth_base64.h. */
+#include "base/base64.h"
 
 static const char standard[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 static const char url[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
