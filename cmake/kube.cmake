@@ -1,6 +1,17 @@
 # The Kubernetes layer, lowest folder first. A DEPS line lists what the folder may use.
 
 pintle_library(kube_schema    DIR api/kube/schema    DEPS pintle_base)
+# The schema tables become C when the build is configured, so ids.h exists before any compiler or
+# linter looks for it. A change of a table configures the build again.
+find_program(PINTLE_PYTHON python3 HINTS /usr/bin REQUIRED)
+set(schema_in ${PROJECT_SOURCE_DIR}/api/kube/schema)
+set(schema_out ${PROJECT_BINARY_DIR}/kube/api/kube/schema)
+file(GLOB_RECURSE schema_tables CONFIGURE_DEPENDS ${schema_in}/*.txt ${schema_in}/*.py)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${schema_tables})
+execute_process(COMMAND ${PINTLE_PYTHON} ${schema_in}/generate.py ${schema_out}
+                COMMAND_ERROR_IS_FATAL ANY)
+target_sources(pintle_kube_schema PRIVATE ${schema_out}/tables.c)
+target_include_directories(pintle_kube_schema PUBLIC ${PROJECT_BINARY_DIR}/kube)
 
 pintle_library(kube_object    DIR api/kube/object    DEPS pintle_base pintle_kube_schema PkgConfig::YAML m)
 

@@ -49,10 +49,12 @@ struct kube_field {
     const char *const *enum_values; /* of the field, or of its elements */
     const char *merge_key;          /* strategic merge: the key of the list's elements, or NULL */
     const char *description;        /* may be NULL */
+    const char *embedded_in;        /* "ProbeHandler.", as Go's messages name it; or NULL */
     uint32_t name_len;
     uint8_t wire[KUBE_WIRE_PATH_MAX]; /* protobuf numbers, outermost first, padded with 0 */
     bool pointer;                     /* the zero value differs from an absent one */
     bool always;                      /* printed when absent: as null or as the zero value */
+    bool keep_empty;                  /* an empty list is printed as [], not as null */
     bool required;                    /* in OpenAPI; validation has its own rules */
     bool gated;                       /* its feature gate is off: requests cannot set it */
     bool patch_merge;                 /* strategic merge: merge this list, do not replace it */
@@ -64,6 +66,7 @@ struct kube_type {
     enum kube_shape shape;
     enum kube_type_id id;    /* KUBE_TYPE_COUNT unless it is an element of kube_types */
     const char *name;        /* "core.v1.Pod"; "" for scalars, lists and maps */
+    const char *api_version; /* of a named built-in type; else NULL */
     const char *description; /* may be NULL */
 
     /* STRUCT, UNION */
