@@ -1,4 +1,4 @@
-/* base64.c - see auth_base64.h. */
+/* base64.c - see base64.h. */
 #include "base/base64.h"
 
 static const char standard[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";

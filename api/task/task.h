@@ -26,7 +26,7 @@ struct task_pool; /* the tasks of one loop */
 struct task;
 
 /* Create the pool before other hooks of the loop, so that they flush what tasks have queued.
- * Destroy it after the loop has stopped. */
+ * Destroy it after the loop has stopped and before the loop is destroyed. */
 struct task_pool *task_pool_create(struct loop *loop);
 void task_pool_destroy(struct task_pool **pool);
 /* Shutdown: end every task_sleep, now and from now on. */

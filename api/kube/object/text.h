@@ -47,6 +47,14 @@ char *str_of_slice(struct arena *a, struct slice s);
 char *str_take_bytes(struct arena *a, struct bytes *b);
 char *str_printf(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
 char *str_vprintf(struct arena *a, const char *fmt, va_list args) PRINTF_LIKE(2, 0);
+/* In a function whose parameters end with `fmt, ...`: set `text` to what they print. */
+#define STR_FORMAT_ARGUMENTS(text, a, fmt)                                                         \
+    do {                                                                                           \
+        va_list arguments;                                                                         \
+        va_start(arguments, fmt);                                                                  \
+        (text) = str_vprintf(a, fmt, arguments);                                                   \
+        va_end(arguments);                                                                         \
+    } while (0)
 char *str_lower(struct arena *a, const char *s); /* ASCII letters only */
 char *str_trim(struct arena *a, const char *s);  /* white space at both ends */
 /* In double quotes and escaped, as Go's %q. */
@@ -58,7 +66,7 @@ char *str_join(struct arena *a, const char *const *list, const char *separator);
 
 enum base64_alphabet { BASE64_PADDED, BASE64_URL_UNPADDED };
 char *str_base64(struct arena *a, struct slice data, enum base64_alphabet alphabet);
-/* Line ends are skipped, as in Go. The result ends with a NUL that is not counted.
+/* Padded text may contain line ends. The result ends with a NUL that is not counted.
  * On bad input it returns false, and out->len is the offset of the offending byte. */
 bool str_unbase64(struct arena *a, struct slice text, enum base64_alphabet alphabet,
                   struct slice *out);

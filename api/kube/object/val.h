@@ -114,6 +114,8 @@ struct val *val_freeze(const struct val *v);
 struct val *val_push(struct val *parent, struct val *child);
 /* Append a member that is known to be new. `key` is borrowed for the life of the tree. */
 struct val *val_add(struct val *map, const char *key, struct val *child);
+/* val_add of a copy of `string`, unless that is NULL or "". */
+void val_add_nonempty(struct arena *a, struct val *map, const char *key, const char *string);
 /* Replace or append a member; the key is copied. A NULL child removes the member. */
 struct val *val_put(struct arena *a, struct val *map, const char *key, struct val *child);
 struct val *val_put_slice(struct arena *a, struct val *map, struct slice key, struct val *child);

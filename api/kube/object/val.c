@@ -1,0 +1,244 @@
+/* val.c - reading and making trees. */
+#include "api/kube/object/val.h"
+
+#include "base/mem.h"
+
+struct val *val_get_slice(const struct val *map, struct slice key)
+{
+    if (!val_is(map, VAL_MAP)) {
+        return NULL;
+    }
+    for (struct val *member = map->first; member != NULL; member = member->next) {
+        if (slice_eq(val_key(member), key)) {
+            return member;
+        }
+    }
+    return NULL;
+}
+
+struct val *val_get(const struct val *map, const char *key)
+{
+    return val_get_slice(map, slice_str(key));
+}
+
+const char *val_get_str(const struct val *map, const char *key)
+{
+    const struct val *v = val_get(map, key);
+    return val_is(v, VAL_STRING) ? v->string : NULL;
+}
+
+struct val *val_at(const struct val *v, const char *path)
+{
+    while (v != NULL && *path != '\0') {
+        const char *end = strchrnul(path, '.');
+        v = val_get_slice(v, slice_of(path, (size_t)(end - path)));
+        path = *end == '.' ? end + 1 : end;
+    }
+    return val_is(v, VAL_NULL) ? NULL : (struct val *)v;
+}
+
+struct val *val_index(const struct val *list, size_t index)
+{
+    struct val *element = val_first(list);
+    for (; element != NULL && index > 0; index--) {
+        element = element->next;
+    }
+    return element;
+}
+
+bool val_has(const struct val *v, const char *path)
+{
+    return val_at(v, path) != NULL;
+}
+
+const char *val_str(const struct val *v, const char *path)
+{
+    v = val_at(v, path);
+    return val_is(v, VAL_STRING) ? v->string : "";
+}
+
+struct slice val_slice(const struct val *v, const char *path)
+{
+    v = val_at(v, path);
+    return val_is(v, VAL_STRING) ? slice_of(v->string, v->len) : slice_str("");
+}
+
+bool val_str_is(const struct val *v, const char *path, const char *expected)
+{
+    return slice_eq(val_slice(v, path), slice_str(expected));
+}
+
+int64_t val_int_or(const struct val *v, const char *path, int64_t fallback)
+{
+    v = val_at(v, path);
+    return val_is(v, VAL_INT) ? v->integer : fallback;
+}
+
+int64_t val_int(const struct val *v, const char *path)
+{
+    return val_int_or(v, path, 0);
+}
+
+bool val_bool_or(const struct val *v, const char *path, bool fallback)
+{
+    v = val_at(v, path);
+    return val_is(v, VAL_BOOL) ? v->boolean : fallback;
+}
+
+bool val_bool(const struct val *v, const char *path)
+{
+    return val_bool_or(v, path, false);
+}
+
+size_t val_count(const struct val *v, const char *path)
+{
+    v = val_at(v, path);
+    return val_first(v) != NULL ? v->len : 0;
+}
+
+struct val *val_find(const struct val *list, const char *path, const char *expected)
+{
+    struct slice wanted = slice_str(expected);
+    VAL_EACH (element, list) {
+        if (slice_eq(val_slice(element, path), wanted)) {
+            return element;
+        }
+    }
+    return NULL;
+}
+
+bool val_contains(const struct val *list, const char *string)
+{
+    return val_find(list, "", string) != NULL;
+}
+
+struct val *val_new(struct arena *a, enum val_type type)
+{
+    struct val *v = kube_alloc(a, sizeof(*v));
+    *v = (struct val){.type = type, .first = NULL, .last = NULL};
+    if (type == VAL_STRING) {
+        v->string = "";
+    }
+    return v;
+}
+
+struct val *val_new_map(struct arena *a)
+{
+    return val_new(a, VAL_MAP);
+}
+
+struct val *val_new_list(struct arena *a)
+{
+    return val_new(a, VAL_LIST);
+}
+
+struct val *val_new_bool(struct arena *a, bool boolean)
+{
+    struct val *v = val_new(a, VAL_BOOL);
+    v->boolean = boolean;
+    return v;
+}
+
+struct val *val_new_int(struct arena *a, int64_t integer)
+{
+    struct val *v = val_new(a, VAL_INT);
+    v->integer = integer;
+    return v;
+}
+
+struct val *val_new_double(struct arena *a, double real)
+{
+    struct val *v = val_new(a, VAL_DOUBLE);
+    v->real = real;
+    return v;
+}
+
+struct val *val_new_slice(struct arena *a, struct slice string)
+{
+    ASSERT(string.len <= UINT32_MAX);
+    struct val *v = val_new(a, VAL_STRING);
+    v->string = str_of_slice(a, string);
+    v->len = (uint32_t)string.len;
+    return v;
+}
+
+struct val *val_new_str(struct arena *a, const char *string)
+{
+    return val_new_slice(a, slice_str(string));
+}
+
+/* A copy is one block: all values, then all text. */
+struct block {
+    size_t n_values;
+    size_t text_bytes;
+    struct val *values;
+    char *text; /* NULL: the copy shares its text */
+};
+
+static void measure(const struct val *v, struct block *b)
+{
+    b->n_values++;
+    b->text_bytes += v->key != NULL ? (size_t)v->key_len + 1 : 0;
+    b->text_bytes += v->type == VAL_STRING ? (size_t)v->len + 1 : 0;
+    VAL_EACH (child, v) {
+        measure(child, b);
+    }
+}
+
+static const char *place_text(struct block *b, const char *text, size_t len)
+{
+    if (b->text == NULL || text == NULL) {
+        return text;
+    }
+    char *copy = memcpy(b->text, text, len);
+    copy[len] = '\0';
+    b->text += len + 1;
+    return copy;
+}
+
+static struct val *place(struct block *b, const struct val *v)
+{
+    struct val *copy = b->values++;
+    *copy = *v;
+    copy->next = NULL;
+    copy->key = place_text(b, v->key, v->key_len);
+    if (v->type == VAL_STRING) {
+        copy->string = place_text(b, v->string, v->len);
+    } else if (v->type >= VAL_LIST) {
+        copy->first = copy->last = NULL;
+        copy->len = 0;
+        VAL_EACH (child, v) {
+            val_push(copy, place(b, child));
+        }
+    }
+    return copy;
+}
+
+/* Into the arena, or onto the heap when that is NULL. */
+static struct val *copy_tree(struct arena *a, const struct val *v, bool with_text)
+{
+    if (v == NULL) {
+        return NULL;
+    }
+    struct block b = {0};
+    measure(v, &b);
+    size_t bytes = b.n_values * sizeof(struct val) + (with_text ? b.text_bytes : 0);
+    b.values = a != NULL ? kube_alloc(a, bytes) : xalloc(bytes);
+    b.text = with_text ? (char *)(b.values + b.n_values) : NULL;
+    return place(&b, v);
+}
+
+struct val *val_copy(struct arena *a, const struct val *v)
+{
+    return copy_tree(a, v, true);
+}
+
+struct val *val_clone(struct arena *a, const struct val *v)
+{
+    return copy_tree(a, v, false);
+}
+
+struct val *val_freeze(const struct val *v)
+{
+    return copy_tree(NULL, v, true);
+}

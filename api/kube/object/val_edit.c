@@ -1,0 +1,213 @@
+/* val_edit.c - changing and sorting trees. */
+#include "api/kube/object/val.h"
+
+struct val *val_insert(struct val *parent, struct val *previous, struct val *child)
+{
+    ASSERT(parent->type >= VAL_LIST);
+    struct val **link = previous != NULL ? &previous->next : &parent->first;
+    child->next = *link;
+    *link = child;
+    if (child->next == NULL) {
+        parent->last = child;
+    }
+    parent->len++;
+    return child;
+}
+
+struct val *val_push(struct val *parent, struct val *child)
+{
+    return val_insert(parent, parent->last, child);
+}
+
+struct val *val_add(struct val *map, const char *key, struct val *child)
+{
+    child->key = key;
+    child->key_len = (uint32_t)strlen(key);
+    return val_push(map, child);
+}
+
+void val_add_nonempty(struct arena *a, struct val *map, const char *key, const char *string)
+{
+    if (string != NULL && *string != '\0') {
+        val_add(map, key, val_new_str(a, string));
+    }
+}
+
+struct val *val_detach_after(struct val *parent, struct val *previous)
+{
+    struct val **link = previous != NULL ? &previous->next : &parent->first;
+    struct val *child = *link;
+    if (child == NULL) {
+        return NULL;
+    }
+    *link = child->next;
+    if (parent->last == child) {
+        parent->last = previous;
+    }
+    parent->len--;
+    return child;
+}
+
+struct val *val_detach(struct val *parent, struct val *child)
+{
+    struct val *previous = NULL;
+    VAL_EACH (candidate, parent) {
+        if (candidate == child) {
+            return val_detach_after(parent, previous);
+        }
+        previous = candidate;
+    }
+    return NULL;
+}
+
+/* The member in front of `key`. That is the last member when the key is absent. */
+static struct val *member_before(const struct val *map, struct slice key)
+{
+    struct val *previous = NULL;
+    for (struct val *m = map->first; m != NULL && !slice_eq(val_key(m), key); m = m->next) {
+        previous = m;
+    }
+    return previous;
+}
+
+struct val *val_remove(struct val *map, const char *key)
+{
+    return val_is(map, VAL_MAP) ? val_detach_after(map, member_before(map, slice_str(key))) : NULL;
+}
+
+struct val *val_unset(struct val *v, const char *path)
+{
+    for (const char *dot = strchr(path, '.'); dot != NULL; dot = strchr(path, '.')) {
+        v = val_get_slice(v, slice_of(path, (size_t)(dot - path)));
+        path = dot + 1;
+    }
+    return val_remove(v, path);
+}
+
+struct val *val_put_slice(struct arena *a, struct val *map, struct slice key, struct val *child)
+{
+    ASSERT(val_is(map, VAL_MAP));
+    struct val *previous = member_before(map, key);
+    const struct val *replaced = val_detach_after(map, previous);
+    if (child == NULL) {
+        return NULL;
+    }
+    child->key = replaced != NULL ? replaced->key : str_of_slice(a, key);
+    child->key_len = (uint32_t)key.len;
+    return val_insert(map, previous, child);
+}
+
+struct val *val_put(struct arena *a, struct val *map, const char *key, struct val *child)
+{
+    return val_put_slice(a, map, slice_str(key), child);
+}
+
+struct val *val_set(struct arena *a, struct val *v, const char *path, struct val *child)
+{
+    if (child == NULL) {
+        val_unset(v, path);
+        return NULL;
+    }
+    for (const char *dot = strchr(path, '.'); dot != NULL; dot = strchr(path, '.')) {
+        struct slice key = slice_of(path, (size_t)(dot - path));
+        struct val *inner = val_get_slice(v, key);
+        v = val_is(inner, VAL_MAP) ? inner : val_put_slice(a, v, key, val_new_map(a));
+        path = dot + 1;
+    }
+    return val_put(a, v, path, child);
+}
+
+void val_set_str(struct arena *a, struct val *v, const char *path, const char *string)
+{
+    val_set(a, v, path, val_new_str(a, string));
+}
+
+void val_set_int(struct arena *a, struct val *v, const char *path, int64_t integer)
+{
+    val_set(a, v, path, val_new_int(a, integer));
+}
+
+void val_set_bool(struct arena *a, struct val *v, const char *path, bool boolean)
+{
+    val_set(a, v, path, val_new_bool(a, boolean));
+}
+
+void val_carry(struct arena *a, struct val *to, const struct val *from, const char *path)
+{
+    val_set(a, to, path, val_copy(a, val_at(from, path)));
+}
+
+struct val *val_ensure(struct arena *a, struct val *v, const char *path, enum val_type type)
+{
+    struct val *found = val_at(v, path);
+    return val_is(found, type) ? found : val_set(a, v, path, val_new(a, type));
+}
+
+void val_assign(struct val *v, const struct val *from)
+{
+    struct val content = *from;
+    content.next = v->next;
+    content.key = v->key;
+    content.key_len = v->key_len;
+    *v = content;
+}
+
+typedef int compare_fn(const struct val *, const struct val *);
+
+/* Merge sort: take `n` values, at least one, off *rest and return them as a sorted chain. */
+static struct val *take_sorted(struct val **rest, size_t n, compare_fn *compare)
+{
+    struct val *head = *rest;
+    if (n == 1) {
+        *rest = head->next;
+        head->next = NULL;
+        return head;
+    }
+    struct val *left = take_sorted(rest, n / 2, compare);
+    struct val *right = take_sorted(rest, n - n / 2, compare);
+    struct val **tail = &head;
+    while (left != NULL && right != NULL) {
+        struct val **smaller = compare(left, right) <= 0 ? &left : &right;
+        *tail = *smaller;
+        tail = &(*smaller)->next;
+        *smaller = *tail;
+    }
+    *tail = left != NULL ? left : right;
+    return head;
+}
+
+void val_sort(struct val *parent, int (*compare)(const struct val *, const struct val *))
+{
+    const struct val *v = val_first(parent);
+    while (v != NULL && v->next != NULL && compare(v, v->next) <= 0) {
+        v = v->next;
+    }
+    if (v == NULL || v->next == NULL) {
+        return;
+    }
+    struct val *rest = parent->first;
+    parent->first = take_sorted(&rest, parent->len, compare);
+    while (parent->last->next != NULL) {
+        parent->last = parent->last->next;
+    }
+}
+
+static int by_key(const struct val *x, const struct val *y)
+{
+    return slice_cmp(val_key(x), val_key(y));
+}
+
+static int by_string(const struct val *x, const struct val *y)
+{
+    return slice_cmp(val_slice(x, ""), val_slice(y, ""));
+}
+
+void val_sort_keys(struct val *map)
+{
+    val_sort(map, by_key);
+}
+
+void val_sort_strings(struct val *list)
+{
+    val_sort(list, by_string);
+}

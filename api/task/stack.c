@@ -1,0 +1,118 @@
+/* stack.c - a mapped stack with a guard below it, entered and left by swapcontext. */
+#include "api/task/stack.h"
+
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <ucontext.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+#define GUARD_BYTES ((size_t)256 << 10) /* larger than any frame, so that none can skip it */
+
+#if defined(__has_feature)
+#define HAS_FEATURE(name) __has_feature(name)
+#else
+#define HAS_FEATURE(name) 0
+#endif
+
+#if defined(__SANITIZE_ADDRESS__) || HAS_FEATURE(address_sanitizer)
+#include <sanitizer/asan_interface.h>
+#define WITH_ASAN(statement) statement
+#else
+#define WITH_ASAN(statement) (void)0
+#endif
+
+#if defined(__SANITIZE_THREAD__) || HAS_FEATURE(thread_sanitizer)
+#include <sanitizer/tsan_interface.h>
+#define WITH_TSAN(statement) statement
+#else
+#define WITH_TSAN(statement) (void)0
+#endif
+
+/* One end of a switch. Only sanitizers need more than the context. */
+struct side {
+    ucontext_t context;
+    const void *bottom;
+    size_t bytes;
+    void *fake_stack;
+    void *fiber;
+};
+
+struct task_stack {
+    struct side inside;
+    struct side outside;
+    uint8_t *mapping; /* owned: the guard, then the stack */
+    size_t bytes;
+    void (*body)(void *arg);
+    void *arg;
+};
+
+static void switch_sides(struct side *from, struct side *to)
+{
+    WITH_ASAN(__sanitizer_start_switch_fiber(&from->fake_stack, to->bottom, to->bytes));
+    WITH_TSAN(from->fiber = __tsan_get_current_fiber());
+    WITH_TSAN(__tsan_switch_to_fiber(to->fiber, 0));
+    ASSERT(swapcontext(&from->context, &to->context) == 0);
+    WITH_ASAN(__sanitizer_finish_switch_fiber(from->fake_stack, &to->bottom, &to->bytes));
+}
+
+/* makecontext passes only ints, so the pointer arrives in halves. */
+static void begin(unsigned high, unsigned low)
+{
+    struct task_stack *s = (struct task_stack *)(uintptr_t)((uint64_t)high << 32 | low);
+    WITH_ASAN(__sanitizer_finish_switch_fiber(NULL, &s->outside.bottom, &s->outside.bytes));
+    s->body(s->arg);
+    UNREACHABLE();
+}
+
+static void prepare_context(struct task_stack *s)
+{
+    ASSERT(getcontext(&s->inside.context) == 0);
+    s->inside.context.uc_stack = (stack_t){.ss_sp = s->mapping + GUARD_BYTES, .ss_size = s->bytes};
+    uint64_t address = (uintptr_t)s;
+    makecontext(&s->inside.context, (void (*)(void))begin, 2, (unsigned)(address >> 32),
+                (unsigned)address);
+    /* Otherwise the sanitizer forgets the stack's red zones at each switch. */
+    WITH_ASAN(s->inside.context.uc_stack = (stack_t){0});
+}
+
+struct task_stack *task_stack_create(size_t bytes, void (*body)(void *arg), void *arg)
+{
+    struct task_stack *s = xalloc(sizeof(*s));
+    *s = (struct task_stack){.bytes = bytes, .body = body, .arg = arg};
+    s->mapping = mmap(NULL, GUARD_BYTES + bytes, PROT_READ | PROT_WRITE,
+                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
+    ASSERT(s->mapping != MAP_FAILED);
+    (void)madvise(s->mapping, GUARD_BYTES + bytes, MADV_NOHUGEPAGE); /* only saves memory */
+    ASSERT(mprotect(s->mapping, GUARD_BYTES, PROT_NONE) == 0);
+    s->inside.bottom = s->mapping + GUARD_BYTES;
+    s->inside.bytes = bytes;
+    WITH_TSAN(s->inside.fiber = __tsan_create_fiber(0));
+    prepare_context(s);
+    return s;
+}
+
+void task_stack_destroy(struct task_stack **stack)
+{
+    struct task_stack *s = *stack;
+    *stack = NULL;
+    if (s == NULL) {
+        return;
+    }
+    WITH_TSAN(__tsan_destroy_fiber(s->inside.fiber));
+    WITH_ASAN(ASAN_UNPOISON_MEMORY_REGION(s->mapping + GUARD_BYTES, s->bytes));
+    ASSERT(munmap(s->mapping, GUARD_BYTES + s->bytes) == 0);
+    free(s);
+}
+
+void task_stack_enter(struct task_stack *stack)
+{
+    switch_sides(&stack->outside, &stack->inside);
+}
+
+void task_stack_leave(struct task_stack *stack)
+{
+    switch_sides(&stack->inside, &stack->outside);
+}

@@ -1,0 +1,21 @@
+/* stack.h - switching between stacks of one thread.
+ *
+ * What        The C library's contexts, with a guard page and the notes that sanitizers need.
+ * Callers     task.c.
+ * Thread      the loop's.
+ */
+#ifndef API_TASK_STACK_H
+#define API_TASK_STACK_H
+
+#include <stddef.h>
+
+struct task_stack;
+
+/* `body` begins at the first task_stack_enter and must never return. */
+struct task_stack *task_stack_create(size_t bytes, void (*body)(void *arg), void *arg);
+void task_stack_destroy(struct task_stack **stack);
+/* Run on `stack` until the code there calls task_stack_leave. */
+void task_stack_enter(struct task_stack *stack);
+void task_stack_leave(struct task_stack *stack);
+
+#endif

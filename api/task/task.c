@@ -1,0 +1,238 @@
+/* task.c - the tasks of one loop. Each is in the list of its state:
+ *
+ *   idle ──start──► ready ──hook──► running ──return──► idle
+ *                     ▲                │
+ *                     ├──── wake ── waiting
+ *                     └─ next turn ─ yielded
+ */
+#include "api/task/task.h"
+
+#include <stdlib.h>
+#include <sys/queue.h>
+
+#include "api/task/stack.h"
+#include "base/assert.h"
+#include "base/mem.h"
+
+#define RUNS_PER_TURN_MAX 1024u /* then sockets get their turn */
+#define TRIM_AFTER_MS 1000u     /* surplus stacks wait this long for the next burst */
+
+enum task_state { IDLE, READY, RUNNING, WAITING, YIELDED, N_STATES };
+
+struct task {
+    TAILQ_ENTRY(task) link;
+    enum task_state state;
+    struct task_pool *pool;
+    struct task_stack *stack; /* owned */
+    void (*run)(struct task *task, void *arg);
+    void *arg;
+    struct loop_timer timer;
+};
+
+struct task_pool {
+    struct loop *loop;
+    struct loop_hook hook;
+    struct loop_timer trim;
+    TAILQ_HEAD(task_list, task) tasks[N_STATES]; /* owned */
+    size_t n_tasks[N_STATES];
+    bool in_hook;
+    bool stopping;
+};
+
+static void enlist(struct task *task, enum task_state state)
+{
+    task->state = state;
+    TAILQ_INSERT_TAIL(&task->pool->tasks[state], task, link);
+    task->pool->n_tasks[state]++;
+}
+
+static void delist(struct task *task)
+{
+    TAILQ_REMOVE(&task->pool->tasks[task->state], task, link);
+    task->pool->n_tasks[task->state]--;
+}
+
+static void move(struct task *task, enum task_state state)
+{
+    delist(task);
+    enlist(task, state);
+    if (state == READY && !task->pool->in_hook) {
+        loop_again(task->pool->loop); /* the caller may be a hook behind ours */
+    }
+}
+
+static void make_all_ready(struct task_pool *pool, enum task_state state)
+{
+    while (pool->n_tasks[state] > 0) {
+        move(TAILQ_FIRST(&pool->tasks[state]), READY);
+    }
+}
+
+static void destroy_all_but(struct task_pool *pool, enum task_state state, size_t n_kept)
+{
+    struct task *task = TAILQ_FIRST(&pool->tasks[state]);
+    while (pool->n_tasks[state] > n_kept) {
+        struct task *next = TAILQ_NEXT(task, link);
+        delist(task);
+        loop_timer_clear(pool->loop, &task->timer);
+        task_stack_destroy(&task->stack);
+        free(task);
+        task = next;
+    }
+}
+
+static void suspend(struct task *task, enum task_state state)
+{
+    ASSERT(task->state == RUNNING);
+    move(task, state);
+    task_stack_leave(task->stack);
+}
+
+static void run_jobs(void *arg)
+{
+    struct task *task = arg;
+    for (;;) {
+        task->run(task, task->arg);
+        suspend(task, IDLE);
+    }
+}
+
+static void on_turn(struct loop *loop, void *arg)
+{
+    struct task_pool *pool = arg;
+    pool->in_hook = true;
+    make_all_ready(pool, YIELDED);
+    for (unsigned i = 0; i < RUNS_PER_TURN_MAX && pool->n_tasks[READY] > 0; i++) {
+        struct task *task = TAILQ_FIRST(&pool->tasks[READY]);
+        move(task, RUNNING);
+        task_stack_enter(task->stack);
+    }
+    pool->in_hook = false;
+    if (pool->n_tasks[READY] + pool->n_tasks[YIELDED] > 0) {
+        loop_again(loop);
+    }
+    if (pool->n_tasks[IDLE] > TASK_IDLE_MAX && pool->trim.heap_pos == 0) {
+        loop_timer_set(loop, &pool->trim, loop_now_ms(loop) + TRIM_AFTER_MS);
+    }
+}
+
+static void on_trim(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    destroy_all_but(CONTAINER_OF(timer, struct task_pool, trim), IDLE, TASK_IDLE_MAX);
+}
+
+static void on_timeout(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    task_wake(CONTAINER_OF(timer, struct task, timer));
+}
+
+struct task_pool *task_pool_create(struct loop *loop)
+{
+    struct task_pool *pool = xcalloc(1, sizeof(*pool));
+    pool->loop = loop;
+    pool->hook = (struct loop_hook){.run = on_turn, .arg = pool};
+    pool->trim.fire = on_trim;
+    for (enum task_state state = IDLE; state < N_STATES; state++) {
+        TAILQ_INIT(&pool->tasks[state]);
+    }
+    loop_hook_add(loop, &pool->hook);
+    return pool;
+}
+
+void task_pool_destroy(struct task_pool **pool)
+{
+    if (*pool == NULL) {
+        return;
+    }
+    for (enum task_state state = IDLE; state < N_STATES; state++) {
+        destroy_all_but(*pool, state, 0);
+    }
+    loop_timer_clear((*pool)->loop, &(*pool)->trim);
+    free(*pool);
+    *pool = NULL;
+}
+
+void task_pool_stop(struct task_pool *pool)
+{
+    pool->stopping = true;
+    make_all_ready(pool, WAITING);
+}
+
+size_t task_pool_count(const struct task_pool *pool)
+{
+    const size_t *n = pool->n_tasks;
+    return n[READY] + n[RUNNING] + n[WAITING] + n[YIELDED];
+}
+
+struct task *task_start(struct task_pool *pool, void (*run)(struct task *task, void *arg),
+                        void *arg)
+{
+    struct task *task = TAILQ_LAST(&pool->tasks[IDLE], task_list); /* the warmest stack */
+    if (task == NULL) {
+        task = xcalloc(1, sizeof(*task));
+        task->pool = pool;
+        task->timer.fire = on_timeout;
+        task->stack = task_stack_create(TASK_STACK_BYTES, run_jobs, task);
+        enlist(task, IDLE);
+    }
+    task->run = run;
+    task->arg = arg;
+    move(task, READY);
+    return task;
+}
+
+void task_wake(struct task *task)
+{
+    if (task->state == WAITING) {
+        move(task, READY);
+    }
+}
+
+struct loop *task_loop(const struct task *task)
+{
+    return task->pool->loop;
+}
+
+/* Suspend until one of two conditions holds or the time is over. */
+static void await_either(struct task *task, const bool *one, const bool *other, uint64_t ms)
+{
+    struct loop *loop = task->pool->loop;
+    uint64_t now_ms = loop_now_ms(loop);
+    uint64_t end_ms = ms < UINT64_MAX - now_ms ? now_ms + ms : UINT64_MAX;
+    if (end_ms != UINT64_MAX) {
+        loop_timer_set(loop, &task->timer, end_ms);
+    }
+    while (!*one && !*other && loop_now_ms(loop) < end_ms) {
+        suspend(task, WAITING);
+    }
+    loop_timer_clear(loop, &task->timer);
+}
+
+void task_await(struct task *task, const bool *done)
+{
+    await_either(task, done, done, UINT64_MAX);
+}
+
+bool task_await_for(struct task *task, const bool *done, uint64_t timeout_ms)
+{
+    await_either(task, done, done, timeout_ms);
+    return *done;
+}
+
+bool task_sleep_unless(struct task *task, const bool *done, uint64_t duration_ms)
+{
+    await_either(task, done, &task->pool->stopping, duration_ms);
+    return !task->pool->stopping;
+}
+
+bool task_sleep(struct task *task, uint64_t duration_ms)
+{
+    return task_sleep_unless(task, &task->pool->stopping, duration_ms);
+}
+
+void task_yield(struct task *task)
+{
+    suspend(task, YIELDED);
+}
