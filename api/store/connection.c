@@ -1,0 +1,266 @@
+/* connection.c - dialling, polling and failing over.
+ *
+ *     waiting ──timer──► dialling ──probe answered──► connected
+ *        ▲                   │ failed                     │ lost, or no quorum for long
+ *        └───────────────────┴──── next endpoint ─────────┘
+ *
+ * The probe keeps writes away from a member that is starting, cut off or hung: a write that was
+ * sent there could not be repeated elsewhere.
+ */
+#include "api/store/connection.h"
+
+#include <stdlib.h>
+#include <uv.h>
+
+#include "api/store/messages.h"
+#include "base/assert.h"
+#include "base/mem.h"
+
+#define DIAL_TIMEOUT_MS 3000u /* for the connection, and again for the probe */
+#define REDIAL_MIN_MS 2u      /* the pause is a tenth of the outage so far, within these bounds */
+#define REDIAL_MAX_MS 250u
+#define WARN_EVERY_MS 5000u
+#define WARN_FIRST_MS 1000u /* a store that starts with us gets this long */
+#define KEEPALIVE_TIMEOUT_MS 5000u
+#define UNHEALTHY_MAX_MS 1000u
+#define TICK_MS 1000u
+#define CODE_FAILED_PRECONDITION 9u /* a learner's answer */
+
+/* The worker touches everything but `connection`. */
+struct dial {
+    uv_work_t work;
+    struct store_connection *connection; /* NULL: destroyed meanwhile */
+    const char *endpoint;
+    struct client_options options;
+    struct client *client; /* NULL: failed */
+    struct err_ctx problem;
+};
+
+struct store_connection {
+    struct loop *loop;
+    struct store_remote_config config;
+    struct store_connection_events events;
+    size_t endpoint;
+    struct loop_timer timer; /* the next dial; while connected, the keepalive's tick */
+    struct dial *dial;
+    struct client *client;
+    uv_poll_t *poll; /* owned, beside `client` */
+    int polled;
+    bool drive_again;
+    uint64_t down_since_ms, warn_at_ms;
+    uint64_t unhealthy_since_ms; /* 0: healthy */
+    bool leave;
+};
+
+static void free_handle(uv_handle_t *handle)
+{
+    free(handle);
+}
+
+static void disconnect(struct store_connection *c)
+{
+    struct client *client = c->client;
+    c->client = NULL;
+    c->events.lost(c->events.arg);
+    uv_close((uv_handle_t *)c->poll, free_handle);
+    client_close(&client);
+}
+
+static void begin_outage(struct store_connection *c)
+{
+    c->down_since_ms = loop_now_ms(c->loop);
+    c->warn_at_ms = c->down_since_ms + WARN_FIRST_MS;
+}
+
+static void dial_next_later(struct store_connection *c)
+{
+    uint64_t now = loop_now_ms(c->loop);
+    uint64_t pause = REDIAL_MIN_MS + (now - c->down_since_ms) / 10;
+    c->endpoint = c->config.endpoints[c->endpoint + 1] != NULL ? c->endpoint + 1 : 0;
+    loop_timer_set(c->loop, &c->timer, now + (pause < REDIAL_MAX_MS ? pause : REDIAL_MAX_MS));
+}
+
+static void fail_over(struct store_connection *c, const char *reason)
+{
+    log_warn(c->config.log, "lost the connection to the store",
+             F_STR("endpoint", c->config.endpoints[c->endpoint]), F_STR("reason", reason));
+    disconnect(c);
+    begin_outage(c);
+    dial_next_later(c);
+}
+
+static void drive(struct store_connection *c)
+{
+    if (client_drive(c->client, &c->drive_again) != OK) {
+        fail_over(c, "the connection broke");
+    }
+}
+
+static void on_poll(uv_poll_t *poll, int status, int events)
+{
+    (void)events;
+    struct store_connection *c = poll->data;
+    drive(c);
+    if (status < 0 && c->client != NULL) {
+        fail_over(c, "the socket failed");
+    }
+}
+
+/* A refusal, such as a denied permission, passes: calls then report it to their callers. */
+static bool probe(struct client *client, struct err_ctx *problem)
+{
+    struct bytes request = {0};
+    struct bytes reply = {0};
+    struct client_status status = {.local = true, .text = "connection closed"};
+    store_encode_range(&request, &(struct store_range){.key = slice_str("health")});
+    enum err e = client_metadata(client, "hasleader", "true");
+    if (e == OK) {
+        e = client_call(client, STORE_RANGE_PATH, bytes_slice(&request), DIAL_TIMEOUT_MS, &status,
+                        &reply);
+    }
+    bytes_deinit(&request);
+    bytes_deinit(&reply);
+    (void)err_set(problem, ERR_IO, "%s", status.text);
+    return e == OK && !status.local && status.code != CLIENT_CODE_UNAVAILABLE &&
+           status.code != CODE_FAILED_PRECONDITION;
+}
+
+static void dial_on_worker(uv_work_t *work)
+{
+    struct dial *d = CONTAINER_OF(work, struct dial, work);
+    enum err e =
+        client_connect_with(d->endpoint, &d->options, DIAL_TIMEOUT_MS, &d->client, &d->problem);
+    if (e == OK && !probe(d->client, &d->problem)) {
+        client_close(&d->client);
+    }
+}
+
+static void adopt(struct store_connection *c, struct client *client)
+{
+    client_cork(client);
+    c->client = client;
+    c->poll = xcalloc(1, sizeof(*c->poll));
+    int failed = uv_poll_init(loop_uv(c->loop), c->poll, client_fd(client));
+    ASSERT(failed == 0);
+    c->poll->data = c;
+    c->polled = 0;
+    store_connection_note_health(c, true);
+    loop_timer_set(c->loop, &c->timer, loop_now_ms(c->loop) + TICK_MS);
+    log_info(c->config.log, "connected to the store",
+             F_STR("endpoint", c->config.endpoints[c->endpoint]));
+    c->events.opened(c->events.arg);
+}
+
+static void on_dialled(uv_work_t *work, int status)
+{
+    (void)status;
+    struct dial *d = CONTAINER_OF(work, struct dial, work);
+    struct store_connection *c = d->connection;
+    if (c == NULL) {
+        client_close(&d->client);
+    } else if (d->client != NULL) {
+        c->dial = NULL;
+        adopt(c, d->client);
+    } else {
+        c->dial = NULL;
+        if (loop_now_ms(c->loop) >= c->warn_at_ms) {
+            c->warn_at_ms = loop_now_ms(c->loop) + WARN_EVERY_MS;
+            log_warn(c->config.log, "cannot reach the store", F_STR("endpoint", d->endpoint),
+                     F_STR("error", d->problem.text));
+        }
+        dial_next_later(c);
+    }
+    free(d);
+}
+
+static void dial(struct store_connection *c)
+{
+    const struct store_remote_config *config = &c->config;
+    c->dial = xcalloc(1, sizeof(*c->dial));
+    c->dial->connection = c;
+    c->dial->endpoint = config->endpoints[c->endpoint];
+    c->dial->options = (struct client_options){
+        .tls = {.ca_file = config->ca_file,
+                .cert_file = config->cert_file,
+                .key_file = config->key_file},
+        .secure = config->ca_file != NULL || config->cert_file != NULL,
+        .keepalive_ms = CLIENT_KEEPALIVE_MIN_MS,
+        .keepalive_timeout_ms = KEEPALIVE_TIMEOUT_MS,
+    };
+    /* It fails only without a function to run. */
+    (void)uv_queue_work(loop_uv(c->loop), &c->dial->work, dial_on_worker, on_dialled);
+}
+
+static void on_timer(struct loop *loop, struct loop_timer *timer)
+{
+    struct store_connection *c = CONTAINER_OF(timer, struct store_connection, timer);
+    if (c->client == NULL) {
+        dial(c);
+        return;
+    }
+    loop_timer_set(loop, timer, loop_now_ms(loop) + TICK_MS);
+    drive(c);
+}
+
+struct store_connection *store_connection_create(struct loop *loop,
+                                                 const struct store_remote_config *config,
+                                                 struct store_connection_events events)
+{
+    struct store_connection *c = xalloc(sizeof(*c));
+    *c = (struct store_connection){
+        .loop = loop, .config = *config, .events = events, .timer.fire = on_timer};
+    begin_outage(c);
+    dial(c);
+    return c;
+}
+
+void store_connection_destroy(struct store_connection **connection)
+{
+    struct store_connection *c = *connection;
+    if (c->dial != NULL) {
+        c->dial->connection = NULL;
+    }
+    if (c->client != NULL) {
+        disconnect(c);
+    }
+    loop_timer_clear(c->loop, &c->timer);
+    free(c);
+    *connection = NULL;
+}
+
+struct client *store_connection_client(const struct store_connection *c)
+{
+    return c->client != NULL && !c->leave && client_usable(c->client) ? c->client : NULL;
+}
+
+void store_connection_flush(struct store_connection *c, bool calls_open)
+{
+    if (c->client != NULL && (c->drive_again || client_flush(c->client) != OK)) {
+        drive(c);
+        loop_again(c->loop);
+    }
+    if (c->client == NULL) {
+        return;
+    }
+    if (c->leave || (!calls_open && !client_usable(c->client))) {
+        fail_over(c, c->leave ? "the member has no quorum" : "the member takes no more calls");
+        return;
+    }
+    int wanted = UV_READABLE | (client_wants_write(c->client) ? UV_WRITABLE : 0);
+    if (wanted != c->polled) {
+        c->polled = wanted;
+        (void)uv_poll_start(c->poll, wanted, on_poll); /* the descriptor is polled only here */
+    }
+}
+
+void store_connection_note_health(struct store_connection *c, bool healthy)
+{
+    uint64_t now = loop_now_ms(c->loop);
+    if (healthy) {
+        c->unhealthy_since_ms = 0;
+    } else if (c->unhealthy_since_ms == 0) {
+        c->unhealthy_since_ms = now;
+    }
+    c->leave = !healthy && c->config.endpoints[1] != NULL &&
+               now - c->unhealthy_since_ms >= UNHEALTHY_MAX_MS;
+}
