@@ -365,6 +365,22 @@ void loop_hook_add_stop(struct loop *l, struct loop_hook *h)
     append_hook(&l->stop_hooks, h);
 }
 
+static void unlink_hook(struct loop_hook **list, const struct loop_hook *h)
+{
+    for (; *list != NULL; list = &(*list)->next) {
+        if (*list == h) {
+            *list = h->next;
+            return;
+        }
+    }
+}
+
+void loop_hook_remove(struct loop *l, struct loop_hook *h)
+{
+    unlink_hook(&l->hooks, h);
+    unlink_hook(&l->last_hooks, h);
+}
+
 void loop_again(struct loop *l)
 {
     l->again = true;
