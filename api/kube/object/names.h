@@ -10,6 +10,7 @@
 #include "api/kube/object/text.h"
 
 #define NAME_FAULTS_MAX 5u
+#define NAME_SUBDOMAIN_BYTES_MAX 253u
 
 enum name_format {
     NAME_DNS_SUBDOMAIN,            /* example.com */
@@ -24,6 +25,7 @@ enum name_format {
     NAME_PORT,
     NAME_ENV_VAR, /* printable ASCII without '=' */
     NAME_C_IDENTIFIER,
+    NAME_CONDITION_REASON,
     NAME_HTTP_HEADER,
     NAME_PERCENT, /* 25% */
     NAME_ANY,

@@ -1,0 +1,182 @@
+/* pod_resources.c - the resources that a pod needs, and its QoS class.
+ *
+ * Init containers run one after another, beside the sidecars that were started before them.
+ * Then all sidecars and containers run together. The pod needs the peak of these phases. */
+#include "api/kube/object/dict.h"
+#include "api/kube/object/names.h"
+#include "api/kube/object/pod.h"
+#include "api/kube/object/quantity.h"
+
+struct usage {
+    struct quantity running;
+    struct quantity peak;
+};
+
+struct tally {
+    struct arena *arena;
+    bool limits; /* else requests */
+    bool with_status;
+    bool infeasible;   /* the node has refused a resize, so the spec will not come into force */
+    struct dict usage; /* by resource name */
+};
+
+static struct usage *usage_of(struct tally *t, const struct val *amount)
+{
+    struct usage *usage = dict_get(&t->usage, val_key(amount));
+    if (usage == NULL) {
+        usage = kube_calloc(t->arena, 1, sizeof(*usage));
+        dict_put(&t->usage, val_key(amount), usage);
+    }
+    return usage;
+}
+
+/* The amounts in force for a container or a pod. */
+static const struct val *amounts_of(const struct tally *t, const struct val *spec,
+                                    const struct val *status)
+{
+    const char *path = t->limits ? "resources.limits" : "resources.requests";
+    if (!t->with_status || !val_has(status, "resources")) {
+        return val_at(spec, path);
+    }
+    struct val *amounts = val_new_map(t->arena);
+    quantities_max(t->arena, amounts, t->infeasible ? NULL : val_at(spec, path));
+    quantities_max(t->arena, amounts, val_at(status, path));
+    quantities_max(t->arena, amounts, t->limits ? NULL : val_at(status, "allocatedResources"));
+    return amounts;
+}
+
+static void start_containers(struct tally *t, const struct val *pod, bool init)
+{
+    const struct val *reported =
+        val_at(pod, init ? "status.initContainerStatuses" : "status.containerStatuses");
+    struct dict statuses = dict_of_elements(t->arena, t->with_status ? reported : NULL, "name");
+    VAL_EACH (container, val_at(pod, init ? "spec.initContainers" : "spec.containers")) {
+        bool stays = !init || pod_is_sidecar(container);
+        const struct val *status = stays ? dict_get(&statuses, val_slice(container, "name")) : NULL;
+        VAL_EACH (amount, amounts_of(t, container, status)) {
+            struct usage *usage = usage_of(t, amount);
+            struct quantity now = quantity_add(usage->running, quantity_of(amount));
+            usage->running = stays ? now : usage->running;
+            usage->peak = quantity_cmp(now, usage->peak) >= 0 ? now : usage->peak;
+        }
+    }
+}
+
+static void apply_pod_level(struct tally *t, const struct val *pod)
+{
+    const struct val *spec = val_at(pod, "spec");
+    struct dict in_force = dict_of_members(t->arena, amounts_of(t, spec, val_at(pod, "status")));
+    VAL_EACH (amount, amounts_of(t, spec, NULL)) {
+        if (resource_is_pod_level(amount->key)) {
+            usage_of(t, amount)->peak = quantity_of(dict_get(&in_force, val_key(amount)));
+        }
+    }
+}
+
+static void add_overhead(struct tally *t, const struct val *pod)
+{
+    VAL_EACH (amount, val_at(pod, "spec.overhead")) {
+        /* A resource without a limit stays unlimited. */
+        struct usage *usage =
+            t->limits ? dict_get(&t->usage, val_key(amount)) : usage_of(t, amount);
+        if (usage != NULL && (!t->limits || quantity_sign(usage->peak) != 0)) {
+            usage->peak = quantity_add(usage->peak, quantity_of(amount));
+        }
+    }
+}
+
+static struct val *total(struct arena *a, const struct val *pod, unsigned options, bool limits)
+{
+    const struct val *resize =
+        val_find(val_at(pod, "status.conditions"), "type", "PodResizePending");
+    struct tally t = {.arena = a,
+                      .limits = limits,
+                      .with_status = (options & POD_WITH_STATUS) != 0,
+                      .infeasible = val_str_is(resize, "reason", "Infeasible"),
+                      .usage = {.arena = a}};
+    start_containers(&t, pod, true);
+    start_containers(&t, pod, false);
+    if ((options & POD_CONTAINERS_ONLY) == 0 && val_has(pod, "spec.resources")) {
+        apply_pod_level(&t, pod);
+    }
+    if ((options & (POD_CONTAINERS_ONLY | POD_WITHOUT_OVERHEAD)) == 0) {
+        add_overhead(&t, pod);
+    }
+    struct val *list = val_new_map(a);
+    DICT_EACH (entry, &t.usage) {
+        const struct usage *usage = entry->value;
+        val_add(list, str_of_slice(a, entry->key), val_new_str(a, quantity_text(a, usage->peak)));
+    }
+    return list;
+}
+
+struct val *pod_requests(struct arena *a, const struct val *pod, unsigned options)
+{
+    return total(a, pod, options, false);
+}
+
+struct val *pod_limits(struct arena *a, const struct val *pod, unsigned options)
+{
+    return total(a, pod, options, true);
+}
+
+enum { SEEN_AMOUNT = 1, SEEN_UNGUARANTEED = 2 };
+
+static unsigned classify(const struct val *resources)
+{
+    unsigned seen = 0;
+    for (const char *const *name = STRINGS("cpu", "memory"); *name != NULL; name++) {
+        struct quantity request = quantities_get(val_get(resources, "requests"), *name);
+        struct quantity limit = quantities_get(val_get(resources, "limits"), *name);
+        if (quantity_sign(request) > 0 || quantity_sign(limit) > 0) {
+            seen |= SEEN_AMOUNT;
+        }
+        if (quantity_sign(limit) <= 0 || quantity_cmp(request, limit) != 0) {
+            seen |= SEEN_UNGUARANTEED;
+        }
+    }
+    return seen;
+}
+
+const char *pod_qos_class(const struct val *pod)
+{
+    unsigned seen = 0;
+    if (val_has(pod, "spec.resources")) {
+        seen = classify(val_at(pod, "spec.resources"));
+    } else {
+        VAL_EACH (container, val_at(pod, "spec.initContainers")) {
+            seen |= classify(val_get(container, "resources"));
+        }
+        VAL_EACH (container, val_at(pod, "spec.containers")) {
+            seen |= classify(val_get(container, "resources"));
+        }
+    }
+    if ((seen & SEEN_AMOUNT) == 0) {
+        return "BestEffort";
+    }
+    return seen == SEEN_AMOUNT ? "Guaranteed" : "Burstable";
+}
+
+bool resource_is_huge_pages(const char *name)
+{
+    return str_starts(name, "hugepages-");
+}
+
+bool resource_is_native(const char *name)
+{
+    return strchr(name, '/') == NULL || strstr(name, "kubernetes.io/") != NULL;
+}
+
+bool resource_is_extended(const char *name)
+{
+    /* A quota has to be able to name the resource with this prefix. */
+    static const char prefix[] = "requests.";
+    return !resource_is_native(name) && !str_starts(name, prefix) &&
+           name_is_valid(NAME_QUALIFIED, name) &&
+           strlen(prefix) + strcspn(name, "/") <= NAME_SUBDOMAIN_BYTES_MAX;
+}
+
+bool resource_is_pod_level(const char *name)
+{
+    return str_eq(name, "cpu") || str_eq(name, "memory") || resource_is_huge_pages(name);
+}
