@@ -1,11 +1,14 @@
-/* exchange.h - one HTTP/1.x request and its answer, as handlers see them.
+/* exchange.h - one HTTP request and its answer, as handlers see them.
  *
- * What        The transport has read the whole request, body included, unless http_config.begin
- * wanted the body in pieces; the handler answers once, now or later: whole (http_respond) or as a
- * stream of chunks (http_stream_*). Callers     api/etcd: gateway, health, metrics, version;
- * api/peer. Thread      the connection's loop. Lifetime    The request is borrowed for the call of
- * `handle`. The exchange lives until it is answered; a client that goes away earlier changes
- * nothing for the handler, whose answer is then dropped.
+ * What        The same over HTTP/1.x, over HTTP/2 and within this process (local.h). The whole
+ *             request has been read, unless http_config.begin asked for the body in pieces. The
+ *             handler answers once, now or later: whole (http_respond) or as a stream.
+ * Callers     api/etcd, api/gateway, api/peer, api/kube.
+ * Thread      the connection's loop.
+ * Lifetime    The request is borrowed for the call of `handle`. The exchange lives until it is
+ *             answered. If the client leaves earlier, the answer is dropped.
+ * Invariants  No function of this header runs a callback. A client that takes no byte of a waiting
+ *             answer for CONN_STALL_MS is dropped; an idle stream may stay for ever.
  */
 #ifndef API_HTTP_EXCHANGE_H
 #define API_HTTP_EXCHANGE_H
@@ -13,12 +16,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "api/http/fields.h"
 #include "api/http/loop.h"
 #include "base/slice.h"
 
-struct h1;
+#define HTTP_REMOTE_BYTES 64u /* holds any "host:port" with its NUL */
 
-/* A plain HTTP/1.x request for the mux: /health, /version, /metrics ... */
 struct http_request {
     const char *method;
     const char *path;  /* without the query, percent-encoding as it came */
@@ -30,6 +33,8 @@ struct http_request {
     const char *content_type;    /* "" when absent */
     const char *accept_encoding; /* "" when absent */
     bool upgrade; /* HTTP/1.1, and its Connection field has "upgrade": http_upgrade may be the answer */
+    bool too_large;      /* the body exceeded http_config.body_bytes_max and was dropped */
+    struct slice fields; /* all header fields, for http_fields_next */
     const struct h1 *head;       /* private: for http_request_header; may be NULL */
 };
 /* The first value of a field, its name in either case; "" when absent. Borrowed like the request. */
@@ -67,6 +72,9 @@ void http_respond(struct http_exchange *x, int status, const char *content_type,
 void http_exchange_headers(struct http_exchange *x, const char *headers);
 struct loop *http_exchange_loop(struct http_exchange *x);
 bool http_exchange_is_secure(const struct http_exchange *x); /* it came over TLS */
+bool http_exchange_is_local(const struct http_exchange *x);  /* it came from this process */
+/* The client's "host:port"; "" when the client is local or gone. */
+void http_exchange_remote(const struct http_exchange *x, char out[HTTP_REMOTE_BYTES]);
 /* Of the client's verified certificate; "" without one. Borrowed until the handler returns. */
 const char *http_exchange_common_name(const struct http_exchange *x);
 
@@ -77,18 +85,20 @@ void http_stream_send(struct http_exchange *x, struct slice piece); /* copied */
 void http_stream_end(struct http_exchange *x);            /* the exchange is gone afterwards */
 
 /* Instead of a stream of chunks: the connection changes its protocol ("101 Switching Protocols", with
- * `headers`), in `handle` of a request that asked for it. What http_stream_send gets goes out as it is, and
+ * `headers`), as the answer to a request that asked for it. What http_stream_send gets goes out as it is, and
  * what the client sends from now on goes to `piece`, borrowed; http_body_pause holds for it.
  * http_stream_end closes the connection when everything is written. A client that sends nothing at all
  * for CONN_IDLE_MS is closed. */
 void http_upgrade(struct http_exchange *x, const char *headers,
                   void (*piece)(void *arg, struct slice piece), void *arg);
+/* After http_upgrade: the client may stay silent for ever. */
+void http_upgrade_allow_silence(struct http_exchange *x);
 size_t http_stream_queued(const struct http_exchange *x); /* bytes not yet given to the socket */
 /* Call `fn` each time that bytes of the answer have been taken by the kernel. */
 void http_stream_on_written(struct http_exchange *x, void (*fn)(void *arg), void *arg);
 bool http_stream_drained(const struct http_exchange *x); /* nothing waits to be written any more */
-/* Drop the connection and whatever waits on it. The exchange is gone afterwards; `gone` is not
- * called. */
+/* Break the answer off: HTTP/1.x drops the connection, HTTP/2 resets the stream. The exchange is
+ * gone afterwards; `gone` is not called. */
 void http_exchange_kill(struct http_exchange *x);
 /* The handler keeps so many bytes for it by now, of the body or the answer: they count among those
  * that its connection makes us hold (HELD_BYTES), until the exchange is gone. */

@@ -1,10 +1,10 @@
 /* server.h - listeners, and connections dealt out to loops.
  *
  * What        A server owns listening sockets, polled by the first loop, and one hub per loop with
- * that loop's connections. A connection speaks HTTP/2 or HTTP/1.x, decided by its first bytes.
- * Callers     api/grpc (which tools see as grpc_server_*).
- * Thread      bind before serving, on any thread; serve and shutdown on the first loop's; the rest
- * is internal. Lifetime    Destroyed after its loops are.
+ *             that loop's connections. The first bytes decide between HTTP/2 and HTTP/1.x.
+ * Callers     api/grpc (which tools see as grpc_server_*), api/peer, api/kube.
+ * Thread      bind before serving, on any thread; serve and shutdown on the first loop's.
+ * Lifetime    Destroyed after its loops are.
  */
 #ifndef API_HTTP_SERVER_H
 #define API_HTTP_SERVER_H
@@ -16,10 +16,18 @@
 #include "base/err.h"
 
 struct http_config {
-    const struct h2_handler *h2; /* borrowed until destroy; NULL: HTTP/1.x alone is spoken */
+    /* The gRPC route; borrowed until destroy, may be NULL. As in etcd it gets all of HTTP/2 without
+     * TLS. With TLS it gets a connection from that connection's first gRPC call on. */
+    const struct h2_handler *h2;
     void *h2_arg;
     struct http_handler http; /* handle NULL: HTTP/2 alone is spoken */
-    /* How the body of a request is taken; called with http.arg when the head is complete. *in is
+    bool prefer_h2;           /* `http` serves HTTP/2 even without `h2`, and ALPN picks it first */
+    bool any_method;          /* unknown methods reach `http`; otherwise HTTP/1.x answers 405 */
+    uint32_t head_bytes_max;  /* of target and header fields; 0: H1_HEAD_BYTES_MAX */
+    /* `http` gets a request with a longer body as `too_large`. With 0 the transport itself answers
+     * 413, beyond H1_BODY_BYTES_MAX. */
+    uint64_t body_bytes_max;
+    /* How an HTTP/1.x body is taken; called with http.arg when the head is complete. *in is
      * what holds without an answer: gathered, H1_BODY_BYTES_MAX. NULL: that holds for all. */
     void (*begin)(void *arg, const struct http_request *r, struct http_intake *in);
     unsigned connections_max; /* 0: no bound; at it the listeners rest */

@@ -25,6 +25,7 @@ struct tls_config {
     const char *ca_file;  /* who signs clients' certificates; none: whom the system trusts */
     const char *crl_file; /* serial numbers that are refused, DER or PEM; issuer, signature and age are not looked at */
     bool client_auth;     /* a client needs a certificate; a ca_file alone means the same */
+    bool ask_client;      /* instead: accept any certificate or none; see identity.h */
     enum tls_version min, max;
     const char *ciphers; /* of TLS 1.2, from tls_ciphers; none: the usual */
     const char *const *allowed_names; /* common names, or ... */

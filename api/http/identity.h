@@ -1,0 +1,36 @@
+/* identity.h - optional client certificates, verified by the handler.
+ *
+ * What        With tls_config.ask_client the handshake accepts any certificate whose key the
+ *             client holds. The handler then asks whether given authorities have signed it.
+ * Callers     api/kube/auth.
+ * Thread      the exchange's loop.
+ * Cost        A connection keeps each verdict until a certificate of the chain expires.
+ */
+#ifndef API_HTTP_IDENTITY_H
+#define API_HTTP_IDENTITY_H
+
+#include "api/http/exchange.h"
+
+struct http_authorities; /* one CA bundle; immutable */
+
+struct http_identity {
+    const char *common_name;          /* may be "" */
+    const char *const *organizations; /* NULL-terminated */
+    char fingerprint[65];             /* SHA-256 of the certificate in lower-case hexadecimal */
+    struct x509_st *certificate;      /* OpenSSL's X509, for further attributes */
+};
+
+/* Errors: ERR_INVALID, `pem` holds no certificate. */
+MUST_CHECK enum err http_authorities_create(struct slice pem, struct http_authorities **out,
+                                            struct err_ctx *ec);
+void http_authorities_destroy(struct http_authorities **authorities);
+
+/* Verify the client's chain for client authentication at `now_s` since 1970. *out belongs to the
+ * connection: copy from it before control returns to the loop.
+ * Errors: ERR_NOT_FOUND, no certificate or no client any more; ERR_PERM, it is not trusted. */
+MUST_CHECK enum err http_exchange_identity(const struct http_exchange *x,
+                                           const struct http_authorities *authorities,
+                                           int64_t now_s, const struct http_identity **out,
+                                           struct err_ctx *ec);
+
+#endif

@@ -1,0 +1,30 @@
+/* connect.h - subresources that lead to a kubelet, a pod or a service.
+ *
+ * What        pods/log, exec, attach and portforward; the proxy of pods, services and nodes.
+ * Callers     api/kube/serve.
+ * Thread      the server's loop.
+ * Invariants  A stream holds its request but no task. It ends when the HTTP server drains.
+ */
+#ifndef API_KUBE_CONNECT_CONNECT_H
+#define API_KUBE_CONNECT_CONNECT_H
+
+#include "api/kube/request/request.h"
+
+/* Upstream's --kubelet-* flags. Borrowed until destroy; NULL, "" and 0 give the defaults. */
+struct kube_connect_config {
+    const char *ca_file;              /* certificate-authority; none: kubelets are not verified */
+    const char *cert_file, *key_file; /* client-certificate, client-key */
+    const char *const *address_types; /* preferred-address-types */
+    uint16_t port;                    /* for a node that reports none */
+};
+
+/* Errors: a file cannot be read or used. */
+MUST_CHECK enum err kube_connect_create(struct kube_server *server,
+                                        const struct kube_connect_config *config,
+                                        struct kube_connect **out, struct err_ctx *ec);
+void kube_connect_destroy(struct kube_connect **connect);
+
+/* The handler of all these subresources, for every method. */
+struct kube_status *kube_connect_handle(struct kube_request *r);
+
+#endif

@@ -1,0 +1,33 @@
+/* webhook.h - calls to the servers that extend the API.
+ *
+ * What        Turns a clientConfig (a URL or a service, and a caBundle) into an HTTPS call.
+ *             Connections are kept for each CA bundle.
+ * Callers     admission webhooks, conversion webhooks, the aggregator.
+ * Thread      the server's loop, in a task.
+ */
+#ifndef API_KUBE_WEBHOOK_WEBHOOK_H
+#define API_KUBE_WEBHOOK_WEBHOOK_H
+
+#include "api/kube/request/server.h"
+
+#define KUBE_WEBHOOK_ANSWER_BYTES ((size_t)8 << 20) /* beyond twice the request; over: a failure */
+
+struct kube_webhooks;
+
+/* Borrowed until destroy. */
+struct kube_webhooks_config {
+    bool route_to_endpoints; /* --enable-aggregator-routing; otherwise to the cluster IP */
+};
+
+struct kube_webhooks *kube_webhooks_create(struct kube_server *server,
+                                           const struct kube_webhooks_config *config);
+void kube_webhooks_destroy(struct kube_webhooks **webhooks);
+
+/* POST the JSON text `review` and suspend until the answer has come. `client_config` is only read
+ * before the first suspension. Returns NULL and the parsed answer, or the failure in upstream's
+ * words: `Post "https://...": context deadline exceeded`. */
+const char *kube_webhook_call(struct kube_webhooks *webhooks, struct task *task, struct arena *a,
+                              const struct val *client_config, struct slice review,
+                              uint64_t timeout_ms, struct val **answer);
+
+#endif
