@@ -48,6 +48,7 @@ struct kube_server {
     struct kube_connect *connect;
     struct kube_discovery *discovery;
     struct kube_upkeep *upkeep;
+    const struct kube_custom_hooks *custom_hooks; /* see custom.h */
 
     uint64_t random[128]; /* private: drawn from the kernel in one call */
     size_t n_random;      /* private: unused words of `random` */

@@ -1,0 +1,36 @@
+/* custom.h - what a write asks the definition of a custom resource.
+ *
+ * What        The steps of the pipeline that built-in tables cannot answer. The component that
+ *             registers custom resources sets server->custom_hooks, with every hook filled.
+ * Callers     body.c and api/kube/write, for resources whose `custom` is set.
+ * Thread      the server's loop. Only `convert` may suspend.
+ */
+#ifndef API_KUBE_REQUEST_CUSTOM_H
+#define API_KUBE_REQUEST_CUSTOM_H
+
+#include "api/kube/request/request.h"
+
+/* Where a scalable object keeps the fields of its Scale, as paths of val.h. */
+struct kube_scale_paths {
+    const char *spec_replicas, *status_replicas;
+    const char *selector; /* may be NULL */
+};
+
+struct kube_custom_hooks {
+    /* In the place of kube_normalize, with the same results: normalize metadata, and prune unknown
+     * fields and nulls. The result of an apply keeps its nulls, for validation to refuse. */
+    const char *(*normalize)(struct arena *a, const struct kube_resource *resource,
+                             struct val *object, struct val *findings, bool keep_nulls);
+    void (*apply_defaults)(struct arena *a, const struct kube_resource *resource,
+                           struct val *object);
+    /* For kube_prepare and kube_validate. They also check `kind` and `apiVersion`. */
+    const struct kube_rules *(*rules)(const struct kube_resource *resource);
+    struct kube_scale_paths (*scale_paths)(const struct kube_resource *resource);
+    /* Whether the definition is being deleted, so that nothing may be created. */
+    bool (*terminating)(const struct kube_resource *resource);
+    /* Convert `object` in place from its apiVersion to that of `to`. */
+    struct kube_status *(*convert)(struct kube_request *r, const struct kube_resource *to,
+                                   struct val *object);
+};
+
+#endif
