@@ -61,6 +61,7 @@ struct kube_request {
     struct val *warnings;    /* list of strings; may be NULL */
     struct val *annotations; /* map of strings; may be NULL */
     const char *reply_lines; /* further "Name: value\r\n" lines */
+    const char *created_name; /* the name in the body of a create; may be NULL */
     bool audit_bodies;       /* the audit policy wants the next two; they live in the arena */
     struct slice request_json, reply_json;
 

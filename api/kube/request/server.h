@@ -18,6 +18,8 @@
 #define KUBE_VERSION_MAJOR "1"
 #define KUBE_VERSION_MINOR "36"
 #define KUBE_VERSION "v1.36.3" /* the upstream release whose API is served */
+#define KUBE_VERSION_PREVIOUS_MINOR "35"
+#define KUBE_BUILD_VERSION KUBE_VERSION "+pintle." PINTLE_VERSION
 #define KUBE_UID_BYTES 37u     /* with the NUL */
 
 struct kube_settings {
