@@ -113,7 +113,7 @@ static struct jsonpath *parse_filter(struct parser *p)
     };
     struct jsonpath *step = new_step(p, STEP_FILTER);
     step->left = parse_operand(p);
-    for (size_t i = 0; i < COUNT_OF(comparisons) && step->accepted == 0; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(comparisons) && step->accepted == 0; i++) {
         if (take(p, comparisons[i].token)) {
             step->accepted = comparisons[i].accepted;
             step->right = parse_operand(p);

@@ -119,7 +119,7 @@ static bool read_time(struct reader *r, enum timestamp_form form, int64_t *time_
 {
     struct civil_time t = {0};
     int *const parts[] = {&t.year, &t.month, &t.day, &t.hour, &t.minute, &t.second};
-    for (size_t i = 0; i < COUNT_OF(units); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(units); i++) {
         if (!read_unit(r, &units[i], parts[i])) {
             return false;
         }
@@ -184,7 +184,7 @@ size_t timestamp_format(int64_t time_us, enum timestamp_form form, char out[TIME
     struct civil_time t = civil_from_seconds(floor_div(time_us, TIMESTAMP_SECOND));
     const int parts[] = {t.year, t.month, t.day, t.hour, t.minute, t.second};
     char *end = out;
-    for (size_t i = 0; i < COUNT_OF(units); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(units); i++) {
         if (i > 0) {
             *end++ = units[i].before[0];
         }

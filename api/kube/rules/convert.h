@@ -14,4 +14,7 @@
  * versions such as "autoscaling/v2". Between any other two versions only apiVersion changes. */
 void kube_convert(struct arena *a, struct val *object, const char *from, const char *to);
 
+/* Remove the annotations that only the autoscaling/v1 form of an autoscaler may have. */
+void kube_drop_conversion_annotations(struct val *autoscaler);
+
 #endif

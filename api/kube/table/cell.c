@@ -1,0 +1,126 @@
+/* cell.c - the formats that the columns of several kinds share. */
+#include "api/kube/object/json.h"
+#include "api/kube/object/selector.h"
+#include "api/kube/table/column.h"
+
+struct val *cell_number(const struct cell *c)
+{
+    return val_new_int(c->arena,
+                       val_is(c->v, VAL_INT) ? c->v->integer : (int64_t)val_count(c->v, ""));
+}
+
+struct val *cell_bool(const struct cell *c)
+{
+    return val_new_bool(c->arena, val_bool(c->v, ""));
+}
+
+const char *cell_scalar(const struct cell *c)
+{
+    return cell_text_of(c->arena, c->v);
+}
+
+const char *cell_age(const struct cell *c)
+{
+    return c->v != NULL ? timestamp_age(c->arena, timestamp_at(c->v, ""), c->now_us) : "";
+}
+
+const char *cell_list(const struct cell *c)
+{
+    return cell_join(c->arena, c->v, c->column->argument != NULL ? c->column->argument : "", ",");
+}
+
+const char *cell_labels(const struct cell *c)
+{
+    struct val *pairs = val_new_list(c->arena);
+    VAL_EACH (label, c->v) {
+        val_push(pairs, val_new_str(c->arena,
+                                    str_printf(c->arena, "%s=%s", label->key, val_str(label, ""))));
+    }
+    return cell_first_of(cell_join_set(c->arena, pairs), NONE);
+}
+
+const char *cell_selector(const struct cell *c)
+{
+    struct selector selector;
+    if (selector_from_object(c->arena, c->v, &selector) != NULL) {
+        return "<error>";
+    }
+    return cell_first_of(selector_text(c->arena, &selector), NONE);
+}
+
+const char *cell_reference(const struct cell *c)
+{
+    const char **parts = str_split(c->arena, c->column->argument, ',');
+    for (const char **part = parts; *part != NULL; part++) {
+        *part = val_str(c->v, *part);
+    }
+    return c->v != NULL ? str_join(c->arena, parts, "/") : "";
+}
+
+const char *cell_class_name(const struct cell *c)
+{
+    const char *name = val_str(c->object, "metadata.name");
+    for (const char **key = str_split(c->arena, c->column->argument, ','); *key != NULL; key++) {
+        if (val_str_is(val_get(val_at(c->object, "metadata.annotations"), *key), "", "true")) {
+            return str_printf(c->arena, "%s (default)", name);
+        }
+    }
+    return name;
+}
+
+const char *cell_text_of(struct arena *a, const struct val *scalar)
+{
+    return scalar == NULL || scalar->type == VAL_STRING ? val_str(scalar, "")
+                                                        : kube_json_text(a, scalar);
+}
+
+const char *cell_first_of(const char *text, const char *fallback)
+{
+    return *text != '\0' ? text : fallback;
+}
+
+const char *cell_join(struct arena *a, const struct val *list, const char *path,
+                      const char *separator)
+{
+    struct bytes text = {0};
+    VAL_EACH (element, list) {
+        bytes_printf(&text, "%s%s", val_str(element, path), element->next != NULL ? separator : "");
+    }
+    return str_take_bytes(a, &text);
+}
+
+const char *cell_join_set(struct arena *a, struct val *strings)
+{
+    val_sort_strings(strings);
+    struct bytes text = {0};
+    const char *previous = "";
+    VAL_EACH (element, strings) {
+        if (!str_eq(element->string, previous)) {
+            bytes_printf(&text, "%s%s", text.len > 0 ? "," : "", element->string);
+        }
+        previous = element->string;
+    }
+    return str_take_bytes(a, &text);
+}
+
+const char *cell_join_some(struct arena *a, const struct val *shown, const char *separator,
+                           size_t n_all)
+{
+    const char *text = cell_join(a, shown, "", separator);
+    return n_all > shown->len ? str_printf(a, "%s + %zu more...", text, n_all - shown->len) : text;
+}
+
+const struct val *cell_condition(const struct cell *c, const char *type)
+{
+    return val_find(val_at(c->object, "status.conditions"), "type", type);
+}
+
+bool cell_condition_holds(const struct cell *c, const char *type)
+{
+    return val_str_is(cell_condition(c, type), "status", "True");
+}
+
+bool cell_is_deleted(const struct cell *c)
+{
+    return val_has(c->object, "metadata.deletionTimestamp");
+}

@@ -1,0 +1,223 @@
+/* cluster.c - the tables of access control, admission, flow control, devices and classes. */
+#include "api/kube/table/column.h"
+
+#define ADMISSION "admissionregistration.k8s.io"
+#define FLOW_CONTROL "flowcontrol.apiserver.k8s.io"
+#define PRECEDENCE_CELL 2u
+
+static const char *subjects(const struct cell *c)
+{
+    const char *kind = c->column->argument;
+    bool account = str_eq(kind, "ServiceAccount");
+    struct bytes text = {0};
+    VAL_EACH (subject, c->v) {
+        if (val_str_is(subject, "kind", kind)) {
+            bytes_printf(&text, "%s%s%s%s", text.len > 0 ? ", " : "",
+                         account ? val_str(subject, "namespace") : "", account ? "/" : "",
+                         val_str(subject, "name"));
+        }
+    }
+    return str_take_bytes(c->arena, &text);
+}
+
+static const struct column role_bindings[] = {
+    NAME_COLUMN,
+    {"Role", "roleRef", .text = cell_reference, .argument = "kind,name"},
+    AGE_COLUMN,
+    {"Users", "subjects", .text = subjects, .argument = "User", WIDE},
+    {"Groups", "subjects", .text = subjects, .argument = "Group", WIDE},
+    {"ServiceAccounts", "subjects", .text = subjects, .argument = "ServiceAccount", WIDE},
+    {0},
+};
+
+static const char *requested_duration(const struct cell *c)
+{
+    return c->v != NULL ? timestamp_duration(c->arena, val_int(c->v, "") * TIMESTAMP_SECOND) : NONE;
+}
+
+static const char *signing_state(const struct cell *c)
+{
+    const char *undenied = cell_condition(c, "Approved") != NULL ? "Approved" : "Pending";
+    return str_printf(c->arena, "%s%s%s", cell_condition(c, "Denied") != NULL ? "Denied" : undenied,
+                      cell_condition(c, "Failed") != NULL ? ",Failed" : "",
+                      *val_str(c->v, "certificate") != '\0' ? ",Issued" : "");
+}
+
+static const struct column signing_requests[] = {
+    NAME_COLUMN,
+    AGE_COLUMN,
+    {"SignerName", "spec.signerName", .empty = NONE},
+    {"Requestor", .path = "spec.username"},
+    {"RequestedDuration", "spec.expirationSeconds", .text = requested_duration},
+    {"Condition", "status", .text = signing_state},
+    {0},
+};
+
+static const char *availability(const struct cell *c)
+{
+    const struct val *condition = cell_condition(c, "Available");
+    const char *status = val_str(condition, "status");
+    if (str_eq(status, "True") || !val_has(condition, "reason")) {
+        return status;
+    }
+    return str_printf(c->arena, "%s (%s)", status, val_str(condition, "reason"));
+}
+
+static const struct column api_services[] = {
+    NAME_COLUMN,
+    {"Service", "spec.service", .text = cell_reference, .argument = "namespace,name",
+     .empty = "Local"},
+    {"Available", "status.conditions", .text = availability, .empty = "Unknown"},
+    AGE_COLUMN,
+    {0},
+};
+
+static const struct column webhooks[] = {
+    NAME_COLUMN,
+    {"Webhooks", "webhooks", INTEGER},
+    AGE_COLUMN,
+    {0},
+};
+
+static const struct column validating_policies[] = {
+    NAME_COLUMN,
+    {"Validations", "spec.validations", INTEGER},
+    {"ParamKind", "spec.paramKind", .text = cell_reference, .argument = "apiVersion,kind",
+     .empty = UNSET},
+    AGE_COLUMN,
+    {0},
+};
+
+static const struct column mutating_policies[] = {
+    NAME_COLUMN,
+    {"Mutations", "spec.mutations", INTEGER},
+    {"ParamKind", "spec.paramKind", .text = cell_reference, .argument = "apiVersion,kind",
+     .empty = UNSET},
+    AGE_COLUMN,
+    {0},
+};
+
+/* Upstream shows a selector as a Go literal. This shows the selector's text. */
+static const char *parameter(const struct cell *c)
+{
+    if (val_has(c->v, "name")) {
+        return str_printf(c->arena, "%s/%s", cell_first_of(val_str(c->v, "namespace"), "*"),
+                          val_str(c->v, "name"));
+    }
+    struct cell selector = {.arena = c->arena, .v = val_at(c->v, "selector")};
+    return selector.v != NULL ? cell_selector(&selector) : UNSET;
+}
+
+static const struct column policy_bindings[] = {
+    NAME_COLUMN,
+    {"PolicyName", .path = "spec.policyName"},
+    {"ParamRef", "spec.paramRef", .text = parameter},
+    AGE_COLUMN,
+    {0},
+};
+
+static const char *dangling(const struct cell *c)
+{
+    return val_str(cell_condition(c, "Dangling"), "status");
+}
+
+static const struct column flow_schemas[] = {
+    NAME_COLUMN,
+    {"PriorityLevel", .path = "spec.priorityLevelConfiguration.name"},
+    [PRECEDENCE_CELL] = {"MatchingPrecedence", "spec.matchingPrecedence", .value = cell_number},
+    {"DistinguisherMethod", "spec.distinguisherMethod.type", .empty = NONE},
+    AGE_COLUMN,
+    {"MissingPL", "status.conditions", .text = dangling, .empty = "?"},
+    {0},
+};
+
+static int by_precedence(const struct val *x, const struct val *y)
+{
+    int64_t left = val_int(val_index(val_at(x, "cells"), PRECEDENCE_CELL), "");
+    int64_t right = val_int(val_index(val_at(y, "cells"), PRECEDENCE_CELL), "");
+    return (left > right) - (left < right);
+}
+
+static const struct column priority_levels[] = {
+    NAME_COLUMN,
+    {"Type", .path = "spec.type"},
+    {"NominalConcurrencyShares", "spec.limited.nominalConcurrencyShares", .empty = NONE},
+    {"Queues", "spec.limited.limitResponse.queuing.queues", .empty = NONE},
+    {"HandSize", "spec.limited.limitResponse.queuing.handSize", .empty = NONE},
+    {"QueueLengthLimit", "spec.limited.limitResponse.queuing.queueLengthLimit", .empty = NONE},
+    AGE_COLUMN,
+    {0},
+};
+
+static const char *claim_state(const struct cell *c)
+{
+    if (!val_has(c->v, "allocation")) {
+        return cell_is_deleted(c) ? "deleted" : "pending";
+    }
+    return str_printf(c->arena, "%sallocated%s", cell_is_deleted(c) ? "deleted," : "",
+                      val_count(c->v, "reservedFor") > 0 ? ",reserved" : "");
+}
+
+static const struct column device_claims[] = {
+    NAME_COLUMN,
+    {"State", "status", .text = claim_state},
+    AGE_COLUMN,
+    {0},
+};
+
+static const struct column device_slices[] = {
+    NAME_COLUMN,
+    {"Node", .path = "spec.nodeName"},
+    {"Driver", .path = "spec.driver"},
+    {"Pool", .path = "spec.pool.name"},
+    AGE_COLUMN,
+    {0},
+};
+
+static const struct column priority_classes[] = {
+    NAME_COLUMN,
+    {"Value", "value", INTEGER},
+    {"Global-Default", "globalDefault", BOOLEAN},
+    AGE_COLUMN,
+    {"PreemptionPolicy", .path = "preemptionPolicy"},
+    {0},
+};
+
+static const struct column leases[] = {
+    NAME_COLUMN,
+    {"Holder", .path = "spec.holderIdentity"},
+    AGE_COLUMN,
+    {0},
+};
+
+static const struct column runtime_classes[] = {
+    NAME_COLUMN,
+    {"Handler", .path = "handler"},
+    AGE_COLUMN,
+    {0},
+};
+
+static const struct column name_and_age[] = {NAME_COLUMN, AGE_COLUMN, {0}};
+
+const struct kube_table kube_cluster_tables[] = {
+    {"rbac.authorization.k8s.io", "RoleBinding", .columns = role_bindings},
+    {"rbac.authorization.k8s.io", "ClusterRoleBinding", .columns = role_bindings},
+    {"certificates.k8s.io", "CertificateSigningRequest", .columns = signing_requests},
+    {"apiregistration.k8s.io", "APIService", .columns = api_services},
+    {ADMISSION, "MutatingWebhookConfiguration", .columns = webhooks},
+    {ADMISSION, "ValidatingWebhookConfiguration", .columns = webhooks},
+    {ADMISSION, "MutatingAdmissionPolicy", .columns = mutating_policies},
+    {ADMISSION, "ValidatingAdmissionPolicy", .columns = validating_policies},
+    {ADMISSION, "MutatingAdmissionPolicyBinding", .columns = policy_bindings},
+    {ADMISSION, "ValidatingAdmissionPolicyBinding", .columns = policy_bindings},
+    {FLOW_CONTROL, "FlowSchema", .columns = flow_schemas, .compare_rows = by_precedence},
+    {FLOW_CONTROL, "PriorityLevelConfiguration", .columns = priority_levels},
+    {"resource.k8s.io", "DeviceClass", .columns = name_and_age},
+    {"resource.k8s.io", "ResourceClaim", .columns = device_claims},
+    {"resource.k8s.io", "ResourceClaimTemplate", .columns = name_and_age},
+    {"resource.k8s.io", "ResourceSlice", .columns = device_slices},
+    {"scheduling.k8s.io", "PriorityClass", .columns = priority_classes},
+    {"coordination.k8s.io", "Lease", .columns = leases},
+    {"node.k8s.io", "RuntimeClass", .columns = runtime_classes},
+    {0},
+};
