@@ -52,13 +52,13 @@ static struct slice take_digits(struct slice *rest)
 
 static const char *read_suffix(struct slice suffix, struct spelling *s)
 {
-    for (size_t i = 0; i < COUNT_OF(decimal_suffixes); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(decimal_suffixes); i++) {
         if (slice_eq(suffix, slice_str(decimal_suffixes[i]))) {
             s->power = EXPONENT_MIN + 3 * (int64_t)i;
             return NULL;
         }
     }
-    for (size_t i = 1; i < COUNT_OF(binary_suffixes); i++) {
+    for (size_t i = 1; i < ARRAY_LEN(binary_suffixes); i++) {
         if (slice_eq(suffix, slice_str(binary_suffixes[i]))) {
             s->format = QUANTITY_BINARY;
             s->power = (int64_t)i;
@@ -241,7 +241,7 @@ const char *quantity_text(struct arena *a, struct quantity q)
     if (q.format == QUANTITY_BINARY && quantity_is_whole(q) && whole.exponent == 0 &&
         magnitude(whole) >= 1024) {
         size_t power = 0;
-        for (; whole.digits % 1024 == 0 && power + 1 < COUNT_OF(binary_suffixes); power++) {
+        for (; whole.digits % 1024 == 0 && power + 1 < ARRAY_LEN(binary_suffixes); power++) {
             whole.digits /= 1024;
         }
         return print(a, whole, 0, binary_suffixes[power]);
@@ -254,7 +254,7 @@ const char *quantity_text(struct arena *a, struct quantity q)
     size_t suffix = (size_t)((exponent - EXPONENT_MIN) / 3);
     exponent -= n_zeros;
     /* Beyond the last suffix upstream prints none, which turns 1000E into 1. */
-    if (suffix >= COUNT_OF(decimal_suffixes) || (q.format == QUANTITY_EXPONENT && exponent != 0)) {
+    if (suffix >= ARRAY_LEN(decimal_suffixes) || (q.format == QUANTITY_EXPONENT && exponent != 0)) {
         return print(a, q, n_zeros, str_printf(a, "e%lld", (long long)exponent));
     }
     return print(a, q, n_zeros, decimal_suffixes[suffix]);

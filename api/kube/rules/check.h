@@ -57,11 +57,26 @@ typedef void check_fn(const struct check *c);
 void check_optional(const struct check *c, const char *path, check_fn *fn);
 void check_all(const struct check *c, const char *path, check_fn *fn);
 
+/* Run `fn`, but in an update report only the faults that the stored value does not have too.
+ * This keeps objects changeable that were stored under older, looser rules. */
+void check_new_faults(const struct check *c, check_fn *fn);
+
 /* "spec.containers[0].name" */
 const char *check_path(const struct check *c, const char *path);
 bool check_is_update(const struct check *c);
 /* Whether this is an update that changes the value. */
 bool check_changed(const struct check *c, const char *path);
+/* Whether two values of a built-in type mean the same: 1Gi equals 1024Mi, and an empty list or
+ * map equals none. With a NULL or custom `type` this is val_equal. */
+bool check_same(struct arena *a, const struct kube_type *type, const struct val *x,
+                const struct val *y);
+/* The first difference between `old` and `v`, both of the cursor's type; NULL for none. */
+const char *check_difference(const struct check *c, const struct val *old, const struct val *v);
+/* The type at `path`; NULL when the path is not in a built-in schema. */
+const struct kube_type *check_type(const struct check *c, const char *path);
+/* The value at `path` as upstream shows it: a struct has all its fields, under their Go names. */
+const char *check_show_at(const struct check *c, const char *path);
+const char *check_show_typed(struct arena *a, const struct kube_type *type, const struct val *v);
 /* A value as causes show it: a quoted string, or JSON. NULL is shown as "". */
 const char *check_show(struct arena *a, const struct val *v);
 
@@ -106,7 +121,7 @@ void check_warn(const struct check *c, const char *path, const char *fmt, ...) P
 
 /* Present, and neither an empty string nor an empty list. */
 bool check_required(const struct check *c, const char *path);
-/* Absent; else Forbidden with `detail`. */
+/* Absent or an empty list; else Forbidden with `detail`. */
 bool check_absent(const struct check *c, const char *path, const char *detail);
 
 /* The _optional forms accept an absent value. The _required forms start with check_required. */
@@ -120,7 +135,15 @@ bool check_name_required(const struct check *c, const char *path, enum name_form
 bool check_text(const struct check *c, const char *path, struct slice text,
                 enum name_format format);
 
+bool check_text_caseless(const struct check *c, const char *path, struct slice text,
+                         enum name_format format);
+bool check_faults(const struct check *c, const char *path, struct slice text,
+                  struct name_faults faults);
+
+/* Invalid with `detail`, unless the condition holds. */
+bool check_that(const struct check *c, const char *path, bool holds, const char *detail);
 bool check_nonnegative(const struct check *c, const char *path); /* an integer or a quantity */
+bool check_positive(const struct check *c, const char *path);
 /* "must be between 1 and 5, inclusive" */
 bool check_range(const struct check *c, const char *path, int64_t min, int64_t max);
 bool check_port(const struct check *c, const char *path); /* a number, or the name of a port */
@@ -148,6 +171,11 @@ void check_warn_cidr(const struct check *c, const char *path);
 void check_labels(const struct check *c);
 void check_annotations(const struct check *c);
 void check_label_selector(const struct check *c);
+/* Operator and key of a selector's requirement. Node selectors also allow Gt and Lt. */
+void check_requirement(const struct check *c, bool of_nodes);
+void check_label_value(const struct check *c);
+/* A finalizer of a built-in kind has a domain, or is one of the standard ones. */
+void check_finalizer_domain(const struct check *c);
 void check_conditions(const struct check *c);
 /* ObjectMeta, as a create and as an update check it. */
 void check_metadata(const struct check *c, bool namespaced, enum name_format name);

@@ -11,12 +11,12 @@
 
 #include "api/kube/object/names.h"
 #include "api/kube/object/status.h"
+#include "api/kube/schema/resource.h"
 
-#define KUBE_WARNINGS_MAX 256u /* of one write; further ones are dropped */
+#define KUBE_WARNINGS_MAX 256u         /* of one write; further ones are dropped */
+#define KUBE_WARNINGS_BYTES_MAX 65536u /* of their text; likewise */
 
 struct check;
-struct kube_resource;
-struct kube_type;
 
 /* One create or update. Zero-initialise, then fill the inputs. */
 struct kube_change {
@@ -32,6 +32,7 @@ struct kube_change {
     /* Outputs. */
     struct kube_causes causes;
     struct val *warnings; /* list of strings, or NULL */
+    size_t warning_bytes;
 };
 
 /* The rules of one kind. Every hook is optional and serves creates and updates: `old` is NULL for
@@ -50,27 +51,44 @@ struct kube_rules {
     void (*validate_subresource)(const struct check *c);
     /* How often upstream repeats the metadata checks of an update in the kind's own validation. */
     enum {
-        META_BOTH_AGAIN,   /* those of a create, then those of an update */
+        META_BOTH_AGAIN,   /* those of an update and those of a create */
         META_UPDATE_AGAIN, /* only those of an update */
         META_CREATE_AGAIN, /* only those of a create */
-        META_ONCE,         /* none, and a create checks only the name as a path segment */
+        META_ONCE,         /* none, and the name is any path segment */
     } metadata;
     const void *context; /* for hooks that are made at run time */
 };
 
-/* One default of a type, wherever the type occurs. The rows of a type stand together and apply
- * in order, before those of the value's members. A member that is a struct without a pointer
- * gets its defaults even when it is absent. */
+/* One default of a type, wherever the type occurs. The rows of a type apply in order, before those
+ * of its members. A struct without a pointer gets its defaults even when it is absent. */
 struct kube_default {
-    const char *type;  /* "core.v1.Container" */
     const char *field; /* set when absent; NULL with `apply` */
     const char *value; /* "true", "false", "{}", a whole number, or else the string itself */
     void (*apply)(struct arena *a, struct val *v);
 };
 
-/* The tables of rules/core and rules/groups. Each ends with a row of zeros. */
+/* KUBE_DEFAULTS(core_v1_Secret, DEFAULT("type", "Opaque"), DEFAULT_BY(merge_string_data)) */
+#define KUBE_DEFAULTS(type, ...)                                                                   \
+    [KUBE_TYPE_##type] = (const struct kube_default[])                                             \
+    {                                                                                              \
+        __VA_ARGS__,                                                                               \
+        {                                                                                          \
+            0                                                                                      \
+        }                                                                                          \
+    }
+#define DEFAULT(field, value)                                                                      \
+    {                                                                                              \
+        field, value, NULL                                                                         \
+    }
+#define DEFAULT_BY(function)                                                                       \
+    {                                                                                              \
+        NULL, NULL, function                                                                       \
+    }
+
+/* The tables of rules/core and rules/groups. Lists of rows end with a row of zeros. */
 extern const struct kube_rules kube_core_rules[], kube_group_rules[];
-extern const struct kube_default kube_core_defaults[], kube_group_defaults[];
+extern const struct kube_default *const kube_core_defaults[KUBE_TYPE_COUNT];
+extern const struct kube_default *const kube_group_defaults[KUBE_TYPE_COUNT];
 
 /* The row of a built-in resource, or a row without hooks. */
 const struct kube_rules *kube_rules_find(const struct kube_resource *resource);
@@ -79,7 +97,7 @@ const struct kube_rules *kube_rules_find(const struct kube_resource *resource);
 void kube_apply_defaults(struct arena *a, const struct kube_type *type, struct val *object);
 
 /* Restore or reset what the client may not choose: the status, everything outside a subresource,
- * fields of disabled features, and metadata.generation.
+ * and metadata.generation.
  * Before a create, the caller sets name, namespace, uid and creationTimestamp.
  * An update gets uid (if absent), creationTimestamp and the deletion fields from `old`. */
 void kube_prepare(struct kube_change *change);
@@ -88,7 +106,12 @@ void kube_prepare(struct kube_change *change);
  * An update must have a resourceVersion by now. */
 struct kube_status *kube_validate(struct kube_change *change);
 
-/* Add one warning. */
+/* For hooks: put the stored value back at `path`. It shares its strings with `old`. */
+void kube_change_keep(struct kube_change *change, const char *path);
+/* For hooks: undo the client's changes to labels, annotations, finalizers and owners. */
+void kube_change_keep_metadata(struct kube_change *change);
+/* Add one warning, if there is room for it. */
+bool kube_change_can_warn(const struct kube_change *change);
 void kube_change_warn(struct kube_change *change, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
 #endif
