@@ -18,5 +18,7 @@
 #define KUBE_ALIAS_BYTES_MAX (3u << 20)
 /* Unknown and duplicate fields that one request reports, as upstream; the rest is dropped. */
 #define KUBE_FINDINGS_MAX 100u
+/* Levels that JSON and YAML output is indented by. Deeper values get no more spaces. */
+#define KUBE_INDENT_MAX 48u
 
 #endif

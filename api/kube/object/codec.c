@@ -1,0 +1,52 @@
+/* codec.c - walks of a tree that several codecs need. */
+#include "api/kube/object/codec_internal.h"
+
+#include "base/mem.h"
+
+bool codec_is_zero(const struct val *v, const struct kube_field *field)
+{
+    enum kube_shape shape = field->type->shape;
+    if (v->type == VAL_NULL || field->pointer || shape == KUBE_RAW) {
+        return v->type == VAL_NULL;
+    }
+    if (v->type == VAL_STRING) {
+        return shape == KUBE_QUANTITY ? str_eq(v->string, "0")
+                                      : v->len == 0 && shape != KUBE_INT_OR_STRING;
+    }
+    return (v->type == VAL_INT && v->integer == 0) || (v->type == VAL_BOOL && !v->boolean) ||
+           (shape == KUBE_STRUCT && v->len == 0);
+}
+
+uint64_t codec_fields(const struct val *v, const struct kube_type *type,
+                      struct val *members[KUBE_FIELDS_MAX])
+{
+    uint64_t present = 0;
+    VAL_EACH (member, v) {
+        const struct kube_field *field = kube_field_find(type, val_key(member));
+        if (field != NULL) {
+            members[field - type->fields] = member;
+            present |= UINT64_C(1) << (field - type->fields);
+        }
+    }
+    return present;
+}
+
+const struct val *codec_sorted(const struct val *map, struct val **copies)
+{
+    const struct val *at = val_first(map);
+    while (at != NULL && at->next != NULL && slice_cmp(val_key(at), val_key(at->next)) <= 0) {
+        at = at->next;
+    }
+    if (at == NULL || at->next == NULL) {
+        return val_first(map);
+    }
+    struct val sorted = {.type = VAL_MAP, .first = NULL, .last = NULL};
+    struct val *copy = *copies = xalloc(map->len * sizeof(*copy));
+    VAL_EACH (member, map) {
+        *copy = *member;
+        copy->next = NULL;
+        val_push(&sorted, copy++);
+    }
+    val_sort_keys(&sorted);
+    return sorted.first;
+}

@@ -1,0 +1,108 @@
+/* codec_internal.h - what the files of the JSON and protobuf codecs share.
+ *
+ * What        Searching eight bytes at a time, appending without a call, and walking a tree in the
+ *             order of the wire.
+ * Callers     json_*.c, protobuf_*.c, yaml_*.c, normalize.c, scan.c.
+ * Thread      values.
+ */
+#ifndef API_KUBE_OBJECT_CODEC_INTERNAL_H
+#define API_KUBE_OBJECT_CODEC_INTERNAL_H
+
+#include <endian.h>
+
+#include "api/kube/object/val.h"
+#include "api/kube/schema/schema.h"
+
+#define WORD_BYTES 8
+#define WORD_ONES UINT64_C(0x0101010101010101)
+#define WORD_HIGH_BITS UINT64_C(0x8080808080808080)
+
+static inline uint64_t word_load(const uint8_t *at)
+{
+    uint64_t word;
+    memcpy(&word, at, sizeof(word));
+    return le64toh(word);
+}
+
+/* These two mark matching bytes with their high bit. Only the first mark is exact. */
+static inline uint64_t word_below(uint64_t word, uint8_t limit)
+{
+    return (word - WORD_ONES * limit) & ~word & WORD_HIGH_BITS;
+}
+
+static inline uint64_t word_equal(uint64_t word, uint8_t byte)
+{
+    return word_below(word ^ (WORD_ONES * byte), 1);
+}
+
+/* Marks the bytes that are not plain ASCII inside a JSON string. */
+static inline uint64_t word_special(uint64_t word)
+{
+    return word_equal(word, '"') | word_equal(word, '\\') | word_below(word, ' ') |
+           (word & WORD_HIGH_BITS);
+}
+
+static inline size_t word_first_mark(uint64_t marks)
+{
+    return (size_t)__builtin_ctzll(marks) / 8;
+}
+
+/* bytes_reserve for n > 0, with the common case inline. */
+static inline uint8_t *codec_room(struct bytes *out, size_t n)
+{
+    return out->cap - out->len >= n && out->data != NULL ? out->data + out->len
+                                                         : bytes_reserve(out, n);
+}
+
+static inline void codec_put(struct bytes *out, char c)
+{
+    *codec_room(out, 1) = (uint8_t)c;
+    out->len++;
+}
+
+/* Behind the closing quote of the string that starts at `at`; NULL when there is none.
+ * Sets *escaped if the string holds an escape. */
+static inline const uint8_t *codec_string_end(const uint8_t *at, const uint8_t *end, bool *escaped)
+{
+    at++;
+    while (at < end) {
+        if (end - at >= WORD_BYTES) {
+            uint64_t word = word_load(at);
+            uint64_t marks = word_equal(word, '"') | word_equal(word, '\\');
+            if (marks == 0) {
+                at += WORD_BYTES;
+                continue;
+            }
+            at += word_first_mark(marks);
+        }
+        uint8_t c = *at++;
+        if (c == '"') {
+            return at;
+        }
+        if (c == '\\' && at < end) {
+            *escaped = true;
+            at++;
+        }
+    }
+    return NULL;
+}
+
+/* Skip white space, commas and colons. */
+static inline const uint8_t *codec_skip_separators(const uint8_t *at, const uint8_t *end)
+{
+    while (at < end && (*at <= ' ' || *at == ',' || *at == ':')) {
+        at++;
+    }
+    return at;
+}
+
+/* Does the field's value mean the same as its absence? */
+bool codec_is_zero(const struct val *v, const struct kube_field *field);
+/* Set members[i] for each field i that `v` has, and return the mask of these fields. */
+uint64_t codec_fields(const struct val *v, const struct kube_type *type,
+                      struct val *members[KUBE_FIELDS_MAX]);
+/* The first member of `map` in the order of keys. If that took sorting, the members are copies in
+ * *copies, which the caller frees. */
+const struct val *codec_sorted(const struct val *map, struct val **copies);
+
+#endif

@@ -1,0 +1,342 @@
+/* json_read.c - the JSON parser.
+ *
+ * The text is copied into the arena once, with NULs behind it, so no step checks for the end.
+ * A string stays in that copy: its closing quote becomes its NUL. Only a string with escapes or
+ * invalid UTF-8 is decoded into memory of its own.
+ */
+#include "api/kube/object/json.h"
+
+#include <ctype.h>
+#include <math.h>
+#include <stdlib.h>
+
+#include "api/kube/object/codec_internal.h"
+#include "api/kube/object/limits.h"
+#include "api/kube/object/normalize.h"
+#include "base/utf8.h"
+
+#define VALUES_PER_BLOCK 16u
+#define REPLACEMENT_CHARACTER 0xFFFDu
+
+struct parser {
+    struct arena *arena;
+    uint8_t *at, *end;
+    struct val *spare, *spare_end; /* zeroed values that are not in use yet */
+    size_t values_left;
+    unsigned depth_left;
+    struct bytes scratch;
+    const char *error;
+};
+
+static bool unexpected(struct parser *p, const char *context)
+{
+    uint8_t c = *p->at;
+    if (p->at >= p->end) {
+        p->error = "unexpected end of JSON input";
+        return false;
+    }
+    bytes_reset(&p->scratch);
+    utf8_add(&p->scratch, c);
+    const char *quoted = c == '"'    ? "'\"'"
+                         : c == '\'' ? "'\\''"
+                                     : str_quote_slice(p->arena, bytes_slice(&p->scratch));
+    p->error = str_printf(p->arena, "invalid character '%.*s' %s", (int)strlen(quoted) - 2,
+                          quoted + 1, context);
+    return false;
+}
+
+/* The next byte that is not white space. */
+static inline uint8_t peek(struct parser *p)
+{
+    uint8_t *at = p->at;
+    while (*at <= ' ' && (*at == ' ' || *at == '\n' || *at == '\t' || *at == '\r')) {
+        at++;
+    }
+    p->at = at;
+    return *at;
+}
+
+static inline struct val *new_value(struct parser *p)
+{
+    if (p->spare == p->spare_end) {
+        p->spare = kube_calloc(p->arena, VALUES_PER_BLOCK, sizeof(struct val));
+        p->spare_end = p->spare + VALUES_PER_BLOCK;
+    }
+    return p->spare++;
+}
+
+/* The first quote, backslash, control character or invalid byte. */
+static inline uint8_t *skip_plain(uint8_t *at)
+{
+    for (;;) {
+        uint64_t marks = word_special(word_load(at));
+        if (marks == 0) {
+            at += WORD_BYTES;
+            continue;
+        }
+        at += word_first_mark(marks);
+        uint32_t code;
+        size_t len = *at < 0x80 ? 0 : utf8_first(slice_of(at, 4), &code);
+        if (len == 0) {
+            return at;
+        }
+        at += len;
+    }
+}
+
+/* Read up to four hexadecimal digits and return how many there are. */
+static size_t read_hex(const uint8_t *at, uint32_t *code)
+{
+    size_t n = 0;
+    for (*code = 0; n < 4 && isxdigit(at[n]); n++) {
+        *code = *code * 16 + (at[n] & 15u) + (at[n] > '9' ? 9u : 0u);
+    }
+    return n;
+}
+
+/* `p->at` is behind the backslash. */
+static bool parse_escape(struct parser *p, uint32_t *code)
+{
+    static const char plain[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
+                                    ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t'};
+    if (plain[*p->at] != 0) {
+        *code = (uint8_t)plain[*p->at++];
+        return true;
+    }
+    if (*p->at != 'u') {
+        return unexpected(p, "in string escape code");
+    }
+    size_t digits = read_hex(p->at + 1, code);
+    p->at += 1 + digits;
+    if (digits < 4) {
+        return unexpected(p, "in \\u hexadecimal character escape");
+    }
+    uint32_t low = 0;
+    if ((*code & 0xFC00) == 0xD800 && p->at[0] == '\\' && p->at[1] == 'u' &&
+        read_hex(p->at + 2, &low) == 4 && (low & 0xFC00) == 0xDC00) {
+        *code = 0x10000 + ((*code & 0x3FF) << 10) + (low & 0x3FF);
+        p->at += 6;
+    } else if ((*code & 0xF800) == 0xD800) {
+        *code = REPLACEMENT_CHARACTER; /* half of a surrogate pair */
+    }
+    return true;
+}
+
+static bool decode_string(struct parser *p, const char **string, uint32_t *len)
+{
+    bytes_reset(&p->scratch);
+    for (;;) {
+        const uint8_t *start = p->at;
+        p->at = skip_plain(p->at);
+        bytes_add(&p->scratch, start, (size_t)(p->at - start));
+        if (*p->at < ' ') {
+            return unexpected(p, "in string literal");
+        }
+        uint8_t c = *p->at++;
+        if (c == '"') {
+            *string = str_of_slice(p->arena, bytes_slice(&p->scratch));
+            *len = (uint32_t)p->scratch.len;
+            return true;
+        }
+        uint32_t code = REPLACEMENT_CHARACTER;
+        if (c == '\\' && !parse_escape(p, &code)) {
+            return false;
+        }
+        utf8_add(&p->scratch, code);
+    }
+}
+
+static inline bool parse_string(struct parser *p, const char **string, uint32_t *len)
+{
+    uint8_t *start = ++p->at;
+    uint8_t *end = skip_plain(start);
+    if (*end != '"') {
+        return decode_string(p, string, len);
+    }
+    *end = '\0';
+    *string = (const char *)start;
+    *len = (uint32_t)(end - start);
+    p->at = end + 1;
+    return true;
+}
+
+static bool skip_digits(struct parser *p, const char *context)
+{
+    const uint8_t *start = p->at;
+    while (*p->at >= '0' && *p->at <= '9') {
+        p->at++;
+    }
+    return p->at > start || unexpected(p, context);
+}
+
+static bool to_integer(const uint8_t *at, const uint8_t *end, int64_t *out)
+{
+    int sign = *at == '-' ? -1 : 1;
+    for (at += sign < 0; at < end; at++) {
+        if (__builtin_mul_overflow(*out, 10, out) ||
+            __builtin_add_overflow(*out, sign * (*at - '0'), out)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool parse_number(struct parser *p, struct val *v)
+{
+    const uint8_t *start = p->at;
+    p->at += *start == '-';
+    if (*p->at == '0') {
+        p->at++;
+    } else if (!skip_digits(p, *start == '-' ? "in numeric literal"
+                                             : "looking for beginning of value")) {
+        return false;
+    }
+    const uint8_t *whole_end = p->at;
+    if (*p->at == '.') {
+        p->at++;
+        if (!skip_digits(p, "after decimal point in numeric literal")) {
+            return false;
+        }
+    }
+    if (*p->at == 'e' || *p->at == 'E') {
+        p->at += p->at[1] == '+' || p->at[1] == '-' ? 2 : 1;
+        if (!skip_digits(p, "in exponent of numeric literal")) {
+            return false;
+        }
+    }
+    v->type = VAL_INT;
+    if (p->at == whole_end && to_integer(start, whole_end, &v->integer)) {
+        return true;
+    }
+    v->type = VAL_DOUBLE;
+    v->real = strtod((const char *)start, NULL);
+    if (!isfinite(v->real)) {
+        p->error =
+            str_printf(p->arena, "json: cannot unmarshal number %.*s into Go value of type float64",
+                       (int)(p->at - start), (const char *)start);
+    }
+    return p->error == NULL;
+}
+
+static bool parse_word(struct parser *p, const char *word)
+{
+    for (const char *c = word; *c != '\0'; c++, p->at++) {
+        if (*p->at != (uint8_t)*c) {
+            return unexpected(p, str_printf(p->arena, "in literal %s (expecting '%c')", word, *c));
+        }
+    }
+    return true;
+}
+
+static inline bool parse_key(struct parser *p, struct val *member)
+{
+    if (peek(p) != '"') {
+        return unexpected(p, "looking for beginning of object key string");
+    }
+    if (!parse_string(p, &member->key, &member->key_len)) {
+        return false;
+    }
+    if (peek(p) != ':') {
+        return unexpected(p, "after object key");
+    }
+    p->at++;
+    return true;
+}
+
+static bool parse_value(struct parser *p, struct val *v);
+
+static bool parse_children(struct parser *p, struct val *parent, enum val_type type, uint8_t close)
+{
+    if (p->depth_left == 0) {
+        return unexpected(p, str_printf(p->arena, "exceeded max depth of %u", KUBE_DEPTH_MAX));
+    }
+    p->depth_left--;
+    p->at++;
+    parent->type = type;
+    for (struct val **link = &parent->first; peek(p) != close; link = &(*link)->next) {
+        if (parent->len > 0 && *p->at != ',') {
+            return unexpected(p, type == VAL_MAP ? "after object key:value pair"
+                                                 : "after array element");
+        }
+        p->at += parent->len > 0;
+        if (--p->values_left == 0) {
+            p->error =
+                str_printf(p->arena, "the document has more than %u values", KUBE_VALUES_MAX);
+            return false;
+        }
+        struct val *child = new_value(p);
+        if ((type == VAL_MAP && !parse_key(p, child)) || !parse_value(p, child)) {
+            return false;
+        }
+        *link = parent->last = child;
+        parent->len++;
+    }
+    p->at++;
+    p->depth_left++;
+    return true;
+}
+
+static bool parse_value(struct parser *p, struct val *v)
+{
+    switch (peek(p)) {
+    case '"':
+        v->type = VAL_STRING;
+        return parse_string(p, &v->string, &v->len);
+    case '{':
+        return parse_children(p, v, VAL_MAP, '}');
+    case '[':
+        return parse_children(p, v, VAL_LIST, ']');
+    case 't':
+    case 'f':
+        v->type = VAL_BOOL;
+        v->boolean = *p->at == 't';
+        return parse_word(p, v->boolean ? "true" : "false");
+    case 'n':
+        return parse_word(p, "null");
+    default:
+        return parse_number(p, v);
+    }
+}
+
+static struct val *parse(struct parser *p, struct slice text)
+{
+    p->at = kube_alloc(p->arena, text.len + WORD_BYTES);
+    p->end = p->at + text.len;
+    if (text.len > 0) {
+        memcpy(p->at, text.data, text.len);
+    }
+    memset(p->end, 0, WORD_BYTES);
+    struct val *root = val_new(p->arena, VAL_NULL);
+    if (parse_value(p, root) && (peek(p) != '\0' || p->at < p->end)) {
+        unexpected(p, "after top-level value");
+    }
+    bytes_deinit(&p->scratch);
+    return p->error == NULL ? root : NULL;
+}
+
+struct val *kube_json_parse(struct arena *a, struct slice text, const char **error)
+{
+    struct val *v = kube_json_parse_body(a, text, error);
+    if (v != NULL) {
+        kube_normalize(a, v, NULL, NULL);
+    }
+    return v;
+}
+
+struct val *kube_json_parse_body(struct arena *a, struct slice text, const char **error)
+{
+    struct parser p = {.arena = a, .values_left = KUBE_VALUES_MAX, .depth_left = KUBE_DEPTH_MAX};
+    struct val *v = parse(&p, text);
+    if (v == NULL && error != NULL) {
+        *error = p.error;
+    }
+    return v;
+}
+
+struct val *kube_json_parse_stored(struct arena *a, struct slice text, const struct kube_type *type)
+{
+    struct parser p = {.arena = a, .values_left = SIZE_MAX, .depth_left = KUBE_STORED_DEPTH_MAX};
+    struct val *v = parse(&p, text);
+    kube_drop_zeros(v, type);
+    return v;
+}
