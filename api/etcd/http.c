@@ -10,6 +10,7 @@
 
 #include "api/gateway/access.h"
 #include "api/gateway/gateway.h"
+#include "api/http/route.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -247,22 +248,21 @@ static void debug_vars(struct etcd_server *s, struct http_exchange *x, const str
 }
 
 static const struct endpoint {
-    const char *path;
-    bool any_method;
+    struct http_route route;
     void (*serve)(struct etcd_server *s, struct http_exchange *x, const struct http_request *r, unsigned set);
     unsigned set;
 } endpoints[] = {
-    {"/version", false, version, 0},
-    {"/health", false, health, 0},
-    {"/metrics", true, metrics, 0},
-    {"/debug/vars", false, debug_vars, 0},
-    {"/livez", false, checks, LIVEZ},
-    {"/livez/serializable_read", false, checks, LIVEZ},
-    {"/readyz", false, checks, READYZ},
-    {"/readyz/data_corruption", false, checks, 1u << CHECK_CORRUPTION},
-    {"/readyz/serializable_read", false, checks, 1u << CHECK_SERIALIZABLE},
-    {"/readyz/linearizable_read", false, checks, 1u << CHECK_LINEARIZABLE},
-    {"/readyz/non_learner", false, checks, 1u << CHECK_LEARNER},
+    {{"/version", "GET"}, version, 0},
+    {{"/health", "GET"}, health, 0},
+    {{"/metrics", NULL}, metrics, 0},
+    {{"/debug/vars", "GET"}, debug_vars, 0},
+    {{"/livez", "GET"}, checks, LIVEZ},
+    {{"/livez/serializable_read", "GET"}, checks, LIVEZ},
+    {{"/readyz", "GET"}, checks, READYZ},
+    {{"/readyz/data_corruption", "GET"}, checks, 1u << CHECK_CORRUPTION},
+    {{"/readyz/serializable_read", "GET"}, checks, 1u << CHECK_SERIALIZABLE},
+    {{"/readyz/linearizable_read", "GET"}, checks, 1u << CHECK_LINEARIZABLE},
+    {{"/readyz/non_learner", "GET"}, checks, 1u << CHECK_LEARNER},
 };
 
 /* What comes before everything else. True: the request may go on. */
@@ -318,18 +318,14 @@ void http_handle(void *arg, struct http_exchange *x, const struct http_request *
         gateway_handle(s->http.grpc, x, r);
         return;
     }
-    for (size_t i = 0; i < ARRAY_LEN(endpoints); i++) {
-        if (strcmp(r->path, endpoints[i].path) != 0) {
-            continue;
-        }
-        if (!endpoints[i].any_method && strcmp(r->method, "GET") != 0) {
-            http_respond(x, 405, TEXT, "Allow: GET\r\n" NOSNIFF, slice_str("Method Not Allowed\n"));
-            return;
-        }
-        endpoints[i].serve(s, x, r, endpoints[i].set);
-        return;
+    const struct endpoint *endpoint = HTTP_ROUTE_FIND(endpoints, r->path);
+    if (endpoint == NULL) {
+        http_respond(x, 404, TEXT, NOSNIFF, slice_str("404 page not found\n"));
+    } else if (!http_route_allows(&endpoint->route, r->method)) {
+        http_respond(x, 405, TEXT, "Allow: GET\r\n" NOSNIFF, slice_str("Method Not Allowed\n"));
+    } else {
+        endpoint->serve(s, x, r, endpoint->set);
     }
-    http_respond(x, 404, TEXT, NOSNIFF, slice_str("404 page not found\n"));
 }
 
 void etcd_server_attach_http(struct etcd_server *s, const struct etcd_http_config *cfg)

@@ -3,8 +3,10 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/assert.h"
+#include "base/clock.h"
 #include "base/mem.h"
 
 #define FLUSH_ROUNDS_MAX                                                                           \
@@ -239,6 +241,11 @@ static void to_protocol(struct conn *c, struct slice in)
     /* LINGER and DEAD: what still comes is thrown away. */
 }
 
+static bool begins_method(const struct http_config *cfg, uint8_t first)
+{
+    return (first >= 'A' && first <= 'Z') || (cfg->any_method && first >= 'a' && first <= 'z');
+}
+
 static void sniff(struct conn *c, struct slice in)
 {
     size_t have = c->n_sniffed;
@@ -246,7 +253,7 @@ static void sniff(struct conn *c, struct slice in)
     size_t n = in.len < room ? in.len : room;
     memcpy(c->sniffed + have, in.data, n);
     c->n_sniffed = (uint8_t)(have + n);
-    if (c->hub->cfg->h2 != NULL && memcmp(c->sniffed, preface, c->n_sniffed) == 0) {
+    if (hub_speaks_h2(c->hub) && memcmp(c->sniffed, preface, c->n_sniffed) == 0) {
         if (c->n_sniffed < sizeof(c->sniffed)) {
             return;
         }
@@ -255,7 +262,7 @@ static void sniff(struct conn *c, struct slice in)
             conn_kill(c);
             return;
         }
-    } else if (c->hub->cfg->http.handle != NULL && c->sniffed[0] >= 'A' && c->sniffed[0] <= 'Z') {
+    } else if (c->hub->cfg->http.handle != NULL && begins_method(c->hub->cfg, c->sniffed[0])) {
         c->state = CONN_H1;
         h1_start(c);
     } else {
@@ -432,6 +439,7 @@ void hub_flush(struct hub *h)
     unpause(h);
     for (unsigned round = 0; round < FLUSH_ROUNDS_MAX; round++) {
         flush_dirty(h, &later);
+        h2_exchanges_written(h);
         bool queued = h->cfg->h2 != NULL && h->cfg->h2->turn_end(h->app);
         if (!queued && h->dirty == NULL) {
             break;
@@ -458,6 +466,7 @@ void hub_init(struct hub *h, struct loop *l, const struct http_config *cfg)
     *h = (struct hub){.loop = l, .cfg = cfg, .held_max = HELD_BYTES, .share = CONN_READ_BYTES};
     h->dirty_last = &h->dirty;
     h->waiting_last = &h->waiting;
+    TAILQ_INIT(&h->pulled);
     h->in = xalloc(CONN_READ_BYTES);
     slab_init(&h->slab);
     h2_options_create(h);
@@ -509,4 +518,38 @@ void hub_deinit(struct hub *h)
     free(h->plain);
     bytes_deinit(&h->out);
     bytes_deinit(&h->sealed);
+    bytes_deinit(&h->answer_fields);
+    bytes_deinit(&h->answer_pairs);
+}
+
+const char *hub_date(struct hub *h)
+{
+    time_t now = (time_t)(clock_wall_ns(clock_real()) / 1000000000u);
+    struct tm tm;
+    if (now != h->date_s && gmtime_r(&now, &tm) != NULL) {
+        h->date_s = now;
+        h->date[strftime(h->date, sizeof(h->date), "%a, %d %b %Y %H:%M:%S GMT", &tm)] = '\0';
+    }
+    return h->date;
+}
+
+bool hub_speaks_h2(const struct hub *h)
+{
+    return h->cfg->h2 != NULL || h->cfg->prefer_h2;
+}
+
+uint32_t hub_head_bytes_max(const struct hub *h)
+{
+    static_assert(H1_HEAD_BYTES_MAX == H2_HEADER_LIST_BYTES_MAX, "one default serves both");
+    return h->cfg->head_bytes_max != 0 ? h->cfg->head_bytes_max : H1_HEAD_BYTES_MAX;
+}
+
+uint32_t hub_fields_max(const struct hub *h)
+{
+    return hub_head_bytes_max(h) / (H1_HEAD_BYTES_MAX / H1_HEADERS_MAX);
+}
+
+uint64_t hub_body_bytes_max(const struct hub *h)
+{
+    return h->cfg->body_bytes_max != 0 ? h->cfg->body_bytes_max : H1_BODY_BYTES_MAX;
 }

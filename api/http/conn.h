@@ -1,18 +1,20 @@
 /* conn.h - one connection, between bytes and protocols. Internal to api/http and its tests.
  *
- * What        conn_input takes what was read; conn output is gathered once per turn by hub_flush
- * and goes out through a small table of functions, so that tests and fuzzers drive a connection
- * from memory. Callers     listener.c (sockets), h1.c, h2.c, tests. Thread      the connection's
- * loop. Invariants  A connection is torn down only from hub_flush or hub_deinit, never within
- * conn_input or an answer: who holds a stream or exchange inside a callback need not fear for it.
+ * What        conn_input takes what was read. Output is gathered once per turn by hub_flush and
+ *             goes out through a small table of functions, so that tests can use memory instead.
+ * Callers     listener.c (sockets), h1.c, h2.c, tests.
+ * Thread      the connection's loop.
+ * Invariants  A connection is torn down only from hub_flush or hub_deinit, never within conn_input
+ *             or an answer, so a stream or exchange stays valid during a callback.
  *             While `writing`, nothing is gathered: a peer that does not read costs one
- * CONN_WRITE_BYTES buffer.
+ *             CONN_WRITE_BYTES buffer.
  */
 #ifndef API_HTTP_CONN_H
 #define API_HTTP_CONN_H
 
 #include <limits.h>
 #include <stdatomic.h>
+#include <sys/queue.h>
 #include <sys/types.h>
 
 #include "api/http/limits.h"
@@ -54,6 +56,7 @@ struct conn {
     bool secure;   /* over TLS */
     bool wary;     /* it asks and gives up, again and again: CONN_WARY_BYTES */
     const char *common_name; /* of the client's verified certificate; "" without one. The io's */
+    struct tls_session *tls; /* the io's, once the handshake is complete; may be NULL */
     uint8_t n_sniffed;
     uint8_t sniffed[24];
     struct bytes rest;       /* owned; what one write(2) did not take */
@@ -96,6 +99,10 @@ struct hub {
     struct conn **waiting_last;
     unsigned n_asks;     /* questions to name servers that are under way */
     struct slab slab; /* of the sessions */
+    TAILQ_HEAD(, web_stream) pulled; /* HTTP/2 exchanges whose `written` callback is due */
+    struct bytes answer_fields, answer_pairs; /* scratch of one HTTP/2 answer's head */
+    int64_t date_s; /* of `date` */
+    char date[32];
     bool draining;    /* shutdown has begun */
     void (*conn_gone)(struct hub *h); /* may be NULL */
     struct loop_hook flush_hook;
@@ -107,6 +114,13 @@ void hub_deinit(struct hub *h); /* tears everything down; io->close has been cal
 void hub_flush(struct hub *h);
 void hub_drain(struct hub *h); /* GOAWAY everywhere, close idle HTTP/1.1 */
 void hub_cut(struct hub *h);   /* mark every connection dead */
+const char *hub_date(struct hub *h); /* the value of a Date field */
+
+/* What the configuration comes to. The number of fields grows with the size of the head. */
+bool hub_speaks_h2(const struct hub *h);
+uint32_t hub_head_bytes_max(const struct hub *h);
+uint32_t hub_fields_max(const struct hub *h);
+uint64_t hub_body_bytes_max(const struct hub *h);
 
 void conn_init(struct conn *c, struct hub *h, const struct conn_io *io);
 void conn_input(struct conn *c, struct slice in);
@@ -141,6 +155,13 @@ void h2_input(struct conn *c, struct slice in);
 bool h2_gather(struct conn *c, struct bytes *out); /* true: more is waiting */
 void h2_drain(struct conn *c);
 void h2_timer(struct conn *c);
+/* From `request`: give this stream, whose head is `fields`, and all later ones of its connection to
+ * cfg->h2. `s` is closed when this returns. */
+void h2_route_to_grpc(struct h2_stream *s, struct slice fields);
+
+/* h2_exchange.c; the handler's loop state is the hub */
+extern const struct h2_handler h2_exchange_handler;
+void h2_exchanges_written(struct hub *h); /* run the callbacks of h->pulled */
 
 /* h1.c */
 void h1_start(struct conn *c);

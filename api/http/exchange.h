@@ -35,7 +35,6 @@ struct http_request {
     bool upgrade; /* HTTP/1.1, and its Connection field has "upgrade": http_upgrade may be the answer */
     bool too_large;      /* the body exceeded http_config.body_bytes_max and was dropped */
     struct slice fields; /* all header fields, for http_fields_next */
-    const struct h1 *head;       /* private: for http_request_header; may be NULL */
 };
 /* The first value of a field, its name in either case; "" when absent. Borrowed like the request. */
 const char *http_request_header(const struct http_request *r, const char *name);

@@ -12,36 +12,17 @@
  * checks are those of Go's net/http.
  */
 #include <http_parser.h>
-#include <stdio.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <time.h>
 
+#include "api/http/carrier.h"
 #include "api/http/conn.h"
 #include "base/assert.h"
-#include "base/clock.h"
 #include "base/mem.h"
 
 enum h1_state { H1_IDLE, H1_HEAD, H1_BODY, H1_WAIT, H1_UPGRADED, H1_DONE };
 enum piece { PIECE_TARGET, PIECE_NAME, PIECE_VALUE };
-
-struct http_exchange {
-    struct h1 *h1; /* NULL: the client is gone */
-    struct loop *loop;
-    bool streaming;
-    bool chunked;
-    char *headers; /* owned; go out with the answer */
-    void (*gone)(void *arg);
-    void *gone_arg;
-    void (*written)(void *arg);
-    void *written_arg;
-    void (*drain)(void *arg);
-    void *drain_arg;
-    void (*body_piece)(void *arg, struct slice piece);
-    void (*body_end)(void *arg);
-    void *body_arg;
-    size_t holds;
-};
 
 struct h1 {
     struct conn *conn;
@@ -53,8 +34,12 @@ struct h1 {
     uint64_t body_max; /* of one that is gathered */
     bool keep_alive; /* after this exchange */
     bool old;        /* HTTP/1.0 */
-    bool no_body;    /* the request was HEAD */
+    bool chunked;    /* the answer is */
     bool eof;        /* the client has sent its last byte */
+    bool too_large;  /* the body is being discarded */
+    uint64_t discarded_bytes;
+    bool in_method;  /* any_method: the parser has not seen this request yet */
+    char method[H1_METHOD_BYTES_MAX + 1]; /* any_method */
     unsigned n_headers;
     int fault;         /* status to refuse with, set inside the parser's callbacks; 0: none */
     struct bytes head; /* strings, see above */
@@ -114,104 +99,39 @@ static void refuse(struct h1 *h, int status)
     conn_finish(h->conn);
 }
 
-static void put_date(struct bytes *out)
+static void put_head(struct http_exchange *x, const struct answer_head *head)
 {
-    time_t now = (time_t)(clock_wall_ns(clock_real()) / 1000000000u);
-    struct tm tm;
-    char text[64];
-    if (gmtime_r(&now, &tm) != NULL &&
-        strftime(text, sizeof(text), "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &tm) > 0) {
-        bytes_add_str(out, text);
+    struct h1 *h = x->carrier;
+    bool open_ended = head->has_body && head->length == ANSWER_LENGTH_UNKNOWN;
+    h->chunked = open_ended && !h->old;
+    /* In HTTP/1.0 the end of the connection is the end of such a body. */
+    h->keep_alive = h->keep_alive && h->complete && !(open_ended && h->old);
+    bytes_printf(&h->out, "HTTP/1.%d %d %s\r\n", h->old ? 0 : 1, head->status,
+                 status_text(head->status));
+    for (size_t i = 0; i < ARRAY_LEN(head->lines); i++) {
+        bytes_add_str(&h->out, head->lines[i] != NULL ? head->lines[i] : "");
     }
-}
-
-static bool status_has_body(int status)
-{
-    return status >= 200 && status != 204 && status != 304;
-}
-
-static void put_head(struct h1 *h, int status, const char *content_type, const char *headers)
-{
-    h->keep_alive = h->keep_alive && h->complete;
-    bytes_printf(&h->out, "HTTP/1.%d %d %s\r\n", h->old ? 0 : 1, status, status_text(status));
-    if (h->exchange->headers != NULL) {
-        bytes_add_str(&h->out, h->exchange->headers);
+    if (head->content_type != NULL) {
+        http_lines_add(&h->out, "Content-Type", head->content_type);
     }
-    if (headers != NULL) {
-        bytes_add_str(&h->out, headers);
-    }
-    if (content_type != NULL && status_has_body(status)) {
-        bytes_printf(&h->out, "Content-Type: %s\r\n", content_type);
-    }
-    put_date(&h->out);
+    http_lines_add(&h->out, "Date", hub_date(h->conn->hub));
     if (!h->keep_alive) {
         bytes_add_str(&h->out, "Connection: close\r\n");
     } else if (h->old) {
         bytes_add_str(&h->out, "Connection: keep-alive\r\n");
     }
-}
-
-/* The answer is complete; what is left is to send it. */
-static void end_exchange(struct http_exchange *x)
-{
-    struct h1 *h = x->h1;
-    if (h != NULL) {
-        h->exchange = NULL;
-        account(h);
-        conn_mark_dirty(h->conn);
-        if (!h->complete || h->state == H1_UPGRADED) {
-            h->state = H1_DONE;
-            conn_finish(h->conn);
-        }
-    }
-    free(x->headers);
-    free(x);
-}
-
-void http_respond(struct http_exchange *x, int status, const char *content_type, const char *headers, struct slice body)
-{
-    ASSERT(!x->streaming);
-    struct h1 *h = x->h1;
-    if (h != NULL) {
-        put_head(h, status, content_type, headers);
-        if (status_has_body(status)) {
-            bytes_printf(&h->out, "Content-Length: %zu\r\n", body.len);
-        }
-        bytes_add_str(&h->out, "\r\n");
-        if (status_has_body(status) && !h->no_body) {
-            bytes_add(&h->out, body.data, body.len);
-        }
-    }
-    end_exchange(x);
-}
-
-void http_stream_begin(struct http_exchange *x, int status, const char *content_type, const char *headers)
-{
-    ASSERT(!x->streaming);
-    x->streaming = true;
-    struct h1 *h = x->h1;
-    if (h == NULL) {
-        return;
-    }
-    x->chunked = !h->old;
-    if (h->old) {
-        h->keep_alive = false; /* the end of the connection is the end of the body */
-    }
-    put_head(h, status, content_type, headers);
-    if (x->chunked) {
+    if (h->chunked) {
         bytes_add_str(&h->out, "Transfer-Encoding: chunked\r\n");
+    } else if (head->has_body && !open_ended) {
+        bytes_printf(&h->out, "Content-Length: %" PRIu64 "\r\n", head->length);
     }
     bytes_add_str(&h->out, "\r\n");
     conn_mark_dirty(h->conn);
 }
 
-void http_stream_send(struct http_exchange *x, struct slice piece)
+static void put_piece(struct http_exchange *x, struct slice piece)
 {
-    ASSERT(x->streaming);
-    struct h1 *h = x->h1;
-    if (h == NULL || piece.len == 0 || h->no_body) {
-        return;
-    }
+    struct h1 *h = x->carrier;
     if (h->out_at > h->out.len / 2) {
         memmove(h->out.data, h->out.data + h->out_at, h->out.len - h->out_at);
         h->out.len -= h->out_at;
@@ -221,130 +141,81 @@ void http_stream_send(struct http_exchange *x, struct slice piece)
         conn_kill(h->conn);
         return;
     }
-    if (x->chunked) {
+    if (h->chunked) {
         bytes_printf(&h->out, "%zx\r\n", piece.len);
     }
     bytes_add(&h->out, piece.data, piece.len);
-    if (x->chunked) {
+    if (h->chunked) {
         bytes_add_str(&h->out, "\r\n");
     }
     account(h);
     conn_mark_dirty(h->conn);
 }
 
-void http_stream_end(struct http_exchange *x)
+static void put_end(struct http_exchange *x, bool complete)
 {
-    ASSERT(x->streaming);
-    if (x->h1 != NULL && x->chunked && !x->h1->no_body) {
-        bytes_add_str(&x->h1->out, "0\r\n\r\n");
+    struct h1 *h = x->carrier;
+    h->exchange = NULL;
+    if (!complete) {
+        h->state = H1_DONE;
+        conn_kill(h->conn);
+        return;
     }
-    end_exchange(x);
+    if (h->chunked && !x->omit_body) {
+        bytes_add_str(&h->out, "0\r\n\r\n");
+    }
+    account(h);
+    conn_mark_dirty(h->conn);
+    if (!h->complete || h->state == H1_UPGRADED) {
+        h->state = H1_DONE;
+        conn_finish(h->conn);
+    }
 }
 
-void http_upgrade(struct http_exchange *x, const char *headers, void (*piece)(void *arg, struct slice piece), void *arg)
+static void put_upgrade(struct http_exchange *x, const char *lines)
 {
-    struct h1 *h = x->h1;
-    ASSERT(!x->streaming && h != NULL && h->state == H1_WAIT);
-    x->streaming = true;
-    http_body_to(x, piece, NULL, arg);
+    struct h1 *h = x->carrier;
+    ASSERT(h->state == H1_WAIT);
     h->state = H1_UPGRADED;
-    bytes_printf(&h->out, "HTTP/1.1 101 %s\r\n%s\r\n", status_text(101), headers);
+    h->chunked = false;
+    bytes_printf(&h->out, "HTTP/1.1 101 %s\r\n%s\r\n", status_text(101), lines);
     conn_timer_in(h->conn, CONN_IDLE_MS);
     conn_mark_dirty(h->conn);
 }
 
-size_t http_stream_queued(const struct http_exchange *x)
+static size_t queued(const struct http_exchange *x)
 {
-    return x->h1 == NULL ? 0 : x->h1->out.len - x->h1->out_at;
+    const struct h1 *h = x->carrier;
+    return h->out.len - h->out_at;
 }
 
-bool http_stream_drained(const struct http_exchange *x)
+static void pause_body(struct http_exchange *x, bool pause)
 {
-    return x->h1 == NULL || (x->h1->out_at == x->h1->out.len && !x->h1->conn->writing);
-}
-
-void http_stream_on_written(struct http_exchange *x, void (*fn)(void *arg), void *arg)
-{
-    x->written = fn;
-    x->written_arg = arg;
-}
-
-void http_exchange_kill(struct http_exchange *x)
-{
-    if (x->h1 != NULL) {
-        x->h1->exchange = NULL;
-        x->h1->state = H1_DONE;
-        conn_kill(x->h1->conn);
-    }
-    free(x->headers);
-    free(x);
-}
-
-void http_body_to(struct http_exchange *x, void (*piece)(void *arg, struct slice piece),
-                  void (*end)(void *arg), void *arg)
-{
-    x->body_piece = piece;
-    x->body_end = end;
-    x->body_arg = arg;
-}
-
-void http_body_pause(struct http_exchange *x, bool pause)
-{
-    struct h1 *h = x->h1;
-    if (h == NULL || (h->complete && h->state != H1_UPGRADED)) {
+    struct h1 *h = x->carrier;
+    if (h->complete && h->state != H1_UPGRADED) {
         return;
     }
     conn_reading(h->conn, !pause);
     if (!h->complete) {
-        conn_timer_in(h->conn, pause ? 0 : CONN_STALL_MS); /* what we make it wait for does not count */
+        conn_timer_in(h->conn, pause ? 0 : CONN_STALL_MS); /* a pause of ours does not count */
     }
 }
 
-void http_exchange_holds(struct http_exchange *x, size_t bytes)
+static void holds_changed(struct http_exchange *x)
 {
-    x->holds = bytes;
-    if (x->h1 != NULL) {
-        account(x->h1);
-    }
+    account(x->carrier);
 }
 
-bool http_exchange_gone(const struct http_exchange *x)
-{
-    return x->h1 == NULL;
-}
-
-void http_exchange_on_gone(struct http_exchange *x, void (*fn)(void *arg), void *arg)
-{
-    x->gone = fn;
-    x->gone_arg = arg;
-}
-
-void http_exchange_on_drain(struct http_exchange *x, void (*fn)(void *arg), void *arg)
-{
-    x->drain = fn;
-    x->drain_arg = arg;
-}
-
-void http_exchange_headers(struct http_exchange *x, const char *headers)
-{
-    ASSERT(x->headers == NULL && !x->streaming);
-    x->headers = xstrdup(headers);
-}
-
-struct loop *http_exchange_loop(struct http_exchange *x)
-{
-    return x->loop;
-}
-
-bool http_exchange_is_secure(const struct http_exchange *x)
-{
-    return x->h1 != NULL && x->h1->conn->secure;
-}
-
-const char *http_exchange_common_name(const struct http_exchange *x)
-{
-    return x->h1 != NULL ? x->h1->conn->common_name : "";
-}
+static const struct carrier_ops ops = {
+    .head = put_head,
+    .send = put_piece,
+    .end = put_end,
+    .queued = queued,
+    .holds_changed = holds_changed,
+    .pause = pause_body,
+    .upgrade = put_upgrade,
+    .owns_connection = true,
+};
 
 /* --- the parser's callbacks: a negative answer stops it, and `fault` says why ------------------------------------ */
 
@@ -362,11 +233,11 @@ static int add_head(struct h1 *h, enum piece piece, const char *at, size_t len)
     if (piece != h->piece) {
         bytes_add(&h->head, "", 1);
         h->piece = piece;
-        if (piece == PIECE_NAME && ++h->n_headers > H1_HEADERS_MAX) {
+        if (piece == PIECE_NAME && ++h->n_headers > hub_fields_max(h->conn->hub)) {
             return stop_with(h, 431);
         }
     }
-    if (h->head.len + len > H1_HEAD_BYTES_MAX) {
+    if (h->head.len + len > hub_head_bytes_max(h->conn->hub)) {
         return stop_with(h, 431);
     }
     /* The parser lets a value begin with a NUL, and takes spaces for a part of a name: "Content-Length : 1" means another thing elsewhere. */
@@ -392,28 +263,18 @@ static int on_value(http_parser *p, const char *at, size_t len)
     return add_head(p->data, PIECE_VALUE, at, len);
 }
 
-/* The first value of a field, or "" ; *n counts how often it came. */
-static const char *field(const struct h1 *h, const char *name, unsigned *n)
+static struct slice fields_of(const struct h1 *h)
 {
-    const char *value = "";
-    const char *at = (const char *)h->head.data + h->fields_at;
-    const char *end = (const char *)h->head.data + h->head.len;
-    *n = 0;
-    while (at < end) {
-        const char *v = at + strlen(at) + 1;
-        if (strcasecmp(at, name) == 0) {
-            value = *n == 0 ? v : value;
-            (*n)++;
-        }
-        at = v + strlen(v) + 1;
-    }
-    return value;
+    return slice_of(h->head.data + h->fields_at, h->head.len - h->fields_at);
 }
 
-const char *http_request_header(const struct http_request *r, const char *name)
+static unsigned count_hosts(struct slice fields)
 {
-    unsigned n;
-    return r->head == NULL ? "" : field(r->head, name, &n);
+    unsigned n = 0;
+    for (struct http_field field; http_fields_next(&fields, &field);) {
+        n += strcasecmp(field.name, "host") == 0 ? 1u : 0u;
+    }
+    return n;
 }
 
 /* Cut the target, as it stands in the head, into path and query. */
@@ -437,26 +298,25 @@ static void split_target(struct h1 *h)
 
 static struct http_request request_of(const struct h1 *h)
 {
-    unsigned n;
-    return (struct http_request){
-        .method = http_method_str((enum http_method)h->parser.method),
+    bool any_method = h->conn->hub->cfg->any_method;
+    bool upgrade = h->parser.upgrade != 0 && h->parser.method != HTTP_CONNECT;
+    struct http_request r = {
+        .method = any_method ? h->method : http_method_str((enum http_method)h->parser.method),
         .path = h->path,
         .query = h->query,
         .body = bytes_slice(&h->body),
-        .host = field(h, "host", &n),
-        .origin = field(h, "origin", &n),
-        .authorization = field(h, "authorization", &n),
-        .content_type = field(h, "content-type", &n),
-        .accept_encoding = field(h, "accept-encoding", &n),
-        .upgrade = h->parser.upgrade != 0 && h->parser.method != HTTP_CONNECT && !h->old,
-        .head = h,
+        .upgrade = upgrade && !h->old && !h->too_large,
+        .too_large = h->too_large,
+        .fields = fields_of(h),
     };
+    exchange_read_fields(&r);
+    return r;
 }
 
 static void choose_intake(struct h1 *h)
 {
     const struct http_config *cfg = h->conn->hub->cfg;
-    struct http_intake in = {.bytes_max = H1_BODY_BYTES_MAX};
+    struct http_intake in = {.bytes_max = hub_body_bytes_max(h->conn->hub)};
     if (cfg->begin != NULL) {
         struct http_request r = request_of(h);
         cfg->begin(cfg->http.arg, &r, &in);
@@ -467,13 +327,20 @@ static void choose_intake(struct h1 *h)
 
 static void dispatch(struct h1 *h)
 {
-    struct http_exchange *x = xcalloc(1, sizeof(*x));
-    x->h1 = h;
-    x->loop = h->conn->hub->loop;
-    h->exchange = x;
     struct http_request r = request_of(h);
+    h->exchange = exchange_create(&ops, h, h->conn, h->conn->hub->loop, r.method);
     const struct http_handler *handler = &h->conn->hub->cfg->http;
-    handler->handle(handler->arg, x, &r);
+    handler->handle(handler->arg, h->exchange, &r);
+}
+
+/* The body has at least `bytes`, which is too much. Returns false when the refusal is ours.
+ * A huge body counts as streamed, so that the handler answers without waiting for its end. */
+static bool discard_body(struct h1 *h, uint64_t bytes)
+{
+    h->too_large = true;
+    h->streamed = bytes > H1_DISCARD_BYTES_MAX;
+    bytes_deinit(&h->body);
+    return h->conn->hub->cfg->body_bytes_max != 0;
 }
 
 static void wait_for_answer(struct h1 *h)
@@ -492,25 +359,24 @@ static int on_head_complete(http_parser *p)
     if (p->http_major != 1) {
         return stop_with(h, p->http_major == 0 ? 400 : 505); /* a line without a version is no request */
     }
-    unsigned n;
-    (void)field(h, "host", &n);
+    unsigned n = count_hosts(fields_of(h));
     if (n > 1 || (n == 0 && !h->old)) {
         return stop_with(h, 400);
     }
     choose_intake(h);
-    if (!h->streamed && p->content_length != UINT64_MAX && p->content_length > h->body_max) {
+    if (!h->streamed && p->content_length != UINT64_MAX && p->content_length > h->body_max &&
+        !discard_body(h, p->content_length)) {
         return stop_with(h, 413);
     }
     h->state = H1_BODY;
     h->body_step = CONN_BODY_STEP_BYTES;
-    h->no_body = p->method == HTTP_HEAD;
     h->keep_alive = http_should_keep_alive(p) != 0 && !h->conn->hub->draining;
     conn_timer_in(h->conn, CONN_STALL_MS);
     if (h->streamed) {
         dispatch(h);
     }
     if (h->state == H1_BODY && !h->old &&
-        strcasecmp(field(h, "expect", &n), "100-continue") == 0) {
+        strcasecmp(http_fields_get(fields_of(h), "expect"), "100-continue") == 0) {
         bytes_add_str(&h->out, "HTTP/1.1 100 Continue\r\n\r\n");
         conn_mark_dirty(h->conn);
     }
@@ -523,14 +389,21 @@ static int on_body(http_parser *p, const char *at, size_t len)
     if (h->streamed) {
         struct http_exchange *x = h->exchange;
         if (x != NULL && x->body_piece != NULL) {
-            x->body_piece(x->body_arg, slice_of(at, len));
+            x->body_piece(x->body_end.arg, slice_of(at, len));
         }
         return 0;
     }
-    if (h->body.len + len > h->body_max) {
+    if (!h->too_large && h->body.len + len <= h->body_max) {
+        bytes_add(&h->body, at, len);
+        return 0;
+    }
+    h->discarded_bytes += h->body.len + len;
+    if (!discard_body(h, h->discarded_bytes)) {
         return stop_with(h, 413);
     }
-    bytes_add(&h->body, at, len);
+    if (h->streamed) {
+        dispatch(h);
+    }
     return 0;
 }
 
@@ -542,9 +415,8 @@ static int on_complete(http_parser *p)
     if (h->streamed && h->state == H1_BODY) {
         wait_for_answer(h);
         conn_reading(h->conn, true);
-        struct http_exchange *x = h->exchange;
-        if (x != NULL && x->body_end != NULL) {
-            x->body_end(x->body_arg);
+        if (h->exchange != NULL) {
+            exchange_notify(h->exchange->body_end);
         }
     }
     return 0;
@@ -567,6 +439,10 @@ static void next_request(struct h1 *h)
     h->piece = PIECE_TARGET;
     h->complete = false;
     h->streamed = false;
+    h->too_large = false;
+    h->discarded_bytes = 0;
+    h->in_method = h->conn->hub->cfg->any_method;
+    memset(h->method, 0, sizeof(h->method));
     h->n_headers = 0;
     h->fault = 0;
     bytes_deinit(&h->head);
@@ -590,6 +466,27 @@ static int status_of_fault(const struct h1 *h)
     return e == HPE_INVALID_VERSION ? 505 : 400;
 }
 
+/* The parser knows a fixed list of methods. So the method is read here, and the parser is given
+ * POST in its place. Returns how much of `in` was taken. */
+static size_t read_method(struct h1 *h, struct slice in)
+{
+    size_t len = strlen(h->method);
+    for (size_t i = 0; i < in.len; i++) {
+        if (len > 0 && in.data[i] == ' ') {
+            h->in_method = false;
+            (void)http_parser_execute(&h->parser, &callbacks, "POST", strlen("POST"));
+            return i;
+        }
+        if (len < H1_METHOD_BYTES_MAX && nghttp2_check_method(in.data + i, 1) != 0) {
+            h->method[len++] = (char)in.data[i];
+        } else if (len > 0 || (in.data[i] != '\r' && in.data[i] != '\n')) {
+            refuse(h, 400);
+            break;
+        }
+    }
+    return in.len;
+}
+
 /* Returns how much of `in` belongs to the current request. */
 static size_t parse(struct h1 *h, struct slice in)
 {
@@ -598,7 +495,14 @@ static size_t parse(struct h1 *h, struct slice in)
         h->state = H1_HEAD;
         conn_timer_in(h->conn, CONN_HEAD_MS);
     }
-    size_t n = http_parser_execute(&h->parser, &callbacks, (const char *)in.data, in.len);
+    size_t n = h->in_method ? read_method(h, in) : 0;
+    if (h->in_method) {
+        return n;
+    }
+    if (h->state == H1_HEAD && h->conn->hub->cfg->head_bytes_max != 0) {
+        h->parser.nread = 0; /* its own limit is one for the whole process; add_head has ours */
+    }
+    n += http_parser_execute(&h->parser, &callbacks, (const char *)in.data + n, in.len - n);
     if (h->complete) {
         return n;
     }
@@ -619,7 +523,19 @@ static void hold(struct h1 *h, struct slice in)
 static void upgraded_input(struct h1 *h, struct slice in)
 {
     conn_timer_in(h->conn, 0);
-    h->exchange->body_piece(h->exchange->body_arg, in);
+    h->exchange->body_piece(h->exchange->body_end.arg, in);
+}
+
+/* What came before an upgrade was answered belongs to the new protocol. */
+static void release_held(struct h1 *h)
+{
+    if (h->state == H1_UPGRADED && h->held.len > 0) {
+        struct bytes held = h->held;
+        h->held = (struct bytes){0};
+        conn_reading(h->conn, true);
+        upgraded_input(h, bytes_slice(&held));
+        bytes_deinit(&held);
+    }
 }
 
 /* A streamed body moves its deadline with each byte (its handler looks at the pace), one that is
@@ -637,6 +553,7 @@ static bool body_moved(struct h1 *h)
 static void take_input(struct h1 *h, struct slice in)
 {
     struct conn *c = h->conn;
+    release_held(h);
     if (h->state == H1_DONE) {
         return;
     }
@@ -662,13 +579,7 @@ static void take_input(struct h1 *h, struct slice in)
         wait_for_answer(h);
         dispatch(h);
     }
-    if (h->state == H1_UPGRADED && h->held.len > 0) {
-        struct bytes held = h->held;
-        h->held = (struct bytes){0};
-        conn_reading(h->conn, true);
-        upgraded_input(h, bytes_slice(&held));
-        bytes_deinit(&held);
-    }
+    release_held(h);
 }
 
 void h1_input(struct conn *c, struct slice in)
@@ -718,6 +629,7 @@ static void answered(struct h1 *h)
 bool h1_gather(struct conn *c, struct bytes *out)
 {
     struct h1 *h = c->h1;
+    release_held(h);
     size_t n = h->out.len - h->out_at;
     n = n < CONN_WRITE_BYTES ? n : CONN_WRITE_BYTES;
     if (n > 0) {
@@ -751,14 +663,7 @@ void h1_start(struct conn *c)
 void h1_stop(struct conn *c)
 {
     struct h1 *h = c->h1;
-    struct http_exchange *x = h->exchange;
-    if (x != NULL) {
-        h->exchange = NULL;
-        x->h1 = NULL;
-        if (x->gone != NULL) {
-            x->gone(x->gone_arg);
-        }
-    }
+    exchange_lost(&h->exchange);
     conn_hold(c, h->accounted, 0);
     bytes_deinit(&h->head);
     bytes_deinit(&h->body);
@@ -771,8 +676,8 @@ void h1_stop(struct conn *c)
 void h1_written(struct conn *c)
 {
     struct http_exchange *x = c->h1->exchange;
-    if (x != NULL && x->written != NULL) {
-        x->written(x->written_arg);
+    if (x != NULL) {
+        exchange_notify(x->written);
     }
 }
 
@@ -781,8 +686,8 @@ void h1_drain(struct conn *c)
     struct h1 *h = c->h1;
     if (h->state == H1_WAIT || h->state == H1_UPGRADED) {
         h->keep_alive = false;
-        if (h->exchange != NULL && h->exchange->drain != NULL) {
-            h->exchange->drain(h->exchange->drain_arg);
+        if (h->exchange != NULL) {
+            exchange_notify(h->exchange->drain);
         }
     } else {
         h->state = H1_DONE;

@@ -33,6 +33,7 @@ struct h2 {
     size_t n_streams;
     struct h2_stream *recent; /* the stream of the last lookup; may be NULL */
     int32_t head_id;          /* stream whose header block is coming in; 0: none */
+    bool grpc;                /* new streams belong to cfg->h2; otherwise they are exchanges */
     bool settings_seen;
     bool reset_strikes; /* we sent HEADERS or DATA since the last ping */
     bool ping_out;      /* a keepalive ping waits for its answer */
@@ -99,7 +100,7 @@ static void final_goaway(struct conn *c)
     }
     for (struct h2_stream *s = h->streams, *next; s != NULL; s = next) {
         next = s->next;
-        c->hub->cfg->h2->draining(s);
+        s->owner->draining(s);
     }
 }
 
@@ -271,6 +272,26 @@ static struct h2_stream *find(nghttp2_session *session, struct h2 *h, int32_t id
     return h->recent;
 }
 
+static struct h2_stream *open_stream(struct conn *c, int32_t id)
+{
+    struct h2 *h = c->h2;
+    const struct h2_handler *owner = h->grpc ? c->hub->cfg->h2 : &h2_exchange_handler;
+    struct h2_stream *s = owner->open(h->grpc ? c->hub->app : c->hub);
+    *s = (struct h2_stream){.conn = c, .owner = owner, .id = id};
+    s->since_ms = loop_now_ms(c->hub->loop);
+    s->next = h->streams;
+    s->prev = &h->streams;
+    if (s->next != NULL) {
+        s->next->prev = &s->next;
+    }
+    h->streams = s;
+    h->n_streams++;
+    conn_hold(c, 0, H2_STREAM_BYTES);
+    h->recent = s;
+    (void)nghttp2_session_set_stream_user_data(h->session, s->id, s);
+    return s;
+}
+
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
 {
     struct conn *c = arg;
@@ -286,27 +307,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
                                         NGHTTP2_REFUSED_STREAM);
         return 0;
     }
-    struct h2_stream *s = c->hub->cfg->h2->open(c->hub->app);
-    s->conn = c;
-    s->id = frame->hd.stream_id;
-    s->since_ms = loop_now_ms(c->hub->loop);
-    s->remote_closed = false;
-    s->responded = false;
-    s->sent = false;
-    s->deferred = false;
-    s->reset = false;
-    s->partial_bytes = 0;
-    s->queued_bytes = 0;
-    s->next = h->streams;
-    s->prev = &h->streams;
-    if (s->next != NULL) {
-        s->next->prev = &s->next;
-    }
-    h->streams = s;
-    h->n_streams++;
-    conn_hold(c, 0, H2_STREAM_BYTES);
-    h->recent = s;
-    (void)nghttp2_session_set_stream_user_data(session, s->id, s);
+    (void)open_stream(c, frame->hd.stream_id);
     return 0;
 }
 
@@ -318,21 +319,21 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     struct conn *c = arg;
     struct h2 *h = c->h2;
     h->head_bytes += (uint32_t)(name_len + value_len + 32);
-    if (h->head_bytes > 2 * H2_HEADER_LIST_BYTES_MAX) {
+    if (h->head_bytes > 2 * hub_head_bytes_max(c->hub)) {
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     }
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
-        return 0; /* trailers of a request mean nothing in gRPC */
+        return 0; /* trailers of a request are ignored */
     }
     struct h2_stream *s = find(session, h, frame->hd.stream_id);
     if (s == NULL || s->reset) {
         return 0;
     }
-    if (h->head_bytes > H2_HEADER_LIST_BYTES_MAX) {
+    if (h->head_bytes > hub_head_bytes_max(c->hub)) {
         h2_reset(s, NGHTTP2_FRAME_SIZE_ERROR);
         return 0;
     }
-    c->hub->cfg->h2->header(s, slice_of(name, name_len), slice_of(value, value_len));
+    s->owner->header(s, slice_of(name, name_len), slice_of(value, value_len));
     return 0;
 }
 
@@ -344,6 +345,9 @@ static void ping_received(struct conn *c, const nghttp2_ping *ping)
             final_goaway(c);
         }
         return;
+    }
+    if (c->hub->cfg->h2 == NULL) {
+        return; /* only a gRPC server has a ping policy; floods are bounded as chatter */
     }
     uint64_t now = loop_now_ms(c->hub->loop);
     uint64_t apart = h->n_streams == 0 ? H2_IDLE_PING_MS : c->hub->cfg->keepalive_min_ms;
@@ -367,7 +371,7 @@ static void request_received(struct conn *c, struct h2_stream *s, bool ended)
         return;
     }
     s->remote_closed = ended;
-    c->hub->cfg->h2->request(s);
+    s->owner->request(s);
 }
 
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
@@ -389,7 +393,7 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
             if (s != NULL && !s->remote_closed) {
                 s->remote_closed = true;
                 if (!s->reset) {
-                    c->hub->cfg->h2->half_closed(s);
+                    s->owner->half_closed(s);
                 }
             }
         }
@@ -413,7 +417,7 @@ static int on_data_chunk(nghttp2_session *session, uint8_t flags, int32_t id, co
     struct conn *c = arg;
     struct h2_stream *s = find(session, c->h2, id);
     if (s != NULL && !s->reset) {
-        c->hub->cfg->h2->data(s, slice_of(data, len));
+        s->owner->data(s, slice_of(data, len));
     }
     return 0;
 }
@@ -458,7 +462,7 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t error_
         stream_unanswered(c, s); /* by the peer, or by nghttp2 for what the peer sent */
     }
     unlink_stream(h, s);
-    c->hub->cfg->h2->closed(s, error_code);
+    s->owner->closed(s, error_code);
     return 0;
 }
 
@@ -467,16 +471,16 @@ static ssize_t on_pull(nghttp2_session *session, int32_t id, uint8_t *buf, size_
 {
     (void)session;
     (void)id;
-    struct conn *c = arg;
+    (void)arg;
     struct h2_stream *s = source->ptr;
     bool last = false;
-    int64_t n = c->hub->cfg->h2->pull(s, buf, room, &last);
+    int64_t n = s->owner->pull(s, buf, room, &last);
     if (n < 0) {
         s->reset = true; /* nghttp2 sends the RST_STREAM */
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
     if (last) {
-        *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
+        *flags |= NGHTTP2_DATA_FLAG_EOF | (s->has_trailers ? NGHTTP2_DATA_FLAG_NO_END_STREAM : 0u);
     } else if (n == 0) {
         s->deferred = true;
         return NGHTTP2_ERR_DEFERRED;
@@ -506,7 +510,9 @@ void h2_options_create(struct hub *h)
     nghttp2_option_set_max_outbound_ack(o, H2_ACKS_MAX);
     nghttp2_option_set_max_settings(o, H2_SETTINGS_MAX);
     nghttp2_option_set_stream_reset_rate_limit(o, UINT32_MAX, UINT32_MAX); /* stream_unanswered */
-    nghttp2_option_set_max_continuations(o, H2_CONTINUATIONS_MAX);
+    nghttp2_option_set_max_continuations(o, hub_head_bytes_max(h) /
+                                                (H2_HEADER_LIST_BYTES_MAX / H2_CONTINUATIONS_MAX));
+    nghttp2_option_set_max_send_header_block_length(o, H2_ANSWER_HEAD_BYTES_MAX);
 }
 
 void h2_options_destroy(struct hub *h)
@@ -519,6 +525,7 @@ bool h2_start(struct conn *c)
 {
     struct h2 *h = xcalloc(1, sizeof(*h));
     c->h2 = h;
+    h->grpc = c->hub->cfg->h2 != NULL && (!c->secure || c->hub->cfg->http.handle == NULL);
     if (nghttp2_session_server_new3(&h->session, c->hub->h2_callbacks, c, c->hub->h2_option,
                                     &c->hub->slab.mem) != 0) {
         return false;
@@ -528,7 +535,7 @@ bool h2_start(struct conn *c)
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
          streams < H2_STREAMS_MAX ? streams : H2_STREAMS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, H2_STREAM_WINDOW_BYTES},
-        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, H2_HEADER_LIST_BYTES_MAX},
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, hub_head_bytes_max(c->hub)},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
     };
     if (nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, settings, ARRAY_LEN(settings)) !=
@@ -555,7 +562,7 @@ void h2_stop(struct conn *c)
     while (h->streams != NULL) {
         struct h2_stream *s = h->streams;
         unlink_stream(h, s);
-        c->hub->cfg->h2->closed(s, NGHTTP2_CANCEL);
+        s->owner->closed(s, NGHTTP2_CANCEL);
     }
     nghttp2_session_del(h->session);
     free(h);
@@ -627,6 +634,19 @@ bool h2_gather(struct conn *c, struct bytes *out)
 /* --- for the owners of streams
  * ---------------------------------------------------------------------- */
 
+void h2_route_to_grpc(struct h2_stream *s, struct slice fields)
+{
+    struct conn *c = s->conn;
+    c->h2->grpc = true;
+    unlink_stream(c->h2, s);
+    struct h2_stream *call = open_stream(c, s->id);
+    for (struct http_field field; !call->reset && http_fields_next(&fields, &field);) {
+        call->owner->header(call, slice_str(field.name), slice_str(field.value));
+    }
+    request_received(c, call, s->remote_closed);
+    s->owner->closed(s, NGHTTP2_NO_ERROR);
+}
+
 void h2_respond(struct h2_stream *s, const nghttp2_nv *head, size_t n, bool body)
 {
     if (s->conn == NULL || s->reset) {
@@ -645,6 +665,7 @@ void h2_respond(struct h2_stream *s, const nghttp2_nv *head, size_t n, bool body
 
 void h2_trailers(struct h2_stream *s, const nghttp2_nv *trailers, size_t n)
 {
+    s->has_trailers = true;
     if (s->conn != NULL && nghttp2_submit_trailer(s->conn->h2->session, s->id, trailers, n) != 0) {
         conn_kill(s->conn);
     }

@@ -1,11 +1,13 @@
-/* h2.h - request streams of HTTP/2 connections, as api/grpc sees them.
+/* h2.h - request streams of HTTP/2 connections, as their owners see them.
  *
  * What        A stream is embedded in its owner's call object. The session reports head, body and
- * end of the request through struct h2_handler; the owner answers with h2_respond and is then asked
- * for body bytes as the socket and the peer's windows have room. Callers     api/grpc. Thread the
- * connection's loop. Invariants  `closed` is called exactly once for every stream `open` returned,
- * as the last thing, never from within a function of this header. Source      RFC 9113; nghttp2's
- * programmer's guide.
+ *             end of the request through struct h2_handler. The owner answers with h2_respond and
+ *             is then asked for body bytes as the socket and the peer's windows have room.
+ * Callers     api/grpc, h2_exchange.c.
+ * Thread      the connection's loop.
+ * Invariants  `closed` is called exactly once for every stream `open` returned, as the last thing,
+ *             never from within a function of this header.
+ * Source      RFC 9113; nghttp2's programmer's guide.
  */
 #ifndef API_HTTP_H2_H
 #define API_HTTP_H2_H
@@ -24,12 +26,14 @@ struct h2_stream {
     struct conn *conn;      /* NULL once closed */
     struct h2_stream *next; /* the connection's open streams */
     struct h2_stream **prev;
+    const struct h2_handler *owner;
     int32_t id;
     bool remote_closed;   /* the request is complete */
     bool responded;       /* response headers are submitted */
     bool sent;            /* and on their way */
     bool deferred;        /* pull had nothing; h2_resume is needed */
     bool reset;           /* we have submitted RST_STREAM */
+    bool has_trailers;    /* they end the stream, not the last DATA frame */
     uint64_t since_ms;
     size_t partial_bytes; /* h2_partial_set */
     size_t queued_bytes;  /* h2_queued_set */
@@ -48,8 +52,8 @@ struct h2_handler {
     void (*half_closed)(
         struct h2_stream *s); /* after the last data; not for requests without a body */
     /* Write up to `room` body bytes; 0 with *last unset: none now (h2_resume when there are).
-     * *last: these are the final ones, trailers have been submitted with h2_trailers. Negative: the
-     * stream is reset. */
+     * *last: these are the final ones, any trailers have been submitted with h2_trailers. Negative:
+     * the stream is reset. */
     int64_t (*pull)(struct h2_stream *s, uint8_t *dst, size_t room, bool *last);
     void (*closed)(struct h2_stream *s,
                    uint32_t error_code); /* 0: both sides ended properly; s->conn is NULL */

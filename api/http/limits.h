@@ -45,6 +45,7 @@
 #define H2_HEADER_LIST_BYTES_MAX                                                                   \
     (64u * 1024u) /* as RFC 9113 6.5.2 counts: RST_STREAM(FRAME_SIZE_ERROR), as grpc-go; twice    \
                      that: closed, for a small block can stand for a huge list */
+#define H2_ANSWER_HEAD_BYTES_MAX (64u * 1024u * 1024u) /* far above what a handler sends */
 #define H2_STREAMS_MAX 1048576u /* whatever the configuration says: REFUSED_STREAM */
 #define H2_ACKS_MAX 1000u       /* PING and SETTINGS answers waiting: closed (nghttp2 FLOODED) */
 #define H2_SETTINGS_MAX 32u     /* entries of one SETTINGS frame: GOAWAY */
@@ -71,6 +72,9 @@
 #define H1_HEAD_BYTES_MAX (64u * 1024u)        /* request line and headers: 431 */
 #define H1_HEADERS_MAX 256u                    /* 431 */
 #define H1_BODY_BYTES_MAX (8u * 1024u * 1024u) /* 413 */
+#define H1_METHOD_BYTES_MAX 31u                /* 400 */
+/* A body that is too large is read to its end up to this size, for clients that only listen then. */
+#define H1_DISCARD_BYTES_MAX (16u * 1024u * 1024u)
 #define H1_QUEUED_BYTES_MAX                                                                        \
     (64u * 1024u * 1024u) /* of a streamed reply that its client does not read: closed */
 

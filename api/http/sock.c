@@ -389,6 +389,7 @@ static bool unseal_step(struct sock *s, struct slice *in)
         return false;
     case TLS_UP:
         s->conn.common_name = tls_session_common_name(s->seal->session);
+        s->conn.tls = s->seal->session;
         return check_place(s, *in);
     case TLS_DATA:
         conn_input(&s->conn, slice_of(h->plain, n));
@@ -428,6 +429,7 @@ static void seal_close(struct conn *c)
         t->ask = NULL;
     }
     c->common_name = "";
+    c->tls = NULL;
     tls_session_close(&t->session);
     sock_close(c);
 }
@@ -448,7 +450,10 @@ static void start_tls(struct sock *s)
         h->plain = xalloc(TLS_RECORD_BYTES);
     }
     s->seal = xcalloc(1, sizeof(*s->seal));
-    s->seal->session = tls_session_open(s->tls, h->cfg->http.handle != NULL, h->cfg->h2 != NULL);
+    s->seal->session = tls_session_open(s->tls, h->cfg->http.handle != NULL, hub_speaks_h2(h));
+    if (h->cfg->prefer_h2) {
+        tls_session_prefer_h2(s->seal->session);
+    }
     s->tls = NULL;
     s->conn.io = &seal_io;
     s->conn.secure = true;

@@ -101,6 +101,10 @@ static enum err material_load(const struct tls_config *c, struct tls_material **
     if (e == OK) {
         tls_session_rules(m->ctx, demand);
     }
+    if (e == OK && c->ask_client) {
+        ASSERT(!demand);
+        tls_session_rules_ask(m->ctx);
+    }
     if (e == OK && c->crl_file != NULL) {
         e = tls_file_check(c->crl_file, ec);
         if (e == OK) {

@@ -71,6 +71,8 @@ void tls_place_reason(const struct tls_sans *s, const char *address, const char 
 /* --- tls_session.c */
 /* What holds for every session of a context; with `demand` a client has to prove who it is. */
 void tls_session_rules(SSL_CTX *ctx, bool demand);
+/* Instead: ask for a certificate, and accept any or none. */
+void tls_session_rules_ask(SSL_CTX *ctx);
 /* A session's side of its BIO. */
 int tls_bio_read(BIO *b, char *out, int n);
 int tls_bio_write(BIO *b, const char *in, int n);
@@ -85,6 +87,7 @@ enum tls_step {
 };
 /* `h1`, `h2`: what may be spoken over it. */
 struct tls_session *tls_session_open(struct tls *t, bool h1, bool h2);
+void tls_session_prefer_h2(struct tls_session *s); /* for a client that offers both */
 void tls_session_close(struct tls_session **s);
 /* Take from *in, put up to `room` plain bytes at `plain`; records for the peer are appended to `out`. */
 enum tls_step tls_session_read(struct tls_session *s, struct slice *in, uint8_t *plain, size_t room, size_t *n, struct bytes *out);
@@ -98,5 +101,11 @@ X509 *tls_session_peer(const struct tls_session *s);      /* borrowed; NULL: no 
 /* Of the verified client certificate, borrowed; "" without one. */
 const char *tls_session_common_name(const struct tls_session *s);
 const struct tls_config *tls_session_config(const struct tls_session *s);
+SSL *tls_session_ssl(const struct tls_session *s);
+/* Where the session keeps what identity.c has found out; NULL at first. */
+struct tls_client **tls_session_client(struct tls_session *s);
+
+/* --- identity.c */
+void tls_client_destroy(struct tls_client **client);
 
 #endif

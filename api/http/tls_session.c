@@ -17,6 +17,7 @@ struct tls_session {
     SSL *ssl;
     struct tls_material *material;
     bool h1, h2;
+    bool prefer_h2;
     bool up;
     bool broken;
     size_t silent_bytes; /* taken since the last plain byte */
@@ -24,6 +25,7 @@ struct tls_session {
     struct bytes *out; /* lent for the call */
     char *common_name; /* owned; NULL: none */
     char *reason;      /* owned; NULL: none */
+    struct tls_client *client; /* owned; may be NULL */
 };
 
 /* --- OpenSSL's side ----------------------------------------------------------------------------------------- */
@@ -115,14 +117,17 @@ static bool offers(const unsigned char *list, unsigned len, const char *name)
     return false;
 }
 
-/* Who offers both is served HTTP/1.1: over HTTP/2 there is gRPC and nothing else, and gRPC's clients offer nothing but h2. */
+/* A client that offers both gets HTTP/1.1 unless h2 is preferred. gRPC clients offer only h2. */
 static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *out_len, const unsigned char *in, unsigned in_len, void *arg)
 {
     static const char h1[] = "http/1.1";
     static const char h2[] = "h2";
     (void)arg;
     const struct tls_session *s = SSL_get_app_data(ssl);
-    const char *chosen = s->h1 && offers(in, in_len, h1) ? h1 : s->h2 && offers(in, in_len, h2) ? h2 : NULL;
+    const char *chosen = s->h1 && offers(in, in_len, h1) ? h1 : NULL;
+    if ((chosen == NULL || s->prefer_h2) && s->h2 && offers(in, in_len, h2)) {
+        chosen = h2;
+    }
     if (chosen == NULL) {
         return SSL_TLSEXT_ERR_ALERT_FATAL;
     }
@@ -136,6 +141,20 @@ void tls_session_rules(SSL_CTX *ctx, bool demand)
     SSL_CTX_set_verify(ctx, demand ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : SSL_VERIFY_NONE, NULL);
     SSL_CTX_set_cert_verify_callback(ctx, verify, NULL);
     SSL_CTX_set_alpn_select_cb(ctx, choose_protocol, NULL);
+}
+
+/* The handshake goes on, but its result stays a failure, so the session has no common name. */
+static int accept_unverified(X509_STORE_CTX *sc, void *arg)
+{
+    (void)arg;
+    X509_STORE_CTX_set_error(sc, X509_V_ERR_CERT_UNTRUSTED);
+    return 1;
+}
+
+void tls_session_rules_ask(SSL_CTX *ctx)
+{
+    SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_cert_verify_callback(ctx, accept_unverified, NULL);
 }
 
 /* --- ours ------------------------------------------------------------------------------------------------------ */
@@ -157,6 +176,11 @@ struct tls_session *tls_session_open(struct tls *t, bool h1, bool h2)
     return s;
 }
 
+void tls_session_prefer_h2(struct tls_session *s)
+{
+    s->prefer_h2 = true;
+}
+
 void tls_session_close(struct tls_session **sp)
 {
     struct tls_session *s = *sp;
@@ -164,6 +188,7 @@ void tls_session_close(struct tls_session **sp)
         return;
     }
     *sp = NULL;
+    tls_client_destroy(&s->client);
     SSL_free(s->ssl);
     tls_material_unref(&s->material);
     free(s->common_name);
@@ -285,4 +310,14 @@ const char *tls_session_common_name(const struct tls_session *s)
 const struct tls_config *tls_session_config(const struct tls_session *s)
 {
     return s->material->cfg;
+}
+
+SSL *tls_session_ssl(const struct tls_session *s)
+{
+    return s->ssl;
+}
+
+struct tls_client **tls_session_client(struct tls_session *s)
+{
+    return &s->client;
 }
