@@ -23,7 +23,7 @@ pintle_library(kube_table     DIR api/kube/table     DEPS pintle_kube_object)
 
 pintle_library(kube_storage   DIR api/kube/storage   DEPS pintle_kube_object pintle_kube_rules pintle_store pintle_task)
 
-pintle_library(kube_request   DIR api/kube/request   DEPS pintle_kube_object pintle_kube_storage pintle_kube_table pintle_http pintle_task)
+pintle_library(kube_request   DIR api/kube/request   DEPS pintle_kube_object pintle_kube_storage pintle_kube_table pintle_http pintle_task ${WSLAY_LIBRARY})
 
 pintle_library(kube_auth      DIR api/kube/auth      DEPS pintle_kube_request pintle_fetch PkgConfig::CRYPTO)
 

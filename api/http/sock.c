@@ -506,7 +506,7 @@ static void on_read(uv_stream_t *h, ssize_t n, const uv_buf_t *b)
 
 /* --- open ------------------------------------------------------------------------------------------------------------------- */
 
-static void tune_tcp(int fd)
+void sock_tune_tcp(int fd)
 {
     /* Best effort: a connection without these still works. */
     int on = 1;
@@ -535,7 +535,7 @@ static void free_unopened(uv_handle_t *h)
 bool sock_open(struct hub *h, const struct sock_origin *o)
 {
     if (!o->is_unix) {
-        tune_tcp(o->fd);
+        sock_tune_tcp(o->fd);
     }
     struct sock *s = xcalloc(1, sizeof(*s));
     int rc = open_handle(s, h->loop, o->fd, o->is_unix);

@@ -20,6 +20,8 @@ struct sock_origin {
     bool plain;
 };
 
+/* Turn Nagle's delay off and keep-alive probes on; also for api/fetch. */
+void sock_tune_tcp(int fd);
 /* The connection is the hub's from then on. false: the descriptor is still the caller's. */
 MUST_CHECK bool sock_open(struct hub *h, const struct sock_origin *o);
 

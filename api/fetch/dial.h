@@ -1,0 +1,40 @@
+/* dial.h - one outgoing byte stream, plain or over TLS. Internal to api/fetch.
+ *
+ * What        Resolves a name, tries its addresses in turn and makes the TLS handshake.
+ * Callers     remote.c.
+ * Thread      the loop's.
+ * Invariants  `ready` runs straight from the loop and may close the stream. Its first call means
+ *             that the stream is open or has failed.
+ */
+#ifndef API_FETCH_DIAL_H
+#define API_FETCH_DIAL_H
+
+#include <openssl/ssl.h>
+#include <sys/socket.h>
+
+#include "api/fetch/url.h"
+#include "api/http/loop.h"
+
+#define DIAL_READ_BYTES 16384u /* a whole TLS record, so that nothing stays inside OpenSSL */
+
+struct dial;
+
+struct dial_target {
+    struct fetch_address address;
+    char server_name[FETCH_HOST_BYTES];
+    SSL_CTX *tls;                                   /* borrowed; NULL: plain */
+    bool (*allows)(const struct sockaddr *address); /* may be NULL */
+};
+
+struct dial *dial_open(struct loop *loop, const struct dial_target *target,
+                       void (*ready)(void *arg), void *arg);
+void dial_close(struct dial **dial);
+/* Choose when `ready` is called. Has no effect unless the stream is open. */
+void dial_watch(struct dial *dial, bool readable, bool writable);
+/* *n is 0 when nothing has come. Errors: ERR_END, or why the stream has failed. */
+MUST_CHECK enum err dial_read(struct dial *dial, uint8_t out[DIAL_READ_BYTES], size_t *n,
+                              struct err_ctx *ec);
+/* Returns how much was taken. A broken stream takes everything: an answer may still be readable. */
+size_t dial_write(struct dial *dial, struct slice data);
+
+#endif

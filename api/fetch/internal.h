@@ -1,0 +1,58 @@
+/* internal.h - what the files of api/fetch share.
+ *
+ * What        A transport (remote.c, local.c) stores what it receives in the call. call.c passes
+ *             that to the callbacks from a timer, so no callback runs inside a transport.
+ * Callers     api/fetch.
+ * Thread      the client's loop.
+ */
+#ifndef API_FETCH_INTERNAL_H
+#define API_FETCH_INTERNAL_H
+
+#include "api/fetch/answer.h"
+#include "api/fetch/fetch.h"
+
+struct fetch_transport {
+    size_t call_bytes; /* of its struct, which begins with a struct fetch_call */
+    void (*start)(struct fetch_call *call, const struct fetch_request *request);
+    void (*resume)(struct fetch_call *call);    /* the body has room again, or `out` has grown */
+    void (*stop)(struct fetch_call *call);      /* once, as the last operation */
+    void (*close)(struct fetch_client *client); /* no further call will start; may be NULL */
+    void (*free)(struct fetch_client *client);
+};
+
+/* The first member of a transport's client. */
+struct fetch_client {
+    const struct fetch_transport *transport;
+    struct loop *loop;
+    size_t refs; /* the owner and every call */
+};
+
+struct fetch_call {
+    struct fetch_client *client;             /* ref */
+    const struct fetch_callbacks *callbacks; /* NULL: ended or canceled within a callback */
+    void *arg;
+    struct loop_timer timer;
+    uint64_t deadline_ms, head_deadline_ms; /* UINT64_MAX: none */
+    size_t body_bytes_max;
+
+    struct bytes out; /* to be sent */
+    size_t out_at;
+    struct fetch_answer answer;
+    enum err err;
+    char *error; /* owned; set with `err` */
+
+    bool head_delivered;
+    bool sent_due; /* the `sent` callback */
+    bool paused;
+    bool delivering;
+    bool stopped; /* the transport has let go */
+};
+
+/* Look at the call again in the next turn. */
+void fetch_call_wake(struct fetch_call *call);
+/* The first failure counts. */
+void fetch_call_fail(struct fetch_call *call, enum err e, const char *text);
+/* Whether the body has to be taken before more of it is read. */
+bool fetch_call_is_full(const struct fetch_call *call);
+
+#endif

@@ -1,0 +1,312 @@
+/* remote.c - the transport to other processes: HTTP/1.1 over a pool of connections.
+ *
+ * A connection carries one call at a time. An idle one is watched, so that the server's closing is
+ * noticed. If a kept connection ends before the first byte of an answer, a repeatable request is
+ * sent once more on a new one.
+ */
+#include <stdlib.h>
+#include <sys/queue.h>
+
+#include "api/fetch/dial.h"
+#include "api/fetch/internal.h"
+#include "api/tls/chain.h"
+#include "api/tls/context.h"
+#include "api/tls/pem.h"
+#include "base/assert.h"
+#include "base/mem.h"
+
+#define READS_PER_TURN 16u /* of one connection */
+
+struct remote_client {
+    struct fetch_client client;
+    SSL_CTX *tls;      /* owned */
+    bool needs_system; /* the system's authorities are slow to load, so that waits for a need */
+    char *server_name; /* owned; may be NULL */
+    TAILQ_HEAD(idle_list, connection) idle; /* the most recently used first */
+    size_t n_idle;
+    bool closed;
+};
+
+struct connection {
+    struct remote_client *client;
+    struct dial_target target;
+    struct dial *dial;        /* owned */
+    struct remote_call *call; /* NULL: idle */
+    bool reused;
+    TAILQ_ENTRY(connection) in_idle;
+    struct loop_timer expiry;
+};
+
+struct remote_call {
+    struct fetch_call call;
+    struct connection *connection; /* owned; NULL at the end */
+    bool repeatable;
+};
+
+/* --- the pool --- */
+
+static void leave_pool(struct connection *c)
+{
+    TAILQ_REMOVE(&c->client->idle, c, in_idle);
+    c->client->n_idle--;
+    loop_timer_clear(c->client->client.loop, &c->expiry);
+}
+
+static void close_connection(struct connection *c)
+{
+    if (c->call != NULL) {
+        c->call->connection = NULL;
+    } else {
+        leave_pool(c);
+    }
+    dial_close(&c->dial);
+    free(c);
+}
+
+static void on_expiry(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    close_connection(CONTAINER_OF(timer, struct connection, expiry));
+}
+
+static void enter_pool(struct connection *c)
+{
+    struct remote_client *client = c->client;
+    struct loop *loop = client->client.loop;
+    c->call->connection = NULL;
+    c->call = NULL;
+    c->reused = true;
+    dial_watch(c->dial, true, false);
+    loop_timer_set(loop, &c->expiry, loop_now_ms(loop) + FETCH_IDLE_MS);
+    TAILQ_INSERT_HEAD(&client->idle, c, in_idle);
+    client->n_idle++;
+    if (client->n_idle > FETCH_IDLE_MAX) {
+        close_connection(TAILQ_LAST(&client->idle, idle_list));
+    }
+}
+
+static bool same_target(const struct dial_target *x, const struct dial_target *y)
+{
+    return x->address.port == y->address.port && x->tls == y->tls && x->allows == y->allows &&
+           strcmp(x->address.host, y->address.host) == 0 &&
+           strcmp(x->server_name, y->server_name) == 0;
+}
+
+static void on_ready(void *arg);
+
+static struct connection *take_connection(struct remote_client *client,
+                                          const struct dial_target *target)
+{
+    for (struct connection *c = TAILQ_FIRST(&client->idle); c != NULL; c = TAILQ_NEXT(c, in_idle)) {
+        if (same_target(&c->target, target)) {
+            leave_pool(c);
+            return c;
+        }
+    }
+    struct connection *c = xalloc(sizeof(*c));
+    *c = (struct connection){.client = client, .target = *target, .expiry.fire = on_expiry};
+    c->dial = dial_open(client->client.loop, target, on_ready, c);
+    return c;
+}
+
+/* --- one call --- */
+
+static void resume(struct fetch_call *call)
+{
+    struct connection *c = ((struct remote_call *)call)->connection;
+    if (c == NULL) {
+        return;
+    }
+    for (size_t n = 1; n > 0 && fetch_unsent(call) > 0;) {
+        n = dial_write(c->dial, slice_of(call->out.data + call->out_at, fetch_unsent(call)));
+        call->out_at += n;
+        if (n > 0 && call->answer.status == HTTP_STATUS_SWITCHING_PROTOCOLS) {
+            call->sent_due = true;
+            fetch_call_wake(call);
+        }
+    }
+    if (fetch_unsent(call) == 0 && call->answer.begun) {
+        bytes_deinit(&call->out);
+        call->out_at = 0;
+    }
+    dial_watch(c->dial, !fetch_call_is_full(call), fetch_unsent(call) > 0);
+}
+
+static enum err read_answer(struct connection *c, struct fetch_call *call, struct err_ctx *ec)
+{
+    uint8_t in[DIAL_READ_BYTES];
+    for (unsigned i = 0; i < READS_PER_TURN && !fetch_call_is_full(call); i++) {
+        size_t n = 0;
+        enum err e = dial_read(c->dial, in, &n, ec);
+        if (e != ERR_END && n == 0) {
+            return e;
+        }
+        fetch_call_wake(call);
+        e = fetch_answer_feed(&call->answer, slice_of(in, n), ec);
+        if (e != OK || call->answer.complete) {
+            return e;
+        }
+    }
+    return OK;
+}
+
+/* TLS may have had something to say, such as a session ticket. Anything else ends it. */
+static void check_idle(struct connection *c)
+{
+    uint8_t in[DIAL_READ_BYTES];
+    size_t n = 0;
+    if (dial_read(c->dial, in, &n, NULL) != OK || n > 0) {
+        close_connection(c);
+    }
+}
+
+static void on_ready(void *arg)
+{
+    struct connection *c = arg;
+    if (c->call == NULL) {
+        check_idle(c);
+        return;
+    }
+    struct fetch_call *call = &c->call->call;
+    struct err_ctx ec;
+    enum err e = read_answer(c, call, &ec);
+    if (e != OK && c->reused && c->call->repeatable && !call->answer.begun) {
+        dial_close(&c->dial);
+        c->dial = dial_open(call->client->loop, &c->target, on_ready, c);
+        c->reused = false;
+        call->out_at = 0;
+    } else if (e != OK) {
+        fetch_call_fail(call, e, ec.text);
+        close_connection(c);
+    } else if (!call->answer.complete) {
+        resume(call);
+    } else if (call->answer.reusable && fetch_unsent(call) == 0 && !c->client->closed) {
+        enter_pool(c);
+    } else {
+        close_connection(c);
+    }
+}
+
+static bool only_reads(const char *method)
+{
+    return strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
+}
+
+static void write_request(struct bytes *out, const struct fetch_request *request,
+                          const struct fetch_url *url)
+{
+    bool rooted = url->target.len > 0 && url->target.data[0] == '/';
+    bytes_printf(out, "%s %s%.*s HTTP/1.1\r\nHost: %.*s\r\n%s", request->method, rooted ? "" : "/",
+                 (int)url->target.len, (const char *)url->target.data, (int)url->authority.len,
+                 (const char *)url->authority.data, request->headers);
+    if (request->body.len > 0 || !only_reads(request->method)) {
+        bytes_printf(out, "Content-Length: %zu\r\n", request->body.len);
+    }
+    bytes_add_str(out, "\r\n");
+    bytes_add(out, request->body.data, request->body.len);
+}
+
+static void start(struct fetch_call *call, const struct fetch_request *request)
+{
+    struct remote_call *remote = (struct remote_call *)call;
+    struct remote_client *client = (struct remote_client *)call->client;
+    struct fetch_url url;
+    if (!fetch_url_parse(request->url, &url)) {
+        fetch_call_fail(call, ERR_INVALID, "invalid URL");
+        return;
+    }
+    struct dial_target target = {.address = url.address, .allows = request->allows};
+    if (request->address != NULL &&
+        !fetch_address_parse(slice_str(request->address), url.address.port, &target.address)) {
+        fetch_call_fail(call, ERR_INVALID, "invalid address");
+        return;
+    }
+    if (url.secure) {
+        target.tls = client->tls;
+        (void)snprintf(target.server_name, sizeof(target.server_name), "%s",
+                       client->server_name != NULL ? client->server_name : url.address.host);
+    }
+    if (url.secure && client->needs_system) {
+        client->needs_system = SSL_CTX_set_default_verify_paths(client->tls) != 1;
+    }
+    write_request(&call->out, request, &url);
+    call->answer.to_head = strcmp(request->method, "HEAD") == 0;
+    remote->repeatable = request->repeatable || only_reads(request->method);
+    remote->connection = take_connection(client, &target);
+    remote->connection->call = remote;
+    resume(call);
+}
+
+static void stop(struct fetch_call *call)
+{
+    struct remote_call *remote = (struct remote_call *)call;
+    if (remote->connection != NULL) {
+        close_connection(remote->connection);
+    }
+}
+
+/* --- the client --- */
+
+static void close_client(struct fetch_client *client)
+{
+    struct remote_client *remote = (struct remote_client *)client;
+    remote->closed = true;
+    for (struct connection *c = TAILQ_FIRST(&remote->idle), *next; c != NULL; c = next) {
+        next = TAILQ_NEXT(c, in_idle);
+        close_connection(c);
+    }
+}
+
+static void free_client(struct fetch_client *client)
+{
+    struct remote_client *remote = (struct remote_client *)client;
+    SSL_CTX_free(remote->tls);
+    free(remote->server_name);
+    free(remote);
+}
+
+static const struct fetch_transport transport = {
+    .call_bytes = sizeof(struct remote_call),
+    .start = start,
+    .resume = resume,
+    .stop = stop,
+    .close = close_client,
+    .free = free_client,
+};
+
+static enum err configure_tls(SSL_CTX *tls, const struct fetch_config *config, struct err_ctx *ec)
+{
+    SSL_CTX_set_verify(tls, config->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_cert_verify_callback(tls, tls_chain_verify, NULL);
+    (void)SSL_CTX_set_options(tls, SSL_OP_IGNORE_UNEXPECTED_EOF); /* HTTP notices a cut answer */
+    enum err e = OK;
+    if (config->ca_pem.len > 0) {
+        e = tls_pem_trust(SSL_CTX_get_cert_store(tls), config->ca_pem, ec);
+    }
+    if (e == OK && (config->cert_pem.len > 0 || config->key_pem.len > 0)) {
+        e = tls_pem_use_pair(tls, config->cert_pem, config->key_pem, ec);
+    }
+    return e;
+}
+
+enum err fetch_client_create(struct loop *loop, const struct fetch_config *config,
+                             struct fetch_client **out, struct err_ctx *ec)
+{
+    struct remote_client *remote = xcalloc(1, sizeof(*remote));
+    remote->client = (struct fetch_client){.transport = &transport, .loop = loop, .refs = 1};
+    remote->needs_system = config->ca_pem.len == 0 && !config->insecure;
+    TAILQ_INIT(&remote->idle);
+    if (config->server_name != NULL && config->server_name[0] != '\0') {
+        remote->server_name = xstrdup(config->server_name);
+    }
+    enum err e = tls_context_create(&(struct tls_context_config){0}, &remote->tls, ec);
+    if (e == OK) {
+        e = configure_tls(remote->tls, config, ec);
+    }
+    if (e != OK) {
+        free_client(&remote->client);
+        return e;
+    }
+    *out = &remote->client;
+    return OK;
+}
