@@ -50,7 +50,7 @@ pintle_library(srv            DIR api/srv      DEPS pintle_base resolv)
 pintle_library(store          DIR api/store    DEPS pintle_base pintle_proto pintle_http pintle_client pintle_raft_member)
 pintle_library(gateway        DIR api/gateway  DEPS pintle_base pintle_proto pintle_grpc PkgConfig::CRYPTO ${WSLAY_LIBRARY})
 pintle_library(proxy          DIR api/proxy    DEPS pintle_base pintle_grpc pintle_gateway pintle_client)
-pintle_library(etcd           DIR api/etcd     DEPS pintle_base pintle_proto pintle_grpc pintle_gateway pintle_peer pintle_raft_member pintle_engine PkgConfig::CRYPTO)
+pintle_library(etcd           DIR api/etcd     DEPS pintle_base pintle_proto pintle_grpc pintle_gateway pintle_peer pintle_store pintle_raft_member pintle_engine PkgConfig::CRYPTO)
 if(TARGET pintle_etcd)
   add_custom_command(TARGET pintle_etcd PRE_LINK VERBATIM
     COMMAND ${CMAKE_COMMAND} -DSOURCE_DIR=${PROJECT_SOURCE_DIR} -P ${PROJECT_SOURCE_DIR}/cmake/methods.cmake)

@@ -25,7 +25,7 @@ pintle_tests(DIR api/etcd    DEPS pintle_etcd)
 
 # The parts of authentication that stand for themselves, without the server around them.
 file(GLOB auth_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/api/etcd/auth_*.c)
-pintle_tests(DIR api/auth    DEPS pintle_engine PkgConfig::CRYPTO)
+pintle_tests(DIR api/auth    DEPS pintle_store PkgConfig::CRYPTO)
 foreach(test token_simple jwt who)
   if(TARGET api_auth_test_${test})
     target_sources(api_auth_test_${test} PRIVATE ${auth_sources})

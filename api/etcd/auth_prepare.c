@@ -8,7 +8,6 @@
 enum { USER_ADD_NAME = 1, USER_ADD_OPTIONS = 3, USER_ADD_HASHED = 4, OPTIONS_NO_PASSWORD = 1 };
 enum { CHANGE_NAME = 1, CHANGE_HASHED = 3 };
 enum { AUTHENTICATE_NAME = 1, AUTHENTICATE_TOKEN = 3 };
-enum { ENTRY_HEADER = 100, HEADER_ID = 1, HEADER_USER = 2, HEADER_REVISION = 3 };
 
 /* Every request's default is one empty text for all, which must not be written to. */
 static void wipe(char *text)
@@ -72,14 +71,4 @@ void auth_prepare_authenticate(const char *user, const char *letters, struct byt
 {
     wire_add_bytes(out, AUTHENTICATE_NAME, slice_str(user));
     wire_add_bytes(out, AUTHENTICATE_TOKEN, slice_str(letters));
-}
-
-void auth_add_entry_header(struct bytes *out, uint64_t id, const struct auth_identity *who)
-{
-    struct bytes header = {0};
-    wire_add_uint(&header, HEADER_ID, id);
-    wire_add_bytes(&header, HEADER_USER, slice_str(who->user));
-    wire_add_uint(&header, HEADER_REVISION, who->revision);
-    wire_add_message(out, ENTRY_HEADER, bytes_slice(&header));
-    bytes_deinit(&header);
 }

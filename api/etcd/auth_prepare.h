@@ -22,7 +22,4 @@ MUST_CHECK enum err auth_prepare_change_password(Etcdserverpb__AuthUserChangePas
 /* Append an InternalAuthenticateRequest: a name and the letters of the token (auth_tokens_letters), no password. */
 void auth_prepare_authenticate(const char *user, const char *letters, struct bytes *out);
 
-/* Append the header field of an entry (InternalRaftRequest.header): the id, and on whose behalf. */
-void auth_add_entry_header(struct bytes *out, uint64_t id, const struct auth_identity *who);
-
 #endif

@@ -43,13 +43,8 @@ struct led_stream {
 struct etcd_loop {
     struct etcd_server *server;
     struct loop *loop; /* of the part for the peer port: NULL until the first request there */
-    struct member_port port;
-    struct loop_hook submit_hook;
-    struct loop_hook step_hook;
+    struct store_port port;
     struct loop_hook stop_hook;
-    struct member_op *first, *last; /* gathered this turn, linked by node.next */
-    struct watch_hub *hub;
-    struct loop_timer step_timer; /* history goes on next turn */
     struct bytes scratch;         /* reply under construction; empty between calls */
     struct arena *message;        /* owned; one decoded message of a stream, until the next one is */
     struct led_stream *led;       /* owned */
@@ -123,7 +118,6 @@ struct request {
     size_t n_proposed;
     uint64_t auth_revision;
     unsigned tries;
-    enum err refused; /* OK, or why it is not handed to the member */
 };
 
 /* The request message, decoded into the call's arena; NULL after ending the call with grpc-go's error for bytes that are none. */
@@ -139,8 +133,6 @@ void request_submit_on(struct etcd_loop *l, struct request *r); /* the same with
 void request_propose(struct request *r, uint32_t number, struct slice encoded);
 /* The same on nobody's behalf, as the log has it of those who log in. */
 void request_propose_as_nobody(struct request *r, uint32_t number, struct slice encoded);
-/* A proposal has come back. True: it is under way once more, with an identity as of now. */
-bool request_goes_again(struct request *r);
 /* The usual end of a proposal: header with the result's revision, body, or the error's status. */
 void request_finish_proposal(struct request *r);
 

@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-enum { FIELD_PUT = 4, FIELD_DELETE_RANGE = 5, FIELD_TXN = 6, FIELD_COMPACTION = 7 }; /* of InternalRaftRequest */
+enum { FIELD_PUT = 4, FIELD_DELETE_RANGE = 5 };                                      /* of InternalRaftRequest */
 enum { RESULT = 2 };                                                                 /* of DeleteRangeResponse and TxnResponse */
 enum { RANGE_MORE = 3, RANGE_COUNT = 4 };                                            /* of RangeResponse */
 
@@ -482,7 +482,7 @@ static void on_txn(struct grpc_call *c, struct slice bytes)
     if (e != OK) {
         status_finish(c, e);
     } else if (!engine_txn_is_read_only(r, &serializable)) {
-        propose(c, FIELD_TXN, bytes, finish_counted, NULL);
+        propose(c, STORE_ENTRY_TXN, bytes, finish_counted, NULL);
     } else if (serializable) {
         txn_serve(c, r);
     } else {
@@ -508,7 +508,7 @@ static void on_compact(struct grpc_call *c, struct slice bytes)
 {
     Etcdserverpb__CompactionRequest *r = request_decode(c, &etcdserverpb__compaction_request__descriptor, bytes);
     if (r != NULL) {
-        propose(c, FIELD_COMPACTION, bytes, finish_compaction, r);
+        propose(c, STORE_ENTRY_COMPACTION, bytes, finish_compaction, r);
     }
 }
 

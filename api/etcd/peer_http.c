@@ -360,7 +360,7 @@ void peer_http_handle(void *arg, struct http_exchange *x, const struct http_requ
     struct etcd_server *s = arg;
     if (s->peer_loop.loop == NULL) {
         s->peer_loop.loop = http_exchange_loop(x);
-        loop_hook_add(s->peer_loop.loop, &s->peer_loop.submit_hook);
+        store_port_attach(&s->peer_loop.port, s->peer_loop.loop, s->member);
         loop_hook_add_stop(s->peer_loop.loop, &s->peer_loop.stop_hook);
     }
     for (size_t i = 0; i < ARRAY_LEN(paths); i++) {

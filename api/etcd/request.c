@@ -1,5 +1,4 @@
 /* request.c - decoding, handing over, answering: what every service does alike. */
-#include "api/etcd/auth_prepare.h"
 #include "api/etcd/caller.h"
 
 #include <stdio.h>
@@ -118,6 +117,24 @@ struct etcd_loop *loop_of(const struct etcd_server *s, const struct loop *l)
     return &s->loops[loop_number(l)];
 }
 
+static struct store_port *port_of(const struct grpc_call *c)
+{
+    return etcd_server_port(server_of(c), grpc_call_loop(c));
+}
+
+static bool goes_again(struct request *r);
+
+static void on_answer(struct member_op *op)
+{
+    struct request *r = CONTAINER_OF(op, struct request, op);
+    struct grpc_call *c = r->call;
+    if (goes_again(r)) {
+        return; /* and so does the reference */
+    }
+    r->finish(r);
+    grpc_call_unref(&c); /* the request may be gone with it */
+}
+
 struct request *request_create(struct grpc_call *c, enum member_op_kind kind, void (*finish)(struct request *r))
 {
     struct request *r = arena_calloc(grpc_call_arena(c), 1, sizeof(*r));
@@ -128,6 +145,7 @@ struct request *request_create(struct grpc_call *c, enum member_op_kind kind, vo
     r->call = grpc_call_ref(c);
     r->finish = finish;
     r->op.kind = kind;
+    r->op.done = on_answer;
     return r;
 }
 
@@ -138,39 +156,20 @@ void request_submit(struct request *r)
 
 void request_submit_on(struct etcd_loop *l, struct request *r)
 {
-    r->op.port = &l->port;
-    r->op.node.next = NULL;
-    if (l->last != NULL) {
-        l->last->node.next = &r->op.node;
-    } else {
-        l->first = &r->op;
-    }
-    l->last = &r->op;
+    r->op.done = on_answer;
+    r->op.err = OK;
+    store_port_submit(&l->port, &r->op);
 }
 
 /* `request` and the header behind it. */
 static void set_data(struct request *r, struct slice head, struct slice body, const struct auth_identity *who)
 {
-    struct etcd_server *s = server_of(r->call);
-    struct bytes *header = &loop_of(s, grpc_call_loop(r->call))->scratch;
-    uint64_t id = member_next_request_id(s->member);
-    bytes_reset(header);
-    auth_add_entry_header(header, id, who);
-    struct buf *b = buf_create(head.len + body.len + header->len);
-    memcpy(b->data, head.data, head.len);
-    if (body.len > 0) {
-        memcpy(b->data + head.len, body.data, body.len);
-    }
-    memcpy(b->data + head.len + body.len, header->data, header->len);
-    bytes_reset(header);
-    r->op.data = b;
-    r->op.request_id = id;
+    store_port_propose(port_of(r->call), &r->op, head, body, who);
     r->auth_revision = who->revision;
     if (who->revision != 0) {
-        r->proposed = buf_ref(b);
+        r->proposed = buf_ref(r->op.data);
         r->n_proposed = head.len + body.len;
     }
-    request_submit(r);
 }
 
 static void propose(struct request *r, uint32_t number, struct slice encoded, const struct auth_identity *who)
@@ -183,9 +182,9 @@ static void propose(struct request *r, uint32_t number, struct slice encoded, co
 void request_propose(struct request *r, uint32_t number, struct slice encoded)
 {
     struct auth_who who;
-    r->refused = caller_identify(r->call, &who);
-    if (r->refused != OK) {
-        request_submit(r);
+    r->op.err = caller_identify(r->call, &who);
+    if (r->op.err != OK) {
+        store_port_submit(port_of(r->call), &r->op);
         return;
     }
     const struct auth_identity id = auth_identity_of(&who);
@@ -200,7 +199,7 @@ void request_propose_as_nobody(struct request *r, uint32_t number, struct slice 
 
 /* An entry that is refused for its auth revision has done nothing. A token that is good at any revision is worth another try; one that carries its own
  * will never be newer. */
-bool request_goes_again(struct request *r)
+static bool goes_again(struct request *r)
 {
     struct buf *old = r->proposed;
     struct auth_who who;
@@ -211,7 +210,7 @@ bool request_goes_again(struct request *r)
         const struct auth_identity id = auth_identity_of(&who);
         buf_unref(&r->op.result.body);
         r->tries++;
-        r->op = (struct member_op){.kind = MEMBER_PROPOSE};
+        r->op = (struct member_op){.done = on_answer};
         set_data(r, slice_of(old->data, r->n_proposed), (struct slice){NULL, 0}, &id);
     }
     buf_unref(&old);
@@ -255,13 +254,6 @@ void request_finish_proposal(struct request *r)
     buf_unref(&r->op.result.body);
 }
 
-static bool call_raise(struct member *m, struct member_op *op)
-{
-    member_raise_nospace(m);
-    op->err = OK;
-    return true;
-}
-
 static void finish_raise(struct request *r)
 {
     status_finish(r->call, ERR_NO_SPACE);
@@ -271,8 +263,7 @@ void reply_raise_nospace(struct grpc_call *c)
 {
     struct request *r = request_create(c, MEMBER_CALL, finish_raise);
     if (r != NULL) {
-        r->op.call = call_raise;
-        request_submit(r);
+        store_port_raise_nospace(port_of(c), &r->op);
     }
 }
 

@@ -1,4 +1,4 @@
-/* server.c - the server and its loops: what comes from the member, and what goes to it once a turn. */
+/* server.c - the server, its loops and its table of methods. */
 #include "api/etcd/caller.h"
 #include "api/etcd/waiter.h"
 
@@ -7,149 +7,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/utf8.h"
-#include "engine/watch.h"
-
-/* --- from the member to a loop ---------------------------------------------------------------------------- */
-
-struct answers_item {
-    struct loop_item item;
-    struct member_op *first;
-};
-
-static void run_answers(struct loop *l, struct loop_item *item)
-{
-    (void)l;
-    struct answers_item *a = CONTAINER_OF(item, struct answers_item, item);
-    struct qnode *node = &a->first->node;
-    free(a);
-    while (node != NULL) {
-        struct request *r = CONTAINER_OF(CONTAINER_OF(node, struct member_op, node), struct request, op);
-        node = node->next;
-        struct grpc_call *c = r->call;
-        if (request_goes_again(r)) {
-            continue; /* and so does the reference */
-        }
-        r->finish(r);
-        grpc_call_unref(&c); /* the request may be gone with it */
-    }
-}
-
-static void on_answered(void *arg, struct member_op *first, struct member_op *last, size_t n)
-{
-    struct etcd_loop *l = arg;
-    (void)last;
-    (void)n;
-    struct answers_item *a = xcalloc(1, sizeof(*a));
-    a->item.run = run_answers;
-    a->first = first;
-    loop_post(l->loop, &a->item);
-}
-
-struct changes_item {
-    struct loop_item item;
-    struct etcd_loop *loop;
-    size_t n;
-    struct event_batch *batches[];
-};
-
-static void run_changes(struct loop *l, struct loop_item *item)
-{
-    (void)l;
-    struct changes_item *c = CONTAINER_OF(item, struct changes_item, item);
-    for (size_t i = 0; i < c->n; i++) {
-        watch_hub_feed(c->loop->hub, c->batches[i]);
-    }
-    free(c);
-}
-
-static void on_changed(void *arg, struct event_batch *const *batches, size_t n)
-{
-    struct etcd_loop *l = arg;
-    struct changes_item *c = xalloc(sizeof(*c) + n * sizeof(struct event_batch *));
-    *c = (struct changes_item){.item.run = run_changes, .loop = l, .n = n};
-    memcpy(c->batches, batches, n * sizeof(struct event_batch *));
-    loop_post(l->loop, &c->item);
-}
-
-struct restored_item {
-    struct loop_item item;
-    struct etcd_loop *loop;
-    int64_t revision;
-};
-
-static void run_restored(struct loop *l, struct loop_item *item)
-{
-    (void)l;
-    struct restored_item *r = CONTAINER_OF(item, struct restored_item, item);
-    watch_hub_restored(r->loop->hub, r->revision);
-    free(r);
-}
-
-/* Through the same inbox as the changes, so that the hub sees both in the member's order. */
-static void on_restored(void *arg, int64_t revision)
-{
-    struct etcd_loop *l = arg;
-    struct restored_item *r = xcalloc(1, sizeof(*r));
-    *r = (struct restored_item){.item.run = run_restored, .loop = l, .revision = revision};
-    loop_post(l->loop, &r->item);
-}
-
-/* Nobody watches over the peer port. */
-static void on_changed_unseen(void *arg, struct event_batch *const *batches, size_t n)
-{
-    (void)arg;
-    for (size_t i = 0; i < n; i++) {
-        struct event_batch *b = batches[i];
-        event_batch_unref(&b);
-    }
-}
-
-/* --- from a loop to the member ------------------------------------------------------------------------------- */
-
-static void refuse(struct request *r, enum err e)
-{
-    struct grpc_call *c = r->call;
-    buf_unref(&r->op.data);
-    buf_unref(&r->proposed);
-    r->op.err = e;
-    r->finish(r);
-    grpc_call_unref(&c);
-}
-
-/* Once a turn: whatever was read from all sockets goes over together, so that one log write can take it. */
-static void submit_all(struct loop *loop, void *arg)
-{
-    (void)loop;
-    struct etcd_loop *l = arg;
-    while (l->first != NULL) {
-        struct member_op *op = l->first;
-        l->first = op->node.next == NULL ? NULL : CONTAINER_OF(op->node.next, struct member_op, node);
-        if (l->first == NULL) {
-            l->last = NULL;
-        }
-        op->node.next = NULL;
-        struct request *r = CONTAINER_OF(op, struct request, op);
-        enum err e = r->refused != OK ? r->refused : member_submit(l->server->member, op);
-        if (e != OK) {
-            refuse(r, e);
-        }
-    }
-}
-
-static void fire_step(struct loop *loop, struct loop_timer *t)
-{
-    (void)loop;
-    (void)t; /* it only makes a turn happen; the hook does the work */
-}
-
-/* Watchers that catch up get one slice of history a turn, so that they never hold up the others. */
-static void step_hub(struct loop *loop, void *arg)
-{
-    struct etcd_loop *l = arg;
-    if (watch_hub_step(l->hub)) {
-        loop_timer_set(loop, &l->step_timer, loop_now_ms(loop));
-    }
-}
 
 static void on_loop_stopped(struct loop *loop, void *arg)
 {
@@ -199,19 +56,15 @@ struct etcd_server *etcd_server_create(const struct etcd_server_config *cfg, str
         ASSERT(loop_number(loops[i]) == i);
         l->server = s;
         l->loop = loops[i];
-        l->port = (struct member_port){.answered = on_answered, .changed = on_changed, .restored = on_restored, .arg = l};
-        l->step_timer.fire = fire_step;
+        store_port_init(&l->port);
         l->message = arena_create(4096, STREAM_MESSAGE_BYTES);
-        l->step_hook = (struct loop_hook){.run = step_hub, .arg = l};
         l->stop_hook = (struct loop_hook){.run = on_loop_stopped, .arg = l};
-        l->submit_hook = (struct loop_hook){.run = submit_all, .arg = l};
-        s->ports[i] = &l->port;
+        s->ports[i] = &l->port.member_port;
     }
     s->peer_loop.server = s;
-    s->peer_loop.port = (struct member_port){.answered = on_answered, .changed = on_changed_unseen, .arg = &s->peer_loop};
-    s->peer_loop.submit_hook = (struct loop_hook){.run = submit_all, .arg = &s->peer_loop};
+    store_port_init(&s->peer_loop.port);
     s->peer_loop.stop_hook = (struct loop_hook){.run = on_loop_stopped, .arg = &s->peer_loop};
-    s->ports[n_loops] = &s->peer_loop.port;
+    s->ports[n_loops] = &s->peer_loop.port.member_port;
     collect_methods(s);
     return s;
 }
@@ -226,12 +79,16 @@ void etcd_server_attach(struct etcd_server *s, struct member *m)
     s->member = m;
     s->engine = member_engine(m);
     for (unsigned i = 0; i < s->n_loops; i++) {
-        s->loops[i].hub = watch_hub_create(s->engine, s->cfg.metrics);
-        loop_hook_add(s->loops[i].loop, &s->loops[i].step_hook);
-        loop_hook_add(s->loops[i].loop, &s->loops[i].submit_hook);
+        store_port_attach(&s->loops[i].port, s->loops[i].loop, m);
+        store_port_watch(&s->loops[i].port, s->cfg.metrics);
         loop_hook_add_stop(s->loops[i].loop, &s->loops[i].stop_hook);
     }
     server_metrics(s);
+}
+
+struct store_port *etcd_server_port(struct etcd_server *s, const struct loop *l)
+{
+    return &loop_of(s, l)->port;
 }
 
 void etcd_server_attach_peers(struct etcd_server *s, struct peer_transport *t)
@@ -247,10 +104,11 @@ void etcd_server_destroy(struct etcd_server **sp)
     }
     *sp = NULL;
     for (unsigned i = 0; i < s->n_loops; i++) {
-        watch_hub_destroy(&s->loops[i].hub);
+        store_port_deinit(&s->loops[i].port);
         bytes_deinit(&s->loops[i].scratch);
         arena_destroy(&s->loops[i].message);
     }
+    store_port_deinit(&s->peer_loop.port);
     free(s->loops);
     free(s->ports);
     free(s->methods);

@@ -11,6 +11,7 @@
 #include "api/etcd/auth_tokens.h"
 #include "api/grpc/server.h"
 #include "api/peer/transport.h"
+#include "api/store/port.h"
 #include "raft/member/member.h"
 
 #define ETCD_VERSION "3.7.1"         /* the API that is spoken: Status, /version */
@@ -40,6 +41,8 @@ struct etcd_server_config {
 struct etcd_server *etcd_server_create(const struct etcd_server_config *cfg, struct loop *const *loops, unsigned n_loops);
 struct member_port *const *etcd_server_ports(struct etcd_server *s); /* NULL-terminated, one per loop */
 void etcd_server_attach(struct etcd_server *s, struct member *m);    /* opened, not started; before loops run */
+/* The port of one of the loops, for other users of the member on that loop. */
+struct store_port *etcd_server_port(struct etcd_server *s, const struct loop *l);
 /* The way to the other members, before loops run. Never called: this member is alone, and whatever would be asked of another fails as if that
  * were unknown. */
 void etcd_server_attach_peers(struct etcd_server *s, struct peer_transport *t);

@@ -108,7 +108,7 @@ static void delete(struct watch_stream *s, struct stream_watch *w)
     if (w->blocked) {
         unblock(s, w);
     }
-    watch_remove(s->loop->hub, &w->watcher);
+    watch_remove(s->loop->port.hub, &w->watcher);
     free(w);
 }
 
@@ -201,10 +201,10 @@ static void on_drained(struct grpc_call *c)
     while (w != NULL) {
         struct stream_watch *next = w->blocked_next;
         w->blocked = false;
-        watch_resume(s->loop->hub, w->watcher);
+        watch_resume(s->loop->port.hub, w->watcher);
         w = next;
     }
-    loop_timer_set(s->loop->loop, &s->loop->step_timer, loop_now_ms(s->loop->loop));
+    store_port_wake(&s->loop->port);
 }
 
 static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_delivery *d)
@@ -329,7 +329,7 @@ static void create(struct watch_stream *s, const Etcdserverpb__WatchCreateReques
     struct watch_spec spec = {.key = key, .range_end = end, .start_revision = q->start_revision, .filters = filters_of(q),
                               .prev_kv = q->prev_kv, .owner = &owner, .arg = w};
     int64_t live = 0;
-    w->watcher = watch_add(s->loop->hub, &spec, &live);
+    w->watcher = watch_add(s->loop->port.hub, &spec, &live);
     send_control(s, &(struct response){.revision = live, .id = w->id, .created = true});
 }
 
@@ -347,7 +347,7 @@ static bool all_synced(const struct watch_stream *s)
 {
     for (size_t i = 0; i < s->n_slots; i++) {
         for (const struct stream_watch *w = s->slots[i]; w != NULL; w = w->next) {
-            if (w->dead || !watcher_synced(s->loop->hub, w->watcher)) {
+            if (w->dead || !watcher_synced(s->loop->port.hub, w->watcher)) {
                 return false;
             }
         }
@@ -358,7 +358,7 @@ static bool all_synced(const struct watch_stream *s)
 static void progress(struct watch_stream *s)
 {
     if (all_synced(s)) {
-        send_control(s, &(struct response){.revision = watch_hub_revision(s->loop->hub), .id = -1});
+        send_control(s, &(struct response){.revision = watch_hub_revision(s->loop->port.hub), .id = -1});
     }
 }
 
@@ -435,9 +435,9 @@ static void on_progress_tick(struct loop *l, struct loop_timer *t)
     uint64_t began_ns = now_ns(s);
     for (size_t i = 0; i < s->n_slots; i++) {
         for (struct stream_watch *w = s->slots[i]; w != NULL; w = w->next) {
-            if (w->progress_notify && !w->sent && !w->dead && watcher_synced(s->loop->hub, w->watcher) &&
+            if (w->progress_notify && !w->sent && !w->dead && watcher_synced(s->loop->port.hub, w->watcher) &&
                 grpc_call_queued_bytes(s->call) < WATCH_QUEUE_BYTES) {
-                send_control(s, &(struct response){.revision = watch_hub_revision(s->loop->hub), .id = w->id});
+                send_control(s, &(struct response){.revision = watch_hub_revision(s->loop->port.hub), .id = w->id});
             }
             w->sent = false;
         }

@@ -17,6 +17,7 @@ struct store_request {
     struct store *store;
     enum store_method method;
     struct bytes message; /* etcd's request message */
+    bool serializable;
     struct store_call *call;
     void *attempt; /* the back end's, while an attempt is under way */
 

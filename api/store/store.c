@@ -183,7 +183,9 @@ static struct store_request *enqueue(struct store *store, enum store_method meth
 
 void store_range(struct store *store, const struct store_range *range, struct store_call *call)
 {
-    store_encode_range(&enqueue(store, STORE_RANGE, call)->message, range);
+    struct store_request *request = enqueue(store, STORE_RANGE, call);
+    request->serializable = range->serializable;
+    store_encode_range(&request->message, range);
     store_call_deinit(call);
 }
 

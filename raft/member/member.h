@@ -38,7 +38,7 @@ struct member_op;
 struct member_port {
     /* n finished ops, oldest first, linked by node.next. */
     void (*answered)(void *arg, struct member_op *first, struct member_op *last, size_t n);
-    /* The revisions of one turn, in order; the array is borrowed for the call, the references are the callee's. */
+    /* The revisions of one turn, in order; the array is borrowed for the call, the references are the callee's. May be NULL. */
     void (*changed)(void *arg, struct event_batch *const *batches, size_t n);
     /* A snapshot has taken the place of all state: the feed goes on behind `revision` (watch_hub_restored). Comes before later changes. May be NULL. */
     void (*restored)(void *arg, int64_t revision);

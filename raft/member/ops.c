@@ -85,7 +85,7 @@ void ops_changed(struct member *m, struct event_batch *batch)
 void ops_hand_on(struct member *m)
 {
     for (struct member_port *const *p = m->cfg.ports; *p != NULL; p++) {
-        if (m->n_turn_batches > 0) {
+        if (m->n_turn_batches > 0 && (*p)->changed != NULL) {
             for (size_t i = 0; i < m->n_turn_batches; i++) {
                 (void)event_batch_ref(m->turn_batches[i]);
             }

@@ -12,6 +12,7 @@
 #include "api/etcd/auth_identity.h"
 #include "api/etcd/auth_method.h"
 #include "api/etcd/auth_prepare.h"
+#include "api/store/port.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/base64.h"
@@ -421,7 +422,7 @@ static void test_entry(void **state)
     (void)state;
     struct bytes out = {0};
     const struct auth_identity who = {"ann", 7};
-    auth_add_entry_header(&out, 99, &who);
+    store_add_entry_header(&out, 99, &who);
     Etcdserverpb__InternalRaftRequest *r =
         etcdserverpb__internal_raft_request__unpack(NULL, out.len, out.data);
     assert_non_null(r);

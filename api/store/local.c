@@ -1,0 +1,289 @@
+/* local.c - the back end for the member of this process.
+ *
+ * A request passes the engine's checks and its quota, as one from a gRPC client does.
+ */
+#include "api/store/local.h"
+
+#include <stdlib.h>
+
+#include "api/store/internal.h"
+#include "base/arena.h"
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/wire.h"
+
+#define SCRATCH_BYTES 16384u
+#define GRANT_ID 2u /* field of LeaseGrantRequest */
+
+struct local {
+    struct store store;
+    struct store_port *port;
+    struct engine *engine;
+    struct arena *scratch; /* one decoded request */
+};
+
+/* The member holds it until it answers, which may be after the store has been destroyed. */
+struct attempt {
+    struct member_op op;
+    struct store_request *request; /* NULL: abandoned */
+};
+
+static struct local *local_of(struct store *store)
+{
+    return CONTAINER_OF(store, struct local, store);
+}
+
+static void *scratch_alloc(void *scratch, size_t size)
+{
+    return arena_alloc(scratch, size);
+}
+
+static void scratch_free(void *scratch, void *memory)
+{
+    (void)scratch;
+    (void)memory;
+}
+
+/* The request as the engine takes it, valid until the next one. */
+static void *decode(struct store_request *request, const ProtobufCMessageDescriptor *type)
+{
+    struct arena *scratch = local_of(request->store)->scratch;
+    ProtobufCAllocator allocator = {scratch_alloc, scratch_free, scratch};
+    arena_reset(scratch);
+    void *message =
+        protobuf_c_message_unpack(type, &allocator, request->message.len, request->message.data);
+    ASSERT(message != NULL);
+    return message;
+}
+
+static void fail(struct store_request *request, enum err e)
+{
+    if (e == ERR_NO_LEADER || e == ERR_AUTH_OLD_REVISION) {
+        store_request_retry(request);
+    } else if (e == ERR_LEADER_CHANGED || e == ERR_TIMEOUT_LEADER || e == ERR_TIMEOUT_CONN) {
+        store_request_failed(request, ERR_TIMEOUT, NULL);
+    } else if (store_error_message(e) != NULL) {
+        store_request_failed(request, e, NULL);
+    } else {
+        store_request_failed(request, ERR_IO, err_text(e));
+    }
+}
+
+static void read_range(struct store_request *request)
+{
+    struct store_call *call = request->call;
+    const Etcdserverpb__RangeRequest *range =
+        decode(request, &etcdserverpb__range_request__descriptor);
+    struct range_read *read = NULL;
+    struct range_info info = {0};
+    struct err_ctx ec;
+    ec.text[0] = '\0';
+    enum err e = engine_check_range(range);
+    if (e == OK) {
+        e = engine_range_open(local_of(request->store)->engine, range,
+                              loop_now_ms(request->store->loop), &read, &info, &ec);
+    }
+    while (e == OK && call->memory.len < info.kvs_bytes) {
+        size_t left = info.kvs_bytes - call->memory.len;
+        uint8_t *place = bytes_reserve(&call->memory, left);
+        call->memory.len += engine_range_pull(read, place, left, &e);
+    }
+    engine_range_close(&read);
+    if (e != OK) {
+        store_call_deinit(call);
+        fail(request, e);
+        return;
+    }
+    call->revision = info.header_revision;
+    call->count = info.count;
+    call->more = info.more;
+    store_request_answered(request);
+}
+
+static void take_answer(struct store_request *request, const struct member_op *op)
+{
+    if (op->err != OK || op->result.over_quota) {
+        fail(request, op->err != OK ? op->err : ERR_NO_SPACE);
+    } else if (request->method == STORE_RANGE) {
+        read_range(request);
+    } else {
+        struct slice body = buf_slice(op->result.body);
+        bytes_add(&request->call->memory, body.data, body.len);
+        request->call->revision = op->result.revision;
+        store_request_answered(request);
+    }
+}
+
+static void on_answer(struct member_op *op)
+{
+    struct attempt *attempt = CONTAINER_OF(op, struct attempt, op);
+    if (attempt->request != NULL) {
+        take_answer(attempt->request, op);
+    }
+    buf_unref(&op->result.body);
+    free(attempt);
+}
+
+static struct member_op *new_op(struct store_request *request, enum member_op_kind kind)
+{
+    struct attempt *attempt = xalloc(sizeof(*attempt));
+    *attempt = (struct attempt){.op = {.kind = kind, .done = on_answer}, .request = request};
+    request->attempt = attempt;
+    return &attempt->op;
+}
+
+static void propose(struct store_request *request, uint32_t field)
+{
+    struct local *local = local_of(request->store);
+    const struct auth *auth = engine_auth(local->engine);
+    struct auth_identity user = {.user = ""};
+    if (auth_enabled(auth)) {
+        user = (struct auth_identity){.user = "root", .revision = auth_revision(auth)};
+    }
+    uint8_t head[2 * WIRE_VARINT_MAX];
+    uint8_t *end = wire_put_varint(wire_put_tag(head, field, WIRE_LEN), request->message.len);
+    store_port_propose(local->port, new_op(request, MEMBER_PROPOSE),
+                       slice_of(head, (size_t)(end - head)), bytes_slice(&request->message), &user);
+}
+
+static void attempt_txn(struct store_request *request)
+{
+    struct local *local = local_of(request->store);
+    const Etcdserverpb__TxnRequest *txn = decode(request, &etcdserverpb__txn_request__descriptor);
+    enum err e = engine_check_txn(txn, STORE_TXN_KEYS_MAX);
+    if (e != OK) {
+        fail(request, e);
+    } else if (engine_quota_fits(local->engine, engine_txn_cost(txn))) {
+        propose(request, STORE_ENTRY_TXN);
+    } else {
+        store_port_raise_nospace(local->port, new_op(request, MEMBER_CALL));
+    }
+}
+
+/* Each attempt names a new lease. */
+static void attempt_grant(struct store_request *request)
+{
+    size_t len = request->message.len;
+    uint64_t id = member_next_request_id(local_of(request->store)->port->member) & INT64_MAX;
+    wire_add_uint(&request->message, GRANT_ID, id);
+    propose(request, STORE_ENTRY_LEASE_GRANT);
+    request->message.len = len;
+}
+
+static void attempt(struct store_request *request)
+{
+    struct store_port *port = local_of(request->store)->port;
+    bool is_read = request->method == STORE_RANGE;
+    if (is_read && (request->serializable || member_read_is_current(port->member))) {
+        read_range(request);
+    } else if (member_status(port->member).leader == 0) {
+        store_request_retry(request);
+    } else if (is_read) {
+        store_port_submit(port, new_op(request, MEMBER_READ_INDEX));
+    } else if (request->method == STORE_TXN) {
+        attempt_txn(request);
+    } else if (request->method == STORE_GRANT) {
+        attempt_grant(request);
+    } else {
+        propose(request, STORE_ENTRY_COMPACTION);
+    }
+}
+
+static void abandon(struct store_request *request)
+{
+    struct attempt *abandoned = request->attempt;
+    abandoned->request = NULL;
+}
+
+/* --- watches --- */
+
+static bool on_delivery(void *arg, struct watcher *watcher, const struct watch_delivery *delivery)
+{
+    (void)watcher;
+    struct store_watch *watch = arg;
+    watch->store->events.n = 0;
+    for (size_t i = 0; i < delivery->n_events; i++) {
+        struct store_watch_response unused;
+        if (!store_decode_watch(delivery->events[i], &unused, &watch->store->events)) {
+            store_watch_fail(watch, ERR_IO, 0);
+            return true;
+        }
+    }
+    (void)store_watch_deliver(watch);
+    return true;
+}
+
+static void on_compacted(void *watch, struct watcher *watcher, int64_t compact_revision)
+{
+    (void)watcher;
+    store_watch_fail(watch, ERR_COMPACTED, compact_revision);
+}
+
+static void *feed_open(struct store_watch *watch)
+{
+    static const struct watch_owner owner = {.deliver = on_delivery, .compacted = on_compacted};
+    const struct watch_spec spec = {.key = watch->spec.key,
+                                    .range_end = watch->spec.end,
+                                    .start_revision = watch->spec.start_revision,
+                                    .prev_kv = watch->spec.previous,
+                                    .owner = &owner,
+                                    .arg = watch};
+    int64_t live_revision = 0;
+    return watch_add(local_of(watch->store)->port->hub, &spec, &live_revision);
+}
+
+static void feed_close(struct store_watch *watch)
+{
+    struct watcher *watcher = watch->feed;
+    watch_remove(local_of(watch->store)->port->hub, &watcher);
+}
+
+static void feed_ask_progress(struct store_watch *watch)
+{
+    const struct watch_hub *hub = local_of(watch->store)->port->hub;
+    int64_t revision = watch_hub_revision(hub);
+    if (revision < watch->spec.start_revision || watcher_synced(hub, watch->feed)) {
+        (void)store_watch_progressed(watch, revision);
+    }
+}
+
+/* --- life --- */
+
+static bool is_ready(struct store *store)
+{
+    (void)store;
+    return true;
+}
+
+static void flush(struct store *store)
+{
+    store_port_flush(local_of(store)->port);
+}
+
+static void destroy(struct store *store)
+{
+    struct local *local = local_of(store);
+    arena_destroy(&local->scratch);
+    free(local);
+}
+
+static const struct store_back_end back_end = {
+    .is_ready = is_ready,
+    .attempt = attempt,
+    .abandon = abandon,
+    .flush = flush,
+    .feed_open = feed_open,
+    .feed_close = feed_close,
+    .feed_ask_progress = feed_ask_progress,
+    .destroy = destroy,
+};
+
+struct store *store_local_create(struct store_port *port)
+{
+    struct local *local = xcalloc(1, sizeof(*local));
+    store_init(&local->store, &back_end, port->loop);
+    local->port = port;
+    local->engine = member_engine(port->member);
+    local->scratch = arena_create(SCRATCH_BYTES, SIZE_MAX / 2);
+    return &local->store;
+}

@@ -1,0 +1,225 @@
+/* port.c - what comes from the member to a loop, and what goes to it once a turn.
+ *
+ * Answers, changes and restored snapshots pass through the loop's one inbox, so the loop sees them
+ * in the member's order.
+ */
+#include "api/store/port.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/wire.h"
+
+enum { ENTRY_HEADER = 100, HEADER_ID = 1, HEADER_USER = 2, HEADER_REVISION = 3 };
+
+static struct member_op *next_op(const struct member_op *op)
+{
+    return op->node.next == NULL ? NULL : CONTAINER_OF(op->node.next, struct member_op, node);
+}
+
+/* --- from the member to the loop --- */
+
+struct answers_item {
+    struct loop_item item;
+    struct member_op *first;
+};
+
+static void run_answers(struct loop *loop, struct loop_item *item)
+{
+    (void)loop;
+    struct answers_item *answers = CONTAINER_OF(item, struct answers_item, item);
+    for (struct member_op *op = answers->first, *next; op != NULL; op = next) {
+        next = next_op(op);
+        op->done(op);
+    }
+    free(answers);
+}
+
+static void on_answered(void *arg, struct member_op *first, struct member_op *last, size_t n)
+{
+    (void)last;
+    (void)n;
+    struct store_port *port = arg;
+    struct answers_item *answers = xalloc(sizeof(*answers));
+    *answers = (struct answers_item){.item.run = run_answers, .first = first};
+    loop_post(port->loop, &answers->item);
+}
+
+struct changes_item {
+    struct loop_item item;
+    struct watch_hub *hub;
+    size_t n;
+    struct event_batch *batches[];
+};
+
+static void run_changes(struct loop *loop, struct loop_item *item)
+{
+    (void)loop;
+    struct changes_item *changes = CONTAINER_OF(item, struct changes_item, item);
+    for (size_t i = 0; i < changes->n; i++) {
+        watch_hub_feed(changes->hub, changes->batches[i]);
+    }
+    free(changes);
+}
+
+static void on_changed(void *arg, struct event_batch *const *batches, size_t n)
+{
+    struct store_port *port = arg;
+    struct changes_item *changes = xalloc(sizeof(*changes) + n * sizeof(struct event_batch *));
+    *changes = (struct changes_item){.item.run = run_changes, .hub = port->hub, .n = n};
+    memcpy(changes->batches, batches, n * sizeof(struct event_batch *));
+    loop_post(port->loop, &changes->item);
+}
+
+struct restored_item {
+    struct loop_item item;
+    struct watch_hub *hub;
+    int64_t revision;
+};
+
+static void run_restored(struct loop *loop, struct loop_item *item)
+{
+    (void)loop;
+    struct restored_item *restored = CONTAINER_OF(item, struct restored_item, item);
+    watch_hub_restored(restored->hub, restored->revision);
+    free(restored);
+}
+
+static void on_restored(void *arg, int64_t revision)
+{
+    struct store_port *port = arg;
+    struct restored_item *restored = xalloc(sizeof(*restored));
+    *restored =
+        (struct restored_item){.item.run = run_restored, .hub = port->hub, .revision = revision};
+    loop_post(port->loop, &restored->item);
+}
+
+/* The timer only makes a turn happen; the hook does the work. */
+static void on_wake(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    (void)timer;
+}
+
+void store_port_wake(struct store_port *port)
+{
+    port->wake_timer.fire = on_wake;
+    loop_timer_set(port->loop, &port->wake_timer, loop_now_ms(port->loop));
+}
+
+/* Watchers that catch up get one slice of history a turn, so they never hold up the others. */
+static void step_hub(struct loop *loop, void *hub)
+{
+    if (watch_hub_step(hub)) {
+        loop_again(loop);
+    }
+}
+
+/* --- from the loop to the member --- */
+
+void store_port_flush(struct store_port *port)
+{
+    while (port->first != NULL) {
+        struct member_op *op = port->first;
+        port->first = next_op(op);
+        op->node.next = NULL;
+        enum err e = op->err != OK ? op->err : member_submit(port->member, op);
+        if (e != OK) {
+            buf_unref(&op->data);
+            op->err = e;
+            op->done(op);
+        }
+    }
+}
+
+static void on_turn_end(struct loop *loop, void *port)
+{
+    (void)loop;
+    store_port_flush(port);
+}
+
+void store_port_submit(struct store_port *port, struct member_op *op)
+{
+    op->port = &port->member_port;
+    op->node.next = NULL;
+    if (port->first != NULL) {
+        port->last->node.next = &op->node;
+    } else {
+        port->first = op;
+    }
+    port->last = op;
+}
+
+void store_add_entry_header(struct bytes *out, uint64_t id, const struct auth_identity *user)
+{
+    struct bytes header = {0};
+    wire_add_uint(&header, HEADER_ID, id);
+    wire_add_bytes(&header, HEADER_USER, slice_str(user->user));
+    wire_add_uint(&header, HEADER_REVISION, user->revision);
+    wire_add_message(out, ENTRY_HEADER, bytes_slice(&header));
+    bytes_deinit(&header);
+}
+
+void store_port_propose(struct store_port *port, struct member_op *op, struct slice head,
+                        struct slice body, const struct auth_identity *user)
+{
+    op->kind = MEMBER_PROPOSE;
+    op->request_id = member_next_request_id(port->member);
+    bytes_reset(&port->header);
+    store_add_entry_header(&port->header, op->request_id, user);
+    op->data = buf_create(head.len + body.len + port->header.len);
+    memcpy(op->data->data, head.data, head.len);
+    if (body.len > 0) {
+        memcpy(op->data->data + head.len, body.data, body.len);
+    }
+    memcpy(op->data->data + head.len + body.len, port->header.data, port->header.len);
+    store_port_submit(port, op);
+}
+
+static bool raise_nospace(struct member *member, struct member_op *op)
+{
+    member_raise_nospace(member);
+    op->err = ERR_NO_SPACE;
+    return true;
+}
+
+void store_port_raise_nospace(struct store_port *port, struct member_op *op)
+{
+    op->kind = MEMBER_CALL;
+    op->call = raise_nospace;
+    store_port_submit(port, op);
+}
+
+/* --- life --- */
+
+void store_port_init(struct store_port *port)
+{
+    *port = (struct store_port){.member_port = {.answered = on_answered, .arg = port},
+                                .submit_hook = {.run = on_turn_end, .arg = port}};
+}
+
+void store_port_attach(struct store_port *port, struct loop *loop, struct member *member)
+{
+    port->loop = loop;
+    port->member = member;
+    loop_hook_add(loop, &port->submit_hook);
+}
+
+/* The hub steps before the port submits, since a delivery can start an operation. */
+void store_port_watch(struct store_port *port, struct metrics *metrics)
+{
+    port->hub = watch_hub_create(member_engine(port->member), metrics);
+    port->member_port.changed = on_changed;
+    port->member_port.restored = on_restored;
+    port->step_hook = (struct loop_hook){.run = step_hub, .arg = port->hub};
+    loop_hook_remove(port->loop, &port->submit_hook);
+    loop_hook_add(port->loop, &port->step_hook);
+    loop_hook_add(port->loop, &port->submit_hook);
+}
+
+void store_port_deinit(struct store_port *port)
+{
+    watch_hub_destroy(&port->hub);
+    bytes_deinit(&port->header);
+}

@@ -1,0 +1,57 @@
+/* port.h - one loop's way to the member of this process.
+ *
+ * What        Gathers the loop's operations and hands them to the member once a turn, so that one
+ *             log write can take them all. Brings answers back to the loop and feeds its watch hub.
+ * Callers     api/etcd, local.c.
+ * Thread      the loop's. The member's threads only post to the loop.
+ * Invariants  The hub has seen a revision before the write that made it is answered.
+ */
+#ifndef API_STORE_PORT_H
+#define API_STORE_PORT_H
+
+#include "api/http/loop.h"
+#include "engine/auth.h"
+#include "raft/member/member.h"
+
+/* Fields of InternalRaftRequest. */
+enum { STORE_ENTRY_TXN = 6, STORE_ENTRY_COMPACTION = 7, STORE_ENTRY_LEASE_GRANT = 8 };
+
+struct store_port {
+    struct member_port member_port; /* for member_config.ports */
+    struct loop *loop;
+    struct member *member;
+    struct watch_hub *hub; /* owned; NULL without store_port_watch */
+
+    /* Private. */
+    struct member_op *first, *last; /* gathered in this turn */
+    struct loop_hook submit_hook, step_hook;
+    struct loop_timer wake_timer;
+    struct bytes header; /* of the entry being proposed */
+};
+
+/* Before the member is opened. */
+void store_port_init(struct store_port *port);
+/* Before the first operation; on the loop's thread, or before it runs. */
+void store_port_attach(struct store_port *port, struct loop *loop, struct member *member);
+/* Give an attached port a hub, before the member starts. */
+void store_port_watch(struct store_port *port, struct metrics *metrics);
+/* Make sure that the hub steps soon, as it has to after watch_resume. */
+void store_port_wake(struct store_port *port);
+/* After the loop has been destroyed. */
+void store_port_deinit(struct store_port *port);
+
+/* Hand `op` to the member at the end of the turn. op->done then runs on the loop, also when the
+ * member refuses it. An op whose `err` is already set only comes back that way. */
+void store_port_submit(struct store_port *port, struct member_op *op);
+/* Submit a log entry on behalf of `user`. `head` and `body` together are its request field. */
+void store_port_propose(struct store_port *port, struct member_op *op, struct slice head,
+                        struct slice body, const struct auth_identity *user);
+/* Submit an op that raises the NOSPACE alarm and ends with ERR_NO_SPACE. */
+void store_port_raise_nospace(struct store_port *port, struct member_op *op);
+/* Hand over now. For hooks that run after the port's own. */
+void store_port_flush(struct store_port *port);
+
+/* Append the header field of a log entry. */
+void store_add_entry_header(struct bytes *out, uint64_t id, const struct auth_identity *user);
+
+#endif
