@@ -14,9 +14,9 @@
 #include "api/kube/request/request.h"
 #include "api/kube/storage/storage.h"
 
-#define REPLY_GZIP_BYTES_MIN ((size_t)128 << 10) /* shorter bodies are not compressed */
-
 struct kube_type;
+struct list_metadata;
+struct render;
 
 /* The form of the reply, or 406. A handler that writes calls it first; `out` may be NULL. */
 struct kube_status *kube_negotiate(struct kube_request *r, struct kube_form *out);
@@ -31,6 +31,9 @@ struct kube_status *kube_reply_tree(struct kube_request *r, int code, const stru
 /* A list of r->resource with the code 200, as deletecollection answers. */
 struct kube_status *kube_reply_list(struct kube_request *r, const struct stored *items,
                                     size_t n_items, int64_t revision);
+/* The same for items that are rendered already (render.h). It frees `items`. */
+void kube_reply_items(struct kube_request *r, const struct render *render,
+                      const struct list_metadata *metadata, struct bytes *items);
 /* A Status, of failure or success. When the client accepts nothing, it gets JSON. */
 void kube_reply_status(struct kube_request *r, const struct kube_status *status);
 /* Bytes as they are. `content_type` may be NULL. Never compressed. */

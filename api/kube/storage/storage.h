@@ -79,6 +79,8 @@ struct kube_status *storage_get_tree(const struct storage_call *call,
                                      const char *name, struct val **out);
 /* The store's current revision. */
 struct kube_status *storage_revision(const struct storage_call *call, int64_t *out);
+/* The highest revision that the store has reported. It does not suspend. */
+int64_t storage_revision_seen(const struct kube_storage *storage);
 
 struct storage_item {
     struct slice key; /* behind the scanned prefix: "name" or "namespace/name" */

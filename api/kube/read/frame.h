@@ -1,0 +1,29 @@
+/* frame.h - one watch event on the wire.
+ *
+ * What        A line of JSON, or a protobuf WatchEvent behind its length.
+ * Callers     watch.c.
+ * Thread      the server's loop.
+ * Lifetime    A frame is in `buffer`, which is overwritten. An empty frame means a damaged object.
+ */
+#ifndef API_KUBE_READ_FRAME_H
+#define API_KUBE_READ_FRAME_H
+
+#include "api/kube/request/render.h"
+#include "api/kube/storage/feed.h"
+
+#define FRAME_LENGTH_BYTES 4u /* before a protobuf event, except in a WebSocket */
+
+enum frame_type { FRAME_ADDED, FRAME_MODIFIED, FRAME_DELETED, FRAME_BOOKMARK, FRAME_ERROR };
+
+struct slice frame_of_object(struct bytes *buffer, struct arena *scratch,
+                             const struct render *render, enum frame_type type,
+                             const struct stored *object);
+/* The frame is kept with `event`, for all watches that want the same form and type. */
+struct slice frame_of_event(struct bytes *buffer, const struct render *render, enum frame_type type,
+                            struct feed_event *event);
+struct slice frame_of_bookmark(struct bytes *buffer, const struct render *render, int64_t revision,
+                               bool ends_initial_events);
+struct slice frame_of_failure(struct bytes *buffer, const struct render *render,
+                              const struct kube_status *failure);
+
+#endif

@@ -1,0 +1,201 @@
+/* list.c - a list of any size in bounded memory.
+ *
+ * A list's head holds its continue token and, in protobuf, its size. A first pass therefore gathers
+ * the leading items and only surveys the rest, or stops if the head needs nothing more. If items
+ * are left, a second pass at the same revision sends them as fast as the client reads.
+ */
+#include "api/kube/read/read_internal.h"
+#include "api/kube/request/gzip.h"
+#include "api/kube/table/table.h"
+
+#define GATHER_BYTES ((size_t)4 << 20) /* when the rest has to be surveyed */
+#define PIECE_BYTES ((size_t)64 << 10)
+
+struct listing {
+    struct kube_request *r;
+    const struct render *render;
+    struct kube_status *failure;
+    struct bytes items; /* owned; rendered and not yet sent */
+    /* The first pass. */
+    bool surveys;
+    int64_t n_gathered;
+    struct slice rest; /* the key of the first item that was not gathered */
+    size_t rest_bytes; /* protobuf only */
+    /* The second pass. */
+    struct kube_gzip *gzip; /* owned */
+    bool woken;
+    bool abandoned;
+};
+
+static bool add_item(struct listing *list, struct arena *scratch, const struct stored *object)
+{
+    if (!render_item(&list->items, scratch, list->render, object, list->n_gathered == 0)) {
+        list->failure = render_failure(list->r->arena, object);
+    }
+    return list->failure == NULL;
+}
+
+static bool gather(void *arg, struct arena *scratch, const struct storage_item *item)
+{
+    struct listing *list = arg;
+    size_t gathered_bytes = list->items.len;
+    if (gathered_bytes <= (list->surveys ? GATHER_BYTES : REPLY_GZIP_BYTES_MIN)) {
+        bool ok = add_item(list, scratch, &item->object);
+        list->n_gathered++;
+        return ok;
+    }
+    if (list->rest.len == 0) {
+        list->rest = slice_of(str_of_slice(list->r->arena, item->key), item->key.len);
+    }
+    if (list->render->form.encoding == KUBE_AS_PROTOBUF && add_item(list, scratch, &item->object)) {
+        list->rest_bytes += list->items.len - gathered_bytes;
+        list->items.len = gathered_bytes;
+    }
+    return list->surveys && list->failure == NULL;
+}
+
+static void wake(void *arg)
+{
+    struct listing *list = arg;
+    list->woken = true;
+    task_wake(list->r->task);
+}
+
+/* Wait until the client can take more, or give the list up at the request's deadline. */
+static bool await_room(struct listing *list)
+{
+    struct kube_request *r = list->r;
+    while (!list->abandoned) {
+        uint64_t now_ms = loop_now_ms(r->server->loop);
+        list->woken = false;
+        if (http_exchange_gone(r->exchange) || now_ms >= r->deadline_ms) {
+            list->abandoned = true;
+        } else if (http_stream_queued(r->exchange) < READ_QUEUE_BYTES) {
+            return true;
+        } else {
+            list->abandoned = !task_sleep_unless(r->task, &list->woken, r->deadline_ms - now_ms);
+        }
+    }
+    return false;
+}
+
+static void send_piece(struct listing *list, struct slice piece, bool last)
+{
+    piece = kube_gzip_add(list->gzip, piece, last);
+    if (piece.len > 0) {
+        http_stream_send(list->r->exchange, piece);
+    }
+}
+
+static void flush(struct listing *list)
+{
+    size_t sent = 0;
+    while (sent < list->items.len && await_room(list)) {
+        size_t left = list->items.len - sent;
+        size_t len = left < 2 * PIECE_BYTES ? left : PIECE_BYTES;
+        send_piece(list, slice_of(list->items.data + sent, len), false);
+        sent += len;
+    }
+    bytes_reset(&list->items);
+}
+
+static bool stream_item(void *arg, struct arena *scratch, const struct storage_item *item)
+{
+    struct listing *list = arg;
+    if (add_item(list, scratch, &item->object) && list->items.len >= PIECE_BYTES) {
+        flush(list);
+    }
+    return list->failure == NULL && !list->abandoned;
+}
+
+static void stream(struct listing *list, struct selection *selection, struct list_metadata metadata)
+{
+    struct kube_request *r = list->r;
+    struct slice head;
+    struct slice tail;
+    render_frame(r->arena, list->render, &metadata, list->items.len + list->rest_bytes, &head,
+                 &tail);
+    list->gzip = kube_gzip_create(r, list->items.len);
+    http_stream_begin(r->exchange, 200, accept_media_type(list->render->form.encoding),
+                      kube_reply_head(r, 200, NULL));
+    http_stream_on_written(r->exchange, wake, list);
+    http_exchange_on_gone(r->exchange, wake, list);
+    send_piece(list, head, false);
+    flush(list);
+    bytes_deinit(&list->items);
+
+    struct kube_status *failure = NULL;
+    if (list->rest.len > 0) {
+        selection->limit -= selection->limit > 0 ? list->n_gathered : 0;
+        selection->scan.start = list->rest;
+        selection->scan.revision = metadata.revision;
+        selection->scan.visit = stream_item;
+        failure = selection_run(selection, r, &metadata);
+        failure = failure != NULL ? failure : list->failure;
+    }
+    if (failure == NULL) {
+        flush(list);
+    } else {
+        log_warn(r->server->log, "broke off a list", F_STR("path", r->path),
+                 F_STR("error", failure->message));
+    }
+    if (failure != NULL || list->abandoned) {
+        http_exchange_kill(r->exchange); /* the client must not take a part for the whole */
+    } else {
+        send_piece(list, tail, true);
+        http_stream_end(r->exchange);
+    }
+    kube_gzip_destroy(&list->gzip);
+}
+
+/* For a table with its own order: `items` is an array of struct stored until render_sorted. */
+static bool gather_unsorted(void *arg, struct arena *scratch, const struct storage_item *item)
+{
+    (void)scratch;
+    struct listing *list = arg;
+    struct stored copy = item->object;
+    copy.json = slice_of(str_of_slice(list->r->arena, copy.json), copy.json.len);
+    bytes_add(&list->items, &copy, sizeof(copy));
+    list->n_gathered++;
+    return true;
+}
+
+static void render_sorted(struct listing *list)
+{
+    const void *objects = str_take_bytes(list->r->arena, &list->items);
+    list->failure =
+        render_items(&list->items, list->r->arena, list->render, objects, (size_t)list->n_gathered);
+}
+
+struct kube_status *read_list(struct kube_request *r, const struct list_options *options,
+                              const struct render *render)
+{
+    struct selection selection;
+    struct kube_status *failure = render_check_shape(render, r->arena, true);
+    if (failure == NULL) {
+        failure = selection_init(&selection, r, options);
+    }
+    if (failure != NULL) {
+        return failure;
+    }
+    bool sorted = render->table != NULL && kube_table_is_sorted(render->table);
+    struct listing list = {.r = r,
+                           .render = render,
+                           .surveys =
+                               selection.limit > 0 || render->form.encoding == KUBE_AS_PROTOBUF};
+    struct list_metadata metadata;
+    selection.scan.visit = sorted ? gather_unsorted : gather;
+    selection.scan.arg = &list;
+    failure = selection_run(&selection, r, &metadata);
+    if (sorted) {
+        render_sorted(&list);
+    }
+    failure = failure != NULL ? failure : list.failure;
+    if (failure == NULL && list.rest.len == 0 && list.items.len <= READ_QUEUE_BYTES) {
+        kube_reply_items(r, render, &metadata, &list.items);
+    } else if (failure == NULL) {
+        stream(&list, &selection, metadata);
+    }
+    bytes_deinit(&list.items);
+    return failure;
+}

@@ -1,0 +1,78 @@
+/* read.c - the handlers: get, and the choice between list and watch. */
+#include "api/kube/read/read_internal.h"
+
+struct kube_status *kube_get(struct kube_request *r)
+{
+    int64_t revision = 0;
+    struct stored object;
+    struct kube_status *failure = kube_negotiate(r, NULL);
+    if (failure != NULL) {
+        return failure;
+    }
+    if (kube_param_bool(r, "export")) {
+        return kube_bad_request(
+            r->arena, "the export parameter, deprecated since v1.14, is no longer supported");
+    }
+    if (r->resource == KUBE_RESOURCE(componentstatuses)) {
+        return read_component(r);
+    }
+    failure = read_parse_revision(r, &revision);
+    if (failure == NULL) {
+        failure = read_await_revision(r, revision);
+    }
+    if (failure == NULL) {
+        failure = storage_get(STORAGE_CALL(r), r->resource, r->namespace, r->name, &object);
+    }
+    return failure != NULL ? failure : kube_reply_stored(r, 200, &object);
+}
+
+struct kube_status *kube_list(struct kube_request *r)
+{
+    const struct kube_resource *resource = r->resource;
+    bool watch = str_eq(r->target.verb, "watch");
+    struct kube_form form;
+    struct list_options options;
+    struct render render;
+    struct kube_status *failure = kube_negotiate(r, &form);
+    if (failure == NULL) {
+        failure = list_options_parse(r, watch, &options);
+    }
+    if (failure == NULL) {
+        failure = render_init(&render, r, &form);
+    }
+    if (failure != NULL) {
+        return failure;
+    }
+    if (watch && (resource->verbs & KUBE_VERB_WATCH) == 0) {
+        failure = kube_fail(r->arena, 405, "MethodNotAllowed",
+                            "watch is not supported on resources of kind \"%s\"",
+                            kube_qualified(r->arena, resource->plural, resource->group));
+        return kube_status_about(r->arena, failure, resource->group, resource->plural, "");
+    }
+    if (resource == KUBE_RESOURCE(componentstatuses)) {
+        return read_components(r, &options.filter);
+    }
+    return watch ? read_watch(r, &options, &render) : read_list(r, &options, &render);
+}
+
+struct kube_status *kube_list_each(struct kube_request *r,
+                                   bool (*visit)(void *arg, struct arena *scratch,
+                                                 const struct storage_item *item),
+                                   void *arg, int64_t *revision)
+{
+    struct list_options options;
+    struct selection selection;
+    struct kube_status *failure = list_options_parse(r, false, &options);
+    if (failure == NULL) {
+        failure = selection_init(&selection, r, &options);
+    }
+    if (failure != NULL) {
+        return failure;
+    }
+    struct list_metadata metadata;
+    selection.scan.visit = visit;
+    selection.scan.arg = arg;
+    failure = selection_run(&selection, r, &metadata);
+    *revision = metadata.revision;
+    return failure;
+}

@@ -1,0 +1,347 @@
+/* watch.c - the life of a watch.
+ *
+ * The request's task sends the initial events. Then the watch becomes a reader of the feed, and
+ * lives on in callbacks. A callback only marks it as ending; its timer frees it.
+ */
+#include <stdlib.h>
+#include <sys/queue.h>
+
+#include "api/kube/read/frame.h"
+#include "api/kube/read/read_internal.h"
+#include "api/kube/request/socket.h"
+#include "base/mem.h"
+
+#define BOOKMARK_EVERY_MS 60000u
+#define LAST_BOOKMARK_MS 2000u /* before the timeout */
+#define TIMEOUT_S_MAX ((int64_t)1 << 32)
+
+struct kube_read {
+    struct loop *loop;
+    LIST_HEAD(, api_watch) watches;
+    struct bytes frame; /* owned; the one that is being sent */
+    bool stopping;
+};
+
+/* In the arena of its request. */
+struct api_watch {
+    struct loop_timer timer; /* first, so that the timer leads to the watch */
+    LIST_ENTRY(api_watch) link;
+    struct kube_read *read;
+    struct kube_request *r; /* held */
+    struct list_options options;
+    struct render render;
+    struct kube_socket *socket; /* owned; NULL for plain HTTP */
+    struct feed_reader *reader; /* owned */
+    struct task *starter;       /* the request's task, until the initial events are sent */
+    int64_t start_revision;
+    uint64_t end_ms;
+    bool has_news; /* wakes `starter` */
+    bool ending;
+};
+
+static bool has_room(const struct api_watch *watch)
+{
+    return http_stream_queued(watch->r->exchange) < READ_QUEUE_BYTES;
+}
+
+static void wake_starter(struct api_watch *watch)
+{
+    watch->has_news = true;
+    task_wake(watch->starter);
+}
+
+static void end_soon(void *arg)
+{
+    struct api_watch *watch = arg;
+    watch->ending = true;
+    if (watch->starter != NULL) {
+        wake_starter(watch);
+    } else {
+        loop_timer_set(watch->read->loop, &watch->timer, loop_now_ms(watch->read->loop));
+    }
+}
+
+static void end_now(struct api_watch *watch)
+{
+    struct kube_request *r = watch->r;
+    LIST_REMOVE(watch, link);
+    loop_timer_clear(watch->read->loop, &watch->timer);
+    feed_close(&watch->reader);
+    if (watch->socket != NULL) {
+        kube_socket_close(&watch->socket);
+    } else {
+        http_stream_end(r->exchange);
+    }
+    kube_request_release(&r);
+}
+
+static void send_frame(struct api_watch *watch, struct slice frame)
+{
+    if (watch->ending) {
+        return;
+    }
+    watch->render.without_columns = true;
+    if (watch->socket == NULL) {
+        http_stream_send(watch->r->exchange, frame);
+        return;
+    }
+    bool binary = watch->render.form.encoding == KUBE_AS_PROTOBUF;
+    size_t skipped = binary ? FRAME_LENGTH_BYTES : 0;
+    kube_socket_send(watch->socket, slice_of(frame.data + skipped, frame.len - skipped), binary);
+}
+
+static void on_failure(void *arg, const struct kube_status *failure)
+{
+    struct api_watch *watch = arg;
+    send_frame(watch, frame_of_failure(&watch->read->frame, &watch->render, failure));
+    end_soon(watch);
+}
+
+static void send_object(struct api_watch *watch, struct slice frame, const struct stored *object)
+{
+    if (frame.len > 0) {
+        send_frame(watch, frame);
+    } else {
+        on_failure(watch, render_failure(watch->r->arena, object));
+    }
+}
+
+static void send_bookmark(struct api_watch *watch, int64_t revision, bool ends_initial_events)
+{
+    if (watch->options.bookmarks) {
+        send_frame(watch, frame_of_bookmark(&watch->read->frame, &watch->render, revision,
+                                            ends_initial_events));
+    }
+}
+
+static bool on_event(void *arg, struct feed_event *event)
+{
+    struct api_watch *watch = arg;
+    bool matched = filter_matches(&watch->options.filter, event->scratch, event->before.json);
+    bool matches = filter_matches(&watch->options.filter, event->scratch, event->after.json);
+    if (matched || matches) {
+        enum frame_type type = !matches ? FRAME_DELETED : matched ? FRAME_MODIFIED : FRAME_ADDED;
+        send_object(watch, frame_of_event(&watch->read->frame, &watch->render, type, event),
+                    &event->after);
+    }
+    return has_room(watch);
+}
+
+static void on_written(void *arg)
+{
+    struct api_watch *watch = arg;
+    if (watch->ending || !has_room(watch)) {
+        return;
+    }
+    if (watch->starter != NULL) {
+        wake_starter(watch);
+    } else {
+        feed_resume(watch->reader);
+    }
+}
+
+static void set_timer(struct api_watch *watch)
+{
+    uint64_t now_ms = loop_now_ms(watch->read->loop);
+    uint64_t at_ms = watch->end_ms;
+    if (watch->options.bookmarks && now_ms + LAST_BOOKMARK_MS < at_ms) {
+        at_ms -= LAST_BOOKMARK_MS;
+        at_ms = at_ms < now_ms + BOOKMARK_EVERY_MS ? at_ms : now_ms + BOOKMARK_EVERY_MS;
+    }
+    loop_timer_set(watch->read->loop, &watch->timer, at_ms);
+}
+
+static void on_timer(struct loop *loop, struct loop_timer *timer)
+{
+    struct api_watch *watch = (struct api_watch *)timer;
+    if (watch->ending || loop_now_ms(loop) >= watch->end_ms) {
+        end_now(watch);
+        return;
+    }
+    if (has_room(watch)) {
+        send_bookmark(watch, feed_position(watch->reader), false);
+    }
+    set_timer(watch);
+}
+
+/* --- the start --- */
+
+static bool send_initial(void *arg, struct arena *scratch, const struct storage_item *item)
+{
+    struct api_watch *watch = arg;
+    while (!watch->ending && !has_room(watch)) {
+        uint64_t now_ms = loop_now_ms(watch->read->loop);
+        watch->has_news = false;
+        if (now_ms >= watch->end_ms ||
+            !task_sleep_unless(watch->starter, &watch->has_news, watch->end_ms - now_ms)) {
+            watch->ending = true;
+        }
+    }
+    send_object(
+        watch,
+        frame_of_object(&watch->read->frame, scratch, &watch->render, FRAME_ADDED, &item->object),
+        &item->object);
+    return !watch->ending;
+}
+
+static void send_initial_events(struct api_watch *watch)
+{
+    struct selection selection;
+    struct list_metadata metadata;
+    struct kube_status *failure = selection_init(&selection, watch->r, &watch->options);
+    if (failure == NULL) {
+        selection.scan.visit = send_initial;
+        selection.scan.arg = watch;
+        selection.scan.revision = watch->start_revision;
+        failure = selection_run(&selection, watch->r, &metadata);
+    }
+    if (failure != NULL) {
+        on_failure(watch, failure);
+        return;
+    }
+    send_bookmark(watch, metadata.revision, true);
+}
+
+static void follow(struct api_watch *watch)
+{
+    const struct kube_request *r = watch->r;
+    const struct selector *fields = &watch->options.filter.fields;
+    struct feed_spec spec = {.resource = r->resource,
+                             .revision = watch->start_revision,
+                             .namespace = r->namespace[0] != '\0'
+                                              ? r->namespace
+                                              : selector_exact(fields, "metadata.namespace"),
+                             .name = selector_exact(fields, "metadata.name"),
+                             .node = selector_exact(fields, "spec.nodeName"),
+                             .event = on_event,
+                             .failed = on_failure,
+                             .arg = watch};
+    watch->reader = feed_open(r->server->storage, &spec);
+    set_timer(watch);
+}
+
+/* Without timeoutSeconds the time is random, so that clients do not all come back together. */
+static uint64_t duration_ms(struct kube_server *server, int64_t timeout_s)
+{
+    uint64_t least_ms = server->settings.watch_timeout_min_ms;
+    if (timeout_s < 0) {
+        return 0;
+    }
+    if (timeout_s == 0 && least_ms > 0) {
+        return least_ms + kube_random(server) % least_ms;
+    }
+    return (uint64_t)(timeout_s > 0 && timeout_s < TIMEOUT_S_MAX ? timeout_s : TIMEOUT_S_MAX) *
+           1000;
+}
+
+static struct kube_status *send_head(struct api_watch *watch)
+{
+    static const struct kube_socket_callbacks callbacks = {.ended = end_soon};
+    struct kube_request *r = watch->r;
+    if (kube_socket_asked(r)) {
+        return kube_socket_accept(r, NULL, &callbacks, watch, &watch->socket);
+    }
+    bool protobuf = watch->render.form.encoding == KUBE_AS_PROTOBUF;
+    http_stream_begin(r->exchange, 200,
+                      protobuf ? KUBE_MEDIA_PROTOBUF ";stream=watch" : KUBE_MEDIA_JSON,
+                      kube_reply_head(r, 200, NULL));
+    http_exchange_on_gone(r->exchange, end_soon, watch);
+    return NULL;
+}
+
+/* The start is fixed before the head is sent. Whatever the client writes after it has seen the
+ * head then arrives as a change, and never merges into the initial events. */
+static struct kube_status *find_start(struct api_watch *watch)
+{
+    int64_t current = 0;
+    struct kube_status *failure = NULL;
+    if (watch->options.revision == 0 || watch->options.initial_events) {
+        failure = storage_revision(STORAGE_CALL(watch->r), &current);
+    }
+    watch->start_revision = current > watch->options.revision ? current : watch->options.revision;
+    return failure;
+}
+
+struct kube_status *read_watch(struct kube_request *r, const struct list_options *options,
+                               const struct render *render)
+{
+    if (render->form.encoding == KUBE_AS_YAML) {
+        return accept_refuse(r->arena, KUBE_MEDIA_STREAMS);
+    }
+    struct kube_read *read = r->server->read;
+    struct api_watch *watch = kube_alloc(r->arena, sizeof(*watch));
+    *watch = (struct api_watch){.timer.fire = on_timer,
+                                .read = read,
+                                .r = r,
+                                .options = *options,
+                                .render = *render,
+                                .starter = r->task,
+                                .end_ms = loop_now_ms(read->loop) +
+                                          duration_ms(r->server, options->timeout_s)};
+    watch->render.form.pretty = false;
+    struct kube_status *failure = find_start(watch);
+    if (failure == NULL) {
+        failure = send_head(watch);
+    }
+    if (failure != NULL) {
+        return failure;
+    }
+    kube_request_hold(r);
+    LIST_INSERT_HEAD(&read->watches, watch, link);
+    http_stream_on_written(r->exchange, on_written, watch);
+    http_exchange_on_drain(r->exchange, end_soon, watch);
+    watch->ending = read->stopping || http_exchange_gone(r->exchange) || options->timeout_s < 0 ||
+                    render->form.shape == KUBE_AS_METADATA_LIST ||
+                    (r->resource->custom != NULL && r->resource->custom->retired);
+    if (options->initial_events && !watch->ending) {
+        send_initial_events(watch);
+    }
+    watch->starter = NULL;
+    if (watch->ending) {
+        end_now(watch);
+    } else {
+        follow(watch);
+    }
+    return NULL;
+}
+
+/* --- all watches --- */
+
+struct kube_read *kube_read_create(struct kube_server *server)
+{
+    struct kube_read *read = xcalloc(1, sizeof(*read));
+    read->loop = server->loop;
+    return read;
+}
+
+void kube_read_stop(struct kube_read *read)
+{
+    read->stopping = true;
+    struct api_watch *watch;
+    LIST_FOREACH (watch, &read->watches, link) {
+        end_soon(watch);
+    }
+}
+
+void kube_read_destroy(struct kube_read **read)
+{
+    if (*read == NULL) {
+        return;
+    }
+    while (!LIST_EMPTY(&(*read)->watches)) {
+        end_now(LIST_FIRST(&(*read)->watches));
+    }
+    bytes_deinit(&(*read)->frame);
+    free(*read);
+    *read = NULL;
+}
+
+void kube_read_end_watches(struct kube_read *read, const struct kube_resource *resource)
+{
+    struct api_watch *watch;
+    LIST_FOREACH (watch, &read->watches, link) {
+        if (watch->r->resource == resource) {
+            end_soon(watch);
+        }
+    }
+}

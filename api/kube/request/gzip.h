@@ -1,0 +1,22 @@
+/* gzip.h - a reply's body, compressed piece by piece.
+ *
+ * What        zlib at its fastest level, as upstream compresses.
+ * Callers     reply.c, lists.
+ * Thread      its owner's.
+ */
+#ifndef API_KUBE_REQUEST_GZIP_H
+#define API_KUBE_REQUEST_GZIP_H
+
+#include "api/kube/request/request.h"
+
+#define REPLY_GZIP_BYTES_MIN ((size_t)128 << 10) /* shorter bodies are not compressed */
+
+struct kube_gzip; /* opaque */
+
+/* NULL when a body of `body_bytes` is sent as it is. Otherwise it adds the reply's headers. */
+struct kube_gzip *kube_gzip_create(struct kube_request *r, size_t body_bytes);
+void kube_gzip_destroy(struct kube_gzip **gzip);
+/* The bytes to send for `piece`, valid until the next call. A NULL `gzip` returns `piece`. */
+struct slice kube_gzip_add(struct kube_gzip *gzip, struct slice piece, bool last);
+
+#endif

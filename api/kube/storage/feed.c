@@ -1,0 +1,457 @@
+/* feed.c - one shared watch for each resource, and private watches for readers that are behind.
+ *
+ *     BEHIND --reaches the feed's floor--> LIVE
+ *     BEHIND, LIVE --is full and misses an event--> PARKED --feed_resume--> BEHIND
+ *
+ * A LIVE reader is in one group: that of its name, its node, its namespace, or of all objects.
+ * An event visits only the groups that it belongs to.
+ */
+#include "api/kube/storage/feed.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api/kube/object/dict.h"
+#include "api/kube/object/scan.h"
+#include "api/kube/storage/storage_internal.h"
+#include "api/kube/storage/value.h"
+#include "base/assert.h"
+#include "base/mem.h"
+
+/* At each tick a feed asks for progress, or closes when it had no reader since the last tick. */
+#define FEED_TICK_MS 5000u
+
+enum reader_state { PARKED, BEHIND, LIVE, FAILED };
+enum group_index { BY_NAME, BY_NODE, BY_NAMESPACE, N_INDEXES };
+
+struct group {
+    LIST_HEAD(, feed_reader) readers;
+    struct dict *index;
+    char key[];
+};
+
+struct feed {
+    struct loop_timer tick; /* first, so that the timer leads to the feed */
+    LIST_ENTRY(feed) link;
+    struct kube_storage *storage;
+    const struct kube_resource *resource; /* ref */
+    struct arena *arena;                  /* owned; holds the feed itself */
+    struct slice prefix, end;
+    struct store_watch *watch; /* owned; NULL after a failure, until a reader needs it */
+    int64_t floor;             /* `watch` has delivered no event behind this revision */
+    int64_t position;          /* `watch` has delivered every event up to this revision */
+    bool unused;
+    LIST_HEAD(, feed_reader) readers;
+    struct dict indexes[N_INDEXES]; /* of struct group; the namespace "" stands for all */
+};
+
+struct feed_reader {
+    struct feed_spec spec;
+    struct feed *feed;
+    LIST_ENTRY(feed_reader) in_feed, in_group;
+    enum reader_state state;
+    struct group *group;       /* LIVE */
+    struct store_watch *watch; /* BEHIND; owned */
+    int64_t position;          /* LIVE: as of joining; see feed_position */
+    int64_t last_delivered;
+    bool full;
+};
+
+static void attach(struct feed_reader *reader);
+
+static int64_t later(int64_t x, int64_t y)
+{
+    return x > y ? x : y;
+}
+
+static void join_group(struct feed_reader *reader)
+{
+    const struct feed_spec *spec = &reader->spec;
+    const char *keys[N_INDEXES] = {spec->name, spec->node, spec->namespace};
+    size_t by = spec->name != NULL ? BY_NAME : spec->node != NULL ? BY_NODE : BY_NAMESPACE;
+    struct dict *index = &reader->feed->indexes[by];
+    struct slice key = slice_str(keys[by]);
+    struct group *group = dict_get(index, key);
+    if (group == NULL) {
+        group = xcalloc(1, sizeof(*group) + key.len + 1);
+        group->index = index;
+        memcpy(group->key, key.data, key.len);
+        dict_put(index, slice_str(group->key), group);
+    }
+    LIST_INSERT_HEAD(&group->readers, reader, in_group);
+    reader->group = group;
+    reader->state = LIVE;
+}
+
+static void park(struct feed_reader *reader)
+{
+    reader->position = feed_position(reader);
+    reader->state = PARKED;
+    store_watch_close(&reader->watch);
+    struct group *group = reader->group;
+    if (group == NULL) {
+        return;
+    }
+    reader->group = NULL;
+    LIST_REMOVE(reader, in_group);
+    if (LIST_EMPTY(&group->readers)) {
+        dict_remove(group->index, slice_str(group->key));
+        free(group);
+    }
+}
+
+static void fail(struct feed_reader *reader, const struct kube_status *failure)
+{
+    park(reader);
+    reader->state = FAILED;
+    reader->spec.failed(reader->spec.arg, failure);
+}
+
+static struct kube_status *expired(struct arena *a, const struct feed *feed, int64_t wanted,
+                                   int64_t oldest)
+{
+    if (feed->resource->stored == KUBE_RESOURCE(events)) {
+        return kube_fail(a, 410, "Expired",
+                         "The resourceVersion for the provided watch is too old.");
+    }
+    return kube_fail(a, 410, "Expired", "too old resource version: %" PRId64 " (%" PRId64 ")",
+                     wanted, oldest);
+}
+
+/* The key and the revision of *out are set even after a failure. It resets `scratch`. */
+static struct kube_status *decode(const struct feed *feed, struct arena *scratch,
+                                  const struct store_event *change, struct feed_event *out)
+{
+    arena_reset(scratch);
+    int64_t revision = change->kv.mod_revision;
+    struct slice key =
+        slice_of(change->kv.key.data + feed->prefix.len, change->kv.key.len - feed->prefix.len);
+    *out = (struct feed_event){.key = key, .name = key, .scratch = scratch};
+    const uint8_t *slash = memchr(key.data, '/', key.len);
+    if (slash != NULL) {
+        out->namespace = slice_of(key.data, (size_t)(slash - key.data));
+        out->name = slice_of(slash + 1, key.len - out->namespace.len - 1);
+    }
+    struct kube_status *failure = NULL;
+    if (change->previous.mod_revision != 0) {
+        failure = stored_from_value(scratch, feed->resource, &change->previous, &out->before);
+    } else if (change->deleted || change->kv.version > 1) {
+        failure = expired(scratch, feed, revision - 1, revision);
+    }
+    if (failure == NULL && !change->deleted) {
+        failure = stored_from_value(scratch, feed->resource, &change->kv, &out->after);
+    }
+    out->before.revision = revision;
+    out->after.revision = revision;
+    return failure;
+}
+
+static bool concerns(const struct feed_reader *reader, const struct feed_event *event)
+{
+    const char *namespace = reader->spec.namespace;
+    return event->after.revision > reader->position &&
+           (namespace[0] == '\0' || slice_eq(event->namespace, slice_str(namespace)));
+}
+
+static void deliver(struct feed_reader *reader, struct feed_event *event)
+{
+    int64_t revision = event->after.revision;
+    if (!concerns(reader, event)) {
+        return;
+    }
+    if (reader->full && revision != reader->last_delivered) {
+        reader->position = revision - 1;
+        park(reader);
+        return;
+    }
+    reader->last_delivered = revision;
+    reader->full = !reader->spec.event(reader->spec.arg, event);
+}
+
+static void report_progress(const struct feed_reader *reader)
+{
+    if (reader->spec.progress != NULL) {
+        reader->spec.progress(reader->spec.arg);
+    }
+}
+
+static struct store_watch *watch_behind(const struct feed *feed, int64_t revision,
+                                        struct store_watch_spec spec)
+{
+    spec.key = feed->prefix;
+    spec.end = feed->end;
+    spec.start_revision = revision + 1;
+    spec.previous = true;
+    return store_watch_open(storage_store(feed->storage), &spec);
+}
+
+static void fail_watch(struct feed_reader *reader, enum err err, int64_t compact_revision)
+{
+    struct arena *a = kube_arena_create(0);
+    fail(reader, err == ERR_COMPACTED
+                     ? expired(a, reader->feed, feed_position(reader), compact_revision)
+                     : kube_internal_error(a, "the store refused a watch: %s", err_text(err)));
+    arena_destroy(&a);
+}
+
+/* --- the shared watch --- */
+
+static void deliver_to_group(const struct dict *index, struct slice key, struct feed_event *event)
+{
+    const struct group *group = dict_get(index, key);
+    struct feed_reader *reader = group != NULL ? LIST_FIRST(&group->readers) : NULL;
+    while (reader != NULL) {
+        struct feed_reader *next = LIST_NEXT(reader, in_group);
+        deliver(reader, event);
+        reader = next;
+    }
+}
+
+static struct slice node_of(struct arena *scratch, const struct stored *object)
+{
+    return kube_scan_text(scratch, kube_scan_path(object->json, "spec.nodeName"));
+}
+
+static void dispatch(const struct feed *feed, struct feed_event *event)
+{
+    deliver_to_group(&feed->indexes[BY_NAMESPACE], slice_str(""), event);
+    if (event->namespace.len > 0) {
+        deliver_to_group(&feed->indexes[BY_NAMESPACE], event->namespace, event);
+    }
+    deliver_to_group(&feed->indexes[BY_NAME], event->name, event);
+    if (feed->indexes[BY_NODE].n > 0) {
+        struct slice before = node_of(event->scratch, &event->before);
+        struct slice after = node_of(event->scratch, &event->after);
+        deliver_to_group(&feed->indexes[BY_NODE], after, event);
+        if (!slice_eq(before, after)) {
+            deliver_to_group(&feed->indexes[BY_NODE], before, event);
+        }
+    }
+}
+
+static void on_shared_events(void *arg, const struct store_event *changes, size_t n_changes)
+{
+    struct feed *feed = arg;
+    for (size_t i = 0; i < n_changes; i++) {
+        struct feed_event event;
+        struct kube_status *failure = decode(feed, feed->storage->scratch, &changes[i], &event);
+        feed->floor = event.after.revision;
+        if (failure == NULL) {
+            dispatch(feed, &event);
+            continue;
+        }
+        struct feed_reader *reader;
+        LIST_FOREACH (reader, &feed->readers, in_feed) {
+            if (reader->state == LIVE && concerns(reader, &event)) {
+                fail(reader, failure);
+            }
+        }
+    }
+    feed->position = later(feed->position, feed->floor);
+}
+
+static void on_shared_progress(void *arg, int64_t revision)
+{
+    struct feed *feed = arg;
+    feed->position = later(feed->position, revision);
+    const struct feed_reader *reader;
+    LIST_FOREACH (reader, &feed->readers, in_feed) {
+        report_progress(reader);
+    }
+}
+
+/* A compaction spares the readers that were ahead of the shared watch. */
+static void on_shared_failure(void *arg, enum err err, int64_t compact_revision)
+{
+    struct feed *feed = arg;
+    store_watch_close(&feed->watch);
+    feed->storage->revision_seen = later(feed->storage->revision_seen, compact_revision);
+    struct feed_reader *reader;
+    LIST_FOREACH (reader, &feed->readers, in_feed) {
+        if (reader->state == LIVE && err == ERR_COMPACTED) {
+            park(reader);
+        } else if (reader->state == LIVE) {
+            fail_watch(reader, err, compact_revision);
+        }
+    }
+    LIST_FOREACH (reader, &feed->readers, in_feed) {
+        if (reader->state == PARKED && !reader->full) {
+            attach(reader);
+        }
+    }
+}
+
+/* --- private watches --- */
+
+static void on_private_progress(void *arg, int64_t revision)
+{
+    struct feed_reader *reader = arg;
+    reader->position = later(reader->position, revision);
+    if (reader->position >= reader->feed->floor) {
+        park(reader);
+        attach(reader);
+    }
+    report_progress(reader);
+}
+
+static void on_private_events(void *arg, const struct store_event *changes, size_t n_changes)
+{
+    struct feed_reader *reader = arg;
+    const struct feed *feed = reader->feed;
+    int64_t reached = 0;
+    for (size_t i = 0; i < n_changes && reader->state == BEHIND; i++) {
+        struct feed_event event;
+        struct kube_status *failure = decode(feed, feed->storage->scratch, &changes[i], &event);
+        reached = event.after.revision;
+        if (failure == NULL) {
+            deliver(reader, &event);
+        } else if (concerns(reader, &event)) {
+            fail(reader, failure);
+        }
+    }
+    if (reader->state == BEHIND) {
+        on_private_progress(reader, reached);
+    }
+}
+
+static void on_private_failure(void *arg, enum err err, int64_t compact_revision)
+{
+    fail_watch(arg, err, compact_revision);
+}
+
+static void attach(struct feed_reader *reader)
+{
+    struct feed *feed = reader->feed;
+    ASSERT(reader->state == PARKED);
+    if (feed->watch == NULL) {
+        feed->floor = feed->storage->revision_seen;
+        feed->position = feed->floor;
+        feed->watch = watch_behind(feed, feed->floor,
+                                   (struct store_watch_spec){.events = on_shared_events,
+                                                             .progress = on_shared_progress,
+                                                             .failed = on_shared_failure,
+                                                             .arg = feed});
+    }
+    if (reader->position >= feed->floor) {
+        join_group(reader);
+        return;
+    }
+    reader->state = BEHIND;
+    reader->watch = watch_behind(feed, reader->position,
+                                 (struct store_watch_spec){.events = on_private_events,
+                                                           .progress = on_private_progress,
+                                                           .failed = on_private_failure,
+                                                           .arg = reader});
+    store_watch_request_progress(reader->watch, feed->floor);
+}
+
+/* --- feeds --- */
+
+static void destroy_feed(struct feed *feed)
+{
+    ASSERT(LIST_EMPTY(&feed->readers));
+    LIST_REMOVE(feed, link);
+    loop_timer_clear(feed->storage->config.loop, &feed->tick);
+    store_watch_close(&feed->watch);
+    for (size_t i = 0; i < N_INDEXES; i++) {
+        dict_deinit(&feed->indexes[i]);
+    }
+    kube_resource_unref(&feed->resource);
+    struct arena *arena = feed->arena;
+    arena_destroy(&arena);
+}
+
+/* All feeds tick together, so that their requests for progress share a message. */
+static void set_tick(struct loop *loop, struct feed *feed)
+{
+    loop_timer_set(loop, &feed->tick, (loop_now_ms(loop) / FEED_TICK_MS + 1) * FEED_TICK_MS);
+}
+
+static void on_tick(struct loop *loop, struct loop_timer *tick)
+{
+    struct feed *feed = (struct feed *)tick;
+    if (feed->unused) {
+        destroy_feed(feed);
+        return;
+    }
+    feed->unused = LIST_EMPTY(&feed->readers);
+    if (feed->watch != NULL) {
+        store_watch_request_progress(feed->watch, feed->storage->revision_seen);
+    }
+    set_tick(loop, feed);
+}
+
+static struct feed *find_feed(struct kube_storage *storage, const struct kube_resource *resource)
+{
+    struct feed *feed;
+    LIST_FOREACH (feed, &storage->feeds, link) {
+        if (feed->resource == resource) {
+            return feed;
+        }
+    }
+    struct arena *a = kube_arena_create(sizeof(*feed));
+    const char *prefix = storage_key(storage, a, resource, "", "");
+    feed = kube_alloc(a, sizeof(*feed));
+    *feed = (struct feed){.tick.fire = on_tick,
+                          .storage = storage,
+                          .resource = kube_resource_ref(resource),
+                          .arena = a,
+                          .prefix = slice_str(prefix),
+                          .end = storage_prefix_end(a, prefix)};
+    LIST_INSERT_HEAD(&storage->feeds, feed, link);
+    set_tick(storage->config.loop, feed);
+    return feed;
+}
+
+void feed_close_all(struct kube_storage *storage)
+{
+    while (!LIST_EMPTY(&storage->feeds)) {
+        destroy_feed(LIST_FIRST(&storage->feeds));
+    }
+}
+
+struct feed_reader *feed_open(struct kube_storage *storage, const struct feed_spec *spec)
+{
+    struct feed *feed = find_feed(storage, spec->resource);
+    struct feed_reader *reader = xalloc(sizeof(*reader));
+    *reader = (struct feed_reader){.spec = *spec, .feed = feed, .position = spec->revision};
+    if (spec->namespace == NULL) {
+        reader->spec.namespace = "";
+    }
+    feed->unused = false;
+    LIST_INSERT_HEAD(&feed->readers, reader, in_feed);
+    attach(reader);
+    return reader;
+}
+
+void feed_close(struct feed_reader **reader)
+{
+    if (*reader != NULL) {
+        park(*reader);
+        LIST_REMOVE(*reader, in_feed);
+        free(*reader);
+        *reader = NULL;
+    }
+}
+
+void feed_resume(struct feed_reader *reader)
+{
+    reader->full = false;
+    if (reader->state == PARKED) {
+        attach(reader);
+    }
+}
+
+int64_t feed_position(const struct feed_reader *reader)
+{
+    return later(reader->position, reader->state == LIVE ? reader->feed->position : 0);
+}
+
+void feed_request_progress(struct feed_reader *reader)
+{
+    struct store_watch *watch = reader->state == LIVE ? reader->feed->watch : reader->watch;
+    int64_t revision = reader->feed->storage->revision_seen;
+    if (watch != NULL && feed_position(reader) < revision) {
+        store_watch_request_progress(watch, revision);
+    }
+}

@@ -1,0 +1,144 @@
+/* pages.c - a range of objects, read page by page at one revision.
+ *
+ * The store limits a page by its number of keys. That number starts small and then follows the
+ * size of the objects in the previous page. Pages shrink when many scans run at once.
+ */
+#include "api/kube/storage/storage_internal.h"
+#include "api/kube/storage/value.h"
+
+#define PAGE_BYTES ((size_t)1 << 20) /* aimed at */
+#define PAGE_BYTES_MIN ((size_t)64 << 10)
+#define ALL_PAGES_BYTES ((size_t)8 << 20)
+#define PAGE_KEYS_FIRST 32
+#define PAGE_KEYS_MAX 512
+
+struct walk {
+    const struct storage_call *call;
+    struct storage_scan *scan;
+    struct arena *scratch; /* owned */
+    size_t prefix_len;
+    struct bytes next_key; /* owned */
+    struct store_range range;
+    int64_t n_visited;
+    bool over;
+};
+
+static void limit_page(struct walk *walk, int64_t n_keys)
+{
+    int64_t wanted = walk->scan->expected - walk->n_visited;
+    n_keys = n_keys < PAGE_KEYS_MAX ? n_keys : PAGE_KEYS_MAX;
+    walk->range.limit = wanted > 0 && wanted < n_keys ? wanted : n_keys;
+}
+
+static void aim_behind(struct walk *walk, const struct store_call *page)
+{
+    size_t bytes = 1;
+    for (size_t i = 0; i < page->n_kvs; i++) {
+        bytes += page->kvs[i].value.len;
+    }
+    size_t share = PAGE_BYTES_MIN + ALL_PAGES_BYTES / walk->call->storage->n_scans;
+    share = share < PAGE_BYTES ? share : PAGE_BYTES;
+    limit_page(walk, (int64_t)(share * page->n_kvs / bytes) + 1);
+    struct slice last = page->kvs[page->n_kvs - 1].key;
+    bytes_reset(&walk->next_key);
+    bytes_add(&walk->next_key, last.data, last.len);
+    bytes_add(&walk->next_key, "", 1);
+}
+
+static struct kube_status *visit_page(struct walk *walk, const struct store_call *page)
+{
+    struct storage_scan *scan = walk->scan;
+    if (scan->revision == 0) {
+        scan->revision = page->revision;
+    }
+    for (size_t i = 0; i < page->n_kvs && !walk->over; i++) {
+        const struct store_kv *kv = &page->kvs[i];
+        struct storage_item item = {
+            .key = slice_of(kv->key.data + walk->prefix_len, kv->key.len - walk->prefix_len)};
+        arena_reset(walk->scratch);
+        const struct kube_status *failure =
+            stored_from_value(walk->scratch, scan->resource, kv, &item.object);
+        if (failure != NULL) {
+            return kube_fail(walk->call->arena, 500, "StorageReadError", "%s", failure->message);
+        }
+        scan->remaining = page->count - (int64_t)i - 1;
+        walk->n_visited++;
+        walk->over = !scan->visit(scan->arg, walk->scratch, &item);
+    }
+    if (page->more && page->n_kvs > 0) {
+        aim_behind(walk, page);
+    } else {
+        walk->over = true;
+    }
+    return NULL;
+}
+
+struct kube_status *storage_scan(const struct storage_call *call, struct storage_scan *scan)
+{
+    const char *prefix =
+        storage_key(call->storage, call->arena, scan->resource, scan->namespace, "");
+    struct walk walk = {.call = call,
+                        .scan = scan,
+                        .scratch = kube_arena_create(STORAGE_SCRATCH_BYTES),
+                        .prefix_len = strlen(prefix)};
+    bytes_add_str(&walk.next_key, prefix);
+    if (scan->name != NULL) {
+        bytes_add_str(&walk.next_key, scan->name);
+    } else {
+        bytes_add(&walk.next_key, scan->start.data, scan->start.len);
+        walk.range.end = storage_prefix_end(call->arena, prefix);
+    }
+    limit_page(&walk, PAGE_KEYS_FIRST);
+    scan->remaining = 0;
+    call->storage->n_scans++;
+    struct kube_status *failure = NULL;
+    while (failure == NULL && !walk.over) {
+        struct storage_wait wait;
+        walk.range.key = bytes_slice(&walk.next_key);
+        walk.range.revision = scan->revision;
+        store_range(storage_store(call->storage), &walk.range, storage_wait_begin(call, &wait));
+        failure = storage_wait_end(&wait);
+        if (failure == NULL) {
+            failure = visit_page(&walk, &wait.result);
+        }
+        store_call_deinit(&wait.result);
+    }
+    call->storage->n_scans--;
+    bytes_deinit(&walk.next_key);
+    arena_destroy(&walk.scratch);
+    return failure;
+}
+
+struct collection {
+    struct arena *arena;
+    const struct kube_resource *resource;
+    struct val *list;
+    struct kube_status *failure;
+};
+
+static bool collect(void *arg, struct arena *scratch, const struct storage_item *item)
+{
+    (void)scratch;
+    struct collection *c = arg;
+    struct val *object = NULL;
+    c->failure = storage_decode(c->arena, c->resource, &item->object, &object);
+    if (c->failure == NULL) {
+        val_push(c->list, object);
+    }
+    return c->failure == NULL;
+}
+
+struct kube_status *storage_list(const struct storage_call *call,
+                                 const struct kube_resource *resource, const char *namespace,
+                                 struct val **out)
+{
+    struct collection c = {call->arena, resource, val_new_list(call->arena), NULL};
+    struct storage_scan scan = {
+        .resource = resource, .namespace = namespace, .visit = collect, .arg = &c};
+    struct kube_status *failure = storage_scan(call, &scan);
+    failure = failure != NULL ? failure : c.failure;
+    if (failure == NULL) {
+        *out = c.list;
+    }
+    return failure;
+}

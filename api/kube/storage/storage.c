@@ -1,0 +1,207 @@
+/* storage.c - keys, waiting for the store, and reads of single values. */
+#include <stdlib.h>
+
+#include "api/kube/storage/storage_internal.h"
+#include "api/kube/storage/value.h"
+#include "base/assert.h"
+#include "base/mem.h"
+
+/* `prefix` with single slashes, one of them at each end. */
+static char *clean_prefix(const char *prefix)
+{
+    char *clean = xasprintf("/%s/", prefix);
+    size_t len = 1;
+    for (const char *c = clean + 1; *c != '\0'; c++) {
+        if (*c != '/' || clean[len - 1] != '/') {
+            clean[len++] = *c;
+        }
+    }
+    clean[len] = '\0';
+    return clean;
+}
+
+struct kube_storage *storage_create(const struct storage_config *config)
+{
+    struct kube_storage *storage = xcalloc(1, sizeof(*storage));
+    storage->config = *config;
+    storage->scratch = kube_arena_create(STORAGE_SCRATCH_BYTES);
+    storage->prefix = clean_prefix(config->prefix != NULL ? config->prefix : "/registry");
+    return storage;
+}
+
+void storage_destroy(struct kube_storage **storage)
+{
+    if (*storage == NULL) {
+        return;
+    }
+    ASSERT(LIST_EMPTY(&(*storage)->views));
+    feed_close_all(*storage);
+    arena_destroy(&(*storage)->scratch);
+    free((*storage)->prefix);
+    free(*storage);
+    *storage = NULL;
+}
+
+struct store *storage_store(const struct kube_storage *storage)
+{
+    return storage->config.store;
+}
+
+const char *storage_prefix(const struct kube_storage *storage)
+{
+    return storage->prefix;
+}
+
+const char *storage_key(const struct kube_storage *storage, struct arena *a,
+                        const struct kube_resource *resource, const char *namespace,
+                        const char *name)
+{
+    if (resource == NULL) {
+        return str_join(a, STRINGS(storage->prefix, name), "");
+    }
+    ASSERT(resource->key != NULL);
+    const char *folder = resource->key + 1;
+    if (resource->namespaced && namespace != NULL && namespace[0] != '\0') {
+        return str_join(a, STRINGS(storage->prefix, folder, "/", namespace, "/", name), "");
+    }
+    return str_join(a, STRINGS(storage->prefix, folder, "/", name), "");
+}
+
+struct slice storage_prefix_end(struct arena *a, const char *prefix)
+{
+    char *end = str_copy(a, prefix);
+    end[strlen(end) - 1]++;
+    return slice_str(end);
+}
+
+static void on_answer(struct store_call *result)
+{
+    struct storage_wait *wait = result->arg;
+    wait->done = true;
+    task_wake(wait->call->task);
+}
+
+struct store_call *storage_wait_begin(const struct storage_call *call, struct storage_wait *wait)
+{
+    *wait = (struct storage_wait){.result = {.done = on_answer, .arg = wait}, .call = call};
+    return &wait->result;
+}
+
+static struct kube_status *store_failure(struct arena *a, const struct store_call *result)
+{
+    const char *message = result->message != NULL ? result->message : err_text(result->err);
+    if (result->err == ERR_COMPACTED) {
+        return kube_fail(a, 410, "Expired",
+                         "The resourceVersion for the provided list is too old.");
+    }
+    if (result->err == ERR_FUTURE_REV) {
+        return kube_fail(a, 504, "Timeout", "Timeout: %s", message);
+    }
+    if (result->err == ERR_TOO_MANY_REQUESTS) {
+        struct kube_status *failure = kube_fail(a, 429, "TooManyRequests", "%s", message);
+        failure->retry_after_s = 1;
+        return failure;
+    }
+    return kube_fail(a, 500, "", "%s", message);
+}
+
+struct kube_status *storage_wait_end(struct storage_wait *wait)
+{
+    struct kube_storage *storage = wait->call->storage;
+    task_await(wait->call->task, &wait->done);
+    if (wait->result.err != OK) {
+        return store_failure(wait->call->arena, &wait->result);
+    }
+    if (wait->result.revision > storage->revision_seen) {
+        storage->revision_seen = wait->result.revision;
+    }
+    return NULL;
+}
+
+/* Read one key into the call's arena. An absent key has the mod_revision 0. */
+static struct kube_status *read_key(const struct storage_call *call, const char *key,
+                                    struct store_kv *out)
+{
+    struct storage_wait wait;
+    *out = (struct store_kv){.key = slice_str(key)};
+    store_get(storage_store(call->storage), out->key, storage_wait_begin(call, &wait));
+    struct kube_status *failure = storage_wait_end(&wait);
+    if (failure == NULL && wait.result.n_kvs > 0) {
+        struct slice value = wait.result.kvs[0].value;
+        out->value = slice_of(str_of_slice(call->arena, value), value.len);
+        out->mod_revision = wait.result.kvs[0].mod_revision;
+    }
+    store_call_deinit(&wait.result);
+    return failure;
+}
+
+static struct kube_status *check_name(struct arena *a, const char *name)
+{
+    if (str_eq(name, ".") || str_eq(name, "..")) {
+        return kube_bad_request(a, "Name parameter invalid: \"%s\": may not be '%s'", name, name);
+    }
+    const char *bad = strpbrk(name, "/%");
+    if (bad != NULL) {
+        return kube_bad_request(a, "Name parameter invalid: %s: may not contain '%c'",
+                                str_quote(a, name), *bad);
+    }
+    return NULL;
+}
+
+struct kube_status *storage_get(const struct storage_call *call,
+                                const struct kube_resource *resource, const char *namespace,
+                                const char *name, struct stored *out)
+{
+    struct arena *a = call->arena;
+    struct store_kv kv;
+    struct kube_status *failure = check_name(a, name);
+    if (failure == NULL) {
+        failure = read_key(call, storage_key(call->storage, a, resource, namespace, name), &kv);
+    }
+    if (failure != NULL) {
+        return failure;
+    }
+    if (kv.mod_revision == 0) {
+        return kube_not_found(a, resource->group, resource->plural, name);
+    }
+    return stored_from_value(a, resource, &kv, out);
+}
+
+struct kube_status *storage_get_tree(const struct storage_call *call,
+                                     const struct kube_resource *resource, const char *namespace,
+                                     const char *name, struct val **out)
+{
+    struct stored object;
+    struct kube_status *failure = storage_get(call, resource, namespace, name, &object);
+    return failure != NULL ? failure : storage_decode(call->arena, resource, &object, out);
+}
+
+struct kube_status *storage_revision(const struct storage_call *call, int64_t *out)
+{
+    struct storage_wait wait;
+    store_get(storage_store(call->storage), slice_str(call->storage->prefix),
+              storage_wait_begin(call, &wait));
+    struct kube_status *failure = storage_wait_end(&wait);
+    if (failure == NULL) {
+        *out = wait.result.revision;
+    }
+    store_call_deinit(&wait.result);
+    return failure;
+}
+
+int64_t storage_revision_seen(const struct kube_storage *storage)
+{
+    return storage->revision_seen;
+}
+
+struct kube_status *storage_get_raw(const struct storage_call *call, const char *path,
+                                    struct stored *out)
+{
+    struct store_kv kv;
+    struct kube_status *failure =
+        read_key(call, storage_key(call->storage, call->arena, NULL, "", path), &kv);
+    if (failure == NULL) {
+        *out = (struct stored){.json = kv.value, .revision = kv.mod_revision};
+    }
+    return failure;
+}

@@ -1,0 +1,241 @@
+/* value.c - stored values.
+ *
+ * A value that this server wrote is used as it is. A value of kube-apiserver is protobuf, or JSON
+ * with a final line feed. It may come from an older release, so it is decoded, given its defaults
+ * and encoded again.
+ */
+#include "api/kube/storage/value.h"
+
+#include <inttypes.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/normalize.h"
+#include "api/kube/object/protobuf.h"
+#include "api/kube/object/scan.h"
+#include "api/kube/rules/convert.h"
+#include "api/kube/rules/rules.h"
+#include "api/kube/schema/resource.h"
+#include "api/kube/storage/old_definition.h"
+
+#define ENCRYPTED_PREFIX "k8s:enc:"
+
+/* Take `text` off the front of `rest`, if it stands there. */
+static inline bool take(struct slice *rest, const char *text)
+{
+    size_t len = strlen(text);
+    if (rest->len < len || memcmp(rest->data, text, len) != 0) {
+        return false;
+    }
+    *rest = slice_of(rest->data + len, rest->len - len);
+    return true;
+}
+
+/* Take a member that starts with `opening` and has a string value, and the comma behind it. */
+static inline bool take_string_member(struct slice *rest, const char *opening)
+{
+    struct slice value = *rest;
+    if (!take(&value, opening)) {
+        return false;
+    }
+    size_t len = kube_scan_value(value).len;
+    *rest = slice_of(value.data + len, value.len - len);
+    (void)take(rest, ",");
+    return true;
+}
+
+static bool is_ready_to_serve(const struct kube_resource *resource, struct slice value)
+{
+    if (value.len == 0 || value.data[value.len - 1] != '}') {
+        return false;
+    }
+    if (resource->custom != NULL) {
+        value = kube_scan_member(value, slice_str("apiVersion"));
+    } else if (!take(&value, "{\"kind\":\"") || !take(&value, resource->kind) ||
+               !take(&value, "\",\"apiVersion\":")) {
+        return false;
+    }
+    return take(&value, "\"") && take(&value, resource->api_version) && take(&value, "\"");
+}
+
+static struct val *parse_value(struct arena *a, const struct kube_resource *resource,
+                               struct slice value, const char **error)
+{
+    if (take(&value, ENCRYPTED_PREFIX)) {
+        *error = "it is encrypted, and this server does not support encryption at rest; "
+                 "rewrite it with kube-apiserver and the identity provider first";
+        return NULL;
+    }
+    if (resource->custom == NULL && kube_protobuf_is(value)) {
+        return kube_protobuf_parse(a, value, resource->stored->type, error);
+    }
+    *error = "it is neither JSON nor protobuf";
+    return kube_json_parse_stored(a, value, NULL);
+}
+
+static void upgrade_built_in(struct arena *a, const struct kube_resource *resource,
+                             struct val *object)
+{
+    if (val_str_is(object, "apiVersion", OLD_DEFINITION_VERSION)) {
+        old_definition_upgrade(a, object);
+    }
+    const struct kube_type *type = kube_type_of_kind(val_str(object, "apiVersion"), resource->kind);
+    type = type != NULL ? type : resource->stored->type;
+    kube_drop_zeros(object, type);
+    kube_apply_defaults(a, type, object);
+}
+
+static struct kube_status *unreadable(struct arena *a, struct slice key, const char *why)
+{
+    return kube_internal_error(a, "cannot read the value of the key %s: %s",
+                               str_quote_slice(a, key), why);
+}
+
+struct kube_status *stored_from_value(struct arena *a, const struct kube_resource *resource,
+                                      const struct store_kv *kv, struct stored *out)
+{
+    if (is_ready_to_serve(resource, kv->value)) {
+        *out = (struct stored){kv->value, kv->mod_revision, resource->stored != resource};
+        return NULL;
+    }
+    const char *error = NULL;
+    struct val *object = parse_value(a, resource, kv->value, &error);
+    if (object == NULL) {
+        return unreadable(a, kv->key, error);
+    }
+    if (!val_is(val_get(object, "metadata"), VAL_MAP) ||
+        (resource->custom == NULL && !val_str_is(object, "kind", resource->kind))) {
+        return unreadable(a, kv->key, str_printf(a, "it is not a %s", resource->kind));
+    }
+    if (resource->custom == NULL) {
+        upgrade_built_in(a, resource, object);
+    }
+    const char *version = val_str(object, "apiVersion");
+    kube_convert(a, object, version, resource->api_version);
+    val_unset(object, "metadata.selfLink");
+    *out = (struct stored){storage_encode(a, resource, object), kv->mod_revision,
+                           !str_eq(version, resource->stored->api_version)};
+    return NULL;
+}
+
+struct kube_status *stored_to_value(struct arena *a, const struct kube_resource *resource,
+                                    struct slice json, struct slice *out)
+{
+    if (resource->stored == resource) {
+        *out = json;
+        return NULL;
+    }
+    struct val *object = NULL;
+    struct kube_status *failure =
+        storage_decode(a, resource, &(struct stored){.json = json}, &object);
+    if (failure != NULL) {
+        return failure;
+    }
+    kube_convert(a, object, resource->api_version, resource->stored->api_version);
+    if (resource->custom == NULL) {
+        kube_apply_defaults(a, resource->stored->type, object);
+    }
+    *out = storage_encode(a, resource->stored, object);
+    return NULL;
+}
+
+struct kube_status *storage_decode(struct arena *a, const struct kube_resource *resource,
+                                   const struct stored *object, struct val **out)
+{
+    struct val *tree = kube_json_parse_stored(a, object->json, resource->type);
+    if (!val_is(tree, VAL_MAP)) {
+        return kube_internal_error(a, "the %s stored at revision %" PRId64 " is not valid JSON",
+                                   resource->kind, object->revision);
+    }
+    if (object->revision != 0) {
+        val_set_str(a, tree, "metadata.resourceVersion",
+                    str_printf(a, "%" PRId64, object->revision));
+    }
+    *out = tree;
+    return NULL;
+}
+
+struct slice storage_encode(struct arena *a, const struct kube_resource *resource,
+                            struct val *object)
+{
+    if (!val_str_is(object, "kind", resource->kind)) {
+        val_set_str(a, object, "kind", resource->kind);
+    }
+    if (!val_str_is(object, "apiVersion", resource->api_version)) {
+        val_set_str(a, object, "apiVersion", resource->api_version);
+    }
+    struct val *metadata = val_ensure(a, object, "metadata", VAL_MAP);
+    struct val *version = val_remove(metadata, "resourceVersion");
+    struct slice json = kube_json_encode(a, object, resource->type);
+    if (version != NULL) {
+        val_push(metadata, version);
+    }
+    return json;
+}
+
+/* Where resourceVersion belongs among the `members` of a built-in object's metadata. */
+static const uint8_t *place_in_field_order(struct slice members)
+{
+    (void)take_string_member(&members, "\"name\":");
+    (void)take_string_member(&members, "\"generateName\":");
+    (void)take_string_member(&members, "\"namespace\":");
+    (void)take_string_member(&members, "\"uid\":");
+    return members.data;
+}
+
+/* The same in the metadata of a custom resource, whose keys are sorted. */
+static const uint8_t *place_in_key_order(struct slice metadata)
+{
+    struct slice rest = kube_scan_enter(metadata);
+    struct slice key;
+    struct slice value;
+    while (kube_scan_next(&rest, &key, &value)) {
+        if (slice_cmp(key, slice_str("resourceVersion")) > 0) {
+            return key.data - 1;
+        }
+    }
+    return metadata.data + metadata.len - 1;
+}
+
+/* Append `text` with the version at `place`, which is before a member or a closing brace. */
+static void splice(struct bytes *out, struct slice text, const uint8_t *place, int64_t revision)
+{
+    if (revision == 0 || place == NULL || place <= text.data || place >= text.data + text.len) {
+        bytes_add(out, text.data, text.len);
+        return;
+    }
+    size_t before = (size_t)(place - text.data);
+    bool last = *place == '}';
+    bytes_add(out, text.data, before);
+    bytes_add_str(out,
+                  last && place[-1] != '{' ? ",\"resourceVersion\":\"" : "\"resourceVersion\":\"");
+    kube_json_write_int(out, revision);
+    bytes_add(out, "\",", last ? 1 : 2);
+    bytes_add(out, place, text.len - before);
+}
+
+void stored_write(struct bytes *out, const struct stored *object, enum stored_part part)
+{
+    struct slice text = object->json;
+    struct slice content = text;
+    bool built_in = take_string_member(&content, "{\"kind\":") &&
+                    take_string_member(&content, "\"apiVersion\":");
+    struct slice members = content;
+    const uint8_t *place = NULL;
+    if (built_in && take(&members, "\"metadata\":{")) {
+        place = place_in_field_order(members);
+    }
+    if (place == NULL || part == STORED_METADATA) {
+        struct slice metadata = kube_scan_member(text, slice_str("metadata"));
+        if (metadata.len > 0 && place == NULL) {
+            place = place_in_key_order(metadata);
+        }
+        if (part == STORED_METADATA) {
+            text = metadata.len > 0 ? metadata : slice_str("{}");
+        }
+    }
+    if (part == STORED_ITEM && built_in) {
+        bytes_add(out, "{", 1);
+        text = content;
+    }
+    splice(out, text, place, object->revision);
+}

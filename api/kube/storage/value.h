@@ -1,0 +1,31 @@
+/* value.h - between a value in the store and an object's JSON.
+ *
+ * What        Reads values in every form that an API server stores, converts between versions,
+ *             and inserts resourceVersion into JSON without parsing it.
+ * Callers     api/kube/storage, api/kube/request.
+ * Thread      the arena's owner.
+ */
+#ifndef API_KUBE_STORAGE_VALUE_H
+#define API_KUBE_STORAGE_VALUE_H
+
+#include "api/kube/storage/storage.h"
+#include "api/store/store.h"
+
+/* The object in `kv`, in the version of `resource`. It points into `kv` or into the arena.
+ * Fails with 500 for a damaged or encrypted value. */
+struct kube_status *stored_from_value(struct arena *a, const struct kube_resource *resource,
+                                      const struct store_kv *kv, struct stored *out);
+/* The value to store for JSON in the version of `resource`. */
+struct kube_status *stored_to_value(struct arena *a, const struct kube_resource *resource,
+                                    struct slice json, struct slice *out);
+
+enum stored_part {
+    STORED_WHOLE,
+    STORED_ITEM,     /* without kind and apiVersion, as in the list of a built-in kind */
+    STORED_METADATA, /* the value of "metadata" */
+};
+
+/* Append a part of `object` with its resourceVersion. */
+void stored_write(struct bytes *out, const struct stored *object, enum stored_part part);
+
+#endif

@@ -1,0 +1,445 @@
+/* view.c - views: a task scans the resource, and the feed keeps the result current.
+ *
+ * When the feed fails, the view is scanned again. It keeps its objects meanwhile, and afterwards
+ * drops those that the new scan did not meet.
+ */
+#include "api/kube/storage/view.h"
+
+#include <stdlib.h>
+
+#include "api/kube/object/dict.h"
+#include "api/kube/object/json.h"
+#include "api/kube/object/scan.h"
+#include "api/kube/storage/feed.h"
+#include "api/kube/storage/storage_internal.h"
+#include "base/mem.h"
+
+#define VIEW_WAIT_MS 10000u /* for a first load, and for a write to come back */
+#define VIEW_RETRY_MS 500u  /* between loads */
+
+struct entry {
+    struct val *object; /* owned; frozen */
+    int64_t revision;
+    unsigned load; /* the last one that met it */
+    char key[];    /* "name" or "namespace/name" */
+};
+
+struct space {
+    struct dict entries; /* by name */
+    char name[];
+};
+
+struct kube_view {
+    LIST_ENTRY(kube_view) link;
+    struct kube_storage *storage;
+    struct view_config config;
+    struct feed_reader *reader; /* owned */
+    struct dict entries;        /* owned struct entry, by key */
+    struct dict spaces;         /* owned struct space, by namespace */
+    unsigned load;              /* counts the scans */
+    bool loading;               /* its task exists, and frees the view if that is closed */
+    bool failing;               /* the last scan failed, so writes do not wait for the view */
+    bool ready;
+    bool closed;
+};
+
+/* A task that looks at its condition again whenever a view of `resource` moves. */
+struct view_waiter {
+    LIST_ENTRY(view_waiter) link;
+    const struct kube_resource *resource;
+    struct task *task;
+    bool moved;
+};
+
+static void start_load(struct kube_view *view);
+
+static void wake_waiters(void *arg)
+{
+    const struct kube_view *view = arg;
+    struct view_waiter *waiter;
+    LIST_FOREACH (waiter, &view->storage->waiters, link) {
+        if (!waiter->moved && waiter->resource == view->config.resource->stored) {
+            waiter->moved = true;
+            task_wake(waiter->task);
+        }
+    }
+}
+
+/* False at the deadline. */
+static bool await_move(struct kube_storage *storage, const struct kube_resource *resource,
+                       struct task *task, uint64_t deadline_ms)
+{
+    uint64_t now_ms = loop_now_ms(storage->config.loop);
+    struct view_waiter waiter = {.resource = resource->stored, .task = task};
+    LIST_INSERT_HEAD(&storage->waiters, &waiter, link);
+    bool moved = now_ms < deadline_ms && task_await_for(task, &waiter.moved, deadline_ms - now_ms);
+    LIST_REMOVE(&waiter, link);
+    return moved;
+}
+
+/* --- entries --- */
+
+static struct entry *add_entry(struct kube_view *view, struct slice key)
+{
+    struct entry *entry = xcalloc(1, sizeof(*entry) + key.len + 1);
+    memcpy(entry->key, key.data, key.len);
+    dict_put(&view->entries, slice_str(entry->key), entry);
+    const char *slash = strchr(entry->key, '/');
+    if (slash == NULL) {
+        return entry;
+    }
+    struct slice namespace = slice_of(entry->key, (size_t)(slash - entry->key));
+    struct space *space = dict_get(&view->spaces, namespace);
+    if (space == NULL) {
+        space = xcalloc(1, sizeof(*space) + namespace.len + 1);
+        memcpy(space->name, namespace.data, namespace.len);
+        dict_put(&view->spaces, slice_str(space->name), space);
+    }
+    dict_put(&space->entries, slice_str(slash + 1), entry);
+    return entry;
+}
+
+static void remove_entry(struct kube_view *view, struct entry *entry)
+{
+    dict_remove(&view->entries, slice_str(entry->key));
+    const char *slash = strchr(entry->key, '/');
+    if (slash != NULL) {
+        struct slice namespace = slice_of(entry->key, (size_t)(slash - entry->key));
+        struct space *space = dict_get(&view->spaces, namespace);
+        dict_remove(&space->entries, slice_str(slash + 1));
+        if (space->entries.n == 0) {
+            dict_remove(&view->spaces, namespace);
+            dict_deinit(&space->entries);
+            free(space);
+        }
+    }
+    free(entry);
+}
+
+/* Give the entry a copy of `object`, or remove it when that is NULL. */
+static void replace(struct kube_view *view, struct entry *entry, const struct val *object)
+{
+    struct val *before = entry->object;
+    struct val *after = object != NULL ? val_freeze(object) : NULL;
+    entry->object = after;
+    if (after == NULL) {
+        remove_entry(view, entry);
+    }
+    if (view->config.changed != NULL && !view->closed) {
+        view->config.changed(view->config.arg, before, after);
+    }
+    free(before);
+}
+
+static void drop_unmet(struct kube_view *view)
+{
+    for (uint32_t i = view->entries.n; i-- > 0;) {
+        struct entry *entry = view->entries.entries[i].value;
+        if (entry->load != view->load) {
+            replace(view, entry, NULL);
+        }
+    }
+}
+
+/* --- decoding --- */
+
+enum keep { KEEP_NOTHING, KEEP_PARTS, KEEP_ALL };
+
+/* What `paths` want of the member `key` below `parent`, which is "" or ends with a dot.
+ * With KEEP_PARTS, *below is the parent of the member's own members. */
+static enum keep wanted(const char *const *paths, struct slice parent, struct slice key,
+                        struct slice *below)
+{
+    enum keep keep = KEEP_NOTHING;
+    size_t len = parent.len + key.len;
+    for (; *paths != NULL; paths++) {
+        const char *path = *paths;
+        if (strlen(path) < len || memcmp(path + parent.len, key.data, key.len) != 0 ||
+            memcmp(path, parent.data, parent.len) != 0) {
+            continue;
+        }
+        if (path[len] == '\0') {
+            return KEEP_ALL;
+        }
+        if (path[len] == '.') {
+            keep = KEEP_PARTS;
+            *below = slice_of(path, len + 1);
+        }
+    }
+    return keep;
+}
+
+/* Append the object `json` with only the wanted members. */
+static void write_paths(struct bytes *out, struct slice json, const char *const *paths,
+                        struct slice parent)
+{
+    static const char *const identity[] = {"metadata.name", "metadata.namespace", "metadata.uid",
+                                           NULL};
+    struct slice rest = kube_scan_enter(json);
+    struct slice key;
+    struct slice value;
+    const char *opening = "\"";
+    bytes_add(out, "{", 1);
+    while (kube_scan_next(&rest, &key, &value)) {
+        struct slice below = parent;
+        enum keep keep = wanted(paths, parent, key, &below);
+        keep = keep != KEEP_NOTHING ? keep : wanted(identity, parent, key, &below);
+        if (keep == KEEP_NOTHING) {
+            continue;
+        }
+        bytes_add_str(out, opening);
+        bytes_add(out, key.data, key.len);
+        bytes_add(out, "\":", 2);
+        opening = ",\"";
+        if (keep == KEEP_PARTS && value.len > 0 && value.data[0] == '{') {
+            write_paths(out, value, paths, below);
+        } else {
+            bytes_add(out, value.data, value.len);
+        }
+    }
+    bytes_add(out, "}", 1);
+}
+
+/* What the view keeps of `object`; may be NULL. */
+static struct val *project(const struct kube_view *view, struct arena *scratch,
+                           struct stored object)
+{
+    const struct view_config *config = &view->config;
+    const char *needle = config->containing != NULL ? config->containing : "";
+    if (object.json.len == 0 ||
+        memmem(object.json.data, object.json.len, needle, strlen(needle)) == NULL) {
+        return NULL;
+    }
+    struct bytes reduced = {0};
+    if (config->paths != NULL) {
+        (void)bytes_reserve(&reduced, object.json.len);
+        write_paths(&reduced, object.json, config->paths, slice_str(""));
+        object.json = bytes_slice(&reduced);
+    }
+    struct val *tree = NULL;
+    const struct kube_status *failure = storage_decode(scratch, config->resource, &object, &tree);
+    bytes_deinit(&reduced);
+    if (failure != NULL) {
+        log_error(view->storage->config.log, "ignoring a damaged object",
+                  F_STR("error", failure->message));
+        return NULL;
+    }
+    val_unset(tree, "metadata.managedFields");
+    return config->project != NULL ? config->project(config->arg, scratch, tree) : tree;
+}
+
+static void apply(struct kube_view *view, struct arena *scratch, struct slice key,
+                  const struct stored *object)
+{
+    if (memchr(key.data, '\0', key.len) != NULL) {
+        return; /* view_get could not name it */
+    }
+    struct entry *entry = dict_get(&view->entries, key);
+    if (entry != NULL && entry->revision == object->revision) {
+        entry->load = view->load;
+        return;
+    }
+    const struct val *tree = project(view, scratch, *object);
+    if (entry == NULL && tree == NULL) {
+        return;
+    }
+    entry = entry != NULL ? entry : add_entry(view, key);
+    entry->revision = object->revision;
+    entry->load = view->load;
+    replace(view, entry, tree);
+}
+
+/* --- following the store --- */
+
+static bool on_event(void *arg, struct feed_event *event)
+{
+    apply(arg, event->scratch, event->key, &event->after);
+    wake_waiters(arg);
+    return true;
+}
+
+static void log_failure(const struct kube_view *view, const struct kube_status *failure)
+{
+    log_warn(view->storage->config.log, "cannot follow a resource; loading it again",
+             F_STR("resource", view->config.resource->plural), F_STR("error", failure->message));
+}
+
+static void on_failure(void *arg, const struct kube_status *failure)
+{
+    log_failure(arg, failure);
+    start_load(arg);
+}
+
+static bool on_item(void *arg, struct arena *scratch, const struct storage_item *item)
+{
+    struct kube_view *view = arg;
+    if (!view->closed) {
+        apply(view, scratch, item->key, &item->object);
+    }
+    return !view->closed;
+}
+
+static void load(struct kube_view *view, struct task *task)
+{
+    struct storage_call call = {view->storage, task, kube_arena_create(0)};
+    struct storage_scan scan = {.resource = view->config.resource, .visit = on_item, .arg = view};
+    view->load++;
+    const struct kube_status *failure = storage_scan(&call, &scan);
+    if (failure == NULL && !view->closed) {
+        drop_unmet(view);
+        view->ready = true;
+        view->reader = feed_open(view->storage, &(struct feed_spec){.resource = scan.resource,
+                                                                    .revision = scan.revision,
+                                                                    .event = on_event,
+                                                                    .progress = wake_waiters,
+                                                                    .failed = on_failure,
+                                                                    .arg = view});
+    } else if (failure != NULL && !view->failing) {
+        log_failure(view, failure);
+    }
+    view->failing = failure != NULL;
+    wake_waiters(view);
+    arena_destroy(&call.arena);
+}
+
+static void free_if_unused(struct kube_view *view)
+{
+    if (view->closed && !view->loading) {
+        view->load++;
+        drop_unmet(view);
+        dict_deinit(&view->entries);
+        dict_deinit(&view->spaces);
+        kube_resource_unref(&view->config.resource);
+        free(view);
+    }
+}
+
+static void run_load(struct task *task, void *arg)
+{
+    struct kube_view *view = arg;
+    feed_close(&view->reader);
+    while (view->reader == NULL && (view->load == 0 || task_sleep(task, VIEW_RETRY_MS)) &&
+           !view->closed) {
+        load(view, task);
+    }
+    view->loading = false;
+    free_if_unused(view);
+}
+
+static void start_load(struct kube_view *view)
+{
+    view->loading = true;
+    task_start(view->storage->config.tasks, run_load, view);
+}
+
+static struct kube_view *find_lagging(const struct kube_storage *storage,
+                                      const struct kube_resource *resource, int64_t revision)
+{
+    struct kube_view *view;
+    LIST_FOREACH (view, &storage->views, link) {
+        if (view->config.resource->stored == resource->stored && !view->failing &&
+            (view->reader == NULL || feed_position(view->reader) < revision)) {
+            return view;
+        }
+    }
+    return NULL;
+}
+
+void view_await_change(const struct storage_call *call, const struct storage_change *change,
+                       int64_t revision)
+{
+    uint64_t deadline_ms = loop_now_ms(call->storage->config.loop) + VIEW_WAIT_MS;
+    bool may_lack_event = change->action == STORAGE_DELETE && change->revision <= 0;
+    const struct kube_view *view;
+    while ((view = find_lagging(call->storage, change->resource, revision)) != NULL) {
+        if (may_lack_event && view->reader != NULL) {
+            feed_request_progress(view->reader);
+        }
+        if (!await_move(call->storage, change->resource, call->task, deadline_ms)) {
+            return; /* the write is durable, so it is reported as done */
+        }
+    }
+}
+
+struct kube_view *view_open(struct kube_storage *storage, const struct view_config *config)
+{
+    struct kube_view *view = xalloc(sizeof(*view));
+    *view = (struct kube_view){.storage = storage, .config = *config};
+    kube_resource_ref(config->resource);
+    LIST_INSERT_HEAD(&storage->views, view, link);
+    start_load(view);
+    return view;
+}
+
+void view_close(struct kube_view **view)
+{
+    if (*view != NULL) {
+        LIST_REMOVE(*view, link);
+        feed_close(&(*view)->reader);
+        wake_waiters(*view);
+        (*view)->closed = true;
+        free_if_unused(*view);
+        *view = NULL;
+    }
+}
+
+bool view_ready(const struct kube_view *view)
+{
+    return view->ready;
+}
+
+bool view_await(struct kube_view *view, struct task *task)
+{
+    uint64_t deadline_ms = loop_now_ms(view->storage->config.loop) + VIEW_WAIT_MS;
+    while (!view->ready) {
+        if (!await_move(view->storage, view->config.resource, task, deadline_ms)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool view_all_ready(const struct kube_storage *storage)
+{
+    const struct kube_view *view;
+    LIST_FOREACH (view, &storage->views, link) {
+        if (!view->ready) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static const struct dict *entries_in(const struct kube_view *view, const char *namespace)
+{
+    static const struct dict none;
+    if (!view->config.resource->namespaced || namespace[0] == '\0') {
+        return &view->entries;
+    }
+    const struct space *space = dict_get(&view->spaces, slice_str(namespace));
+    return space != NULL ? &space->entries : &none;
+}
+
+const struct val *view_get(const struct kube_view *view, const char *namespace, const char *name)
+{
+    if (view->config.resource->namespaced && namespace[0] == '\0') {
+        return NULL;
+    }
+    const struct entry *entry = dict_get(entries_in(view, namespace), slice_str(name));
+    return entry != NULL ? entry->object : NULL;
+}
+
+size_t view_count(const struct kube_view *view, const char *namespace)
+{
+    return entries_in(view, namespace)->n;
+}
+
+const struct val *view_next(const struct kube_view *view, const char *namespace, size_t *cursor)
+{
+    const struct dict *entries = entries_in(view, namespace);
+    if (*cursor >= entries->n) {
+        return NULL;
+    }
+    const struct entry *entry = entries->entries[(*cursor)++].value;
+    return entry->object;
+}
