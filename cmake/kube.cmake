@@ -35,7 +35,7 @@ pintle_library(kube_write     DIR api/kube/write     DEPS pintle_kube_request pi
 
 pintle_library(kube_connect   DIR api/kube/connect   DEPS pintle_kube_request pintle_kube_admit pintle_fetch)
 
-pintle_library(kube_discovery DIR api/kube/discovery DEPS pintle_kube_request)
+pintle_library(kube_discovery DIR api/kube/discovery DEPS pintle_kube_request PkgConfig::CRYPTO)
 
 pintle_library(kube_upkeep    DIR api/kube/upkeep    DEPS pintle_kube_write)
 

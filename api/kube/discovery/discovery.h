@@ -20,4 +20,9 @@ struct kube_status *kube_openapi_serve(struct kube_request *r);
 /* Append the paths of these documents to the list `paths`, for the index at "/". */
 void kube_discovery_paths(struct kube_request *r, struct val *paths);
 
+/* Set the versions that aggregated servers add to /apis and /apis/GROUP, most preferred first.
+ * Each element of the list is an APIVersionDiscovery with the further member "group". The list is
+ * copied. */
+void kube_discovery_set_remote(struct kube_discovery *discovery, const struct val *versions);
+
 #endif

@@ -27,6 +27,10 @@ void kube_protobuf_write(struct bytes *out, const struct val *v, const struct ku
 void kube_protobuf_write_message(struct bytes *out, const struct val *v,
                                  const struct kube_type *type);
 
+/* Append one field. A NULL value is written as the type's zero value. */
+void kube_protobuf_write_field(struct bytes *out, uint32_t number, const struct val *v,
+                               const struct kube_type *type);
+
 /* Append the message, without an envelope, for JSON that an API server wrote. A `revision` other
  * than 0 becomes metadata.resourceVersion. It makes one pass and no tree: fields keep the order of
  * the JSON, and absent ones are not written. Returns false, with `out` as before, on bad input. */

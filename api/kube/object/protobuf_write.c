@@ -109,14 +109,11 @@ static void write_time(struct bytes *out, struct slice text, enum timestamp_form
     }
 }
 
-static void write_field(struct bytes *out, uint32_t number, const struct val *v,
-                        const struct kube_type *type);
-
 static void write_elements(struct bytes *out, uint32_t number, const struct val *list,
                            const struct kube_type *type)
 {
     VAL_EACH (element, list) {
-        write_field(out, number, element, type);
+        kube_protobuf_write_field(out, number, element, type);
     }
 }
 
@@ -127,7 +124,7 @@ static void write_entries(struct bytes *out, uint32_t number, const struct val *
     for (const struct val *entry = codec_sorted(map, &copies); entry != NULL; entry = entry->next) {
         size_t mark = kube_protobuf_begin(out, number);
         put_string(out, 1, val_key(entry));
-        write_field(out, 2, entry, type);
+        kube_protobuf_write_field(out, 2, entry, type);
         kube_protobuf_end(out, mark);
     }
     free(copies);
@@ -139,7 +136,7 @@ static void write_union(struct bytes *out, const struct val *v, const struct kub
     if (choice != type->fields && type->fields[0].type->shape == KUBE_BOOL) {
         put_int(out, 1, true); /* a schema for additional properties also allows them */
     }
-    write_field(out, choice->wire[0], v, choice->type);
+    kube_protobuf_write_field(out, choice->wire[0], v, choice->type);
 }
 
 /* The content of a length-delimited field. */
@@ -175,9 +172,8 @@ static void write_content(struct bytes *out, const struct val *v, const struct k
     }
 }
 
-/* A NULL value is written as the type's zero value. */
-static void write_field(struct bytes *out, uint32_t number, const struct val *v,
-                        const struct kube_type *type)
+void kube_protobuf_write_field(struct bytes *out, uint32_t number, const struct val *v,
+                               const struct kube_type *type)
 {
     if (type->shape == KUBE_INT32 || type->shape == KUBE_INT64) {
         put_int(out, number, val_int(v, ""));
@@ -209,7 +205,7 @@ void kube_protobuf_write_message(struct bytes *out, const struct val *v,
         bool has_value = (present >> i & 1) != 0 && members[i]->type != VAL_NULL;
         bool optional = field->pointer || field->type->wrapped || field->type->shape == KUBE_BYTES;
         if (number != 0 && (has_value || !optional)) {
-            write_field(out, number, has_value ? members[i] : NULL, field->type);
+            kube_protobuf_write_field(out, number, has_value ? members[i] : NULL, field->type);
         }
     }
     leave_embedded(out, &embedding, 0);
@@ -341,7 +337,7 @@ static void transcode_field(struct transcoder *t, uint32_t number, const struct 
         struct slice text = take_string(t);
         struct val v = {
             .type = VAL_STRING, .string = (const char *)text.data, .len = (uint32_t)text.len};
-        write_field(t->out, number, &v, type);
+        kube_protobuf_write_field(t->out, number, &v, type);
     } else if (first == '{' && (type->shape == KUBE_STRUCT || type->shape == KUBE_RAW)) {
         size_t mark = kube_protobuf_begin(t->out, number);
         if (type->shape == KUBE_STRUCT) {
@@ -372,7 +368,7 @@ static void transcode_field(struct transcoder *t, uint32_t number, const struct 
         }
         put_head(t->out, number, WIRE_VARINT, value);
     } else {
-        write_field(t->out, number, take_tree(t), type);
+        kube_protobuf_write_field(t->out, number, take_tree(t), type);
     }
 }
 

@@ -6,6 +6,7 @@ import dataclasses
 import json
 import pathlib
 import sys
+import zlib
 from collections.abc import Iterable, Iterator
 
 HERE = pathlib.Path(__file__).parent
@@ -266,6 +267,8 @@ class Tables:
         yield from (BANNER, '#include "api/kube/schema/resource.h"')
         for (c_type, body), name in self.arrays.items():
             yield f"static const {c_type} {name}[] = {{\n    {body}}};"
+        checksum = zlib.crc32(repr((self.arrays, public)).encode())
+        yield f"const uint32_t kube_schema_checksum = {checksum}u;"
         for declaration, rows in public.items():
             yield f"const struct {declaration}[] = {{\n    " + ",\n    ".join(rows) + "};"
 

@@ -58,7 +58,8 @@ struct kube_subresource {
 /* What the versions of one custom resource definition share. */
 struct kube_custom {
     unsigned refs;
-    bool retired; /* no longer in the registry */
+    bool retired;     /* no longer in the registry */
+    bool terminating; /* the definition is being deleted */
     void (*destroy)(struct kube_custom *custom);
 };
 
@@ -95,7 +96,8 @@ struct kube_resource {
     const char *stored_as;              /* the apiVersion behind discovery's storageVersionHash */
     const char *warning;                /* a deprecation warning for every request, or NULL */
 
-    struct kube_custom *custom; /* NULL when built in */
+    struct kube_custom *custom;   /* NULL when built in */
+    const struct val *definition; /* its element of the spec.versions of a definition; or NULL */
 };
 
 extern const struct kube_resource kube_resources[KUBE_RESOURCE_COUNT]; /* in discovery order */

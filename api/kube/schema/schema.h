@@ -89,6 +89,7 @@ struct kube_type {
 
 extern const struct kube_type kube_types[KUBE_TYPE_COUNT]; /* sorted by name */
 extern const struct kube_type kube_scalar_types[KUBE_RAW + 1];
+extern const uint32_t kube_schema_checksum; /* changes with the tables */
 
 /* A built-in type by its name: KUBE_TYPE(core_v1_Pod). Its id is KUBE_TYPE_core_v1_Pod. */
 #define KUBE_TYPE(name) (&kube_types[KUBE_TYPE_##name])

@@ -1,0 +1,333 @@
+/* discovery.c - the lists of groups, versions and resources, in their plain and aggregated forms. */
+#include "api/kube/discovery/discovery.h"
+
+#include <inttypes.h>
+#include <openssl/sha.h>
+
+#include "api/kube/discovery/cache.h"
+#include "api/kube/discovery/openapi.h"
+#include "api/kube/object/json.h"
+#include "api/kube/object/protobuf.h"
+#include "api/kube/object/yaml.h"
+#include "api/kube/request/reply.h"
+#include "base/hash.h"
+
+#define AGGREGATED_GROUP "apidiscovery.k8s.io"
+#define AGGREGATED_KIND "APIGroupDiscoveryList"
+#define STORAGE_HASH_BYTES 8u
+
+static void add_verbs(struct arena *a, struct val *entry, unsigned verbs, bool custom)
+{
+    static const char *const custom_order[] = {
+        "delete", "deletecollection", "get", "list", "patch", "create", "update", "watch", NULL};
+    struct val *list = val_add(entry, "verbs", val_new_list(a));
+    for (const char *const *name = custom ? custom_order : kube_verb_names; *name != NULL; name++) {
+        if ((verbs & kube_verb_of(*name)) != 0) {
+            val_push(list, val_new_str(a, *name));
+        }
+    }
+}
+
+/* The members that both forms have in common. */
+static struct val *new_entry(struct arena *a, const struct kube_resource *resource)
+{
+    struct val *entry = val_new_map(a);
+    bool terminating = resource->custom != NULL && resource->custom->terminating;
+    unsigned hidden = terminating ? KUBE_VERB_CREATE | KUBE_VERB_UPDATE | KUBE_VERB_PATCH : 0;
+    add_verbs(a, entry, resource->verbs & ~hidden, resource->custom != NULL);
+    val_add(entry, "shortNames", openapi_strings(a, resource->short_names));
+    val_add(entry, "categories", openapi_strings(a, resource->categories));
+    return entry;
+}
+
+/* Group and version are left out when they are the `implied` apiVersion. */
+static void add_kind(struct arena *a, struct val *to, const struct kube_subresource *body,
+                     const char *implied)
+{
+    val_add_nonempty(a, to, "kind", body->kind);
+    if (!str_eq(body->api_version, implied)) {
+        val_add_nonempty(a, to, "group", body->group);
+        val_add_nonempty(a, to, "version", body->version);
+    }
+}
+
+static const char *storage_version_hash(struct arena *a, const struct kube_resource *resource)
+{
+    const char *version = resource->stored_as;
+    if (version == NULL) {
+        return NULL;
+    }
+    const char *text =
+        str_printf(a, "%s%s/%s", strchr(version, '/') == NULL ? "/" : "", version, resource->kind);
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    SHA256((const uint8_t *)text, strlen(text), digest);
+    return str_base64(a, slice_of(digest, STORAGE_HASH_BYTES), BASE64_PADDED);
+}
+
+static void add_plain_entries(struct arena *a, struct val *list,
+                              const struct kube_resource *resource)
+{
+    struct val *entry = val_push(list, new_entry(a, resource));
+    val_add_nonempty(a, entry, "name", resource->plural);
+    val_add_nonempty(a, entry, "singularName", resource->singular);
+    val_add_nonempty(a, entry, "kind", resource->kind);
+    val_add_nonempty(a, entry, "storageVersionHash", storage_version_hash(a, resource));
+    val_set_bool(a, entry, "namespaced", resource->namespaced);
+    for (size_t i = 0; i < resource->n_subresources; i++) {
+        const struct kube_subresource *sub = &resource->subresources[i];
+        entry = val_push(list, val_new_map(a));
+        val_add_nonempty(a, entry, "name", str_printf(a, "%s/%s", resource->plural, sub->name));
+        val_set_bool(a, entry, "namespaced", resource->namespaced);
+        add_kind(a, entry, sub, resource->api_version);
+        add_verbs(a, entry, sub->verbs, false);
+    }
+}
+
+static struct val *aggregated_entry(struct arena *a, const struct kube_resource *resource)
+{
+    const char *implied = resource->custom == NULL ? resource->api_version : "";
+    struct kube_subresource self = openapi_self(resource);
+    struct val *entry = new_entry(a, resource);
+    val_add_nonempty(a, entry, "resource", resource->plural);
+    val_add_nonempty(a, entry, "singularResource", resource->singular);
+    val_add_nonempty(a, entry, "scope", resource->namespaced ? "Namespaced" : "Cluster");
+    add_kind(a, val_add(entry, "responseKind", val_new_map(a)), &self, implied);
+    struct val *list = val_add(entry, "subresources", val_new_list(a));
+    for (size_t i = 0; i < resource->n_subresources; i++) {
+        const struct kube_subresource *sub = &resource->subresources[i];
+        struct val *item = val_push(list, val_new_map(a));
+        val_add_nonempty(a, item, "subresource", sub->name);
+        add_kind(a, val_add(item, "responseKind", val_new_map(a)), sub, implied);
+        add_verbs(a, item, sub->verbs, false);
+    }
+    return entry;
+}
+
+/* The list of a group's versions. The group is appended to `groups` when it is new. */
+static struct val *versions_of(struct arena *a, struct val *groups, struct dict *by_name,
+                               const char *name)
+{
+    struct val *versions = dict_get(by_name, slice_str(name));
+    if (versions == NULL) {
+        struct val *group = val_push(groups, val_new_map(a));
+        val_set_str(a, group, "metadata.name", name);
+        versions = val_add(group, "versions", val_new_list(a));
+        dict_put(by_name, slice_str(name), versions);
+    }
+    return versions;
+}
+
+/* A list of APIGroupDiscovery: the core group, or all others. */
+static struct val *list_groups(struct kube_request *r, bool core, bool with_resources)
+{
+    struct arena *a = r->arena;
+    struct val *groups = val_new_list(a);
+    struct dict by_name = {.arena = a};
+    for (size_t i = 0; i < kube_registry_count(r->server->registry); i++) {
+        const struct kube_resource *resource = kube_registry_at(r->server->registry, i);
+        if ((*resource->group == '\0') != core) {
+            continue;
+        }
+        struct val *versions = versions_of(a, groups, &by_name, resource->group);
+        if (!val_str_is(versions->last, "version", resource->version)) {
+            val_add_nonempty(a, val_push(versions, val_new_map(a)), "version", resource->version);
+            val_add_nonempty(a, versions->last, "freshness", "Current");
+        }
+        if (with_resources) {
+            val_push(val_ensure(a, versions->last, "resources", VAL_LIST),
+                     aggregated_entry(a, resource));
+        }
+    }
+    VAL_EACH (remote, core ? NULL : r->server->discovery->remote) {
+        struct val *versions = versions_of(a, groups, &by_name, val_str(remote, "group"));
+        if (val_find(versions, "version", val_str(remote, "version")) == NULL) {
+            val_push(versions, val_clone(a, remote));
+        }
+    }
+    return groups;
+}
+
+/* The APIGroup for an APIGroupDiscovery. */
+static struct val *plain_group(struct arena *a, const struct val *aggregated)
+{
+    const char *name = val_str(aggregated, "metadata.name");
+    struct val *group = val_new_map(a);
+    val_add_nonempty(a, group, "name", name);
+    struct val *versions = val_add(group, "versions", val_new_list(a));
+    VAL_EACH (version, val_at(aggregated, "versions")) {
+        struct val *entry = val_push(versions, val_new_map(a));
+        val_add_nonempty(a, entry, "groupVersion",
+                         str_printf(a, "%s/%s", name, val_str(version, "version")));
+        val_carry(a, entry, version, "version");
+    }
+    val_add(group, "preferredVersion", val_clone(a, versions->first));
+    return group;
+}
+
+/* The aggregated form wins wherever it stands in Accept. */
+static bool wants_aggregated(struct kube_request *r, enum kube_encoding *encoding)
+{
+    struct accept_clause clauses[ACCEPT_CLAUSES_MAX];
+    size_t n = accept_parse(r->arena, kube_header(r, "accept"), clauses);
+    for (const struct accept_clause *c = clauses; c < clauses + n; c++) {
+        if (!val_str_is(c->parameters, "g", AGGREGATED_GROUP) ||
+            !val_str_is(c->parameters, "v", "v2") ||
+            !val_str_is(c->parameters, "as", AGGREGATED_KIND)) {
+            continue;
+        }
+        const char *media = str_printf(r->arena, "%s/%s", c->type, c->subtype);
+        for (*encoding = KUBE_AS_JSON; *encoding <= KUBE_AS_PROTOBUF; (*encoding)++) {
+            if (str_in(media, STRINGS(accept_media_type(*encoding), "*/*", "application/*"))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void encode_aggregated(struct kube_request *r, bool core, enum kube_encoding encoding,
+                              struct bytes *out)
+{
+    const struct kube_type *type = KUBE_TYPE(apidiscovery_v2_APIGroupDiscoveryList);
+    struct val *list = val_new_map(r->arena);
+    val_add_nonempty(r->arena, list, "kind", AGGREGATED_KIND);
+    val_add_nonempty(r->arena, list, "apiVersion", type->api_version);
+    val_add(list, "items", list_groups(r, core, true));
+    if (encoding == KUBE_AS_PROTOBUF) {
+        kube_protobuf_write(out, list, type);
+    } else if (encoding == KUBE_AS_YAML) {
+        kube_yaml_write(
+            out, kube_json_parse_stored(r->arena, kube_json_encode(r->arena, list, type), NULL));
+    } else {
+        kube_json_write_typed(out, list, type);
+        bytes_add_str(out, "\n");
+    }
+}
+
+static void reply_aggregated(struct kube_request *r, bool core, enum kube_encoding encoding)
+{
+    const char *media = str_printf(r->arena, "%s;g=" AGGREGATED_GROUP ";v=v2;as=" AGGREGATED_KIND,
+                                   accept_media_type(encoding));
+    struct bytes *document = kube_discovery_document(
+        r->server->discovery, str_printf(r->arena, "%s %s", core ? "api" : "apis", media));
+    if (document->len == 0) {
+        encode_aggregated(r, core, encoding, document);
+    }
+    const char *tag =
+        str_printf(r->arena, "\"%016" PRIX64 "\"", hash64(document->data, document->len));
+    kube_add_header(r, "Etag", tag);
+    kube_add_header(r, "Cache-Control", "public");
+    kube_add_header(r, "Vary", "Accept");
+    if (str_eq(kube_header(r, "if-none-match"), tag)) {
+        kube_reply_bytes(r, 304, NULL, slice_str(""));
+    } else {
+        kube_reply_compressible(r, 200, media, bytes_slice(document));
+    }
+}
+
+/* The documents below /api have no apiVersion. */
+static struct kube_status *reply_plain(struct kube_request *r, const struct kube_type *type,
+                                       struct val *document)
+{
+    bool any_method =
+        type == KUBE_TYPE(meta_v1_APIGroup) || type == KUBE_TYPE(meta_v1_APIGroupList);
+    struct kube_form form;
+    struct kube_status *failure =
+        accept_choose(r->arena, kube_header(r, "accept"), ACCEPT_PROTOBUF, &form);
+    if (!any_method && !str_eq(r->method, "GET")) {
+        failure = kube_fail(r->arena, 405, "MethodNotAllowed",
+                            "the server does not allow this method on the requested resource");
+        failure->empty_details = true;
+    }
+    if (failure != NULL) {
+        return failure;
+    }
+    val_add_nonempty(r->arena, document, "kind", kube_type_short_name(type));
+    val_add_nonempty(r->arena, document, "apiVersion", str_starts(r->path, "/apis") ? "v1" : "");
+    return kube_reply_tree(r, 200, type, document);
+}
+
+static struct kube_status *serve_root(struct kube_request *r, bool core)
+{
+    struct arena *a = r->arena;
+    enum kube_encoding encoding = KUBE_AS_JSON;
+    if (wants_aggregated(r, &encoding)) {
+        reply_aggregated(r, core, encoding);
+        return NULL;
+    }
+    struct val *document = val_new_map(a);
+    if (!core) {
+        struct val *groups = val_add(document, "groups", val_new_list(a));
+        VAL_EACH (group, list_groups(r, false, false)) {
+            val_push(groups, plain_group(a, group));
+        }
+        return reply_plain(r, KUBE_TYPE(meta_v1_APIGroupList), document);
+    }
+    const char *host = r->server->settings.advertise_address;
+    val_add(document, "versions", openapi_strings(a, STRINGS("v1")));
+    struct val *address =
+        val_push(val_ensure(a, document, "serverAddressByClientCIDRs", VAL_LIST), val_new_map(a));
+    val_add_nonempty(a, address, "clientCIDR", "0.0.0.0/0");
+    val_add_nonempty(a, address, "serverAddress",
+                     str_printf(a, strchr(host, ':') == NULL ? "%s:%u" : "[%s]:%u", host,
+                                r->server->settings.secure_port));
+    return reply_plain(r, KUBE_TYPE(meta_v1_APIVersions), document);
+}
+
+static struct kube_status *serve_version(struct kube_request *r, const char *group,
+                                         const char *version)
+{
+    struct val *document = val_new_map(r->arena);
+    struct val *resources = val_add(document, "resources", val_new_list(r->arena));
+    bool built_in = false;
+    for (size_t i = 0; i < kube_registry_count(r->server->registry); i++) {
+        const struct kube_resource *resource = kube_registry_at(r->server->registry, i);
+        bool in_group = str_eq(resource->group, group);
+        built_in |= in_group && resource->custom == NULL;
+        if (in_group && str_eq(resource->version, version)) {
+            val_set_str(r->arena, document, "groupVersion", resource->api_version);
+            add_plain_entries(r->arena, resources, resource);
+        }
+    }
+    if (resources->len == 0) {
+        return built_in ? kube_no_such_path(r->arena) : openapi_no_such_page(r);
+    }
+    return reply_plain(r, KUBE_TYPE(meta_v1_APIResourceList), document);
+}
+
+struct kube_status *kube_discovery_serve(struct kube_request *r)
+{
+    const char **parts = str_split(r->arena, r->path + 1, '/');
+    bool core = str_eq(parts[0], "api");
+    if (parts[1] == NULL || *parts[1] == '\0') {
+        return serve_root(r, core);
+    }
+    if (core) {
+        return serve_version(r, "", parts[1]);
+    }
+    if (parts[2] != NULL && *parts[2] != '\0') {
+        return serve_version(r, parts[1], parts[2]);
+    }
+    const struct val *group = val_find(list_groups(r, false, false), "metadata.name", parts[1]);
+    return group == NULL
+               ? openapi_no_such_page(r)
+               : reply_plain(r, KUBE_TYPE(meta_v1_APIGroup), plain_group(r->arena, group));
+}
+
+void kube_discovery_paths(struct kube_request *r, struct val *paths)
+{
+    static const char *const fixed[] = {"/api",        "/api/v1",     "/apis",        "/apis/",
+                                        "/openapi/v2", "/openapi/v3", "/openapi/v3/", NULL};
+    struct arena *a = r->arena;
+    for (const char *const *path = fixed; *path != NULL; path++) {
+        val_push(paths, val_new_str(a, *path));
+    }
+    VAL_EACH (group, list_groups(r, false, false)) {
+        const char *path = str_printf(a, "/apis/%s", val_str(group, "metadata.name"));
+        val_push(paths, val_new_str(a, path));
+        VAL_EACH (version, val_at(group, "versions")) {
+            val_push(paths,
+                     val_new_str(a, str_printf(a, "%s/%s", path, val_str(version, "version"))));
+        }
+    }
+}

@@ -1,0 +1,49 @@
+/* openapi.h - building one OpenAPI document as a tree.
+ *
+ * What        The same code makes versions 2 and 3. Adding a resource adds its paths, and with them
+ *             the definitions that they refer to.
+ * Callers     the files of this folder.
+ * Thread      the arena's owner.
+ */
+#ifndef API_KUBE_DISCOVERY_OPENAPI_H
+#define API_KUBE_DISCOVERY_OPENAPI_H
+
+#include "api/kube/object/dict.h"
+#include "api/kube/request/request.h"
+#include "api/kube/schema/resource.h"
+
+struct openapi {
+    struct arena *arena;
+    bool v3;
+    struct val *paths, *definitions; /* maps */
+    struct dict defined;             /* the keys of `definitions` */
+};
+
+/* A tree from JSON in which ' stands for ". The arguments hold neither quotes nor backslashes. */
+struct val *openapi_literal(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+struct val *openapi_strings(struct arena *a, const char *const *strings);
+/* Reply with a plain-text 404 and return NULL. */
+struct kube_status *openapi_no_such_page(struct kube_request *r);
+
+/* The schema of a built-in type. A named type is defined and referred to. */
+struct val *openapi_schema(struct openapi *doc, const struct kube_type *type);
+/* A reference to the definition of a resource's objects, or of their list. */
+struct val *openapi_resource_schema(struct openapi *doc, const struct kube_resource *resource,
+                                    bool list);
+
+/* The object itself as a subresource with the name "". */
+struct kube_subresource openapi_self(const struct kube_resource *resource);
+/* "api/v1" or "apis/apps/v1". */
+const char *openapi_prefix(struct arena *a, const struct kube_resource *resource);
+void openapi_add_resource(struct openapi *doc, const struct kube_resource *resource);
+/* A path that answers GET with a built-in type. */
+void openapi_add_page(struct openapi *doc, const char *path, const char *tag, const char *id,
+                      const struct kube_type *type);
+/* The discovery pages of the resource's group and version. */
+void openapi_add_group_page(struct openapi *doc, const struct kube_resource *resource);
+void openapi_add_version_page(struct openapi *doc, const struct kube_resource *resource);
+
+/* Append a document as the protobuf message that the gnostic library defines for its version. */
+void openapi_write_protobuf(struct bytes *out, const struct val *document, bool v3);
+
+#endif
