@@ -1,15 +1,13 @@
 /* metrics.c - the server's families of /metrics that are asked for when rendered. */
 #include "api/etcd/internal.h"
 
-#include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 #include "base/assert.h"
+#include "base/process.h"
 #include "engine/auth.h"
 
 static double has_leader(void *arg)
@@ -42,127 +40,10 @@ static double quota(void *arg)
     return (double)engine_quota_bytes(((struct etcd_server *)arg)->engine);
 }
 
-static double fd_used(void *arg)
-{
-    (void)arg;
-    DIR *d = opendir("/proc/self/fd");
-    double n = 0;
-    while (d != NULL && readdir(d) != NULL) {
-        n++;
-    }
-    if (d != NULL) {
-        (void)closedir(d);
-    }
-    return n > 3 ? n - 3 : 0; /* without . and .. and the folder's own */
-}
-
-static double fd_limit(void *arg)
-{
-    (void)arg;
-    struct rlimit r;
-    return getrlimit(RLIMIT_NOFILE, &r) == 0 ? (double)r.rlim_cur : 0;
-}
-
 static double auth_revision_now(void *arg)
 {
     const struct etcd_server *s = arg;
     return (double)auth_revision(engine_auth(s->engine));
-}
-
-/* --- the process, as every Prometheus client library tells it; from proc(5) ------------------------------------------ */
-
-enum { STAT_UTIME = 14, STAT_STIME = 15, STAT_START_TIME = 22, STAT_VSIZE = 23, STAT_RSS = 24 };
-
-/* A field of /proc/self/stat, counted from 1; 0 when it cannot be read. The second one is a name in parentheses. */
-static double stat_field(int number)
-{
-    char text[1024];
-    FILE *f = fopen("/proc/self/stat", "re");
-    size_t n = f == NULL ? 0 : fread(text, 1, sizeof(text) - 1, f);
-    if (f != NULL) {
-        (void)fclose(f);
-    }
-    text[n] = '\0';
-    const char *p = strrchr(text, ')');
-    for (int i = 2; p != NULL && i < number; i++) {
-        p = strchr(p + 1, ' ');
-    }
-    return p == NULL ? 0 : strtod(p + 1, NULL);
-}
-
-static double cpu_seconds(void *arg)
-{
-    (void)arg;
-    return (stat_field(STAT_UTIME) + stat_field(STAT_STIME)) / (double)sysconf(_SC_CLK_TCK);
-}
-
-static double resident_bytes(void *arg)
-{
-    (void)arg;
-    return stat_field(STAT_RSS) * (double)sysconf(_SC_PAGESIZE);
-}
-
-static double virtual_bytes(void *arg)
-{
-    (void)arg;
-    return stat_field(STAT_VSIZE);
-}
-
-/* Ticks since boot, and when that was. */
-static double start_time(void *arg)
-{
-    (void)arg;
-    char line[256];
-    double boot = 0;
-    FILE *f = fopen("/proc/stat", "re");
-    while (f != NULL && fgets(line, sizeof(line), f) != NULL) {
-        boot = strncmp(line, "btime ", 6) == 0 ? strtod(line + 6, NULL) : boot;
-    }
-    if (f != NULL) {
-        (void)fclose(f);
-    }
-    return boot + stat_field(STAT_START_TIME) / (double)sysconf(_SC_CLK_TCK);
-}
-
-static double virtual_limit(void *arg)
-{
-    (void)arg;
-    struct rlimit r;
-    return getrlimit(RLIMIT_AS, &r) == 0 ? (double)r.rlim_cur : 0;
-}
-
-/* Bytes of all that shares the process's network namespace, from proc_pid_net(5): a line of names, then one of numbers. */
-static double network_bytes(const char *name)
-{
-    char names[4096], numbers[4096];
-    double value = 0;
-    FILE *f = fopen("/proc/self/net/netstat", "re");
-    while (f != NULL && value == 0 && fgets(names, sizeof(names), f) != NULL && fgets(numbers, sizeof(numbers), f) != NULL) {
-        char *n_state = NULL, *v_state = NULL;
-        const char *n = strtok_r(names, " \n", &n_state), *v = strtok_r(numbers, " \n", &v_state);
-        bool ours = n != NULL && strcmp(n, "IpExt:") == 0;
-        while (ours && n != NULL && v != NULL) {
-            value = strcmp(n, name) == 0 ? strtod(v, NULL) : value;
-            n = strtok_r(NULL, " \n", &n_state);
-            v = strtok_r(NULL, " \n", &v_state);
-        }
-    }
-    if (f != NULL) {
-        (void)fclose(f);
-    }
-    return value;
-}
-
-static double network_received(void *arg)
-{
-    (void)arg;
-    return network_bytes("InOctets");
-}
-
-static double network_sent(void *arg)
-{
-    (void)arg;
-    return network_bytes("OutOctets");
 }
 
 static double one(void *arg)
@@ -253,21 +134,11 @@ void server_metrics(struct etcd_server *s)
         {"etcd_server_proposals_applied_total", "The total number of consensus proposals applied.", applied},
         {"etcd_server_quota_backend_bytes", "Current backend storage quota size in bytes.", quota},
         {"etcd_debugging_auth_revision", "The current revision of auth store.", auth_revision_now},
-        {"os_fd_used", "The number of used file descriptors.", fd_used},
-        {"os_fd_limit", "The file descriptor limit.", fd_limit},
-        {"process_open_fds", "Number of open file descriptors.", fd_used},
-        {"process_max_fds", "Maximum number of open file descriptors.", fd_limit},
-        {"process_resident_memory_bytes", "Resident memory size in bytes.", resident_bytes},
-        {"process_virtual_memory_bytes", "Virtual memory size in bytes.", virtual_bytes},
-        {"process_virtual_memory_max_bytes", "Maximum amount of virtual memory available in bytes.", virtual_limit},
-        {"process_start_time_seconds", "Start time of the process since unix epoch in seconds.", start_time},
     };
     for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++) {
         metrics_callback(m, gauges[i].name, gauges[i].help, NULL, 0, gauges[i].value, s);
     }
-    metrics_callback(m, "process_network_receive_bytes_total", "Number of bytes received by the process over the network.", NULL, 1, network_received, s);
-    metrics_callback(m, "process_network_transmit_bytes_total", "Number of bytes sent by the process over the network.", NULL, 1, network_sent, s);
-    metrics_callback(m, "process_cpu_seconds_total", "Total user and system CPU time spent in seconds.", NULL, 1, cpu_seconds, s);
+    process_metrics_register(m);
     metrics_callback(m, "etcd_server_version", "Which version is running. 1 for 'server_version' label with current version.",
                      "server_version=\"" ETCD_VERSION "\"", 0, one, s);
     metrics_callback(m, "etcd_server_id", "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.", id, 0, one, s);

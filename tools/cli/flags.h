@@ -17,7 +17,7 @@
 #include "base/arena.h"
 #include "base/err.h"
 
-#define FLAGS_MAX 64u        /* of one command with those it inherits */
+#define FLAGS_MAX 384u       /* of one command with those it inherits */
 #define FLAGS_LIST_MAX 1024u /* items of a list; over: refused */
 
 enum flag_kind {

@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/process.h"
 #include "tools/pintle/grpc_proxy_flags.h"
 #include "tools/pintle/grpc_proxy_http.h"
 #include "tools/pintle/sd_notify.h"
@@ -239,7 +240,7 @@ static void listen_for_metrics(struct grpc_proxy *g)
         (void)fprintf(stderr, "cannot listen on TLS for %s: KeyFile and CertFile are not presented\n", address + 3);
         exit(1);
     }
-    const struct http_config hc = {.http = proxy_pages_handler(&g->pages), .connections_max = server_connections_max()};
+    const struct http_config hc = {.http = proxy_pages_handler(&g->pages), .connections_max = process_connections_max()};
     g->metrics_server = http_server_create(&hc);
     http_server_secure(g->metrics_server, secure ? g->tls : NULL, !secure);
     char *bare = xstrndup(address + 3, strcspn(address + 3, "/"));
@@ -367,7 +368,7 @@ static void create_proxy(struct grpc_proxy *g)
         .tables = proxy_tables(g->proxy),
         .http = proxy_pages_handler(&g->pages),
         .metrics = g->metrics,
-        .connections_max = server_connections_max(),
+        .connections_max = process_connections_max(),
         .admit = proxy_admit,
         .admit_arg = g->proxy,
         .ended = o->log_calls ? proxy_log_call : NULL,

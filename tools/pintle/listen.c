@@ -8,6 +8,7 @@
 #include "api/http/server.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/process.h"
 #include "tools/pintle/server.h"
 
 struct target {
@@ -154,7 +155,7 @@ static void bind_http(struct server *s)
         return;
     }
     check_split(s, s->config.listen_client, urls);
-    const struct http_config hc = {.http = etcd_server_http(s->etcd), .connections_max = server_connections_max()};
+    const struct http_config hc = {.http = etcd_server_http(s->etcd), .connections_max = process_connections_max()};
     s->http = http_server_create(&hc);
     const struct target t = {.server = s, .http = s->http, .tls = s->tls.client};
     bind_urls(&t, urls);
@@ -166,7 +167,7 @@ static void bind_metrics(struct server *s)
     if (urls == NULL || urls[0] == NULL) {
         return;
     }
-    const struct http_config hc = {.http = {.handle = on_metrics_request, .arg = s}, .connections_max = server_connections_max()};
+    const struct http_config hc = {.http = {.handle = on_metrics_request, .arg = s}, .connections_max = process_connections_max()};
     s->metrics_http = http_server_create(&hc);
     const struct target t = {.server = s, .http = s->metrics_http, .tls = s->tls.metrics, .host_only = true};
     bind_urls(&t, urls);

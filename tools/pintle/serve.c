@@ -6,17 +6,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "api/http/server.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/process.h"
 #include "engine/auth_password.h"
 #include "tools/pintle/sd_notify.h"
 #include "wal/wal.h"
 
-#define OWN_DESCRIPTORS 150u /* log, store, listeners, loops and links */
 #define QUOTA_DEFAULT (2ll << 30)
 
 _Noreturn void server_die(struct server *s, enum err e, const char *text)
@@ -96,21 +95,6 @@ static void on_failed(void *arg, enum err e, const char *what)
 
 /* --- services -------------------------------------------------------------------------------------------------- */
 
-/* As many as there are descriptors, without those for our own files (as etcd). The soft limit goes up to the hard one first, as Go does. */
-unsigned server_connections_max(void)
-{
-    struct rlimit r;
-    if (getrlimit(RLIMIT_NOFILE, &r) != 0) {
-        return 0;
-    }
-    if (r.rlim_cur < r.rlim_max) {
-        struct rlimit more = {.rlim_cur = r.rlim_max, .rlim_max = r.rlim_max};
-        r = setrlimit(RLIMIT_NOFILE, &more) == 0 ? more : r;
-    }
-    rlim_t n = r.rlim_cur > 2 * OWN_DESCRIPTORS ? r.rlim_cur - OWN_DESCRIPTORS : r.rlim_cur / 2;
-    return n > UINT_MAX ? UINT_MAX : n < 1 ? 1u : (unsigned)n;
-}
-
 static void create_grpc(struct server *s)
 {
     const struct config *c = &s->config;
@@ -123,7 +107,7 @@ static void create_grpc(struct server *s)
         .tables = etcd_server_tables(s->etcd),
         .http = server_splits_http(s) ? (struct http_handler){.handle = NULL} : etcd_server_http(s->etcd),
         .metrics = s->metrics,
-        .connections_max = server_connections_max(),
+        .connections_max = process_connections_max(),
         .admit = etcd_server_admit,
         .admit_arg = s->etcd,
         .handling_seconds = s->operations.extensive_metrics,

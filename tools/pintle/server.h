@@ -56,7 +56,6 @@ void server_open_member(struct server *s);
 void server_run(struct server *s);
 void server_tear_down(struct server *s);
 
-unsigned server_connections_max(void);
 
 /* --- listen.c --- */
 

@@ -1,0 +1,262 @@
+/* audit.c - read the policy, and write events. */
+#include "api/kube/serve/audit.h"
+
+#include <stdlib.h>
+
+#include "api/kube/object/ip.h"
+#include "api/kube/object/json.h"
+#include "api/kube/object/timestamp.h"
+#include "api/kube/object/yaml.h"
+#include "api/kube/serve/match.h"
+#include "base/log_output.h"
+#include "base/mem.h"
+
+#define SCRATCH_BYTES 8192u /* holds an event without bodies */
+
+struct kube_audit {
+    struct val *policy;    /* owned, frozen */
+    struct arena *scratch; /* owned: one event */
+    struct log_output output;
+};
+
+static bool is_list_of(const struct val *list, const char *const *allowed)
+{
+    VAL_EACH (item, list) {
+        if (!str_in(val_str(item, ""), allowed)) {
+            return false;
+        }
+    }
+    return list == NULL || val_is(list, VAL_LIST);
+}
+
+static const char *stages_fault(const struct val *holder)
+{
+    return is_list_of(val_at(holder, "omitStages"),
+                      STRINGS("RequestReceived", "ResponseStarted", "ResponseComplete", "Panic"))
+               ? NULL
+               : "omitStages may list RequestReceived, ResponseStarted, ResponseComplete and Panic";
+}
+
+/* A misspelt condition would widen its rule, so it is refused. */
+static const char *rule_fault(struct arena *a, const struct val *rule)
+{
+    if (!str_in(val_str(rule, "level"),
+                STRINGS("None", "Metadata", "Request", "RequestResponse"))) {
+        return "level must be None, Metadata, Request or RequestResponse";
+    }
+    VAL_EACH (field, rule) {
+        if (str_in(field->key, STRINGS("level", "omitStages", "omitManagedFields"))) {
+            continue;
+        }
+        if (!str_in(field->key, STRINGS("users", "userGroups", "verbs", "resources", "namespaces",
+                                        "nonResourceURLs"))) {
+            return str_printf(a, "unknown field %s", str_quote(a, field->key));
+        }
+        if (field->type != VAL_LIST && field->type != VAL_NULL) {
+            return str_printf(a, "%s must be a list", field->key);
+        }
+    }
+    return stages_fault(rule);
+}
+
+static const char *policy_fault(struct arena *a, const struct val *policy)
+{
+    if (!val_str_is(policy, "apiVersion", "audit.k8s.io/v1") ||
+        !val_str_is(policy, "kind", "Policy")) {
+        return "apiVersion must be audit.k8s.io/v1 and kind must be Policy";
+    }
+    size_t n_rules = 0;
+    VAL_EACH (rule, val_get(policy, "rules")) {
+        const char *fault = rule_fault(a, rule);
+        if (fault != NULL) {
+            return str_printf(a, "rules[%zu]: %s", n_rules, fault);
+        }
+        n_rules++;
+    }
+    return n_rules == 0 ? "the policy has no rules" : stages_fault(policy);
+}
+
+static enum err read_policy(struct kube_audit *audit, const char *path, struct err_ctx *ec)
+{
+    struct slice text;
+    enum err e = str_read_file(audit->scratch, path, &text, ec);
+    if (e != OK) {
+        return e;
+    }
+    const char *fault = NULL;
+    audit->policy = val_freeze(kube_yaml_parse(audit->scratch, text, &fault));
+    if (audit->policy != NULL) {
+        fault = policy_fault(audit->scratch, audit->policy);
+    }
+    return fault != NULL ? err_set(ec, ERR_INVALID, "%s: %s", path, fault) : OK;
+}
+
+static void destroy(struct kube_audit *audit)
+{
+    arena_destroy(&audit->scratch);
+    free(audit->policy);
+    free(audit);
+}
+
+enum err kube_audit_open(const struct kube_audit_config *config, struct kube_audit **out,
+                         struct err_ctx *ec)
+{
+    if (config->policy_file == NULL || config->log_path == NULL) {
+        *out = NULL;
+        return OK;
+    }
+    struct kube_audit *audit = xcalloc(1, sizeof(*audit));
+    audit->scratch = kube_arena_create(SCRATCH_BYTES);
+    enum err e = read_policy(audit, config->policy_file, ec);
+    if (e == OK) { /* A rotating file is created with mode 0600, which request bodies need. */
+        struct log_rotation rotation = config->rotation;
+        rotation.file_bytes_max = rotation.file_bytes_max > 0 ? rotation.file_bytes_max : INT64_MAX;
+        const char *name = str_eq(config->log_path, "-") ? "stdout" : config->log_path;
+        e = log_output_open(&audit->output, name, &rotation, ec);
+    }
+    if (e != OK) {
+        destroy(audit);
+        return err_wrap(ec, e, "audit");
+    }
+    *out = audit;
+    return OK;
+}
+
+void kube_audit_close(struct kube_audit **audit)
+{
+    if (*audit != NULL) {
+        log_output_close(&(*audit)->output);
+        destroy(*audit);
+        *audit = NULL;
+    }
+}
+
+static void add_ip(struct arena *a, struct val *list, const char *text)
+{
+    struct ip ip;
+    text = str_trim(a, text);
+    if (ip_parse(slice_str(text), &ip) && !val_str_is(list->last, "", text)) {
+        val_push(list, val_new_str(a, text));
+    }
+}
+
+/* Only the last address is the connection's. The client can make up the others. */
+static struct val *source_ips(const struct kube_request *r)
+{
+    struct val *list = val_new_list(r->arena);
+    const char **hops = str_split(r->arena, kube_header(r, "x-forwarded-for"), ',');
+    for (; *hops != NULL; hops++) {
+        add_ip(r->arena, list, *hops);
+    }
+    add_ip(r->arena, list, kube_header(r, "x-real-ip"));
+    char remote[HTTP_REMOTE_BYTES]; /* "1.2.3.4:5" or "[::1]:5" */
+    http_exchange_remote(r->exchange, remote);
+    bool bracketed = remote[0] == '[';
+    *strchrnul(remote, bracketed ? ']' : ':') = '\0';
+    add_ip(r->arena, list, remote + bracketed);
+    return list;
+}
+
+void kube_audit_begin(struct kube_audit *audit, struct kube_request *r, struct audit_trail *trail)
+{
+    const struct val *rule = audit != NULL ? val_first(val_get(audit->policy, "rules")) : NULL;
+    while (rule != NULL && !kube_audit_rule_matches(rule, r)) {
+        rule = rule->next;
+    }
+    if (rule == NULL || val_str_is(rule, "level", "None")) {
+        return;
+    }
+    trail->rule = rule;
+    trail->user = r->user;
+    trail->source_ips = source_ips(r);
+    trail->received_us = kube_now_us(r->server);
+    r->audit_bodies = r->target.is_resource && !val_str_is(rule, "level", "Metadata");
+    kube_audit_stage(audit, r, trail, "RequestReceived");
+}
+
+static struct val *object_reference(struct arena *a, const struct kube_request *r)
+{
+    const struct kube_target *t = &r->target;
+    struct val *reference = val_new_map(a);
+    val_add_nonempty(a, reference, "resource", t->plural);
+    val_add_nonempty(a, reference, "namespace", t->namespace);
+    val_add_nonempty(a, reference, "name", t->name[0] != '\0' ? t->name : r->created_name);
+    val_add_nonempty(a, reference, "apiGroup", t->group);
+    val_add_nonempty(a, reference, "apiVersion", t->version);
+    val_add_nonempty(a, reference, "subresource", t->subresource);
+    return reference;
+}
+
+static struct val *response_status(struct arena *a, int code, const struct kube_status *failure)
+{
+    struct val *status = failure != NULL ? kube_status_to_val(a, failure) : val_new_map(a);
+    val_remove(status, "kind");
+    val_remove(status, "apiVersion");
+    val_ensure(a, status, "metadata", VAL_MAP);
+    val_set_int(a, status, "code", code);
+    return status;
+}
+
+static struct val *body_of(struct kube_audit *audit, const struct val *rule, struct slice json)
+{
+    struct val *body = json.len > 0 ? kube_json_parse_stored(audit->scratch, json, NULL) : NULL;
+    if (val_bool_or(rule, "omitManagedFields", val_bool(audit->policy, "omitManagedFields"))) {
+        val_unset(body, "metadata.managedFields");
+        VAL_EACH (item, val_get(body, "items")) {
+            val_unset(item, "metadata.managedFields");
+        }
+    }
+    return body;
+}
+
+static struct val *event_of(struct kube_audit *audit, const struct kube_request *r,
+                            const struct audit_trail *trail, const char *stage)
+{
+    struct arena *a = audit->scratch;
+    struct val *event = val_new_map(a);
+    val_set_str(a, event, "kind", "Event");
+    val_set_str(a, event, "apiVersion", "audit.k8s.io/v1");
+    val_carry(a, event, trail->rule, "level");
+    val_set_str(a, event, "auditID", r->audit_id);
+    val_set_str(a, event, "stage", stage);
+    const char *mark = r->raw_query[0] != '\0' ? "?" : "";
+    val_set_str(a, event, "requestURI", str_printf(a, "%s%s%s", r->raw_path, mark, r->raw_query));
+    val_set_str(a, event, "verb", r->target.verb);
+    val_add(event, "user", kube_user_to_val(a, &trail->user));
+    if (r->user.name != trail->user.name) {
+        val_add(event, "impersonatedUser", kube_user_to_val(a, &r->user));
+    }
+    val_add(event, "sourceIPs", val_clone(a, trail->source_ips));
+    val_add_nonempty(a, event, "userAgent", kube_header(r, "user-agent"));
+    if (r->target.is_resource) {
+        val_add(event, "objectRef", object_reference(a, r));
+    }
+    if (r->code != 0) {
+        val_add(event, "responseStatus", response_status(a, r->code, trail->failure));
+    }
+    if (r->audit_bodies) {
+        val_set(a, event, "requestObject", body_of(audit, trail->rule, r->request_json));
+    }
+    if (r->audit_bodies && val_str_is(trail->rule, "level", "RequestResponse")) {
+        val_set(a, event, "responseObject", body_of(audit, trail->rule, r->reply_json));
+    }
+    timestamp_set(a, event, "requestReceivedTimestamp", trail->received_us, TIMESTAMP_MICROS);
+    timestamp_set(a, event, "stageTimestamp", kube_now_us(r->server), TIMESTAMP_MICROS);
+    val_set(a, event, "annotations", val_clone(a, r->annotations));
+    return event;
+}
+
+void kube_audit_stage(struct kube_audit *audit, const struct kube_request *r,
+                      const struct audit_trail *trail, const char *stage)
+{
+    if (trail->rule == NULL || val_contains(val_get(trail->rule, "omitStages"), stage) ||
+        val_contains(val_get(audit->policy, "omitStages"), stage)) {
+        return;
+    }
+    struct bytes line = {0};
+    kube_json_write(&line, event_of(audit, r, trail, stage));
+    bytes_add_str(&line, "\n");
+    log_output_write(&audit->output, LOG_INFO, r->server->clock, &line);
+    bytes_deinit(&line);
+    arena_reset(audit->scratch);
+}

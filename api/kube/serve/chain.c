@@ -1,0 +1,239 @@
+/* chain.c - the way of every request, from the HTTP exchange to its handler and the logs. */
+#include <ctype.h>
+
+#include "api/http/query.h"
+#include "api/kube/request/reply.h"
+#include "api/kube/schema/resource.h"
+#include "api/kube/serve/fairness.h"
+#include "api/kube/serve/internal.h"
+#include "api/kube/serve/measure.h"
+#include "api/kube/serve/target.h"
+
+#define LOAD_WAIT_MS 5000u /* a request waits this long for a server that is starting; then 503 */
+#define LOAD_POLL_MS 2u
+#define AUDIT_ID_BYTES_MAX 64u /* a longer one from the client is replaced */
+
+/* What the chain keeps about one request, in its arena. */
+struct passage {
+    uint64_t start_ns;
+    bool too_large;
+    struct seat_ticket ticket;
+    struct audit_trail trail;
+    struct gauge *long_running; /* counts this request; may be NULL */
+};
+
+static void add_pair(struct arena *a, struct val *map, struct slice key, struct slice value)
+{
+    struct val *member = val_push(map, val_new_slice(a, value));
+    member->key = (const char *)key.data;
+    member->key_len = (uint32_t)key.len;
+}
+
+static void copy_headers(struct kube_request *r, struct slice fields)
+{
+    struct http_field field;
+    while (http_fields_next(&fields, &field)) {
+        add_pair(r->arena, r->headers, slice_str(str_lower(r->arena, field.name)),
+                 slice_str(field.value));
+    }
+}
+
+/* A NUL would let two readers of a name disagree on where it ends. */
+static bool has_nul(struct slice text)
+{
+    return memchr(text.data, '\0', text.len) != NULL;
+}
+
+static struct kube_status *decode_url(struct kube_request *r)
+{
+    struct slice path;
+    if (!http_unescape(r->arena, slice_str(r->raw_path), HTTP_URL_PATH, &path) || has_nul(path)) {
+        return kube_bad_request(r->arena, "the path has an invalid percent-encoding");
+    }
+    r->path = (const char *)path.data;
+    const char *query = r->raw_query;
+    struct http_param parameter;
+    while (http_query_next(r->arena, &query, &parameter)) {
+        if (r->query->len == KUBE_PARAMETERS_MAX) {
+            return kube_bad_request(r->arena, "the query has more than %u parameters",
+                                    KUBE_PARAMETERS_MAX);
+        }
+        if (has_nul(parameter.key) || has_nul(parameter.value)) {
+            return kube_bad_request(r->arena, "the query contains a NUL character");
+        }
+        add_pair(r->arena, r->query, parameter.key, parameter.value);
+    }
+    kube_target_parse(r);
+    return NULL;
+}
+
+static struct kube_status *apply_timeout(struct kube_request *r)
+{
+    const char *text = kube_param(r, "timeout");
+    if (text == NULL || text[0] == '\0' || kube_target_is_long_running(&r->target)) {
+        return NULL;
+    }
+    int64_t timeout_ns = 0;
+    if (go_duration_parse(text, &timeout_ns) != OK) {
+        bool lacks_unit = isdigit((unsigned char)text[strlen(text) - 1]);
+        return kube_bad_request(
+            r->arena, "invalid timeout specified in the request URL - time: %s duration %s",
+            lacks_unit ? "missing unit in" : "invalid", str_quote(r->arena, text));
+    }
+    uint64_t deadline_ms = loop_now_ms(r->server->loop) + (uint64_t)timeout_ns / 1000000u;
+    if (timeout_ns > 0 && deadline_ms < r->deadline_ms) {
+        r->deadline_ms = deadline_ms;
+    }
+    return NULL;
+}
+
+/* Access control and admission must not decide on views that are still empty. Health checks and
+ * metrics are served at once: they tell why a server does not start. */
+static struct kube_status *await_loaded(struct kube_request *r)
+{
+    uint64_t end_ms = loop_now_ms(r->server->loop) + LOAD_WAIT_MS;
+    while (!serve_is_loaded(serve_of(r)) && str_starts(r->path, "/api")) {
+        if (loop_now_ms(r->server->loop) >= end_ms || !task_sleep(r->task, LOAD_POLL_MS)) {
+            struct kube_status *s =
+                kube_fail(r->arena, 503, "ServiceUnavailable",
+                          "the server has not yet loaded its state from the store");
+            s->retry_after_s = 1;
+            return s;
+        }
+    }
+    return NULL;
+}
+
+static struct kube_status *authenticate(struct kube_request *r)
+{
+    struct passage *p = r->owner;
+    struct kube_status *failure = kube_authenticate(r);
+    kube_audit_begin(serve_of(r)->audit, r, &p->trail);
+    return failure;
+}
+
+static struct kube_status *take_seat(struct kube_request *r)
+{
+    struct passage *p = r->owner;
+    if (kube_target_is_connect(&r->target)) {
+        return NULL; /* it waits for a kubelet or a pod, and costs this server little */
+    }
+    return kube_fairness_enter(serve_of(r)->fairness, r, &p->ticket);
+}
+
+static struct kube_status *check_size(struct kube_request *r)
+{
+    const struct passage *p = r->owner;
+    if (!p->too_large) {
+        return NULL;
+    }
+    return kube_fail(r->arena, 413, "RequestEntityTooLarge",
+                     "Request entity too large: limit is %zu", KUBE_BODY_BYTES_MAX);
+}
+
+static struct kube_status *handle(struct kube_request *r)
+{
+    kube_measure_in_flight(serve_of(r)->measure, r, 1);
+    struct kube_status *failure = serve_dispatch(r);
+    kube_measure_in_flight(serve_of(r)->measure, r, -1);
+    return failure;
+}
+
+/* The first failure is the reply. */
+static struct kube_status *(*const steps[])(struct kube_request *r) = {
+    apply_timeout, await_loaded,   authenticate, kube_impersonate,
+    take_seat,     kube_authorize, check_size,   handle,
+};
+
+static void run(struct task *task, void *arg)
+{
+    (void)task;
+    struct kube_request *r = arg;
+    struct kube_serve *serve = serve_of(r);
+    struct passage *p = r->owner;
+    struct kube_status *failure = NULL;
+    for (size_t i = 0; failure == NULL && i < ARRAY_LEN(steps); i++) {
+        failure = steps[i](r);
+    }
+    kube_fairness_leave(serve->fairness, &p->ticket);
+    if (failure != NULL) {
+        p->trail.failure = failure;
+        kube_reply_status(r, failure);
+    } else if (r->holds > 1) {
+        p->long_running = kube_measure_long_running(serve->measure, r);
+        gauge_add(p->long_running, 1);
+        kube_audit_stage(serve->audit, r, &p->trail, "ResponseStarted");
+    }
+    r->task = NULL;
+    serve->n_requests--;
+    kube_request_release(&r);
+}
+
+static void on_end(struct kube_request *r)
+{
+    struct kube_serve *serve = serve_of(r);
+    const struct passage *p = r->owner;
+    uint64_t took_ns = clock_now_ns(r->server->clock) - p->start_ns;
+    if (p->long_running != NULL) {
+        gauge_add(p->long_running, -1);
+    }
+    kube_measure_end(serve->measure, r, took_ns);
+    kube_audit_stage(serve->audit, r, &p->trail, "ResponseComplete");
+    const struct kube_status *failure = p->trail.failure;
+    enum log_level level = failure != NULL && failure->code >= 500 ? LOG_WARN : LOG_DEBUG;
+    LOG_AT(r->server->log, level, "request", F_STR("method", r->method), F_STR("path", r->raw_path),
+           F_STR("query", r->raw_query), F_INT("code", r->code), F_STR("user", r->user.name),
+           F_NS("took", took_ns), F_STR("error", failure != NULL ? failure->message : ""));
+    kube_resource_unref(&r->resource);
+}
+
+static struct kube_request *request_of(struct kube_serve *serve, struct http_exchange *exchange,
+                                       const struct http_request *request)
+{
+    struct kube_request *r = kube_request_create(&serve->server, NULL);
+    struct passage *p = kube_calloc(r->arena, 1, sizeof(*p));
+    p->start_ns = clock_now_ns(serve->server.clock);
+    p->too_large = request->too_large;
+    r->owner = p;
+    r->on_end = on_end;
+    r->user = (struct kube_user){.name = "", .uid = ""};
+    r->exchange = exchange;
+    r->method = str_copy(r->arena, request->method);
+    r->raw_path = str_copy(r->arena, request->path);
+    r->raw_query = str_copy(r->arena, request->query);
+    r->body = slice_of(str_of_slice(r->arena, request->body), request->body.len);
+    r->upgrade = request->upgrade;
+    copy_headers(r, request->fields);
+    r->audit_id = kube_header(r, "audit-id");
+    if (r->audit_id[0] == '\0' || strlen(r->audit_id) > AUDIT_ID_BYTES_MAX) {
+        r->audit_id = kube_new_uid(r->server, r->arena);
+    }
+    if (serve->config.transport_security[0] != '\0') {
+        kube_add_header(r, "Strict-Transport-Security", serve->config.transport_security);
+    }
+    return r;
+}
+
+static void on_request(void *arg, struct http_exchange *exchange,
+                       const struct http_request *request)
+{
+    struct kube_serve *serve = arg;
+    struct kube_request *r = request_of(serve, exchange, request);
+    struct kube_status *failure =
+        serve->n_requests < KUBE_REQUESTS_MAX ? decode_url(r) : kube_too_many_requests(r->arena);
+    if (failure != NULL) {
+        kube_reply_status(r, failure);
+    }
+    if (failure != NULL || serve_cors(r)) {
+        kube_request_release(&r);
+        return;
+    }
+    http_exchange_holds(exchange, arena_used(r->arena));
+    serve->n_requests++;
+    r->task = task_start(serve->server.tasks, run, r);
+}
+
+struct http_handler kube_serve_handler(struct kube_serve *serve)
+{
+    return (struct http_handler){.handle = on_request, .arg = serve};
+}

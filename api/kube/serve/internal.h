@@ -1,0 +1,57 @@
+/* internal.h - what the files of api/kube/serve share.
+ *
+ * What        The server with the parts that only the filter chain needs.
+ * Callers     api/kube/serve.
+ * Thread      the server's loop.
+ */
+#ifndef API_KUBE_SERVE_INTERNAL_H
+#define API_KUBE_SERVE_INTERNAL_H
+
+#include <regex.h>
+
+#include "api/kube/serve/serve.h"
+
+#define PLAIN_TEXT "text/plain; charset=utf-8"
+
+struct kube_serve {
+    struct kube_server server;
+    struct kube_serve_config config;
+    struct kube_fairness *fairness; /* owned */
+    struct kube_audit *audit;       /* owned; NULL without an audit log */
+    struct kube_measure *measure;   /* owned */
+    regex_t *cors_origins;          /* owned */
+    size_t n_cors_origins;
+    size_t n_requests; /* in tasks; at most KUBE_REQUESTS_MAX */
+    bool loaded;       /* the views that access control reads have loaded; it stays true */
+    bool withdrawn;
+};
+
+static inline struct kube_serve *serve_of(const struct kube_request *r)
+{
+    return CONTAINER_OF(r->server, struct kube_serve, server);
+}
+
+/* serve.c */
+bool serve_is_loaded(struct kube_serve *serve);
+
+/* dispatch.c: find and call the handler of an authorized request. */
+struct kube_status *serve_dispatch(struct kube_request *r);
+struct kube_status *serve_page_not_found(struct kube_request *r);
+
+/* health.c: /healthz, /livez, /readyz and the single checks below them. */
+struct kube_status *serve_health(struct kube_request *r);
+
+/* info.c: /, /version and /metrics. */
+struct kube_status *serve_index(struct kube_request *r);
+struct kube_status *serve_version(struct kube_request *r);
+struct kube_status *serve_metrics(struct kube_request *r);
+
+/* cors.c. serve_cors adds the headers, and returns true when it has answered a preflight. */
+MUST_CHECK enum err serve_cors_init(struct kube_serve *serve, struct err_ctx *ec);
+void serve_cors_deinit(struct kube_serve *serve);
+bool serve_cors(struct kube_request *r);
+
+/* switches.c: remove what --runtime-config turns off from the registry. */
+MUST_CHECK enum err serve_apply_switches(struct kube_serve *serve, struct err_ctx *ec);
+
+#endif

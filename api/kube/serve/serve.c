@@ -1,0 +1,116 @@
+/* serve.c - create and destroy the components of an API server, in order. */
+#include <stdlib.h>
+
+#include "api/kube/discovery/discovery.h"
+#include "api/kube/read/read.h"
+#include "api/kube/schema/resource.h"
+#include "api/kube/serve/fairness.h"
+#include "api/kube/serve/internal.h"
+#include "api/kube/serve/measure.h"
+#include "api/kube/storage/view.h"
+#include "api/kube/write/write.h"
+#include "base/mem.h"
+
+static void create_storage(struct kube_serve *serve)
+{
+    const struct kube_serve_config *c = &serve->config;
+    serve->server.registry = kube_registry_create();
+    serve->server.storage = storage_create(&(struct storage_config){
+        .store = c->store,
+        .loop = c->loop,
+        .tasks = c->tasks,
+        .registry = serve->server.registry,
+        .log = c->log,
+        .prefix = c->prefix,
+        .event_ttl_s = c->event_ttl_s,
+    });
+}
+
+/* The components that check settings or read files. */
+static enum err create_configured(struct kube_serve *serve, struct err_ctx *ec)
+{
+    struct kube_server *s = &serve->server;
+    const struct kube_serve_config *c = &serve->config;
+    enum err e = serve_apply_switches(serve, ec);
+    e = e != OK ? e : serve_cors_init(serve, ec);
+    e = e != OK ? e : kube_audit_open(&c->audit, &serve->audit, ec);
+    e = e != OK ? e : kube_authn_create(s, &c->authn, &s->authn, ec);
+    e = e != OK ? e : kube_authz_create(s, &c->authz, &s->authz, ec);
+    e = e != OK ? e : kube_admit_create(s, &c->admit, &s->admit, ec);
+    e = e != OK ? e : kube_connect_create(s, &c->connect, &s->connect, ec);
+    return e;
+}
+
+enum err kube_serve_create(const struct kube_serve_config *config, struct kube_serve **out,
+                           struct err_ctx *ec)
+{
+    struct kube_serve *serve = xcalloc(1, sizeof(*serve));
+    struct kube_server *s = &serve->server;
+    serve->config = *config;
+    s->settings = config->settings;
+    s->loop = config->loop;
+    s->tasks = config->tasks;
+    s->clock = clock_real();
+    s->log = config->log;
+    s->metrics = config->metrics;
+    create_storage(serve);
+    enum err e = create_configured(serve, ec);
+    if (e != OK) {
+        kube_serve_destroy(&serve);
+        return e;
+    }
+    s->read = kube_read_create(s);
+    s->write = kube_write_create(s);
+    s->discovery = kube_discovery_create(s);
+    s->upkeep = kube_upkeep_create(s, &serve->config.upkeep);
+    serve->fairness = kube_fairness_create(s, config->seats);
+    serve->measure = kube_measure_create(s->metrics);
+    *out = serve;
+    return OK;
+}
+
+void kube_serve_destroy(struct kube_serve **serve)
+{
+    if (*serve == NULL) {
+        return;
+    }
+    struct kube_server *s = &(*serve)->server;
+    kube_fairness_destroy(&(*serve)->fairness);
+    kube_upkeep_destroy(&s->upkeep);
+    kube_discovery_destroy(&s->discovery);
+    kube_write_destroy(&s->write);
+    kube_read_destroy(&s->read);
+    kube_connect_destroy(&s->connect);
+    kube_admit_destroy(&s->admit);
+    kube_authz_destroy(&s->authz);
+    kube_authn_destroy(&s->authn);
+    storage_destroy(&s->storage);
+    kube_registry_destroy(&s->registry);
+    kube_measure_destroy(&(*serve)->measure);
+    kube_audit_close(&(*serve)->audit);
+    serve_cors_deinit(*serve);
+    free(*serve);
+    *serve = NULL;
+}
+
+bool serve_is_loaded(struct kube_serve *serve)
+{
+    serve->loaded = serve->loaded || view_all_ready(serve->server.storage);
+    return serve->loaded;
+}
+
+bool kube_serve_is_ready(struct kube_serve *serve)
+{
+    return serve_is_loaded(serve) && kube_upkeep_ready(serve->server.upkeep);
+}
+
+void kube_serve_withdraw(struct kube_serve *serve)
+{
+    serve->withdrawn = true;
+    kube_upkeep_withdraw(serve->server.upkeep);
+}
+
+void kube_serve_end_watches(struct kube_serve *serve)
+{
+    kube_read_stop(serve->server.read);
+}

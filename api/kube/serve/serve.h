@@ -1,0 +1,66 @@
+/* serve.h - a whole API server behind one HTTP handler.
+ *
+ * What        Creates the components and takes each request through them:
+ *
+ *               URL ─► authenticate ─► impersonate ─► take a seat ─► authorize ─► handler
+ *                                                                                   │
+ *                                                        audit log, metrics ◄───────┘
+ * Callers     tools/kube.
+ * Thread      one loop; everything here runs on it.
+ */
+#ifndef API_KUBE_SERVE_SERVE_H
+#define API_KUBE_SERVE_SERVE_H
+
+#include "api/kube/admit/admit.h"
+#include "api/kube/auth/authn.h"
+#include "api/kube/auth/authz.h"
+#include "api/kube/connect/connect.h"
+#include "api/kube/serve/audit.h"
+#include "api/kube/upkeep/upkeep.h"
+
+/* Requests in tasks, waiting ones included; over: 429. Established watches do not count. */
+#define KUBE_REQUESTS_MAX 8192u
+#define KUBE_PARAMETERS_MAX 10000u /* of one query; over: 400 */
+
+/* Copied. What it points to is borrowed until kube_serve_destroy. */
+struct kube_serve_config {
+    struct loop *loop;
+    struct task_pool *tasks;
+    struct store *store;
+    struct logger *log;
+    struct metrics *metrics;
+
+    struct kube_settings settings;
+    const char *prefix;              /* --etcd-prefix */
+    int64_t event_ttl_s;             /* --event-ttl */
+    uint32_t seats;                  /* the sum of the two --max-*-inflight flags; 0: no limit */
+    const char *const *cors_origins; /* --cors-allowed-origins: regular expressions */
+    const char *transport_security;  /* the Strict-Transport-Security header, or "" */
+    const char *const *api_switches; /* --runtime-config: "batch/v1=false" */
+    struct kube_authn_config authn;
+    struct kube_authz_config authz;
+    struct kube_admit_config admit;
+    struct kube_connect_config connect;
+    struct kube_upkeep_config upkeep;
+    struct kube_audit_config audit;
+};
+
+struct kube_serve; /* opaque */
+
+/* Errors: ERR_INVALID, ERR_NOT_FOUND or ERR_IO for a setting or file that cannot be used. */
+MUST_CHECK enum err kube_serve_create(const struct kube_serve_config *config,
+                                      struct kube_serve **out, struct err_ctx *ec);
+/* After every task has returned and every connection is closed, while the loop still runs. */
+void kube_serve_destroy(struct kube_serve **serve);
+
+/* For a listener, and for clients in this process. */
+struct http_handler kube_serve_handler(struct kube_serve *serve);
+/* The state is loaded and the bootstrap objects exist. */
+bool kube_serve_is_ready(struct kube_serve *serve);
+
+/* First step of a shutdown: fail /readyz and leave the `kubernetes` service, but go on serving. */
+void kube_serve_withdraw(struct kube_serve *serve);
+/* Second step: end the watches. Their clients resume on another server. */
+void kube_serve_end_watches(struct kube_serve *serve);
+
+#endif

@@ -1,0 +1,173 @@
+/* process.c - figures from proc(5) and getrlimit(2). */
+#include "base/process.h"
+
+#include <dirent.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define OWN_DESCRIPTORS 150u /* kept for files, as in etcd */
+
+static double fd_used(void *arg)
+{
+    (void)arg;
+    DIR *d = opendir("/proc/self/fd");
+    double n = 0;
+    while (d != NULL && readdir(d) != NULL) {
+        n++;
+    }
+    if (d != NULL) {
+        (void)closedir(d);
+    }
+    return n > 3 ? n - 3 : 0; /* without . and .. and the folder's own */
+}
+
+static double fd_limit(void *arg)
+{
+    (void)arg;
+    struct rlimit r;
+    return getrlimit(RLIMIT_NOFILE, &r) == 0 ? (double)r.rlim_cur : 0;
+}
+
+enum { STAT_UTIME = 14, STAT_STIME = 15, STAT_START_TIME = 22, STAT_VSIZE = 23, STAT_RSS = 24 };
+
+/* A field of /proc/self/stat, counted from 1; 0 when it cannot be read.
+ * The second field is a name in parentheses. */
+static double stat_field(int number)
+{
+    char text[1024];
+    FILE *f = fopen("/proc/self/stat", "re");
+    size_t n = f == NULL ? 0 : fread(text, 1, sizeof(text) - 1, f);
+    if (f != NULL) {
+        (void)fclose(f);
+    }
+    text[n] = '\0';
+    const char *p = strrchr(text, ')');
+    for (int i = 2; p != NULL && i < number; i++) {
+        p = strchr(p + 1, ' ');
+    }
+    return p == NULL ? 0 : strtod(p + 1, NULL);
+}
+
+static double cpu_seconds(void *arg)
+{
+    (void)arg;
+    return (stat_field(STAT_UTIME) + stat_field(STAT_STIME)) / (double)sysconf(_SC_CLK_TCK);
+}
+
+static double resident_bytes(void *arg)
+{
+    (void)arg;
+    return stat_field(STAT_RSS) * (double)sysconf(_SC_PAGESIZE);
+}
+
+static double virtual_bytes(void *arg)
+{
+    (void)arg;
+    return stat_field(STAT_VSIZE);
+}
+
+/* Ticks since boot, and when that was. */
+static double start_time(void *arg)
+{
+    (void)arg;
+    char line[256];
+    double boot = 0;
+    FILE *f = fopen("/proc/stat", "re");
+    while (f != NULL && fgets(line, sizeof(line), f) != NULL) {
+        boot = strncmp(line, "btime ", 6) == 0 ? strtod(line + 6, NULL) : boot;
+    }
+    if (f != NULL) {
+        (void)fclose(f);
+    }
+    return boot + stat_field(STAT_START_TIME) / (double)sysconf(_SC_CLK_TCK);
+}
+
+static double virtual_limit(void *arg)
+{
+    (void)arg;
+    struct rlimit r;
+    return getrlimit(RLIMIT_AS, &r) == 0 ? (double)r.rlim_cur : 0;
+}
+
+/* Traffic of the whole network namespace. A line of names precedes each line of numbers. */
+static double network_bytes(const char *name)
+{
+    char names[4096], numbers[4096];
+    double value = 0;
+    FILE *f = fopen("/proc/self/net/netstat", "re");
+    while (f != NULL && value == 0 && fgets(names, sizeof(names), f) != NULL &&
+           fgets(numbers, sizeof(numbers), f) != NULL) {
+        char *n_state = NULL, *v_state = NULL;
+        const char *n = strtok_r(names, " \n", &n_state), *v = strtok_r(numbers, " \n", &v_state);
+        bool ours = n != NULL && strcmp(n, "IpExt:") == 0;
+        while (ours && n != NULL && v != NULL) {
+            value = strcmp(n, name) == 0 ? strtod(v, NULL) : value;
+            n = strtok_r(NULL, " \n", &n_state);
+            v = strtok_r(NULL, " \n", &v_state);
+        }
+    }
+    if (f != NULL) {
+        (void)fclose(f);
+    }
+    return value;
+}
+
+static double network_received(void *arg)
+{
+    (void)arg;
+    return network_bytes("InOctets");
+}
+
+static double network_sent(void *arg)
+{
+    (void)arg;
+    return network_bytes("OutOctets");
+}
+
+unsigned process_connections_max(void)
+{
+    struct rlimit r;
+    if (getrlimit(RLIMIT_NOFILE, &r) != 0) {
+        return 0;
+    }
+    if (r.rlim_cur < r.rlim_max) {
+        struct rlimit more = {.rlim_cur = r.rlim_max, .rlim_max = r.rlim_max};
+        r = setrlimit(RLIMIT_NOFILE, &more) == 0 ? more : r;
+    }
+    rlim_t n = r.rlim_cur > 2 * OWN_DESCRIPTORS ? r.rlim_cur - OWN_DESCRIPTORS : r.rlim_cur / 2;
+    return n > UINT_MAX ? UINT_MAX : n < 1 ? 1u : (unsigned)n;
+}
+
+void process_metrics_register(struct metrics *m)
+{
+    static const struct {
+        const char *name, *help;
+        double (*value)(void *);
+    } gauges[] = {
+        {"os_fd_used", "The number of used file descriptors.", fd_used},
+        {"os_fd_limit", "The file descriptor limit.", fd_limit},
+        {"process_open_fds", "Number of open file descriptors.", fd_used},
+        {"process_max_fds", "Maximum number of open file descriptors.", fd_limit},
+        {"process_resident_memory_bytes", "Resident memory size in bytes.", resident_bytes},
+        {"process_virtual_memory_bytes", "Virtual memory size in bytes.", virtual_bytes},
+        {"process_virtual_memory_max_bytes", "Maximum amount of virtual memory available in bytes.",
+         virtual_limit},
+        {"process_start_time_seconds", "Start time of the process since unix epoch in seconds.",
+         start_time},
+    };
+    for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++) {
+        metrics_callback(m, gauges[i].name, gauges[i].help, NULL, 0, gauges[i].value, NULL);
+    }
+    metrics_callback(m, "process_network_receive_bytes_total",
+                     "Number of bytes received by the process over the network.", NULL, 1,
+                     network_received, NULL);
+    metrics_callback(m, "process_network_transmit_bytes_total",
+                     "Number of bytes sent by the process over the network.", NULL, 1, network_sent,
+                     NULL);
+    metrics_callback(m, "process_cpu_seconds_total",
+                     "Total user and system CPU time spent in seconds.", NULL, 1, cpu_seconds,
+                     NULL);
+}
