@@ -1,0 +1,275 @@
+"""A control plane for one test: real processes on free loopback ports, ended by pid.
+
+    with Plane(flags=["--event-ttl=1s"]) as plane:
+        plane.api.ok("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
+"""
+import http.client
+import json
+import os
+import shutil
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+ROOT = os.path.dirname(os.path.dirname(HERE))
+sys.path.append(os.path.dirname(HERE))
+from ports import free_port  # noqa: E402
+
+BINARY_DIR = os.path.abspath(os.environ.get("PINTLE_BINARY_DIR", f"{ROOT}/build/release"))
+PINTLE = f"{BINARY_DIR}/bin/pintle"
+PINTLE_KUBE = f"{BINARY_DIR}/bin/pintle-kube"
+TOKENS = f"{HERE}/tools/tokens.csv"
+PATIENCE_S = 90
+SKIPPED = 77
+
+
+def wait_for(condition, what="the condition", seconds=PATIENCE_S):
+    """Polls until condition() is true, and returns its value."""
+    deadline, pause = time.monotonic() + seconds, 0.005
+    while not (value := condition()):
+        if time.monotonic() > deadline:
+            raise AssertionError(f"waited {seconds} s for {what}")
+        time.sleep(pause)
+        pause = min(pause * 1.5, 0.25)
+    return value
+
+
+def isolate():
+    """Restarts this program in a network namespace that has only a loopback interface.
+
+    Use it when objects name made-up addresses that the server might connect to.
+    """
+    if "PINTLE_ISOLATED" in os.environ:
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        return
+    unshare = ["unshare", "--net"] + (["--map-root-user"] if os.geteuid() else [])
+    if subprocess.run([*unshare, "true"]).returncode:
+        print("skipped: this system allows no network namespaces")
+        sys.exit(SKIPPED)
+    os.environ["PINTLE_ISOLATED"] = "1"
+    os.execvp("unshare", [*unshare, sys.executable, *sys.argv])
+
+
+def upstream(program):
+    """The path of one of upstream's programs, as tools/setup-upstream provides them."""
+    path = os.path.join(os.environ.get("PINTLE_UPSTREAM", f"{ROOT}/build/upstream"), program)
+    if not os.path.exists(path):
+        raise unittest.SkipTest(f"no {program}: run tools/setup-upstream")
+    return path
+
+
+def make_certificate(stem, subject, issuer=None, extensions=()):
+    """Writes STEM.crt and STEM.key. Without an issuer's stem it is an authority."""
+    command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
+    command += ["-nodes", "-keyout", f"{stem}.key", "-out", f"{stem}.crt", "-subj", subject]
+    if issuer:
+        command += ["-CA", f"{issuer}.crt", "-CAkey", f"{issuer}.key"]
+        extensions = ["basicConstraints=CA:FALSE", *extensions]
+    for extension in extensions:
+        command += ["-addext", extension]
+    subprocess.run(command, check=True, capture_output=True)
+    return stem
+
+
+class Process:
+    """A program with its output in a file. It dies with the thread that started it."""
+
+    def __init__(self, command, log_path):
+        self.command, self.log_path = command, log_path
+        self.start()
+
+    def start(self):
+        self.ended = False
+        with open(self.log_path, "ab") as log:
+            self.popen = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", *self.command], stdout=log, stderr=log)
+
+    def log(self):
+        with open(self.log_path, encoding="utf-8", errors="replace") as log:
+            return log.read()
+
+    def failure(self):
+        return AssertionError(
+            f"{self.command[0]} ended with {self.popen.returncode}:\n{self.log()[-7000:]}")
+
+    def check_alive(self):
+        if self.popen.poll() is not None:
+            raise self.failure()
+
+    def kill(self):
+        self.ended = True
+        self.popen.kill()
+        self.popen.wait()
+
+    def stop(self):
+        """Sends SIGTERM and expects status 0, so a crash or a sanitizer's report fails the test."""
+        if self.ended:
+            return
+        self.popen.terminate()
+        try:
+            if self.popen.wait(PATIENCE_S) != 0:
+                raise self.failure()
+        finally:
+            self.kill()
+
+    def memory_mb(self, field="VmHWM"):
+        with open(f"/proc/{self.popen.pid}/status", encoding="ascii") as status:
+            return next(int(row.split()[1]) for row in status if row.startswith(field)) / 1024
+
+
+class Client:
+    """Requests to one API server, each on a new connection. `certificate` is a stem."""
+
+    def __init__(self, port, token="admin-token", certificate=None):
+        self.port, self.token, self.url = port, token, f"https://127.0.0.1:{port}"
+        self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self.context.check_hostname, self.context.verify_mode = False, ssl.CERT_NONE
+        if certificate:
+            self.context.load_cert_chain(f"{certificate}.crt", f"{certificate}.key")
+
+    def open(self, method, path, body=None, headers=None):
+        """Returns the unread response. A body other than bytes is sent as JSON."""
+        sent = {"Connection": "close"}
+        if self.token:
+            sent["Authorization"] = f"Bearer {self.token}"
+        if body is not None:
+            subtype = "merge-patch+json" if method == "PATCH" else "json"
+            sent["Content-Type"] = f"application/{subtype}"
+            body = body if isinstance(body, bytes) else json.dumps(body).encode()
+        connection = http.client.HTTPSConnection(
+            "127.0.0.1", self.port, timeout=PATIENCE_S, context=self.context)
+        try:
+            connection.request(method, path, body, {**sent, **(headers or {})})
+            return connection.getresponse()
+        except (OSError, http.client.HTTPException):
+            connection.close()
+            raise
+
+    def call(self, method, path, body=None, headers=None):
+        """Returns the status code, and the body as a JSON value or else as bytes."""
+        with self.open(method, path, body, headers) as response:
+            data = response.read()
+            is_json = data and response.headers.get_content_type() == "application/json"
+            return response.status, json.loads(data) if is_json else data
+
+    def ok(self, method, path, body=None, headers=None):
+        """Returns the body of an answer that has to be a success."""
+        status, answer = self.call(method, path, body, headers)
+        assert status < 300, f"{method} {path}: {status} {answer}"
+        return answer
+
+    def is_ready(self):
+        try:
+            return self.call("GET", "/readyz")[0] == 200
+        except (OSError, http.client.HTTPException):
+            return False
+
+
+class Plane:
+    """A store of `members` processes and one API server, with the flags of the recorded server.
+
+    With members=0 the store is in the API server's process. With serve=False no API server starts.
+    """
+
+    def __init__(self, flags=(), members=1, serve=True):
+        self.dir = tempfile.mkdtemp(prefix="pintle-kube-")
+        self.members, self.processes, self.endpoints = [], [], []
+        try:
+            self.make_keys()
+            self.start_store(members)
+            if serve:
+                self.server, self.api = self.start_apiserver(flags)
+                self.kubeconfig = self.write_kubeconfig(self.api)
+        except BaseException:
+            self.kill()
+            raise
+
+    def make_keys(self):
+        self.ca = make_certificate(f"{self.dir}/ca", "/CN=ca")
+        names = "subjectAltName=IP:127.0.0.1,DNS:localhost"
+        make_certificate(f"{self.dir}/api", "/CN=api", self.ca, [names])
+        subprocess.run(["openssl", "genrsa", "-out", f"{self.dir}/sa.key", "2048"],
+                       check=True, capture_output=True)
+
+    def start_store(self, count):
+        peers = [f"http://127.0.0.1:{free_port()}" for _ in range(count)]
+        cluster = ",".join(f"m{i}={peer}" for i, peer in enumerate(peers))
+        for i, peer in enumerate(peers):
+            url = f"http://127.0.0.1:{free_port()}"
+            command = [PINTLE, f"--name=m{i}", f"--data-dir={self.dir}/m{i}",
+                       f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
+                       f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
+                       f"--initial-cluster={cluster}"]
+            self.endpoints.append(url)
+            self.members.append(Process(command, f"{self.dir}/m{i}.log"))
+
+    def run(self, command):
+        """Starts a further program, which ends with the plane."""
+        self.processes.append(Process(command, f"{self.dir}/{len(self.processes)}.log"))
+        return self.processes[-1]
+
+    def apiserver_flags(self, port):
+        return [
+            f"--secure-port={port}", "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
+            f"--tls-cert-file={self.dir}/api.crt", f"--tls-private-key-file={self.dir}/api.key",
+            f"--client-ca-file={self.ca}.crt", f"--token-auth-file={TOKENS}",
+            "--service-account-issuer=https://kubernetes.default.svc",
+            f"--service-account-key-file={self.dir}/sa.key",
+            f"--service-account-signing-key-file={self.dir}/sa.key",
+            "--service-cluster-ip-range=10.0.0.0/24", "--authorization-mode=Node,RBAC",
+            "--allow-privileged=true", "--enable-bootstrap-token-auth=true",
+            "--enable-admission-plugins=NodeRestriction",
+        ]
+
+    def start_apiserver(self, flags=(), command=(PINTLE_KUBE, "apiserver")):
+        """Returns the process and a client, once the server is ready."""
+        if self.endpoints:
+            command = [*command, f"--etcd-servers={','.join(self.endpoints)}"]
+        else:
+            command = [PINTLE_KUBE, "server", f"--data-dir={self.dir}/server"]
+        client = Client(free_port())
+        process = self.run([*command, *self.apiserver_flags(client.port), *flags])
+        try:
+            wait_for(lambda: process.check_alive() or client.is_ready(), "/readyz")
+        except AssertionError:
+            raise process.failure() from None
+        return process, client
+
+    def write_kubeconfig(self, client):
+        path = f"{self.dir}/kubeconfig-{client.port}-{client.token[:20]}"
+        cluster = {"server": client.url, "certificate-authority": f"{self.ca}.crt"}
+        config = {
+            "apiVersion": "v1", "kind": "Config", "current-context": "test",
+            "clusters": [{"name": "test", "cluster": cluster}],
+            "users": [{"name": "test", "user": {"token": client.token}}],
+            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+        }
+        with open(path, "w", encoding="utf-8") as file:
+            json.dump(config, file)
+        return path
+
+    def kill(self):
+        for process in self.processes + self.members:
+            process.kill()
+        shutil.rmtree(self.dir, ignore_errors=True)
+
+    def close(self):
+        """Our programs have to end cleanly. The others are killed."""
+        try:
+            for process in reversed(self.processes):
+                if process.command[0] == PINTLE_KUBE:
+                    process.stop()
+                else:
+                    process.kill()
+        finally:
+            self.kill()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
