@@ -55,12 +55,24 @@ struct kube_subresource {
     size_t n_columns;
 };
 
+struct arena;
+struct kube_resource;
+struct task;
+struct val;
+
 /* What the versions of one custom resource definition share. */
 struct kube_custom {
     unsigned refs;
     bool retired;     /* no longer in the registry */
     bool terminating; /* the definition is being deleted */
     void (*destroy)(struct kube_custom *custom);
+    /* A value needs no `convert` if it has the wanted version and a revision above this one. */
+    int64_t as_stored_after;
+    bool calls_webhook; /* `convert` suspends for objects of another version */
+    /* Prune and default each object of the list in its own version, and convert it in place to
+     * that of `to`. `task` may be NULL when no webhook has to be called. */
+    struct kube_status *(*convert)(struct task *task, struct arena *a,
+                                   const struct kube_resource *to, struct val *objects);
 };
 
 struct kube_resource {
