@@ -38,6 +38,17 @@ pintle_library(kube_connect   DIR api/kube/connect   DEPS pintle_kube_request pi
 pintle_library(kube_discovery DIR api/kube/discovery DEPS pintle_kube_request PkgConfig::CRYPTO)
 
 pintle_library(kube_upkeep    DIR api/kube/upkeep    DEPS pintle_kube_write)
+# Each objects/NAME.yaml becomes the array NAME_yaml, also when the build is configured.
+file(GLOB bootstrap_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/api/kube/upkeep/objects/*.yaml)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${bootstrap_files})
+foreach(path ${bootstrap_files})
+  get_filename_component(name ${path} NAME_WE)
+  file(READ ${path} text)
+  string(REGEX REPLACE "[\\\"?]" "\\\\\\0" text "${text}")
+  string(REPLACE "\n" "\\n\"\n\"" text "${text}")
+  string(APPEND bootstrap_arrays "static const char ${name}_yaml[] =\n\"${text}\";\n")
+endforeach()
+file(CONFIGURE OUTPUT kube/api/kube/upkeep/objects.inc CONTENT "@bootstrap_arrays@" @ONLY)
 
 pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintle_kube_write pintle_kube_connect pintle_kube_discovery pintle_kube_upkeep)
 

@@ -10,12 +10,9 @@
 #define API_KUBE_UPKEEP_UPKEEP_H
 
 #include "api/kube/request/server.h"
-#include "api/store/store.h"
 
 /* Borrowed until kube_upkeep_destroy. Lists are NULL-terminated; files and lists may be NULL. */
 struct kube_upkeep_config {
-    struct store *store;
-    const char *prefix;              /* --etcd-prefix */
     uint64_t compaction_interval_ms; /* --etcd-compaction-interval; 0: never */
     bool rbac;                       /* RBAC is in --authorization-mode */
     bool endpoints;                  /* --endpoint-reconciler-type is not "none" */

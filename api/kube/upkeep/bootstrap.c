@@ -1,0 +1,159 @@
+/* bootstrap.c - the objects that every cluster has.
+ *
+ * They stand in objects/, one file for each resource; the build turns each file into an array.
+ * An object that exists keeps what administrators have added to it. An annotation protects it
+ * from every change.
+ */
+#include "api/kube/auth/rbac_rule.h"
+#include "api/kube/object/normalize.h"
+#include "api/kube/upkeep/internal.h"
+#include "api/kube/upkeep/objects.inc"
+
+#define RBAC_AUTOUPDATE "rbac.authorization.kubernetes.io/autoupdate"
+#define FLOW_AUTOUPDATE "apf.kubernetes.io/autoupdate-spec"
+
+static bool is_annotated(const struct val *object, const char *key, const char *value)
+{
+    return val_str_is(val_get(val_at(object, "metadata.annotations"), key), "", value);
+}
+
+static void add_labels_and_annotations(struct arena *a, struct val *object, const struct val *from)
+{
+    upkeep_add_members(a, val_at(object, "metadata"), from, "labels");
+    upkeep_add_members(a, val_at(object, "metadata"), from, "annotations");
+}
+
+static bool merge_role(struct arena *a, struct val *current, const struct val *wanted)
+{
+    if (is_annotated(current, RBAC_AUTOUPDATE, "false")) {
+        return true;
+    }
+    add_labels_and_annotations(a, current, val_at(wanted, "metadata"));
+    upkeep_add_elements(a, current, wanted, "aggregationRule.clusterRoleSelectors");
+    if (!val_has(wanted, "aggregationRule")) {
+        val_unset(current, "aggregationRule");
+    }
+    struct val *held = val_ensure(a, current, "rules", VAL_LIST);
+    if (val_equal(held, val_at(wanted, "rules"))) {
+        return true;
+    }
+    VAL_EACH (rule, val_at(wanted, "rules")) {
+        struct val *alone = val_new_list(a);
+        val_push(alone, val_clone(a, rule));
+        if (rbac_rules_missing(a, held, alone)[0] != '\0') {
+            val_push(held, val_clone(a, rule));
+        }
+    }
+    return true;
+}
+
+/* The role of a binding is immutable. */
+static bool merge_binding(struct arena *a, struct val *current, const struct val *wanted)
+{
+    if (is_annotated(current, RBAC_AUTOUPDATE, "false")) {
+        return true;
+    }
+    add_labels_and_annotations(a, current, val_at(wanted, "metadata"));
+    upkeep_add_elements(a, current, wanted, "subjects");
+    return val_str_is(current, "roleRef.kind", val_str(wanted, "roleRef.kind")) &&
+           val_str_is(current, "roleRef.name", val_str(wanted, "roleRef.name"));
+}
+
+/* Without the annotation, an object counts as protected once its spec has been changed. */
+static bool merge_flow_control(struct arena *a, struct val *current, const struct val *wanted)
+{
+    bool mandatory = str_in(val_str(current, "metadata.name"), STRINGS("exempt", "catch-all"));
+    bool automatic = mandatory || is_annotated(current, FLOW_AUTOUPDATE, "true") ||
+                     (!is_annotated(current, FLOW_AUTOUPDATE, "false") &&
+                      val_int(current, "metadata.generation") == 1);
+    val_put(a, val_ensure(a, current, "metadata.annotations", VAL_MAP), FLOW_AUTOUPDATE,
+            val_new_str(a, automatic ? "true" : "false"));
+    /* The shares of the exempt level are the administrator's to choose. */
+    if (automatic && !val_has(wanted, "spec.exempt")) {
+        val_carry(a, current, wanted, "spec");
+    }
+    return true;
+}
+
+static bool merge_api_service(struct arena *a, struct val *current, const struct val *wanted)
+{
+    const struct val *labels = val_at(current, "metadata.labels");
+    const struct val *managed = val_get(labels, "kube-aggregator.kubernetes.io/automanaged");
+    if (str_in(val_str(managed, ""), STRINGS("onstart", "true"))) {
+        val_carry(a, current, wanted, "spec");
+    }
+    return true;
+}
+
+struct object_set {
+    const struct kube_resource *resource;
+    upkeep_merge *merge;
+};
+
+static struct kube_status *ensure_item(struct kube_request *r, const struct val *item,
+                                       const void *arg)
+{
+    const struct object_set *set = arg;
+    return upkeep_ensure(r, set->resource, item, set->merge);
+}
+
+static struct kube_status *ensure_all(const struct upkeep_pass *pass,
+                                      const struct kube_resource *resource, const char *yaml,
+                                      upkeep_merge *merge)
+{
+    const struct val *file = upkeep_yaml(pass->r->arena, "%s", yaml);
+    VAL_EACH (item, val_at(file, "items")) {
+        add_labels_and_annotations(pass->r->arena, item, file);
+        kube_drop_zeros(item, resource->type);
+    }
+    const struct object_set set = {resource, merge};
+    return upkeep_each(pass->r, val_at(file, "items"), ensure_item, &set);
+}
+
+#define ENSURE_ALL(pass, plural, merge)                                                            \
+    ensure_all(pass, KUBE_RESOURCE(plural), plural##_yaml, merge)
+
+struct kube_status *upkeep_namespaces(const struct upkeep_pass *pass)
+{
+    return ENSURE_ALL(pass, namespaces, NULL);
+}
+
+struct kube_status *upkeep_priority_classes(const struct upkeep_pass *pass)
+{
+    return ENSURE_ALL(pass, priorityclasses, NULL);
+}
+
+struct kube_status *upkeep_api_services(const struct upkeep_pass *pass)
+{
+    return ENSURE_ALL(pass, apiservices, merge_api_service);
+}
+
+struct kube_status *upkeep_cluster_roles(const struct upkeep_pass *pass)
+{
+    return pass->config->rbac ? ENSURE_ALL(pass, clusterroles, merge_role) : NULL;
+}
+
+struct kube_status *upkeep_cluster_role_bindings(const struct upkeep_pass *pass)
+{
+    return pass->config->rbac ? ENSURE_ALL(pass, clusterrolebindings, merge_binding) : NULL;
+}
+
+struct kube_status *upkeep_roles(const struct upkeep_pass *pass)
+{
+    return pass->config->rbac ? ENSURE_ALL(pass, roles, merge_role) : NULL;
+}
+
+struct kube_status *upkeep_role_bindings(const struct upkeep_pass *pass)
+{
+    return pass->config->rbac ? ENSURE_ALL(pass, rolebindings, merge_binding) : NULL;
+}
+
+struct kube_status *upkeep_priority_levels(const struct upkeep_pass *pass)
+{
+    return ENSURE_ALL(pass, prioritylevelconfigurations, merge_flow_control);
+}
+
+struct kube_status *upkeep_flow_schemas(const struct upkeep_pass *pass)
+{
+    return ENSURE_ALL(pass, flowschemas, merge_flow_control);
+}

@@ -1,0 +1,43 @@
+/* compact.c - discarding the history that is older than one interval.
+ *
+ * API servers take turns through the key compact_rev_key. A server compacts only if the key's
+ * version has not changed since its last pass, and then up to the revision of that pass. The
+ * key's value tells upstream's servers how far their caches may reach back.
+ */
+#include <inttypes.h>
+
+#include "api/kube/upkeep/internal.h"
+
+#define COMPACT_KEY "compact_rev_key"
+
+struct kube_status *upkeep_compact(const struct upkeep_pass *pass)
+{
+    struct kube_request *r = pass->r;
+    struct upkeep_memory *memory = pass->memory;
+    struct store *store = storage_store(r->server->storage);
+    int64_t revision = memory->compact_revision;
+    if (pass->first) {
+        return NULL; /* the first interval begins */
+    }
+    const struct store_op claim = {.key = slice_str(COMPACT_KEY),
+                                   .compare = STORE_IF_VERSION,
+                                   .expected = memory->compact_version,
+                                   .action = STORE_PUT,
+                                   .value = slice_str(str_printf(r->arena, "%" PRId64, revision))};
+    struct upkeep_store_call wait = {0};
+    store_txn(store, &claim, 1, upkeep_store_begin(r, &wait));
+    struct kube_status *failure = upkeep_store_await(r, &wait);
+    if (failure == NULL) {
+        memory->compact_revision = wait.call.revision;
+        memory->compact_version = wait.call.succeeded ? claim.expected + 1 : wait.call.kvs->version;
+    }
+    if (wait.call.succeeded && revision != 0) {
+        store_compact(store, revision, upkeep_store_begin(r, &wait));
+        /* Not a failure of the pass: repeating it at once would discard recent history. */
+        if (upkeep_store_await(r, &wait) != NULL && wait.call.err != ERR_COMPACTED) {
+            log_warn(r->server->log, "compaction failed", F_STR("error", wait.call.message));
+        }
+    }
+    store_call_deinit(&wait.call);
+    return failure;
+}

@@ -1,0 +1,96 @@
+/* identity.c - the Lease in kube-system by which each API server shows that it runs.
+ *
+ * Its name depends on the host alone, as upstream's does, so a restart takes the old Lease over.
+ */
+#include <limits.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "api/kube/object/timestamp.h"
+#include "api/kube/upkeep/internal.h"
+
+#define COMPONENT "kube-apiserver"
+#define IDENTITY_LABEL "apiserver.kubernetes.io/identity"
+#define LEASE_DURATION_S 3600
+#define HASH_BYTES 16u
+#define HASH_DIGITS 26u /* of base32 */
+
+static void add_with_length(struct bytes *out, const char *text)
+{
+    const uint8_t length[2] = {0, (uint8_t)strlen(text)};
+    bytes_add(out, length, sizeof(length));
+    bytes_add_str(out, text);
+}
+
+static const char *lease_name(struct arena *a, const char *host)
+{
+    struct bytes input = {0};
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    add_with_length(&input, host);
+    add_with_length(&input, COMPONENT);
+    (void)SHA256(input.data, input.len, hash);
+    bytes_deinit(&input);
+    hash[HASH_BYTES] = 0; /* pads the last digit */
+    char digits[HASH_DIGITS + 1] = {0};
+    for (unsigned i = 0, bit = 0; i < HASH_DIGITS; i++, bit += 5) {
+        unsigned window = (unsigned)hash[bit / 8] << 8 | hash[bit / 8 + 1];
+        digits[i] = "abcdefghijklmnopqrstuvwxyz234567"[(window >> (11 - bit % 8)) & 31u];
+    }
+    return str_printf(a, "apiserver-%s", digits);
+}
+
+static bool merge_lease(struct arena *a, struct val *current, const struct val *wanted)
+{
+    val_carry(a, current, wanted, "metadata.labels");
+    val_carry(a, current, wanted, "metadata.annotations");
+    val_carry(a, current, wanted, "spec");
+    return true;
+}
+
+struct kube_status *upkeep_identity(const struct upkeep_pass *pass)
+{
+    struct arena *a = pass->r->arena;
+    struct kube_server *server = pass->r->server;
+    char host[HOST_NAME_MAX + 1] = {0};
+    (void)gethostname(host, sizeof(host)); /* the buffer fits every name */
+    char *uid = pass->memory->holder_uid;
+    if (uid[0] == '\0') {
+        (void)snprintf(uid, KUBE_UID_BYTES, "%s", kube_new_uid(server, a));
+    }
+    const char *name = lease_name(a, host);
+    struct val *lease = upkeep_yaml(a,
+                                    "metadata:\n"
+                                    "  name: %s\n"
+                                    "  namespace: kube-system\n"
+                                    "  labels: {" IDENTITY_LABEL ": " COMPONENT "}\n"
+                                    "spec: {holderIdentity: %s_%s, leaseDurationSeconds: %d}\n",
+                                    name, name, uid, LEASE_DURATION_S);
+    const char *address = server->settings.advertise_address;
+    if (strchr(address, ':') != NULL) {
+        address = str_printf(a, "[%s]", address);
+    }
+    val_add_nonempty(a, val_at(lease, "metadata.labels"), "kubernetes.io/hostname", host);
+    val_add_nonempty(a, val_ensure(a, lease, "metadata.annotations", VAL_MAP),
+                     "kubernetes.io/peer-advertise-address",
+                     str_printf(a, "%s:%d", address, server->settings.secure_port));
+    timestamp_set(a, lease, "spec.renewTime", kube_now_us(server), TIMESTAMP_MICROS);
+    return upkeep_ensure(pass->r, KUBE_RESOURCE(leases), lease, merge_lease);
+}
+
+struct kube_status *upkeep_expired_identities(const struct upkeep_pass *pass)
+{
+    struct kube_request *r = pass->r;
+    struct val *leases = NULL;
+    struct kube_status *failure =
+        storage_list(STORAGE_CALL(r), KUBE_RESOURCE(leases), "kube-system", &leases);
+    VAL_EACH (lease, leases) {
+        const struct val *label = val_get(val_at(lease, "metadata.labels"), IDENTITY_LABEL);
+        int64_t age_us = kube_now_us(r->server) - timestamp_at(lease, "spec.renewTime");
+        if (failure == NULL && val_str_is(label, "", COMPONENT) &&
+            age_us / TIMESTAMP_SECOND > val_int(lease, "spec.leaseDurationSeconds")) {
+            failure = upkeep_delete(r, KUBE_RESOURCE(leases), lease);
+        }
+    }
+    return failure;
+}

@@ -1,0 +1,90 @@
+/* internal.h - the duties of this folder and their tools.
+ *
+ * What        A duty makes one pass over one concern and can be repeated without harm. upkeep.c
+ *             runs each in a task of its own, and again after a failure or an interval.
+ * Callers     api/kube/upkeep only.
+ * Thread      the server's loop, in a task.
+ */
+#ifndef API_KUBE_UPKEEP_INTERNAL_H
+#define API_KUBE_UPKEEP_INTERNAL_H
+
+#include "api/kube/schema/resource.h"
+#include "api/kube/storage/storage.h"
+#include "api/kube/upkeep/upkeep.h"
+#include "api/kube/write/write.h"
+#include "api/store/store.h"
+
+/* What duties remember between passes. */
+struct upkeep_memory {
+    char holder_uid[KUBE_UID_BYTES]; /* of the identity lease */
+    bool announced;                  /* the store may have this server's master lease */
+    bool withdrawn;                  /* shutdown has begun */
+    int64_t compact_version;         /* of compact_rev_key, at the last pass */
+    int64_t compact_revision;        /* of the store, at the last pass */
+};
+
+struct upkeep_pass {
+    struct kube_request *r; /* of the server's own user */
+    const struct kube_upkeep_config *config;
+    struct upkeep_memory *memory;
+    bool first; /* no pass of this duty has succeeded yet */
+};
+
+typedef struct kube_status *upkeep_duty(const struct upkeep_pass *pass);
+
+/* bootstrap.c: the objects in objects/. */
+upkeep_duty upkeep_namespaces, upkeep_priority_classes, upkeep_api_services, upkeep_cluster_roles,
+    upkeep_cluster_role_bindings, upkeep_roles, upkeep_role_bindings, upkeep_priority_levels,
+    upkeep_flow_schemas;
+/* flow_status.c */
+upkeep_duty upkeep_flow_status;
+/* service.c */
+upkeep_duty upkeep_service_cidr, upkeep_service, upkeep_endpoints;
+/* config_maps.c */
+upkeep_duty upkeep_authentication, upkeep_token_tracking;
+/* identity.c */
+upkeep_duty upkeep_identity, upkeep_expired_identities;
+/* compact.c */
+upkeep_duty upkeep_compact;
+
+/* --- ensure.c --- */
+
+/* Change `current` as far as `wanted` demands. False: the object has to be created anew. */
+typedef bool upkeep_merge(struct arena *a, struct val *current, const struct val *wanted);
+
+/* Create `wanted`, or merge it into the existing object. A NULL `merge` leaves that alone. */
+struct kube_status *upkeep_ensure(struct kube_request *r, const struct kube_resource *resource,
+                                  const struct val *wanted, upkeep_merge *merge);
+/* Delete `object` unless it has changed since it was read. */
+struct kube_status *upkeep_delete(struct kube_request *r, const struct kube_resource *resource,
+                                  const struct val *object);
+/* Give `object` this condition in its status, unless it has it already. */
+struct kube_status *upkeep_set_condition(struct kube_request *r,
+                                         const struct kube_resource *resource,
+                                         const struct val *object, struct val *condition,
+                                         const char *manager);
+
+typedef struct kube_status *upkeep_visit(struct kube_request *r, const struct val *item,
+                                         const void *arg);
+/* Visit the items in several tasks, so that their writes share disk syncs. Returns one failure. */
+struct kube_status *upkeep_each(struct kube_request *r, const struct val *items,
+                                upkeep_visit *visit, const void *arg);
+
+/* The tree of YAML that is part of the program. Arguments must not be users' text. */
+struct val *upkeep_yaml(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Copy the members of the map at `path` that `to` lacks. */
+void upkeep_add_members(struct arena *a, struct val *to, const struct val *from, const char *path);
+/* Copy the elements of the list at `path` that `to` lacks. */
+void upkeep_add_elements(struct arena *a, struct val *to, const struct val *from, const char *path);
+
+/* A call of the store for keys that are no objects. */
+struct upkeep_store_call {
+    struct store_call call;
+    bool done;
+};
+/* Prepare `wait`, which is zero or was used before, for one operation. */
+struct store_call *upkeep_store_begin(struct kube_request *r, struct upkeep_store_call *wait);
+/* Suspend until it is done. The caller frees the result with store_call_deinit. */
+struct kube_status *upkeep_store_await(struct kube_request *r, struct upkeep_store_call *wait);
+
+#endif

@@ -1,0 +1,237 @@
+/* service.c - the service `kubernetes`, through which pods reach the API servers.
+ *
+ * Each server keeps the key masterleases/<its address> alive. The endpoints are the addresses in
+ * those keys, so a server that dies drops out when its lease expires. Ports are written only by a
+ * server's first pass: servers with different ports would otherwise overwrite each other for ever.
+ */
+#include "api/kube/object/ip.h"
+#include "api/kube/upkeep/internal.h"
+
+#define MASTER_LEASE_TTL_S 15
+#define MASTER_LEASES_MAX 1000 /* the size of an EndpointSlice; further servers are left out */
+
+/* --- the range of service addresses --- */
+
+/* The ranges are immutable, except that a second IP family can be added. */
+static bool merge_ranges(struct arena *a, struct val *current, const struct val *wanted)
+{
+    const struct val *ranges = val_at(current, "spec.cidrs");
+    if (val_count(ranges, "") == 1 &&
+        val_equal(val_first(ranges), val_first(val_at(wanted, "spec.cidrs")))) {
+        val_carry(a, current, wanted, "spec.cidrs");
+    }
+    return true;
+}
+
+struct kube_status *upkeep_service_cidr(const struct upkeep_pass *pass)
+{
+    struct kube_request *r = pass->r;
+    struct arena *a = r->arena;
+    const struct kube_resource *resource = KUBE_RESOURCE(servicecidrs);
+    struct val *wanted = upkeep_yaml(a, "{metadata: {name: kubernetes}, spec: {cidrs: []}}");
+    for (const char *const *text = r->server->settings.service_ranges; *text != NULL; text++) {
+        struct cidr range;
+        bool valid = cidr_parse(slice_str(*text), &range);
+        val_push(val_at(wanted, "spec.cidrs"),
+                 val_new_str(a, valid ? cidr_text(a, &range) : *text));
+    }
+    struct val *current = NULL;
+    struct kube_status *failure = upkeep_ensure(r, resource, wanted, merge_ranges);
+    if (failure == NULL) {
+        failure = storage_get_tree(STORAGE_CALL(r), resource, "", "kubernetes", &current);
+    }
+    if (failure != NULL || val_has(current, "metadata.deletionTimestamp")) {
+        return failure;
+    }
+    if (!val_equal(val_at(current, "spec"), val_at(wanted, "spec"))) {
+        if (pass->first) {
+            log_msg(r->server->log, LOG_WARN,
+                    "--service-cluster-ip-range differs from the ServiceCIDR \"kubernetes\"");
+        }
+        return NULL;
+    }
+    if (val_find(val_at(current, "status.conditions"), "type", "Ready") != NULL) {
+        return NULL;
+    }
+    struct val *ready = upkeep_yaml(
+        a, "{type: Ready, status: 'True', message: Kubernetes default Service CIDR is ready}");
+    return upkeep_set_condition(r, resource, current, ready, NULL);
+}
+
+/* --- the service --- */
+
+static bool merge_service(struct arena *a, struct val *current, const struct val *wanted)
+{
+    val_carry(a, current, wanted, "spec.type");
+    val_carry(a, current, wanted, "spec.ports");
+    return true;
+}
+
+struct kube_status *upkeep_service(const struct upkeep_pass *pass)
+{
+    struct arena *a = pass->r->arena;
+    const struct kube_settings *settings = &pass->r->server->settings;
+    struct cidr range;
+    if (!cidr_parse(slice_str(settings->service_ranges[0]), &range)) {
+        return kube_bad_request(a, "--service-cluster-ip-range is malformed");
+    }
+    const struct ip first = cidr_address(&range, 1);
+    struct val *service =
+        upkeep_yaml(a,
+                    "metadata:\n"
+                    "  name: kubernetes\n"
+                    "  namespace: default\n"
+                    "  labels: {component: apiserver, provider: kubernetes}\n"
+                    "spec:\n"
+                    "  type: ClusterIP\n"
+                    "  clusterIP: '%s'\n"
+                    "  ipFamilyPolicy: SingleStack\n"
+                    "  ports: [{name: https, protocol: TCP, port: 443, targetPort: %d}]\n",
+                    ip_text(a, &first), settings->secure_port);
+    if (pass->config->service_node_port != 0) {
+        val_set_str(a, service, "spec.type", "NodePort");
+        val_set_int(a, val_first(val_at(service, "spec.ports")), "nodePort",
+                    pass->config->service_node_port);
+    }
+    return upkeep_ensure(pass->r, KUBE_RESOURCE(services), service,
+                         pass->first ? merge_service : NULL);
+}
+
+/* --- master leases --- */
+
+static struct slice master_key(const struct upkeep_pass *pass, const char *rest)
+{
+    const char *prefix = storage_prefix(pass->r->server->storage);
+    return slice_str(str_printf(pass->r->arena, "%smasterleases%s", prefix, rest));
+}
+
+/* Renew this server's key, or delete it once shutdown has begun. */
+static struct kube_status *announce(const struct upkeep_pass *pass, const char *address)
+{
+    struct kube_request *r = pass->r;
+    struct store *store = storage_store(r->server->storage);
+    struct store_op op = {.key = master_key(pass, str_printf(r->arena, "/%s", address)),
+                          .action = pass->memory->withdrawn ? STORE_DELETE : STORE_PUT};
+    struct upkeep_store_call wait = {0};
+    struct kube_status *failure = NULL;
+    if (op.action == STORE_PUT) {
+        struct val *value = upkeep_yaml(
+            r->arena, "{kind: Endpoints, apiVersion: v1, subsets: [addresses: [ip: '%s']]}",
+            address);
+        op.value = storage_encode(r->arena, KUBE_RESOURCE(endpoints), value);
+        store_grant(store, MASTER_LEASE_TTL_S, upkeep_store_begin(r, &wait));
+        failure = upkeep_store_await(r, &wait);
+        op.lease = wait.call.lease;
+    }
+    if (failure == NULL) {
+        pass->memory->announced = op.action == STORE_PUT;
+        store_txn(store, &op, 1, upkeep_store_begin(r, &wait));
+        failure = upkeep_store_await(r, &wait);
+    }
+    store_call_deinit(&wait.call);
+    return failure;
+}
+
+/* Append the addresses of all live servers that are of the same family as `own`. */
+static struct kube_status *list_servers(const struct upkeep_pass *pass, const struct ip *own,
+                                        struct val *addresses)
+{
+    struct kube_request *r = pass->r;
+    const struct store_range range = {.key = master_key(pass, "/"),
+                                      .end = master_key(pass, "0"), /* follows the slash */
+                                      .limit = MASTER_LEASES_MAX,
+                                      .keys_only = true};
+    struct upkeep_store_call wait = {0};
+    store_range(storage_store(r->server->storage), &range, upkeep_store_begin(r, &wait));
+    struct kube_status *failure = upkeep_store_await(r, &wait);
+    for (size_t i = 0; i < wait.call.n_kvs; i++) {
+        const char *slash = strrchr(str_of_slice(r->arena, wait.call.kvs[i].key), '/');
+        struct ip ip;
+        if (slash != NULL && ip_parse(slice_str(slash + 1), &ip) && ip.len == own->len &&
+            !ip_is_loopback(&ip)) {
+            val_push(addresses, val_new_str(r->arena, ip_text(r->arena, &ip)));
+        }
+    }
+    store_call_deinit(&wait.call);
+    return failure;
+}
+
+/* --- Endpoints and EndpointSlice --- */
+
+static bool merge_endpoints(struct arena *a, struct val *current, const struct val *wanted)
+{
+    upkeep_add_members(a, current, wanted, "metadata.labels");
+    val_carry(a, current, wanted, "subsets");
+    return true;
+}
+
+static bool merge_slice(struct arena *a, struct val *current, const struct val *wanted)
+{
+    upkeep_add_members(a, current, wanted, "metadata.labels");
+    val_carry(a, current, wanted, "endpoints");
+    val_carry(a, current, wanted, "ports");
+    return val_str_is(current, "addressType", val_str(wanted, "addressType"));
+}
+
+static struct val *endpoint_ports(const struct upkeep_pass *pass)
+{
+    struct kube_request *r = pass->r;
+    struct val *current = NULL;
+    if (!pass->first && storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(endpoints), "default",
+                                         "kubernetes", &current) == NULL) {
+        const struct val *ports = val_at(val_first(val_at(current, "subsets")), "ports");
+        if (ports != NULL) {
+            return val_clone(r->arena, ports);
+        }
+    }
+    return upkeep_yaml(r->arena, "[{name: https, port: %d, protocol: TCP}]",
+                       r->server->settings.secure_port);
+}
+
+static struct kube_status *publish(const struct upkeep_pass *pass, const char *family,
+                                   const struct val *addresses)
+{
+    struct arena *a = pass->r->arena;
+    struct val *endpoints =
+        upkeep_yaml(a, "metadata: {name: kubernetes, namespace: default,"
+                       " labels: {endpointslice.kubernetes.io/skip-mirror: 'true'}}");
+    struct val *slice = upkeep_yaml(a, "metadata: {name: kubernetes, namespace: default,"
+                                       " labels: {kubernetes.io/service-name: kubernetes}}");
+    struct val *subset = val_new_map(a);
+    val_set_str(a, slice, "addressType", family);
+    VAL_EACH (address, addresses) {
+        val_push(val_ensure(a, subset, "addresses", VAL_LIST),
+                 upkeep_yaml(a, "ip: '%s'", address->string));
+        val_push(val_ensure(a, slice, "endpoints", VAL_LIST),
+                 upkeep_yaml(a, "{addresses: ['%s'], conditions: {ready: true}}", address->string));
+    }
+    if (addresses->len > 0) {
+        val_set(a, subset, "ports", endpoint_ports(pass));
+        val_carry(a, slice, subset, "ports");
+        val_push(val_ensure(a, endpoints, "subsets", VAL_LIST), subset);
+    }
+    struct kube_status *failure =
+        upkeep_ensure(pass->r, KUBE_RESOURCE(endpoints), endpoints, merge_endpoints);
+    return failure != NULL
+               ? failure
+               : upkeep_ensure(pass->r, KUBE_RESOURCE(endpointslices), slice, merge_slice);
+}
+
+struct kube_status *upkeep_endpoints(const struct upkeep_pass *pass)
+{
+    struct arena *a = pass->r->arena;
+    struct ip own;
+    /* Endpoints cannot hold an address that means something else inside a pod. */
+    bool reachable = ip_parse(slice_str(pass->r->server->settings.advertise_address), &own) &&
+                     !ip_is_loopback(&own) && !ip_is_unspecified(&own) && !ip_is_link_local(&own);
+    bool gone = pass->memory->withdrawn && !pass->memory->announced;
+    if (!pass->config->endpoints || !reachable || gone) {
+        return NULL;
+    }
+    struct val *addresses = val_new_list(a);
+    struct kube_status *failure = announce(pass, ip_text(a, &own));
+    if (failure == NULL) {
+        failure = list_servers(pass, &own, addresses);
+    }
+    return failure != NULL ? failure : publish(pass, ip_family(&own), addresses);
+}
