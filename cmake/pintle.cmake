@@ -9,12 +9,13 @@ function(pintle_settings target)
   target_compile_options(${target} PRIVATE ${PINTLE_WARNINGS} -ffile-prefix-map=${PROJECT_SOURCE_DIR}/=)
 endfunction()
 
-# A static library pintle_<name> from every .c file of DIR and of its SUBDIRS.
+# A static library pintle_<name> from every .c file of DIR and of its SUBDIRS, except main.c.
 # A folder with headers only passes its DEPS on.
 function(pintle_library name)
   cmake_parse_arguments(A "" "DIR" "DEPS;SUBDIRS" ${ARGN})
   list(TRANSFORM A_SUBDIRS REPLACE ".+" "${PROJECT_SOURCE_DIR}/${A_DIR}/\\0/*.c")
   file(GLOB sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${A_DIR}/*.c ${A_SUBDIRS})
+  list(FILTER sources EXCLUDE REGEX "/main\\.c$")
   if(NOT sources)
     add_library(pintle_${name} INTERFACE)
     target_link_libraries(pintle_${name} INTERFACE ${A_DEPS})

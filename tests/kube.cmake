@@ -1,7 +1,9 @@
 # Tests of the Kubernetes layer.
-foreach(folder task fetch store)
+foreach(folder task fetch)
   pintle_tests(DIR api/${folder} DEPS pintle_${folder})
 endforeach()
+pintle_tests(DIR api/store DEPS pintle_server pintle_task)
+pintle_fuzz(store_messages DEPS pintle_store)
 foreach(folder schema object rules patch table storage request auth admit read write connect discovery upkeep serve)
   pintle_tests(DIR api/kube/${folder} DEPS pintle_kube_${folder})
 endforeach()

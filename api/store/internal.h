@@ -17,7 +17,8 @@ struct store_request {
     struct store *store;
     enum store_method method;
     struct bytes message; /* etcd's request message */
-    bool serializable;
+    bool serializable;    /* of a range, and so is the next one */
+    size_t bytes_max;
     struct store_call *call;
     void *attempt; /* the back end's, while an attempt is under way */
 

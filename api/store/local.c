@@ -83,7 +83,12 @@ static void read_range(struct store_request *request)
         e = engine_range_open(local_of(request->store)->engine, range,
                               loop_now_ms(request->store->loop), &read, &info, &ec);
     }
-    while (e == OK && call->memory.len < info.kvs_bytes) {
+    bool cut = e == OK && request->bytes_max != 0 && info.kvs_bytes > request->bytes_max;
+    if (cut) {
+        size_t n_kvs = 0;
+        e = engine_range_chunk(read, SIZE_MAX, request->bytes_max, &call->memory, &n_kvs);
+    }
+    while (e == OK && !cut && call->memory.len < info.kvs_bytes) {
         size_t left = info.kvs_bytes - call->memory.len;
         uint8_t *place = bytes_reserve(&call->memory, left);
         call->memory.len += engine_range_pull(read, place, left, &e);
@@ -96,7 +101,7 @@ static void read_range(struct store_request *request)
     }
     call->revision = info.header_revision;
     call->count = info.count;
-    call->more = info.more;
+    call->more = info.more || call->memory.len < info.kvs_bytes;
     store_request_answered(request);
 }
 

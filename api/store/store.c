@@ -184,6 +184,7 @@ static struct store_request *enqueue(struct store *store, enum store_method meth
 void store_range(struct store *store, const struct store_range *range, struct store_call *call)
 {
     struct store_request *request = enqueue(store, STORE_RANGE, call);
+    request->bytes_max = range->bytes_max;
     request->serializable = range->serializable;
     store_encode_range(&request->message, range);
     store_call_deinit(call);

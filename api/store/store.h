@@ -74,6 +74,7 @@ struct store_range {
     struct slice end; /* exclusive; empty: `key` alone */
     int64_t limit;    /* 0: none. The result is held in memory, so read large ranges in pages */
     int64_t revision; /* 0: the newest */
+    size_t bytes_max; /* a hint, 0: none. The result may end with `more` once it is this large */
     bool count_only;
     bool keys_only;
     bool serializable; /* skip the quorum; the answer may be stale */

@@ -2,7 +2,7 @@
  *
  * What        Decides the ids that a member opens with. A log that holds entries knows them, and the --initial-cluster flags do not count any
  *             more. Without one, the flags name the founders of a new cluster, or the members of one that runs, which is then asked.
- * Callers     tools/pintle/main.c.
+ * Callers     tools/pintle/run.c.
  * Thread      main; asks other members and waits for them, bounded by etcd's own timeouts.
  * Source      etcd-server.md 2.2, 2.3, 2.4, 2.7.
  */

@@ -1,7 +1,7 @@
 /* config.h - what the server was told: etcd's flags, checked.
  *
  * What        From argv and environment to one struct, with etcd's rules, texts and exit codes.
- * Callers     tools/pintle/main.c.   Thread  main.
+ * Callers     tools/pintle/run.c.   Thread  main.
  * Source      etcd-server.md 1 and 10.
  */
 #ifndef TOOLS_PINTLE_CONFIG_H

@@ -1,7 +1,7 @@
 /* datadir.h - the member's directory on disk.
  *
  * What        Layout, permissions and the lock that keeps a second process out.
- * Callers     tools/pintle/main.c.   Thread  main.
+ * Callers     tools/pintle/run.c.   Thread  main.
  * Source      etcd-server.md 2.1; ours: the .seg files of member/wal are the log, member/snap/store.mdb the store.
  */
 #ifndef TOOLS_PINTLE_DATADIR_H

@@ -68,6 +68,9 @@ static void let_clients_in(struct server *s)
     s->serving = true;
     etcd_server_check_data(s->etcd);
     server_serve_clients(s);
+    if (s->guest != NULL) {
+        s->guest->start(s->guest->arg, etcd_server_port(s->etcd, s->loops[0]));
+    }
     sd_notify_ready(s->config.log);
 }
 

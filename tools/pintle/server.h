@@ -2,7 +2,7 @@
  *
  * What        Loops, member, services and transport of one server, shared by the files that bring it up (serve.c) and take it down
  *             (stop.c).
- * Callers     tools/pintle/main.c.
+ * Callers     tools/pintle/run.c.
  * Thread      main, which runs the first I/O loop. Callbacks of other threads post to that loop.
  */
 #ifndef TOOLS_PINTLE_SERVER_H
@@ -17,6 +17,7 @@
 #include "tools/pintle/config.h"
 #include "tools/pintle/datadir.h"
 #include "tools/pintle/operations.h"
+#include "tools/pintle/run.h"
 #include "tools/pintle/tls.h"
 
 struct server {
@@ -38,6 +39,8 @@ struct server {
     struct http_server *metrics_http; /* NULL: no listener for metrics alone */
     struct server_tls tls;
     struct member *member;
+    const struct server_guest *guest; /* NULL: none */
+    uint64_t grace_ms;                /* for the calls that are under way at the end */
     uv_signal_t signals[2];
     struct loop_timer removal; /* between being removed and going down */
     int signal;  /* that ended us; 0: none yet */

@@ -21,6 +21,15 @@ static void on_drained(void *arg)
     }
 }
 
+static void let_clients_go(void *arg)
+{
+    struct server *s = arg;
+    if (s->http != NULL) {
+        http_server_shutdown(s->http, s->grace_ms, NULL, NULL); /* the loops' end cuts what is left */
+    }
+    grpc_server_shutdown(s->grpc, s->grace_ms, on_drained, s);
+}
+
 /* First loop. */
 static void close_down(struct server *s, uint64_t grace_ms)
 {
@@ -31,13 +40,13 @@ static void close_down(struct server *s, uint64_t grace_ms)
     for (size_t i = 0; i < ARRAY_LEN(s->signals); i++) {
         uv_close((uv_handle_t *)&s->signals[i], NULL);
     }
-    if (s->serving) {
-        if (s->http != NULL) {
-            http_server_shutdown(s->http, grace_ms, NULL, NULL); /* the loops' end cuts what is left */
-        }
-        grpc_server_shutdown(s->grpc, grace_ms, on_drained, s);
-    } else {
+    s->grace_ms = grace_ms;
+    if (!s->serving) {
         on_drained(s); /* nobody has been let in yet */
+    } else if (s->guest != NULL) {
+        s->guest->stop(s->guest->arg, let_clients_go, s);
+    } else {
+        let_clients_go(s);
     }
 }
 

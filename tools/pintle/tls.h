@@ -1,7 +1,7 @@
 /* tls.h - from flags to certificates: what listeners and links use.
  *
  * What        One struct tls for each kind of listener that needs one, and the options of requests to other members.
- * Callers     tools/pintle/main.c, listen.c; config.c for what can be checked without files.
+ * Callers     tools/pintle/run.c, listen.c; config.c for what can be checked without files.
  * Thread      main.
  * Source      etcd-server.md 7.1, 7.2, 1.7.
  */

@@ -1,0 +1,32 @@
+/* run.h - the whole store server as one function.
+ *
+ * What        Reads etcd's flags, serves until a signal or the member's removal, and cleans up.
+ *             A guest can run beside the etcd services, with direct access to the member.
+ * Callers     tools/pintle/main.c, tools/kube, tests.
+ * Thread      main, which runs the first I/O loop. The guest's functions run on that loop.
+ */
+#ifndef TOOLS_PINTLE_RUN_H
+#define TOOLS_PINTLE_RUN_H
+
+#include "api/store/port.h"
+
+struct server_guest {
+    /* The member has reached a quorum. */
+    void (*start)(void *arg, struct store_port *port);
+    /* Only after `start`. The member goes on serving until the guest calls `stopped`. */
+    void (*stop)(void *arg, void (*stopped)(void *host), void *host);
+    /* Only after `stop`. The loop has ended and is about to be destroyed. */
+    void (*destroy)(void *arg);
+    void *arg;
+};
+
+struct server_end {
+    int status; /* for the process */
+    int signal; /* that stopped the server; 0: none */
+};
+
+/* `guest` may be NULL. A start that fails after the flags were accepted ends the process. */
+struct server_end server_main(int argc, char **argv, char **environment,
+                              const struct server_guest *guest);
+
+#endif
