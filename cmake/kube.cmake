@@ -27,7 +27,9 @@ pintle_library(kube_request   DIR api/kube/request   DEPS pintle_kube_object pin
 
 pintle_library(kube_auth      DIR api/kube/auth      DEPS pintle_kube_request pintle_fetch PkgConfig::CRYPTO)
 
-pintle_library(kube_admit     DIR api/kube/admit     DEPS pintle_kube_request pintle_kube_auth pintle_kube_patch)
+pintle_library(kube_webhook   DIR api/kube/webhook   DEPS pintle_kube_request pintle_fetch)
+
+pintle_library(kube_admit     DIR api/kube/admit     DEPS pintle_kube_request pintle_kube_auth pintle_kube_patch pintle_kube_webhook)
 
 pintle_library(kube_read      DIR api/kube/read      DEPS pintle_kube_request)
 

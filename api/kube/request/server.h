@@ -20,7 +20,7 @@
 #define KUBE_VERSION "v1.36.3" /* the upstream release whose API is served */
 #define KUBE_VERSION_PREVIOUS_MINOR "35"
 #define KUBE_BUILD_VERSION KUBE_VERSION "+pintle." PINTLE_VERSION
-#define KUBE_UID_BYTES 37u     /* with the NUL */
+#define KUBE_UID_BYTES 37u /* with the NUL */
 
 struct kube_settings {
     const char *advertise_address;
@@ -42,6 +42,7 @@ struct kube_server {
 
     struct kube_registry *registry;
     struct kube_storage *storage;
+    struct kube_webhooks *webhooks;
     struct kube_authn *authn;
     struct kube_authz *authz;
     struct kube_admit *admit;

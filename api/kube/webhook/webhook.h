@@ -22,6 +22,8 @@ struct kube_webhooks_config {
 struct kube_webhooks *kube_webhooks_create(struct kube_server *server,
                                            const struct kube_webhooks_config *config);
 void kube_webhooks_destroy(struct kube_webhooks **webhooks);
+/* The resolver of service.h, shared with the aggregator. */
+struct kube_services *kube_webhooks_services(struct kube_webhooks *webhooks);
 
 /* POST the JSON text `review` and suspend until the answer has come. `client_config` is only read
  * before the first suspension. Returns NULL and the parsed answer, or the failure in upstream's

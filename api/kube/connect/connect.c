@@ -1,0 +1,114 @@
+/* connect.c - the component, and what all its subresources do first. */
+#include <stdlib.h>
+
+#include "api/http/route.h"
+#include "api/kube/admit/admit.h"
+#include "api/kube/connect/internal.h"
+#include "api/kube/schema/resource.h"
+#include "base/assert.h"
+#include "base/mem.h"
+
+#define KUBELET_PORT_DEFAULT 10250u
+#define BUNDLE_ARENA_BYTES 4096u
+
+static const char *const default_address_types[] = {"Hostname",    "InternalDNS", "InternalIP",
+                                                    "ExternalDNS", "ExternalIP",  NULL};
+
+static const struct handler {
+    struct http_route route; /* its path is the subresource */
+    struct kube_status *(*handle)(struct kube_request *r);
+} handlers[] = {
+    {{"attach", "GET, POST"}, connect_exec},
+    {{"exec", "GET, POST"}, connect_exec},
+    {{"log", "GET"}, connect_log},
+    {{"portforward", "GET, POST"}, connect_port_forward},
+    {{"proxy", "GET, POST, PUT, PATCH, DELETE, HEAD, OPTIONS"}, connect_proxy},
+};
+
+static enum err load_bundle(struct kube_connect *connect, const char *file, struct err_ctx *ec)
+{
+    struct arena *a = kube_arena_create(BUNDLE_ARENA_BYTES);
+    struct slice pem;
+    struct fetch_client *client = NULL;
+    enum err e = str_read_file(a, file, &pem, ec);
+    if (e == OK && pem.len == 0) {
+        e = err_set(ec, ERR_INVALID, "%s is empty", file);
+    }
+    if (e == OK) {
+        connect->kubelet_bundle = xstrdup(str_base64(a, pem, BASE64_PADDED));
+        struct slice bundle = slice_str(connect->kubelet_bundle);
+        e = err_wrap(ec, kube_clients_trusting(&connect->kubelets, bundle, &client, ec), "%s",
+                     file);
+    }
+    arena_destroy(&a);
+    return e;
+}
+
+enum err kube_connect_create(struct kube_server *server, const struct kube_connect_config *config,
+                             struct kube_connect **out, struct err_ctx *ec)
+{
+    struct kube_connect *connect = xalloc(sizeof(*connect));
+    *connect = (struct kube_connect){
+        .config = *config,
+        .kubelets = {.loop = server->loop,
+                     .cert_file = config->cert_file,
+                     .key_file = config->key_file},
+        .others = {.loop = server->loop},
+    };
+    if (config->address_types == NULL || config->address_types[0] == NULL) {
+        connect->config.address_types = default_address_types;
+    }
+    if (config->port == 0) {
+        connect->config.port = KUBELET_PORT_DEFAULT;
+    }
+    enum err e = kube_clients_load(&connect->kubelets, ec);
+    if (e == OK && config->ca_file != NULL && config->ca_file[0] != '\0') {
+        e = load_bundle(connect, config->ca_file, ec);
+    }
+    if (e != OK) {
+        kube_connect_destroy(&connect);
+        return err_wrap(ec, e, "kubelet client");
+    }
+    *out = connect;
+    return OK;
+}
+
+void kube_connect_destroy(struct kube_connect **connect)
+{
+    if (*connect != NULL) {
+        kube_clients_deinit(&(*connect)->kubelets);
+        kube_clients_deinit(&(*connect)->others);
+        free((*connect)->kubelet_bundle);
+        free(*connect);
+        *connect = NULL;
+    }
+}
+
+struct kube_status *kube_connect_handle(struct kube_request *r)
+{
+    if (r->rest[0] != '\0' && !str_eq(r->rest, "/") && !str_eq(r->subresource->name, "proxy")) {
+        return kube_no_such_path(r->arena);
+    }
+    const struct handler *handler = HTTP_ROUTE_FIND(handlers, r->subresource->name);
+    if (handler != NULL && http_route_allows(&handler->route, r->method)) {
+        return handler->handle(r);
+    }
+    struct kube_status *refusal =
+        kube_fail(r->arena, 405, "MethodNotAllowed",
+                  "the server does not allow this method on the requested resource");
+    refusal->empty_details = true;
+    return refusal;
+}
+
+struct kube_status *connect_admit(struct kube_request *r, struct val *options)
+{
+    if (kube_param(r, "dryRun") != NULL) {
+        return kube_bad_request(r->arena, "dryRun is not supported");
+    }
+    val_set_str(r->arena, options, "kind", r->subresource->kind);
+    val_set_str(r->arena, options, "apiVersion", r->subresource->api_version);
+    struct kube_admission admission = {
+        .request = r, .operation = ADMIT_CONNECT, .name = r->name, .object = options};
+    struct kube_status *refusal = kube_admit_mutate(&admission);
+    return refusal != NULL ? refusal : kube_admit_validate(&admission);
+}

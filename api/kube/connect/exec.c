@@ -1,0 +1,179 @@
+/* exec.c - pods/exec, attach and portforward.
+ *
+ * Container runtimes speak SPDY and the older WebSocket protocols, which are passed through. The
+ * two protocols of kubectl since 1.31 are translated to SPDY, so they work with every kubelet.
+ */
+#include <inttypes.h>
+
+#include "api/http/query.h"
+#include "api/kube/auth/authz.h"
+#include "api/kube/connect/forward.h"
+#include "api/kube/connect/internal.h"
+#include "api/kube/connect/relay.h"
+#include "api/kube/schema/resource.h"
+#include "base/assert.h"
+
+#define PORT_FORWARD_PROTOCOL "portforward.k8s.io"
+#define TUNNEL_PROTOCOL "SPDY/3.1+" PORT_FORWARD_PROTOCOL /* SPDY in binary messages */
+
+static const struct {
+    const char *option;
+    const char *for_kubelet;
+} switches[] = {{"stdin", "input"}, {"stdout", "output"}, {"stderr", "error"}, {"tty", "tty"}};
+
+/* A WebSocket begins with GET, but the right to read must not be enough to run commands. */
+static struct kube_status *admit(struct kube_request *r, struct val *options)
+{
+    struct kube_access access = {.user = &r->user, .target = r->target};
+    access.target.verb = "create";
+    if (!str_eq(r->target.verb, "create")) {
+        struct kube_decision decision = kube_authz_decide(r, &access);
+        if (!decision.allowed) {
+            return kube_forbidden(r->arena, "", "pods", r->name, "%s", decision.reason);
+        }
+    }
+    return connect_admit(r, options);
+}
+
+static struct kube_status *locate(struct kube_request *r, const char *endpoint,
+                                  const char *container, const char *query, const char **url)
+{
+    struct kube_status *failure = connect_pod_url(r, endpoint, container, query, url);
+    if (failure != NULL) {
+        return failure;
+    }
+    if (*url == NULL) {
+        return kube_bad_request(r->arena, "pod %s does not have a host assigned", r->name);
+    }
+    return r->upgrade ? NULL : kube_bad_request(r->arena, "Upgrade request required");
+}
+
+static bool offers(struct kube_request *r, const char *protocol)
+{
+    return kube_socket_asked(r) && val_contains(kube_socket_protocols(r), protocol);
+}
+
+static struct kube_status *pass_through(struct kube_request *r, const char *url)
+{
+    const struct kube_forward to = {
+        .client = connect_kubelet_client(r->server->connect, false),
+        .call.url = url,
+    };
+    return kube_forward(r, &to);
+}
+
+/* --- exec and attach --- */
+
+static struct val *exec_options(struct kube_request *r)
+{
+    struct arena *a = r->arena;
+    struct val *options = val_new_map(a);
+    for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
+        if (kube_param_bool(r, switches[i].option)) {
+            val_set_bool(a, options, switches[i].option, true);
+        }
+    }
+    if (val_str(r->query, "container")[0] != '\0') {
+        val_set_str(a, options, "container", val_str(r->query, "container"));
+    }
+    VAL_EACH (param, r->query) {
+        if (str_eq(param->key, "command") && str_eq(r->subresource->name, "exec")) {
+            val_push(val_ensure(a, options, "command", VAL_LIST), val_new_str(a, param->string));
+        }
+    }
+    return options;
+}
+
+static const char *exec_query(struct arena *a, const struct val *options)
+{
+    struct bytes query = {0};
+    VAL_EACH (word, val_at(options, "command")) {
+        http_query_add(&query, "command", word->string);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
+        if (val_bool(options, switches[i].option)) {
+            http_query_add(&query, switches[i].for_kubelet, "1");
+        }
+    }
+    return str_take_bytes(a, &query);
+}
+
+struct kube_status *connect_exec(struct kube_request *r)
+{
+    struct val *options = exec_options(r);
+    const char *url = NULL;
+    struct kube_status *failure = admit(r, options);
+    if (failure == NULL) {
+        failure = locate(r, r->subresource->name, val_str(options, "container"),
+                         exec_query(r->arena, options), &url);
+    }
+    if (failure != NULL) {
+        return failure;
+    }
+    return offers(r, CHANNELS_PROTOCOL) ? connect_channels(r, url, options) : pass_through(r, url);
+}
+
+/* --- portforward --- */
+
+static struct kube_status *read_ports(struct kube_request *r, struct val *options)
+{
+    struct arena *a = r->arena;
+    VAL_EACH (param, r->query) {
+        const char **parts = str_split(a, str_eq(param->key, "ports") ? param->string : "", ',');
+        for (; *parts != NULL; parts++) {
+            int64_t port = 0;
+            if (!str_to_int(*parts, &port) || port < 0 || port > UINT16_MAX) {
+                return kube_bad_request(a, "cannot convert to []int32: invalid port %s",
+                                        str_quote(a, *parts));
+            }
+            val_push(val_ensure(a, options, "ports", VAL_LIST), val_new_int(a, port));
+        }
+    }
+    return NULL;
+}
+
+static const char *ports_query(struct arena *a, const struct val *options)
+{
+    struct bytes query = {0};
+    VAL_EACH (port, val_at(options, "ports")) {
+        bytes_printf(&query, "%s%" PRId64, query.len == 0 ? "port=" : "%2C", port->integer);
+    }
+    return str_take_bytes(a, &query);
+}
+
+static struct kube_status *begin_tunnel(struct relay *relay, int status, struct slice fields)
+{
+    (void)fields;
+    return status == 101 ? relay_begin_socket(relay, TUNNEL_PROTOCOL) : NULL;
+}
+
+static struct kube_status *tunnel(struct kube_request *r, const char *url)
+{
+    static const struct relay_mode mode = {.begin = begin_tunnel, .failure = relay_upgrade_failure};
+    struct relay *relay = kube_alloc(r->arena, sizeof(*relay));
+    *relay = (struct relay){.mode = &mode, .request = r};
+    const struct fetch_request call = {
+        .method = "POST",
+        .url = url,
+        .headers = SPDY_UPGRADE_LINES "X-Stream-Protocol-Version: " PORT_FORWARD_PROTOCOL "\r\n",
+        .repeatable = true,
+    };
+    return relay_start(relay, connect_kubelet_client(r->server->connect, false), call);
+}
+
+struct kube_status *connect_port_forward(struct kube_request *r)
+{
+    struct val *options = val_new_map(r->arena);
+    const char *url = NULL;
+    struct kube_status *failure = read_ports(r, options);
+    if (failure == NULL) {
+        failure = admit(r, options);
+    }
+    if (failure == NULL) {
+        failure = locate(r, "portForward", NULL, ports_query(r->arena, options), &url);
+    }
+    if (failure != NULL) {
+        return failure;
+    }
+    return offers(r, TUNNEL_PROTOCOL) ? tunnel(r, url) : pass_through(r, url);
+}

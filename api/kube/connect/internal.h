@@ -1,0 +1,53 @@
+/* internal.h - what the handlers of api/kube/connect share.
+ *
+ * What        connect.c: dispatch, options, admission; kubelet.c: a pod's kubelet; log.c; exec.c
+ *             and channels.c: exec, attach and portforward; proxy.c.
+ * Callers     api/kube/connect and its tests.
+ * Thread      the server's loop. Functions that take a request may suspend.
+ */
+#ifndef API_KUBE_CONNECT_INTERNAL_H
+#define API_KUBE_CONNECT_INTERNAL_H
+
+#include "api/kube/connect/connect.h"
+#include "api/kube/object/ip.h"
+#include "api/kube/webhook/clients.h"
+
+#define SPDY_UPGRADE_LINES "Connection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
+#define CHANNELS_PROTOCOL "v5.channel.k8s.io"
+
+struct kube_connect {
+    struct kube_connect_config config; /* with the defaults */
+    char *kubelet_bundle;              /* owned; base64; NULL: kubelets are not verified */
+    struct kube_clients kubelets;
+    struct kube_clients others; /* pods and services get no client certificate */
+};
+
+struct kubelet_address {
+    const char *host;
+    int64_t port;
+};
+
+/* Give `options` their kind and run admission. */
+struct kube_status *connect_admit(struct kube_request *r, struct val *options);
+
+struct kube_status *connect_find_kubelet(struct kube_request *r, const char *node_name,
+                                         struct kubelet_address *out);
+/* The URL of `endpoint` for the request's pod, or NULL when it has no node. `container` is NULL
+ * for an endpoint that takes none, and "" for the only one. */
+struct kube_status *connect_pod_url(struct kube_request *r, const char *endpoint,
+                                    const char *container, const char *query, const char **out);
+/* Borrowed until the next suspension. */
+struct fetch_client *connect_kubelet_client(struct kube_connect *connect, bool skip_verify);
+
+struct kube_status *connect_log(struct kube_request *r);
+struct kube_status *connect_exec(struct kube_request *r); /* and attach */
+struct kube_status *connect_port_forward(struct kube_request *r);
+struct kube_status *connect_proxy(struct kube_request *r);
+/* Serve CHANNELS_PROTOCOL from the kubelet's SPDY endpoint at `url`. */
+struct kube_status *connect_channels(struct kube_request *r, const char *url,
+                                     const struct val *options);
+
+/* Whether the proxy may connect to this address: it has to be a global unicast address. */
+bool connect_ip_allowed(const struct ip *ip);
+
+#endif

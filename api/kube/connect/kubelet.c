@@ -1,0 +1,117 @@
+/* kubelet.c - from a pod to its container, its node and that node's kubelet. */
+#include "api/fetch/url.h"
+#include "api/kube/connect/internal.h"
+#include "api/kube/schema/resource.h"
+#include "api/kube/storage/storage.h"
+#include "api/kube/webhook/service.h"
+#include "base/assert.h"
+
+static const char *const container_lists[] = {"spec.initContainers", "spec.containers",
+                                              "spec.ephemeralContainers"};
+
+static struct kube_status *no_address(struct arena *a, const struct val *addresses)
+{
+    struct bytes known = {0};
+    VAL_EACH (address, addresses) {
+        bytes_printf(&known, "%s{%s %s}", known.len > 0 ? " " : "", val_str(address, "type"),
+                     val_str(address, "address"));
+    }
+    return kube_fail(a, 500, "", "no preferred addresses found; known addresses: [%s]",
+                     str_take_bytes(a, &known));
+}
+
+struct kube_status *connect_find_kubelet(struct kube_request *r, const char *node_name,
+                                         struct kubelet_address *out)
+{
+    const struct kube_connect_config *config = &r->server->connect->config;
+    struct val *node = NULL;
+    struct kube_status *failure =
+        storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(nodes), "", node_name, &node);
+    if (failure != NULL) {
+        return failure;
+    }
+    const struct val *addresses = val_at(node, "status.addresses");
+    const struct val *address = NULL;
+    for (size_t i = 0; address == NULL && config->address_types[i] != NULL; i++) {
+        address = val_find(addresses, "type", config->address_types[i]);
+    }
+    if (address == NULL) {
+        return no_address(r->arena, addresses);
+    }
+    int64_t port = val_int(node, "status.daemonEndpoints.kubeletEndpoint.Port");
+    *out = (struct kubelet_address){val_str(address, "address"), port > 0 ? port : config->port};
+    /* A node writes its own address, which must not bring a path into the URL. */
+    const char *authority = kube_host_port(r->arena, out->host, out->port);
+    if (!fetch_address_parse(slice_str(authority), 0, &(struct fetch_address){0})) {
+        return kube_fail(r->arena, 500, "", "node %s has the invalid address %s", node_name,
+                         str_quote(r->arena, authority));
+    }
+    return NULL;
+}
+
+static struct kube_status *choose_container(struct kube_request *r, const struct val *pod,
+                                            const char **name)
+{
+    if ((*name)[0] == '\0' && val_count(pod, "spec.containers") == 1) {
+        *name = val_str(val_first(val_at(pod, "spec.containers")), "name");
+    }
+    for (size_t i = 0; i < ARRAY_LEN(container_lists); i++) {
+        if (val_find(val_at(pod, container_lists[i]), "name", *name) != NULL) {
+            return NULL;
+        }
+    }
+    if ((*name)[0] != '\0') {
+        return kube_bad_request(r->arena, "container %s is not valid for pod %s", *name, r->name);
+    }
+    struct bytes names = {0};
+    for (size_t i = 0; i < ARRAY_LEN(container_lists); i++) {
+        VAL_EACH (container, val_at(pod, container_lists[i])) {
+            bytes_printf(&names, "%s%s", names.len > 0 ? " " : "", val_str(container, "name"));
+        }
+    }
+    return kube_bad_request(r->arena,
+                            "a container name must be specified for pod %s, choose one of: [%s]",
+                            r->name, str_take_bytes(r->arena, &names));
+}
+
+struct kube_status *connect_pod_url(struct kube_request *r, const char *endpoint,
+                                    const char *container, const char *query, const char **out)
+{
+    struct val *pod = NULL;
+    struct kube_status *failure =
+        storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(pods), r->namespace, r->name, &pod);
+    if (failure == NULL && container != NULL) {
+        failure = choose_container(r, pod, &container);
+    }
+    *out = NULL;
+    if (failure != NULL || !val_has(pod, "spec.nodeName")) {
+        return failure;
+    }
+    struct kubelet_address kubelet = {0};
+    failure = connect_find_kubelet(r, val_str(pod, "spec.nodeName"), &kubelet);
+    if (failure != NULL) {
+        return failure;
+    }
+    struct bytes url = {0};
+    bytes_printf(&url, "https://%s/%s/%s/%s", kube_host_port(r->arena, kubelet.host, kubelet.port),
+                 endpoint, r->namespace, r->name);
+    if (container != NULL) {
+        bytes_printf(&url, "/%s", container);
+    }
+    if (query[0] != '\0') {
+        bytes_printf(&url, "?%s", query);
+    }
+    *out = str_take_bytes(r->arena, &url);
+    return NULL;
+}
+
+struct fetch_client *connect_kubelet_client(struct kube_connect *connect, bool skip_verify)
+{
+    if (skip_verify || connect->kubelet_bundle == NULL) {
+        return kube_clients_unverified(&connect->kubelets);
+    }
+    struct fetch_client *client = NULL;
+    struct slice bundle = slice_str(connect->kubelet_bundle); /* it was tried at the start */
+    ASSERT(kube_clients_trusting(&connect->kubelets, bundle, &client, NULL) == OK);
+    return client;
+}

@@ -1,0 +1,156 @@
+/* relay.c - the callbacks of both sides, and the one place where a relay ends. */
+#include "api/kube/connect/relay.h"
+
+#include "api/kube/request/reply.h"
+
+/* `failure` is the reply, or breaks off a reply that has begun. */
+static void end(struct relay *relay, const struct kube_status *failure)
+{
+    struct kube_request *r = relay->request;
+    fetch_cancel(&relay->call);
+    if (relay->begun && relay->mode->finish != NULL) {
+        relay->mode->finish(relay);
+    }
+    if (!relay->begun) {
+        kube_reply_status(r, failure);
+    } else if (relay->socket != NULL) {
+        kube_socket_close(&relay->socket);
+    } else if (failure == NULL || r->code == 101) {
+        http_stream_end(r->exchange); /* the last bytes of a tunnel count even after a reset */
+    } else {
+        http_exchange_kill(r->exchange);
+    }
+    kube_request_release(&r);
+}
+
+static struct kube_status *canceled(const struct relay *relay)
+{
+    return kube_fail(relay->request->arena, 503, "ServiceUnavailable", "the request was canceled");
+}
+
+static void on_cancel(void *arg)
+{
+    end(arg, canceled(arg));
+}
+
+static void pace(void *arg)
+{
+    struct relay *relay = arg;
+    struct http_exchange *exchange = relay->request->exchange;
+    fetch_pause(relay->call, http_stream_queued(exchange) > RELAY_QUEUE_BYTES);
+    http_body_pause(exchange, relay->hold_client || fetch_unsent(relay->call) > RELAY_QUEUE_BYTES);
+}
+
+static void on_client_message(void *arg, struct slice piece, bool first)
+{
+    struct relay *relay = arg;
+    if (relay->mode->from_client != NULL) {
+        relay->mode->from_client(relay, piece, first);
+    } else {
+        fetch_send(relay->call, piece);
+    }
+    pace(relay);
+}
+
+static void on_client_bytes(void *arg, struct slice piece)
+{
+    on_client_message(arg, piece, false);
+}
+
+static void on_server_bytes(void *arg, struct slice piece)
+{
+    struct relay *relay = arg;
+    if (relay->mode->from_server == NULL) {
+        relay_send(relay, piece);
+    } else if (!relay->mode->from_server(relay, piece)) {
+        end(relay, NULL);
+        return;
+    }
+    pace(relay);
+}
+
+static void on_server_done(void *arg, const struct fetch_result *result)
+{
+    struct relay *relay = arg;
+    relay->call = NULL;
+    end(relay, relay->begun && result->err == OK ? NULL : relay->mode->failure(relay, result));
+}
+
+static void on_server_head(void *arg, int status, struct slice fields)
+{
+    static const struct fetch_callbacks gather = {.done = on_server_done};
+    struct relay *relay = arg;
+    struct kube_status *failure = relay->mode->begin(relay, status, fields);
+    if (failure != NULL) {
+        end(relay, failure);
+    } else if (!relay->begun) {
+        fetch_follow(relay->call, &gather, relay);
+    }
+}
+
+struct kube_status *relay_start(struct relay *relay, struct fetch_client *client,
+                                struct fetch_request call)
+{
+    static const struct fetch_callbacks callbacks = {
+        .head = on_server_head, .data = on_server_bytes, .sent = pace, .done = on_server_done};
+    struct http_exchange *exchange = relay->request->exchange;
+    if (http_exchange_gone(exchange)) {
+        return canceled(relay);
+    }
+    kube_request_hold(relay->request);
+    http_exchange_on_gone(exchange, on_cancel, relay);
+    http_exchange_on_drain(exchange, relay->finite ? NULL : on_cancel, relay);
+    http_stream_on_written(exchange, pace, relay);
+    http_exchange_holds(exchange, arena_used(relay->request->arena) + call.body.len);
+    call.body_bytes_max = RELAY_REFUSAL_BYTES;
+    relay->call = fetch_start(client, &call, &callbacks, relay);
+    return NULL;
+}
+
+void relay_begin_stream(struct relay *relay, int status, const char *content_type,
+                        const char *lines)
+{
+    struct kube_request *r = relay->request;
+    relay->begun = true;
+    http_stream_begin(r->exchange, status, content_type,
+                      str_printf(r->arena, "%s%s", kube_reply_head(r, status, NULL), lines));
+}
+
+void relay_begin_tunnel(struct relay *relay, const char *lines)
+{
+    relay->begun = true;
+    relay->request->code = 101;
+    http_upgrade(relay->request->exchange, lines, on_client_bytes, relay);
+    http_upgrade_allow_silence(relay->request->exchange);
+}
+
+struct kube_status *relay_begin_socket(struct relay *relay, const char *protocol)
+{
+    static const struct kube_socket_callbacks callbacks = {on_client_message, on_cancel};
+    struct kube_status *failure =
+        kube_socket_accept(relay->request, protocol, &callbacks, relay, &relay->socket);
+    relay->begun = failure == NULL;
+    return failure;
+}
+
+void relay_send(struct relay *relay, struct slice piece)
+{
+    if (relay->socket != NULL) {
+        kube_socket_send(relay->socket, piece, true);
+    } else {
+        http_stream_send(relay->request->exchange, piece);
+    }
+}
+
+struct kube_status *relay_upgrade_failure(struct relay *relay, const struct fetch_result *result)
+{
+    struct arena *a = relay->request->arena;
+    if (result->err != OK) {
+        return kube_fail(a, 500, "", "error dialing backend: %s", result->error);
+    }
+    if (result->status < 400) {
+        return kube_fail(a, 500, "", "invalid upgrade response: status code %d", result->status);
+    }
+    return kube_internal_error(a, "unable to upgrade connection: %s",
+                               str_trim(a, str_of_slice(a, result->body)));
+}

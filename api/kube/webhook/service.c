@@ -1,0 +1,150 @@
+/* service.c - cluster IPs and endpoints from two views, which a plain cluster never opens. */
+#include "api/kube/webhook/service.h"
+
+#include <inttypes.h>
+
+#include "api/kube/schema/resource.h"
+#include "api/kube/storage/view.h"
+
+static const char *const service_paths[] = {"spec.type", "spec.clusterIP", "spec.externalName",
+                                            "spec.ports", NULL};
+
+/* A slice keeps its service's name, its ports and its ready addresses. */
+static struct val *project_slice(void *arg, struct arena *a, struct val *slice)
+{
+    (void)arg;
+    const char *owner = val_get_str(val_at(slice, "metadata.labels"), "kubernetes.io/service-name");
+    if (owner == NULL) {
+        return NULL;
+    }
+    struct val *kept = val_new_map(a);
+    val_carry(a, kept, slice, "metadata.name");
+    val_carry(a, kept, slice, "metadata.namespace");
+    val_carry(a, kept, slice, "metadata.resourceVersion");
+    val_carry(a, kept, slice, "ports");
+    val_set_str(a, kept, "service", owner);
+    struct val *ready = val_ensure(a, kept, "ready", VAL_LIST);
+    VAL_EACH (endpoint, val_at(slice, "endpoints")) {
+        const struct val *address = val_first(val_at(endpoint, "addresses"));
+        if (address != NULL && val_bool_or(endpoint, "conditions.ready", true)) {
+            val_push(ready, val_clone(a, address));
+        }
+    }
+    return kept;
+}
+
+static bool await_view(struct kube_services *services, struct task *task, struct kube_view **view,
+                       struct view_config config)
+{
+    if (*view == NULL) {
+        *view = view_open(services->server->storage, &config);
+    }
+    return view_await(*view, task);
+}
+
+static int64_t port_of(const struct val *reference)
+{
+    return val_int_or(reference, "port", KUBE_SERVICE_PORT_DEFAULT);
+}
+
+static bool find_service(struct kube_services *services, struct task *task, struct arena *a,
+                         const struct val *reference, struct kube_service_state *out)
+{
+    const struct view_config config = {.resource = KUBE_RESOURCE(services), .paths = service_paths};
+    *out = (struct kube_service_state){.ready = val_new_list(a)};
+    if (!await_view(services, task, &services->services, config)) {
+        return false;
+    }
+    out->service = val_copy(a, view_get(services->services, val_str(reference, "namespace"),
+                                        val_str(reference, "name")));
+    VAL_EACH (port, val_at(out->service, "spec.ports")) {
+        if (val_int(port, "port") == port_of(reference) && val_str_is(port, "protocol", "TCP")) {
+            out->port = port;
+        }
+    }
+    return true;
+}
+
+static void add_endpoints(struct arena *a, const struct val *slice, struct kube_service_state *out)
+{
+    out->has_slices = true;
+    VAL_EACH (port, val_at(slice, "ports")) {
+        if (val_has(port, "port") && str_eq(val_str(port, "name"), val_str(out->port, "name"))) {
+            VAL_EACH (ip, val_at(slice, "ready")) {
+                const char *address = kube_host_port(a, ip->string, val_int(port, "port"));
+                val_push(out->ready, val_new_str(a, address));
+            }
+        }
+    }
+}
+
+void kube_services_deinit(struct kube_services *services)
+{
+    view_close(&services->services);
+    view_close(&services->slices);
+}
+
+bool kube_service_inspect(struct kube_services *services, struct task *task, struct arena *a,
+                          const struct val *reference, struct kube_service_state *out)
+{
+    const struct view_config config = {.resource = KUBE_RESOURCE(endpointslices),
+                                       .project = project_slice};
+    if (!find_service(services, task, a, reference, out) ||
+        !await_view(services, task, &services->slices, config)) {
+        return false;
+    }
+    VIEW_EACH (slice, services->slices, val_str(reference, "namespace")) {
+        if (out->port != NULL && val_str_is(slice, "service", val_str(reference, "name"))) {
+            add_endpoints(a, slice, out);
+        }
+    }
+    return true;
+}
+
+const char *kube_service_resolve(struct kube_services *services, struct task *task, struct arena *a,
+                                 const struct val *reference, const char **address)
+{
+    const char *name = str_quote(a, val_str(reference, "name"));
+    struct kube_service_state state;
+    bool known = services->route_to_endpoints
+                     ? kube_service_inspect(services, task, a, reference, &state)
+                     : find_service(services, task, a, reference, &state);
+    if (!known) {
+        return "services are not loaded yet";
+    }
+    if (state.service == NULL) {
+        return str_printf(a, "service %s not found", name);
+    }
+    const struct val *spec = val_at(state.service, "spec");
+    if (val_str_is(spec, "type", "ExternalName")) {
+        *address = kube_host_port(a, val_str(spec, "externalName"), port_of(reference));
+        return NULL;
+    }
+    if (!services->route_to_endpoints && val_str_is(spec, "clusterIP", "None")) {
+        return "cannot route to service with ClusterIP \"None\"";
+    }
+    if (state.port == NULL) {
+        return str_printf(a, "no service port %" PRId64 " found for service %s", port_of(reference),
+                          name);
+    }
+    if (!services->route_to_endpoints) {
+        *address = kube_host_port(a, val_str(spec, "clusterIP"), port_of(reference));
+        return NULL;
+    }
+    if (state.ready->len == 0) {
+        return str_printf(a, "no endpoints available for service %s", name);
+    }
+    *address = val_index(state.ready, kube_random(services->server) % state.ready->len)->string;
+    return NULL;
+}
+
+const char *kube_service_origin(struct arena *a, const struct val *reference)
+{
+    return str_printf(a, "https://%s.%s.svc:%" PRId64, val_str(reference, "name"),
+                      val_str(reference, "namespace"), port_of(reference));
+}
+
+const char *kube_host_port(struct arena *a, const char *host, int64_t port)
+{
+    return str_printf(a, strchr(host, ':') != NULL ? "[%s]:%" PRId64 : "%s:%" PRId64, host, port);
+}

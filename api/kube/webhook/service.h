@@ -1,0 +1,42 @@
+/* service.h - where a Service that extends the API is reached.
+ *
+ * What        Resolves a ServiceReference (namespace, name, port) without DNS.
+ * Callers     webhooks, api/kube/aggregate.
+ * Thread      the server's loop. Both functions suspend while their views load, at the first use.
+ * Lifetime    `reference` must outlast a suspension. Results are in the arena.
+ */
+#ifndef API_KUBE_WEBHOOK_SERVICE_H
+#define API_KUBE_WEBHOOK_SERVICE_H
+
+#include "api/kube/request/server.h"
+
+#define KUBE_SERVICE_PORT_DEFAULT 443
+
+/* Set the first two members and zero the rest. */
+struct kube_services {
+    struct kube_server *server;
+    bool route_to_endpoints;
+    struct kube_view *services, *slices; /* owned */
+};
+
+struct kube_service_state {
+    const struct val *service; /* NULL: not found */
+    const struct val *port;    /* NULL: the service does not list it */
+    bool has_slices;
+    struct val *ready; /* list of "host:port", of the endpoints for that port */
+};
+
+void kube_services_deinit(struct kube_services *services);
+/* Returns NULL and the "host:port" to connect to, or the failure. */
+const char *kube_service_resolve(struct kube_services *services, struct task *task, struct arena *a,
+                                 const struct val *reference, const char **address);
+/* Returns false when the store does not answer. */
+bool kube_service_inspect(struct kube_services *services, struct task *task, struct arena *a,
+                          const struct val *reference, struct kube_service_state *out);
+
+/* "https://name.namespace.svc:port": its certificate has to be for that name. */
+const char *kube_service_origin(struct arena *a, const struct val *reference);
+/* "host:port", with brackets around an IPv6 address. */
+const char *kube_host_port(struct arena *a, const char *host, int64_t port);
+
+#endif

@@ -1,0 +1,117 @@
+/* webhook.c - one POST of a review. */
+#include "api/kube/webhook/webhook.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/webhook/clients.h"
+#include "api/kube/webhook/failure.h"
+#include "api/kube/webhook/service.h"
+#include "base/mem.h"
+
+#define HEADERS                                                                                    \
+    "User-Agent: kube-apiserver-admission\r\n"                                                     \
+    "Content-Type: application/json\r\n"                                                           \
+    "Accept: application/json, */*\r\n"
+
+struct kube_webhooks {
+    struct kube_clients clients;
+    struct kube_services services;
+};
+
+struct kube_webhooks *kube_webhooks_create(struct kube_server *server,
+                                           const struct kube_webhooks_config *config)
+{
+    struct kube_webhooks *webhooks = xalloc(sizeof(*webhooks));
+    *webhooks = (struct kube_webhooks){
+        .clients = {.loop = server->loop},
+        .services = {.server = server, .route_to_endpoints = config->route_to_endpoints},
+    };
+    return webhooks;
+}
+
+void kube_webhooks_destroy(struct kube_webhooks **webhooks)
+{
+    if (*webhooks != NULL) {
+        kube_clients_deinit(&(*webhooks)->clients);
+        kube_services_deinit(&(*webhooks)->services);
+        free(*webhooks);
+        *webhooks = NULL;
+    }
+}
+
+struct kube_services *kube_webhooks_services(struct kube_webhooks *webhooks)
+{
+    return &webhooks->services;
+}
+
+static const char *url_of(struct arena *a, const struct val *client_config, uint64_t timeout_ms)
+{
+    const struct val *service = val_at(client_config, "service");
+    const char *url = val_str(client_config, "url");
+    if (service != NULL) {
+        url = str_printf(a, "%s%s", kube_service_origin(a, service), val_str(service, "path"));
+    }
+    const char *authority = strstr(url, "//");
+    bool has_path = authority == NULL || strchr(authority + 2, '/') != NULL;
+    return str_printf(a, "%s%s?timeout=%" PRIu64 "s", url, has_path ? "" : "/",
+                      (timeout_ms + 999) / 1000);
+}
+
+static const char *read_answer(struct arena *a, const struct fetch_result *result,
+                               struct val **answer)
+{
+    const char *fault = "the answer is not an object";
+    struct val *parsed = kube_json_parse(a, result->body, &fault);
+    if (val_str_is(parsed, "kind", "Status") && val_str_is(parsed, "status", "Failure")) {
+        return val_str(parsed, "message");
+    }
+    if (!kube_answer_succeeded(result->status)) {
+        return kube_answer_failure(a, result->status, result->body)->message;
+    }
+    if (result->body.len == 0) {
+        return str_printf(a, "0-length response with status code: %d and content type: %s",
+                          result->status, http_fields_get(result->fields, "content-type"));
+    }
+    if (!val_is(parsed, VAL_MAP)) {
+        return str_printf(a, "couldn't get version/kind; json parse error: %s", fault);
+    }
+    *answer = parsed;
+    return NULL;
+}
+
+const char *kube_webhook_call(struct kube_webhooks *webhooks, struct task *task, struct arena *a,
+                              const struct val *client_config, struct slice review,
+                              uint64_t timeout_ms, struct val **answer)
+{
+    const struct val *config = val_copy(a, client_config);
+    struct fetch_request request = {
+        .method = "POST",
+        .url = url_of(a, config, timeout_ms),
+        .headers = HEADERS,
+        .body = review,
+        .timeout_ms = timeout_ms,
+        .body_bytes_max = 2 * review.len + KUBE_WEBHOOK_ANSWER_BYTES,
+        .repeatable = true, /* webhooks have to be idempotent */
+    };
+    const char *fault = NULL;
+    if (val_has(config, "service")) {
+        fault = kube_service_resolve(&webhooks->services, task, a, val_at(config, "service"),
+                                     &request.address);
+    }
+    struct fetch_client *client = NULL;
+    struct err_ctx ec;
+    struct slice bundle = val_slice(config, "caBundle");
+    if (kube_clients_trusting(&webhooks->clients, bundle, &client, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
+    if (fault == NULL) {
+        struct fetch_result result = fetch_wait(task, client, &request, a);
+        if (result.err == OK) {
+            return read_answer(a, &result, answer);
+        }
+        fault = result.error;
+    }
+    return str_printf(a, "Post %s: %s", str_quote(a, request.url), fault);
+}
