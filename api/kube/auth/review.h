@@ -11,7 +11,7 @@
 
 #include "api/kube/request/request.h"
 
-/* Does r->target name one of these kinds? */
+/* Is the request for one of these kinds? */
 bool kube_is_review(const struct kube_request *r);
 /* Complete and validate the object that the client sent. */
 struct kube_status *kube_review_prepare(struct kube_request *r, struct val *object);

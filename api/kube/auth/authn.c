@@ -1,0 +1,248 @@
+/* authn.c - the configuration of authentication, and the order of its methods. */
+#include "api/kube/auth/authn.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#include "api/kube/auth/authn_internal.h"
+#include "api/kube/auth/certificate.h"
+#include "api/kube/auth/headers.h"
+#include "api/kube/auth/identity.h"
+#include "api/kube/auth/token_file.h"
+#include "api/kube/auth/words.h"
+#include "base/mem.h"
+
+#define TOKEN_CACHE_MS 2000u /* a revoked token works for at most this long */
+#define PROTOCOL_HEADER "sec-websocket-protocol"
+#define PROTOCOL_TOKEN_PREFIX "base64url.bearer.authorization.k8s.io."
+
+static bool is_set(const char *text)
+{
+    return text != NULL && *text != '\0';
+}
+
+static bool has_any(const char *const *list)
+{
+    return list != NULL && *list != NULL;
+}
+
+static enum err load_keys(struct kube_authn *authn, const char *path, bool signing,
+                          struct err_ctx *ec)
+{
+    struct slice pem;
+    enum err e = str_read_file(authn->arena, path, &pem, ec);
+    if (e == OK) {
+        e = jws_keys_add(signing ? &authn->signing_keys : &authn->public_keys, authn->arena, pem,
+                         signing, ec);
+        e = err_wrap(ec, e, "%s", path);
+    }
+    return err_wrap(ec, e, "--service-account-%skey-file", signing ? "signing-" : "");
+}
+
+static enum err load_account_keys(struct kube_authn *authn, struct err_ctx *ec)
+{
+    const struct kube_authn_config *config = &authn->config;
+    enum err e = OK;
+    for (const char *const *path = config->key_files; has_any(path) && e == OK; path++) {
+        e = load_keys(authn, *path, false, ec);
+    }
+    if (e != OK || !is_set(config->signing_key_file)) {
+        return e;
+    }
+    if (!has_any(config->issuers)) {
+        return err_set(ec, ERR_INVALID,
+                       "--service-account-signing-key-file needs --service-account-issuer");
+    }
+    e = load_keys(authn, config->signing_key_file, true, ec);
+    return e == OK && authn->public_keys.n == 0
+               ? load_keys(authn, config->signing_key_file, false, ec)
+               : e;
+}
+
+static enum err load_static_tokens(struct kube_authn *authn, const char *path, struct err_ctx *ec)
+{
+    struct slice text;
+    enum err e = str_read_file(authn->arena, path, &text, ec);
+    if (e == OK) {
+        e = err_wrap(ec, token_file_parse(text, &authn->static_tokens, ec), "%s", path);
+    }
+    return err_wrap(ec, e, "--token-auth-file");
+}
+
+enum err kube_authn_create(struct kube_server *server, const struct kube_authn_config *config,
+                           struct kube_authn **out, struct err_ctx *ec)
+{
+    (void)server;
+    struct kube_authn *authn = xcalloc(1, sizeof *authn);
+    authn->config = *config;
+    authn->arena = kube_arena_create(8192);
+    authn->static_tokens.arena = authn->arena;
+    authn->audiences =
+        words_of(authn->arena, has_any(config->audiences) ? config->audiences : config->issuers);
+    enum err e = load_account_keys(authn, ec);
+    if (e == OK && is_set(config->token_file)) {
+        e = load_static_tokens(authn, config->token_file, ec);
+    }
+    if (e == OK && is_set(config->client_ca_file)) {
+        e = err_wrap(ec, client_authority_open(config->client_ca_file, &authn->clients, ec),
+                     "--client-ca-file");
+    }
+    if (e == OK && is_set(config->proxy_ca_file)) {
+        e = err_wrap(ec, client_authority_open(config->proxy_ca_file, &authn->proxies, ec),
+                     "--requestheader-client-ca-file");
+    }
+    if (e != OK) {
+        kube_authn_destroy(&authn);
+        return e;
+    }
+    *out = authn;
+    return OK;
+}
+
+void kube_authn_destroy(struct kube_authn **authn)
+{
+    if (*authn == NULL) {
+        return;
+    }
+    client_authority_close(&(*authn)->clients);
+    client_authority_close(&(*authn)->proxies);
+    credential_cache_deinit(&(*authn)->tokens);
+    credential_cache_deinit(&(*authn)->impersonators);
+    jws_keys_deinit(&(*authn)->public_keys);
+    jws_keys_deinit(&(*authn)->signing_keys);
+    arena_destroy(&(*authn)->arena);
+    free(*authn);
+    *authn = NULL;
+}
+
+/* Browsers cannot add headers to a WebSocket, so they offer the token as a subprotocol. */
+static const char *take_protocol_token(struct kube_request *r, bool *wrong)
+{
+    struct arena *a = r->arena;
+    struct val *others = val_new_list(a);
+    struct slice token = {0};
+    for (struct val *header = val_remove(r->headers, PROTOCOL_HEADER); header != NULL;
+         header = val_remove(r->headers, PROTOCOL_HEADER)) {
+        for (const char **part = str_split(a, header->string, ','); *part != NULL; part++) {
+            const char *protocol = str_trim(a, *part);
+            struct slice decoded;
+            if (!str_starts(protocol, PROTOCOL_TOKEN_PREFIX)) {
+                words_add(a, others, protocol);
+            } else if (token.len == 0 &&
+                       str_unbase64(a, slice_str(protocol + strlen(PROTOCOL_TOKEN_PREFIX)),
+                                    BASE64_URL_UNPADDED, &decoded)) {
+                token = decoded;
+            } else {
+                *wrong = true;
+            }
+        }
+    }
+    if (others->len > 0) {
+        val_add(r->headers, PROTOCOL_HEADER, val_new_str(a, words_join(a, others, ",")));
+    }
+    *wrong = *wrong || (token.len > 0 && others->len == 0);
+    return *wrong ? "" : str_of_slice(a, token);
+}
+
+static const char *take_token(struct kube_request *r, bool *wrong)
+{
+    static const char scheme[] = "bearer ";
+    const char *header = kube_header(r, "authorization");
+    while (val_remove(r->headers, "authorization") != NULL) {
+    }
+    const char *offered = r->upgrade ? take_protocol_token(r, wrong) : "";
+    if (strncasecmp(header, scheme, strlen(scheme)) != 0) {
+        return offered;
+    }
+    const char *token = header + strlen(scheme);
+    if (*token == ' ') {
+        kube_warn(r, "the provided Authorization header contains extra space before the bearer "
+                     "token, and is ignored");
+    }
+    return str_of_slice(r->arena, slice_of(token, strcspn(token, " ")));
+}
+
+/* The user that an authenticating proxy names, or else the owner of the client certificate. */
+static const struct val *user_of_certificate(struct kube_request *r, bool *wrong)
+{
+    const struct kube_authn *authn = r->server->authn;
+    const struct kube_authn_config *config = &authn->config;
+    struct identity_headers names = {config->proxy_user_headers, config->proxy_uid_headers,
+                                     config->proxy_group_headers, config->proxy_extra_prefixes};
+    struct val *stated = identity_headers_take(r, &names);
+    /* Servers behind this one trust the usual names, whatever is configured here. */
+    identity_headers_take(
+        r, &(struct identity_headers){STRINGS("x-remote-user"), STRINGS("x-remote-uid"),
+                                      STRINGS("x-remote-group"), STRINGS("x-remote-extra-")});
+    if (val_has(stated, "username")) {
+        const struct val *proxy = client_authority_identify(authn->proxies, r, wrong);
+        if (proxy != NULL && (!has_any(config->proxy_names) ||
+                              str_in(val_str(proxy, "username"), config->proxy_names))) {
+            kube_user_mark_authenticated(r->arena, stated);
+            return stated;
+        }
+    }
+    const struct val *owner = client_authority_identify(authn->clients, r, wrong);
+    return *val_str(owner, "username") != '\0' ? owner : NULL;
+}
+
+static size_t count_remarks(const struct kube_request *r)
+{
+    return val_count(r->warnings, "") + val_count(r->annotations, "");
+}
+
+static const struct val *user_of_token(struct kube_request *r, const char *token,
+                                       struct kube_status **failure)
+{
+    struct kube_authn *authn = r->server->authn;
+    struct credential_digest digest = credential_digest(slice_str(token));
+    const struct val *user = dict_get(&authn->static_tokens, slice_of(&digest, sizeof digest));
+    if (user != NULL) {
+        return user;
+    }
+    uint64_t now_ms = clock_now_ms(r->server->clock);
+    user = credential_cache_get(&authn->tokens, digest, now_ms);
+    if (user != NULL) {
+        return val_copy(r->arena, user);
+    }
+    size_t n_remarks = count_remarks(r);
+    struct token_check check = {.token = token, .wanted = authn->audiences};
+    token_check_all(r, &check);
+    /* A token that causes a warning or an audit annotation has to cause it every time. */
+    if (check.user != NULL && count_remarks(r) == n_remarks) {
+        credential_cache_put(&authn->tokens, digest, check.user, now_ms + TOKEN_CACHE_MS);
+    }
+    *failure = check.failure;
+    return check.user;
+}
+
+struct kube_status *kube_authenticate(struct kube_request *r)
+{
+    if (r->exchange == NULL || http_exchange_is_local(r->exchange)) {
+        r->user = kube_user_server(r->arena);
+        return NULL;
+    }
+    r->user = kube_user_from_val(NULL);
+    bool wrong = false; /* there are credentials, so finding no user is a failure */
+    struct kube_status *failure = NULL;
+    const char *token = take_token(r, &wrong);
+    const struct val *user = user_of_certificate(r, &wrong);
+    if (user == NULL && *token != '\0') {
+        user = user_of_token(r, token, &failure);
+        wrong = true;
+    }
+    if (user != NULL) {
+        r->user = kube_user_from_val(user);
+        return NULL;
+    }
+    if (failure != NULL) {
+        return kube_fail(r->arena, 503, "ServiceUnavailable",
+                         "the token cannot be checked because the store does not answer");
+    }
+    if (wrong || !r->server->authn->config.anonymous) {
+        return kube_fail(r->arena, 401, "Unauthorized", "Unauthorized");
+    }
+    r->user.name = KUBE_ANONYMOUS;
+    r->user.groups = words_of(r->arena, STRINGS(KUBE_UNAUTHENTICATED));
+    return NULL;
+}

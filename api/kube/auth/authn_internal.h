@@ -1,0 +1,60 @@
+/* authn_internal.h - the state of authentication, and its methods.
+ *
+ * What        What authn.c shares with the file of each method.
+ * Callers     the files of api/kube/auth.
+ * Thread      the server's loop. Functions that take a request may suspend its task.
+ */
+#ifndef API_KUBE_AUTH_AUTHN_INTERNAL_H
+#define API_KUBE_AUTH_AUTHN_INTERNAL_H
+
+#include "api/kube/auth/authn.h"
+#include "api/kube/auth/cache.h"
+#include "api/kube/auth/jws.h"
+
+struct kube_authn {
+    struct kube_authn_config config;
+    struct arena *arena;         /* owned; holds what does not change after create */
+    struct dict static_tokens;   /* see token_file.h */
+    const struct val *audiences; /* of this server */
+    struct jws_keys public_keys;
+    struct jws_keys signing_keys;          /* the first one signs */
+    struct client_authority *clients;      /* owned; NULL without --client-ca-file */
+    struct client_authority *proxies;      /* owned; NULL without --requestheader-client-ca-file */
+    struct credential_cache tokens;        /* token -> UserInfo */
+    struct credential_cache impersonators; /* user name -> the mode of its last success */
+};
+
+/* The check of one bearer token. A method that does not know the token changes nothing. */
+struct token_check {
+    const char *token;
+    const struct val *wanted; /* audiences; the token needs one of them */
+
+    const struct val *user;      /* UserInfo; set when the token is valid */
+    struct val *audiences;       /* those of `wanted` that it has */
+    const char *error;           /* why a known token is invalid; may be NULL */
+    struct kube_status *failure; /* the store did not answer */
+};
+
+/* Try every method, without the cache. */
+void token_check_all(struct kube_request *r, struct token_check *check);
+/* Try a service account token of either form. */
+void token_check_account(struct kube_request *r, struct token_check *check);
+/* Try a bootstrap token. */
+void token_check_bootstrap(struct kube_request *r, struct token_check *check);
+/* Set check->audiences from the token's own list. False when none is wanted. */
+bool token_match_audiences(struct arena *a, struct token_check *check, const struct val *own);
+/* Read an object on which the token depends. Returns NULL when it is absent, and also sets
+ * check->failure when the store fails. */
+struct val *token_lookup(struct kube_request *r, struct token_check *check,
+                         const struct kube_resource *resource, const char *namespace,
+                         const char *name);
+/* The decoded value under a key of a Secret; "" when absent. */
+const char *token_secret_value(struct arena *a, const struct val *secret, const char *key);
+/* Compare in a time that does not depend on the content. */
+bool token_equal(const char *x, const char *y);
+
+/* The two steps of review.h for a TokenRequest. */
+struct kube_status *token_request_prepare(struct kube_request *r, struct val *request);
+struct kube_status *token_request_answer(struct kube_request *r, struct val *request);
+
+#endif

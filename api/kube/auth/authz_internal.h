@@ -1,0 +1,38 @@
+/* authz_internal.h - the state of authorization.
+ *
+ * What        The modes in their order and the indexes behind them.
+ * Callers     the files of api/kube/auth.
+ * Thread      the server's loop.
+ */
+#ifndef API_KUBE_AUTH_AUTHZ_INTERNAL_H
+#define API_KUBE_AUTH_AUTHZ_INTERNAL_H
+
+#include "api/kube/auth/node_graph.h"
+#include "api/kube/auth/rbac.h"
+
+enum authz_mode { AUTHZ_ALWAYS_ALLOW, AUTHZ_ALWAYS_DENY, AUTHZ_NODE, AUTHZ_RBAC };
+#define AUTHZ_N_MODES 4u
+
+struct kube_authz {
+    enum authz_mode modes[AUTHZ_N_MODES];
+    size_t n_modes;
+    struct rbac *rbac;        /* owned; the escalation check needs it in every mode */
+    struct node_graph *graph; /* owned */
+};
+
+/* Upstream's 403 for `access`. `reason` may be "". */
+struct kube_status *authz_refusal(struct arena *a, const struct kube_access *access,
+                                  const char *reason);
+/* The question that the request itself asks. */
+struct kube_access authz_access_of(const struct kube_request *r);
+/* The decision of the Node mode. The strings of `access` are not NULL. */
+struct kube_decision authz_decide_node(struct kube_request *r, const struct kube_access *access);
+
+/* Validate an access review of any of the three kinds. */
+struct kube_status *access_review_prepare(struct kube_request *r, struct val *review);
+/* Fill in the status of an access review. */
+struct kube_status *access_review_answer(struct kube_request *r, struct val *review);
+/* Fill in the status of a SelfSubjectRulesReview. */
+struct kube_status *rules_review_answer(struct kube_request *r, struct val *review);
+
+#endif

@@ -1,0 +1,34 @@
+/* cache.h - results of checking credentials, for a short time.
+ *
+ * What        A bounded table from the SHA-256 of a credential to a tree. `{0}` is empty.
+ * Callers     the authenticators.
+ * Thread      the server's loop.
+ * Invariants  Only digests are compared, so the time of a lookup tells nothing about a secret.
+ */
+#ifndef API_KUBE_AUTH_CACHE_H
+#define API_KUBE_AUTH_CACHE_H
+
+#include "api/kube/object/dict.h"
+
+#define CREDENTIAL_CACHE_MAX 4096u /* entries; full: another entry leaves */
+
+struct credential_digest {
+    uint8_t bytes[32];
+};
+
+struct credential_cache {
+    struct dict entries;
+    uint32_t victim; /* the entry that leaves next */
+};
+
+/* SHA-256. */
+struct credential_digest credential_digest(struct slice credential);
+/* NULL when absent or expired. The tree is valid until the next put. */
+const struct val *credential_cache_get(const struct credential_cache *cache,
+                                       struct credential_digest digest, uint64_t now_ms);
+/* Keep a copy of `value`. */
+void credential_cache_put(struct credential_cache *cache, struct credential_digest digest,
+                          const struct val *value, uint64_t expires_ms);
+void credential_cache_deinit(struct credential_cache *cache);
+
+#endif

@@ -1,0 +1,135 @@
+/* certificate.c - users named by X.509 subjects. */
+#include "api/kube/auth/certificate.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <stdlib.h>
+
+#include "api/http/identity.h"
+#include "api/kube/auth/identity.h"
+#include "base/mem.h"
+
+#define UID_ATTRIBUTE "1.3.6.1.4.1.57683.2" /* Kubernetes' attribute for a user's uid */
+
+struct client_authority {
+    const char *path;
+    struct http_authorities *bundle; /* owned */
+    uint64_t reload_ms;
+};
+
+/* On failure the previous authorities stay. */
+static enum err load(struct client_authority *authority, struct err_ctx *ec)
+{
+    struct arena *a = kube_arena_create(4096);
+    struct slice pem = {0};
+    enum err e = str_read_file(a, authority->path, &pem, ec);
+    struct http_authorities *bundle = NULL;
+    if (e == OK) {
+        e = err_wrap(ec, http_authorities_create(pem, &bundle, ec), "%s", authority->path);
+    }
+    if (e == OK) {
+        http_authorities_destroy(&authority->bundle);
+        authority->bundle = bundle;
+    }
+    arena_destroy(&a);
+    return e;
+}
+
+enum err client_authority_open(const char *path, struct client_authority **out, struct err_ctx *ec)
+{
+    struct client_authority *authority = xcalloc(1, sizeof *authority);
+    authority->path = path;
+    enum err e = load(authority, ec);
+    if (e != OK) {
+        client_authority_close(&authority);
+        return e;
+    }
+    *out = authority;
+    return OK;
+}
+
+void client_authority_close(struct client_authority **authority)
+{
+    if (*authority != NULL) {
+        http_authorities_destroy(&(*authority)->bundle);
+        free(*authority);
+        *authority = NULL;
+    }
+}
+
+/* NULL for a value with a NUL, which would pass for a shorter name. */
+static struct val *attribute_text(struct arena *a, const X509_NAME_ENTRY *entry)
+{
+    uint8_t *utf8 = NULL;
+    int length = ASN1_STRING_to_UTF8(&utf8, X509_NAME_ENTRY_get_data(entry));
+    struct val *text = length >= 0 ? val_new_slice(a, slice_of(utf8, (size_t)length)) : NULL;
+    OPENSSL_free(utf8);
+    return text != NULL && strlen(text->string) == text->len ? text : NULL;
+}
+
+static struct val *user_of_subject(struct arena *a, const X509_NAME *subject)
+{
+    struct val *info = val_new_map(a);
+    for (int i = 0; i < X509_NAME_entry_count(subject); i++) {
+        const X509_NAME_ENTRY *entry = X509_NAME_get_entry(subject, i);
+        char type[64] = "";
+        OBJ_obj2txt(type, sizeof type, X509_NAME_ENTRY_get_object(entry), 0);
+        if (!str_in(type, STRINGS(LN_commonName, LN_organizationName, UID_ATTRIBUTE))) {
+            continue;
+        }
+        struct val *text = attribute_text(a, entry);
+        if (text == NULL || (str_eq(type, UID_ATTRIBUTE) && val_has(info, "uid"))) {
+            return NULL;
+        }
+        if (str_eq(type, LN_organizationName)) {
+            val_push(val_ensure(a, info, "groups", VAL_LIST), text);
+        } else {
+            val_put(a, info, str_eq(type, LN_commonName) ? "username" : "uid", text);
+        }
+    }
+    return info;
+}
+
+const struct val *client_authority_identify(struct client_authority *authority,
+                                            struct kube_request *r, bool *presented)
+{
+    if (authority == NULL) {
+        return NULL;
+    }
+    uint64_t now_ms = clock_now_ms(r->server->clock);
+    if (now_ms >= authority->reload_ms) {
+        (void)load(authority, NULL); /* the file may be half written; it is read again soon */
+        authority->reload_ms = now_ms + AUTHORITY_RELOAD_MS;
+    }
+    const struct http_identity *identity = NULL;
+    enum err e = http_exchange_identity(r->exchange, authority->bundle, kube_now_s(r->server),
+                                        &identity, NULL);
+    *presented = *presented || e != ERR_NOT_FOUND;
+    struct val *info =
+        e == OK ? user_of_subject(r->arena, X509_get_subject_name(identity->certificate)) : NULL;
+    if (info != NULL) {
+        kube_user_add_extra(r->arena, info, "credential-id",
+                            str_printf(r->arena, "X509SHA256=%s", identity->fingerprint));
+        kube_user_mark_authenticated(r->arena, info);
+    }
+    return info;
+}
+
+struct val *certificate_request_subject(struct arena *a, const struct val *request)
+{
+    struct slice pem;
+    if (!str_unbase64(a, val_slice(request, "spec.request"), BASE64_PADDED, &pem)) {
+        return NULL;
+    }
+    BIO *in = BIO_new_mem_buf(pem.data, (int)pem.len);
+    /* Without a password OpenSSL would ask for one on the terminal. */
+    char password[] = "";
+    X509_REQ *parsed = in != NULL ? PEM_read_bio_X509_REQ(in, NULL, NULL, password) : NULL;
+    struct val *info =
+        parsed != NULL ? user_of_subject(a, X509_REQ_get_subject_name(parsed)) : NULL;
+    X509_REQ_free(parsed);
+    BIO_free(in);
+    ERR_clear_error();
+    return info;
+}

@@ -1,0 +1,31 @@
+/* certificate.h - users named by X.509 subjects.
+ *
+ * What        Verifies a client's chain against one file of authorities. The common name is the
+ *             user and the organizations are its groups.
+ * Callers     authn.c; admission plugins for signing requests.
+ * Thread      the server's loop.
+ * Invariants  The handshake proves only that the client has the key of its certificate. Trust is
+ *             decided here, so a certificate that expires also stops working on open connections.
+ */
+#ifndef API_KUBE_AUTH_CERTIFICATE_H
+#define API_KUBE_AUTH_CERTIFICATE_H
+
+#include "api/kube/request/request.h"
+
+#define AUTHORITY_RELOAD_MS 5000u /* the file is read again after this time */
+
+struct client_authority; /* opaque */
+
+/* Read a PEM file. `path` is borrowed until close. Errors name the file. */
+MUST_CHECK enum err client_authority_open(const char *path, struct client_authority **out,
+                                          struct err_ctx *ec);
+void client_authority_close(struct client_authority **authority);
+/* UserInfo in the request's arena; NULL without an authority or a trusted certificate.
+ * Sets *presented when it has seen a certificate, trusted or not. */
+const struct val *client_authority_identify(struct client_authority *authority,
+                                            struct kube_request *r, bool *presented);
+
+/* The UserInfo that a CertificateSigningRequest asks for; NULL when spec.request is malformed. */
+struct val *certificate_request_subject(struct arena *a, const struct val *request);
+
+#endif

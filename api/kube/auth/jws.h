@@ -1,0 +1,54 @@
+/* jws.h - signed tokens and their keys.
+ *
+ * What        JSON Web Signatures in the compact form (RFC 7515) with RS256, ES256, ES384 and
+ *             ES512, and their public keys as JWK (RFC 7517).
+ * Callers     service account tokens.
+ * Thread      any; keys do not change after loading.
+ * Invariants  The key decides the algorithm. A token that names another one is invalid.
+ */
+#ifndef API_KUBE_AUTH_JWS_H
+#define API_KUBE_AUTH_JWS_H
+
+#include <openssl/types.h>
+
+#include "api/kube/object/val.h"
+
+#define JWS_BYTES_MAX 65536u /* a longer text is no token */
+#define JWS_KEYS_MAX 64u     /* in one set; over: ERR_LIMIT */
+
+struct jws_key {
+    EVP_PKEY *key; /* owned */
+    const struct jws_algorithm *algorithm;
+    const char *id; /* the SHA-256 of the public key's DER form */
+};
+
+/* `{0}` is empty. */
+struct jws_keys {
+    struct jws_key keys[JWS_KEYS_MAX];
+    size_t n;
+};
+
+/* A token whose signature has not been checked. */
+struct jws {
+    struct val *header;
+    struct val *claims;
+    struct slice signed_part;
+    struct slice signature;
+};
+
+/* Add the private keys of a PEM text and, unless `private_only`, its public keys and those of its
+ * certificates. The arena has to outlive the set. Errors: ERR_INVALID without such a key. */
+MUST_CHECK enum err jws_keys_add(struct jws_keys *keys, struct arena *a, struct slice pem,
+                                 bool private_only, struct err_ctx *ec);
+void jws_keys_deinit(struct jws_keys *keys);
+/* The public part as a JSON Web Key. */
+struct val *jws_key_describe(struct arena *a, const struct jws_key *key);
+
+/* Take a token apart. `out` borrows from it. False when it is malformed. */
+bool jws_parse(struct arena *a, struct slice token, struct jws *out);
+/* Did one of the keys sign it? */
+bool jws_verify(const struct jws *token, const struct jws_keys *keys);
+/* A new token; NULL when the key cannot sign. */
+const char *jws_sign(struct arena *a, const struct jws_key *key, const struct val *claims);
+
+#endif

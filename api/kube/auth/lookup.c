@@ -1,0 +1,20 @@
+/* lookup.c - the stored objects on which access decisions depend. */
+#include "api/kube/auth/lookup.h"
+
+struct kube_status *kube_lookup(struct kube_request *r, const struct kube_resource *resource,
+                                const char *namespace, const char *name, struct val **out)
+{
+    /* Names come from bodies and tokens. A slash in one would lead to another key. */
+    if (*name == '\0' || strchr(name, '/') != NULL || strchr(namespace, '/') != NULL) {
+        return kube_not_found(r->arena, resource->group, resource->plural, name);
+    }
+    return storage_get_tree(STORAGE_CALL(r), resource, namespace, name, out);
+}
+
+struct kube_status *kube_await_view(struct kube_request *r, struct kube_view *view)
+{
+    if (view_ready(view) || view_await(view, r->task)) {
+        return NULL;
+    }
+    return kube_fail(r->arena, 503, "ServiceUnavailable", "not yet ready to handle request");
+}

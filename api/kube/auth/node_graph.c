@@ -1,0 +1,221 @@
+/* node_graph.c - the objects that each node needs.
+ *
+ * An edge is the text "node/plural/namespace/name" with the number of pods that account for it.
+ * The view of pods keeps only each pod's node and edges. Rarely asked objects are read from the
+ * store.
+ */
+#include "api/kube/auth/node_graph.h"
+
+#include <stdlib.h>
+
+#include "api/kube/auth/lookup.h"
+#include "api/kube/auth/words.h"
+#include "api/kube/object/dict.h"
+#include "api/kube/object/pod.h"
+#include "base/mem.h"
+
+struct edge {
+    size_t n_pods;
+    char key[];
+};
+
+struct node_graph {
+    struct kube_view *pods;
+    struct kube_view *volumes; /* only those with a claim and secrets */
+    struct dict edges;         /* key -> struct edge, owned */
+};
+
+static const char *edge_key(struct arena *a, const char *node, const char *plural,
+                            const char *namespace, const char *name)
+{
+    return str_join(a, STRINGS(node, plural, namespace, name), "/");
+}
+
+static void add_edges(struct arena *a, struct val *edges, const struct val *pod, const char *plural,
+                      const struct val *names)
+{
+    VAL_EACH (name, names) {
+        if (name->len > 0) {
+            words_add(a, edges,
+                      edge_key(a, val_str(pod, "spec.nodeName"), plural,
+                               val_str(pod, "metadata.namespace"), name->string));
+        }
+    }
+}
+
+static struct val *resource_claim_names(struct arena *a, const struct val *pod)
+{
+    struct val *names =
+        words_of(a, STRINGS(val_str(pod, "status.extendedResourceClaimStatus.resourceClaimName")));
+    VAL_EACH (claim, val_at(pod, "spec.resourceClaims")) {
+        words_add(a, names, val_str(claim, "resourceClaimName"));
+    }
+    VAL_EACH (claim, val_at(pod, "status.resourceClaimStatuses")) {
+        words_add(a, names, val_str(claim, "resourceClaimName"));
+    }
+    return names;
+}
+
+static struct val *project_pod(void *arg, struct arena *a, struct val *pod)
+{
+    (void)arg;
+    const char *node = val_str(pod, "spec.nodeName");
+    if (*node == '\0') {
+        return NULL;
+    }
+    struct val *edges = val_new_list(a);
+    /* A node creates mirror pods itself, so they must not give it any right. */
+    if (!pod_is_mirror(pod)) {
+        add_edges(a, edges, pod, "secrets", pod_secret_names(a, pod));
+        add_edges(a, edges, pod, "configmaps", pod_config_map_names(a, pod));
+        add_edges(a, edges, pod, "persistentvolumeclaims", pod_claim_names(a, pod));
+        add_edges(a, edges, pod, "resourceclaims", resource_claim_names(a, pod));
+        add_edges(a, edges, pod, "serviceaccounts",
+                  words_of(a, STRINGS(val_str(pod, "spec.serviceAccountName"))));
+    }
+    val_unset(pod, "metadata.annotations");
+    val_unset(pod, "spec");
+    val_unset(pod, "status");
+    val_set_str(a, pod, "node", node);
+    val_add(pod, "edges", words_sort_unique(edges));
+    return pod;
+}
+
+static void pod_changed(void *arg, const struct val *before, const struct val *after)
+{
+    struct node_graph *graph = arg;
+    VAL_EACH (key, val_get(after, "edges")) {
+        struct edge *edge = dict_get(&graph->edges, val_slice(key, ""));
+        if (edge == NULL) {
+            edge = xcalloc(1, sizeof *edge + key->len);
+            memcpy(edge->key, key->string, key->len);
+            dict_put(&graph->edges, slice_of(edge->key, key->len), edge);
+        }
+        edge->n_pods++;
+    }
+    VAL_EACH (key, val_get(before, "edges")) {
+        struct edge *edge = dict_get(&graph->edges, val_slice(key, ""));
+        if (--edge->n_pods == 0) {
+            free(dict_remove(&graph->edges, val_slice(key, "")));
+        }
+    }
+}
+
+static struct val *project_volume(void *arg, struct arena *a, struct val *volume)
+{
+    /* Paths of name and namespace. The secrets of CSI controllers are not for nodes. */
+    static const char *const paths[][2] = {
+        {"secretName", "secretNamespace"},
+        {"secretRef.name", "secretRef.namespace"},
+        {"nodePublishSecretRef.name", "nodePublishSecretRef.namespace"},
+        {"nodeStageSecretRef.name", "nodeStageSecretRef.namespace"},
+        {"nodeExpandSecretRef.name", "nodeExpandSecretRef.namespace"},
+    };
+    (void)arg;
+    struct val *spec = val_unset(volume, "spec");
+    struct val *secrets = val_add(volume, "secrets", val_new_list(a));
+    VAL_EACH (source, spec) {
+        for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+            const char *namespace = val_str(source, paths[i][1]);
+            if (val_has(source, paths[i][0])) {
+                words_addf(a, secrets, "%s/%s",
+                           *namespace != '\0' ? namespace : val_str(spec, "claimRef.namespace"),
+                           val_str(source, paths[i][0]));
+            }
+        }
+    }
+    val_carry(a, volume, spec, "claimRef");
+    return secrets->len > 0 && val_has(spec, "claimRef") ? volume : NULL;
+}
+
+static void follow(struct node_graph *graph, struct kube_server *server)
+{
+    static const char *const pod_paths[] = {"metadata.annotations", "spec",
+                                            "status.resourceClaimStatuses",
+                                            "status.extendedResourceClaimStatus", NULL};
+    static const char *const volume_paths[] = {"spec", NULL};
+    struct view_config pods = {.resource = KUBE_RESOURCE(pods),
+                               .paths = pod_paths,
+                               .containing = "\"nodeName\"",
+                               .project = project_pod,
+                               .changed = pod_changed,
+                               .arg = graph};
+    struct view_config volumes = {.resource = KUBE_RESOURCE(persistentvolumes),
+                                  .paths = volume_paths,
+                                  .project = project_volume};
+    graph->pods = view_open(server->storage, &pods);
+    graph->volumes = view_open(server->storage, &volumes);
+}
+
+struct node_graph *node_graph_create(void)
+{
+    return xcalloc(1, sizeof(struct node_graph));
+}
+
+void node_graph_destroy(struct node_graph **graph)
+{
+    if (*graph == NULL) {
+        return;
+    }
+    view_close(&(*graph)->pods);
+    view_close(&(*graph)->volumes);
+    DICT_EACH (entry, &(*graph)->edges) {
+        free(entry->value);
+    }
+    dict_deinit(&(*graph)->edges);
+    free(*graph);
+    *graph = NULL;
+}
+
+static bool reaches_claim(const struct node_graph *graph, struct arena *a, const char *node,
+                          const struct val *claim)
+{
+    const char *key = edge_key(a, node, "persistentvolumeclaims", val_str(claim, "namespace"),
+                               val_str(claim, "name"));
+    return dict_get(&graph->edges, slice_str(key)) != NULL;
+}
+
+static bool reaches_volume_secret(const struct node_graph *graph, struct arena *a, const char *node,
+                                  const struct kube_target *target)
+{
+    const char *secret = str_printf(a, "%s/%s", target->namespace, target->name);
+    VIEW_EACH (volume, graph->volumes, "") {
+        if (val_contains(val_get(volume, "secrets"), secret) &&
+            reaches_claim(graph, a, node, val_get(volume, "claimRef"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool node_graph_reaches(struct node_graph *graph, struct kube_request *r, const char *node,
+                        const struct kube_target *target)
+{
+    const char *plural = target->plural;
+    struct val *object = NULL;
+    if (str_in(plural, STRINGS("volumeattachments", "resourceslices"))) {
+        const struct kube_resource *resource = str_eq(plural, "resourceslices")
+                                                   ? KUBE_RESOURCE(resourceslices)
+                                                   : KUBE_RESOURCE(volumeattachments);
+        return kube_lookup(r, resource, "", target->name, &object) == NULL &&
+               val_str_is(object, "spec.nodeName", node);
+    }
+    if (graph->pods == NULL) {
+        follow(graph, r->server);
+    }
+    if (strchr(node, '/') != NULL || kube_await_view(r, graph->pods) != NULL ||
+        kube_await_view(r, graph->volumes) != NULL) {
+        return false;
+    }
+    if (str_eq(plural, "pods")) {
+        return val_str_is(view_get(graph->pods, target->namespace, target->name), "node", node);
+    }
+    if (str_eq(plural, "persistentvolumes")) {
+        return kube_lookup(r, KUBE_RESOURCE(persistentvolumes), "", target->name, &object) ==
+                   NULL &&
+               reaches_claim(graph, r->arena, node, val_at(object, "spec.claimRef"));
+    }
+    const char *key = edge_key(r->arena, node, plural, target->namespace, target->name);
+    return dict_get(&graph->edges, slice_str(key)) != NULL ||
+           (str_eq(plural, "secrets") && reaches_volume_secret(graph, r->arena, node, target));
+}

@@ -1,0 +1,270 @@
+/* rbac.c - roles and bindings, indexed by subject.
+ *
+ * A key of the index is 'U' or 'G', the binding's namespace, a NUL, and the name of the user or
+ * group. Service accounts are entered under their user names.
+ */
+#include "api/kube/auth/rbac.h"
+
+#include <stdlib.h>
+
+#include "api/kube/auth/identity.h"
+#include "api/kube/auth/lookup.h"
+#include "api/kube/auth/rbac_rule.h"
+#include "api/kube/auth/words.h"
+#include "api/kube/object/dict.h"
+#include "api/kube/object/names.h"
+#include "base/mem.h"
+
+enum { CLUSTER_ROLES, ROLES, CLUSTER_BINDINGS, BINDINGS, N_VIEWS };
+
+struct grant {
+    const struct val *binding; /* in its view */
+    char reason[];             /* the text of a decision that this binding makes */
+};
+
+struct subject {
+    struct dict grants; /* binding name -> struct grant, owned */
+    char key[];
+};
+
+struct rbac {
+    struct kube_view *views[N_VIEWS];
+    struct dict subjects; /* key -> struct subject, owned */
+};
+
+/* A walk over a user's rules: for a decision when `access` is set, else to collect them. */
+struct walk {
+    const struct rbac *rbac;
+    struct arena *arena;
+    const struct kube_access *access;
+    struct val *rules;
+    struct val *errors;
+    struct dict collected; /* addresses of bindings */
+};
+
+static struct slice subject_key(struct arena *a, char kind, const char *namespace, const char *name)
+{
+    size_t namespace_bytes = strlen(namespace) + 1;
+    size_t name_bytes = strlen(name) + 1;
+    char *key = kube_alloc(a, 1 + namespace_bytes + name_bytes);
+    key[0] = kind;
+    memcpy(key + 1, namespace, namespace_bytes);
+    memcpy(key + 1 + namespace_bytes, name, name_bytes);
+    return slice_of(key, namespace_bytes + name_bytes);
+}
+
+static const char *account_namespace(const struct val *binding, const struct val *subject)
+{
+    const char *own = val_str(subject, "namespace");
+    return *own != '\0' ? own : val_str(binding, "metadata.namespace");
+}
+
+static struct slice key_of(struct arena *a, const struct val *binding, const struct val *subject)
+{
+    const char *name = val_str(subject, "name");
+    if (val_str_is(subject, "kind", "ServiceAccount")) {
+        name = kube_account_user(a, account_namespace(binding, subject), name);
+    }
+    return subject_key(a, val_str_is(subject, "kind", "Group") ? 'G' : 'U',
+                       val_str(binding, "metadata.namespace"), name);
+}
+
+/* Names in RBAC have no length limit, and this text is kept once for each subject. */
+static const char *quoted_name(struct arena *a, const char *name, const char *namespace)
+{
+    return str_quote(
+        a, str_printf(a, "%.256s%s%.256s", name, *namespace != '\0' ? "/" : "", namespace));
+}
+
+static const char *describe(struct arena *a, const struct val *binding, const struct val *subject)
+{
+    const char *namespace = val_str(binding, "metadata.namespace");
+    bool is_account = val_str_is(subject, "kind", "ServiceAccount");
+    return str_printf(a, "RBAC: allowed by %sRoleBinding %s of %s %s to %s %s",
+                      *namespace == '\0' ? "Cluster" : "",
+                      quoted_name(a, val_str(binding, "metadata.name"), namespace),
+                      val_str(binding, "roleRef.kind"),
+                      quoted_name(a, val_str(binding, "roleRef.name"), ""),
+                      val_str(subject, "kind"),
+                      quoted_name(a, val_str(subject, "name"),
+                                  is_account ? account_namespace(binding, subject) : ""));
+}
+
+static void subject_free(struct subject *subject)
+{
+    DICT_EACH (entry, &subject->grants) {
+        free(entry->value);
+    }
+    dict_deinit(&subject->grants);
+    free(subject);
+}
+
+static void add_grant(struct rbac *rbac, struct slice key, const struct val *binding,
+                      const char *reason)
+{
+    struct subject *subject = dict_get(&rbac->subjects, key);
+    if (subject == NULL) {
+        subject = xcalloc(1, sizeof *subject + key.len);
+        memcpy(subject->key, key.data, key.len);
+        dict_put(&rbac->subjects, slice_of(subject->key, key.len), subject);
+    }
+    struct grant *grant = xalloc(sizeof *grant + strlen(reason) + 1);
+    grant->binding = binding;
+    memcpy(grant->reason, reason, strlen(reason) + 1);
+    free(dict_put(&subject->grants, val_slice(binding, "metadata.name"), grant));
+}
+
+static void remove_grant(struct rbac *rbac, struct slice key, const struct val *binding)
+{
+    struct subject *subject = dict_get(&rbac->subjects, key);
+    if (subject == NULL) {
+        return; /* the binding names this subject twice */
+    }
+    free(dict_remove(&subject->grants, val_slice(binding, "metadata.name")));
+    if (subject->grants.n == 0) {
+        dict_remove(&rbac->subjects, key);
+        subject_free(subject);
+    }
+}
+
+static void binding_changed(void *arg, const struct val *before, const struct val *after)
+{
+    struct arena *a = kube_arena_create(2048);
+    VAL_EACH (subject, val_get(before, "subjects")) {
+        remove_grant(arg, key_of(a, before, subject), before);
+        arena_reset(a);
+    }
+    VAL_EACH (subject, val_get(after, "subjects")) {
+        add_grant(arg, key_of(a, after, subject), after, describe(a, after, subject));
+        arena_reset(a);
+    }
+    arena_destroy(&a);
+}
+
+struct rbac *rbac_create(struct kube_server *server)
+{
+    static const struct kube_resource *const resources[N_VIEWS] = {
+        KUBE_RESOURCE(clusterroles), KUBE_RESOURCE(roles), KUBE_RESOURCE(clusterrolebindings),
+        KUBE_RESOURCE(rolebindings)};
+    static const char *const role_paths[] = {"rules", NULL};
+    static const char *const binding_paths[] = {"subjects", "roleRef", NULL};
+    struct rbac *rbac = xcalloc(1, sizeof *rbac);
+    for (size_t i = 0; i < N_VIEWS; i++) {
+        bool is_binding = i >= CLUSTER_BINDINGS;
+        struct view_config config = {.resource = resources[i],
+                                     .paths = is_binding ? binding_paths : role_paths,
+                                     .changed = is_binding ? binding_changed : NULL,
+                                     .arg = rbac};
+        rbac->views[i] = view_open(server->storage, &config);
+    }
+    return rbac;
+}
+
+void rbac_destroy(struct rbac **rbac)
+{
+    if (*rbac == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < N_VIEWS; i++) {
+        view_close(&(*rbac)->views[i]);
+    }
+    DICT_EACH (entry, &(*rbac)->subjects) {
+        subject_free(entry->value);
+    }
+    dict_deinit(&(*rbac)->subjects);
+    free(*rbac);
+    *rbac = NULL;
+}
+
+struct kube_status *rbac_await(struct rbac *rbac, struct kube_request *r)
+{
+    struct kube_status *failure = NULL;
+    for (size_t i = 0; i < N_VIEWS && failure == NULL; i++) {
+        failure = kube_await_view(r, rbac->views[i]);
+    }
+    return failure;
+}
+
+static const struct val *bound_rules(struct walk *w, const struct val *binding,
+                                     const char *namespace)
+{
+    bool is_local = val_str_is(binding, "roleRef.kind", "Role");
+    const char *name = val_str(binding, "roleRef.name");
+    const struct val *role =
+        view_get(w->rbac->views[is_local ? ROLES : CLUSTER_ROLES], is_local ? namespace : "", name);
+    if (role == NULL && w->errors->len < RBAC_MISSING_MAX) {
+        words_addf(w->arena, w->errors, "%s." RBAC_GROUP " %s not found",
+                   is_local ? "role" : "clusterrole", quoted_name(w->arena, name, ""));
+    }
+    return val_get(role, "rules");
+}
+
+/* The walk_ functions return the grant that allows w->access, or NULL. */
+static const struct grant *walk_subject(struct walk *w, char kind, const char *namespace,
+                                        const char *name)
+{
+    const struct subject *subject =
+        dict_get(&w->rbac->subjects, subject_key(w->arena, kind, namespace, name));
+    if (subject == NULL) {
+        return NULL;
+    }
+    DICT_EACH (entry, &subject->grants) {
+        const struct grant *grant = entry->value;
+        if (w->access == NULL &&
+            !dict_add(&w->collected, slice_of(&grant->binding, sizeof(void *)))) {
+            continue;
+        }
+        VAL_EACH (rule, bound_rules(w, grant->binding, namespace)) {
+            if (w->access == NULL) {
+                val_push(w->rules, val_copy(w->arena, rule));
+            } else if (rbac_rule_allows(rule, w->access)) {
+                return grant;
+            }
+        }
+    }
+    return NULL;
+}
+
+static const struct grant *walk_scope(struct walk *w, const struct kube_user *user,
+                                      const char *namespace)
+{
+    const struct grant *grant = walk_subject(w, 'U', namespace, user->name);
+    for (const struct val *group = val_first(user->groups); group != NULL && grant == NULL;
+         group = group->next) {
+        grant = walk_subject(w, 'G', namespace, val_str(group, ""));
+    }
+    return grant;
+}
+
+static const struct grant *walk_user(struct walk *w, const struct kube_user *user,
+                                     const char *namespace)
+{
+    const struct grant *grant = walk_scope(w, user, "");
+    return grant == NULL && name_is_valid(NAME_DNS_LABEL, namespace)
+               ? walk_scope(w, user, namespace)
+               : grant;
+}
+
+struct kube_decision rbac_decide(const struct rbac *rbac, struct arena *a,
+                                 const struct kube_access *access)
+{
+    struct walk w = {.rbac = rbac, .arena = a, .access = access, .errors = val_new_list(a)};
+    const struct grant *grant = walk_user(&w, access->user, access->target.namespace);
+    if (grant != NULL) {
+        return (struct kube_decision){true, str_copy(a, grant->reason)};
+    }
+    return (struct kube_decision){
+        false, w.errors->len == 0 ? "" : str_printf(a, "RBAC: %s", words_aggregate(a, w.errors))};
+}
+
+struct val *rbac_rules_of(const struct rbac *rbac, struct arena *a, const struct kube_user *user,
+                          const char *namespace, struct val *errors)
+{
+    struct walk w = {.rbac = rbac,
+                     .arena = a,
+                     .rules = val_new_list(a),
+                     .errors = errors,
+                     .collected = {.arena = a}};
+    walk_user(&w, user, namespace);
+    return w.rules;
+}
