@@ -1,0 +1,76 @@
+/* certificates.c - the three plugins that guard certificate signing requests.
+ *
+ * CertificateApproval and CertificateSigning need a right on the request's signer.
+ * CertificateSubjectRestriction refuses client certificates for system:masters.
+ */
+#include "api/kube/admit/plugin.h"
+#include "api/kube/auth/authz.h"
+#include "api/kube/auth/certificate.h"
+#include "api/kube/auth/identity.h"
+
+#define CLIENT_SIGNER "kubernetes.io/kube-apiserver-client"
+
+static struct kube_status *require_on_signer(struct kube_admission *ad, const char *verb)
+{
+    const char *signer = val_str(ad->old, "spec.signerName");
+    struct kube_target one = {
+        .verb = verb, .group = ad->group, .plural = "signers", .name = signer};
+    struct kube_target domain = one;
+    domain.name = str_printf(ad->arena, "%.*s/*", (int)strcspn(signer, "/"), signer);
+    if (kube_authz_allows(ad->request, one) || kube_authz_allows(ad->request, domain)) {
+        return NULL;
+    }
+    return admit_forbid(ad, "user not permitted to %s requests with signerName %s", verb,
+                        str_quote(ad->arena, signer));
+}
+
+static struct kube_status *check_approval(struct kube_admission *ad)
+{
+    return require_on_signer(ad, "approve");
+}
+
+static struct kube_status *check_signing(struct kube_admission *ad)
+{
+    return admit_changes(ad, "status.certificate") || admit_changes(ad, "status.conditions")
+               ? require_on_signer(ad, "sign")
+               : NULL;
+}
+
+static struct kube_status *check_subject(struct kube_admission *ad)
+{
+    if (!val_str_is(ad->object, "spec.signerName", CLIENT_SIGNER)) {
+        return NULL;
+    }
+    const struct val *subject = certificate_request_subject(ad->arena, ad->object);
+    if (subject == NULL) {
+        return admit_forbid(ad, "failed to parse CSR: its subject is malformed");
+    }
+    return val_contains(val_at(subject, "groups"), KUBE_MASTERS)
+               ? admit_forbid(ad, "use of " CLIENT_SIGNER
+                                  " signer with system:masters group is not allowed")
+               : NULL;
+}
+
+const struct admit_plugin admit_certificate_approval = {
+    .name = "CertificateApproval",
+    .operations = ADMIT_UPDATE,
+    .resource = KUBE_RESOURCE(certificatesigningrequests),
+    .subresource = "approval",
+    .validate = check_approval,
+};
+
+const struct admit_plugin admit_certificate_signing = {
+    .name = "CertificateSigning",
+    .operations = ADMIT_UPDATE,
+    .resource = KUBE_RESOURCE(certificatesigningrequests),
+    .subresource = "status",
+    .validate = check_signing,
+};
+
+const struct admit_plugin admit_certificate_subject = {
+    .name = "CertificateSubjectRestriction",
+    .operations = ADMIT_CREATE,
+    .resource = KUBE_RESOURCE(certificatesigningrequests),
+    .subresource = "",
+    .validate = check_subject,
+};

@@ -1,0 +1,21 @@
+/* default_ingress_class.c - DefaultIngressClass: an ingress without a class gets the default. */
+#include "api/kube/admit/plugin.h"
+
+static struct kube_status *set_class(struct kube_admission *ad)
+{
+    if (val_has(ad->object, "spec.ingressClassName") ||
+        admit_annotation(ad->object, "kubernetes.io/ingress.class") != NULL) {
+        return NULL;
+    }
+    return admit_set_default_class(ad, KUBE_RESOURCE(ingressclasses),
+                                   STRINGS("ingressclass.kubernetes.io/is-default-class"),
+                                   "spec.ingressClassName");
+}
+
+const struct admit_plugin admit_default_ingress_class = {
+    .name = "DefaultIngressClass",
+    .operations = ADMIT_CREATE,
+    .resource = KUBE_RESOURCE(ingresses),
+    .subresource = "",
+    .mutate = set_class,
+};

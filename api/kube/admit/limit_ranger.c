@@ -1,0 +1,208 @@
+/* limit_ranger.c - LimitRanger: defaults and bounds for the resources of pods and claims. */
+#include "api/kube/admit/plugin.h"
+#include "api/kube/object/dict.h"
+#include "api/kube/object/pod.h"
+#include "api/kube/object/quantity.h"
+
+#define PAIRS_MAX 100000u /* containers times amounts in the namespace's ranges; over: 403 */
+
+static const char *const container_lists[] = {"spec.containers", "spec.initContainers", NULL};
+
+/* What one item of a LimitRange is compared with. */
+struct usage {
+    struct arena *arena;
+    struct val *errors;
+    const char *type;
+    struct dict requests, limits;
+};
+
+static int by_name(const struct val *x, const struct val *y)
+{
+    return strcmp(val_str(x, "metadata.name"), val_str(y, "metadata.name"));
+}
+
+static struct kube_status *find_ranges(struct kube_admission *ad, struct val *ranges)
+{
+    struct kube_view *view = NULL;
+    struct kube_status *failure = admit_view(ad, KUBE_RESOURCE(limitranges), &view);
+    if (failure != NULL) {
+        return failure;
+    }
+    size_t n_amounts = 0;
+    VIEW_EACH (range, view, ad->namespace) {
+        val_push(ranges, val_copy(ad->arena, range));
+        VAL_EACH (item, val_at(range, "spec.limits")) {
+            VAL_EACH (amounts, item) {
+                n_amounts += 1 + val_count(amounts, "");
+            }
+        }
+    }
+    val_sort(ranges, by_name);
+    if (n_amounts * (val_count(ad->object, container_lists[0]) +
+                     val_count(ad->object, container_lists[1])) >
+        PAIRS_MAX) {
+        return admit_forbid(
+            ad, "too many containers for the limit ranges of the namespace: over %u comparisons",
+            PAIRS_MAX);
+    }
+    return NULL;
+}
+
+/* `part` is "request" or "limit". */
+static void fill(struct arena *a, struct val *container, const char *role, const char *part,
+                 const struct val *defaults, struct val *notes)
+{
+    const char *path = str_printf(a, "resources.%ss", part);
+    struct dict present = dict_of_members(a, val_at(container, path));
+    struct val *names = val_new_list(a);
+    VAL_EACH (amount, defaults) {
+        if (dict_get(&present, val_key(amount)) == NULL) {
+            val_add(val_ensure(a, container, path, VAL_MAP), amount->key, val_clone(a, amount));
+            words_add(a, names, amount->key);
+        }
+    }
+    if (names->len > 0) {
+        words_addf(a, notes, "%s %s for %s %s", words_join(a, words_sort_unique(names), ", "), part,
+                   role, val_str(container, "name"));
+    }
+}
+
+static struct kube_status *apply_defaults(struct kube_admission *ad)
+{
+    if (!admit_is(ad, KUBE_RESOURCE(pods), ad->operation == ADMIT_CREATE ? "" : "resize")) {
+        return NULL;
+    }
+    struct arena *a = ad->arena;
+    struct val *ranges = val_new_list(a);
+    struct kube_status *failure = find_ranges(ad, ranges);
+    if (failure != NULL) {
+        return failure;
+    }
+    VAL_EACH (range, ranges) {
+        const struct val *item = val_find(val_at(range, "spec.limits"), "type", "Container");
+        struct val *notes = val_new_list(a);
+        for (const char *const *list = container_lists; *list != NULL && item != NULL; list++) {
+            const char *role = list == container_lists ? "container" : "init container";
+            VAL_EACH (container, val_at(ad->object, *list)) {
+                fill(a, container, role, "request", val_at(item, "defaultRequest"), notes);
+                fill(a, container, role, "limit", val_at(item, "default"), notes);
+            }
+        }
+        if (notes->len > 0) {
+            const char *text =
+                str_printf(a, "LimitRanger plugin set: %s", words_join(a, notes, "; "));
+            val_put(a, val_ensure(a, ad->object, "metadata.annotations", VAL_MAP),
+                    "kubernetes.io/limit-ranger", val_new_str(a, text));
+        }
+    }
+    return NULL;
+}
+
+/* `beyond` is -1 for a minimum and 1 for a maximum. */
+static void check_bound(const struct usage *u, const struct val *bound, int beyond)
+{
+    /* A maximum needs a limit, except on claims. Every other bound needs a request. */
+    bool needs_limit = beyond > 0 && !str_eq(u->type, "PersistentVolumeClaim");
+    for (int turn = 0; turn < 2; turn++) {
+        bool is_limit = needs_limit == (turn == 0);
+        const char *part = is_limit ? "limit" : "request";
+        const struct val *amount = dict_get(is_limit ? &u->limits : &u->requests, val_key(bound));
+        if (amount != NULL ? quantity_cmp(quantity_of(amount), quantity_of(bound)) == beyond
+                           : turn == 0) {
+            const char *fault =
+                amount == NULL ? str_printf(u->arena, ".  No %s is specified", part)
+                               : str_printf(u->arena, ", but %s is %s", part, val_str(amount, ""));
+            words_addf(u->arena, u->errors, "%s %s usage per %s is %s%s",
+                       beyond < 0 ? "minimum" : "maximum", bound->key, u->type, val_str(bound, ""),
+                       fault);
+            return;
+        }
+    }
+}
+
+static void check_ratio(const struct usage *u, const struct val *bound)
+{
+    double request = (double)quantity_milli(quantity_of(dict_get(&u->requests, val_key(bound))));
+    double limit = (double)quantity_milli(quantity_of(dict_get(&u->limits, val_key(bound))));
+    const char *fault = NULL;
+    if (request <= 0) {
+        fault = "no request is specified or request is 0";
+    } else if (limit <= 0) {
+        fault = "no limit is specified or limit is 0";
+    } else if (limit * 1000 > request * (double)quantity_milli(quantity_of(bound))) {
+        fault = str_printf(u->arena, "provided ratio is %f", limit / request);
+    }
+    if (fault != NULL) {
+        words_addf(u->arena, u->errors, "%s max limit to request ratio per %s is %s, but %s",
+                   bound->key, u->type, val_str(bound, ""), fault);
+    }
+}
+
+static void check_usage(struct arena *a, const struct val *item, const struct val *requests,
+                        const struct val *limits, struct val *errors)
+{
+    if (errors->len >= KUBE_CAUSES_MAX) {
+        return;
+    }
+    struct usage u = {a, errors, val_str(item, "type"), dict_of_members(a, requests),
+                      dict_of_members(a, limits)};
+    VAL_EACH (bound, val_at(item, "min")) {
+        check_bound(&u, bound, -1);
+    }
+    VAL_EACH (bound, val_at(item, "max")) {
+        check_bound(&u, bound, 1);
+    }
+    if (!str_eq(u.type, "PersistentVolumeClaim")) {
+        VAL_EACH (bound, val_at(item, "maxLimitRequestRatio")) {
+            check_ratio(&u, bound);
+        }
+    }
+}
+
+static void check_pod(struct arena *a, const struct val *item, const struct val *pod,
+                      struct val *errors)
+{
+    if (val_str_is(item, "type", "Pod")) {
+        check_usage(a, item, pod_requests(a, pod, POD_WITHOUT_OVERHEAD),
+                    pod_limits(a, pod, POD_WITHOUT_OVERHEAD), errors);
+    } else if (val_str_is(item, "type", "Container")) {
+        for (const char *const *list = container_lists; *list != NULL; list++) {
+            VAL_EACH (container, val_at(pod, *list)) {
+                check_usage(a, item, val_at(container, "resources.requests"),
+                            val_at(container, "resources.limits"), errors);
+            }
+        }
+    }
+}
+
+static struct kube_status *check(struct kube_admission *ad)
+{
+    bool is_pod = admit_is(ad, KUBE_RESOURCE(pods), ad->operation == ADMIT_CREATE ? "" : "resize");
+    if ((!is_pod && !admit_is(ad, KUBE_RESOURCE(persistentvolumeclaims), "")) ||
+        val_has(ad->old, "metadata.deletionTimestamp")) {
+        return NULL;
+    }
+    struct arena *a = ad->arena;
+    struct val *ranges = val_new_list(a);
+    struct kube_status *failure = find_ranges(ad, ranges);
+    for (const struct val *range = val_first(ranges); range != NULL && failure == NULL;
+         range = range->next) {
+        struct val *errors = val_new_list(a);
+        VAL_EACH (item, val_at(range, "spec.limits")) {
+            if (is_pod) {
+                check_pod(a, item, ad->object, errors);
+            } else if (val_str_is(item, "type", "PersistentVolumeClaim")) {
+                check_usage(a, item, val_at(ad->object, "spec.resources.requests"), NULL, errors);
+            }
+        }
+        failure = errors->len > 0 ? admit_forbid(ad, "%s", words_aggregate(a, errors)) : NULL;
+    }
+    return failure;
+}
+
+const struct admit_plugin admit_limit_ranger = {
+    .name = "LimitRanger",
+    .operations = ADMIT_CREATE | ADMIT_UPDATE,
+    .mutate = apply_defaults,
+    .validate = check,
+};

@@ -1,0 +1,114 @@
+/* plugin.c - what admission plugins share. */
+#include "api/kube/admit/plugin.h"
+
+#include "api/kube/object/dict.h"
+
+struct kube_status *admit_find(struct kube_admission *ad, const struct kube_resource *resource,
+                               const char *name, const struct val **out)
+{
+    const char *namespace = resource->namespaced ? ad->namespace : "";
+    struct kube_view *view = NULL;
+    struct kube_status *failure = admit_view(ad, resource, &view);
+    *out = failure == NULL ? view_get(view, namespace, name) : NULL;
+    if (failure == NULL && *out == NULL) {
+        /* Another server may have created it a moment ago. */
+        struct val *stored = NULL;
+        failure = kube_lookup(ad->request, resource, namespace, name, &stored);
+        *out = stored;
+    }
+    return failure;
+}
+
+static bool is_marked(const struct val *class, const char *const *annotations)
+{
+    for (; *annotations != NULL; annotations++) {
+        const char *value = admit_annotation(class, *annotations);
+        if (value != NULL && str_eq(value, "true")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_preferred(const struct val *x, const struct val *y)
+{
+    int order =
+        strcmp(val_str(x, "metadata.creationTimestamp"), val_str(y, "metadata.creationTimestamp"));
+    return order != 0 ? order > 0
+                      : strcmp(val_str(x, "metadata.name"), val_str(y, "metadata.name")) < 0;
+}
+
+struct kube_status *admit_set_default_class(struct kube_admission *ad,
+                                            const struct kube_resource *classes,
+                                            const char *const *annotations, const char *path)
+{
+    struct kube_view *view = NULL;
+    struct kube_status *failure = admit_view(ad, classes, &view);
+    if (failure != NULL) {
+        return failure;
+    }
+    const struct val *best = NULL;
+    VIEW_EACH (class, view, "") {
+        if (is_marked(class, annotations) && (best == NULL || is_preferred(class, best))) {
+            best = class;
+        }
+    }
+    if (best != NULL) {
+        val_set_str(ad->arena, ad->object, path, val_str(best, "metadata.name"));
+    }
+    return NULL;
+}
+
+bool admit_is(const struct kube_admission *ad, const struct kube_resource *resource,
+              const char *subresource)
+{
+    return ad->request->resource == resource && str_eq(ad->subresource, subresource);
+}
+
+bool admit_changes(const struct kube_admission *ad, const char *path)
+{
+    return !val_equivalent(val_at(ad->object, path), val_at(ad->old, path));
+}
+
+struct kube_status *admit_forbid(const struct kube_admission *ad, const char *fmt, ...)
+{
+    const char *name = *ad->name != '\0' ? ad->name : val_str(ad->object, "metadata.name");
+    name = *name != '\0' ? name : val_str(ad->object, "metadata.generateName");
+    va_list args;
+    va_start(args, fmt);
+    const char *text = str_vprintf(ad->arena, fmt, args);
+    va_end(args);
+    return kube_forbidden(ad->arena, ad->group, ad->plural, *name != '\0' ? name : "Unknown", "%s",
+                          text);
+}
+
+const char *admit_annotation(const struct val *object, const char *key)
+{
+    return val_get_str(val_at(object, "metadata.annotations"), key);
+}
+
+struct val *admit_toleration(struct arena *a, const char *key, const char *effect)
+{
+    struct val *toleration = val_new_map(a);
+    val_add(toleration, "key", val_new_str(a, key));
+    val_add(toleration, "operator", val_new_str(a, "Exists"));
+    val_add(toleration, "effect", val_new_str(a, effect));
+    return toleration;
+}
+
+const struct val *admit_merge_labels(struct kube_admission *ad, const char *path,
+                                     const struct val *labels)
+{
+    struct arena *a = ad->arena;
+    struct dict present = dict_of_members(a, val_at(ad->object, path));
+    VAL_EACH (label, labels) {
+        const struct val *own = dict_get(&present, val_key(label));
+        if (own == NULL) {
+            val_add(val_ensure(a, ad->object, path, VAL_MAP), str_copy(a, label->key),
+                    val_copy(a, label));
+        } else if (!val_equal(own, label)) {
+            return label;
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,81 @@
+/* plugin.h - what an admission plugin is, and what plugins share.
+ *
+ * What        A plugin is one constant struct in a file of its own, and one row in admit.c.
+ * Callers     the files of api/kube/admit.
+ * Thread      the server's loop. Functions that look up objects may suspend the request's task.
+ */
+#ifndef API_KUBE_ADMIT_PLUGIN_H
+#define API_KUBE_ADMIT_PLUGIN_H
+
+#include "api/kube/admit/admit.h"
+#include "api/kube/auth/lookup.h"
+#include "api/kube/auth/words.h"
+
+#define ADMIT_WRITES (ADMIT_CREATE | ADMIT_UPDATE | ADMIT_DELETE)
+#define ADMIT_ALL (ADMIT_WRITES | ADMIT_CONNECT)
+
+/* Every function is optional. */
+struct admit_plugin {
+    const char *name;
+    unsigned operations;                  /* enum admit_operation */
+    const struct kube_resource *resource; /* NULL: all */
+    const char *subresource;              /* NULL: all; "": only the object itself */
+    /* `settings` is the plugin's part of the configuration file, or NULL. It lives until destroy.
+     * A plugin without this function refuses settings. */
+    enum err (*create)(struct kube_server *server, const struct val *settings, void **state,
+                       struct err_ctx *ec);
+    void (*destroy)(void *state);
+    struct kube_status *(*mutate)(struct kube_admission *ad);
+    struct kube_status *(*validate)(struct kube_admission *ad);
+};
+
+extern const struct admit_plugin admit_always_admit, admit_namespace_lifecycle,
+    admit_namespace_exists, admit_anti_affinity_topology, admit_limit_ranger, admit_service_account,
+    admit_node_restriction, admit_taint_nodes, admit_always_pull_images, admit_pod_security,
+    admit_pod_node_selector, admit_priority, admit_default_tolerations,
+    admit_extended_resource_toleration, admit_default_storage_class, admit_storage_protection,
+    admit_owner_references, admit_claim_resize, admit_runtime_class, admit_certificate_approval,
+    admit_certificate_signing, admit_certificate_subject, admit_default_ingress_class,
+    admit_deny_external_ips, admit_pod_topology, admit_node_features, admit_pod_resize,
+    admit_resource_quota, admit_always_deny;
+
+/* The flags of the chain. Only its numbers are valid. */
+const struct kube_admit_config *admit_flags(const struct kube_admission *ad);
+/* The view of a built-in resource that all plugins share. It is opened on first use.
+ * Of nodes it keeps only the labels. */
+struct kube_status *admit_view(struct kube_admission *ad, const struct kube_resource *resource,
+                               struct kube_view **out);
+
+/* An object from that view, or from the store when the view lacks it. A namespaced object is
+ * looked for in the request's namespace. Fails with 404. *out is void after a suspension. */
+struct kube_status *admit_find(struct kube_admission *ad, const struct kube_resource *resource,
+                               const char *name, const struct val **out);
+/* Set `path` to the name of the newest class on which one of `annotations` is "true", if any. */
+struct kube_status *admit_set_default_class(struct kube_admission *ad,
+                                            const struct kube_resource *classes,
+                                            const char *const *annotations, const char *path);
+/* Is the request for this resource and subresource? */
+bool admit_is(const struct kube_admission *ad, const struct kube_resource *resource,
+              const char *subresource);
+/* Do the new and the old object differ at `path`? */
+bool admit_changes(const struct kube_admission *ad, const char *path);
+/* 403 `pods "x" is forbidden: ...`. */
+struct kube_status *admit_forbid(const struct kube_admission *ad, const char *fmt, ...)
+    PRINTF_LIKE(2, 3);
+/* The value of an annotation; NULL when absent. */
+const char *admit_annotation(const struct val *object, const char *key);
+/* A new toleration with the operator Exists. */
+struct val *admit_toleration(struct arena *a, const char *key, const char *effect);
+/* Copy the labels that the map at `path` lacks. Returns the first one that it has with another
+ * value, or NULL. */
+const struct val *admit_merge_labels(struct kube_admission *ad, const char *path,
+                                     const struct val *labels);
+
+/* Read an AdmissionConfiguration file into a map from plugin names to their settings. */
+MUST_CHECK enum err admit_read_settings(struct arena *a, const char *path, struct val **out,
+                                        struct err_ctx *ec);
+/* Refuse settings that are neither absent nor a map with only the `known` members. */
+MUST_CHECK enum err admit_check_members(const struct val *settings, const char *const *known,
+                                        struct err_ctx *ec);
+
+#endif

@@ -1,0 +1,36 @@
+/* pod_topology.c - PodTopologyLabels: a pod gets the zone and the region of its node.
+ *
+ * For a scheduled pod the labels are put on the Binding, which passes them on.
+ */
+#include "api/kube/admit/plugin.h"
+
+static const char *const topology_labels[] = {"topology.kubernetes.io/region",
+                                              "topology.kubernetes.io/zone"};
+
+static struct kube_status *copy_labels(struct kube_admission *ad)
+{
+    bool binds =
+        str_eq(ad->subresource, "binding") && val_str_is(ad->object, "target.kind", "Node");
+    const char *node = val_str(ad->object, binds ? "target.name" : "spec.nodeName");
+    if (*node == '\0') {
+        return NULL;
+    }
+    struct kube_view *nodes = NULL;
+    struct kube_status *failure = admit_view(ad, KUBE_RESOURCE(nodes), &nodes);
+    const struct val *labels = val_at(view_get(nodes, "", node), "metadata.labels");
+    for (size_t i = 0; i < ARRAY_LEN(topology_labels); i++) {
+        struct val *value = val_copy(ad->arena, val_get(labels, topology_labels[i]));
+        if (value != NULL) {
+            val_put(ad->arena, val_ensure(ad->arena, ad->object, "metadata.labels", VAL_MAP),
+                    topology_labels[i], value);
+        }
+    }
+    return failure;
+}
+
+const struct admit_plugin admit_pod_topology = {
+    .name = "PodTopologyLabels",
+    .operations = ADMIT_CREATE,
+    .resource = KUBE_RESOURCE(pods),
+    .mutate = copy_labels,
+};

@@ -1,0 +1,262 @@
+/* resource_quota.c - ResourceQuota: charge a write to the quotas of its namespace, or refuse it.
+ *
+ * The charge is a compare-and-put of status.used, so it is exact across servers. Within one server
+ * the requests of a namespace take turns and do not conflict. Usage only grows here; the quota
+ * controller lowers it.
+ */
+#include <stdlib.h>
+
+#include "api/kube/admit/plugin.h"
+#include "api/kube/object/dict.h"
+#include "api/kube/object/pod.h"
+#include "api/kube/object/quantity.h"
+#include "api/kube/object/quota.h"
+#include "base/mem.h"
+
+#define ATTEMPTS_MAX 32u /* against other writers of the quotas; over: 409 */
+
+/* A request in the queue of its namespace. It lives on its task's stack. */
+struct turn {
+    struct task *task;
+    struct turn *next;
+    bool has_come;
+};
+
+static enum err create(struct kube_server *server, const struct val *settings, void **state,
+                       struct err_ctx *ec)
+{
+    (void)server;
+    enum err e = admit_check_members(settings, STRINGS("apiVersion", "kind"), ec);
+    if (e == OK) {
+        *state = xcalloc(1, sizeof(struct dict)); /* namespace -> the last struct turn */
+    }
+    return e;
+}
+
+static void destroy(void *state)
+{
+    dict_deinit(state);
+    free(state);
+}
+
+static bool can_raise_usage(const struct kube_admission *ad)
+{
+    if (*ad->namespace == '\0' || ad->request->resource->key == NULL) {
+        return false;
+    }
+    if (ad->operation == ADMIT_CREATE) {
+        return *ad->subresource == '\0';
+    }
+    if (admit_is(ad, KUBE_RESOURCE(pods), "")) {
+        return val_has(ad->object, "spec.activeDeadlineSeconds") !=
+               val_has(ad->old, "spec.activeDeadlineSeconds");
+    }
+    if (admit_is(ad, KUBE_RESOURCE(persistentvolumeclaims), "status")) {
+        return admit_changes(ad, "status.allocatedResources") ||
+               admit_changes(ad, "status.currentVolumeAttributesClassName") ||
+               admit_changes(ad, "status.modifyVolumeStatus.targetVolumeAttributesClassName");
+    }
+    return admit_is(ad, KUBE_RESOURCE(pods), "resize") ||
+           admit_is(ad, KUBE_RESOURCE(services), "") ||
+           admit_is(ad, KUBE_RESOURCE(persistentvolumeclaims), "");
+}
+
+/* The sorted names in status.hard that the object counts against. */
+static struct val *limited_names(const struct kube_admission *ad, const struct val *quota)
+{
+    struct val *names = val_new_list(ad->arena);
+    if (quota_in_scope(quota, ad->group, ad->plural, ad->object)) {
+        VAL_EACH (hard, val_at(quota, "status.hard")) {
+            if (quota_counts(ad->group, ad->plural, hard->key)) {
+                words_add(ad->arena, names, hard->key);
+            }
+        }
+    }
+    return words_sort_unique(names);
+}
+
+static void add_containers_without(struct arena *a, const struct val *containers, const char *path,
+                                   struct val *out)
+{
+    VAL_EACH (container, containers) {
+        if (!val_has(container, path)) {
+            words_add(a, out, val_str(container, "name"));
+        }
+    }
+}
+
+/* Under a quota on CPU or memory, every container has to state its amount. */
+static const char *unstated_amounts(struct arena *a, const struct val *pod, const struct val *names)
+{
+    if (val_count(pod, "spec.resources.requests") + val_count(pod, "spec.resources.limits") > 0) {
+        return "";
+    }
+    struct val *faults = val_new_list(a);
+    VAL_EACH (name, names) {
+        if (!str_in(name->string, STRINGS("cpu", "memory", "requests.cpu", "requests.memory",
+                                          "limits.cpu", "limits.memory"))) {
+            continue;
+        }
+        const char *path =
+            str_printf(a, "resources.%s%s", strchr(name->string, '.') == NULL ? "requests." : "",
+                       name->string);
+        struct val *containers = val_new_list(a);
+        add_containers_without(a, val_at(pod, "spec.containers"), path, containers);
+        add_containers_without(a, val_at(pod, "spec.initContainers"), path, containers);
+        if (containers->len > 0) {
+            words_addf(a, faults, "%s for: %s", name->string,
+                       words_join(a, words_sort_unique(containers), ","));
+        }
+    }
+    return words_join(a, faults, "; ");
+}
+
+static struct kube_status *check_measurable(const struct kube_admission *ad,
+                                            const struct val *quota, const struct val *names)
+{
+    const char *unstated = ad->request->resource == KUBE_RESOURCE(pods)
+                               ? unstated_amounts(ad->arena, ad->object, names)
+                               : "";
+    if (*unstated != '\0') {
+        return admit_forbid(ad, "failed quota: %s: must specify %s",
+                            val_str(quota, "metadata.name"), unstated);
+    }
+    struct dict used = dict_of_members(ad->arena, val_at(quota, "status.used"));
+    VAL_EACH (name, names) {
+        if (dict_get(&used, val_slice(name, "")) == NULL) {
+            return admit_forbid(ad, "status unknown for quota: %s, resources: %s",
+                                val_str(quota, "metadata.name"), words_join(ad->arena, names, ","));
+        }
+    }
+    return NULL;
+}
+
+static struct dict added_usage(const struct kube_admission *ad, const struct val *quota)
+{
+    int64_t now_us = kube_now_us(ad->request->server);
+    struct val *usage = quota_usage(ad->arena, ad->group, ad->plural, ad->object, now_us);
+    if (ad->old != NULL && quota_in_scope(quota, ad->group, ad->plural, ad->old)) {
+        quantities_sub(ad->arena, usage,
+                       quota_usage(ad->arena, ad->group, ad->plural, ad->old, now_us));
+    }
+    return dict_of_members(ad->arena, usage);
+}
+
+/* Raise status.used of a quota that has passed check_measurable. */
+static struct kube_status *charge(const struct kube_admission *ad, struct val *quota, bool *changed)
+{
+    struct arena *a = ad->arena;
+    struct dict added = added_usage(ad, quota);
+    struct dict all_used = dict_of_members(a, val_at(quota, "status.used"));
+    struct dict all_hard = dict_of_members(a, val_at(quota, "status.hard"));
+    struct {
+        struct val *requested, *used, *limited;
+    } excess = {val_new_list(a), val_new_list(a), val_new_list(a)};
+    VAL_EACH (name, limited_names(ad, quota)) {
+        struct quantity amount = quantity_of(dict_get(&added, val_slice(name, "")));
+        if (quantity_sign(amount) <= 0) {
+            continue;
+        }
+        struct val *used = dict_get(&all_used, val_slice(name, ""));
+        const struct val *hard = dict_get(&all_hard, val_slice(name, ""));
+        struct quantity total = quantity_add(quantity_of(used), amount);
+        if (quantity_cmp(total, quantity_of(hard)) > 0) {
+            words_addf(a, excess.requested, "%s=%s", name->string, quantity_text(a, amount));
+            words_addf(a, excess.used, "%s=%s", name->string, val_str(used, ""));
+            words_addf(a, excess.limited, "%s=%s", name->string, val_str(hard, ""));
+        }
+        val_assign(used, val_new_str(a, quantity_text(a, total)));
+        *changed = true;
+    }
+    if (excess.requested->len == 0) {
+        return NULL;
+    }
+    return admit_forbid(ad, "exceeded quota: %s, requested: %s, used: %s, limited: %s",
+                        val_str(quota, "metadata.name"), words_join(a, excess.requested, ","),
+                        words_join(a, excess.used, ","), words_join(a, excess.limited, ","));
+}
+
+static struct kube_status *charge_all(const struct kube_admission *ad)
+{
+    const struct kube_resource *resource = KUBE_RESOURCE(resourcequotas);
+    struct val *quotas = NULL;
+    struct kube_status *failure =
+        storage_list(STORAGE_CALL(ad->request), resource, ad->namespace, &quotas);
+    VAL_EACH (quota, quotas) {
+        failure = failure != NULL ? failure : check_measurable(ad, quota, limited_names(ad, quota));
+    }
+    struct storage_change *changes =
+        kube_calloc(ad->arena, 1 + val_count(quotas, ""), sizeof *changes);
+    size_t n_changes = 0;
+    for (struct val *quota = val_first(quotas); quota != NULL && failure == NULL;
+         quota = quota->next) {
+        bool changed = false;
+        failure = charge(ad, quota, &changed);
+        if (changed) {
+            changes[n_changes] =
+                (struct storage_change){.action = STORAGE_PUT,
+                                        .resource = resource,
+                                        .namespace = ad->namespace,
+                                        .name = val_str(quota, "metadata.name"),
+                                        .json = storage_encode(ad->arena, resource, quota)};
+            str_to_int(val_str(quota, "metadata.resourceVersion"), &changes[n_changes++].revision);
+        }
+    }
+    if (n_changes > STORAGE_CHANGES_MAX) {
+        return admit_forbid(ad, "more than %u quotas apply to this object", STORAGE_CHANGES_MAX);
+    }
+    if (failure != NULL || n_changes == 0 || ad->dry_run) {
+        return failure;
+    }
+    int64_t revision = 0;
+    return storage_commit(STORAGE_CALL(ad->request), changes, n_changes, &revision);
+}
+
+static struct kube_status *charge_in_turn(const struct kube_admission *ad)
+{
+    struct dict *queues = ad->state;
+    struct turn turn = {.task = ad->request->task};
+    struct turn *previous = dict_put(queues, slice_str(ad->namespace), &turn);
+    if (previous != NULL) {
+        previous->next = &turn;
+        task_await(turn.task, &turn.has_come);
+    }
+    struct kube_status *failure = NULL;
+    if (previous != NULL && loop_now_ms(ad->request->server->loop) > ad->request->deadline_ms) {
+        failure = kube_internal_error(ad->arena, "resource quota evaluation timed out");
+    } else {
+        unsigned attempts = 0;
+        do {
+            failure = charge_all(ad);
+        } while (kube_status_is(failure, "Conflict") && ++attempts < ATTEMPTS_MAX);
+    }
+    if (turn.next != NULL) {
+        turn.next->has_come = true;
+        task_wake(turn.next->task);
+    } else {
+        dict_remove(queues, slice_str(ad->namespace));
+    }
+    return failure;
+}
+
+static struct kube_status *check(struct kube_admission *ad)
+{
+    if (!can_raise_usage(ad)) {
+        return NULL;
+    }
+    struct kube_view *quotas = NULL;
+    struct kube_status *failure = admit_view(ad, KUBE_RESOURCE(resourcequotas), &quotas);
+    bool is_limited = false;
+    VIEW_EACH (quota, quotas, ad->namespace) {
+        is_limited = is_limited || limited_names(ad, quota)->len > 0;
+    }
+    return failure == NULL && is_limited ? charge_in_turn(ad) : failure;
+}
+
+const struct admit_plugin admit_resource_quota = {
+    .name = "ResourceQuota",
+    .operations = ADMIT_CREATE | ADMIT_UPDATE,
+    .create = create,
+    .destroy = destroy,
+    .validate = check,
+};

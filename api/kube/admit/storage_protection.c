@@ -1,0 +1,29 @@
+/* storage_protection.c - StorageObjectInUseProtection: a finalizer keeps storage that is in use. */
+#include "api/kube/admit/plugin.h"
+
+static const struct {
+    const struct kube_resource *resource;
+    const char *finalizer;
+} kinds[] = {
+    {KUBE_RESOURCE(persistentvolumes), "kubernetes.io/pv-protection"},
+    {KUBE_RESOURCE(persistentvolumeclaims), "kubernetes.io/pvc-protection"},
+    {KUBE_RESOURCE(volumeattributesclasses), "kubernetes.io/vac-protection"},
+};
+
+static struct kube_status *add_finalizer(struct kube_admission *ad)
+{
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        if (admit_is(ad, kinds[i].resource, "") &&
+            !val_contains(val_at(ad->object, "metadata.finalizers"), kinds[i].finalizer)) {
+            words_add(ad->arena, val_ensure(ad->arena, ad->object, "metadata.finalizers", VAL_LIST),
+                      kinds[i].finalizer);
+        }
+    }
+    return NULL;
+}
+
+const struct admit_plugin admit_storage_protection = {
+    .name = "StorageObjectInUseProtection",
+    .operations = ADMIT_CREATE,
+    .mutate = add_finalizer,
+};
