@@ -54,4 +54,4 @@ file(CONFIGURE OUTPUT kube/api/kube/upkeep/objects.inc CONTENT "@bootstrap_array
 
 pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintle_kube_write pintle_kube_connect pintle_kube_discovery pintle_kube_upkeep)
 
-pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_kube_serve)
+pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_kube_serve pintle_server)

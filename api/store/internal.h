@@ -37,6 +37,7 @@ struct store_watch {
 
     /* The front's own. */
     bool paused, failed, closed;
+    bool stranded; /* fails at its next timer */
     bool in_callback;
     bool progress_wanted;
     int64_t progress_revision;
@@ -96,6 +97,9 @@ bool store_watch_progressed(struct store_watch *watch, int64_t revision);
 void store_watch_fail(struct store_watch *watch, enum err err, int64_t compact_revision);
 /* Close the feed, if there is one, and open another a little later. */
 void store_watch_interrupt(struct store_watch *watch);
+/* Open the missing feeds. */
 void store_watches_restart(struct store *store);
+/* Fail every watch with ERR_NO_LEADER, in the next turn. */
+void store_watches_strand(struct store *store);
 
 #endif

@@ -13,13 +13,17 @@
 #include "base/wire.h"
 
 #define SCRATCH_BYTES 16384u
-#define GRANT_ID 2u /* field of LeaseGrantRequest */
+#define LEADER_CHECK_MS 1000u
+#define LEADERLESS_CHECKS_MAX 5u /* in a row; then watches fail */
+#define GRANT_ID 2u              /* field of LeaseGrantRequest */
 
 struct local {
     struct store store;
     struct store_port *port;
     struct engine *engine;
     struct arena *scratch; /* one decoded request */
+    struct loop_timer leader_check;
+    unsigned n_leaderless_checks;
 };
 
 /* The member holds it until it answers, which may be after the store has been destroyed. */
@@ -252,6 +256,18 @@ static void feed_ask_progress(struct store_watch *watch)
     }
 }
 
+/* A member that is cut off hears of no changes. Its watchers' clients should try another host. */
+static void check_leader(struct loop *loop, struct loop_timer *timer)
+{
+    struct local *local = CONTAINER_OF(timer, struct local, leader_check);
+    if (member_status(local->port->member).leader != 0) {
+        local->n_leaderless_checks = 0;
+    } else if (++local->n_leaderless_checks >= LEADERLESS_CHECKS_MAX) {
+        store_watches_strand(&local->store);
+    }
+    loop_timer_set(loop, timer, loop_now_ms(loop) + LEADER_CHECK_MS);
+}
+
 /* --- life --- */
 
 static bool is_ready(struct store *store)
@@ -268,6 +284,7 @@ static void flush(struct store *store)
 static void destroy(struct store *store)
 {
     struct local *local = local_of(store);
+    loop_timer_clear(store->loop, &local->leader_check);
     arena_destroy(&local->scratch);
     free(local);
 }
@@ -290,5 +307,7 @@ struct store *store_local_create(struct store_port *port)
     local->port = port;
     local->engine = member_engine(port->member);
     local->scratch = arena_create(SCRATCH_BYTES, SIZE_MAX / 2);
+    local->leader_check.fire = check_leader;
+    check_leader(port->loop, &local->leader_check);
     return &local->store;
 }

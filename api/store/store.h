@@ -130,7 +130,8 @@ struct store_watch_spec {
     /* Every change up to `revision` has been delivered. May be NULL. */
     void (*progress)(void *arg, int64_t revision);
     /* The watch is over and has to be closed. ERR_COMPACTED: the history that it needs ends at
-     * `compact_revision`. ERR_IO: the store refused the watch. */
+     * `compact_revision`. ERR_IO: the store refused the watch. ERR_NO_LEADER: the member of this
+     * process is cut off from its cluster. */
     void (*failed)(void *arg, enum err err, int64_t compact_revision);
     void *arg;
 };

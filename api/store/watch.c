@@ -87,6 +87,10 @@ static void on_timer(struct loop *loop, struct loop_timer *timer)
     if (watch->paused || watch->failed) {
         return;
     }
+    if (watch->stranded) {
+        store_watch_fail(watch, ERR_NO_LEADER, 0);
+        return;
+    }
     if (watch->feed == NULL && back_end->is_ready(watch->store)) {
         watch->feed = back_end->feed_open(watch);
         if (watch->feed == NULL) {
@@ -134,6 +138,14 @@ void store_watch_interrupt(struct store_watch *watch)
 void store_watches_restart(struct store *store)
 {
     for (struct store_watch *w = LIST_FIRST(&store->watches); w != NULL; w = LIST_NEXT(w, link)) {
+        schedule(w, 0);
+    }
+}
+
+void store_watches_strand(struct store *store)
+{
+    for (struct store_watch *w = LIST_FIRST(&store->watches); w != NULL; w = LIST_NEXT(w, link)) {
+        w->stranded = true;
         schedule(w, 0);
     }
 }

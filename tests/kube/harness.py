@@ -230,7 +230,9 @@ class Plane:
         if self.endpoints:
             command = [*command, f"--etcd-servers={','.join(self.endpoints)}"]
         else:
-            command = [PINTLE_KUBE, "server", f"--data-dir={self.dir}/server"]
+            command = [PINTLE_KUBE, "server", f"--data-dir={self.dir}/server",
+                       f"--store-port={free_port()}",
+                       f"--initial-cluster=default=https://127.0.0.1:{free_port()}"]
         client = Client(free_port())
         process = self.run([*command, *self.apiserver_flags(client.port), *flags])
         try:

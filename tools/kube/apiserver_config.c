@@ -120,8 +120,6 @@ static struct kube_upkeep_config upkeep_config(struct program *p, const struct k
     const char *reconciler =
         one_of(p, "endpoint-reconciler-type", STRINGS("lease", "master-count", "none"));
     return (struct kube_upkeep_config){
-        .store = c->store,
-        .prefix = c->prefix,
         .compaction_interval_ms = option_duration_ms(f, "etcd-compaction-interval"),
         .rbac = str_in("RBAC", c->authz.modes),
         .endpoints = !str_eq(reconciler, "none"),

@@ -3,8 +3,10 @@
 
 #include "api/kube/request/server.h"
 #include "tools/kube/apiserver.h"
+#include "tools/kube/server.h"
 
 static const struct kube_command *const commands[] = {
+    &server_command,
     &apiserver_command,
 };
 

@@ -59,6 +59,18 @@ static void run_main_task(struct task *task, void *arg)
     loop_stop(p->loop);
 }
 
+static void run_own_loop(struct runner *runner)
+{
+    struct program *p = &runner->program;
+    p->loop = loop_create(0);
+    p->tasks = task_pool_create(p->loop);
+    p->task = task_start(p->tasks, run_main_task, runner);
+    loop_run(p->loop);
+
+    task_pool_destroy(&p->tasks);
+    loop_destroy(&p->loop);
+}
+
 int program_run(const struct kube_command *command, char **words)
 {
     struct runner runner = {.command = command};
@@ -75,13 +87,11 @@ int program_run(const struct kube_command *command, char **words)
     (void)signal(SIGPIPE, SIG_IGN);
     p->metrics = metrics_create();
     process_metrics_register(p->metrics);
-    p->loop = loop_create(0);
-    p->tasks = task_pool_create(p->loop);
-    p->task = task_start(p->tasks, run_main_task, &runner);
-    loop_run(p->loop);
-
-    task_pool_destroy(&p->tasks);
-    loop_destroy(&p->loop);
+    if (command->host != NULL) {
+        command->host(p);
+    } else {
+        run_own_loop(&runner);
+    }
     for (struct program_cleanup *c = p->cleanups; c != NULL; c = c->next) {
         c->run(c->arg);
     }

@@ -33,6 +33,8 @@ struct kube_command {
     const char *summary;
     const struct option_group *const *options; /* ends with NULL */
     void (*run)(struct program *program);      /* in the main task */
+    /* In place of `run`: provide the loop, the tasks and the signals, and return at the end. */
+    void (*host)(struct program *program);
 };
 
 /* Parse `words`, run the command, and return the exit status. */

@@ -1,0 +1,42 @@
+"""`pintle-kube server` with its own defaults, on free loopback ports."""
+import shutil
+import subprocess
+
+from harness import PINTLE_KUBE, Client, free_port, wait_for
+
+
+class Host:
+    """One server, which ends with `plane`. Its client holds the administrator's certificate."""
+
+    def __init__(self, plane, name="a", cluster=None):
+        self.plane, self.dir = plane, f"{plane.dir}/{name}"
+        self.port, self.store_port, self.peer_port = free_port(), free_port(), free_port()
+        cluster = cluster or f"{name}=https://127.0.0.1:{self.peer_port}"
+        self.command = [PINTLE_KUBE, "server", f"--data-dir={self.dir}", f"--name={name}",
+                        f"--secure-port={self.port}", f"--store-port={self.store_port}",
+                        f"--initial-cluster={cluster}"]
+
+    def start(self, *flags):
+        self.process = self.plane.run([*self.command, *flags])
+        return self
+
+    def await_ready(self):
+        anonymous = Client(self.port, token=None)
+        wait_for(lambda: self.process.check_alive() or anonymous.is_ready(), "/readyz")
+        self.api = Client(self.port, token=None, certificate=f"{self.dir}/pki/admin")
+        return self
+
+    def store_client(self):
+        return Client(self.store_port, token=None, certificate=f"{self.dir}/pki/store")
+
+
+def start_three(plane):
+    """A highly available plane, made as docs/kubernetes/server.md says."""
+    cluster = ",".join(f"{name}=https://127.0.0.1:{free_port()}" for name in "abc")
+    hosts = [Host(plane, name, cluster) for name in "abc"]
+    subprocess.run([*hosts[0].command, "--create-authority"], check=True, capture_output=True)
+    for host in hosts[1:]:
+        shutil.copytree(f"{hosts[0].dir}/authority", f"{host.dir}/authority")
+    for host in hosts:
+        host.start()
+    return [host.await_ready() for host in hosts]

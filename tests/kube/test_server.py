@@ -1,0 +1,93 @@
+"""`pintle-kube server`: its files and safe defaults. Also the store under the name `etcd`."""
+import http.client
+import os
+import shutil
+import socket
+import ssl
+import subprocess
+import unittest
+
+import kubernetes
+from harness import PATIENCE_S, PINTLE, Client, Plane, free_port
+from hosts import Host
+
+MAPS = "/api/v1/namespaces/default/configmaps"
+
+
+class Server(unittest.TestCase):
+    def setUp(self):
+        self.plane = self.enterContext(Plane(members=0, serve=False))
+        self.host = Host(self.plane)
+
+    def assert_refused(self, flags, message):
+        done = subprocess.run(
+            self.host.command + flags, capture_output=True, text=True, timeout=PATIENCE_S)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn(message, done.stderr)
+
+    def test_the_kubeconfig_works_and_nothing_is_open(self):
+        host = self.host.start().await_ready()
+        with kubernetes.config.new_client_from_config(f"{host.dir}/admin.kubeconfig") as client:
+            self.assertEqual(len(kubernetes.client.CoreV1Api(client).list_namespace().items), 4)
+        for name in ("", "admin.kubeconfig", "authority/ca.key", "pki/admin.key"):
+            self.assertEqual(os.stat(f"{host.dir}/{name}").st_mode & 0o077, 0, name)
+        self.assertEqual(Client(host.port, token=None).call("GET", MAPS)[0], 403)
+        self.assertRaises(OSError, socket.create_connection, ("127.0.0.2", host.port))
+        for port in (host.store_port, host.peer_port):
+            Client(port, None, f"{host.dir}/pki/store").ok("GET", "/version")
+            for certificate in (None, f"{host.dir}/pki/admin"):
+                with self.assertRaises((OSError, http.client.HTTPException)):
+                    Client(port, None, certificate).call("GET", "/version")
+
+    def test_a_separate_api_server_reaches_the_store_with_tls(self):
+        host = self.host.start().await_ready()
+        made = host.api.ok("POST", MAPS, {"metadata": {"name": "shared"}})
+        self.plane.endpoints = [f"https://127.0.0.1:{host.store_port}"]
+        _, api = self.plane.start_apiserver([
+            f"--etcd-cafile={host.dir}/authority/store-ca.crt",
+            f"--etcd-certfile={host.dir}/pki/store.crt",
+            f"--etcd-keyfile={host.dir}/pki/store.key"])
+        self.assertEqual(api.ok("GET", f"{MAPS}/shared"), made)
+
+    def test_a_restart_keeps_data_and_credentials_and_follows_new_names(self):
+        host = self.host.start().await_ready()
+        api = host.api
+        made = api.ok("POST", MAPS, {"metadata": {"name": "kept"}})
+        context = ssl.create_default_context(cafile=f"{host.dir}/authority/ca.crt")
+        self.assert_refused([], "in use by another process")
+        host.process.kill()
+        host.start("--external-hostname=plane.test").await_ready()
+        self.assertEqual(api.ok("GET", f"{MAPS}/kept"), made)
+        connection = socket.create_connection(("127.0.0.1", host.port))
+        context.wrap_socket(connection, server_hostname="plane.test").close()
+        host.process.stop()
+        shutil.rmtree(f"{host.dir}/authority")
+        self.assert_refused([], "although there is data")
+
+    def test_mistakes_are_named(self):
+        own, other = (f"127.0.0.1:{free_port()}" for _ in range(2))
+        for flag, message in [
+            (f"--initial-cluster=a=https://{own},b=https://{other}", "--create-authority"),
+            (f"--initial-cluster=a=http://{own}", "is not NAME=https://HOST:PORT"),
+            ("--name=b", "is not in --initial-cluster"),
+            ("--data-dir=", "must not be empty"),
+            ("--store-flag=quota", "is not --NAME=VALUE"),
+            ("--store-flag=--no-such=1,2", "no-such"),
+        ]:
+            with self.subTest(flag):
+                self.assert_refused([flag], message)
+
+    def test_the_store_runs_as_etcd_with_the_flags_of_envtest(self):
+        link, url = f"{self.plane.dir}/etcd", f"http://127.0.0.1:{free_port()}"
+        os.symlink(PINTLE, link)
+        usage = subprocess.run([link, "--help"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertRegex(usage.stdout.decode(), r"(?m)^\s*--unsafe-no-fsync\b")
+        self.plane.run([link, f"--advertise-client-urls={url}", f"--listen-client-urls={url}",
+                        f"--data-dir={self.plane.dir}/data", "--unsafe-no-fsync=true",
+                        f"--listen-peer-urls=http://127.0.0.1:{free_port()}"])
+        self.plane.endpoints = [url]
+        self.plane.start_apiserver()
+
+
+if __name__ == "__main__":
+    unittest.main()
