@@ -18,7 +18,7 @@
 struct kube_type;
 
 /* RFC 6902 with upstream's leniencies, such as a `replace` of a missing member.
- * Errors: 400, no list of objects; 413; 422, an operation failed, and the message says how. */
+ * Errors: 400, no list; 413; 422, an operation failed, and the message says how. */
 struct kube_status *kube_patch_json(struct arena *a, struct val *object, const struct val *patch);
 
 /* RFC 7396. */
