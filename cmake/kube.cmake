@@ -19,6 +19,8 @@ pintle_library(kube_rules     DIR api/kube/rules     SUBDIRS core groups DEPS pi
 
 pintle_library(kube_patch     DIR api/kube/patch     DEPS pintle_kube_object)
 
+pintle_library(kube_fields    DIR api/kube/fields    DEPS pintle_kube_object pintle_kube_patch)
+
 pintle_library(kube_table     DIR api/kube/table     DEPS pintle_kube_object)
 
 pintle_library(kube_storage   DIR api/kube/storage   DEPS pintle_kube_object pintle_kube_rules pintle_store pintle_task)
@@ -33,7 +35,7 @@ pintle_library(kube_admit     DIR api/kube/admit     DEPS pintle_kube_request pi
 
 pintle_library(kube_read      DIR api/kube/read      DEPS pintle_kube_request)
 
-pintle_library(kube_write     DIR api/kube/write     DEPS pintle_kube_request pintle_kube_admit pintle_kube_patch pintle_kube_read)
+pintle_library(kube_write     DIR api/kube/write     DEPS pintle_kube_request pintle_kube_admit pintle_kube_patch pintle_kube_fields pintle_kube_read)
 
 pintle_library(kube_connect   DIR api/kube/connect   DEPS pintle_kube_request pintle_kube_admit pintle_fetch)
 
