@@ -10,6 +10,8 @@
 
 #include "api/kube/request/request.h"
 
+#define KUBE_MEDIA_APPLY "application/apply-patch+yaml"
+
 struct kube_type;
 
 /* What a body has to be. */
@@ -30,7 +32,30 @@ struct kube_status *kube_body_options(struct kube_request *r, const char *kind, 
 struct kube_status *kube_body_delete_options(struct kube_request *r, struct val **out);
 
 /* The body as a normalized tree of the request's kind, with `kind` and `apiVersion` and without
- * defaults. Errors: 400, 413, 415. */
+ * defaults. Errors: 400, 415. */
 struct kube_status *kube_body_decode(struct kube_request *r, struct val **out);
+
+/* --- the steps of decoding, for patches and for bodies that are trees already --- */
+
+/* Validate DeleteOptions. Errors: 422. */
+struct kube_status *kube_body_check_delete_options(struct arena *a, const struct val *options);
+/* kube_normalize for the request's kind, also if that is a custom one. A built-in object gets
+ * its kind and apiVersion. Only a custom one can keep nulls. */
+const char *kube_body_normalize(struct kube_request *r, struct val *object, struct val *findings,
+                                bool keep_nulls);
+/* Warn about `findings` or ignore them. For fieldValidation=Strict, return the refusal's text. */
+const char *kube_body_report(struct kube_request *r, const struct val *findings);
+/* Why the kind and apiVersion in a built-in `object` do not fit the request; NULL when they do. */
+const char *kube_body_kind_fault(struct kube_request *r, const struct val *object);
+/* The Content-Type without its parameters. */
+const char *kube_body_media_type(const struct kube_request *r);
+/* The 415 that lists the `accepted` media types. */
+struct kube_status *kube_body_unsupported(struct arena *a, const char *accepted);
+/* Go's message for a JSON value that does not fit `target`, such as "value of type string". */
+const char *kube_body_type_fault(struct arena *a, const struct val *v, const char *target);
+/* The body as a tree, by its Content-Type. `findings` receives repeated YAML keys. A syntax error
+ * gives a NULL tree and sets *fault. Errors: 415. */
+struct kube_status *kube_body_parse(struct kube_request *r, const struct kube_type *type,
+                                    struct val *findings, struct val **out, const char **fault);
 
 #endif

@@ -3,7 +3,8 @@
  * What        The steps of the pipeline that built-in tables cannot answer. The component that
  *             registers custom resources sets server->custom_hooks, with every hook filled.
  * Callers     body.c and api/kube/write, for resources whose `custom` is set.
- * Thread      the server's loop. Only `convert` may suspend.
+ *             `apply_defaults` and `rules` also serve the definitions themselves.
+ * Thread      the server's loop. No hook suspends.
  */
 #ifndef API_KUBE_REQUEST_CUSTOM_H
 #define API_KUBE_REQUEST_CUSTOM_H
@@ -26,11 +27,6 @@ struct kube_custom_hooks {
     /* For kube_prepare and kube_validate. They also check `kind` and `apiVersion`. */
     const struct kube_rules *(*rules)(const struct kube_resource *resource);
     struct kube_scale_paths (*scale_paths)(const struct kube_resource *resource);
-    /* Whether the definition is being deleted, so that nothing may be created. */
-    bool (*terminating)(const struct kube_resource *resource);
-    /* Convert `object` in place from its apiVersion to that of `to`. */
-    struct kube_status *(*convert)(struct kube_request *r, const struct kube_resource *to,
-                                   struct val *object);
 };
 
 #endif

@@ -1,0 +1,119 @@
+/* binding.c - assign a pod to a node; also the steps that bindings share with evictions. */
+#include "api/kube/object/timestamp.h"
+#include "api/kube/patch/patch.h"
+#include "api/kube/rules/check.h"
+#include "api/kube/write/write_internal.h"
+
+struct val *write_set_condition(struct write *w, struct val *object, const char *type, bool holds,
+                                const char *reason, const char *message)
+{
+    struct arena *a = w->arena;
+    const char *state = holds ? "True" : "False";
+    struct val *conditions = val_ensure(a, object, "status.conditions", VAL_LIST);
+    struct val *earlier = val_find(conditions, "type", type);
+    struct val *condition = val_new_map(a);
+    val_add_nonempty(a, condition, "type", type);
+    val_add_nonempty(a, condition, "status", state);
+    val_add_nonempty(a, condition, "reason", reason);
+    val_add_nonempty(a, condition, "message", message);
+    if (val_str_is(earlier, "status", state)) {
+        val_carry(a, condition, earlier, "lastTransitionTime");
+    } else {
+        timestamp_set(a, condition, "lastTransitionTime", kube_now_us(w->request->server),
+                      TIMESTAMP_SECONDS);
+    }
+    if (earlier == NULL) {
+        return val_push(conditions, condition);
+    }
+    val_assign(earlier, condition);
+    return earlier;
+}
+
+struct kube_status *write_admit_pod_action(struct write *w)
+{
+    w->seen = val_clone(w->arena, w->body);
+    if (w->name[0] == '\0') {
+        w->name = val_str(w->seen, "metadata.name");
+    }
+    struct kube_admission admission = write_admission(w, ADMIT_CREATE);
+    struct kube_status *status = write_match_namespace(w, w->seen);
+    status = status != NULL ? status : kube_admit_mutate(&admission);
+    if (status == NULL && !str_eq(val_str(w->seen, "metadata.name"), w->name)) {
+        return kube_bad_request(w->arena, "name in URL does not match name in %s object",
+                                val_str(w->seen, "kind"));
+    }
+    return status;
+}
+
+static struct kube_status *validate_binding(struct write *w)
+{
+    struct kube_change change = {.arena = w->arena, .object = w->seen};
+    struct check c = check_root(&change);
+    if (!str_in(val_str(w->seen, "target.kind"), STRINGS("", "Node"))) {
+        cause_unsupported(&c, "target.kind", STRINGS("Node", "<empty>"));
+    }
+    check_required(&c, "target.name");
+    if (change.causes.n > 0) {
+        return kube_fail(w->arena, 500, "", "%s", kube_causes_text(w->arena, &change.causes));
+    }
+    if (w->name[0] == '\0') {
+        return kube_bad_request(w->arena, "Name parameter required.");
+    }
+    struct kube_admission admission = write_admission(w, ADMIT_CREATE);
+    return kube_admit_validate(&admission);
+}
+
+/* Why the pod cannot be bound; NULL when it can. */
+static const char *obstacle(struct arena *a, const struct val *pod)
+{
+    if (val_has(pod, "metadata.deletionTimestamp")) {
+        return "is being deleted, cannot be assigned to a host";
+    }
+    if (val_has(pod, "spec.nodeName")) {
+        return str_printf(a, "is already assigned to node %s",
+                          str_quote(a, val_str(pod, "spec.nodeName")));
+    }
+    return val_count(pod, "spec.schedulingGates") > 0 ? "has non-empty .spec.schedulingGates"
+                                                      : NULL;
+}
+
+static void copy_to_pod(struct write *w, const char *path)
+{
+    if (val_count(w->seen, path) > 0) {
+        kube_patch_merge(w->arena, val_ensure(w->arena, w->object, path, VAL_MAP),
+                         val_at(w->seen, path));
+    }
+}
+
+static struct kube_status *assign(struct write *w)
+{
+    struct arena *a = w->arena;
+    struct kube_status *status = write_load(w);
+    if (status == NULL && w->subresource[0] != '\0') {
+        status = write_require(w, val_str(w->seen, "metadata.uid"),
+                               val_str(w->seen, "metadata.resourceVersion"));
+    }
+    if (status != NULL) {
+        return status;
+    }
+    const char *why = obstacle(a, w->old);
+    if (why != NULL) {
+        return kube_conflict(a, "", "pods/binding", w->name, "pod %s %s", w->name, why);
+    }
+    w->object = val_clone(a, w->old);
+    val_set_str(a, w->object, "spec.nodeName", val_str(w->seen, "target.name"));
+    val_unset(w->object, "status.nominatedNodeName");
+    copy_to_pod(w, "metadata.annotations");
+    copy_to_pod(w, "metadata.labels");
+    write_set_condition(w, w->object, "PodScheduled", true, NULL, NULL);
+    w->outcome = (struct write_outcome){.code = 201, .answer = ANSWER_SUCCESS};
+    return write_put(w);
+}
+
+struct kube_status *write_bind(struct write *w)
+{
+    struct kube_status *status = write_admit_pod_action(w);
+    status = status != NULL ? status : validate_binding(w);
+    w->resource = KUBE_RESOURCE(pods);
+    return status != NULL ? status : write_retry(w, assign);
+}

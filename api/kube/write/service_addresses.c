@@ -1,0 +1,255 @@
+/* service_addresses.c - cluster IPs from ServiceCIDRs, claimed by IPAddress objects.
+ *
+ * Views suggest a free address, and the commit decides: it creates the IPAddress only if that is
+ * absent. An address that a Service uses without an IPAddress, as in data from before
+ * Kubernetes 1.33, also counts as taken.
+ */
+#include <stdlib.h>
+
+#include "api/kube/object/ip.h"
+#include "api/kube/object/timestamp.h"
+#include "api/kube/storage/view.h"
+#include "api/kube/write/service_internal.h"
+#include "base/mem.h"
+
+#define LOW_SHARE 16u
+#define LOW_ADDRESSES_MAX 256u
+
+struct service_addresses {
+    struct kube_view *ranges, *claims, *services; /* owned */
+    struct dict in_use;                           /* address to its Service in the view */
+};
+
+static void service_changed(void *arg, const struct val *before, const struct val *after)
+{
+    struct dict *in_use = arg;
+    VAL_EACH (address, val_at(before, "spec.clusterIPs")) {
+        if (dict_get(in_use, val_slice(address, "")) == before) {
+            dict_remove(in_use, val_slice(address, ""));
+        }
+    }
+    VAL_EACH (address, val_at(after, "spec.clusterIPs")) {
+        dict_put(in_use, val_slice(address, ""), after);
+    }
+}
+
+struct service_addresses *service_addresses_create(struct kube_storage *storage)
+{
+    static const char *const names_only[] = {NULL};
+    static const char *const service_paths[] = {"spec.clusterIPs", NULL};
+    struct service_addresses *addresses = xcalloc(1, sizeof *addresses);
+    struct view_config ranges = {.resource = KUBE_RESOURCE(servicecidrs)};
+    struct view_config claims = {.resource = KUBE_RESOURCE(ipaddresses), .paths = names_only};
+    struct view_config services = {.resource = KUBE_RESOURCE(services),
+                                   .paths = service_paths,
+                                   .changed = service_changed,
+                                   .arg = &addresses->in_use};
+    addresses->ranges = view_open(storage, &ranges);
+    addresses->claims = view_open(storage, &claims);
+    addresses->services = view_open(storage, &services);
+    return addresses;
+}
+
+void service_addresses_destroy(struct service_addresses **addresses)
+{
+    if (*addresses != NULL) {
+        view_close(&(*addresses)->ranges);
+        view_close(&(*addresses)->claims);
+        view_close(&(*addresses)->services);
+        dict_deinit(&(*addresses)->in_use);
+        free(*addresses);
+        *addresses = NULL;
+    }
+}
+
+const char *service_range(const struct write *w, const char *family)
+{
+    const char *const *range = w->request->server->settings.service_ranges;
+    while (*range != NULL && !str_eq(ip_family_of(*range), family)) {
+        range++;
+    }
+    return *range;
+}
+
+/* The ranges of the ready ServiceCIDRs. The flag counts until there is one of the family. */
+static struct val *usable_ranges(struct write *w, const char *family)
+{
+    struct val *ranges = val_new_list(w->arena);
+    bool declared = false;
+    VIEW_EACH (object, w->request->server->write->addresses->ranges, "") {
+        const struct val *ready = val_find(val_at(object, "status.conditions"), "type", "Ready");
+        bool usable = !val_has(object, "metadata.deletionTimestamp") &&
+                      (ready == NULL || val_str_is(ready, "status", "True"));
+        VAL_EACH (range, val_at(object, "spec.cidrs")) {
+            bool fits = str_eq(ip_family_of(range->string), family);
+            declared = declared || fits;
+            if (fits && usable) {
+                val_push(ranges, val_copy(w->arena, range));
+            }
+        }
+    }
+    if (!declared && service_range(w, family) != NULL) {
+        val_push(ranges, val_new_str(w->arena, service_range(w, family)));
+    }
+    val_sort_strings(ranges);
+    return ranges;
+}
+
+/* The addresses of `range` without the network's own and the IPv4 broadcast address. */
+static uint64_t count_hosts(const struct cidr *range)
+{
+    uint64_t n_reserved = range->ip.len == 4 ? 2 : 1;
+    return cidr_size(range) > n_reserved ? cidr_size(range) - n_reserved : 0;
+}
+
+static bool is_taken(const struct write *w, const char *address)
+{
+    const struct service_addresses *addresses = w->request->server->write->addresses;
+    return view_get(addresses->claims, "", address) != NULL ||
+           dict_get(&addresses->in_use, slice_str(address)) != NULL;
+}
+
+static bool find_free(struct write *w, const char *family, struct ip *out)
+{
+    VAL_EACH (text, usable_ranges(w, family)) {
+        struct cidr range;
+        if (!cidr_parse(val_slice(text, ""), &range)) {
+            continue;
+        }
+        struct service_search search =
+            service_search_of(w, count_hosts(&range), LOW_SHARE, LOW_ADDRESSES_MAX);
+        /* Like upstream, a dry run answers the network's own address, which no Service gets. */
+        for (uint64_t turn = 0; turn < search.size; turn++) {
+            *out = cidr_address(&range, w->dry_run ? 0 : 1 + service_search_place(&search, turn));
+            if (w->dry_run || !is_taken(w, ip_text(w->arena, out))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Why a client cannot have the address; NULL when it can. */
+static const char *refusal(struct write *w, const struct ip *ip)
+{
+    VAL_EACH (text, usable_ranges(w, ip_family(ip))) {
+        struct cidr range;
+        if (!cidr_parse(val_slice(text, ""), &range)) {
+            continue;
+        }
+        struct ip network = cidr_address(&range, 0);
+        struct ip last = cidr_address(&range, count_hosts(&range));
+        if (cidr_contains(&range, ip) && ip_cmp(ip, &network) > 0 &&
+            (ip->len > 4 || ip_cmp(ip, &last) <= 0)) {
+            bool taken = !w->dry_run && is_taken(w, ip_text(w->arena, ip));
+            return taken ? "provided IP is already allocated" : NULL;
+        }
+    }
+    return "the provided network does not match the current range";
+}
+
+static struct val *reference_to_service(struct write *w)
+{
+    struct val *reference = val_new_map(w->arena);
+    val_set_str(w->arena, reference, "resource", "services");
+    val_set_str(w->arena, reference, "namespace", w->request->namespace);
+    val_set_str(w->arena, reference, "name", w->name);
+    return reference;
+}
+
+static struct kube_status *claim(struct write *w, const struct ip *ip)
+{
+    struct arena *a = w->arena;
+    const struct kube_resource *resource = KUBE_RESOURCE(ipaddresses);
+    struct fields_writer writer = write_server_as_owner(w, resource, "");
+    struct val *object = val_new_map(a);
+    val_set_str(a, object, "kind", resource->kind);
+    val_set_str(a, object, "apiVersion", resource->api_version);
+    val_set_str(a, object, "metadata.name", ip_text(a, ip));
+    val_set_str(a, object, "metadata.uid", kube_new_uid(w->request->server, a));
+    timestamp_set(a, object, "metadata.creationTimestamp", writer.now_us, TIMESTAMP_SECONDS);
+    struct val *labels = val_ensure(a, object, "metadata.labels", VAL_MAP);
+    val_add_nonempty(a, labels, "ipaddress.kubernetes.io/ip-family", ip_family(ip));
+    val_add_nonempty(a, labels, "ipaddress.kubernetes.io/managed-by", "ipallocator.k8s.io");
+    val_set(a, object, "spec.parentRef", reference_to_service(w));
+    struct kube_status *status = fields_update(&writer, NULL, object);
+    write_also(w, (struct storage_change){.action = STORAGE_PUT,
+                                          .resource = resource,
+                                          .namespace = "",
+                                          .name = ip_text(a, ip),
+                                          .json = storage_encode(a, resource, object)});
+    return status;
+}
+
+static struct kube_status *claim_for_family(struct write *w, const struct check *spec,
+                                            const struct check *family)
+{
+    struct val *list = val_ensure(w->arena, w->object, "spec.clusterIPs", VAL_LIST);
+    const struct val *wanted = val_index(list, family->index);
+    struct ip ip;
+    if (wanted == NULL) {
+        if (!find_free(w, family->v->string, &ip)) {
+            return kube_internal_error(
+                w->arena, "failed to allocate a serviceIP for Service %s: range is full",
+                str_quote(w->arena, w->name));
+        }
+        val_push(list, val_new_str(w->arena, ip_text(w->arena, &ip)));
+        val_set_str(w->arena, w->object, "spec.clusterIP", val_str(val_first(list), ""));
+        return claim(w, &ip);
+    }
+    const char *why = ip_parse(val_slice(wanted, ""), &ip) ? refusal(w, &ip) : "not an address";
+    if (why == NULL) {
+        return claim(w, &ip);
+    }
+    cause_invalid(spec, "clusterIPs", "failed to allocate IP %s: %s", wanted->string, why);
+    return NULL;
+}
+
+struct kube_status *service_claim_addresses(struct write *w, const struct check *spec)
+{
+    if (val_str_is(spec->v, "clusterIP", "None") || val_str_is(spec->old, "clusterIP", "None")) {
+        return NULL;
+    }
+    struct service_addresses *addresses = w->request->server->write->addresses;
+    struct task *task = w->request->task;
+    if (!view_await(addresses->ranges, task) || !view_await(addresses->claims, task) ||
+        !view_await(addresses->services, task)) {
+        return kube_internal_error(w->arena, "failed to allocate a serviceIP: allocator not ready");
+    }
+    struct kube_status *status = NULL;
+    CHECK_EACH (family, spec, "ipFamilies") {
+        /* Validation refuses a change of an address that the Service has already. */
+        if (status == NULL && family->index >= val_count(spec->old, "clusterIPs")) {
+            status = claim_for_family(w, spec, family);
+        }
+    }
+    return status;
+}
+
+struct kube_status *service_release_addresses(struct write *w, const struct val *kept)
+{
+    const struct kube_resource *resource = KUBE_RESOURCE(ipaddresses);
+    VAL_EACH (address, val_at(w->old, "spec.clusterIPs")) {
+        struct ip ip;
+        if (val_contains(kept, address->string) || !ip_parse(val_slice(address, ""), &ip)) {
+            continue;
+        }
+        const char *name = ip_text(w->arena, &ip);
+        struct stored stored = {0};
+        struct val *object = NULL;
+        struct kube_status *status =
+            storage_get(STORAGE_CALL(w->request), resource, "", name, &stored);
+        status = status != NULL ? status : storage_decode(w->arena, resource, &stored, &object);
+        if (status != NULL && !kube_status_is(status, "NotFound")) {
+            return status;
+        }
+        if (val_equal(val_at(object, "spec.parentRef"), reference_to_service(w))) {
+            write_also(w, (struct storage_change){.action = STORAGE_DELETE,
+                                                  .resource = resource,
+                                                  .namespace = "",
+                                                  .name = name,
+                                                  .revision = stored.revision});
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,84 @@
+/* versions.c - a write among the several versions of its resource, and as an owner of fields. */
+#include "api/kube/rules/convert.h"
+#include "api/kube/write/write_internal.h"
+
+/* The resource of another version of the same objects; NULL when it is not served. */
+static const struct kube_resource *sibling(const struct write *w, const char *api_version)
+{
+    const char *slash = strchr(api_version, '/');
+    size_t group_len = slash != NULL ? (size_t)(slash - api_version) : 0;
+    const struct kube_resource *other = kube_registry_find(
+        w->request->server->registry, str_of_slice(w->arena, slice_of(api_version, group_len)),
+        slash != NULL ? slash + 1 : api_version, w->resource->plural);
+    return other != NULL && other->stored == w->resource->stored ? other : NULL;
+}
+
+static const struct kube_type *type_of_version(void *arg, const char *api_version)
+{
+    const struct kube_resource *other = sibling(arg, api_version);
+    return other != NULL ? other->type : NULL;
+}
+
+static struct kube_status *convert(struct write *w, struct val *object, const char *from,
+                                   const struct kube_resource *to)
+{
+    if (to->custom == NULL) {
+        kube_convert(w->arena, object, from, to->api_version);
+        return NULL;
+    }
+    struct val *batch = val_new_list(w->arena);
+    val_assign(val_push(batch, val_new_map(w->arena)), object);
+    struct kube_status *status = to->custom->convert(w->request->task, w->arena, to, batch);
+    if (status == NULL) {
+        val_assign(object, batch->first);
+    }
+    return status;
+}
+
+static struct kube_status *convert_version(void *arg, struct val *object, const char *from,
+                                           const char *to)
+{
+    struct write *w = arg;
+    const struct kube_resource *other = sibling(w, to);
+    return other != NULL ? convert(w, object, from, other)
+                         : kube_internal_error(w->arena, "%s is no longer served", to);
+}
+
+struct kube_status *write_answer_as_read(struct write *w)
+{
+    const struct kube_resource *stored = w->resource->stored;
+    if (stored == w->resource) {
+        return NULL;
+    }
+    struct kube_status *status = convert(w, w->object, w->resource->api_version, stored);
+    status = status != NULL ? status : convert(w, w->object, stored->api_version, w->resource);
+    w->outcome.object.json = storage_encode(w->arena, w->resource, w->object);
+    return status;
+}
+
+struct fields_writer write_server_as_owner(struct write *w, const struct kube_resource *resource,
+                                           const char *subresource)
+{
+    return (struct fields_writer){
+        .arena = w->arena,
+        .resource = resource,
+        .subresource = subresource,
+        .api_version = resource->api_version,
+        .type = resource->type,
+        .manager = WRITE_SERVER_MANAGER,
+        .now_us = kube_now_us(w->request->server),
+    };
+}
+
+struct fields_writer write_client_as_owner(struct write *w)
+{
+    struct fields_writer writer = write_server_as_owner(w, w->resource, w->subresource);
+    struct kube_body_kind kind = kube_body_kind_of(w->request);
+    writer.api_version = kind.api_version;
+    writer.type = kind.type;
+    writer.manager = w->manager;
+    writer.type_of = type_of_version;
+    writer.convert = convert_version;
+    writer.arg = w;
+    return writer;
+}
