@@ -54,6 +54,8 @@ foreach(path ${bootstrap_files})
 endforeach()
 file(CONFIGURE OUTPUT kube/api/kube/upkeep/objects.inc CONTENT "@bootstrap_arrays@" @ONLY)
 
-pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintle_kube_write pintle_kube_connect pintle_kube_discovery pintle_kube_upkeep)
+pintle_library(kube_aggregate DIR api/kube/aggregate DEPS pintle_kube_connect pintle_kube_discovery pintle_kube_write)
+
+pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintle_kube_write pintle_kube_connect pintle_kube_discovery pintle_kube_upkeep pintle_kube_aggregate)
 
 pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_kube_serve pintle_server)

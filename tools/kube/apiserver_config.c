@@ -90,6 +90,15 @@ static struct kube_connect_config connect_config(const struct flag_set *f)
     };
 }
 
+static struct kube_aggregate_config aggregate_config(const struct flag_set *f)
+{
+    return (struct kube_aggregate_config){
+        .cert_file = option_text(f, "proxy-client-cert-file"),
+        .key_file = option_text(f, "proxy-client-key-file"),
+        .allow_redirects = !option_on(f, "aggregator-reject-forwarding-redirect"),
+    };
+}
+
 static struct kube_audit_config audit_config(struct program *p)
 {
     const struct flag_set *f = p->flags;
@@ -158,6 +167,8 @@ struct kube_serve_config apiserver_config(struct program *p, struct store *store
         .authz = {.modes = option_list(f, "authorization-mode")},
         .admit = admit_config(f),
         .connect = connect_config(f),
+        .webhooks.route_to_endpoints = option_on(f, "enable-aggregator-routing"),
+        .aggregate = aggregate_config(f),
         .audit = audit_config(p),
     };
     config.upkeep = upkeep_config(p, &config);

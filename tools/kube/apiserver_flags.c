@@ -71,6 +71,7 @@ static const struct flag flags[] = {
     {"kubelet-port", 0, FLAG_INT, "10250", "port of a node that reports none"},
     {"proxy-client-cert-file", 0, FLAG_STRING, NULL, "client certificate for aggregated servers"},
     {"proxy-client-key-file", 0, FLAG_STRING, NULL, "key of that certificate"},
+    {"aggregator-reject-forwarding-redirect", 0, FLAG_BOOL, "true", "refuse their redirects"},
     {"enable-aggregator-routing", 0, FLAG_BOOL, NULL, "call endpoints instead of cluster IPs"},
     {0},
 };
@@ -88,7 +89,7 @@ const struct option_group apiserver_options = {
                "max-connection-bytes-per-sec shutdown-watch-termination-grace-period "
                "storage-backend storage-initialization-timeout storage-media-type "
                "tracing-config-file watch-cache-sizes",
-    .ignored_switches = "aggregator-reject-forwarding-redirect audit-log-batch-throttle-enable "
+    .ignored_switches = "audit-log-batch-throttle-enable "
                         "audit-log-truncate-enabled enable-garbage-collector enable-logs-handler "
                         "enable-priority-and-fairness shutdown-send-retry-after watch-cache",
     .refused = "admission-control audit-webhook-config-file authentication-config "

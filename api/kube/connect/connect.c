@@ -1,7 +1,6 @@
 /* connect.c - the component, and what all its subresources do first. */
 #include <stdlib.h>
 
-#include "api/http/route.h"
 #include "api/kube/admit/admit.h"
 #include "api/kube/connect/internal.h"
 #include "api/kube/schema/resource.h"
@@ -14,15 +13,13 @@
 static const char *const default_address_types[] = {"Hostname",    "InternalDNS", "InternalIP",
                                                     "ExternalDNS", "ExternalIP",  NULL};
 
-static const struct handler {
-    struct http_route route; /* its path is the subresource */
+static const struct {
+    const char *subresource;
     struct kube_status *(*handle)(struct kube_request *r);
 } handlers[] = {
-    {{"attach", "GET, POST"}, connect_exec},
-    {{"exec", "GET, POST"}, connect_exec},
-    {{"log", "GET"}, connect_log},
-    {{"portforward", "GET, POST"}, connect_port_forward},
-    {{"proxy", "GET, POST, PUT, PATCH, DELETE, HEAD, OPTIONS"}, connect_proxy},
+    {"attach", connect_exec}, {"exec", connect_exec},
+    {"log", connect_log},     {"portforward", connect_port_forward},
+    {"proxy", connect_proxy},
 };
 
 static enum err load_bundle(struct kube_connect *connect, const char *file, struct err_ctx *ec)
@@ -86,18 +83,12 @@ void kube_connect_destroy(struct kube_connect **connect)
 
 struct kube_status *kube_connect_handle(struct kube_request *r)
 {
-    if (r->rest[0] != '\0' && !str_eq(r->rest, "/") && !str_eq(r->subresource->name, "proxy")) {
-        return kube_no_such_path(r->arena);
+    for (size_t i = 0; i < ARRAY_LEN(handlers); i++) {
+        if (str_eq(handlers[i].subresource, r->subresource->name)) {
+            return handlers[i].handle(r);
+        }
     }
-    const struct handler *handler = HTTP_ROUTE_FIND(handlers, r->subresource->name);
-    if (handler != NULL && http_route_allows(&handler->route, r->method)) {
-        return handler->handle(r);
-    }
-    struct kube_status *refusal =
-        kube_fail(r->arena, 405, "MethodNotAllowed",
-                  "the server does not allow this method on the requested resource");
-    refusal->empty_details = true;
-    return refusal;
+    return kube_no_such_path(r->arena);
 }
 
 struct kube_status *connect_admit(struct kube_request *r, struct val *options)

@@ -24,7 +24,7 @@ MUST_CHECK enum err kube_connect_create(struct kube_server *server,
                                         struct kube_connect **out, struct err_ctx *ec);
 void kube_connect_destroy(struct kube_connect **connect);
 
-/* The handler of all these subresources, for every method. */
+/* The handler of all these subresources. The caller has checked the method. */
 struct kube_status *kube_connect_handle(struct kube_request *r);
 
 #endif

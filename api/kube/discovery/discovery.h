@@ -21,8 +21,8 @@ struct kube_status *kube_openapi_serve(struct kube_request *r);
 void kube_discovery_paths(struct kube_request *r, struct val *paths);
 
 /* Set the versions that aggregated servers add to /apis and /apis/GROUP, most preferred first.
- * Each element of the list is an APIVersionDiscovery with the further member "group". The list is
- * copied. */
+ * Each element of the list is an APIVersionDiscovery with the further member "group". One that has
+ * an OpenAPI v3 document also has "openapi", a text that changes with it. The list is copied. */
 void kube_discovery_set_remote(struct kube_discovery *discovery, const struct val *versions);
 
 #endif

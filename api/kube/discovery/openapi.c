@@ -151,6 +151,13 @@ static struct slice index_document(struct kube_request *r)
             add_input(&urls, group, "");
         }
     }
+    VAL_EACH (remote, r->server->discovery->remote) {
+        if (val_has(remote, "openapi")) {
+            const char *part =
+                str_printf(a, "apis/%s/%s", val_str(remote, "group"), val_str(remote, "version"));
+            add_input(&urls, part, val_str(remote, "openapi"));
+        }
+    }
     struct val *index = val_new_map(a);
     struct val *paths = val_add(index, "paths", val_new_map(a));
     DICT_EACH (entry, &urls) {

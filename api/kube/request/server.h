@@ -50,6 +50,7 @@ struct kube_server {
     struct kube_write *write;
     struct kube_connect *connect;
     struct kube_discovery *discovery;
+    struct kube_aggregate *aggregate;
     struct kube_upkeep *upkeep;
     const struct kube_custom_hooks *custom_hooks; /* see custom.h */
 

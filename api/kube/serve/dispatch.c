@@ -147,6 +147,10 @@ static struct kube_status *call_handler(struct kube_request *r, unsigned verb)
 
 struct kube_status *serve_dispatch(struct kube_request *r)
 {
+    const struct val *api_service = kube_aggregate_find(r);
+    if (api_service != NULL) {
+        return kube_aggregate_handle(r, api_service, kube_target_is_long_running(&r->target));
+    }
     if (!r->target.is_resource) {
         return dispatch_page(r);
     }

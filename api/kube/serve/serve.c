@@ -38,6 +38,7 @@ static enum err create_configured(struct kube_serve *serve, struct err_ctx *ec)
     e = e != OK ? e : kube_authz_create(s, &c->authz, &s->authz, ec);
     e = e != OK ? e : kube_admit_create(s, &c->admit, &s->admit, ec);
     e = e != OK ? e : kube_connect_create(s, &c->connect, &s->connect, ec);
+    e = e != OK ? e : kube_aggregate_create(s, &c->aggregate, &s->aggregate, ec);
     return e;
 }
 
@@ -54,6 +55,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     s->log = config->log;
     s->metrics = config->metrics;
     create_storage(serve);
+    s->webhooks = kube_webhooks_create(s, &config->webhooks);
     enum err e = create_configured(serve, ec);
     if (e != OK) {
         kube_serve_destroy(&serve);
@@ -62,6 +64,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     s->read = kube_read_create(s);
     s->write = kube_write_create(s);
     s->discovery = kube_discovery_create(s);
+    kube_aggregate_start(s->aggregate);
     s->upkeep = kube_upkeep_create(s, &serve->config.upkeep);
     serve->fairness = kube_fairness_create(s, config->seats);
     serve->measure = kube_measure_create(s->metrics);
@@ -77,6 +80,7 @@ void kube_serve_destroy(struct kube_serve **serve)
     struct kube_server *s = &(*serve)->server;
     kube_fairness_destroy(&(*serve)->fairness);
     kube_upkeep_destroy(&s->upkeep);
+    kube_aggregate_destroy(&s->aggregate);
     kube_discovery_destroy(&s->discovery);
     kube_write_destroy(&s->write);
     kube_read_destroy(&s->read);
@@ -84,6 +88,7 @@ void kube_serve_destroy(struct kube_serve **serve)
     kube_admit_destroy(&s->admit);
     kube_authz_destroy(&s->authz);
     kube_authn_destroy(&s->authn);
+    kube_webhooks_destroy(&s->webhooks);
     storage_destroy(&s->storage);
     kube_registry_destroy(&s->registry);
     kube_measure_destroy(&(*serve)->measure);

@@ -12,11 +12,13 @@
 #define API_KUBE_SERVE_SERVE_H
 
 #include "api/kube/admit/admit.h"
+#include "api/kube/aggregate/aggregate.h"
 #include "api/kube/auth/authn.h"
 #include "api/kube/auth/authz.h"
 #include "api/kube/connect/connect.h"
 #include "api/kube/serve/audit.h"
 #include "api/kube/upkeep/upkeep.h"
+#include "api/kube/webhook/webhook.h"
 
 /* Requests in tasks, waiting ones included; over: 429. Established watches do not count. */
 #define KUBE_REQUESTS_MAX 8192u
@@ -41,6 +43,8 @@ struct kube_serve_config {
     struct kube_authz_config authz;
     struct kube_admit_config admit;
     struct kube_connect_config connect;
+    struct kube_webhooks_config webhooks;
+    struct kube_aggregate_config aggregate;
     struct kube_upkeep_config upkeep;
     struct kube_audit_config audit;
 };

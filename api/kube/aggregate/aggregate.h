@@ -1,0 +1,36 @@
+/* aggregate.h - API groups that other servers serve.
+ *
+ * What        Passes the requests for an APIService with a service on, with the user's identity in
+ *             headers. Keeps its Available condition, and its part of discovery and OpenAPI v3.
+ *             Also keeps an APIService for each version of a custom group.
+ * Callers     api/kube/serve.
+ * Thread      the server's loop.
+ */
+#ifndef API_KUBE_AGGREGATE_AGGREGATE_H
+#define API_KUBE_AGGREGATE_AGGREGATE_H
+
+#include "api/kube/request/request.h"
+
+#define KUBE_REMOTE_APIS_MAX 1024u /* further APIServices are not checked and stay unavailable */
+
+/* Borrowed until destroy. */
+struct kube_aggregate_config {
+    const char *cert_file, *key_file; /* --proxy-client-cert-file, --proxy-client-key-file */
+    bool allow_redirects;             /* --aggregator-reject-forwarding-redirect=false */
+};
+
+/* Errors: a file cannot be read or used. */
+MUST_CHECK enum err kube_aggregate_create(struct kube_server *server,
+                                          const struct kube_aggregate_config *config,
+                                          struct kube_aggregate **out, struct err_ctx *ec);
+/* Begin the background work, once all components exist. */
+void kube_aggregate_start(struct kube_aggregate *aggregate);
+void kube_aggregate_destroy(struct kube_aggregate **aggregate);
+
+/* The APIService of another server that the request is for, in the request's arena; or NULL. */
+const struct val *kube_aggregate_find(struct kube_request *r);
+/* The handler of such a request. A long-running one has no deadline. */
+struct kube_status *kube_aggregate_handle(struct kube_request *r, const struct val *api_service,
+                                          bool long_running);
+
+#endif

@@ -1,0 +1,50 @@
+/* internal.h - what the files of api/kube/aggregate share.
+ *
+ * What        aggregate.c: the component and the proxy; monitor.c: availability; describe.c:
+ *             discovery; local.c: the APIServices without a service.
+ * Callers     api/kube/aggregate.
+ * Thread      the server's loop. Functions that take a request may suspend.
+ */
+#ifndef API_KUBE_AGGREGATE_INTERNAL_H
+#define API_KUBE_AGGREGATE_INTERNAL_H
+
+#include "api/kube/aggregate/aggregate.h"
+#include "api/kube/webhook/clients.h"
+
+#define AGGREGATE_POLL_MS 500u /* between two looks at state in memory */
+
+struct kube_aggregate {
+    struct kube_server *server;
+    struct kube_aggregate_config config;
+    struct kube_clients clients;
+    struct kube_view *api_services; /* owned */
+    uint64_t n_changes;             /* of that view */
+    struct dict monitors;           /* by name; each belongs to its task */
+};
+
+struct availability {
+    bool available;
+    const char *reason, *message;
+};
+
+/* The APIService of this name if another server serves it. Valid until the next suspension. */
+const struct val *aggregate_remote(const struct kube_aggregate *aggregate, const char *name);
+bool aggregate_is_available(const struct val *api_service);
+/* GET a document as the aggregator's own user. Any failure, and a status outside 2xx, is worded in
+ * result.error. */
+struct fetch_result aggregate_get(struct kube_request *r, const struct val *api_service,
+                                  const char *path, const char *accept);
+/* Write the Available condition unless it is so already. */
+struct kube_status *aggregate_set_available(struct kube_request *r, const struct val *api_service,
+                                            struct availability state);
+
+/* Start a task that follows this remote APIService until it goes, unless there is one. */
+void aggregate_monitor(struct kube_aggregate *aggregate, const char *name);
+/* Ask the server for its resources and its OpenAPI document. `resource_list` is its answer for
+ * /apis/GROUP/VERSION. Returns an APIVersionDiscovery, or NULL when the answers are unusable. */
+struct val *aggregate_describe(struct kube_request *r, const struct val *api_service,
+                               struct slice resource_list);
+/* A background task; its argument is the component. */
+void aggregate_keep_local(struct task *task, void *arg);
+
+#endif

@@ -1,0 +1,228 @@
+/* monitor.c - one task for each remote APIService, so that a dead server delays no other.
+ *
+ * The task looks at the APIService, its Service and its endpoints in memory. It asks the server
+ * when one of them has changed, and otherwise at intervals that grow after failures.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api/kube/aggregate/internal.h"
+#include "api/kube/discovery/discovery.h"
+#include "api/kube/object/timestamp.h"
+#include "api/kube/request/accept.h"
+#include "api/kube/schema/resource.h"
+#include "api/kube/webhook/service.h"
+#include "api/kube/webhook/webhook.h"
+#include "api/kube/write/write.h"
+#include "base/mem.h"
+
+#define CHECK_INTERVAL_MS 30000u
+#define ATTEMPTS 3u /* before a server that was available counts as unavailable */
+#define PUBLISH_ARENA_BYTES 4096u
+
+struct monitor {
+    struct kube_aggregate *aggregate;
+    char *name;          /* owned */
+    struct val *version; /* owned; for kube_discovery_set_remote; NULL at first */
+    uint64_t inputs;     /* hash of what the last check was based on */
+    uint64_t due_ms;
+    uint64_t retry_ms; /* the pause after the next failure */
+};
+
+/* --- discovery --- */
+
+static int by_priority(const struct val *x, const struct val *y)
+{
+    int64_t order = val_int(y, "groupPriority") - val_int(x, "groupPriority");
+    order = order != 0 ? order : strcmp(val_str(x, "group"), val_str(y, "group"));
+    order = order != 0 ? order : val_int(y, "versionPriority") - val_int(x, "versionPriority");
+    return order != 0 ? (int)order
+                      : kube_version_compare(val_str(x, "version"), val_str(y, "version"));
+}
+
+/* A group has the highest priority that one of its versions asks for. */
+static void publish(struct kube_aggregate *aggregate)
+{
+    struct arena *a = kube_arena_create(PUBLISH_ARENA_BYTES);
+    struct val *versions = val_new_list(a);
+    DICT_EACH (entry, &aggregate->monitors) {
+        const struct monitor *m = entry->value;
+        if (m->version != NULL) {
+            val_push(versions, val_clone(a, m->version));
+        }
+    }
+    val_sort(versions, by_priority);
+    struct dict highest = dict_of_elements(a, versions, "group");
+    VAL_EACH (version, versions) {
+        const struct val *first = dict_get(&highest, val_slice(version, "group"));
+        val_set_int(a, version, "groupPriority", val_int(first, "groupPriority"));
+    }
+    val_sort(versions, by_priority);
+    kube_discovery_set_remote(aggregate->server->discovery, versions);
+    arena_destroy(&a);
+}
+
+/* Without a description the version is listed as stale, which tells clients that resources are
+ * missing. The namespace controller relies on that. */
+static void set_version(struct monitor *m, struct arena *a, const struct val *api_service,
+                        struct val *described)
+{
+    struct val *version = described != NULL ? described : val_new_map(a);
+    const struct val *spec = val_at(api_service, "spec");
+    val_set_str(a, version, "freshness", described != NULL ? "Current" : "Stale");
+    val_carry(a, version, spec, "group");
+    val_carry(a, version, spec, "version");
+    val_carry(a, version, spec, "versionPriority");
+    val_set_int(a, version, "groupPriority", val_int(spec, "groupPriorityMinimum"));
+    if (!val_equal(version, m->version)) {
+        free(m->version);
+        m->version = val_freeze(version);
+        publish(m->aggregate);
+    }
+}
+
+/* --- availability --- */
+
+struct kube_status *aggregate_set_available(struct kube_request *r, const struct val *api_service,
+                                            struct availability state)
+{
+    struct arena *a = r->arena;
+    struct val *changed = val_copy(a, api_service);
+    struct val *conditions = val_ensure(a, changed, "status.conditions", VAL_LIST);
+    struct val *condition = val_find(conditions, "type", "Available");
+    if (condition == NULL) {
+        condition = val_push(conditions, val_new_map(a));
+        val_set_str(a, condition, "type", "Available");
+    }
+    const char *status = state.available ? "True" : "False";
+    if (!val_str_is(condition, "status", status)) {
+        val_set_str(a, condition, "status", status);
+        timestamp_set(a, condition, "lastTransitionTime", kube_now_us(r->server),
+                      TIMESTAMP_SECONDS);
+    }
+    val_set_str(a, condition, "reason", state.reason);
+    val_set_str(a, condition, "message", state.message);
+    const struct kube_write_call call = {.verb = KUBE_WRITE_UPDATE,
+                                         .resource = KUBE_RESOURCE(apiservices),
+                                         .subresource = "status",
+                                         .body = changed};
+    return val_equal(changed, api_service) ? NULL : kube_write_call(r, &call, NULL);
+}
+
+static struct availability unavailable(const char *reason, const char *message)
+{
+    return (struct availability){false, reason, message};
+}
+
+static struct availability judge_service(struct arena *a, const struct val *reference,
+                                         const struct kube_service_state *state)
+{
+    const char *service = str_printf(a, "service/%s in %s", val_str(reference, "name"),
+                                     str_quote(a, val_str(reference, "namespace")));
+    if (state->service == NULL) {
+        return unavailable("ServiceNotFound", str_printf(a, "%s is not present", service));
+    }
+    if (!val_str_is(state->service, "spec.type", "ClusterIP") || state->ready->len > 0) {
+        return (struct availability){true, "Passed", "all checks passed"};
+    }
+    if (state->port == NULL) {
+        return unavailable("ServicePortError", str_printf(a, "%s is not listening on port %" PRId64,
+                                                          service, val_int(reference, "port")));
+    }
+    if (!state->has_slices) {
+        return unavailable("EndpointsNotFound",
+                           str_printf(a, "cannot find endpointslices for %s", service));
+    }
+    return unavailable("MissingEndpoints",
+                       str_printf(a, "endpointslices for %s have no addresses with port name %s",
+                                  service, str_quote(a, val_str(state->port, "name"))));
+}
+
+static struct fetch_result probe(struct kube_request *r, const struct val *api_service)
+{
+    const char *path = str_printf(r->arena, "/apis/%s/%s", val_str(api_service, "spec.group"),
+                                  val_str(api_service, "spec.version"));
+    unsigned left = aggregate_is_available(api_service) ? ATTEMPTS : 1;
+    struct fetch_result result;
+    do {
+        result = aggregate_get(r, api_service, path, KUBE_MEDIA_JSON);
+    } while (result.err != OK && --left > 0 && task_sleep(r->task, 1));
+    return result;
+}
+
+/* Returns whether all went well. */
+static bool check(struct monitor *m, struct kube_request *r, const struct val *api_service,
+                  struct availability state)
+{
+    struct val *described = NULL;
+    if (state.available) {
+        struct fetch_result answer = probe(r, api_service);
+        if (answer.err == OK) {
+            described = aggregate_describe(r, api_service, answer.body);
+        } else {
+            state = unavailable("FailedDiscoveryCheck", answer.error);
+        }
+    }
+    set_version(m, r->arena, api_service, described);
+    return aggregate_set_available(r, api_service, state) == NULL && described != NULL;
+}
+
+static void check_if_due(struct monitor *m, struct kube_request *r, const struct val *api_service)
+{
+    struct arena *a = r->arena;
+    const struct val *reference = val_at(api_service, "spec.service");
+    if (m->version == NULL) {
+        set_version(m, a, api_service, NULL);
+    }
+    struct kube_service_state service;
+    if (!kube_service_inspect(kube_webhooks_services(r->server->webhooks), r->task, a, reference,
+                              &service)) {
+        return;
+    }
+    uint64_t inputs = val_hash(val_at(api_service, "metadata.uid")) ^
+                      val_hash(val_at(api_service, "spec")) ^ val_hash(service.service) ^
+                      val_hash(service.ready) ^ service.has_slices;
+    if (inputs != m->inputs) {
+        m->inputs = inputs;
+        m->retry_ms = AGGREGATE_POLL_MS;
+    } else if (loop_now_ms(r->server->loop) < m->due_ms) {
+        return;
+    }
+    bool well = check(m, r, api_service, judge_service(a, reference, &service));
+    uint64_t pause_ms = well || m->retry_ms > CHECK_INTERVAL_MS ? CHECK_INTERVAL_MS : m->retry_ms;
+    m->due_ms = loop_now_ms(r->server->loop) + pause_ms;
+    m->retry_ms = well ? AGGREGATE_POLL_MS : 2 * pause_ms;
+}
+
+static void run(struct task *task, void *arg)
+{
+    struct monitor *m = arg;
+    struct kube_aggregate *aggregate = m->aggregate;
+    for (bool go_on = true; go_on && aggregate_remote(aggregate, m->name) != NULL;) {
+        struct kube_request *r = kube_request_create(aggregate->server, task);
+        check_if_due(m, r, val_copy(r->arena, aggregate_remote(aggregate, m->name)));
+        kube_request_release(&r);
+        go_on = task_sleep(task, AGGREGATE_POLL_MS);
+    }
+    dict_remove(&aggregate->monitors, slice_str(m->name));
+    publish(aggregate);
+    free(m->version);
+    free(m->name);
+    free(m);
+}
+
+void aggregate_monitor(struct kube_aggregate *aggregate, const char *name)
+{
+    if (dict_get(&aggregate->monitors, slice_str(name)) != NULL) {
+        return;
+    }
+    if (aggregate->monitors.n == KUBE_REMOTE_APIS_MAX) {
+        log_warn(aggregate->server->log, "too many APIServices; this one is not checked",
+                 F_STR("name", name));
+        return;
+    }
+    struct monitor *m = xalloc(sizeof(*m));
+    *m = (struct monitor){.aggregate = aggregate, .name = xstrdup(name)};
+    dict_put(&aggregate->monitors, slice_str(m->name), m);
+    task_start(aggregate->server->tasks, run, m);
+}
