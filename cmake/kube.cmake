@@ -58,4 +58,12 @@ pintle_library(kube_aggregate DIR api/kube/aggregate DEPS pintle_kube_connect pi
 
 pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintle_kube_write pintle_kube_connect pintle_kube_discovery pintle_kube_upkeep pintle_kube_aggregate)
 
+pintle_library(frame          DIR controllers/frame  DEPS pintle_kube_object pintle_http)
+
+pintle_library(controllers    DIR controllers        SUBDIRS workload cluster network volume access DEPS pintle_frame PkgConfig::CRYPTO)
+
+pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_frame)
+
+pintle_library(kube_client    DIR controllers/client DEPS pintle_frame pintle_fetch)
+
 pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_kube_serve pintle_server)

@@ -1,0 +1,55 @@
+/* cache_table.h - the writing side of the cache.
+ *
+ * What        One table for each resource, with its objects and the state of its list and watch.
+ * Callers     manager.c, and the shells that feed a manager.
+ * Thread      the manager's.
+ */
+#ifndef CONTROLLERS_FRAME_CACHE_TABLE_H
+#define CONTROLLERS_FRAME_CACHE_TABLE_H
+
+#include "api/kube/object/dict.h"
+#include "controllers/frame/cache.h"
+
+enum cache_detail { CACHE_NOTHING, CACHE_METADATA, CACHE_OBJECTS };
+
+struct cache_table {
+    const struct kube_resource *resource;
+    struct kube_cache *cache;
+    enum cache_detail detail; /* what the controllers need */
+    bool served;              /* discovery lists it */
+    bool loaded;              /* a list has ended */
+    bool failing;             /* the last list failed */
+    int64_t revision;         /* every change up to this resourceVersion is in the table */
+    uint64_t n_lists;         /* private */
+    struct dict entries;      /* private */
+    struct dict buckets;      /* private */
+};
+
+struct kube_cache {
+    /* Called after each change; `before` is freed afterwards. */
+    void (*changed)(void *arg, const struct kube_resource *resource, const struct val *before,
+                    const struct val *after);
+    void *arg;
+    struct dict tables;       /* by "apiVersion/plural/kind/scope"; a table is never removed */
+    char *discovery_failures; /* owned; NULL before the first discovery */
+    struct arena *arena;      /* private */
+    struct cache_table *built_in[KUBE_RESOURCE_COUNT]; /* private */
+};
+
+void kube_cache_init(struct kube_cache *cache);
+void kube_cache_deinit(struct kube_cache *cache);
+
+/* The table for a resource, or for a description of one. A new table copies the description. */
+struct cache_table *cache_table_for(struct kube_cache *cache, const struct kube_resource *resource);
+/* The table of a built-in resource, or of one that came from this cache. */
+struct cache_table *cache_table_of(const struct kube_cache *cache,
+                                   const struct kube_resource *resource);
+
+/* A list: begin, put each item, end. The end removes what the list did not have. */
+void cache_list_begin(struct cache_table *table);
+void cache_list_put(struct cache_table *table, const struct val *object);
+void cache_list_end(struct cache_table *table, int64_t revision);
+/* A watch event. One that the table has already seen changes nothing. Objects are copied. */
+void cache_observe(struct cache_table *table, const char *type, const struct val *object);
+
+#endif

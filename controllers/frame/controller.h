@@ -1,0 +1,89 @@
+/* controller.h - what a controller is: a function from key, view and time to actions.
+ *
+ *   change in the cache ──changed──► key in the queue ──sync──► actions ──► API server
+ *            ▲                                                                  │
+ *            └──────────────────────────── watch ◄──────────────────────────────┘
+ *
+ * What        A controller makes no system call and reads no clock. It looks at how things are and
+ *             returns requests (action.h). Syncing twice does no harm.
+ * Callers     every controller, and the scheduler.
+ * Thread      the manager's.
+ * Invariants  No sync runs before the controller's resources are loaded. A key is not synced again
+ *             until its actions have ended and the cache shows what they wrote.
+ *             After a failed action the key is synced again, with a growing delay.
+ */
+#ifndef CONTROLLERS_FRAME_CONTROLLER_H
+#define CONTROLLERS_FRAME_CONTROLLER_H
+
+#include "controllers/frame/action.h"
+#include "controllers/frame/meta.h"
+#include "controllers/frame/settings.h"
+
+/* The inputs of one call of `sync` or `changed`. Only `sync` has a key and may add actions. */
+struct sync {
+    struct arena *arena;
+    const struct kube_cache *cache;
+    const struct controller_settings *settings;
+    void *state;    /* from the controller's `create` */
+    int64_t now_us; /* wall-clock time */
+
+    const char *key;
+    const char *namespace, *name; /* the key around its first slash; without one, "" and the key */
+    /* The key's last actions with their results, if one failed or had `wants_result`; else NULL. */
+    const struct action *previous;
+
+    const struct kube_resource *resource; /* in `changed`: that of the object */
+
+    struct action *first, *last; /* private */
+    struct event_note *notes;    /* private */
+    struct worker *worker;       /* private */
+};
+
+/* `before` is NULL for a new object and `after` for a deleted one. Otherwise both have one UID.
+ * It is also called during the first load, when other resources may still be missing. */
+typedef void controller_changed_fn(struct sync *s, const struct val *before,
+                                   const struct val *after);
+
+struct controller_watch {
+    const struct kube_resource *resource;
+    controller_changed_fn *changed; /* NULL: the controller only reads the resource */
+};
+
+struct controller {
+    const char *name;      /* for --controllers: "replicaset-controller" */
+    const char *alias;     /* its older name there, or NULL */
+    const char *account;   /* its service account in kube-system; NULL: the program's own user */
+    const char *component; /* the source of its events; NULL: its name */
+    bool off_by_default;
+
+    /* Ends with an empty row. The first resource is the one that sync_enqueue_owner looks for. */
+    const struct controller_watch *watches;
+    /* Optional: changes of every served resource but events. Only metadata is sure to be there. */
+    controller_changed_fn *changed_anywhere;
+    const char *first_key; /* optional: synced once at the start */
+    void (*sync)(struct sync *s);
+
+    /* Optional: whether the settings call for this controller. */
+    bool (*is_needed)(const struct controller_settings *settings);
+    /* Optional: indexes and observations. A restart must be able to do without them. */
+    void *(*create)(const struct controller_settings *settings);
+    void (*destroy)(void *state);
+};
+
+/* Queue a key of this controller. Of several times the earliest counts, and a sync uses it up. */
+void sync_enqueue(struct sync *s, const char *key);
+void sync_enqueue_at(struct sync *s, const char *key, int64_t time_us);
+void sync_enqueue_name(struct sync *s, const char *namespace, const char *name);
+/* Queue each cached object of a namespace; "" stands for all. */
+void sync_enqueue_all(struct sync *s, const struct kube_resource *resource, const char *namespace);
+
+/* The usual `changed` functions: queue the object itself, or the object that controls it. */
+controller_changed_fn sync_enqueue_object;
+controller_changed_fn sync_enqueue_owner;
+
+/* The cached object that the key names, or NULL. */
+const struct val *sync_object(const struct sync *s, const struct kube_resource *resource);
+/* The next number from the manager's seed. */
+uint64_t sync_random(struct sync *s);
+
+#endif

@@ -1,0 +1,212 @@
+/* manager.c - connect the controllers to the cache, and give them turns. */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "controllers/frame/internal.h"
+
+#define SCRATCH_BYTES 16384u
+
+#define EACH_WORKER(worker, m)                                                                     \
+    for (struct worker *worker = (m)->workers; worker < (m)->workers + (m)->n_workers; worker++)
+#define EACH_WATCH(watch, controller)                                                              \
+    for (const struct controller_watch *watch = (controller)->watches;                             \
+         watch != NULL && watch->resource != NULL; watch++)
+
+static void on_changed(void *arg, const struct kube_resource *resource, const struct val *before,
+                       const struct val *after)
+{
+    struct manager *m = arg;
+    EACH_WORKER (worker, m) {
+        struct sync s = sync_for(worker, m->scratch);
+        s.resource = resource;
+        EACH_WATCH (watch, worker->controller) {
+            if (watch->resource == resource && watch->changed != NULL) {
+                watch->changed(&s, before, after);
+            }
+        }
+        if (worker->controller->changed_anywhere != NULL) {
+            worker->controller->changed_anywhere(&s, before, after);
+        }
+        recorder_add(m->recorder, worker->controller, s.notes, m->now_us);
+    }
+    arena_reset(m->scratch);
+    m->may_have_settled = true;
+}
+
+static void add_worker(struct manager *m, const struct controller *controller)
+{
+    struct worker *worker = &m->workers[m->n_workers++];
+    worker->manager = m;
+    worker->controller = controller;
+    worker->state = controller->create != NULL ? controller->create(m->settings) : NULL;
+    EACH_WATCH (watch, controller) {
+        cache_table_of(&m->cache, watch->resource)->detail = CACHE_OBJECTS;
+    }
+    if (controller->first_key != NULL) {
+        struct sync s = sync_for(worker, m->scratch);
+        sync_enqueue(&s, controller->first_key);
+    }
+}
+
+struct manager *manager_create(const struct controller *const *controllers,
+                               const struct controller_settings *settings, uint64_t seed)
+{
+    struct manager *m = xcalloc(1, sizeof(*m));
+    m->settings = settings;
+    m->random = seed;
+    m->scratch = kube_arena_create(SCRATCH_BYTES);
+    m->recorder = recorder_create(settings->instance);
+    STAILQ_INIT(&m->unsent);
+    TAILQ_INIT(&m->settling);
+    kube_cache_init(&m->cache);
+    m->cache.changed = on_changed;
+    m->cache.arg = m;
+    size_t n = 0;
+    while (controllers[n] != NULL) {
+        n++;
+    }
+    m->workers = xcalloc(n + 1, sizeof(*m->workers));
+    for (size_t i = 0; i < n; i++) {
+        if (controllers[i]->is_needed == NULL || controllers[i]->is_needed(settings)) {
+            add_worker(m, controllers[i]);
+        }
+    }
+    return m;
+}
+
+void manager_destroy(struct manager **manager)
+{
+    struct manager *m = *manager;
+    *manager = NULL;
+    if (m == NULL) {
+        return;
+    }
+    EACH_WORKER (worker, m) {
+        DICT_EACH (entry, &worker->keys) {
+            arena_destroy(&((struct work *)entry->value)->arena);
+            free(entry->value);
+        }
+        dict_deinit(&worker->keys);
+        heap_deinit(&worker->queue);
+        if (worker->controller->destroy != NULL) {
+            worker->controller->destroy(worker->state);
+        }
+    }
+    kube_cache_deinit(&m->cache);
+    recorder_destroy(&m->recorder);
+    arena_destroy(&m->scratch);
+    free(m->workers);
+    free(m);
+}
+
+void manager_set_time(struct manager *m, int64_t now_us)
+{
+    m->now_us = now_us;
+    m->may_have_settled = true; /* a list or a bookmark can raise a revision without a change */
+}
+
+struct kube_cache *manager_cache(struct manager *m)
+{
+    return &m->cache;
+}
+
+static bool needs_metadata(const struct manager *m, const struct kube_resource *resource)
+{
+    unsigned verbs = KUBE_VERB_LIST | KUBE_VERB_WATCH | KUBE_VERB_DELETE;
+    bool wanted = false;
+    EACH_WORKER (worker, m) {
+        wanted = wanted || worker->controller->changed_anywhere != NULL;
+    }
+    return wanted && (resource->verbs & verbs) == verbs && resource->stored == resource &&
+           resource != KUBE_RESOURCE(events);
+}
+
+void manager_discover(struct manager *m, const struct kube_resource *resources, size_t n,
+                      const char *failures)
+{
+    DICT_EACH (row, &m->cache.tables) {
+        ((struct cache_table *)row->value)->served = false;
+    }
+    for (size_t i = 0; i < n; i++) {
+        struct cache_table *table = cache_table_for(&m->cache, &resources[i]);
+        table->served = true;
+        if (table->detail == CACHE_NOTHING && needs_metadata(m, table->resource)) {
+            table->detail = CACHE_METADATA;
+        }
+    }
+    DICT_EACH (row, &m->cache.tables) {
+        struct cache_table *table = row->value;
+        if (!table->served && table->loaded && table->detail == CACHE_OBJECTS) {
+            table->served = true; /* a gap in discovery must not look like mass deletion */
+        } else if (!table->served) {
+            cache_list_begin(table);
+            cache_list_end(table, 0);
+            table->loaded = false;
+        }
+    }
+    free(m->cache.discovery_failures);
+    m->cache.discovery_failures = xstrdup(failures);
+}
+
+static bool is_awaited(const struct cache_table *table)
+{
+    return table->served && table->detail != CACHE_NOTHING && !table->loaded;
+}
+
+/* One broken custom resource must not hold back the controllers that watch everything. */
+static bool can_start(const struct manager *m, const struct controller *controller)
+{
+    EACH_WATCH (watch, controller) {
+        if (is_awaited(cache_table_of(&m->cache, watch->resource))) {
+            return false;
+        }
+    }
+    DICT_EACH (row, &m->cache.tables) {
+        const struct cache_table *table = row->value;
+        if (controller->changed_anywhere != NULL && is_awaited(table) && !table->failing) {
+            return false;
+        }
+    }
+    return m->cache.discovery_failures != NULL;
+}
+
+static int64_t next_due_us(const struct worker *worker)
+{
+    const struct heap_node *first = heap_first(&worker->queue);
+    bool can_sync = worker->started && worker->n_busy < MANAGER_BUSY_KEYS_MAX;
+    return can_sync && first != NULL ? first->rank : NEVER;
+}
+
+bool manager_step(struct manager *m)
+{
+    round_settle(m);
+    bool synced = false;
+    EACH_WORKER (worker, m) {
+        worker->started = worker->started || can_start(m, worker->controller);
+        if (next_due_us(worker) <= m->now_us) {
+            round_begin(CONTAINER_OF(heap_first(&worker->queue), struct work, due));
+            synced = true;
+        }
+    }
+    return synced;
+}
+
+int64_t manager_wake_at_us(const struct manager *m)
+{
+    int64_t at_us = TAILQ_EMPTY(&m->settling) ? NEVER : TAILQ_FIRST(&m->settling)->settle_by_us;
+    EACH_WORKER (worker, m) {
+        int64_t due_us = next_due_us(worker);
+        at_us = due_us < at_us ? due_us : at_us;
+    }
+    return at_us;
+}
+
+bool manager_figures(const struct manager *m, size_t index, struct controller_figures *out)
+{
+    if (index >= m->n_workers) {
+        return false;
+    }
+    const struct worker *w = &m->workers[index];
+    *out = (struct controller_figures){w->controller->name, w->keys.n, w->n_syncs, w->n_retries};
+    return true;
+}

@@ -1,0 +1,32 @@
+/* recorder.h - from notes to Event objects.
+ *
+ * What        A repeated note raises the count of its event. Many notes with one reason about one
+ *             object are combined, and each object has a budget. The numbers are client-go's.
+ * Callers     the manager.
+ * Thread      the manager's.
+ * Invariants  Events are best effort: a failed write is not retried until the note repeats.
+ */
+#ifndef CONTROLLERS_FRAME_RECORDER_H
+#define CONTROLLERS_FRAME_RECORDER_H
+
+#include "controllers/frame/controller.h"
+
+#define RECORDER_REMEMBERED_MAX 2048u /* events and budgets; over: the oldest is forgotten */
+#define RECORDER_UNSENT_MAX 16384u    /* over: new notes are dropped */
+#define RECORDER_BURST 25             /* notes about one object; then one for each refill */
+#define RECORDER_REFILL_US (300 * TIMESTAMP_SECOND)
+#define RECORDER_SIMILAR_MAX 9 /* messages with one reason; further ones share an event */
+#define RECORDER_SIMILAR_US (600 * TIMESTAMP_SECOND) /* after this pause the count starts again */
+
+struct recorder; /* opaque */
+
+struct recorder *recorder_create(const char *instance);
+void recorder_destroy(struct recorder **recorder);
+/* `notes` is a list, and may be NULL. */
+void recorder_add(struct recorder *r, const struct controller *controller,
+                  const struct event_note *notes, int64_t now_us);
+/* The next write, or NULL. It goes back to recorder_complete with its code. */
+struct action *recorder_next(struct recorder *r);
+void recorder_complete(struct recorder *r, struct action *action);
+
+#endif

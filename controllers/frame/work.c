@@ -1,0 +1,114 @@
+/* work.c - the work queue, which holds each key once. */
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "controllers/frame/internal.h"
+
+struct sync sync_for(struct worker *worker, struct arena *a)
+{
+    const struct manager *m = worker->manager;
+    return (struct sync){
+        .arena = a,
+        .cache = &m->cache,
+        .settings = m->settings,
+        .state = worker->state,
+        .now_us = m->now_us,
+        .worker = worker,
+    };
+}
+
+void work_schedule(struct work *work, int64_t time_us)
+{
+    struct manager *m = work->worker->manager;
+    time_us = time_us > m->now_us ? time_us : m->now_us;
+    if (time_us >= work->due.rank) {
+        return;
+    }
+    work->due.rank = time_us;
+    work->due.tie = m->n_enqueued++;
+    if (!work->busy) {
+        heap_place(&work->worker->queue, &work->due);
+    }
+}
+
+void work_release(struct work *work)
+{
+    work->busy = false;
+    work->worker->n_busy--;
+    if (work->due.rank != NEVER) {
+        heap_place(&work->worker->queue, &work->due);
+        return;
+    }
+    dict_remove(&work->worker->keys, slice_str(work->key));
+    arena_destroy(&work->arena);
+    free(work);
+}
+
+void sync_enqueue_at(struct sync *s, const char *key, int64_t time_us)
+{
+    if (time_us == NEVER) {
+        return;
+    }
+    struct work *work = dict_get(&s->worker->keys, slice_str(key));
+    if (work == NULL) {
+        work = xcalloc(1, sizeof(*work) + strlen(key) + 1);
+        stpcpy(work->key, key);
+        work->worker = s->worker;
+        work->due.rank = NEVER;
+        dict_put(&s->worker->keys, slice_str(work->key), work);
+    }
+    work_schedule(work, time_us);
+}
+
+void sync_enqueue(struct sync *s, const char *key)
+{
+    sync_enqueue_at(s, key, s->now_us);
+}
+
+void sync_enqueue_name(struct sync *s, const char *namespace, const char *name)
+{
+    sync_enqueue(s, namespace[0] != '\0' ? str_printf(s->arena, "%s/%s", namespace, name) : name);
+}
+
+void sync_enqueue_all(struct sync *s, const struct kube_resource *resource, const char *namespace)
+{
+    struct objects all = cached_list(s->cache, s->arena, resource, namespace);
+    for (size_t i = 0; i < all.n; i++) {
+        sync_enqueue_object(s, NULL, all.items[i]);
+    }
+}
+
+void sync_enqueue_object(struct sync *s, const struct val *before, const struct val *after)
+{
+    sync_enqueue(s, meta_key(s->arena, after != NULL ? after : before));
+}
+
+static void enqueue_controller_of(struct sync *s, const struct val *object)
+{
+    const struct kube_resource *resource = s->worker->controller->watches[0].resource;
+    const struct val *owner = meta_controller(object);
+    if (owner != NULL &&
+        meta_is_kind_of(resource, val_str(owner, "apiVersion"), val_str(owner, "kind"))) {
+        sync_enqueue_name(s, resource->namespaced ? meta_namespace(object) : "",
+                          val_str(owner, "name"));
+    }
+}
+
+void sync_enqueue_owner(struct sync *s, const struct val *before, const struct val *after)
+{
+    enqueue_controller_of(s, before);
+    enqueue_controller_of(s, after);
+}
+
+const struct val *sync_object(const struct sync *s, const struct kube_resource *resource)
+{
+    return cached_get(s->cache, resource, s->namespace, s->name);
+}
+
+uint64_t sync_random(struct sync *s)
+{
+    uint64_t *counter = &s->worker->manager->random;
+    ++*counter;
+    return hash64(counter, sizeof(*counter));
+}
