@@ -1,0 +1,55 @@
+"""Samples of a benchmark, and their medians as a Markdown table."""
+import statistics
+import sys
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+
+class Row(NamedTuple):
+    title: str
+    unit: str  # more is better if it ends with "/s", else less
+
+
+def number(value: float | None) -> str:
+    if value is None:
+        return "-"
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+
+
+def advantage(row: Row, value: float | None, base: float | None) -> str:
+    if not value or not base:
+        return "-"
+    return f"{value / base if row.unit.endswith('/s') else base / value:.1f}x"
+
+
+def line(cells: Sequence[str]) -> str:
+    return f"| {' | '.join(cells)} |"
+
+
+class Figures:
+    def __init__(self) -> None:
+        self.samples: dict[tuple[Row, str], list[float]] = defaultdict(list)
+
+    def add(self, row: Row, subject: str, value: float) -> None:
+        self.samples[row, subject].append(value)
+        print(f"{subject}: {row.title}: {number(value)} {row.unit}", file=sys.stderr)
+
+    def median(self, row: Row, subject: str) -> float | None:
+        samples = self.samples.get((row, subject))
+        return statistics.median(samples) if samples else None
+
+    def table(self, titles: Mapping[str, str]) -> str:
+        """One column for each subject. A ratio says how much better it is than the first."""
+        first, *others = titles
+        head = ["measure", "unit", titles[first]]
+        head += [cell for subject in others for cell in (titles[subject], "ratio")]
+        lines = [line(head), line(["---"] * 2 + ["---:"] * (len(head) - 2))]
+        for row in dict.fromkeys(row for row, _ in self.samples):
+            base = self.median(row, first)
+            cells = [row.title, row.unit, number(base)]
+            for subject in others:
+                value = self.median(row, subject)
+                cells += [number(value), advantage(row, value, base)]
+            lines.append(line(cells))
+        return "\n".join(lines)

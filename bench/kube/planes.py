@@ -1,0 +1,219 @@
+"""Control planes for benchmarks: upstream's and Pintle's, started with the same flags.
+
+    with Plane(SERVER, arguments) as plane:
+        plane.load("get", "/api/v1/namespaces", clients=16)
+"""
+import argparse
+import http.client
+import json
+import os
+import secrets
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests"))
+from ports import free_port  # noqa: E402
+
+UPSTREAM, SERVER, SPLIT = "upstream", "server", "split"
+SUBJECTS = {
+    UPSTREAM: "kube-apiserver + etcd",
+    SERVER: "pintle-kube server",
+    SPLIT: "pintle-kube apiserver + pintle",
+}
+START_S = 120
+STEP_S = 900
+POLL_S = 0.005
+
+
+class Failure(Exception):
+    """A measurement that could not be taken."""
+
+
+@dataclass
+class Load:
+    """What one run of pintle-bench-kube achieved, and the processor time of the plane."""
+    done: int
+    bytes: int
+    seconds: float
+    cpu_seconds: float
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """Adds the arguments that Plane reads."""
+    upstream = Path(os.environ.get("PINTLE_UPSTREAM", ROOT / "build/upstream"))
+    parser.add_argument("build", type=Path, help="a release build directory")
+    for program in ("kube-apiserver", "etcd"):
+        parser.add_argument(f"--{program}", type=Path, default=upstream / program,
+                            metavar="PROGRAM", help="default: the one of tools/setup-upstream")
+    parser.add_argument("--directory", type=Path, help="for data; default: the build directory")
+
+
+def output_of(command: Sequence[object]) -> str:
+    done = subprocess.run([str(word) for word in command], capture_output=True, text=True,
+                          timeout=STEP_S, check=False)
+    if done.returncode != 0:
+        raise Failure(f"{command[0]}: {done.stderr.strip()}")
+    return done.stdout
+
+
+class Plane:
+    """A store with an empty data directory and an API server, on free loopback ports."""
+
+    def __init__(self, subject: str, arguments: argparse.Namespace, flags: Sequence[str] = ()):
+        self.subject, self.arguments, self.flags = subject, arguments, flags
+        self.bin: Path = arguments.build.resolve() / "bin"
+        self.scratch = tempfile.TemporaryDirectory(dir=arguments.directory or arguments.build)
+        self.dir = Path(self.scratch.name).resolve()
+        self.port: int = free_port()
+        self.url = f"https://127.0.0.1:{self.port}"
+        self.store_port: int = free_port()
+        self.token = secrets.token_hex()
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self.processes: list[subprocess.Popen[bytes]] = []
+        self.ready_s = 0.0
+
+    def __enter__(self) -> "Plane":
+        try:
+            self.make_keys()
+            command = self.start_store()
+            started = time.monotonic()
+            self.run([*command, *self.apiserver_flags(), *self.flags])
+            self.wait_for(lambda: self.request("GET", "/readyz"))
+            self.ready_s = time.monotonic() - started
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for process in reversed(self.processes):
+            process.kill()
+            process.wait()
+        self.scratch.cleanup()
+
+    def make_keys(self) -> None:
+        output_of(["openssl", "req", "-x509", "-newkey", "ec", "-nodes", "-subj", "/CN=bench",
+                   "-pkeyopt", "ec_paramgen_curve:P-256", "-addext", "subjectAltName=IP:127.0.0.1",
+                   "-keyout", self.dir / "api.key", "-out", self.dir / "api.crt"])
+        output_of(["openssl", "genrsa", "-out", self.dir / "sa.key", "2048"])
+        (self.dir / "tokens.csv").write_text(f"{self.token},admin,1,system:masters\n")
+        self.tls.load_verify_locations(self.dir / "api.crt")
+
+    def start_store(self) -> list[object]:
+        """Returns the command of the API server that goes with the store."""
+        data = f"--data-dir={self.dir}/data"
+        if self.subject == SERVER:
+            return [self.bin / "pintle-kube", "server", data]
+        url, peer = f"http://127.0.0.1:{self.store_port}", f"http://127.0.0.1:{free_port()}"
+        self.run([self.arguments.etcd if self.subject == UPSTREAM else self.bin / "pintle", data,
+                  f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
+                  f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
+                  f"--initial-cluster=default={peer}"])
+        self.wait_for(lambda: self.store_bench("wait", "--seconds", 1, "--keys", 0))
+        if self.subject == UPSTREAM:
+            return [self.arguments.kube_apiserver, f"--etcd-servers={url}"]
+        return [self.bin / "pintle-kube", "apiserver", f"--etcd-servers={url}"]
+
+    def apiserver_flags(self) -> list[str]:
+        return [
+            f"--secure-port={self.port}", "--bind-address=127.0.0.1",
+            "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
+            f"--tls-cert-file={self.dir}/api.crt", f"--tls-private-key-file={self.dir}/api.key",
+            f"--token-auth-file={self.dir}/tokens.csv", "--authorization-mode=Node,RBAC",
+            "--service-account-issuer=https://kubernetes.default.svc",
+            f"--service-account-key-file={self.dir}/sa.key",
+            f"--service-account-signing-key-file={self.dir}/sa.key",
+            "--service-cluster-ip-range=10.0.0.0/16",
+        ]
+
+    def run(self, command: Sequence[object]) -> subprocess.Popen[bytes]:
+        """Starts a program that ends with the plane, and counts in its memory and time."""
+        with open(self.dir / "log", "ab") as log:
+            self.processes.append(subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", *map(str, command)], stdout=log, stderr=log))
+        return self.processes[-1]
+
+    def wait_for(self, attempt: Callable[[], object]) -> None:
+        """Repeats `attempt` until it raises nothing."""
+        started = time.monotonic()
+        while True:
+            try:
+                attempt()
+                return
+            except (Failure, OSError, http.client.HTTPException) as error:
+                waited = time.monotonic() - started
+                if waited > START_S or any(p.poll() is not None for p in self.processes):
+                    log = (self.dir / "log").read_text(errors="replace")[-2000:]
+                    raise Failure(f"{SUBJECTS[self.subject]}: {error}\n{log}") from None
+                time.sleep(max(POLL_S, waited / 50))
+
+    def write_kubeconfig(self) -> Path:
+        cluster = {"server": self.url, "certificate-authority": f"{self.dir}/api.crt"}
+        path = self.dir / "kubeconfig"
+        path.write_text(json.dumps({
+            "apiVersion": "v1", "kind": "Config", "current-context": "bench",
+            "clusters": [{"name": "bench", "cluster": cluster}],
+            "users": [{"name": "bench", "user": {"token": self.token}}],
+            "contexts": [{"name": "bench", "context": {"cluster": "bench", "user": "bench"}}],
+        }))
+        return path
+
+    def request(self, method: str, path: str, body: object = None) -> Any:
+        """Returns the answer, decoded if it is JSON. An object that exists already is no error."""
+        headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
+        connection = http.client.HTTPSConnection(
+            "127.0.0.1", self.port, timeout=START_S, context=self.tls)
+        try:
+            connection.request(method, path, None if body is None else json.dumps(body), headers)
+            response = connection.getresponse()
+            text = response.read().decode()
+        finally:
+            connection.close()
+        if response.status >= 300 and (method, response.status) != ("POST", 409):
+            raise Failure(f"{method} {path}: {response.status} {text}")
+        return json.loads(text) if response.headers.get_content_subtype() == "json" else text
+
+    def add_namespace(self, name: str) -> str:
+        """Creates a namespace that accepts pods, and returns its path."""
+        path = f"/api/v1/namespaces/{name}"
+        self.request("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
+        self.request("POST", f"{path}/serviceaccounts", {"metadata": {"name": "default"}})
+        return path
+
+    def load(self, scene: str, path: str, **options: object) -> Load:
+        """Runs pintle-bench-kube with these options."""
+        command: list[object] = [self.bin / "pintle-bench-kube", scene, self.url + path]
+        for name, value in {"token": self.token, **options}.items():
+            command += [f"--{name}", json.dumps(value) if name == "body" else value]
+        before = self.cpu_seconds()
+        result = json.loads(output_of(command))
+        return Load(**result, cpu_seconds=self.cpu_seconds() - before)
+
+    def store_bench(self, *words: object) -> str:
+        """Runs pintle-bench against a store that is a process of its own."""
+        return output_of(
+            [self.bin / "pintle-bench", *words, "--endpoint", f"127.0.0.1:{self.store_port}"])
+
+    def proc_files(self, name: str) -> list[Path]:
+        return [Path(f"/proc/{process.pid}/{name}") for process in self.processes]
+
+    def cpu_seconds(self) -> float:
+        stats = [file.read_text().rpartition(")")[2].split() for file in self.proc_files("stat")]
+        return sum(int(stat[11]) + int(stat[12]) for stat in stats) / os.sysconf("SC_CLK_TCK")
+
+    def memory_mib(self, field: str = "VmRSS") -> float:
+        """The sum over all processes. VmHWM is the peak since reset_peak."""
+        rows = [row for file in self.proc_files("status") for row in file.read_text().splitlines()]
+        return sum(int(row.split()[1]) for row in rows if row.startswith(field)) / 1024
+
+    def reset_peak(self) -> None:
+        for file in self.proc_files("clear_refs"):
+            file.write_text("5")

@@ -1,0 +1,152 @@
+/* model_store.c - every state is computed from the history. */
+#include "tests/api/kube/storage/model_store.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+
+static struct store_kv state_at(const struct store *store, struct slice key, int64_t revision)
+{
+    for (size_t i = store->n_events; i-- > 0;) {
+        const struct store_event *event = &store->history[i];
+        if (event->kv.mod_revision <= revision && slice_eq(event->kv.key, key)) {
+            return event->deleted ? (struct store_kv){0} : event->kv;
+        }
+    }
+    return (struct store_kv){0};
+}
+
+static void add_result(struct store_call *call, struct store_kv kv)
+{
+    bytes_add(&call->memory, &kv, sizeof(kv));
+    call->kvs = (void *)call->memory.data;
+    call->n_kvs++;
+}
+
+static void complete(const struct store *store, struct store_call *call)
+{
+    call->revision = store->revision;
+    call->done(call);
+}
+
+static int compare_keys(const void *x, const void *y)
+{
+    return slice_cmp(((const struct store_kv *)x)->key, ((const struct store_kv *)y)->key);
+}
+
+void store_call_deinit(struct store_call *call)
+{
+    bytes_deinit(&call->memory);
+}
+
+void store_range(struct store *store, const struct store_range *range, struct store_call *call)
+{
+    int64_t revision = range->revision != 0 ? range->revision : store->revision;
+    for (size_t i = 0; i < store->n_events; i++) {
+        struct store_kv kv = store->history[i].kv;
+        int order = slice_cmp(kv.key, range->key);
+        if ((order == 0 || (order > 0 && slice_cmp(kv.key, range->end) < 0)) &&
+            state_at(store, kv.key, revision).mod_revision == kv.mod_revision) {
+            add_result(call, kv);
+        }
+    }
+    if (call->n_kvs > 0) {
+        qsort(call->kvs, call->n_kvs, sizeof(*call->kvs), compare_keys);
+    }
+    call->count = (int64_t)call->n_kvs;
+    call->more = range->limit != 0 && call->count > range->limit;
+    call->n_kvs = call->more ? (size_t)range->limit : call->n_kvs;
+    complete(store, call);
+}
+
+void store_get(struct store *store, struct slice key, struct store_call *call)
+{
+    store_range(store, &(struct store_range){.key = key}, call);
+}
+
+void store_txn(struct store *store, const struct store_op *ops, size_t n_ops,
+               struct store_call *call)
+{
+    call->succeeded = true;
+    for (size_t i = 0; i < n_ops; i++) {
+        add_result(call, state_at(store, ops[i].key, store->revision));
+        if (ops[i].compare != STORE_ALWAYS && ops[i].expected != call->kvs[i].mod_revision) {
+            call->succeeded = false;
+        }
+        if (ops[i].lease != 0 && ops[i].lease == store->revoked_lease) {
+            call->err = ERR_LEASE_NOT_FOUND;
+        }
+    }
+    int64_t revision = store->revision + 1;
+    for (size_t i = 0; i < n_ops && call->succeeded && call->err == OK; i++) {
+        bool deleted = ops[i].action == STORE_DELETE;
+        if (ops[i].action == STORE_KEEP || (deleted && call->kvs[i].version == 0)) {
+            continue;
+        }
+        ASSERT(store->n_events < MODEL_EVENTS_MAX);
+        struct store_kv kv = {.key = slice_str(str_of_slice(store->arena, ops[i].key)),
+                              .value = slice_str(str_of_slice(store->arena, ops[i].value)),
+                              .mod_revision = revision,
+                              .version = deleted ? 0 : call->kvs[i].version + 1,
+                              .lease = ops[i].lease};
+        store->history[store->n_events++] = (struct store_event){deleted, kv, call->kvs[i]};
+        store->revision = revision;
+    }
+    complete(store, call);
+}
+
+void store_grant(struct store *store, int64_t ttl_s, struct store_call *call)
+{
+    ASSERT(ttl_s > 0);
+    call->lease = ++store->newest_lease;
+    complete(store, call);
+}
+
+struct store_watch *store_watch_open(struct store *store, const struct store_watch_spec *spec)
+{
+    size_t i = 0;
+    while (store->watches[i].open) {
+        i++;
+        ASSERT(i < MODEL_WATCHES_MAX);
+    }
+    store->watches[i] = (struct store_watch){.spec = *spec, .open = true};
+    return &store->watches[i];
+}
+
+void store_watch_close(struct store_watch **watch)
+{
+    if (*watch != NULL) {
+        (*watch)->open = false;
+        *watch = NULL;
+    }
+}
+
+void store_watch_request_progress(struct store_watch *watch, int64_t revision)
+{
+    (void)revision;
+    watch->wants_progress = true;
+}
+
+void model_advance(struct store *store, size_t watch_index, int64_t n_revisions)
+{
+    struct store_watch *watch = &store->watches[watch_index];
+    struct store_watch_spec *spec = &watch->spec;
+    if (!watch->open) {
+        return;
+    }
+    size_t first = 0;
+    size_t end = 0;
+    for (size_t i = 0; i < store->n_events; i++) {
+        first += store->history[i].kv.mod_revision < spec->start_revision;
+        end += store->history[i].kv.mod_revision < spec->start_revision + n_revisions;
+    }
+    if (spec->start_revision < store->compacted) {
+        spec->failed(spec->arg, ERR_COMPACTED, store->compacted);
+    } else if (first < end) {
+        spec->start_revision = store->history[end - 1].kv.mod_revision + 1;
+        spec->events(spec->arg, &store->history[first], end - first);
+    } else if (watch->wants_progress) {
+        watch->wants_progress = false;
+        spec->progress(spec->arg, store->revision);
+    }
+}

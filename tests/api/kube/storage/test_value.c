@@ -1,0 +1,109 @@
+/* Stored values: reading every stored form, and inserting resourceVersion. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "api/kube/schema/resource.h"
+#include "api/kube/storage/value.h"
+#include "base/assert.h"
+
+#define POD "{'kind':'Pod','apiVersion':'v1',"
+#define DEFINITION                                                                                 \
+    "{'kind':'CustomResourceDefinition','apiVersion':'apiextensions.k8s.io/"                       \
+    "v1beta1','metadata':{},"
+
+/* The rows write ' for a double quote and ~ for a NUL. */
+static struct slice expand(struct arena *a, const char *row)
+{
+    char *text = str_copy(a, row);
+    for (size_t i = 0; row[i] != '\0'; i++) {
+        text[i] = (char)(row[i] == '\'' ? '"' : row[i] == '~' ? '\0' : row[i]);
+    }
+    return slice_of(text, strlen(row));
+}
+
+static void the_version_is_spliced_in(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *claim;
+        enum stored_part part;
+        const char *json, *expected;
+    } rows[] = {
+        {"it follows the uid", STORED_WHOLE, POD "'metadata':{'name':'a','uid':'u','labels':{}}}",
+         POD "'metadata':{'name':'a','uid':'u','resourceVersion':'7','labels':{}}}"},
+        {"it can be the only member", STORED_WHOLE, POD "'metadata':{}}",
+         POD "'metadata':{'resourceVersion':'7'}}"},
+        {"an item has no kind", STORED_ITEM, POD "'metadata':{'name':'a'}}",
+         "{'metadata':{'name':'a','resourceVersion':'7'}}"},
+        {"a name may look like JSON", STORED_METADATA, POD "'metadata':{'name':'\\'},'},'spec':{}}",
+         "{'name':'\\'},','resourceVersion':'7'}"},
+        {"a custom item keeps its kind and its sorted keys", STORED_ITEM,
+         "{'a':{'metadata':{}},'kind':'W','metadata':{'name':'a','uid':'u'}}",
+         "{'a':{'metadata':{}},'kind':'W','metadata':{'name':'a','resourceVersion':'7','uid':'u'}"
+         "}"},
+    };
+    struct arena *a = kube_arena_create(0);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct bytes out = {0};
+        struct stored object = {.json = expand(a, rows[i].json), .revision = 7};
+        stored_write(&out, &object, rows[i].part);
+        const char *got = str_take_bytes(a, &out);
+        if (!slice_eq(slice_str(got), expand(a, rows[i].expected))) {
+            fail_msg("%s: %s", rows[i].claim, got);
+        }
+    }
+    arena_destroy(&a);
+}
+
+static void foreign_values_are_read_or_explained(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *claim;
+        enum kube_resource_id resource;
+        const char *value, *part_of_result;
+    } rows[] = {
+        {"protobuf is decoded", KUBE_RESOURCE_pods, "k8s~\n\t\n\2v1\22\3Pod\22\5\n\3\n\1a",
+         POD "'metadata':{'name':'a'}"},
+        {"JSON gets its defaults", KUBE_RESOURCE_pods, POD "'metadata':{}}\n",
+         "'restartPolicy':'Always'"},
+        {"a stored version and link are dropped", KUBE_RESOURCE_pods,
+         POD "'metadata':{'selfLink':'/x','resourceVersion':'3'}}\n", "'metadata':{}"},
+        {"an event is converted", KUBE_RESOURCE_events_v1_events,
+         "{'kind':'Event','apiVersion':'v1','metadata':{},'message':'m'}", "'note':'m'"},
+        {"a definition's schema moves into its versions", KUBE_RESOURCE_customresourcedefinitions,
+         DEFINITION "'spec':{'version':'v1','validation':{'openAPIV3Schema':{'type':'object'}}}}",
+         "'storage':true,'schema':{'openAPIV3Schema':{'type':'object'}}"},
+        {"a definition's columns keep their paths", KUBE_RESOURCE_customresourcedefinitions,
+         DEFINITION "'spec':{'additionalPrinterColumns':[{'JSONPath':'.a'}]}}", "'jsonPath':'.a'"},
+        {"encryption is named", KUBE_RESOURCE_secrets, "k8s:enc:aescbc:v1:key1:x",
+         "'/key': it is encrypted"},
+        {"another kind is refused", KUBE_RESOURCE_secrets, POD "'metadata':{}}", "not a Secret"},
+        {"a cut value is refused", KUBE_RESOURCE_pods, POD, "neither JSON nor protobuf"},
+    };
+    struct arena *a = kube_arena_create(0);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct store_kv kv = {.key = slice_str("/key"), .value = expand(a, rows[i].value)};
+        struct stored object;
+        const struct kube_status *failure =
+            stored_from_value(a, &kube_resources[rows[i].resource], &kv, &object);
+        const char *got = failure != NULL ? failure->message : str_of_slice(a, object.json);
+        if (strstr(got, str_of_slice(a, expand(a, rows[i].part_of_result))) == NULL) {
+            fail_msg("%s: %s", rows[i].claim, got);
+        }
+    }
+    arena_destroy(&a);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_version_is_spliced_in),
+        cmocka_unit_test(foreign_values_are_read_or_explained),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

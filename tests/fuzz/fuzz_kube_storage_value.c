@@ -1,0 +1,35 @@
+/* Stored values: any bytes are refused with 500, or can be spliced and converted safely. */
+#include "api/kube/schema/resource.h"
+#include "api/kube/storage/value.h"
+#include "base/assert.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check(struct arena *a, const struct kube_resource *resource, struct slice value)
+{
+    struct store_kv kv = {.key = slice_str("/key"), .value = value, .mod_revision = 7};
+    struct stored object;
+    const struct kube_status *failure = stored_from_value(a, resource, &kv, &object);
+    if (failure == NULL) {
+        struct bytes out = {0};
+        stored_write(&out, &object, STORED_WHOLE);
+        ASSERT(out.len >= object.json.len);
+        stored_write(&out, &object, STORED_ITEM);
+        stored_write(&out, &object, STORED_METADATA);
+        bytes_deinit(&out);
+        failure = stored_to_value(a, resource, object.json, &value);
+    }
+    ASSERT(failure == NULL || failure->code == 500);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct arena *a = kube_arena_create(0);
+    struct slice value = slice_of(data, size);
+    check(a, KUBE_RESOURCE(pods), value);
+    check(a, KUBE_RESOURCE(events_v1_events), value);
+    check(a, KUBE_RESOURCE(autoscaling_v1_horizontalpodautoscalers), value);
+    check(a, KUBE_RESOURCE(customresourcedefinitions), value);
+    arena_destroy(&a);
+    return 0;
+}
