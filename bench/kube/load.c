@@ -207,11 +207,11 @@ static void on_events(void *arg, struct slice piece)
 
 /* --- the first phase --- */
 
-static const char *version_url(struct arena *a, const char *url)
+static const char *discovery_url(struct arena *a, const char *url)
 {
     const char *host = strstr(url, "//");
     host = host != NULL ? host + 2 : url;
-    return str_printf(a, "%.*s/version", (int)(host + strcspn(host, "/") - url), url);
+    return str_printf(a, "%.*s/api", (int)(host + strcspn(host, "/") - url), url);
 }
 
 /* Watchers come first, or they would take the connections that clients have opened. */
@@ -232,7 +232,7 @@ static void open_next(struct run *run)
         if (plan->scene == LOAD_UPDATE) {
             send_create(client);
         } else {
-            send_request(client, "GET", version_url(run->arena, plan->url));
+            send_request(client, "GET", discovery_url(run->arena, plan->url));
         }
     }
 }

@@ -9,7 +9,7 @@ static void check(struct arena *a, const struct kube_resource *resource, struct 
 {
     struct store_kv kv = {.key = slice_str("/key"), .value = value, .mod_revision = 7};
     struct stored object;
-    const struct kube_status *failure = stored_from_value(a, resource, &kv, &object);
+    const struct kube_status *failure = stored_from_values(NULL, a, resource, &kv, 1, &object);
     if (failure == NULL) {
         struct bytes out = {0};
         stored_write(&out, &object, STORED_WHOLE);
@@ -17,7 +17,7 @@ static void check(struct arena *a, const struct kube_resource *resource, struct 
         stored_write(&out, &object, STORED_ITEM);
         stored_write(&out, &object, STORED_METADATA);
         bytes_deinit(&out);
-        failure = stored_to_value(a, resource, object.json, &value);
+        failure = stored_to_value(NULL, a, resource, object.json, &value);
     }
     ASSERT(failure == NULL || failure->code == 500);
 }

@@ -14,8 +14,8 @@ struct kube_read *kube_read_create(struct kube_server *server);
 /* Shutdown: end every watch cleanly, now and from now on. */
 void kube_read_stop(struct kube_read *read);
 void kube_read_destroy(struct kube_read **read);
-/* End the watches of a resource that is no longer served as it was. */
-void kube_read_end_watches(struct kube_read *read, const struct kube_resource *resource);
+/* End the watches of custom resources that have left the registry. */
+void kube_read_end_retired(struct kube_read *read);
 
 /* One object; also for subresources that show the whole object, such as status. */
 struct kube_status *kube_get(struct kube_request *r);

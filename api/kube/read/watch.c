@@ -39,6 +39,11 @@ struct api_watch {
     bool ending;
 };
 
+static bool is_retired(const struct kube_resource *resource)
+{
+    return resource->custom != NULL && resource->custom->retired;
+}
+
 static bool has_room(const struct api_watch *watch)
 {
     return http_stream_queued(watch->r->exchange) < READ_QUEUE_BYTES;
@@ -291,8 +296,7 @@ struct kube_status *read_watch(struct kube_request *r, const struct list_options
     http_stream_on_written(r->exchange, on_written, watch);
     http_exchange_on_drain(r->exchange, end_soon, watch);
     watch->ending = read->stopping || http_exchange_gone(r->exchange) || options->timeout_s < 0 ||
-                    render->form.shape == KUBE_AS_METADATA_LIST ||
-                    (r->resource->custom != NULL && r->resource->custom->retired);
+                    render->form.shape == KUBE_AS_METADATA_LIST || is_retired(r->resource);
     if (options->initial_events && !watch->ending) {
         send_initial_events(watch);
     }
@@ -336,11 +340,11 @@ void kube_read_destroy(struct kube_read **read)
     *read = NULL;
 }
 
-void kube_read_end_watches(struct kube_read *read, const struct kube_resource *resource)
+void kube_read_end_retired(struct kube_read *read)
 {
     struct api_watch *watch;
     LIST_FOREACH (watch, &read->watches, link) {
-        if (watch->r->resource == resource) {
+        if (is_retired(watch->r->resource)) {
             end_soon(watch);
         }
     }

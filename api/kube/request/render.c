@@ -30,32 +30,14 @@ static struct slice take_slice(struct arena *a, struct bytes *b)
     return slice_of(str_take_bytes(a, b), len);
 }
 
-static const struct kube_table *custom_table(struct arena *a, const struct kube_resource *resource)
-{
-    struct val *columns = val_new_list(a);
-    for (size_t i = 0; i < resource->n_columns; i++) {
-        const struct kube_column *from = &resource->columns[i];
-        if (from->json_path == NULL) {
-            continue;
-        }
-        struct val *column = val_push(columns, val_new_map(a));
-        val_set_str(a, column, "name", from->name);
-        val_set_str(a, column, "type", from->type);
-        val_set_str(a, column, "format", from->format);
-        val_set_str(a, column, "description", from->description);
-        val_set_int(a, column, "priority", from->priority);
-        val_set_str(a, column, "jsonPath", from->json_path);
-    }
-    return kube_table_custom(a, columns->len > 0 ? columns : NULL);
-}
-
 static struct kube_status *init_table(struct render *render, struct kube_request *r)
 {
     const struct kube_resource *resource = r->resource;
     if (r->subresource != NULL && render->type != resource->type) {
         render->table = kube_table_find(r->subresource->group, render->kind);
     } else if (resource->custom != NULL) {
-        render->table = custom_table(r->arena, resource);
+        render->table =
+            kube_table_custom(r->arena, val_at(resource->definition, "additionalPrinterColumns"));
     } else {
         const struct kube_resource *stored = resource->stored != NULL ? resource->stored : resource;
         render->table = kube_table_find(stored->group, stored->kind);

@@ -51,7 +51,8 @@ static struct kube_status *make_op(const struct storage_call *call,
     if (change->action != STORAGE_PUT || resource == NULL) {
         return NULL;
     }
-    struct kube_status *failure = stored_to_value(call->arena, resource, change->json, &op->value);
+    struct kube_status *failure =
+        stored_to_value(call->task, call->arena, resource, change->json, &op->value);
     if (failure == NULL && resource->stored == KUBE_RESOURCE(events) &&
         call->storage->config.event_ttl_s > 0) {
         failure = take_lease(call, &op->lease);

@@ -13,7 +13,7 @@
 
 #include "api/kube/object/dict.h"
 #include "api/kube/object/scan.h"
-#include "api/kube/storage/storage_internal.h"
+#include "api/kube/storage/source.h"
 #include "api/kube/storage/value.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -37,7 +37,7 @@ struct feed {
     const struct kube_resource *resource; /* ref */
     struct arena *arena;                  /* owned; holds the feed itself */
     struct slice prefix, end;
-    struct store_watch *watch; /* owned; NULL after a failure, until a reader needs it */
+    struct feed_source *watch; /* owned; NULL after a failure, until a reader needs it */
     int64_t floor;             /* `watch` has delivered no event behind this revision */
     int64_t position;          /* `watch` has delivered every event up to this revision */
     bool unused;
@@ -51,7 +51,7 @@ struct feed_reader {
     LIST_ENTRY(feed_reader) in_feed, in_group;
     enum reader_state state;
     struct group *group;       /* LIVE */
-    struct store_watch *watch; /* BEHIND; owned */
+    struct feed_source *watch; /* BEHIND; owned */
     int64_t position;          /* LIVE: as of joining; see feed_position */
     int64_t last_delivered;
     bool full;
@@ -87,7 +87,7 @@ static void park(struct feed_reader *reader)
 {
     reader->position = feed_position(reader);
     reader->state = PARKED;
-    store_watch_close(&reader->watch);
+    feed_source_close(&reader->watch);
     struct group *group = reader->group;
     if (group == NULL) {
         return;
@@ -118,6 +118,16 @@ static struct kube_status *expired(struct arena *a, const struct feed *feed, int
                      wanted, oldest);
 }
 
+static struct kube_status *open_value(const struct feed *feed, struct arena *scratch,
+                                      const struct store_kv *kv, struct stored *out)
+{
+    if (stored_needs_task(feed->resource)) {
+        out->json = kv->value; /* the source has converted it */
+        return NULL;
+    }
+    return stored_from_values(NULL, scratch, feed->resource, kv, 1, out);
+}
+
 /* The key and the revision of *out are set even after a failure. It resets `scratch`. */
 static struct kube_status *decode(const struct feed *feed, struct arena *scratch,
                                   const struct store_event *change, struct feed_event *out)
@@ -134,12 +144,12 @@ static struct kube_status *decode(const struct feed *feed, struct arena *scratch
     }
     struct kube_status *failure = NULL;
     if (change->previous.mod_revision != 0) {
-        failure = stored_from_value(scratch, feed->resource, &change->previous, &out->before);
+        failure = open_value(feed, scratch, &change->previous, &out->before);
     } else if (change->deleted || change->kv.version > 1) {
         failure = expired(scratch, feed, revision - 1, revision);
     }
     if (failure == NULL && !change->deleted) {
-        failure = stored_from_value(scratch, feed->resource, &change->kv, &out->after);
+        failure = open_value(feed, scratch, &change->kv, &out->after);
     }
     out->before.revision = revision;
     out->after.revision = revision;
@@ -175,22 +185,24 @@ static void report_progress(const struct feed_reader *reader)
     }
 }
 
-static struct store_watch *watch_behind(const struct feed *feed, int64_t revision,
+static struct feed_source *watch_behind(const struct feed *feed, int64_t revision,
                                         struct store_watch_spec spec)
 {
     spec.key = feed->prefix;
     spec.end = feed->end;
     spec.start_revision = revision + 1;
     spec.previous = true;
-    return store_watch_open(storage_store(feed->storage), &spec);
+    return feed_source_open(feed->storage, feed->resource, &spec);
 }
 
 static void fail_watch(struct feed_reader *reader, enum err err, int64_t compact_revision)
 {
     struct arena *a = kube_arena_create(0);
+    const char *why =
+        err == ERR_INVALID ? "the conversion of an object failed" : "the store refused the watch";
     fail(reader, err == ERR_COMPACTED
                      ? expired(a, reader->feed, feed_position(reader), compact_revision)
-                     : kube_internal_error(a, "the store refused a watch: %s", err_text(err)));
+                     : kube_internal_error(a, "%s", why));
     arena_destroy(&a);
 }
 
@@ -264,7 +276,7 @@ static void on_shared_progress(void *arg, int64_t revision)
 static void on_shared_failure(void *arg, enum err err, int64_t compact_revision)
 {
     struct feed *feed = arg;
-    store_watch_close(&feed->watch);
+    feed_source_close(&feed->watch);
     feed->storage->revision_seen = later(feed->storage->revision_seen, compact_revision);
     struct feed_reader *reader;
     LIST_FOREACH (reader, &feed->readers, in_feed) {
@@ -342,7 +354,7 @@ static void attach(struct feed_reader *reader)
                                                            .progress = on_private_progress,
                                                            .failed = on_private_failure,
                                                            .arg = reader});
-    store_watch_request_progress(reader->watch, feed->floor);
+    feed_source_request_progress(reader->watch, feed->floor);
 }
 
 /* --- feeds --- */
@@ -352,7 +364,7 @@ static void destroy_feed(struct feed *feed)
     ASSERT(LIST_EMPTY(&feed->readers));
     LIST_REMOVE(feed, link);
     loop_timer_clear(feed->storage->config.loop, &feed->tick);
-    store_watch_close(&feed->watch);
+    feed_source_close(&feed->watch);
     for (size_t i = 0; i < N_INDEXES; i++) {
         dict_deinit(&feed->indexes[i]);
     }
@@ -376,7 +388,7 @@ static void on_tick(struct loop *loop, struct loop_timer *tick)
     }
     feed->unused = LIST_EMPTY(&feed->readers);
     if (feed->watch != NULL) {
-        store_watch_request_progress(feed->watch, feed->storage->revision_seen);
+        feed_source_request_progress(feed->watch, feed->storage->revision_seen);
     }
     set_tick(loop, feed);
 }
@@ -449,9 +461,9 @@ int64_t feed_position(const struct feed_reader *reader)
 
 void feed_request_progress(struct feed_reader *reader)
 {
-    struct store_watch *watch = reader->state == LIVE ? reader->feed->watch : reader->watch;
+    struct feed_source *watch = reader->state == LIVE ? reader->feed->watch : reader->watch;
     int64_t revision = reader->feed->storage->revision_seen;
     if (watch != NULL && feed_position(reader) < revision) {
-        store_watch_request_progress(watch, revision);
+        feed_source_request_progress(watch, revision);
     }
 }

@@ -45,25 +45,41 @@ static void aim_behind(struct walk *walk, const struct store_call *page)
     bytes_add(&walk->next_key, "", 1);
 }
 
+/* Convert `n_kvs` values of the page together, and visit them. */
+static struct kube_status *visit_batch(struct walk *walk, const struct store_kv *kvs, size_t n_kvs)
+{
+    struct storage_scan *scan = walk->scan;
+    arena_reset(walk->scratch);
+    struct stored *objects = kube_alloc(walk->scratch, n_kvs * sizeof(*objects));
+    const struct kube_status *failure =
+        stored_from_values(walk->call->task, walk->scratch, scan->resource, kvs, n_kvs, objects);
+    if (failure != NULL) {
+        return kube_fail(walk->call->arena, 500, "StorageReadError", "%s", failure->message);
+    }
+    for (size_t i = 0; i < n_kvs && !walk->over; i++) {
+        struct slice key = kvs[i].key;
+        struct storage_item item = {
+            slice_of(key.data + walk->prefix_len, key.len - walk->prefix_len), objects[i]};
+        scan->remaining--;
+        walk->n_visited++;
+        walk->over = !scan->visit(scan->arg, walk->scratch, &item);
+    }
+    return NULL;
+}
+
 static struct kube_status *visit_page(struct walk *walk, const struct store_call *page)
 {
     struct storage_scan *scan = walk->scan;
     if (scan->revision == 0) {
         scan->revision = page->revision;
     }
-    for (size_t i = 0; i < page->n_kvs && !walk->over; i++) {
-        const struct store_kv *kv = &page->kvs[i];
-        struct storage_item item = {
-            .key = slice_of(kv->key.data + walk->prefix_len, kv->key.len - walk->prefix_len)};
-        arena_reset(walk->scratch);
-        const struct kube_status *failure =
-            stored_from_value(walk->scratch, scan->resource, kv, &item.object);
+    scan->remaining = page->count;
+    size_t n_together = stored_needs_task(scan->resource) ? page->n_kvs : 1;
+    for (size_t i = 0; i < page->n_kvs && !walk->over; i += n_together) {
+        struct kube_status *failure = visit_batch(walk, &page->kvs[i], n_together);
         if (failure != NULL) {
-            return kube_fail(walk->call->arena, 500, "StorageReadError", "%s", failure->message);
+            return failure;
         }
-        scan->remaining = page->count - (int64_t)i - 1;
-        walk->n_visited++;
-        walk->over = !scan->visit(scan->arg, walk->scratch, &item);
     }
     if (page->more && page->n_kvs > 0) {
         aim_behind(walk, page);
@@ -79,6 +95,7 @@ struct kube_status *storage_scan(const struct storage_call *call, struct storage
         storage_key(call->storage, call->arena, scan->resource, scan->namespace, "");
     struct walk walk = {.call = call,
                         .scan = scan,
+                        .range.bytes_max = PAGE_BYTES,
                         .scratch = kube_arena_create(STORAGE_SCRATCH_BYTES),
                         .prefix_len = strlen(prefix)};
     bytes_add_str(&walk.next_key, prefix);

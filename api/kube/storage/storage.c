@@ -164,7 +164,7 @@ struct kube_status *storage_get(const struct storage_call *call,
     if (kv.mod_revision == 0) {
         return kube_not_found(a, resource->group, resource->plural, name);
     }
-    return stored_from_value(a, resource, &kv, out);
+    return stored_from_values(call->task, a, resource, &kv, 1, out);
 }
 
 struct kube_status *storage_get_tree(const struct storage_call *call,

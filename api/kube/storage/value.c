@@ -43,12 +43,16 @@ static inline bool take_string_member(struct slice *rest, const char *opening)
     return true;
 }
 
-static bool is_ready_to_serve(const struct kube_resource *resource, struct slice value)
+static bool is_ready_to_serve(const struct kube_resource *resource, const struct store_kv *kv)
 {
+    struct slice value = kv->value;
     if (value.len == 0 || value.data[value.len - 1] != '}') {
         return false;
     }
     if (resource->custom != NULL) {
+        if (kv->mod_revision <= resource->custom->as_stored_after) {
+            return false;
+        }
         value = kube_scan_member(value, slice_str("apiVersion"));
     } else if (!take(&value, "{\"kind\":\"") || !take(&value, resource->kind) ||
                !take(&value, "\",\"apiVersion\":")) {
@@ -90,13 +94,10 @@ static struct kube_status *unreadable(struct arena *a, struct slice key, const c
                                str_quote_slice(a, key), why);
 }
 
-struct kube_status *stored_from_value(struct arena *a, const struct kube_resource *resource,
-                                      const struct store_kv *kv, struct stored *out)
+/* Append the tree of `kv` to the list `objects`. */
+static struct kube_status *add_tree(struct arena *a, const struct kube_resource *resource,
+                                    const struct store_kv *kv, struct val *objects)
 {
-    if (is_ready_to_serve(resource, kv->value)) {
-        *out = (struct stored){kv->value, kv->mod_revision, resource->stored != resource};
-        return NULL;
-    }
     const char *error = NULL;
     struct val *object = parse_value(a, resource, kv->value, &error);
     if (object == NULL) {
@@ -109,16 +110,59 @@ struct kube_status *stored_from_value(struct arena *a, const struct kube_resourc
     if (resource->custom == NULL) {
         upgrade_built_in(a, resource, object);
     }
-    const char *version = val_str(object, "apiVersion");
-    kube_convert(a, object, version, resource->api_version);
     val_unset(object, "metadata.selfLink");
-    *out = (struct stored){storage_encode(a, resource, object), kv->mod_revision,
-                           !str_eq(version, resource->stored->api_version)};
+    val_push(objects, object);
     return NULL;
 }
 
-struct kube_status *stored_to_value(struct arena *a, const struct kube_resource *resource,
-                                    struct slice json, struct slice *out)
+static struct kube_status *convert(struct task *task, struct arena *a,
+                                   const struct kube_resource *to, struct val *objects)
+{
+    if (to->custom != NULL) {
+        return to->custom->convert(task, a, to, objects);
+    }
+    VAL_EACH (object, objects) {
+        kube_convert(a, object, val_str(object, "apiVersion"), to->api_version);
+    }
+    return NULL;
+}
+
+bool stored_needs_task(const struct kube_resource *resource)
+{
+    return resource->custom != NULL && resource->custom->calls_webhook;
+}
+
+struct kube_status *stored_from_values(struct task *task, struct arena *a,
+                                       const struct kube_resource *resource,
+                                       const struct store_kv *kvs, size_t n_kvs, struct stored *out)
+{
+    struct val objects = {.type = VAL_LIST};
+    for (size_t i = 0; i < n_kvs; i++) {
+        out[i] = (struct stored){kvs[i].value, kvs[i].mod_revision, resource->stored != resource};
+        if (out[i].revision == 0 || is_ready_to_serve(resource, &kvs[i])) {
+            continue;
+        }
+        struct kube_status *failure = add_tree(a, resource, &kvs[i], &objects);
+        if (failure != NULL) {
+            return failure;
+        }
+        out[i].json.len = 0;
+        out[i].stale = !val_str_is(objects.last, "apiVersion", resource->stored->api_version);
+    }
+    struct kube_status *failure = objects.len > 0 ? convert(task, a, resource, &objects) : NULL;
+    struct val *object = failure == NULL ? objects.first : NULL;
+    for (size_t i = 0; i < n_kvs && object != NULL; i++) {
+        if (out[i].revision != 0 && out[i].json.len == 0) {
+            out[i].json = storage_encode(a, resource, object);
+            object = object->next;
+        }
+    }
+    return failure;
+}
+
+struct kube_status *stored_to_value(struct task *task, struct arena *a,
+                                    const struct kube_resource *resource, struct slice json,
+                                    struct slice *out)
 {
     if (resource->stored == resource) {
         *out = json;
@@ -130,7 +174,13 @@ struct kube_status *stored_to_value(struct arena *a, const struct kube_resource 
     if (failure != NULL) {
         return failure;
     }
-    kube_convert(a, object, resource->api_version, resource->stored->api_version);
+    struct val *objects = val_new_list(a);
+    val_push(objects, object);
+    failure = convert(task, a, resource->stored, objects);
+    if (failure != NULL) {
+        return failure;
+    }
+    object = objects->first;
     if (resource->custom == NULL) {
         kube_apply_defaults(a, resource->stored->type, object);
     }

@@ -121,6 +121,16 @@ void store_watch_close(struct store_watch **watch)
     }
 }
 
+void store_watch_pause(struct store_watch *watch)
+{
+    watch->paused = true;
+}
+
+void store_watch_resume(struct store_watch *watch)
+{
+    watch->paused = false;
+}
+
 void store_watch_request_progress(struct store_watch *watch, int64_t revision)
 {
     (void)revision;
@@ -131,7 +141,7 @@ void model_advance(struct store *store, size_t watch_index, int64_t n_revisions)
 {
     struct store_watch *watch = &store->watches[watch_index];
     struct store_watch_spec *spec = &watch->spec;
-    if (!watch->open) {
+    if (!watch->open || watch->paused) {
         return;
     }
     size_t first = 0;

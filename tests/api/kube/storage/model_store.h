@@ -15,7 +15,7 @@
 
 struct store_watch {
     struct store_watch_spec spec;
-    bool open, wants_progress;
+    bool open, paused, wants_progress;
 };
 
 /* Zero-initialise, with an arena and the revision 1. Watches see all keys. */

@@ -253,12 +253,12 @@ static void compare_namespace(struct world *w, const struct kube_view *view, con
     }
 }
 
-static void write_beside_another_server(struct world *w)
+static void write_beside_another_server(struct world *w, const struct kube_resource *viewed)
 {
     struct storage_config other_config = {.store = &w->store, .loop = task_loop(w->call.task)};
     struct storage_call other = {storage_create(&other_config), w->call.task, w->call.arena};
     int n_objects = 0;
-    struct view_config config = {.resource = PODS,
+    struct view_config config = {.resource = viewed,
                                  .paths = STRINGS("spec.nodeName"),
                                  .changed = count_objects,
                                  .arg = &n_objects};
@@ -276,10 +276,36 @@ static void write_beside_another_server(struct world *w)
     storage_destroy(&other.storage);
 }
 
+static void view_pods(struct world *w)
+{
+    write_beside_another_server(w, PODS);
+}
+
+static struct kube_status *convert_slowly(struct task *task, struct arena *a,
+                                          const struct kube_resource *to, struct val *objects)
+{
+    task_sleep(task, (uint64_t)3 * TURN_MS);
+    VAL_EACH (object, objects) {
+        assert_string_equal(val_str(object, "apiVersion"), "v1");
+        val_set_str(a, object, "apiVersion", to->api_version);
+    }
+    return NULL;
+}
+
+static void view_pods_through_a_webhook(struct world *w)
+{
+    struct kube_resource *v2 = arena_dup(w->call.arena, PODS, sizeof(*v2));
+    v2->api_version = "v2";
+    v2->custom = kube_alloc(w->call.arena, sizeof(*v2->custom));
+    *v2->custom = (struct kube_custom){.refs = 1, .calls_webhook = true, .convert = convert_slowly};
+    write_beside_another_server(w, v2);
+}
+
 static void a_view_is_current_after_each_write_despite_compactions(void **state)
 {
     (void)state;
-    play(write_beside_another_server, N_SEEDS);
+    play(view_pods, N_SEEDS);
+    play(view_pods_through_a_webhook, N_SEEDS);
 }
 
 /* --- commits --- */

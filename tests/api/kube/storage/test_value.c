@@ -87,10 +87,11 @@ static void foreign_values_are_read_or_explained(void **state)
     };
     struct arena *a = kube_arena_create(0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct store_kv kv = {.key = slice_str("/key"), .value = expand(a, rows[i].value)};
+        struct store_kv kv = {
+            .key = slice_str("/key"), .value = expand(a, rows[i].value), .mod_revision = 7};
         struct stored object;
         const struct kube_status *failure =
-            stored_from_value(a, &kube_resources[rows[i].resource], &kv, &object);
+            stored_from_values(NULL, a, &kube_resources[rows[i].resource], &kv, 1, &object);
         const char *got = failure != NULL ? failure->message : str_of_slice(a, object.json);
         if (strstr(got, str_of_slice(a, expand(a, rows[i].part_of_result))) == NULL) {
             fail_msg("%s: %s", rows[i].claim, got);

@@ -1,0 +1,128 @@
+/* source.c - the store's watch is paused while a task converts a copy of one batch of events. */
+#include "api/kube/storage/source.h"
+
+#include <stdlib.h>
+
+#include "api/kube/storage/value.h"
+#include "base/mem.h"
+
+struct feed_source {
+    struct kube_storage *storage;
+    const struct kube_resource *resource; /* ref */
+    struct store_watch_spec spec;
+    struct store_watch *watch; /* owned; NULL once closed */
+    struct arena *batch;       /* owned; set while the task exists */
+    struct store_event *events;
+    size_t n_events;
+};
+
+static void free_if_unused(struct feed_source *source)
+{
+    if (source->watch == NULL && source->batch == NULL) {
+        kube_resource_unref(&source->resource);
+        free(source);
+    }
+}
+
+static struct kube_status *convert_batch(struct feed_source *source, struct task *task)
+{
+    struct store_event *events = source->events;
+    struct store_kv *kvs = kube_calloc(source->batch, 2 * source->n_events, sizeof(*kvs));
+    struct stored *objects = kube_calloc(source->batch, 2 * source->n_events, sizeof(*objects));
+    for (size_t i = 0; i < source->n_events; i++) {
+        kvs[2 * i] = events[i].previous;
+        kvs[2 * i + 1] = events[i].deleted ? (struct store_kv){0} : events[i].kv;
+    }
+    struct kube_status *failure = stored_from_values(task, source->batch, source->resource, kvs,
+                                                     2 * source->n_events, objects);
+    for (size_t i = 0; i < source->n_events; i++) {
+        events[i].previous.value = objects[2 * i].json;
+        events[i].kv.value = objects[2 * i + 1].json;
+    }
+    return failure;
+}
+
+static void run_conversion(struct task *task, void *arg)
+{
+    struct feed_source *source = arg;
+    const struct kube_status *failure = source->watch != NULL ? convert_batch(source, task) : NULL;
+    if (source->watch != NULL && failure == NULL) {
+        store_watch_resume(source->watch);
+        source->spec.events(source->spec.arg, source->events, source->n_events);
+    } else if (source->watch != NULL) {
+        log_warn(source->storage->config.log, "cannot convert the events of a watch",
+                 F_STR("resource", source->resource->plural), F_STR("error", failure->message));
+        source->spec.failed(source->spec.arg, ERR_INVALID, 0);
+    }
+    arena_destroy(&source->batch);
+    free_if_unused(source);
+}
+
+static struct store_kv copy_kv(struct arena *a, struct store_kv kv)
+{
+    kv.key = slice_of(str_of_slice(a, kv.key), kv.key.len);
+    kv.value = slice_of(str_of_slice(a, kv.value), kv.value.len);
+    return kv;
+}
+
+static void on_events(void *arg, const struct store_event *events, size_t n_events)
+{
+    struct feed_source *source = arg;
+    if (!stored_needs_task(source->resource)) {
+        source->spec.events(source->spec.arg, events, n_events);
+        return;
+    }
+    struct arena *a = kube_arena_create(STORAGE_SCRATCH_BYTES);
+    source->batch = a;
+    source->events = kube_calloc(a, n_events, sizeof(*events));
+    source->n_events = n_events;
+    for (size_t i = 0; i < n_events; i++) {
+        source->events[i] = (struct store_event){events[i].deleted, copy_kv(a, events[i].kv),
+                                                 copy_kv(a, events[i].previous)};
+    }
+    store_watch_pause(source->watch);
+    task_start(source->storage->config.tasks, run_conversion, source);
+}
+
+static void on_progress(void *arg, int64_t revision)
+{
+    const struct feed_source *source = arg;
+    source->spec.progress(source->spec.arg, revision);
+}
+
+static void on_failure(void *arg, enum err err, int64_t compact_revision)
+{
+    const struct feed_source *source = arg;
+    source->spec.failed(source->spec.arg, err, compact_revision);
+}
+
+struct feed_source *feed_source_open(struct kube_storage *storage,
+                                     const struct kube_resource *resource,
+                                     const struct store_watch_spec *spec)
+{
+    struct feed_source *source = xalloc(sizeof(*source));
+    struct store_watch_spec inner = *spec;
+    inner.events = on_events;
+    inner.progress = on_progress;
+    inner.failed = on_failure;
+    inner.arg = source;
+    *source = (struct feed_source){.storage = storage,
+                                   .resource = kube_resource_ref(resource),
+                                   .spec = *spec,
+                                   .watch = store_watch_open(storage_store(storage), &inner)};
+    return source;
+}
+
+void feed_source_close(struct feed_source **source)
+{
+    if (*source != NULL) {
+        store_watch_close(&(*source)->watch);
+        free_if_unused(*source);
+        *source = NULL;
+    }
+}
+
+void feed_source_request_progress(struct feed_source *source, int64_t revision)
+{
+    store_watch_request_progress(source->watch, revision);
+}

@@ -1,0 +1,23 @@
+/* source.h - a watch of the store whose values may have to pass a conversion webhook.
+ *
+ * What        Behaves as store_watch. If stored_needs_task holds for the resource, the values of
+ *             all events are delivered as finished JSON in the resource's version.
+ * Callers     feed.c.
+ * Thread      the server's loop.
+ */
+#ifndef API_KUBE_STORAGE_SOURCE_H
+#define API_KUBE_STORAGE_SOURCE_H
+
+#include "api/kube/storage/storage_internal.h"
+
+struct feed_source; /* opaque */
+
+/* A failed conversion is logged, and ends the watch with ERR_INVALID. */
+struct feed_source *feed_source_open(struct kube_storage *storage,
+                                     const struct kube_resource *resource,
+                                     const struct store_watch_spec *spec);
+/* No callback runs afterwards. Accepts NULL. */
+void feed_source_close(struct feed_source **source);
+void feed_source_request_progress(struct feed_source *source, int64_t revision);
+
+#endif
