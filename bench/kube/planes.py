@@ -20,7 +20,7 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tests"))
-from ports import free_port  # noqa: E402
+from ports import free_port  # type: ignore[import]  # noqa: E402
 
 UPSTREAM, SERVER, SPLIT = "upstream", "server", "split"
 SUBJECTS = {
@@ -191,7 +191,7 @@ class Plane:
     def load(self, scene: str, path: str, **options: object) -> Load:
         """Runs pintle-bench-kube with these options."""
         command: list[object] = [self.bin / "pintle-bench-kube", scene, self.url + path]
-        for name, value in {"token": self.token, **options}.items():
+        for name, value in dict(options, token=self.token).items():
             command += [f"--{name}", json.dumps(value) if name == "body" else value]
         before = self.cpu_seconds()
         result = json.loads(output_of(command))
