@@ -23,6 +23,7 @@ struct check {
     const struct val *v;   /* may be NULL */
     const struct val *old; /* at the same path and list index; NULL for a map's members */
     const struct check *parent;
+    const void *context; /* for a hook's own use; cursors below inherit it */
     enum { STEP_FIELD, STEP_INDEX, STEP_KEY } step;
     const char *name; /* FIELD, KEY */
     size_t index;     /* of a child in CHECK_EACH */
@@ -194,6 +195,9 @@ void check_claim_spec(const struct check *c);
 void check_warn_claim_spec(const struct check *c);
 void check_inline_volume_spec(const struct check *c); /* a PersistentVolumeSpec */
 void check_csi_driver_name(const struct check *c);
-void check_event(const struct check *c); /* a whole Event in its core/v1 form */
+void check_event(const struct check *c);             /* a whole Event in its core/v1 form */
+void check_service_addresses(const struct check *c); /* cluster IPs and families of a Service */
+/* What to use instead of a deprecated node label; NULL for any other key. */
+const char *check_deprecated_node_label(const char *key);
 
 #endif

@@ -29,8 +29,12 @@ struct check check_root(struct kube_change *change)
 const struct check *check_step_value(struct check *out, const struct check *c, const char *shown,
                                      const struct val *value)
 {
-    *out = (struct check){
-        .change = c->change, .arena = c->arena, .v = value, .parent = c, .name = shown};
+    *out = (struct check){.change = c->change,
+                          .arena = c->arena,
+                          .v = value,
+                          .parent = c,
+                          .context = c->context,
+                          .name = shown};
     return out;
 }
 

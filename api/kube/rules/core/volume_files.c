@@ -1,0 +1,195 @@
+/* volume_files.c - volumes whose files come from the API: secrets, ConfigMaps, fields, tokens. */
+#include "api/kube/rules/core/core.h"
+
+#define FILE_MODE_MAX 0777
+#define TOKEN_LIFE_MIN_S 600
+#define TOKEN_LIFE_MAX_S (INT64_C(1) << 32)
+#define COMPARED_FILES_MAX 256u /* of a volume; later files are only compared with these */
+
+static void check_mode(const struct check *c)
+{
+    check_that(c, "", val_int(c->v, "") >= 0 && val_int(c->v, "") <= FILE_MODE_MAX,
+               "must be a number between 0 and 0777 (octal), both inclusive");
+}
+
+/* The kubelet keeps its own entries in such a volume under names that start with "..". */
+static void check_file_path(const struct check *c)
+{
+    const char *path = val_str(c->v, "");
+    core_check_relative_path(c);
+    check_that(c, "", !str_starts(path, "..") || path[2] == '/', "must not start with '..'");
+}
+
+#define FILE_PATH FIELD_CALL("path", REQUIRED, check_file_path)
+#define DEFAULT_MODE FIELD_CALL("defaultMode", IF_SET, check_mode)
+
+static const struct field_rule key_file[] = {
+    FIELD_REQUIRED("key"), FILE_PATH, FIELD_CALL("mode", IF_SET, check_mode), {0}};
+
+static void check_downward_content(const struct check *c)
+{
+    if (val_has(c->v, "fieldRef")) {
+        core_check_field_ref(CHECK_AT(c, "fieldRef"), true);
+        if (val_has(c->v, "resourceFieldRef")) {
+            cause_invalid_str(c, "", "resource",
+                              "fieldRef and resourceFieldRef can not be specified simultaneously");
+        }
+    } else if (val_has(c->v, "resourceFieldRef")) {
+        core_check_resource_ref(CHECK_AT(c, "resourceFieldRef"), true);
+    } else {
+        cause_required(c, "", "one of fieldRef and resourceFieldRef is required");
+    }
+}
+
+static void check_downward_files(const struct check *c)
+{
+    static const struct field_rule file[] = {FILE_PATH,
+                                             FIELDS_TOGETHER(check_downward_content),
+                                             FIELD_CALL("mode", IF_SET, check_mode),
+                                             {0}};
+    VAL_EACH (item, val_get(c->v, "items")) {
+        check_fields(CHECK_VALUE(c, "", item), file);
+    }
+}
+
+const struct field_rule core_secret_volume[] = {
+    FIELD_REQUIRED("secretName"), DEFAULT_MODE, FIELD_TABLE("items", EACH, key_file), {0}};
+const struct field_rule core_config_map_volume[] = {
+    FIELD_REQUIRED("name"), DEFAULT_MODE, FIELD_TABLE("items", EACH, key_file), {0}};
+const struct field_rule core_downward_volume[] = {
+    DEFAULT_MODE, FIELDS_TOGETHER(check_downward_files), {0}};
+
+static void check_token_life(const struct check *c)
+{
+    check_that(c, "", val_int(c->v, "") >= TOKEN_LIFE_MIN_S,
+               "may not specify a duration less than 10 minutes");
+    check_that(c, "", val_int(c->v, "") <= TOKEN_LIFE_MAX_S,
+               "may not specify a duration larger than 2^32 seconds");
+}
+
+static const struct field_rule projection[] = {
+    FIELD_TABLE("secret", IF_SET, core_config_map_volume), /* here both have the same fields */
+    FIELD_TABLE("configMap", IF_SET, core_config_map_volume),
+    FIELD_CALL("downwardAPI", IF_SET, check_downward_files),
+    FIELD_CALL("serviceAccountToken.expirationSeconds", IF_SET, check_token_life),
+    {0},
+};
+
+static void check_distinct_files(const struct check *c, const struct val *origin,
+                                 struct dict *paths)
+{
+    VAL_EACH (item, val_get(origin, "items")) {
+        if (val_has(item, "path") && !dict_add(paths, val_slice(item, "path"))) {
+            cause_invalid_str(c, "",
+                              str_eq(origin->key, "downwardAPI") ? val_str(item, "path")
+                                                                 : val_str(origin, "name"),
+                              "conflicting duplicate paths");
+        }
+    }
+}
+
+static void check_projections(const struct check *c)
+{
+    struct dict paths = {.arena = c->arena};
+    CHECK_EACH (source, c, "sources") {
+        check_fields(source, projection);
+        VAL_EACH (origin, source->v) {
+            check_distinct_files(c, origin, &paths);
+        }
+        const struct val *token = val_get(source->v, "serviceAccountToken");
+        if (token != NULL) {
+            check_fields(CHECK_VALUE(c, "", token), FIELDS(FILE_PATH));
+        }
+        if (source->v->len > 1) {
+            cause_forbidden(source, "", "may not specify more than 1 volume type per source");
+        }
+    }
+}
+
+const struct field_rule core_projected_volume[] = {
+    DEFAULT_MODE, FIELDS_TOGETHER(check_projections), {0}};
+
+/* --- warnings about a file that is also a directory --- */
+
+struct file {
+    struct slice path;
+    const struct val *origin; /* the member "secret", "configMap", ... that it comes from */
+};
+
+struct files {
+    struct file file[COMPARED_FILES_MAX];
+    size_t n;
+};
+
+static const char *origin_text(struct arena *a, const struct val *origin)
+{
+    const char *name = val_str(origin, val_has(origin, "secretName") ? "secretName" : "name");
+    return str_printf(a, "%c%s%s%s", origin->key[0] - 'a' + 'A', origin->key + 1,
+                      name[0] != '\0' ? " " : "", name[0] != '\0' ? str_quote(a, name) : "");
+}
+
+static bool contains(struct slice directory, struct slice path)
+{
+    return path.len >= directory.len &&
+           (path.len == directory.len || path.data[directory.len] == '/') &&
+           slice_eq(directory, slice_of(path.data, directory.len));
+}
+
+static void warn_overlap(const struct check *volume, struct file x, struct file y)
+{
+    struct arena *a = volume->arena;
+    const char *name = val_str(volume->v, "name");
+    if (val_has(volume->v, "projected")) {
+        kube_change_warn(volume->change,
+                         "volume \"%s\" (Projected): overlapping paths: %s (%s) with %s (%s)", name,
+                         str_quote_slice(a, x.path), origin_text(a, x.origin),
+                         str_quote_slice(a, y.path), origin_text(a, y.origin));
+    } else {
+        kube_change_warn(volume->change, "volume \"%s\" (%s): overlapping paths: %s with %s", name,
+                         origin_text(a, x.origin), str_quote_slice(a, x.path),
+                         str_quote_slice(a, y.path));
+    }
+}
+
+static void add_file(const struct check *volume, struct files *files, struct file file)
+{
+    while (file.path.len > 0 && file.path.data[file.path.len - 1] == '/') {
+        file.path.len--;
+    }
+    for (size_t i = 0; i < files->n; i++) {
+        struct file other = files->file[i];
+        if ((contains(file.path, other.path) || contains(other.path, file.path)) &&
+            kube_change_can_warn(volume->change)) {
+            warn_overlap(volume, file, other);
+        }
+    }
+    if (files->n < COMPARED_FILES_MAX) {
+        files->file[files->n++] = file;
+    }
+}
+
+static void add_files(const struct check *volume, struct files *files, const struct val *source)
+{
+    VAL_EACH (origin, source) {
+        VAL_EACH (item, val_get(origin, "items")) {
+            add_file(volume, files, (struct file){val_slice(item, "path"), origin});
+        }
+        if (str_eq(origin->key, "serviceAccountToken")) {
+            add_file(volume, files, (struct file){val_slice(origin, "path"), origin});
+        }
+    }
+}
+
+void core_warn_overlapping_files(const struct check *volume)
+{
+    struct files files;
+    files.n = 0;
+    add_files(volume, &files, volume->v);
+    VAL_EACH (source, val_at(volume->v, "projected.sources")) {
+        if (source->len == 0) {
+            kube_change_warn(volume->change, "volume \"%s\" (Projected) has no sources provided",
+                             val_str(volume->v, "name"));
+        }
+        add_files(volume, &files, source);
+    }
+}
