@@ -177,6 +177,7 @@ void check_requirement(const struct check *c, bool of_nodes);
 void check_label_value(const struct check *c);
 /* A finalizer of a built-in kind has a domain, or is one of the standard ones. */
 void check_finalizer_domain(const struct check *c);
+void check_field_manager(const struct check *c, const char *path);
 void check_conditions(const struct check *c);
 /* ObjectMeta, as a create and as an update check it. */
 void check_metadata(const struct check *c, bool namespaced, enum name_format name);
@@ -190,7 +191,8 @@ void check_pod_template(const struct check *c);
 void check_warn_pod_template(const struct check *c);
 void check_tolerations(const struct check *c);
 void check_node_selector(const struct check *c);
-void check_container_resources(const struct check *c); /* ResourceRequirements */
+void check_container_resources(const struct check *c);     /* ResourceRequirements */
+void check_container_resource_name(const struct check *c); /* at a string */
 void check_claim_spec(const struct check *c);
 void check_warn_claim_spec(const struct check *c);
 void check_inline_volume_spec(const struct check *c); /* a PersistentVolumeSpec */

@@ -161,20 +161,25 @@ static void check_no_new_finalizers(const struct check *c)
                     str_take_bytes(c->arena, &names));
 }
 
+void check_field_manager(const struct check *c, const char *path)
+{
+    check_max_bytes(c, path, MANAGER_BYTES_MAX);
+    struct slice manager = val_slice(c->v, path);
+    for (size_t i = 0; i < manager.len; i++) {
+        if (manager.data[i] < ' ' || manager.data[i] == 0x7f) {
+            cause_invalid(c, path, "invalid character U+%04X (at position %zu)", manager.data[i],
+                          i);
+        }
+    }
+}
+
 static void check_managed_fields(const struct check *c)
 {
     check_that(c, "operation", str_in(val_str(c->v, "operation"), STRINGS("Update", "Apply")),
                "must be `Apply` or `Update`");
     check_that(c, "fieldsType", str_in(val_str(c->v, "fieldsType"), STRINGS("FieldsV1", "")),
                "must be `FieldsV1`");
-    check_max_bytes(c, "manager", MANAGER_BYTES_MAX);
-    struct slice manager = val_slice(c->v, "manager");
-    for (size_t i = 0; i < manager.len; i++) {
-        if (manager.data[i] < ' ' || manager.data[i] == 0x7f) {
-            cause_invalid(c, "manager", "invalid character U+%04X (at position %zu)",
-                          manager.data[i], i);
-        }
-    }
+    check_field_manager(c, "manager");
     check_max_bytes(c, "subresource", SUBRESOURCE_BYTES_MAX);
 }
 

@@ -37,25 +37,33 @@ bool core_can_overcommit(const char *name)
 
 bool core_check_resource_name(const struct check *c)
 {
+    const char *name = c->v->key;
     if (!check_text(c, "", val_key(c->v), NAME_QUALIFIED)) {
         return false;
     }
-    bool known = core_is_quota_resource(c->name) || str_eq(c->name, "storage") ||
-                 strchr(c->name, '/') != NULL;
+    bool known =
+        core_is_quota_resource(name) || str_eq(name, "storage") || strchr(name, '/') != NULL;
     if (!known) {
-        cause_invalid_str(c, "", c->name, "must be a standard resource type or fully qualified");
+        cause_invalid_str(c, "", name, "must be a standard resource type or fully qualified");
     }
     return known;
 }
 
 void core_check_container_resource_name(const struct check *c)
 {
+    const char *name = c->v->key;
     core_check_resource_name(c);
-    if (strchr(c->name, '/') == NULL && !is_container_resource(c->name)) {
-        cause_invalid_str(c, "", c->name, "must be a standard resource for containers");
-    } else if (!resource_is_native(c->name) && !resource_is_extended(c->name)) {
-        cause_invalid_str(c, "", c->name, "doesn't follow extended resource name standard");
+    if (strchr(name, '/') == NULL && !is_container_resource(name)) {
+        cause_invalid_str(c, "", name, "must be a standard resource for containers");
+    } else if (!resource_is_native(name) && !resource_is_extended(name)) {
+        cause_invalid_str(c, "", name, "doesn't follow extended resource name standard");
     }
+}
+
+void check_container_resource_name(const struct check *c)
+{
+    struct val member = {.key = val_str(c->v, ""), .key_len = (uint32_t)val_slice(c->v, "").len};
+    core_check_container_resource_name(CHECK_VALUE(c, "", &member));
 }
 
 static void check_pod_resource_name(const struct check *c)
