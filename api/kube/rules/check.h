@@ -185,6 +185,9 @@ void check_metadata_update(const struct check *c);
 /* The metadata of a claim's template: labels and annotations, and nothing else. */
 void check_template_metadata(const struct check *c);
 
+/* The clientConfig of an admission or conversion webhook. */
+void check_webhook_client(const struct check *c);
+
 /* --- types of core/v1 that other groups embed --- */
 
 void check_pod_template(const struct check *c);

@@ -5,12 +5,11 @@
  */
 #include "api/kube/rules/convert.h"
 
-#include <ctype.h>
 #include <strings.h>
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/normalize.h"
-#include "api/kube/rules/rules.h"
+#include "api/kube/rules/check.h"
 
 #define ANNOTATION(name) "autoscaling.alpha.kubernetes.io/" name
 #define CPU_TARGET "spec.targetCPUUtilizationPercentage"
@@ -94,25 +93,6 @@ static struct val *convert_metric(struct arena *a, const struct val *metric,
     return result;
 }
 
-/* The behavior annotation has capitalized names, and null for each absent field. */
-static struct val *capitalized(struct arena *a, const struct val *v, const struct kube_type *type)
-{
-    if (v == NULL || v->type < VAL_LIST) {
-        return v != NULL ? val_clone(a, v) : val_new(a, VAL_NULL);
-    }
-    struct val *result = val_new(a, v->type);
-    VAL_EACH (element, type->shape == KUBE_LIST ? v : NULL) {
-        val_push(result, capitalized(a, element, type->element));
-    }
-    for (uint32_t i = 0; i < type->n_fields; i++) {
-        const struct kube_field *field = &type->fields[i];
-        char *name = str_copy(a, field->name);
-        name[0] = (char)toupper((unsigned char)name[0]);
-        val_add(result, name, capitalized(a, val_get(v, field->name), field->type));
-    }
-    return result;
-}
-
 /* Annotations are read without regard to the case of names. */
 static void restore_case(struct val *v, const struct kube_type *type)
 {
@@ -191,9 +171,8 @@ static void autoscaler_to_v1(struct arena *a, struct val *object)
                   KUBE_TYPE(autoscaling_v2_HorizontalPodAutoscalerCondition));
     const struct val *behavior = val_unset(object, "spec.behavior");
     if (behavior != NULL) {
-        behavior =
-            capitalized(a, behavior, KUBE_TYPE(autoscaling_v2_HorizontalPodAutoscalerBehavior));
-        annotate(a, object, ANNOTATION("behavior"), slice_str(kube_json_text(a, behavior)));
+        const struct kube_type *type = KUBE_TYPE(autoscaling_v2_HorizontalPodAutoscalerBehavior);
+        annotate(a, object, ANNOTATION("behavior"), slice_str(check_show_typed(a, type, behavior)));
     }
     val_sort_keys(val_at(object, "metadata.annotations"));
 }
