@@ -283,6 +283,7 @@ static struct kube_status *validate(struct write *w)
         .allow_privileged = r->server->settings.allow_privileged,
     };
     kube_prepare(&change);
+    write_check_device_claim(w, &change);
     struct kube_status *status = kube_validate(&change);
     if (status != NULL) {
         return status;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/ip.h"
+#include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/storage/view.h"
 #include "api/kube/write/service_internal.h"
@@ -102,14 +103,47 @@ static uint64_t count_hosts(const struct cidr *range)
     return cidr_size(range) > n_reserved ? cidr_size(range) - n_reserved : 0;
 }
 
-static bool is_taken(const struct write *w, const char *address)
+/* By the set from read_taken, or by the views when `stored` is NULL. */
+static bool is_taken(const struct write *w, const struct dict *stored, const char *address)
 {
     const struct service_addresses *addresses = w->request->server->write->addresses;
+    if (stored != NULL) {
+        return dict_get(stored, slice_str(address)) != NULL;
+    }
     return view_get(addresses->claims, "", address) != NULL ||
            dict_get(&addresses->in_use, slice_str(address)) != NULL;
 }
 
-static bool find_free(struct write *w, const char *family, struct ip *out)
+static bool note_claim(void *arg, struct arena *scratch, const struct storage_item *item)
+{
+    (void)scratch;
+    struct dict *stored = arg;
+    dict_add(stored, slice_str(str_of_slice(stored->arena, item->key)));
+    return true;
+}
+
+static bool note_service(void *arg, struct arena *scratch, const struct storage_item *item)
+{
+    struct dict *stored = arg;
+    const struct val *service = kube_json_parse_stored(scratch, item->object.json, NULL);
+    VAL_EACH (address, val_at(service, "spec.clusterIPs")) {
+        dict_add(stored, slice_str(str_copy(stored->arena, val_str(address, ""))));
+    }
+    return true;
+}
+
+/* The taken addresses by the store's account. The views may lag behind another API server. */
+static struct kube_status *read_taken(struct write *w, struct dict *stored)
+{
+    struct storage_scan claims = {
+        .resource = KUBE_RESOURCE(ipaddresses), .visit = note_claim, .arg = stored};
+    struct storage_scan services = {.resource = w->resource, .visit = note_service, .arg = stored};
+    struct kube_status *status = storage_scan(STORAGE_CALL(w->request), &claims);
+    return status != NULL ? status : storage_scan(STORAGE_CALL(w->request), &services);
+}
+
+static bool find_free(struct write *w, const struct dict *stored, const char *family,
+                      struct ip *out)
 {
     VAL_EACH (text, usable_ranges(w, family)) {
         struct cidr range;
@@ -121,7 +155,7 @@ static bool find_free(struct write *w, const char *family, struct ip *out)
         /* Like upstream, a dry run answers the network's own address, which no Service gets. */
         for (uint64_t turn = 0; turn < search.size; turn++) {
             *out = cidr_address(&range, w->dry_run ? 0 : 1 + service_search_place(&search, turn));
-            if (w->dry_run || !is_taken(w, ip_text(w->arena, out))) {
+            if (w->dry_run || !is_taken(w, stored, ip_text(w->arena, out))) {
                 return true;
             }
         }
@@ -130,7 +164,7 @@ static bool find_free(struct write *w, const char *family, struct ip *out)
 }
 
 /* Why a client cannot have the address; NULL when it can. */
-static const char *refusal(struct write *w, const struct ip *ip)
+static const char *refusal(struct write *w, const struct dict *stored, const struct ip *ip)
 {
     VAL_EACH (text, usable_ranges(w, ip_family(ip))) {
         struct cidr range;
@@ -141,7 +175,7 @@ static const char *refusal(struct write *w, const struct ip *ip)
         struct ip last = cidr_address(&range, count_hosts(&range));
         if (cidr_contains(&range, ip) && ip_cmp(ip, &network) > 0 &&
             (ip->len > 4 || ip_cmp(ip, &last) <= 0)) {
-            bool taken = !w->dry_run && is_taken(w, ip_text(w->arena, ip));
+            bool taken = !w->dry_run && is_taken(w, stored, ip_text(w->arena, ip));
             return taken ? "provided IP is already allocated" : NULL;
         }
     }
@@ -181,28 +215,45 @@ static struct kube_status *claim(struct write *w, const struct ip *ip)
     return status;
 }
 
+/* The `wanted` address, or any of the family when that is NULL. Returns NULL, or the obstacle. */
+static const char *choose(struct write *w, const struct dict *stored, const char *family,
+                          const struct val *wanted, struct ip *out)
+{
+    if (wanted == NULL) {
+        return find_free(w, stored, family, out) ? NULL : "range is full";
+    }
+    return ip_parse(val_slice(wanted, ""), out) ? refusal(w, stored, out) : "not an address";
+}
+
 static struct kube_status *claim_for_family(struct write *w, const struct check *spec,
                                             const struct check *family)
 {
-    struct val *list = val_ensure(w->arena, w->object, "spec.clusterIPs", VAL_LIST);
+    struct arena *a = w->arena;
+    struct val *list = val_ensure(a, w->object, "spec.clusterIPs", VAL_LIST);
     const struct val *wanted = val_index(list, family->index);
     struct ip ip;
-    if (wanted == NULL) {
-        if (!find_free(w, family->v->string, &ip)) {
-            return kube_internal_error(
-                w->arena, "failed to allocate a serviceIP for Service %s: range is full",
-                str_quote(w->arena, w->name));
+    const char *why = choose(w, NULL, family->v->string, wanted, &ip);
+    if (why != NULL) {
+        struct dict stored = {.arena = a};
+        struct kube_status *status = read_taken(w, &stored);
+        if (status != NULL) {
+            return status;
         }
-        val_push(list, val_new_str(w->arena, ip_text(w->arena, &ip)));
-        val_set_str(w->arena, w->object, "spec.clusterIP", val_str(val_first(list), ""));
-        return claim(w, &ip);
+        why = choose(w, &stored, family->v->string, wanted, &ip);
     }
-    const char *why = ip_parse(val_slice(wanted, ""), &ip) ? refusal(w, &ip) : "not an address";
-    if (why == NULL) {
-        return claim(w, &ip);
+    if (why != NULL && wanted == NULL) {
+        return kube_internal_error(a, "failed to allocate a serviceIP for Service %s: %s",
+                                   str_quote(a, w->name), why);
     }
-    cause_invalid(spec, "clusterIPs", "failed to allocate IP %s: %s", wanted->string, why);
-    return NULL;
+    if (why != NULL) {
+        cause_invalid(spec, "clusterIPs", "failed to allocate IP %s: %s", wanted->string, why);
+        return NULL;
+    }
+    if (wanted == NULL) {
+        val_push(list, val_new_str(a, ip_text(a, &ip)));
+        val_set_str(a, w->object, "spec.clusterIP", val_str(val_first(list), ""));
+    }
+    return claim(w, &ip);
 }
 
 struct kube_status *service_claim_addresses(struct write *w, const struct check *spec)

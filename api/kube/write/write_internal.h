@@ -14,6 +14,7 @@
 #include "api/kube/fields/fields.h"
 #include "api/kube/request/body.h"
 #include "api/kube/request/custom.h"
+#include "api/kube/rules/rules.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/storage.h"
 #include "api/kube/write/write.h"
@@ -107,6 +108,11 @@ struct fields_writer write_server_as_owner(struct write *w, const struct kube_re
 struct kube_status *write_read_patch(struct write *w);
 /* Make `seen` from `seen_old` and the patch. */
 struct kube_status *write_patch(struct write *w, const struct fields_writer *writer);
+
+/* --- device_claims.c --- */
+
+/* Add a cause for each part of a ResourceClaim or its template that the user may not write. */
+void write_check_device_claim(struct write *w, struct kube_change *change);
 
 /* --- scale.c --- */
 
