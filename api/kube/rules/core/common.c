@@ -52,6 +52,25 @@ void core_check_absent(const struct check *c, const char *const *paths, const ch
     }
 }
 
+void core_check_one_of(const struct check *c, const struct field_rule *rules, const char *what)
+{
+    bool found = false;
+    for (const struct field_rule *rule = rules; rule->path != NULL; rule++) {
+        if (!val_has(c->v, rule->path)) {
+            continue;
+        }
+        if (found) {
+            cause_forbidden(c, rule->path, "may not specify more than 1 %s", what);
+        } else {
+            check_fields(c, FIELDS(*rule));
+        }
+        found = true;
+    }
+    if (!found && !kube_causes_full(&c->change->causes)) {
+        cause_required(c, "", str_printf(c->arena, "must specify a %s", what));
+    }
+}
+
 void core_check_dual_stack(const struct check *c, const char *inner, bool ranges)
 {
     if (val_count(c->v, "") < 2) {

@@ -6,9 +6,9 @@
 #define NOT_EPHEMERAL "cannot be set for an Ephemeral Container"
 
 static const struct field_rule port_numbers[] = {
-    FIELD_RANGE("containerPort", REQUIRED, 1, UINT16_MAX),
-    FIELD_RANGE("hostPort", IF_SET, 1, UINT16_MAX),
-    FIELD_ENUM("protocol", REQUIRED, PROTOCOLS),
+    {"containerPort", REQUIRED, INCLUSIVE(1, 65535)},
+    {"hostPort", INCLUSIVE(1, 65535)},
+    {"protocol", REQUIRED, ONE_OF(PROTOCOLS)},
     {0},
 };
 
@@ -55,16 +55,16 @@ static void check_resize_policies(const struct check *c)
 }
 
 static const struct field_rule any_container[] = {
-    FIELD_NAME("name", REQUIRED, NAME_DNS_LABEL),
-    FIELD_REQUIRED("image"),
-    FIELD_ENUM("terminationMessagePolicy", REQUIRED, "File", "FallbackToLogsOnError"),
-    FIELD_CALL("ports", IF_SET, check_ports),
-    FIELDS_TOGETHER(core_check_environment),
-    FIELDS_TOGETHER(core_check_mounts),
-    FIELD_ENUM("imagePullPolicy", REQUIRED, PULL_POLICIES),
-    FIELD_CALL("resources", IF_SET, check_container_resources),
-    FIELD_CALL("resizePolicy", IF_SET, check_resize_policies),
-    FIELD_TABLE("securityContext", IF_SET, core_container_security),
+    {"name", REQUIRED, FORMAT(NAME_DNS_LABEL)},
+    {"image", REQUIRED},
+    {"terminationMessagePolicy", REQUIRED, ONE_OF("File", "FallbackToLogsOnError")},
+    {"ports", .check = check_ports},
+    {"", .check = core_check_environment},
+    {"", .check = core_check_mounts},
+    {"imagePullPolicy", REQUIRED, ONE_OF(PULL_POLICIES)},
+    {"resources", .check = check_container_resources},
+    {"resizePolicy", .check = check_resize_policies},
+    {"securityContext", .fields = core_container_security},
     {0},
 };
 

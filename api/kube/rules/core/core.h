@@ -11,7 +11,7 @@
 
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
-#include "api/kube/rules/fields.h"
+#include "api/kube/rules/field_rule.h"
 
 #define DIGITS "0123456789"
 #define LOWER_ALNUM "abcdefghijklmnopqrstuvwxyz" DIGITS
@@ -24,7 +24,11 @@
 #define PREFERRED_TERMS "preferredDuringSchedulingIgnoredDuringExecution"
 #define APPARMOR_PREFIX "container.apparmor.security.beta.kubernetes.io/"
 #define STORAGE_CLASS_ANNOTATION "volume.beta.kubernetes.io/storage-class"
-#define FIELD_UNIX_ID(path, presence) FIELD_RANGE(path, presence, 0, INT32_MAX)
+
+/* For rows of field tables. The bounds of INCLUSIVE are plain numbers, which its message quotes. */
+#define FIELDS(...) ((const struct field_rule[]){__VA_ARGS__, {0}})
+#define INCLUSIVE(min, max) BETWEEN(min, max, "must be between " #min " and " #max ", inclusive")
+#define UNIX_ID INCLUSIVE(0, 2147483647)
 
 /* Visit a list of strings that ends with NULL. */
 #define STRINGS_EACH(string, list)                                                                 \
@@ -60,6 +64,8 @@ void core_check_relative_path(const struct check *c);
 /* Report all faults of the label value `text` as one cause at `path`. */
 void core_check_label_value_once(const struct check *c, const char *path, struct slice text);
 void core_check_absent(const struct check *c, const char *const *paths, const char *detail);
+/* Exactly one of the table's fields is set. `what` names them in messages: "volume type". */
+void core_check_one_of(const struct check *c, const struct field_rule *rules, const char *what);
 /* At most one address or range of each family. `inner` is its path within an element. */
 void core_check_dual_stack(const struct check *c, const char *inner, bool ranges);
 /* An annotation that holds JSON of the given type. The cursor stands at all annotations. */

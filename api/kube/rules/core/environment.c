@@ -94,16 +94,17 @@ void core_check_resource_ref(const struct check *ref, bool in_volume)
     check_divisor(ref, name);
 }
 
-static const struct field_rule key_ref[] = {FIELD_NAME("name", ALWAYS, NAME_DNS_SUBDOMAIN),
-                                            FIELD_NAME("key", REQUIRED, NAME_CONFIG_KEY),
-                                            {0}};
+static const struct field_rule key_ref[] = {
+    {"name", ALWAYS, FORMAT(NAME_DNS_SUBDOMAIN)},
+    {"key", REQUIRED, FORMAT(NAME_CONFIG_KEY)},
+    {0},
+};
 static const struct field_rule key_sources[] = {
-    FIELD_TABLE("configMapKeyRef", IF_SET, key_ref),
-    FIELD_TABLE("secretKeyRef", IF_SET, key_ref),
-    FIELD_TABLE("fileKeyRef", IF_SET,
-                FIELDS(FIELD_NAME("key", REQUIRED, NAME_ENV_VAR),
-                       FIELD_NAME("volumeName", REQUIRED, NAME_DNS_LABEL),
-                       FIELD_CALL("path", REQUIRED, core_check_no_backstep))),
+    {"configMapKeyRef", .fields = key_ref},
+    {"secretKeyRef", .fields = key_ref},
+    {"fileKeyRef", .fields = FIELDS({"key", REQUIRED, FORMAT(NAME_ENV_VAR)},
+                                    {"volumeName", REQUIRED, FORMAT(NAME_DNS_LABEL)},
+                                    {"path", REQUIRED, .check = core_check_no_backstep})},
     {0},
 };
 

@@ -39,14 +39,6 @@ static void check_size(const struct check *capacity)
     }
 }
 
-static void check_node_affinity(const struct check *c)
-{
-    if (!val_has(c->v, "required")) {
-        cause_required(c, "required", "must specify required node constraints");
-    }
-    check_optional(c, "required", check_node_selector);
-}
-
 static void check_source_needs(const struct check *spec)
 {
     const char *path = val_str(spec->v, "hostPath.path");
@@ -73,16 +65,17 @@ static void check_attributes_class(const struct check *class)
 }
 
 static const struct field_rule volume_spec[] = {
-    FIELD_REQUIRED("accessModes"),
-    FIELDS_TOGETHER(core_check_access_modes),
-    FIELD_CALL("capacity", ALWAYS, check_size),
-    FIELD_ENUM(RECLAIM_POLICY, IF_SET, "Delete", "Recycle", "Retain"),
-    FIELD_CALL("nodeAffinity", IF_SET, check_node_affinity),
-    FIELDS_TOGETHER(core_check_persistent_source),
-    FIELDS_TOGETHER(check_source_needs),
-    FIELD_NAME("storageClassName", IF_SET, NAME_DNS_SUBDOMAIN),
-    FIELD_ENUM("volumeMode", IF_SET, "Block", "Filesystem"),
-    FIELD_CALL("volumeAttributesClassName", IF_SET, check_attributes_class),
+    {"accessModes", REQUIRED},
+    {"", .check = core_check_access_modes},
+    {"capacity", ALWAYS, .check = check_size},
+    {RECLAIM_POLICY, ONE_OF("Delete", "Recycle", "Retain")},
+    {"nodeAffinity.required", .when = "nodeAffinity",
+     .required = "must specify required node constraints", .check = check_node_selector},
+    {"", .check = core_check_persistent_source},
+    {"", .check = check_source_needs},
+    {"storageClassName", FORMAT(NAME_DNS_SUBDOMAIN)},
+    {"volumeMode", ONE_OF("Block", "Filesystem")},
+    {"volumeAttributesClassName", .check = check_attributes_class},
     {0},
 };
 

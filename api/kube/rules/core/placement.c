@@ -110,18 +110,17 @@ static void check_pod_term(const struct check *c)
 }
 
 static const struct field_rule pod_affinity[] = {
-    FIELD_CALL(REQUIRED_TERMS, EACH, check_pod_term),
-    FIELD_TABLE(PREFERRED_TERMS, EACH,
-                FIELDS(FIELDS_TOGETHER(check_weight),
-                       FIELD_CALL("podAffinityTerm", ALWAYS, check_pod_term))),
+    {REQUIRED_TERMS, EACH(.check = check_pod_term)},
+    {PREFERRED_TERMS, .each = FIELDS({"", .check = check_weight},
+                                     {"podAffinityTerm", ALWAYS, .check = check_pod_term})},
     {0},
 };
 
 const struct field_rule core_affinity[] = {
-    FIELD_CALL("nodeAffinity." REQUIRED_TERMS, IF_SET, check_node_selector),
-    FIELD_CALL("nodeAffinity." PREFERRED_TERMS, EACH, check_node_preference),
-    FIELD_TABLE("podAffinity", IF_SET, pod_affinity),
-    FIELD_TABLE("podAntiAffinity", IF_SET, pod_affinity),
+    {"nodeAffinity." REQUIRED_TERMS, .check = check_node_selector},
+    {"nodeAffinity." PREFERRED_TERMS, EACH(.check = check_node_preference)},
+    {"podAffinity", .fields = pod_affinity},
+    {"podAntiAffinity", .fields = pod_affinity},
     {0},
 };
 

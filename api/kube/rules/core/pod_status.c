@@ -161,10 +161,12 @@ static void check_addresses(const struct check *c)
 
 static void check_linux_user(const struct check *c)
 {
-    static const struct field_rule user[] = {FIELD_UNIX_ID("uid", IF_SET),
-                                             FIELD_UNIX_ID("gid", IF_SET),
-                                             FIELD_UNIX_ID("supplementalGroups", EACH),
-                                             {0}};
+    const struct field_rule user[] = {
+        {"uid", UNIX_ID},
+        {"gid", UNIX_ID},
+        {"supplementalGroups", EACH(UNIX_ID)},
+        {0},
+    };
     if (val_str_is(c->change->object, "spec.os.name", "windows")) {
         cause_forbidden(c, "", "cannot be set for a windows pod");
     } else {

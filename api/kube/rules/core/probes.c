@@ -27,17 +27,17 @@ static void check_sleep(const struct check *c)
 }
 
 static const struct field_rule handlers[] = {
-    FIELD_TABLE("exec", IF_SET, FIELDS(FIELD_REQUIRED("command"))),
-    FIELD_CALL("httpGet", IF_SET, check_http_get),
-    FIELD_CALL("tcpSocket", IF_SET, check_connection),
-    FIELD_CALL("grpc", IF_SET, check_connection),
-    FIELD_CALL("sleep", IF_SET, check_sleep),
+    {"exec", .fields = FIELDS({"command", REQUIRED})},
+    {"httpGet", .check = check_http_get},
+    {"tcpSocket", .check = check_connection},
+    {"grpc", .check = check_connection},
+    {"sleep", .check = check_sleep},
     {0},
 };
 
 static void check_handler(const struct check *c)
 {
-    check_one_of(c, handlers, "handler type");
+    core_check_one_of(c, handlers, "handler type");
 }
 
 static void check_probe(const struct check *c)

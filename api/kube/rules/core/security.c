@@ -75,18 +75,18 @@ static void check_process_namespace(const struct check *c)
 }
 
 const struct field_rule core_pod_security[] = {
-    FIELD_UNIX_ID("fsGroup", IF_SET),
-    FIELD_UNIX_ID("runAsUser", IF_SET),
-    FIELD_UNIX_ID("runAsGroup", IF_SET),
-    FIELD_UNIX_ID("supplementalGroups", EACH),
-    FIELDS_TOGETHER(check_process_namespace),
-    FIELD_CALL("sysctls", IF_SET, check_sysctls),
-    FIELD_ENUM("fsGroupChangePolicy", IF_SET, "Always", "OnRootMismatch"),
-    FIELD_CALL("seccompProfile", IF_SET, core_check_seccomp),
-    FIELD_TABLE("windowsOptions", IF_SET, core_windows_options),
-    FIELD_CALL("appArmorProfile", IF_SET, core_check_apparmor),
-    FIELD_ENUM("supplementalGroupsPolicy", IF_SET, "Merge", "Strict"),
-    FIELD_ENUM("seLinuxChangePolicy", IF_SET, "Recursive"),
+    {"fsGroup", UNIX_ID},
+    {"runAsUser", UNIX_ID},
+    {"runAsGroup", UNIX_ID},
+    {"supplementalGroups", EACH(UNIX_ID)},
+    {"", .check = check_process_namespace},
+    {"sysctls", .check = check_sysctls},
+    {"fsGroupChangePolicy", ONE_OF("Always", "OnRootMismatch")},
+    {"seccompProfile", .check = core_check_seccomp},
+    {"windowsOptions", .fields = core_windows_options},
+    {"appArmorProfile", .check = core_check_apparmor},
+    {"supplementalGroupsPolicy", ONE_OF("Merge", "Strict")},
+    {"seLinuxChangePolicy", ONE_OF("Recursive")},
     {0},
 };
 
@@ -116,14 +116,14 @@ static void check_escalation(const struct check *c)
 }
 
 const struct field_rule core_container_security[] = {
-    FIELD_CALL("privileged", IF_SET, check_privileged),
-    FIELD_UNIX_ID("runAsUser", IF_SET),
-    FIELD_UNIX_ID("runAsGroup", IF_SET),
-    FIELD_CALL("procMount", IF_SET, check_proc_mount),
-    FIELD_CALL("seccompProfile", IF_SET, core_check_seccomp),
-    FIELDS_TOGETHER(check_escalation),
-    FIELD_TABLE("windowsOptions", IF_SET, core_windows_options),
-    FIELD_CALL("appArmorProfile", IF_SET, core_check_apparmor),
+    {"privileged", .check = check_privileged},
+    {"runAsUser", UNIX_ID},
+    {"runAsGroup", UNIX_ID},
+    {"procMount", .check = check_proc_mount},
+    {"seccompProfile", .check = core_check_seccomp},
+    {"", .check = check_escalation},
+    {"windowsOptions", .fields = core_windows_options},
+    {"appArmorProfile", .check = core_check_apparmor},
     {0},
 };
 

@@ -2,7 +2,6 @@
 #include "api/kube/object/ip.h"
 #include "api/kube/rules/core/core.h"
 
-#define AFFINITY_TIMEOUT_MAX_S 86400
 #define TOPOLOGY_HINTS "service.kubernetes.io/topology-aware-hints"
 #define TOPOLOGY_MODE "service.kubernetes.io/topology-mode"
 #define SOURCE_RANGES "service.beta.kubernetes.io/load-balancer-source-ranges"
@@ -152,13 +151,6 @@ static void check_port_numbers(const struct check *spec)
     }
 }
 
-static void check_affinity_timeout(const struct check *c)
-{
-    if (val_int(c->v, "") <= 0 || val_int(c->v, "") > AFFINITY_TIMEOUT_MAX_S) {
-        cause_invalid(c, "", "must be greater than 0 and less than %d", AFFINITY_TIMEOUT_MAX_S);
-    }
-}
-
 static void check_external_ip(const struct check *c)
 {
     if (check_ip(c, "", IP_UNAMBIGUOUS)) {
@@ -251,22 +243,21 @@ static void check_update(const struct check *spec)
 }
 
 static const struct field_rule service[] = {
-    FIELDS_TOGETHER(check_topology_annotations),
-    FIELD_CALL("spec", ALWAYS, check_for_type),
-    FIELD_CALL("spec.ports", IF_SET, check_ports),
-    FIELD_CALL("spec.selector", IF_SET, check_labels),
-    FIELD_ENUM("spec.sessionAffinity", REQUIRED, "ClientIP", "None"),
-    FIELD_CALL("spec.sessionAffinityConfig.clientIP.timeoutSeconds", IF_SET,
-               check_affinity_timeout),
-    FIELDS_TOGETHER(check_service_addresses),
-    FIELD_CALL("spec.externalIPs", EACH, check_external_ip),
-    FIELD_ENUM("spec.type", REQUIRED, "ClusterIP", "ExternalName", "LoadBalancer", "NodePort"),
-    FIELD_CALL("spec", ALWAYS, check_port_numbers),
-    FIELDS_TOGETHER(check_new_source_ranges),
-    FIELD_CALL("spec", ALWAYS, check_external_traffic),
-    FIELD_ENUM("spec.internalTrafficPolicy", IF_SET, "Cluster", "Local"),
-    FIELD_ENUM("spec.trafficDistribution", IF_SET, "PreferClose", "PreferSameZone",
-               "PreferSameNode"),
+    {"", .check = check_topology_annotations},
+    {"spec", ALWAYS, .check = check_for_type},
+    {"spec.ports", .check = check_ports},
+    {"spec.selector", .check = check_labels},
+    {"spec.sessionAffinity", REQUIRED, ONE_OF("ClientIP", "None")},
+    {"spec.sessionAffinityConfig.clientIP.timeoutSeconds",
+     BETWEEN(1, 86400, "must be greater than 0 and less than 86400")},
+    {"", .check = check_service_addresses},
+    {"spec.externalIPs", EACH(.check = check_external_ip)},
+    {"spec.type", REQUIRED, ONE_OF("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")},
+    {"spec", ALWAYS, .check = check_port_numbers},
+    {"", .check = check_new_source_ranges},
+    {"spec", ALWAYS, .check = check_external_traffic},
+    {"spec.internalTrafficPolicy", ONE_OF("Cluster", "Local")},
+    {"spec.trafficDistribution", ONE_OF("PreferClose", "PreferSameZone", "PreferSameNode")},
     {0},
 };
 

@@ -1,16 +1,10 @@
 /* volume_files.c - volumes whose files come from the API: secrets, ConfigMaps, fields, tokens. */
 #include "api/kube/rules/core/core.h"
 
-#define FILE_MODE_MAX 0777
+#define FILE_MODE BETWEEN(0, 0777, "must be a number between 0 and 0777 (octal), both inclusive")
 #define TOKEN_LIFE_MIN_S 600
 #define TOKEN_LIFE_MAX_S (INT64_C(1) << 32)
 #define COMPARED_FILES_MAX 256u /* of a volume; later files are only compared with these */
-
-static void check_mode(const struct check *c)
-{
-    check_that(c, "", val_int(c->v, "") >= 0 && val_int(c->v, "") <= FILE_MODE_MAX,
-               "must be a number between 0 and 0777 (octal), both inclusive");
-}
 
 /* The kubelet keeps its own entries in such a volume under names that start with "..". */
 static void check_file_path(const struct check *c)
@@ -20,11 +14,12 @@ static void check_file_path(const struct check *c)
     check_that(c, "", !str_starts(path, "..") || path[2] == '/', "must not start with '..'");
 }
 
-#define FILE_PATH FIELD_CALL("path", REQUIRED, check_file_path)
-#define DEFAULT_MODE FIELD_CALL("defaultMode", IF_SET, check_mode)
-
 static const struct field_rule key_file[] = {
-    FIELD_REQUIRED("key"), FILE_PATH, FIELD_CALL("mode", IF_SET, check_mode), {0}};
+    {"key", REQUIRED},
+    {"path", REQUIRED, .check = check_file_path},
+    {"mode", FILE_MODE},
+    {0},
+};
 
 static void check_downward_content(const struct check *c)
 {
@@ -43,35 +38,43 @@ static void check_downward_content(const struct check *c)
 
 static void check_downward_files(const struct check *c)
 {
-    static const struct field_rule file[] = {FILE_PATH,
-                                             FIELDS_TOGETHER(check_downward_content),
-                                             FIELD_CALL("mode", IF_SET, check_mode),
-                                             {0}};
+    const struct field_rule file[] = {
+        {"path", REQUIRED, .check = check_file_path},
+        {"", .check = check_downward_content},
+        {"mode", FILE_MODE},
+        {0},
+    };
     VAL_EACH (item, val_get(c->v, "items")) {
         check_fields(CHECK_VALUE(c, "", item), file);
     }
 }
 
 const struct field_rule core_secret_volume[] = {
-    FIELD_REQUIRED("secretName"), DEFAULT_MODE, FIELD_TABLE("items", EACH, key_file), {0}};
+    {"secretName", REQUIRED},
+    {"defaultMode", FILE_MODE},
+    {"items", .each = key_file},
+    {0},
+};
 const struct field_rule core_config_map_volume[] = {
-    FIELD_REQUIRED("name"), DEFAULT_MODE, FIELD_TABLE("items", EACH, key_file), {0}};
+    {"name", REQUIRED},
+    {"defaultMode", FILE_MODE},
+    {"items", .each = key_file},
+    {0},
+};
 const struct field_rule core_downward_volume[] = {
-    DEFAULT_MODE, FIELDS_TOGETHER(check_downward_files), {0}};
-
-static void check_token_life(const struct check *c)
-{
-    check_that(c, "", val_int(c->v, "") >= TOKEN_LIFE_MIN_S,
-               "may not specify a duration less than 10 minutes");
-    check_that(c, "", val_int(c->v, "") <= TOKEN_LIFE_MAX_S,
-               "may not specify a duration larger than 2^32 seconds");
-}
+    {"defaultMode", FILE_MODE},
+    {"", .check = check_downward_files},
+    {0},
+};
 
 static const struct field_rule projection[] = {
-    FIELD_TABLE("secret", IF_SET, core_config_map_volume), /* here both have the same fields */
-    FIELD_TABLE("configMap", IF_SET, core_config_map_volume),
-    FIELD_CALL("downwardAPI", IF_SET, check_downward_files),
-    FIELD_CALL("serviceAccountToken.expirationSeconds", IF_SET, check_token_life),
+    {"secret", .fields = core_config_map_volume}, /* here both have the same fields */
+    {"configMap", .fields = core_config_map_volume},
+    {"downwardAPI", .check = check_downward_files},
+    {"serviceAccountToken.expirationSeconds",
+     AT_LEAST(TOKEN_LIFE_MIN_S, "may not specify a duration less than 10 minutes")},
+    {"serviceAccountToken.expirationSeconds",
+     AT_MOST(TOKEN_LIFE_MAX_S, "may not specify a duration larger than 2^32 seconds")},
     {0},
 };
 
@@ -98,7 +101,8 @@ static void check_projections(const struct check *c)
         }
         const struct val *token = val_get(source->v, "serviceAccountToken");
         if (token != NULL) {
-            check_fields(CHECK_VALUE(c, "", token), FIELDS(FILE_PATH));
+            check_fields(CHECK_VALUE(c, "", token),
+                         FIELDS({"path", REQUIRED, .check = check_file_path}));
         }
         if (source->v->len > 1) {
             cause_forbidden(source, "", "may not specify more than 1 volume type per source");
@@ -107,7 +111,10 @@ static void check_projections(const struct check *c)
 }
 
 const struct field_rule core_projected_volume[] = {
-    DEFAULT_MODE, FIELDS_TOGETHER(check_projections), {0}};
+    {"defaultMode", FILE_MODE},
+    {"", .check = check_projections},
+    {0},
+};
 
 /* --- warnings about a file that is also a directory --- */
 

@@ -6,7 +6,6 @@
 #define DRIVER_BYTES_MAX 63u
 #define ISCSI_INTERFACE_BYTES_MAX 64u
 #define QUOBYTE_TENANT_BYTES_MAX 64u
-#define SOURCE(name, ...) FIELD_TABLE(name, IF_SET, FIELDS(__VA_ARGS__))
 
 static bool in_pod(const struct check *c)
 {
@@ -244,105 +243,128 @@ static void check_image(const struct check *c)
 }
 
 static const struct field_rule aws_disk[] = {
-    FIELD_REQUIRED("volumeID"), FIELDS_TOGETHER(check_partition), {0}};
+    {"volumeID", REQUIRED},
+    {"", .check = check_partition},
+    {0},
+};
 static const struct field_rule azure_disk[] = {
-    FIELD_REQUIRED("diskName"),
-    FIELD_REQUIRED("diskURI"),
-    FIELD_ENUM("cachingMode", IF_SET, "None", "ReadOnly", "ReadWrite"),
-    FIELD_ENUM("kind", IF_SET, "Dedicated", "Managed", "Shared"),
-    FIELDS_TOGETHER(check_azure_uri),
-    {0}};
+    {"diskName", REQUIRED},
+    {"diskURI", REQUIRED},
+    {"cachingMode", ONE_OF("None", "ReadOnly", "ReadWrite")},
+    {"kind", ONE_OF("Dedicated", "Managed", "Shared")},
+    {"", .check = check_azure_uri},
+    {0},
+};
 static const struct field_rule azure_file[] = {
-    FIELD_REQUIRED("secretName"),
-    FIELD_REQUIRED("shareName"),
-    FIELD_TABLE("secretNamespace", IF_SET, FIELDS(FIELD_REQUIRED(""))),
-    {0}};
+    {"secretName", REQUIRED},
+    {"shareName", REQUIRED},
+    {"secretNamespace", .when = "secretNamespace", REQUIRED},
+    {0},
+};
 static const struct field_rule cinder[] = {
-    FIELD_REQUIRED("volumeID"), FIELD_CALL("secretRef", IF_SET, check_secret_ref), {0}};
-static const struct field_rule csi_secret[] = {FIELD_NAME("name", REQUIRED, NAME_DNS_SUBDOMAIN),
-                                               FIELD_NAME("namespace", REQUIRED, NAME_DNS_LABEL),
-                                               {0}};
+    {"volumeID", REQUIRED},
+    {"secretRef", .check = check_secret_ref},
+    {0},
+};
+static const struct field_rule csi_secret[] = {
+    {"name", REQUIRED, FORMAT(NAME_DNS_SUBDOMAIN)},
+    {"namespace", REQUIRED, FORMAT(NAME_DNS_LABEL)},
+    {0},
+};
 static const struct field_rule flex[] = {
-    FIELD_REQUIRED("driver"), FIELD_CALL("options", EACH, check_flex_option), {0}};
+    {"driver", REQUIRED},
+    {"options", EACH(.check = check_flex_option)},
+    {0},
+};
 static const struct field_rule gluster[] = {
-    FIELD_REQUIRED("endpoints"),
-    FIELD_REQUIRED("path"),
-    FIELD_CALL("endpointsNamespace", IF_SET, check_gluster_namespace),
-    {0}};
-static const struct field_rule rbd[] = {FIELD_REQUIRED("monitors"), FIELD_REQUIRED("image"), {0}};
+    {"endpoints", REQUIRED},
+    {"path", REQUIRED},
+    {"endpointsNamespace", .check = check_gluster_namespace},
+    {0},
+};
+static const struct field_rule rbd[] = {
+    {"monitors", REQUIRED},
+    {"image", REQUIRED},
+    {0},
+};
 static const struct field_rule scale_io[] = {
-    FIELD_REQUIRED("gateway"), FIELD_REQUIRED("system"), FIELD_REQUIRED("volumeName"), {0}};
+    {"gateway", REQUIRED},
+    {"system", REQUIRED},
+    {"volumeName", REQUIRED},
+    {0},
+};
 static const struct field_rule storage_os[] = {
-    FIELD_NAME("volumeName", REQUIRED, NAME_DNS_LABEL),
-    FIELD_NAME("volumeNamespace", IF_SET, NAME_DNS_LABEL),
-    FIELD_CALL("secretRef", IF_SET, check_secret_ref),
-    {0}};
+    {"volumeName", REQUIRED, FORMAT(NAME_DNS_LABEL)},
+    {"volumeNamespace", FORMAT(NAME_DNS_LABEL)},
+    {"secretRef", .check = check_secret_ref},
+    {0},
+};
 
 /* Of two sources in one volume, the later one in this table is refused. */
 static const struct field_rule pod_sources[] = {
-    SOURCE("emptyDir", FIELD_CALL("sizeLimit", IF_SET, check_size_limit)),
-    FIELD_CALL("hostPath", IF_SET, check_host_path),
-    SOURCE("gitRepo", FIELD_REQUIRED("repository"),
-           FIELD_CALL("directory", IF_SET, core_check_relative_path)),
-    FIELD_CALL("gcePersistentDisk", IF_SET, check_gce_disk),
-    FIELD_TABLE("awsElasticBlockStore", IF_SET, aws_disk),
-    FIELD_TABLE("secret", IF_SET, core_secret_volume),
-    FIELD_CALL("nfs", IF_SET, check_nfs),
-    FIELD_CALL("iscsi", IF_SET, check_iscsi),
-    FIELD_TABLE("glusterfs", IF_SET, gluster),
-    FIELD_CALL("flocker", IF_SET, check_flocker),
-    SOURCE("persistentVolumeClaim", FIELD_REQUIRED("claimName")),
-    FIELD_TABLE("rbd", IF_SET, rbd),
-    FIELD_TABLE("cinder", IF_SET, cinder),
-    SOURCE("cephfs", FIELD_REQUIRED("monitors")),
-    FIELD_CALL("quobyte", IF_SET, check_quobyte),
-    FIELD_TABLE("downwardAPI", IF_SET, core_downward_volume),
-    FIELD_CALL("fc", IF_SET, check_fibre_channel),
-    FIELD_TABLE("flexVolume", IF_SET, flex),
-    FIELD_TABLE("configMap", IF_SET, core_config_map_volume),
-    FIELD_TABLE("azureFile", IF_SET, azure_file),
-    SOURCE("vsphereVolume", FIELD_REQUIRED("volumePath")),
-    SOURCE("photonPersistentDisk", FIELD_REQUIRED("pdID")),
-    SOURCE("portworxVolume", FIELD_REQUIRED("volumeID")),
-    FIELD_TABLE("azureDisk", IF_SET, azure_disk),
-    FIELD_TABLE("storageos", IF_SET, storage_os),
-    FIELD_TABLE("projected", IF_SET, core_projected_volume),
-    FIELD_TABLE("scaleIO", IF_SET, scale_io),
-    SOURCE("csi", FIELD_CALL("driver", ALWAYS, check_csi_driver_name),
-           FIELD_CALL("nodePublishSecretRef", IF_SET, check_publish_secret)),
-    FIELD_CALL("ephemeral", IF_SET, check_ephemeral),
-    FIELD_CALL("image", IF_SET, check_image),
+    {"emptyDir", .fields = FIELDS({"sizeLimit", .check = check_size_limit})},
+    {"hostPath", .check = check_host_path},
+    {"gitRepo",
+     .fields = FIELDS({"repository", REQUIRED}, {"directory", .check = core_check_relative_path})},
+    {"gcePersistentDisk", .check = check_gce_disk},
+    {"awsElasticBlockStore", .fields = aws_disk},
+    {"secret", .fields = core_secret_volume},
+    {"nfs", .check = check_nfs},
+    {"iscsi", .check = check_iscsi},
+    {"glusterfs", .fields = gluster},
+    {"flocker", .check = check_flocker},
+    {"persistentVolumeClaim", .fields = FIELDS({"claimName", REQUIRED})},
+    {"rbd", .fields = rbd},
+    {"cinder", .fields = cinder},
+    {"cephfs", .fields = FIELDS({"monitors", REQUIRED})},
+    {"quobyte", .check = check_quobyte},
+    {"downwardAPI", .fields = core_downward_volume},
+    {"fc", .check = check_fibre_channel},
+    {"flexVolume", .fields = flex},
+    {"configMap", .fields = core_config_map_volume},
+    {"azureFile", .fields = azure_file},
+    {"vsphereVolume", .fields = FIELDS({"volumePath", REQUIRED})},
+    {"photonPersistentDisk", .fields = FIELDS({"pdID", REQUIRED})},
+    {"portworxVolume", .fields = FIELDS({"volumeID", REQUIRED})},
+    {"azureDisk", .fields = azure_disk},
+    {"storageos", .fields = storage_os},
+    {"projected", .fields = core_projected_volume},
+    {"scaleIO", .fields = scale_io},
+    {"csi", .fields = FIELDS({"driver", ALWAYS, .check = check_csi_driver_name},
+                             {"nodePublishSecretRef", .check = check_publish_secret})},
+    {"ephemeral", .check = check_ephemeral},
+    {"image", .check = check_image},
     {0},
 };
 
 static const struct field_rule persistent_sources[] = {
-    FIELD_CALL("hostPath", IF_SET, check_host_path),
-    FIELD_CALL("gcePersistentDisk", IF_SET, check_gce_disk),
-    FIELD_TABLE("awsElasticBlockStore", IF_SET, aws_disk),
-    FIELD_TABLE("glusterfs", IF_SET, gluster),
-    FIELD_CALL("flocker", IF_SET, check_flocker),
-    FIELD_CALL("nfs", IF_SET, check_nfs),
-    FIELD_TABLE("rbd", IF_SET, rbd),
-    FIELD_CALL("quobyte", IF_SET, check_quobyte),
-    SOURCE("cephfs", FIELD_REQUIRED("monitors")),
-    FIELD_CALL("iscsi", IF_SET, check_iscsi),
-    FIELD_TABLE("cinder", IF_SET, cinder),
-    FIELD_CALL("fc", IF_SET, check_fibre_channel),
-    FIELD_TABLE("flexVolume", IF_SET, flex),
-    FIELD_TABLE("azureFile", IF_SET, azure_file),
-    SOURCE("vsphereVolume", FIELD_REQUIRED("volumePath")),
-    SOURCE("photonPersistentDisk", FIELD_REQUIRED("pdID")),
-    SOURCE("portworxVolume", FIELD_REQUIRED("volumeID")),
-    FIELD_TABLE("azureDisk", IF_SET, azure_disk),
-    FIELD_TABLE("scaleIO", IF_SET, scale_io),
-    SOURCE("local", FIELD_CALL("path", REQUIRED, core_check_no_backstep)),
-    FIELD_TABLE("storageos", IF_SET, storage_os),
-    SOURCE("csi", FIELD_CALL("driver", ALWAYS, check_csi_driver_name),
-           FIELD_REQUIRED("volumeHandle"),
-           FIELD_TABLE("controllerPublishSecretRef", IF_SET, csi_secret),
-           FIELD_TABLE("controllerExpandSecretRef", IF_SET, csi_secret),
-           FIELD_TABLE("nodePublishSecretRef", IF_SET, csi_secret),
-           FIELD_TABLE("nodeExpandSecretRef", IF_SET, csi_secret)),
+    {"hostPath", .check = check_host_path},
+    {"gcePersistentDisk", .check = check_gce_disk},
+    {"awsElasticBlockStore", .fields = aws_disk},
+    {"glusterfs", .fields = gluster},
+    {"flocker", .check = check_flocker},
+    {"nfs", .check = check_nfs},
+    {"rbd", .fields = rbd},
+    {"quobyte", .check = check_quobyte},
+    {"cephfs", .fields = FIELDS({"monitors", REQUIRED})},
+    {"iscsi", .check = check_iscsi},
+    {"cinder", .fields = cinder},
+    {"fc", .check = check_fibre_channel},
+    {"flexVolume", .fields = flex},
+    {"azureFile", .fields = azure_file},
+    {"vsphereVolume", .fields = FIELDS({"volumePath", REQUIRED})},
+    {"photonPersistentDisk", .fields = FIELDS({"pdID", REQUIRED})},
+    {"portworxVolume", .fields = FIELDS({"volumeID", REQUIRED})},
+    {"azureDisk", .fields = azure_disk},
+    {"scaleIO", .fields = scale_io},
+    {"local", .fields = FIELDS({"path", REQUIRED, .check = core_check_no_backstep})},
+    {"storageos", .fields = storage_os},
+    {"csi", .fields = FIELDS({"driver", ALWAYS, .check = check_csi_driver_name},
+                             {"volumeHandle", REQUIRED},
+                             {"controllerPublishSecretRef", .fields = csi_secret},
+                             {"controllerExpandSecretRef", .fields = csi_secret},
+                             {"nodePublishSecretRef", .fields = csi_secret},
+                             {"nodeExpandSecretRef", .fields = csi_secret})},
     {0},
 };
 
@@ -359,7 +381,7 @@ struct dict core_check_volumes(const struct check *spec)
     }
     CHECK_EACH (volume, spec, "volumes") {
         size_t n_causes = spec->change->causes.n;
-        check_one_of(volume, pod_sources, "volume type");
+        core_check_one_of(volume, pod_sources, "volume type");
         check_name_required(volume, "name", NAME_DNS_LABEL);
         if (dict_get(&valid, val_slice(volume->v, "name")) != NULL) {
             cause_duplicate(volume, "name");
@@ -375,7 +397,7 @@ struct dict core_check_volumes(const struct check *spec)
 
 void core_check_persistent_source(const struct check *volume_spec)
 {
-    check_one_of(volume_spec, persistent_sources, "volume type");
+    core_check_one_of(volume_spec, persistent_sources, "volume type");
 }
 
 bool core_is_persistent_source(const char *field)

@@ -60,9 +60,9 @@ static void check_user_name(const struct check *c)
 }
 
 const struct field_rule core_windows_options[] = {
-    FIELD_NAME("gmsaCredentialSpecName", IF_SET, NAME_DNS_SUBDOMAIN),
-    FIELD_CALL("gmsaCredentialSpec", IF_SET, check_credential),
-    FIELD_CALL("runAsUserName", IF_SET, check_user_name),
+    {"gmsaCredentialSpecName", FORMAT(NAME_DNS_SUBDOMAIN)},
+    {"gmsaCredentialSpec", .check = check_credential},
+    {"runAsUserName", .check = check_user_name},
     {0},
 };
 
