@@ -80,8 +80,7 @@ static const struct {
 /* Record a value that is present and not allowed. A NUL must not hide the rest of a value. */
 static bool forbid_unless(struct finding *f, const struct val *value, const char *const *allowed)
 {
-    if (value == NULL ||
-        (str_in(val_str(value, ""), allowed) && strlen(val_str(value, "")) == value->len)) {
+    if (value == NULL || (str_in(val_str(value, ""), allowed) && !word_has_nul(value))) {
         return false;
     }
     words_add(f->arena, f->values, val_str(value, ""));

@@ -118,7 +118,7 @@ static void remove_grant(struct rbac *rbac, struct slice key, const struct val *
 {
     struct subject *subject = dict_get(&rbac->subjects, key);
     if (subject == NULL) {
-        return; /* the binding names this subject twice */
+        return; /* the binding names this subject twice, or it was never entered */
     }
     free(dict_remove(&subject->grants, val_slice(binding, "metadata.name")));
     if (subject->grants.n == 0) {
@@ -135,7 +135,11 @@ static void binding_changed(void *arg, const struct val *before, const struct va
         arena_reset(a);
     }
     VAL_EACH (subject, val_get(after, "subjects")) {
-        add_grant(arg, key_of(a, after, subject), after, describe(a, after, subject));
+        if (!word_has_nul(val_get(subject, "name")) &&
+            !word_has_nul(val_get(subject, "namespace")) &&
+            !word_has_nul(val_at(after, "roleRef.name"))) {
+            add_grant(arg, key_of(a, after, subject), after, describe(a, after, subject));
+        }
         arena_reset(a);
     }
     arena_destroy(&a);

@@ -48,7 +48,7 @@ static bool lists_resource(const struct val *rule, struct slice plural, const ch
                              : text[length] == '/' && str_eq(text + length + 1, subresource);
         /* The "resource" of a token audience can hold slashes itself. */
         bool same_whole = *subresource == '\0' && slice_eq(slice_str(text), plural);
-        if (str_eq(text, "*") || (same && same_part) || same_whole) {
+        if ((str_eq(text, "*") || (same && same_part) || same_whole) && !word_has_nul(entry)) {
             return true;
         }
     }
@@ -69,7 +69,9 @@ static bool lists_path(const struct val *rule, const char *path)
         while (length > 0 && pattern[length - 1] == '*') {
             length--;
         }
-        if (pattern[length] == '*' ? strncmp(path, pattern, length) == 0 : str_eq(path, pattern)) {
+        bool matches =
+            pattern[length] == '*' ? strncmp(path, pattern, length) == 0 : str_eq(path, pattern);
+        if (matches && !word_has_nul(entry)) {
             return true;
         }
     }

@@ -1,0 +1,119 @@
+"""What the recorded scripts cannot show: optional plugins, their settings, and races."""
+import collections
+import concurrent.futures
+import pathlib
+import unittest
+
+from harness import Client, Plane, wait_for
+
+OPTIONAL = ["AlwaysPullImages", "DenyServiceExternalIPs", "ExtendedResourceToleration",
+            "LimitPodHardAntiAffinityTopology", "OwnerReferencesPermissionEnforcement",
+            "PodNodeSelector"]
+SETTINGS = """apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins: [{name: PodSecurity, path: security.yaml}]
+"""
+SECURITY = """apiVersion: pod-security.admission.config.k8s.io/v1
+kind: PodSecurityConfiguration
+defaults: {enforce: baseline}
+exemptions: {namespaces: [kube-system]}
+"""
+
+
+def pod(**spec):
+    return {"metadata": {"generateName": "p"},
+            "spec": {"containers": [{"name": "c", "image": "i:1"}], **spec}}
+
+
+class Admission(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.plane = Plane(serve=False)
+        cls.addClassCleanup(cls.plane.close)
+        pathlib.Path(cls.plane.dir, "settings.yaml").write_text(SETTINGS)
+        pathlib.Path(cls.plane.dir, "security.yaml").write_text(SECURITY)
+        _, cls.api = cls.plane.start_apiserver([
+            f"--enable-admission-plugins={','.join(OPTIONAL)}",
+            "--disable-admission-plugins=ServiceAccount,DefaultTolerationSeconds",
+            f"--admission-control-config-file={cls.plane.dir}/settings.yaml"])
+
+    def setUp(self):
+        namespace = self.api.ok("POST", "/api/v1/namespaces", {"metadata": {"generateName": "n"}})
+        self.namespace = namespace["metadata"]["name"]
+        self.core = f"/api/v1/namespaces/{self.namespace}"
+        self.pods = f"{self.core}/pods"
+
+    def assert_refused(self, result, message):
+        self.assertEqual(result[0], 403, result[1])
+        self.assertIn(message, result[1]["message"])
+
+    def test_enabled_plugins_change_a_pod_and_disabled_ones_do_not(self):
+        container = {"name": "c", "image": "i:1", "resources": {"limits": {"example.com/gpu": 1}}}
+        spec = self.api.ok("POST", self.pods, pod(containers=[container]))["spec"]
+        self.assertEqual(spec["containers"][0]["imagePullPolicy"], "Always")
+        self.assertEqual([toleration["key"] for toleration in spec["tolerations"]],
+                         ["example.com/gpu"])
+        self.assertNotIn("serviceAccountName", spec)
+
+    def test_the_default_security_level_has_exemptions(self):
+        self.assert_refused(self.api.call("POST", self.pods, pod(hostPID=True)), "baseline:latest")
+        self.api.ok("POST", "/api/v1/namespaces/kube-system/pods", pod(hostPID=True))
+
+    def test_a_debug_container_is_held_to_the_security_level(self):
+        name = self.api.ok("POST", self.pods, pod())["metadata"]["name"]
+        debug = {"name": "d", "image": "i:1", "securityContext": {"privileged": True}}
+        result = self.api.call("PATCH", f"{self.pods}/{name}/ephemeralcontainers",
+                               {"spec": {"ephemeralContainers": [debug]}})
+        self.assert_refused(result, 'privileged (container "d"')
+
+    def test_a_namespace_confines_its_pods_to_nodes(self):
+        annotations = {"scheduler.alpha.kubernetes.io/node-selector": "pool=blue"}
+        self.api.ok("PATCH", self.core, {"metadata": {"annotations": annotations}})
+        created = self.api.ok("POST", self.pods, pod(nodeSelector={"disk": "ssd"}))
+        self.assertEqual(created["spec"]["nodeSelector"], {"disk": "ssd", "pool": "blue"})
+        self.assert_refused(self.api.call("POST", self.pods, pod(nodeSelector={"pool": "red"})),
+                            "conflicts")
+
+    def test_a_pod_cannot_keep_others_out_of_a_zone(self):
+        terms = {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "zone"}]}
+        result = self.api.call("POST", self.pods, pod(affinity={"podAntiAffinity": terms}))
+        self.assert_refused(result, "TopologyKey zone")
+
+    def test_a_service_gains_no_external_address(self):
+        self.api.ok("POST", f"{self.core}/services",
+                    {"metadata": {"name": "s"}, "spec": {"ports": [{"port": 80}]}})
+        result = self.api.call("PATCH", f"{self.core}/services/s",
+                               {"spec": {"externalIPs": ["192.0.2.1"]}})
+        self.assert_refused(result, "external IPs")
+
+    def test_owner_references_need_rights(self):
+        rbac = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{self.namespace}"
+        self.api.ok("POST", f"{rbac}/roles", {"metadata": {"name": "r"}, "rules": [
+            {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["create", "patch"]}]})
+        self.api.ok("POST", f"{rbac}/rolebindings", {
+            "metadata": {"name": "r"}, "roleRef": {"kind": "Role", "name": "r"},
+            "subjects": [{"kind": "User", "name": "alice"}]})
+        alice, maps = Client(self.api.port, "alice-token"), f"{self.core}/configmaps"
+        owner = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d", "uid": "1"}
+        owned = {"metadata": {"name": "m", "ownerReferences": [owner]}}
+        alice.ok("POST", maps, owned)
+        owner["blockOwnerDeletion"] = True
+        self.assert_refused(alice.call("POST", maps, owned), "can't set finalizers")
+        self.assert_refused(alice.call("PATCH", f"{maps}/m", owned), "can't delete")
+
+    def test_two_servers_fill_a_quota_exactly(self):
+        _, other = self.plane.start_apiserver()
+        quotas, maps = f"{self.core}/resourcequotas", f"{self.core}/configmaps"
+        body, hard = {"metadata": {"generateName": "m"}}, {"configmaps": "20"}
+        self.api.ok("POST", quotas, {"metadata": {"name": "q"}, "spec": {"hard": hard}})
+        self.api.ok("PATCH", f"{quotas}/q/status", {"status": {"hard": hard}})
+        wait_for(lambda: other.call("POST", f"{maps}?dryRun=All", body)[0] == 403)
+        self.api.ok("PATCH", f"{quotas}/q/status", {"status": {"used": {"configmaps": "0"}}})
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            codes = pool.map(lambda api: api.call("POST", maps, body)[0], [self.api, other] * 25)
+        self.assertEqual(collections.Counter(codes), {201: 20, 403: 30})
+        self.assertEqual(self.api.ok("GET", f"{quotas}/q")["status"]["used"], hard)
+
+
+if __name__ == "__main__":
+    unittest.main()
