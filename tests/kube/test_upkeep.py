@@ -30,8 +30,10 @@ class Upkeep(unittest.TestCase):
                 self.assertEqual(plane.api.ok("GET", path)["items"], items)
 
     def test_a_start_repairs_defaults_and_keeps_additions(self):
-        role, protected = f"{RBAC}/clusterroles/system:basic-user", f"{RBAC}/clusterroles/system:node"
-        binding, schema = f"{RBAC}/clusterrolebindings/system:discovery", f"{FLOW}/flowschemas/probes"
+        role = f"{RBAC}/clusterroles/system:basic-user"
+        protected = f"{RBAC}/clusterroles/system:node"
+        binding = f"{RBAC}/clusterrolebindings/system:discovery"
+        schema = f"{FLOW}/flowschemas/probes"
         added = {"verbs": ["get"], "apiGroups": [""], "resources": ["pods"]}
         keep = {"annotations": {"rbac.authorization.kubernetes.io/autoupdate": "false"}}
         with Plane() as plane:
@@ -90,12 +92,15 @@ class Upkeep(unittest.TestCase):
         with Plane(["--etcd-compaction-interval=200ms"], members=0) as plane:
             api = plane.api
             made = api.ok("POST", f"{FLOW}/flowschemas", {
-                "metadata": {"name": "mine"}, "spec": {"priorityLevelConfiguration": {"name": "x"}}})
+                "metadata": {"name": "mine"},
+                "spec": {"priorityLevelConfiguration": {"name": "x"}}})
             wait_for(lambda: dangling() == ["True"], "the condition")
-            api.ok("POST", f"{FLOW}/prioritylevelconfigurations", {"metadata": {"name": "x"}, "spec": {
-                "type": "Limited", "limited": {"limitResponse": {"type": "Reject"}}}})
+            api.ok("POST", f"{FLOW}/prioritylevelconfigurations", {
+                "metadata": {"name": "x"},
+                "spec": {"type": "Limited", "limited": {"limitResponse": {"type": "Reject"}}}})
             wait_for(lambda: dangling() == ["False"], "the changed condition")
-            query = f"resourceVersionMatch=Exact&resourceVersion={made['metadata']['resourceVersion']}"
+            version = made["metadata"]["resourceVersion"]
+            query = f"resourceVersionMatch=Exact&resourceVersion={version}"
             wait_for(lambda: api.call("GET", f"{MAPS}?{query}")[0] == 410, "a compaction")
 
 
