@@ -66,6 +66,6 @@ pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_frame)
 
 pintle_library(kube_client    DIR controllers/client DEPS pintle_frame pintle_fetch)
 
-pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_kube_serve pintle_server)
+pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_controllers pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
 
 pintle_program(pintle-bench-kube DIR bench/kube DEPS pintle_fetch pintle_kube_object)

@@ -49,9 +49,9 @@ struct action *act_request(struct sync *s, const char *method, const char *path,
     return action;
 }
 
-struct action *act(struct sync *s, const char *method, const struct kube_resource *resource,
-                   const char *namespace, const char *name, const char *subresource,
-                   struct val *body)
+struct action *act_call(struct sync *s, const char *method, const struct kube_resource *resource,
+                        const char *namespace, const char *name, const char *subresource,
+                        struct val *body)
 {
     const char *path = kube_path_of(s->arena, resource, namespace, name);
     if (subresource[0] != '\0') {
@@ -71,8 +71,8 @@ static struct action *act_on(struct sync *s, const char *method,
                              const struct val *current, struct val *body)
 {
     ASSERT(meta_name(current)[0] != '\0'); /* else a delete would empty the collection */
-    struct action *action =
-        act(s, method, resource, meta_namespace(current), meta_name(current), subresource, body);
+    struct action *action = act_call(s, method, resource, meta_namespace(current),
+                                     meta_name(current), subresource, body);
     action->uid = str_copy(s->arena, meta_uid(current));
     return action;
 }
@@ -81,7 +81,7 @@ struct action *act_create(struct sync *s, const struct kube_resource *resource, 
 {
     val_set_str(s->arena, object, "kind", resource->kind);
     val_set_str(s->arena, object, "apiVersion", resource->api_version);
-    return act(s, "POST", resource, meta_namespace(object), "", "", object);
+    return act_call(s, "POST", resource, meta_namespace(object), "", "", object);
 }
 
 struct action *act_update(struct sync *s, const struct kube_resource *resource,

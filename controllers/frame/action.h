@@ -79,9 +79,9 @@ const char *kube_path_of(struct arena *a, const struct kube_resource *resource,
                          const char *namespace, const char *name);
 
 /* Any request about a resource. The others below are shorthands. `body` may be NULL. */
-struct action *act(struct sync *s, const char *method, const struct kube_resource *resource,
-                   const char *namespace, const char *name, const char *subresource,
-                   struct val *body);
+struct action *act_call(struct sync *s, const char *method, const struct kube_resource *resource,
+                        const char *namespace, const char *name, const char *subresource,
+                        struct val *body);
 /* A request to another path. For GET both set wants_result. */
 struct action *act_request(struct sync *s, const char *method, const char *path, struct val *body);
 

@@ -98,6 +98,7 @@ static void remove_entry(struct cache_table *t, struct entry *e)
 {
     each_bucket(t, e, leave_bucket);
     dict_remove(&t->entries, slice_str(e->key));
+    t->n_changes++;
     t->cache->changed(t->cache->arg, t->resource, e->object, NULL);
     free(e->object);
     free(e);
@@ -123,6 +124,7 @@ void cache_list_put(struct cache_table *table, const struct val *object)
     each_bucket(table, e, leave_bucket);
     e->object = val_freeze(object);
     each_bucket(table, e, join_bucket);
+    table->n_changes++;
     table->cache->changed(table->cache->arg, table->resource, before, e->object);
     free(before);
 }

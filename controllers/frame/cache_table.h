@@ -20,9 +20,10 @@ struct cache_table {
     bool loaded;              /* a list has ended */
     bool failing;             /* the last list failed */
     int64_t revision;         /* every change up to this resourceVersion is in the table */
-    uint64_t n_lists;         /* private */
-    struct dict entries;      /* private */
-    struct dict buckets;      /* private */
+    uint64_t n_changes;
+    uint64_t n_lists;    /* private */
+    struct dict entries; /* private */
+    struct dict buckets; /* private */
 };
 
 struct kube_cache {

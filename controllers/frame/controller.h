@@ -54,6 +54,7 @@ struct controller {
     const char *alias;     /* its older name there, or NULL */
     const char *account;   /* its service account in kube-system; NULL: the program's own user */
     const char *component; /* the source of its events; NULL: its name */
+    const char *agent;     /* its name as a field manager; NULL: the program's */
     bool off_by_default;
 
     /* Ends with an empty row. The first resource is the one that sync_enqueue_owner looks for. */

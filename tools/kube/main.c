@@ -3,11 +3,13 @@
 
 #include "api/kube/request/server.h"
 #include "tools/kube/apiserver.h"
+#include "tools/kube/controller_manager.h"
 #include "tools/kube/server.h"
 
 static const struct kube_command *const commands[] = {
     &server_command,
     &apiserver_command,
+    &controller_manager_command,
 };
 
 static const struct kube_command *find_command(const char *name)

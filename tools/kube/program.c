@@ -18,7 +18,7 @@ struct program_cleanup {
     void *arg;
 };
 
-struct runner {
+struct launch {
     struct program program;
     const struct kube_command *command;
     uv_signal_t signals[ARRAY_LEN(stop_signals)];
@@ -44,27 +44,27 @@ static void on_signal(uv_signal_t *handle, int number)
 
 static void run_main_task(struct task *task, void *arg)
 {
-    struct runner *runner = arg;
-    struct program *p = &runner->program;
+    struct launch *launch = arg;
+    struct program *p = &launch->program;
     for (size_t i = 0; i < ARRAY_LEN(stop_signals); i++) {
-        ASSERT(uv_signal_init(loop_uv(p->loop), &runner->signals[i]) == 0);
-        runner->signals[i].data = p;
-        ASSERT(uv_signal_start_oneshot(&runner->signals[i], on_signal, stop_signals[i]) == 0);
+        ASSERT(uv_signal_init(loop_uv(p->loop), &launch->signals[i]) == 0);
+        launch->signals[i].data = p;
+        ASSERT(uv_signal_start_oneshot(&launch->signals[i], on_signal, stop_signals[i]) == 0);
     }
-    runner->command->run(p);
+    launch->command->run(p);
     for (size_t i = 0; i < ARRAY_LEN(stop_signals); i++) {
-        uv_close((uv_handle_t *)&runner->signals[i], NULL);
+        uv_close((uv_handle_t *)&launch->signals[i], NULL);
     }
     task_yield(task);
     loop_stop(p->loop);
 }
 
-static void run_own_loop(struct runner *runner)
+static void run_own_loop(struct launch *launch)
 {
-    struct program *p = &runner->program;
+    struct program *p = &launch->program;
     p->loop = loop_create(0);
     p->tasks = task_pool_create(p->loop);
-    p->task = task_start(p->tasks, run_main_task, runner);
+    p->task = task_start(p->tasks, run_main_task, launch);
     loop_run(p->loop);
 
     task_pool_destroy(&p->tasks);
@@ -73,8 +73,8 @@ static void run_own_loop(struct runner *runner)
 
 int program_run(const struct kube_command *command, char **words)
 {
-    struct runner runner = {.command = command};
-    struct program *p = &runner.program;
+    struct launch launch = {.command = command};
+    struct program *p = &launch.program;
     p->arena = kube_arena_create(0);
     p->flags = options_parse(p->arena, command->name, command->summary, command->options, words);
     p->log = open_log(p->flags);
@@ -90,7 +90,7 @@ int program_run(const struct kube_command *command, char **words)
     if (command->host != NULL) {
         command->host(p);
     } else {
-        run_own_loop(&runner);
+        run_own_loop(&launch);
     }
     for (struct program_cleanup *c = p->cleanups; c != NULL; c = c->next) {
         c->run(c->arg);

@@ -1,0 +1,34 @@
+/* all.h - the controllers of the controller manager.
+ *
+ * What        One list. Each X(name) is a `const struct controller name_controller` in the folder
+ *             of its group.
+ * Callers     tools/kube, tests.
+ * Thread      immutable.
+ */
+#ifndef CONTROLLERS_ALL_H
+#define CONTROLLERS_ALL_H
+
+#include "controllers/frame/controller.h"
+
+/* clang-format off */
+#define WORKLOAD_CONTROLLERS(X)
+
+#define CLUSTER_CONTROLLERS(X)
+
+#define NETWORK_CONTROLLERS(X)
+
+#define VOLUME_CONTROLLERS(X)
+
+#define ACCESS_CONTROLLERS(X)
+
+#define ALL_CONTROLLERS(X) \
+    WORKLOAD_CONTROLLERS(X) CLUSTER_CONTROLLERS(X) NETWORK_CONTROLLERS(X) \
+    VOLUME_CONTROLLERS(X) ACCESS_CONTROLLERS(X)
+/* clang-format on */
+
+#define DECLARE_CONTROLLER(name) extern const struct controller name##_controller;
+ALL_CONTROLLERS(DECLARE_CONTROLLER)
+
+extern const struct controller *const all_controllers[]; /* ends with NULL */
+
+#endif

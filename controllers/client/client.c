@@ -1,0 +1,125 @@
+/* client.c - add the server's address and the credentials to a call. */
+#include "controllers/client/client.h"
+
+#include <stdlib.h>
+
+#include "api/kube/object/json.h"
+#include "base/mem.h"
+
+#define TOKEN_FILE_AGE_MS 60000u /* the kubelet replaces a pod's token long before it expires */
+#define SCRATCH_BYTES 2048u
+
+static enum err read_token(struct kube_client *client, struct err_ctx *ec)
+{
+    struct arena *a = kube_arena_create(SCRATCH_BYTES);
+    struct slice text;
+    enum err e = str_read_file(a, client->config.token_file, &text, ec);
+    if (e == OK) {
+        free(client->token);
+        client->token = xstrdup(str_trim(a, (const char *)text.data));
+    }
+    client->token_read_at_ms = loop_now_ms(client->loop);
+    arena_destroy(&a);
+    return e;
+}
+
+enum err kube_client_connect(struct kube_client *client, const struct kubeconfig *config,
+                             struct err_ctx *ec)
+{
+    client->config = *config;
+    client->token = config->token != NULL ? xstrdup(config->token) : NULL;
+    struct fetch_config bare = config->tls;
+    bare.cert_pem = bare.key_pem = (struct slice){0};
+    enum err e = config->token_file != NULL ? read_token(client, ec) : OK;
+    e = e != OK ? e : fetch_client_create(client->loop, &config->tls, &client->own, ec);
+    return e != OK ? e : fetch_client_create(client->loop, &bare, &client->bare, ec);
+}
+
+void kube_client_connect_local(struct kube_client *client, struct http_handler handler)
+{
+    client->config.server = "";
+    client->own = fetch_client_create_local(client->loop, handler);
+}
+
+void kube_client_deinit(struct kube_client *client)
+{
+    fetch_client_destroy(&client->own);
+    fetch_client_destroy(&client->bare);
+    free(client->token);
+}
+
+static const char *or_else(const char *text, const char *fallback)
+{
+    return text != NULL ? text : fallback;
+}
+
+static struct fetch_request request_of(struct kube_client *client, const struct kube_call *call,
+                                       struct arena *a)
+{
+    if (client->config.token_file != NULL &&
+        loop_now_ms(client->loop) - client->token_read_at_ms > TOKEN_FILE_AGE_MS) {
+        (void)read_token(client, NULL); /* the last token stays in use */
+    }
+    struct bytes lines = {0};
+    http_lines_add(&lines, "User-Agent", or_else(call->agent, client->agent));
+    http_lines_add(&lines, "Accept", or_else(call->accept, "application/json"));
+    if (call->body.len > 0) {
+        http_lines_add(&lines, "Content-Type", or_else(call->content_type, "application/json"));
+    }
+    const char *token = or_else(call->token, client->token);
+    if (token != NULL) {
+        http_lines_add(&lines, "Authorization", str_printf(a, "Bearer %s", token));
+    }
+    return (struct fetch_request){
+        .method = call->method,
+        .url = str_printf(a, "%s%s", client->config.server, call->path),
+        .headers = str_take_bytes(a, &lines),
+        .body = call->body,
+        .timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : KUBE_CLIENT_TIMEOUT_MS,
+        .body_bytes_max = KUBE_CLIENT_REPLY_BYTES_MAX,
+    };
+}
+
+/* A server would take the certificate and ignore the token. */
+static struct fetch_client *transport_for(const struct kube_client *client,
+                                          const struct kube_call *call)
+{
+    return call->token != NULL && client->bare != NULL ? client->bare : client->own;
+}
+
+struct fetch_call *kube_client_start(struct kube_client *client, const struct kube_call *call,
+                                     const struct fetch_callbacks *callbacks, void *arg)
+{
+    struct arena *a = kube_arena_create(SCRATCH_BYTES);
+    struct fetch_request request = request_of(client, call, a);
+    struct fetch_call *started = fetch_start(transport_for(client, call), &request, callbacks, arg);
+    arena_destroy(&a);
+    return started;
+}
+
+const char *kube_client_fault(struct arena *a, const struct fetch_result *result)
+{
+    if (result->err != OK) {
+        return result->error;
+    }
+    if (result->status >= 200 && result->status < 300) {
+        return NULL;
+    }
+    const char *message = val_str(kube_json_parse(a, result->body, NULL), "message");
+    return message[0] != '\0' ? message : str_printf(a, "the server answered %d", result->status);
+}
+
+int kube_client_wait(struct kube_client *client, struct task *task, const struct kube_call *call,
+                     struct arena *a, struct val **reply)
+{
+    struct fetch_request request = request_of(client, call, a);
+    struct fetch_result result = fetch_wait(task, transport_for(client, call), &request, a);
+    const char *fault = kube_client_fault(a, &result);
+    *reply = fault == NULL ? kube_json_parse(a, result.body, NULL) : NULL;
+    if (val_is(*reply, VAL_MAP)) {
+        return result.status;
+    }
+    *reply = val_new_map(a);
+    val_set_str(a, *reply, "message", or_else(fault, "the answer is no JSON object"));
+    return result.err == OK && fault != NULL ? result.status : 0;
+}

@@ -1,0 +1,54 @@
+/* client.h - the controllers' way to an API server.
+ *
+ * What        Requests with credentials, over HTTPS to any server or as calls within this process.
+ * Callers     controllers/client, tools/kube.
+ * Thread      the loop's.
+ */
+#ifndef CONTROLLERS_CLIENT_CLIENT_H
+#define CONTROLLERS_CLIENT_CLIENT_H
+
+#include "api/fetch/fetch.h"
+#include "base/log.h"
+#include "controllers/client/kubeconfig.h"
+
+#define KUBE_CLIENT_TIMEOUT_MS 70000u /* of a call that sets none: beyond the server's own limit */
+#define KUBE_CLIENT_REPLY_BYTES_MAX ((size_t)1 << 30) /* a page of the largest objects */
+
+struct kube_client {
+    struct loop *loop;
+    struct logger *log;
+    const char *agent; /* the server takes it for the field manager */
+    struct kubeconfig config;
+    struct fetch_client *own;  /* owned */
+    struct fetch_client *bare; /* owned: without the client certificate; NULL in this process */
+    char *token;               /* owned; may be NULL */
+    uint64_t token_read_at_ms;
+};
+
+/* Only `path` is required. */
+struct kube_call {
+    const char *method;
+    const char *path;
+    const char *accept, *content_type; /* JSON by default */
+    struct slice body;
+    const char *token; /* instead of the client's own credentials */
+    const char *agent;
+    uint64_t timeout_ms;
+};
+
+/* The caller zeroes the client and sets `loop`, `log` and `agent` first. `config` is borrowed. */
+MUST_CHECK enum err kube_client_connect(struct kube_client *client, const struct kubeconfig *config,
+                                        struct err_ctx *ec);
+void kube_client_connect_local(struct kube_client *client, struct http_handler handler);
+void kube_client_deinit(struct kube_client *client);
+
+struct fetch_call *kube_client_start(struct kube_client *client, const struct kube_call *call,
+                                     const struct fetch_callbacks *callbacks, void *arg);
+/* Suspend until the answer has come. Returns its status code, or 0 without an answer.
+ * *reply is its JSON; a failure always has a "message". */
+int kube_client_wait(struct kube_client *client, struct task *task, const struct kube_call *call,
+                     struct arena *a, struct val **reply);
+/* NULL for a success, else the reason. */
+const char *kube_client_fault(struct arena *a, const struct fetch_result *result);
+
+#endif

@@ -1,0 +1,195 @@
+/* election.c - take, renew and release leases. */
+#include "controllers/client/election.h"
+
+#include <stdlib.h>
+
+#include "api/kube/object/json.h"
+#include "base/mem.h"
+
+#define MEMBER_PREFIX "pintle-kube_" /* of the identities that follow the store's election */
+#define GUARD_PERIOD_MS 100u
+#define HANDOVER_MS (2 * GUARD_PERIOD_MS) /* for a deposed member to stop its controllers */
+#define RELEASE_TIMEOUT_MS 1000u
+
+struct lease {
+    const char *name;
+    uint64_t seen_hash; /* of its spec */
+    uint64_t seen_at_ms;
+    struct gauge *leading;
+};
+
+struct election {
+    const struct election_config *config;
+    struct kube_client *client;
+    struct task *task;
+    char *identity;
+    struct arena *arena; /* one attempt */
+    struct lease leases[ELECTION_LEASES_MAX];
+    size_t n_leases;
+    struct runner *runner; /* NULL unless this process leads */
+    uint64_t lead_until_ms;
+    bool deposed_another;
+    struct loop_timer guard; /* ends the lead even while a renewal hangs */
+};
+
+static bool is_eligible(const struct election *e)
+{
+    return e->config->leads_store == NULL || e->config->leads_store(e->config->arg);
+}
+
+static int call(struct election *e, const char *method, const char *name, struct val **object,
+                uint64_t timeout_ms)
+{
+    struct kube_call request = {
+        .method = method,
+        .path = kube_path_of(e->arena, KUBE_RESOURCE(leases), e->config->namespace, name),
+        .body = slice_str(*object != NULL ? kube_json_text(e->arena, *object) : ""),
+        .timeout_ms = timeout_ms,
+    };
+    int code = kube_client_wait(e->client, e->task, &request, e->arena, object);
+    if (code / 100 != 2 && code != 404 && code != 409) {
+        log_warn(e->client->log, "leader election failed", F_STR("path", request.path),
+                 F_STR("error", val_str(*object, "message")));
+    }
+    return code;
+}
+
+static bool may_take(struct election *e, struct lease *lease, const struct val *spec)
+{
+    uint64_t now_ms = loop_now_ms(e->client->loop);
+    if (val_hash(spec) != lease->seen_hash) {
+        lease->seen_hash = val_hash(spec);
+        lease->seen_at_ms = now_ms;
+    }
+    const char *holder = val_str(spec, "holderIdentity");
+    if (holder[0] == '\0' || str_eq(holder, e->identity)) {
+        return true;
+    }
+    if (e->config->leads_store != NULL && str_starts(holder, MEMBER_PREFIX)) {
+        e->deposed_another = true;
+        return is_eligible(e);
+    }
+    return (int64_t)(now_ms - lease->seen_at_ms) / 1000 >= val_int(spec, "leaseDurationSeconds");
+}
+
+static bool take_or_renew(struct election *e, struct lease *lease)
+{
+    struct arena *a = e->arena;
+    uint64_t timeout_ms = e->config->renew_deadline_ms / 2;
+    struct val *object = NULL;
+    int code = call(e, "GET", lease->name, &object, timeout_ms);
+    bool absent = code == 404;
+    if (absent) {
+        object = val_new_map(a);
+        val_set_str(a, object, "metadata.name", lease->name);
+    } else if (code != 200 || !may_take(e, lease, val_get(object, "spec"))) {
+        return false;
+    }
+    int64_t now_us = (int64_t)(clock_wall_ns(clock_real()) / 1000u);
+    struct val *spec = val_ensure(a, object, "spec", VAL_MAP);
+    if (!val_str_is(spec, "holderIdentity", e->identity)) {
+        val_set_str(a, spec, "holderIdentity", e->identity);
+        val_set_int(a, spec, "leaseTransitions", val_int(spec, "leaseTransitions") + !absent);
+        timestamp_set(a, spec, "acquireTime", now_us, TIMESTAMP_MICROS);
+    }
+    val_set_int(a, spec, "leaseDurationSeconds", (int64_t)(e->config->lease_ms + 999) / 1000);
+    timestamp_set(a, spec, "renewTime", now_us, TIMESTAMP_MICROS);
+    code = call(e, absent ? "POST" : "PUT", absent ? "" : lease->name, &object, timeout_ms);
+    return code / 100 == 2;
+}
+
+static void release(struct election *e, const struct lease *lease)
+{
+    struct val *object = NULL;
+    if (call(e, "GET", lease->name, &object, RELEASE_TIMEOUT_MS) == 200 &&
+        val_str_is(object, "spec.holderIdentity", e->identity)) {
+        val_set_str(e->arena, object, "spec.holderIdentity", "");
+        (void)call(e, "PUT", lease->name, &object, RELEASE_TIMEOUT_MS); /* or else it expires */
+    }
+}
+
+static void announce(const struct election *e)
+{
+    for (size_t i = 0; i < e->n_leases; i++) {
+        gauge_set(e->leases[i].leading, e->runner != NULL);
+        log_info(e->client->log,
+                 e->runner != NULL ? "successfully acquired lease" : "leaderelection lost",
+                 F_STR("lease", e->leases[i].name));
+    }
+}
+
+static bool may_lead(const struct election *e)
+{
+    return is_eligible(e) && loop_now_ms(e->client->loop) < e->lead_until_ms;
+}
+
+static void on_guard(struct loop *loop, struct loop_timer *timer)
+{
+    struct election *e = CONTAINER_OF(timer, struct election, guard);
+    if (may_lead(e)) {
+        loop_timer_set(loop, timer,
+                       e->config->leads_store != NULL ? loop_now_ms(loop) + GUARD_PERIOD_MS
+                                                      : e->lead_until_ms);
+    } else {
+        runner_stop(&e->runner);
+        announce(e);
+    }
+}
+
+/* Returns whether this process holds every lease. */
+static bool attempt(struct election *e, const struct runner_config *work)
+{
+    uint64_t start_ms = loop_now_ms(e->client->loop);
+    arena_reset(e->arena);
+    for (size_t i = 0; i < e->n_leases; i++) {
+        if (!take_or_renew(e, &e->leases[i])) {
+            return false;
+        }
+    }
+    e->lead_until_ms = start_ms + e->config->renew_deadline_ms;
+    if (e->deposed_another) {
+        e->deposed_another = false;
+        task_sleep(e->task, HANDOVER_MS);
+    }
+    if (e->runner == NULL && may_lead(e)) {
+        e->runner = runner_start(work);
+        announce(e);
+        on_guard(e->client->loop, &e->guard);
+    }
+    return true;
+}
+
+void election_run(struct task *task, const struct election_config *config,
+                  const struct runner_config *work, const bool *stop)
+{
+    bool is_member = config->leads_store != NULL;
+    struct election e = {
+        .config = config,
+        .client = work->client,
+        .task = task,
+        .identity = xasprintf("%s%s", is_member ? MEMBER_PREFIX : "", config->identity),
+        .arena = kube_arena_create(0),
+        .guard.fire = on_guard,
+    };
+    for (; e.n_leases < ELECTION_LEASES_MAX && config->leases[e.n_leases] != NULL; e.n_leases++) {
+        struct lease *lease = &e.leases[e.n_leases];
+        struct bytes labels = {0};
+        lease->name = config->leases[e.n_leases];
+        metrics_label(&labels, "name", lease->name);
+        lease->leading =
+            metrics_gauge(work->metrics, "leader_election_master_status",
+                          "1 while this process leads.", str_take_bytes(e.arena, &labels));
+    }
+    while (!*stop) {
+        bool holds = is_eligible(&e) && attempt(&e, work);
+        task_await_for(task, stop, is_member && !holds ? GUARD_PERIOD_MS : config->retry_ms);
+    }
+    bool was_leading = e.runner != NULL;
+    loop_timer_clear(e.client->loop, &e.guard);
+    runner_stop(&e.runner);
+    for (size_t i = 0; was_leading && i < e.n_leases; i++) {
+        release(&e, &e.leases[i]);
+    }
+    arena_destroy(&e.arena);
+    free(e.identity);
+}

@@ -1,0 +1,238 @@
+/* informer.c - list and watch, as JSON. Objects are parsed one at a time. */
+#include "controllers/client/informer.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api/http/query.h"
+#include "api/kube/object/json.h"
+#include "api/kube/object/scan.h"
+#include "base/mem.h"
+#include "controllers/frame/action.h"
+#include "controllers/frame/meta.h"
+
+#define PAGE_ITEMS "500"
+#define WATCH_S 300u /* a connection that died silently is noticed soon after this time */
+#define PAUSE_FIRST_MS 20u
+#define PAUSE_MAX_MS 5000u
+#define SCRATCH_BYTES 65536u
+#define AS_METADATA(kind) "application/json;as=" kind ";g=meta.k8s.io;v=v1,application/json"
+
+struct informer {
+    struct kube_client *client;
+    struct cache_table *table;
+    void (*prepare)(void *arg);
+    void *arg;
+    struct fetch_call *call; /* NULL during a pause */
+    struct loop_timer pause;
+    uint64_t pause_ms;
+    uint64_t watch_started_ms;
+    bool must_list;
+    struct bytes partial; /* the beginning of an event */
+};
+
+static void on_page(void *arg, const struct fetch_result *result);
+
+static void retry(struct informer *i, const char *fault)
+{
+    if (fault != NULL) {
+        log_warn(i->client->log, "cannot follow a resource",
+                 F_STR("resource", i->table->resource->plural), F_STR("error", fault));
+    }
+    fetch_cancel(&i->call);
+    bytes_deinit(&i->partial);
+    loop_timer_set(i->client->loop, &i->pause, loop_now_ms(i->client->loop) + i->pause_ms);
+    i->pause_ms = i->pause_ms * 2 + PAUSE_FIRST_MS;
+    i->pause_ms = i->pause_ms < PAUSE_MAX_MS ? i->pause_ms : PAUSE_MAX_MS;
+}
+
+/* `json` without metadata.managedFields, which are about half of an object's values. */
+static struct slice without_managed_fields(struct arena *a, struct slice json)
+{
+    struct slice cut = kube_scan_path(json, "metadata.managedFields");
+    if (cut.len <= strlen("[]")) {
+        return json;
+    }
+    size_t head = (size_t)(cut.data - json.data);
+    size_t tail = json.len - head - cut.len;
+    uint8_t *copy = kube_alloc(a, head + 2 + tail);
+    memcpy(mempcpy(mempcpy(copy, json.data, head), "[]", 2), cut.data + cut.len, tail);
+    return slice_of(copy, head + 2 + tail);
+}
+
+static struct val *decode(const struct informer *i, struct arena *a, struct slice json)
+{
+    const struct kube_resource *resource = i->table->resource;
+    const struct kube_type *type = i->table->detail == CACHE_OBJECTS ? resource->type : NULL;
+    struct val *object = kube_json_parse_stored(a, without_managed_fields(a, json), type);
+    if (!val_has(object, "metadata")) {
+        return NULL;
+    }
+    val_unset(object, "metadata.managedFields");
+    val_set_str(a, object, "kind", resource->kind);
+    val_set_str(a, object, "apiVersion", resource->api_version);
+    return object;
+}
+
+/* Returns false when the watch cannot go on. */
+static bool take_event(struct informer *i, struct arena *a, struct slice line)
+{
+    arena_reset(a);
+    const char *type = str_of_slice(a, kube_scan_text(a, kube_scan_path(line, "type")));
+    struct val *object = decode(i, a, kube_scan_path(line, "object"));
+    if (object != NULL && str_in(type, STRINGS("MODIFIED", "ADDED", "DELETED", "BOOKMARK"))) {
+        cache_observe(i->table, type, object);
+        return true;
+    }
+    return line.len == 0;
+}
+
+static void on_watch_data(void *arg, struct slice piece)
+{
+    struct informer *i = arg;
+    struct arena *a = kube_arena_create(SCRATCH_BYTES);
+    i->prepare(i->arg);
+    while (!i->must_list && piece.len > 0) {
+        const uint8_t *end = memchr(piece.data, '\n', piece.len);
+        if (end == NULL) {
+            bytes_add(&i->partial, piece.data, piece.len);
+            i->must_list = i->partial.len > INFORMER_EVENT_BYTES_MAX;
+            break;
+        }
+        struct slice line = slice_of(piece.data, (size_t)(end - piece.data));
+        piece = slice_of(end + 1, piece.len - line.len - 1);
+        if (i->partial.len > 0) {
+            bytes_add(&i->partial, line.data, line.len);
+            line = bytes_slice(&i->partial);
+        }
+        i->must_list = !take_event(i, a, line);
+        bytes_deinit(&i->partial);
+    }
+    arena_destroy(&a);
+    if (i->must_list) {
+        retry(i, NULL); /* mostly an expired revision; the list reports a lasting fault */
+    }
+}
+
+static void on_watch_end(void *arg, const struct fetch_result *result)
+{
+    struct informer *i = arg;
+    i->call = NULL;
+    if (loop_now_ms(i->client->loop) - i->watch_started_ms > PAUSE_MAX_MS) {
+        i->pause_ms = 0;
+    }
+    /* A server that was away may have been restored from a backup, with older revisions. */
+    i->must_list = result->status != 200;
+    retry(i, NULL);
+}
+
+static void start_watch(struct informer *i, struct arena *a)
+{
+    static const struct fetch_callbacks callbacks = {.data = on_watch_data, .done = on_watch_end};
+    struct kube_call call = {
+        .path = str_printf(
+            a, "%s?watch=true&allowWatchBookmarks=true&timeoutSeconds=%u&resourceVersion=%" PRId64,
+            kube_path_of(a, i->table->resource, "", ""), WATCH_S, i->table->revision),
+        .accept = i->table->detail == CACHE_METADATA ? AS_METADATA("PartialObjectMetadata") : NULL,
+        .timeout_ms = WATCH_S * 1100u,
+    };
+    i->must_list = false;
+    i->watch_started_ms = loop_now_ms(i->client->loop);
+    i->call = kube_client_start(i->client, &call, &callbacks, i);
+}
+
+static void start_page(struct informer *i, struct arena *a, const char *token)
+{
+    static const struct fetch_callbacks callbacks = {.done = on_page};
+    struct bytes path = {0};
+    bytes_printf(&path, "%s?limit=" PAGE_ITEMS, kube_path_of(a, i->table->resource, "", ""));
+    if (token[0] != '\0') {
+        http_query_add(&path, "continue", token);
+    }
+    struct kube_call call = {
+        .path = str_take_bytes(a, &path),
+        .accept =
+            i->table->detail == CACHE_METADATA ? AS_METADATA("PartialObjectMetadataList") : NULL,
+    };
+    i->call = kube_client_start(i->client, &call, &callbacks, i);
+}
+
+/* Returns NULL, or the fault. An answer that is no list must never count as an empty one. */
+static const char *take_page(struct informer *i, struct arena *a, struct slice page)
+{
+    struct slice items = kube_scan_path(page, "items");
+    struct slice rest = kube_scan_enter(items);
+    struct slice item;
+    while (kube_scan_next(&rest, NULL, &item)) {
+        const struct val *object = decode(i, a, item);
+        if (meta_name(object)[0] == '\0') {
+            return "an item of the list is malformed";
+        }
+        cache_list_put(i->table, object);
+        arena_reset(a);
+    }
+    const struct val *meta = kube_json_parse(a, kube_scan_path(page, "metadata"), NULL);
+    int64_t revision = 0;
+    if (items.len == 0 || !str_to_int(val_str(meta, "resourceVersion"), &revision)) {
+        return "the answer is no list with a resourceVersion";
+    }
+    if (!val_str_is(meta, "continue", "")) {
+        start_page(i, a, val_str(meta, "continue"));
+    } else {
+        cache_list_end(i->table, revision);
+        start_watch(i, a);
+    }
+    return NULL;
+}
+
+static void on_page(void *arg, const struct fetch_result *result)
+{
+    struct informer *i = arg;
+    struct arena *a = kube_arena_create(SCRATCH_BYTES);
+    i->call = NULL;
+    i->prepare(i->arg);
+    const char *fault = kube_client_fault(a, result);
+    fault = fault != NULL ? fault : take_page(i, a, result->body);
+    if (fault != NULL) {
+        retry(i, i->table->failing || result->status == 404 ? NULL : fault);
+        i->table->failing = true;
+    }
+    arena_destroy(&a);
+}
+
+static void resume(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    struct informer *i = CONTAINER_OF(timer, struct informer, pause);
+    struct arena *a = kube_arena_create(0);
+    if (i->must_list) {
+        cache_list_begin(i->table);
+        start_page(i, a, "");
+    } else {
+        start_watch(i, a);
+    }
+    arena_destroy(&a);
+}
+
+struct informer *informer_start(struct kube_client *client, struct cache_table *table,
+                                void (*prepare)(void *arg), void *arg)
+{
+    struct informer *i = xalloc(sizeof(*i));
+    *i = (struct informer){
+        .client = client, .table = table, .prepare = prepare, .arg = arg, .must_list = true};
+    i->pause.fire = resume;
+    resume(client->loop, &i->pause);
+    return i;
+}
+
+void informer_stop(struct informer **informer)
+{
+    struct informer *i = *informer;
+    *informer = NULL;
+    if (i != NULL) {
+        fetch_cancel(&i->call);
+        loop_timer_clear(i->client->loop, &i->pause);
+        bytes_deinit(&i->partial);
+        free(i);
+    }
+}

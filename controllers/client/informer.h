@@ -1,0 +1,24 @@
+/* informer.h - keeps one table of the cache up to date.
+ *
+ * What        list in pages ──► watch ──ends──► watch again from the table's revision
+ *                  ▲              │
+ *                  └── expired ───┘        After a failure it pauses, longer each time.
+ * Callers     runner.c.
+ * Thread      the loop's.
+ */
+#ifndef CONTROLLERS_CLIENT_INFORMER_H
+#define CONTROLLERS_CLIENT_INFORMER_H
+
+#include "controllers/client/client.h"
+#include "controllers/frame/cache_table.h"
+
+#define INFORMER_EVENT_BYTES_MAX ((size_t)32 << 20) /* of one event; over: list again */
+
+struct informer; /* opaque */
+
+/* `prepare` is called before the table changes. */
+struct informer *informer_start(struct kube_client *client, struct cache_table *table,
+                                void (*prepare)(void *arg), void *arg);
+void informer_stop(struct informer **informer);
+
+#endif

@@ -1,0 +1,117 @@
+/* kubeconfig.c - read a kubeconfig, or a pod's service account. */
+#include "controllers/client/kubeconfig.h"
+
+#include <stdlib.h>
+
+#include "api/kube/object/yaml.h"
+
+#define POD_ACCOUNT "/var/run/secrets/kubernetes.io/serviceaccount"
+
+/* A relative name starts at the kubeconfig's directory. NULL when the field is not set. */
+static const char *file_named(struct arena *a, const char *path, const struct val *holder,
+                              const char *field)
+{
+    const char *name = val_str(holder, field);
+    int directory_len = name[0] == '/' ? 0 : (int)(basename(path) - path);
+    return name[0] != '\0' ? str_printf(a, "%.*s%s", directory_len, path, name) : NULL;
+}
+
+static enum err read_pem(struct arena *a, const char *path, const struct val *holder,
+                         const char *field, struct slice *out, struct err_ctx *ec)
+{
+    struct slice data = val_slice(holder, str_printf(a, "%s-data", field));
+    if (data.len > 0) {
+        return str_unbase64(a, data, BASE64_PADDED, out)
+                   ? OK
+                   : err_set(ec, ERR_INVALID, "%s-data is not base64", field);
+    }
+    const char *file = file_named(a, path, holder, field);
+    return file != NULL ? str_read_file(a, file, out, ec) : OK;
+}
+
+/* The body of the entry `name` in the list "contexts", "clusters" or "users". */
+static const struct val *entry(struct arena *a, const struct val *file, const char *what,
+                               const char *name)
+{
+    return val_at(val_find(val_get(file, str_printf(a, "%ss", what)), "name", name), what);
+}
+
+static enum err read_context(struct arena *a, const char *path, const struct val *file,
+                             struct kubeconfig *out, struct err_ctx *ec)
+{
+    const struct val *context = entry(a, file, "context", val_str(file, "current-context"));
+    const struct val *cluster = entry(a, file, "cluster", val_str(context, "cluster"));
+    const struct val *user = entry(a, file, "user", val_str(context, "user"));
+    if (context == NULL || cluster == NULL) {
+        return err_set(ec, ERR_INVALID, "current-context \"%s\" names no context with a cluster",
+                       val_str(file, "current-context"));
+    }
+    if (user == NULL && !val_str_is(context, "user", "")) {
+        return err_set(ec, ERR_INVALID, "there is no user \"%s\"", val_str(context, "user"));
+    }
+    static const char *const refused[] = {"exec", "auth-provider", "as", "username", "proxy-url"};
+    for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
+        if (val_has(user, refused[i]) || val_has(cluster, refused[i])) {
+            return err_set(ec, ERR_UNSUPPORTED, "\"%s\" is not implemented", refused[i]);
+        }
+    }
+    out->server = val_str(cluster, "server");
+    out->token = val_str_is(user, "token", "") ? NULL : val_str(user, "token");
+    out->token_file = file_named(a, path, user, "tokenFile");
+    out->tls.server_name = val_str(cluster, "tls-server-name");
+    out->tls.insecure = val_bool(cluster, "insecure-skip-tls-verify");
+    enum err e = read_pem(a, path, cluster, "certificate-authority", &out->tls.ca_pem, ec);
+    e = e != OK ? e : read_pem(a, path, user, "client-certificate", &out->tls.cert_pem, ec);
+    return e != OK ? e : read_pem(a, path, user, "client-key", &out->tls.key_pem, ec);
+}
+
+static enum err read_file(struct arena *a, const char *path, struct kubeconfig *out,
+                          struct err_ctx *ec)
+{
+    struct slice text;
+    enum err e = str_read_file(a, path, &text, ec);
+    if (e != OK) {
+        return e;
+    }
+    const char *fault = NULL;
+    const struct val *file = kube_yaml_parse(a, text, &fault);
+    e = file != NULL ? read_context(a, path, file, out, ec) : err_set(ec, ERR_INVALID, "%s", fault);
+    return err_wrap(ec, e, "%s", path);
+}
+
+static enum err read_pod_account(struct arena *a, struct kubeconfig *out, struct err_ctx *ec)
+{
+    const char *host = getenv("KUBERNETES_SERVICE_HOST");
+    const char *port = getenv("KUBERNETES_SERVICE_PORT");
+    if (host == NULL || port == NULL) {
+        return err_set(ec, ERR_INVALID, "give --kubeconfig or --master, or run inside a pod");
+    }
+    out->server = strchr(host, ':') != NULL ? str_printf(a, "https://[%s]:%s", host, port)
+                                            : str_printf(a, "https://%s:%s", host, port);
+    out->token_file = POD_ACCOUNT "/token";
+    return str_read_file(a, POD_ACCOUNT "/ca.crt", &out->tls.ca_pem, ec);
+}
+
+enum err kubeconfig_load(struct arena *a, const char *path, const char *server,
+                         struct kubeconfig *out, struct err_ctx *ec)
+{
+    struct kubeconfig config = {.server = ""};
+    enum err e = OK;
+    if (path != NULL) {
+        e = read_file(a, path, &config, ec);
+    } else if (server == NULL) {
+        e = read_pod_account(a, &config, ec);
+    }
+    if (e != OK) {
+        return e;
+    }
+    const char *url = server != NULL ? server : config.server;
+    if (str_starts(url, "http://")) {
+        config.token = config.token_file = NULL; /* as client-go: no credentials in the clear */
+    } else if (!str_starts(url, "https://")) {
+        return err_set(ec, ERR_INVALID, "the server \"%s\" must begin with https://", url);
+    }
+    config.server = str_of_slice(a, slice_of(url, strlen(url) - str_ends(url, "/")));
+    *out = config;
+    return OK;
+}

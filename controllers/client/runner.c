@@ -1,0 +1,256 @@
+/* runner.c - drive a manager from the loop. */
+#include "controllers/client/runner.h"
+
+#include <stdlib.h>
+
+#include "api/kube/object/json.h"
+#include "base/mem.h"
+#include "controllers/client/informer.h"
+#include "controllers/client/sender.h"
+#include "controllers/client/served.h"
+#include "controllers/frame/manager.h"
+
+#define TURN_NS 2000000u       /* of syncs in one turn; the loop may serve the API too */
+#define SLEEP_MAX_MS 10000     /* the wall clock can jump */
+#define DISCOVERY_SOON_MS 100u /* after a change or a failure; it doubles from there */
+#define DISCOVERY_PERIOD_MS 30000u
+#define METRICS_PERIOD_MS 1000u
+
+struct worker_metrics {
+    struct gauge *depth;
+    struct counter *adds, *retries;
+    struct controller_figures published;
+};
+
+struct runner {
+    struct runner_config config;
+    struct loop *loop;
+    struct manager *manager;
+    struct sender *sender;
+    struct informer **informers; /* by the index of their table; NULL where there is none */
+    size_t n_informers;
+    struct loop_hook hook;
+    struct loop_timer alarm;
+    bool has_news;
+
+    struct loop_timer discovery_timer;
+    struct fetch_call *discovery_call;
+    struct arena *discovery_arena;
+    struct val *documents; /* those that have come in this round */
+    uint64_t discovery_pause_ms;
+    uint64_t extension_changes; /* of definitions and API services, as last seen */
+
+    struct worker_metrics *metrics; /* by the index of the controller */
+    struct loop_timer metrics_timer;
+};
+
+static int64_t wall_us(void)
+{
+    return (int64_t)(clock_wall_ns(clock_real()) / 1000u);
+}
+
+static void prepare(void *arg)
+{
+    struct runner *r = arg;
+    manager_set_time(r->manager, wall_us());
+    r->has_news = true;
+    loop_again(r->loop);
+}
+
+static void on_done(void *arg, struct action *action, int code, struct slice reply)
+{
+    struct runner *r = arg;
+    prepare(r);
+    manager_complete(r->manager, action, code, reply);
+}
+
+static void on_alarm(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    CONTAINER_OF(timer, struct runner, alarm)->has_news = true;
+}
+
+static void set_no_later(struct runner *r, struct loop_timer *timer, uint64_t delay_ms)
+{
+    uint64_t at_ms = loop_now_ms(r->loop) + delay_ms;
+    if (timer->heap_pos == 0 || at_ms < timer->at_ms) {
+        loop_timer_set(r->loop, timer, at_ms);
+    }
+}
+
+static void update_informers(struct runner *r)
+{
+    const struct dict *tables = &manager_cache(r->manager)->tables;
+    r->informers = xrealloc(r->informers, tables->n * sizeof(*r->informers));
+    for (; r->n_informers < tables->n; r->n_informers++) {
+        r->informers[r->n_informers] = NULL;
+    }
+    for (size_t i = 0; i < tables->n; i++) {
+        struct cache_table *table = tables->entries[i].value;
+        if (!table->served || table->detail == CACHE_NOTHING) {
+            informer_stop(&r->informers[i]);
+        } else if (r->informers[i] == NULL) {
+            r->informers[i] = informer_start(r->config.client, table, prepare, r);
+        }
+    }
+}
+
+static void on_document(void *arg, const struct fetch_result *result);
+
+static void request_document(struct runner *r, const char *path)
+{
+    static const struct fetch_callbacks callbacks = {.done = on_document};
+    struct kube_call call = {.path = path, .accept = SERVED_ACCEPT};
+    r->discovery_call = kube_client_start(r->config.client, &call, &callbacks, r);
+}
+
+static void on_document(void *arg, const struct fetch_result *result)
+{
+    struct runner *r = arg;
+    struct arena *a = r->discovery_arena;
+    r->discovery_call = NULL;
+    const char *fault = kube_client_fault(a, result);
+    struct val *document = fault == NULL ? kube_json_parse_stored(a, result->body, NULL) : NULL;
+    if (val_count(document, "items") == 0) {
+        log_warn(r->config.client->log, "discovery failed",
+                 F_STR("error", fault != NULL ? fault : "the server has no aggregated discovery"));
+    } else if (val_push(r->documents, document) == r->documents->first) {
+        request_document(r, "/apis");
+        return;
+    } else {
+        struct served served = served_resources(a, r->documents);
+        prepare(r);
+        manager_discover(r->manager, served.resources, served.n, served.failures);
+        update_informers(r);
+    }
+    arena_reset(a);
+    uint64_t pause_ms = r->discovery_pause_ms * 2;
+    r->discovery_pause_ms = pause_ms < DISCOVERY_PERIOD_MS ? pause_ms : DISCOVERY_PERIOD_MS;
+    set_no_later(r, &r->discovery_timer, r->discovery_pause_ms);
+}
+
+static void discover(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    struct runner *r = CONTAINER_OF(timer, struct runner, discovery_timer);
+    if (r->discovery_call == NULL) {
+        r->documents = val_new_list(r->discovery_arena);
+        request_document(r, "/api");
+    }
+}
+
+static void notice_extensions(struct runner *r)
+{
+    const struct kube_cache *cache = manager_cache(r->manager);
+    uint64_t changes = cache_table_of(cache, KUBE_RESOURCE(customresourcedefinitions))->n_changes +
+                       cache_table_of(cache, KUBE_RESOURCE(apiservices))->n_changes;
+    if (changes != r->extension_changes) {
+        r->extension_changes = changes;
+        r->discovery_pause_ms = DISCOVERY_SOON_MS;
+        set_no_later(r, &r->discovery_timer, DISCOVERY_SOON_MS);
+    }
+}
+
+static void create_metrics(struct runner *r)
+{
+    struct metrics *m = r->config.metrics;
+    struct controller_figures figures;
+    for (size_t i = 0; manager_figures(r->manager, i, &figures); i++) {
+        char *labels = xasprintf("name=\"%s\"", figures.name);
+        r->metrics = xrealloc(r->metrics, (i + 1) * sizeof(*r->metrics));
+        r->metrics[i] = (struct worker_metrics){
+            .depth =
+                metrics_gauge(m, "workqueue_depth", "Keys that are queued or in work.", labels),
+            .adds = metrics_counter(m, "workqueue_adds_total", "Syncs of keys.", labels),
+            .retries = metrics_counter(m, "workqueue_retries_total", "Failed syncs.", labels),
+        };
+        free(labels);
+    }
+}
+
+static void publish_metrics(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    struct runner *r = CONTAINER_OF(timer, struct runner, metrics_timer);
+    struct controller_figures now;
+    for (size_t i = 0; manager_figures(r->manager, i, &now); i++) {
+        struct worker_metrics *m = &r->metrics[i];
+        gauge_set(m->depth, (double)now.n_keys);
+        counter_add(m->adds, now.n_syncs - m->published.n_syncs);
+        counter_add(m->retries, now.n_retries - m->published.n_retries);
+        m->published = now;
+    }
+}
+
+static void on_turn(struct loop *loop, void *arg)
+{
+    struct runner *r = arg;
+    if (!r->has_news) {
+        return;
+    }
+    int64_t now_us = wall_us();
+    uint64_t end_ns = clock_now_ns(clock_real()) + TURN_NS;
+    manager_set_time(r->manager, now_us);
+    do {
+        r->has_news = manager_step(r->manager);
+    } while (r->has_news && clock_now_ns(clock_real()) < end_ns);
+    while (sender_has_room(r->sender)) {
+        struct action *action = manager_next_action(r->manager);
+        if (action == NULL) {
+            break;
+        }
+        sender_send(r->sender, action);
+    }
+    notice_extensions(r);
+    set_no_later(r, &r->metrics_timer, METRICS_PERIOD_MS);
+    int64_t sleep_ms = (manager_wake_at_us(r->manager) - now_us) / 1000 + 1;
+    if (r->has_news) {
+        loop_again(loop);
+    } else {
+        set_no_later(r, &r->alarm, (uint64_t)(sleep_ms < SLEEP_MAX_MS ? sleep_ms : SLEEP_MAX_MS));
+    }
+}
+
+struct runner *runner_start(const struct runner_config *config)
+{
+    struct runner *r = xalloc(sizeof(*r));
+    *r = (struct runner){
+        .config = *config,
+        .loop = config->client->loop,
+        .manager = manager_create(config->controllers, config->settings, (uint64_t)wall_us()),
+        .sender = sender_create(config->client, config->use_accounts, on_done, r),
+        .hook = {.run = on_turn, .arg = r},
+        .alarm.fire = on_alarm,
+        .discovery_timer.fire = discover,
+        .discovery_arena = kube_arena_create(0),
+        .discovery_pause_ms = DISCOVERY_SOON_MS,
+        .metrics_timer.fire = publish_metrics,
+    };
+    create_metrics(r);
+    loop_hook_add(r->loop, &r->hook);
+    discover(r->loop, &r->discovery_timer);
+    return r;
+}
+
+void runner_stop(struct runner **runner)
+{
+    struct runner *r = *runner;
+    *runner = NULL;
+    if (r == NULL) {
+        return;
+    }
+    loop_hook_remove(r->loop, &r->hook);
+    loop_timer_clear(r->loop, &r->alarm);
+    loop_timer_clear(r->loop, &r->discovery_timer);
+    loop_timer_clear(r->loop, &r->metrics_timer);
+    fetch_cancel(&r->discovery_call);
+    for (size_t i = 0; i < r->n_informers; i++) {
+        informer_stop(&r->informers[i]);
+    }
+    sender_destroy(&r->sender);
+    manager_destroy(&r->manager);
+    arena_destroy(&r->discovery_arena);
+    free(r->informers);
+    free(r->metrics);
+    free(r);
+}
