@@ -172,7 +172,8 @@ class Client:
 class Plane:
     """A store of `members` processes and one API server, with the flags of the recorded server.
 
-    With members=0 the store is in the API server's process. With serve=False no API server starts.
+    With members=0 the store is in the API server's process, and the flag --api-only=false adds
+    the controllers. With serve=False no API server starts.
     """
 
     def __init__(self, flags=(), members=1, serve=True):
@@ -230,7 +231,7 @@ class Plane:
         if self.endpoints:
             command = [*command, f"--etcd-servers={','.join(self.endpoints)}"]
         else:
-            command = [PINTLE_KUBE, "server", f"--data-dir={self.dir}/server",
+            command = [PINTLE_KUBE, "server", "--api-only", f"--data-dir={self.dir}/server",
                        f"--store-port={free_port()}",
                        f"--initial-cluster=default=https://127.0.0.1:{free_port()}"]
         client = Client(free_port())

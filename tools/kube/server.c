@@ -11,6 +11,7 @@
 #include "api/store/local.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/apiserver.h"
+#include "tools/kube/controller_manager.h"
 #include "tools/pintle/run.h"
 
 static const struct flag flags[] = {
@@ -19,6 +20,7 @@ static const struct flag flags[] = {
     {"initial-cluster", 0, FLAG_STRING, NULL, "all hosts: a=https://192.0.2.1:2380,b=..."},
     {"initial-cluster-state", 0, FLAG_STRING, "new", "existing joins a running cluster"},
     {"create-authority", 0, FLAG_BOOL, NULL, "only create the keys that all hosts share"},
+    {"api-only", 0, FLAG_BOOL, NULL, "run neither controllers nor scheduler"},
     {"store-port", 0, FLAG_INT, "2379", "loopback port for etcdctl and pintlectl"},
     {"store-flag", 0, FLAG_STRINGS, NULL, "any flag of pintle, as in --store-flag=--wal-dir=DIR"},
 
@@ -39,12 +41,43 @@ struct guest {
     void *host;
 };
 
+static bool leads_store(void *member)
+{
+    return member_status(member).is_leader;
+}
+
+/* Controllers and scheduler share one cache, and run on the host that leads the store. */
+static void run_controllers(struct program *p, struct member *member, struct kube_serve *serve)
+{
+    struct kube_client client = {
+        .loop = p->loop, .log = p->log, .agent = "kube-controller-manager"};
+    kube_client_connect_local(&client, kube_serve_handler(serve));
+    struct controller_settings *settings = control_settings(p);
+    controller_manager_configure(p, settings);
+    const struct runner_config work = {
+        .client = &client,
+        .metrics = p->metrics,
+        .controllers = controller_manager_select(p, NULL),
+        .settings = settings,
+    };
+    const struct election_config election = {
+        .leases = {"kube-controller-manager", "kube-scheduler"},
+        .leads_store = leads_store,
+        .arg = member,
+    };
+    control_lead(p, election, &work);
+    kube_client_deinit(&client);
+}
+
 static void run_main_task(struct task *task, void *arg)
 {
     struct guest *guest = arg;
     struct program *p = guest->program;
     struct store *store = store_local_create(guest->port);
     struct apiserver server = apiserver_start(p, store);
+    if (!option_on(p->flags, "api-only")) {
+        run_controllers(p, guest->port->member, server.serve);
+    }
     task_await(task, &p->stopping);
     apiserver_stop(p, &server);
     store_destroy(&store);
@@ -122,8 +155,9 @@ static void host(struct program *p)
 }
 
 static const struct option_group server_options = {.flags = flags};
-static const struct option_group *const groups[] = {&server_options, &apiserver_options,
-                                                    &listener_options, NULL};
+static const struct option_group *const groups[] = {&server_options,   &apiserver_options,
+                                                    &listener_options, &controller_options,
+                                                    &election_options, NULL};
 
 const struct kube_command server_command = {
     .name = "server",
