@@ -38,6 +38,8 @@ static const struct {
     {&admit_pod_topology, true},
     {&admit_node_features, true},
     {&admit_pod_resize, true},
+    {&admit_mutating_webhooks, true},
+    {&admit_validating_webhooks, true},
     /* Quota comes after every other check, because it records usage. */
     {&admit_resource_quota, true},
     {&admit_always_deny, false},
@@ -52,9 +54,7 @@ static const char *const missing_plugins[] = {"EventRateLimit",
                                               "NamespaceAutoProvision",
                                               "PodTolerationRestriction",
                                               "MutatingAdmissionPolicy",
-                                              "MutatingAdmissionWebhook",
                                               "ValidatingAdmissionPolicy",
-                                              "ValidatingAdmissionWebhook",
                                               NULL};
 
 struct kube_admit {

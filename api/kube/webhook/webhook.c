@@ -18,6 +18,7 @@
 struct kube_webhooks {
     struct kube_clients clients;
     struct kube_services services;
+    struct dict labels; /* each value is its key, and owned */
 };
 
 struct kube_webhooks *kube_webhooks_create(struct kube_server *server,
@@ -36,6 +37,10 @@ void kube_webhooks_destroy(struct kube_webhooks **webhooks)
     if (*webhooks != NULL) {
         kube_clients_deinit(&(*webhooks)->clients);
         kube_services_deinit(&(*webhooks)->services);
+        DICT_EACH (label, &(*webhooks)->labels) {
+            free(label->value);
+        }
+        dict_deinit(&(*webhooks)->labels);
         free(*webhooks);
         *webhooks = NULL;
     }
@@ -44,6 +49,16 @@ void kube_webhooks_destroy(struct kube_webhooks **webhooks)
 struct kube_services *kube_webhooks_services(struct kube_webhooks *webhooks)
 {
     return &webhooks->services;
+}
+
+const char *kube_webhooks_label(struct kube_webhooks *webhooks, const char *name)
+{
+    const char *label = dict_get(&webhooks->labels, slice_str(name));
+    if (label == NULL && webhooks->labels.n < KUBE_WEBHOOK_LABELS_MAX) {
+        label = xstrdup(name);
+        dict_put(&webhooks->labels, slice_str(label), label);
+    }
+    return label != NULL ? label : "other";
 }
 
 static const char *url_of(struct arena *a, const struct val *client_config, uint64_t timeout_ms)

@@ -11,6 +11,7 @@
 #include "api/kube/request/server.h"
 
 #define KUBE_WEBHOOK_ANSWER_BYTES ((size_t)8 << 20) /* beyond twice the request; over: a failure */
+#define KUBE_WEBHOOK_LABELS_MAX 256u
 
 struct kube_webhooks;
 
@@ -24,6 +25,8 @@ struct kube_webhooks *kube_webhooks_create(struct kube_server *server,
 void kube_webhooks_destroy(struct kube_webhooks **webhooks);
 /* The resolver of service.h, shared with the aggregator. */
 struct kube_services *kube_webhooks_services(struct kube_webhooks *webhooks);
+/* `name` for a label of metrics, or "other" once KUBE_WEBHOOK_LABELS_MAX names are in use. */
+const char *kube_webhooks_label(struct kube_webhooks *webhooks, const char *name);
 
 /* POST the JSON text `review` and suspend until the answer has come. `client_config` is only read
  * before the first suspension. Returns NULL and the parsed answer, or the failure in upstream's

@@ -1,0 +1,32 @@
+/* match.h - whether a webhook or a policy applies to a request.
+ *
+ * What        Rules, namespaceSelector, objectSelector and matchPolicy of admissionregistration/v1.
+ * Callers     admission webhooks and policies.
+ * Thread      the server's loop. admit_match may suspend, so its criteria must not be in a view.
+ */
+#ifndef API_KUBE_ADMIT_MATCH_H
+#define API_KUBE_ADMIT_MATCH_H
+
+#include "api/kube/admit/admit.h"
+
+struct admit_criteria {
+    const struct val *rules;    /* list of RuleWithOperations; they may have resourceNames */
+    const struct val *excluded; /* the same; may be NULL */
+    bool any_resource;          /* `rules` is not looked at */
+    const struct val *namespace_selector, *object_selector; /* NULL selects everything */
+    bool equivalent;                                        /* matchPolicy */
+};
+
+/* Whether the request is for a webhook configuration, a policy or a binding. These are never
+ * intercepted, so that a mistake in them can always be repaired. */
+bool admit_is_exempt(const struct kube_admission *ad);
+
+/* *out is the version of the request's resource that the criteria ask for, or NULL when they do
+ * not apply. It is valid until the next suspension. Fails when the namespace cannot be read. */
+struct kube_status *admit_match(struct kube_admission *ad, const struct admit_criteria *criteria,
+                                const struct kube_resource **out);
+
+/* "CREATE", "UPDATE", "DELETE" or "CONNECT". */
+const char *admit_operation_name(enum admit_operation operation);
+
+#endif
