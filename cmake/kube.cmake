@@ -13,7 +13,7 @@ execute_process(COMMAND ${PINTLE_PYTHON} ${schema_in}/generate.py ${schema_out}
 target_sources(pintle_kube_schema PRIVATE ${schema_out}/tables.c)
 target_include_directories(pintle_kube_schema PUBLIC ${PROJECT_BINARY_DIR}/kube)
 
-pintle_library(kube_object    DIR api/kube/object    DEPS pintle_base pintle_kube_schema PkgConfig::YAML m)
+pintle_library(kube_object    DIR api/kube/object    DEPS pintle_base pintle_kube_schema PkgConfig::YAML PkgConfig::PCRE2 m)
 
 pintle_library(kube_rules     DIR api/kube/rules     SUBDIRS core groups DEPS pintle_kube_object PkgConfig::CRYPTO)
 
@@ -41,6 +41,8 @@ pintle_library(kube_connect   DIR api/kube/connect   DEPS pintle_kube_request pi
 
 pintle_library(kube_discovery DIR api/kube/discovery DEPS pintle_kube_request PkgConfig::CRYPTO)
 
+pintle_library(kube_custom    DIR api/kube/custom    DEPS pintle_kube_write pintle_kube_webhook)
+
 pintle_library(kube_upkeep    DIR api/kube/upkeep    DEPS pintle_kube_write)
 # Each objects/NAME.yaml becomes the array NAME_yaml, also when the build is configured.
 file(GLOB bootstrap_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/api/kube/upkeep/objects/*.yaml)
@@ -56,7 +58,7 @@ file(CONFIGURE OUTPUT kube/api/kube/upkeep/objects.inc CONTENT "@bootstrap_array
 
 pintle_library(kube_aggregate DIR api/kube/aggregate DEPS pintle_kube_connect pintle_kube_discovery pintle_kube_write)
 
-pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintle_kube_write pintle_kube_connect pintle_kube_discovery pintle_kube_upkeep pintle_kube_aggregate)
+pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintle_kube_write pintle_kube_connect pintle_kube_discovery pintle_kube_upkeep pintle_kube_aggregate pintle_kube_custom)
 
 pintle_library(frame          DIR controllers/frame  DEPS pintle_kube_object pintle_http)
 

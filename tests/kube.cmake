@@ -4,7 +4,7 @@ foreach(folder task fetch)
 endforeach()
 pintle_tests(DIR api/store DEPS pintle_server pintle_task)
 pintle_fuzz(store_messages DEPS pintle_store)
-foreach(folder schema object rules patch fields table storage request auth admit read write connect discovery upkeep serve)
+foreach(folder schema object rules patch fields table storage request auth admit read write connect discovery custom upkeep serve)
   pintle_tests(DIR api/kube/${folder} DEPS pintle_kube_${folder})
 endforeach()
 

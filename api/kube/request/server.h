@@ -51,6 +51,7 @@ struct kube_server {
     struct kube_connect *connect;
     struct kube_discovery *discovery;
     struct kube_aggregate *aggregate;
+    struct kube_definitions *definitions;
     struct kube_upkeep *upkeep;
     const struct kube_custom_hooks *custom_hooks; /* see custom.h */
 

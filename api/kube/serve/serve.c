@@ -1,6 +1,7 @@
 /* serve.c - create and destroy the components of an API server, in order. */
 #include <stdlib.h>
 
+#include "api/kube/custom/custom.h"
 #include "api/kube/discovery/discovery.h"
 #include "api/kube/read/read.h"
 #include "api/kube/schema/resource.h"
@@ -64,6 +65,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     s->read = kube_read_create(s);
     s->write = kube_write_create(s);
     s->discovery = kube_discovery_create(s);
+    s->definitions = kube_definitions_create(s);
     kube_aggregate_start(s->aggregate);
     s->upkeep = kube_upkeep_create(s, &serve->config.upkeep);
     serve->fairness = kube_fairness_create(s, config->seats);
@@ -81,6 +83,7 @@ void kube_serve_destroy(struct kube_serve **serve)
     kube_fairness_destroy(&(*serve)->fairness);
     kube_upkeep_destroy(&s->upkeep);
     kube_aggregate_destroy(&s->aggregate);
+    kube_definitions_destroy(&s->definitions);
     kube_discovery_destroy(&s->discovery);
     kube_write_destroy(&s->write);
     kube_read_destroy(&s->read);

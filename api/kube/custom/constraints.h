@@ -1,0 +1,111 @@
+/* constraints.h - the compiled schema of a custom resource, and what it does to objects.
+ *
+ * What        One node for each node of an openAPIV3Schema. A node is also the kube_type that
+ *             server-side apply reads. Pruning, defaulting and validation walk these nodes.
+ * Callers     the files of this folder.
+ * Thread      any; a compiled schema is read only.
+ * Lifetime    Nodes point into the tree that they were compiled from.
+ */
+#ifndef API_KUBE_CUSTOM_CONSTRAINTS_H
+#define API_KUBE_CUSTOM_CONSTRAINTS_H
+
+#include "api/kube/object/formats.h"
+#include "api/kube/object/regex.h"
+#include "api/kube/rules/check.h"
+
+#define X_PRESERVE "x-kubernetes-preserve-unknown-fields"
+#define X_EMBEDDED "x-kubernetes-embedded-resource"
+#define X_INT_OR_STRING "x-kubernetes-int-or-string"
+#define X_LIST_TYPE "x-kubernetes-list-type"
+#define X_LIST_KEYS "x-kubernetes-list-map-keys"
+#define X_MAP_TYPE "x-kubernetes-map-type"
+#define X_VALIDATIONS "x-kubernetes-validations"
+
+/* JSON that defaults may add to one object. An object that needs more is too large to store. */
+#define CUSTOM_DEFAULT_BYTES_MAX (3 << 20)
+/* The work and the memory of validating one object; past them it is refused. */
+#define CUSTOM_STEPS_MAX REGEX_STEPS_MAX
+#define CUSTOM_SCRATCH_BYTES_MAX ((size_t)64 << 20)
+/* One compiled schema; past it the definition is refused. */
+#define CUSTOM_SCHEMA_BYTES_MAX ((size_t)64 << 20)
+
+enum junctor { JUNCTOR_ANY_OF, JUNCTOR_ONE_OF, JUNCTOR_ALL_OF, JUNCTOR_NOT, JUNCTOR_COUNT };
+extern const char *const custom_junctor_names[JUNCTOR_COUNT];
+
+struct kube_constraints {
+    struct kube_type type;
+    const struct val *source; /* the JSONSchemaProps */
+    const char *json_type;    /* "object", "integer,string", or "" for any */
+    const char *format;       /* "" unless it is known for the type */
+    kube_format_fn *format_test;
+    const struct kube_regex *pattern;
+    const char *pattern_error;
+    const struct val *default_value;
+    size_t default_bytes;
+
+    /* By the index of type.fields. NULL for apiVersion, kind and metadata, unless declared. */
+    const struct kube_constraints **properties;
+    const struct kube_constraints *items, *additional;
+    const struct kube_constraints *junctors[JUNCTOR_COUNT]; /* each a chain through `next` */
+    const struct kube_constraints *next;
+    const uint32_t *defaulted; /* indexes of the properties that have a default */
+    uint32_t n_defaulted;
+
+    bool nullable, preserves;
+    bool is_resource;    /* the root or an embedded resource */
+    bool has_additional; /* additionalProperties is given, perhaps as a boolean */
+    bool has_keywords;   /* it limits values by more than their type */
+    bool has_defaults;   /* here or below */
+    bool has_lists;      /* of the type set or map, here or below */
+    bool has_embedded;   /* here or below */
+};
+
+/* Compile a normalized JSONSchemaProps as the root of an object. Any schema compiles. */
+const struct kube_constraints *custom_compile(struct arena *a, const struct val *schema);
+/* The declared property `key`, or NULL. */
+const struct kube_constraints *custom_property(const struct kube_constraints *s, struct slice key);
+/* The schema of a child of the list or map `parent`, or NULL. */
+const struct kube_constraints *custom_child(const struct kube_constraints *s,
+                                            const struct val *parent, const struct val *child);
+/* Unknown formats are ignored. */
+bool custom_format_is_known(const char *json_type, const char *format);
+/* Is it apiVersion, kind or metadata? */
+bool custom_is_standard_field(const char *key);
+
+/* Remove unknown fields. `findings` is as for kube_normalize. */
+void custom_prune(struct arena *a, const struct kube_constraints *s, struct val *v,
+                  struct val *findings);
+/* Remove members that are null, where the schema neither allows that nor has a default. */
+void custom_drop_nulls(const struct kube_constraints *s, struct val *v);
+/* Normalize the metadata of the resources at and below `v`. Returns NULL, or the fault. */
+const char *custom_normalize_metadata(struct arena *a, const struct kube_constraints *s,
+                                      struct val *v, struct val *findings);
+void custom_apply_defaults(struct arena *a, const struct kube_constraints *s, struct val *v);
+
+/* A walk over the children of a value:
+ *     for (struct custom_walk w = custom_walk_start(c, s); custom_walk_next(&w);)
+ * `at.old` is the stored member with the same name, or the element with the same list keys. */
+struct custom_walk {
+    struct check at;
+    const struct kube_constraints *schema; /* of the child; may be NULL */
+    const struct kube_constraints *parent; /* private */
+    struct dict old;                       /* private */
+};
+struct custom_walk custom_walk_start(const struct check *c, const struct kube_constraints *s);
+bool custom_walk_next(struct custom_walk *w);
+
+/* Check the value at the cursor against the schema's keywords. Faults of a value that equals its
+ * stored counterpart are not reported. `budget` starts at CUSTOM_STEPS_MAX. */
+void custom_check_value(const struct check *c, const struct kube_constraints *s, int64_t *budget);
+/* Check that lists of the type set or map have no duplicates, unless the stored value has some. */
+void custom_check_lists(const struct check *c, const struct kube_constraints *s);
+/* Check apiVersion, kind and metadata: of one resource, or of those embedded below the cursor. */
+void custom_check_resource(const struct check *c);
+void custom_check_embedded(const struct check *c, const struct kube_constraints *s);
+/* A name whose faults are joined into one cause. With `mixed_case` it is lowered first. */
+bool custom_check_name(const struct check *c, const char *path, enum name_format format,
+                       bool mixed_case);
+/* Drop the causes that were added since `before` was copied from the change. */
+void custom_forget_causes(const struct check *c, struct kube_causes before);
+
+#endif

@@ -1,0 +1,93 @@
+/* definition.h - a custom resource definition as the server uses it.
+ *
+ * What        The rules for CustomResourceDefinition objects, and the resources made from one.
+ * Callers     the files of this folder.
+ * Thread      the server's loop.
+ * Lifetime    A definition does not change. A new spec makes a new one, and the old one lives
+ *             until its last request or watch has dropped its reference.
+ */
+#ifndef API_KUBE_CUSTOM_DEFINITION_H
+#define API_KUBE_CUSTOM_DEFINITION_H
+
+#include "api/kube/custom/constraints.h"
+#include "api/kube/request/custom.h"
+
+#define APPROVAL_ANNOTATION "api-approved.kubernetes.io"
+
+struct custom_version {
+    struct kube_resource resource; /* first, so that a resource leads to its version */
+    const struct kube_constraints *schema;
+    struct kube_subresource subresources[2];
+};
+
+struct custom_definition {
+    struct kube_custom shared; /* first, likewise */
+    struct arena *arena;       /* owned; holds this struct too */
+    struct kube_server *server;
+    const char *name;
+    const struct val *spec;
+    struct custom_version *versions; /* served or not */
+    size_t n_versions;
+    const struct kube_resource *stored;
+    bool prunes;               /* false only for definitions from before apiextensions.k8s.io/v1 */
+    uint64_t cleanup_since_ms; /* when the deletion of its objects began; else 0 */
+};
+
+static inline const struct custom_version *custom_version_of(const struct kube_resource *resource)
+{
+    return (const struct custom_version *)resource;
+}
+
+static inline const struct custom_definition *
+custom_definition_of(const struct kube_resource *resource)
+{
+    return (const struct custom_definition *)resource->custom;
+}
+
+/* A definition with one reference, from the JSON of a spec and the accepted names. `revision` is
+ * that of the CustomResourceDefinition. NULL when the spec has no storage version. */
+struct custom_definition *custom_definition_create(struct kube_server *server, struct slice spec,
+                                                   const struct val *names, int64_t revision);
+/* See kube_custom.convert. */
+struct kube_status *custom_convert(struct task *task, struct arena *a,
+                                   const struct kube_resource *to, struct val *objects);
+
+extern const struct kube_custom_hooks custom_hooks;
+
+/* --- CustomResourceDefinition objects --- */
+
+extern const struct kube_rules custom_definition_rules;
+void custom_definition_defaults(struct arena *a, struct val *object);
+/* Is the condition of this type true? */
+bool custom_condition_holds(const struct val *object, const char *type);
+/* What is wrong with the caBundle of the conversion webhook, or NULL. */
+const char *custom_ca_bundle_fault(struct arena *a, const struct val *object);
+
+/* Groups below k8s.io and kubernetes.io need an annotation. Other groups get a NULL reason. */
+struct custom_approval {
+    const char *reason, *message;
+    bool approved, accepted;
+};
+struct custom_approval custom_approval_of(struct arena *a, const struct val *object);
+
+/* In these two the cursor stands at the spec. */
+void custom_check_versions(const struct check *spec);
+void custom_check_common_parts(const struct check *spec);
+
+/* In these the cursor stands at an openAPIV3Schema. */
+void custom_check_schema(const struct check *c, bool has_status);
+void custom_check_structural(const struct check *c, const struct kube_constraints *s);
+/* Call `visit` for items, additionalProperties and each property, with a cursor at its source. */
+typedef void custom_schema_fn(const struct check *c, const struct kube_constraints *s, void *arg);
+void custom_visit_children(const struct check *c, const struct kube_constraints *s,
+                           custom_schema_fn *visit, void *arg);
+/* The same for the schemas in anyOf, oneOf, allOf and not. */
+void custom_visit_junctors(const struct check *c, const struct kube_constraints *s,
+                           custom_schema_fn *visit, void *arg);
+/* Is the keyword given, and neither false nor an empty list? */
+bool custom_keyword_is_set(const struct check *c, const char *keyword);
+/* Required when `keyword` is absent, Invalid when it is not `expected`. */
+void custom_expect_keyword(const struct check *c, const char *keyword, const char *expected,
+                           const char *detail);
+
+#endif

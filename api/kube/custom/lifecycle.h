@@ -1,0 +1,34 @@
+/* lifecycle.h - the status of a definition, from its creation to its deletion.
+ *
+ * What        Decisions about names and conditions, and the removal of a definition's objects.
+ *             An `object` here is a CustomResourceDefinition; it need not have its versions.
+ * Callers     custom.c.
+ * Thread      the server's loop.
+ */
+#ifndef API_KUBE_CUSTOM_LIFECYCLE_H
+#define API_KUBE_CUSTOM_LIFECYCLE_H
+
+#include "api/kube/custom/definition.h"
+
+#define CUSTOM_CLEANUP_FINALIZER "customresourcecleanup.apiextensions.k8s.io"
+
+/* A quick test that custom_update_status would change nothing. */
+bool custom_is_settled(struct arena *a, const struct val *object);
+/* Add the accepted names of `object` to `taken`, a set in an arena. */
+void custom_claim_names(struct dict *taken, const struct val *object);
+/* Accept the names that no other definition of the group has taken, and set the conditions. */
+void custom_update_status(struct arena *a, struct val *object, const struct dict *taken,
+                          int64_t now_us);
+/* Set the condition Terminating. When the cleanup is `done`, also remove its finalizer. */
+void custom_update_cleanup(struct arena *a, struct val *object, bool done, int64_t now_us);
+
+struct custom_sweep {
+    size_t n_changed; /* deleted, or marked for deletion */
+    size_t n_waiting; /* for their finalizers */
+};
+
+/* Delete a batch of the objects of `stored`. It suspends the request's task. */
+struct kube_status *custom_sweep(struct kube_request *r, const struct kube_resource *stored,
+                                 struct custom_sweep *out);
+
+#endif

@@ -1,0 +1,27 @@
+/* regex.h - regular expressions in the syntax of Go.
+ *
+ * What        RE2 patterns on top of PCRE2, with Go's error messages and a bound on the work of
+ *             each search. See docs/decisions/0021-regular-expressions.md.
+ * Callers     schemas of custom resources, CEL.
+ * Thread      any; a compiled pattern is read only.
+ */
+#ifndef API_KUBE_OBJECT_REGEX_H
+#define API_KUBE_OBJECT_REGEX_H
+
+#include "api/kube/object/text.h"
+
+#define REGEX_STEPS_MAX 20000000 /* a budget that lasts about a third of a second */
+
+struct kube_regex; /* opaque */
+
+enum regex_result { REGEX_NO_MATCH, REGEX_MATCH, REGEX_TOO_COSTLY };
+
+/* Returns NULL, or "error parsing regexp: ...". The compiled pattern lives in the arena. */
+const char *kube_regex_compile(struct arena *a, struct slice pattern,
+                               const struct kube_regex **out);
+/* Find the first match at or behind the offset `from`. The steps taken are subtracted from
+ * *budget. With a NULL `match`, patterns that would backtrack without end get an answer too. */
+enum regex_result kube_regex_find(const struct kube_regex *regex, struct slice text, size_t from,
+                                  int64_t *budget, struct slice *match);
+
+#endif
