@@ -30,7 +30,7 @@ enum err kube_authz_create(struct kube_server *server, const struct kube_authz_c
         authz.modes[authz.n_modes++] = (enum authz_mode)mode;
     }
     if (authz.n_modes == 0) {
-        authz.modes[authz.n_modes++] = AUTHZ_ALWAYS_ALLOW;
+        return err_set(ec, ERR_INVALID, "--authorization-mode needs at least one mode");
     }
     authz.rbac = rbac_create(server);
     authz.graph = node_graph_create();

@@ -11,7 +11,7 @@
 #include "api/kube/request/request.h"
 
 struct kube_authz_config {
-    const char *const *modes; /* --authorization-mode; AlwaysAllow when NULL or empty */
+    const char *const *modes; /* --authorization-mode; at least one, and a final NULL */
 };
 
 /* One question. A NULL string counts as "". */
