@@ -1,7 +1,7 @@
 /* quantity.c - amounts such as 100m and 1.5Gi.
  *
  * An amount is a decimal floating-point number with 37 digits. No loop depends on the size of the
- * exponent, so 1e2000000000 costs no more than 1. */
+ * exponent, so 1e999999999 costs no more than 1. */
 #include "api/kube/object/quantity.h"
 
 #include <math.h>
@@ -13,7 +13,7 @@
 #define READ_DIGITS_MAX 96      /* further digits only decide the rounding */
 #define BINARY_GROWTH_DIGITS 19 /* of 1024^6 */
 #define EXPONENT_MIN (-9)
-#define EXPONENT_MAX (INT32_MAX - 2 * DIGITS_MAX) /* larger ones saturate */
+#define EXPONENT_MAX 2000000000 /* an amount of 10^this or more is refused */
 
 static const char *const decimal_suffixes[] = {"n", "u", "m", "", "k", "M", "G", "T", "P", "E"};
 static const char *const binary_suffixes[] = {"", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"};
@@ -75,7 +75,7 @@ static const char *read_suffix(struct slice suffix, struct spelling *s)
         s->power = s->power * 10 + (digits.data[i] - '0');
     }
     if (letters.len != 1 || take(&letters, "eE", 1).len == 0 || digits.len == 0 ||
-        s->power > INT32_MAX) {
+        s->power > INT32_MAX || (!negative && s->power + (int64_t)s->whole.len > EXPONENT_MAX)) {
         return "unable to parse quantity's suffix";
     }
     s->format = QUANTITY_EXPONENT;
@@ -146,8 +146,7 @@ static struct quantity evaluate(const struct spelling *s)
         d.exponent++;
     }
     d.exponent = d.exponent < EXPONENT_MIN ? EXPONENT_MIN : d.exponent;
-    struct quantity q = {0, d.exponent > EXPONENT_MAX ? EXPONENT_MAX : (int32_t)d.exponent,
-                         s->format};
+    struct quantity q = {0, (int32_t)d.exponent, s->format};
     for (size_t i = d.begin; i < d.end; i++) {
         q.digits = q.digits * 10 + d.digit[i];
     }
@@ -293,7 +292,6 @@ struct quantity quantity_add(struct quantity x, struct quantity y)
     while (magnitude(sum) > DIGITS_LIMIT) {
         sum = quantity_round_up(sum, sum.exponent + 1);
     }
-    sum.exponent = sum.exponent > EXPONENT_MAX ? EXPONENT_MAX : sum.exponent;
     return sum;
 }
 
