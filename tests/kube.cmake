@@ -8,6 +8,8 @@ foreach(folder schema object rules patch fields table storage request auth admit
   pintle_tests(DIR api/kube/${folder} DEPS pintle_kube_${folder})
 endforeach()
 
+pintle_tests(DIR controllers/frame DEPS pintle_frame)
+
 # tests/fuzz/fuzz_kube_FOLDER_NAME.c links api/kube/FOLDER.
 file(GLOB harnesses CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/fuzz fuzz/fuzz_kube_*.c)
 foreach(source ${harnesses})

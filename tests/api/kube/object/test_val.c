@@ -1,0 +1,120 @@
+/* test_val.c - trees, dictionaries and text. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "api/kube/object/dict.h"
+#include "api/kube/object/json.h"
+#include "api/kube/object/yaml.h"
+
+static int set_up(void **state)
+{
+    *state = kube_arena_create(0);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    arena_destroy((struct arena **)state);
+    return 0;
+}
+
+static struct val *tree(struct arena *a, const char *yaml)
+{
+    const char *error = NULL;
+    struct val *v = kube_yaml_parse(a, slice_str(yaml), &error);
+    assert_non_null(v);
+    return v;
+}
+
+static void equality_is_symmetric_and_agrees_with_the_hash(void **state)
+{
+    static const struct {
+        const char *x, *y;
+        bool equal, equivalent;
+    } rows[] = {
+        {"{a: 1, b: [2]}", "{b: [2.0], a: 1}", true, true},
+        {"[1, 2]", "[2, 1]", false, false},
+        {"{a: 1}", "{a: 1, b: 2}", false, false},
+        {"{a: 1}", "{b: [], a: 1, c: null}", false, true},
+        {"{a: [], b: 1}", "{b: 1, a: [1]}", false, false},
+        {"{a: null}", "{b: null}", false, true},
+        {"{a: '1'}", "{a: 1}", false, false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct val *x = tree(*state, rows[i].x);
+        const struct val *y = tree(*state, rows[i].y);
+        assert_int_equal(val_equal(x, y), rows[i].equal);
+        assert_int_equal(val_equal(y, x), rows[i].equal);
+        assert_int_equal(val_equivalent(x, y), rows[i].equivalent);
+        assert_int_equal(val_equivalent(y, x), rows[i].equivalent);
+        assert_int_equal(val_hash(x) == val_hash(y), rows[i].equal);
+    }
+}
+
+static void edits_leave_a_frozen_copy_alone(void **state)
+{
+    struct arena *a = *state;
+    struct val *v = tree(a, "{a: text, b: {c: 1}}");
+    struct val *frozen = val_freeze(v);
+    val_set_int(a, v, "a.deep.er", 2);
+    val_unset(v, "b.c");
+    val_set_bool(a, v, "b.d", true);
+    assert_true(val_equal(v, tree(a, "{a: {deep: {er: 2}}, b: {d: true}}")));
+    arena_reset(a);
+    assert_true(val_equal(frozen, tree(a, "{a: text, b: {c: 1}}")));
+    free(frozen);
+}
+
+static void a_dict_and_a_map_agree_after_random_changes(void **state)
+{
+    struct arena *a = *state;
+    struct dict dict = {0};
+    struct val *map = val_new_map(a);
+    unsigned seed = 1;
+    for (int step = 0; step < 20000; step++) {
+        const char *key = str_printf(a, "%d", rand_r(&seed) % 200);
+        const struct val *held = val_get(map, key);
+        if (rand_r(&seed) % 3 == 0) {
+            assert_ptr_equal(dict_remove(&dict, slice_str(key)), val_remove(map, key));
+        } else {
+            const struct val *next = val_put(a, map, key, val_new_int(a, step));
+            assert_ptr_equal(dict_put(&dict, slice_str(key), next), held);
+        }
+        assert_int_equal(dict.n, map->len);
+    }
+    const struct val *unsorted = val_clone(a, map);
+    val_sort_keys(map);
+    assert_true(val_equal(map, unsorted));
+    VAL_EACH (member, map) {
+        assert_true(member->next != NULL ? strcmp(member->key, member->next->key) < 0
+                                         : member == map->last);
+    }
+    dict_deinit(&dict);
+}
+
+static void text_is_quoted_and_converted(void **state)
+{
+    assert_string_equal(str_quote(*state, "é\"\n\x01\xff\u00a0"), "\"é\\\"\\n\\x01\\xff\\u00a0\"");
+    struct slice text = str_to_utf8(*state, slice_of("\xff\xfex\0\x3d\xd8\x00\xde", 8));
+    assert_true(slice_eq(text, slice_str("x\U0001F600")));
+    assert_false(str_unbase64(*state, slice_str("not base64"), BASE64_PADDED, &text));
+    assert_int_equal(text.len, 3);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(equality_is_symmetric_and_agrees_with_the_hash, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(edits_leave_a_frozen_copy_alone, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_dict_and_a_map_agree_after_random_changes, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(text_is_quoted_and_converted, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

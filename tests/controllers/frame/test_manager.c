@@ -1,0 +1,197 @@
+/* test_manager.c - the framework, with a controller that keeps two pods for a ConfigMap. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "api/kube/object/yaml.h"
+#include "controllers/frame/heap.h"
+#include "controllers/frame/manager.h"
+#include "controllers/frame/recorder.h"
+
+struct scene {
+    struct arena *arena;
+    struct controller_settings settings;
+    struct manager *manager;
+    struct cache_table *owners, *pods;
+};
+
+static void keep_two_pods(struct sync *s)
+{
+    const struct val *owner = sync_object(s, KUBE_RESOURCE(configmaps));
+    if (val_has(owner, "data.say")) {
+        act_event(s, owner, "Normal", "Said", "%s", val_str(owner, "data.say"));
+        return;
+    }
+    struct objects pods = cached_owned_by(s->cache, s->arena, KUBE_RESOURCE(pods), meta_uid(owner));
+    for (size_t i = pods.n; i < 2; i++) {
+        act_create(s, KUBE_RESOURCE(pods), val_new_map(s->arena));
+    }
+}
+
+static const struct controller_watch watches[] = {
+    {KUBE_RESOURCE(configmaps), sync_enqueue_object},
+    {KUBE_RESOURCE(pods), sync_enqueue_owner},
+    {0},
+};
+static const struct controller keeper = {
+    .name = "keeper", .watches = watches, .sync = keep_two_pods};
+
+static const struct val *tree(struct scene *s, const char *yaml)
+{
+    const char *error = NULL;
+    return kube_yaml_parse(s->arena, slice_str(yaml), &error);
+}
+
+static void see_owner(struct scene *s, int revision, const char *data)
+{
+    cache_observe(s->owners, "MODIFIED",
+                  tree(s, str_printf(s->arena,
+                                     "{metadata: {namespace: shop, name: web, uid: u, "
+                                     "resourceVersion: '%d'}, data: {%s}}",
+                                     revision, data)));
+}
+
+static const struct val *pod(struct scene *s, const char *name, int revision)
+{
+    return tree(s, str_printf(s->arena,
+                              "metadata: {namespace: shop, name: %s, resourceVersion: '%d', "
+                              "ownerReferences: [{apiVersion: v1, kind: ConfigMap, name: web, uid: "
+                              "u, controller: true}]}",
+                              name, revision));
+}
+
+static struct action *next(struct scene *s)
+{
+    while (manager_step(s->manager)) {
+    }
+    return manager_next_action(s->manager);
+}
+
+static void answer(struct scene *s, int code, int revision)
+{
+    struct action *action = next(s);
+    assert_non_null(action);
+    manager_complete(
+        s->manager, action, code,
+        slice_str(str_printf(s->arena, "{\"metadata\":{\"resourceVersion\":\"%d\"}}", revision)));
+}
+
+static int set_up(void **state)
+{
+    struct scene *s = calloc(1, sizeof(*s));
+    s->arena = kube_arena_create(0);
+    s->manager = manager_create((const struct controller *const[]){&keeper, NULL}, &s->settings, 1);
+    manager_discover(s->manager, kube_resources, KUBE_RESOURCE_COUNT, "");
+    s->owners = cache_table_of(manager_cache(s->manager), KUBE_RESOURCE(configmaps));
+    s->pods = cache_table_of(manager_cache(s->manager), KUBE_RESOURCE(pods));
+    cache_list_end(s->owners, 1);
+    see_owner(s, 2, "");
+    assert_null(next(s)); /* the pods are not loaded yet */
+    cache_list_end(s->pods, 1);
+    *state = s;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct scene *s = *state;
+    manager_destroy(&s->manager);
+    arena_destroy(&s->arena);
+    free(s);
+    return 0;
+}
+
+static void a_key_waits_until_the_cache_shows_its_writes(void **state)
+{
+    struct scene *s = *state;
+    answer(s, 201, 3);
+    answer(s, 201, 4);
+    see_owner(s, 5, "");
+    cache_observe(s->pods, "ADDED", pod(s, "a", 3));
+    assert_null(next(s));
+    cache_observe(s->pods, "ADDED", pod(s, "b", 4));
+    assert_null(next(s));
+    cache_observe(s->pods, "DELETED", pod(s, "b", 6));
+    cache_observe(s->pods, "ADDED", pod(s, "b", 4)); /* a repeat */
+    assert_non_null(next(s));
+}
+
+static void a_failure_skips_the_rest_and_backs_off(void **state)
+{
+    struct scene *s = *state;
+    int64_t now_us = 0;
+    for (int round = 0; round < 40; round++) {
+        answer(s, 500, 0);
+        assert_null(next(s));
+        now_us += round < 16 ? MANAGER_RETRY_FIRST_US << round : MANAGER_RETRY_MAX_US;
+        assert_int_equal(manager_wake_at_us(s->manager), now_us);
+        manager_set_time(s->manager, now_us);
+    }
+}
+
+static void a_new_list_removes_what_it_lacks(void **state)
+{
+    struct scene *s = *state;
+    cache_observe(s->pods, "ADDED", pod(s, "a", 3));
+    cache_observe(s->pods, "ADDED", pod(s, "b", 4));
+    cache_list_begin(s->pods);
+    cache_list_put(s->pods, pod(s, "b", 4));
+    assert_null(next(s));
+    cache_list_end(s->pods, 9);
+    answer(s, 201, 10);
+    assert_null(next(s));
+}
+
+static void repeated_events_are_counted_within_a_budget(void **state)
+{
+    struct scene *s = *state;
+    for (int i = 1; i <= RECORDER_BURST; i++) {
+        see_owner(s, 10 + i, "say: hello");
+        struct action *action = next(s);
+        assert_string_equal(action->method, i == 1 ? "POST" : "PATCH");
+        assert_int_equal(val_int(tree(s, str_of_slice(s->arena, action->json)), "count"), i);
+        manager_complete(s->manager, action, 200, slice_str("{}"));
+    }
+    see_owner(s, 100, "say: hello");
+    assert_null(next(s));
+    manager_set_time(s->manager, RECORDER_REFILL_US);
+    see_owner(s, 101, "say: hello");
+    answer(s, 404, 0);
+    assert_string_equal(next(s)->method, "POST");
+}
+
+static void the_heap_has_its_minimum_first(void **state)
+{
+    (void)state;
+    struct heap heap = {0};
+    struct heap_node nodes[50] = {0};
+    unsigned seed = 1;
+    for (int step = 0; step < 5000; step++) {
+        heap_remove(&heap, &nodes[rand_r(&seed) % 50]);
+        struct heap_node *moved = &nodes[rand_r(&seed) % 50];
+        moved->rank = rand_r(&seed) % 100;
+        heap_place(&heap, moved);
+        for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
+            assert_true(nodes[i].position == 0 || heap_first(&heap)->rank <= nodes[i].rank);
+        }
+    }
+    heap_deinit(&heap);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_key_waits_until_the_cache_shows_its_writes, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_failure_skips_the_rest_and_backs_off, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_new_list_removes_what_it_lacks, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(repeated_events_are_counted_within_a_budget, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(the_heap_has_its_minimum_first, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
