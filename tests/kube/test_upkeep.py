@@ -72,8 +72,9 @@ class Upkeep(unittest.TestCase):
             new = api.ok("GET", "/apis/discovery.k8s.io/v1/endpointslices")["items"][0]["endpoints"]
             return [e["ip"] for e in old] == [e["addresses"][0] for e in new] == list(addresses)
 
-        with Plane(serve=False) as plane:
-            (first, _), (_, api) = start(1), start(2)
+        with Plane() as plane:
+            api = plane.api  # on a loopback address, so it leaves the endpoints alone
+            (first, _), (second, _) = start(1), start(2)
             wait_for(lambda: published("192.0.2.1", "192.0.2.2"), "both addresses")
             data = api.ok("GET", f"{MAPS}/extension-apiserver-authentication")["data"]
             self.assertEqual(
@@ -82,7 +83,9 @@ class Upkeep(unittest.TestCase):
             self.assertEqual(data["requestheader-client-ca-file"].count("BEGIN"), 2)
             self.assertNotIn("KEY-", data["requestheader-client-ca-file"])
             first.stop()
-            self.assertTrue(published("192.0.2.2"))
+            wait_for(lambda: published("192.0.2.2"), "one address")
+            second.stop()
+            self.assertNotIn("subsets", api.ok("GET", "/api/v1/endpoints")["items"][0])
 
     def test_history_is_compacted_and_flow_status_follows(self):
         def dangling():

@@ -1,7 +1,7 @@
 """Our API server and kube-apiserver on one store: each reads and changes what the other wrote."""
 import unittest
 
-from harness import Plane, free_port, isolate, upstream, wait_for
+from harness import PINTLE, Plane, free_port, isolate, upstream, wait_for
 
 CORE = "/api/v1/namespaces/default"
 POD = {"containers": [{
@@ -67,8 +67,14 @@ class SharedData(unittest.TestCase):
         leases = ours.ok("GET", "/apis/coordination.k8s.io/v1/leases")["items"]
         self.assertEqual(len(leases), 1, "one host has one identity")
 
-    def test_we_open_protobuf_data_in_etcd(self):
-        etcd, url = upstream("etcd"), f"http://127.0.0.1:{free_port()}"
+    def test_we_open_protobuf_data(self):
+        upstream("kube-apiserver")
+        try:
+            etcd = upstream("etcd")
+        except unittest.SkipTest:
+            print("no etcd: Pintle is the store")
+            etcd = PINTLE
+        url = f"http://127.0.0.1:{free_port()}"
         with Plane(members=0, serve=False) as plane:
             plane.run([etcd, f"--data-dir={plane.dir}/etcd", "--unsafe-no-fsync",
                        f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
