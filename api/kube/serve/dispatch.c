@@ -83,6 +83,9 @@ static bool resolve(struct kube_request *r)
     if (r->namespace[0] != '\0' ? !resource->namespaced : resource->namespaced && has_name) {
         return false;
     }
+    if (has_name && resource->verbs == KUBE_VERB_CREATE) {
+        return false;
+    }
     if (r->rest[strspn(r->rest, "/")] != '\0' && !str_eq(t->subresource, "proxy")) {
         return false;
     }
