@@ -165,7 +165,7 @@ const struct field_rule device_claim_fields[] = {
 
 const struct field_rule claim_template_fields[] = {
     {"spec.metadata", .check = check_template_metadata},
-    {"spec.spec.devices", .on = ON_NEW_VALUE, .fields = claimed_devices},
+    {"spec.spec.devices", .fields = claimed_devices},
     {"spec", IMMUTABLE},
     {0},
 };

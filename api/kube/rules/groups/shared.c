@@ -65,8 +65,10 @@ static struct val *converted(const struct check *c, const struct val *object,
 void check_converted(const struct check *c, const struct kube_resource *resource,
                      const struct field_rule *rules)
 {
+    struct kube_resource retyped = *c->change->resource; /* some causes depend on the URL's group */
+    retyped.type = resource->type;
     struct kube_change change = *c->change;
-    change.resource = resource;
+    change.resource = &retyped;
     change.object = converted(c, change.object, resource);
     change.old = converted(c, change.old, resource);
     struct check root = check_root(&change);
