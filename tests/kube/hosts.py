@@ -38,5 +38,5 @@ def start_three(plane):
     for host in hosts[1:]:
         shutil.copytree(f"{hosts[0].dir}/authority", f"{host.dir}/authority")
     for host in hosts:
-        host.start()
+        host.start("--api-only")
     return [host.await_ready() for host in hosts]

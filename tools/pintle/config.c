@@ -307,11 +307,12 @@ static int load(struct config *c, char **environ_list)
     return -1;
 }
 
-int config_load(struct config *c, int argc, char **argv, char **environ_list)
+int config_load(struct config *c, int argc, char **argv, char **environ_list, bool embedded)
 {
     struct err_ctx ec = {{0}};
     const char *rest = NULL;
     memset(c, 0, sizeof(*c));
+    c->embedded = embedded;
     if (argc > 1 && strcmp(argv[1], "gateway") == 0) {
         return gateway_main(argc, argv);
     }

@@ -35,6 +35,7 @@ struct config {
     uint32_t max_learners;
     bool existing_cluster; /* --initial-cluster-state */
     bool force_new_cluster, strict_reconfig, fast_forward;
+    bool embedded; /* another program chose the flags, so advice about them is left out */
     bool pre_vote, no_sync;
     unsigned n_loops;
     char *local_address;  /* owned; of the gate SetMemberLocalAddr; NULL: none */
@@ -42,7 +43,7 @@ struct config {
 };
 
 /* Fills `c` and returns -1 when the server should go on; else the process's exit status, everything having been said. */
-int config_load(struct config *c, int argc, char **argv, char **environ_list);
+int config_load(struct config *c, int argc, char **argv, char **environ_list, bool embedded);
 void config_deinit(struct config *c);
 
 #endif

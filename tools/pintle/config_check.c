@@ -56,7 +56,7 @@ static enum err check_listeners(struct config *c, struct err_ctx *ec)
             return e;
         }
         char **http = flag_get(&c->flags, "listen-client-http-urls")->urls;
-        if (i == 2 && (http == NULL || *http == NULL)) {
+        if (i == 2 && !c->embedded && (http == NULL || *http == NULL)) {
             log_msg(c->log, LOG_WARN, "Running http and grpc server on single port. This is not recommended for production.");
         }
     }
@@ -161,7 +161,7 @@ static enum err check_features(struct config *c, struct err_ctx *ec)
         go_duration_format(flag_get(f, "compact-hash-check-time")->i, text, sizeof(text));
         return err_set(ec, ERR_INVALID, "--compact-hash-check-time must be >0 (set to %s)", text);
     }
-    if (strcmp(flag_get(f, "name")->text, "default") == 0) {
+    if (!c->embedded && strcmp(flag_get(f, "name")->text, "default") == 0) {
         log_warn(c->log,
                  "it isn't recommended to use default name, please set a value for --name. Note that etcd might run into issue when multiple members "
                  "have the same default name",

@@ -79,7 +79,7 @@ struct server_end server_main(int argc, char **argv, char **environment,
     struct server *s = &server;
     memset(s, 0, sizeof(*s));
     s->guest = guest;
-    int status = config_load(&s->config, argc, argv, environment);
+    int status = config_load(&s->config, argc, argv, environment, guest != NULL);
     if (status >= 0) {
         config_deinit(&s->config);
         return (struct server_end){.status = status};
