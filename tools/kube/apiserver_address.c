@@ -67,7 +67,8 @@ static const char *advertise_address(struct program *p, bool ipv6)
 
 static const char *const *service_ranges(struct program *p)
 {
-    const char *const *given = option_list(p->flags, "service-cluster-ip-range");
+    const char *list = option_text(p->flags, "service-cluster-ip-range");
+    const char *const *given = list != NULL ? str_split(p->arena, list, ',') : NULL;
     const char **ranges = kube_calloc(p->arena, 3, sizeof(*ranges));
     for (size_t i = 0; given != NULL && given[i] != NULL; i++) {
         struct cidr range;

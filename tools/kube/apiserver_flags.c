@@ -8,7 +8,7 @@ static const struct flag flags[] = {
     {"advertise-address", 0, FLAG_STRING, NULL,
      "IP address at which the cluster reaches this server"},
     {"external-hostname", 0, FLAG_STRING, NULL, "host name at which outside clients reach it"},
-    {"service-cluster-ip-range", 0, FLAG_STRINGS, "10.0.0.0/24", "one CIDR for each IP family"},
+    {"service-cluster-ip-range", 0, FLAG_STRING, "10.0.0.0/24", "one CIDR for each IP family"},
     {"service-node-port-range", 0, FLAG_STRING, "30000-32767", "ports for NodePort services"},
     {"kubernetes-service-node-port", 0, FLAG_INT, NULL, "node port of the service kubernetes"},
     {"endpoint-reconciler-type", 0, FLAG_STRING, "lease", "none leaves its endpoints alone"},

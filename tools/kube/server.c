@@ -30,7 +30,7 @@ static const struct flag flags[] = {
     {"enable-admission-plugins", 0, FLAG_STRINGS, "NodeRestriction", "beyond the default ones"},
     {"enable-bootstrap-token-auth", 0, FLAG_BOOL, "true", "accept bootstrap tokens"},
     {"allow-privileged", 0, FLAG_BOOL, "true", "allow privileged containers"},
-    {"service-cluster-ip-range", 0, FLAG_STRINGS, "10.96.0.0/12", "one CIDR for each IP family"},
+    {"service-cluster-ip-range", 0, FLAG_STRING, "10.96.0.0/12", "one CIDR for each IP family"},
     {0},
 };
 
