@@ -169,6 +169,7 @@ static struct owners take_owners(const struct fields_writer *writer, struct val 
         struct fields_delta all = fields_compare(a, writer->type, val_new_map(a), live, true);
         owners_ensure(a, &owners, earlier)->fields = fields_ownable(writer, all.changed);
     }
+    fields_reconcile(writer, &owners);
     return owners;
 }
 

@@ -120,8 +120,8 @@ static bool same(const struct comparison *c, const struct kube_type *type, const
     if (val_equal(x, y)) {
         return true;
     }
-    /* Normalized trees can differ in empty lists, which are not printed. */
-    return c->normalized && x->type >= VAL_LIST && val_equivalent(x, y) &&
+    /* Trees that differ in empty lists or in zero values can still be printed alike. */
+    return c->normalized && x->type >= VAL_LIST && x->type == y->type &&
            slice_eq(kube_json_encode(c->arena, x, type), kube_json_encode(c->arena, y, type));
 }
 

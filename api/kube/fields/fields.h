@@ -28,8 +28,8 @@ struct fields_writer {
     const char *manager;
     int64_t now_us;
 
-    /* Optional, for managers that used another version. Where `type_of` gives NULL, fields are
-     * taken to have the same names in both. `convert` changes the object in place. */
+    /* Optional, for managers that used another version. `type_of` gives NULL for one that is not
+     * served. `convert` changes the object in place. */
     const struct kube_type *(*type_of)(void *arg, const char *api_version);
     struct kube_status *(*convert)(void *arg, struct val *object, const char *from, const char *to);
     void *arg;

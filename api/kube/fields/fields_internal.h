@@ -97,6 +97,9 @@ const struct val *fields_ownable(const struct fields_writer *writer, const struc
 /* The type of another version; NULL when no conversion is needed or possible. */
 const struct kube_type *fields_other_type(const struct fields_writer *writer,
                                           const char *api_version);
+/* Forget the owners of built-in versions that are not served, and fit those of a custom resource
+ * to its present schema. */
+void fields_reconcile(const struct fields_writer *writer, struct owners *owners);
 /* Normalize `object`, which has `type`, and convert it in place. */
 struct kube_status *fields_convert(const struct fields_writer *writer, struct val *object,
                                    const struct kube_type *type, const char *from, const char *to);

@@ -28,11 +28,17 @@ bool fieldset_accept(struct val *set)
         return false;
     }
     val_sort_keys(set);
+    struct val *previous = NULL;
     VAL_EACH (step, set) {
         bool is_self = slice_eq(val_key(step), slice_str(SELF));
         bool is_step = step->key[0] >= 'a' && step->key[1] == ':';
         if ((!is_self && !is_step) || !fieldset_accept(step)) {
             return false;
+        }
+        if (strchr(SELF "fkvi", step->key[0]) == NULL) {
+            val_detach_after(set, previous);
+        } else {
+            previous = step;
         }
     }
     return true;

@@ -23,7 +23,7 @@ const struct val *fieldset_first(const struct val *set);
 bool fieldset_has_self(const struct val *set);
 /* The field that an "f:" step names. */
 struct slice fieldset_name(const struct val *step);
-/* Sort a FieldsV1 from outside. Returns false when it is malformed. */
+/* Sort a FieldsV1 from outside, and drop steps of unknown sorts. False when it is malformed. */
 bool fieldset_accept(struct val *set);
 
 /* Building: start with NULL, add each step once, and finish. A NULL `below` adds nothing.

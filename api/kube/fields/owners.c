@@ -48,13 +48,13 @@ struct owners owners_read(struct arena *a, const struct val *object)
             .subresource = val_str(entry, "subresource"),
             .time = val_str(entry, "time"),
             .applies = val_str_is(entry, "operation", "Apply"),
-            .fields = val_first(fields) != NULL ? fields : NULL,
         };
         if ((!owner.applies && !val_str_is(entry, "operation", "Update")) ||
             owner.api_version[0] == '\0' || !val_str_is(entry, "fieldsType", "FieldsV1") ||
             (fields != NULL && !fieldset_accept(fields))) {
             return (struct owners){0};
         }
+        owner.fields = val_first(fields) != NULL ? fields : NULL;
         /* A later entry replaces one with the same identity. The search for it is bounded. */
         *(owners.n < FIELDS_OWNERS_MAX ? owners_ensure : append)(a, &owners, owner) = owner;
     }

@@ -103,6 +103,21 @@ const struct kube_type *fields_other_type(const struct fields_writer *writer,
     return same ? NULL : writer->type_of(writer->arg, api_version);
 }
 
+void fields_reconcile(const struct fields_writer *writer, struct owners *owners)
+{
+    for (size_t i = 0; i < owners->n; i++) {
+        struct owner *owner = &owners->all[i];
+        const struct kube_type *type = str_eq(owner->api_version, writer->api_version)
+                                           ? writer->type
+                                           : fields_other_type(writer, owner->api_version);
+        if (writer->resource->custom != NULL) {
+            owner->fields = fields_fit_to_type(writer->arena, type, owner->fields);
+        } else if (type == NULL) {
+            owner->fields = NULL;
+        }
+    }
+}
+
 static struct fields_delta ownable_delta(const struct fields_writer *writer,
                                          struct fields_delta delta)
 {
@@ -164,10 +179,6 @@ struct kube_status *fields_take(const struct fields_writer *writer, struct owner
                 return status;
             }
         }
-        if (writer->resource->custom != NULL) {
-            owner->fields =
-                fields_fit_to_type(a, other != NULL ? other : writer->type, owner->fields);
-        }
         owner->lost = fieldset_intersect(a, owner->fields, delta->changed);
         owner->fields =
             fieldset_subtract(a, fieldset_subtract(a, owner->fields, owner->lost), delta->removed);
@@ -204,6 +215,7 @@ struct kube_status *fields_update(const struct fields_writer *writer, const stru
     if (owners.n == 0 && old != NULL) {
         return NULL; /* an object without owners is not tracked until its next apply */
     }
+    fields_reconcile(writer, &owners);
     const struct val *changed = NULL;
     status =
         fields_take(writer, &owners, old != NULL ? old : val_new_map(a), object, true, &changed);

@@ -200,8 +200,7 @@ static const char *run_copy(struct patcher *p, const struct val *operation)
         measure(p, from.value, &p->copied_bytes);
     }
     if (p->copied_bytes > KUBE_PATCH_COPY_BYTES_MAX) {
-        return str_printf(p->arena, "the copies add more than %zu bytes",
-                          KUBE_PATCH_COPY_BYTES_MAX);
+        return "the copies of a JSON patch may add at most 3 MiB";
     }
     return store(p, operation, clone_or_null(p, from.value), true);
 }
@@ -251,6 +250,10 @@ struct kube_status *kube_patch_json(struct arena *a, struct val *object, const s
     struct patcher p = {.arena = a, .root = object};
     VAL_EACH (operation, patch) {
         const char *failure = run(&p, operation);
+        if (p.copied_bytes > KUBE_PATCH_COPY_BYTES_MAX) {
+            return kube_fail(a, 413, "RequestEntityTooLarge", "Request entity too large: %s",
+                             failure);
+        }
         if (failure != NULL) {
             return kube_fail(a, 422, "Invalid", "%s", failure);
         }

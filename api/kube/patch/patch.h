@@ -12,7 +12,7 @@
 #include "api/kube/object/status.h"
 
 #define KUBE_PATCH_OPERATIONS_MAX 10000u            /* of one JSON patch; over: 413 */
-#define KUBE_PATCH_COPY_BYTES_MAX ((size_t)3 << 20) /* JSON text that its copies add; over: 422 */
+#define KUBE_PATCH_COPY_BYTES_MAX ((size_t)3 << 20) /* JSON text that its copies add; over: 413 */
 #define KUBE_PATCH_STEPS_MAX ((size_t)50000000)     /* values that its searches pass; over: 413 */
 
 struct kube_type;

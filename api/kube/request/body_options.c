@@ -66,7 +66,7 @@ struct kube_status *kube_body_options(struct kube_request *r, const char *kind, 
             cause_required(&c, "fieldManager", "is required for apply patch");
         }
     }
-    check_max_bytes(&c, "fieldManager", 128);
+    check_field_manager(&c, "fieldManager");
     check_dry_run(&c);
     check_enum_optional(&c, "fieldValidation", STRINGS("", "Ignore", "Strict", "Warn"));
     *out = options;

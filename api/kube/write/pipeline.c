@@ -177,6 +177,7 @@ static struct kube_status *compose(struct write *w)
         hooks->apply_defaults(w->arena, w->resource, w->seen);
     }
     w->object = w->seen;
+    write_add_implied_fields(w);
     return w->verb == KUBE_WRITE_APPLY ? NULL : fields_update(&writer, w->seen_old, w->seen);
 }
 
@@ -342,7 +343,8 @@ static struct kube_status *store(struct write *w)
                          "resourceVersion should not be set on objects to be created");
     }
     struct kube_status *status = write_put(w);
-    bool too_large = status != NULL && strstr(status->message, "too large") != NULL;
+    bool too_large = status != NULL && (strstr(status->message, "request is too large") != NULL ||
+                                        strstr(status->message, "message larger than max") != NULL);
     if (too_large && w->verb != KUBE_WRITE_APPLY &&
         val_unset(w->object, "metadata.managedFields") != NULL) {
         status = write_put(w);

@@ -137,7 +137,7 @@ static void choose_families(struct write *w, const struct check *c, struct val *
         const char *stored = val_get_str(c->old, "ipFamilyPolicy");
         val_set_str(w->arena, spec, "ipFamilyPolicy", stored != NULL ? stored : usual);
     }
-    check_max_items(c, "ipFamilies", 2);
+    check_service_addresses(c->parent);
     if (c->change->causes.n > 0) {
         return;
     }

@@ -2,6 +2,8 @@
 #include "api/kube/rules/convert.h"
 #include "api/kube/write/write_internal.h"
 
+#define TEMPLATE_GENERATION "deprecated.daemonset.template.generation"
+
 /* The resource of another version of the same objects; NULL when it is not served. */
 static const struct kube_resource *sibling(const struct write *w, const char *api_version)
 {
@@ -44,10 +46,26 @@ static struct kube_status *convert_version(void *arg, struct val *object, const 
                          : kube_internal_error(w->arena, "%s is no longer served", to);
 }
 
+void write_add_implied_fields(struct write *w)
+{
+    const struct kube_resource *resource = w->resource;
+    if (resource->custom == NULL && resource->stored != resource) {
+        kube_convert(w->arena, w->seen, resource->api_version, resource->stored->api_version);
+        kube_apply_defaults(w->arena, resource->stored->type, w->seen);
+        kube_convert(w->arena, w->seen, resource->stored->api_version, resource->api_version);
+    }
+    if (resource == KUBE_RESOURCE(daemonsets)) {
+        struct val *annotations = val_ensure(w->arena, w->seen, "metadata.annotations", VAL_MAP);
+        if (val_get(annotations, TEMPLATE_GENERATION) == NULL) {
+            val_put(w->arena, annotations, TEMPLATE_GENERATION, val_new_str(w->arena, "0"));
+        }
+    }
+}
+
 struct kube_status *write_answer_as_read(struct write *w)
 {
     const struct kube_resource *stored = w->resource->stored;
-    if (stored == w->resource) {
+    if (stored == w->resource || stored->custom == NULL) {
         return NULL;
     }
     struct kube_status *status = convert(w, w->object, w->resource->api_version, stored);

@@ -95,7 +95,9 @@ struct kube_admission write_admission(struct write *w, enum admit_operation oper
 
 /* --- versions.c --- */
 
-/* Answer what a later read gives: `object` after its way through the stored version. */
+/* Add to a built-in `seen` what upstream's conversions add. The writer comes to own it. */
+void write_add_implied_fields(struct write *w);
+/* Answer what a later read gives: a custom `object` after its way through the stored version. */
 struct kube_status *write_answer_as_read(struct write *w);
 struct fields_writer write_client_as_owner(struct write *w);
 /* How the server records its own change of an object that it writes beside the requested one. */
