@@ -39,8 +39,7 @@ static const struct kube_type *find_kind(struct slice package, const char *versi
     const struct kube_type *type = kube_type_named((const char *)name.data);
     bytes_deinit(&name);
     const struct kube_field *field = kube_field_find(type, slice_str("kind"));
-    return (field != NULL && field->wire[0] == 0) || type == KUBE_TYPE(meta_v1_WatchEvent) ? type
-                                                                                           : NULL;
+    return field != NULL && field->wire[0] == 0 ? type : NULL;
 }
 
 const struct kube_type *kube_type_of_kind(const char *api_version, const char *kind)

@@ -1,0 +1,95 @@
+/* Regular expressions and string formats. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "api/kube/object/formats.h"
+#include "api/kube/object/regex.h"
+#include "tests/api/kube/arena_fixture.h"
+
+static const char *search(struct arena *a, const char *pattern, const char *text)
+{
+    static const char *const results[] = {"no", "yes", "too costly"};
+    const struct kube_regex *regex = NULL;
+    const char *error = kube_regex_compile(a, slice_str(pattern), &regex);
+    int64_t budget = REGEX_STEPS_MAX / 10;
+    return error != NULL ? strchr(error, ':') + 2
+                         : results[kube_regex_find(regex, slice_str(text), 0, &budget, NULL)];
+}
+
+static void patterns_follow_go(void **state)
+{
+    static const char *const rows[][4] = {
+        {"a search is not anchored", "b+", "abc", "yes"},
+        {"$ is the very end", "^a$", "a\n", "no"},
+        {"a dot is one character", "^.\\pL$", "\xc3\xa4\xc3\xb6", "yes"},
+        {"a dash may follow a class", "^[\\w-.]+$", "a-.", "yes"},
+        {"POSIX names work in a class only", "^[[:digit:]][:a:]$", "1:", "yes"},
+        {"a brace may be literal", "^a{,2}$", "a{,2}", "yes"},
+        {"flags and names work", "(?i)(?P<x>a)", "A", "yes"},
+        {"nested repetition ends", "^(a+)+$", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa!", "no"},
+        {"a match behind it is found", "^((a+)+b|a*!)$", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa!",
+         "yes"},
+        {"no lookahead", "a(?!b)", "", "invalid or unsupported Perl syntax: `(?!`"},
+        {"no backreference", "(a)\\1", "", "invalid escape sequence: `\\1`"},
+        {"no possessive repetition", "a++", "", "invalid nested repetition operator: `++`"},
+        {"no verbs", "(*ANY)", "", "missing argument to repetition operator: `*`"},
+        {"counts are bounded", "a{1001}", "", "invalid repeat count: `{1001}`"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        assert_claim(*state, rows[i][0], search(*state, rows[i][1], rows[i][2]), rows[i][3]);
+    }
+}
+
+static void a_quadratic_search_ends_with_its_budget(void **state)
+{
+    const char *zeros = str_printf(*state, "%0200000d", 0);
+    assert_string_equal(search(*state, "^0+$", zeros), "yes");
+    assert_string_equal(search(*state, "0+[ab]", zeros), "too costly");
+}
+
+static void formats_tell_good_from_bad(void **state)
+{
+    static const char *const rows[][3] = {
+        {"bsonobjectid", "507f1f77bcf86cd799439011", "507f"},
+        {"byte", "aGk=", "aGk"},
+        {"cidr", "10.0.0.0/8", "10.0.0.0/33"},
+        {"creditcard", "4111 1111 1111 1111", "4111 1111 1111 1112"},
+        {"date", "2024-02-29", "2023-02-29"},
+        {"date-time", "2030-01-02t03:04:05.6+07:00", "2030-01-02T24:00:00Z"},
+        {"duration", "2 days", "2 years"},
+        {"email", "Ann <a.b@example.com>", "a..b@example.com"},
+        {"hexcolor", "#fA0", "#fa00"},
+        {"hostname", "my-host.example.com", "a.b1"},
+        {"ipv4", "1.2.3.4", "::1"},
+        {"isbn10", "0-8044-2957-X", "0-8044-2957-1"},
+        {"isbn13", "978-0321751041", "978-0321751042"},
+        {"k8s-short-name", "a-1", "a.b"},
+        {"mac", "0000.5e00.5301", "00:00-5e:00:53:01"},
+        {"rgbcolor", "rgb(0, 12,255)", "rgb(0,0,256)"},
+        {"ssn", "123-45-6789", "123456789"},
+        {"uri", "https://u:p@[::1]:1/a%20b?%", "https://example.com:x/"},
+        {"uuid4", "123e4567-e89b-42d3-a456-426614174000", "123e4567-e89b-12d3-a456-426614174000"},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        kube_format_fn *test = kube_format_find(rows[i][0]);
+        if (!test(rows[i][1]) || test(rows[i][2]) || test("")) {
+            fail_msg("format %s", rows[i][0]);
+        }
+    }
+    assert_null(kube_format_find("dat"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(patterns_follow_go),
+        cmocka_unit_test(a_quadratic_search_ends_with_its_budget),
+        cmocka_unit_test(formats_tell_good_from_bad),
+    };
+    return cmocka_run_group_tests(tests, arena_setup, arena_teardown);
+}

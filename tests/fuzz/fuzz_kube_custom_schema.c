@@ -1,0 +1,49 @@
+/* A definition and an object, as a YAML list. An accepted definition can be served, its schema
+ * survives any object, and an object that has not changed has no faults against its keywords. */
+#include "api/kube/custom/definition.h"
+#include "api/kube/object/json.h"
+#include "api/kube/object/normalize.h"
+#include "api/kube/object/yaml.h"
+
+static bool accepts(struct arena *a, const struct kube_resource *resource, struct val *object)
+{
+    struct kube_change change = {
+        .arena = a, .resource = resource, .rules = custom_hooks.rules(resource), .object = object};
+    custom_hooks.apply_defaults(a, resource, object);
+    kube_prepare(&change);
+    return kube_validate(&change) == NULL;
+}
+
+static void try_object(struct arena *a, const struct kube_resource *resource, struct val *object)
+{
+    if (!val_is(object, VAL_MAP) ||
+        custom_hooks.normalize(a, resource, object, val_new_list(a), false) != NULL) {
+        return;
+    }
+    accepts(a, resource, object);
+    struct kube_change update = {.arena = a, .object = object, .old = val_clone(a, object)};
+    struct check root = check_root(&update);
+    int64_t budget = CUSTOM_STEPS_MAX;
+    custom_check_value(&root, custom_version_of(resource)->schema, &budget);
+    custom_check_lists(&root, custom_version_of(resource)->schema);
+    ASSERT(update.causes.n == 0 || budget < 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const struct kube_resource *definitions = KUBE_RESOURCE(customresourcedefinitions);
+    struct arena *a = kube_arena_create(0);
+    struct val *source = val_first(kube_yaml_parse(a, slice_of(data, size), NULL));
+    if (source != NULL && kube_normalize(a, source, definitions->type, NULL) == NULL &&
+        accepts(a, definitions, source)) {
+        struct custom_definition *d =
+            custom_definition_create(NULL, kube_json_encode(a, val_at(source, "spec"), NULL),
+                                     val_at(source, "spec.names"), 1);
+        ASSERT(d != NULL);
+        const struct kube_resource *resource = d->stored;
+        try_object(a, resource, source->next);
+        kube_resource_unref(&resource);
+    }
+    arena_destroy(&a);
+    return 0;
+}
