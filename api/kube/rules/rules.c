@@ -189,7 +189,8 @@ static void check_changed_metadata(const struct check *metadata, const struct ku
         check_finalizer_domains(metadata);
     }
     bool again = rules->metadata == META_CREATE_AGAIN ||
-                 (rules->metadata == META_BOTH_AGAIN && change->causes.n > 0);
+                 (rules->metadata == META_BOTH_AGAIN &&
+                  (change->causes.n > 0 || check_changed(metadata, "generateName")));
     if (whole && again) {
         check_new_metadata(metadata, rules);
     }
@@ -214,6 +215,8 @@ struct kube_status *kube_validate(struct kube_change *change)
         rules->warn != NULL) {
         rules->warn(&root);
     }
-    return kube_invalid(change->arena, change->resource->group, change->resource->kind,
-                        val_str(change->object, "metadata.name"), &change->causes);
+    bool core_event = change->resource->id == KUBE_RESOURCE_events_v1_events;
+    return kube_invalid(change->arena, core_event ? "" : change->resource->group,
+                        change->resource->kind, val_str(change->object, "metadata.name"),
+                        &change->causes);
 }

@@ -164,14 +164,27 @@ static void write_go_name(struct bytes *out, const char *name)
     for (const char *const *acronym = STRINGS("api", "cel", "cidr", "csi", "dns", "fs", "gmsa",
                                               "http", "ip", "se", "tcp", "tls", "uid", "url");
          *acronym != NULL; acronym++) {
-        if (slice_eq(slice_of(name, first_word), slice_str(*acronym))) {
-            n_capitals = first_word;
+        size_t len = strlen(*acronym);
+        if (str_starts(name, *acronym) && first_word == len + (name[len] == 's')) {
+            n_capitals = len;
         }
     }
     for (size_t i = 0; i < n_capitals; i++) {
         bytes_printf(out, "%c", toupper((unsigned char)name[i]));
     }
     bytes_add_str(out, name + n_capitals);
+}
+
+/* The members of a struct that Go embeds, without braces. */
+static void write_embedded(struct bytes *out, const struct kube_type *type, const struct val *v)
+{
+    struct bytes json = {0};
+    kube_json_write_typed(&json, v != NULL ? v : &(struct val){.type = VAL_MAP}, type);
+    if (json.len > strlen("{}")) {
+        bytes_add_str(out, out->data[out->len - 1] != '{' ? "," : "");
+        bytes_add(out, json.data + 1, json.len - strlen("{}"));
+    }
+    bytes_deinit(&json);
 }
 
 static void write_go(struct bytes *out, struct place place, const struct val *v)
@@ -197,7 +210,11 @@ static void write_go(struct bytes *out, struct place place, const struct val *v)
         bytes_add_str(out, "{");
         for (uint32_t i = 0; i < type->n_fields; i++) {
             const struct kube_field *field = &type->fields[i];
-            bytes_add_str(out, i > 0 ? ",\"" : "\"");
+            if (field->type->id == KUBE_TYPE_meta_v1_ObjectMeta) {
+                write_embedded(out, field->type, val_get(v, field->name));
+                continue;
+            }
+            bytes_add_str(out, out->data[out->len - 1] != '{' ? ",\"" : "\"");
             write_go_name(out, field->name);
             bytes_add_str(out, "\":");
             write_go(out, (struct place){field->type, field->pointer}, val_get(v, field->name));

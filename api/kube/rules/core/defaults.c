@@ -53,6 +53,11 @@ static void default_pull_policy(struct arena *a, struct val *v, const char *poli
 static void default_container(struct arena *a, struct val *container)
 {
     default_pull_policy(a, container, "imagePullPolicy", "image");
+    /* A disabled feature. A lifecycle that held nothing else goes with it. */
+    if (val_unset(container, "lifecycle.stopSignal") != NULL &&
+        val_count(container, "lifecycle") == 0) {
+        val_remove(container, "lifecycle");
+    }
 }
 
 static void default_image_volume(struct arena *a, struct val *source)
@@ -126,6 +131,9 @@ static void default_pod(struct arena *a, struct val *pod)
 {
     bool host_network = val_bool(pod, "spec.hostNetwork");
     POD_EACH_CONTAINER (container, pod) {
+        if (str_eq(*container_list, "ephemeralContainers")) {
+            break;
+        }
         fill_amounts(a, container, "resources.requests", val_at(container, "resources.limits"));
         VAL_EACH (port, host_network ? val_get(container, "ports") : NULL) {
             if (!val_has(port, "hostPort")) {

@@ -186,7 +186,7 @@ static void check_azure_uri(const struct check *c)
     const char *form =
         managed ? "/subscriptions/{sub-id}/resourcegroups/{group-name}/providers/microsoft.compute/"
                   "disks/{disk-id}"
-                : "https://{account-name}.blob.windows.net/{container-name}/{disk-name}.vhd";
+                : "https://{account-name}.blob.core.windows.net/{container-name}/{disk-name}.vhd";
     if (strncmp(val_str(c->v, "diskURI"), form, strcspn(form, "{")) != 0) {
         cause_unsupported(c, "diskURI", STRINGS(form));
     }
