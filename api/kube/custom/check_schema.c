@@ -8,6 +8,12 @@
 static const char *const unsupported[] = {
     "id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref", NULL};
 
+static bool is_unsupported(const struct val *keyword)
+{
+    return keyword != NULL && str_in(keyword->key, unsupported) &&
+           (keyword->len > 0 || str_in(keyword->key, STRINGS("$ref", "additionalItems")));
+}
+
 /* What the schemas above pass down. */
 struct scope {
     const struct kube_constraints *root, *parent;
@@ -123,7 +129,7 @@ static void check_keywords(const struct check *c, const struct kube_constraints 
         cause_forbidden(c, "default", "must not be set %s", scope.no_defaults);
     }
     for (const char *const *keyword = unsupported; *keyword != NULL; keyword++) {
-        if (val_has(c->v, *keyword)) {
+        if (is_unsupported(val_at(c->v, *keyword))) {
             cause_forbidden(c, *keyword, "%s is not supported", *keyword);
         }
     }
@@ -188,7 +194,7 @@ static void check_defaults(const struct check *c, const struct kube_constraints 
 static void find_unsupported(const struct check *c, const struct kube_constraints *s, void *found)
 {
     VAL_EACH (keyword, c->v) {
-        if (str_in(keyword->key, unsupported) || str_eq(keyword->key, "$schema") ||
+        if (is_unsupported(keyword) || str_eq(keyword->key, "$schema") ||
             (str_eq(keyword->key, "items") && s->items == NULL) ||
             (str_eq(keyword->key, X_PRESERVE) && !s->preserves)) {
             *(const char **)found = keyword->key + (*keyword->key == '$');

@@ -87,8 +87,8 @@ static void check_nested(const struct check *c, const struct kube_constraints *s
     }
     for (size_t i = 0; i < ARRAY_LEN(forbidden); i++) {
         const char *keyword = forbidden[i][0];
-        if (str_eq(forbidden[i][1], "undefined") ? val_has(c->v, keyword)
-                                                 : custom_keyword_is_set(c, keyword)) {
+        if (str_eq(keyword, "default") ? val_has(c->v, keyword)
+                                       : custom_keyword_is_set(c, keyword)) {
             cause_forbidden(c, keyword, "must be %s to be structural", forbidden[i][1]);
         }
     }

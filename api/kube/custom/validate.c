@@ -18,6 +18,7 @@ struct validator {
     const struct check *root;
     int64_t *budget;
     size_t arena_limit;
+    size_t *n_visited;
 };
 
 /* Messages repeat the path from the value at which validation started. */
@@ -213,7 +214,8 @@ static void check_node(const struct validator *v, const struct check *c,
 
 struct trial {
     size_t n_valid;
-    struct kube_causes closest; /* of the failed alternative with the fewest causes */
+    struct kube_causes closest; /* of the failed alternative that covers the most values */
+    size_t closest_reach;
 };
 
 static struct trial try_alternatives(const struct validator *v, const struct check *c,
@@ -223,10 +225,12 @@ static struct trial try_alternatives(const struct validator *v, const struct che
     struct kube_causes *causes = &c->change->causes;
     struct kube_causes before = *causes;
     for (; s != NULL && trial.n_valid < enough && *v->budget >= 0; s = s->next) {
+        size_t start = *v->n_visited;
         *causes = (struct kube_causes){0};
         check_node(v, c, s);
         trial.n_valid += causes->n == 0;
-        if (causes->n > 0 && (trial.closest.n == 0 || causes->n < trial.closest.n)) {
+        if (causes->n > 0 && *v->n_visited - start > trial.closest_reach) {
+            trial.closest_reach = *v->n_visited - start;
             trial.closest = *causes;
         }
     }
@@ -318,6 +322,7 @@ static void check_node(const struct validator *v, const struct check *c,
     }
     struct kube_causes before = c->change->causes;
     enum val_type type = c->v->type;
+    ++*v->n_visited;
     check_json_type(v, c, s);
     if (s->has_keywords && type != VAL_NULL) {
         check_junctors(v, c, s);
@@ -340,6 +345,7 @@ static void check_node(const struct validator *v, const struct check *c,
 void custom_check_value(const struct check *c, const struct kube_constraints *s, int64_t *budget)
 {
     struct validator v = {.root = c,
+                          .n_visited = &(size_t){0},
                           .arena_limit = arena_used(c->arena) + CUSTOM_SCRATCH_BYTES_MAX};
     v.budget = budget;
     struct kube_causes before = c->change->causes;

@@ -234,7 +234,10 @@ static struct kube_status *reply_plain(struct kube_request *r, const struct kube
     struct kube_form form;
     struct kube_status *failure =
         accept_choose(r->arena, kube_header(r, "accept"), ACCEPT_PROTOBUF, &form);
-    if (!any_method && !str_eq(r->method, "GET")) {
+    if (any_method && failure != NULL) {
+        failure =
+            accept_refuse(r->arena, KUBE_MEDIA_JSON ", " KUBE_MEDIA_YAML ", " KUBE_MEDIA_PROTOBUF);
+    } else if (!any_method && !str_eq(r->method, "GET")) {
         failure = kube_fail(r->arena, 405, "MethodNotAllowed",
                             "the server does not allow this method on the requested resource");
         failure->empty_details = true;

@@ -65,7 +65,7 @@ static struct val *reference(struct openapi *doc, const char *name)
 /* In version 3 a reference has no siblings, so it moves into an allOf. */
 static struct val *isolate_reference(struct openapi *doc, struct val *schema)
 {
-    if (doc->v3 && schema->len > 1 && val_has(schema, "$ref")) {
+    if (doc->v3 && val_has(schema, "$ref")) {
         struct val *inner =
             val_push(val_ensure(doc->arena, schema, "allOf", VAL_LIST), val_new_map(doc->arena));
         val_push(inner, val_remove(schema, "$ref"));
@@ -110,7 +110,8 @@ static struct val *value_schema(struct openapi *doc, const struct kube_type *typ
     struct val *element = value_schema(doc, type->element, raw);
     add_zero_default(doc, element, type->element);
     struct val *schema = openapi_literal(doc->arena, "{'type':'%s'}", list ? "array" : "object");
-    val_add(schema, list ? "items" : "additionalProperties", isolate_reference(doc, element));
+    val_add(schema, list ? "items" : "additionalProperties",
+            element->len > 1 ? isolate_reference(doc, element) : element);
     return schema;
 }
 
@@ -185,7 +186,8 @@ static void define_struct(struct openapi *doc, struct val *schema, const struct 
     val_sort_keys(val_at(schema, "properties"));
     val_add_nonempty(a, schema, "x-kubernetes-map-type", type->atomic ? "atomic" : "");
     const char *kind = kube_type_short_name(type);
-    if (kube_type_of_kind(type->api_version, kind) == type) {
+    if (kube_type_of_kind(type->api_version, kind) == type ||
+        type == KUBE_TYPE(meta_v1_WatchEvent)) {
         add_kind(a, schema, str_starts(type->name, "meta.") ? "v1" : type->api_version, kind);
     }
 }
