@@ -67,7 +67,9 @@ def output_of(command: Sequence[object]) -> str:
 class Plane:
     """A store with an empty data directory and an API server, on free loopback ports."""
 
-    def __init__(self, subject: str, arguments: argparse.Namespace, flags: Sequence[str] = ()):
+    def __init__(self, subject: str, arguments: argparse.Namespace, flags: Sequence[str] = (),
+                 api_only: bool = True):
+        self.api_only = api_only
         self.subject, self.arguments, self.flags = subject, arguments, flags
         self.bin: Path = arguments.build.resolve() / "bin"
         self.scratch = tempfile.TemporaryDirectory(dir=arguments.directory or arguments.build)
@@ -111,7 +113,7 @@ class Plane:
         """Returns the command of the API server that goes with the store."""
         data = f"--data-dir={self.dir}/data"
         if self.subject == SERVER:
-            return [self.bin / "pintle-kube", "server", data]
+            return [self.bin / "pintle-kube", "server", data, *(["--api-only"] * self.api_only)]
         url, peer = f"http://127.0.0.1:{self.store_port}", f"http://127.0.0.1:{free_port()}"
         self.run([self.arguments.etcd if self.subject == UPSTREAM else self.bin / "pintle", data,
                   f"--listen-client-urls={url}", f"--advertise-client-urls={url}",

@@ -1,11 +1,24 @@
 /* read.c - the handlers: get, and the choice between list and watch. */
 #include "api/kube/read/read_internal.h"
 
+/* Tables and metadata show an autoscaler as it is stored, without the annotations of v1. */
+static struct kube_status *negotiate(struct kube_request *r, struct kube_form *form)
+{
+    struct kube_status *failure = kube_negotiate(r, form);
+    if (r->resource == KUBE_RESOURCE(autoscaling_v1_horizontalpodautoscalers) &&
+        r->subresource == NULL && form->shape != KUBE_AS_ITSELF &&
+        !val_str_is(r->query, "includeObject", "Object")) {
+        r->resource = r->resource->stored;
+    }
+    return failure;
+}
+
 struct kube_status *kube_get(struct kube_request *r)
 {
     int64_t revision = 0;
     struct stored object;
-    struct kube_status *failure = kube_negotiate(r, NULL);
+    struct kube_form form;
+    struct kube_status *failure = negotiate(r, &form);
     if (failure != NULL) {
         return failure;
     }
@@ -33,7 +46,7 @@ struct kube_status *kube_list(struct kube_request *r)
     struct kube_form form;
     struct list_options options;
     struct render render;
-    struct kube_status *failure = kube_negotiate(r, &form);
+    struct kube_status *failure = negotiate(r, &form);
     if (failure == NULL) {
         failure = list_options_parse(r, watch, &options);
     }

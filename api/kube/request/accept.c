@@ -142,7 +142,7 @@ struct kube_status *accept_choose(struct arena *a, const char *header, unsigned 
     }
     struct accept_clause clauses[ACCEPT_CLAUSES_MAX];
     size_t n_clauses = accept_parse(a, header, clauses);
-    if ((offers & ACCEPT_PROTOBUF) != 0 && !passes_route(clauses, n_clauses)) {
+    if ((offers & ACCEPT_BUILT_IN) != 0 && !passes_route(clauses, n_clauses)) {
         struct kube_status *failure = kube_fail(
             a, 406, "NotAcceptable", "406: Not Acceptable\n\nAvailable representations: %s%s",
             all_types, (offers & ACCEPT_STREAM) != 0 ? ", " KUBE_MEDIA_STREAMS : "");

@@ -29,7 +29,13 @@ struct kube_form {
 };
 
 /* What an endpoint can give beside the object itself as JSON and YAML. */
-enum { ACCEPT_PROTOBUF = 1, ACCEPT_TABLE = 2, ACCEPT_METADATA = 4, ACCEPT_STREAM = 8 };
+enum {
+    ACCEPT_PROTOBUF = 1,
+    ACCEPT_TABLE = 2,
+    ACCEPT_METADATA = 4,
+    ACCEPT_STREAM = 8,
+    ACCEPT_BUILT_IN = 16, /* no offer: a built-in resource words one refusal differently */
+};
 
 struct accept_clause {
     const char *type, *subtype; /* either may be "*" */

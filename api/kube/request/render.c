@@ -94,13 +94,28 @@ struct kube_status *render_failure(struct arena *a, const struct stored *object)
 
 /* --- compact JSON --- */
 
-static void write_partial(struct bytes *out, const struct render *render,
+/* Upstream keeps a DaemonSet's template generation outside the metadata that these shapes show. */
+static struct stored without_template_generation(struct arena *a, struct stored object)
+{
+    struct val *tree = NULL;
+    if (storage_decode(a, KUBE_RESOURCE(daemonsets), &object, &tree) == NULL) {
+        val_remove(val_at(tree, "metadata.annotations"),
+                   "deprecated.daemonset.template.generation");
+        object.json = storage_encode(a, KUBE_RESOURCE(daemonsets), tree);
+    }
+    return object;
+}
+
+static void write_partial(struct bytes *out, struct arena *scratch, const struct render *render,
                           const struct stored *object)
 {
     bytes_add_str(out, "{\"kind\":\"" METADATA_KIND "\",\"apiVersion\":\"");
     bytes_add_str(out, meta_version(render));
     bytes_add_str(out, "\",\"metadata\":");
-    stored_write(out, object, STORED_METADATA);
+    struct stored shown = render->type == KUBE_TYPE(apps_v1_DaemonSet)
+                              ? without_template_generation(scratch, *object)
+                              : *object;
+    stored_write(out, &shown, STORED_METADATA);
     bytes_add(out, "}", 1);
 }
 
@@ -131,7 +146,7 @@ static bool write_row(struct bytes *out, struct arena *scratch, const struct ren
     bytes_add_str(out, ",\"object\":");
     switch (render->row_object) {
     case ROW_METADATA:
-        write_partial(out, render, object);
+        write_partial(out, scratch, render, object);
         break;
     case ROW_OBJECT:
         stored_write(out, object, STORED_WHOLE);
@@ -153,7 +168,7 @@ static bool write_json(struct bytes *out, struct arena *scratch, const struct re
     if (render->form.shape == KUBE_AS_ITSELF) {
         stored_write(out, object, part);
     } else {
-        write_partial(out, render, object);
+        write_partial(out, scratch, render, object);
     }
     return true;
 }

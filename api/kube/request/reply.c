@@ -18,7 +18,7 @@ static unsigned offers_of(const struct kube_request *r)
     if (r->resource == NULL) {
         return ACCEPT_PROTOBUF;
     }
-    unsigned offers = ACCEPT_METADATA;
+    unsigned offers = ACCEPT_METADATA | (r->resource->custom == NULL ? ACCEPT_BUILT_IN : 0);
     unsigned verbs = r->subresource != NULL ? r->subresource->verbs : r->resource->verbs;
     if ((verbs & KUBE_VERB_GET) != 0) {
         offers |= ACCEPT_TABLE;
@@ -115,6 +115,9 @@ struct kube_status *kube_reply_tree(struct kube_request *r, int code, const stru
         return failure;
     }
     render.type = type;
+    if (type == KUBE_TYPE(meta_v1_Status)) {
+        render.form.shape = KUBE_AS_ITSELF;
+    }
     struct stored text = {.json = type != NULL ? kube_json_encode(r->arena, object, type)
                                                : slice_str(kube_json_text(r->arena, object))};
     if (render.form.encoding != KUBE_AS_PROTOBUF || render.form.shape != KUBE_AS_ITSELF) {
@@ -163,7 +166,7 @@ struct kube_status *kube_reply_list(struct kube_request *r, const struct stored 
 void kube_reply_status(struct kube_request *r, const struct kube_status *status)
 {
     struct kube_form form;
-    unsigned offers = offers_of(r) & (status->code < 300 ? ~0u : ACCEPT_PROTOBUF);
+    unsigned offers = status->code < 300 ? offers_of(r) : ACCEPT_PROTOBUF;
     if (choose(r, offers, &form) != NULL) {
         form.pretty = true; /* as upstream's last resort */
     }
