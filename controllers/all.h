@@ -13,13 +13,15 @@
 /* clang-format off */
 #define WORKLOAD_CONTROLLERS(X)
 
-#define CLUSTER_CONTROLLERS(X)
+#define CLUSTER_CONTROLLERS(X) \
+    X(node_lifecycle)
 
 #define NETWORK_CONTROLLERS(X)
 
 #define VOLUME_CONTROLLERS(X)
 
-#define ACCESS_CONTROLLERS(X)
+#define ACCESS_CONTROLLERS(X) \
+    X(service_account) X(root_ca)
 
 #define ALL_CONTROLLERS(X) \
     WORKLOAD_CONTROLLERS(X) CLUSTER_CONTROLLERS(X) NETWORK_CONTROLLERS(X) \

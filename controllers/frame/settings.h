@@ -7,10 +7,49 @@
 #ifndef CONTROLLERS_FRAME_SETTINGS_H
 #define CONTROLLERS_FRAME_SETTINGS_H
 
+#include "api/kube/object/ip.h"
 #include "api/kube/object/val.h"
+
+struct node_settings {
+    int64_t period_us;                  /* between two looks at the zones */
+    int64_t grace_us, startup_grace_us; /* the longest silence of a node, and of a new one */
+    double eviction_rate, secondary_eviction_rate; /* nodes a second, in each zone */
+    double unhealthy_zone_share;
+    int64_t large_zone_nodes;
+
+    /* One range for each IP family. Without pod ranges the nodes get none. */
+    struct cidr pod_ranges[2], service_ranges[2];
+    size_t n_pod_ranges, n_service_ranges;
+    unsigned node_prefix_bits[2]; /* of a node's part of each pod range */
+};
+
+enum signer {
+    SIGNER_API_CLIENT,
+    SIGNER_KUBELET_CLIENT,
+    SIGNER_KUBELET_SERVING,
+    SIGNER_LEGACY,
+    N_SIGNERS
+};
+
+struct signer_files {
+    struct slice certificate, key;
+};
+
+/* Certificates and keys are PEM text. An empty key turns off what needs it. */
+struct access_settings {
+    struct slice root_ca, token_key;
+    struct signer_files signers[N_SIGNERS];
+    int64_t certificate_life_us;
+    int64_t
+        unused_token_us; /* until a generated token is disabled, and again until it is deleted */
+};
 
 struct controller_settings {
     const char *instance; /* this host's name, for events */
+    struct node_settings nodes;
+    struct access_settings access;
+    int64_t ended_pods_max; /* 0 or less: no limit */
+    bool keeps_garbage;     /* the garbage collector is off */
 };
 
 #endif

@@ -18,4 +18,8 @@ void controller_manager_configure(struct program *p, struct controller_settings 
 const struct controller *const *controller_manager_select(struct program *p,
                                                           const struct controller *extra);
 
+/* Parts of the settings. A bad flag or file ends the program. */
+struct node_settings controller_node_settings(struct program *p);
+struct access_settings controller_access_settings(struct program *p);
+
 #endif

@@ -19,7 +19,7 @@
 static const char *const authorities[] = {"authority/ca", "authority/store-ca",
                                           "authority/front-proxy-ca"};
 
-/* Defaults of the API server's flags. Files are in the data directory. */
+/* Defaults of flags. Files are in the data directory. */
 static const char *const default_files[][2] = {
     {"tls-cert-file", "pki/apiserver.crt"},
     {"tls-private-key-file", "pki/apiserver.key"},
@@ -31,6 +31,9 @@ static const char *const default_files[][2] = {
     {"requestheader-client-ca-file", "authority/front-proxy-ca.crt"},
     {"proxy-client-cert-file", "pki/front-proxy-client.crt"},
     {"proxy-client-key-file", "pki/front-proxy-client.key"},
+    {"root-ca-file", "authority/ca.crt"},
+    {"cluster-signing-cert-file", "authority/ca.crt"},
+    {"cluster-signing-key-file", "authority/ca.key"},
 };
 static const char *const default_values[][2] = {
     {"service-account-issuer", "https://kubernetes.default.svc.cluster.local"},
@@ -206,4 +209,7 @@ void plane_ensure_credentials(struct program *p, const struct plane_member *memb
     for (size_t i = 0; i < ARRAY_LEN(default_values); i++) {
         option_default(p->flags, default_values[i][0], default_values[i][1]);
     }
+    const char *token_key = option_text(p->flags, "service-account-signing-key-file");
+    option_default(p->flags, "service-account-private-key-file",
+                   token_key != NULL ? token_key : "");
 }
