@@ -7,6 +7,8 @@ pintle_fuzz(store_messages DEPS pintle_store)
 foreach(folder schema object rules patch fields table storage request auth admit read write connect discovery custom upkeep serve)
   pintle_tests(DIR api/kube/${folder} DEPS pintle_kube_${folder})
 endforeach()
+target_sources(api_fetch_test_fetch PRIVATE api/http/tls_certs.c)
+pintle_fuzz(fetch DEPS pintle_fetch)
 
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
 

@@ -84,25 +84,17 @@ struct fetch_call *fetch_start(struct fetch_client *client, const struct fetch_r
 void fetch_cancel(struct fetch_call **call);
 /* Hold `data` and `done` back, or let them come again. */
 void fetch_pause(struct fetch_call *call, bool pause);
+/* Send the rest of the answer to other callbacks, and end a pause. From `head`, this can gather
+ * the body of a refusal. */
+void fetch_follow(struct fetch_call *call, const struct fetch_callbacks *callbacks, void *arg);
 
 /* After status 101 a call is a tunnel: `data` gets raw bytes, and these go the other way. */
 void fetch_send(struct fetch_call *call, struct slice piece);
 size_t fetch_unsent(const struct fetch_call *call);
 
-/* --- in a task; results are copied into the arena, which must have no cap --- */
-
-/* Suspend until the whole answer has come. */
+/* Suspend the task until the whole answer has come. The result is copied into the arena, which
+ * must have no cap. */
 struct fetch_result fetch_wait(struct task *task, struct fetch_client *client,
                                const struct fetch_request *request, struct arena *a);
-/* Suspend until the head has come. Returns NULL on failure. Otherwise the call is paused, and the
- * caller passes it to fetch_follow, fetch_wait_body or fetch_cancel. */
-struct fetch_call *fetch_wait_head(struct task *task, struct fetch_client *client,
-                                   const struct fetch_request *request, struct arena *a,
-                                   struct fetch_result *out);
-/* Suspend until the rest has come, for at most `timeout_ms`. Takes the call. */
-struct fetch_result fetch_wait_body(struct task *task, struct fetch_call **call,
-                                    uint64_t timeout_ms, struct arena *a);
-/* Send the rest of the answer to other callbacks, and end a pause. */
-void fetch_follow(struct fetch_call *call, const struct fetch_callbacks *callbacks, void *arg);
 
 #endif

@@ -338,7 +338,7 @@ static void linger(struct conn *c)
     c->state = CONN_LINGER;
     c->io->shut(c);
     conn_reading(c, true);
-    conn_timer_in(c, CONN_LINGER_MS);
+    conn_timer_in(c, c->patient && !c->hub->draining ? CONN_STALL_MS : CONN_LINGER_MS);
 }
 
 /* Returns true when the connection has more to write in the next turn. */
@@ -488,6 +488,10 @@ void hub_drain(struct hub *h)
             conn_kill(c);
             break;
         case CONN_LINGER:
+            if (c->patient) {
+                conn_timer_in(c, CONN_LINGER_MS);
+            }
+            break;
         case CONN_DEAD:
             break;
         }

@@ -53,6 +53,7 @@ struct conn {
     bool writing;  /* `rest` is on its way */
     bool read_off; /* we stopped reading */
     bool finish;   /* linger once everything is written */
+    bool patient;  /* it lingers for CONN_STALL_MS, unless the server is going down */
     bool secure;   /* over TLS */
     bool wary;     /* it asks and gives up, again and again: CONN_WARY_BYTES */
     const char *common_name; /* of the client's verified certificate; "" without one. The io's */

@@ -178,11 +178,12 @@ void http_upgrade(struct http_exchange *x, const char *headers,
     }
 }
 
-void http_upgrade_allow_silence(struct http_exchange *x)
+void http_upgrade_be_patient(struct http_exchange *x)
 {
     ASSERT(x->ops->owns_connection);
     if (x->conn != NULL) {
         conn_timer_in(x->conn, 0);
+        x->conn->patient = true;
     }
 }
 

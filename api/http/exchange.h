@@ -90,8 +90,9 @@ void http_stream_end(struct http_exchange *x);            /* the exchange is gon
  * for CONN_IDLE_MS is closed. */
 void http_upgrade(struct http_exchange *x, const char *headers,
                   void (*piece)(void *arg, struct slice piece), void *arg);
-/* After http_upgrade: the client may stay silent for ever. */
-void http_upgrade_allow_silence(struct http_exchange *x);
+/* After http_upgrade: the client may stay silent for ever. At the end it gets CONN_STALL_MS to
+ * read the rest, which a closed socket would discard at the client's next ping. */
+void http_upgrade_be_patient(struct http_exchange *x);
 size_t http_stream_queued(const struct http_exchange *x); /* bytes not yet given to the socket */
 /* Call `fn` each time that bytes of the answer have been taken by the kernel. */
 void http_stream_on_written(struct http_exchange *x, void (*fn)(void *arg), void *arg);

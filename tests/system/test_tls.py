@@ -115,6 +115,9 @@ class Clients(Case):
             self.assertEqual((done.returncode, done.stdout[:16]), (0, '{"health":"true"'), done.stderr)
         done = subprocess.run(["curl", "-sS", "--cacert", self.ca.cert, s.endpoint + "/v3/kv/range", "-d", '{"key":"YQ=="}'], capture_output=True, text=True)
         self.assertEqual(json.loads(done.stdout)["kvs"][0]["value"], "Yw==", done.stderr)
+        only_h2 = ["nghttp", "--no-verify-peer", "--data=-", s.endpoint + "/v3/kv/range"]
+        done = subprocess.run(only_h2, input='{"key":"YQ=="}', capture_output=True, text=True)
+        self.assertEqual(json.loads(done.stdout)["kvs"][0]["value"], "Yw==", done.stderr)
         self.assertIn('"serving client traffic securely","traffic":"grpc+http"', s.log_text())
 
     def test_a_large_value_and_many_replies(self):

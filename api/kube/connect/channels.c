@@ -29,6 +29,7 @@ struct session {
     struct bytes frames; /* for the runtime */
     struct bytes status;
     struct loop_timer ping;
+    bool quiet; /* nothing has come from the runtime since the timer last fired */
 };
 
 static uint32_t stream_of(unsigned channel)
@@ -67,9 +68,15 @@ static void send_ping(struct session *s, uint32_t id)
     }
 }
 
+/* Only a quiet session is pinged. A runtime that has closed its side would answer with a reset,
+ * which discards the output that is still on its way. */
 static void on_ping_due(struct loop *loop, struct loop_timer *timer)
 {
-    send_ping(CONTAINER_OF(timer, struct session, ping), 1); /* a client's ids are odd */
+    struct session *s = CONTAINER_OF(timer, struct session, ping);
+    if (s->quiet && http_stream_queued(s->relay.request->exchange) == 0) {
+        send_ping(s, 1); /* a client's ids are odd */
+    }
+    s->quiet = true;
     loop_timer_set(loop, timer, loop_now_ms(loop) + PING_MS);
 }
 
@@ -110,6 +117,7 @@ static void take_event(struct session *s, unsigned channel, const struct spdy_ev
 static bool from_server(struct relay *relay, struct slice piece)
 {
     struct session *s = (struct session *)relay;
+    s->quiet = false;
     for (struct spdy_event event; spdy_read(&s->reader, &piece, &event);) {
         if (event.type == SPDY_PING && event.id % 2 == 0) {
             send_ping(s, event.id);

@@ -140,6 +140,10 @@ static struct kube_status *failure(struct relay *relay, const struct fetch_resul
     if (result->err == ERR_PERM) {
         return kube_bad_request(a, "%s", result->error);
     }
+    if (result->err == ERR_DEADLINE && relay->finite) {
+        return kube_fail(a, 504, "Timeout",
+                         "Timeout: request did not complete within the allotted timeout");
+    }
     if (relay->request->upgrade) {
         return relay_upgrade_failure(relay, result);
     }

@@ -121,7 +121,7 @@ void relay_begin_tunnel(struct relay *relay, const char *lines)
     relay->begun = true;
     relay->request->code = 101;
     http_upgrade(relay->request->exchange, lines, on_client_bytes, relay);
-    http_upgrade_allow_silence(relay->request->exchange);
+    http_upgrade_be_patient(relay->request->exchange);
 }
 
 struct kube_status *relay_begin_socket(struct relay *relay, const char *protocol)

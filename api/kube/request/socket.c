@@ -175,7 +175,7 @@ struct kube_status *kube_socket_accept(struct kube_request *r, const char *proto
     ASSERT(wslay_frame_context_init(&socket->frames, &io, socket) == 0);
     r->code = 101;
     http_upgrade(r->exchange, handshake_lines(r, key, protocol), on_input, socket);
-    http_upgrade_allow_silence(r->exchange);
+    http_upgrade_be_patient(r->exchange);
     http_exchange_on_gone(r->exchange, on_end, socket);
     *out = socket;
     return NULL;

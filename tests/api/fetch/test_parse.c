@@ -1,0 +1,98 @@
+/* URLs, and answers that arrive in pieces of every size. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "api/fetch/answer.h"
+#include "api/fetch/url.h"
+#include "base/assert.h"
+
+static void test_urls(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *url, *parts; /* "": refused */
+    } rows[] = {
+        {"https://a.example", "a.example 443 "},
+        {"HTTP://a:/x?y#z", "a 80 /x?y"},
+        {"https://[2001:db8::1]:65535?q", "2001:db8::1 65535 ?q"},
+        {"https://a:65536/", ""},
+        {"https://a:4294967297/", ""},
+        {"https://user@a/", ""},
+        {"https://[::1/", ""},
+        {"https:///x", ""},
+        {"https://a/x y", ""},
+        {"https://a/x\r\n", ""},
+        {"ftp://a/", ""},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fetch_url url;
+        char parts[512] = "";
+        if (fetch_url_parse(rows[i].url, &url)) {
+            (void)snprintf(parts, sizeof(parts), "%s %d %.*s", url.address.host, url.address.port,
+                           (int)url.target.len, url.target.data);
+        }
+        assert_string_equal(parts, rows[i].parts);
+    }
+}
+
+static enum err feed_in_steps(struct fetch_answer *answer, const char *text, size_t step)
+{
+    enum err e = OK;
+    while (e == OK && !answer->complete) {
+        size_t n = strnlen(text, step);
+        e = fetch_answer_feed(answer, slice_of(text, n), NULL);
+        text += n;
+    }
+    return e;
+}
+
+static void test_answers(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *claim, *text;
+        const char *body; /* NULL: a failure */
+        bool reusable;
+    } rows[] = {
+        {"a length", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi", "hi", true},
+        {"chunks and trailers",
+         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\nA: b\r\n\r\n", "hi",
+         true},
+        {"a body until the end", "HTTP/1.0 200 OK\r\n\r\nhi", "hi", false},
+        {"an interim answer is skipped",
+         "HTTP/1.1 100 Continue\r\nA: b\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi",
+         "hi", true},
+        {"304 has no body", "HTTP/1.1 304 Same\r\nContent-Length: 9\r\n\r\n", "", true},
+        {"a tunnel", "HTTP/1.1 101 Go\r\nUpgrade: x\r\n\r\nraw", "raw", false},
+        {"a cut body", "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nhi", NULL, false},
+        {"cut chunks", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n", NULL,
+         false},
+        {"a status below 100", "HTTP/1.1 0 OK\r\n\r\n", NULL, false},
+        {"another protocol", "SSH-2.0\r\n", NULL, false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        for (size_t step = 1; step <= strlen(rows[i].text); step++) {
+            struct fetch_answer answer = {0};
+            enum err e = feed_in_steps(&answer, rows[i].text, step);
+            if ((e == OK) != (rows[i].body != NULL) || answer.reusable != rows[i].reusable ||
+                (e == OK && !slice_eq(bytes_slice(&answer.body), slice_str(rows[i].body)))) {
+                fail_msg("%s, in steps of %zu", rows[i].claim, step);
+            }
+            fetch_answer_deinit(&answer);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_urls),
+        cmocka_unit_test(test_answers),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
