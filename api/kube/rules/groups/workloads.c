@@ -269,7 +269,8 @@ static void check_stateful_template(const struct check *spec)
     if (selector_compiles(spec)) {
         check_template_selected(spec);
         struct check template = *CHECK_AT(spec, "template");
-        if (!check_is_update(spec) || check_changed(spec, "template")) {
+        if (!check_is_update(spec) || check_changed(spec, "template") ||
+            check_changed(spec, "volumeClaimTemplates")) {
             template.v = effective_template(spec->arena, spec->v);
             check_pod_template(&template);
         }
