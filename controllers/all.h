@@ -21,7 +21,7 @@
 #define VOLUME_CONTROLLERS(X)
 
 #define ACCESS_CONTROLLERS(X) \
-    X(service_account) X(root_ca)
+    X(service_account) X(root_ca) X(bootstrap_signer) X(token_cleaner)
 
 #define ALL_CONTROLLERS(X) \
     WORKLOAD_CONTROLLERS(X) CLUSTER_CONTROLLERS(X) NETWORK_CONTROLLERS(X) \

@@ -113,6 +113,15 @@ struct action *act_delete(struct sync *s, const struct kube_resource *resource,
     return act_on(s, "DELETE", resource, "", current, options);
 }
 
+struct action *act_delete_unchanged(struct sync *s, const struct kube_resource *resource,
+                                    const struct val *current)
+{
+    struct action *action = act_delete(s, resource, current);
+    val_set_str(s->arena, action->body, "preconditions.resourceVersion",
+                val_str(current, "metadata.resourceVersion"));
+    return action;
+}
+
 struct action *act_post(struct sync *s, const struct kube_resource *resource,
                         const char *subresource, const struct val *current, struct val *body)
 {

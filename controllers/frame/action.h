@@ -97,6 +97,9 @@ struct action *act_patch(struct sync *s, const struct kube_resource *resource,
 /* The action's body is DeleteOptions, to which a controller may add. */
 struct action *act_delete(struct sync *s, const struct kube_resource *resource,
                           const struct val *current);
+/* The same on condition of its resourceVersion, so a lagging cache cannot cause the deletion. */
+struct action *act_delete_unchanged(struct sync *s, const struct kube_resource *resource,
+                                    const struct val *current);
 /* POST to a subresource such as "binding". */
 struct action *act_post(struct sync *s, const struct kube_resource *resource,
                         const char *subresource, const struct val *current, struct val *body);

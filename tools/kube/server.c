@@ -24,13 +24,14 @@ static const struct flag flags[] = {
     {"store-port", 0, FLAG_INT, "2379", "loopback port for etcdctl and pintlectl"},
     {"store-flag", 0, FLAG_STRINGS, NULL, "any flag of pintle, as in --store-flag=--wal-dir=DIR"},
 
-    /* Flags of `apiserver` that have other defaults here. */
+    /* Flags of other commands that have other defaults here. */
     {"bind-address", 0, FLAG_STRING, "127.0.0.1", "all addresses if another one is advertised"},
     {"authorization-mode", 0, FLAG_STRINGS, "Node,RBAC", "Node, RBAC, AlwaysAllow, AlwaysDeny"},
     {"enable-admission-plugins", 0, FLAG_STRINGS, "NodeRestriction", "beyond the default ones"},
     {"enable-bootstrap-token-auth", 0, FLAG_BOOL, "true", "accept bootstrap tokens"},
     {"allow-privileged", 0, FLAG_BOOL, "true", "allow privileged containers"},
     {"service-cluster-ip-range", 0, FLAG_STRING, "10.96.0.0/12", "one CIDR for each IP family"},
+    {"controllers", 0, FLAG_STRINGS, "*,bootstrapsigner,tokencleaner", "-NAME leaves one out"},
     {0},
 };
 
