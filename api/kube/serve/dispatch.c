@@ -37,6 +37,13 @@ struct kube_status *serve_page_not_found(struct kube_request *r)
 
 static struct kube_status *method_not_allowed(struct kube_request *r)
 {
+    const struct kube_target *t = &r->target;
+    if (r->resource != NULL && r->resource->custom != NULL) {
+        struct kube_status *s = kube_fail(r->arena, 405, "MethodNotAllowed",
+                                          "%s is not supported on resources of kind \"%s.%s\"",
+                                          t->verb, t->plural, t->group);
+        return kube_status_about(r->arena, s, t->group, t->plural, "");
+    }
     struct kube_status *s =
         kube_fail(r->arena, 405, "MethodNotAllowed",
                   "the server does not allow this method on the requested resource");
@@ -62,6 +69,9 @@ static struct kube_status *dispatch_page(struct kube_request *r)
 /* Upstream answers with a Status inside its built-in groups, and with plain text elsewhere. */
 static struct kube_status *resource_not_found(struct kube_request *r)
 {
+    if (r->resource != NULL && r->resource->custom != NULL) { /* it lacks the subresource */
+        return kube_not_found(r->arena, r->target.group, r->target.plural, r->name);
+    }
     for (size_t i = 0; i < KUBE_RESOURCE_COUNT; i++) {
         if (str_eq(kube_resources[i].group, r->target.group)) {
             return kube_no_such_path(r->arena);
@@ -86,9 +96,11 @@ static bool resolve(struct kube_request *r)
     if (has_name && resource->verbs == KUBE_VERB_CREATE) {
         return false;
     }
-    if (r->rest[strspn(r->rest, "/")] != '\0' && !str_eq(t->subresource, "proxy")) {
+    if (r->rest[strspn(r->rest, "/")] != '\0' && !str_eq(t->subresource, "proxy") &&
+        resource->custom == NULL) {
         return false;
     }
+    r->resource = kube_resource_ref(resource);
     if (t->subresource[0] != '\0') {
         r->subresource = kube_subresource_find(resource, t->subresource);
         if (r->subresource == NULL || !has_name || str_eq(t->verb, "watch")) {
@@ -96,7 +108,6 @@ static bool resolve(struct kube_request *r)
             return false;
         }
     }
-    r->resource = kube_resource_ref(resource);
     return true;
 }
 

@@ -91,7 +91,7 @@ static void label_values(const struct kube_measure *m, const struct kube_request
     values[GROUP] = named ? t->group : "";
     values[RESOURCE] = named ? t->plural : "";
     values[SCOPE] = named ? scope : "";
-    values[SUBRESOURCE] = named ? t->subresource : "";
+    values[SUBRESOURCE] = named && r->subresource != NULL ? t->subresource : "";
     values[VERB] = verb_label(r);
     values[VERSION] = named ? t->version : "";
 }
