@@ -33,7 +33,7 @@ static const struct val *as_printed(const struct kube_field *field, const struct
         [KUBE_STRUCT] = {.type = VAL_MAP},
     };
     bool is_collection = field->type->shape == KUBE_LIST || field->type->shape == KUBE_MAP;
-    if (v != NULL && !(is_collection && v->len == 0)) {
+    if (v != NULL && (field->always || !is_collection || v->len > 0)) {
         return v;
     }
     if (!field->always) {

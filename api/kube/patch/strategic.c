@@ -8,7 +8,7 @@
 
 #define ORDER_PREFIX "$setElementOrder"
 #define DELETE_PREFIX "$deleteFromPrimitiveList"
-#define STEPS_PER_INDEX_ENTRY 16u
+#define STEPS_PER_INDEX_ENTRY 48u
 #define KEY_BYTES_PER_STEP 4u
 
 /* One map under a patch. */
