@@ -127,8 +127,7 @@ static void normalization_follows_go(void **state)
          "{'spec':{'volumes':[{}]}}['unknown field \\'spec.volumes[0].Name\\'']"},
         {"repeated objects are joined", "{'metadata':{'name':'a'},'metadata':{'uid':'b'}}",
          "{'metadata':{'name':'a','uid':'b'}}['duplicate field \\'metadata\\'']"},
-        {"gated fields go silently", "{'status':{'containerStatuses':[{'stopSignal':'SIGHUP'}]}}",
-         "{'status':{'containerStatuses':[{}]}}[]"},
+        {"gated fields go silently", "{'spec':{'schedulingGroup':{}}}", "{}[]"},
         {"int32 has a range", "{'spec':{'priority':2147483648}}",
          "json: cannot unmarshal number 2147483648 into Go struct field PodSpec.spec.priority of "
          "type int32"},
