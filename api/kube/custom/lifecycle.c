@@ -155,7 +155,7 @@ struct sweeper {
     struct kube_status *failure;
 };
 
-/* As upstream, this skips admission: the webhooks of an operator often go before its definitions. */
+/* As upstream, this skips admission: an operator's webhooks often go before its definitions. */
 static struct kube_status *delete_object(struct sweeper *s, const struct storage_call *call,
                                          const struct stored *stored)
 {

@@ -1,4 +1,4 @@
-/* discovery.c - the lists of groups, versions and resources, in their plain and aggregated forms. */
+/* discovery.c - the lists of groups, versions and resources, plain and aggregated. */
 #include "api/kube/discovery/discovery.h"
 
 #include <inttypes.h>
