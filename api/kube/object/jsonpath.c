@@ -210,7 +210,7 @@ static unsigned compare(const struct val *x, const struct val *y)
     double left = 0;
     double right = 0;
     if (val_is(x, VAL_STRING) && val_is(y, VAL_STRING)) {
-        left = strcmp(x->string, y->string);
+        left = slice_cmp(val_slice(x, ""), val_slice(y, ""));
     } else if (val_is(x, VAL_BOOL) && val_is(y, VAL_BOOL)) {
         left = x->boolean - y->boolean;
     } else if (!as_number(x, &left) || !as_number(y, &right)) {
