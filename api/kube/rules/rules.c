@@ -215,8 +215,9 @@ struct kube_status *kube_validate(struct kube_change *change)
         rules->warn != NULL) {
         rules->warn(&root);
     }
+    const char *kind =
+        change->resource->custom != NULL ? val_str(change->object, "kind") : change->resource->kind;
     bool core_event = change->resource->id == KUBE_RESOURCE_events_v1_events;
-    return kube_invalid(change->arena, core_event ? "" : change->resource->group,
-                        change->resource->kind, val_str(change->object, "metadata.name"),
-                        &change->causes);
+    return kube_invalid(change->arena, core_event ? "" : change->resource->group, kind,
+                        val_str(change->object, "metadata.name"), &change->causes);
 }

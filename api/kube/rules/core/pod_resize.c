@@ -83,7 +83,8 @@ static void check_pod_level(const struct check *spec)
         return;
     }
     check_nothing_removed(resources, "pod-level ");
-    if (changes_more(spec)) {
+    if (changes_more(spec) ||
+        (resources->old == NULL && resources->v != NULL && resources->v->len == 0)) {
         cause_forbidden(spec, "", "only cpu and memory resources are mutable at pod-level");
     }
 }
