@@ -14,7 +14,8 @@
 #define WORKLOAD_CONTROLLERS(X)
 
 #define CLUSTER_CONTROLLERS(X) \
-    X(node_lifecycle)
+    X(node_lifecycle) X(node_ipam) X(node_ttl) X(taint_eviction) X(pod_garbage) X(garbage) \
+    X(namespace) X(resource_quota) X(service_cidr)
 
 #define NETWORK_CONTROLLERS(X)
 

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "controllers/all.h"
+#include "controllers/cluster/node_pods.h"
 
 #define ZONES_KEY "/zones"
 #define TAINT_NOT_READY "node.kubernetes.io/not-ready"
@@ -37,11 +38,6 @@ static const char *const mirrored_labels[][2] = {
 static bool reports_unready(const struct val *node)
 {
     return meta_condition(node, "Ready") != NULL && !meta_condition_is(node, "Ready", "True");
-}
-
-static const struct val *node_of(const struct sync *s, const struct val *pod)
-{
-    return cached_get(s->cache, KUBE_RESOURCE(nodes), "", val_str(pod, "spec.nodeName"));
 }
 
 static struct val *find_taint(const struct val *taints, const char *key, const char *effect)
@@ -158,7 +154,7 @@ static void sync_node(struct sync *s, const struct val *node)
 static void sync_pod(struct sync *s, const struct val *pod)
 {
     if (meta_condition(pod, "Ready") == NULL || meta_condition_is(pod, "Ready", "False") ||
-        !reports_unready(node_of(s, pod))) {
+        !reports_unready(node_of_pod(s, pod))) {
         return;
     }
     struct val *changed = val_clone(s->arena, pod);
@@ -203,10 +199,7 @@ static void on_node(struct sync *s, const struct val *before, const struct val *
     bool lost = meta_condition_is(after, "Ready", "Unknown") &&
                 !meta_condition_is(before, "Ready", "Unknown");
     if (lost || (before == NULL && reports_unready(after))) {
-        struct objects pods = cached_on_node(s->cache, s->arena, KUBE_RESOURCE(pods), name);
-        for (size_t i = 0; i < pods.n; i++) {
-            sync_enqueue_object(s, NULL, pods.items[i]);
-        }
+        node_enqueue_pods(s, after);
     }
 }
 
@@ -222,7 +215,7 @@ static void on_lease(struct sync *s, const struct val *before, const struct val 
 
 static void on_pod(struct sync *s, const struct val *before, const struct val *after)
 {
-    if (!val_has(before, "spec.nodeName") && reports_unready(node_of(s, after))) {
+    if (!val_has(before, "spec.nodeName") && reports_unready(node_of_pod(s, after))) {
         sync_enqueue_object(s, before, after);
     }
 }
