@@ -286,11 +286,11 @@ static struct kube_status *validate(struct write *w)
     kube_prepare(&change);
     write_check_device_claim(w, &change);
     struct kube_status *status = kube_validate(&change);
-    if (status != NULL) {
-        return status;
-    }
     VAL_EACH (warning, change.warnings) {
         kube_warn(r, "%s", warning->string);
+    }
+    if (status != NULL) {
+        return status;
     }
     val_unset(w->object, "metadata.selfLink");
     fields_keep_times(w->arena, w->resource->type, w->old, w->object);
