@@ -27,7 +27,9 @@ pintle_library(kube_storage   DIR api/kube/storage   DEPS pintle_kube_object pin
 
 pintle_library(kube_request   DIR api/kube/request   DEPS pintle_kube_object pintle_kube_storage pintle_kube_table pintle_http pintle_task ${WSLAY_LIBRARY})
 
-pintle_library(kube_auth      DIR api/kube/auth      DEPS pintle_kube_request pintle_fetch PkgConfig::CRYPTO)
+pintle_library(kube_jws       DIR api/kube/jws       DEPS pintle_kube_object PkgConfig::CRYPTO)
+
+pintle_library(kube_auth      DIR api/kube/auth      DEPS pintle_kube_jws pintle_kube_request pintle_fetch PkgConfig::CRYPTO)
 
 pintle_library(kube_webhook   DIR api/kube/webhook   DEPS pintle_kube_request pintle_fetch)
 
@@ -62,7 +64,7 @@ pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintl
 
 pintle_library(frame          DIR controllers/frame  DEPS pintle_kube_object pintle_http)
 
-pintle_library(controllers    DIR controllers        SUBDIRS workload cluster network volume access DEPS pintle_frame PkgConfig::CRYPTO)
+pintle_library(controllers    DIR controllers        SUBDIRS workload cluster network volume access DEPS pintle_frame pintle_kube_jws PkgConfig::CRYPTO)
 
 pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_frame)
 

@@ -1,5 +1,5 @@
 /* fuzz_kube_auth_token.c - no text is a valid token for a key that has signed nothing. */
-#include "api/kube/auth/jws.h"
+#include "api/kube/jws/jws.h"
 #include "base/assert.h"
 
 static const char public_key[] =

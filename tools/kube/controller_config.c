@@ -1,6 +1,8 @@
 /* controller_config.c - check the flags about nodes, address ranges and keys, and read their files. */
 #include <stdlib.h>
 
+#include "api/kube/jws/jws.h"
+#include "controllers/access/csr.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/controller_manager.h"
 
@@ -138,14 +140,45 @@ static struct signer_files read_signer(struct program *p, const char *stem)
     if ((files.certificate.len == 0) != (files.key.len == 0)) {
         options_fail("--%s-cert-file and --%s-key-file need each other", stem, stem);
     }
+    const char *problem = files.key.len > 0 ? csr_check_authority(&files) : NULL;
+    if (problem != NULL) {
+        options_fail("--%s-cert-file and --%s-key-file: %s", stem, stem, problem);
+    }
     return files;
+}
+
+/* Every pod gets this file. */
+static struct slice read_root_ca(struct program *p)
+{
+    struct slice pem = file_of(p, "root-ca-file");
+    if (pem.len > 0 && strstr((const char *)pem.data, "-----BEGIN CERTIFICATE-----") == NULL) {
+        options_fail("--root-ca-file has no PEM certificate");
+    }
+    if (pem.len > 0 && strstr((const char *)pem.data, "PRIVATE KEY-----") != NULL) {
+        options_fail("--root-ca-file is published and must not contain a private key");
+    }
+    return pem;
+}
+
+static struct slice read_token_key(struct program *p)
+{
+    const char *name = "service-account-private-key-file";
+    struct slice pem = file_of(p, name);
+    struct jws_keys keys = {0};
+    struct err_ctx ec = {{0}};
+    enum err e = pem.len > 0 ? jws_keys_add(&keys, p->arena, pem, true, &ec) : OK;
+    jws_keys_deinit(&keys);
+    if (e != OK) {
+        options_require(err_wrap(&ec, e, "--%s", name), &ec);
+    }
+    return pem;
 }
 
 struct access_settings controller_access_settings(struct program *p)
 {
     struct access_settings access = {
-        .root_ca = file_of(p, "root-ca-file"),
-        .token_key = file_of(p, "service-account-private-key-file"),
+        .root_ca = read_root_ca(p),
+        .token_key = read_token_key(p),
         .certificate_life_us = positive_us(p, "cluster-signing-duration"),
         .unused_token_us = positive_us(p, "legacy-service-account-token-clean-up-period"),
     };

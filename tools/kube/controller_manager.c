@@ -59,10 +59,23 @@ const struct controller *const *controller_manager_select(struct program *p,
     return selected;
 }
 
+static struct slice authority_of_kubeconfig(struct program *p)
+{
+    struct kubeconfig config;
+    struct err_ctx ec = {{0}};
+    options_require(kubeconfig_load(p->arena, option_text(p->flags, "kubeconfig"),
+                                    option_text(p->flags, "master"), &config, &ec),
+                    &ec);
+    return config.tls.ca_pem;
+}
+
 static void run(struct program *p)
 {
     struct controller_settings *settings = control_settings(p);
     controller_manager_configure(p, settings);
+    if (settings->access.root_ca.len == 0) {
+        settings->access.root_ca = authority_of_kubeconfig(p);
+    }
     struct runner_config work = {
         .controllers = controller_manager_select(p, NULL),
         .settings = settings,

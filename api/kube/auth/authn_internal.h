@@ -9,7 +9,7 @@
 
 #include "api/kube/auth/authn.h"
 #include "api/kube/auth/cache.h"
-#include "api/kube/auth/jws.h"
+#include "api/kube/jws/jws.h"
 
 struct kube_authn {
     struct kube_authn_config config;

@@ -9,9 +9,9 @@
 #include <openssl/pem.h>
 
 #include "api/kube/auth/cache.h"
-#include "api/kube/auth/jws.h"
 #include "api/kube/auth/token_file.h"
 #include "api/kube/auth/words.h"
+#include "api/kube/jws/jws.h"
 #include "base/assert.h"
 
 static void token_files_give_a_user_or_name_the_line(void **state)

@@ -3,14 +3,14 @@
  * An ECDSA signature is r and s at a fixed width in a token, and DER for OpenSSL. OpenSSL's error
  * queue is cleared after each use, because TLS connections on the same thread read it.
  */
-#include "api/kube/auth/jws.h"
+#include "api/kube/jws/jws.h"
 
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/sha.h>
 
-#include "api/kube/auth/cache.h"
 #include "api/kube/object/json.h"
 #include "base/assert.h"
 
@@ -72,10 +72,10 @@ static const char *key_id(struct arena *a, const EVP_PKEY *key)
 {
     uint8_t *der = NULL;
     int length = i2d_PUBKEY(key, &der);
-    struct credential_digest digest =
-        credential_digest(slice_of(der, length > 0 ? (size_t)length : 0));
+    uint8_t digest[SHA256_DIGEST_LENGTH] = {0};
+    SHA256(der, length > 0 ? (size_t)length : 0, digest);
     OPENSSL_free(der);
-    return encode(a, slice_of(digest.bytes, sizeof digest.bytes));
+    return encode(a, slice_of(digest, sizeof digest));
 }
 
 enum err jws_keys_add(struct jws_keys *keys, struct arena *a, struct slice pem, bool private_only,

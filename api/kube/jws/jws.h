@@ -6,8 +6,8 @@
  * Thread      any; keys do not change after loading.
  * Invariants  The key decides the algorithm. A token that names another one is invalid.
  */
-#ifndef API_KUBE_AUTH_JWS_H
-#define API_KUBE_AUTH_JWS_H
+#ifndef API_KUBE_JWS_JWS_H
+#define API_KUBE_JWS_JWS_H
 
 #include <openssl/types.h>
 

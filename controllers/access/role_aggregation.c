@@ -1,0 +1,86 @@
+/* role_aggregation.c - give a ClusterRole the rules of the roles that its selectors match.
+ *
+ * There is one key, and a round writes one role. Two roles that select each other would swap their
+ * rules forever if they were written together.
+ */
+#include "api/kube/object/dict.h"
+#include "api/kube/object/json.h"
+#include "api/kube/object/selector.h"
+#include "controllers/all.h"
+
+#define NAME "clusterrole-aggregation-controller"
+
+static void add_new_rules(struct val *rules, struct dict *seen, const struct val *role)
+{
+    struct arena *a = seen->arena;
+    VAL_EACH (rule, val_get(role, "rules")) {
+        if (dict_add(seen, kube_json_encode(a, rule, KUBE_TYPE(rbac_v1_PolicyRule)))) {
+            val_push(rules, val_clone(a, rule));
+        }
+    }
+}
+
+static struct val *gather_rules(struct arena *a, const struct val *role, struct objects all)
+{
+    struct val *rules = val_new_list(a);
+    struct dict seen = {.arena = a};
+    VAL_EACH (selector, val_at(role, "aggregationRule.clusterRoleSelectors")) {
+        for (size_t i = 0; i < all.n; i++) {
+            if (all.items[i] != role &&
+                selector_object_matches(selector, meta_labels(all.items[i]))) {
+                add_new_rules(rules, &seen, all.items[i]);
+            }
+        }
+    }
+    return rules;
+}
+
+static void apply_rules(struct sync *s, const struct val *role, struct val *rules)
+{
+    struct val *patch = val_new_map(s->arena);
+    val_carry(s->arena, patch, role, "apiVersion");
+    val_carry(s->arena, patch, role, "kind");
+    val_carry(s->arena, patch, role, "metadata.name");
+    val_carry(s->arena, patch, role, "metadata.resourceVersion");
+    val_add(patch, "rules", rules);
+    struct action *apply =
+        act_patch(s, KUBE_RESOURCE(clusterroles), "", role, "application/apply-patch+yaml", patch);
+    apply->path = str_printf(s->arena, "%s?force=true&fieldManager=" NAME, apply->path);
+}
+
+/* The search starts behind a role whose write has failed, so that role holds up no other. */
+static void sync_roles(struct sync *s)
+{
+    struct objects all = cached_list(s->cache, s->arena, KUBE_RESOURCE(clusterroles), "");
+    objects_sort_by_name(all);
+    size_t start = 0;
+    while (s->previous != NULL && start < all.n &&
+           strcmp(meta_name(all.items[start]), s->previous->name) <= 0) {
+        start++;
+    }
+    for (size_t i = 0; i < all.n; i++) {
+        const struct val *role = all.items[(start + i) % all.n];
+        struct val *rules = gather_rules(s->arena, role, all);
+        if (val_has(role, "aggregationRule") && !val_equivalent(rules, val_get(role, "rules"))) {
+            apply_rules(s, role, rules);
+            return;
+        }
+    }
+}
+
+static void on_role(struct sync *s, const struct val *before, const struct val *after)
+{
+    (void)before;
+    (void)after;
+    sync_enqueue(s, "roles");
+}
+
+static const struct controller_watch watches[] = {{KUBE_RESOURCE(clusterroles), on_role}, {0}};
+
+const struct controller role_aggregation_controller = {
+    .name = NAME,
+    .alias = "clusterrole-aggregation",
+    .account = NAME,
+    .watches = watches,
+    .sync = sync_roles,
+};
