@@ -48,8 +48,9 @@ struct controller_settings {
     const char *instance; /* this host's name, for events */
     struct node_settings nodes;
     struct access_settings access;
-    int64_t ended_pods_max; /* 0 or less: no limit */
-    bool keeps_garbage;     /* the garbage collector is off */
+    const struct scheduler_config *scheduler; /* NULL: the default profile */
+    int64_t ended_pods_max;                   /* 0 or less: no limit */
+    bool keeps_garbage;                       /* the garbage collector is off */
 };
 
 #endif

@@ -12,6 +12,7 @@
 #include "tools/cli/flags.h"
 #include "tools/kube/apiserver.h"
 #include "tools/kube/controller_manager.h"
+#include "tools/kube/scheduler.h"
 #include "tools/pintle/run.h"
 
 static const struct flag flags[] = {
@@ -21,6 +22,7 @@ static const struct flag flags[] = {
     {"initial-cluster-state", 0, FLAG_STRING, "new", "existing joins a running cluster"},
     {"create-authority", 0, FLAG_BOOL, NULL, "only create the keys that all hosts share"},
     {"api-only", 0, FLAG_BOOL, NULL, "run neither controllers nor scheduler"},
+    {"scheduler-config", 0, FLAG_STRING, NULL, "a KubeSchedulerConfiguration file"},
     {"store-port", 0, FLAG_INT, "2379", "loopback port for etcdctl and pintlectl"},
     {"store-flag", 0, FLAG_STRINGS, NULL, "any flag of pintle, as in --store-flag=--wal-dir=DIR"},
 
@@ -55,10 +57,11 @@ static void run_controllers(struct program *p, struct member *member, struct kub
     kube_client_connect_local(&client, kube_serve_handler(serve));
     struct controller_settings *settings = control_settings(p);
     controller_manager_configure(p, settings);
+    scheduler_configure(p, "scheduler-config", settings);
     const struct runner_config work = {
         .client = &client,
         .metrics = p->metrics,
-        .controllers = controller_manager_select(p, NULL),
+        .controllers = controller_manager_select(p, &scheduler_controller),
         .settings = settings,
     };
     const struct election_config election = {

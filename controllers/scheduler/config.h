@@ -1,0 +1,85 @@
+/* config.h - the scheduler's plugins and profiles.
+ *
+ * What        A checked KubeSchedulerConfiguration.
+ * Callers     controllers/scheduler.
+ * Thread      immutable.
+ */
+#ifndef CONTROLLERS_SCHEDULER_CONFIG_H
+#define CONTROLLERS_SCHEDULER_CONFIG_H
+
+#include "controllers/scheduler/formulas.h"
+#include "controllers/scheduler/scheduler.h"
+
+/* Filters run in this order. */
+enum plugin {
+    PLUGIN_CORDON,
+    PLUGIN_TAINTS,
+    PLUGIN_NODE_AFFINITY,
+    PLUGIN_PORTS,
+    PLUGIN_FIT,
+    PLUGIN_VOLUME_CONFLICTS,
+    PLUGIN_VOLUME_LIMITS,
+    PLUGIN_VOLUME_BINDING,
+    PLUGIN_VOLUME_ZONE,
+    PLUGIN_SPREAD,
+    PLUGIN_POD_AFFINITY,
+    PLUGIN_DEVICES,
+    PLUGIN_FEATURES,
+    PLUGIN_NODE_NAME, /* has nothing to do, because a pod that names a node is already bound */
+    PLUGIN_BALANCE,
+    PLUGIN_IMAGES,
+    PLUGIN_PREEMPTION,
+    PLUGIN_GATES,
+    PLUGIN_SORT,
+    PLUGIN_BINDER,
+    N_PLUGINS
+};
+
+/* Sets of plugins are bit masks. */
+#define PLUGIN(name) (1u << PLUGIN_##name)
+#define PLUGINS_ALL ((1u << N_PLUGINS) - 1)
+#define PLUGINS_OF_VOLUMES                                                                         \
+    (PLUGIN(VOLUME_CONFLICTS) | PLUGIN(VOLUME_LIMITS) | PLUGIN(VOLUME_BINDING) |                   \
+     PLUGIN(VOLUME_ZONE))
+
+struct profile {
+    const char *name;
+    unsigned gates, filters, post_filters; /* sets of plugins */
+    int64_t weights[N_PLUGINS];            /* 0: the plugin gives no score */
+    int64_t nodes_percent;                 /* 0: it depends on the size of the cluster */
+
+    struct fit_strategy strategy;
+    const struct val *fit_resources, *balance_resources; /* weights by resource name */
+    const struct val *ignored_resources, *ignored_groups;
+    const struct val *added_affinity;
+    const struct val *default_spread;
+    bool spread_is_built_in;
+    int64_t hard_affinity_weight;
+    bool ignores_preferences_of_others;
+    int64_t candidates_percent, candidates_min; /* nodes that a preemption compares */
+    int64_t volumes_timeout_us, devices_timeout_us;
+};
+
+struct scheduler_config {
+    struct profile *profiles;
+    size_t n_profiles;
+    int64_t backoff_first_us, backoff_max_us;
+};
+
+/* Shared by config.c and config_args.c. */
+struct config_reader {
+    struct arena *arena;
+    const char *error; /* the first one */
+};
+
+void scheduler_config_fail(struct config_reader *r, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Require the fields of `value` to occur in the YAML text `example`, with the same types. */
+void scheduler_config_check(struct config_reader *r, const char *path, const struct val *value,
+                            const char *example);
+int64_t scheduler_config_number(struct config_reader *r, const struct val *map, const char *key,
+                                int64_t fallback, int64_t min, int64_t max);
+/* Fill the profile from the `args` of each plugin, which may be NULL. */
+void scheduler_config_args(struct config_reader *r, const struct val *const args[N_PLUGINS],
+                           struct profile *profile);
+
+#endif

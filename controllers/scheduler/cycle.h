@@ -1,0 +1,135 @@
+/* cycle.h - one attempt to find a node for one pod.
+ *
+ * What        Filters and scores. Pods that look the same to them share a *plan*, which remembers
+ *             results for each node and counts related pods for each zone or host. Placing a pod
+ *             updates the counts and voids one row of each plan, so a cycle mostly reads arrays.
+ * Callers     controllers/scheduler.
+ * Thread      the manager's.
+ * Invariants  Plans exist only while the layout is up to date.
+ */
+#ifndef CONTROLLERS_SCHEDULER_CYCLE_H
+#define CONTROLLERS_SCHEDULER_CYCLE_H
+
+#include "controllers/scheduler/state.h"
+
+enum verdict {
+    FITS,
+    CROWDED, /* removing other pods may help */
+    UNSUITED,
+};
+
+struct plan_row {
+    bool filtered, scored; /* the node's pods are unchanged since `verdict` and since `fit` */
+    bool rated;            /* the scores that do not depend on pods are set */
+    uint8_t verdict;       /* of the filters up to PLUGIN_FIT */
+    uint8_t fit, balance, images;
+    int32_t taints, preference;
+};
+
+struct plan {
+    struct arena *arena;
+    const struct profile *profile;
+    const struct val *pod; /* the fields that its pods have in common */
+    uint64_t hash;
+    struct plan_row *rows;         /* by slot */
+    const struct val *named_nodes; /* the only possible ones; NULL: all */
+    struct spread *hard_spread, *soft_spread;
+    struct affinity *affinity;
+
+    /* The last refusal holds for further pods until something changes. */
+    char *refusal; /* owned */
+    unsigned refused_by;
+    uint64_t refused_at_change;
+};
+
+struct cycle {
+    struct sync *sync;
+    struct scheduler *sched;
+    struct arena *arena;
+    struct sched_pod *pod;
+    const struct profile *profile;
+    struct plan *plan;
+    unsigned filters; /* those that have something to check */
+    struct pod_volumes *volumes;
+    struct pod_devices *devices;
+    struct dict *reasons; /* when set, refusals are counted here */
+    const char *error;    /* the cycle cannot decide */
+};
+
+/* The fitting nodes. A scorer fills `scores` and returns true, or has no opinion. */
+struct sample {
+    uint32_t *slots;
+    int64_t *scores;
+    size_t n;
+};
+
+typedef enum verdict filter_fn(struct cycle *c, const struct sched_node *node);
+typedef bool scorer_fn(struct cycle *c, struct sample sample);
+
+/* --- cycle.c --- */
+
+void cycle_run(struct sync *s, struct sched_pod *pod);
+/* Run all filters, also against the pods that are nominated for the node. */
+enum verdict cycle_filter(struct cycle *c, uint32_t slot);
+/* Count a reason, and return the verdict. */
+enum verdict cycle_refuse(struct cycle *c, enum verdict verdict, const char *reason);
+/* "0/3 nodes are available: ..." */
+const char *cycle_summary(struct cycle *c, const struct dict *reasons);
+/* Pretend that a pod comes (1) or goes (-1). The caller undoes it before the cycle ends. */
+void cycle_suppose(struct cycle *c, struct sched_node *node, const struct sched_pod *pod, int sign);
+
+/* --- rank.c, preempt.c --- */
+
+struct sched_node *cycle_best_node(struct cycle *c, struct sample sample);
+/* Nominate a node and choose victims. Returns NULL, or why it did not. `verdicts` is by slot. */
+const char *cycle_preempt(struct cycle *c, const enum verdict *verdicts);
+
+/* --- plan.c --- */
+
+struct plan *plan_for(struct cycle *c);
+void plan_count(struct sync *s, struct plan *plan, const struct sched_node *node,
+                const struct sched_pod *pod, int sign);
+void plans_drop(struct scheduler *sched);
+
+/* --- node_rules.c --- */
+
+filter_fn filter_cordon, filter_taints, filter_node_affinity, filter_ports, filter_features;
+/* Whether the tolerations cover each NoSchedule and NoExecute taint. */
+bool sched_tolerates(const struct val *tolerations, const struct val *taints);
+/* New lists. The last is NULL unless the pod's affinity limits it to nodes with certain names. */
+struct val *sched_host_ports(struct arena *a, const struct val *pod);
+struct val *sched_needed_features(struct arena *a, const struct val *pod);
+struct val *sched_image_names(struct arena *a, const struct val *pod);
+struct val *sched_named_nodes(struct arena *a, const struct val *pod);
+/* Set `taints`, `preference` and `images`. */
+void sched_rate_node(struct cycle *c, const struct sched_node *node, struct plan_row *row);
+
+/* --- fit.c --- */
+
+struct demand fit_demand(struct arena *a, const struct val *pod);
+void fit_read_capacity(struct sched_node *node);
+filter_fn filter_fit;
+/* Set `fit` and `balance`. */
+void fit_score(struct cycle *c, const struct sched_node *node, struct plan_row *row);
+
+/* --- spread.c --- */
+
+/* The LabelSelector of the pod's controller, if that spreads its pods by default. */
+struct val *spread_owner_selector(struct cycle *c);
+/* NULL when the pod has no constraint with this `whenUnsatisfiable`. */
+struct spread *spread_create(struct cycle *c, struct plan *plan, const char *when);
+void spread_count(struct spread *spread, const struct sched_node *node, const struct sched_pod *pod,
+                  int sign);
+filter_fn filter_spread;
+scorer_fn spread_score;
+
+/* --- affinity.c --- */
+
+struct affinity *affinity_create(struct sync *s, const struct plan *plan);
+void affinity_count(struct sync *s, struct affinity *affinity, const struct sched_node *node,
+                    const struct sched_pod *pod, int sign);
+bool affinity_can_refuse(const struct affinity *affinity);
+filter_fn filter_pod_affinity;
+scorer_fn affinity_score;
+
+#endif

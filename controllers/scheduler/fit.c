@@ -1,0 +1,165 @@
+/* fit.c - requests against what a node has left. */
+#include "controllers/scheduler/cycle.h"
+
+static const struct {
+    const char *name, *shortage;
+    const char *padding; /* what a container without a request counts in a score */
+} basics[N_BASIC] = {
+    [BASIC_CPU] = {"cpu", "Insufficient cpu", "100m"},
+    [BASIC_MEMORY] = {"memory", "Insufficient memory", "200Mi"},
+    [BASIC_STORAGE] = {"ephemeral-storage", "Insufficient ephemeral-storage", NULL},
+};
+
+static size_t basic_index(const char *name)
+{
+    size_t i = 0;
+    while (i < N_BASIC && !str_eq(name, basics[i].name)) {
+        i++;
+    }
+    return i;
+}
+
+static void read_basics(const struct val *list, int64_t amounts[N_BASIC])
+{
+    for (size_t i = 0; i < N_BASIC; i++) {
+        struct quantity q = quantities_get(list, basics[i].name);
+        amounts[i] = i == BASIC_CPU ? quantity_milli(q) : quantity_value(q);
+    }
+}
+
+static bool lacks_requests(const struct val *pod)
+{
+    POD_EACH_CONTAINER (container, pod) {
+        const struct val *requests = val_at(container, "resources.requests");
+        if (!val_has(requests, "cpu") || !val_has(requests, "memory")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const struct val *padded_requests(struct arena *a, const struct val *pod,
+                                         const struct val *exact)
+{
+    struct val *padded = val_clone(a, pod);
+    bool has_own = val_count(pod, "spec.resources.requests") > 0;
+    POD_EACH_CONTAINER (container, padded) {
+        struct val *requests = val_ensure(a, container, "resources.requests", VAL_MAP);
+        for (size_t i = 0; basics[i].padding != NULL; i++) {
+            if (!val_has(has_own ? exact : requests, basics[i].name)) {
+                val_set_str(a, requests, basics[i].name, basics[i].padding);
+            }
+        }
+    }
+    return pod_requests(a, padded, POD_WITH_STATUS);
+}
+
+struct demand fit_demand(struct arena *a, const struct val *pod)
+{
+    struct demand demand = {0};
+    const struct val *requests = pod_requests(a, pod, POD_WITH_STATUS);
+    read_basics(requests, demand.exact);
+    read_basics(lacks_requests(pod) ? padded_requests(a, pod, requests) : requests, demand.padded);
+    struct val *others = val_new_map(a);
+    VAL_EACH (request, requests) {
+        if (basic_index(request->key) == N_BASIC) {
+            val_add(others, request->key, val_new_int(a, quantity_value(quantity_of(request))));
+        }
+    }
+    demand.others = others->len > 0 ? val_freeze(others) : NULL;
+    return demand;
+}
+
+static int64_t capacity_of(const struct sched_node *node, const char *name)
+{
+    return quantity_value(quantities_get(val_at(node->object, "status.allocatable"), name));
+}
+
+void fit_read_capacity(struct sched_node *node)
+{
+    read_basics(val_at(node->object, "status.allocatable"), node->capacity);
+    node->pods_max = capacity_of(node, "pods");
+}
+
+static struct usage basic_usage(const struct demand *demand, const struct sched_node *node,
+                                size_t i, bool padded)
+{
+    return (struct usage){
+        .used = padded ? node->padded[i] : node->exact[i],
+        .wanted = padded ? demand->padded[i] : demand->exact[i],
+        .capacity = node->capacity[i],
+    };
+}
+
+/* Few pods ask for other resources, so the node keeps no sums of them. */
+static struct usage other_usage(const struct val *request, const struct sched_node *node)
+{
+    if (request == NULL || request->integer == 0) {
+        return (struct usage){0};
+    }
+    struct usage usage = {.wanted = request->integer, .capacity = capacity_of(node, request->key)};
+    DICT_EACH (entry, &node->pods) {
+        const struct sched_pod *other = entry->value;
+        usage.used += val_int(val_get(other->demand.others, request->key), "");
+    }
+    return usage;
+}
+
+static enum verdict judge(struct usage usage)
+{
+    if (usage.wanted == 0 || usage.used + usage.wanted <= usage.capacity) {
+        return FITS;
+    }
+    return usage.wanted > usage.capacity ? UNSUITED : CROWDED;
+}
+
+static bool is_ignored(const struct profile *profile, const char *name)
+{
+    bool listed = val_contains(profile->ignored_resources, name);
+    VAL_EACH (group, profile->ignored_groups) {
+        listed = listed || slice_eq(val_slice(group, ""), slice_of(name, strcspn(name, "/")));
+    }
+    return listed && resource_is_extended(name);
+}
+
+enum verdict filter_fit(struct cycle *c, const struct sched_node *node)
+{
+    enum verdict worst =
+        node->pods.n < node->pods_max ? FITS : cycle_refuse(c, CROWDED, "Too many pods");
+    for (size_t i = 0; i < N_BASIC; i++) {
+        enum verdict verdict = judge(basic_usage(&c->pod->demand, node, i, false));
+        if (verdict != FITS) {
+            worst = cycle_refuse(c, MAX(worst, verdict), basics[i].shortage);
+        }
+    }
+    VAL_EACH (request, c->pod->demand.others) {
+        enum verdict verdict = judge(other_usage(request, node));
+        if (verdict != FITS && !is_ignored(c->profile, request->key)) {
+            worst = cycle_refuse(c, MAX(worst, verdict),
+                                 str_printf(c->arena, "Insufficient %s", request->key));
+        }
+    }
+    return worst;
+}
+
+static size_t list_usages(const struct demand *demand, const struct sched_node *node,
+                          const struct val *resources, bool padded, struct usage *usages)
+{
+    size_t n = 0;
+    VAL_EACH (resource, resources) {
+        size_t i = basic_index(resource->key);
+        usages[n] = i < N_BASIC ? basic_usage(demand, node, i, padded)
+                                : other_usage(val_get(demand->others, resource->key), node);
+        usages[n++].weight = resource->integer;
+    }
+    return n;
+}
+
+void fit_score(struct cycle *c, const struct sched_node *node, struct plan_row *row)
+{
+    struct usage usages[SCORED_RESOURCES_MAX];
+    size_t n = list_usages(&c->pod->demand, node, c->profile->fit_resources, true, usages);
+    row->fit = (uint8_t)score_fit(c->profile->strategy, usages, n);
+    n = list_usages(&c->pod->demand, node, c->profile->balance_resources, false, usages);
+    row->balance = (uint8_t)score_balance(usages, n);
+}

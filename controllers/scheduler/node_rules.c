@@ -1,0 +1,227 @@
+/* node_rules.c - taints, node affinity, host ports, declared features and images. */
+#include <inttypes.h>
+
+#include "controllers/scheduler/cycle.h"
+
+#define ANY_ADDRESS "0.0.0.0"
+#define IMAGE_BYTES_CAP 0x1p40 /* keeps sums of reported sizes from overflowing */
+
+static const struct val *tolerations_of(const struct cycle *c)
+{
+    return val_at(c->plan->pod, "spec.tolerations");
+}
+
+enum verdict filter_cordon(struct cycle *c, const struct sched_node *node)
+{
+    if (!val_bool(node->object, "spec.unschedulable")) {
+        return FITS;
+    }
+    struct val *taint = val_new_map(c->arena);
+    val_set_str(c->arena, taint, "key", "node.kubernetes.io/unschedulable");
+    val_set_str(c->arena, taint, "effect", "NoSchedule");
+    return tolerations_find(tolerations_of(c), taint) != NULL
+               ? FITS
+               : cycle_refuse(c, UNSUITED, "node(s) were unschedulable");
+}
+
+bool sched_tolerates(const struct val *tolerations, const struct val *taints)
+{
+    VAL_EACH (taint, taints) {
+        if (str_in(val_str(taint, "effect"), STRINGS("NoSchedule", "NoExecute")) &&
+            tolerations_find(tolerations, taint) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum verdict filter_taints(struct cycle *c, const struct sched_node *node)
+{
+    return sched_tolerates(tolerations_of(c), val_at(node->object, "spec.taints"))
+               ? FITS
+               : cycle_refuse(c, UNSUITED, "node(s) had untolerated taint(s)");
+}
+
+enum verdict filter_node_affinity(struct cycle *c, const struct sched_node *node)
+{
+    const struct val *enforced = val_at(c->profile->added_affinity, REQUIRED_TERMS);
+    if (enforced != NULL && !node_selector_matches(enforced, node->object)) {
+        return cycle_refuse(c, UNSUITED, "node(s) didn't match scheduler-enforced node affinity");
+    }
+    return pod_selects_node(c->plan->pod, node->object)
+               ? FITS
+               : cycle_refuse(c, UNSUITED, "node(s) didn't match Pod's node affinity/selector");
+}
+
+/* Validation allows only metadata.name in matchFields, with one value. */
+struct val *sched_named_nodes(struct arena *a, const struct val *pod)
+{
+    const struct val *terms =
+        val_at(pod, "spec.affinity.nodeAffinity." REQUIRED_TERMS ".nodeSelectorTerms");
+    struct val *names = val_first(terms) != NULL ? val_new_list(a) : NULL;
+    struct dict seen = {.arena = a};
+    VAL_EACH (term, terms) {
+        const struct val *name = NULL;
+        bool possible = true;
+        VAL_EACH (field, val_get(term, "matchFields")) {
+            if (val_str_is(field, "operator", "In")) {
+                const struct val *value = val_first(val_get(field, "values"));
+                possible = possible && (name == NULL || val_equal(name, value));
+                name = value;
+            }
+        }
+        if (name == NULL) {
+            return NULL;
+        }
+        if (possible && dict_add(&seen, val_slice(name, ""))) {
+            val_push(names, val_clone(a, name));
+        }
+    }
+    return names;
+}
+
+static void add_host_ports(struct arena *a, struct val *ports, const struct val *container)
+{
+    VAL_EACH (port, val_get(container, "ports")) {
+        if (val_int(port, "hostPort") > 0) {
+            val_push(ports, val_clone(a, port));
+        }
+    }
+}
+
+struct val *sched_host_ports(struct arena *a, const struct val *pod)
+{
+    struct val *ports = val_new_list(a);
+    VAL_EACH (container, val_at(pod, "spec.initContainers")) {
+        add_host_ports(a, ports, pod_is_sidecar(container) ? container : NULL);
+    }
+    VAL_EACH (container, val_at(pod, "spec.containers")) {
+        add_host_ports(a, ports, container);
+    }
+    return ports;
+}
+
+static struct slice port_key(struct arena *a, const struct val *port, const char *address)
+{
+    return slice_str(str_printf(a, "%s/%" PRId64 "/%s", val_str(port, "protocol"),
+                                val_int(port, "hostPort"), address));
+}
+
+static const char *address_of(const struct val *port)
+{
+    return val_has(port, "hostIP") ? val_str(port, "hostIP") : ANY_ADDRESS;
+}
+
+enum verdict filter_ports(struct cycle *c, const struct sched_node *node)
+{
+    struct arena *a = c->arena;
+    const struct val *wanted = val_get(c->plan->pod, "ports");
+    if (wanted->len == 0) {
+        return FITS;
+    }
+    struct dict taken = {.arena = a}; /* each port with its address, and again without one */
+    DICT_EACH (entry, &node->pods) {
+        VAL_EACH (port, sched_host_ports(a, ((const struct sched_pod *)entry->value)->object)) {
+            dict_add(&taken, port_key(a, port, address_of(port)));
+            dict_add(&taken, port_key(a, port, ""));
+        }
+    }
+    VAL_EACH (port, taken.n > 0 ? wanted : NULL) {
+        const char *address = str_eq(address_of(port), ANY_ADDRESS) ? "" : address_of(port);
+        if (dict_get(&taken, port_key(a, port, address)) != NULL ||
+            dict_get(&taken, port_key(a, port, ANY_ADDRESS)) != NULL) {
+            return cycle_refuse(c, CROWDED,
+                                "node(s) didn't have free ports for the requested pod ports");
+        }
+    }
+    return FITS;
+}
+
+struct val *sched_needed_features(struct arena *a, const struct val *pod)
+{
+    struct val *features = val_new_list(a);
+    POD_EACH_CONTAINER (container, pod) {
+        if (features->len == 0 && val_find(val_get(container, "restartPolicyRules"), "action",
+                                           "RestartAllContainers") != NULL) {
+            val_push(features, val_new_str(a, "RestartAllContainersOnContainerExits"));
+        }
+    }
+    if (val_bool(pod, "spec.hostNetwork") && !val_bool_or(pod, "spec.hostUsers", true)) {
+        val_push(features, val_new_str(a, "UserNamespacesHostNetworkSupport"));
+    }
+    return features;
+}
+
+enum verdict filter_features(struct cycle *c, const struct sched_node *node)
+{
+    VAL_EACH (feature, val_get(c->plan->pod, "features")) {
+        if (!val_contains(val_at(node->object, "status.declaredFeatures"), feature->string)) {
+            return cycle_refuse(c, UNSUITED, "node(s) didn't match Pod's required features");
+        }
+    }
+    return FITS;
+}
+
+static struct val *tagged_image(struct arena *a, const char *name)
+{
+    const char *slash = strrchr(name, '/');
+    bool has_tag = strchr(slash != NULL ? slash : name, ':') != NULL;
+    return val_new_str(a, has_tag ? name : str_printf(a, "%s:latest", name));
+}
+
+struct val *sched_image_names(struct arena *a, const struct val *pod)
+{
+    struct val *names = val_new_list(a);
+    POD_EACH_CONTAINER (container, pod) {
+        val_push(names, tagged_image(a, val_str(container, "image")));
+    }
+    VAL_EACH (volume, val_at(pod, "spec.volumes")) {
+        if (val_has(volume, "image")) {
+            val_push(names, tagged_image(a, val_str(volume, "image.reference")));
+        }
+    }
+    return names;
+}
+
+/* An image that few nodes have counts little, or all its pods would pile up on those nodes. */
+static int64_t image_bytes(const struct cycle *c, const struct sched_node *node, const char *name)
+{
+    const struct sched_image *image = dict_get(&c->sched->images, slice_str(name));
+    if (image == NULL || image->bytes <= 0) {
+        return 0;
+    }
+    VAL_EACH (listed, val_at(node->object, "status.images")) {
+        if (val_contains(val_get(listed, "names"), name)) {
+            double share = (double)image->n_nodes / c->sched->layout.n;
+            return (int64_t)MIN((double)image->bytes * share, IMAGE_BYTES_CAP);
+        }
+    }
+    return 0;
+}
+
+static int32_t preference_for(const struct val *affinity, const struct sched_node *node)
+{
+    int32_t sum = 0;
+    VAL_EACH (term, val_get(affinity, PREFERRED_TERMS)) {
+        if (node_term_matches(val_get(term, "preference"), node->object)) {
+            sum += (int32_t)val_int(term, "weight");
+        }
+    }
+    return sum;
+}
+
+void sched_rate_node(struct cycle *c, const struct sched_node *node, struct plan_row *row)
+{
+    const struct val *pod = c->plan->pod;
+    VAL_EACH (taint, val_at(node->object, "spec.taints")) {
+        row->taints += val_str_is(taint, "effect", "PreferNoSchedule") &&
+                       tolerations_find(tolerations_of(c), taint) == NULL;
+    }
+    row->preference = preference_for(val_at(pod, "spec.affinity.nodeAffinity"), node) +
+                      preference_for(c->profile->added_affinity, node);
+    int64_t bytes = 0;
+    VAL_EACH (name, val_get(pod, "images")) {
+        bytes += image_bytes(c, node, name->string);
+    }
+    row->images = bytes > 0 ? (uint8_t)score_images(bytes, (size_t)val_int(pod, "containers")) : 0;
+}

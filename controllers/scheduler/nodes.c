@@ -1,0 +1,178 @@
+/* nodes.c - the node table and its layout. */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "controllers/scheduler/cycle.h"
+
+#define TOPOLOGIES_MAX 256u /* over: the next cycle starts with none */
+
+/* A change of any other field, such as a heartbeat, leaves the plans valid. */
+static const struct {
+    const char *path;
+    unsigned helps;
+} watched_fields[] = {
+    {"metadata.labels", PLUGIN(NODE_AFFINITY) | PLUGIN(SPREAD) | PLUGIN(POD_AFFINITY) |
+                            PLUGINS_OF_VOLUMES | PLUGIN(DEVICES)},
+    {"spec.unschedulable", PLUGIN(CORDON)},
+    {"spec.taints", PLUGIN(TAINTS) | PLUGIN(SPREAD)},
+    {"status.allocatable", PLUGIN(FIT) | PLUGIN(DEVICES)},
+    {"status.declaredFeatures", PLUGIN(FEATURES)},
+    {"status.images", 0},
+};
+
+struct sched_node *sched_node_named(struct scheduler *sched, const char *name)
+{
+    struct sched_node *node = dict_get(&sched->nodes, slice_str(name));
+    if (node == NULL) {
+        node = xcalloc(1, sizeof(*node) + strlen(name) + 1);
+        stpcpy(node->name, name);
+        dict_put(&sched->nodes, slice_str(node->name), node);
+    }
+    return node;
+}
+
+void sched_node_release(struct scheduler *sched, struct sched_node *node)
+{
+    if (node->object == NULL && node->pods.n == 0 && node->nominated.n == 0) {
+        dict_remove(&sched->nodes, slice_str(node->name));
+        dict_deinit(&node->pods);
+        dict_deinit(&node->nominated);
+        free(node);
+    }
+}
+
+void sched_node_count(struct sched_node *node, const struct sched_pod *pod, int sign)
+{
+    for (size_t i = 0; i < N_BASIC; i++) {
+        node->exact[i] += (quantity_digits)sign * pod->demand.exact[i];
+        node->padded[i] += (quantity_digits)sign * pod->demand.padded[i];
+    }
+    if (sign > 0) {
+        dict_put(&node->pods, slice_str(pod->uid), pod);
+    } else {
+        dict_remove(&node->pods, slice_str(pod->uid));
+    }
+}
+
+static void count_images(struct scheduler *sched, const struct val *node, int sign)
+{
+    VAL_EACH (listed, val_at(node, "status.images")) {
+        VAL_EACH (item, val_get(listed, "names")) {
+            const char *name = val_str(item, "");
+            struct sched_image *image = dict_get(&sched->images, slice_str(name));
+            if (image == NULL) {
+                image = xcalloc(1, sizeof(*image) + strlen(name) + 1);
+                stpcpy(image->name, name);
+                image->bytes = val_int(listed, "sizeBytes");
+                dict_put(&sched->images, slice_str(image->name), image);
+            }
+            image->n_nodes += sign;
+            if (image->n_nodes == 0) {
+                free(dict_remove(&sched->images, slice_str(name)));
+            }
+        }
+    }
+}
+
+static void drop_layout(struct scheduler *sched)
+{
+    plans_drop(sched);
+    arena_destroy(&sched->layout.arena);
+}
+
+void sched_node_changed(struct sync *s, const struct val *before, const struct val *after)
+{
+    struct scheduler *sched = s->state;
+    struct sched_node *node = sched_node_named(sched, meta_name(after != NULL ? after : before));
+    node->object = after;
+    bool differs = before == NULL || after == NULL;
+    if (differs || !val_equal(meta_labels(before), meta_labels(after))) {
+        drop_layout(sched);
+    }
+    unsigned helps = before == NULL ? PLUGINS_ALL : 0;
+    for (size_t i = 0; i < ARRAY_LEN(watched_fields); i++) {
+        const char *path = watched_fields[i].path;
+        if (!val_equal(val_at(before, path), val_at(after, path))) {
+            differs = true;
+            helps |= watched_fields[i].helps;
+        }
+    }
+    if (differs) {
+        plans_drop(sched);
+        count_images(sched, before, -1);
+        count_images(sched, after, 1);
+        fit_read_capacity(node);
+        sched_wake(s, after != NULL ? helps : PLUGIN(SPREAD) | PLUGIN(POD_AFFINITY));
+    }
+    sched_node_release(sched, node);
+}
+
+static struct topology *number_domains(const struct layout *layout, const char *label)
+{
+    struct topology *topology = kube_alloc(layout->arena, sizeof(*topology));
+    topology->domain_of = kube_calloc(layout->arena, layout->n + 1, sizeof(uint32_t));
+    topology->n_domains = 1;
+    struct dict seen = {0};
+    for (uint32_t slot = 0; slot < layout->n; slot++) {
+        const char *value = meta_label(layout->nodes[slot]->object, label);
+        if (value != NULL) {
+            const uint32_t *known = dict_put(&seen, slice_str(value), &topology->domain_of[slot]);
+            topology->domain_of[slot] = known != NULL ? *known : topology->n_domains++;
+        }
+    }
+    dict_deinit(&seen);
+    return topology;
+}
+
+/* Each zone's first node, then each zone's second, so that any stretch samples all zones. */
+static void interleave_zones(struct layout *layout)
+{
+    struct arena *a = layout->arena;
+    const struct topology *zones = number_domains(layout, LABEL_ZONE);
+    uint32_t *n_in_zone = kube_calloc(a, zones->n_domains, sizeof(uint32_t));
+    uint32_t *round_of = kube_calloc(a, layout->n + 1, sizeof(uint32_t));
+    uint32_t *round_start = kube_calloc(a, layout->n + 1, sizeof(uint32_t));
+    for (uint32_t i = 0; i < layout->n; i++) {
+        round_of[i] = n_in_zone[zones->domain_of[i]]++;
+        round_start[round_of[i] + 1]++;
+    }
+    for (uint32_t i = 0; i < layout->n; i++) {
+        round_start[i + 1] += round_start[i];
+    }
+    struct sched_node **ordered = kube_calloc(a, layout->n + 1, sizeof(*ordered));
+    for (uint32_t i = 0; i < layout->n; i++) {
+        struct sched_node *node = layout->nodes[i];
+        node->slot = round_start[round_of[i]]++;
+        ordered[node->slot] = node;
+    }
+    layout->nodes = ordered;
+}
+
+void sched_layout_ensure(struct scheduler *sched)
+{
+    struct layout *layout = &sched->layout;
+    if (layout->arena != NULL && layout->topologies.n <= TOPOLOGIES_MAX) {
+        return;
+    }
+    drop_layout(sched);
+    struct arena *a = kube_arena_create(0);
+    *layout = (struct layout){.arena = a, .topologies = {.arena = a}};
+    layout->nodes = kube_calloc(a, sched->nodes.n + 1, sizeof(*layout->nodes));
+    DICT_EACH (entry, &sched->nodes) {
+        struct sched_node *node = entry->value;
+        if (node->object != NULL) {
+            layout->nodes[layout->n++] = node;
+        }
+    }
+    interleave_zones(layout);
+}
+
+const struct topology *sched_topology(struct layout *layout, const char *label)
+{
+    const struct topology *topology = dict_get(&layout->topologies, slice_str(label));
+    if (topology == NULL) {
+        topology = number_domains(layout, label);
+        dict_put(&layout->topologies, slice_str(str_copy(layout->arena, label)), topology);
+    }
+    return topology;
+}

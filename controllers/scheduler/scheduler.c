@@ -1,0 +1,137 @@
+/* scheduler.c - the scheduler as a controller.
+ *
+ * One key runs the cycles and sends nothing, so it never waits for the server. Each pod has a key
+ * of its own, which writes the result.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "controllers/scheduler/cycle.h"
+
+#define CYCLES_PER_SYNC 32u /* then the pods' keys get their turn */
+#define SCRATCH_BYTES 65536u
+
+static void sync_key(struct sync *s)
+{
+    struct scheduler *sched = s->state;
+    if (!str_eq(s->key, CYCLES_KEY)) {
+        struct sched_pod *pod = dict_get(&sched->pods, slice_str(s->key));
+        if (pod != NULL) {
+            sched_carry_out(s, pod);
+        }
+        return;
+    }
+    for (unsigned i = 0; i < CYCLES_PER_SYNC; i++) {
+        struct sched_pod *pod = sched_next_pod(s);
+        if (pod == NULL) {
+            return;
+        }
+        cycle_run(s, pod);
+        arena_reset(sched->scratch);
+    }
+    sync_enqueue(s, CYCLES_KEY);
+}
+
+static void on_namespace(struct sync *s, const struct val *before, const struct val *after)
+{
+    if (!val_equal(meta_labels(before), meta_labels(after))) {
+        plans_drop(s->state);
+        sched_wake(s, PLUGIN(POD_AFFINITY));
+    }
+}
+
+static void on_service(struct sync *s, const struct val *before, const struct val *after)
+{
+    if (!val_equal(val_at(before, "spec.selector"), val_at(after, "spec.selector"))) {
+        plans_drop(s->state);
+    }
+}
+
+/* Storage and devices. */
+static void on_supply(struct sync *s, const struct val *before, const struct val *after)
+{
+    const struct scheduler *sched = s->state;
+    const char *namespace = meta_namespace(after != NULL ? after : before);
+    sched_wake(s, str_eq(s->resource->group, "resource.k8s.io") ? PLUGIN(DEVICES)
+                                                                : PLUGINS_OF_VOLUMES);
+    DICT_EACH (entry, &sched->preparing) {
+        const struct sched_pod *pod = entry->value;
+        if (s->resource == KUBE_RESOURCE(persistentvolumes) || str_eq(namespace, pod->namespace)) {
+            sync_enqueue(s, pod->uid);
+        }
+    }
+}
+
+static void *create(const struct controller_settings *settings)
+{
+    struct scheduler *sched = xcalloc(1, sizeof(*sched));
+    const char *error = NULL;
+    sched->arena = kube_arena_create(0);
+    sched->scratch = kube_arena_create(SCRATCH_BYTES);
+    sched->config = settings->scheduler != NULL ? settings->scheduler
+                                                : scheduler_config_read(sched->arena, NULL, &error);
+    ASSERT(error == NULL);
+    return sched;
+}
+
+static void destroy(void *state)
+{
+    struct scheduler *sched = state;
+    plans_drop(sched);
+    for (size_t i = 0; i < N_QUEUES; i++) {
+        heap_deinit(&sched->queues[i]);
+    }
+    DICT_EACH (entry, &sched->pods) {
+        sched_pod_free(sched, entry->value);
+    }
+    DICT_EACH (entry, &sched->nodes) {
+        struct sched_node *node = entry->value;
+        dict_deinit(&node->pods);
+        dict_deinit(&node->nominated);
+        free(node);
+    }
+    DICT_EACH (entry, &sched->images) {
+        free(entry->value);
+    }
+    dict_deinit(&sched->pods);
+    dict_deinit(&sched->nodes);
+    dict_deinit(&sched->images);
+    dict_deinit(&sched->with_affinity);
+    dict_deinit(&sched->preparing);
+    dict_deinit(&sched->assumed);
+    arena_destroy(&sched->layout.arena);
+    arena_destroy(&sched->scratch);
+    arena_destroy(&sched->arena);
+    free(sched);
+}
+
+static const struct controller_watch watches[] = {
+    {KUBE_RESOURCE(pods), sched_pod_changed},
+    {KUBE_RESOURCE(nodes), sched_node_changed},
+    {KUBE_RESOURCE(namespaces), on_namespace},
+    {KUBE_RESOURCE(services), on_service},
+    {KUBE_RESOURCE(replicationcontrollers), NULL},
+    {KUBE_RESOURCE(replicasets), NULL},
+    {KUBE_RESOURCE(statefulsets), NULL},
+    {KUBE_RESOURCE(poddisruptionbudgets), NULL},
+    {KUBE_RESOURCE(persistentvolumeclaims), on_supply},
+    {KUBE_RESOURCE(persistentvolumes), on_supply},
+    {KUBE_RESOURCE(storageclasses), on_supply},
+    {KUBE_RESOURCE(csinodes), on_supply},
+    {KUBE_RESOURCE(csidrivers), on_supply},
+    {KUBE_RESOURCE(csistoragecapacities), on_supply},
+    {KUBE_RESOURCE(volumeattachments), on_supply},
+    {KUBE_RESOURCE(resourceclaims), on_supply},
+    {KUBE_RESOURCE(resourceslices), on_supply},
+    {KUBE_RESOURCE(deviceclasses), on_supply},
+    {0},
+};
+
+const struct controller scheduler_controller = {
+    .name = "scheduler",
+    .agent = "kube-scheduler",
+    .watches = watches,
+    .sync = sync_key,
+    .create = create,
+    .destroy = destroy,
+};

@@ -1,0 +1,193 @@
+/* state.h - what the scheduler knows about nodes and pods.
+ *
+ *   ACTIVE ──a node fits──► ASSUMED ──► PREPARING ──► BINDING ──watch──► BOUND
+ *    ▲   └──none fits──► REFUSED ◄──error──┴─────────────┘
+ *    │                      ▼
+ *   BACKOFF ◄──a helpful change, or time── WAITING ◄── REPORTING
+ *
+ * What        The node table, the pods with their queues, and decisions that are being written.
+ * Callers     controllers/scheduler.
+ * Thread      the manager's.
+ * Invariants  A pod counts on its node from ASSUMED on, so the next cycle need not wait for the
+ *             binding. Each `object` is the cache's current tree.
+ */
+#ifndef CONTROLLERS_SCHEDULER_STATE_H
+#define CONTROLLERS_SCHEDULER_STATE_H
+
+#include <sys/param.h>
+
+#include "api/kube/object/dict.h"
+#include "api/kube/object/pod.h"
+#include "api/kube/object/selector.h"
+#include "controllers/frame/heap.h"
+#include "controllers/scheduler/config.h"
+
+#define CYCLES_KEY "cycles" /* all other keys are UIDs of pods */
+#define PLANS_MAX 64u       /* full: the least recently used plan goes */
+#define LABEL_HOSTNAME "kubernetes.io/hostname"
+#define LABEL_ZONE "topology.kubernetes.io/zone"
+#define REQUIRED_TERMS "requiredDuringSchedulingIgnoredDuringExecution"
+#define PREFERRED_TERMS "preferredDuringSchedulingIgnoredDuringExecution"
+
+/* The filters that may pass once another pod has left. */
+#define PLUGINS_OF_NEIGHBORS                                                                       \
+    (PLUGIN(FIT) | PLUGIN(PORTS) | PLUGIN(VOLUME_CONFLICTS) | PLUGIN(VOLUME_LIMITS) |              \
+     PLUGIN(SPREAD) | PLUGIN(POD_AFFINITY))
+
+enum basic_resource { BASIC_CPU, BASIC_MEMORY, BASIC_STORAGE, N_BASIC };
+
+struct demand {
+    int64_t exact[N_BASIC];  /* CPU in thousandths */
+    int64_t padded[N_BASIC]; /* for scores: a container without a request counts a little */
+    struct val *others; /* owned, frozen: integers by resource name; NULL when there are none */
+};
+
+struct sched_node {
+    const struct val *object; /* NULL: only pods name this node */
+    uint32_t slot;            /* its index in the layout */
+    int64_t pods_max, capacity[N_BASIC];
+    quantity_digits exact[N_BASIC], padded[N_BASIC]; /* sums over `pods` */
+    struct dict pods, nominated;                     /* struct sched_pod by UID */
+    char name[];
+};
+
+/* A patch that belongs to a decision. */
+struct sched_write {
+    struct sched_write *next;
+    const struct kube_resource *resource;
+    const char *subresource;
+    struct val *object; /* a copy; see sched_assume */
+    struct val *patch;  /* strategic */
+};
+
+/* The result of a cycle, in an arena of its own, until it is written. */
+struct decision {
+    struct arena *arena;
+    struct sched_write *writes;
+    struct val *volumes;          /* names of the chosen volumes by claim */
+    struct val *victims;          /* UIDs */
+    const char *reason, *message; /* of a refusal */
+};
+
+enum pod_stage {
+    STAGE_ACTIVE,
+    STAGE_BACKOFF,
+    STAGE_WAITING,
+    STAGE_REFUSED,
+    STAGE_REPORTING,
+    STAGE_ASSUMED,
+    STAGE_PREPARING,
+    STAGE_BINDING,
+    STAGE_BOUND,
+};
+#define N_QUEUES (STAGE_WAITING + 1)
+
+struct sched_pod {
+    const struct val *object, *labels;
+    const struct val *attraction, *repulsion; /* podAffinity and podAntiAffinity */
+    const char *namespace;
+    bool deleting;
+    int64_t priority;
+    struct demand demand;
+    struct sched_node *node, *nominated;
+
+    enum pod_stage stage;
+    const struct profile *profile;
+    struct heap_node place;
+    struct decision *decision; /* owned; may be NULL */
+    unsigned refused_by;       /* a set of plugins */
+    unsigned n_attempts;
+    bool edited;              /* since the last attempt */
+    uint64_t tried_at_change; /* scheduler.n_changes at the last attempt */
+    int64_t tried_at_us;
+    uint64_t told_hash; /* of the last event's message */
+    int64_t told_at_us;
+    char uid[];
+};
+
+/* The values of one node label as small numbers. Domain 0 holds the nodes without the label. */
+struct topology {
+    uint32_t *domain_of; /* by slot */
+    uint32_t n_domains;
+};
+
+/* The nodes in the order of the search. It is built again after nodes or their labels change. */
+struct layout {
+    struct arena *arena; /* NULL: it is out of date */
+    struct sched_node **nodes;
+    uint32_t n;
+    struct dict topologies; /* by label */
+};
+
+struct sched_image {
+    int64_t bytes, n_nodes;
+    char name[];
+};
+
+struct scheduler {
+    struct arena *arena, *scratch;
+    const struct scheduler_config *config;
+    struct dict nodes, images; /* owned, by name */
+    struct dict pods;          /* owned, by UID */
+    struct dict with_affinity; /* placed pods with terms about other pods */
+    struct dict preparing;     /* pods in STAGE_PREPARING */
+    struct dict assumed;       /* objects by UID, as writes under way will leave them */
+    size_t n_nominated;
+    struct layout layout;
+    size_t next_slot;
+    struct plan *plans[PLANS_MAX]; /* owned */
+    size_t n_plans;
+
+    struct heap queues[N_QUEUES];
+    int64_t n_arrivals;
+    uint64_t n_changes;
+    uint64_t helped_at_change[N_PLUGINS];
+    unsigned awaited; /* at least the plugins that refused a waiting pod */
+    bool review_due;
+    int64_t review_at_us; /* the earliest time for the next look at all waiting pods */
+};
+
+/* --- nodes.c --- */
+
+controller_changed_fn sched_node_changed;
+/* Find or add a node, and free one that neither exists nor has pods. */
+struct sched_node *sched_node_named(struct scheduler *sched, const char *name);
+void sched_node_release(struct scheduler *sched, struct sched_node *node);
+/* Add the pod to the node (sign 1) or take it away (-1). */
+void sched_node_count(struct sched_node *node, const struct sched_pod *pod, int sign);
+void sched_layout_ensure(struct scheduler *sched);
+const struct topology *sched_topology(struct layout *layout, const char *label);
+
+/* --- pods.c --- */
+
+controller_changed_fn sched_pod_changed;
+/* For both, a NULL node undoes it. */
+void sched_place(struct sync *s, struct sched_pod *pod, struct sched_node *node);
+void sched_nominate(struct sync *s, struct sched_pod *pod, struct sched_node *node);
+void sched_pod_free(struct scheduler *sched, struct sched_pod *pod);
+
+/* --- queues.c --- */
+
+/* The only way to change a pod's stage. It also queues the key that does the next step. */
+void sched_move(struct sync *s, struct sched_pod *pod, enum pod_stage stage);
+/* Let a pod wait for a helpful change. After an error, it waits only for its back-off. */
+void sched_park(struct sync *s, struct sched_pod *pod, bool after_error);
+/* Note a change after which these plugins may accept what they refused. */
+void sched_wake(struct sync *s, unsigned plugins);
+/* The pod for the next cycle. Without one, it returns NULL and sets the timer. */
+struct sched_pod *sched_next_pod(struct sync *s);
+
+/* --- decision.c --- */
+
+struct decision *sched_decision(struct sched_pod *pod); /* made when missing */
+void sched_decision_drop(struct scheduler *sched, struct sched_pod *pod);
+/* Append a write with an empty patch. */
+struct sched_write *sched_write(struct sched_pod *pod, const struct kube_resource *resource,
+                                const char *subresource, const struct val *object);
+/* Until the write has ended, sched_assumed gives its `object` in place of the cached one. */
+void sched_assume(struct scheduler *sched, const struct sched_write *write);
+const struct val *sched_assumed(const struct scheduler *sched, const struct val *cached);
+/* The sync of a pod's key. */
+void sched_carry_out(struct sync *s, struct sched_pod *pod);
+
+#endif

@@ -1,0 +1,343 @@
+/* volume_binding.c - match claims with volumes that a node can reach.
+ *
+ * The scheduler only marks a volume for a claim, or a claim for a node. The volume controller or a
+ * provisioner completes the binding.
+ */
+#include <stdlib.h>
+
+#include "controllers/scheduler/volumes.h"
+
+#define SELECTED_NODE "volume.kubernetes.io/selected-node"
+
+const char *volumes_class_name(const struct val *claim_or_volume)
+{
+    const char *old = meta_annotation(claim_or_volume, "volume.beta.kubernetes.io/storage-class");
+    return old != NULL ? old : val_str(claim_or_volume, "spec.storageClassName");
+}
+
+static bool is_bound(const struct val *claim)
+{
+    return val_has(claim, "spec.volumeName") &&
+           meta_annotation(claim, "pv.kubernetes.io/bind-completed") != NULL;
+}
+
+static bool is_marked_for(const struct val *volume, const struct val *claim)
+{
+    const struct val *mark = val_at(volume, "spec.claimRef");
+    return val_str_is(mark, "name", meta_name(claim)) &&
+           val_str_is(mark, "namespace", meta_namespace(claim)) &&
+           (!val_has(mark, "uid") || val_str_is(mark, "uid", meta_uid(claim)));
+}
+
+static bool is_reachable(const struct val *volume, const struct sched_node *node)
+{
+    const struct val *selector = val_at(volume, "spec.nodeAffinity.required");
+    return selector == NULL || node_selector_matches(selector, node->object);
+}
+
+static struct quantity size_of(const struct val *volume)
+{
+    return quantity_of(val_at(volume, "spec.capacity.storage"));
+}
+
+static bool can_hold(const struct val *volume, const struct pod_claim *k)
+{
+    const char *attributes = "spec.volumeAttributesClassName";
+    return str_eq(volumes_class_name(volume), meta_name(k->class)) && !meta_is_deleting(volume) &&
+           quantity_cmp(size_of(volume), k->size) >= 0 &&
+           val_str_is(volume, "spec.volumeMode", "Block") ==
+               val_str_is(k->claim, "spec.volumeMode", "Block") &&
+           str_eq(val_str(volume, attributes), val_str(k->claim, attributes));
+}
+
+static bool is_on_offer(const struct val *volume, const struct val *claim)
+{
+    VAL_EACH (mode, val_at(claim, "spec.accessModes")) {
+        if (!val_contains(val_at(volume, "spec.accessModes"), val_str(mode, ""))) {
+            return false;
+        }
+    }
+    const struct val *selector = val_at(claim, "spec.selector");
+    return !val_has(volume, "spec.claimRef") && val_str_is(volume, "status.phase", "Available") &&
+           (selector == NULL || selector_object_matches(selector, meta_labels(volume)));
+}
+
+static int smallest_volume_first(const void *left, const void *right)
+{
+    const struct val *x = *(const struct val *const *)left;
+    const struct val *y = *(const struct val *const *)right;
+    int order = quantity_cmp(size_of(x), size_of(y));
+    return order != 0 ? order : strcmp(meta_name(x), meta_name(y));
+}
+
+static struct objects list_offers(struct cycle *c, const struct pod_claim *k)
+{
+    struct objects all =
+        cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(persistentvolumes), "");
+    size_t n = 0;
+    for (size_t i = 0; i < all.n; i++) {
+        const struct val *volume = sched_assumed(c->sched, all.items[i]);
+        if (is_marked_for(volume, k->claim) && can_hold(volume, k)) {
+            all.items[0] = volume;
+            return (struct objects){all.items, 1};
+        }
+        if (is_on_offer(volume, k->claim) && can_hold(volume, k)) {
+            all.items[n++] = volume;
+        }
+    }
+    qsort(all.items, n, sizeof(*all.items), smallest_volume_first);
+    return (struct objects){all.items, n};
+}
+
+static struct objects list_capacities(struct cycle *c, const struct pod_claim *k)
+{
+    struct objects all =
+        cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(csistoragecapacities), "");
+    size_t n = 0;
+    for (size_t i = 0; i < all.n; i++) {
+        const struct val *item = all.items[i];
+        const char *limit = val_has(item, "maximumVolumeSize") ? "maximumVolumeSize" : "capacity";
+        if (val_str_is(item, "storageClassName", meta_name(k->class)) &&
+            quantity_cmp(quantity_of(val_at(item, limit)), k->size) >= 0) {
+            all.items[n++] = item;
+        }
+    }
+    return (struct objects){all.items, n};
+}
+
+static const char *find_supply(struct cycle *c, struct pod_claim *k)
+{
+    const struct kube_cache *cache = c->sync->cache;
+    const char *name = val_str(k->claim, "spec.volumeName");
+    if (is_bound(k->claim)) {
+        k->volume = cached_get(cache, KUBE_RESOURCE(persistentvolumes), "", name);
+        return k->volume == NULL ? str_printf(c->arena, "persistentvolume \"%s\" not found", name)
+                                 : NULL;
+    }
+    k->class = cached_get(cache, KUBE_RESOURCE(storageclasses), "", volumes_class_name(k->claim));
+    if (name[0] != '\0' || !val_str_is(k->class, "volumeBindingMode", "WaitForFirstConsumer")) {
+        return "pod has unbound immediate PersistentVolumeClaims";
+    }
+    if (meta_annotation(k->claim, SELECTED_NODE) == NULL) {
+        k->offers = list_offers(c, k);
+    }
+    const struct val *driver =
+        cached_get(cache, KUBE_RESOURCE(csidrivers), "", val_str(k->class, "provisioner"));
+    k->minds_capacity = val_bool(driver, "spec.storageCapacity");
+    k->capacities = list_capacities(c, k);
+    return NULL;
+}
+
+static const char *add_claim(struct cycle *c, const struct val *source, struct dict *seen)
+{
+    struct arena *a = c->arena;
+    const struct val *pod = c->pod->object;
+    bool ephemeral = val_has(source, "ephemeral");
+    const char *name = ephemeral ? str_printf(a, "%s-%s", meta_name(pod), val_str(source, "name"))
+                                 : val_str(source, "persistentVolumeClaim.claimName");
+    if (name[0] == '\0' || !dict_add(seen, slice_str(name))) {
+        return NULL;
+    }
+    const struct val *claim =
+        cached_get(c->sync->cache, KUBE_RESOURCE(persistentvolumeclaims), c->pod->namespace, name);
+    const char *subject = str_printf(a, "persistentvolumeclaim %s", str_quote(a, name));
+    if (claim == NULL) {
+        return str_printf(a,
+                          ephemeral ? "waiting for ephemeral volume controller to create the %s"
+                                    : "%s not found",
+                          subject);
+    }
+    if (val_str_is(claim, "status.phase", "Lost")) {
+        return str_printf(a, "%s bound to non-existent persistentvolume \"%s\"", subject,
+                          val_str(claim, "spec.volumeName"));
+    }
+    if (meta_is_deleting(claim)) {
+        return str_printf(a, "%s is being deleted", subject);
+    }
+    if (ephemeral && !meta_is_controlled_by(claim, pod)) {
+        return str_printf(a, "PVC %s was not created for pod %s (pod is not owner)",
+                          meta_key(a, claim), meta_key(a, pod));
+    }
+    c->volumes->claims[c->volumes->n++] = (struct pod_claim){
+        .claim = sched_assumed(c->sched, claim),
+        .size = quantity_of(val_at(claim, "spec.resources.requests.storage")),
+    };
+    return NULL;
+}
+
+static int smallest_claim_first(const void *left, const void *right)
+{
+    const struct pod_claim *x = left;
+    const struct pod_claim *y = right;
+    int order = quantity_cmp(x->size, y->size);
+    return order != 0 ? order : strcmp(meta_name(x->claim), meta_name(y->claim));
+}
+
+const char *volumes_prepare(struct cycle *c)
+{
+    const struct val *sources = val_at(c->pod->object, "spec.volumes");
+    size_t n = 0;
+    VAL_EACH (source, sources) {
+        n += val_has(source, "persistentVolumeClaim") || val_has(source, "ephemeral") ||
+             volumes_is_disk(source);
+    }
+    if (n == 0 || (c->profile->filters & PLUGINS_OF_VOLUMES) == 0) {
+        return NULL;
+    }
+    c->filters |= PLUGINS_OF_VOLUMES;
+    c->volumes = kube_calloc(c->arena, 1, sizeof(*c->volumes) + n * sizeof(struct pod_claim));
+    struct dict seen = {.arena = c->arena};
+    const char *obstacle = NULL;
+    VAL_EACH (source, sources) {
+        obstacle = obstacle != NULL ? obstacle : add_claim(c, source, &seen);
+    }
+    qsort(c->volumes->claims, c->volumes->n, sizeof(struct pod_claim), smallest_claim_first);
+    for (size_t i = 0; i < c->volumes->n && obstacle == NULL; i++) {
+        obstacle = find_supply(c, &c->volumes->claims[i]);
+    }
+    volumes_prepare_rules(c);
+    return obstacle;
+}
+
+static bool can_provision(const struct pod_claim *k, const struct sched_node *node)
+{
+    const char *selected = meta_annotation(k->claim, SELECTED_NODE);
+    if ((selected != NULL && !str_eq(selected, node->name)) ||
+        val_str_is(k->class, "provisioner", "kubernetes.io/no-provisioner")) {
+        return false;
+    }
+    VAL_EACH (term, val_get(k->class, "allowedTopologies")) {
+        bool matches = val_count(term, "matchLabelExpressions") > 0;
+        VAL_EACH (rule, val_get(term, "matchLabelExpressions")) {
+            const char *value = meta_label(node->object, val_str(rule, "key"));
+            matches = matches && value != NULL && val_contains(val_get(rule, "values"), value);
+        }
+        if (matches) {
+            return true;
+        }
+    }
+    return val_count(k->class, "allowedTopologies") == 0;
+}
+
+static bool has_room(const struct pod_claim *k, const struct sched_node *node)
+{
+    for (size_t i = 0; i < k->capacities.n; i++) {
+        if (selector_object_matches(val_at(k->capacities.items[i], "nodeTopology"),
+                                    meta_labels(node->object))) {
+            return true;
+        }
+    }
+    return !k->minds_capacity;
+}
+
+/* Set k->choice. Returns NULL, or why the claim gets no volume on this node. */
+static const char *supply(struct pod_claim *k, const struct sched_node *node, struct dict *taken)
+{
+    k->choice = NULL;
+    for (size_t i = 0; i < k->offers.n; i++) {
+        const struct val *offer = k->offers.items[i];
+        if (is_reachable(offer, node) && dict_add(taken, slice_str(meta_name(offer)))) {
+            k->choice = offer;
+            return NULL;
+        }
+    }
+    if (!can_provision(k, node)) {
+        return "node(s) didn't find available persistent volumes to bind";
+    }
+    return has_room(k, node) ? NULL : "node(s) did not have enough free storage";
+}
+
+enum verdict filter_volume_binding(struct cycle *c, const struct sched_node *node)
+{
+    struct dict taken = {.arena = c->arena};
+    enum verdict verdict = FITS;
+    const char *shortage = NULL;
+    for (struct pod_claim *k = c->volumes->claims; k < c->volumes->claims + c->volumes->n; k++) {
+        if (k->volume == NULL && shortage == NULL) {
+            shortage = supply(k, node, &taken);
+        } else if (verdict == FITS && !is_reachable(k->volume, node)) {
+            verdict =
+                cycle_refuse(c, UNSUITED, "node(s) didn't match PersistentVolume's node affinity");
+        }
+    }
+    return shortage != NULL ? cycle_refuse(c, UNSUITED, shortage) : verdict;
+}
+
+static void reserve_claim(struct cycle *c, const struct pod_claim *k, const struct sched_node *node)
+{
+    struct arena *a = sched_decision(c->pod)->arena;
+    val_put(a, c->pod->decision->volumes, meta_name(k->claim),
+            val_new_str(a, meta_name(k->choice)));
+    if (val_has(k->choice, "spec.claimRef.uid") ||
+        meta_annotation(k->claim, SELECTED_NODE) != NULL) {
+        return;
+    }
+    struct sched_write *write = NULL;
+    if (k->choice != NULL) {
+        write = sched_write(c->pod, KUBE_RESOURCE(persistentvolumes), "", k->choice);
+        if (!is_marked_for(k->choice, k->claim)) {
+            meta_set_annotation(a, write->patch, "pv.kubernetes.io/bound-by-controller", "yes");
+        }
+        val_set(a, write->patch, "spec.claimRef",
+                val_copy(a, meta_object_reference(c->arena, k->claim)));
+        val_carry(a, write->object, write->patch, "spec.claimRef");
+    } else {
+        write = sched_write(c->pod, KUBE_RESOURCE(persistentvolumeclaims), "", k->claim);
+        meta_set_annotation(a, write->patch, SELECTED_NODE, node->name);
+        meta_set_annotation(a, write->object, SELECTED_NODE, node->name);
+    }
+    val_carry(a, write->patch, write->object, "metadata.resourceVersion");
+    sched_assume(c->sched, write);
+}
+
+void volumes_reserve(struct cycle *c, const struct sched_node *node)
+{
+    if ((c->filters & PLUGIN(VOLUME_BINDING)) == 0) {
+        return;
+    }
+    (void)filter_volume_binding(c, node); /* it passed before; this sets the choices */
+    for (size_t i = 0; i < c->volumes->n; i++) {
+        if (c->volumes->claims[i].volume == NULL) {
+            reserve_claim(c, &c->volumes->claims[i], node);
+        }
+    }
+}
+
+/* `choice` has the claim's name as its key, and the volume's name or "" as its value. */
+static bool claim_is_ready(struct sync *s, const struct sched_pod *pod, const struct val *choice,
+                           const char **error)
+{
+    const struct val *claim =
+        sched_assumed(s->state, cached_get(s->cache, KUBE_RESOURCE(persistentvolumeclaims),
+                                           pod->namespace, choice->key));
+    const char *name = is_bound(claim) ? val_str(claim, "spec.volumeName") : choice->string;
+    const struct val *volume =
+        sched_assumed(s->state, cached_get(s->cache, KUBE_RESOURCE(persistentvolumes), "", name));
+    const char *selected = meta_annotation(claim, SELECTED_NODE);
+    if (claim == NULL) {
+        *error = str_printf(s->arena, "persistentvolumeclaim \"%s\" not found", choice->key);
+    } else if (!is_reachable(volume, pod->node)) {
+        *error = str_printf(s->arena, "pv \"%s\" node affinity doesn't match node \"%s\"", name,
+                            pod->node->name);
+    } else if (is_bound(claim)) {
+        return volume != NULL;
+    } else if (name[0] != '\0' && !is_marked_for(volume, claim)) {
+        *error = str_printf(s->arena, "ClaimRef got reset for pv \"%s\"", name);
+    } else if (name[0] == '\0' && (selected == NULL || !str_eq(selected, pod->node->name))) {
+        *error = str_printf(s->arena, "provisioning failed for PVC \"%s\"", choice->key);
+    }
+    return false;
+}
+
+bool volumes_are_ready(struct sync *s, const struct sched_pod *pod, const char **error)
+{
+    if (pod->node->object == NULL) {
+        *error = str_printf(s->arena, "node \"%s\" not found", pod->node->name);
+        return false;
+    }
+    bool ready = true;
+    VAL_EACH (choice, pod->decision->volumes) {
+        ready = claim_is_ready(s, pod, choice, error) && ready;
+    }
+    return ready;
+}
