@@ -544,7 +544,6 @@ bool hub_speaks_h2(const struct hub *h)
 
 uint32_t hub_head_bytes_max(const struct hub *h)
 {
-    static_assert(H1_HEAD_BYTES_MAX == H2_HEADER_LIST_BYTES_MAX, "one default serves both");
     return h->cfg->head_bytes_max != 0 ? h->cfg->head_bytes_max : H1_HEAD_BYTES_MAX;
 }
 

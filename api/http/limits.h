@@ -69,7 +69,7 @@
 #define H2_PING_STRIKES_MAX 2u   /* as grpc-go: one more ends the connection */
 #define H2_IDLE_PING_MS 7200000u /* without streams a ping may come this often, as grpc-go */
 
-#define H1_HEAD_BYTES_MAX (64u * 1024u)        /* request line and headers: 431 */
+#define H1_HEAD_BYTES_MAX H2_HEADER_LIST_BYTES_MAX /* request line and headers: 431 */
 #define H1_HEADERS_MAX 256u                    /* 431 */
 #define H1_BODY_BYTES_MAX (8u * 1024u * 1024u) /* 413 */
 #define H1_METHOD_BYTES_MAX 31u                /* 400 */

@@ -171,6 +171,24 @@ class Webhooks(unittest.TestCase):
         self.assertEqual([self.requests[0][key]["version"] for key in ("kind", "requestKind")],
                          ["v1", "v2"])
 
+    def test_a_custom_resource_is_converted_pruned_and_has_api_services(self):
+        schema = {"type": "object", "properties": {"size": {"type": "integer"}}}
+        definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+        self.api.ok("POST", definitions, {"metadata": {"name": "hats.shop.test"}, "spec": {
+            "group": "shop.test", "scope": "Cluster", "names": {"plural": "hats", "kind": "Hat"},
+            "versions": [{"name": name, "served": True, "storage": name == "v1",
+                          "schema": {"openAPIV3Schema": schema}} for name in ("v1", "v2")]}})
+        api_service = "/apis/apiregistration.k8s.io/v1/apiservices/v2.shop.test"
+        wait_for(lambda: self.api.call("GET", api_service)[0] == 200)
+        self.hook("mutating", patches(add("/size", 7), add("/unknown", 1)),
+                  rules=rule("hats", "CREATE", "shop.test", "v1"))
+        body = {"apiVersion": "shop.test/v2", "kind": "Hat", "metadata": {"name": "cap"}}
+        made = self.api.ok("POST", "/apis/shop.test/v2/hats", body)
+        self.assertEqual(made, {**body, "metadata": made["metadata"], "size": 7})
+        self.assertEqual(self.requests[0]["object"]["apiVersion"], "shop.test/v1")
+        self.api.ok("DELETE", f"{definitions}/hats.shop.test")
+        wait_for(lambda: self.api.call("GET", api_service)[0] == 404)
+
     def test_reinvocation_follows_later_changes_only(self):
         self.hook("mutating", name="d", reinvocationPolicy="IfNeeded")
         self.hook("mutating", name="a", reinvocationPolicy="IfNeeded")
