@@ -11,7 +11,8 @@
 #include "controllers/frame/controller.h"
 
 /* clang-format off */
-#define WORKLOAD_CONTROLLERS(X)
+#define WORKLOAD_CONTROLLERS(X) \
+    X(replica_set) X(replication) X(deployment)
 
 #define CLUSTER_CONTROLLERS(X) \
     X(node_lifecycle) X(node_ipam) X(node_ttl) X(taint_eviction) X(pod_garbage) X(garbage) \
