@@ -11,6 +11,11 @@ target_sources(api_fetch_test_fetch PRIVATE api/http/tls_certs.c)
 pintle_fuzz(fetch DEPS pintle_fetch)
 
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
+pintle_library(world DIR tests/controllers
+  DEPS pintle_controllers pintle_scheduler pintle_kube_rules pintle_kube_patch)
+foreach(folder world workload cluster network volume access scheduler)
+  pintle_tests(DIR controllers/${folder} DEPS pintle_world)
+endforeach()
 
 # tests/fuzz/fuzz_kube_FOLDER_NAME.c links api/kube/FOLDER.
 file(GLOB harnesses CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/fuzz fuzz/fuzz_kube_*.c)
