@@ -380,6 +380,13 @@ static bool flush_conn(struct conn *c)
     return more;
 }
 
+void conn_push(struct conn *c)
+{
+    if (c->dirty && c->state != CONN_DEAD) {
+        (void)flush_conn(c); /* what is left goes at the end of the turn */
+    }
+}
+
 /* One pass over what is dirty now. Connections with more to write are collected for the next turn,
  * so that one busy connection cannot keep the loop from its sockets. */
 static void flush_dirty(struct hub *h, struct conn **later)

@@ -130,6 +130,7 @@ void conn_written(struct conn *c, bool ok);
 
 /* For h1.c and h2.c. */
 void conn_mark_dirty(struct conn *c);
+void conn_push(struct conn *c); /* write now, from a hook; it stays dirty */
 void conn_kill(struct conn *c);
 void conn_finish(struct conn *c); /* write what is gathered, then linger and close */
 void conn_reading(struct conn *c, bool on);

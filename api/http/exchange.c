@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/http/carrier.h"
+#include "api/http/push.h"
 #include "api/http/conn.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -152,6 +153,13 @@ void http_stream_send(struct http_exchange *x, struct slice piece)
     ASSERT(x->streaming);
     if (x->carrier != NULL && piece.len > 0 && !x->omit_body) {
         x->ops->send(x, piece);
+    }
+}
+
+void http_stream_push(struct http_exchange *x)
+{
+    if (x->conn != NULL) {
+        conn_push(x->conn);
     }
 }
 

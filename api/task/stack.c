@@ -1,6 +1,7 @@
 /* stack.c - a mapped stack with a guard below it, entered and left by swapcontext. */
 #include "api/task/stack.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -19,6 +20,7 @@
 
 #if defined(__SANITIZE_ADDRESS__) || HAS_FEATURE(address_sanitizer)
 #include <sanitizer/asan_interface.h>
+#define SANITIZED
 #define WITH_ASAN(statement) statement
 #else
 #define WITH_ASAN(statement) (void)0
@@ -26,18 +28,21 @@
 
 #if defined(__SANITIZE_THREAD__) || HAS_FEATURE(thread_sanitizer)
 #include <sanitizer/tsan_interface.h>
+#define SANITIZED
 #define WITH_TSAN(statement) statement
 #else
 #define WITH_TSAN(statement) (void)0
 #endif
 
-/* One end of a switch. Only sanitizers need more than the context. */
+/* One end of a switch. Sanitizers need the four fields behind the context. */
 struct side {
     ucontext_t context;
     const void *bottom;
     size_t bytes;
     void *fake_stack;
     void *fiber;
+    void *jump[5]; /* of __builtin_setjmp */
+    bool has_run;
 };
 
 struct task_stack {
@@ -49,6 +54,26 @@ struct task_stack {
     void *arg;
 };
 
+/* swapcontext makes a system call for the signal mask, which tasks never change. The compiler's
+ * jumps do not, but sanitizers and shadow stacks cannot follow them. */
+#if defined(__x86_64__) && !defined(__CET__) && !defined(SANITIZED)
+__attribute__((noinline, noreturn)) static void jump_to(struct side *to)
+{
+    if (to->has_run) {
+        __builtin_longjmp(to->jump, 1);
+    }
+    (void)setcontext(&to->context);
+    UNREACHABLE();
+}
+
+__attribute__((noinline)) static void switch_sides(struct side *from, struct side *to)
+{
+    from->has_run = true;
+    if (__builtin_setjmp(from->jump) == 0) {
+        jump_to(to);
+    }
+}
+#else
 static void switch_sides(struct side *from, struct side *to)
 {
     WITH_ASAN(__sanitizer_start_switch_fiber(&from->fake_stack, to->bottom, to->bytes));
@@ -57,6 +82,7 @@ static void switch_sides(struct side *from, struct side *to)
     ASSERT(swapcontext(&from->context, &to->context) == 0);
     WITH_ASAN(__sanitizer_finish_switch_fiber(from->fake_stack, &to->bottom, &to->bytes));
 }
+#endif
 
 /* makecontext passes only ints, so the pointer arrives in halves. */
 static void begin(unsigned high, unsigned low)

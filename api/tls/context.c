@@ -89,6 +89,9 @@ static void set_rules(SSL_CTX *ctx, const struct tls_context_config *c)
     static const int versions[] = {[TLS_ANY] = 0, [TLS_1_2] = TLS1_2_VERSION, [TLS_1_3] = TLS1_3_VERSION};
     ASSERT(SSL_CTX_set_min_proto_version(ctx, versions[c->min] == 0 ? TLS1_2_VERSION : versions[c->min]) == 1);
     ASSERT(SSL_CTX_set_max_proto_version(ctx, versions[c->max]) == 1);
+    /* Go's order, whose first suite is also the fastest. */
+    ASSERT(SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:"
+                                         "TLS_CHACHA20_POLY1305_SHA256") == 1);
     /* Nothing is resumed: every connection proves its certificate anew, and none is remembered. */
     (void)SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_num_tickets(ctx, 0);

@@ -17,7 +17,7 @@ struct watch_frame {
     struct watch_frame *next;
     struct render render;
     enum frame_type type;
-    struct slice bytes;
+    struct buf *bytes; /* borrowed from an outbox */
 };
 
 struct marks {
@@ -73,19 +73,22 @@ static bool renders_alike(const struct render *x, const struct render *y)
            x->without_columns == y->without_columns;
 }
 
-struct slice frame_of_event(struct bytes *buffer, const struct render *render, enum frame_type type,
+struct buf *frame_of_event(struct bytes *buffer, const struct render *render, enum frame_type type,
                             struct feed_event *event)
 {
     for (const struct watch_frame *frame = event->frames; frame != NULL; frame = frame->next) {
         if (frame->type == type && renders_alike(&frame->render, render)) {
-            return frame->bytes;
+            return buf_ref(frame->bytes);
         }
     }
     struct slice bytes = frame_of_object(buffer, event->scratch, render, type,
                                          type == FRAME_DELETED ? &event->before : &event->after);
-    struct watch_frame *frame = kube_alloc(event->scratch, sizeof(*frame));
+    if (bytes.len == 0) {
+return NULL;
+}
+struct watch_frame *frame = kube_alloc(event->scratch, sizeof(*frame));
     *frame = (struct watch_frame){event->frames, *render, type,
-                                  slice_of(str_of_slice(event->scratch, bytes), bytes.len)};
+                                  buf_copy(bytes)};
     event->frames = frame;
     return frame->bytes;
 }

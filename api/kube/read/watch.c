@@ -8,7 +8,7 @@
 
 #include "api/kube/read/frame.h"
 #include "api/kube/read/read_internal.h"
-#include "api/kube/request/socket.h"
+#include "api/kube/read/outbox.h"
 #include "base/mem.h"
 
 #define BOOKMARK_EVERY_MS 60000u
@@ -19,7 +19,8 @@ struct kube_read {
     struct loop *loop;
     LIST_HEAD(, api_watch) watches;
     struct bytes frame; /* owned; the one that is being sent */
-    bool stopping;
+    struct outbox_line outboxes;
+bool stopping;
 };
 
 /* In the arena of its request. */
@@ -30,7 +31,7 @@ struct api_watch {
     struct kube_request *r; /* held */
     struct list_options options;
     struct render render;
-    struct kube_socket *socket; /* owned; NULL for plain HTTP */
+    struct outbox outbox; /* its socket is owned */
     struct feed_reader *reader; /* owned */
     struct task *starter;       /* the request's task, until the initial events are sent */
     int64_t start_revision;
@@ -46,7 +47,7 @@ static bool is_retired(const struct kube_resource *resource)
 
 static bool has_room(const struct api_watch *watch)
 {
-    return http_stream_queued(watch->r->exchange) < READ_QUEUE_BYTES;
+    return outbox_queued(&watch->outbox) < READ_QUEUE_BYTES;
 }
 
 static void wake_starter(struct api_watch *watch)
@@ -72,27 +73,28 @@ static void end_now(struct api_watch *watch)
     LIST_REMOVE(watch, link);
     loop_timer_clear(watch->read->loop, &watch->timer);
     feed_close(&watch->reader);
-    if (watch->socket != NULL) {
-        kube_socket_close(&watch->socket);
+outbox_flush(&watch->outbox);
+    if (watch->outbox.socket != NULL) {
+        kube_socket_close(&watch->outbox.socket);
     } else {
         http_stream_end(r->exchange);
     }
     kube_request_release(&r);
 }
 
+/* Takes the reference. */
+static void queue_frame(struct api_watch *watch, struct buf *frame)
+{
+    watch->render.without_columns = true;
+    outbox_add(&watch->outbox, frame);
+    buf_unref(&frame);
+}
+
 static void send_frame(struct api_watch *watch, struct slice frame)
 {
-    if (watch->ending) {
-        return;
+    if (!watch->ending) {
+        queue_frame(watch, buf_copy(frame));
     }
-    watch->render.without_columns = true;
-    if (watch->socket == NULL) {
-        http_stream_send(watch->r->exchange, frame);
-        return;
-    }
-    bool binary = watch->render.form.encoding == KUBE_AS_PROTOBUF;
-    size_t skipped = binary ? FRAME_LENGTH_BYTES : 0;
-    kube_socket_send(watch->socket, slice_of(frame.data + skipped, frame.len - skipped), binary);
 }
 
 static void on_failure(void *arg, const struct kube_status *failure)
@@ -100,15 +102,6 @@ static void on_failure(void *arg, const struct kube_status *failure)
     struct api_watch *watch = arg;
     send_frame(watch, frame_of_failure(&watch->read->frame, &watch->render, failure));
     end_soon(watch);
-}
-
-static void send_object(struct api_watch *watch, struct slice frame, const struct stored *object)
-{
-    if (frame.len > 0) {
-        send_frame(watch, frame);
-    } else {
-        on_failure(watch, render_failure(watch->r->arena, object));
-    }
 }
 
 static void send_bookmark(struct api_watch *watch, int64_t revision, bool ends_initial_events)
@@ -124,10 +117,14 @@ static bool on_event(void *arg, struct feed_event *event)
     struct api_watch *watch = arg;
     bool matched = filter_matches(&watch->options.filter, event->scratch, event->before.json);
     bool matches = filter_matches(&watch->options.filter, event->scratch, event->after.json);
-    if (matched || matches) {
+    if ((matched || matches) && !watch->ending) {
         enum frame_type type = !matches ? FRAME_DELETED : matched ? FRAME_MODIFIED : FRAME_ADDED;
-        send_object(watch, frame_of_event(&watch->read->frame, &watch->render, type, event),
-                    &event->after);
+        struct buf *frame = frame_of_event(&watch->read->frame, &watch->render, type, event);
+if (frame != NULL) {
+queue_frame(watch, frame);
+} else {
+on_failure(watch, render_failure(event->scratch, &event->after));
+}
     }
     return has_room(watch);
 }
@@ -182,10 +179,12 @@ static bool send_initial(void *arg, struct arena *scratch, const struct storage_
             watch->ending = true;
         }
     }
-    send_object(
-        watch,
-        frame_of_object(&watch->read->frame, scratch, &watch->render, FRAME_ADDED, &item->object),
-        &item->object);
+struct slice frame = frame_of_object(&watch->read->frame, scratch, &watch->render, FRAME_ADDED, &item->object);
+if (frame.len > 0) {
+send_frame(watch, frame);
+} else {
+on_failure(watch, render_failure(scratch, &item->object));
+}
     return !watch->ending;
 }
 
@@ -244,11 +243,11 @@ static struct kube_status *send_head(struct api_watch *watch)
     static const struct kube_socket_callbacks callbacks = {.ended = end_soon};
     struct kube_request *r = watch->r;
     if (kube_socket_asked(r)) {
-        return kube_socket_accept(r, NULL, &callbacks, watch, &watch->socket);
+        return kube_socket_accept(r, NULL, &callbacks, watch, &watch->outbox.socket);
     }
-    bool protobuf = watch->render.form.encoding == KUBE_AS_PROTOBUF;
+    
     http_stream_begin(r->exchange, 200,
-                      protobuf ? KUBE_MEDIA_PROTOBUF ";stream=watch" : KUBE_MEDIA_JSON,
+                      watch->outbox.protobuf ? KUBE_MEDIA_PROTOBUF ";stream=watch" : KUBE_MEDIA_JSON,
                       kube_reply_head(r, 200, NULL));
     http_exchange_on_gone(r->exchange, end_soon, watch);
     return NULL;
@@ -279,7 +278,7 @@ struct kube_status *read_watch(struct kube_request *r, const struct list_options
                                 .read = read,
                                 .r = r,
                                 .options = *options,
-                                .render = *render,
+                                .render = *render, .outbox = {.line = &read->outboxes, .exchange = r->exchange, .protobuf = render->form.encoding == KUBE_AS_PROTOBUF},
                                 .starter = r->task,
                                 .end_ms = loop_now_ms(read->loop) +
                                           duration_ms(r->server, options->timeout_s)};
@@ -315,6 +314,7 @@ struct kube_read *kube_read_create(struct kube_server *server)
 {
     struct kube_read *read = xcalloc(1, sizeof(*read));
     read->loop = server->loop;
+outbox_line_init(&read->outboxes, server->loop);
     return read;
 }
 
@@ -335,7 +335,8 @@ void kube_read_destroy(struct kube_read **read)
     while (!LIST_EMPTY(&(*read)->watches)) {
         end_now(LIST_FIRST(&(*read)->watches));
     }
-    bytes_deinit(&(*read)->frame);
+    outbox_line_deinit(&(*read)->outboxes);
+bytes_deinit(&(*read)->frame);
     free(*read);
     *read = NULL;
 }

@@ -131,7 +131,9 @@ static bool allows_method(const struct kube_request *r, unsigned verb)
     } else {
         fitting |= KUBE_VERB_LIST | KUBE_VERB_CREATE | KUBE_VERB_DELETECOLLECTION;
     }
-    return (r->resource->verbs & fitting & verb) != 0;
+    /* A watch is a parameter of a list, whose handler refuses it with its own message. */
+    unsigned watch = (r->resource->verbs & KUBE_VERB_LIST) != 0 ? KUBE_VERB_WATCH : 0;
+    return ((r->resource->verbs | watch) & fitting & verb) != 0;
 }
 
 /* Names become parts of keys in the store. */

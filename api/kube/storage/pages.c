@@ -7,6 +7,7 @@
 #include "api/kube/storage/value.h"
 
 #define PAGE_BYTES ((size_t)1 << 20) /* aimed at */
+#define LOCAL_PAGE_BYTES ((size_t)192 << 10) /* stays in the processor's cache */
 #define PAGE_BYTES_MIN ((size_t)64 << 10)
 #define ALL_PAGES_BYTES ((size_t)8 << 20)
 #define PAGE_KEYS_FIRST 32
@@ -20,7 +21,8 @@ struct walk {
     struct bytes next_key; /* owned */
     struct store_range range;
     int64_t n_visited;
-    bool over;
+    size_t page_bytes;
+bool over;
 };
 
 static void limit_page(struct walk *walk, int64_t n_keys)
@@ -37,7 +39,10 @@ static void aim_behind(struct walk *walk, const struct store_call *page)
         bytes += page->kvs[i].value.len;
     }
     size_t share = PAGE_BYTES_MIN + ALL_PAGES_BYTES / walk->call->storage->n_scans;
-    share = share < PAGE_BYTES ? share : PAGE_BYTES;
+    if ((int64_t)page->n_kvs < walk->range.limit) {
+walk->page_bytes = LOCAL_PAGE_BYTES; /* only a store in this process cuts pages */
+}
+share = share < walk->page_bytes ? share : walk->page_bytes;
     limit_page(walk, (int64_t)(share * page->n_kvs / bytes) + 1);
     struct slice last = page->kvs[page->n_kvs - 1].key;
     bytes_reset(&walk->next_key);
@@ -94,8 +99,8 @@ struct kube_status *storage_scan(const struct storage_call *call, struct storage
     const char *prefix =
         storage_key(call->storage, call->arena, scan->resource, scan->namespace, "");
     struct walk walk = {.call = call,
-                        .scan = scan,
-                        .range.bytes_max = PAGE_BYTES,
+                        .scan = scan, .page_bytes = PAGE_BYTES,
+                        .range.bytes_max = LOCAL_PAGE_BYTES,
                         .scratch = kube_arena_create(STORAGE_SCRATCH_BYTES),
                         .prefix_len = strlen(prefix)};
     bytes_add_str(&walk.next_key, prefix);

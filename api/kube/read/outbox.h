@@ -1,0 +1,49 @@
+/* outbox.h - the events that wait for one watch's connection.
+ *
+ * What        Outboxes hold references to shared frames, and take turns to send them. With few
+ *             watches an event leaves in the turn that brought it. With many, other requests are
+ *             served in between, and each system call carries several events.
+ * Callers     watch.c.
+ * Thread      the server's loop.
+ * Invariants  Frames are sent and released only at the end of a turn, or by outbox_flush.
+ */
+#ifndef API_KUBE_READ_OUTBOX_H
+#define API_KUBE_READ_OUTBOX_H
+
+#include <sys/queue.h>
+
+#include "api/kube/request/socket.h"
+#include "base/buf.h"
+
+/* All outboxes of a server. */
+struct outbox_line {
+    struct loop *loop;
+    struct loop_hook hook;
+    TAILQ_HEAD(, outbox) waiting; /* the full ones, then the others by age */
+    struct bytes piece;           /* owned; the frames of one outbox, joined */
+};
+
+/* Zero-initialise and fill the first block. */
+struct outbox {
+    struct outbox_line *line;
+    struct http_exchange *exchange;
+    struct kube_socket *socket; /* NULL for plain HTTP */
+    bool protobuf;
+
+    TAILQ_ENTRY(outbox) link;
+    struct buf **frames; /* owned; each a ref */
+    size_t n_frames, capacity;
+    size_t bytes;
+};
+
+void outbox_line_init(struct outbox_line *line, struct loop *loop);
+void outbox_line_deinit(struct outbox_line *line);
+
+/* Keeps a reference to `frame`. */
+void outbox_add(struct outbox *outbox, struct buf *frame);
+/* Hand every frame to the exchange now. Afterwards the outbox holds no memory. */
+void outbox_flush(struct outbox *outbox);
+/* Bytes that wait here and in the exchange. */
+size_t outbox_queued(const struct outbox *outbox);
+
+#endif
