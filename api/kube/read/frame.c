@@ -74,7 +74,7 @@ static bool renders_alike(const struct render *x, const struct render *y)
 }
 
 struct buf *frame_of_event(struct bytes *buffer, const struct render *render, enum frame_type type,
-                            struct feed_event *event)
+                           struct feed_event *event)
 {
     for (const struct watch_frame *frame = event->frames; frame != NULL; frame = frame->next) {
         if (frame->type == type && renders_alike(&frame->render, render)) {
@@ -84,11 +84,10 @@ struct buf *frame_of_event(struct bytes *buffer, const struct render *render, en
     struct slice bytes = frame_of_object(buffer, event->scratch, render, type,
                                          type == FRAME_DELETED ? &event->before : &event->after);
     if (bytes.len == 0) {
-return NULL;
-}
-struct watch_frame *frame = kube_alloc(event->scratch, sizeof(*frame));
-    *frame = (struct watch_frame){event->frames, *render, type,
-                                  buf_copy(bytes)};
+        return NULL;
+    }
+    struct watch_frame *frame = kube_alloc(event->scratch, sizeof(*frame));
+    *frame = (struct watch_frame){event->frames, *render, type, buf_copy(bytes)};
     event->frames = frame;
     return frame->bytes;
 }

@@ -21,7 +21,8 @@ struct slice frame_of_object(struct bytes *buffer, struct arena *scratch,
                              const struct stored *object);
 /* The frame is shared by all watches that want the same form and type of `event`. The caller owns
  * a reference, and keeps one until the event is over. NULL for a damaged object. */
-struct buf *frame_of_event(struct bytes *buffer, const struct render *render, enum frame_type type, struct feed_event *event);
+struct buf *frame_of_event(struct bytes *buffer, const struct render *render, enum frame_type type,
+                           struct feed_event *event);
 struct slice frame_of_bookmark(struct bytes *buffer, const struct render *render, int64_t revision,
                                bool ends_initial_events);
 struct slice frame_of_failure(struct bytes *buffer, const struct render *render,

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 
 #define OUTBOXES_PER_TURN 32u
+#define CROWD_PAUSE_MS 5u /* between two writes to one watch, while more than those wait */
 #define FULL_BYTES ((size_t)96 << 10)
 #define PUSH_BYTES ((size_t)8 << 10) /* smaller pieces may share a write on HTTP/2 */
 #define CAPACITY_FIRST 16u
@@ -21,6 +22,12 @@ static void end_turn(struct loop *loop, void *arg)
     for (unsigned n_young = 0; !TAILQ_EMPTY(&line->waiting);) {
         struct outbox *outbox = TAILQ_FIRST(&line->waiting);
         size_t bytes = outbox->bytes;
+        uint64_t due_ms = outbox->flushed_ms + CROWD_PAUSE_MS;
+        if (bytes < FULL_BYTES && line->n_waiting > OUTBOXES_PER_TURN &&
+            loop_now_ms(loop) < due_ms) {
+            loop_timer_set(loop, &line->pause, due_ms);
+            return;
+        }
         if (bytes < FULL_BYTES && n_young++ == OUTBOXES_PER_TURN) {
             loop_again(loop);
             return;
@@ -32,9 +39,16 @@ static void end_turn(struct loop *loop, void *arg)
     }
 }
 
+static void end_pause(struct loop *loop, struct loop_timer *timer)
+{
+    (void)timer;
+    loop_again(loop);
+}
+
 void outbox_line_init(struct outbox_line *line, struct loop *loop)
 {
-    *line = (struct outbox_line){.loop = loop, .hook = {.run = end_turn, .arg = line}};
+    *line = (struct outbox_line){
+        .loop = loop, .hook = {.run = end_turn, .arg = line}, .pause.fire = end_pause};
     TAILQ_INIT(&line->waiting);
     loop_hook_add(loop, &line->hook);
 }
@@ -42,6 +56,7 @@ void outbox_line_init(struct outbox_line *line, struct loop *loop)
 void outbox_line_deinit(struct outbox_line *line)
 {
     loop_hook_remove(line->loop, &line->hook);
+    loop_timer_clear(line->loop, &line->pause);
     bytes_deinit(&line->piece);
 }
 
@@ -50,6 +65,7 @@ void outbox_add(struct outbox *outbox, struct buf *frame)
     struct outbox_line *line = outbox->line;
     if (outbox->n_frames == 0) {
         TAILQ_INSERT_TAIL(&line->waiting, outbox, link);
+        line->n_waiting++;
         loop_again(line->loop); /* this turn's hook may have run already */
     }
     if (outbox->n_frames == outbox->capacity) {
@@ -84,14 +100,11 @@ void outbox_flush(struct outbox *outbox)
     }
     http_stream_send(outbox->exchange, bytes_slice(piece));
     TAILQ_REMOVE(&outbox->line->waiting, outbox, link);
+    outbox->line->n_waiting--;
+    outbox->flushed_ms = loop_now_ms(outbox->line->loop);
     free(outbox->frames);
     outbox->frames = NULL;
     outbox->n_frames = 0;
     outbox->capacity = 0;
     outbox->bytes = 0;
-}
-
-size_t outbox_queued(const struct outbox *outbox)
-{
-    return outbox->bytes + http_stream_queued(outbox->exchange);
 }

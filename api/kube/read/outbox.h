@@ -19,6 +19,8 @@
 struct outbox_line {
     struct loop *loop;
     struct loop_hook hook;
+    struct loop_timer pause;
+    size_t n_waiting;
     TAILQ_HEAD(, outbox) waiting; /* the full ones, then the others by age */
     struct bytes piece;           /* owned; the frames of one outbox, joined */
 };
@@ -34,6 +36,7 @@ struct outbox {
     struct buf **frames; /* owned; each a ref */
     size_t n_frames, capacity;
     size_t bytes;
+    uint64_t flushed_ms;
 };
 
 void outbox_line_init(struct outbox_line *line, struct loop *loop);
@@ -43,7 +46,5 @@ void outbox_line_deinit(struct outbox_line *line);
 void outbox_add(struct outbox *outbox, struct buf *frame);
 /* Hand every frame to the exchange now. Afterwards the outbox holds no memory. */
 void outbox_flush(struct outbox *outbox);
-/* Bytes that wait here and in the exchange. */
-size_t outbox_queued(const struct outbox *outbox);
 
 #endif

@@ -74,6 +74,7 @@ struct kube_status *selection_init(struct selection *selection, struct kube_requ
     *selection = (struct selection){.filter = &options->filter,
                                     .limit = unlimited ? 0 : options->limit,
                                     .scan = {.resource = r->resource, .namespace = r->namespace}};
+    selection->scan.node = selector_exact(&options->filter.fields, "spec.nodeName");
     if (options->continue_token[0] != '\0') {
         return resume(selection, r, options);
     }

@@ -7,12 +7,13 @@
 #include <sys/queue.h>
 
 #include "api/kube/read/frame.h"
-#include "api/kube/read/read_internal.h"
 #include "api/kube/read/outbox.h"
+#include "api/kube/read/read_internal.h"
 #include "base/mem.h"
 
 #define BOOKMARK_EVERY_MS 60000u
-#define LAST_BOOKMARK_MS 2000u /* before the timeout */
+#define LAST_BOOKMARK_MS 2000u        /* before the timeout */
+#define BURST_BYTES ((size_t)1 << 20) /* of changes in one turn; then the watch falls behind */
 #define TIMEOUT_S_MAX ((int64_t)1 << 32)
 
 struct kube_read {
@@ -20,7 +21,7 @@ struct kube_read {
     LIST_HEAD(, api_watch) watches;
     struct bytes frame; /* owned; the one that is being sent */
     struct outbox_line outboxes;
-bool stopping;
+    bool stopping;
 };
 
 /* In the arena of its request. */
@@ -31,7 +32,7 @@ struct api_watch {
     struct kube_request *r; /* held */
     struct list_options options;
     struct render render;
-    struct outbox outbox; /* its socket is owned */
+    struct outbox outbox;       /* its socket is owned */
     struct feed_reader *reader; /* owned */
     struct task *starter;       /* the request's task, until the initial events are sent */
     int64_t start_revision;
@@ -47,7 +48,9 @@ static bool is_retired(const struct kube_resource *resource)
 
 static bool has_room(const struct api_watch *watch)
 {
-    return outbox_queued(&watch->outbox) < READ_QUEUE_BYTES;
+    size_t burst_bytes = watch->starter != NULL ? READ_QUEUE_BYTES : BURST_BYTES;
+    return watch->outbox.bytes < burst_bytes &&
+           http_stream_queued(watch->r->exchange) < READ_QUEUE_BYTES;
 }
 
 static void wake_starter(struct api_watch *watch)
@@ -73,7 +76,7 @@ static void end_now(struct api_watch *watch)
     LIST_REMOVE(watch, link);
     loop_timer_clear(watch->read->loop, &watch->timer);
     feed_close(&watch->reader);
-outbox_flush(&watch->outbox);
+    outbox_flush(&watch->outbox);
     if (watch->outbox.socket != NULL) {
         kube_socket_close(&watch->outbox.socket);
     } else {
@@ -120,11 +123,11 @@ static bool on_event(void *arg, struct feed_event *event)
     if ((matched || matches) && !watch->ending) {
         enum frame_type type = !matches ? FRAME_DELETED : matched ? FRAME_MODIFIED : FRAME_ADDED;
         struct buf *frame = frame_of_event(&watch->read->frame, &watch->render, type, event);
-if (frame != NULL) {
-queue_frame(watch, frame);
-} else {
-on_failure(watch, render_failure(event->scratch, &event->after));
-}
+        if (frame != NULL) {
+            queue_frame(watch, frame);
+        } else {
+            on_failure(watch, render_failure(event->scratch, &event->after));
+        }
     }
     return has_room(watch);
 }
@@ -179,12 +182,13 @@ static bool send_initial(void *arg, struct arena *scratch, const struct storage_
             watch->ending = true;
         }
     }
-struct slice frame = frame_of_object(&watch->read->frame, scratch, &watch->render, FRAME_ADDED, &item->object);
-if (frame.len > 0) {
-send_frame(watch, frame);
-} else {
-on_failure(watch, render_failure(scratch, &item->object));
-}
+    struct slice frame =
+        frame_of_object(&watch->read->frame, scratch, &watch->render, FRAME_ADDED, &item->object);
+    if (frame.len > 0) {
+        send_frame(watch, frame);
+    } else {
+        on_failure(watch, render_failure(scratch, &item->object));
+    }
     return !watch->ending;
 }
 
@@ -245,9 +249,10 @@ static struct kube_status *send_head(struct api_watch *watch)
     if (kube_socket_asked(r)) {
         return kube_socket_accept(r, NULL, &callbacks, watch, &watch->outbox.socket);
     }
-    
+
     http_stream_begin(r->exchange, 200,
-                      watch->outbox.protobuf ? KUBE_MEDIA_PROTOBUF ";stream=watch" : KUBE_MEDIA_JSON,
+                      watch->outbox.protobuf ? KUBE_MEDIA_PROTOBUF ";stream=watch"
+                                             : KUBE_MEDIA_JSON,
                       kube_reply_head(r, 200, NULL));
     http_exchange_on_gone(r->exchange, end_soon, watch);
     return NULL;
@@ -278,7 +283,10 @@ struct kube_status *read_watch(struct kube_request *r, const struct list_options
                                 .read = read,
                                 .r = r,
                                 .options = *options,
-                                .render = *render, .outbox = {.line = &read->outboxes, .exchange = r->exchange, .protobuf = render->form.encoding == KUBE_AS_PROTOBUF},
+                                .render = *render,
+                                .outbox = {.line = &read->outboxes,
+                                           .exchange = r->exchange,
+                                           .protobuf = render->form.encoding == KUBE_AS_PROTOBUF},
                                 .starter = r->task,
                                 .end_ms = loop_now_ms(read->loop) +
                                           duration_ms(r->server, options->timeout_s)};
@@ -314,7 +322,7 @@ struct kube_read *kube_read_create(struct kube_server *server)
 {
     struct kube_read *read = xcalloc(1, sizeof(*read));
     read->loop = server->loop;
-outbox_line_init(&read->outboxes, server->loop);
+    outbox_line_init(&read->outboxes, server->loop);
     return read;
 }
 
@@ -336,7 +344,7 @@ void kube_read_destroy(struct kube_read **read)
         end_now(LIST_FIRST(&(*read)->watches));
     }
     outbox_line_deinit(&(*read)->outboxes);
-bytes_deinit(&(*read)->frame);
+    bytes_deinit(&(*read)->frame);
     free(*read);
     *read = NULL;
 }

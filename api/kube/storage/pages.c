@@ -2,16 +2,19 @@
  *
  * The store limits a page by its number of keys. That number starts small and then follows the
  * size of the objects in the previous page. Pages shrink when many scans run at once.
+ * A scan for the pods of one node goes on key by key if its first page shows a large range.
  */
-#include "api/kube/storage/storage_internal.h"
+#include "api/kube/storage/node_index.h"
 #include "api/kube/storage/value.h"
 
-#define PAGE_BYTES ((size_t)1 << 20) /* aimed at */
-#define LOCAL_PAGE_BYTES ((size_t)192 << 10) /* stays in the processor's cache */
+#define PAGE_BYTES ((size_t)1 << 20)         /* aimed at */
+#define LOCAL_PAGE_BYTES ((size_t)192 << 10) /* without a round trip, small pages are cheap */
 #define PAGE_BYTES_MIN ((size_t)64 << 10)
 #define ALL_PAGES_BYTES ((size_t)8 << 20)
 #define PAGE_KEYS_FIRST 32
 #define PAGE_KEYS_MAX 512
+#define INDEXED_KEYS_MIN 256 /* fewer are scanned without the index */
+#define KEY_READ_COST 8      /* a key read alone costs as much as so many keys in a page */
 
 struct walk {
     const struct storage_call *call;
@@ -22,7 +25,8 @@ struct walk {
     struct store_range range;
     int64_t n_visited;
     size_t page_bytes;
-bool over;
+    int64_t n_listed; /* keys from the index that are still to be read */
+    bool over;
 };
 
 static void limit_page(struct walk *walk, int64_t n_keys)
@@ -40,9 +44,9 @@ static void aim_behind(struct walk *walk, const struct store_call *page)
     }
     size_t share = PAGE_BYTES_MIN + ALL_PAGES_BYTES / walk->call->storage->n_scans;
     if ((int64_t)page->n_kvs < walk->range.limit) {
-walk->page_bytes = LOCAL_PAGE_BYTES; /* only a store in this process cuts pages */
-}
-share = share < walk->page_bytes ? share : walk->page_bytes;
+        walk->page_bytes = LOCAL_PAGE_BYTES; /* only a store in this process cuts pages */
+    }
+    share = share < walk->page_bytes ? share : walk->page_bytes;
     limit_page(walk, (int64_t)(share * page->n_kvs / bytes) + 1);
     struct slice last = page->kvs[page->n_kvs - 1].key;
     bytes_reset(&walk->next_key);
@@ -78,7 +82,7 @@ static struct kube_status *visit_page(struct walk *walk, const struct store_call
     if (scan->revision == 0) {
         scan->revision = page->revision;
     }
-    scan->remaining = page->count;
+    scan->remaining = page->count + walk->n_listed;
     size_t n_together = stored_needs_task(scan->resource) ? page->n_kvs : 1;
     for (size_t i = 0; i < page->n_kvs && !walk->over; i += n_together) {
         struct kube_status *failure = visit_batch(walk, &page->kvs[i], n_together);
@@ -88,10 +92,56 @@ static struct kube_status *visit_page(struct walk *walk, const struct store_call
     }
     if (page->more && page->n_kvs > 0) {
         aim_behind(walk, page);
-    } else {
+    } else if (walk->n_listed == 0) {
         walk->over = true;
     }
     return NULL;
+}
+
+static struct kube_status *read_page(struct walk *walk)
+{
+    struct storage_wait wait;
+    walk->range.key = bytes_slice(&walk->next_key);
+    walk->range.revision = walk->scan->revision;
+    store_range(storage_store(walk->call->storage), &walk->range,
+                storage_wait_begin(walk->call, &wait));
+    struct kube_status *failure = storage_wait_end(&wait);
+    if (failure == NULL) {
+        failure = visit_page(walk, &wait.result);
+    }
+    store_call_deinit(&wait.result);
+    return failure;
+}
+
+static bool wants_index(const struct storage_scan *scan)
+{
+    return scan->resource == KUBE_RESOURCE(pods) && scan->node != NULL && scan->node[0] != '\0' &&
+           (scan->namespace == NULL || scan->namespace[0] == '\0') &&
+           scan->remaining >= INDEXED_KEYS_MIN;
+}
+
+/* Finish the walk with the node's keys. It does nothing if the index cannot help. */
+static struct kube_status *read_by_index(struct walk *walk)
+{
+    struct val *keys = node_index_find(walk->call, walk->scan->node, walk->scan->revision);
+    if (keys == NULL || keys->len > walk->scan->remaining / KEY_READ_COST) {
+        return NULL;
+    }
+    struct slice start =
+        slice_of(walk->next_key.data + walk->prefix_len, walk->next_key.len - walk->prefix_len);
+    while (keys->len > 0 && slice_cmp(val_slice(keys->first, ""), start) < 0) {
+        val_detach_after(keys, NULL);
+    }
+    struct kube_status *failure = NULL;
+    walk->range.end = (struct slice){0};
+    walk->over = keys->len == 0;
+    while (failure == NULL && !walk->over) {
+        walk->next_key.len = walk->prefix_len;
+        bytes_add_str(&walk->next_key, val_str(val_detach_after(keys, NULL), ""));
+        walk->n_listed = keys->len;
+        failure = read_page(walk);
+    }
+    return failure;
 }
 
 struct kube_status *storage_scan(const struct storage_call *call, struct storage_scan *scan)
@@ -99,7 +149,8 @@ struct kube_status *storage_scan(const struct storage_call *call, struct storage
     const char *prefix =
         storage_key(call->storage, call->arena, scan->resource, scan->namespace, "");
     struct walk walk = {.call = call,
-                        .scan = scan, .page_bytes = PAGE_BYTES,
+                        .scan = scan,
+                        .page_bytes = PAGE_BYTES,
                         .range.bytes_max = LOCAL_PAGE_BYTES,
                         .scratch = kube_arena_create(STORAGE_SCRATCH_BYTES),
                         .prefix_len = strlen(prefix)};
@@ -113,17 +164,12 @@ struct kube_status *storage_scan(const struct storage_call *call, struct storage
     limit_page(&walk, PAGE_KEYS_FIRST);
     scan->remaining = 0;
     call->storage->n_scans++;
-    struct kube_status *failure = NULL;
+    struct kube_status *failure = read_page(&walk);
+    if (failure == NULL && !walk.over && wants_index(scan)) {
+        failure = read_by_index(&walk);
+    }
     while (failure == NULL && !walk.over) {
-        struct storage_wait wait;
-        walk.range.key = bytes_slice(&walk.next_key);
-        walk.range.revision = scan->revision;
-        store_range(storage_store(call->storage), &walk.range, storage_wait_begin(call, &wait));
-        failure = storage_wait_end(&wait);
-        if (failure == NULL) {
-            failure = visit_page(&walk, &wait.result);
-        }
-        store_call_deinit(&wait.result);
+        failure = read_page(&walk);
     }
     call->storage->n_scans--;
     bytes_deinit(&walk.next_key);

@@ -1,7 +1,7 @@
 /* storage.c - keys, waiting for the store, and reads of single values. */
 #include <stdlib.h>
 
-#include "api/kube/storage/storage_internal.h"
+#include "api/kube/storage/node_index.h"
 #include "api/kube/storage/value.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -34,6 +34,7 @@ void storage_destroy(struct kube_storage **storage)
     if (*storage == NULL) {
         return;
     }
+    node_index_destroy(&(*storage)->nodes);
     ASSERT(LIST_EMPTY(&(*storage)->views));
     feed_close_all(*storage);
     arena_destroy(&(*storage)->scratch);

@@ -92,6 +92,7 @@ struct storage_scan {
     const struct kube_resource *resource;
     const char *namespace; /* NULL or "": all */
     const char *name;      /* optional: only this object; needs the namespace, if it has one */
+    const char *node;      /* optional: pods of other nodes may be skipped, and not counted */
     struct slice start;    /* optional: the first key, in the form of storage_item.key */
     int64_t expected;      /* optional: the caller will probably stop after so many objects */
     int64_t revision;      /* 0: the current one, which is set before the first visit */

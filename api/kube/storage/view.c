@@ -33,12 +33,13 @@ struct kube_view {
     LIST_ENTRY(kube_view) link;
     struct kube_storage *storage;
     struct view_config config;
-    struct feed_reader *reader; /* owned */
-    struct dict entries;        /* owned struct entry, by key */
-    struct dict spaces;         /* owned struct space, by namespace */
-    unsigned load;              /* counts the scans */
-    bool loading;               /* its task exists, and frees the view if that is closed */
-    bool failing;               /* the last scan failed, so writes do not wait for the view */
+    struct feed_reader *reader;    /* owned */
+    struct dict entries;           /* owned struct entry, by key */
+    struct dict spaces;            /* owned struct space, by namespace */
+    int64_t loaded_at, last_event; /* revisions */
+    unsigned load;                 /* counts the scans */
+    bool loading;                  /* its task exists, and frees the view if that is closed */
+    bool failing;                  /* the last scan failed, so writes do not wait for the view */
     bool ready;
     bool closed;
 };
@@ -253,7 +254,9 @@ static void apply(struct kube_view *view, struct arena *scratch, struct slice ke
 
 static bool on_event(void *arg, struct feed_event *event)
 {
-    apply(arg, event->scratch, event->key, &event->after);
+    struct kube_view *view = arg;
+    view->last_event = event->after.revision;
+    apply(view, event->scratch, event->key, &event->after);
     wake_waiters(arg);
     return true;
 }
@@ -288,6 +291,7 @@ static void load(struct kube_view *view, struct task *task)
     if (failure == NULL && !view->closed) {
         drop_unmet(view);
         view->ready = true;
+        view->loaded_at = scan.revision;
         view->reader = feed_open(view->storage, &(struct feed_spec){.resource = scan.resource,
                                                                     .revision = scan.revision,
                                                                     .event = on_event,
@@ -359,6 +363,25 @@ void view_await_change(const struct storage_call *call, const struct storage_cha
             return; /* the write is durable, so it is reported as done */
         }
     }
+}
+
+bool view_await_revision(struct kube_view *view, struct task *task, int64_t revision)
+{
+    uint64_t deadline_ms = loop_now_ms(view->storage->config.loop) + VIEW_WAIT_MS;
+    while (view->reader == NULL || feed_position(view->reader) < revision) {
+        if (view->reader != NULL) {
+            feed_request_progress(view->reader);
+        }
+        if (view->failing || !await_move(view->storage, view->config.resource, task, deadline_ms)) {
+            return false;
+        }
+    }
+    return view->loaded_at <= revision;
+}
+
+int64_t view_last_event(const struct kube_view *view)
+{
+    return view->last_event;
 }
 
 struct kube_view *view_open(struct kube_storage *storage, const struct view_config *config)
