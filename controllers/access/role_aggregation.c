@@ -1,7 +1,7 @@
 /* role_aggregation.c - give a ClusterRole the rules of the roles that its selectors match.
  *
- * There is one key, and a round writes one role. Two roles that select each other would swap their
- * rules forever if they were written together.
+ * There is one key. Within a round each role sees the new rules of those before it. Otherwise two
+ * roles that select each other would swap their rules forever.
  */
 #include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
@@ -35,6 +35,7 @@ static struct val *gather_rules(struct arena *a, const struct val *role, struct 
     return rules;
 }
 
+/* An apply without rules removes those that this controller wrote, and keeps a user's own. */
 static void apply_rules(struct sync *s, const struct val *role, struct val *rules)
 {
     struct val *patch = val_new_map(s->arena);
@@ -42,28 +43,28 @@ static void apply_rules(struct sync *s, const struct val *role, struct val *rule
     val_carry(s->arena, patch, role, "kind");
     val_carry(s->arena, patch, role, "metadata.name");
     val_carry(s->arena, patch, role, "metadata.resourceVersion");
-    val_add(patch, "rules", rules);
+    val_put(s->arena, patch, "rules", rules->len > 0 ? rules : NULL);
     struct action *apply =
         act_patch(s, KUBE_RESOURCE(clusterroles), "", role, "application/apply-patch+yaml", patch);
     apply->path = str_printf(s->arena, "%s?force=true&fieldManager=" NAME, apply->path);
+    apply->despite_failure = true;
 }
 
-/* The search starts behind a role whose write has failed, so that role holds up no other. */
 static void sync_roles(struct sync *s)
 {
     struct objects all = cached_list(s->cache, s->arena, KUBE_RESOURCE(clusterroles), "");
     objects_sort_by_name(all);
-    size_t start = 0;
-    while (s->previous != NULL && start < all.n &&
-           strcmp(meta_name(all.items[start]), s->previous->name) <= 0) {
-        start++;
-    }
     for (size_t i = 0; i < all.n; i++) {
-        const struct val *role = all.items[(start + i) % all.n];
+        const struct val *role = all.items[i];
         struct val *rules = gather_rules(s->arena, role, all);
-        if (val_has(role, "aggregationRule") && !val_equivalent(rules, val_get(role, "rules"))) {
-            apply_rules(s, role, rules);
-            return;
+        if (!val_has(role, "aggregationRule") || val_equivalent(rules, val_get(role, "rules"))) {
+            continue;
+        }
+        apply_rules(s, role, rules);
+        if (rules->len > 0) {
+            struct val *changed = val_clone(s->arena, role);
+            val_put(s->arena, changed, "rules", val_clone(s->arena, rules));
+            all.items[i] = changed;
         }
     }
 }
