@@ -1,0 +1,70 @@
+/* cel.h - the Common Expression Language as Kubernetes uses it.
+ *
+ * What        Compilation (parser, type checker), cost estimates and bounded evaluation.
+ *             admission.h and device.h declare the variables of policies and device selectors.
+ * Callers     validation, custom resources, admission, controllers, the scheduler.
+ * Thread      any; a program is read only.
+ * Source      https://github.com/google/cel-spec, https://kubernetes.io/docs/reference/using-api/cel
+ */
+#ifndef API_KUBE_CEL_CEL_H
+#define API_KUBE_CEL_CEL_H
+
+#include "api/kube/cel/value.h"
+
+/* Upstream's limits. */
+#define CEL_CHARACTERS_MAX 100000u /* of an expression; over: it does not compile */
+#define CEL_NESTING_MAX 250u       /* likewise */
+#define CEL_COST_MAX 1000000u      /* of one evaluation; over: CEL_TOO_COSTLY */
+#define CEL_BUDGET 10000000u       /* for the total cost of an object's rules, or of a binding */
+
+/* Upstream's cost leaves some work out, such as comparing nested lists. These limits cover it.
+ * They apply to a whole run; over: CEL_TOO_COSTLY. */
+#define CEL_STEPS_MAX 50000000u
+#define CEL_ARENA_BYTES_MAX ((size_t)128 << 20) /* compilation stops at this size too */
+#define CEL_DEPTH_MAX 600u                      /* of nested evaluations and values */
+
+#define CEL_TOO_COSTLY "operation cancelled: actual cost limit exceeded"
+#define CEL_OUT_OF_BUDGET                                                                          \
+    "validation failed due to running out of cost budget, no further validation rules will be run"
+
+#define CEL_VARIABLES_MAX 8u
+
+struct cel_environment {
+    struct cel_variable {
+        const char *name; /* NULL: this place is not used */
+        const struct cel_type *type;
+    } variables[CEL_VARIABLES_MAX];
+    bool has_bind;    /* the macro cel.bind */
+    bool has_patches; /* Object{}, JSONPatch{} and jsonpatch.escapeKey */
+};
+
+struct cel_program {
+    const char *error;           /* "ERROR: <input>:1:5: ..."; NULL when it compiled */
+    const struct cel_type *type; /* of the result; dyn after an error */
+    bool uses[CEL_VARIABLES_MAX];
+    const struct cel_node *root; /* private */
+};
+
+/* The program lives in `a` and borrows the environment's types. */
+struct cel_program *cel_compile(struct arena *a, const struct cel_environment *environment,
+                                struct slice source);
+/* The highest cost of a program that compiled, saturated at UINT64_MAX. `self` is the type that
+ * a validation rule is attached to, and NULL for other expressions. */
+uint64_t cel_estimate(const struct cel_program *program, const struct cel_type *self);
+/* `variables` is in the environment's order. A program that did not compile gives its error. */
+struct cel_value cel_evaluate(struct cel_run *run, const struct cel_program *program,
+                              const struct cel_value *variables);
+
+/* Arithmetic on costs saturates. */
+static inline uint64_t cel_cost_add(uint64_t x, uint64_t y)
+{
+    return x > UINT64_MAX - y ? UINT64_MAX : x + y;
+}
+
+static inline uint64_t cel_cost_multiply(uint64_t x, uint64_t y)
+{
+    uint64_t product;
+    return __builtin_mul_overflow(x, y, &product) ? UINT64_MAX : product;
+}
+
+#endif

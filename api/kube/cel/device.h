@@ -1,0 +1,19 @@
+/* device.h - the selectors of dynamic resource allocation.
+ *
+ * What        Expressions over the variable `device`.
+ * Callers     the validation of claims and classes; the scheduler.
+ * Thread      any.
+ */
+#ifndef API_KUBE_CEL_DEVICE_H
+#define API_KUBE_CEL_DEVICE_H
+
+#include "api/kube/cel/cel.h"
+
+/* The program's `error` is upstream's whole message. */
+const struct cel_program *cel_device_compile(struct arena *a, struct slice expression);
+/* Does the selector match `device`, an element of a ResourceSlice's spec.devices?
+ * Returns NULL, or the error. Nothing but the error is put into `a`. */
+const char *cel_device_matches(struct arena *a, const struct cel_program *selector,
+                               const char *driver, const struct val *device, bool *matches);
+
+#endif

@@ -1,0 +1,104 @@
+/* type.h - the static types of CEL.
+ *
+ * What        Types, their names, and the types that OpenAPI schemas and built-in kinds have.
+ * Callers     code that declares the variables of an expression; the files of this folder.
+ * Thread      any; a finished type is read only.
+ */
+#ifndef API_KUBE_CEL_TYPE_H
+#define API_KUBE_CEL_TYPE_H
+
+#include "api/kube/object/dict.h"
+#include "api/kube/schema/schema.h"
+
+/* Sizes that a schema leaves open are estimated from the largest request. */
+#define CEL_REQUEST_BYTES (UINT64_C(3) << 20)
+
+enum cel_kind {
+    CEL_NULL,
+    CEL_BOOL,
+    CEL_INT,
+    CEL_UINT,
+    CEL_DOUBLE,
+    CEL_STRING,
+    CEL_BYTES,
+    CEL_DURATION,
+    CEL_TIMESTAMP,
+    CEL_LIST,
+    CEL_MAP,
+    CEL_OPTIONAL,
+    CEL_TYPE,
+    CEL_OBJECT,
+    CEL_URL, /* the first type of Kubernetes' libraries */
+    CEL_IP,
+    CEL_CIDR,
+    CEL_QUANTITY,
+    CEL_SEMVER,
+    CEL_FORMAT,
+    CEL_AUTHORIZER,
+    CEL_PATH_CHECK,
+    CEL_GROUP_CHECK,
+    CEL_RESOURCE_CHECK,
+    CEL_DECISION, /* the last one */
+    CEL_ERROR,
+    CEL_DYN,       /* types only: any value */
+    CEL_PARAMETER, /* types only: the checker has yet to infer it */
+};
+
+/* Sets of kinds. */
+#define CEL_SET(kind) (UINT32_C(1) << (kind))
+#define CEL_RANGE(first, last) (CEL_SET((last) + 1) - CEL_SET(first))
+#define CEL_NUMBERS CEL_RANGE(CEL_INT, CEL_DOUBLE)
+#define CEL_TEXTS CEL_RANGE(CEL_STRING, CEL_BYTES)
+#define CEL_TIMES CEL_RANGE(CEL_DURATION, CEL_TIMESTAMP)
+#define CEL_ORDERED CEL_RANGE(CEL_BOOL, CEL_TIMESTAMP)
+#define CEL_KEYED (CEL_SET(CEL_MAP) | CEL_SET(CEL_OBJECT))
+#define CEL_COLLECTIONS (CEL_SET(CEL_LIST) | CEL_KEYED)
+#define CEL_OPAQUE CEL_RANGE(CEL_URL, CEL_DECISION)
+
+static inline bool cel_kind_in(enum cel_kind kind, uint32_t set)
+{
+    return (CEL_SET(kind) & set) != 0;
+}
+
+struct cel_type {
+    enum cel_kind kind;
+    const char *name;
+    const struct cel_type *element; /* LIST, MAP, OPTIONAL, TYPE; PARAMETER: what is inferred */
+    const struct cel_type *key;     /* MAP */
+    struct dict fields;             /* OBJECT: types by the field's name in JSON */
+    bool open;                      /* OBJECT: it has every field, each of the type dyn */
+    uint32_t accepts;               /* PARAMETER: a set of kinds; 0 for all */
+    enum kube_list_type list_type;
+    const struct val *list_keys;
+    uint64_t size_max;       /* characters or elements, for cost estimates */
+    uint64_t json_bytes_min; /* of the shortest value */
+};
+
+extern const struct cel_type cel_types[CEL_PARAMETER + 1];
+#define CEL_TYPE_OF(kind) (&cel_types[CEL_##kind])
+
+/* A type to be completed by the caller. `element` may be NULL. */
+struct cel_type *cel_type_new(struct arena *a, enum cel_kind kind, const struct cel_type *element);
+/* An object type. `fields` has a name and a type for each field: "groups", "list(string)". */
+struct cel_type *cel_type_object(struct arena *a, const char *name, const char *const *fields);
+/* The name is borrowed. */
+void cel_type_add_field(struct cel_type *object, const char *name, const struct cel_type *type);
+/* The type of a field; NULL when the object lacks it. */
+const struct cel_type *cel_type_field(const struct cel_type *object, struct slice name);
+bool cel_type_equal(const struct cel_type *x, const struct cel_type *y);
+const char *cel_type_text(struct arena *a, const struct cel_type *type); /* "map(string, int)" */
+
+/* Read a type from one of our own tables, and move *text behind it. Dotted names are written as
+ * their last part. A letter of CEL_PARAMETERS is a parameter, kept at its index in `parameters`:
+ * A and B are any type, C is ordered, S can be summed, M and N are numbers, T is text. */
+#define CEL_PARAMETERS "ABCSMNT"
+const struct cel_type *cel_type_read(struct arena *a, const char **text,
+                                     struct cel_type **parameters);
+
+/* The type of a JSONSchemaProps; NULL when expressions cannot see such values. `known` starts as
+ * an empty table in an arena, and keeps the types made so far. They borrow the schema. */
+const struct cel_type *cel_type_of_schema(struct dict *known, const struct val *schema,
+                                          bool is_resource);
+const struct cel_type *cel_type_of_builtin(struct dict *known, const struct kube_type *type);
+
+#endif
