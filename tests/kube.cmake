@@ -9,6 +9,7 @@ foreach(folder schema object rules patch fields table storage request auth admit
 endforeach()
 target_sources(api_fetch_test_fetch PRIVATE api/http/tls_certs.c)
 pintle_fuzz(fetch DEPS pintle_fetch)
+pintle_fuzz(controllers_csr DEPS pintle_controllers)
 
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
 pintle_library(world DIR tests/controllers

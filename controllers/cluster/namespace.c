@@ -115,6 +115,9 @@ static void sweep_resource(struct sync *s, const struct action *list, struct fin
 {
     struct arena *a = s->arena;
     const struct kube_resource *resource = list->resource;
+    if (list->code == 404 || list->code == 405) { /* discovery was out of date, or wrong */
+        return;
+    }
     if (!action_succeeded(list) || list->reply == NULL) {
         val_push(found->errors, val_new_str(a, list->error));
         return;

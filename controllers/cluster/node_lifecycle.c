@@ -12,6 +12,7 @@
 #include "controllers/cluster/node_pods.h"
 
 #define ZONES_KEY "/zones"
+#define LATE_US (15 * TIMESTAMP_SECOND)
 #define TAINT_NOT_READY "node.kubernetes.io/not-ready"
 #define TAINT_UNREACHABLE "node.kubernetes.io/unreachable"
 
@@ -121,6 +122,20 @@ static void mark_unknown(struct sync *s, const struct val *node)
     }
 }
 
+/* A sync far behind its time means that the clock has jumped or that this process was paused.
+ * Neither is the node's silence, so the grace period starts again. */
+static int64_t end_of_grace_us(const struct sync *s, const struct val *node,
+                               struct node_health *health)
+{
+    const struct node_settings *settings = &s->settings->nodes;
+    int64_t grace_us =
+        meta_condition(node, "Ready") != NULL ? settings->grace_us : settings->startup_grace_us;
+    if (s->previous == NULL && s->now_us - health->heard_us > grace_us + LATE_US) {
+        health->heard_us = s->now_us;
+    }
+    return health->heard_us + grace_us;
+}
+
 static void sync_node(struct sync *s, const struct val *node)
 {
     const struct node_lifecycle *state = s->state;
@@ -132,9 +147,7 @@ static void sync_node(struct sync *s, const struct val *node)
                   "Node %s event: Registered Node %s in Controller", s->name, s->name);
     }
     if (!meta_condition_is(node, "Ready", "Unknown")) {
-        bool has_reported = meta_condition(node, "Ready") != NULL;
-        int64_t silent_at_us =
-            health->heard_us + (has_reported ? settings->grace_us : settings->startup_grace_us);
+        int64_t silent_at_us = end_of_grace_us(s, node, health);
         if (silent_at_us <= s->now_us) {
             mark_unknown(s, node);
             return;
