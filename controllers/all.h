@@ -12,7 +12,8 @@
 
 /* clang-format off */
 #define WORKLOAD_CONTROLLERS(X) \
-    X(replica_set) X(replication) X(deployment)
+    X(replica_set) X(replication) X(deployment) X(stateful_set) X(daemon_set) \
+    X(job) X(job_ttl) X(cron_job)
 
 #define CLUSTER_CONTROLLERS(X) \
     X(node_lifecycle) X(node_ipam) X(node_ttl) X(taint_eviction) X(pod_garbage) X(garbage) \
