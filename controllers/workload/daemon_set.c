@@ -9,8 +9,8 @@
 #include "controllers/cluster/records.h"
 #include "controllers/workload/adoption.h"
 #include "controllers/workload/daemon_set_pod.h"
-#include "controllers/workload/history.h"
 #include "controllers/workload/pods.h"
+#include "controllers/workload/revisions.h"
 
 #define GENERATION_ANNOTATION "deprecated.daemonset.template.generation"
 #define GENERATION_LABEL "pod-template-generation"
@@ -34,7 +34,7 @@ struct site {
 struct daemons {
     struct sync *sync;
     const struct val *set;
-    struct history history;
+    struct revisions history;
     struct val *model;
     struct dict sites; /* by node name */
     int64_t n_wanted;
@@ -45,7 +45,7 @@ struct daemons {
 static bool is_updated(const struct daemons *d, const struct val *pod)
 {
     const char *generation = meta_annotation(d->set, GENERATION_ANNOTATION);
-    return history_is_up_to_date(&d->history, pod) ||
+    return revisions_is_up_to_date(&d->history, pod) ||
            (generation != NULL && val_str_is(meta_labels(pod), GENERATION_LABEL, generation));
 }
 
@@ -285,11 +285,11 @@ static void sync_set(struct sync *s)
     struct adoption adoption = {KUBE_RESOURCE(daemonsets), KUBE_RESOURCE(pods), .owner = set};
     struct objects pods;
     if (meta_is_deleting(set) || !adoption_claim(s, &adoption, &pods) ||
-        !history_load(s, KUBE_RESOURCE(daemonsets), set, &d.history)) {
+        !revisions_load(s, KUBE_RESOURCE(daemonsets), set, &d.history)) {
         return;
     }
     d.model = daemon_pod_model(a, set);
-    meta_set_label(a, d.model, HISTORY_POD_LABEL, d.history.latest);
+    meta_set_label(a, d.model, REVISIONS_POD_LABEL, d.history.latest);
     meta_set_label(a, d.model, GENERATION_LABEL, meta_annotation(set, GENERATION_ANNOTATION));
     bool rolls = val_str_is(set, "spec.updateStrategy.type", "RollingUpdate");
     d.surges = rolls && update_bound(&d, "maxSurge", 1) > 0;
@@ -303,7 +303,7 @@ static void sync_set(struct sync *s)
         pods_create(s, set, daemon_pod_for(a, d.model, meta_name(d.to_fill.items[i])), i);
     }
     report(&d);
-    history_trim(s, &d.history, pods);
+    revisions_trim(s, &d.history, pods);
 }
 
 static void on_child(struct sync *s, const struct val *before, const struct val *after)

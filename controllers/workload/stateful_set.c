@@ -7,8 +7,8 @@
 
 #include "controllers/all.h"
 #include "controllers/workload/adoption.h"
-#include "controllers/workload/history.h"
 #include "controllers/workload/pods.h"
+#include "controllers/workload/revisions.h"
 #include "controllers/workload/stateful_set_claims.h"
 
 #define NAME_LABEL "statefulset.kubernetes.io/pod-name"
@@ -17,7 +17,7 @@
 struct members {
     struct sync *sync;
     const struct val *set;
-    struct history history;
+    struct revisions history;
     const char *current; /* the revision from before the update */
     const struct val *current_template;
     int64_t first, end;             /* the range of ordinals */
@@ -86,7 +86,7 @@ static void create_member(struct members *m, int64_t ordinal)
         return;
     }
     label_member(a, pod);
-    meta_set_label(a, pod, HISTORY_POD_LABEL, updated ? m->history.latest : m->current);
+    meta_set_label(a, pod, REVISIONS_POD_LABEL, updated ? m->history.latest : m->current);
     val_set_str(a, pod, "spec.hostname", meta_name(pod));
     val_set_str(a, pod, "spec.subdomain", val_str(m->set, "spec.serviceName"));
     stateful_claims_mount(a, m->set, pod);
@@ -172,7 +172,7 @@ static void replace_outdated(struct members *m)
         if (ordinal_of(pod) != ordinal) {
             return;
         }
-        if (!history_is_up_to_date(&m->history, pod)) {
+        if (!revisions_is_up_to_date(&m->history, pod)) {
             delete_member(m, pod, false);
             return;
         }
@@ -201,8 +201,8 @@ static struct val *with_status(const struct members *m, struct objects pods)
             n_available += pods_check_available(m->sync, m->set, pod);
         }
         if (!meta_is_deleting(pod)) {
-            n_current += str_eq(history_label_of(pod), m->current);
-            n_updated += history_is_up_to_date(&m->history, pod);
+            n_current += str_eq(revisions_label_of(pod), m->current);
+            n_updated += revisions_is_up_to_date(&m->history, pod);
         }
     }
     int64_t n = (int64_t)pods.n;
@@ -227,7 +227,7 @@ static void survey(struct members *m, struct objects pods)
     m->end = m->first + val_int(m->set, "spec.replicas");
     m->is_ordered = !val_str_is(m->set, "spec.podManagementPolicy", "Parallel");
     m->current = val_str(m->set, "status.currentRevision");
-    m->current_template = history_template(a, &m->history, m->current);
+    m->current_template = revisions_template(a, &m->history, m->current);
     if (m->current_template == NULL) {
         m->current = m->history.latest;
         m->current_template = val_at(m->set, "spec.template");
@@ -250,7 +250,7 @@ static void sync_set(struct sync *s)
     struct adoption adoption = {resource, KUBE_RESOURCE(pods), set, .fits = has_member_name};
     struct objects pods;
     if (set == NULL || !adoption_claim(s, &adoption, &pods) ||
-        !history_load(s, resource, set, &m.history)) {
+        !revisions_load(s, resource, set, &m.history)) {
         return;
     }
     survey(&m, pods);
@@ -263,7 +263,7 @@ static void sync_set(struct sync *s)
         replace_outdated(&m);
     }
     workload_report(s, resource, set, changed);
-    history_trim(s, &m.history, pods);
+    revisions_trim(s, &m.history, pods);
 }
 
 static void on_child(struct sync *s, const struct val *before, const struct val *after)

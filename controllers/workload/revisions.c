@@ -1,5 +1,5 @@
-/* history.c - find, add and delete ControllerRevisions. */
-#include "controllers/workload/history.h"
+/* revisions.c - find, add and delete ControllerRevisions. */
+#include "controllers/workload/revisions.h"
 
 #include <stdlib.h>
 
@@ -10,15 +10,15 @@
 
 #define NAME_PREFIX_BYTES_MAX 223 /* as upstream */
 
-static bool is_of_daemons(const struct history *history)
+static bool is_of_daemons(const struct revisions *history)
 {
     return history->resource == KUBE_RESOURCE(daemonsets);
 }
 
 /* A DaemonSet labels its pods with the hash, and a StatefulSet with the whole name. */
-static const char *label_for(const struct history *history, const struct val *revision)
+static const char *label_for(const struct revisions *history, const struct val *revision)
 {
-    const char *hash = meta_label(revision, HISTORY_POD_LABEL);
+    const char *hash = meta_label(revision, REVISIONS_POD_LABEL);
     return is_of_daemons(history) && hash != NULL ? hash : meta_name(revision);
 }
 
@@ -44,7 +44,7 @@ static struct val *patch_for(struct arena *a, const struct val *owner)
     return kube_json_parse_stored(a, kube_json_encode(a, patch, NULL), NULL);
 }
 
-static void add_revision(struct sync *s, const struct history *history, int64_t number)
+static void add_revision(struct sync *s, const struct revisions *history, int64_t number)
 {
     struct arena *a = s->arena;
     const struct val *owner = history->owner;
@@ -61,7 +61,7 @@ static void add_revision(struct sync *s, const struct history *history, int64_t 
     val_carry(a, revision, owner, "metadata.annotations");
     val_carry(a, revision, val_at(owner, "spec.template"), "metadata.labels");
     meta_set_label(a, revision,
-                   is_of_daemons(history) ? HISTORY_POD_LABEL : "controller.kubernetes.io/hash",
+                   is_of_daemons(history) ? REVISIONS_POD_LABEL : "controller.kubernetes.io/hash",
                    hash);
     val_set(a, revision, "data", patch_for(a, owner));
     val_set_int(a, revision, "revision", number);
@@ -78,26 +78,26 @@ static int by_number(const void *left, const void *right)
 }
 
 /* A DaemonSet keeps one revision for a template. Pods of a duplicate are relabeled. */
-static void merge_duplicates(struct sync *s, const struct history *history, struct objects pods)
+static void merge_duplicates(struct sync *s, const struct revisions *history, struct objects pods)
 {
     for (size_t i = 0; i < pods.n; i++) {
-        if (history_is_up_to_date(history, pods.items[i]) &&
-            !str_eq(history_label_of(pods.items[i]), history->latest)) {
+        if (revisions_is_up_to_date(history, pods.items[i]) &&
+            !str_eq(revisions_label_of(pods.items[i]), history->latest)) {
             struct val *patch = val_new_map(s->arena);
-            meta_set_label(s->arena, patch, HISTORY_POD_LABEL, history->latest);
+            meta_set_label(s->arena, patch, REVISIONS_POD_LABEL, history->latest);
             act_patch(s, KUBE_RESOURCE(pods), "", pods.items[i], ACTION_MERGE_PATCH, patch);
         }
     }
-    for (size_t i = 0; i + 1 < history->revisions.n; i++) {
-        const struct val *revision = history->revisions.items[i];
+    for (size_t i = 0; i + 1 < history->all.n; i++) {
+        const struct val *revision = history->all.items[i];
         if (dict_get(&history->up_to_date, slice_str(label_for(history, revision))) != NULL) {
             act_delete_unchanged(s, KUBE_RESOURCE(controllerrevisions), revision);
         }
     }
 }
 
-bool history_load(struct sync *s, const struct kube_resource *resource, const struct val *owner,
-                  struct history *out)
+bool revisions_load(struct sync *s, const struct kube_resource *resource, const struct val *owner,
+                    struct revisions *out)
 {
     struct arena *a = s->arena;
     struct adoption adoption = {resource, KUBE_RESOURCE(controllerrevisions), .owner = owner};
@@ -106,7 +106,7 @@ bool history_load(struct sync *s, const struct kube_resource *resource, const st
         return false;
     }
     qsort(all.items, all.n, sizeof(*all.items), by_number);
-    *out = (struct history){resource, owner, all, .up_to_date = {.arena = a}};
+    *out = (struct revisions){resource, owner, all, .up_to_date = {.arena = a}};
     const struct val *match = NULL;
     const struct val *highest = NULL;
     for (size_t i = 0; i < all.n; i++) {
@@ -131,34 +131,34 @@ bool history_load(struct sync *s, const struct kube_resource *resource, const st
     return false;
 }
 
-const char *history_label_of(const struct val *pod)
+const char *revisions_label_of(const struct val *pod)
 {
-    return val_str(pod, "metadata.labels." HISTORY_POD_LABEL);
+    return val_str(pod, "metadata.labels." REVISIONS_POD_LABEL);
 }
 
-bool history_is_up_to_date(const struct history *history, const struct val *pod)
+bool revisions_is_up_to_date(const struct revisions *history, const struct val *pod)
 {
-    return dict_get(&history->up_to_date, slice_str(history_label_of(pod))) != NULL;
+    return dict_get(&history->up_to_date, slice_str(revisions_label_of(pod))) != NULL;
 }
 
-const struct val *history_template(struct arena *a, const struct history *history,
-                                   const char *label)
+const struct val *revisions_template(struct arena *a, const struct revisions *history,
+                                     const char *label)
 {
-    for (size_t i = 0; i < history->revisions.n; i++) {
-        if (str_eq(label_for(history, history->revisions.items[i]), label)) {
-            return template_of(a, history->revisions.items[i]);
+    for (size_t i = 0; i < history->all.n; i++) {
+        if (str_eq(label_for(history, history->all.items[i]), label)) {
+            return template_of(a, history->all.items[i]);
         }
     }
     return NULL;
 }
 
-void history_trim(struct sync *s, const struct history *history, struct objects pods)
+void revisions_trim(struct sync *s, const struct revisions *history, struct objects pods)
 {
     if (is_of_daemons(history)) {
         merge_duplicates(s, history, pods);
     }
     int64_t limit = val_int_or(history->owner, "spec.revisionHistoryLimit", -1);
-    int64_t n_old = (int64_t)history->revisions.n - 1;
+    int64_t n_old = (int64_t)history->all.n - 1;
     if (limit < 0 || n_old <= limit) {
         return;
     }
@@ -166,12 +166,12 @@ void history_trim(struct sync *s, const struct history *history, struct objects 
     dict_add(&used, slice_str(history->latest));
     dict_add(&used, val_slice(history->owner, "status.currentRevision"));
     for (size_t i = 0; i < pods.n; i++) {
-        dict_add(&used, slice_str(history_label_of(pods.items[i])));
+        dict_add(&used, slice_str(revisions_label_of(pods.items[i])));
     }
-    struct objects unused = objects_with_room(s->arena, history->revisions.n);
-    for (size_t i = 0; i < history->revisions.n; i++) {
-        if (dict_get(&used, slice_str(label_for(history, history->revisions.items[i]))) == NULL) {
-            unused.items[unused.n++] = history->revisions.items[i];
+    struct objects unused = objects_with_room(s->arena, history->all.n);
+    for (size_t i = 0; i < history->all.n; i++) {
+        if (dict_get(&used, slice_str(label_for(history, history->all.items[i]))) == NULL) {
+            unused.items[unused.n++] = history->all.items[i];
         }
     }
     /* Only a DaemonSet counts the revisions in use against its limit. */
