@@ -77,25 +77,6 @@ static int by_number(const void *left, const void *right)
     return order != 0 ? order : strcmp(meta_name(x), meta_name(y));
 }
 
-/* A DaemonSet keeps one revision for a template. Pods of a duplicate are relabeled. */
-static void merge_duplicates(struct sync *s, const struct revisions *history, struct objects pods)
-{
-    for (size_t i = 0; i < pods.n; i++) {
-        if (revisions_is_up_to_date(history, pods.items[i]) &&
-            !str_eq(revisions_label_of(pods.items[i]), history->latest)) {
-            struct val *patch = val_new_map(s->arena);
-            meta_set_label(s->arena, patch, REVISIONS_POD_LABEL, history->latest);
-            act_patch(s, KUBE_RESOURCE(pods), "", pods.items[i], ACTION_MERGE_PATCH, patch);
-        }
-    }
-    for (size_t i = 0; i + 1 < history->all.n; i++) {
-        const struct val *revision = history->all.items[i];
-        if (dict_get(&history->up_to_date, slice_str(label_for(history, revision))) != NULL) {
-            act_delete_unchanged(s, KUBE_RESOURCE(controllerrevisions), revision);
-        }
-    }
-}
-
 bool revisions_load(struct sync *s, const struct kube_resource *resource, const struct val *owner,
                     struct revisions *out)
 {
@@ -154,9 +135,6 @@ const struct val *revisions_template(struct arena *a, const struct revisions *hi
 
 void revisions_trim(struct sync *s, const struct revisions *history, struct objects pods)
 {
-    if (is_of_daemons(history)) {
-        merge_duplicates(s, history, pods);
-    }
     int64_t limit = val_int_or(history->owner, "spec.revisionHistoryLimit", -1);
     int64_t n_old = (int64_t)history->all.n - 1;
     if (limit < 0 || n_old <= limit) {
