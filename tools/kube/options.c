@@ -72,11 +72,15 @@ static void add_names(struct flag_set *set, const char *names, enum flag_kind ki
     }
 }
 
-static void add_group(struct flag_set *set, const struct option_group *group)
+static void add_working(struct flag_set *set, const struct option_group *group)
 {
     for (const struct flag *row = group->flags; row != NULL && row->name != NULL; row++) {
         add_flag(set, *row);
     }
+}
+
+static void add_others(struct flag_set *set, const struct option_group *group)
+{
     add_names(set, group->ignored, FLAG_STRING, ignored);
     add_names(set, group->ignored_switches, FLAG_BOOL, ignored);
     add_names(set, group->refused, FLAG_STRING, refused);
@@ -134,10 +138,14 @@ struct flag_set *options_parse(struct arena *a, const char *command, const char 
 {
     struct flag_set *set = kube_alloc(a, sizeof(*set));
     flags_init(set, a);
-    for (; *groups != NULL; groups++) {
-        add_group(set, *groups);
+    for (size_t i = 0; groups[i] != NULL; i++) {
+        add_working(set, groups[i]);
     }
-    add_group(set, &common_options);
+    add_working(set, &common_options);
+    for (size_t i = 0; groups[i] != NULL; i++) {
+        add_others(set, groups[i]);
+    }
+    add_others(set, &common_options);
     size_t n_words = 0;
     while (words[n_words] != NULL) {
         n_words++;

@@ -14,7 +14,7 @@ struct flag;     /* tools/cli/flags.h */
 struct flag_set; /* likewise */
 
 /* The flags of one component. Any member may be NULL. Names are separated by spaces.
- * When two groups of a command have the same flag, the earlier group's counts. */
+ * Of two flags with one name in a command, a working one counts, and then the earlier one. */
 struct option_group {
     const struct flag *flags;     /* they work; the last one has no name */
     const char *ignored;          /* they take a value */
