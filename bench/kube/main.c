@@ -4,12 +4,14 @@
 
 #include "api/kube/object/text.h"
 #include "base/assert.h"
+#include "bench/kube/kubelets.h"
 #include "bench/kube/load.h"
 
 #define ACTORS_MAX 100000
 
 static const char usage[] =
     "usage: pintle-bench-kube SCENE URL [--OPTION VALUE]...\n"
+    "       pintle-bench-kube kubelets SERVER-URL TOKEN\n"
     "\n"
     "Loads a Kubernetes API server and prints one line of JSON. Use it on test servers only:\n"
     "it leaves its objects behind and does not verify the server's certificate.\n"
@@ -18,6 +20,7 @@ static const char usage[] =
     "  update   each client creates one object and then changes its member \"tick\"\n"
     "  get      GET the URL: an object or a list\n"
     "  watch    as create, but count the events that the watchers receive\n"
+    "  kubelets report every bound pod as running and remove terminating ones, until killed\n"
     "\n"
     "  --token TEXT      bearer token\n"
     "  --accept TYPE     for create and get (application/json)\n"
@@ -78,8 +81,18 @@ static bool parse(int argc, char **argv, struct load_plan *plan)
            (plan->scene == LOAD_GET || plan->body[0] != '\0');
 }
 
+static int report(const struct err_ctx *ec)
+{
+    (void)fprintf(stderr, "pintle-bench-kube: %s\n", ec->text);
+    return 1;
+}
+
 int main(int argc, char **argv)
 {
+    struct err_ctx ec = {0};
+    if (argc == 4 && str_eq(argv[1], "kubelets")) {
+        return kubelets_run(argv[2], argv[3], &ec) == OK ? 0 : report(&ec);
+    }
     struct load_plan plan = {.token = "",
                              .accept = "application/json",
                              .body = "",
@@ -92,10 +105,9 @@ int main(int argc, char **argv)
         return asked ? 0 : 2;
     }
     struct load_result result;
-    struct err_ctx ec = {0};
+
     if (load_run(&plan, &result, &ec) != OK) {
-        (void)fprintf(stderr, "pintle-bench-kube: %s\n", ec.text);
-        return 1;
+        return report(&ec);
     }
     printf("{\"done\":%" PRId64 ",\"bytes\":%" PRIu64 ",\"seconds\":%.6f}\n", result.n_done,
            result.bytes, result.seconds);

@@ -4,16 +4,19 @@
         plane.load("get", "/api/v1/namespaces", clients=16)
 """
 import argparse
+import ctypes
 import http.client
 import json
 import os
 import secrets
+import socket
 import ssl
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -24,9 +27,9 @@ from ports import free_port  # type: ignore[import]  # noqa: E402
 
 UPSTREAM, SERVER, SPLIT = "upstream", "server", "split"
 SUBJECTS = {
-    UPSTREAM: "kube-apiserver + etcd",
+    UPSTREAM: "upstream",
     SERVER: "pintle-kube server",
-    SPLIT: "pintle-kube apiserver + pintle",
+    SPLIT: "Pintle, separate programs",
 }
 START_S = 120
 STEP_S = 900
@@ -50,7 +53,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Adds the arguments that Plane reads."""
     upstream = Path(os.environ.get("PINTLE_UPSTREAM", ROOT / "build/upstream"))
     parser.add_argument("build", type=Path, help="a release build directory")
-    for program in ("kube-apiserver", "etcd"):
+    for program in ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"):
         parser.add_argument(f"--{program}", type=Path, default=upstream / program,
                             metavar="PROGRAM", help="default: the one of tools/setup-upstream")
     parser.add_argument("--directory", type=Path, help="for data; default: the build directory")
@@ -64,12 +67,18 @@ def output_of(command: Sequence[object]) -> str:
     return done.stdout
 
 
+def cpu_seconds_of(pid: int) -> float:
+    """More exact than the ticks in /proc, of which an idle plane may not use one."""
+    clock = ctypes.c_int()
+    if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) != 0:
+        raise Failure(f"process {pid} has ended")
+    return time.clock_gettime(clock.value)
+
+
 class Plane:
     """A store with an empty data directory and an API server, on free loopback ports."""
 
-    def __init__(self, subject: str, arguments: argparse.Namespace, flags: Sequence[str] = (),
-                 api_only: bool = True):
-        self.api_only = api_only
+    def __init__(self, subject: str, arguments: argparse.Namespace, flags: Sequence[str] = ()):
         self.subject, self.arguments, self.flags = subject, arguments, flags
         self.bin: Path = arguments.build.resolve() / "bin"
         self.scratch = tempfile.TemporaryDirectory(dir=arguments.directory or arguments.build)
@@ -80,23 +89,23 @@ class Plane:
         self.token = secrets.token_hex()
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self.processes: list[subprocess.Popen[bytes]] = []
+        self.helpers: list[subprocess.Popen[bytes]] = []  # not measured
+        self.apiserver: subprocess.Popen[bytes] | None = None
         self.ready_s = 0.0
 
     def __enter__(self) -> "Plane":
         try:
             self.make_keys()
-            command = self.start_store()
-            started = time.monotonic()
-            self.run([*command, *self.apiserver_flags(), *self.flags])
-            self.wait_for(lambda: self.request("GET", "/readyz"))
-            self.ready_s = time.monotonic() - started
+            if self.subject != SERVER:
+                self.start_store()
+            self.start_apiserver()
         except BaseException:
             self.__exit__()
             raise
         return self
 
     def __exit__(self, *_: object) -> None:
-        for process in reversed(self.processes):
+        for process in reversed(self.processes + self.helpers):
             process.kill()
             process.wait()
         self.scratch.cleanup()
@@ -109,20 +118,57 @@ class Plane:
         (self.dir / "tokens.csv").write_text(f"{self.token},admin,1,system:masters\n")
         self.tls.load_verify_locations(self.dir / "api.crt")
 
-    def start_store(self) -> list[object]:
-        """Returns the command of the API server that goes with the store."""
+    def start_store(self) -> None:
         data = f"--data-dir={self.dir}/data"
-        if self.subject == SERVER:
-            return [self.bin / "pintle-kube", "server", data, *(["--api-only"] * self.api_only)]
         url, peer = f"http://127.0.0.1:{self.store_port}", f"http://127.0.0.1:{free_port()}"
         self.run([self.arguments.etcd if self.subject == UPSTREAM else self.bin / "pintle", data,
                   f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
                   f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
                   f"--initial-cluster=default={peer}"])
         self.wait_for(lambda: self.store_bench("wait", "--seconds", 1, "--keys", 0))
+
+    def program(self, name: str) -> list[object]:
         if self.subject == UPSTREAM:
-            return [self.arguments.kube_apiserver, f"--etcd-servers={url}"]
-        return [self.bin / "pintle-kube", "apiserver", f"--etcd-servers={url}"]
+            return [getattr(self.arguments, f"kube_{name.replace('-', '_')}")]
+        return [self.bin / "pintle-kube", name]
+
+    def stop_apiserver(self) -> None:
+        if self.apiserver:
+            self.apiserver.kill()
+            self.apiserver.wait()
+            self.processes.remove(self.apiserver)
+            self.apiserver = None
+
+    def start_apiserver(self, server_flags: Sequence[str] = ("--api-only",)) -> None:
+        """Starts the API server, or starts it again, and sets ready_s."""
+        self.stop_apiserver()
+        command = [*self.program("apiserver"), f"--etcd-servers=http://127.0.0.1:{self.store_port}"]
+        if self.subject == SERVER:
+            command = [*self.program("server"), f"--data-dir={self.dir}/data",
+                       f"--store-port={self.store_port}", *server_flags]
+        started = time.monotonic()
+        self.apiserver = self.run([*command, *self.apiserver_flags(), *self.flags])
+        self.wait_for(lambda: self.request("GET", "/readyz"))
+        self.ready_s = time.monotonic() - started
+
+    def start_control(self, controllers: bool) -> None:
+        """Adds the scheduler and optionally the controllers, without limits on their requests."""
+        patience = "--node-monitor-grace-period=1h"
+        if self.subject == SERVER:
+            chosen = "--controllers=*" if controllers else "--controllers=-deployment"
+            self.start_apiserver([patience, chosen, "--leader-elect=false"])
+            return
+        common = [f"--kubeconfig={self.write_kubeconfig()}", "--secure-port=0",
+                  "--leader-elect=false", "--kube-api-qps=100000", "--kube-api-burst=100000"]
+        self.run([*self.program("scheduler"), *common])
+        if controllers:
+            self.run([*self.program("controller-manager"), *common, patience,
+                      f"--root-ca-file={self.dir}/api.crt",
+                      f"--flex-volume-plugin-dir={self.dir}/plugins"])
+
+    def start_kubelets(self) -> None:
+        self.run([self.bin / "pintle-bench-kube", "kubelets", self.url, self.token])
+        self.helpers.append(self.processes.pop())
 
     def apiserver_flags(self) -> list[str]:
         return [
@@ -133,7 +179,7 @@ class Plane:
             "--service-account-issuer=https://kubernetes.default.svc",
             f"--service-account-key-file={self.dir}/sa.key",
             f"--service-account-signing-key-file={self.dir}/sa.key",
-            "--service-cluster-ip-range=10.0.0.0/16",
+            "--service-cluster-ip-range=10.0.0.0/16", "--enable-admission-plugins=NodeRestriction",
         ]
 
     def run(self, command: Sequence[object]) -> subprocess.Popen[bytes]:
@@ -168,20 +214,30 @@ class Plane:
         }))
         return path
 
-    def request(self, method: str, path: str, body: object = None) -> Any:
-        """Returns the answer, decoded if it is JSON. An object that exists already is no error."""
-        headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
-        connection = http.client.HTTPSConnection(
-            "127.0.0.1", self.port, timeout=START_S, context=self.tls)
-        try:
+    @contextmanager
+    def open(self, method: str, path: str, body: object = None, accept: str = "application/json",
+             ) -> Iterator[tuple[http.client.HTTPResponse, socket.socket]]:
+        """Yields the unread answer and its socket. An object that exists already is no error."""
+        subtype = "merge-patch+json" if method == "PATCH" else "json"
+        headers = {"Authorization": f"Bearer {self.token}", "Accept": accept,
+                   "Content-Type": f"application/{subtype}"}
+        with closing(http.client.HTTPSConnection(
+                "127.0.0.1", self.port, timeout=START_S, context=self.tls)) as connection:
             connection.request(method, path, None if body is None else json.dumps(body), headers)
             response = connection.getresponse()
+            if response.status >= 300 and (method, response.status) != ("POST", 409):
+                raise Failure(f"{method} {path}: {response.status} {response.read()!r}")
+            yield response, connection.sock
+
+    def request(self, method: str, path: str, body: object = None) -> Any:
+        """Returns the answer, decoded if it is JSON."""
+        with self.open(method, path, body) as (response, _):
             text = response.read().decode()
-        finally:
-            connection.close()
-        if response.status >= 300 and (method, response.status) != ("POST", 409):
-            raise Failure(f"{method} {path}: {response.status} {text}")
-        return json.loads(text) if response.headers.get_content_subtype() == "json" else text
+            return json.loads(text) if response.headers.get_content_subtype() == "json" else text
+
+    def count(self, path: str) -> int:
+        page = self.request("GET", f"{path}?limit=1")
+        return len(page["items"]) + int(page["metadata"].get("remainingItemCount", 0))
 
     def add_namespace(self, name: str) -> str:
         """Creates a namespace that accepts pods, and returns its path."""
@@ -199,6 +255,17 @@ class Plane:
         result = json.loads(output_of(command))
         return Load(**result, cpu_seconds=self.cpu_seconds() - before)
 
+    def fill(self, path: str, body: object, count: int) -> Load:
+        return self.load("create", path, body=body, clients=16, requests=count,
+                         milliseconds=STEP_S * 1000)
+
+    def connect_to_store(self) -> http.client.HTTPConnection:
+        if self.subject != SERVER:
+            return http.client.HTTPConnection("127.0.0.1", self.store_port)
+        tls = ssl.create_default_context(cafile=self.dir / "data/authority/store-ca.crt")
+        tls.load_cert_chain(self.dir / "data/pki/store.crt", self.dir / "data/pki/store.key")
+        return http.client.HTTPSConnection("127.0.0.1", self.store_port, context=tls)
+
     def store_bench(self, *words: object) -> str:
         """Runs pintle-bench against a store that is a process of its own."""
         return output_of(
@@ -208,8 +275,7 @@ class Plane:
         return [Path(f"/proc/{process.pid}/{name}") for process in self.processes]
 
     def cpu_seconds(self) -> float:
-        stats = [file.read_text().rpartition(")")[2].split() for file in self.proc_files("stat")]
-        return sum(int(stat[11]) + int(stat[12]) for stat in stats) / os.sysconf("SC_CLK_TCK")
+        return sum(cpu_seconds_of(process.pid) for process in self.processes)
 
     def memory_mib(self, field: str = "VmRSS") -> float:
         """The sum over all processes. VmHWM is the peak since reset_peak."""

@@ -1,0 +1,105 @@
+"""1,000 custom resource definitions and 100,000 objects, half of them of one kind.
+
+One definition and one object go through the API server. Their stored values are then copied in the
+store under other names, and the API server is started again.
+"""
+import base64
+import functools
+import itertools
+import json
+import time
+import uuid
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from typing import Any
+
+from kube.planes import SERVER, Failure, Plane
+from kube.scene import SETTLE_S, Stage
+
+KINDS_PER_GROUP = 20
+OBJECTS_PER_KIND = 50
+PUTS_PER_TRANSACTION = 125
+GROUP, PLURAL = "group0000.example.com", "widget0000s"
+FIELDS = [f"field{i}" for i in range(10)]
+SPEC_SCHEMA = {"type": "object", "properties": {field: {"type": "string"} for field in FIELDS}}
+DEFINITION = {"metadata": {"name": f"{PLURAL}.{GROUP}"}, "spec": {
+    "group": GROUP, "scope": "Namespaced", "names": {"plural": PLURAL, "kind": "Widget0000"},
+    "versions": [{"name": "v1", "served": True, "storage": True, "schema": {
+        "openAPIV3Schema": {"type": "object", "properties": {"spec": SPEC_SCHEMA}}}}]}}
+WIDGET = {"apiVersion": f"{GROUP}/v1", "kind": "Widget0000", "metadata": {"name": "item-0"},
+          "spec": {field: "0123456789abcdef" for field in FIELDS}}
+PATH = f"/apis/{GROUP}/v1/namespaces/shop/{PLURAL}"
+DEFINITION_KEY = f"/registry/apiextensions.k8s.io/customresourcedefinitions/{PLURAL}.{GROUP}"
+WIDGET_KEY = f"/registry/{GROUP}/{PLURAL}/shop/item-0"
+
+
+def renamed(text: str, kind: int, item: int = 0) -> str:
+    text = text.replace("group0000", f"group{kind // KINDS_PER_GROUP:04}")
+    return text.replace("idget0000", f"idget{kind:04}").replace("item-0", f"item-{item}")
+
+
+def encoded(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+def ask_store(plane: Plane, call: str, **body: object) -> Any:
+    with closing(plane.connect_to_store()) as store:
+        store.request("POST", f"/v3/kv/{call}", json.dumps(body))
+        response = store.getresponse()
+        if response.status != 200:
+            raise Failure(f"the store's {call}: {response.read()!r}")
+        return json.load(response)
+
+
+def copy_value(plane: Plane, key: str, places: Iterator[tuple[int, int]]) -> None:
+    found = ask_store(plane, "range", key=encoded(key))
+    value = base64.b64decode(found["kvs"][0]["value"]).decode()
+    uid = json.loads(value)["metadata"]["uid"]
+    while batch := list(itertools.islice(places, PUTS_PER_TRANSACTION)):
+        ask_store(plane, "txn", success=[{"request_put": {
+            "key": encoded(renamed(key, *place)),
+            "value": encoded(renamed(value, *place).replace(uid, str(uuid.uuid4()))),
+        }} for place in batch])
+
+
+def preload(plane: Plane, kinds: int, largest: int) -> None:
+    plane.add_namespace("shop")
+    plane.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)
+    plane.wait_for(lambda: plane.request("POST", PATH, WIDGET))
+    if plane.subject != SERVER:
+        plane.stop_apiserver()
+    copy_value(plane, DEFINITION_KEY, ((kind, 0) for kind in range(1, kinds)))
+    copy_value(plane, WIDGET_KEY, ((kind, item) for kind in range(kinds)
+                                   for item in range(OBJECTS_PER_KIND if kind else largest)))
+    plane.start_apiserver()
+
+
+def initial_events_ms(plane: Plane, count: int) -> float:
+    started = time.monotonic()
+    with plane.open("GET", f"{PATH}?watch=1") as (events, _):
+        while count > 0:
+            if not (piece := events.read1(1 << 20)):
+                raise Failure(f"the watch ended {count} events early")
+            count -= piece.count(b"\n")
+    return (time.monotonic() - started) * 1000
+
+
+def custom_resources(stage: Stage) -> None:
+    kinds = stage.sized(1000)
+    largest = (kinds + 1) * OBJECTS_PER_KIND
+    title = f"{kinds:,} definitions, {2 * kinds * OBJECTS_PER_KIND:,} objects"
+    with stage.plane() as plane:
+        preload(plane, kinds, largest)
+        stage.add(f"{title}: start to ready", "s", plane.ready_s)
+        with ThreadPoolExecutor(8) as pool:  # upstream builds the cache of a kind at its first use
+            list(pool.map(plane.wait_for, (functools.partial(plane.count, renamed(PATH, kind))
+                                           for kind in range(kinds))))
+        plane.wait_for(lambda: plane.load("get", PATH, requests=1))
+        time.sleep(SETTLE_S)
+        stage.add(f"{title}: memory", "MiB", plane.memory_mib())
+        for _ in range(stage.arguments.rounds):
+            stage.add_load(f"list {largest:,} custom objects", "ms",
+                           plane.load("get", PATH, requests=1))
+            stage.add(f"watch {largest:,} custom objects: initial events", "ms",
+                      initial_events_ms(plane, largest))
