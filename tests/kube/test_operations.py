@@ -123,6 +123,13 @@ class Operations(unittest.TestCase):
             self.assertEqual(json.loads(watch.read())["object"]["metadata"]["name"], "late")
         self.assertEqual(server.popen.wait(PATIENCE_S), 0)
 
+    def test_malformed_heads_are_refused_before_authentication(self):
+        _, api = self.plane.start_apiserver()
+        nobody = Client(api.port, token="wrong")
+        self.assertEqual(nobody.call("GET", MAPS, None, {f"x{i}": "" for i in range(5000)})[0], 431)
+        for target in "/a%00b", "/%zz", "?fieldSelector=a%00", "?" + "a&" * 10001:
+            self.assertEqual(nobody.call("GET", MAPS + target)[0], 400, target[:30])
+
     def test_origins_and_switched_off_apis(self):
         _, api = self.plane.start_apiserver(
             ["--cors-allowed-origins=//localhost(:[0-9]+)?$", "--runtime-config=batch/v1=false"])

@@ -11,6 +11,7 @@
 
 #define LOAD_WAIT_MS 5000u /* a request waits this long for a server that is starting; then 503 */
 #define LOAD_POLL_MS 2u
+#define HEADERS_MAX 4096u      /* of one request; over: 431 */
 #define AUDIT_ID_BYTES_MAX 64u /* a longer one from the client is replaced */
 
 /* What the chain keeps about one request, in its arena. */
@@ -32,7 +33,7 @@ static void add_pair(struct arena *a, struct val *map, struct slice key, struct 
 static void copy_headers(struct kube_request *r, struct slice fields)
 {
     struct http_field field;
-    while (http_fields_next(&fields, &field)) {
+    while (r->headers->len <= HEADERS_MAX && http_fields_next(&fields, &field)) {
         add_pair(r->arena, r->headers, slice_str(str_lower(r->arena, field.name)),
                  slice_str(field.value));
     }
@@ -214,13 +215,25 @@ static struct kube_request *request_of(struct kube_serve *serve, struct http_exc
     return r;
 }
 
+/* The refusals that need no task. */
+static struct kube_status *screen(struct kube_request *r)
+{
+    if (serve_of(r)->n_requests >= KUBE_REQUESTS_MAX) {
+        return kube_too_many_requests(r->arena);
+    }
+    if (r->headers->len > HEADERS_MAX) {
+        return kube_fail(r->arena, 431, "BadRequest", "the request has more than %u headers",
+                         HEADERS_MAX);
+    }
+    return decode_url(r);
+}
+
 static void on_request(void *arg, struct http_exchange *exchange,
                        const struct http_request *request)
 {
     struct kube_serve *serve = arg;
     struct kube_request *r = request_of(serve, exchange, request);
-    struct kube_status *failure =
-        serve->n_requests < KUBE_REQUESTS_MAX ? decode_url(r) : kube_too_many_requests(r->arena);
+    struct kube_status *failure = screen(r);
     if (failure != NULL) {
         kube_reply_status(r, failure);
     }
