@@ -18,6 +18,9 @@ foreach(folder world workload cluster network volume access scheduler)
   pintle_tests(DIR controllers/${folder} DEPS pintle_world)
 endforeach()
 
+add_subdirectory(controllers/sim)
+pintle_fuzz(informer DEPS pintle_kube_client)
+
 # tests/fuzz/fuzz_kube_FOLDER_NAME.c links api/kube/FOLDER.
 file(GLOB harnesses CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/fuzz fuzz/fuzz_kube_*.c)
 foreach(source ${harnesses})

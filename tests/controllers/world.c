@@ -6,7 +6,8 @@
 #include "tests/controllers/world_internal.h"
 
 #define ARENA_BYTES 262144u
-#define TURNS_AT_ONE_TIME_MAX 50000u
+#define TURNS_AT_ONE_TIME_MAX 2000u /* and TURNS_OF_A_POD_MAX for each pod */
+#define TURNS_OF_A_POD_MAX 20u
 #define SECONDS(n) ((n)*TIMESTAMP_SECOND)
 #define YEAR_US (365 * SECONDS(86400))
 
@@ -98,12 +99,15 @@ static int64_t take_turn(struct world *w)
 void world_run_until(struct world *w, int64_t end_us)
 {
     w->model.adds_tolerations = w->options.adds_tolerations;
+    const struct dict *pods = &w->model.tables[KUBE_RESOURCE_pods].objects;
     size_t n_turns = 0;
+    size_t n_pods_max = pods->n;
     for (int64_t next_us; (next_us = take_turn(w)) <= end_us;) {
+        n_pods_max = pods->n > n_pods_max ? pods->n : n_pods_max;
         if (next_us > w->model.now_us) {
             w->model.now_us = next_us;
             n_turns = 0;
-        } else if (++n_turns > TURNS_AT_ONE_TIME_MAX) {
+        } else if (++n_turns > TURNS_AT_ONE_TIME_MAX + TURNS_OF_A_POD_MAX * n_pods_max) {
             world_abort("controllers", "they work without end while no time passes");
         }
     }
