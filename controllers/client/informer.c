@@ -80,7 +80,9 @@ static bool take_event(struct informer *i, struct arena *a, struct slice line)
     arena_reset(a);
     const char *type = str_of_slice(a, kube_scan_text(a, kube_scan_path(line, "type")));
     struct val *object = decode(i, a, kube_scan_path(line, "object"));
-    if (object != NULL && str_in(type, STRINGS("MODIFIED", "ADDED", "DELETED", "BOOKMARK"))) {
+    bool is_change =
+        str_in(type, STRINGS("MODIFIED", "ADDED", "DELETED")) && meta_name(object)[0] != '\0';
+    if (is_change || (str_eq(type, "BOOKMARK") && meta_revision(object) != 0)) {
         cache_observe(i->table, type, object);
         return true;
     }
@@ -173,7 +175,8 @@ static const char *take_page(struct informer *i, struct arena *a, struct slice p
     }
     const struct val *meta = kube_json_parse(a, kube_scan_path(page, "metadata"), NULL);
     int64_t revision = 0;
-    if (items.len == 0 || !str_to_int(val_str(meta, "resourceVersion"), &revision)) {
+    bool has_items = (items.len > 0 && items.data[0] == '[') || slice_eq(items, slice_str("null"));
+    if (!has_items || !str_to_int(val_str(meta, "resourceVersion"), &revision)) {
         return "the answer is no list with a resourceVersion";
     }
     if (!val_str_is(meta, "continue", "")) {

@@ -36,6 +36,18 @@ static const struct val *entry(struct arena *a, const struct val *file, const ch
     return val_at(val_find(val_get(file, str_printf(a, "%ss", what)), "name", name), what);
 }
 
+static enum err check_tls(const struct fetch_config *tls, struct err_ctx *ec)
+{
+    if (tls->insecure && tls->ca_pem.len > 0) {
+        return err_set(ec, ERR_INVALID,
+                       "certificate-authority cannot be combined with insecure-skip-tls-verify");
+    }
+    if (tls->cert_pem.len > 0 && tls->key_pem.len == 0) {
+        return err_set(ec, ERR_INVALID, "client-certificate needs a client-key");
+    }
+    return OK;
+}
+
 static enum err read_context(struct arena *a, const char *path, const struct val *file,
                              struct kubeconfig *out, struct err_ctx *ec)
 {
@@ -49,7 +61,8 @@ static enum err read_context(struct arena *a, const char *path, const struct val
     if (user == NULL && !val_str_is(context, "user", "")) {
         return err_set(ec, ERR_INVALID, "there is no user \"%s\"", val_str(context, "user"));
     }
-    static const char *const refused[] = {"exec", "auth-provider", "as", "username", "proxy-url"};
+    static const char *const refused[] = {"exec", "auth-provider", "proxy-url", "username",
+                                          "as",   "as-uid",        "as-groups"};
     for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
         if (val_has(user, refused[i]) || val_has(cluster, refused[i])) {
             return err_set(ec, ERR_UNSUPPORTED, "\"%s\" is not implemented", refused[i]);
@@ -62,7 +75,8 @@ static enum err read_context(struct arena *a, const char *path, const struct val
     out->tls.insecure = val_bool(cluster, "insecure-skip-tls-verify");
     enum err e = read_pem(a, path, cluster, "certificate-authority", &out->tls.ca_pem, ec);
     e = e != OK ? e : read_pem(a, path, user, "client-certificate", &out->tls.cert_pem, ec);
-    return e != OK ? e : read_pem(a, path, user, "client-key", &out->tls.key_pem, ec);
+    e = e != OK ? e : read_pem(a, path, user, "client-key", &out->tls.key_pem, ec);
+    return e != OK ? e : check_tls(&out->tls, ec);
 }
 
 static enum err read_file(struct arena *a, const char *path, struct kubeconfig *out,

@@ -29,8 +29,11 @@ class Host:
     def store_client(self):
         return Client(self.store_port, token=None, certificate=f"{self.dir}/pki/store")
 
+    def leads_store(self):
+        return b"\netcd_server_is_leader 1" in self.store_client().ok("GET", "/metrics")
 
-def start_three(plane):
+
+def start_three(plane, flags=("--api-only",)):
     """A highly available plane, made as docs/kubernetes/server.md says."""
     cluster = ",".join(f"{name}=https://127.0.0.1:{free_port()}" for name in "abc")
     hosts = [Host(plane, name, cluster) for name in "abc"]
@@ -38,5 +41,5 @@ def start_three(plane):
     for host in hosts[1:]:
         shutil.copytree(f"{hosts[0].dir}/authority", f"{host.dir}/authority")
     for host in hosts:
-        host.start("--api-only")
+        host.start(*flags)
     return [host.await_ready() for host in hosts]

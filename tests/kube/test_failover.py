@@ -115,10 +115,7 @@ class Failover(unittest.TestCase):
 
     def test_the_leading_host_dies(self):
         def leader():
-            for host in hosts:
-                if b"\netcd_server_is_leader 1" in host.store_client().ok("GET", "/metrics"):
-                    return host.process
-            return None
+            return next((host.process for host in hosts if host.leads_store()), None)
 
         with Plane(members=0, serve=False) as plane:
             hosts = start_three(plane)
