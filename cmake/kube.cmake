@@ -15,7 +15,9 @@ target_include_directories(pintle_kube_schema PUBLIC ${PROJECT_BINARY_DIR}/kube)
 
 pintle_library(kube_object    DIR api/kube/object    DEPS pintle_base pintle_kube_schema PkgConfig::YAML PkgConfig::PCRE2 m)
 
-pintle_library(kube_rules     DIR api/kube/rules     SUBDIRS core groups DEPS pintle_kube_object PkgConfig::CRYPTO)
+pintle_library(kube_cel       DIR api/kube/cel       SUBDIRS lib DEPS pintle_kube_object)
+
+pintle_library(kube_rules     DIR api/kube/rules     SUBDIRS core groups DEPS pintle_kube_object pintle_kube_cel PkgConfig::CRYPTO)
 
 pintle_library(kube_patch     DIR api/kube/patch     DEPS pintle_kube_object)
 
