@@ -74,6 +74,7 @@ static struct action *act_on(struct sync *s, const char *method,
     struct action *action = act_call(s, method, resource, meta_namespace(current),
                                      meta_name(current), subresource, body);
     action->uid = str_copy(s->arena, meta_uid(current));
+    action->based_on = meta_revision(current);
     return action;
 }
 

@@ -57,6 +57,7 @@ struct action {
     /* Private. */
     struct slice json;
     int64_t revision; /* that the write got */
+    int64_t based_on; /* the revision of `current`; else 0 */
     struct event_note *on_success, *on_failure;
     const struct controller *controller;
     struct work *work; /* NULL: it writes an event */

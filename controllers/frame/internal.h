@@ -53,6 +53,7 @@ struct manager {
     STAILQ_HEAD(action_queue, action) unsent;
     TAILQ_HEAD(work_list, work) settling; /* by settle_by_us */
     bool may_have_settled;                /* the cache or the list changed since the last look */
+    int64_t look_again_us;                /* when the next wait for a refuted object ends */
     int64_t now_us;
     int64_t n_enqueued; /* keeps keys with equal times in order */
     uint64_t random;

@@ -54,6 +54,7 @@ struct manager *manager_create(const struct controller *const *controllers,
     struct manager *m = xcalloc(1, sizeof(*m));
     m->settings = settings;
     m->random = seed;
+    m->look_again_us = NEVER;
     m->scratch = kube_arena_create(SCRATCH_BYTES);
     m->recorder = recorder_create(settings->instance);
     STAILQ_INIT(&m->unsent);
@@ -194,6 +195,7 @@ bool manager_step(struct manager *m)
 int64_t manager_wake_at_us(const struct manager *m)
 {
     int64_t at_us = TAILQ_EMPTY(&m->settling) ? NEVER : TAILQ_FIRST(&m->settling)->settle_by_us;
+    at_us = m->look_again_us < at_us ? m->look_again_us : at_us;
     EACH_WORKER (worker, m) {
         int64_t due_us = next_due_us(worker);
         at_us = due_us < at_us ? due_us : at_us;

@@ -5,6 +5,7 @@
 
 #define SYNC_ARENA_BYTES 8192u
 #define RETRY_DOUBLINGS_MAX 20u
+#define REFUTED_WAIT_US (5 * TIMESTAMP_SECOND) /* short: a conflict can have other causes */
 
 static void finish(struct work *work)
 {
@@ -29,6 +30,16 @@ static void finish(struct work *work)
     work_release(work);
 }
 
+/* Whether the server has said that the cached object is out of date. A sync on that object would
+ * repeat its mistake, such as replacing the pods of a deleted ReplicaSet. */
+static bool is_refuted(const struct kube_cache *cache, const struct action *action)
+{
+    return action->based_on != 0 &&
+           str_in(val_str(action->reply, "reason"), STRINGS("Conflict", "NotFound")) &&
+           meta_revision(cached_get(cache, action->resource, action->namespace, action->name)) ==
+               action->based_on;
+}
+
 static bool is_visible(const struct kube_cache *cache, const struct action *action)
 {
     if (action->resource == NULL || str_eq(action->method, "GET")) {
@@ -48,14 +59,22 @@ static bool is_visible(const struct kube_cache *cache, const struct action *acti
 void round_settle(struct manager *m)
 {
     struct work *work = TAILQ_FIRST(&m->settling);
+    if (m->may_have_settled) {
+        m->look_again_us = NEVER;
+    }
     while (work != NULL && (m->may_have_settled || work->settle_by_us <= m->now_us)) {
         struct work *next = TAILQ_NEXT(work, link);
-        while (work->cursor != NULL && is_visible(&m->cache, work->cursor)) {
+        int64_t patience_ends_us = work->settle_by_us - MANAGER_SETTLE_MAX_US + REFUTED_WAIT_US;
+        bool is_patient = m->now_us < patience_ends_us;
+        while (work->cursor != NULL && is_visible(&m->cache, work->cursor) &&
+               !(is_patient && is_refuted(&m->cache, work->cursor))) {
             work->cursor = work->cursor->next;
         }
         if (work->cursor == NULL || work->settle_by_us <= m->now_us) {
             TAILQ_REMOVE(&m->settling, work, link);
             finish(work);
+        } else if (is_patient && patience_ends_us < m->look_again_us) {
+            m->look_again_us = patience_ends_us;
         }
         work = next;
     }
