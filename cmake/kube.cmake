@@ -66,7 +66,7 @@ pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintl
 
 pintle_library(frame          DIR controllers/frame  DEPS pintle_kube_object pintle_http)
 
-pintle_library(controllers    DIR controllers        SUBDIRS workload cluster network volume access DEPS pintle_frame pintle_kube_jws PkgConfig::CRYPTO)
+pintle_library(controllers    DIR controllers        SUBDIRS workload cluster network volume access DEPS pintle_frame pintle_kube_jws PkgConfig::CRYPTO m)
 
 pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_frame)
 

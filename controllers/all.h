@@ -13,15 +13,17 @@
 /* clang-format off */
 #define WORKLOAD_CONTROLLERS(X) \
     X(replica_set) X(replication) X(deployment) X(stateful_set) X(daemon_set) \
-    X(job) X(job_ttl) X(cron_job)
+    X(job) X(job_ttl) X(cron_job) X(disruption) X(autoscaler)
 
 #define CLUSTER_CONTROLLERS(X) \
     X(node_lifecycle) X(node_ipam) X(node_ttl) X(taint_eviction) X(pod_garbage) X(garbage) \
     X(namespace) X(resource_quota) X(service_cidr)
 
-#define NETWORK_CONTROLLERS(X)
+#define NETWORK_CONTROLLERS(X) X(endpoints) X(endpoint_slice) X(endpoint_mirror)
 
-#define VOLUME_CONTROLLERS(X)
+#define VOLUME_CONTROLLERS(X) \
+    X(volume_binder) X(claim_protection) X(volume_protection) X(attributes_protection) \
+    X(ephemeral_volume) X(volume_attachment) X(volume_expansion)
 
 #define ACCESS_CONTROLLERS(X) \
     X(service_account) X(root_ca) X(bootstrap_signer) X(token_cleaner) X(account_token) \

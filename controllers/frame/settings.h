@@ -44,10 +44,21 @@ struct access_settings {
         unused_token_us; /* until a generated token is disabled, and again until it is deleted */
 };
 
+struct autoscaler_settings {
+    int64_t period_us;
+    int64_t down_window_us;     /* a higher proposal holds a smaller size back for so long */
+    int64_t warm_up_us;         /* after a pod's start, its CPU counts only once it is ready */
+    int64_t readiness_delay_us; /* a pod that is unready since so early was never ready */
+    double tolerance;
+};
+
 struct controller_settings {
     const char *instance; /* this host's name, for events */
     struct node_settings nodes;
     struct access_settings access;
+    struct autoscaler_settings autoscaler;
+    size_t slice_endpoints_max, mirrored_endpoints_max; /* at least 1 */
+    bool never_provisions, never_forces_detach;
     const struct scheduler_config *scheduler; /* NULL: the default profile */
     int64_t ended_pods_max;                   /* 0 or less: no limit */
     bool keeps_garbage;                       /* the garbage collector is off */

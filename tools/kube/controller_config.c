@@ -189,3 +189,20 @@ struct access_settings controller_access_settings(struct program *p)
     }
     return access;
 }
+
+static int64_t autoscaler_us(struct program *p, const char *suffix)
+{
+    const char *name = str_printf(p->arena, "horizontal-pod-autoscaler-%s", suffix);
+    return (int64_t)option_duration_ms(p->flags, name) * 1000;
+}
+
+struct autoscaler_settings controller_autoscaler_settings(struct program *p)
+{
+    return (struct autoscaler_settings){
+        .period_us = positive_us(p, "horizontal-pod-autoscaler-sync-period"),
+        .down_window_us = autoscaler_us(p, "downscale-stabilization"),
+        .warm_up_us = autoscaler_us(p, "cpu-initialization-period"),
+        .readiness_delay_us = autoscaler_us(p, "initial-readiness-delay"),
+        .tolerance = fraction(p, "horizontal-pod-autoscaler-tolerance"),
+    };
+}

@@ -2,6 +2,8 @@
 #include "tools/cli/flags.h"
 #include "tools/kube/controller_manager.h"
 
+#define SLICE_ENDPOINTS_MAX 1000 /* the API server refuses a larger EndpointSlice */
+
 static const struct flag flags[] = {
     {"controllers", 0, FLAG_STRINGS, "*",
      "* for the default ones, NAME to add, -NAME to leave out"},
@@ -24,6 +26,21 @@ static const struct flag flags[] = {
     {"node-cidr-mask-size", 0, FLAG_INT, NULL, "prefix length of a node's part"},
     {"node-cidr-mask-size-ipv4", 0, FLAG_INT, NULL, "the same for IPv4; 0 stands for 24"},
     {"node-cidr-mask-size-ipv6", 0, FLAG_INT, NULL, "the same for IPv6; 0 stands for 64"},
+
+    {"max-endpoints-per-slice", 0, FLAG_INT, "100", "size of an EndpointSlice"},
+    {"mirroring-max-endpoints-per-subset", 0, FLAG_INT, "1000", "further ones are not mirrored"},
+    {"enable-dynamic-provisioning", 0, FLAG_BOOL, "true", "ask provisioners for missing volumes"},
+    {"enable-hostpath-provisioner", 0, FLAG_BOOL, NULL, "only false is supported"},
+    {"disable-force-detach-on-timeout", 0, FLAG_BOOL, NULL, "a lost node keeps mounted volumes"},
+
+    {"horizontal-pod-autoscaler-sync-period", 0, FLAG_DURATION, "15s", "time between readings"},
+    {"horizontal-pod-autoscaler-tolerance", 0, FLAG_STRING, "0.1", "deviation that is ignored"},
+    {"horizontal-pod-autoscaler-downscale-stabilization", 0, FLAG_DURATION, "5m",
+     "the load must be low for so long before pods are removed"},
+    {"horizontal-pod-autoscaler-cpu-initialization-period", 0, FLAG_DURATION, "5m",
+     "the CPU of a younger pod counts only once the pod is ready"},
+    {"horizontal-pod-autoscaler-initial-readiness-delay", 0, FLAG_DURATION, "30s",
+     "a pod that is unready since this age was never ready"},
 
     {"root-ca-file", 0, FLAG_STRING, NULL, "authorities by which pods verify the API server"},
     {"service-account-private-key-file", 0, FLAG_STRING, NULL, "signs the tokens in Secrets"},
@@ -73,6 +90,16 @@ void controller_manager_configure(struct program *p, struct controller_settings 
 {
     settings->nodes = controller_node_settings(p);
     settings->access = controller_access_settings(p);
+    settings->autoscaler = controller_autoscaler_settings(p);
+    settings->slice_endpoints_max =
+        (size_t)option_number(p->flags, "max-endpoints-per-slice", 1, SLICE_ENDPOINTS_MAX);
+    settings->mirrored_endpoints_max = (size_t)option_number(
+        p->flags, "mirroring-max-endpoints-per-subset", 1, SLICE_ENDPOINTS_MAX);
+    settings->never_provisions = !option_on(p->flags, "enable-dynamic-provisioning");
+    settings->never_forces_detach = option_on(p->flags, "disable-force-detach-on-timeout");
+    if (option_on(p->flags, "enable-hostpath-provisioner")) {
+        options_fail("--enable-hostpath-provisioner is not supported: use an external provisioner");
+    }
     settings->ended_pods_max =
         option_number(p->flags, "terminated-pod-gc-threshold", INT32_MIN, INT32_MAX);
     settings->keeps_garbage = !option_on(p->flags, "enable-garbage-collector");

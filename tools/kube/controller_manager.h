@@ -21,5 +21,6 @@ const struct controller *const *controller_manager_select(struct program *p,
 /* Parts of the settings. A bad flag or file ends the program. */
 struct node_settings controller_node_settings(struct program *p);
 struct access_settings controller_access_settings(struct program *p);
+struct autoscaler_settings controller_autoscaler_settings(struct program *p);
 
 #endif

@@ -1,0 +1,28 @@
+/* links.h - an index from a key to the cached objects that have it.
+ *
+ * What        Sets of names in a heap dict. An index holds objects of one resource.
+ * Callers     controllers, which keep it up to date in their `changed` functions.
+ * Thread      the manager's.
+ */
+#ifndef CONTROLLERS_CLUSTER_LINKS_H
+#define CONTROLLERS_CLUSTER_LINKS_H
+
+#include "controllers/cluster/records.h"
+#include "controllers/frame/controller.h"
+
+/* Both do nothing when the key or the object is NULL. */
+void links_add(struct sync *s, struct dict *links, const char *key, const struct val *object);
+void links_remove(struct sync *s, struct dict *links, const char *key, const struct val *object);
+void links_remove_key(struct dict *links, const char *key);
+void links_clear(struct dict *links);
+
+/* The objects under `key`, sorted by name. */
+struct objects links_find(struct sync *s, const struct dict *links, const char *key,
+                          const struct kube_resource *resource);
+/* Queue the objects under `key`. */
+void links_enqueue(struct sync *s, const struct dict *links, const char *key);
+
+/* `destroy` of a controller whose whole state is one index. Its `create` is records_create. */
+void links_destroy(void *state);
+
+#endif
