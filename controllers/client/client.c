@@ -66,6 +66,9 @@ static struct fetch_request request_of(struct kube_client *client, const struct 
     if (call->body.len > 0) {
         http_lines_add(&lines, "Content-Type", or_else(call->content_type, "application/json"));
     }
+    if (call->user != NULL) {
+        http_lines_add(&lines, "Impersonate-User", call->user);
+    }
     const char *token = or_else(call->token, client->token);
     if (token != NULL) {
         http_lines_add(&lines, "Authorization", str_printf(a, "Bearer %s", token));

@@ -32,6 +32,7 @@ struct kube_call {
     const char *accept, *content_type; /* JSON by default */
     struct slice body;
     const char *token; /* instead of the client's own credentials */
+    const char *user;  /* to impersonate */
     const char *agent;
     uint64_t timeout_ms;
 };

@@ -1,6 +1,8 @@
 /* sender.c - each action under way has a slot, which first gets a token if it needs one:
  *
  *   request a token ──404──► create the account ──► request a token ──► send the action
+ *
+ * Within the server's process it needs no token, and impersonates the controller's user instead.
  */
 #include "controllers/client/sender.h"
 
@@ -32,7 +34,7 @@ struct slot {
 
 struct sender {
     struct kube_client *client;
-    bool use_accounts;
+    bool use_accounts, impersonates;
     void (*done)(void *arg, struct action *action, int code, struct slice reply);
     void *arg;
     struct dict accounts;  /* owned */
@@ -86,6 +88,16 @@ static void start(struct slot *slot, const struct kube_call *call,
     arena_reset(slot->sender->scratch);
 }
 
+/* Without an account: system:kube-controller-manager or system:kube-scheduler. */
+static const char *user_of(const struct sender *s, const struct controller *controller)
+{
+    if (controller->account != NULL) {
+        return str_printf(s->scratch, "system:serviceaccount:kube-system:%s", controller->account);
+    }
+    return str_printf(s->scratch, "system:%s",
+                      controller->agent != NULL ? controller->agent : s->client->agent);
+}
+
 static void send_action(struct slot *slot)
 {
     static const struct fetch_callbacks callbacks = {.done = on_answer};
@@ -97,6 +109,7 @@ static void send_action(struct slot *slot)
         .content_type = action->content_type,
         .body = action->json,
         .token = slot->account != NULL ? slot->account->token : NULL,
+        .user = slot->sender->impersonates ? user_of(slot->sender, action->controller) : NULL,
         .agent = action->controller->agent,
     };
     start(slot, &call, &callbacks);
@@ -169,8 +182,11 @@ struct sender *sender_create(struct kube_client *client, bool use_accounts,
     _Static_assert(SENDER_REMOTE_MAX <= SENDER_LOCAL_MAX, "the slots suffice for both");
     struct sender *s = xalloc(sizeof(*s));
     bool remote = client->bare != NULL;
-    *s = (struct sender){
-        .client = client, .use_accounts = use_accounts && remote, .done = done, .arg = arg};
+    *s = (struct sender){.client = client,
+                         .use_accounts = use_accounts && remote,
+                         .impersonates = use_accounts && !remote,
+                         .done = done,
+                         .arg = arg};
     s->scratch = kube_arena_create(0);
     for (size_t i = 0; i < (remote ? SENDER_REMOTE_MAX : SENDER_LOCAL_MAX); i++) {
         free_slot(s, &s->slots[i]);

@@ -107,6 +107,9 @@ static struct answer ask_model(struct world *w, const struct action *action, str
 
 static struct answer serve(struct world *w, const struct action *action)
 {
+    if (w->discards_events && action->work == NULL) {
+        return (struct answer){201, "{}"};
+    }
     struct call c = {.model = &w->model,
                      .arena = w->scratch,
                      .method = action->method,

@@ -43,6 +43,7 @@ struct world {
     const struct controller **controllers;
     struct host hosts[WORLD_HOSTS];
     struct world_faults faults;
+    bool discards_events; /* they are accepted unread, which saves time */
     bool traces;
 
     struct dict kubelets; /* by node */

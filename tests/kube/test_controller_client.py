@@ -168,6 +168,18 @@ class Watches(Case):
         self.assertIn(b'workqueue_adds_total{name="serviceaccount-controller"}', text)
 
 
+class InsideTheServer(unittest.TestCase):
+    def test_a_controller_has_only_the_rights_of_its_account(self):
+        bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
+        with Plane(["--api-only=false"], members=0) as plane:
+            wait_for(lambda: plane.api.call("GET", account_of("default"))[0] == 200, "an account")
+            self.assertNotIn("forbidden", plane.server.log())
+            plane.api.ok("DELETE", f"{bindings}/system:controller:service-account-controller")
+            plane.api.ok("POST", NAMESPACES, {"metadata": {"name": "late"}})
+            user = "system:serviceaccount:kube-system:service-account-controller"
+            wait_for(lambda: user in plane.server.log(), "a refusal")
+
+
 class Elections(Case):
     def candidate(self, name, lease_s=600, program=OURS):
         self.lease = f"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{name}"

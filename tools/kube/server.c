@@ -63,6 +63,7 @@ static void run_controllers(struct program *p, struct member *member, struct kub
         .metrics = p->metrics,
         .controllers = controller_manager_select(p, &scheduler_controller),
         .settings = settings,
+        .use_accounts = str_in("RBAC", option_list(p->flags, "authorization-mode")),
     };
     const struct election_config election = {
         .leases = {"kube-controller-manager", "kube-scheduler"},

@@ -232,6 +232,9 @@ static void (*const checks[KUBE_RESOURCE_COUNT])(struct sim *s, const struct val
 void outcome_check(struct sim *s)
 {
     for (size_t i = 0; i < KUBE_RESOURCE_COUNT; i++) {
+        if (i == KUBE_RESOURCE_events_v1_events) {
+            continue; /* the model keeps them apart from the core group's */
+        }
         DICT_EACH (entry, &s->world->model.tables[i].objects) {
             check_any(s, entry->value);
             if (checks[i] != NULL) {

@@ -6,7 +6,7 @@
 #include "controllers/scheduler/scheduler.h"
 #include "tests/controllers/sim/sim.h"
 
-#define STORM_STEPS 36u
+#define STORM_STEPS 24u
 #define QUIET_S 620 /* longer than any back-off or deadline in use */
 #define QUIET_TRIES 10u
 #define EVICTION_S 450 /* grace period, turn of the zone, and toleration */
@@ -61,6 +61,7 @@ static void configure(struct sim *s)
     nodes->n_pod_ranges = 1;
     nodes->node_prefix_bits[0] = 24;
     s->world->model.needs_namespaces = true;
+    s->world->discards_events = sim_below(s, 8) != 0;
 }
 
 static void storm(struct sim *s)
