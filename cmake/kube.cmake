@@ -68,7 +68,7 @@ pintle_library(frame          DIR controllers/frame  DEPS pintle_kube_object pin
 
 pintle_library(controllers    DIR controllers        SUBDIRS workload cluster network volume access DEPS pintle_frame pintle_kube_jws PkgConfig::CRYPTO m)
 
-pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_frame)
+pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_frame pintle_kube_cel)
 
 pintle_library(kube_client    DIR controllers/client DEPS pintle_frame pintle_fetch)
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-//D#include "controllers/scheduler/devices.h"
+#include "controllers/scheduler/devices.h"
 #include "controllers/scheduler/volumes.h"
 
 /* These look only at the plan, the node and the node's pods, so a row can keep their result. */
@@ -26,7 +26,7 @@ static filter_fn *const filters[N_PLUGINS] = {
     [PLUGIN_VOLUME_ZONE] = filter_volume_zone,
     [PLUGIN_SPREAD] = filter_spread,
     [PLUGIN_POD_AFFINITY] = filter_pod_affinity,
-    //D    [PLUGIN_DEVICES] = filter_devices,
+    [PLUGIN_DEVICES] = filter_devices,
     [PLUGIN_FEATURES] = filter_features,
 };
 
@@ -152,7 +152,7 @@ static const char *after_remedies(struct cycle *c, const char *message,
     const char *remarks[3] = {NULL};
     size_t n = 0;
     if ((c->profile->post_filters & PLUGIN(DEVICES)) != 0) {
-        remarks[n++] = /*Ddevices_release(c);D*/ "no new claims to deallocate";
+        remarks[n++] = devices_release(c);
     }
     if ((c->profile->post_filters & PLUGIN(PREEMPTION)) != 0) {
         const char *why_not = cycle_preempt(c, verdicts);
@@ -206,7 +206,7 @@ static const char *prepare(struct cycle *c)
                    ? str_printf(c->arena, "%s not found", none_available(c, obstacle))
                    : explain(c, obstacle);
     }
-    //D    obstacle = devices_prepare(c);
+    obstacle = devices_prepare(c);
     c->filters &= c->profile->filters;
     if (obstacle != NULL) {
         c->pod->refused_by = PLUGIN(DEVICES);
@@ -245,7 +245,7 @@ static const char *decide(struct cycle *c)
     }
     if (node != NULL) {
         volumes_reserve(c, node);
-        //D        devices_reserve(c, node);
+        devices_reserve(c, node);
         sched_place(c->sync, c->pod, node);
         return NULL;
     }
@@ -263,7 +263,7 @@ static const char *decide(struct cycle *c)
 static unsigned closed_gates(struct cycle *c)
 {
     unsigned closed = val_count(c->pod->object, "spec.schedulingGates") > 0 ? PLUGIN(GATES) : 0;
-    //D    closed |= devices_are_claimed(c) ? 0 : PLUGIN(DEVICES);
+    closed |= devices_are_claimed(c) ? 0 : PLUGIN(DEVICES);
     return closed & c->profile->gates;
 }
 

@@ -1,7 +1,7 @@
 /* decision.c - write what a cycle decided: claims and the binding, or victims and the refusal. */
 #include "base/hash.h"
+#include "controllers/scheduler/devices.h"
 #include "controllers/scheduler/volumes.h"
-//D#include "controllers/scheduler/devices.h"
 
 #define DECISION_BYTES 1024u
 #define EVENT_BYTES_MAX 1024                    /* the API's limit; a longer message is cut */
@@ -215,7 +215,7 @@ static void bind_when_prepared(struct sync *s, struct sched_pod *pod)
     }
     const char *error = NULL;
     bool has_volumes = volumes_are_ready(s, pod, &error);
-    if (has_volumes /*D&& devices_are_ready(s, pod, &error)D*/) {
+    if (has_volumes && devices_are_ready(s, pod, &error)) {
         bind_pod(s, pod);
         return;
     }

@@ -60,6 +60,12 @@ struct demand fit_demand(struct arena *a, const struct val *pod)
     const struct val *requests = pod_requests(a, pod, POD_WITH_STATUS);
     read_basics(requests, demand.exact);
     read_basics(lacks_requests(pod) ? padded_requests(a, pod, requests) : requests, demand.padded);
+    memcpy(demand.arriving, demand.padded, sizeof(demand.arriving));
+    if (val_has(pod, "spec.resources")) {
+        struct val *plain = val_clone(a, pod);
+        val_unset(plain, "spec.resources");
+        read_basics(padded_requests(a, plain, NULL), demand.arriving);
+    }
     struct val *others = val_new_map(a);
     VAL_EACH (request, requests) {
         if (basic_index(request->key) == N_BASIC) {
@@ -86,7 +92,7 @@ static struct usage basic_usage(const struct demand *demand, const struct sched_
 {
     return (struct usage){
         .used = padded ? node->padded[i] : node->exact[i],
-        .wanted = padded ? demand->padded[i] : demand->exact[i],
+        .wanted = padded ? demand->arriving[i] : demand->exact[i],
         .capacity = node->capacity[i],
     };
 }

@@ -34,7 +34,7 @@ static struct val *signature_of(struct cycle *c)
     struct val *demand = val_add(signature, "demand", val_new_list(a));
     for (size_t i = 0; i < N_BASIC; i++) {
         val_push(demand, val_new_int(a, pod->demand.exact[i]));
-        val_push(demand, val_new_int(a, pod->demand.padded[i]));
+        val_push(demand, val_new_int(a, pod->demand.arriving[i]));
     }
     return signature;
 }

@@ -1,6 +1,6 @@
 /* rank.c - add up the weighted scores of the fitting nodes, and draw one of the best. */
 #include "controllers/scheduler/cycle.h"
-//D#include "controllers/scheduler/devices.h"
+#include "controllers/scheduler/devices.h"
 
 static bool taints_score(struct cycle *c, struct sample sample)
 {
@@ -34,11 +34,9 @@ static bool preference_score(struct cycle *c, struct sample sample)
 
 /* These compare the nodes of a sample with each other. */
 static scorer_fn *const relative_scorers[N_PLUGINS] = {
-    [PLUGIN_TAINTS] = taints_score,
-    [PLUGIN_NODE_AFFINITY] = preference_score,
-    [PLUGIN_SPREAD] = spread_score,
-    [PLUGIN_POD_AFFINITY] = affinity_score,
-    //D    [PLUGIN_DEVICES] = devices_score,
+    [PLUGIN_TAINTS] = taints_score,   [PLUGIN_NODE_AFFINITY] = preference_score,
+    [PLUGIN_SPREAD] = spread_score,   [PLUGIN_POD_AFFINITY] = affinity_score,
+    [PLUGIN_DEVICES] = devices_score,
 };
 
 static int64_t absolute_score(struct cycle *c, uint32_t slot)

@@ -37,8 +37,9 @@
 enum basic_resource { BASIC_CPU, BASIC_MEMORY, BASIC_STORAGE, N_BASIC };
 
 struct demand {
-    int64_t exact[N_BASIC];  /* CPU in thousandths */
-    int64_t padded[N_BASIC]; /* for scores: a container without a request counts a little */
+    int64_t exact[N_BASIC];    /* CPU in thousandths */
+    int64_t padded[N_BASIC];   /* for scores: a container without a request counts a little */
+    int64_t arriving[N_BASIC]; /* the same without spec.resources, as upstream scores a new pod */
     struct val *others; /* owned, frozen: integers by resource name; NULL when there are none */
 };
 

@@ -1,0 +1,203 @@
+/* device_pools.c - the devices that drivers publish, and how much of them is left.
+ *
+ * A cycle sorts slices and allocations into pools. It reads a pool's devices only when the search
+ * reaches one of its nodes.
+ */
+#include "controllers/scheduler/devices.h"
+
+struct pool_item {
+    struct pool_item *next;
+    const struct val *value;
+};
+
+struct device_pool {
+    const char *id;
+    int64_t generation, n_missing_slices;
+    struct pool_item *slices;  /* specs of the newest generation */
+    struct pool_item *results; /* of allocations */
+    bool is_open, has_duplicates;
+    struct dict devices;      /* by name */
+    struct dict counter_sets; /* by name: dicts of the amounts left */
+};
+
+static void prepend(struct arena *a, struct pool_item **list, const struct val *value)
+{
+    struct pool_item *item = kube_alloc(a, sizeof(*item));
+    *item = (struct pool_item){*list, value};
+    *list = item;
+}
+
+static struct device_pool *pool_of(struct cycle *c, const struct val *source, const char *name_path)
+{
+    struct arena *a = c->arena;
+    const char *id = str_printf(a, "%s/%s", val_str(source, "driver"), val_str(source, name_path));
+    struct device_pool *pool = dict_get(&c->devices->pools, slice_str(id));
+    if (pool == NULL) {
+        pool = kube_alloc(a, sizeof(*pool));
+        *pool = (struct device_pool){
+            .id = id, .generation = -1, .devices.arena = a, .counter_sets.arena = a};
+        dict_put(&c->devices->pools, slice_str(id), pool);
+    }
+    return pool;
+}
+
+void devices_index_pools(struct cycle *c)
+{
+    struct objects slices =
+        cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(resourceslices), "");
+    struct objects *roaming = &c->devices->roaming;
+    roaming->items = slices.items;
+    for (size_t i = 0; i < slices.n; i++) {
+        const struct val *spec = val_get(slices.items[i], "spec");
+        struct device_pool *pool = pool_of(c, spec, "pool.name");
+        int64_t generation = val_int(spec, "pool.generation");
+        if (generation > pool->generation) {
+            pool->generation = generation;
+            pool->n_missing_slices = val_int(spec, "pool.resourceSliceCount");
+            pool->slices = NULL;
+        }
+        if (generation == pool->generation) {
+            pool->n_missing_slices--;
+            prepend(c->arena, &pool->slices, spec);
+        }
+        if (!val_has(spec, "nodeName")) {
+            roaming->items[roaming->n++] = slices.items[i];
+        }
+    }
+    objects_sort_by_name(*roaming);
+    struct objects claims =
+        cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(resourceclaims), "");
+    for (size_t i = 0; i < claims.n; i++) {
+        VAL_EACH (result, val_at(sched_assumed(c->sched, claims.items[i]),
+                                 "status.allocation.devices.results")) {
+            if (!val_bool(result, "adminAccess")) {
+                prepend(c->arena, &pool_of(c, result, "pool")->results, result);
+            }
+        }
+    }
+}
+
+static struct dict *read_amounts(struct arena *a, const struct val *map)
+{
+    struct dict *amounts = kube_calloc(a, 1, sizeof(*amounts));
+    amounts->arena = a;
+    VAL_EACH (member, map) {
+        struct quantity *amount = kube_alloc(a, sizeof(*amount));
+        *amount = quantity_of(val_get(member, "value"));
+        dict_put(amounts, val_key(member), amount);
+    }
+    return amounts;
+}
+
+static bool draw(const struct dict *amounts, const struct val *map, const char *path, int sign)
+{
+    bool covered = true;
+    VAL_EACH (member, map) {
+        struct quantity *left = amounts != NULL ? dict_get(amounts, val_key(member)) : NULL;
+        if (left != NULL) {
+            *left =
+                (sign > 0 ? quantity_sub : quantity_add)(*left, quantity_of(val_at(member, path)));
+        }
+        covered = covered && left != NULL && quantity_sign(*left) >= 0;
+    }
+    return covered;
+}
+
+bool device_use(struct device *device, const struct val *takes, int sign)
+{
+    device->n_users += sign;
+    device->n_sole_users += takes == NULL ? sign : 0;
+    bool covered = draw(&device->capacity_left, takes, "", sign);
+    if (device->n_users == (sign > 0 ? 1 : 0)) { /* shared counters are drawn once for all users */
+        VAL_EACH (use, val_get(device->spec, "consumesCounters")) {
+            const struct dict *set =
+                dict_get(&device->pool->counter_sets, val_slice(use, "counterSet"));
+            covered = draw(set, val_get(use, "counters"), "value", sign) && covered;
+        }
+    }
+    return covered && (device->n_sole_users == 0 || device->n_users == 1);
+}
+
+static void open_pool(struct arena *a, struct device_pool *pool)
+{
+    pool->is_open = true;
+    for (const struct pool_item *item = pool->slices; item != NULL; item = item->next) {
+        VAL_EACH (set, val_get(item->value, "sharedCounters")) {
+            pool->has_duplicates |= dict_put(&pool->counter_sets, val_slice(set, "name"),
+                                             read_amounts(a, val_get(set, "counters"))) != NULL;
+        }
+        VAL_EACH (spec, val_get(item->value, "devices")) {
+            struct device *device = kube_alloc(a, sizeof(*device));
+            *device = (struct device){
+                .spec = spec,
+                .slice = item->value,
+                .place = val_bool(item->value, "perDeviceNodeSelection") ? spec : item->value,
+                .id = str_printf(a, "%s/%s", pool->id, val_str(spec, "name")),
+                .pool = pool,
+                .capacity_left = *read_amounts(a, val_get(spec, "capacity")),
+            };
+            pool->has_duplicates |=
+                dict_put(&pool->devices, val_slice(spec, "name"), device) != NULL;
+        }
+    }
+    static const struct val nothing = {.type = VAL_MAP};
+    for (const struct pool_item *item = pool->results; item != NULL; item = item->next) {
+        struct device *device = dict_get(&pool->devices, val_slice(item->value, "device"));
+        const struct val *takes = val_at(item->value, "consumedCapacity");
+        if (device != NULL) {
+            device_use(device, takes == NULL && val_has(item->value, "shareID") ? &nothing : takes,
+                       1);
+        }
+    }
+}
+
+static bool reaches(const struct val *place, const struct sched_node *node)
+{
+    return val_bool(place, "allNodes") || val_bool(place, "perDeviceNodeSelection") ||
+           val_str_is(place, "nodeName", node->name) ||
+           (val_has(place, "nodeSelector") &&
+            node_selector_matches(val_at(place, "nodeSelector"), node->object));
+}
+
+/* Devices that have to be attached first go to the second list. */
+static void offer_slice(struct cycle *c, const struct val *slice, const struct sched_node *node,
+                        struct device **ends[2])
+{
+    struct device_pool *pool = reaches(slice, node) ? pool_of(c, slice, "pool.name") : NULL;
+    if (pool == NULL || val_int(slice, "pool.generation") != pool->generation) {
+        return;
+    }
+    if (!pool->is_open) {
+        open_pool(c->arena, pool);
+    }
+    if (pool->n_missing_slices != 0 || pool->has_duplicates) {
+        c->devices->lacks_slices = true;
+        return;
+    }
+    VAL_EACH (spec, val_get(slice, "devices")) {
+        struct device *device = dict_get(&pool->devices, val_slice(spec, "name"));
+        if (reaches(device->place, node)) {
+            size_t list = val_count(spec, "bindingConditions") > 0;
+            *ends[list] = device;
+            ends[list] = &device->next;
+        }
+    }
+}
+
+void devices_offer(struct cycle *c, const struct sched_node *node)
+{
+    struct pod_devices *devices = c->devices;
+    struct objects local =
+        cached_on_node(c->sync->cache, c->arena, KUBE_RESOURCE(resourceslices), node->name);
+    objects_sort_by_name(local);
+    struct device *unattached = NULL;
+    struct device **ends[2] = {&devices->offered, &unattached};
+    devices->lacks_slices = false;
+    for (size_t i = 0; i < local.n + devices->roaming.n; i++) {
+        const struct val *slice =
+            i < local.n ? local.items[i] : devices->roaming.items[i - local.n];
+        offer_slice(c, val_get(slice, "spec"), node, ends);
+    }
+    *ends[1] = NULL;
+    *ends[0] = unattached;
+}

@@ -1,0 +1,245 @@
+/* device_search.c - a depth-first search for devices that fill all requests on one node. */
+#include "api/kube/cel/device.h"
+#include "controllers/scheduler/devices.h"
+
+static const struct cel_program *compiled(struct cycle *c, struct slice expression)
+{
+    const struct cel_program *program = dict_get(&c->devices->programs, expression);
+    if (program == NULL) {
+        program = cel_device_compile(c->arena, expression);
+        dict_put(&c->devices->programs, expression, program);
+    }
+    return program;
+}
+
+static bool selects(struct cycle *c, const struct val *owner, const struct val *selectors,
+                    const struct device *device)
+{
+    size_t index = 0;
+    VAL_EACH (selector, selectors) {
+        bool matches = false;
+        const char *error =
+            cel_device_matches(c->arena, compiled(c, val_slice(selector, "cel.expression")),
+                               val_str(device->slice, "driver"), device->spec, &matches);
+        if (error != NULL) {
+            c->error = str_printf(c->arena,
+                                  "running \"DynamicResources\" filter plugin: %s %s: selector "
+                                  "#%zu: CEL runtime error: %s",
+                                  val_str_is(owner, "kind", "DeviceClass") ? "class" : "claim",
+                                  meta_key(c->arena, owner), index, error);
+        }
+        if (!matches) {
+            return false;
+        }
+        index++;
+    }
+    return true;
+}
+
+/* Round a wish up to what the device's policy allows. Returns false when nothing is enough. */
+static bool round_to_policy(const struct val *policy, struct quantity *amount)
+{
+    VAL_EACH (valid, val_get(policy, "validValues")) {
+        if (quantity_cmp(*amount, quantity_of(valid)) <= 0) {
+            *amount = quantity_of(valid);
+            return true;
+        }
+    }
+    struct quantity min = quantity_of(val_at(policy, "validRange.min"));
+    struct quantity step = quantity_of(val_at(policy, "validRange.step"));
+    if (quantity_cmp(*amount, min) < 0) {
+        *amount = min;
+    } else if (quantity_sign(step) > 0) {
+        int64_t size = quantity_value(step);
+        int64_t over = quantity_value(quantity_sub(*amount, min)) % size;
+        *amount = quantity_add(quantity_round_up(*amount, 0),
+                               quantity_of_int((size - over) % size, step.format));
+    }
+    const struct val *max = val_at(policy, "validRange.max");
+    return val_count(policy, "validValues") == 0 &&
+           (max == NULL || quantity_cmp(*amount, quantity_of(max)) <= 0);
+}
+
+/* The capacity that the option would use, or NULL when the device is too small. */
+static struct val *capacity_needed(struct arena *a, const struct device_option *option,
+                                   const struct device *device)
+{
+    const struct val *wishes = val_at(option->spec, "capacity.requests");
+    struct val *takes = val_new_map(a);
+    size_t n_granted = 0;
+    VAL_EACH (capacity, val_get(device->spec, "capacity")) {
+        const struct val *wish = val_get(wishes, capacity->key);
+        const struct val *usual = val_at(capacity, "requestPolicy.default");
+        struct quantity whole = quantity_of(val_get(capacity, "value"));
+        struct quantity amount = usual != NULL ? quantity_of(usual) : whole;
+        if (wish != NULL) {
+            amount = quantity_of(wish);
+            n_granted += round_to_policy(val_at(capacity, "requestPolicy"), &amount) &&
+                         quantity_cmp(amount, whole) <= 0;
+        }
+        quantities_put(a, takes, capacity->key, amount);
+    }
+    return n_granted == val_count(wishes, "") ? takes : NULL;
+}
+
+/* NULL when the device is not of the wanted kind. */
+static const struct val *would_take(struct cycle *c, const struct device_request *request,
+                                    struct device_option *option, const struct device *device)
+{
+    static const struct val mismatch = {.type = VAL_NULL};
+    const struct val *takes = dict_get(&option->takes, slice_str(device->id));
+    if (takes == NULL && c->error == NULL) {
+        if (selects(c, option->class, val_at(option->class, "spec.selectors"), device) &&
+            selects(c, request->claim, val_get(option->spec, "selectors"), device)) {
+            takes = capacity_needed(c->arena, option, device);
+        }
+        dict_put(&option->takes, slice_str(device->id), takes != NULL ? takes : &mismatch);
+    }
+    return takes != &mismatch ? takes : NULL;
+}
+
+bool device_pick_is_named(const struct device_pick *pick, const struct val *entry)
+{
+    const struct val *names = val_get(entry, "requests");
+    return val_first(names) == NULL || val_contains(names, pick->request->name) ||
+           val_contains(names, pick->option->name);
+}
+
+/* A driver may leave its own domain out of a name. */
+static const struct val *attribute_of(const struct device *device, const char *name)
+{
+    const struct val *attributes = val_get(device->spec, "attributes");
+    const struct val *found = val_get(attributes, name);
+    const char *driver = val_str(device->slice, "driver");
+    if (found == NULL && str_starts(name, driver) && name[strlen(driver)] == '/') {
+        return val_get(attributes, name + strlen(driver) + 1);
+    }
+    return found;
+}
+
+/* The picks from `first` up to `pick` are those of the same claim. */
+static bool obeys(const struct val *constraint, const struct device_pick *first,
+                  const struct device_pick *pick)
+{
+    bool must_match = val_has(constraint, "matchAttribute");
+    const char *name = val_str(constraint, must_match ? "matchAttribute" : "distinctAttribute");
+    const struct val *value = attribute_of(pick->device, name);
+    for (const struct device_pick *other = first; other < pick; other++) {
+        if (device_pick_is_named(other, constraint) &&
+            val_equal(value, attribute_of(other->device, name)) != must_match) {
+            return false;
+        }
+    }
+    return value != NULL;
+}
+
+static bool is_allowed(const struct pod_devices *devices, const struct device_pick *pick)
+{
+    const struct device_pick *first = pick;
+    while (first > devices->picks && first[-1].request->claim == pick->request->claim) {
+        first--;
+        if (first->device == pick->device && pick->takes == NULL) {
+            return false;
+        }
+    }
+    VAL_EACH (constraint, val_at(pick->request->claim, "spec.devices.constraints")) {
+        if (device_pick_is_named(pick, constraint) && !obeys(constraint, first, pick)) {
+            return false;
+        }
+    }
+    return pick - first < CLAIM_DEVICES_MAX &&
+           sched_tolerates(val_get(pick->option->spec, "tolerations"),
+                           val_get(pick->device->spec, "taints"));
+}
+
+static bool use(const struct device_pick *pick, int sign)
+{
+    return val_bool(pick->option->spec, "adminAccess") ||
+           device_use(pick->device, pick->takes, sign);
+}
+
+/* Fill the next pick. Returns whether the device is free and goes with the picks so far. */
+static bool can_pick(struct cycle *c, const struct device_request *request,
+                     struct device_option *option, struct device *device)
+{
+    struct pod_devices *devices = c->devices;
+    const struct val *takes = would_take(c, request, option, device);
+    if (takes == NULL || devices->n_picks == POD_DEVICES_MAX ||
+        ++devices->n_steps > DEVICE_STEPS_MAX) {
+        return false;
+    }
+    struct device_pick *pick = &devices->picks[devices->n_picks];
+    *pick = (struct device_pick){request, option, device,
+                                 val_bool(device->spec, "allowMultipleAllocations") ? takes : NULL};
+    bool is_free = use(pick, 1);
+    use(pick, -1);
+    return is_free && is_allowed(devices, pick);
+}
+
+static bool fill_requests(struct cycle *c, const struct device_request *request);
+
+/* Pick `n_wanted` of the devices from `first` on, and go on to the further requests. */
+static bool fill_option(struct cycle *c, const struct device_request *request,
+                        struct device_option *option, struct device *first, int64_t n_wanted)
+{
+    if (n_wanted == 0) {
+        return fill_requests(c, request->next);
+    }
+    struct pod_devices *devices = c->devices;
+    int64_t n_left = 0;
+    for (struct device *device = first; device != NULL && n_left < n_wanted;
+         device = device->next) {
+        n_left += can_pick(c, request, option, device);
+    }
+    for (struct device *device = first; device != NULL && n_left == n_wanted;
+         device = device->next) {
+        if (can_pick(c, request, option, device)) {
+            const struct device_pick *pick = &devices->picks[devices->n_picks++];
+            use(pick, 1);
+            bool filled = fill_option(c, request, option, device->next, n_wanted - 1);
+            use(pick, -1);
+            if (filled) {
+                return true;
+            }
+            devices->n_picks--;
+        }
+    }
+    return false;
+}
+
+/* 0 when the option cannot be filled. */
+static int64_t count_wanted(struct cycle *c, const struct device_request *request,
+                            struct device_option *option)
+{
+    if (!val_str_is(option->spec, "allocationMode", "All")) {
+        return val_int_or(option->spec, "count", 1);
+    }
+    int64_t n = 0;
+    for (const struct device *device = c->devices->offered; device != NULL; device = device->next) {
+        n += would_take(c, request, option, device) != NULL;
+    }
+    return c->devices->lacks_slices ? 0 : n;
+}
+
+static bool fill_requests(struct cycle *c, const struct device_request *request)
+{
+    if (request == NULL) {
+        return true;
+    }
+    for (struct device_option *option = request->options; option != NULL; option = option->next) {
+        int64_t n = count_wanted(c, request, option);
+        if (n > 0 && n <= CLAIM_DEVICES_MAX &&
+            fill_option(c, request, option, c->devices->offered, n)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool devices_search(struct cycle *c, const struct sched_node *node)
+{
+    devices_offer(c, node);
+    c->devices->n_steps = 0;
+    c->devices->n_picks = 0;
+    return fill_requests(c, c->devices->requests);
+}

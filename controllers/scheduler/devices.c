@@ -1,0 +1,279 @@
+/* devices.c - a pod's ResourceClaims on their way through a cycle. */
+#include "controllers/scheduler/devices.h"
+
+#define FINALIZER "resource.kubernetes.io/delete-protection"
+#define SUBREQUESTS_MAX 8 /* the API's limits */
+#define CONSUMERS_MAX 256u
+
+/* Fill `claims`. Returns NULL, or what is wrong with one. */
+static const char *find_claims(struct sync *s, const struct sched_pod *pod, struct dict *claims)
+{
+    VAL_EACH (entry, val_at(pod->object, "spec.resourceClaims")) {
+        bool generated = !val_has(entry, "resourceClaimName");
+        const struct val *source =
+            generated ? val_find(val_at(pod->object, "status.resourceClaimStatuses"), "name",
+                                 val_str(entry, "name"))
+                      : entry;
+        if (source == NULL) {
+            return "ResourceClaim not created yet";
+        }
+        const char *name = val_str(source, "resourceClaimName");
+        if (name[0] == '\0') { /* the pod turned out not to need one */
+            continue;
+        }
+        const struct val *claim =
+            cached_get(s->cache, KUBE_RESOURCE(resourceclaims), pod->namespace, name);
+        if (claim == NULL || meta_is_deleting(claim)) {
+            return str_printf(claims->arena, "resourceclaim \"%s\" %s", name,
+                              claim == NULL ? "not found" : "is being deleted");
+        }
+        if (generated && !meta_is_controlled_by(claim, pod->object)) {
+            return str_printf(claims->arena, "resourceclaim \"%s\" was not created for the pod",
+                              name);
+        }
+        dict_put(claims, slice_str(name), claim);
+    }
+    return NULL;
+}
+
+bool devices_are_claimed(struct cycle *c)
+{
+    struct dict claims = {.arena = c->arena};
+    return find_claims(c->sync, c->pod, &claims) == NULL;
+}
+
+static bool is_reserved_for(const struct val *claim, const struct sched_pod *pod)
+{
+    return val_find(val_at(claim, "status.reservedFor"), "uid", pod->uid) != NULL;
+}
+
+static const char *read_options(struct cycle *c, struct device_request *request,
+                                const struct val *source)
+{
+    struct arena *a = c->arena;
+    const struct val *exactly = val_at(source, "exactly");
+    const struct val *spec =
+        exactly != NULL ? exactly : val_first(val_get(source, "firstAvailable"));
+    struct device_option **end = &request->options;
+    for (int64_t points = SUBREQUESTS_MAX; spec != NULL; points--) {
+        const char *class = val_str(spec, "deviceClassName");
+        struct device_option *option = *end = kube_alloc(a, sizeof(*option));
+        *option = (struct device_option){
+            .spec = spec,
+            .class = cached_get(c->sync->cache, KUBE_RESOURCE(deviceclasses), "", class),
+            .name = exactly != NULL ? request->name
+                                    : str_printf(a, "%s/%s", request->name, val_str(spec, "name")),
+            .points = exactly != NULL ? 0 : points,
+            .takes = {.arena = a},
+        };
+        if (option->class == NULL) {
+            return str_printf(a, "request %s: device class %s does not exist", option->name, class);
+        }
+        end = &option->next;
+        spec = exactly != NULL ? NULL : spec->next;
+    }
+    return NULL;
+}
+
+static const char *read_requests(struct cycle *c, struct pod_devices *devices)
+{
+    struct device_request **end = &devices->requests;
+    DICT_EACH (entry, &devices->claims) {
+        const struct val *claim = entry->value;
+        if (val_count(claim, "status.reservedFor") >= CONSUMERS_MAX &&
+            !is_reserved_for(claim, c->pod)) {
+            return "resourceclaim in use";
+        }
+        if (val_has(claim, "status.allocation")) {
+            continue;
+        }
+        if (sched_assumed(c->sched, claim) != claim) {
+            return str_printf(c->arena, "resource claim %s is in the process of being allocated",
+                              meta_key(c->arena, claim));
+        }
+        VAL_EACH (source, val_at(claim, "spec.devices.requests")) {
+            struct device_request *request = *end = kube_alloc(c->arena, sizeof(*request));
+            *request = (struct device_request){.claim = claim, .name = val_str(source, "name")};
+            end = &request->next;
+            const char *obstacle = read_options(c, request, source);
+            if (obstacle != NULL) {
+                return obstacle;
+            }
+        }
+    }
+    return NULL;
+}
+
+const char *devices_prepare(struct cycle *c)
+{
+    if (val_count(c->pod->object, "spec.resourceClaims") == 0 ||
+        (c->profile->filters & PLUGIN(DEVICES)) == 0) {
+        return NULL;
+    }
+    struct pod_devices *devices = kube_calloc(c->arena, 1, sizeof(*devices));
+    devices->claims = devices->pools = devices->programs = (struct dict){.arena = c->arena};
+    const char *obstacle = find_claims(c->sync, c->pod, &devices->claims);
+    obstacle = obstacle != NULL ? obstacle : read_requests(c, devices);
+    if (obstacle != NULL || devices->claims.n == 0) {
+        return obstacle;
+    }
+    devices->points = kube_calloc(c->arena, c->sched->layout.n, sizeof(*devices->points));
+    c->devices = devices;
+    c->filters |= PLUGIN(DEVICES);
+    if (devices->requests != NULL) {
+        devices_index_pools(c);
+    }
+    return NULL;
+}
+
+/* How many of the condition types in the list `key` of a result are true for its device. */
+static size_t count_true(const struct val *claim, const struct val *result, const char *key)
+{
+    size_t n = 0;
+    VAL_EACH (status, val_at(claim, "status.devices")) {
+        bool same = true;
+        for (const char *const *field = STRINGS("driver", "pool", "device", "shareID");
+             *field != NULL; field++) {
+            same = same && val_equal(val_at(status, *field), val_at(result, *field));
+        }
+        VAL_EACH (type, same ? val_get(result, key) : NULL) {
+            n += val_str_is(val_find(val_get(status, "conditions"), "type", val_str(type, "")),
+                            "status", "True");
+        }
+    }
+    return n;
+}
+
+static bool is_attached(const struct val *claim, bool *failed)
+{
+    bool attached = true;
+    VAL_EACH (result, val_at(claim, "status.allocation.devices.results")) {
+        *failed = *failed || count_true(claim, result, "bindingFailureConditions") > 0;
+        attached = attached && count_true(claim, result, "bindingConditions") >=
+                                   val_count(result, "bindingConditions");
+    }
+    return attached;
+}
+
+static bool is_usable_on(struct cycle *c, const struct val *claim, const struct sched_node *node)
+{
+    const struct val *selector = val_at(claim, "status.allocation.nodeSelector");
+    int64_t age_us = c->sync->now_us - timestamp_at(claim, "status.allocation.allocationTimestamp");
+    bool failed = false;
+    bool overdue = !is_attached(claim, &failed) && age_us >= c->profile->devices_timeout_us;
+    return !failed && !overdue &&
+           (selector == NULL || node_selector_matches(selector, node->object));
+}
+
+enum verdict filter_devices(struct cycle *c, const struct sched_node *node)
+{
+    struct pod_devices *devices = c->devices;
+    if (devices->requests != NULL && !devices_search(c, node)) {
+        return cycle_refuse(c, UNSUITED,
+                            devices->n_steps > DEVICE_STEPS_MAX
+                                ? "timed out trying to allocate devices"
+                                : "cannot allocate all claims");
+    }
+    devices->points[node->slot] = 0;
+    for (size_t i = 0; i < devices->n_picks; i++) {
+        if (i == 0 || devices->picks[i].option != devices->picks[i - 1].option) {
+            devices->points[node->slot] += devices->picks[i].option->points;
+        }
+    }
+    bool usable = true;
+    DICT_EACH (entry, &devices->claims) {
+        const struct val *claim = entry->value;
+        if (!is_usable_on(c, claim, node)) {
+            usable = false;
+            size_t n_others =
+                val_count(claim, "status.reservedFor") - is_reserved_for(claim, c->pod);
+            devices->misplaced = n_others == 0 ? claim : devices->misplaced;
+        }
+    }
+    return usable ? FITS : cycle_refuse(c, UNSUITED, "resourceclaim not available on the node");
+}
+
+bool devices_score(struct cycle *c, struct sample sample)
+{
+    if (c->devices == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < sample.n; i++) {
+        sample.scores[i] = c->devices->points[sample.slots[i]];
+    }
+    score_scale_to_highest(sample.scores, sample.n);
+    return true;
+}
+
+const char *devices_release(struct cycle *c)
+{
+    if (c->devices == NULL || c->devices->misplaced == NULL) {
+        return c->devices == NULL ? "no new claims to deallocate" : "still not schedulable";
+    }
+    struct arena *a = sched_decision(c->pod)->arena;
+    struct sched_write *write =
+        sched_write(c->pod, KUBE_RESOURCE(resourceclaims), "status", c->devices->misplaced);
+    val_carry(a, write->patch, write->object, "metadata.resourceVersion");
+    val_set(a, write->patch, "status.allocation", val_new(a, VAL_NULL));
+    val_set(a, write->patch, "status.reservedFor", val_new(a, VAL_NULL));
+    val_set(a, write->patch, "status.devices", val_new(a, VAL_NULL));
+    return "deallocation of ResourceClaim completed";
+}
+
+/* The patches need no resourceVersion: the server refuses to replace an allocation, and refuses a
+ * reservation without one. */
+static void reserve_claim(struct cycle *c, const struct val *claim, const struct sched_node *node)
+{
+    struct arena *a = sched_decision(c->pod)->arena;
+    if (is_reserved_for(claim, c->pod)) {
+        return;
+    }
+    bool allocates = !val_has(claim, "status.allocation");
+    if (allocates && !meta_has_finalizer(claim, FINALIZER)) {
+        struct val *patch = sched_write(c->pod, KUBE_RESOURCE(resourceclaims), "", claim)->patch;
+        val_push(val_ensure(a, patch, "metadata.finalizers", VAL_LIST), val_new_str(a, FINALIZER));
+    }
+    struct sched_write *write = sched_write(c->pod, KUBE_RESOURCE(resourceclaims), "status", claim);
+    struct val *consumer =
+        val_push(val_ensure(a, write->patch, "status.reservedFor", VAL_LIST), val_new_map(a));
+    val_set_str(a, consumer, "resource", "pods");
+    val_set_str(a, consumer, "name", meta_name(c->pod->object));
+    val_set_str(a, consumer, "uid", c->pod->uid);
+    if (allocates) {
+        val_set(a, write->patch, "status.allocation",
+                val_copy(a, devices_allocation(c, claim, node)));
+        val_carry(a, write->object, write->patch, "status");
+        sched_assume(c->sched, write);
+    }
+}
+
+void devices_reserve(struct cycle *c, const struct sched_node *node)
+{
+    if (c->devices == NULL) {
+        return;
+    }
+    (void)filter_devices(c, node); /* it passed before; this sets the picks */
+    DICT_EACH (entry, &c->devices->claims) {
+        reserve_claim(c, entry->value, node);
+    }
+}
+
+bool devices_are_ready(struct sync *s, const struct sched_pod *pod, const char **error)
+{
+    struct dict claims = {.arena = s->arena};
+    if ((pod->profile->filters & PLUGIN(DEVICES)) != 0) {
+        *error = find_claims(s, pod, &claims);
+    }
+    bool ready = true;
+    DICT_EACH (entry, &claims) {
+        const struct val *claim = entry->value;
+        const struct val *selector = val_at(claim, "status.allocation.nodeSelector");
+        bool failed = !is_reserved_for(claim, pod) ||
+                      (selector != NULL && !node_selector_matches(selector, pod->node->object));
+        ready = is_attached(claim, &failed) && ready;
+        if (failed) {
+            *error = str_printf(s->arena, "claim %s binding failed", meta_name(claim));
+        }
+    }
+    return ready && *error == NULL;
+}

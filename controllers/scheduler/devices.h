@@ -1,0 +1,101 @@
+/* devices.h - dynamic resource allocation.
+ *
+ * What        Chooses devices from ResourceSlices for the ResourceClaims of a pod.
+ * Callers     controllers/scheduler.
+ * Thread      the manager's.
+ * Lifetime    All structs live for one cycle.
+ */
+#ifndef CONTROLLERS_SCHEDULER_DEVICES_H
+#define CONTROLLERS_SCHEDULER_DEVICES_H
+
+#include "controllers/scheduler/cycle.h"
+
+#define CLAIM_DEVICES_MAX 32u /* the API's limit for one allocation */
+#define POD_DEVICES_MAX 128u  /* allocated at once; it bounds the recursion. Over: no node fits. */
+#define DEVICE_STEPS_MAX 100000 /* of the search on one node; over: the node does not fit */
+
+struct device {
+    const struct val *spec;
+    const struct val *slice; /* the spec of its ResourceSlice */
+    const struct val *place; /* whichever of the two has nodeName, nodeSelector or allNodes */
+    const char *id;          /* driver/pool/name */
+    struct device_pool *pool;
+    int n_users, n_sole_users;
+    struct dict capacity_left; /* struct quantity by name */
+    struct device *next;       /* on the node at hand */
+};
+
+/* One way to fill a request: its `exactly`, or an element of its `firstAvailable`. */
+struct device_option {
+    struct device_option *next;
+    const struct val *spec, *class;
+    const char *name;  /* "request" or "request/subrequest" */
+    int64_t points;    /* higher for an earlier element */
+    struct dict takes; /* by device id: a map of the capacity it would use, or a null */
+};
+
+struct device_request {
+    struct device_request *next;
+    const struct val *claim;
+    const char *name;
+    struct device_option *options;
+};
+
+struct device_pick {
+    const struct device_request *request;
+    const struct device_option *option;
+    struct device *device;
+    const struct val *takes;
+};
+
+struct pod_devices {
+    struct dict claims;              /* by name */
+    struct device_request *requests; /* of the claims without an allocation */
+    const struct val *misplaced;     /* a claim in the way whose allocation no other pod uses */
+    struct dict pools;               /* by driver/name */
+    struct objects roaming;          /* slices that name no node */
+    struct dict programs;            /* compiled selectors by their text */
+    int64_t *points;                 /* by slot */
+
+    /* The search on the node at hand. */
+    struct device *offered;
+    bool lacks_slices;
+    int n_steps;
+    struct device_pick picks[POD_DEVICES_MAX];
+    size_t n_picks;
+};
+
+/* --- devices.c --- */
+
+/* Whether all claims of the pod exist and may be used by it. */
+bool devices_are_claimed(struct cycle *c);
+/* Set c->devices and add the filter, if the pod has claims. Returns NULL or an obstacle. */
+const char *devices_prepare(struct cycle *c);
+filter_fn filter_devices;
+scorer_fn devices_score;
+/* When no node fits: give up an allocation that is in the way. Returns a remark. */
+const char *devices_release(struct cycle *c);
+/* Add the writes that allocate and reserve the claims to the pod's decision. */
+void devices_reserve(struct cycle *c, const struct sched_node *node);
+/* Whether the binding conditions of all devices hold. It sets *error when waiting cannot help. */
+bool devices_are_ready(struct sync *s, const struct sched_pod *pod, const char **error);
+
+/* --- device_pools.c --- */
+
+void devices_index_pools(struct cycle *c);
+/* Set `offered` and `lacks_slices`. */
+void devices_offer(struct cycle *c, const struct sched_node *node);
+/* Add (1) or remove (-1) a user. `takes` is NULL for a sole user. Returns false if overdrawn. */
+bool device_use(struct device *device, const struct val *takes, int sign);
+
+/* --- device_search.c, device_allocation.c --- */
+
+/* Set `picks`, or return false. */
+bool devices_search(struct cycle *c, const struct sched_node *node);
+/* Whether a constraint's or configuration's list of requests covers the pick. */
+bool device_pick_is_named(const struct device_pick *pick, const struct val *entry);
+/* The claim's status.allocation, from `picks`. */
+struct val *devices_allocation(struct cycle *c, const struct val *claim,
+                               const struct sched_node *node);
+
+#endif

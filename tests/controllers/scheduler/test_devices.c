@@ -1,0 +1,185 @@
+/* test_devices.c - the allocation of devices, and the life of generated claims. */
+#include "tests/controllers/scheduler/scene.h"
+
+#define ONE(fields) "requests: [{name: r, exactly: {deviceClassName: any, " fields "}}]"
+#define GENERATED "resourceClaims: [{name: c, resourceClaimTemplateName: t}]"
+#define SHARED "resourceClaims: [{name: c, resourceClaimName: shared}]"
+#define NUMBERED                                                                                   \
+    "{name: a, attributes: {bus: {int: 1}}}, {name: b, attributes: {bus: {int: 2}}}, {name: c, "   \
+    "attributes: {bus: {int: 2}}}"
+#define PART(name, size)                                                                           \
+    "{name: " name ", consumesCounters: [{counterSet: card, counters: {m: {value: " size "}}}]}"
+#define TAINTED "{name: a, taints: [{key: hot, effect: NoSchedule}]}, {name: b}"
+
+static void publish(struct world *w, const char *node, const char *devices)
+{
+    const char *parts[] = {"sharedCounters: [{name: card, counters: {m: {value: 4}}}]",
+                           str_printf(world_arena(w), "devices: [%s]", devices)};
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        world_put(w,
+                  "{kind: ResourceSlice, metadata: {name: %s-%zu}, spec: {driver: d.example, "
+                  "nodeName: %s, pool: {name: %s, resourceSliceCount: 2}, %s}}",
+                  node, i, node, node, parts[i]);
+    }
+}
+
+static void ask_for(struct world *w, const char *devices)
+{
+    world_put(w, "{kind: DeviceClass, metadata: {name: any}}");
+    world_put(w, "{kind: ResourceClaim, metadata: {name: shared}, spec: {devices: {%s}}}", devices);
+    world_put(w,
+              "{kind: ResourceClaimTemplate, metadata: {name: t}, spec: {spec: {devices: {%s}}}}",
+              devices);
+}
+
+/* The devices of each claim, each followed by a semicolon. */
+static const char *allocations(struct world *w)
+{
+    struct bytes text = {0};
+    struct objects claims = world_list(w, "resourceclaims", "");
+    for (size_t i = 0; i < claims.n; i++) {
+        VAL_EACH (result, val_at(claims.items[i], "status.allocation.devices.results")) {
+            bytes_printf(&text, "%s%s", val_str(result, "device"), result->next != NULL ? "" : ";");
+        }
+    }
+    return str_take_bytes(world_arena(w), &text);
+}
+
+static void three_pods_get_these_devices(void **state)
+{
+    static const struct {
+        const char *claim, *offered, *wanted, *allocated;
+    } rows[] = {
+        {"a device has one user", NUMBERED, ONE("count: 2"), "ab;"},
+        {"All takes all", NUMBERED, ONE("allocationMode: All"), "abc;"},
+        {"All needs each to be usable", TAINTED, ONE("allocationMode: All"), ""},
+        {"selectors choose", NUMBERED,
+         ONE("selectors: [{cel: {expression: \"device.attributes['d.example'].bus > 1\"}}]"),
+         "b;c;"},
+        {"the search goes back", NUMBERED,
+         ONE("count: 2") ", constraints: [{matchAttribute: d.example/bus}]", "bc;"},
+        {"attributes can be distinct", NUMBERED,
+         ONE("count: 3") ", constraints: [{distinctAttribute: d.example/bus}]", ""},
+        {"a later option is a fallback", NUMBERED,
+         "requests: [{name: r, firstAvailable: [{name: two, deviceClassName: any, count: 2}, "
+         "{name: one, deviceClassName: any}]}]",
+         "ab;c;"},
+        {"a taint repels", TAINTED, ONE(""), "b;"},
+        {"a taint can be tolerated", TAINTED, ONE("tolerations: [{operator: Exists}]"), "a;b;"},
+        {"partitions share counters", PART("a", "3") "," PART("b", "2") "," PART("c", "1"), ONE(""),
+         "a;c;"},
+        {"capacity is shared in steps",
+         "{name: a, allowMultipleAllocations: true, capacity: {m: {value: 10, requestPolicy: "
+         "{default: 2, validRange: {min: 2, step: 2}}}}}",
+         ONE("capacity: {requests: {m: 3}}"), "a;a;"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        scene_tear_down(state);
+        scene_set_up(state);
+        struct world *w = *state;
+        publish(w, "n2", rows[i].offered);
+        ask_for(w, rows[i].wanted);
+        scene_pod(w, "p1", 1, GENERATED);
+        scene_pod(w, "p2", 1, GENERATED);
+        scene_pod(w, "p3", 1, GENERATED);
+        world_advance(w, 5);
+        if (!str_eq(allocations(w), rows[i].allocated)) {
+            fail_msg("%s: %s", rows[i].claim, allocations(w));
+        }
+        expect_outcome(w, "p3", "2 cannot allocate all claims");
+    }
+}
+
+static void a_hopeless_search_ends(void **state)
+{
+    struct world *w = *state;
+    struct bytes devices = {0};
+    for (int i = 0; i < 31; i++) {
+        bytes_printf(&devices, "{name: d%d},", i);
+    }
+    publish(w, "n1", str_take_bytes(world_arena(w), &devices));
+    ask_for(w, "requests: [{name: a, exactly: &half {deviceClassName: any, count: 16}}, {name: b, "
+               "exactly: *half}]");
+    scene_pod(w, "p", 1, SHARED);
+    expect_outcome(w, "p", "1 timed out trying to allocate devices");
+}
+
+static void a_failing_selector_is_an_error(void **state)
+{
+    publish(*state, "n1", NUMBERED);
+    ask_for(*state, ONE("selectors: [{cel: {expression: \"device.attributes['d.example'].x\"}}]"));
+    scene_pod(*state, "p", 1, SHARED);
+    expect_outcome(*state, "p",
+                   "claim default/shared: selector #0: CEL runtime error: no such key");
+}
+
+static void a_shared_claim_is_freed_after_its_last_pod(void **state)
+{
+    struct world *w = *state;
+    publish(w, "n1", "{name: a}");
+    publish(w, "n2", "{name: b}");
+    ask_for(w, ONE(""));
+    scene_pod(w, "p1", 4, SHARED ", " IN_ZONE("b"));
+    scene_pod(w, "p2", 4, SHARED);
+    world_advance(w, 5);
+    expect_outcome(w, "p2", "n2");
+    world_delete(w, "pods/p1", "");
+    world_advance(w, 5);
+    assert_string_equal(allocations(w), "b;");
+    world_delete(w, "pods/p2", "");
+    world_advance(w, 5);
+    assert_string_equal(allocations(w), "");
+    assert_int_equal(val_count(world_get(w, "resourceclaims/shared"), "metadata.finalizers"), 0);
+}
+
+static void a_generated_claim_goes_when_its_pod_ends(void **state)
+{
+    struct world *w = *state;
+    publish(w, "n1", "{name: a}");
+    world_put(w, "{kind: Pod, metadata: {name: p}, spec: {restartPolicy: Never, containers: "
+                 "[{name: c, image: exit-0-after-20}], " GENERATED "}}");
+    expect_outcome(w, "p", "");
+    assert_non_null(strstr(world_event(w, "FailedResourceClaimCreation"), "\"t\" not found"));
+    ask_for(w, ONE(""));
+    world_advance(w, 60);
+    expect_outcome(w, "p", "n1");
+    assert_string_equal(world_column(w, "resourceclaims", "", "metadata.name"), "shared");
+    assert_int_equal(world_count(w, "POST", "resourceclaims"), 1);
+}
+
+static void report_condition(struct world *w, const char *type)
+{
+    world_patch(w, "resourceclaims/shared:status",
+                "{status: {devices: [{driver: d.example, pool: n1, device: a, conditions: [{type: "
+                "%s, status: 'True', reason: R, lastTransitionTime: '2026-01-01T00:00:00Z'}]}]}}",
+                type);
+}
+
+static void binding_waits_for_the_conditions_of_a_device(void **state)
+{
+    struct world *w = *state;
+    publish(w, "n1",
+            "{name: a, bindingConditions: [Attached], bindingFailureConditions: [Broken]}");
+    ask_for(w, ONE(""));
+    scene_pod(w, "p", 1, SHARED);
+    expect_outcome(w, "p", "");
+    report_condition(w, "Broken");
+    expect_outcome(w, "p", "claim shared binding failed");
+    world_advance(w, 10);
+    expect_outcome(w, "p", "deallocation of ResourceClaim completed");
+    report_condition(w, "Attached");
+    expect_outcome(w, "p", "n1");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SCENE_TEST(three_pods_get_these_devices),
+        SCENE_TEST(a_hopeless_search_ends),
+        SCENE_TEST(a_failing_selector_is_an_error),
+        SCENE_TEST(a_shared_claim_is_freed_after_its_last_pod),
+        SCENE_TEST(a_generated_claim_goes_when_its_pod_ends),
+        SCENE_TEST(binding_waits_for_the_conditions_of_a_device),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
