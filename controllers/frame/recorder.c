@@ -13,6 +13,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
+#define COMBINED_PREFIX "(combined from similar events): "
 #define NOTE_BYTES_MAX 1024u /* of an events.k8s.io note; the rest is cut */
 #define NAME_STEM_MAX 236u   /* leaves room for the suffix within 253 bytes */
 
@@ -127,7 +128,7 @@ static struct record *correlate(struct recorder *r, struct event_note *note, int
     similar->count += event->count == 0;
     similar->last_us = now_us;
     if (event->count == 0 && similar->count > RECORDER_SIMILAR_MAX) {
-        note->message = str_printf(r->scratch, "(combined from similar events): %s", note->message);
+        note->message = str_printf(r->scratch, COMBINED_PREFIX "%s", note->message);
         event = record_for(r, reason + 1);
     }
     if (!spend(record_for(r, source), now_us)) {
@@ -143,7 +144,9 @@ static void fill_core(struct arena *a, struct val *event, const struct event_not
     val_add(event, "involvedObject", val_clone(a, note->subject));
     val_set_str(a, event, "message", note->message);
     val_set_str(a, event, "source.component", note->component);
-    val_set_str(a, event, "reportingComponent", note->component);
+    if (!str_starts(note->message, COMBINED_PREFIX)) {
+        val_set_str(a, event, "reportingComponent", note->component);
+    }
     timestamp_set(a, event, "firstTimestamp", record->first_ns / 1000, TIMESTAMP_SECONDS);
     timestamp_set(a, event, "lastTimestamp", record->last_us, TIMESTAMP_SECONDS);
     val_set_int(a, event, "count", record->count);

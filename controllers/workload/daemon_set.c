@@ -324,7 +324,11 @@ static void on_node(struct sync *s, const struct val *before, const struct val *
     struct objects sets = cached_list(s->cache, s->arena, KUBE_RESOURCE(daemonsets), "");
     for (size_t i = 0; i < sets.n; i++) {
         const struct val *model = daemon_pod_model(s->arena, sets.items[i]);
-        if (daemon_pod_fit(model, before) != daemon_pod_fit(model, after)) {
+        enum daemon_fit fit = daemon_pod_fit(model, after);
+        /* As upstream, a healthy set leaves its status alone when only new pods are kept away. */
+        bool is_healthy = val_int(sets.items[i], "status.numberUnavailable") == 0 &&
+                          val_int(sets.items[i], "status.numberMisscheduled") == 0;
+        if (fit != daemon_pod_fit(model, before) && (fit != DAEMON_MAY_STAY || !is_healthy)) {
             sync_enqueue_object(s, NULL, sets.items[i]);
         }
     }

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "api/kube/object/dict.h"
+#include "api/kube/object/pod.h"
 #include "controllers/all.h"
 #include "controllers/workload/adoption.h"
-#include "controllers/workload/pods.h"
 #include "controllers/workload/template.h"
 
 #define REVISION_ANNOTATION "deployment.kubernetes.io/revision"
