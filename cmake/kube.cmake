@@ -35,7 +35,7 @@ pintle_library(kube_auth      DIR api/kube/auth      DEPS pintle_kube_jws pintle
 
 pintle_library(kube_webhook   DIR api/kube/webhook   DEPS pintle_kube_request pintle_fetch)
 
-pintle_library(kube_admit     DIR api/kube/admit     DEPS pintle_kube_request pintle_kube_auth pintle_kube_patch pintle_kube_webhook)
+pintle_library(kube_admit     DIR api/kube/admit     DEPS pintle_kube_request pintle_kube_auth pintle_kube_patch pintle_kube_cel pintle_kube_fields pintle_kube_webhook)
 
 pintle_library(kube_read      DIR api/kube/read      DEPS pintle_kube_request)
 
@@ -66,7 +66,7 @@ pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintl
 
 pintle_library(frame          DIR controllers/frame  DEPS pintle_kube_object pintle_http)
 
-pintle_library(controllers    DIR controllers        SUBDIRS workload cluster network volume access DEPS pintle_frame pintle_kube_jws PkgConfig::CRYPTO m)
+pintle_library(controllers    DIR controllers        SUBDIRS workload cluster network volume access DEPS pintle_frame pintle_kube_cel pintle_kube_jws PkgConfig::CRYPTO m)
 
 pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_frame pintle_kube_cel)
 

@@ -38,7 +38,9 @@ static const struct {
     {&admit_pod_topology, true},
     {&admit_node_features, true},
     {&admit_pod_resize, true},
+    {&admit_mutating_policies, true},
     {&admit_mutating_webhooks, true},
+    {&admit_validating_policies, true},
     {&admit_validating_webhooks, true},
     /* Quota comes after every other check, because it records usage. */
     {&admit_resource_quota, true},
@@ -49,12 +51,8 @@ static const struct {
 static const char *const idle_plugins[] = {"ClusterTrustBundleAttest", "JobValidation",
                                            "PodGroupProtection", "PodGroupWorkloadExists", NULL};
 /* These are not implemented. They can be disabled but not enabled. */
-static const char *const missing_plugins[] = {"EventRateLimit",
-                                              "ImagePolicyWebhook",
-                                              "NamespaceAutoProvision",
-                                              "PodTolerationRestriction",
-                                              "MutatingAdmissionPolicy",
-                                              "ValidatingAdmissionPolicy",
+static const char *const missing_plugins[] = {"EventRateLimit", "ImagePolicyWebhook",
+                                              "NamespaceAutoProvision", "PodTolerationRestriction",
                                               NULL};
 
 struct kube_admit {

@@ -55,6 +55,11 @@ void kube_admit_destroy(struct kube_admit **admit);
 struct kube_status *kube_admit_mutate(struct kube_admission *admission);
 struct kube_status *kube_admit_validate(struct kube_admission *admission);
 
+/* Refuse an admission policy or binding whose parameters r->user may not read. `old` is NULL on
+ * create. Other resources pass. */
+struct kube_status *kube_check_param_access(struct kube_request *r, const struct val *object,
+                                            const struct val *old);
+
 /* The handler of a create for which kube_is_review is true: decode, admit, answer. */
 struct kube_status *kube_review_create(struct kube_request *r);
 

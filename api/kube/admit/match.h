@@ -17,8 +17,8 @@ struct admit_criteria {
     bool equivalent;                                        /* matchPolicy */
 };
 
-/* Whether the request is for a webhook configuration, a policy or a binding. These are never
- * intercepted, so that a mistake in them can always be repaired. */
+/* Whether the request is for a webhook configuration, a policy or a binding. No webhook sees
+ * these, so that a mistake in them can always be repaired. */
 bool admit_is_exempt(const struct kube_admission *ad);
 
 /* *out is the version of the request's resource that the criteria ask for, or NULL when they do

@@ -124,6 +124,12 @@ struct kube_status *admit_subject_load(struct kube_admission *ad,
     return failure;
 }
 
+const struct kube_type *admit_subject_type(const struct kube_admission *ad,
+                                           const struct admit_subject *subject)
+{
+    return type_in(ad->request, subject->resource);
+}
+
 void admit_subject_deinit(struct admit_subject *subject)
 {
     kube_resource_unref(&subject->resource);

@@ -21,6 +21,9 @@ struct admit_subject {
 struct kube_status *admit_subject_load(struct kube_admission *ad,
                                        const struct kube_resource *resource,
                                        struct admit_subject *subject);
+/* The type of the objects of a loaded subject. */
+const struct kube_type *admit_subject_type(const struct kube_admission *ad,
+                                           const struct admit_subject *subject);
 /* Leaves the subject empty and usable. */
 void admit_subject_deinit(struct admit_subject *subject);
 

@@ -39,17 +39,18 @@ void webhook_source_destroy(void *state)
     free(source);
 }
 
-static struct webhook_entry entry_of(struct arena *a, const char *configuration,
+static struct webhook_entry entry_of(struct cel_policy *scope, const char *configuration,
                                      const struct val *hook)
 {
     return (struct webhook_entry){
         .configuration = configuration,
-        .id = str_printf(a, "%s/%s", configuration, val_str(hook, "name")),
+        .id = str_printf(scope->arena, "%s/%s", configuration, val_str(hook, "name")),
         .hook = hook,
         .criteria.rules = val_at(hook, "rules"),
         .criteria.namespace_selector = val_at(hook, "namespaceSelector"),
         .criteria.object_selector = val_at(hook, "objectSelector"),
         .criteria.equivalent = !val_str_is(hook, "matchPolicy", "Exact"),
+        .conditions = admit_compile(scope, val_at(hook, "matchConditions"), CEL_USE_CONDITION),
     };
 }
 
@@ -67,9 +68,10 @@ static struct webhook_set *take_snapshot(const struct kube_view *view)
     struct webhook_set *set = kube_alloc(a, sizeof(*set));
     *set = (struct webhook_set){.refs = 1, .arena = a};
     set->entries = kube_calloc(a, n, sizeof(*set->entries));
+    struct cel_policy *scope = cel_policy_create(a, NULL);
     VAL_EACH (configuration, by_name) {
         VAL_EACH (hook, val_at(configuration, "webhooks")) {
-            set->entries[set->n++] = entry_of(a, configuration->key, hook);
+            set->entries[set->n++] = entry_of(scope, configuration->key, hook);
         }
     }
     return set;
@@ -101,14 +103,15 @@ void webhook_set_unref(struct webhook_set **set)
 
 /* Conditions that cannot be evaluated fall under the failure policy. */
 static struct kube_status *check_conditions(struct kube_admission *ad,
-                                            const struct webhook_entry *entry, bool *hold)
+                                            const struct webhook_entry *entry,
+                                            const struct admit_subject *subject, bool *hold)
 {
-    *hold = val_count(entry->hook, "matchConditions") == 0;
-    if (*hold || val_str_is(entry->hook, "failurePolicy", "Ignore")) {
+    const char *error = NULL;
+    *hold = admit_conditions_hold(ad, subject, NULL, entry->conditions, &error);
+    if (error == NULL || val_str_is(entry->hook, "failurePolicy", "Ignore")) {
         return NULL;
     }
-    return admit_forbid(ad, "webhook %s has matchConditions, which this server cannot evaluate",
-                        entry->id);
+    return kube_forbidden(ad->arena, ad->group, ad->plural, ad->name, "%s", error);
 }
 
 struct kube_status *webhook_select(struct kube_admission *ad, const struct webhook_entry *entry,
@@ -121,5 +124,5 @@ struct kube_status *webhook_select(struct kube_admission *ad, const struct webho
         return failure;
     }
     failure = admit_subject_load(ad, resource, subject);
-    return failure != NULL ? failure : check_conditions(ad, entry, selected);
+    return failure != NULL ? failure : check_conditions(ad, entry, subject, selected);
 }

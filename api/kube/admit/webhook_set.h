@@ -7,14 +7,15 @@
 #ifndef API_KUBE_ADMIT_WEBHOOK_SET_H
 #define API_KUBE_ADMIT_WEBHOOK_SET_H
 
+#include "api/kube/admit/expressions.h"
 #include "api/kube/admit/match.h"
-#include "api/kube/admit/subject.h"
 
 struct webhook_entry {
     const char *configuration; /* its name */
     const char *id;            /* the same in every snapshot */
     const struct val *hook;
     struct admit_criteria criteria;
+    const struct admit_expression *conditions;
 };
 
 struct webhook_set {

@@ -1,10 +1,11 @@
 /* cel.h - the Common Expression Language as Kubernetes uses it.
  *
  * What        Compilation (parser, type checker), cost estimates and bounded evaluation.
- *             admission.h and device.h declare the variables of policies and device selectors.
+ *             policy.h and device.h declare the variables of policies and device selectors.
  * Callers     validation, custom resources, admission, controllers, the scheduler.
  * Thread      any; a program is read only.
- * Source      https://github.com/google/cel-spec, https://kubernetes.io/docs/reference/using-api/cel
+ * Source      https://github.com/google/cel-spec
+ *             https://kubernetes.io/docs/reference/using-api/cel
  */
 #ifndef API_KUBE_CEL_CEL_H
 #define API_KUBE_CEL_CEL_H
@@ -12,10 +13,11 @@
 #include "api/kube/cel/value.h"
 
 /* Upstream's limits. */
-#define CEL_CHARACTERS_MAX 100000u /* of an expression; over: it does not compile */
-#define CEL_NESTING_MAX 250u       /* likewise */
-#define CEL_COST_MAX 1000000u      /* of one evaluation; over: CEL_TOO_COSTLY */
-#define CEL_BUDGET 10000000u       /* for the total cost of an object's rules, or of a binding */
+#define CEL_CHARACTERS_MAX 100000u  /* of an expression; over: it does not compile */
+#define CEL_NESTING_MAX 250u        /* likewise */
+#define CEL_COST_MAX 1000000u       /* of one evaluation; over: CEL_TOO_COSTLY */
+#define CEL_BUDGET 10000000u        /* for the total cost of an object's rules, or of a binding */
+#define CEL_MESSAGE_BYTES_MAX 5120u /* of a computed message; over: the fixed one is used */
 
 /* Upstream's cost leaves some work out, such as comparing nested lists. These limits cover it.
  * They apply to a whole run; over: CEL_TOO_COSTLY. */
@@ -54,6 +56,8 @@ uint64_t cel_estimate(const struct cel_program *program, const struct cel_type *
 /* `variables` is in the environment's order. A program that did not compile gives its error. */
 struct cel_value cel_evaluate(struct cel_run *run, const struct cel_program *program,
                               const struct cel_value *variables);
+/* The trimmed result of a messageExpression; NULL unless it is one line of text. */
+const char *cel_message(struct arena *a, struct cel_value result);
 
 /* Arithmetic on costs saturates. */
 static inline uint64_t cel_cost_add(uint64_t x, uint64_t y)

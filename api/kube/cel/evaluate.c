@@ -309,3 +309,12 @@ struct cel_value cel_evaluate(struct cel_run *run, const struct cel_program *pro
     run->cost = outer_cost;
     return result;
 }
+
+const char *cel_message(struct arena *a, struct cel_value result)
+{
+    if (result.kind != CEL_STRING || result.text.len > CEL_MESSAGE_BYTES_MAX) {
+        return NULL;
+    }
+    const char *message = str_trim(a, str_of_slice(a, result.text));
+    return *message != '\0' && strchr(message, '\n') == NULL ? message : NULL;
+}

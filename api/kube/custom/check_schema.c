@@ -1,5 +1,6 @@
 /* check_schema.c - validation of an openAPIV3Schema: its keywords, list types and defaults. */
 #include "api/kube/custom/definition.h"
+#include "api/kube/custom/validations.h"
 
 #define LIST_KEYS_MAX 64u
 #define IF_MAP " if " X_LIST_TYPE " is map"
@@ -20,6 +21,7 @@ struct scope {
     bool in_standard_field;  /* apiVersion, kind or metadata of a resource */
     const char *no_defaults; /* the reason, or NULL */
     int64_t *budget;
+    struct cel_run *run;
 };
 
 static struct scope enter(const struct check *c, const struct kube_constraints *s,
@@ -177,6 +179,10 @@ static void check_default(const struct check *c, const struct kube_constraints *
     if (c->change->causes.n == before) {
         custom_check_value(&at, s, scope->budget);
     }
+    if (c->change->causes.n == before) {
+        at.old = value;
+        custom_enforce(&at, s, scope->run);
+    }
 }
 
 static void check_defaults(const struct check *c, const struct kube_constraints *s, void *outer)
@@ -240,7 +246,7 @@ void custom_check_schema(const struct check *c, bool has_status)
     const struct kube_causes *causes = &c->change->causes;
     const struct kube_constraints *s = custom_compile(c->arena, c->v);
     int64_t budget = CUSTOM_STEPS_MAX;
-    struct scope scope = {.root = s, .budget = &budget};
+    struct scope scope = {.root = s, .budget = &budget, .run = &(struct cel_run){0}};
     if (has_status) {
         check_root_with_status(c);
     }
@@ -255,6 +261,9 @@ void custom_check_schema(const struct check *c, bool has_status)
         check_defaults(c, s, &scope);
     }
     check_keywords(c, s, &scope);
+    if (keyword == NULL && causes->n == before) {
+        custom_check_validations(c, s);
+    }
     if (keyword != NULL && causes->n == before) {
         cause_invalid_str(c, "", "", "OpenAPIV3Schema '%s' is not supported", keyword);
     }

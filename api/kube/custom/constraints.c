@@ -1,6 +1,7 @@
 /* constraints.c - compiling a schema. */
 #include "api/kube/custom/constraints.h"
 
+#include "api/kube/custom/validations.h"
 #include "api/kube/object/json.h"
 
 #define STANDARD_FIELDS 3u
@@ -11,6 +12,7 @@ struct compiler {
     struct arena *arena;
     size_t arena_limit;
     struct dict patterns; /* the first node with each pattern */
+    struct dict types;    /* of CEL */
 };
 
 static struct kube_constraints *compile(struct compiler *c, const struct val *source, bool root);
@@ -25,6 +27,7 @@ compile_child(struct compiler *c, struct kube_constraints *parent, const struct 
     parent->has_defaults |= child->has_defaults;
     parent->has_lists |= child->has_lists;
     parent->has_embedded |= child->has_embedded;
+    parent->has_validations |= child->has_validations;
     return child;
 }
 
@@ -186,6 +189,8 @@ static struct kube_constraints *compile(struct compiler *c, const struct val *so
     compile_type(c, s);
     compile_format(s);
     compile_junctors(c, s);
+    s->validations = custom_compile_validations(&c->types, s);
+    s->has_validations |= s->validations != NULL;
     if (val_has(source, "pattern")) {
         compile_pattern(c, s, val_slice(source, "pattern"));
     }
@@ -194,7 +199,8 @@ static struct kube_constraints *compile(struct compiler *c, const struct val *so
 
 const struct kube_constraints *custom_compile(struct arena *a, const struct val *schema)
 {
-    struct compiler c = {.arena = a, .arena_limit = arena_used(a) + CUSTOM_SCHEMA_BYTES_MAX};
+    struct compiler c = {
+        .arena = a, .arena_limit = arena_used(a) + CUSTOM_SCHEMA_BYTES_MAX, .types.arena = a};
     const struct kube_constraints *s = compile(&c, schema, true);
     dict_deinit(&c.patterns);
     return s;

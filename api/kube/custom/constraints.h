@@ -42,6 +42,7 @@ struct kube_constraints {
     const char *pattern_error;
     const struct val *default_value;
     size_t default_bytes;
+    const struct custom_validations *validations; /* may be NULL */
 
     /* By the index of type.fields. NULL for apiVersion, kind and metadata, unless declared. */
     const struct kube_constraints **properties;
@@ -52,12 +53,13 @@ struct kube_constraints {
     uint32_t n_defaulted;
 
     bool nullable, preserves;
-    bool is_resource;    /* the root or an embedded resource */
-    bool has_additional; /* additionalProperties is given, perhaps as a boolean */
-    bool has_keywords;   /* it limits values by more than their type */
-    bool has_defaults;   /* here or below */
-    bool has_lists;      /* of the type set or map, here or below */
-    bool has_embedded;   /* here or below */
+    bool is_resource;     /* the root or an embedded resource */
+    bool has_additional;  /* additionalProperties is given, perhaps as a boolean */
+    bool has_keywords;    /* it limits values by more than their type */
+    bool has_defaults;    /* here or below */
+    bool has_lists;       /* of the type set or map, here or below */
+    bool has_embedded;    /* here or below */
+    bool has_validations; /* here or below */
 };
 
 /* Compile a normalized JSONSchemaProps as the root of an object. Any schema compiles. */

@@ -1,6 +1,7 @@
 /* objects.c - the steps of a write that depend on a custom resource's definition. */
 #include "api/kube/custom/definition.h"
 
+#include "api/kube/custom/validations.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/normalize.h"
 
@@ -96,6 +97,7 @@ static void validate(const struct check *root)
     check_scale_field(root, scale.selector, VAL_STRING);
     custom_check_embedded(root, status_only ? NULL : whole);
     custom_check_lists(root, whole);
+    custom_enforce(root, whole, &(struct cel_run){0});
 }
 
 static void warn(const struct check *c)

@@ -168,7 +168,19 @@ static const char *run_add(struct patcher *p, const struct val *operation)
 
 static const char *run_remove(struct patcher *p, const struct val *operation)
 {
-    return take(p, val_slice(operation, "path")) != NULL ? NULL : missing(p, operation, "path");
+    struct slice path = val_slice(operation, "path");
+    struct place at;
+    if (take(p, path) != NULL) {
+        return NULL;
+    }
+    const char *key = strrchr(val_str(operation, "path"), '/');
+    if (key == NULL || !locate(p, path, false, &at)) {
+        return missing(p, operation, "path");
+    }
+    return str_printf(p->arena,
+                      "error in remove for path: '%s': Unable to remove nonexistent key: %s: "
+                      "missing value",
+                      val_str(operation, "path"), key + 1);
 }
 
 static const char *run_replace(struct patcher *p, const struct val *operation)

@@ -209,7 +209,8 @@ static struct kube_status *mutate(struct write *w)
         return status;
     }
     drop_repeated_owners(w, " after mutating admission happens");
-    return is_scale(w) ? scale_fold(w) : kube_check_escalation(w->request, w->object, w->old);
+    status = is_scale(w) ? scale_fold(w) : kube_check_escalation(w->request, w->object, w->old);
+    return status != NULL ? status : kube_check_param_access(w->request, w->object, w->old);
 }
 
 static struct kube_status *identify_new(struct write *w)

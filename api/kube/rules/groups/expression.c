@@ -1,11 +1,14 @@
-/* expression.c - the fields that hold CEL expressions: their presence and their size.
+/* expression.c - the fields that hold CEL expressions: their presence, size and compilation.
  *
- * Each use has its own function, because each has its own variables and result type.
+ * Within a policy, the cursor's context is the struct cel_policy that collects its variables.
  */
+#include "api/kube/cel/device.h"
+#include "api/kube/cel/policy.h"
 #include "api/kube/rules/groups/groups.h"
 
 #define AUDIT_BYTES_MAX 5120u
 #define DEVICE_BYTES_MAX 10240u
+#define SCRATCH_BYTES 16384u
 
 static size_t trimmed_length(const struct check *c)
 {
@@ -21,44 +24,82 @@ static bool check_not_blank(const struct check *c, const char *detail)
     return !blank;
 }
 
+static bool check_compiled(const struct check *c, const struct cel_program *program)
+{
+    return check_that(c, "", program->error == NULL, program->error);
+}
+
+static struct cel_policy *policy_of(const struct check *c)
+{
+    return (struct cel_policy *)c->context;
+}
+
+static void check_use(const struct check *c, enum cel_use use)
+{
+    check_compiled(c, cel_policy_compile(policy_of(c), use, val_slice(c->v, "")));
+}
+
+void check_with_expressions(const struct check *c, const struct field_rule *rules)
+{
+    struct check root = *c;
+    root.context = cel_policy_create(c->arena, val_at(c->v, "spec"));
+    check_fields(&root, rules);
+}
+
 void check_match_expression(const struct check *c)
 {
-    check_not_blank(c, NULL);
+    if (check_not_blank(c, NULL)) {
+        check_use(c, CEL_USE_CONDITION);
+    }
 }
 
 void check_variable_expression(const struct check *c)
 {
-    check_not_blank(c, "expression is not specified");
+    if (check_not_blank(c, "expression is not specified")) {
+        check_compiled(c, cel_policy_declare(policy_of(c), c->parent->v));
+    }
 }
 
 void check_validation_expression(const struct check *c)
 {
-    check_not_blank(c, "expression is not specified");
+    if (check_not_blank(c, "expression is not specified")) {
+        check_use(c, CEL_USE_VALIDATION);
+    }
 }
 
 void check_message_expression(const struct check *c)
 {
-    if (trimmed_length(c) == 0) {
-        cause_invalid(c, "", "must be non-empty if specified");
+    if (check_that(c, "", trimmed_length(c) > 0, "must be non-empty if specified")) {
+        check_use(c, CEL_USE_MESSAGE);
     }
 }
 
 void check_audit_expression(const struct check *c)
 {
-    if (check_not_blank(c, "valueExpression is not specified") &&
-        trimmed_length(c) > AUDIT_BYTES_MAX) {
+    if (trimmed_length(c) > AUDIT_BYTES_MAX) {
         cause_required(c, "", "must not exceed 5120 bytes in length");
+    } else if (check_not_blank(c, "valueExpression is not specified")) {
+        check_use(c, CEL_USE_ANNOTATION);
     }
 }
 
 void check_mutation_expression(const struct check *c)
 {
-    check_not_blank(c, NULL);
+    if (check_not_blank(c, NULL)) {
+        check_use(c, str_eq(c->parent->name, "jsonPatch") ? CEL_USE_JSON_PATCH : CEL_USE_APPLY);
+    }
 }
 
 void check_device_expression(const struct check *c)
 {
-    if (check_not_blank(c, NULL)) {
-        check_max_bytes(c, "", DEVICE_BYTES_MAX);
+    if (!check_not_blank(c, NULL) || !check_max_bytes(c, "", DEVICE_BYTES_MAX) ||
+        val_equal(c->v, c->old)) {
+        return;
     }
+    struct arena *scratch = kube_arena_create(SCRATCH_BYTES);
+    const struct cel_program *program = cel_device_compile(scratch, val_slice(c->v, ""));
+    if (check_compiled(c, program) && cel_estimate(program, NULL) > CEL_COST_MAX) {
+        cause_forbidden(c, "", "too complex, exceeds cost limit");
+    }
+    arena_destroy(&scratch);
 }

@@ -116,6 +116,8 @@ extern const struct field_rule admission_rule_fields[], match_conditions_fields[
 
 /* --- expression.c: the fields that hold CEL expressions --- */
 
+/* Check an object whose rules lead to the expressions of policies or webhooks. */
+void check_with_expressions(const struct check *c, const struct field_rule *rules);
 check_fn check_match_expression, check_variable_expression, check_validation_expression,
     check_message_expression, check_audit_expression, check_mutation_expression,
     check_device_expression;

@@ -18,7 +18,8 @@ static const struct tables *tables_of(const struct kube_change *change)
 
 static void validate_object(const struct check *c)
 {
-    check_fields(c, tables_of(c->change)->object);
+    bool has_expressions = str_eq(c->change->rules->group, ADMISSION);
+    (has_expressions ? check_with_expressions : check_fields)(c, tables_of(c->change)->object);
 }
 
 static void validate_status(const struct check *c)

@@ -1,0 +1,64 @@
+/* policy_set.h - the admission policies of one kind, with their bindings and parameters.
+ *
+ * What        A counted snapshot, made again after a change, and the walk over what applies to a
+ *             request. Policies, bindings and parameters are each taken in the order of their names.
+ * Callers     policy_validating.c, policy_mutating.c.
+ * Thread      the server's loop. The walk may suspend the request's task.
+ */
+#ifndef API_KUBE_ADMIT_POLICY_SET_H
+#define API_KUBE_ADMIT_POLICY_SET_H
+
+#include "api/kube/admit/expressions.h"
+#include "api/kube/admit/match.h"
+
+/* Of the request's arena. Past it, policies that still apply refuse the request. */
+#define POLICY_MEMORY_BYTES_MAX ((size_t)256 << 20)
+#define POLICY_OUT_OF_MEMORY "the admission policies for this request need too much memory"
+
+struct policy {
+    const char *name;
+    const struct val *spec;
+    bool fails_open;      /* failurePolicy: Ignore */
+    struct val *bindings; /* their specs by name */
+    struct admit_criteria criteria;
+
+    /* Compiled when the policy first applies. */
+    struct cel_policy *scope;
+    const struct admit_expression *conditions, *validations, *annotations, *mutations;
+};
+
+/* One policy with one binding and one parameter. */
+struct policy_call {
+    struct kube_admission *ad;
+    const struct policy *policy;
+    const struct val *binding; /* its spec; the key is its name. NULL for a fault of the policy. */
+    const char *fault;         /* if set, the call could not be prepared */
+    const struct kube_resource *resource; /* the version that the policy asks for */
+    struct admit_subject subject;         /* loaded for it */
+    struct admit_inputs inputs;
+    void *arg;
+};
+
+/* A failure ends the walk. */
+typedef struct kube_status *policy_visit_fn(struct policy_call *call);
+
+/* The state of a policy plugin. It takes no settings. */
+MUST_CHECK enum err policy_source_create(struct kube_server *server, bool mutating,
+                                         const struct val *settings, void **state,
+                                         struct err_ctx *ec);
+void policy_source_destroy(void *state);
+/* Visit the calls of the running plugin. Faults of policies that fail open are left out. */
+struct kube_status *policy_walk(struct kube_admission *ad, policy_visit_fn *visit, void *arg);
+
+/* --- policy_params.c --- */
+
+/* The resource that a paramKind names; NULL when there is none. */
+const struct kube_resource *policy_param_resource(const struct kube_request *r,
+                                                  const struct val *kind);
+/* Append copies of the objects that a paramRef selects to the map `found`. `views` keeps the views
+ * that this opens. Returns NULL, or the fault. */
+const char *policy_find_params(struct kube_admission *ad, struct dict *views,
+                               const struct kube_resource *resource, const struct val *reference,
+                               struct val *found);
+
+#endif

@@ -1,0 +1,49 @@
+/* policy.h - the expressions of admission policies and of webhooks' match conditions.
+ *
+ * What        Their variables, and the result type that each use requires.
+ * Callers     validation, admission, the controller that checks the types of policies.
+ * Thread      any; after its last compilation a policy is read only.
+ */
+#ifndef API_KUBE_CEL_POLICY_H
+#define API_KUBE_CEL_POLICY_H
+
+#include "api/kube/cel/cel.h"
+
+enum cel_policy_slot {
+    CEL_SLOT_OBJECT,
+    CEL_SLOT_OLD_OBJECT,
+    CEL_SLOT_PARAMS,
+    CEL_SLOT_REQUEST,
+    CEL_SLOT_NAMESPACE,
+    CEL_SLOT_AUTHORIZER,
+    CEL_SLOT_REQUEST_RESOURCE,
+    CEL_SLOT_VARIABLES,
+};
+
+enum cel_use {
+    CEL_USE_CONDITION,
+    CEL_USE_VARIABLE,
+    CEL_USE_VALIDATION,
+    CEL_USE_MESSAGE,
+    CEL_USE_ANNOTATION,
+    CEL_USE_APPLY,
+    CEL_USE_JSON_PATCH,
+};
+
+struct cel_policy {
+    struct arena *arena;
+    struct cel_environment environment; /* by slot; the objects and `params` are dyn at first */
+    struct cel_type *variables_type;
+    struct dict variables; /* programs by name */
+    bool uses_namespace;   /* in any expression so far */
+};
+
+/* `spec` is that of a policy, and NULL for webhooks. Nothing is compiled yet. */
+struct cel_policy *cel_policy_create(struct arena *a, const struct val *spec);
+/* The program's `error` is upstream's whole message. */
+const struct cel_program *cel_policy_compile(struct cel_policy *policy, enum cel_use use,
+                                             struct slice expression);
+/* Compile and borrow an element of spec.variables. Later expressions can refer to it. */
+const struct cel_program *cel_policy_declare(struct cel_policy *policy, const struct val *variable);
+
+#endif
