@@ -178,14 +178,15 @@ void rollout_scale(const struct rollout *r)
             n_in_use++;
         }
     }
+    bool is_saturated = r->target != NULL && r->target->replicas == r->replicas &&
+                        sized_for(r->target) == r->replicas &&
+                        available_in(r->target) == r->replicas;
+    bool recreates = !r->is_rolling && !val_bool(r->deployment, "spec.paused");
     if (n_in_use <= 1) {
         rollout_resize(r, only, r->replicas);
-    } else if (r->target != NULL && r->target->replicas == r->replicas &&
-               sized_for(r->target) == r->replicas && available_in(r->target) == r->replicas) {
+    } else if (is_saturated || recreates) {
         shrink_old(r, INT64_MAX, false);
     } else if (r->is_rolling) {
         scale_in_proportion(r);
-    } else if (!val_bool(r->deployment, "spec.paused")) {
-        shrink_old(r, INT64_MAX, false); /* the strategy became Recreate during a rolling update */
     }
 }
