@@ -29,7 +29,7 @@ def binding_rate(plane: Plane) -> float:
     """From the first binding that is seen to the last, so without the scheduler's start."""
     times: list[float] = []
     path = f"/api/v1/pods?{FROM_NOW}&fieldSelector=spec.nodeName!="
-    with plane.open("GET", path, accept=METADATA) as (events, connection):
+    with plane.watch(path, accept=METADATA) as (events, connection):
         with contextlib.suppress(TimeoutError):
             for line in events:
                 if line.startswith(b'{"type":"ADDED"'):
@@ -69,7 +69,7 @@ def roll_out(plane: Plane, names: Sequence[str], replicas: int, version: int = 1
         plane.request(method, url, deployment(name, replicas, version))
     waiting = set(names)
     while waiting:
-        with plane.open("GET", f"{path}?watch=1") as (events, _):
+        with plane.watch(f"{path}?watch=1") as (events, _):
             while waiting and (line := events.readline()):
                 seen = json.loads(line)["object"]
                 if seen["kind"] == "Status":
@@ -94,7 +94,7 @@ def fill_nodes(plane: Plane, path: str, total: int) -> None:
     """Adds pods that are already bound, and waits until all run."""
     for present in range(plane.count(path), total, CLUSTER_NODES):
         plane.fill(path, pod(f"bound-{present}", nodeName=f"node-{NUMBER}"),
-                   min(CLUSTER_NODES, total - present))
+                   min(CLUSTER_NODES, total - present), clients=4)
     while plane.request("GET", f"{path}?limit=1&fieldSelector=status.phase!=Running")["items"]:
         time.sleep(SETTLE_S)
 

@@ -77,7 +77,7 @@ def preload(plane: Plane, kinds: int, largest: int) -> None:
 
 def initial_events_ms(plane: Plane, count: int) -> float:
     started = time.monotonic()
-    with plane.open("GET", f"{PATH}?watch=1") as (events, _):
+    with plane.watch(f"{PATH}?watch=1") as (events, _):
         while count > 0:
             if not (piece := events.read1(1 << 20)):
                 raise Failure(f"the watch ended {count} events early")

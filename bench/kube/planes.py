@@ -9,11 +9,13 @@ import http.client
 import json
 import os
 import secrets
+import select
 import socket
 import ssl
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
@@ -91,6 +93,7 @@ class Plane:
         self.processes: list[subprocess.Popen[bytes]] = []
         self.helpers: list[subprocess.Popen[bytes]] = []  # not measured
         self.apiserver: subprocess.Popen[bytes] | None = None
+        self.kept: dict[int, http.client.HTTPSConnection] = {}  # by thread
         self.ready_s = 0.0
 
     def __enter__(self) -> "Plane":
@@ -138,6 +141,7 @@ class Plane:
             self.apiserver.wait()
             self.processes.remove(self.apiserver)
             self.apiserver = None
+            self.kept.clear()
 
     def start_apiserver(self, server_flags: Sequence[str] = ("--api-only",)) -> None:
         """Starts the API server, or starts it again, and sets ready_s."""
@@ -214,26 +218,40 @@ class Plane:
         }))
         return path
 
-    @contextmanager
-    def open(self, method: str, path: str, body: object = None, accept: str = "application/json",
-             ) -> Iterator[tuple[http.client.HTTPResponse, socket.socket]]:
-        """Yields the unread answer and its socket. An object that exists already is no error."""
+    def connect(self) -> http.client.HTTPSConnection:
+        return http.client.HTTPSConnection(
+            "127.0.0.1", self.port, timeout=START_S, context=self.tls)
+
+    def send(self, connection: http.client.HTTPSConnection, method: str, path: str, body: object,
+             accept: str) -> http.client.HTTPResponse:
+        """Returns the unread answer. An object that exists already is no error."""
         subtype = "merge-patch+json" if method == "PATCH" else "json"
         headers = {"Authorization": f"Bearer {self.token}", "Accept": accept,
                    "Content-Type": f"application/{subtype}"}
-        with closing(http.client.HTTPSConnection(
-                "127.0.0.1", self.port, timeout=START_S, context=self.tls)) as connection:
-            connection.request(method, path, None if body is None else json.dumps(body), headers)
-            response = connection.getresponse()
-            if response.status >= 300 and (method, response.status) != ("POST", 409):
-                raise Failure(f"{method} {path}: {response.status} {response.read()!r}")
-            yield response, connection.sock
+        connection.request(method, path, None if body is None else json.dumps(body), headers)
+        response = connection.getresponse()
+        if response.status >= 300 and (method, response.status) != ("POST", 409):
+            raise Failure(f"{method} {path}: {response.status} {response.read()!r}")
+        return response
+
+    @contextmanager
+    def watch(self, path: str, accept: str = "application/json",
+              ) -> Iterator[tuple[http.client.HTTPResponse, socket.socket]]:
+        with closing(self.connect()) as connection:
+            yield self.send(connection, "GET", path, None, accept), connection.sock
 
     def request(self, method: str, path: str, body: object = None) -> Any:
         """Returns the answer, decoded if it is JSON."""
-        with self.open(method, path, body) as (response, _):
+        connection = self.kept.setdefault(threading.get_ident(), self.connect())
+        if connection.sock and select.select([connection.sock], [], [], 0)[0]:
+            connection.close()  # the server has ended it
+        try:
+            response = self.send(connection, method, path, body, "application/json")
             text = response.read().decode()
-            return json.loads(text) if response.headers.get_content_subtype() == "json" else text
+        except (OSError, http.client.HTTPException):
+            connection.close()
+            raise
+        return json.loads(text) if response.headers.get_content_subtype() == "json" else text
 
     def count(self, path: str) -> int:
         page = self.request("GET", f"{path}?limit=1")
@@ -255,8 +273,8 @@ class Plane:
         result = json.loads(output_of(command))
         return Load(**result, cpu_seconds=self.cpu_seconds() - before)
 
-    def fill(self, path: str, body: object, count: int) -> Load:
-        return self.load("create", path, body=body, clients=16, requests=count,
+    def fill(self, path: str, body: object, count: int, clients: int = 16) -> Load:
+        return self.load("create", path, body=body, clients=clients, requests=count,
                          milliseconds=STEP_S * 1000)
 
     def connect_to_store(self) -> http.client.HTTPConnection:
