@@ -15,6 +15,7 @@
 #define DISCOVERY_SOON_MS 100u /* after a change or a failure; it doubles from there */
 #define DISCOVERY_PERIOD_MS 30000u
 #define METRICS_PERIOD_MS 1000u
+#define FIRST_LISTS_MAX 8u /* of built-in resources at once; each costs the server a handshake */
 
 struct worker_metrics {
     struct gauge *depth;
@@ -29,6 +30,7 @@ struct runner {
     struct sender *sender;
     struct informer **informers; /* by the index of their table; NULL where there is none */
     size_t n_informers;
+    bool informers_wait; /* for their turn to start */
     struct loop_hook hook;
     struct loop_timer alarm;
     bool has_news;
@@ -85,10 +87,15 @@ static void update_informers(struct runner *r)
     for (; r->n_informers < tables->n; r->n_informers++) {
         r->informers[r->n_informers] = NULL;
     }
+    size_t n_listing = 0;
+    r->informers_wait = false;
     for (size_t i = 0; i < tables->n; i++) {
         struct cache_table *table = tables->entries[i].value;
         if (!table->served || table->detail == CACHE_NOTHING) {
             informer_stop(&r->informers[i]);
+        } else if (!table->loaded && !table->failing && i < KUBE_RESOURCE_COUNT &&
+                   r->config.client->bare != NULL && ++n_listing > FIRST_LISTS_MAX) {
+            r->informers_wait = true;
         } else if (r->informers[i] == NULL) {
             r->informers[i] = informer_start(r->config.client, table, prepare, r);
         }
@@ -200,6 +207,9 @@ static void on_turn(struct loop *loop, void *arg)
             break;
         }
         sender_send(r->sender, action);
+    }
+    if (r->informers_wait) {
+        update_informers(r);
     }
     notice_extensions(r);
     set_no_later(r, &r->metrics_timer, METRICS_PERIOD_MS);
