@@ -107,7 +107,10 @@ static enum err make_next(struct wal *w, struct err_ctx *ec)
         free(path);
         return e;
     }
-    e = f->ops->allocate(f, w->segment_bytes, ec);
+    /* Opening a log reads all of its last file. An unsynced log serves tests, which want a quick
+     * start, so its first file begins small and grows as it is written. */
+    bool grows = w->no_sync && w->file == NULL;
+    e = f->ops->allocate(f, grows ? WAL_SEGMENT_BYTES_MIN : w->segment_bytes, ec);
     if (e != OK) {
         close_file(&f);
         (void)w->vfs->ops->unlink(w->vfs, path, NULL); /* wal_open deletes what stays */

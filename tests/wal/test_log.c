@@ -199,6 +199,29 @@ static void unsynced_logs_replay_too(void **state)
     vfs_mem_destroy(&v);
 }
 
+static void the_first_file_of_an_unsynced_log_grows(void **state)
+{
+    (void)state;
+    struct vfs *v = vfs_mem_create();
+    struct wal_config cfg = test_config(v, 4 * WAL_SEGMENT_BYTES_MIN);
+    cfg.no_sync = true;
+    struct history h = {0};
+    struct wal *w = must_create(&cfg);
+    char path[256];
+    (void)snprintf(path, sizeof path, "%s/0000000000000001.seg", cfg.dir);
+    struct vfs_stat st;
+    assert_int_equal(v->ops->stat(v, path, &st, NULL), OK);
+    assert_int_equal(st.size, WAL_SEGMENT_BYTES_MIN);
+    for (uint64_t i = 1; i <= 600; i += 30) {
+        must_append(w, &h, i, 30, 1, 700);
+        wal_close(&w);
+        w = must_open(&cfg, &h, 1);
+    }
+    wal_close(&w);
+    history_deinit(&h);
+    vfs_mem_destroy(&v);
+}
+
 static void one_process_at_a_time(void **state)
 {
     (void)state;
@@ -509,6 +532,7 @@ int main(void)
         cmocka_unit_test(a_batch_may_step_back),
         cmocka_unit_test(a_restart_forgets_every_entry),
         cmocka_unit_test(unsynced_logs_replay_too),
+        cmocka_unit_test(the_first_file_of_an_unsynced_log_grows),
         cmocka_unit_test(one_process_at_a_time),
         cmocka_unit_test(tells_what_is_there),
         cmocka_unit_test(says_whose_it_is_without_being_opened),
