@@ -93,6 +93,13 @@ enum err token_file_parse(struct slice text, struct dict *users, struct err_ctx 
                 "line %zu: found %u of the 3 comma-separated columns token, user name and user uid",
                 line, fields->len);
         }
+        for (uint32_t column = TOKEN; has_token && column <= USER; column++) {
+            const char *value = val_index(fields, column)->string;
+            if (!str_eq(value, str_trim(users->arena, value))) {
+                return err_set(ec, ERR_INVALID, "line %zu: remove the spaces around the %s", line,
+                               column == TOKEN ? "token" : "user name");
+            }
+        }
         if (has_token) {
             add_user(users, fields);
         }

@@ -25,6 +25,8 @@ static void token_files_give_a_user_or_name_the_line(void **state)
         {"blank lines and rows are skipped", "\n \n,,\nt,ann,1\n\n", "ann: system:authenticated"},
         {"the last of equal tokens counts", "t,ann,1\nt,bob,2", "bob: system:authenticated"},
         {"semicolons are no separators", "\nt;ann;1", "line 2: found 1 of the 3"},
+        {"a padded token is refused", "t ,ann,1", "line 1: remove the spaces around the token"},
+        {"a padded name is refused", "t, ann,1", "line 1: remove the spaces around the user"},
         {"an open quote is refused", "a,b,c\nt,ann,1,\"a\n", "line 2: a quote"},
         {"a space before a quote is refused", "t,ann,1, \"a\"", "line 1: a quote"},
     };
