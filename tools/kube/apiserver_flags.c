@@ -88,7 +88,10 @@ const struct option_group apiserver_options = {
                "goaway-chance kubelet-timeout lease-reuse-duration-seconds livez-grace-period "
                "max-connection-bytes-per-sec shutdown-watch-termination-grace-period "
                "storage-backend storage-initialization-timeout storage-media-type "
-               "tracing-config-file watch-cache-sizes",
+               "kubelet-read-only-port authentication-token-webhook-version "
+               "authorization-webhook-version coordinated-leadership-lease-duration "
+               "coordinated-leadership-renew-deadline coordinated-leadership-retry-period "
+               "peer-advertise-ip peer-advertise-port tracing-config-file watch-cache-sizes",
     .ignored_switches = "audit-log-batch-throttle-enable "
                         "audit-log-truncate-enabled enable-garbage-collector enable-logs-handler "
                         "enable-priority-and-fairness shutdown-send-retry-after watch-cache",
