@@ -1,0 +1,3 @@
+replicas: 1
+text: welcome
+service: true
