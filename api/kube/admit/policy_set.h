@@ -1,7 +1,7 @@
 /* policy_set.h - the admission policies of one kind, with their bindings and parameters.
  *
  * What        A counted snapshot, made again after a change, and the walk over what applies to a
- *             request. Policies, bindings and parameters are each taken in the order of their names.
+ *             request. Policies, bindings and parameters are taken in the order of their names.
  * Callers     policy_validating.c, policy_mutating.c.
  * Thread      the server's loop. The walk may suspend the request's task.
  */

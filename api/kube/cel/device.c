@@ -1,4 +1,4 @@
-/* device.c - the type and the value of `device`. Attributes and capacities are grouped by domain. */
+/* device.c - the type and the value of `device`, whose entries are grouped by domain. */
 #include "api/kube/cel/device.h"
 
 #include "api/kube/cel/library.h"
