@@ -12,6 +12,7 @@ import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from http.client import HTTPConnection
 from typing import Any
 
 from kube.planes import SERVER, Failure, Plane
@@ -43,21 +44,20 @@ def encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def ask_store(plane: Plane, call: str, **body: object) -> Any:
-    with closing(plane.connect_to_store()) as store:
-        store.request("POST", f"/v3/kv/{call}", json.dumps(body))
-        response = store.getresponse()
-        if response.status != 200:
-            raise Failure(f"the store's {call}: {response.read()!r}")
-        return json.load(response)
+def ask_store(store: HTTPConnection, call: str, **body: object) -> Any:
+    store.request("POST", f"/v3/kv/{call}", json.dumps(body))
+    response = store.getresponse()
+    if response.status != 200:
+        raise Failure(f"the store's {call}: {response.read()!r}")
+    return json.load(response)
 
 
-def copy_value(plane: Plane, key: str, places: Iterator[tuple[int, int]]) -> None:
-    found = ask_store(plane, "range", key=encoded(key))
+def copy_value(store: HTTPConnection, key: str, places: Iterator[tuple[int, int]]) -> None:
+    found = ask_store(store, "range", key=encoded(key))
     value = base64.b64decode(found["kvs"][0]["value"]).decode()
     uid = json.loads(value)["metadata"]["uid"]
     while batch := list(itertools.islice(places, PUTS_PER_TRANSACTION)):
-        ask_store(plane, "txn", success=[{"request_put": {
+        ask_store(store, "txn", success=[{"request_put": {
             "key": encoded(renamed(key, *place)),
             "value": encoded(renamed(value, *place).replace(uid, str(uuid.uuid4()))),
         }} for place in batch])
@@ -69,9 +69,10 @@ def preload(plane: Plane, kinds: int, largest: int) -> None:
     plane.wait_for(lambda: plane.request("POST", PATH, WIDGET))
     if plane.subject != SERVER:
         plane.stop_apiserver()
-    copy_value(plane, DEFINITION_KEY, ((kind, 0) for kind in range(1, kinds)))
-    copy_value(plane, WIDGET_KEY, ((kind, item) for kind in range(kinds)
-                                   for item in range(OBJECTS_PER_KIND if kind else largest)))
+    with closing(plane.connect_to_store()) as store:
+        copy_value(store, DEFINITION_KEY, ((kind, 0) for kind in range(1, kinds)))
+        copy_value(store, WIDGET_KEY, ((kind, item) for kind in range(kinds)
+                                       for item in range(OBJECTS_PER_KIND if kind else largest)))
     plane.start_apiserver()
 
 
