@@ -119,6 +119,41 @@ class CustomResources(unittest.TestCase):
         self.webhook.meddle = lambda _: self.undefine("gone.test")
         self.assertEqual(self.api.ok("GET", f"{v2}/a")["mm"], 10)
 
+    def test_a_late_cleanup_spares_the_objects_of_the_next_definition(self):
+        v1, _ = self.define_with_webhook("late.test")
+        path = f"{DEFINITIONS}/things.late.test"
+        versions = [{**old, "storage": not old["storage"]}
+                    for old in self.api.ok("GET", path)["spec"]["versions"]]
+        self.api.ok("PATCH", path, {"spec": {"versions": versions}})
+        # The cleanup now has to convert the object, and the webhook holds it up.
+        held, released = threading.Event(), threading.Event()
+        self.addCleanup(released.set)
+        self.webhook.meddle = lambda _: (held.set(), released.wait())
+        self.api.ok("DELETE", path)
+        wait_for(held.is_set)
+        spec = self.api.ok("PATCH", path, {"metadata": {"finalizers": None}})["spec"]
+        self.api.ok("POST", DEFINITIONS, {"metadata": {"name": "things.late.test"}, "spec": spec})
+        released.set()
+        wait_for(lambda: self.api.call("GET", v1)[0] == 200)
+        self.assertEqual(self.api.ok("GET", f"{v1}/a")["cm"], 1)
+
+    def test_a_watch_does_not_prune_a_field_that_is_newer_than_it(self):
+        fields = {"cm": {**INTEGER, "default": 1}}
+        path = self.define("grow.test", [version("v1", fields)])
+        with self.api.open("GET", f"{path}?watch=1") as watch:
+            self.api.ok("PATCH", f"{DEFINITIONS}/things.grow.test",
+                        {"spec": {"versions": [version("v1", {**fields, "mm": INTEGER})]}})
+            self.assertEqual(self.api.ok("POST", path, thing("grow.test", "a", mm=5))["mm"], 5)
+            self.assertEqual(watch.read(), b"")
+
+    def test_a_status_update_keeps_a_key_with_a_nul(self):
+        open_version = {**version("v1", {"cm": INTEGER}), "subresources": {"status": {}}}
+        open_version["schema"]["openAPIV3Schema"]["x-kubernetes-preserve-unknown-fields"] = True
+        path = self.define("nul.test", [open_version])
+        self.api.ok("POST", path, {**thing("nul.test", "a", cm=1), "cm\0": "no number"})
+        after = self.api.ok("PATCH", f"{path}/a/status", {"status": {"ready": True}})
+        self.assertEqual((after["cm"], after["cm\0"]), (1, "no number"))
+
     def test_a_second_server_follows_the_definitions(self):
         path = self.define("second.test", [version("v1", {})])
         self.api.ok("POST", path, thing("second.test", "a"))

@@ -20,7 +20,7 @@
 #define RETRY_MS 1000u
 #define FINALIZER_POLL_MS 500u
 #define LAST_CREATE_MS 100u /* for creates that were under way when the deletion began */
-#define WATCH_GRACE_MS 500u /* for the last events of a retired resource's watches */
+#define WATCH_GRACE_MS 500u /* for the last events of a deleted resource's watches */
 
 struct kube_definitions {
     struct kube_server *server;
@@ -108,7 +108,12 @@ static void on_change(void *arg, const struct val *before, const struct val *aft
         !(same_at(before, after, SPEC_TEXT) && same_at(before, after, "metadata.uid") &&
           same_at(before, after, "status.acceptedNames"))) {
         retire(all, d);
-        all->end_watches_ms = sooner(all->end_watches_ms, now_ms(all) + WATCH_GRACE_MS);
+        if (after != NULL) {
+            /* The old schema would prune new fields from events, and clients write those back. */
+            kube_read_end_retired(all->server->read);
+        } else {
+            all->end_watches_ms = sooner(all->end_watches_ms, now_ms(all) + WATCH_GRACE_MS);
+        }
         d = NULL;
     }
     if (d == NULL && can_serve(all, after)) {
@@ -153,7 +158,8 @@ static struct kube_status *save(struct kube_request *r, const struct val *before
 
 /* Delete some objects. Sets *pause_ms unless all are gone. */
 static struct kube_status *clean_up(struct kube_definitions *all, struct kube_request *r,
-                                    struct custom_definition *d, uint64_t *pause_ms)
+                                    struct custom_definition *d, const struct val *object,
+                                    uint64_t *pause_ms)
 {
     const struct kube_resource *stored = kube_resource_ref(d->stored);
     struct custom_sweep sweep = {0};
@@ -161,7 +167,7 @@ static struct kube_status *clean_up(struct kube_definitions *all, struct kube_re
         d->cleanup_since_ms = now_ms(all);
     }
     bool early = now_ms(all) < d->cleanup_since_ms + LAST_CREATE_MS;
-    struct kube_status *failure = custom_sweep(r, stored, &sweep);
+    struct kube_status *failure = custom_sweep(r, stored, object, &sweep);
     if (failure != NULL || sweep.n_changed > 0) {
         *pause_ms = 0;
     } else if (sweep.n_waiting > 0 || early) {
@@ -183,7 +189,7 @@ static uint64_t attend(struct kube_definitions *all, const char *name)
     uint64_t pause_ms = NEVER;
     if (needs_cleanup(before)) {
         struct custom_definition *d = dict_get(&all->installed, slice_str(name));
-        failure = d == NULL ? NULL : clean_up(all, r, d, &pause_ms);
+        failure = d == NULL ? NULL : clean_up(all, r, d, before, &pause_ms);
         custom_update_cleanup(a, after, pause_ms == NEVER, kube_now_us(all->server));
     } else if (before != NULL) {
         struct dict taken = {.arena = a};

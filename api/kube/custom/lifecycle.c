@@ -151,6 +151,7 @@ void custom_update_cleanup(struct arena *a, struct val *object, bool done, int64
 struct sweeper {
     struct kube_request *request;
     const struct kube_resource *resource;
+    struct storage_change guard; /* a new definition of the same name has the same keys */
     struct custom_sweep counts;
     struct kube_status *failure;
 };
@@ -180,10 +181,10 @@ static struct kube_status *delete_object(struct sweeper *s, const struct storage
         val_set_int(a, metadata, "generation", val_int(metadata, "generation") + 1);
         change.json = storage_encode(a, s->resource, object);
     }
-    int64_t revision = 0;
+    struct storage_change changes[] = {change, s->guard};
     s->counts.n_changed++;
-    failure = storage_commit(call, &change, 1, &revision);
-    return change.conflict ? NULL : failure;
+    failure = storage_commit(call, changes, ARRAY_LEN(changes), NULL);
+    return changes[0].conflict ? NULL : failure;
 }
 
 static bool sweep_one(void *arg, struct arena *scratch, const struct storage_item *item)
@@ -199,9 +200,13 @@ static bool sweep_one(void *arg, struct arena *scratch, const struct storage_ite
 }
 
 struct kube_status *custom_sweep(struct kube_request *r, const struct kube_resource *stored,
-                                 struct custom_sweep *out)
+                                 const struct val *object, struct custom_sweep *out)
 {
     struct sweeper s = {.request = r, .resource = stored};
+    s.guard = (struct storage_change){.action = STORAGE_CHECK,
+                                      .resource = KUBE_RESOURCE(customresourcedefinitions),
+                                      .name = val_str(object, "metadata.name")};
+    str_to_int(val_str(object, "metadata.resourceVersion"), &s.guard.revision);
     struct storage_scan scan = {.resource = stored, .visit = sweep_one, .arg = &s};
     struct kube_status *failure = storage_scan(STORAGE_CALL(r), &scan);
     *out = s.counts;

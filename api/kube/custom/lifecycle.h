@@ -27,8 +27,9 @@ struct custom_sweep {
     size_t n_waiting; /* for their finalizers */
 };
 
-/* Delete a batch of the objects of `stored`. It suspends the request's task. */
+/* Delete a batch of the objects of `stored`. It suspends the request's task.
+ * Fails with 409 Conflict once the store has another revision of the definition `object`. */
 struct kube_status *custom_sweep(struct kube_request *r, const struct kube_resource *stored,
-                                 struct custom_sweep *out);
+                                 const struct val *object, struct custom_sweep *out);
 
 #endif

@@ -81,7 +81,7 @@ static void keep_all_but_status(struct kube_change *change)
     }
     VAL_EACH (member, change->old) {
         if (is_content(change->resource, member)) {
-            val_add(change->object, member->key, val_clone(change->arena, member));
+            val_push(change->object, val_clone(change->arena, member));
         }
     }
     if (change->resource->status_metadata == KUBE_STATUS_METADATA_NONE) {
