@@ -86,6 +86,15 @@ class CustomResources(unittest.TestCase):
         self.api.ok("POST", v1, thing(group, "a", cm=1))
         return v1, v1.replace("v1", "v2")
 
+    def test_a_status_update_keeps_the_metadata(self):
+        with_status = version("v1", {"status": INTEGER}) | {"subresources": {"status": {}}}
+        path = self.define("status.example", [with_status])
+        self.api.ok("POST", path, thing("status.example", "a"))
+        patch = {"metadata": {"generateName": "b", "labels": {"c": "d"}}, "status": 1}
+        result = self.api.ok("PATCH", f"{path}/a/status", patch)
+        self.assertEqual(result["status"], 1)
+        self.assertFalse(result["metadata"].keys() & patch["metadata"].keys())
+
     def test_a_webhook_converts_reads_writes_and_watches(self):
         v1, v2 = self.define_with_webhook("convert.test")
         with self.api.open("GET", f"{v2}?watch=1") as watch:

@@ -89,6 +89,9 @@ static void keep_all_but_status(struct kube_change *change)
     } else if (change->resource->status_metadata == KUBE_STATUS_METADATA_NOT_LABELS) {
         kube_change_keep(change, "metadata.labels");
     }
+    if (change->resource->custom != NULL) {
+        kube_change_keep(change, "metadata.generateName");
+    }
 }
 
 static void keep_identity(struct kube_change *change)
