@@ -46,6 +46,16 @@ class Writes(unittest.TestCase):
         self.assertEqual(failures, [])
         self.assertEqual(len(self.api.ok("GET", path)["data"]), 60)
 
+    def test_a_config_map_fits_the_store_however_json_escapes_it(self):
+        data = {"page.xml": "<a>é</a>\n" * 60_000, "empty": ""}
+        stored = self.api.ok("POST", f"{BASE}/configmaps", {
+            "metadata": {"name": "escaped"}, "data": data, "binaryData": {"bytes": "AP8="}})
+        path = f"{BASE}/configmaps/escaped"
+        self.assertTrue(stored["data"] == data)
+        self.assertTrue(self.apis[1].ok("GET", path) == stored)
+        self.assertEqual(self.api.ok("PATCH", path, {"data": {}})["metadata"], stored["metadata"])
+        self.api.ok("DELETE", path)
+
     def test_one_update_of_a_version_wins(self):
         stored = self.api.ok("POST", f"{BASE}/configmaps", {"metadata": {"name": "updated"}})
         _, failures = self.at_once(

@@ -1,6 +1,6 @@
 /* value.c - stored values.
  *
- * A value that this server wrote is used as it is. A value of kube-apiserver is protobuf, or JSON
+ * The JSON that this server wrote is used as it is. A value of kube-apiserver is protobuf, or JSON
  * with a final line feed. It may come from an older release, so it is decoded, given its defaults
  * and encoded again.
  */
@@ -18,6 +18,7 @@
 #include "api/kube/storage/old_definition.h"
 
 #define ENCRYPTED_PREFIX "k8s:enc:"
+#define CONFIG_MAP_JSON_BYTES_MAX ((size_t)1400 << 10) /* a store takes 1.5 MiB by default */
 
 /* Take `text` off the front of `rest`, if it stands there. */
 static inline bool take(struct slice *rest, const char *text)
@@ -160,12 +161,30 @@ struct kube_status *stored_from_values(struct task *task, struct arena *a,
     return failure;
 }
 
+/* Escapes make text up to six times longer, so a valid ConfigMap may fit only as protobuf.
+ * The result is `json` itself if the limits of the protobuf reader would refuse the object. */
+static struct slice without_escapes(struct arena *a, const struct kube_type *type,
+                                    struct slice json)
+{
+    const struct val *object = kube_json_parse_stored(a, json, type);
+    if (object == NULL) {
+        return json;
+    }
+    struct bytes encoded = {0};
+    kube_protobuf_write(&encoded, object, type);
+    struct slice value = slice_of(str_of_slice(a, bytes_slice(&encoded)), encoded.len);
+    bytes_deinit(&encoded);
+    const char *error = NULL;
+    return kube_protobuf_parse(a, value, type, &error) != NULL ? value : json;
+}
+
 struct kube_status *stored_to_value(struct task *task, struct arena *a,
                                     const struct kube_resource *resource, struct slice json,
                                     struct slice *out)
 {
     if (resource->stored == resource) {
-        *out = json;
+        bool large = resource == KUBE_RESOURCE(configmaps) && json.len > CONFIG_MAP_JSON_BYTES_MAX;
+        *out = large ? without_escapes(a, resource->type, json) : json;
         return NULL;
     }
     struct val *object = NULL;
