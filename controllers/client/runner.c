@@ -15,7 +15,7 @@
 #define DISCOVERY_SOON_MS 100u /* after a change or a failure; it doubles from there */
 #define DISCOVERY_PERIOD_MS 30000u
 #define METRICS_PERIOD_MS 1000u
-#define FIRST_LISTS_MAX 8u /* of built-in resources at once; each costs the server a handshake */
+#define FIRST_LISTS_MAX 4u /* of built-in resources at once; each costs the server a handshake */
 
 struct worker_metrics {
     struct gauge *depth;
