@@ -10,6 +10,7 @@
 #define TURNS_OF_A_POD_MAX 20u
 #define QUARREL_TURNS 60u
 #define SECONDS(n) ((n)*TIMESTAMP_SECOND)
+#define QUARREL_PAUSE_US SECONDS(20)
 #define YEAR_US (365 * SECONDS(86400))
 
 static struct world_options default_options(void)
@@ -104,18 +105,6 @@ static int64_t take_turn(struct world *w)
     return w->model.revision != revision ? w->model.now_us : next_us;
 }
 
-/* Two leaders undo each other's writes for as long as their caches differ. Requests take no time
- * here, so the lag would never end. */
-static void end_lags(struct world *w)
-{
-    world_trace(w, "all lags end");
-    for (struct host *host = w->hosts; host < w->hosts + WORLD_HOSTS; host++) {
-        for (size_t i = 0; i < KUBE_RESOURCE_COUNT; i++) {
-            host->watches[i].held_until_us = 0;
-        }
-    }
-}
-
 void world_run_until(struct world *w, int64_t end_us)
 {
     w->model.adds_tolerations = w->options.adds_tolerations;
@@ -130,7 +119,8 @@ void world_run_until(struct world *w, int64_t end_us)
         } else if (++n_turns > TURNS_AT_ONE_TIME_MAX + TURNS_OF_A_POD_MAX * n_pods_max) {
             world_abort("controllers", "they work without end while no time passes");
         } else if (n_turns == QUARREL_TURNS && w->hosts[1].manager != NULL) {
-            end_lags(w);
+            /* Two leaders undo each other's writes while their views differ, so time must pass. */
+            w->hosts[1].paused_until_us = w->model.now_us + QUARREL_PAUSE_US;
         }
     }
     w->model.now_us = end_us;

@@ -13,3 +13,29 @@ function(kube_sim_program name)
 endfunction()
 
 kube_sim_program(kube-sim)
+
+function(kube_sim_test name)
+  add_test(NAME controllers/sim/${name} COMMAND ${ARGN})
+  set_tests_properties(controllers/sim/${name} PROPERTIES LABELS sim TIMEOUT 1200)
+endfunction()
+
+# Links a copy of a source in which `what` became `instead`. The simulation has to notice.
+function(kube_sim_plant name source what instead)
+  set(copy ${CMAKE_CURRENT_BINARY_DIR}/${name}.c)
+  set(inputs ${PROJECT_SOURCE_DIR}/tests/sim/plant ${PROJECT_SOURCE_DIR}/controllers/${source})
+  add_custom_command(OUTPUT ${copy} DEPENDS ${inputs} VERBATIM
+    COMMAND ${PINTLE_PYTHON} ${inputs} ${copy} ${what} ${instead})
+  kube_sim_program(kube-sim-${name} ${copy})
+  kube_sim_test(${name} kube-sim-${name} --from 1 --seeds 1000)
+  set_tests_properties(controllers/sim/${name} PROPERTIES PASS_REGULAR_EXPRESSION "violated: ")
+endfunction()
+
+kube_sim_test(replay kube-sim --from 1 --seeds 10 --twice)
+
+# With the sanitizers these would take minutes.
+if(NOT CMAKE_C_FLAGS MATCHES "sanitize")
+  kube_sim_test(fresh kube-sim)
+  kube_sim_plant(no-wait frame/round.c "table->revision >= action->revision" "true")
+  kube_sim_plant(no-retry frame/round.c "if (work->failed)" "if (false)")
+  kube_sim_plant(stale-list frame/cache.c "e->list != table->n_lists" "false")
+endif()

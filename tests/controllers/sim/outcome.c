@@ -13,11 +13,14 @@ static bool selects(const struct val *object, const struct val *labels, const st
            selector_map_matches(labels, meta_labels(pod));
 }
 
-static int64_t count_ready(struct sim *s, const struct val *object, const char *selector_path)
+/* A pod that the pod garbage collector fails keeps its Ready condition. */
+static int64_t count_ready(struct sim *s, const struct val *object, const char *selector_path,
+                           bool counts_ended)
 {
     int64_t n = 0;
     SIM_EACH (pod, s, pods) {
-        n += selects(object, val_at(object, selector_path), pod) && pod_is_ready(pod);
+        n += selects(object, val_at(object, selector_path), pod) && pod_is_ready(pod) &&
+             (counts_ended || !pod_has_ended(pod));
     }
     return n;
 }
@@ -136,7 +139,7 @@ static void check_address(struct sim *s, const struct val *service, const struct
 
 static void check_service(struct sim *s, const struct val *service)
 {
-    int64_t n_wanted = count_ready(s, service, "spec.selector");
+    int64_t n_wanted = count_ready(s, service, "spec.selector", false);
     const struct val *endpoints =
         sim_get(s, KUBE_RESOURCE(endpoints), meta_namespace(service), meta_name(service));
     int64_t n = 0;
@@ -162,7 +165,7 @@ static void check_service(struct sim *s, const struct val *service)
 
 static void check_budget(struct sim *s, const struct val *budget)
 {
-    check_status(s, budget, count_ready(s, budget, "spec.selector.matchLabels"),
+    check_status(s, budget, count_ready(s, budget, "spec.selector.matchLabels", true),
                  STRINGS("currentHealthy"));
 }
 

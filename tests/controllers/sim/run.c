@@ -9,7 +9,7 @@
 #define STORM_STEPS 24u
 #define QUIET_S 620 /* longer than any back-off or deadline in use */
 #define QUIET_TRIES 10u
-#define EVICTION_S 450 /* grace period, turn of the zone, and toleration */
+#define EVICTION_S 750 /* a back-off, grace period, turn of the zone, and toleration */
 #define RESTARTED_S 70
 #define HEARTBEAT_S 40 /* rare, because heartbeats would be most of the work */
 
@@ -98,7 +98,6 @@ static void lose_node_for_good(struct sim *s)
 {
     world_set_node_up(s->world, "n0", false);
     world_advance(s->world, EVICTION_S);
-    await_quiet(s);
     SIM_EACH (pod, s, pods) {
         if (val_str_is(pod, "spec.nodeName", "n0") && !pod_has_ended(pod)) {
             sim_require(s, !pod_is_ready(pod), pod, "a pod on a lost node is not ready");

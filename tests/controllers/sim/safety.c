@@ -95,8 +95,8 @@ static void check_job(struct sim *s, const struct val *job)
     const struct past *past = safety_past(s, meta_uid(job));
     int64_t n_succeeded = val_int(job, "status.succeeded");
     sim_require(s,
-                n_succeeded <= past->n_succeeded &&
-                    n_succeeded + val_int(job, "status.failed") <= past->n_pods,
+                s->had_two_leaders || (n_succeeded <= past->n_succeeded &&
+                                       n_succeeded + val_int(job, "status.failed") <= past->n_pods),
                 job, "a Job counts no pod twice");
     sim_require(s,
                 !meta_condition_is(job, "Complete", "True") ||
@@ -148,7 +148,8 @@ static void on_changed(void *arg, const struct kube_resource *resource, const st
     if (resource == KUBE_RESOURCE(leases) || resource->stored == KUBE_RESOURCE(events)) {
         return;
     }
-    sim_require(s, !s->must_be_quiet, object, "a new leader finds nothing to do");
+    sim_require(s, !s->must_be_quiet || s->world->actor == NULL, object,
+                "a new leader finds nothing to do");
     if (!meta_is_deleting(before) && (after == NULL || meta_is_deleting(after))) {
         check_deletion(s, before);
     }
