@@ -51,7 +51,8 @@ class Kubeconfigs(Case):
         path = pathlib.Path(self.plane.dir, "config")
         path.write_text(f"current-context: {context}\n\n"
                         "contexts: [{name: c, context: {cluster: k, user: u}}]\n"
-                        f"clusters: [{{name: k, cluster: {{server: '{self.api.url}/', {cluster}}}}}]\n"
+                        "clusters: [{name: k,\n"
+                        f"  cluster: {{server: '{self.api.url}/', {cluster}}}}}]\n"
                         f"users: [{{name: u, user: {{{user}}}}}]\n", **saved_as)
         return f"--kubeconfig={path}"
 
