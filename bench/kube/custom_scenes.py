@@ -93,14 +93,17 @@ def custom_resources(stage: Stage) -> None:
     with stage.plane() as plane:
         preload(plane, kinds, largest)
         stage.add(f"{title}: start to ready", "s", plane.ready_s)
-        with ThreadPoolExecutor(8) as pool:  # upstream builds the cache of a kind at its first use
-            list(pool.map(plane.wait_for, (functools.partial(plane.count, renamed(PATH, kind))
-                                           for kind in range(kinds))))
         plane.wait_for(lambda: plane.load("get", PATH, requests=1))
         time.sleep(SETTLE_S)
-        stage.add(f"{title}: memory", "MiB", plane.memory_mib())
+        stage.add(f"{title}: memory, one kind in use", "MiB", plane.memory_mib())
         for _ in range(stage.arguments.rounds):
             stage.add_load(f"list {largest:,} custom objects", "ms",
                            plane.load("get", PATH, requests=1))
             stage.add(f"watch {largest:,} custom objects: initial events", "ms",
                       initial_events_ms(plane, largest))
+        if not stage.wanted("custom-all"):
+            return
+        with ThreadPoolExecutor(8) as pool:  # upstream builds the cache of a kind at its first use
+            list(pool.map(plane.wait_for, (functools.partial(plane.count, renamed(PATH, kind))
+                                           for kind in range(kinds))))
+        stage.add(f"{title}: memory, all kinds in use", "MiB", plane.memory_mib())
