@@ -12,7 +12,7 @@
 #define PAGE_BYTES_MIN ((size_t)64 << 10)
 #define ALL_PAGES_BYTES ((size_t)8 << 20)
 #define PAGE_KEYS_FIRST 32
-#define PAGE_KEYS_MAX 512
+#define PAGE_KEYS_MAX 320    /* of 1.5 MiB each, they still fit into CLIENT_MESSAGE_MAX */
 #define INDEXED_KEYS_MIN 256 /* fewer are scanned without the index */
 #define KEY_READ_COST 8      /* a key read alone costs as much as so many keys in a page */
 
