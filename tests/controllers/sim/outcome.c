@@ -50,7 +50,7 @@ static void check_rolled_out(struct sim *s, const struct val *workload, int64_t 
     int64_t n = 0;
     SIM_EACH (pod, s, pods) {
         const struct val *owner = safety_owner(s, pod, meta_controller(pod));
-        if (owner == workload || meta_is_controlled_by(owner, workload)) {
+        if (!pod_has_ended(pod) && (owner == workload || meta_is_controlled_by(owner, workload))) {
             n++;
             sim_require(s, str_eq(image_of(pod), image_of(val_at(workload, "spec.template"))), pod,
                         "each pod has the newest image");
