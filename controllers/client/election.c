@@ -184,10 +184,11 @@ void election_run(struct task *task, const struct election_config *config,
         bool holds = is_eligible(&e) && attempt(&e, work);
         task_await_for(task, stop, is_member && !holds ? GUARD_PERIOD_MS : config->retry_ms);
     }
-    bool was_leading = e.runner != NULL;
+    /* Another member needs no release, and the last one would wait for a majority. */
+    bool releases = e.runner != NULL && !is_member;
     loop_timer_clear(e.client->loop, &e.guard);
     runner_stop(&e.runner);
-    for (size_t i = 0; was_leading && i < e.n_leases; i++) {
+    for (size_t i = 0; releases && i < e.n_leases; i++) {
         release(&e, &e.leases[i]);
     }
     arena_destroy(&e.arena);

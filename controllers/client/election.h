@@ -27,7 +27,7 @@ struct election_config {
 };
 
 /* Run the controllers whenever this process leads, until *stop is set and the task is woken.
- * Then release the leases. */
+ * Then a process without a store member releases the leases. */
 void election_run(struct task *task, const struct election_config *config,
                   const struct runner_config *work, const bool *stop);
 
