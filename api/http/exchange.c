@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "api/http/carrier.h"
-#include "api/http/push.h"
 #include "api/http/conn.h"
+#include "api/http/push.h"
 #include "base/assert.h"
 #include "base/mem.h"
 

@@ -57,12 +57,12 @@ struct kube_request {
     const char *audit_id;
 
     /* What goes into the reply and the audit log. */
-    int code;                /* set by the code that sends the reply's head */
-    struct val *warnings;    /* list of strings; may be NULL */
-    struct val *annotations; /* map of strings; may be NULL */
-    const char *reply_lines; /* further "Name: value\r\n" lines */
+    int code;                 /* set by the code that sends the reply's head */
+    struct val *warnings;     /* list of strings; may be NULL */
+    struct val *annotations;  /* map of strings; may be NULL */
+    const char *reply_lines;  /* further "Name: value\r\n" lines */
     const char *created_name; /* the name in the body of a create; may be NULL */
-    bool audit_bodies;       /* the audit policy wants the next two; they live in the arena */
+    bool audit_bodies;        /* the audit policy wants the next two; they live in the arena */
     struct slice request_json, reply_json;
 
     unsigned holds;                         /* private */
