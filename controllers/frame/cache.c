@@ -142,7 +142,7 @@ void cache_list_end(struct cache_table *table, int64_t revision)
             remove_entry(table, e);
         }
     }
-    table->revision = revision;
+    table->revision = table->listed_revision = revision;
     table->loaded = true;
     table->failing = false;
 }

@@ -20,6 +20,7 @@ struct cache_table {
     bool loaded;              /* a list has ended */
     bool failing;             /* the last list failed */
     int64_t revision;         /* every change up to this resourceVersion is in the table */
+    int64_t listed_revision;  /* of the last list */
     uint64_t n_changes;
     uint64_t n_lists;    /* private */
     struct dict entries; /* private */

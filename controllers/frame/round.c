@@ -7,12 +7,22 @@
 #define RETRY_DOUBLINGS_MAX 20u
 #define REFUTED_WAIT_US (5 * TIMESTAMP_SECOND) /* short: a conflict can have other causes */
 
+/* An object that was created and deleted again before a new list causes no change in the cache. */
+static bool may_be_unseen(const struct kube_cache *cache, const struct action *action)
+{
+    return action->resource != NULL && action->name[0] == '\0' && action->revision != 0 &&
+           action->revision <= cache_table_of(cache, action->resource)->listed_revision;
+}
+
 static void finish(struct work *work)
 {
     const struct manager *m = work->worker->manager;
     bool wants_result = false;
     for (const struct action *action = work->actions; action != NULL; action = action->next) {
         wants_result = wants_result || action->wants_result;
+        if (may_be_unseen(&m->cache, action)) {
+            work_schedule(work, m->now_us);
+        }
     }
     if (work->failed) {
         int64_t delay_us = MANAGER_RETRY_FIRST_US << work->n_failures;

@@ -146,6 +146,16 @@ static void a_new_list_removes_what_it_lacks(void **state)
     assert_null(next(s));
 }
 
+static void a_creation_that_a_new_list_lacks_is_repeated(void **state)
+{
+    struct scene *s = *state;
+    answer(s, 201, 3);
+    answer(s, 201, 4);
+    cache_list_begin(s->pods);
+    cache_list_end(s->pods, 9);
+    assert_non_null(next(s));
+}
+
 static void repeated_events_are_counted_within_a_budget(void **state)
 {
     struct scene *s = *state;
@@ -185,6 +195,8 @@ static void the_heap_has_its_minimum_first(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_creation_that_a_new_list_lacks_is_repeated, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_key_waits_until_the_cache_shows_its_writes, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_failure_skips_the_rest_and_backs_off, set_up, tear_down),

@@ -96,6 +96,7 @@ static void await_quiet(struct sim *s)
 /* Its zone has another node, so nothing holds the evictions back. */
 static void lose_node_for_good(struct sim *s)
 {
+    world_advance(s->world, HEARTBEAT_S + 1); /* every node reports first */
     world_set_node_up(s->world, "n0", false);
     world_advance(s->world, EVICTION_S);
     SIM_EACH (pod, s, pods) {

@@ -148,7 +148,9 @@ static void on_changed(void *arg, const struct kube_resource *resource, const st
     if (resource == KUBE_RESOURCE(leases) || resource->stored == KUBE_RESOURCE(events)) {
         return;
     }
-    sim_require(s, !s->must_be_quiet || s->world->actor == NULL, object,
+    /* As upstream, only a start removes Endpoints that were created after their Service ended. */
+    bool is_leftover = resource == KUBE_RESOURCE(endpoints) && after == NULL;
+    sim_require(s, !s->must_be_quiet || is_leftover || s->world->actor == NULL, object,
                 "a new leader finds nothing to do");
     if (!meta_is_deleting(before) && (after == NULL || meta_is_deleting(after))) {
         check_deletion(s, before);
