@@ -184,8 +184,8 @@ static void on_prepare(uv_prepare_t *h)
     struct loop *l = h->data;
     if (l->hooks_due) {
         run_hooks(l);
-        settle_turn(l);
     }
+    settle_turn(l); /* a callback since the last turn may have called loop_again */
     arm_alarm(l);
 }
 

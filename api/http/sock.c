@@ -66,10 +66,17 @@ static ssize_t sock_try_write(struct conn *c, const uint8_t *p, size_t n)
     return rc == UV_EAGAIN ? 0 : rc;
 }
 
+/* libuv reports a write that completed at once just before it polls, which is after the turn's flush. */
+static void flush_before_sleep(struct sock *s)
+{
+    loop_again(s->conn.hub->loop);
+}
+
 static void on_written(uv_write_t *w, int status)
 {
     struct sock *s = w->data;
     if (!s->closing) {
+        flush_before_sleep(s);
         conn_written(&s->conn, status == 0);
     }
 }
@@ -220,6 +227,7 @@ static void on_sealed_written(uv_write_t *w, int status)
         return;
     }
     struct seal *t = s->seal;
+    flush_before_sleep(s);
     t->in_flight = false;
     bytes_deinit(&t->sending);
     if (status != 0) {
