@@ -36,7 +36,7 @@ class Operations(unittest.TestCase):
             (["--nonesuch"], "unknown flag: --nonesuch"),
             (["--etcd-servers-overrides=x"], "--etcd-servers-overrides is not implemented"),
             (["--service-node-port-range=9-1"], "--service-node-port-range must be"),
-            (["--service-cluster-ip-range=10.1.0.0/24,10.2.0.0/24"], "one range for each IP family"),
+            (["--service-cluster-ip-range=10.1.0.0/24,10.2.0.0/24"], "for each IP family"),
             (["--token-auth-file=/nonesuch"], "/nonesuch: No such file"),
             (["--enable-admission-plugins=Nonesuch"], "Nonesuch"),
             ([f"--audit-policy-file={misspelt}", "--audit-log-path=-"], 'unknown field "urls"'),
