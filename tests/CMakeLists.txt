@@ -5,6 +5,7 @@ pintle_tests(DIR wal         DEPS pintle_wal)
 pintle_tests(DIR raft/core   DEPS pintle_raft_core)
 pintle_tests(DIR raft/peer   DEPS pintle_raft_peer)
 pintle_tests(DIR raft/member DEPS pintle_raft_member pintle_raft_peer TIMEOUT 300)
+set_tests_properties(raft/member/test_flush PROPERTIES RUN_SERIAL ON) # it races a real timer
 pintle_tests(DIR engine      DEPS pintle_engine TIMEOUT 300)
 pintle_tests(DIR engine/watch DEPS pintle_engine)
 pintle_tests(DIR engine/auth DEPS pintle_engine TIMEOUT 600)
