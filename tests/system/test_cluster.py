@@ -84,7 +84,7 @@ class Stories(Case):
         listed = cluster.ctl("member", "list", endpoints=cluster.serving()).stdout
         member_id = re.search(r"^(\w+), started, %s," % broken.name, listed, re.M).group(1)
         done = cluster.retried("member", "remove", member_id)
-        self.assertIn("Member %s removed from cluster" % member_id, done.stdout)
+        self.assertIn("Member %16s removed from cluster" % member_id, done.stdout)
         cluster.members.remove(broken)
         cluster.add(broken)  # empties the directory and starts with --initial-cluster-state existing
         cluster.leader()
