@@ -8,7 +8,7 @@
  * Lifetime    The request is borrowed for the call of `handle`. The exchange lives until it is
  *             answered. If the client leaves earlier, the answer is dropped.
  * Invariants  No function of this header runs a callback. A client that takes no byte of a waiting
- *             answer for CONN_STALL_MS is dropped; an idle stream may stay for ever.
+ *             answer for CONN_STALL_MS is dropped; an idle stream may stay forever.
  */
 #ifndef API_HTTP_EXCHANGE_H
 #define API_HTTP_EXCHANGE_H
@@ -90,7 +90,7 @@ void http_stream_end(struct http_exchange *x);            /* the exchange is gon
  * for CONN_IDLE_MS is closed. */
 void http_upgrade(struct http_exchange *x, const char *headers,
                   void (*piece)(void *arg, struct slice piece), void *arg);
-/* After http_upgrade: the client may stay silent for ever. At the end it gets CONN_STALL_MS to
+/* After http_upgrade: the client may stay silent forever. At the end it gets CONN_STALL_MS to
  * read the rest, which a closed socket would discard at the client's next ping. */
 void http_upgrade_be_patient(struct http_exchange *x);
 size_t http_stream_queued(const struct http_exchange *x); /* bytes not yet given to the socket */

@@ -10,7 +10,7 @@
 
 #include "base/slice.h"
 
-#define REWRITE_NAME_BYTES 12u   /* no longer name of a tag or attribute matters */
+#define REWRITE_NAME_BYTES 12u   /* longer tag and attribute names are ignored */
 #define REWRITE_LINK_BYTES 2048u /* of a link are looked at; the rest passes */
 
 struct rewrite_rule {

@@ -14,7 +14,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 
-/* Raise it when this folder's code changes a document: clients cache them by hash for ever. */
+/* Raise it when this folder's code changes a document: clients cache them by hash forever. */
 #define DOCUMENT_REVISION 1
 #define V3_ROOT "/openapi/v3"
 #define PLAIN_TEXT "text/plain; charset=utf-8"

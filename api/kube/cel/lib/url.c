@@ -105,7 +105,7 @@ static const char *parse_authority(struct arena *a, char *authority, struct url 
                : unescape(a, authority, false, &url->parts[USER]);
 }
 
-/* A path keeps its spelling if that is valid, and is escaped anew otherwise. */
+/* A path keeps its spelling if that is valid, and is escaped again otherwise. */
 static const char *parse_path(struct arena *a, const char *path, struct url *url)
 {
     struct slice plain;
