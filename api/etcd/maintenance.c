@@ -43,6 +43,12 @@ static void add_errors(struct bytes *b, const struct etcd_server *s, const struc
     if (st->leader == 0) {
         wire_add_bytes(b, 8, slice_str("etcdserver: no leader"));
     }
+    for (enum repair_subject subject = 0; subject < REPAIR_SUBJECTS; subject++) {
+        char text[REPAIR_TEXT_BYTES];
+        if (repair_status(s->cfg.repairs, subject, text)) {
+            wire_add_bytes(b, 8, slice_str(text));
+        }
+    }
     struct alarm alarms[64];
     size_t n = engine_alarms(s->engine, alarms, 64);
     for (size_t i = 0; i < n && i < 64; i++) {

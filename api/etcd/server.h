@@ -23,6 +23,7 @@ struct etcd_server_config {
     const struct clock *clock;
     struct logger *log;
     struct metrics *metrics;
+    struct repairs *repairs; /* may be NULL */
     uint32_t max_request_bytes;
     uint32_t max_txn_ops;
     uint64_t slow_apply_ns;       /* --warning-apply-duration; 0: never */

@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/queue.h"
+#include "base/repair.h"
 #include "base/vfs.h"
 #include "engine/bolt.h"
 #include "engine/engine.h"
@@ -134,6 +135,8 @@ struct member_config {
     const struct clock *clock;
     struct logger *log;      /* may be NULL */
     struct metrics *metrics; /* borrowed */
+    struct repairs *repairs; /* borrowed; may be NULL */
+    bool self_heal;          /* --self-heal */
     const char *wal_dir;
     uint64_t segment_bytes;
     bool no_sync;

@@ -138,6 +138,7 @@ static void fill(struct config *c)
     c->fast_forward = flag_get(f, "initial-election-tick-advance")->b;
     c->pre_vote = flag_get(f, "pre-vote")->b;
     c->no_sync = flag_get(f, "unsafe-no-fsync")->b;
+    c->self_heal = flag_get(f, "self-heal")->b;
     uint64_t loops = flag_get(f, "io-loops")->u;
     c->n_loops = loops == 0 ? default_loops() : bounded(loops, 64);
 }

@@ -34,6 +34,7 @@ const struct flag flag_table[] = {
     {"raft-write-timeout", FLAG_DURATION, "5s", FLAG_ACCEPTED, NULL, "Write timeout of peer connections."},
     {"enable-grpc-gateway", FLAG_BOOL, "true", FLAG_WORKS, NULL, "Serve the JSON gateway."},
     {"feature-gates", FLAG_GATES, "", FLAG_WORKS, NULL, "Gates of alpha and beta features, as Name=true|false,... Options are:"},
+    {"self-heal", FLAG_BOOL, "true", FLAG_WORKS, NULL, "Repair damage instead of exiting."},
     {"io-loops", FLAG_UINT, "0", FLAG_WORKS, NULL, "Threads that serve connections (0: by the number of cores)."},
     {"initial-advertise-peer-urls", FLAG_URLS, "http://localhost:2380", FLAG_WORKS, NULL, "This member's peer URLs to tell the others."},
     {"advertise-client-urls", FLAG_URLS, "http://localhost:2379", FLAG_WORKS, NULL, "This member's client URLs to tell clients."},

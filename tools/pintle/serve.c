@@ -24,6 +24,16 @@ _Noreturn void server_die(struct server *s, enum err e, const char *text)
     exit(1);
 }
 
+_Noreturn void server_restart(struct server *s, enum err e, const char *what)
+{
+    if (s->config.self_heal && !s->closing) {
+        restart_in_place(&s->restart, e, what);
+    }
+    log_fatal(s->config.log, "storage failed; exiting to restart from disk", F_STR("error", what),
+              F_STR("kind", err_text(e)));
+    _exit(1);
+}
+
 /* --- readiness ------------------------------------------------------------------------------------------------ */
 
 struct ready_item {
@@ -66,6 +76,7 @@ static void run_ready(struct loop *l, struct loop_item *item)
 static void let_clients_in(struct server *s)
 {
     s->serving = true;
+    repair_done(s->repairs, REPAIR_RESTART, "the member serves clients again");
     etcd_server_check_data(s->etcd);
     server_serve_clients(s);
     if (s->guest != NULL) {
@@ -91,9 +102,7 @@ static void on_ready(void *arg)
 /* Any thread: log or store cannot be trusted any more. Nothing is retried; a restart reads what is on disk. */
 static void on_failed(void *arg, enum err e, const char *what)
 {
-    struct server *s = arg;
-    log_fatal(s->config.log, "storage failed; exiting to restart from disk", F_STR("error", what), F_STR("kind", err_text(e)));
-    _exit(1);
+    server_restart(arg, e, what);
 }
 
 /* --- services -------------------------------------------------------------------------------------------------- */
@@ -183,7 +192,6 @@ void server_create_services(struct server *s)
     if (e != OK) {
         server_die(s, e, problem.text);
     }
-    s->metrics = metrics_create();
     operations_metrics(&s->config.flags, s->metrics);
     s->loops = xcalloc(c->n_loops, sizeof(struct loop *));
     for (unsigned i = 0; i < c->n_loops; i++) {
@@ -196,6 +204,7 @@ void server_create_services(struct server *s)
         .slow_apply_ns = s->operations.slow_apply_ns,
         .slow_unary_ns = s->operations.slow_unary_ns,
         .metrics = s->metrics,
+        .repairs = s->repairs,
         .max_request_bytes = c->max_request_bytes,
         .max_txn_ops = c->max_txn_ops,
         .quota_flag = c->quota_flag,
@@ -230,6 +239,8 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .clock = clock_real(),
         .log = c->log,
         .metrics = s->metrics,
+        .repairs = s->repairs,
+        .self_heal = c->self_heal,
         .wal_dir = c->wal_dir,
         .segment_bytes = WAL_SEGMENT_BYTES_DEFAULT,
         .no_sync = c->no_sync,
@@ -356,6 +367,7 @@ void server_tear_down(struct server *s)
     http_server_destroy(&s->http);
     http_server_destroy(&s->metrics_http);
     server_tls_close(&s->tls);
+    repairs_destroy(&s->repairs);
     metrics_destroy(&s->metrics);
     datadir_close(&s->datadir);
     origin_deinit(&s->origin);

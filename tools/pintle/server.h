@@ -17,6 +17,7 @@
 #include "tools/pintle/config.h"
 #include "tools/pintle/datadir.h"
 #include "tools/pintle/operations.h"
+#include "tools/pintle/restart.h"
 #include "tools/pintle/run.h"
 #include "tools/pintle/tls.h"
 
@@ -26,6 +27,8 @@ struct server {
     struct origin origin;
     struct datadir datadir;
     struct metrics *metrics;
+    struct repairs *repairs;
+    struct restart restart;
     struct loop **loops; /* serve clients */
     pthread_t *threads;  /* of loops 1 and on */
     struct loop *peer_loop; /* serves the other members */
@@ -45,13 +48,16 @@ struct server {
     struct loop_timer removal; /* between being removed and going down */
     int signal;  /* that ended us; 0: none yet */
     bool serving; /* clients have been let in */
-    bool closing; /* the way down has begun */
+    _Atomic bool closing; /* the way down has begun */
 };
 
 /* --- serve.c --- */
 
 /* A start that cannot go on: etcd's line, exit status 1. */
 _Noreturn void server_die(struct server *s, enum err e, const char *text);
+/* The storage has failed: restart from disk in place. Exits with status 1 instead when healing is
+ * off or the server is stopping. Any thread. */
+_Noreturn void server_restart(struct server *s, enum err e, const char *what);
 /* Everything that is made before a thread runs, in this order. They end the process when they fail. */
 void server_create_services(struct server *s);
 void server_open_member(struct server *s);

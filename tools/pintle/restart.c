@@ -1,0 +1,126 @@
+/* restart.c - execve of the running program.
+ *
+ * One environment variable carries the state: "<process id> <restarts in a row> <enum err>
+ * <reason>". A child process inherits it, and ignores it because the process id differs.
+ */
+#include "tools/pintle/restart.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+
+#define VARIABLE "PINTLE_RESTARTED"
+#define FIRST_OWN_DESCRIPTOR 3u
+
+static sigset_t stop_signals(void)
+{
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGINT);
+    return set;
+}
+
+static unsigned wait_ms_of(unsigned in_a_row)
+{
+    unsigned wait_ms = RESTART_WAIT_MIN_MS;
+    for (unsigned i = 1; i < in_a_row && wait_ms < RESTART_WAIT_MAX_MS; i++) {
+        wait_ms *= 2;
+    }
+    return wait_ms < RESTART_WAIT_MAX_MS ? wait_ms : RESTART_WAIT_MAX_MS;
+}
+
+/* The previous image blocked the signals, so that a container's first process receives them too. */
+static int wait_for_signal(unsigned wait_ms)
+{
+    const sigset_t set = stop_signals();
+    const struct timespec wait = {wait_ms / 1000, (long)(wait_ms % 1000) * 1000000};
+    int number = sigtimedwait(&set, NULL, &wait);
+    (void)pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+    return number > 0 ? number : 0;
+}
+
+/* The process's arguments, which point into `text`. A guest's differ from server_main's. */
+static char **read_arguments(struct bytes *text)
+{
+    int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return NULL;
+    }
+    char chunk[1024];
+    ssize_t n_read = 0;
+    while ((n_read = read(fd, chunk, sizeof(chunk))) > 0) {
+        bytes_add(text, chunk, (size_t)n_read);
+    }
+    (void)close(fd);
+    if (n_read < 0 || text->len == 0) {
+        return NULL;
+    }
+    char **arguments = xcalloc(text->len + 1, sizeof(*arguments));
+    for (size_t at = 0, n = 0; at < text->len; n++) {
+        arguments[n] = (char *)text->data + at;
+        at += strlen(arguments[n]) + 1;
+    }
+    return arguments;
+}
+
+static char **environment_with(char *state)
+{
+    size_t n = 0;
+    while (environ[n] != NULL) {
+        n++;
+    }
+    char **list = xcalloc(n + 2, sizeof(*list));
+    list[0] = state;
+    for (size_t i = 0, at = 1; i < n; i++) {
+        if (strncmp(environ[i], VARIABLE "=", strlen(VARIABLE "=")) != 0) {
+            list[at++] = environ[i];
+        }
+    }
+    return list;
+}
+
+int restart_resume(struct restart *r, struct repairs *repairs)
+{
+    *r = (struct restart){.reason = "", .began_ms = clock_now_ms(clock_real())};
+    char *state = getenv(VARIABLE);
+    if (state == NULL || strtol(state, &state, 10) != getpid()) {
+        return 0;
+    }
+    r->in_a_row = (unsigned)strtoul(state, &state, 10);
+    r->cause = (enum err)strtol(state, &state, 10);
+    r->reason = state + strspn(state, " ");
+    (void)prctl(PR_SET_NAME, program_invocation_short_name); /* the kernel has named it "exe" */
+    unsigned wait_ms = wait_ms_of(r->in_a_row);
+    repair_step(repairs, REPAIR_RESTART, "restart", "restart %u from disk in %u ms after: %s",
+                r->in_a_row, wait_ms, r->reason);
+    return wait_for_signal(wait_ms);
+}
+
+void restart_in_place(const struct restart *r, enum err cause, const char *reason)
+{
+    bool calm = clock_now_ms(clock_real()) - r->began_ms >= RESTART_CALM_MS;
+    char state[REPAIR_TEXT_BYTES];
+    (void)snprintf(state, sizeof(state), VARIABLE "=%d %u %d %s", (int)getpid(),
+                   calm ? 1 : r->in_a_row + 1, (int)cause, reason);
+    struct bytes text = {0};
+    char **arguments = read_arguments(&text);
+    char **environment = environment_with(state);
+    if (arguments != NULL) {
+        const sigset_t set = stop_signals();
+        (void)pthread_sigmask(SIG_SETMASK, &set, NULL);
+        /* LMDB opens its data file without O_CLOEXEC. */
+        (void)close_range(FIRST_OWN_DESCRIPTOR, ~0u, CLOSE_RANGE_CLOEXEC);
+        (void)execve("/proc/self/exe", arguments, environment);
+    }
+    free(environment);
+    free(arguments);
+    bytes_deinit(&text);
+}

@@ -1,0 +1,34 @@
+/* restart.h - restart from disk without a supervisor.
+ *
+ * What        The process executes its own program again, with the same process id, arguments
+ *             and environment. The new image waits before it opens any data: the wait doubles
+ *             with each restart in a row. See docs/decisions/0015-restart-in-place.md.
+ * Callers     tools/pintle, also inside `pintle-kube server`.
+ * Thread      restart_in_place: any. The others: main, before the server's threads start.
+ */
+#ifndef TOOLS_PINTLE_RESTART_H
+#define TOOLS_PINTLE_RESTART_H
+
+#include "base/err.h"
+#include "base/repair.h"
+
+#define RESTART_WAIT_MIN_MS 100u
+#define RESTART_WAIT_MAX_MS 10000u
+#define RESTART_CALM_MS 60000u /* a run of this length resets the wait */
+
+/* What the previous image of this process handed on. */
+struct restart {
+    unsigned in_a_row;  /* 0: an ordinary start */
+    enum err cause;     /* OK at an ordinary start */
+    const char *reason; /* the failure's text; lives as long as the process */
+    uint64_t began_ms;
+};
+
+/* Fill `r`. After a restart, report it and wait. Returns SIGTERM or SIGINT if that signal ended
+ * the wait, else 0. */
+int restart_resume(struct restart *r, struct repairs *repairs);
+
+/* End all threads at once, as a crash does, and start again. Returns only if that is impossible. */
+void restart_in_place(const struct restart *r, enum err cause, const char *reason);
+
+#endif
