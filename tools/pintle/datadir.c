@@ -6,8 +6,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "tools/migrate/guard.h"
 #include "tools/pintle/dirs.h"
 #include "tools/pintle/layout.h"
+#include "wal/wal.h"
 
 static void mode_text(uint32_t mode, char out[11])
 {
@@ -61,16 +63,10 @@ static void look(void *arg, const char *name)
     struct listing *l = arg;
     if (strcmp(name, LAYOUT_MEMBER) == 0) {
         l->member = true;
-    } else if (strcmp(name, LAYOUT_LOCK) != 0 && strcmp(name, "fixtures") != 0) {
+    } else if (strcmp(name, LAYOUT_LOCK) != 0 && strcmp(name, "fixtures") != 0 &&
+               strcmp(name, LAYOUT_NOTICE) != 0) {
         log_warn(l->c->log, "found invalid file under data directory", F_STR("filename", name), F_STR("data-dir", l->c->data_dir));
     }
-}
-
-static void look_for_wal(void *arg, const char *name)
-{
-    bool *found = arg;
-    size_t n = strlen(name);
-    *found = *found || (n > 4 && strcmp(name + n - 4, ".wal") == 0);
 }
 
 /* What pintleutl was about to put here is wanted, and not there: starting without it would found an empty cluster. */
@@ -87,16 +83,10 @@ static enum err check_restored(struct vfs *v, const struct config *c, struct err
 /* What an etcd server keeps there is left as it is: looked for before anything of ours is made. */
 static enum err check_foreign(struct vfs *v, const struct config *c, struct err_ctx *ec)
 {
-    struct vfs_stat st;
-    struct err_ctx ignored = {{0}}; /* what is not there yet is not foreign, and what cannot be read fails below, with its reason */
-    char *db = xasprintf("%s/db", c->snap_dir);
-    bool store = v->ops->stat(v, db, &st, &ignored) == OK;
-    free(db);
-    bool log = false;
-    bool listed = v->ops->list(v, c->wal_dir, look_for_wal, &log, &ignored) == OK;
-    if (store || (listed && log)) {
-        return err_set(ec, ERR_FOREIGN, "%s holds the %s of an etcd server; this version does not take over etcd's data directories", c->data_dir,
-                       store ? "store" : "log");
+    bool exists = false;
+    bool store = guard_finds_etcd_store(c->snap_dir);
+    if (store || wal_exists(v, c->wal_dir, &exists, NULL) == ERR_FOREIGN) {
+        return err_set(ec, ERR_FOREIGN, "%s holds the %s of an etcd server; use pintleutl snapshot restore", c->data_dir, store ? "store" : "log");
     }
     return OK;
 }
@@ -137,6 +127,9 @@ enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out
     e = e != OK ? e : err_wrap(ec, make_dir(v, c, path, ec), "cannot access member directory");
     e = e != OK ? e : err_wrap(ec, make_dir(v, c, c->snap_dir, ec), "cannot write to member directory");
     e = e != OK ? e : err_wrap(ec, make_dir(v, c, c->wal_dir, ec), "cannot write to WAL directory");
+    e = e != OK ? e : guard_store(c->snap_dir, c->log, ec);
+    e = e != OK ? e : guard_log(c->wal_dir, ec);
+    e = e != OK ? e : guard_notice(c->data_dir, ec);
     free(path);
     if (e != OK) {
         datadir_close(out);

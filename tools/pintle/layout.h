@@ -9,5 +9,12 @@
 #define LAYOUT_LOCK "LOCK" /* held while a process works in the directory */
 #define LAYOUT_MEMBER "member"
 #define LAYOUT_RESTORING "member.restoring"
+#define LAYOUT_SNAP LAYOUT_MEMBER "/snap"
+#define LAYOUT_WAL LAYOUT_MEMBER "/wal"
+#define LAYOUT_STORE "store.mdb" /* in LAYOUT_SNAP */
+#define LAYOUT_ETCD_STORE "db"   /* in LAYOUT_SNAP: etcd's store, or a link to ours */
+/* etcd logs these two names before it stops (tools/migrate/guard.h). */
+#define LAYOUT_NOTICE "PINTLE-DATA--to-go-back-to-etcd-run--pintleutl-export"
+#define LAYOUT_LOG_GUARD LAYOUT_NOTICE ".wal"
 
 #endif

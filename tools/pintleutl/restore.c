@@ -179,7 +179,8 @@ static void remove_tree(const char *path)
 static void look(void *arg, const char *name)
 {
     bool *in_use = arg;
-    *in_use = *in_use || (strcmp(name, LAYOUT_LOCK) != 0 && strcmp(name, LAYOUT_RESTORING) != 0);
+    *in_use = *in_use || (strcmp(name, LAYOUT_LOCK) != 0 && strcmp(name, LAYOUT_RESTORING) != 0 &&
+                          strcmp(name, LAYOUT_NOTICE) != 0);
 }
 
 static enum err refuse(struct err_ctx *ec, const char *what, const char *path, const char *why)

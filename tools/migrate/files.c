@@ -1,0 +1,102 @@
+/* files.c - see files.h. */
+#include "tools/migrate/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "wal/dir.h"
+
+#define MAGIC_OFFSET 16 /* both formats begin with a page header of this size */
+#define BBOLT_MAGIC 0xED0CDAEDu
+#define LMDB_MAGIC 0xBEEFC0DEu
+#define OPEN_DIRECTORIES_MAX 8
+
+struct file_path files_join(const char *dir, const char *name)
+{
+    struct file_path path;
+    (void)snprintf(path.text, sizeof(path.text), "%s/%s", dir, name);
+    return path;
+}
+
+bool files_exist(const char *path)
+{
+    struct stat st;
+    return lstat(path, &st) == 0;
+}
+
+enum file_kind files_kind(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        return errno == ENOENT || errno == ENOTDIR ? FILE_ABSENT : FILE_OTHER;
+    }
+    uint32_t magic = 0;
+    bool whole = pread(fd, &magic, sizeof(magic), MAGIC_OFFSET) == (ssize_t)sizeof(magic);
+    (void)close(fd);
+    if (whole && magic == BBOLT_MAGIC) {
+        return FILE_BBOLT;
+    }
+    return whole && magic == LMDB_MAGIC ? FILE_LMDB : FILE_OTHER;
+}
+
+enum err files_fail(const char *verb, const char *path, struct err_ctx *ec)
+{
+    int number = errno;
+    return err_set(ec, err_from_errno(number), "%s %s: %s", verb, path, strerror(number));
+}
+
+enum err files_sync_parent(const char *path, struct err_ctx *ec)
+{
+    char *parent = wal_parent(path);
+    enum err e = vfs_real()->ops->sync_dir(vfs_real(), parent, ec);
+    free(parent);
+    return e;
+}
+
+enum err files_move(const char *from, const char *to, struct err_ctx *ec)
+{
+    enum err e = vfs_real()->ops->rename(vfs_real(), from, to, ec);
+    e = e == OK ? files_sync_parent(to, ec) : e;
+    return e == OK ? files_sync_parent(from, ec) : e;
+}
+
+static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)
+{
+    (void)st;
+    (void)kind;
+    (void)at;
+    return remove(path);
+}
+
+void files_remove(const char *path)
+{
+    /* What stays is reported by the next call that needs the name. */
+    (void)nftw(path, remove_one, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS);
+}
+
+static void add_name(void *arg, const char *name)
+{
+    struct file_names *list = arg;
+    list->names = xrealloc(list->names, (list->n + 1) * sizeof(*list->names));
+    list->names[list->n++] = xstrdup(name);
+}
+
+enum err files_list(const char *dir, struct file_names *out, struct err_ctx *ec)
+{
+    *out = (struct file_names){0};
+    return files_exist(dir) ? vfs_real()->ops->list(vfs_real(), dir, add_name, out, ec) : OK;
+}
+
+void files_names_deinit(struct file_names *list)
+{
+    for (size_t i = 0; i < list->n; i++) {
+        free(list->names[i]);
+    }
+    free(list->names);
+    *list = (struct file_names){0};
+}
