@@ -1,21 +1,42 @@
 /* call.c - the connection's life, unary calls and streams, on top of session.c. */
 #include "api/client/client_internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/mem.h"
 
-enum err client_connect_with(const char *target, const struct client_options *o,
-                             uint32_t timeout_ms, struct client **out, struct err_ctx *ec)
+static struct client *create(int fd)
 {
     struct client *c = xcalloc(1, sizeof(*c));
-    c->fd = -1;
+    c->fd = fd;
     c->next_deadline_ms = UINT64_MAX;
     list_init(&c->live);
     list_init(&c->streams);
     list_init(&c->over);
+    c->read_buffer = xalloc(READ_MAX);
+    return c;
+}
+
+enum err client_adopt(int fd, const char *authority, struct client **out)
+{
+    struct client *c = create(fd);
+    (void)snprintf(c->authority, sizeof(c->authority), "%s", authority);
+    enum err e = client_session_create(c);
+    if (e != OK) {
+        client_close(&c);
+        return e;
+    }
+    *out = c;
+    return OK;
+}
+
+enum err client_connect_with(const char *target, const struct client_options *o,
+                             uint32_t timeout_ms, struct client **out, struct err_ctx *ec)
+{
+    struct client *c = create(-1);
     c->keepalive_ms = o->keepalive_ms;
     c->keepalive_timeout_ms = o->keepalive_timeout_ms;
     enum err e = client_dial(c, target, o, timeout_ms, ec);
@@ -23,7 +44,6 @@ enum err client_connect_with(const char *target, const struct client_options *o,
         goto fail;
     }
     c->heard_ms = clock_now_ms(clock_real());
-    c->read_buffer = xalloc(READ_MAX);
     e = client_session_create(c);
     if (e != OK) {
         (void)err_set(ec, e, "HTTP/2 session for %s", target);

@@ -158,6 +158,9 @@ void client_stream_close(struct client_stream **s);
 
 /* ---- from an event loop ---- */
 
+/* A client without TLS on a connected, non-blocking socket. Takes `fd`, on failure too. */
+MUST_CHECK enum err client_adopt(int fd, const char *authority, struct client **out);
+
 /* From now on nothing is written before client_drive or client_flush: one write for all that was
  * queued, and no failure comes to light in between. */
 void client_cork(struct client *c);

@@ -196,7 +196,7 @@ struct loop *task_loop(const struct task *task)
 }
 
 /* Suspend until one of two conditions holds or the time is over. */
-static void await_either(struct task *task, const bool *one, const bool *other, uint64_t ms)
+void task_await_either(struct task *task, const bool *one, const bool *other, uint64_t ms)
 {
     struct loop *loop = task->pool->loop;
     uint64_t now_ms = loop_now_ms(loop);
@@ -212,18 +212,18 @@ static void await_either(struct task *task, const bool *one, const bool *other, 
 
 void task_await(struct task *task, const bool *done)
 {
-    await_either(task, done, done, UINT64_MAX);
+    task_await_either(task, done, done, UINT64_MAX);
 }
 
 bool task_await_for(struct task *task, const bool *done, uint64_t timeout_ms)
 {
-    await_either(task, done, done, timeout_ms);
+    task_await_either(task, done, done, timeout_ms);
     return *done;
 }
 
 bool task_sleep_unless(struct task *task, const bool *done, uint64_t duration_ms)
 {
-    await_either(task, done, &task->pool->stopping, duration_ms);
+    task_await_either(task, done, &task->pool->stopping, duration_ms);
     return !task->pool->stopping;
 }
 

@@ -48,6 +48,8 @@ struct loop *task_loop(const struct task *task);
 void task_await(struct task *task, const bool *done);
 /* The same for at most `timeout_ms`. Returns *done. */
 bool task_await_for(struct task *task, const bool *done, uint64_t timeout_ms);
+/* Suspend until one of two flags is true, for at most `ms`. UINT64_MAX sets no limit. */
+void task_await_either(struct task *task, const bool *one, const bool *other, uint64_t ms);
 /* Returns false, at once, when the pool is stopping: a background task then has to return. */
 bool task_sleep(struct task *task, uint64_t duration_ms);
 /* As task_sleep, but a wake with *done set ends it early. UINT64_MAX sets no time limit. */

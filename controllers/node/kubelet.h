@@ -1,0 +1,37 @@
+/* kubelet.h - the parts of one node agent.
+ *
+ * What        Every part gets this struct and finds the others through it. See README.md.
+ * Callers     everything in controllers/node except the pure pod/, and tools/kube.
+ * Thread      the loop's.
+ * Lifetime    Shutdown stops the parts, the channels and the task pool, waits until every task has
+ *             returned, and then destroys the parts. Containers keep running.
+ */
+#ifndef CONTROLLERS_NODE_KUBELET_H
+#define CONTROLLERS_NODE_KUBELET_H
+
+#include "controllers/client/client.h"
+#include "controllers/node/cri/cri.h"
+
+struct kubelet {
+    /* Borrowed from the program. */
+    struct loop *loop;
+    struct task_pool *tasks;
+    struct logger *log;
+    struct metrics *metrics;
+    struct kube_client *client; /* NULL: no API server, only static pods */
+    const struct node_config *settings;
+
+    /* Owned. */
+    struct rpc_channel *runtime; /* CRI's RuntimeService */
+    struct rpc_channel *images;  /* CRI's ImageService */
+    struct node_facts *facts;
+    struct node_events *events;
+    struct node_objects *objects;
+    struct node_volumes *volumes;
+    struct node_cgroups *cgroups;
+    struct node_report *report;
+    struct node_upkeep *upkeep;
+    struct node_pods *pods;
+};
+
+#endif

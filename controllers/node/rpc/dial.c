@@ -1,0 +1,135 @@
+/* dial.c - connect, and wait for the socket in the loop. Names are resolved by libuv's threads. */
+#include "controllers/node/rpc/dial.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/un.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "api/kube/object/text.h"
+#include "base/mem.h"
+
+struct wait {
+    struct task *task;
+    bool done;
+};
+
+static void finish(struct wait *wait)
+{
+    wait->done = true;
+    task_wake(wait->task);
+}
+
+static void on_writable(uv_poll_t *poll, int status, int events)
+{
+    (void)status; /* SO_ERROR has it */
+    (void)events;
+    finish(poll->data);
+}
+
+static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+{
+    request->addrinfo = status == 0 ? found : NULL;
+    finish(request->data);
+}
+
+static void free_handle(uv_handle_t *handle)
+{
+    free(handle);
+}
+
+/* Returns an errno. */
+static int await_connection(struct task *task, int fd, uint64_t timeout_ms)
+{
+    struct wait wait = {.task = task};
+    uv_poll_t *poll = xcalloc(1, sizeof(*poll));
+    int fault = -uv_poll_init(loop_uv(task_loop(task)), poll, fd);
+    if (fault != 0) {
+        free(poll);
+        return fault;
+    }
+    poll->data = &wait;
+    uv_poll_start(poll, UV_WRITABLE, on_writable);
+    task_sleep_unless(task, &wait.done, timeout_ms);
+    uv_close((uv_handle_t *)poll, free_handle);
+    socklen_t len = sizeof(fault);
+    return wait.done && getsockopt(fd, SOL_SOCKET, SO_ERROR, &fault, &len) == 0 ? fault : ETIMEDOUT;
+}
+
+/* Returns the socket, or a negative errno. */
+static int connect_to(struct task *task, const struct sockaddr *address, socklen_t len,
+                      uint64_t timeout_ms)
+{
+    int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return -errno;
+    }
+    int fault = connect(fd, address, len) == 0 ? 0 : errno;
+    fault = fault == EINPROGRESS ? await_connection(task, fd, timeout_ms) : fault;
+    if (fault != 0) {
+        close(fd);
+        return -fault;
+    }
+    return fd;
+}
+
+static int dial_path(struct task *task, const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    if (strlen(path) >= sizeof(address.sun_path)) {
+        return -ENAMETOOLONG;
+    }
+    memcpy(address.sun_path, path, strlen(path) + 1);
+    return connect_to(task, (struct sockaddr *)&address, sizeof(address), 0);
+}
+
+static struct addrinfo *resolve(struct task *task, const char *host, const char *port)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
+    struct addrinfo *found = NULL;
+    if (getaddrinfo(host, port, &hints, &found) == 0) {
+        return found;
+    }
+    struct wait wait = {.task = task};
+    uv_getaddrinfo_t request = {.data = &wait};
+    hints.ai_flags = 0;
+    if (uv_getaddrinfo(loop_uv(task_loop(task)), &request, on_resolved, host, port, &hints) != 0) {
+        return NULL;
+    }
+    task_await(task, &wait.done);
+    return request.addrinfo;
+}
+
+static int dial_host(struct task *task, struct arena *a, const char *target, uint64_t timeout_ms)
+{
+    const char *colon = strrchr(target, ':');
+    if (colon == NULL || colon == target) {
+        return -EINVAL;
+    }
+    size_t bracket = target[0] == '[' && colon[-1] == ']';
+    struct slice host = slice_of(target + bracket, (size_t)(colon - target) - 2 * bracket);
+    struct addrinfo *found = resolve(task, str_of_slice(a, host), colon + 1);
+    int fd = UV_EAI_NONAME;
+    for (struct addrinfo *i = found; i != NULL && fd < 0 && fd != -ETIMEDOUT; i = i->ai_next) {
+        fd = connect_to(task, i->ai_addr, i->ai_addrlen, timeout_ms);
+    }
+    uv_freeaddrinfo(found);
+    return fd;
+}
+
+int rpc_dial(struct task *task, struct arena *a, const char *target, uint64_t timeout_ms,
+             const char **error)
+{
+    target += str_starts(target, "unix://") ? strlen("unix://") : 0;
+    bool is_path = target[0] == '/';
+    int fd = is_path ? dial_path(task, target) : dial_host(task, a, target, timeout_ms);
+    if (fd >= 0) {
+        return fd;
+    }
+    char text[128];
+    const char *cause = str_printf(a, "connect: %s", uv_strerror_r(fd, text, sizeof(text)));
+    *error = str_printf(a, "dial %s %s: %s", is_path ? "unix" : "tcp", target,
+                        fd == -ETIMEDOUT ? "i/o timeout" : cause);
+    return -1;
+}
