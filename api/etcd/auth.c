@@ -18,6 +18,7 @@
 #include "api/etcd/auth_method.h"
 #include "api/etcd/auth_prepare.h"
 #include "api/etcd/caller.h"
+#include "api/http/work.h"
 #include "base/mem.h"
 #include "engine/auth_password.h"
 
@@ -170,9 +171,7 @@ static void work_start(struct work *w, void (*run)(struct work *w), void (*done)
     w->err = OK;
     l->n_password_work++;
     (void)grpc_call_ref(w->call);
-    if (uv_queue_work(loop_uv(l->loop), &w->work, work_run, work_done) != 0) {
-        work_done(&w->work, UV_ECANCELED);
-    }
+    loop_queue_work(l->loop, &w->work, work_run, work_done);
 }
 
 /* --- users with passwords ---------------------------------------------------------------------------------------- */

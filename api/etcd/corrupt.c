@@ -15,6 +15,7 @@
 #include <uv.h>
 
 #include "api/etcd/corrupt_rules.h"
+#include "api/http/work.h"
 #include "base/json.h"
 #include "base/mem.h"
 
@@ -117,9 +118,7 @@ static void hash_done(uv_work_t *work, int status)
 static void start_hash(struct check *k)
 {
     k->work.data = k;
-    if (uv_queue_work(loop_uv(k->loop->loop), &k->work, hash_run, hash_done) != 0) {
-        end(k, true);
-    }
+    loop_queue_work(k->loop->loop, &k->work, hash_run, hash_done);
 }
 
 static void on_barrier(struct request *r)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <uv.h>
 
+#include "api/http/work.h"
 #include "base/mem.h"
 #include "engine/describe.h"
 
@@ -176,9 +177,7 @@ static void hash_start(struct grpc_call *c, bool whole, int64_t revision)
     w->engine = server_of(c)->engine;
     w->whole = whole;
     w->revision = revision;
-    if (uv_queue_work(loop_uv(grpc_call_loop(c)), &w->work, hash_run, hash_done) != 0) {
-        hash_done(&w->work, UV_ECANCELED);
-    }
+    loop_queue_work(grpc_call_loop(c), &w->work, hash_run, hash_done);
 }
 
 static void finish_flush(struct request *r)

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <uv.h>
 
+#include "api/http/work.h"
 #include "base/mem.h"
 #include "engine/membership.h"
 
@@ -333,9 +334,7 @@ static void serve_hash(struct etcd_server *s, struct http_exchange *x, const str
     h->server = s;
     h->exchange = x;
     h->revision = revision;
-    if (uv_queue_work(loop_uv(http_exchange_loop(x)), &h->work, hash_run, hash_done) != 0) {
-        hash_done(&h->work, UV_ECANCELED);
-    }
+    loop_queue_work(http_exchange_loop(x), &h->work, hash_run, hash_done);
 }
 
 /* --- the paths ------------------------------------------------------------------------------------------------------- */

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <uv.h>
 
+#include "api/http/work.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -181,9 +182,7 @@ static void work_start(struct snapshot_stream *s)
 {
     s->working = true;
     (void)grpc_call_ref(s->call);
-    if (uv_queue_work(loop_uv(grpc_call_loop(s->call)), &s->work, work_run, work_done) != 0) {
-        work_done(&s->work, UV_ECANCELED);
-    }
+    loop_queue_work(grpc_call_loop(s->call), &s->work, work_run, work_done);
 }
 
 static void finish_flush(struct request *r)

@@ -15,12 +15,12 @@
 
 #include "api/fetch/fetch.h"
 #include "api/http/sock.h"
+#include "api/srv/resolve.h"
 #include "api/tls/context.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
 #define ATTEMPT_MS 5000u /* for an address that is not the last one */
-#define PORT_TEXT_BYTES 8u
 
 enum dial_state { RESOLVING, CONNECTING, SHAKING, OPEN, FAILED };
 
@@ -32,14 +32,14 @@ struct dial {
     enum dial_state state;
     struct loop_timer timer;
     uint64_t deadline_ms;
-    uv_getaddrinfo_t *lookup;       /* freed by its callback */
-    struct addrinfo *addresses;     /* owned */
-    const struct addrinfo *untried; /* the rest of them */
-    char peer[HTTP_REMOTE_BYTES];   /* the address being tried */
-    int fd;                         /* valid with `poll` */
-    uv_poll_t *poll;                /* owned */
-    int events;                     /* that `poll` waits for */
-    SSL *ssl;                       /* owned */
+    struct lookup *lookup;          /* owned */
+    struct host_address *addresses; /* owned */
+    size_t n_addresses, n_tried;
+    char peer[HTTP_REMOTE_BYTES]; /* the address being tried */
+    int fd;                       /* valid with `poll` */
+    uv_poll_t *poll;              /* owned */
+    int events;                   /* that `poll` waits for */
+    SSL *ssl;                     /* owned */
     enum err err;
     struct err_ctx ec;
 };
@@ -61,11 +61,7 @@ static void free_handle(uv_handle_t *handle)
 
 static void release(struct dial *d)
 {
-    if (d->lookup != NULL) {
-        d->lookup->data = NULL;
-        (void)uv_cancel((uv_req_t *)d->lookup); /* fails when it is running already */
-        d->lookup = NULL;
-    }
+    resolve_cancel(&d->lookup);
     SSL_free(d->ssl);
     d->ssl = NULL;
     if (d->poll != NULL) {
@@ -115,16 +111,15 @@ static enum err tls_failure(const struct dial *d, struct err_ctx *ec)
 
 /* --- opening --- */
 
-static enum err connect_to(struct dial *d, const struct addrinfo *address)
+static enum err connect_to(struct dial *d, const struct host_address *address)
 {
-    char ip[INET6_ADDRSTRLEN] = "";
-    (void)uv_ip_name(address->ai_addr, ip, sizeof(ip));
-    (void)snprintf(d->peer, sizeof(d->peer), address->ai_family == AF_INET6 ? "[%s]:%u" : "%s:%u",
-                   ip, (unsigned)d->target.address.port);
-    if (d->target.allows != NULL && !d->target.allows(address->ai_addr)) {
+    bool v6 = address->any.sa_family == AF_INET6;
+    (void)snprintf(d->peer, sizeof(d->peer), v6 ? "[%s]:%u" : "%s:%u", address->ip,
+                   (unsigned)d->target.address.port);
+    if (d->target.allows != NULL && !d->target.allows(&address->any)) {
         return err_set(&d->ec, ERR_PERM, "address not allowed");
     }
-    d->fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    d->fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (d->fd < 0) {
         return system_failure(d, "dial", "socket", errno, &d->ec);
     }
@@ -132,7 +127,7 @@ static enum err connect_to(struct dial *d, const struct addrinfo *address)
     d->poll = xalloc(sizeof(*d->poll));
     ASSERT(uv_poll_init(loop_uv(d->loop), d->poll, d->fd) == 0);
     d->poll->data = d;
-    if (connect(d->fd, address->ai_addr, address->ai_addrlen) != 0 && errno != EINPROGRESS) {
+    if (connect(d->fd, &address->any, address->len) != 0 && errno != EINPROGRESS) {
         return system_failure(d, "dial", "connect", errno, &d->ec);
     }
     return OK;
@@ -141,10 +136,9 @@ static enum err connect_to(struct dial *d, const struct addrinfo *address)
 /* `e` is the failure of the previous address. */
 static void try_next_address(struct dial *d, enum err e)
 {
-    while (d->untried != NULL && e != OK && e != ERR_PERM) {
+    while (d->n_tried < d->n_addresses && e != OK && e != ERR_PERM) {
         release(d);
-        e = connect_to(d, d->untried);
-        d->untried = d->untried->ai_next;
+        e = connect_to(d, &d->addresses[d->n_tried++]);
     }
     if (e != OK) {
         fail(d, e);
@@ -153,52 +147,38 @@ static void try_next_address(struct dial *d, enum err e)
     d->state = CONNECTING;
     watch(d, UV_WRITABLE);
     uint64_t soon_ms = loop_now_ms(d->loop) + ATTEMPT_MS;
-    bool hurry = d->untried != NULL && soon_ms < d->deadline_ms;
+    bool hurry = d->n_tried < d->n_addresses && soon_ms < d->deadline_ms;
     loop_timer_set(d->loop, &d->timer, hurry ? soon_ms : d->deadline_ms);
 }
 
-static void resolved(struct dial *d, int status, struct addrinfo *addresses)
+static void try_addresses(struct dial *d, const struct host_address *addresses, size_t n)
 {
-    if (status != 0) {
-        fail(d, err_set(&d->ec, ERR_IO, "dial tcp: lookup %s: %s", d->target.address.host,
-                        status == UV_EAI_NONAME ? "no such host" : uv_strerror(status)));
-        return;
-    }
-    d->addresses = addresses;
-    d->untried = addresses;
+    d->addresses = xcalloc(n, sizeof(*addresses));
+    memcpy(d->addresses, addresses, n * sizeof(*addresses));
+    d->n_addresses = n;
     try_next_address(d, ERR_IO);
 }
 
-static void on_lookup(uv_getaddrinfo_t *lookup, int status, struct addrinfo *addresses)
+static void on_resolved(void *arg, const struct resolved *result)
 {
-    struct dial *d = lookup->data;
-    free(lookup);
-    if (d == NULL) {
-        uv_freeaddrinfo(addresses);
-        return;
-    }
+    struct dial *d = arg;
     d->lookup = NULL;
-    resolved(d, status, addresses);
+    if (result->err != OK) {
+        fail(d, err_set(&d->ec, ERR_IO, "dial tcp: %s", result->ec.text));
+    } else {
+        try_addresses(d, result->addresses, result->n);
+    }
 }
 
-/* Only a name goes to libuv's threads. */
 static void resolve(struct dial *d)
 {
     const char *host = d->target.address.host;
-    char port[PORT_TEXT_BYTES];
-    (void)snprintf(port, sizeof(port), "%u", (unsigned)d->target.address.port);
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
-    struct addrinfo *addresses = NULL;
-    if (getaddrinfo(host, port, &hints, &addresses) == 0) {
-        resolved(d, 0, addresses);
-        return;
-    }
-    hints.ai_flags = 0;
-    d->lookup = xalloc(sizeof(*d->lookup));
-    d->lookup->data = d;
-    int status = uv_getaddrinfo(loop_uv(d->loop), d->lookup, on_lookup, host, port, &hints);
-    if (status != 0) {
-        on_lookup(d->lookup, status, NULL);
+    uint16_t port = d->target.address.port;
+    struct host_address literal;
+    if (resolve_literal(host, port, &literal)) {
+        try_addresses(d, &literal, 1);
+    } else {
+        d->lookup = resolve_host(loop_uv(d->loop), host, port, on_resolved, d);
     }
 }
 
@@ -312,7 +292,7 @@ void dial_close(struct dial **dial)
     if (d != NULL) {
         release(d);
         loop_timer_clear(d->loop, &d->timer);
-        uv_freeaddrinfo(d->addresses);
+        free(d->addresses);
         free(d);
     }
 }

@@ -9,12 +9,23 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/queue.h>
 #include <uv.h>
 
+#include "api/http/work.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
 #define HEAP_FIRST 64u
+
+/* Work that was given to libuv's workers and has not come back. */
+struct job {
+    uv_work_t request;
+    LIST_ENTRY(job) link;
+    uv_work_t *work; /* the caller's */
+    uv_work_cb run;
+    uv_after_work_cb done;
+};
 
 struct loop {
     uv_loop_t uv;
@@ -34,6 +45,7 @@ struct loop {
     struct loop_hook *hooks;      /* in the order they were added */
     struct loop_hook *last_hooks; /* after all of those */
     struct loop_hook *stop_hooks;
+    LIST_HEAD(, job) jobs;
     bool hooks_due; /* timers fired since the hooks ran */
     bool again;
     bool stopped;        /* hooks do not run any more */
@@ -223,6 +235,37 @@ static void wake(void *arg)
     (void)uv_async_send(&l->async);
 }
 
+/* --- workers --- */
+
+static void run_job(uv_work_t *request)
+{
+    struct job *job = CONTAINER_OF(request, struct job, request);
+    job->run(job->work);
+}
+
+static void end_job(uv_work_t *request, int status)
+{
+    struct job *job = CONTAINER_OF(request, struct job, request);
+    LIST_REMOVE(job, link);
+    job->done(job->work, status);
+    free(job);
+}
+
+static void cancel_jobs(struct loop *l)
+{
+    for (struct job *job = LIST_FIRST(&l->jobs); job != NULL; job = LIST_NEXT(job, link)) {
+        (void)uv_cancel((uv_req_t *)&job->request); /* fails for work that has begun */
+    }
+}
+
+void loop_queue_work(struct loop *l, uv_work_t *work, uv_work_cb run, uv_after_work_cb done)
+{
+    struct job *job = xalloc(sizeof(*job));
+    *job = (struct job){.work = work, .run = run, .done = done};
+    LIST_INSERT_HEAD(&l->jobs, job, link);
+    ASSERT(uv_queue_work(&l->uv, &job->request, run_job, end_job) == 0);
+}
+
 /* --- life
  * ------------------------------------------------------------------------------------------- */
 
@@ -268,6 +311,7 @@ void loop_run(struct loop *l)
         h->run(l, h->arg);
     }
     run_inbox(l);
+    cancel_jobs(l);
     /* Closed handles report back. The loop's own stay open, so that posts remain safe until
      * loop_destroy. */
     (void)uv_run(&l->uv, UV_RUN_NOWAIT);

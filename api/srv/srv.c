@@ -12,9 +12,9 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "api/srv/resolve.h"
 #include "base/mem.h"
 
-#define ANSWER_BYTES NS_MAXMSG
 #define SRV_FIXED_BYTES 6u /* priority, weight, port */
 
 /* --- asking ------------------------------------------------------------------------------------------------------ */
@@ -145,12 +145,15 @@ enum err srv_lookup(const char *service, const char *domain, struct srv_list *ou
     }
     server_text(&state, server, sizeof(server));
     char *name = xasprintf("_%s._tcp.%s", service, domain);
-    uint8_t *answer = xalloc(ANSWER_BYTES);
-    int len = res_nsearch(&state, name, ns_c_in, ns_t_srv, answer, ANSWER_BYTES);
-    bool gone = len < 0 && (state.res_h_errno == HOST_NOT_FOUND || state.res_h_errno == NO_DATA);
-    enum err e = len >= 0 ? parse(answer, len < ANSWER_BYTES ? len : ANSWER_BYTES, &found) : gone ? ERR_NOT_FOUND : ERR_IO;
     res_nclose(&state);
-    free(answer);
+    struct bytes answer = {0};
+    enum err e = resolve_records_wait(name, ns_t_srv, &answer);
+    if (e == OK) {
+        e = parse(answer.data, (int)answer.len, &found);
+    } else if (e == ERR_DEADLINE) {
+        e = ERR_IO;
+    }
+    bytes_deinit(&answer);
     if (e == OK) {
         order(&found);
         *out = found;

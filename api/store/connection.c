@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <uv.h>
 
+#include "api/http/work.h"
 #include "api/store/messages.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -187,8 +188,7 @@ static void dial(struct store_connection *c)
         .keepalive_ms = CLIENT_KEEPALIVE_MIN_MS,
         .keepalive_timeout_ms = KEEPALIVE_TIMEOUT_MS,
     };
-    /* It fails only without a function to run. */
-    (void)uv_queue_work(loop_uv(c->loop), &c->dial->work, dial_on_worker, on_dialled);
+    loop_queue_work(c->loop, &c->dial->work, dial_on_worker, on_dialled);
 }
 
 static void on_timer(struct loop *loop, struct loop_timer *timer)
