@@ -61,7 +61,7 @@ const struct rpc_field cri_type_selinux_option[] = {
 
 const struct rpc_field cri_type_int64_value[] = {RPC_ONE(1, "value", INT), {0}};
 
-static const char *const cri_type_supplemental_groups_policy[] = {"Merge", "Strict", NULL};
+const char *const cri_type_supplemental_groups_policy[] = {"Merge", "Strict", NULL};
 
 static const char *const profile_type[] = {"RuntimeDefault", "Unconfined", "Localhost", NULL};
 

@@ -17,7 +17,7 @@ extern const struct rpc_field cri_type_container_linux_resources[];
 extern const struct rpc_field cri_type_namespace_option[];
 extern const struct rpc_field cri_type_selinux_option[];
 extern const struct rpc_field cri_type_int64_value[];
-extern const struct rpc_field cri_type_supplemental_groups_policy[];
+extern const char *const cri_type_supplemental_groups_policy[];
 extern const struct rpc_field cri_type_security_profile[];
 extern const struct rpc_field cri_type_pod_sandbox_config[];
 extern const struct rpc_field cri_type_container_metadata[];
