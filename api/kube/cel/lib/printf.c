@@ -48,7 +48,14 @@ static void print_collection(struct printer *p, struct cel_value v)
         struct cel_value names = cel_collection_new(run, CEL_TYPE_OF(LIST));
         struct cel_value keys = cel_collection_new(run, CEL_TYPE_OF(LIST));
         for (uint32_t i = 0; i < c->n; i++) {
-            cel_append(run, names, cel_to_string(run, c->keys[i]));
+            struct cel_value name = cel_to_string(run, c->keys[i]);
+            if (c->keys[i].kind == CEL_STRING) { /* keys are sorted as they are printed */
+                if (!cel_reserve(run, name.text.len)) {
+                    return;
+                }
+                name.text = slice_str(str_quote_slice(run->arena, name.text));
+            }
+            cel_append(run, names, name);
             cel_append(run, keys, c->keys[i]);
         }
         order = cel_sort_by(run, keys, names);
@@ -127,7 +134,7 @@ static void print_real(struct printer *p, double real, char letter, int precisio
     cel_step(p->run, CEL_SLOW_STEPS);
     bytes_add_str(&p->out, real < 0 ? "-" : "");
     if (!isfinite(real)) {
-        bytes_add_str(&p->out, isnan(real) ? "NaN" : "∞");
+        bytes_add_str(&p->out, isnan(real) ? "NaN" : letter == 'e' ? "Infinity" : "∞");
         return;
     }
     const char *text =

@@ -44,6 +44,7 @@ static const struct row rows[] = {
     {"an empty separator is everywhere", "'äb'.replace('', '-') + 'äb'.split('')[1] == '-ä-b-b'",
      NULL},
     {"empty matches advance", "'baab'.findAll('a*') == ['', 'aa', '']", NULL},
+    {"format sorts keys as printed", "'%s'.format([{6: 1, 'a': 2}]) == '{\"a\":2, 6:1}'", NULL},
     {"format has clauses", "'%s %x %.1f'.format([['a'], -255, 1234.5]) == '[\"a\"] -ff 1,234.5'",
      NULL},
     {"times keep nanoseconds", "string(timestamp(0) - duration('1ns')).endsWith('59.999999999Z')",
