@@ -76,6 +76,7 @@ endif()
 pintle_program(pintle-bench   DIR bench        DEPS pintle_client pintle_proto PkgConfig::OPENSSL)
 
 include(cmake/kube.cmake)
+include(cmake/install.cmake)
 
 enable_testing()
 add_subdirectory(tests)

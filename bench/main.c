@@ -180,6 +180,11 @@ static bool parse(int argc, char **argv, struct options *o)
 
 int main(int argc, char **argv)
 {
+    for (int i = 1; i < argc; i++) {
+        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
+            return fputs(usage_text, stdout) < 0;
+        }
+    }
     struct options o;
     if (parse(argc, argv, &o)) {
         for (size_t i = 0; i < ARRAY_LEN(commands); i++) {

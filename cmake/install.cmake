@@ -1,0 +1,81 @@
+# `cmake --install` and the Debian packages. A component is a package: server, client, kube.
+
+add_custom_target(programs DEPENDS pintle pintlectl pintleutl pintle-bench pintle-kube)
+
+# A program with its manual page and completions, which are made from its --help.
+function(pintle_install_program name component)
+  set(made ${PROJECT_BINARY_DIR}/install/${name})
+  install(TARGETS ${name} DESTINATION bin COMPONENT ${component})
+  install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND \"${PINTLE_PYTHON}\"
+                  \"${PROJECT_SOURCE_DIR}/tools/install/describe.py\" \"$<TARGET_FILE:${name}>\"
+                  ${PROJECT_VERSION} \"${made}\")" COMPONENT ${component})
+  install(DIRECTORY ${made}/ DESTINATION share COMPONENT ${component})
+  # The original's names stay off the PATH, so that both can be installed at once.
+  file(MAKE_DIRECTORY ${made}-names)
+  foreach(original ${ARGN})
+    file(CREATE_LINK ../../../bin/${name} ${made}-names/${original} SYMBOLIC)
+    install(FILES ${made}-names/${original} DESTINATION lib/pintle/bin COMPONENT ${component})
+  endforeach()
+endfunction()
+
+# A unit and its settings. The prefix is known only at installation.
+function(pintle_install_unit name component)
+  install(CODE "set(unit ${name})
+                set(source \"${PROJECT_SOURCE_DIR}/tools/systemd\")
+                set(made \"${PROJECT_BINARY_DIR}/install\")
+                include(\"${PROJECT_SOURCE_DIR}/cmake/install_unit.cmake\")" COMPONENT ${component})
+endfunction()
+
+# The package of a component that has units.
+function(pintle_service_package PACKAGE component)
+  set(made ${PROJECT_BINARY_DIR}/install/debian-${PACKAGE})
+  list(JOIN ARGN " " UNITS)
+  foreach(unit ${ARGN})
+    pintle_install_unit(${unit} ${component})
+    string(APPEND conffiles "/etc/default/${unit}\n")
+  endforeach()
+  install(FILES tools/systemd/${PACKAGE}.sysusers DESTINATION lib/sysusers.d
+          RENAME ${PACKAGE}.conf COMPONENT ${component})
+  file(WRITE ${made}/conffiles ${conffiles})
+  set(control ${made}/conffiles)
+  foreach(script postinst prerm postrm)
+    configure_file(tools/install/debian/${script} ${made}/${script} @ONLY)
+    list(APPEND control ${made}/${script})
+  endforeach()
+  string(TOUPPER ${component} upper)
+  set(CPACK_DEBIAN_${upper}_PACKAGE_NAME ${PACKAGE} PARENT_SCOPE)
+  set(CPACK_DEBIAN_${upper}_PACKAGE_CONTROL_EXTRA ${control} PARENT_SCOPE)
+endfunction()
+
+pintle_install_program(pintle server etcd)
+pintle_service_package(pintle server pintle)
+install(FILES README.md DESTINATION share/doc/pintle COMPONENT server)
+install(DIRECTORY docs DESTINATION share/doc/pintle COMPONENT server)
+set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS "passwd, pintle-client (= ${PROJECT_VERSION})")
+set(CPACK_DEBIAN_SERVER_DESCRIPTION "The server, which replaces etcd, and its systemd unit.")
+
+pintle_install_program(pintlectl client etcdctl)
+pintle_install_program(pintleutl client etcdutl)
+pintle_install_program(pintle-bench client)
+set(CPACK_DEBIAN_CLIENT_PACKAGE_NAME pintle-client)
+set(CPACK_DEBIAN_CLIENT_DESCRIPTION "The command-line client, the recovery tool and the load tool.")
+
+pintle_install_program(pintle-kube kube kube-apiserver kube-controller-manager kube-scheduler)
+pintle_service_package(pintle-kube kube pintle-kube)
+set(CPACK_DEBIAN_KUBE_PACKAGE_DEPENDS "passwd, tzdata")
+set(CPACK_DEBIAN_KUBE_PACKAGE_RECOMMENDS "pintle-client")
+set(CPACK_DEBIAN_KUBE_DESCRIPTION "Kubernetes with the store in one program, and its systemd units.")
+
+set(CPACK_GENERATOR DEB)
+set(CPACK_PACKAGE_CONTACT "Pintle maintainers" CACHE STRING "the packages' Maintainer field")
+set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "etcd-compatible distributed key-value store")
+set(CPACK_STRIP_FILES ON)
+set(CPACK_VERBATIM_VARIABLES ON)
+set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
+    OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+set(CPACK_DEB_COMPONENT_INSTALL ON)
+set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
+set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+set(CPACK_DEBIAN_PACKAGE_SECTION database)
+set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+include(CPack)
