@@ -62,6 +62,7 @@ struct lmdb {
     /* Writer only. */
     MDB_txn *txn;    /* NULL outside a transaction */
     enum err failed; /* final */
+    struct lmdb_sums sums; /* of the transaction */
     uint64_t free_pages;
     struct timespec counted_at;
     /* Any thread. */
@@ -72,26 +73,9 @@ struct lmdb {
     _Atomic int64_t in_use_bytes;
 };
 
-struct backend_cursor {
-    MDB_cursor *cursor;
-    MDB_val key;
-    MDB_val value;
-    int rc; /* of the step that fetched key and value; they are given next */
-};
-
 static struct lmdb *lmdb_of(struct backend *b)
 {
     return CONTAINER_OF(b, struct lmdb, base);
-}
-
-static MDB_val val_of(struct slice s)
-{
-    return (MDB_val){.mv_size = s.len, .mv_data = (void *)(uintptr_t)s.data};
-}
-
-static struct slice slice_of_val(MDB_val v)
-{
-    return slice_of(v.mv_data, v.mv_size);
 }
 
 static bool key_fits(struct slice key)
@@ -190,8 +174,22 @@ static enum err l_begin(struct backend *b, struct err_ctx *ec)
     if (l->failed != OK) {
         return err_set(ec, l->failed, "store in %s: failed before", l->dir);
     }
+    enum err e = lmdb_sums_load(l->current, &l->sums, ec);
+    if (e != OK) {
+        return e;
+    }
     int rc = mdb_txn_begin(l->current->mdb, NULL, 0, &l->txn);
     return rc == MDB_SUCCESS ? OK : failed_write(l, rc, "begin", ec);
+}
+
+/* Take the pair of this key out of its bucket's sum. After an error the write fails as well. */
+static void subtract(struct lmdb *l, enum bucket k, struct slice key)
+{
+    MDB_val mk = val_of(key);
+    MDB_val old;
+    if (mdb_get(l->txn, l->current->dbis[k], &mk, &old) == MDB_SUCCESS) {
+        l->sums.of[k] -= lmdb_pair_hash(k, key, slice_of_val(old));
+    }
 }
 
 static enum err l_put(struct backend *b, enum bucket k, struct slice key, struct slice value1,
@@ -202,11 +200,13 @@ static enum err l_put(struct backend *b, enum bucket k, struct slice key, struct
     if (!key_fits(key)) {
         return err_set(ec, ERR_LIMIT, "key of %zu bytes in %s", key.len, bucket_name(k));
     }
+    if (!append) {
+        subtract(l, k, key);
+    }
     MDB_val mk = val_of(key);
     MDB_val mv = {.mv_size = value1.len + value2.len};
     int rc =
         mdb_put(l->txn, l->current->dbis[k], &mk, &mv, MDB_RESERVE | (append ? MDB_APPEND : 0u));
-    ASSERT(rc != MDB_KEYEXIST); /* the hint was not true */
     if (rc != MDB_SUCCESS) {
         return failed_write(l, rc, "put", ec);
     }
@@ -217,6 +217,7 @@ static enum err l_put(struct backend *b, enum bucket k, struct slice key, struct
     if (value2.len > 0) {
         memcpy(p + value1.len, value2.data, value2.len);
     }
+    l->sums.of[k] += lmdb_pair_hash(k, key, slice_of_val(mv));
     return OK;
 }
 
@@ -227,6 +228,7 @@ static enum err l_del(struct backend *b, enum bucket k, struct slice key, struct
     if (!key_fits(key)) {
         return OK; /* such a key is never there */
     }
+    subtract(l, k, key);
     MDB_val mk = val_of(key);
     int rc = mdb_del(l->txn, l->current->dbis[k], &mk, NULL);
     return rc == MDB_SUCCESS || rc == MDB_NOTFOUND ? OK : failed_write(l, rc, "del", ec);
@@ -243,7 +245,7 @@ static enum err l_commit(struct backend *b, struct err_ctx *ec)
         mdb_txn_abort(txn);
         return err_set(ec, l->failed, "store in %s: failed before", l->dir);
     }
-    int rc = mdb_txn_commit(txn);
+    int rc = lmdb_sums_commit(txn, &l->sums);
     if (rc != MDB_SUCCESS) {
         return failed_write(l, rc, "commit", ec);
     }
@@ -343,52 +345,6 @@ static enum err l_get(struct backend_read *r, enum bucket k, struct slice key, s
     }
     *value = slice_of_val(mv);
     return OK;
-}
-
-static enum err l_cursor_open(struct backend_read *r, enum bucket k, struct slice from,
-                              struct backend_cursor **out, struct err_ctx *ec)
-{
-    MDB_cursor *cursor = NULL;
-    int rc = mdb_cursor_open(r->txn, r->env->dbis[k], &cursor);
-    if (rc != MDB_SUCCESS) {
-        return lmdb_fail(ec, rc, "open cursor");
-    }
-    struct backend_cursor *c = xcalloc(1, sizeof(*c));
-    c->cursor = cursor;
-    if (from.len == 0) {
-        c->rc = mdb_cursor_get(cursor, &c->key, &c->value, MDB_FIRST);
-    } else {
-        /* Of a start longer than any key only the front is asked for, so a key just that long may
-         * come and is below it. */
-        c->key = val_of(slice_of(
-            from.data, from.len < BACKEND_KEY_BYTES_MAX ? from.len : BACKEND_KEY_BYTES_MAX));
-        c->rc = mdb_cursor_get(cursor, &c->key, &c->value, MDB_SET_RANGE);
-        if (c->rc == MDB_SUCCESS && slice_cmp(slice_of_val(c->key), from) < 0) {
-            c->rc = mdb_cursor_get(cursor, &c->key, &c->value, MDB_NEXT);
-        }
-    }
-    *out = c;
-    return OK;
-}
-
-static enum err l_cursor_next(struct backend_cursor *c, struct slice *key, struct slice *value)
-{
-    if (c->rc != MDB_SUCCESS) {
-        return c->rc == MDB_NOTFOUND ? ERR_END : lmdb_err(c->rc);
-    }
-    *key = slice_of_val(c->key);
-    *value = slice_of_val(c->value);
-    c->rc = mdb_cursor_get(c->cursor, &c->key, &c->value, MDB_NEXT);
-    return OK;
-}
-
-static void l_cursor_close(struct backend_cursor **c)
-{
-    if (*c != NULL) {
-        mdb_cursor_close((*c)->cursor);
-        free(*c);
-        *c = NULL;
-    }
 }
 
 static struct backend_stats l_stats(struct backend *b)
@@ -622,9 +578,9 @@ static const struct backend_ops lmdb_ops = {
     .read_begin = l_read_begin,
     .read_end = l_read_end,
     .get = l_get,
-    .cursor_open = l_cursor_open,
-    .cursor_next = l_cursor_next,
-    .cursor_close = l_cursor_close,
+    .cursor_open = lmdb_cursor_open,
+    .cursor_next = lmdb_cursor_next,
+    .cursor_close = lmdb_cursor_close,
     .stats = l_stats,
     .defrag = l_defrag,
     .succeed = l_succeed,

@@ -21,7 +21,6 @@
 #define LOCK_BYTES (LMDB_READERS_MAX * 64 + 256) /* of the lock file: its slots and what is before them */
 #define FREE_DBI 0                 /* LMDB's own tree of free pages: transaction -> count, pages */
 #define COPY_TXN_BYTES (16u << 20) /* appended per transaction of a copy */
-#define TAIL_PAGES_MAX (1u << 20)  /* a missing tail longer than 4 GiB is not looked into */
 
 static int open_mapped(MDB_env **out, const char *path, uint64_t map_bytes, unsigned flags)
 {
@@ -199,7 +198,7 @@ static bool mark_tail(void *arg, const size_t *pages, size_t n)
 enum err lmdb_tail_is_free(struct lmdb_env *env, uint64_t first, uint64_t last, struct err_ctx *ec)
 {
     struct tail t = {.first = first, .n = last - first + 1};
-    if (t.n > TAIL_PAGES_MAX) {
+    if (t.n > LMDB_TAIL_PAGES_MAX) {
         return err_set(ec, ERR_CORRUPT, "file ends at page %llu of %llu", (unsigned long long)first,
                        (unsigned long long)last);
     }
@@ -222,6 +221,7 @@ struct copier {
     struct lmdb_env *to;
     MDB_txn *txn; /* of `to` */
     size_t n_bytes;
+    struct lmdb_sums sums; /* the original's, so that damage stays visible in the copy */
 };
 
 static int append(struct copier *c, MDB_dbi dbi, MDB_val *key, MDB_val *value)
@@ -269,7 +269,7 @@ static int copy_buckets(MDB_txn *from, const struct lmdb_env *from_env, struct c
         rc = copy_bucket(from, from_env->dbis[i], c, c->to->dbis[i]);
     }
     if (rc == MDB_SUCCESS) {
-        rc = mdb_txn_commit(c->txn);
+        rc = lmdb_sums_commit(c->txn, &c->sums);
     } else if (c->txn != NULL) {
         mdb_txn_abort(c->txn);
     }
@@ -280,6 +280,10 @@ enum err lmdb_env_copy(struct lmdb_env *from, struct lmdb_env *to, bool no_sync,
 {
     MDB_txn *txn = NULL;
     struct copier c = {.to = to};
+    enum err e = lmdb_sums_load(from, &c.sums, ec);
+    if (e != OK) {
+        return e;
+    }
     int rc = mdb_txn_begin(from->mdb, NULL, MDB_RDONLY, &txn);
     if (rc != MDB_SUCCESS) {
         return lmdb_fail(ec, rc, "begin read");

@@ -85,7 +85,7 @@ static enum err read_meta(int fd, unsigned slot, struct meta *out, struct err_ct
     return OK;
 }
 
-static enum err check_open_file(int fd, struct lmdb_layout *out, struct err_ctx *ec)
+enum err lmdb_fd_check(int fd, struct lmdb_layout *out, struct err_ctx *ec)
 {
     struct meta m[N_META];
     for (unsigned i = 0; i < N_META; i++) {
@@ -106,7 +106,8 @@ static enum err check_open_file(int fd, struct lmdb_layout *out, struct err_ctx 
         return err_set(ec, err_from_errno(errno), "stat: %s", strerror(errno));
     }
     *out = (struct lmdb_layout){.file_pages = (uint64_t)st.st_size / LMDB_PAGE_BYTES,
-                                .last_page = newest->last_page};
+                                .last_page = newest->last_page,
+                                .commit = newest->txn};
     return OK;
 }
 
@@ -116,7 +117,7 @@ enum err lmdb_file_check(const char *path, struct lmdb_layout *out, struct err_c
     if (fd < 0) {
         return err_set(ec, err_from_errno(errno), "open %s: %s", path, strerror(errno));
     }
-    enum err e = check_open_file(fd, out, ec);
+    enum err e = lmdb_fd_check(fd, out, ec);
     (void)close(fd); /* read only: nothing can be lost */
     return err_wrap(ec, e, "%s", path);
 }
@@ -152,6 +153,12 @@ enum err lmdb_err(int rc)
         return ERR_LIMIT;
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND:
+    case MDB_KEYEXIST: /* an appended key is not the highest */
+    case MDB_CURSOR_FULL:
+    case MDB_PAGE_FULL:
+    case MDB_INCOMPATIBLE:
+    case MDB_BAD_TXN: /* an earlier step has met a bad page */
+    case MDB_BAD_DBI:
     case MDB_INVALID:
     case MDB_VERSION_MISMATCH:
         return ERR_CORRUPT;

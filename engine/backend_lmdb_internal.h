@@ -2,7 +2,7 @@
  *
  * What        backend_lmdb_file.c checks a file before LMDB may map it; backend_lmdb_env.c opens
  *             environments and lends their read transactions; backend_lmdb.c is the table.
- * Callers     the three files named.
+ * Callers     the three files named, backend_lmdb_cursor.c and check.c.
  * Thread      an environment's counts and pool belong to the lock of the struct that holds it.
  */
 #ifndef ENGINE_BACKEND_LMDB_INTERNAL_H
@@ -10,11 +10,21 @@
 
 #include <lmdb.h>
 
-#include "engine/backend.h"
+#include "engine/lmdb_page.h"
 
-#define LMDB_PAGE_BYTES 4096u
+#define LMDB_TAIL_PAGES_MAX (1u << 20) /* a file that lacks more than 4 GiB is damaged */
 #define LMDB_READERS_MAX 1024u /* slots of the reader table; more reads at a time: ERR_BUSY */
 #define LMDB_MAP_BYTES_MIN (1ull << 30) /* with less address space than this we do not start */
+
+static inline MDB_val val_of(struct slice s)
+{
+    return (MDB_val){.mv_size = s.len, .mv_data = (void *)(uintptr_t)s.data};
+}
+
+static inline struct slice slice_of_val(MDB_val v)
+{
+    return slice_of(v.mv_data, v.mv_size);
+}
 
 /* --- the file ------------------------------------------------------------------------------------
  */
@@ -22,10 +32,12 @@
 struct lmdb_layout {
     uint64_t file_pages; /* whole pages that are there */
     uint64_t last_page;  /* highest page number the newest state knows */
+    uint64_t commit;     /* the number of that state */
 };
 
 /* Look at both meta pages. ERR_NOT_FOUND; ERR_CORRUPT with the reason. */
 MUST_CHECK enum err lmdb_file_check(const char *path, struct lmdb_layout *out, struct err_ctx *ec);
+MUST_CHECK enum err lmdb_fd_check(int fd, struct lmdb_layout *out, struct err_ctx *ec);
 MUST_CHECK enum err lmdb_file_resize(const char *path, uint64_t pages, struct err_ctx *ec);
 MUST_CHECK enum err lmdb_dir_sync(int dir_fd, struct err_ctx *ec);
 
@@ -69,5 +81,17 @@ MUST_CHECK enum err lmdb_env_copy(struct lmdb_env *from, struct lmdb_env *to, bo
                                   struct err_ctx *ec);
 /* End the unsynced life of an environment that was opened so: sync, and again at each commit. */
 MUST_CHECK enum err lmdb_env_make_durable(struct lmdb_env *env, struct err_ctx *ec);
+
+/* --- backend_lmdb_cursor.c --- */
+
+/* The cursors of struct backend_ops. */
+enum err lmdb_cursor_open(struct backend_read *r, enum bucket k, struct slice from,
+                          struct backend_cursor **out, struct err_ctx *ec);
+enum err lmdb_cursor_next(struct backend_cursor *c, struct slice *key, struct slice *value);
+void lmdb_cursor_close(struct backend_cursor **c);
+/* The sums of the last commit. They are added up when it has stored none. */
+MUST_CHECK enum err lmdb_sums_load(struct lmdb_env *env, struct lmdb_sums *out, struct err_ctx *ec);
+/* Store the sums and commit. Ends the transaction in any case; returns LMDB's code. */
+int lmdb_sums_commit(MDB_txn *txn, struct lmdb_sums *sums);
 
 #endif

@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "engine/digest.h"
 #include "engine/engine.h"
 #include "engine/index.h"
 #include "engine/lease.h"
@@ -153,6 +154,8 @@ struct engine {
     void *events_arg;
     const struct clock *clock; /* borrowed; may be NULL */
     struct engine_metrics metrics;
+    void (*on_damage)(void *arg, const char *what); /* may be NULL */
+    void *damage_arg;
 
     /* Guarded by `lock`. The member loop is the only writer of the index, so it reads it without.
      */
@@ -165,6 +168,8 @@ struct engine {
     size_t unsealed_bytes; /* pending and not part of the commit under way */
     struct mark mark;      /* as of the last whole entry */
     struct pass_queue passes;
+    struct digest digest; /* as of the last commit */
+    int64_t last_gap;     /* at open, the records above this revision had no gaps */
     struct members members;
     struct conf_state conf;
     struct alarm alarms[ENGINE_ALARMS_MAX]; /* by type, then id */
@@ -177,6 +182,8 @@ struct engine {
     struct auth *auth; /* owned; the same for the engine's life, with a lock of its own */
     struct pins pins;
     struct hashes hashes;
+    _Atomic bool doubted;   /* engine_set_doubted */
+    _Atomic bool holds_log; /* engine_resync */
     _Atomic int64_t revision;
     _Atomic int64_t compact_revision;
     _Atomic uint64_t applied_index;
@@ -212,6 +219,7 @@ struct engine {
     struct seal seal;   /* of the commit under way */
     struct mark stored; /* the last commit */
     struct compaction compaction;
+    struct digest_history digest_history;
     struct witness witness_at_open;
 };
 

@@ -97,6 +97,8 @@ static enum err restore_meta(struct engine *e, struct backend_read *read, bool *
     atomic_store(&e->compact_passing, finished);
     atomic_store(&e->compact_revision, m->compact_revision);
     e->index_target = finished;
+    e->digest_history.appended.compacted = finished;
+    e->digest_history.partial = m->compact_revision > finished;
     if (m->compact_revision > finished) {
         /* Some of the records are gone already, and which compactions lay between is not known:
          * one pass to the last, without a hash, as in etcd. */
@@ -192,14 +194,16 @@ static enum err restore_bucket(struct engine *e, struct backend_read *read, enum
         }
     }
     e->home->backend->ops->cursor_close(&c);
-    return err == ERR_END ? OK : err;
+    return err == ERR_END ? OK : err_wrap(ec, err, "load bucket %s", bucket_name(b));
 }
 
 static enum err restore_small(struct engine *e, struct backend_read *read, struct err_ctx *ec)
 {
     static const enum bucket small[] = {BUCKET_AUTH,    BUCKET_AUTH_ROLES,      BUCKET_AUTH_USERS,
                                         BUCKET_LEASE,   BUCKET_ALARM,           BUCKET_MEMBERS,
-                                        BUCKET_MEMBERS_REMOVED, BUCKET_CLUSTER};
+                                        BUCKET_MEMBERS_REMOVED, BUCKET_CLUSTER,
+                                        /* Walked only to verify their sums. */
+                                        BUCKET_META, BUCKET_PINTLE};
     enum err err = OK;
     for (size_t i = 0; err == OK && i < ARRAY_LEN(small); i++) {
         err = restore_bucket(e, read, small[i], ec);
@@ -256,6 +260,12 @@ static enum err load(struct loader *l, struct slice key, struct slice value, str
         v.version = 0;
     }
     index_restore_put(l->e->index, view.key, &v);
+    struct digest_history *history = &l->e->digest_history;
+    bool counts = digest_counts(rev, tombstone, history->appended.compacted);
+    digest_add(history, rev.main, counts ? be64_get(kv.data + kv.len) : 0);
+    if (!rev_follows(l->last, rev)) {
+        l->e->last_gap = rev.sub == 0 ? rev.main - 1 : rev.main;
+    }
     l->last = rev;
     if (l->has_leases) {
         int64_t lease = !tombstone && view.lease != 0 && lease_exists(l->e->leases, view.lease)
@@ -293,6 +303,10 @@ static enum err restore_records(struct engine *e, struct backend_read *read, boo
         }
         e->mark.revision = l.last.main;
     }
+    if (l.last.main < e->mark.revision) {
+        e->last_gap = e->mark.revision;
+        digest_add(&e->digest_history, e->mark.revision, 0);
+    }
     if (e->mark.compact_revision > e->mark.revision) {
         return err_set(ec, ERR_CORRUPT, "compacted to %lld, but the revision is %lld",
                        (long long)e->mark.compact_revision, (long long)e->mark.revision);
@@ -323,6 +337,7 @@ enum err engine_restore(struct engine *e, struct err_ctx *ec)
     atomic_store(&e->applied_index, e->mark.index);
     atomic_store(&e->applied_term, e->mark.term);
     e->stored = e->mark;
+    digest_publish(e);
     tail_init(&e->tail, (struct rev){e->mark.revision, INT64_MAX});
     return OK;
 }

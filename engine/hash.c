@@ -254,5 +254,5 @@ enum err engine_hash(struct engine *e, uint32_t *hash, int64_t *revision, struct
         *hash = crc;
         *revision = engine_revision(e);
     }
-    return err;
+    return store_report(e, err_wrap(ec, err, "hash"), ec);
 }

@@ -118,5 +118,5 @@ enum err engine_kv_at(struct engine *e, struct slice key, int64_t at, struct buf
         *out = f.holds[0] != NULL ? buf_ref(f.holds[0]) : buf_copy(f.kvs[0]);
     }
     fetch_release(&f);
-    return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
+    return store_expect(e, err, ec);
 }

@@ -386,6 +386,8 @@ static void swap_shared(struct engine *e, struct engine *s)
     e->unsealed_bytes = 0;
     e->mark = s->mark;
     e->passes = s->passes;
+    e->digest = s->digest;
+    e->last_gap = s->last_gap;
     e->n_alarms = s->n_alarms;
     memcpy(e->alarms, s->alarms, sizeof(e->alarms));
     memcpy(e->cluster_version, s->cluster_version, sizeof(e->cluster_version));
@@ -416,6 +418,7 @@ static void swap_owned(struct engine *e, struct engine *s)
     ASSERT(!e->seal.taken); /* the flush before the installation was whole */
     e->store_failed = false;
     e->stored = s->stored;
+    e->digest_history = s->digest_history;
     e->compaction = (struct compaction){0};
     e->witness_at_open = s->witness_at_open;
 }

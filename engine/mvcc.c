@@ -119,7 +119,7 @@ static enum err append_prev(struct mvcc_txn *w, struct fetch *f, struct bytes *o
         wire_add_message(out, field, f->kvs[i]);
     }
     fetch_release(f);
-    return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
+    return store_expect(w->e, err, NULL);
 }
 
 /* Keys of one step, copied: the index changes while they are deleted. */

@@ -88,7 +88,7 @@ static enum err missing(const struct range_read *rr, enum err err, struct err_ct
         return err;
     }
     return pin_lost(rr) ? err_set(ec, ERR_COMPACTED, "the read was too slow")
-                        : err_wrap(ec, ERR_CORRUPT, "record is missing");
+                        : store_expect(rr->e, err, ec);
 }
 
 /* --- walking the index
@@ -355,7 +355,7 @@ static enum err open_one(struct engine *e, const Etcdserverpb__RangeRequest *r, 
         info->kvs_bytes = (*out)->chunk_len;
     }
     fetch_release(&f);
-    return err == ERR_NOT_FOUND ? err_wrap(ec, ERR_CORRUPT, "record is missing") : err;
+    return store_expect(e, err, ec);
 }
 
 static enum err add_pin(struct range_read *rr, bool pin, uint64_t now_ms, struct err_ctx *ec)

@@ -214,6 +214,9 @@ static enum err prepare(struct engine_snapshot *s, struct snapshot_info *info, s
 enum err engine_snapshot_open(struct engine *e, struct engine_snapshot **out,
                               struct snapshot_info *info, struct err_ctx *ec)
 {
+    if (atomic_load(&e->doubted)) {
+        return err_set(ec, ERR_BUSY, "this member's state differs from the majority's");
+    }
     if (atomic_fetch_add(&e->n_snapshots, 1) >= ENGINE_SNAPSHOTS_MAX) {
         atomic_fetch_sub(&e->n_snapshots, 1);
         return err_set(ec, ERR_TOO_MANY_REQUESTS, "%u snapshots are being read",
@@ -230,7 +233,7 @@ enum err engine_snapshot_open(struct engine *e, struct engine_snapshot **out,
     }
     if (err != OK) {
         engine_snapshot_close(&s);
-        return err_wrap(ec, err, "snapshot");
+        return store_report(e, err_wrap(ec, err, "snapshot"), ec);
     }
     *out = s;
     *info = found;
@@ -257,7 +260,7 @@ enum err engine_snapshot_read(struct engine_snapshot *s, uint8_t *dst, size_t ro
         s->out_at = 0;
         enum err e = feed_step(s, ec);
         if (e != OK) {
-            return err_wrap(ec, e, "snapshot");
+            return store_report(s->e, err_wrap(ec, e, "snapshot"), ec);
         }
     }
 }

@@ -199,6 +199,21 @@ void store_read_end(struct store_read *r)
     }
 }
 
+enum err store_report(struct engine *e, enum err err, const struct err_ctx *ec)
+{
+    if (err == ERR_CORRUPT && e->on_damage != NULL) {
+        e->on_damage(e->damage_arg, ec != NULL ? ec->text : "a record cannot be read");
+    }
+    return err;
+}
+
+enum err store_expect(struct engine *e, enum err err, struct err_ctx *ec)
+{
+    return err == ERR_NOT_FOUND
+               ? store_report(e, err_wrap(ec, ERR_CORRUPT, "record is missing"), ec)
+               : err;
+}
+
 /* --- rows
  * ------------------------------------------------------------------------------------------- */
 
@@ -333,7 +348,7 @@ enum err fetch_read(struct fetch *f, struct err_ctx *ec)
             e = check(f->revs[order[i]], &f->kvs[order[i]], ec);
         }
     }
-    return e;
+    return store_report(f->e, e, ec);
 }
 
 void fetch_release(struct fetch *f)
@@ -370,7 +385,7 @@ enum err store_read_one(struct engine *e, struct rev rev, struct buf **out, stru
         *out = buf_copy(kv);
     }
     store_read_end(&read);
-    return err;
+    return store_report(e, err, ec);
 }
 
 /* --- reading a run of records
@@ -411,9 +426,20 @@ static enum err batch_item_read(struct batch *b, struct slice key, struct slice 
     return OK;
 }
 
+/* A damaged tree may hide records. Above `last_gap` that shows, because revisions have no gaps. */
+static enum err check_gap(struct rev reached, struct rev next, int64_t last_gap, struct err_ctx *ec)
+{
+    int64_t lacking = next.sub == 0 ? next.main - 1 : next.main;
+    if (rev_cmp(next, reached) > 0 && (lacking <= last_gap || rev_follows(reached, next))) {
+        return OK;
+    }
+    return err_set(ec, ERR_CORRUPT, "bucket key: records before revision %lld_%lld are missing",
+                   (long long)next.main, (long long)next.sub);
+}
+
 /* `stored` is how far the backend certainly reaches. */
 static enum err batch_from_backend(struct rev after, struct rev stored, int64_t main_max,
-                                   struct batch *b, struct err_ctx *ec)
+                                   int64_t last_gap, struct batch *b, struct err_ctx *ec)
 {
     const struct backend_ops *ops = store_read_ops(&b->read);
     uint8_t from[RECORD_KEY_BYTES_MAX];
@@ -430,6 +456,12 @@ static enum err batch_from_backend(struct rev after, struct rev stored, int64_t 
         err = ops->cursor_next(c, &key, &value);
         if (err == OK) {
             err = batch_item_read(b, key, value, &bytes, ec);
+        } else if (err != ERR_END) {
+            err = err_set(ec, err, "bucket key: bad page behind revision %lld",
+                          (long long)b->reached.main);
+        }
+        if (err == OK) {
+            err = check_gap(b->reached, b->items[b->n].rev, last_gap, ec);
         }
         if (err != OK) {
             break;
@@ -444,10 +476,13 @@ static enum err batch_from_backend(struct rev after, struct rev stored, int64_t 
     ops->cursor_close(&c);
     if (err == ERR_END) {
         /* Whatever else there is stands in the tail, or did when we looked. */
+        err = OK;
         if (rev_cmp(b->reached, stored) < 0) {
+            struct rev behind = stored.sub == INT64_MAX ? (struct rev){stored.main + 1, 0}
+                                                        : (struct rev){stored.main, stored.sub + 1};
+            err = check_gap(b->reached, behind, last_gap, ec);
             b->reached = stored;
         }
-        err = OK;
     }
     return err;
 }
@@ -462,6 +497,8 @@ enum err store_batch(struct engine *e, struct rev after, int64_t main_max, struc
     enum err err = OK;
     lock_read(e);
     struct rev stored = e->tail.stored;
+    int64_t compacted = e->mark.compact_revision;
+    int64_t last_gap = compacted > e->last_gap ? compacted : e->last_gap;
     bool in_tail = rev_cmp(after, stored) >= 0;
     if (in_tail) {
         batch_from_tail(e, tail_above(&e->tail, after), main_max, b);
@@ -472,11 +509,11 @@ enum err store_batch(struct engine *e, struct rev after, int64_t main_max, struc
     if (in_tail || err != OK) {
         return err;
     }
-    err = batch_from_backend(after, stored, main_max, b, ec);
+    err = batch_from_backend(after, stored, main_max, last_gap, b, ec);
     if (err != OK) {
         b->n = 0;
         store_batch_release(b);
-        return err;
+        return store_report(e, err, ec);
     }
     if (b->reached.main > main_max) {
         b->at_end = true;

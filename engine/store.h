@@ -1,14 +1,15 @@
-/* store.h - what was applied and is not yet in the backend, and reads that find a record in either
- * place.
+/* store.h - what was applied and is not yet in the backend, and reads that look in both places.
  *
  * What        The tail: an append-only run of records in revision order, looked up by revision.
- * Rows: the ordered changes of all other buckets. Both are sealed at an entry boundary, written and
- * committed by the store thread, and only then dropped. A record is therefore always in the tail or
- * in the committed backend. Callers     engine only. Thread      The tail is guarded by the
- * engine's lock: the member loop appends and publishes, the store thread drops, with the lock held
- * for writing; readers hold it for reading. A record between head and published never changes, so
- * the store thread reads what it has sealed without the lock. Invariants  Revisions ascend. Every
- * record up to and including `stored` is in the backend.
+ *             Rows: the ordered changes of all other buckets. Both are sealed at an entry boundary,
+ *             written and committed by the store thread, and only then dropped. A record is
+ *             therefore always in the tail or in the committed backend.
+ * Callers     engine only.
+ * Thread      The tail is guarded by the engine's lock: the member loop appends and publishes, the
+ *             store thread drops, with the lock held for writing; readers hold it for reading. A
+ *             record between head and published never changes, so the store thread reads what it
+ *             has sealed without the lock.
+ * Invariants  Revisions ascend. Every record up to and including `stored` is in the backend.
  */
 #ifndef ENGINE_STORE_H
 #define ENGINE_STORE_H
@@ -97,6 +98,18 @@ void store_read_end(struct store_read *r);
 static inline const struct backend_ops *store_read_ops(const struct store_read *r)
 {
     return r->home->backend->ops;
+}
+
+/* Returns `err`. ERR_CORRUPT is first reported to engine_on_damage. `ec` may be NULL. */
+enum err store_report(struct engine *e, enum err err, const struct err_ctx *ec);
+/* For a record that must exist: ERR_NOT_FOUND is reported and becomes ERR_CORRUPT. */
+enum err store_expect(struct engine *e, enum err err, struct err_ctx *ec);
+
+/* Is `next` the revision directly behind `rev`? */
+static inline bool rev_follows(struct rev rev, struct rev next)
+{
+    return next.sub == 0 ? next.main - 1 == rev.main
+                         : next.main == rev.main && next.sub - 1 == rev.sub;
 }
 
 /* One change of a bucket other than `key`. */

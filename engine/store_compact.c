@@ -171,6 +171,17 @@ static void take(struct compaction *c, struct compact_step *step, const struct s
     }
 }
 
+static void take_from_digest(struct engine *e, const struct scanned *v, size_t n)
+{
+    const struct pass *pass = &e->compaction.pass;
+    for (size_t i = 0; i < n; i++) {
+        bool counted = digest_counts(v[i].rev, v[i].tombstone, pass->before);
+        if (counted && !(v[i].keep && digest_counts(v[i].rev, v[i].tombstone, pass->target))) {
+            e->digest_history.removing += be64_get(v[i].kv.data + v[i].kv.len);
+        }
+    }
+}
+
 /* The next record of the pass. ERR_END behind its last. */
 static enum err scan_one(const struct compaction *c, const struct backend_ops *ops,
                          struct backend_cursor *cursor, struct scanned *out, struct err_ctx *ec)
@@ -225,6 +236,7 @@ static enum err scan(struct engine *e, struct compact_step *step, const struct s
         }
         judge(e, v, n);
         take(c, step, v, n);
+        take_from_digest(e, v, n);
         n_scanned += n;
     }
     ops->cursor_close(&cursor);
@@ -289,6 +301,7 @@ void compact_done(struct engine *e, const struct compact_step *step)
         return;
     }
     c->active = false;
+    digest_compacted(&e->digest_history, c->pass.target);
     observe_ms(e, e->metrics.compact_total, c->started_ns);
     if (e->metrics.compact_last != NULL && e->clock != NULL) {
         gauge_set(e->metrics.compact_last, (double)(clock_wall_ns(e->clock) / 1000000000u));

@@ -61,6 +61,7 @@ static enum err write_records(struct engine *e, const struct seal *s, struct err
         uint8_t sum[RECORD_SUM_BYTES];
         struct slice k = slice_of(key, record_key_encode(key, r->rev, r->tombstone));
         record_sum_encode(sum, k, buf_slice(r->kv));
+        digest_add(&e->digest_history, r->rev.main, be64_get(sum));
         enum err err = b->ops->put(b, BUCKET_KEY, k, buf_slice(r->kv), slice_of(sum, sizeof(sum)),
                                    true, ec);
         if (err != OK) {
@@ -159,7 +160,7 @@ static void committed(struct engine *e, const struct seal *s)
     note_file_bytes(e);
     uint64_t index_before = e->stored.index;
     e->stored = s->mark;
-    if (e->events != NULL && e->events->stored != NULL) {
+    if (e->events != NULL && e->events->stored != NULL && !atomic_load(&e->holds_log)) {
         e->events->stored(e->events_arg, e->stored.index, index_before);
     }
 }
@@ -194,6 +195,7 @@ static enum err flush_once(struct engine *e, bool force, struct err_ctx *ec)
         if (err == OK) {
             committed(e, s);
             compact_done(e, &step);
+            digest_publish(e);
         }
     }
     seal_deinit(s);

@@ -126,7 +126,7 @@ enum err put_check(struct engine *e, const Etcdserverpb__PutRequest *p, enum err
     struct buf *old = NULL;
     enum err err = store_read_one(e, v.mod, &old, ec);
     buf_unref(&old);
-    return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
+    return store_expect(e, err, ec);
 }
 
 void put_execute(struct mvcc_txn *w, const Etcdserverpb__PutRequest *p, struct buf **prev,
@@ -143,7 +143,7 @@ void put_execute(struct mvcc_txn *w, const Etcdserverpb__PutRequest *p, struct b
         /* It was read a moment ago; to go on without it would be to make up a value. */
         ASSERT(err == OK || !p->ignore_value);
         if (err != OK) {
-            *read_err = err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
+            *read_err = store_expect(e, err, NULL);
         }
     }
     if (p->ignore_value && old != NULL) {

@@ -128,7 +128,7 @@ static enum err read_step(const struct view *v, const Etcdserverpb__Compare *c,
         err = fetch_read(&st->fetch, ec);
     }
     if (err == ERR_NOT_FOUND) {
-        err = view_valid(v) != OK ? view_valid(v) : ERR_CORRUPT;
+        err = view_valid(v) != OK ? view_valid(v) : store_expect(v->e, err, ec);
     }
     return err;
 }

@@ -1,0 +1,145 @@
+/* backend_lmdb_cursor.c - walks that notice a damaged tree, and the sums they compare with.
+ *
+ * A cursor checks each leaf that it enters and the order of the keys. A walk over a whole bucket
+ * ends with ERR_CORRUPT instead of ERR_END unless the pairs add up to the bucket's sum. So neither
+ * a start nor a snapshot can accept a bucket with a changed or a missing row.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "engine/backend_lmdb_internal.h"
+
+#define MAIN_DBI 1 /* LMDB's tree of the buckets' names */
+
+struct backend_cursor {
+    MDB_cursor *cursor;
+    enum bucket bucket;
+    MDB_val key;
+    MDB_val value;
+    int rc;              /* of the step that fetched key and value; they are given next */
+    const uint8_t *leaf; /* checked last */
+    struct slice previous;
+    bool whole; /* it began at the first pair */
+    uint64_t sum;
+};
+
+static enum err stored_sums(MDB_txn *read, struct lmdb_sums *out)
+{
+    MDB_val key = val_of(slice_str(LMDB_SUMS_KEY));
+    MDB_val value;
+    enum err e = lmdb_err(mdb_get(read, MAIN_DBI, &key, &value));
+    return e == OK ? lmdb_sums_decode(slice_of_val(value), mdb_txn_id(read), out) : e;
+}
+
+static enum err end_of(const struct backend_cursor *c)
+{
+    struct lmdb_sums sums;
+    enum err e = c->whole ? stored_sums(mdb_cursor_txn(c->cursor), &sums) : ERR_NOT_FOUND;
+    if (e == OK) {
+        return sums.of[c->bucket] == c->sum ? ERR_END : ERR_CORRUPT;
+    }
+    return e == ERR_NOT_FOUND ? ERR_END : e;
+}
+
+enum err lmdb_cursor_open(struct backend_read *r, enum bucket k, struct slice from,
+                          struct backend_cursor **out, struct err_ctx *ec)
+{
+    MDB_cursor *cursor = NULL;
+    int rc = mdb_cursor_open(r->txn, r->env->dbis[k], &cursor);
+    if (rc != MDB_SUCCESS) {
+        return lmdb_fail(ec, rc, "open cursor");
+    }
+    struct backend_cursor *c = xalloc(sizeof(*c));
+    *c = (struct backend_cursor){.cursor = cursor, .bucket = k, .whole = from.len == 0};
+    if (c->whole) {
+        c->rc = mdb_cursor_get(cursor, &c->key, &c->value, MDB_FIRST);
+    } else {
+        /* LMDB takes only the front of a start that is longer than any key. The key that it finds
+         * may then be below the start. */
+        size_t len = from.len < BACKEND_KEY_BYTES_MAX ? from.len : BACKEND_KEY_BYTES_MAX;
+        c->key = val_of(slice_of(from.data, len));
+        c->rc = mdb_cursor_get(cursor, &c->key, &c->value, MDB_SET_RANGE);
+        if (c->rc == MDB_SUCCESS && slice_cmp(slice_of_val(c->key), from) < 0) {
+            c->rc = mdb_cursor_get(cursor, &c->key, &c->value, MDB_NEXT);
+        }
+    }
+    *out = c;
+    return OK;
+}
+
+enum err lmdb_cursor_next(struct backend_cursor *c, struct slice *key, struct slice *value)
+{
+    if (c->rc != MDB_SUCCESS) {
+        return c->rc == MDB_NOTFOUND ? end_of(c) : lmdb_err(c->rc);
+    }
+    struct slice found = slice_of_val(c->key);
+    /* A reader's keys point into the map, where pages are aligned. */
+    const uint8_t *leaf = found.data - (uintptr_t)found.data % LMDB_PAGE_BYTES;
+    if ((leaf != c->leaf && lmdb_page_nodes(leaf, LMDB_LEAF) == 0) ||
+        slice_cmp(found, c->previous) <= 0) {
+        return ERR_CORRUPT;
+    }
+    c->leaf = leaf;
+    c->previous = found;
+    *key = found;
+    *value = slice_of_val(c->value);
+    if (c->whole) {
+        c->sum += lmdb_pair_hash(c->bucket, *key, *value);
+    }
+    c->rc = mdb_cursor_get(c->cursor, &c->key, &c->value, MDB_NEXT);
+    return OK;
+}
+
+void lmdb_cursor_close(struct backend_cursor **c)
+{
+    if (*c != NULL) {
+        mdb_cursor_close((*c)->cursor);
+        free(*c);
+        *c = NULL;
+    }
+}
+
+static enum err add_up(struct backend_read *r, struct lmdb_sums *out, struct err_ctx *ec)
+{
+    enum err e = ERR_END;
+    for (unsigned k = 0; k < N_BUCKETS && e == ERR_END; k++) {
+        struct backend_cursor *c = NULL;
+        struct slice key;
+        struct slice value;
+        e = lmdb_cursor_open(r, (enum bucket)k, (struct slice){0}, &c, ec);
+        while (e == OK && c != NULL) {
+            e = lmdb_cursor_next(c, &key, &value);
+            out->of[k] = c->sum;
+        }
+        lmdb_cursor_close(&c);
+    }
+    return e == ERR_END ? OK : e;
+}
+
+enum err lmdb_sums_load(struct lmdb_env *env, struct lmdb_sums *out, struct err_ctx *ec)
+{
+    struct backend_read read = {.env = env};
+    int rc = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &read.txn);
+    if (rc != MDB_SUCCESS) {
+        return lmdb_fail(ec, rc, "begin read");
+    }
+    enum err e = stored_sums(read.txn, out);
+    if (e == ERR_NOT_FOUND) {
+        e = add_up(&read, out, ec);
+    }
+    mdb_txn_abort(read.txn);
+    return err_wrap(ec, e, "sums of the buckets");
+}
+
+int lmdb_sums_commit(MDB_txn *txn, struct lmdb_sums *sums)
+{
+    lmdb_sums_seal(sums, mdb_txn_id(txn));
+    MDB_val key = val_of(slice_str(LMDB_SUMS_KEY));
+    MDB_val value = {.mv_size = sizeof(*sums), .mv_data = sums};
+    int rc = mdb_put(txn, MAIN_DBI, &key, &value, 0);
+    if (rc != MDB_SUCCESS) {
+        mdb_txn_abort(txn);
+        return rc;
+    }
+    return mdb_txn_commit(txn);
+}

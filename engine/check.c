@@ -1,0 +1,330 @@
+/* check.c - see check.h.
+ *
+ * Each tree is walked depth first. A page is claimed once, by a tree or by a list of free pages: a
+ * second claim means that the writer would overwrite live data. A page without a claim is harmless.
+ */
+#include "engine/check.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "engine/backend_lmdb_internal.h"
+#include "engine/engine_internal.h"
+
+#define DEPTH_MAX 32u /* LMDB's */
+#define FIRST_PAGE 2u /* behind the meta pages */
+#define META_TREES_AT 40u
+#define FREE_TREE_FLAGS (MDB_INTEGERKEY | MDB_NOSUBDIR)
+
+/* LMDB's struct MDB_db. */
+struct tree {
+    uint32_t unused;
+    uint16_t flags, depth;
+    uint64_t n_branches, n_leaves, n_overflow, n_pairs;
+    uint64_t root;
+};
+
+/* The end of a meta page. */
+struct commit {
+    struct tree free_lists, names;
+    uint64_t last_page;
+    uint64_t number;
+};
+
+struct walk {
+    int fd;
+    struct store_check *check;
+    struct err_ctx *ec;
+    struct commit commit;
+    uint64_t file_pages;
+    uint8_t *claimed; /* owned; one bit a page */
+    struct bytes run; /* an overflow run */
+    struct tree buckets[N_BUCKETS];
+    struct lmdb_sums sums;
+    /* Of the tree that is being walked. */
+    enum err (*visit)(struct walk *w, const struct lmdb_node *node);
+    bool integer_keys;
+    enum bucket bucket;
+    uint64_t sum;
+    uint64_t n_pairs;
+};
+
+static enum err bad_page(struct walk *w, uint64_t page, const char *what)
+{
+    return err_set(w->ec, ERR_CORRUPT, "page %" PRIu64 " %s", page, what);
+}
+
+static bool is_claimed(const struct walk *w, uint64_t page)
+{
+    return (w->claimed[page / 8] & 1u << page % 8) != 0;
+}
+
+static enum err claim(struct walk *w, uint64_t page)
+{
+    if (page < FIRST_PAGE || page > w->commit.last_page) {
+        return bad_page(w, page, "is outside the store");
+    }
+    if (is_claimed(w, page)) {
+        return bad_page(w, page, "has two uses");
+    }
+    w->claimed[page / 8] |= (uint8_t)(1u << page % 8);
+    return OK;
+}
+
+static enum err read_page(struct walk *w, uint64_t page, uint8_t *out)
+{
+    enum err e = claim(w, page);
+    if (e != OK) {
+        return e;
+    }
+    ssize_t n = pread(w->fd, out, LMDB_PAGE_BYTES, (off_t)(page * LMDB_PAGE_BYTES));
+    if (n < 0) {
+        return err_set(w->ec, ERR_IO, "read page %" PRIu64 ": %s", page, strerror(errno));
+    }
+    if (n < LMDB_PAGE_BYTES) {
+        return bad_page(w, page, "is behind the end of the file");
+    }
+    struct store_check *c = w->check;
+    c->n_pages++;
+    return c->pace == NULL || c->pace(c->arg, LMDB_PAGE_BYTES) ? OK : ERR_CANCELED;
+}
+
+/* Let the node's value point at the content of its overflow run. */
+static enum err read_run(struct walk *w, struct lmdb_node *node)
+{
+    struct lmdb_page_head head;
+    bytes_reset(&w->run);
+    enum err e = read_page(w, node->page, bytes_reserve(&w->run, LMDB_PAGE_BYTES));
+    if (e != OK) {
+        return e;
+    }
+    memcpy(&head, w->run.data, sizeof(head));
+    size_t needed = sizeof(head) + node->value.len;
+    if (head.number != node->page || head.kind != LMDB_OVERFLOW ||
+        (uint64_t)head.n_pages * LMDB_PAGE_BYTES < needed) {
+        return bad_page(w, node->page, "does not begin a long value");
+    }
+    w->run.len = LMDB_PAGE_BYTES;
+    for (uint32_t i = 1; e == OK && i < head.n_pages; i++) {
+        if (w->run.len < needed) {
+            e = read_page(w, node->page + i, bytes_reserve(&w->run, LMDB_PAGE_BYTES));
+            w->run.len += LMDB_PAGE_BYTES;
+        } else {
+            e = claim(w, node->page + i); /* a shorter value took the place of a longer one */
+        }
+    }
+    node->value.data = w->run.data + sizeof(head);
+    return e;
+}
+
+/* The i-th 8-byte number; 0 when there are fewer. */
+static uint64_t number_in(struct slice s, size_t i)
+{
+    uint64_t number = 0;
+    if (i < s.len / sizeof(number)) {
+        memcpy(&number, s.data + i * sizeof(number), sizeof(number));
+    }
+    return number;
+}
+
+static bool is_below(const struct walk *w, struct slice a, struct slice b)
+{
+    return w->integer_keys ? number_in(a, 0) < number_in(b, 0) : slice_cmp(a, b) < 0;
+}
+
+/* All keys under the page must be in [low, high). `high` without data is no bound. */
+static enum err walk_page(struct walk *w, uint64_t number, unsigned depth, struct slice low,
+                          struct slice high)
+{
+    uint8_t page[LMDB_PAGE_BYTES];
+    unsigned kind = depth > 1 ? LMDB_BRANCH : LMDB_LEAF;
+    enum err e = read_page(w, number, page);
+    if (e != OK) {
+        return e;
+    }
+    size_t n = lmdb_page_nodes(page, kind);
+    if (n == 0 || number_in(slice_of(page, sizeof(page)), 0) != number) {
+        return bad_page(w, number, "is malformed");
+    }
+    for (size_t i = 0; e == OK && i < n; i++) {
+        struct lmdb_node node = lmdb_page_node(page, kind, i);
+        struct slice next = i + 1 < n ? lmdb_page_node(page, kind, i + 1).key : high;
+        if (kind == LMDB_BRANCH) {
+            e = walk_page(w, node.page, depth - 1, i == 0 ? low : node.key, next);
+        } else if ((i == 0 && is_below(w, node.key, low)) ||
+                   (next.data != NULL && !is_below(w, node.key, next))) {
+            e = bad_page(w, number, "has a key out of order");
+        } else {
+            w->n_pairs++;
+            e = node.flags == LMDB_NODE_BIG ? read_run(w, &node) : OK;
+            e = e == OK ? err_wrap(w->ec, w->visit(w, &node), "page %" PRIu64, number) : e;
+        }
+    }
+    return e;
+}
+
+static enum err walk_tree(struct walk *w, const struct tree *t, unsigned flags,
+                          enum err (*visit)(struct walk *w, const struct lmdb_node *node))
+{
+    if (t->flags != flags || t->depth > DEPTH_MAX || (t->depth == 0) != (t->root == UINT64_MAX)) {
+        return err_set(w->ec, ERR_CORRUPT, "the tree is missing or its head is malformed");
+    }
+    const struct slice none = {0};
+    w->visit = visit;
+    w->integer_keys = (flags & MDB_INTEGERKEY) != 0;
+    w->n_pairs = 0;
+    enum err e = t->depth == 0 ? OK : walk_page(w, t->root, t->depth, none, none);
+    if (e == OK && w->n_pairs != t->n_pairs) {
+        e = err_set(w->ec, ERR_CORRUPT, "%" PRIu64 " pairs, not %" PRIu64, w->n_pairs, t->n_pairs);
+    }
+    return e;
+}
+
+static enum err visit_name(struct walk *w, const struct lmdb_node *node)
+{
+    if (slice_eq(node->key, slice_str(LMDB_SUMS_KEY)) && node->flags == 0) {
+        enum err e = lmdb_sums_decode(node->value, w->commit.number, &w->sums);
+        w->check->has_sums = e == OK;
+        return e == ERR_CORRUPT ? err_set(w->ec, e, "sums: checksum mismatch") : OK;
+    }
+    for (unsigned i = 0; i < N_BUCKETS; i++) {
+        if (slice_eq(node->key, slice_str(bucket_name((enum bucket)i))) &&
+            node->flags == LMDB_NODE_TREE && node->value.len == sizeof(struct tree)) {
+            memcpy(&w->buckets[i], node->value.data, sizeof(struct tree));
+            return OK;
+        }
+    }
+    return err_set(w->ec, ERR_CORRUPT, "unknown bucket");
+}
+
+static enum err visit_pair(struct walk *w, const struct lmdb_node *node)
+{
+    struct slice kv;
+    if (node->flags == LMDB_NODE_TREE) {
+        return err_set(w->ec, ERR_CORRUPT, "a pair is marked as a tree");
+    }
+    if (w->bucket == BUCKET_KEY && record_check(node->key, node->value, &kv) != OK) {
+        return err_set(w->ec, ERR_CORRUPT, "checksum mismatch");
+    }
+    if (w->bucket == BUCKET_META && node->value.len == sizeof(uint64_t) &&
+        slice_eq(node->key, slice_str(ROW_CONSISTENT_INDEX))) {
+        w->check->applied_index = be64_get(node->value.data);
+    }
+    w->sum += lmdb_pair_hash(w->bucket, node->key, node->value);
+    return OK;
+}
+
+/* The key is the commit that freed the pages. The value is a count, then descending numbers. */
+static enum err visit_free_list(struct walk *w, const struct lmdb_node *node)
+{
+    uint64_t n = number_in(node->value, 0);
+    if (node->key.len != sizeof(n) || number_in(node->key, 0) > w->commit.number ||
+        n >= node->value.len / sizeof(n) || node->flags == LMDB_NODE_TREE) {
+        return err_set(w->ec, ERR_CORRUPT, "malformed list");
+    }
+    enum err e = OK;
+    for (size_t i = 1; e == OK && i <= n; i++) {
+        e = claim(w, number_in(node->value, i));
+    }
+    return e;
+}
+
+static enum err walk_bucket(struct walk *w, enum bucket bucket)
+{
+    w->bucket = bucket;
+    w->sum = 0;
+    enum err e = walk_tree(w, &w->buckets[bucket], 0, visit_pair);
+    if (e == OK && w->check->has_sums && w->sum != w->sums.of[bucket]) {
+        e = err_set(w->ec, ERR_CORRUPT, "the pairs do not add up to the stored sum");
+    }
+    return err_wrap(w->ec, e, "bucket %s", bucket_name(bucket));
+}
+
+static enum err walk_commit(struct walk *w)
+{
+    if (w->commit.last_page >= w->file_pages + LMDB_TAIL_PAGES_MAX) {
+        return bad_page(w, w->commit.last_page, "is behind the end of the file");
+    }
+    w->claimed = xcalloc(w->commit.last_page / 8 + 1, 1);
+    *w->check = (struct store_check){.pace = w->check->pace, .arg = w->check->arg};
+    enum err e = err_wrap(w->ec, walk_tree(w, &w->commit.names, 0, visit_name), "list of buckets");
+    for (unsigned i = 0; e == OK && i < N_BUCKETS; i++) {
+        e = walk_bucket(w, (enum bucket)i);
+    }
+    if (e == OK) {
+        e = walk_tree(w, &w->commit.free_lists, FREE_TREE_FLAGS, visit_free_list);
+        e = err_wrap(w->ec, e, "free pages");
+    }
+    /* A sound file may lack free pages at its end. */
+    for (uint64_t page = w->file_pages; e == OK && page <= w->commit.last_page; page++) {
+        e = is_claimed(w, page) ? OK : bad_page(w, page, "is behind the end of the file");
+    }
+    w->check->n_records = w->buckets[BUCKET_KEY].n_pairs;
+    free(w->claimed);
+    bytes_deinit(&w->run);
+    return e;
+}
+
+static enum err read_commit(struct walk *w)
+{
+    struct lmdb_layout layout;
+    enum err e = lmdb_fd_check(w->fd, &layout, w->ec);
+    if (e != OK) {
+        return e;
+    }
+    w->file_pages = layout.file_pages;
+    off_t at = (off_t)(layout.commit % 2 * LMDB_PAGE_BYTES + META_TREES_AT);
+    bool whole = pread(w->fd, &w->commit, sizeof(w->commit), at) == sizeof(w->commit);
+    return whole ? OK : err_set(w->ec, ERR_IO, "cannot read the meta page");
+}
+
+enum err store_check_file(const char *path, struct store_check *check, struct err_ctx *ec)
+{
+    struct walk w = {.fd = open(path, O_RDONLY | O_CLOEXEC), .check = check, .ec = ec};
+    if (w.fd < 0) {
+        return err_set(ec, err_from_errno(errno), "open %s: %s", path, strerror(errno));
+    }
+    enum err e = read_commit(&w);
+    e = e == OK ? walk_commit(&w) : e;
+    (void)close(w.fd); /* read only */
+    return err_wrap(ec, e, "%s", path);
+}
+
+/* Read the meta pages of the commit that `read` holds. Commits wait meanwhile. */
+static enum err read_held_commit(struct walk *w, const struct backend_read *read)
+{
+    MDB_txn *writer = NULL;
+    int rc = mdb_txn_begin(read->env->mdb, NULL, 0, &writer);
+    if (rc != MDB_SUCCESS) {
+        return lmdb_fail(w->ec, rc, "begin");
+    }
+    (void)mdb_env_get_fd(read->env->mdb, &w->fd); /* fails only for a NULL argument */
+    enum err e = mdb_txn_id(writer) == mdb_txn_id(read->txn) + 1 ? read_commit(w) : ERR_BUSY;
+    mdb_txn_abort(writer);
+    if (e == OK && w->commit.number != mdb_txn_id(read->txn)) {
+        e = err_set(w->ec, ERR_CORRUPT, "the meta pages do not hold the last commit");
+    }
+    return e;
+}
+
+enum err engine_scrub(struct engine *e, struct store_check *check, struct err_ctx *ec)
+{
+    struct store_read read = {0};
+    struct walk w = {.check = check, .ec = ec};
+    lock_read(e);
+    enum err err = store_read_begin(e, &read, ec);
+    unlock(e);
+    err = err == OK ? read_held_commit(&w, read.read) : err;
+    err = err == OK ? walk_commit(&w) : err;
+    store_read_end(&read);
+    return err;
+}
+
+void engine_on_damage(struct engine *e, void (*found)(void *arg, const char *what), void *arg)
+{
+    e->on_damage = found;
+    e->damage_arg = arg;
+}

@@ -1,0 +1,62 @@
+/* lmdb_page.h - the pages of a store file, read without trusting them.
+ *
+ * What        Bounds-checked access to LMDB's branch and leaf pages, and the sums that each commit
+ *             stores beside the buckets. LMDB itself checks nothing.
+ * Callers     engine/backend_lmdb*.c and engine/check.c.
+ * Thread      pure functions.
+ * Source      struct MDB_page and struct MDB_node of LMDB 0.9, on 64-bit little-endian machines.
+ */
+#ifndef ENGINE_LMDB_PAGE_H
+#define ENGINE_LMDB_PAGE_H
+
+#include "engine/backend.h"
+
+#define LMDB_PAGE_BYTES 4096u
+#define LMDB_SUMS_KEY "sums" /* in the main tree, beside the names of the buckets */
+
+enum { LMDB_BRANCH = 1, LMDB_LEAF = 2, LMDB_OVERFLOW = 4 }; /* kinds of pages */
+enum { LMDB_NODE_BIG = 1, LMDB_NODE_TREE = 2 };             /* flags of a leaf's nodes */
+
+struct lmdb_page_head {
+    uint64_t number;
+    uint16_t unused;
+    uint16_t kind;
+    union {
+        struct {
+            uint16_t lower, upper; /* the gap between the nodes' offsets and the nodes */
+        };
+        uint32_t n_pages; /* of an overflow run */
+    };
+};
+
+struct lmdb_node {
+    struct slice key;
+    struct slice value; /* of a leaf's node; data is NULL when it lies in an overflow run */
+    uint64_t page;      /* the child of a branch's node, or the overflow run */
+    unsigned flags;
+};
+
+/* The number of nodes of a page of this kind. 0: it is damaged, because the nodes do not exactly
+ * fill the space that its head names. */
+size_t lmdb_page_nodes(const uint8_t *page, unsigned kind);
+
+/* Node `i` of a page that lmdb_page_nodes has accepted. */
+struct lmdb_node lmdb_page_node(const uint8_t *page, unsigned kind, size_t i);
+
+/* The value of LMDB_SUMS_KEY. It reveals changed rows, and missing or surplus pairs. */
+struct lmdb_sums {
+    uint64_t commit; /* a release without sums leaves this behind the file's commit number */
+    uint64_t of[N_BUCKETS];
+    uint64_t checksum; /* of the fields above */
+};
+
+/* What a pair adds to its bucket's sum. A record has its own checksum, so its value is not read. */
+uint64_t lmdb_pair_hash(enum bucket bucket, struct slice key, struct slice value);
+
+/* Mark the sums as those of `commit`. */
+void lmdb_sums_seal(struct lmdb_sums *sums, uint64_t commit);
+
+/* Errors: ERR_NOT_FOUND, they are the sums of another commit; ERR_CORRUPT. */
+MUST_CHECK enum err lmdb_sums_decode(struct slice value, uint64_t commit, struct lmdb_sums *out);
+
+#endif

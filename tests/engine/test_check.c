@@ -1,0 +1,244 @@
+/* test_check.c - the check of a store file, and damage that a running engine meets. */
+#include <fcntl.h>
+#include <lmdb.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/vfs.h"
+#include "engine/check.h"
+#include "engine/lmdb_page.h"
+#include "engine_fixture.h"
+
+#define VALUE_BYTES_MAX 9000u
+
+struct store {
+    struct fixture f;
+    char *path;
+    unsigned seed;
+    unsigned n_reports;
+};
+
+static unsigned draw(struct store *s, size_t below)
+{
+    return (unsigned)rand_r(&s->seed) % (unsigned)below;
+}
+
+static void write_some(struct store *s, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        char key[16];
+        char value[VALUE_BYTES_MAX] = {0};
+        (void)snprintf(key, sizeof(key), "key-%u", draw(s, 60));
+        memset(value, 'v', draw(s, i % 20 == 0 ? sizeof(value) : 200));
+        (void)(i % 9 == 8 ? fixture_delete(&s->f, key, "") : fixture_put(&s->f, key, value));
+        int64_t lease = 1 + draw(s, 30);
+        (void)(i % 3 == 0 ? fixture_revoke(&s->f, lease) : fixture_grant(&s->f, lease, 100));
+    }
+    fixture_flush(&s->f);
+}
+
+static int set_up(void **state)
+{
+    struct store *s = xcalloc(1, sizeof(*s));
+    fixture_init(&s->f, ON_LMDB);
+    s->path = xasprintf("%s/store.mdb", s->f.dir);
+    for (unsigned i = 0; i < 4; i++) {
+        write_some(s, 25);
+    }
+    *state = s;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct store *s = *state;
+    fixture_deinit(&s->f);
+    free(s->path);
+    free(s);
+    return 0;
+}
+
+static struct bytes content_of(const struct store *s)
+{
+    struct bytes file = {0};
+    assert_int_equal(vfs_read_file(vfs_real(), s->path, 1u << 24, &file, NULL), OK);
+    return file;
+}
+
+static void overwrite(const struct store *s, size_t at, const void *data, size_t n)
+{
+    int fd = open(s->path, O_WRONLY);
+    assert_int_equal(pwrite(fd, data, n, (off_t)at), n);
+    close(fd);
+}
+
+static struct store_check assert_sound(const struct store *s)
+{
+    struct store_check check = {0};
+    struct err_ctx ec = {{0}};
+    if (store_check_file(s->path, &check, &ec) != OK) {
+        fail_msg("%s", ec.text);
+    }
+    return check;
+}
+
+static bool write_meanwhile(void *arg, size_t n_bytes)
+{
+    (void)n_bytes;
+    if (draw(arg, 8) == 0) {
+        write_some(arg, 3);
+    }
+    return true;
+}
+
+static void a_sound_store_passes_at_every_commit(void **state)
+{
+    struct store *s = *state;
+    for (unsigned round = 1; round <= 60; round++) {
+        write_some(s, draw(s, round % 15 == 0 ? 6000 : 100));
+        (void)fixture_compact(&s->f, engine_revision(s->f.e) - draw(s, 50));
+        fixture_settle(&s->f);
+        if (round % 25 == 0) {
+            assert_int_equal(engine_defrag(s->f.e, NULL), OK);
+        }
+        assert_true(assert_sound(s).has_sums);
+        struct store_check scrub = {.pace = write_meanwhile, .arg = s};
+        uint64_t index = s->f.index;
+        assert_int_equal(engine_scrub(s->f.e, &scrub, NULL), OK);
+        assert_int_equal(scrub.applied_index, index);
+    }
+}
+
+static uint32_t hash_after_reopening(struct store *s)
+{
+    uint32_t hash = 0;
+    int64_t revision;
+    fixture_reopen(&s->f);
+    fixture_flush(&s->f);
+    assert_int_equal(engine_hash(s->f.e, &hash, &revision, NULL), OK);
+    engine_close(&s->f.e);
+    return hash;
+}
+
+static void a_flipped_bit_is_found_or_harmless(void **state)
+{
+    struct store *s = *state;
+    uint32_t hash = hash_after_reopening(s);
+    struct bytes file = content_of(s);
+    unsigned n_found = 0;
+    for (unsigned i = 0; i < 1200; i++) {
+        /* Heads and ends of pages hold the most structure. */
+        size_t within = draw(s, i % 3 == 0 ? LMDB_PAGE_BYTES : 160);
+        size_t at = (size_t)draw(s, file.len / LMDB_PAGE_BYTES) * LMDB_PAGE_BYTES +
+                    (i % 3 == 1 ? within : LMDB_PAGE_BYTES - 1 - within);
+        uint8_t flipped = (uint8_t)(file.data[at] ^ 1u << draw(s, 8));
+        overwrite(s, at, &flipped, 1);
+        if (store_check_file(s->path, &(struct store_check){0}, NULL) == ERR_CORRUPT) {
+            n_found++;
+        } else {
+            assert_int_equal(hash_after_reopening(s), hash);
+            assert_sound(s);
+        }
+        overwrite(s, 0, file.data, file.len);
+    }
+    assert_in_range(n_found, 300, 1100);
+    bytes_deinit(&file);
+}
+
+static void a_commit_of_an_older_release_is_no_damage(void **state)
+{
+    struct store *s = *state;
+    MDB_env *env;
+    MDB_txn *txn;
+    MDB_dbi dbi;
+    char text[] = "row";
+    MDB_val row = {sizeof(text), text};
+    engine_close(&s->f.e);
+    assert_false(mdb_env_create(&env) || mdb_env_set_maxdbs(env, 1) ||
+                 mdb_env_open(env, s->path, MDB_NOSUBDIR | MDB_NOSYNC, 0600) ||
+                 mdb_txn_begin(env, NULL, 0, &txn) || mdb_dbi_open(txn, "meta", 0, &dbi) ||
+                 mdb_put(txn, dbi, &row, &row, 0) || mdb_txn_commit(txn));
+    mdb_env_close(env);
+    assert_false(assert_sound(s).has_sums);
+    fixture_reopen(&s->f);
+    write_some(s, 1);
+    assert_true(assert_sound(s).has_sums);
+}
+
+static void count_report(void *arg, const char *what)
+{
+    (void)what;
+    ((struct store *)arg)->n_reports++;
+}
+
+static void count_change(void *arg, const struct change *c)
+{
+    (void)c;
+    ++*(size_t *)arg;
+}
+
+/* Each page in turn loses its last node: a record, a row, or a whole leaf. */
+static void missing_pairs_are_never_skipped(void **state)
+{
+    struct store *s = *state;
+    struct bytes file = content_of(s);
+    uint32_t sound = 0;
+    int64_t revision;
+    assert_int_equal(engine_hash(s->f.e, &sound, &revision, NULL), OK);
+    engine_on_damage(s->f.e, count_report, s);
+    unsigned n_failed = 0;
+    for (size_t at = 0; at < file.len; at += LMDB_PAGE_BYTES) {
+        struct lmdb_page_head head;
+        memcpy(&head, file.data + at, sizeof(head));
+        if (head.kind > LMDB_LEAF || lmdb_page_nodes(file.data + at, head.kind) < 3) {
+            continue;
+        }
+        head.lower -= 2;
+        overwrite(s, at, &head, sizeof(head));
+        size_t n = 0;
+        enum err e = engine_history(s->f.e, 1, INT64_MAX, SIZE_MAX, SIZE_MAX, count_change, &n,
+                                    &revision, NULL);
+        assert_true(e == ERR_CORRUPT || n == s->f.n_changes);
+        n_failed += e != OK;
+        uint32_t hash = 0;
+        e = engine_hash(s->f.e, &hash, &revision, NULL);
+        assert_true(e == ERR_CORRUPT || hash == sound);
+        n_failed += e != OK;
+        overwrite(s, at, file.data + at, sizeof(head));
+    }
+    assert_true(n_failed > 4);
+    assert_int_equal(s->n_reports, n_failed);
+    bytes_deinit(&file);
+}
+
+static void a_changed_row_reaches_no_snapshot_and_survives_no_check(void **state)
+{
+    struct store *s = *state;
+    assert_int_equal(fixture_grant(&s->f, 0x4c45415345204944, 100), OK);
+    fixture_flush(&s->f);
+    struct bytes file = content_of(s);
+    const uint8_t *row = memmem(file.data, file.len, "LEASE ID", 8);
+    overwrite(s, (size_t)(row - file.data) + 19, "\x65", 1); /* its TTL becomes 101 */
+    bytes_deinit(&file);
+    struct engine_snapshot *snapshot = NULL;
+    struct snapshot_info info;
+    assert_int_equal(engine_snapshot_open(s->f.e, &snapshot, &info, NULL), ERR_CORRUPT);
+    write_some(s, 5);
+    assert_int_equal(engine_defrag(s->f.e, NULL), OK);
+    assert_int_equal(engine_scrub(s->f.e, &(struct store_check){0}, NULL), ERR_CORRUPT);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_sound_store_passes_at_every_commit),
+        TEST(a_flipped_bit_is_found_or_harmless),
+        TEST(a_commit_of_an_older_release_is_no_damage),
+        TEST(missing_pairs_are_never_skipped),
+        TEST(a_changed_row_reaches_no_snapshot_and_survives_no_check),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
