@@ -33,8 +33,8 @@ TERM = re.compile(r" {2,6}(\S.*?)(?: {2,}(\S.*))?")
 
 def output(program: Path, words: list[str]) -> str:
     # No environment: the builder's ETCD_* variables must not become documented defaults.
-    return subprocess.check_output([program, *words], stderr=subprocess.STDOUT, env={},
-                                   encoding="utf-8")
+    return subprocess.check_output([program, *words], stderr=subprocess.STDOUT,
+                                   env={"LC_ALL": "C"}, encoding="utf-8")
 
 
 def escape(text: str) -> str:
