@@ -397,6 +397,16 @@ void http_server_shutdown(struct http_server *s, uint64_t grace_ms, void (*done)
     loop_timer_set(s->first, &s->grace, loop_now_ms(s->first) + grace_ms);
 }
 
+void http_server_detach(struct http_server *s)
+{
+    ASSERT(s->done_told);
+    ASSERT(s->n_seats == 1);
+    loop_hook_remove(s->first, &s->stop_hook);
+    loop_hook_remove(s->first, &s->seats->hub.flush_hook);
+    loop_hook_remove(s->first, &s->seats->hub.stop_hook);
+    on_loop_stop(s->first, s->seats);
+}
+
 /* --- binding
  * ---------------------------------------------------------------------------------------- */
 

@@ -423,6 +423,7 @@ void loop_hook_remove(struct loop *l, struct loop_hook *h)
 {
     unlink_hook(&l->hooks, h);
     unlink_hook(&l->last_hooks, h);
+    unlink_hook(&l->stop_hooks, h);
 }
 
 void loop_again(struct loop *l)

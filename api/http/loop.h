@@ -67,7 +67,7 @@ void loop_hook_add(struct loop *l, struct loop_hook *h);
 void loop_hook_add_last(struct loop *l, struct loop_hook *h);
 /* Once, when the loop has stopped (at once if it has already): close sockets. */
 void loop_hook_add_stop(struct loop *l, struct loop_hook *h);
-/* Remove a hook of loop_hook_add or loop_hook_add_last; not from that hook itself. */
+/* Remove a hook of any kind; not from that hook itself. */
 void loop_hook_remove(struct loop *l, struct loop_hook *h);
 /* From a hook: work is left, so let the next turn begin without waiting for an event. */
 void loop_again(struct loop *l);

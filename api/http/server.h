@@ -56,4 +56,8 @@ void http_server_serve(struct http_server *s, struct loop *const *loops, unsigne
 void http_server_shutdown(struct http_server *s, uint64_t grace_ms, void (*done)(void *arg),
                           void *arg);
 
+/* Take a server off its only loop, so that it can be destroyed while the loop runs on.
+ * A whole turn must have passed since `done`. */
+void http_server_detach(struct http_server *s);
+
 #endif

@@ -60,6 +60,18 @@ static struct slice without_managed_fields(struct arena *a, struct slice json)
     return slice_of(copy, head + 2 + tail);
 }
 
+static struct val *only_paths(struct arena *a, const struct val *object, const char *const *paths)
+{
+    struct val *kept = val_new_map(a);
+    val_carry(a, kept, object, "metadata.name");
+    val_carry(a, kept, object, "metadata.namespace");
+    val_carry(a, kept, object, "metadata.resourceVersion");
+    for (; *paths != NULL; paths++) {
+        val_carry(a, kept, object, *paths);
+    }
+    return kept;
+}
+
 static struct val *decode(const struct informer *i, struct arena *a, struct slice json)
 {
     const struct kube_resource *resource = i->table->resource;
@@ -67,6 +79,9 @@ static struct val *decode(const struct informer *i, struct arena *a, struct slic
     struct val *object = kube_json_parse_stored(a, without_managed_fields(a, json), type);
     if (!val_has(object, "metadata")) {
         return NULL;
+    }
+    if (i->table->kept_paths != NULL) {
+        return only_paths(a, object, i->table->kept_paths);
     }
     val_unset(object, "metadata.managedFields");
     val_set_str(a, object, "kind", resource->kind);
@@ -128,6 +143,19 @@ static void on_watch_end(void *arg, const struct fetch_result *result)
     retry(i, NULL);
 }
 
+static const char *with_selectors(const struct informer *i, struct arena *a, const char *target)
+{
+    struct bytes path = {0};
+    bytes_add_str(&path, target);
+    if (i->table->label_selector != NULL) {
+        http_query_add(&path, "labelSelector", i->table->label_selector);
+    }
+    if (i->table->field_selector != NULL) {
+        http_query_add(&path, "fieldSelector", i->table->field_selector);
+    }
+    return str_take_bytes(a, &path);
+}
+
 static void start_watch(struct informer *i, struct arena *a)
 {
     static const struct fetch_callbacks callbacks = {.data = on_watch_data, .done = on_watch_end};
@@ -138,6 +166,7 @@ static void start_watch(struct informer *i, struct arena *a)
         .accept = i->table->detail == CACHE_METADATA ? AS_METADATA("PartialObjectMetadata") : NULL,
         .timeout_ms = WATCH_S * 1100u,
     };
+    call.path = with_selectors(i, a, call.path);
     i->must_list = false;
     i->watch_started_ms = loop_now_ms(i->client->loop);
     i->call = kube_client_start(i->client, &call, &callbacks, i);
@@ -152,7 +181,7 @@ static void start_page(struct informer *i, struct arena *a, const char *token)
         http_query_add(&path, "continue", token);
     }
     struct kube_call call = {
-        .path = str_take_bytes(a, &path),
+        .path = with_selectors(i, a, str_take_bytes(a, &path)),
         .accept =
             i->table->detail == CACHE_METADATA ? AS_METADATA("PartialObjectMetadataList") : NULL,
     };

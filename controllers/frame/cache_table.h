@@ -22,9 +22,12 @@ struct cache_table {
     int64_t revision;         /* every change up to this resourceVersion is in the table */
     int64_t listed_revision;  /* of the last list */
     uint64_t n_changes;
-    uint64_t n_lists;    /* private */
-    struct dict entries; /* private */
-    struct dict buckets; /* private */
+    /* For the informer; each may be NULL, and is borrowed as long as the table. */
+    const char *label_selector, *field_selector;
+    const char *const *kept_paths; /* all else but name, namespace and revision is dropped */
+    uint64_t n_lists;              /* private */
+    struct dict entries;           /* private */
+    struct dict buckets;           /* private */
 };
 
 struct kube_cache {

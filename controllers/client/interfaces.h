@@ -1,0 +1,20 @@
+/* interfaces.h - the addresses of this host.
+ *
+ * What        A fresh list from the kernel, without link-local addresses.
+ * Callers     controllers/proxy, controllers/dns.
+ * Thread      any.
+ */
+#ifndef CONTROLLERS_CLIENT_INTERFACES_H
+#define CONTROLLERS_CLIENT_INTERFACES_H
+
+#include <sys/socket.h>
+
+#include "api/kube/object/ip.h"
+#include "api/kube/object/val.h"
+
+/* A list of strings: the addresses of one interface, or with NULL all but the loopback ones. */
+struct val *interface_addresses(struct arena *a, const char *name);
+/* The address of an AF_INET or AF_INET6 socket. A mapped IPv4 address counts as IPv4. */
+struct ip ip_of_socket_address(const struct sockaddr *address);
+
+#endif

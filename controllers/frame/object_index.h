@@ -1,0 +1,24 @@
+/* object_index.h - cached objects by a key of the caller's choice.
+ *
+ * What        A key leads to a few objects. `struct object_index index = {0};` is empty.
+ * Callers     controllers/proxy and controllers/dns, from the cache's `changed` callback.
+ * Thread      the cache's.
+ */
+#ifndef CONTROLLERS_FRAME_OBJECT_INDEX_H
+#define CONTROLLERS_FRAME_OBJECT_INDEX_H
+
+#include "api/kube/object/dict.h"
+#include "controllers/frame/cache.h"
+
+struct object_index {
+    struct dict buckets; /* private */
+};
+
+void object_index_deinit(struct object_index *index);
+/* Add the object under the key, or remove it. The key is copied. Repeating a call is harmless. */
+void object_index_set(struct object_index *index, struct slice key, const struct val *object,
+                      bool present);
+/* Read only, and valid until the next change. */
+struct objects object_index_get(const struct object_index *index, struct slice key);
+
+#endif

@@ -1,0 +1,31 @@
+/* settings.h - the choices of the administrator that shape the rules.
+ *
+ * What        Only `node_name` is required. Lists end with NULL, and may be NULL.
+ * Callers     tools/kube fills it; the model reads it.
+ * Thread      any.
+ */
+#ifndef CONTROLLERS_PROXY_SETTINGS_H
+#define CONTROLLERS_PROXY_SETTINGS_H
+
+#include "api/kube/object/text.h"
+
+#define SVC_MASQUERADE_MARK 0x4000u /* kube-proxy's bit 14 */
+
+struct svc_settings {
+    const char *node_name;
+    const char *node_address; /* takes the place of the Node's address of its family */
+    /* Which packets come from pods. At most one of these three is set. */
+    const char *const *pod_ranges;
+    bool pods_in_node_ranges;
+    const char *pod_interface; /* a name, or a prefix and '*' */
+
+    const char *const *node_port_ranges; /* NULL: the Node's primary addresses */
+    bool masquerade_all;
+    bool ignore_external_ips;
+    uint32_t masquerade_mark; /* 0: SVC_MASQUERADE_MARK */
+};
+
+/* ERR_INVALID names the first bad value. */
+MUST_CHECK enum err svc_settings_check(const struct svc_settings *settings, struct err_ctx *ec);
+
+#endif
