@@ -119,6 +119,13 @@ void duties_lease_turn(struct member *m)
         m->checkpoint_at_ms = m->now_ms + LEASE_CHECKPOINT_MS;
         lease_promote(engine_leases(m->engine), m->now_ms, m->cfg.election_ms);
     }
+    /* Expiry rests on this leader's view of the renewals. Its entries go into the log at once, in
+     * this term. If they waited, they could be forwarded to a successor that knows better. */
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    if (status.leader != m->cfg.member_id || status.transferee != RAFT_NONE) {
+        return;
+    }
     if (m->now_ms >= m->lease_scan_at_ms) {
         m->lease_scan_at_ms = m->now_ms + MEMBER_LEASE_SCAN_MS;
         expire_leases(m);
@@ -127,4 +134,5 @@ void duties_lease_turn(struct member *m)
         m->checkpoint_at_ms = m->now_ms + LEASE_CHECKPOINT_MS;
         checkpoint_leases(m);
     }
+    ops_propose(m);
 }

@@ -25,6 +25,7 @@ struct world {
     size_t first, n;
     size_t bytes, bytes_most;
     size_t n_dropped;
+    size_t n_forwarded; /* proposals sent to the other member */
     uint64_t last; /* entry of the other one */
     uint64_t commit; /* as its log knows it */
     bool stands;   /* the link takes, and brings nothing on */
@@ -67,6 +68,10 @@ static void answer(struct world *w, const struct raft_message *m)
 {
     enum raft_message_type type = RAFT_MSG_APP_RESP;
     if (m->type == RAFT_MSG_TIMEOUT_NOW) { /* it does not want to lead */
+        return;
+    }
+    if (m->type == RAFT_MSG_PROP || m->type == RAFT_MSG_HEARTBEAT_RESP) {
+        w->n_forwarded += m->n_entries;
         return;
     }
     if (m->type == RAFT_MSG_PRE_VOTE || m->type == RAFT_MSG_VOTE) {
@@ -329,6 +334,44 @@ static void a_transfer_ends_in_its_own_time(void **state)
     free(w);
 }
 
+/* The leader stalls for longer than a lease lasts. Meanwhile a new leader has renewed the lease. */
+static void stall_past_a_lease(bool handing_over)
+{
+    struct world *w = xcalloc(1, sizeof(*w));
+    world_init(w);
+    struct ask grant = {0};
+    const struct proposal lease = {.kind = PROPOSE_GRANT, .number = 7, .ttl = 2};
+    assert_int_equal(propose_start(&w->f, &grant, &lease), OK);
+    turns(w, 50);
+    assert_int_equal(ask_wait(&grant), OK);
+    struct ask transfer = {.op = {.kind = MEMBER_TRANSFER, .target = OTHER_MEMBER}};
+    if (handing_over) {
+        assert_int_equal(ask_submit(&w->f, &transfer), OK);
+    }
+    w->stands = true;
+    fixture_advance(&w->f, 3000);
+    turn(w);
+    assert_true(member_status(w->f.m).is_leader);
+    struct raft_message *heartbeat = raft_message_create(RAFT_MSG_HEARTBEAT, 0);
+    heartbeat->to = MEMBER;
+    heartbeat->from = OTHER_MEMBER;
+    heartbeat->term = member_status(w->f.m).term + 1;
+    member_receive(w->f.m, heartbeat);
+    turns(w, 5);
+    assert_false(member_status(w->f.m).is_leader);
+    assert_int_equal(w->n_forwarded, 0);
+    world_deinit(w);
+    ask_release(&grant);
+    free(w);
+}
+
+static void a_deposed_leader_revokes_no_lease(void **state)
+{
+    (void)state;
+    stall_past_a_lease(false);
+    stall_past_a_lease(true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -337,6 +380,7 @@ int main(void)
         cmocka_unit_test(the_patience_of_a_removed_leader_ends),
         cmocka_unit_test(another_members_word_is_enough),
         cmocka_unit_test(a_transfer_ends_in_its_own_time),
+        cmocka_unit_test(a_deposed_leader_revokes_no_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
