@@ -131,5 +131,6 @@ endif()
 
 # Whole clusters on simulated disks, clocks and networks.
 add_subdirectory(sim)
+add_subdirectory(mutants)
 
 include(kube.cmake)

@@ -1,0 +1,19 @@
+# -DPINTLE_MUTANT=F1 builds everything with that bug of mutants.toml. A changed copy takes the place
+# of one source file, so the product's code has no hooks.
+set(PINTLE_MUTANT "" CACHE STRING "a known bug to build in, to test the tests")
+
+add_test(NAME mutants/fit COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run --check)
+
+if(PINTLE_MUTANT)
+  message(WARNING "This build contains the bug ${PINTLE_MUTANT}. Never give it real data.")
+  execute_process(
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run --write ${PINTLE_MUTANT} ${CMAKE_CURRENT_BINARY_DIR}
+    OUTPUT_VARIABLE original COMMAND_ERROR_IS_FATAL ANY)
+  get_filename_component(folder ${original} DIRECTORY)
+  string(REPLACE "/" "_" library pintle_${folder})
+  set(copy ${CMAKE_CURRENT_BINARY_DIR}/${PINTLE_MUTANT}.c)
+  target_sources(${library} PRIVATE ${copy})
+  set_source_files_properties(${copy} TARGET_DIRECTORY ${library} PROPERTIES COMPILE_OPTIONS -w)
+  set_source_files_properties(${PROJECT_SOURCE_DIR}/${original} TARGET_DIRECTORY ${library}
+                              PROPERTIES HEADER_FILE_ONLY ON)
+endif()
