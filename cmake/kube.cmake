@@ -72,10 +72,15 @@ pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_frame pintle
 
 pintle_library(kube_client    DIR controllers/client DEPS pintle_frame pintle_fetch)
 
+pkg_check_modules(MNL REQUIRED IMPORTED_TARGET libmnl)
+pintle_library(kube_proxy     DIR controllers/proxy  DEPS pintle_kube_client PkgConfig::MNL)
+
+pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins DEPS pintle_kube_client)
+
 pintle_library(node_pod       DIR controllers/node/pod DEPS pintle_frame)
 
 pintle_library(node           DIR controllers/node   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_node_pod pintle_kube_client pintle_client pintle_kube_patch)
 
-pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_node pintle_controllers pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
+pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_node pintle_controllers pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
 
 pintle_program(pintle-bench-kube DIR bench/kube DEPS pintle_fetch pintle_kube_object)

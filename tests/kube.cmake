@@ -14,6 +14,8 @@ pintle_program(cel-evaluate DIR tests/api/kube/cel/conformance DEPS pintle_kube_
 pintle_fuzz(controllers_csr DEPS pintle_controllers)
 
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
+pintle_tests(DIR controllers/proxy DEPS pintle_kube_proxy)
+pintle_tests(DIR controllers/dns DEPS pintle_kube_dns)
 pintle_library(world DIR tests/controllers
   DEPS pintle_controllers pintle_scheduler pintle_kube_rules pintle_kube_patch)
 foreach(folder world workload cluster network volume access scheduler)

@@ -4,14 +4,13 @@
 #include "api/kube/request/server.h"
 #include "tools/kube/apiserver.h"
 #include "tools/kube/controller_manager.h"
+#include "tools/kube/proxy.h"
 #include "tools/kube/scheduler.h"
 #include "tools/kube/server.h"
 
 static const struct kube_command *const commands[] = {
-    &server_command,
-    &apiserver_command,
-    &controller_manager_command,
-    &scheduler_command,
+    &server_command,    &apiserver_command,     &controller_manager_command,
+    &scheduler_command, &service_proxy_command,
 };
 
 static const struct kube_command *find_command(const char *name)

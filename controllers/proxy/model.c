@@ -1,0 +1,208 @@
+/* model.c - which Services have to be planned again. */
+#include "controllers/proxy/model.h"
+
+#include <stdlib.h>
+
+#include "api/kube/object/timestamp.h"
+#include "base/mem.h"
+#include "controllers/frame/meta.h"
+
+#define NODE_OWNER "" /* of the fixed chains */
+#define ZONE_LABEL "topology.kubernetes.io/zone"
+#define TRIGGER_TIME "endpoints.kubernetes.io/last-change-trigger-time"
+
+static const char *const *const kept_paths[SVC_TABLES] = {
+    [SVC_SERVICES] = STRINGS(
+        "spec.clusterIPs", "spec.ports", "spec.externalIPs", "spec.internalTrafficPolicy",
+        "spec.externalTrafficPolicy", "spec.sessionAffinity", "spec.sessionAffinityConfig",
+        "spec.healthCheckNodePort", "spec.loadBalancerSourceRanges", "status.loadBalancer.ingress"),
+    [SVC_SLICES] =
+        STRINGS("metadata.labels", "metadata.annotations", "addressType", "ports", "endpoints"),
+    [SVC_NODES] =
+        STRINGS("metadata.labels", "metadata.deletionTimestamp", "spec", "status.addresses"),
+    [SVC_RANGES] = STRINGS("spec"),
+};
+
+/* Returns the Service's key. */
+static struct slice mark(struct svc_model *m, const char *namespace, const char *name)
+{
+    char *key = xasprintf("%s/%s", namespace, name);
+    free(dict_put(&m->marked, slice_str(key), key));
+    return slice_str(key);
+}
+
+static void index_slice(struct svc_model *m, const struct val *slice, bool present)
+{
+    const char *service = meta_label(slice, "kubernetes.io/service-name");
+    if (service != NULL) {
+        object_index_set(&m->slices, mark(m, meta_namespace(slice), service), slice, present);
+    }
+}
+
+static void note_trigger(struct svc_model *m, const struct val *before, const struct val *after)
+{
+    const char *old = meta_annotation(before, TRIGGER_TIME);
+    const char *text = meta_annotation(after, TRIGGER_TIME);
+    if (m->tables[SVC_SLICES]->loaded && text != NULL && (old == NULL || !str_eq(old, text)) &&
+        m->n_triggers < SVC_TRIGGERS_MAX &&
+        timestamp_parse(slice_str(text), TIMESTAMP_SECONDS, &m->triggers_us[m->n_triggers])) {
+        m->n_triggers++;
+    }
+}
+
+static void on_changed(void *arg, const struct kube_resource *resource, const struct val *before,
+                       const struct val *after)
+{
+    struct svc_model *m = arg;
+    if (resource == m->tables[SVC_SERVICES]->resource) {
+        const struct val *service = after != NULL ? after : before;
+        mark(m, meta_namespace(service), meta_name(service));
+    } else if (resource == m->tables[SVC_SLICES]->resource) {
+        index_slice(m, before, false);
+        index_slice(m, after, true);
+        note_trigger(m, before, after);
+    } else {
+        m->node_marked = true;
+    }
+}
+
+/* A Node that is deleted and registered again keeps its ports in between. */
+static bool take_node_facts(struct svc_model *m, struct arena *a)
+{
+    const struct val *node = svc_model_node(m);
+    struct val *facts = val_new_map(a);
+    val_carry(a, facts, node, "status.addresses");
+    val_carry(a, facts, node, "spec.podCIDRs");
+    if (meta_label(node, ZONE_LABEL) != NULL) {
+        meta_set_label(a, facts, ZONE_LABEL, meta_label(node, ZONE_LABEL));
+    }
+    if (node == NULL || val_equal(facts, m->node_facts)) {
+        return false;
+    }
+    free(m->node_facts);
+    m->node_facts = val_freeze(facts);
+    m->node_version++;
+    return true;
+}
+
+static void update_node(struct svc_model *m, struct arena *a)
+{
+    if (take_node_facts(m, a)) {
+        struct objects all = cached_list(&m->cache, a, KUBE_RESOURCE(services), "");
+        for (size_t i = 0; i < all.n; i++) {
+            mark(m, meta_namespace(all.items[i]), meta_name(all.items[i]));
+        }
+    }
+    ruleset_release(m->rules, NODE_OWNER);
+    for (size_t family = 0; family < m->n_families; family++) {
+        struct svc_plan plan = svc_model_plan(m, a, family);
+        svc_plan_node(&plan, cached_list(&m->cache, a, KUBE_RESOURCE(servicecidrs), ""));
+    }
+}
+
+static void update_service(struct svc_model *m, struct arena *a, const char *key)
+{
+    char *name = str_copy(a, key);
+    const char *namespace = strsep(&name, "/");
+    const struct val *service = cached_get(&m->cache, KUBE_RESOURCE(services), namespace, name);
+    ruleset_release(m->rules, key);
+    free(dict_remove(&m->statuses, slice_str(key)));
+
+    struct svc_status *status = xcalloc(1, sizeof(*status) + strlen(key) + 1);
+    status->health_port = (uint16_t)val_int(service, "spec.healthCheckNodePort");
+    size_t n_starved = 0;
+    for (size_t family = 0; family < m->n_families; family++) {
+        struct svc_plan plan = svc_model_plan(m, a, family);
+        plan.owner = key;
+        struct svc_tally *tally = &status->tallies[family];
+        *tally = svc_plan_service(&plan, service, object_index_get(&m->slices, slice_str(key)));
+        n_starved += tally->n_starved_internal + tally->n_starved_external;
+    }
+    if (status->health_port != 0 || n_starved > 0) {
+        dict_put(&m->statuses, slice_str(memcpy(status->key, key, strlen(key) + 1)), status);
+    } else {
+        free(status);
+    }
+}
+
+static void free_values(struct dict *d)
+{
+    DICT_EACH (entry, d) {
+        free(entry->value);
+    }
+    dict_deinit(d);
+    *d = (struct dict){0};
+}
+
+void svc_model_init(struct svc_model *m, const struct svc_settings *settings, size_t n_families)
+{
+    *m = (struct svc_model){.settings = settings,
+                            .n_families = n_families,
+                            .rules = ruleset_create(),
+                            .node_marked = true,
+                            .node_selector = xasprintf("metadata.name=%s", settings->node_name)};
+    kube_cache_init(&m->cache);
+    m->cache.changed = on_changed;
+    m->cache.arg = m;
+    const struct kube_resource *resources[SVC_TABLES] = {
+        KUBE_RESOURCE(services), KUBE_RESOURCE(endpointslices), KUBE_RESOURCE(nodes),
+        KUBE_RESOURCE(servicecidrs)};
+    for (size_t i = 0; i < SVC_TABLES; i++) {
+        m->tables[i] = cache_table_for(&m->cache, resources[i]);
+        m->tables[i]->detail = CACHE_OBJECTS;
+        m->tables[i]->kept_paths = kept_paths[i];
+    }
+    m->tables[SVC_SERVICES]->label_selector = "!service.kubernetes.io/service-proxy-name";
+    m->tables[SVC_SLICES]->label_selector = "!service.kubernetes.io/headless";
+    m->tables[SVC_NODES]->field_selector = m->node_selector;
+}
+
+void svc_model_deinit(struct svc_model *m)
+{
+    kube_cache_deinit(&m->cache);
+    ruleset_destroy(&m->rules);
+    object_index_deinit(&m->slices);
+    free_values(&m->marked);
+    free_values(&m->statuses);
+    free(m->node_facts);
+    free(m->node_selector);
+}
+
+bool svc_model_is_loaded(const struct svc_model *m)
+{
+    const struct cache_table *ranges = m->tables[SVC_RANGES]; /* old servers have none */
+    return m->tables[SVC_SERVICES]->loaded && m->tables[SVC_SLICES]->loaded &&
+           m->tables[SVC_NODES]->loaded && (ranges->loaded || ranges->failing);
+}
+
+size_t svc_model_update(struct svc_model *m)
+{
+    struct arena *a = kube_arena_create(0);
+    if (m->node_marked) {
+        m->node_marked = false;
+        update_node(m, a);
+    }
+    size_t n = m->marked.n;
+    DICT_EACH (entry, &m->marked) {
+        arena_reset(a);
+        update_service(m, a, entry->value);
+    }
+    free_values(&m->marked);
+    arena_destroy(&a);
+    return n;
+}
+
+const struct val *svc_model_node(const struct svc_model *m)
+{
+    return cached_get(&m->cache, KUBE_RESOURCE(nodes), "", m->settings->node_name);
+}
+
+struct svc_plan svc_model_plan(const struct svc_model *m, struct arena *a, size_t family)
+{
+    return (struct svc_plan){.arena = a,
+                             .settings = m->settings,
+                             .node = m->node_facts,
+                             .family = &svc_families[family],
+                             .rules = m->rules,
+                             .owner = NODE_OWNER};
+}
