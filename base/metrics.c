@@ -71,6 +71,7 @@ struct family {
     char *help; /* owned */
     enum family_type type;
     struct sorted series;
+    const struct family *shows; /* an alias has the series of this family; NULL: its own */
 };
 
 struct metrics {
@@ -335,6 +336,18 @@ static void add_double(_Atomic uint64_t *bits, double v)
     }
 }
 
+void metrics_alias(struct metrics *m, const char *alias, const char *name)
+{
+    int rc = pthread_mutex_lock(&m->lock);
+    ASSERT(rc == 0);
+    size_t place;
+    if (find(&m->families, name, &place)) {
+        const struct family *f = family_at(m, place);
+        family_of(m, alias, f->help, f->type)->shows = f;
+    }
+    unlock(m);
+}
+
 void counter_add(struct counter *c, uint64_t n)
 {
     atomic_fetch_add_explicit(&c->n, n, memory_order_relaxed);
@@ -444,8 +457,9 @@ void metrics_render(struct metrics *m, struct bytes *out)
         bytes_printf(out, "# HELP %s ", f->name.key);
         add_escaped(out, f->help, false);
         bytes_printf(out, "\n# TYPE %s %s\n", f->name.key, types[f->type]);
-        for (size_t k = 0; k < f->series.n; k++) {
-            render_series(out, f, series_at(f, k));
+        const struct family *source = f->shows != NULL ? f->shows : f;
+        for (size_t k = 0; k < source->series.n; k++) {
+            render_series(out, f, series_at(source, k));
         }
     }
     unlock(m);

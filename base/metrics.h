@@ -41,6 +41,8 @@ struct histogram *metrics_histogram_of(struct metrics *m, const char *name, cons
  * again for the same name and labels replaces it. */
 void metrics_callback(struct metrics *m, const char *name, const char *help, const char *labels, int is_counter,
                       double (*value)(void *arg), void *arg);
+/* Render the family `name` under `alias` too. Does nothing when there is no such family yet. */
+void metrics_alias(struct metrics *m, const char *alias, const char *name);
 
 void counter_add(struct counter *c, uint64_t n);
 uint64_t counter_value(const struct counter *c);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/etcd/http_old.h"
 #include "api/gateway/access.h"
 #include "api/gateway/gateway.h"
 #include "api/http/route.h"
@@ -52,6 +53,20 @@ static bool query_has(const char *query, const char *key, const char *value)
     return false;
 }
 
+static void log_unhealthy(struct logger *log, const char *reason)
+{
+    const char *message = "serving /health false; Range fails";
+    if (strncmp(reason, "ALARM", 5) == 0) {
+        message = "serving /health false due to an alarm";
+    } else if (strcmp(reason, "RAFT NO LEADER") == 0) {
+        message = "serving /health false; no leader";
+    }
+    log_warn(log, message, F_STR("reason", reason));
+    char *output = xasprintf("{\"health\":\"false\",\"reason\":\"%s\"}", reason);
+    log_warn(log, "/health error", F_STR("output", output), F_INT("status-code", 503));
+    free(output);
+}
+
 static void send_health(struct probe *p, const char *reason)
 {
     struct bytes b = {0};
@@ -61,6 +76,7 @@ static void send_health(struct probe *p, const char *reason)
         http_respond(p->exchange, 200, TEXT, NULL, bytes_slice(&b));
     } else {
         counter_add(p->server->health_failures, 1);
+        log_unhealthy(p->server->cfg.log, reason);
         bytes_printf(&b, "{\"health\":\"false\",\"reason\":\"%s\"}\n", reason);
         http_respond(p->exchange, 503, TEXT, NOSNIFF, bytes_slice(&b));
     }
@@ -100,6 +116,8 @@ static void send_checks(struct probe *p)
         if (p->errors[i] == NULL) {
             bytes_printf(&b, "[+]%s ok\n", check_names[i]);
         } else {
+            log_warn(p->server->cfg.log, "Health check error", F_STR("check", check_names[i]),
+                     F_STR("reason", p->errors[i]), F_INT("status-code", 503));
             bytes_printf(&b, "[-]%s failed: %s\n", check_names[i], p->errors[i]);
         }
     }
@@ -319,6 +337,9 @@ void http_handle(void *arg, struct http_exchange *x, const struct http_request *
         return;
     }
     const struct endpoint *endpoint = HTTP_ROUTE_FIND(endpoints, r->path);
+    if (endpoint == NULL && http_old_handle(s, x, r)) {
+        return;
+    }
     if (endpoint == NULL) {
         http_respond(x, 404, TEXT, NOSNIFF, slice_str("404 page not found\n"));
     } else if (!http_route_allows(&endpoint->route, r->method)) {

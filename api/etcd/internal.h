@@ -82,6 +82,7 @@ struct etcd_server {
     struct histogram *watch_send[N_WATCH_SENDS];
     struct counter *stream_failures[2]; /* of watches, of keep-alives: messages that are none */
     struct counter *scrapes;
+    _Atomic bool v2_request_logged;
     struct {
         struct loop_timer periodic, compaction;
         bool busy;       /* a check is under way */

@@ -43,6 +43,10 @@ static const struct {
     {STILL_GAUGE, "etcd_debugging_mvcc_pending_events_total", NULL, "Total number of pending events to be sent."},
     {STILL_COUNTER, "etcd_debugging_store_expires_total", NULL, "Total number of expired keys."},
     {STILL_COUNTER, "etcd_debugging_store_watch_requests_total", NULL, "Total number of incoming watch requests (new or reestablished)."},
+    {STILL_COUNTER, "etcd_debugging_store_reads_total", "action=\"get\"",
+     "Total number of reads action by (get/getRecursive), local to this member."},
+    {STILL_COUNTER, "etcd_debugging_store_writes_total", "action=\"set\"",
+     "Total number of writes (e.g. set/compareAndDelete) seen by this member."},
     {STILL_GAUGE, "etcd_debugging_store_watchers", NULL, "Count of currently active watchers."},
     {STILL_GAUGE, "etcd_grpc_proxy_cache_hits_total", NULL, "Total number of cache hits"},
     {STILL_GAUGE, "etcd_grpc_proxy_cache_keys_total", NULL, "Total number of keys/ranges cached"},
@@ -51,6 +55,15 @@ static const struct {
     {STILL_GAUGE, "etcd_grpc_proxy_watchers_coalescing_total", NULL, "Total number of current watchers coalescing"},
     {STILL_COUNTER, "promhttp_metric_handler_requests_total", "code=\"500\"", "Total number of scrapes by HTTP status code."},
     {STILL_COUNTER, "promhttp_metric_handler_requests_total", "code=\"503\"", "Total number of scrapes by HTTP status code."},
+};
+
+/* Names of etcd 3.4, which Zabbix's template and older dashboards ask for, and today's. */
+static const char *const renamed[][2] = {
+    {"etcd_debugging_mvcc_db_total_size_in_bytes", "etcd_mvcc_db_total_size_in_bytes"},
+    {"etcd_debugging_mvcc_put_total", "etcd_mvcc_put_total"},
+    {"etcd_debugging_mvcc_delete_total", "etcd_mvcc_delete_total"},
+    {"etcd_debugging_mvcc_range_total", "etcd_mvcc_range_total"},
+    {"etcd_debugging_mvcc_txn_total", "etcd_mvcc_txn_total"},
 };
 
 /* By enum watch_send. */
@@ -76,6 +89,9 @@ static void pair(struct metrics *m, struct histogram *out[2], const char *name, 
 void server_metrics_families(struct etcd_server *s)
 {
     struct metrics *m = s->cfg.metrics;
+    for (size_t i = 0; i < ARRAY_LEN(renamed); i++) {
+        metrics_alias(m, renamed[i][0], renamed[i][1]);
+    }
     for (size_t i = 0; i < ARRAY_LEN(still_histograms); i++) {
         const struct buckets *b = &still_histograms[i].buckets;
         (void)metrics_histogram(m, still_histograms[i].name, still_histograms[i].help, NULL, b->start, b->factor, b->n);

@@ -21,6 +21,7 @@
 #include "api/gateway/split.h"
 #include "api/gateway/websocket.h"
 #include "api/grpc/local.h"
+#include "api/http/h1_syntax.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -35,6 +36,7 @@ struct gateway_call {
     struct websocket *socket; /* owned; NULL: an exchange like others */
     struct gjson_split split; /* of what the socket brought */
     bool asked;               /* the socket has brought all that the method wants to hear */
+    bool heard;               /* the socket has brought a value */
     const struct route *route;
     /* The message that is being taken. */
     bool in_message;
@@ -94,14 +96,33 @@ int gateway_http_status(enum grpc_code code)
     return statuses[code];
 }
 
-static void add_status(struct bytes *b, enum grpc_code code, struct slice text)
+static void add_code_and_message(struct bytes *b, enum grpc_code code, struct slice text)
 {
-    bytes_printf(b, "{\"code\":%d", (int)code);
+    bytes_printf(b, "\"code\":%d", (int)code);
     if (text.len > 0) {
         bytes_add_str(b, ",\"message\":");
         gjson_add_string(b, text);
     }
-    bytes_add(b, "}", 1);
+}
+
+/* Clients written for etcd up to 3.5 read the text from `error`. */
+static void add_status(struct bytes *b, enum grpc_code code, struct slice text)
+{
+    bytes_add_str(b, "{\"error\":");
+    gjson_add_string(b, text);
+    bytes_add_str(b, ",");
+    add_code_and_message(b, code, text);
+    bytes_add_str(b, "}");
+}
+
+/* The last line of a stream. The fields behind `message` are those of etcd up to 3.5. */
+static void add_stream_status(struct bytes *b, enum grpc_code code, struct slice text)
+{
+    int status = gateway_http_status(code);
+    bytes_add_str(b, "{\"error\":{");
+    add_code_and_message(b, code, text);
+    bytes_printf(b, ",\"grpc_code\":%d,\"http_code\":%d,\"http_status\":\"%s\"}}", (int)code,
+                 status, http_reason_phrase(status));
 }
 
 /* The answer is this error and nothing else. */
@@ -172,11 +193,9 @@ static void fail_socket(struct gateway_call *g, enum grpc_code code, struct slic
     }
     bytes_reset(&g->out);
     if (is_stream(g->route)) {
-        bytes_add_str(&g->out, "{\"error\":");
-    }
-    add_status(&g->out, code, text);
-    if (is_stream(g->route)) {
-        bytes_add(&g->out, "}", 1);
+        add_stream_status(&g->out, code, text);
+    } else {
+        add_status(&g->out, code, text);
     }
     send_out(g);
     end_socket(g, WEBSOCKET_NORMAL);
@@ -207,9 +226,8 @@ static void fail(struct gateway_call *g, enum grpc_code code, struct slice text)
     if (!g->begun) {
         begin(g, gateway_http_status(code), JSON_TYPE, NULL);
     }
-    bytes_add_str(&g->out, "{\"error\":");
-    add_status(&g->out, code, text);
-    bytes_add_str(&g->out, "}\n");
+    add_stream_status(&g->out, code, text);
+    bytes_add_str(&g->out, "\n");
     send_out(g);
     end(g);
 }
@@ -448,6 +466,24 @@ static struct grpc_local_head head_of(const struct route *route, const struct ht
     return h;
 }
 
+/* Refuse the body of a stream that would never be answered: its first message cannot be read, or it
+ * is a watch that asks for nothing. ERR_INVALID with the text in the reader's context. */
+static enum err check_stream(const struct route *route, struct gjson *j)
+{
+    bool watch = strcmp(route->path, "/v3/watch") == 0;
+    struct bytes message = {0};
+    enum err e;
+    do {
+        e = message_from_json(j, route->request, &message);
+    } while (e == OK && watch && message.len == 0);
+    bytes_deinit(&message);
+    if (e == ERR_END && watch) {
+        return err_set(j->ec, ERR_INVALID,
+                       "a watch needs a body such as {\"create_request\":{\"key\":\"<base64>\"}}");
+    }
+    return e;
+}
+
 /* All messages of a stream's body. What is no message ends it, as if the client had said nothing more. */
 static void send_stream(struct gateway_call *g, struct slice body)
 {
@@ -480,7 +516,7 @@ static void call(struct grpc_server *s, const struct route *route, struct http_e
     struct gjson j;
     struct bytes message = {0};
     gjson_init(&j, r->body, &ec);
-    enum err e = route->kind == GRPC_BIDI ? OK : message_from_json(&j, route->request, &message);
+    enum err e = route->kind == GRPC_BIDI ? check_stream(route, &j) : message_from_json(&j, route->request, &message);
     gjson_deinit(&j);
     if (e == ERR_INVALID) {
         respond_status(x, GRPC_INVALID_ARGUMENT, slice_str(ec.text));
@@ -519,12 +555,14 @@ static enum err send_value(struct gateway_call *g, struct slice value, struct er
         grpc_local_send(&g->local, bytes_slice(&message));
     }
     bytes_deinit(&message);
-    /* Of a stream, what is no message ends it, as if the client had said nothing more. */
+    /* A stream that runs goes on after a mistake, as if the client had said nothing more. */
+    bool first = !g->heard;
+    g->heard = true;
     g->asked = one || e != OK;
     if (g->asked) {
         grpc_local_half_close(&g->local);
     }
-    return one ? e : OK;
+    return first ? e : OK;
 }
 
 /* What the socket brought, value by value, to the call; behind the last that is wanted nothing is listened to. */
@@ -610,16 +648,29 @@ static void open_socket(struct grpc_server *s, const struct route *route, struct
     }
 }
 
+/* What follows the version in `path`; NULL when it begins with none. */
+static const char *behind_version(const char *path)
+{
+    static const char *const versions[] = {"/v3/", "/v3beta/", "/v3alpha/"};
+    for (size_t i = 0; i < ARRAY_LEN(versions); i++) {
+        if (strncmp(path, versions[i], strlen(versions[i])) == 0) {
+            return path + strlen(versions[i]);
+        }
+    }
+    return NULL;
+}
+
 bool gateway_takes(const char *path)
 {
-    return strncmp(path, "/v3/", 4) == 0 || strncmp(path, "/v3beta/", 8) == 0;
+    return behind_version(path) != NULL;
 }
 
 void gateway_handle(struct grpc_server *s, struct http_exchange *x, const struct http_request *r)
 {
-    char *beta = strncmp(r->path, "/v3beta/", 8) == 0 ? xasprintf("/v3/%s", r->path + 8) : NULL;
-    const struct route *route = route_find(beta != NULL ? beta : r->path);
-    free(beta);
+    const char *rest = behind_version(r->path);
+    char *path = xasprintf("/v3/%s", rest != NULL ? rest : "");
+    const struct route *route = route_find(path);
+    free(path);
     if (websocket_asked(r)) {
         open_socket(s, route, x, r);
         return;

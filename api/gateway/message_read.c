@@ -183,10 +183,34 @@ static bool read_bool(struct gjson *j, enum err *e, uint64_t *v)
     return *e == OK;
 }
 
+/* Bytes as a list of numbers, which etcd up to 3.5 takes as well as base64. */
+static bool read_byte_list(struct reader *r, uint32_t id, bool always, enum err *e)
+{
+    struct bytes raw = {0};
+    bool first;
+    bool sound = true;
+    *e = gjson_enter(r->j, '[', &first);
+    while (sound && *e == OK && (*e = gjson_next(r->j, ']', &first)) == OK) {
+        uint64_t v = 0;
+        sound = gjson_peek(r->j) == JSON_NUMBER &&
+                read_integer(r->j, PROTOBUF_C_TYPE_UINT32, e, &v) && v <= UINT8_MAX;
+        bytes_add(&raw, &(uint8_t){(uint8_t)v}, 1);
+    }
+    *e = *e == ERR_END ? OK : *e;
+    if (sound && (always || raw.len > 0)) {
+        wire_add_message(r->out, id, bytes_slice(&raw));
+    }
+    bytes_deinit(&raw);
+    return sound;
+}
+
 /* Append tag, length and bytes; nothing when they are none and need not be said. */
 static bool read_bytes(struct reader *r, const ProtobufCFieldDescriptor *f, bool always, enum err *e)
 {
     struct slice s;
+    if (f->type == PROTOBUF_C_TYPE_BYTES && gjson_peek(r->j) == JSON_ARRAY) {
+        return read_byte_list(r, f->id, always, e);
+    }
     if (gjson_peek(r->j) != JSON_STRING) {
         return false;
     }
@@ -367,7 +391,8 @@ enum err message_from_json(struct gjson *j, const ProtobufCMessageDescriptor *d,
     if (gjson_peek(j) == JSON_END) {
         return ERR_END;
     }
-    enum err e = read_message(&r, d);
+    /* etcd up to 3.5 takes null for a request without fields. */
+    enum err e = gjson_peek(j) == JSON_NULL ? gjson_word(j, JSON_NULL) : read_message(&r, d);
     if (e != OK) {
         out->len = before;
         return ERR_INVALID;

@@ -18,6 +18,7 @@
 
 #include "api/http/carrier.h"
 #include "api/http/conn.h"
+#include "api/http/h1_syntax.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -27,6 +28,7 @@ enum piece { PIECE_TARGET, PIECE_NAME, PIECE_VALUE };
 struct h1 {
     struct conn *conn;
     http_parser parser;
+    struct h1_syntax syntax;
     enum h1_state state;
     enum piece piece;
     bool complete;   /* the parser has seen the whole message */
@@ -66,19 +68,6 @@ static void account(struct h1 *h)
 
 /* --- answers ----------------------------------------------------------------------------------------------------- */
 
-static const char *status_text(int status)
-{
-    switch (status) {
-#define STATUS_CASE(num, name, string)                                                             \
-    case num:                                                                                      \
-        return #string;
-        HTTP_STATUS_MAP(STATUS_CASE)
-#undef STATUS_CASE
-    default:
-        return "Unknown";
-    }
-}
-
 static void refuse(struct h1 *h, int status)
 {
     if (h->state == H1_DONE) {
@@ -89,7 +78,7 @@ static void refuse(struct h1 *h, int status)
         conn_kill(h->conn); /* a streamed body broke off: the answer is the handler's, and it is told */
         return;
     }
-    const char *text = status_text(status);
+    const char *text = http_reason_phrase(status);
     /* Go names two of them by their older names. */
     text = status == 413 ? "Request Entity Too Large" : text;
     bytes_printf(&h->out,
@@ -107,7 +96,7 @@ static void put_head(struct http_exchange *x, const struct answer_head *head)
     /* In HTTP/1.0 the end of the connection is the end of such a body. */
     h->keep_alive = h->keep_alive && h->complete && !(open_ended && h->old);
     bytes_printf(&h->out, "HTTP/1.%d %d %s\r\n", h->old ? 0 : 1, head->status,
-                 status_text(head->status));
+                 http_reason_phrase(head->status));
     for (size_t i = 0; i < ARRAY_LEN(head->lines); i++) {
         bytes_add_str(&h->out, head->lines[i] != NULL ? head->lines[i] : "");
     }
@@ -178,7 +167,7 @@ static void put_upgrade(struct http_exchange *x, const char *lines)
     ASSERT(h->state == H1_WAIT);
     h->state = H1_UPGRADED;
     h->chunked = false;
-    bytes_printf(&h->out, "HTTP/1.1 101 %s\r\n%s\r\n", status_text(101), lines);
+    bytes_printf(&h->out, "HTTP/1.1 101 %s\r\n%s\r\n", http_reason_phrase(101), lines);
     conn_timer_in(h->conn, CONN_IDLE_MS);
     conn_mark_dirty(h->conn);
 }
@@ -268,11 +257,11 @@ static struct slice fields_of(const struct h1 *h)
     return slice_of(h->head.data + h->fields_at, h->head.len - h->fields_at);
 }
 
-static unsigned count_hosts(struct slice fields)
+static unsigned count_fields(struct slice fields, const char *name)
 {
     unsigned n = 0;
     for (struct http_field field; http_fields_next(&fields, &field);) {
-        n += strcasecmp(field.name, "host") == 0 ? 1u : 0u;
+        n += strcasecmp(field.name, name) == 0 ? 1u : 0u;
     }
     return n;
 }
@@ -359,10 +348,19 @@ static int on_head_complete(http_parser *p)
     if (p->http_major != 1) {
         return stop_with(h, p->http_major == 0 ? 400 : 505); /* a line without a version is no request */
     }
-    unsigned n = count_hosts(fields_of(h));
+    unsigned n = count_fields(fields_of(h), "host");
     if (n > 1 || (n == 0 && !h->old)) {
         return stop_with(h, 400);
     }
+    unsigned n_codings = count_fields(fields_of(h), "transfer-encoding");
+    bool chunked = (p->flags & F_CHUNKED) != 0;
+    if (n_codings > 0 && (h->old || !chunked)) {
+        return stop_with(h, 400);
+    }
+    if (n_codings > 1 || strchr(http_fields_get(fields_of(h), "transfer-encoding"), ',') != NULL) {
+        return stop_with(h, 501);
+    }
+    h1_syntax_begin_body(&h->syntax, chunked);
     choose_intake(h);
     if (!h->streamed && p->content_length != UINT64_MAX && p->content_length > h->body_max &&
         !discard_body(h, p->content_length)) {
@@ -447,6 +445,7 @@ static void next_request(struct h1 *h)
     h->fault = 0;
     bytes_deinit(&h->head);
     bytes_deinit(&h->body);
+    h->syntax = (struct h1_syntax){0};
     http_parser_init(&h->parser, HTTP_REQUEST);
     h->parser.data = h;
 }
@@ -502,12 +501,19 @@ static size_t parse(struct h1 *h, struct slice in)
     if (h->state == H1_HEAD && h->conn->hub->cfg->head_bytes_max != 0) {
         h->parser.nread = 0; /* its own limit is one for the whole process; add_head has ours */
     }
-    n += http_parser_execute(&h->parser, &callbacks, (const char *)in.data + n, in.len - n);
-    if (h->complete) {
-        return n;
-    }
-    if (HTTP_PARSER_ERRNO(&h->parser) != HPE_OK) {
-        refuse(h, status_of_fault(h));
+    while (n < in.len && h->state != H1_DONE) {
+        size_t sound = h1_syntax_scan(&h->syntax, slice_of(in.data + n, in.len - n));
+        if (sound == 0) {
+            refuse(h, 400);
+            break;
+        }
+        n += http_parser_execute(&h->parser, &callbacks, (const char *)in.data + n, sound);
+        if (h->complete) {
+            return n;
+        }
+        if (HTTP_PARSER_ERRNO(&h->parser) != HPE_OK) {
+            refuse(h, status_of_fault(h));
+        }
     }
     return in.len;
 }

@@ -1,23 +1,78 @@
-/* probe.c - how long the way to another member is: GET /raft/probing now and then. */
+/* probe.c - how long the way to another member is, and how far its clock is from ours:
+ * GET /raft/probing now and then. */
+#include <ctype.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "api/peer/internal.h"
 #include "base/assert.h"
+#include "base/json.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+
+#define NS_PER_S INT64_C(1000000000)
+#define DRIFT_MAX_NS NS_PER_S /* etcd's */
+#define DRIFT_REMINDER_NS (UINT64_C(30) * NS_PER_S)
 
 struct probe {
     struct peer *peer;
     struct loop_timer timer;
     struct net_call call;
     uint64_t since_ns;
+    uint64_t drift_due_ns; /* the next warning of drift is not written before this */
+    struct bytes answer;
     bool failing; /* the last one failed, and that was logged */
 };
 
 static bool on_data(struct net_call *c, struct slice piece)
 {
-    (void)c;
-    return piece.len <= PEER_REFUSAL_BYTES;
+    struct probe *b = CONTAINER_OF(c, struct probe, call);
+    bytes_add(&b->answer, piece.data, piece.len);
+    return b->answer.len <= PEER_REFUSAL_BYTES;
+}
+
+/* RFC 3339 to nanoseconds since 1970; 0 for any other text. */
+static uint64_t parse_time(const char *text)
+{
+    struct tm date = {0}, zone = {0};
+    const char *p = strptime(text, "%Y-%m-%dT%H:%M:%S", &date);
+    int64_t fraction = 0;
+    if (p != NULL && *p == '.') {
+        for (int64_t unit = NS_PER_S / 10; isdigit((unsigned char)*++p); unit /= 10) {
+            fraction += (*p - '0') * unit;
+        }
+    }
+    if (p == NULL || strptime(p, "%z", &zone) == NULL) {
+        return 0;
+    }
+    int64_t s = timegm(&date) - zone.tm_gmtoff;
+    return s < 0 || s >= INT64_MAX / NS_PER_S ? 0 : (uint64_t)(s * NS_PER_S + fraction);
+}
+
+static enum err read_now(void *arg, const char *name, struct json *j)
+{
+    return strcmp(name, "Now") == 0 ? json_string(j, arg) : json_skip(j);
+}
+
+/* The peer read its clock at some moment of the round trip, so a slow answer is no drift. */
+static void check_clock(struct probe *b, uint64_t took_ns)
+{
+    const struct peer_transport_config *cfg = &b->peer->t->cfg;
+    struct json j = {.rest = bytes_slice(&b->answer)};
+    struct bytes text = {0};
+    enum err e = json_object(&j, read_now, &text);
+    bytes_add(&text, "", 1);
+    uint64_t theirs = e == OK ? parse_time((const char *)text.data) : 0;
+    bytes_deinit(&text);
+    uint64_t ours = clock_wall_ns(cfg->clock) - took_ns / 2;
+    uint64_t drift_ns = ours > theirs ? ours - theirs : theirs - ours;
+    if (theirs != 0 && drift_ns > DRIFT_MAX_NS + took_ns / 2 && b->since_ns >= b->drift_due_ns) {
+        b->drift_due_ns = b->since_ns + DRIFT_REMINDER_NS;
+        log_warn(cfg->log, "prober found high clock drift",
+                 F_STR("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),
+                 F_HEX("remote-peer-id", b->peer->id), F_NS("clock-drift", drift_ns),
+                 F_NS("rtt", took_ns));
+    }
 }
 
 static void wait(struct probe *b)
@@ -39,6 +94,10 @@ static void on_ended(struct net_call *c, enum peer_outcome outcome, const char *
         log_warn(p->t->cfg.log, "prober detected unhealthy status", F_HEX("remote-peer-id", p->id), F_NS("rtt", took_ns),
                  F_STR("error", outcome == PEER_OK ? "unhandled http status" : reason));
     }
+    if (ok) {
+        check_clock(b, took_ns);
+    }
+    bytes_reset(&b->answer);
     b->failing = !ok;
     wait(b);
 }
@@ -66,6 +125,7 @@ void probe_stop(struct peer *p)
     if (p->probe != NULL) {
         loop_timer_clear(p->t->cfg.loop, &p->probe->timer);
         net_cancel(&p->probe->call);
+        bytes_deinit(&p->probe->answer);
         free(p->probe);
         p->probe = NULL;
     }

@@ -702,11 +702,6 @@ static void on_message(struct grpc_call *c, struct slice message)
     s->n_waiting++;
 }
 
-static void on_half_closed(struct grpc_call *c)
-{
-    grpc_finish(c, GRPC_CANCELED, "context canceled");
-}
-
 static void on_ended(struct grpc_call *c)
 {
     struct stream *s = *grpc_call_state(c);
@@ -723,7 +718,7 @@ static void on_ended(struct grpc_call *c)
 }
 
 const struct route watch_routes[] = {
-    {.path = "/etcdserverpb.Watch/Watch", .kind = GRPC_BIDI, .message = on_message, .started = on_started, .half_closed = on_half_closed,
+    {.path = "/etcdserverpb.Watch/Watch", .kind = GRPC_BIDI, .message = on_message, .started = on_started,
      .ended = on_ended},
     {.path = NULL},
 };

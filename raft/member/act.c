@@ -237,11 +237,8 @@ static void on_soft_state(struct member *m, const struct raft_actions *a)
     }
     if (before != a->leader && a->leader != RAFT_NONE) {
         counter_add(m->leader_changes, 1);
-        log_info(m->cfg.log, "raft.node: elected leader", F_HEX("local-member-id", m->cfg.member_id), F_HEX("leader", a->leader),
-                 F_UINT("term", a->term));
-    } else if (before != a->leader) {
-        log_info(m->cfg.log, "raft.node: lost leader", F_HEX("local-member-id", m->cfg.member_id), F_HEX("leader", before), F_UINT("term", a->term));
     }
+    announce_election(m, a, before);
     duties_role_changed(m, leads);
 }
 

@@ -139,6 +139,7 @@ void change_begin(struct member *m, struct member_op *op)
         e = ERR_MEMBER_NOT_FOUND; /* raft would take a change of nobody for no change, and succeed */
     }
     if (e != OK) {
+        announce_rejected(m, op->change, e);
         member_complete(m, op, e);
         return;
     }

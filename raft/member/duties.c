@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/size.h"
 #include "engine/auth.h"
 
 struct duty {
@@ -87,7 +88,7 @@ void member_raise_nospace(struct member *m)
     if (m->alarm_proposed || engine_alarm_active(m->engine, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
         return;
     }
-    log_warn(m->cfg.log, "message exceeded backend quota; raising alarm", F_INT("quota-size-bytes", engine_quota_bytes(m->engine)));
+    log_warn(m->cfg.log, "message exceeded backend quota; raising alarm", F_SIZE("quota-size", engine_quota_bytes(m->engine)));
     m->alarm_proposed = true;
     raise_alarm(m, ETCDSERVERPB__ALARM_TYPE__NOSPACE, m->cfg.member_id, on_alarm);
 }
@@ -107,6 +108,7 @@ void duties_turn(struct member *m)
     gauge_set(m->proposals_pending, (double)m->n_waiters);
     duties_auto_compact(m);
     duties_note_version(m);
+    announce_turn(m);
     if (atomic_load_explicit(&m->leader, memory_order_relaxed) == 0) {
         return;
     }

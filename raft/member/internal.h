@@ -14,6 +14,7 @@
 
 #include "api/proto/raft_internal.pb-c.h"
 #include "raft/core/raft.h"
+#include "raft/member/announce.h"
 #include "raft/member/limits.h"
 #include "raft/member/member.h"
 #include "raft/member/step.h"
@@ -179,6 +180,7 @@ struct member {
     uint64_t auto_compact_since_ms;
     uint64_t duty_again_ms; /* no publication or version is proposed before */
 
+    struct announced announced;
     struct measure *measure; /* owned */
     struct counter *proposals_failed;
     struct counter *leader_changes;

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/size.h"
 #include "base/wire.h"
 #include "engine/describe.h"
 
@@ -156,11 +157,17 @@ static void tell_apply(struct member *m, struct slice data, const struct apply_r
 
 void measure_apply(struct member *m, const struct raft_entry *e, const struct apply_result *r, uint64_t took_ns)
 {
+    if (e->type != RAFT_ENTRY_NORMAL && r->err == OK) {
+        announce_applied(m, e);
+    }
     if (e->type != RAFT_ENTRY_NORMAL || e->data == NULL) {
         return;
     }
     struct slice data = buf_slice(e->data);
     unsigned kind = measure_kind(data);
+    if (r->err == OK && kinds[kind].field > FIELD_LEASE_REVOKE) {
+        announce_applied(m, e);
+    }
     bool ok = r->err == OK || r->err == ERR_COMPACTED;
     histogram_observe_ns(apply_seconds(m->measure, kind, ok), took_ns);
     uint64_t limit_ns = m->cfg.slow_apply_ns;
@@ -188,8 +195,8 @@ void measure_compacted(struct member *m, const struct compaction_report *r)
 {
     struct backend_stats b = engine_backend_stats(m->engine);
     log_info(m->cfg.log, "finished scheduled compaction", F_INT("compact-revision", r->revision), F_NS("took", r->took_ns),
-             F_UINT("number-of-keys-compacted", r->n_deleted), F_UINT("hash", r->hash), F_INT("current-db-size-bytes", b.file_bytes),
-             F_INT("current-db-size-in-use-bytes", b.in_use_bytes));
+             F_UINT("number-of-keys-compacted", r->n_deleted), F_UINT("hash", r->hash), F_SIZE("current-db-size", b.file_bytes),
+             F_SIZE("current-db-size-in-use", b.in_use_bytes));
     if (r->hashed) {
         log_info(m->cfg.log, "storing new hash", F_UINT("hash", r->hash), F_INT("revision", r->revision), F_INT("compact-revision", r->before));
     } else {

@@ -283,6 +283,11 @@ void ops_expire(struct member *m)
         counter_add(m->proposals_failed, 1);
         member_complete(m, op, timeout_kind(m, op));
     }
+    if (m->reads.first != NULL && m->reads.first->deadline_ms <= m->now_ms) {
+        log_warn(m->cfg.log,
+                 "timed out waiting for read index response (local node might have slow network)",
+                 F_NS("timeout", m->request_timeout_ms * 1000000u));
+    }
     expire_list(m, &m->reads, ERR_TIMEOUT);
     expire_list(m, &m->reads_next, ERR_TIMEOUT);
     expire_list(m, &m->reads_indexed, ERR_TIMEOUT);

@@ -103,7 +103,7 @@ void member_store_serve(struct member *m, struct member_op *op, enum err flushed
         return;
     }
     if (e == OK && op->kind == MEMBER_DEFRAG) {
-        e = engine_defrag(m->engine, &ec);
+        e = announce_defragment(m, &ec);
         if (e != OK) {
             log_error(m->cfg.log, "failed to defragment the store", F_STR("error", ec.text));
         }

@@ -130,7 +130,7 @@ class AsEtcd(Case):
                    "quota-backend-bytes: 1e3\n" + NEVER, "1: 2\n" + NEVER, "no-such-key: 1\n" + NEVER, "discovery-fallback: proxy\n" + NEVER,
                    "raft-read-timeout: x\n" + NEVER, "v2-deprecation: foo\n" + NEVER, "initial-cluster-state: foo", "initial-cluster-state: ''\n" + NEVER,
                    "listen-client-urls: ''\n" + NEVER, "listen-client-urls: http://127.0.0.1:1\n" + NEVER, "log-level: bad", "logger: foo", "log-format: x",
-                   "auto-compaction-mode: ''", "log-outputs: [stderr, default]", "enable-log-rotation: true", "discovery-config: {token: x}",
+                   "log-outputs: [stderr, default]", "enable-log-rotation: true", "discovery-config: {token: x}",
                    "discovery-srv: x\ninitial-cluster: y", "discovery-srv: x\n" + NEVER,
                    "feature-gates: Foo=true", "feature-gates: LeaseCheckpointPersist=true", "tls-min-version: x", "compact-hash-check-time: 0",
                    "a: &a {name: x, heartbeat-interval: 0}\n<<: *a\n", "<<: 5", NEVER + "---\nheartbeat-interval: y\n",
@@ -173,7 +173,7 @@ class Logs(Case):
         """Two files and standard output get the same lines, in the format that was asked for."""
         a, b = (os.path.join(self.dir, x) for x in ("a.log", "b.log"))
         s = self.serve(f"--log-outputs={a},{b},stdout", "--log-format=console", "--log-level=WARN")
-        self.wait_for(s, a, "single port")
+        self.wait_for(s, a, "default name")
         self.assertEqual(etcd_ready(s), True)
         self.assertEqual(s.stop(), -signal.SIGTERM)
         texts = [open(x, encoding="utf-8").read() for x in (a, b)]

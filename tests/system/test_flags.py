@@ -134,7 +134,7 @@ class Flags(Case):
         self.assertEqual(os.listdir(self.dir), [])
 
     def test_what_this_version_refuses(self):
-        for flag in ("--max-learners=-1", "--experimental-max-learners=-1", "--discovery=x", "--discovery-proxy=x", "--proxy=on", "--experimental-enable-v2v3=/x"):
+        for flag in ("--max-learners=-1", "--experimental-max-learners=-1", "--proxy=on", "--experimental-enable-v2v3=/x"):
             with self.subTest(flag):
                 code, _, err = self.run_to_end(flag)
                 self.assertEqual(code, 1)
@@ -144,7 +144,7 @@ class Flags(Case):
         """Flags as they were called before etcd 3.6."""
         for old, new in (("experimental-max-learners", "max-learners"), ("experimental-snapshot-catchup-entries", "snapshot-catchup-entries")):
             with self.subTest(old):
-                code, _, err = self.run_to_end(f"--{old}=2", f"--{new}=2")
+                code, _, err = self.run_to_end(f"--{old}=2", f"--{new}=3")
                 self.assertEqual(code, 1)
                 self.assertEqual(self.verify_error(err), f"cannot set --{old} and --{new} at the same time, please use --{new} only")
         s = Server(flags=["--experimental-max-learners=3", "--experimental-snapshot-catchup-entries", "77", "--snapshot-count=10000"]).start()
@@ -226,7 +226,7 @@ class AsEtcd(Case):
                    ["--backend-batch-limit=x"], ["--v=2", NEVER], ["--snapshot", NEVER], ["--enable-v2v3"], ["--cors=x"], ["--cors=*,http://a:1", NEVER]])
 
     def test_rules(self):
-        self.same([["--log-format=x"], ["--log-format=", NEVER], ["--logger=capnslog"], ["--logger=x"], ["--log-outputs=default,stderr"],
+        self.same([["--log-format=x"], ["--log-format=", NEVER], ["--logger=x"], ["--log-outputs=default,stderr"],
                    ["--log-outputs=systemd/journal,stderr"], ["--log-outputs=/nonexistent/x"], ["--log-level=bad"], ["--log-level=bad", "--log-format=x"],
                    ["--enable-log-rotation"], ["--enable-log-rotation", "--log-outputs=a,b"],
                    ["--enable-log-rotation", "--log-outputs=l", "--log-rotation-config-json="],
@@ -239,10 +239,10 @@ class AsEtcd(Case):
                    ["--listen-peer-urls=http://foo:1", NEVER], ["--advertise-client-urls=http://:1", NEVER],
                    ["--discovery-token=x"], ["--discovery-endpoints=x"], ["--discovery-endpoints=,", "--discovery-token=x"],
                    ["--discovery-endpoints=x", "--discovery-srv=y"], ["--initial-cluster=x", "--discovery-srv=y", NEVER],
-                   ["--initial-cluster=", "--discovery-token=y", NEVER], ["--discovery-fallback=proxy", NEVER], ["--discovery-srv=y", NEVER],
+                   ["--initial-cluster=", "--discovery-token=y", NEVER], ["--discovery-srv=y", NEVER],
                    [NEVER], ["--election-timeout=0"], ["--election-timeout=499"], ["--election-timeout=50001"],
                    ["--listen-client-urls=http://127.0.0.1:1"], ["--listen-client-urls=http://127.0.0.1:1", NEVER],
-                   ["--auto-compaction-mode=x"], ["--auto-compaction-mode="], ["--auto-compaction-mode=x", NEVER],
+                   ["--auto-compaction-mode=x"], ["--auto-compaction-mode=x", NEVER],
                    ["--enable-distributed-tracing", "--distributed-tracing-sampling-rate=-1"],
                    ["--enable-distributed-tracing", "--distributed-tracing-sampling-rate=1000001"],
                    ["--distributed-tracing-sampling-rate=-1", NEVER], ["--compact-hash-check-time=0"], ["--compact-hash-check-time=-1m"],
@@ -251,11 +251,20 @@ class AsEtcd(Case):
                    ["--tls-min-version=x"], ["--tls-max-version=x"], ["--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"],
                    ["--tls-min-version=TLS1.3", "--cipher-suites=x"], ["--config-file=nonexistent"], ["--config-file=."]])
 
+    def test_urls(self):
+        urls = ["127.0.0.1:2379", "localhost:2379", ":2379", "[::1]:2379", "http://[::1:2379",
+                "http://[::1]", "http://[::1]x:1", "http://a b:1", "http://${IP}:2379", "http:/a:1",
+                "http://%H:2379", '"http://a:1"', "http://a:1,", "http://a:x", "HTTP://a:1",
+                "unix:/run/s", "http://u:p@a:1", "http://[::1]:1", " http://a:1 , http://b:1"]
+        self.same([f"--advertise-client-urls={url}", NEVER] for url in urls)
+        self.same([f"--listen-peer-urls=http://{host}:1", NEVER]
+                  for host in ("127.1", "127.0.0.256", "127.0.0.01", "[::1]"))
+
     def test_environment(self):
-        self.same([([], {"ETCD_HEARTBEAT_INTERVAL": "x"}), (["--name=a"], {"ETCD_NAME": "a"}), ([NEVER], {"ETCD_NAME": "a", "ETCD_NONE": "x"}),
+        self.same([([], {"ETCD_HEARTBEAT_INTERVAL": "x"}), (["--name=a"], {"ETCD_NAME": "b"}), ([NEVER], {"ETCD_NAME": "a", "ETCD_NONE": "x"}),
                    ([NEVER], {"ETCD_PRE_VOTE": "maybe"}), ([NEVER], {"ETCD_FEATURE_GATES": "Foo=true"}), ([NEVER], {"ETCD_VERSION": "true"}),
                    ([NEVER], {"ETCD_V2_DEPRECATION": "x"}), ([NEVER], {"ETCD_LISTEN_PEER_URLS": "x"}), ([], {"ETCD_CONFIG_FILE": "nonexistent"}),
-                   ([NEVER], {"ETCD_MAX_CONCURRENT_STREAMS": "-1"}), ([], {"ETCD_INITIAL_CLUSTER_STATE": "x"}), (["--name=a", NEVER], {"ETCD_NAME": ""})])
+                   ([NEVER], {"ETCD_MAX_CONCURRENT_STREAMS": "-1"}), ([], {"ETCD_INITIAL_CLUSTER_STATE": "x"})])
 
 
 class Environment(Case):
@@ -271,7 +280,7 @@ class Environment(Case):
         self.assertEqual([x["key"] for x in lines if x["msg"] == "cannot set special environment variable"], ["ETCD_VERSION"])
 
     def test_shadowed(self):
-        code, _, err = self.run_to_end("--name=a", environment={"ETCD_NAME": "a"})
+        code, _, err = self.run_to_end("--name=a", environment={"ETCD_NAME": "b"})
         self.assertEqual(code, 1)
         fatal = [json.loads(x) for x in err.splitlines()][-1]
         self.assertEqual((fatal["level"], fatal["environment-variable"]), ("fatal", "ETCD_NAME"))

@@ -19,6 +19,9 @@ NOT_OURS = re.compile("go_")
 
 # Of ours, those that etcd shows only when there is something to show. A series at 0 is what alert rules want.
 ONLY_OURS = {
+    **{f"etcd_debugging_{name}": "a name of etcd 3.4" for name in (
+        "mvcc_db_total_size_in_bytes", "mvcc_put_total", "mvcc_delete_total", "mvcc_range_total",
+        "mvcc_txn_total", "store_reads_total", "store_writes_total")},
     "etcd_debugging_server_alarms": "etcd shows members with an alarm alone; here 0 for the others",
     "etcd_network_server_stream_failures_total": "etcd shows what has failed; here 0 before",
 }
@@ -41,6 +44,8 @@ STILL = {
     "etcd_debugging_store_expires_total": "no v2 store",
     "etcd_debugging_store_watch_requests_total": "no v2 store",
     "etcd_debugging_store_watchers": "no v2 store",
+    "etcd_debugging_store_reads_total": "no v2 store",
+    "etcd_debugging_store_writes_total": "no v2 store",
     "etcd_grpc_proxy_cache_hits_total": "no proxy in a server",
     "etcd_grpc_proxy_cache_keys_total": "no proxy in a server",
     "etcd_grpc_proxy_cache_misses_total": "no proxy in a server",

@@ -104,7 +104,7 @@ class Alone(SharedServerCase):
                 self.assertTrue(w.accepted())
                 if sent is not None:
                     w.send(sent)
-                self.assertEqual(json.loads(w.message()), error)
+                self.assertEqual(json.loads(w.message()), {**error, "error": error["message"]})
                 self.assertEqual(self.closed(w), 1000)
 
     def test_handshakes_that_are_wrong(self):

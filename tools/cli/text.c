@@ -307,25 +307,6 @@ enum err text_bool(const char *s, bool *out, struct err_ctx *why)
     return number_failed("ParseBool", s, "invalid syntax", why);
 }
 
-void text_size(uint64_t n, char out[TEXT_SIZE_BYTES])
-{
-    static const char *const units[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
-    if (n < 10) {
-        (void)snprintf(out, TEXT_SIZE_BYTES, "%u B", (unsigned)n);
-        return;
-    }
-    size_t u = 0;
-    uint64_t unit = 1;
-    while (u + 1 < ARRAY_LEN(units) && n / unit >= 1000) {
-        unit *= 1000;
-        u++;
-    }
-    /* Half up to one decimal first, and then to none when there are two digits before the point. */
-    double tenths = (double)n / (double)unit * 10 + 0.5;
-    double value = (double)(uint64_t)tenths / 10;
-    (void)snprintf(out, TEXT_SIZE_BYTES, value < 10 ? "%.1f %s" : "%.0f %s", value, units[u]);
-}
-
 static bool is_blank(char c)
 {
     return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f' || c == '\v';

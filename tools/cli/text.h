@@ -13,9 +13,8 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/size.h"
 #include "base/slice.h"
-
-#define TEXT_SIZE_BYTES 32u /* enough for text_size */
 
 /* Append `s` as %q writes it. */
 void text_quote(struct bytes *out, struct slice s);
@@ -35,9 +34,6 @@ MUST_CHECK enum err text_unquote(struct slice s, struct bytes *out, size_t *used
 MUST_CHECK enum err text_int(const char *s, unsigned base, int64_t *out, struct err_ctx *why);
 MUST_CHECK enum err text_uint(const char *s, unsigned base, uint64_t *out, struct err_ctx *why);
 MUST_CHECK enum err text_bool(const char *s, bool *out, struct err_ctx *why);
-
-/* "25 kB": powers of 1000. */
-void text_size(uint64_t n, char out[TEXT_SIZE_BYTES]);
 
 /* The words of a line: bare, 'literal' or "with escapes". Calls `word` for each.
  * ERR_INVALID: a bad escape. */

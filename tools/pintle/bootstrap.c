@@ -236,6 +236,12 @@ static enum err read_members(struct config *c, struct founders *out, struct err_
 
 static enum err from_flags(struct config *c, struct origin *out, struct err_ctx *ec)
 {
+    /* A unit keeps the flag long after the cluster was founded; only a new member would need it. */
+    if (flag_get(&c->flags, "discovery")->text[0] != '\0') {
+        return err_set(ec, ERR_UNSUPPORTED,
+                       "--discovery is not supported by this version; use --initial-cluster, or "
+                       "--discovery-endpoints with --discovery-token");
+    }
     enum err e = read_members(c, &out->members, ec);
     if (e == OK) {
         e = check_names(c, &out->members, ec);

@@ -64,7 +64,7 @@ static enum err add(struct founders *f, const char *name, size_t name_len, const
     if (n > 0) {
         memcpy(urls, p->peer_urls, n * sizeof(*urls));
     }
-    urls[n] = xstrndup(url, url_len);
+    urls[n] = url_clean(url, url_len);
     enum err e = url_check(urls[n], ec);
     qsort(urls, n + 1, sizeof(*urls), compare_strings);
     free((void *)(uintptr_t)p->peer_urls);

@@ -160,7 +160,7 @@ static void on_variable(void *arg, const char *entry, bool known)
 static void on_old_name(void *arg, const char *old, const char *instead)
 {
     struct config *c = arg;
-    char *text = xasprintf("--%s is a flag of etcd 3.4 to 3.6, which 3.7 has no more. Use '%s' instead.", old, instead);
+    char *text = xasprintf("--%s is a flag of an older etcd, which 3.7 has no more. Use '%s' instead.", old, instead);
     log_msg(c->log, LOG_WARN, text);
     free(text);
 }
@@ -237,9 +237,6 @@ static enum err from_flags(struct config *c, char **environ_list, struct err_ctx
     if (e == OK) {
         raise_timeout(c, "raft-read-timeout");
         raise_timeout(c, "raft-write-timeout");
-    }
-    if (e == OK && strcmp(flag_get(&c->flags, "discovery-fallback")->text, "proxy") == 0) {
-        e = err_set(ec, ERR_INVALID, "v2 proxy is deprecated, and --discovery-fallback can't be configured as \"proxy\"");
     }
     return e;
 }

@@ -6,10 +6,14 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/size.h"
 #include "tools/pintle/tls.h"
+#include "tools/pintle/url.h"
 
 #define ELECTION_MS_MAX 50000u
 #define TRACING_RATE_MAX 1000000
+#define QUOTA_RECOMMENDED_BYTES (INT64_C(8) << 30) /* etcd's; above them it warns */
+#define REQUEST_RECOMMENDED_BYTES (10u << 20)
 
 /* --- URLs ----------------------------------------------------------------------------------------------------- */
 
@@ -35,7 +39,7 @@ static enum err check_bind(struct flag_set *f, const char *flag, struct err_ctx 
         }
         size_t n = 0;
         const char *host = host_of(*u, &n);
-        bool ip = n > 0 && (host[0] == '[' || strspn(host, "0123456789.") >= n);
+        bool ip = url_host_is_ip(host, n);
         bool localhost = n == 9 && strncmp(host, "localhost", 9) == 0;
         if (!ip && !localhost) {
             return err_set(ec, ERR_INVALID, "expected IP in URL for binding (%s)", *u);
@@ -54,10 +58,6 @@ static enum err check_listeners(struct config *c, struct err_ctx *ec)
         enum err e = check_bind(&c->flags, flags[i], ec);
         if (e != OK) {
             return e;
-        }
-        char **http = flag_get(&c->flags, "listen-client-http-urls")->urls;
-        if (i == 2 && !c->embedded && (http == NULL || *http == NULL)) {
-            log_msg(c->log, LOG_WARN, "Running http and grpc server on single port. This is not recommended for production.");
         }
     }
     return OK;
@@ -136,9 +136,6 @@ static enum err check_features(struct config *c, struct err_ctx *ec)
 {
     struct flag_set *f = &c->flags;
     const char *mode = flag_get(f, "auto-compaction-mode")->text;
-    if (mode[0] == '\0') {
-        return err_set(ec, ERR_INVALID, "undefined auto-compaction-mode");
-    }
     if (strcmp(mode, "periodic") != 0 && strcmp(mode, "revision") != 0) {
         return err_set(ec, ERR_INVALID, "unknown auto-compaction-mode \"%s\"", mode);
     }
@@ -218,6 +215,20 @@ static void explain_gates(struct config *c)
     }
 }
 
+static void warn_of_large_limits(struct config *c)
+{
+    int64_t quota = flag_get(&c->flags, "quota-backend-bytes")->i;
+    uint64_t request = flag_get(&c->flags, "max-request-bytes")->u;
+    if (quota > QUOTA_RECOMMENDED_BYTES) {
+        log_warn(c->log, "quota exceeds the maximum value", F_SIZE("quota-size", quota),
+                 F_SIZE("quota-maximum-size", QUOTA_RECOMMENDED_BYTES));
+    }
+    if (request > REQUEST_RECOMMENDED_BYTES) {
+        log_warn(c->log, "exceeded recommended request limit", F_UINT("max-request-bytes", request),
+                 F_UINT("recommended-request-bytes", REQUEST_RECOMMENDED_BYTES));
+    }
+}
+
 enum err config_check_support(struct config *c, struct err_ctx *ec)
 {
     for (size_t i = 0; i < c->flags.n; i++) {
@@ -227,10 +238,12 @@ enum err config_check_support(struct config *c, struct err_ctx *ec)
             continue;
         }
         if (f->support == FLAG_REFUSED) {
-            return err_set(ec, ERR_UNSUPPORTED, "--%s is not supported by this version", f->name);
+            return err_set(ec, ERR_UNSUPPORTED, "--%s is not supported by this version%s", f->name,
+                           strcmp(f->name, "proxy") == 0 ? "; use `pintle gateway start`" : "");
         }
         log_warn(c->log, "flag is accepted and has no effect in this version", F_STR("flag", f->name), F_STR("value", v->text));
     }
+    warn_of_large_limits(c);
     explain_gates(c);
     explain_snapshot_count(c);
     if (flag_get(&c->flags, "max-learners")->i < 0) {

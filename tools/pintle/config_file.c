@@ -102,7 +102,7 @@ static const struct {
 /* Flags that stand in the maps, or nowhere. */
 static bool has_key(const char *flag)
 {
-    static const char *const without[] = {"raft-read-timeout", "raft-write-timeout", "discovery-fallback", "version", "config-file",
+    static const char *const without[] = {"raft-read-timeout", "raft-write-timeout", "discovery-fallback", "config-file",
                                           "peer-skip-client-san-verification", "client-crl-file", "peer-crl-file"};
     for (size_t i = 0; i < ARRAY_LEN(without); i++) {
         if (strcmp(without[i], flag) == 0) {
@@ -114,7 +114,7 @@ static bool has_key(const char *flag)
             return false;
         }
     }
-    return true;
+    return !flag_is_command_line_only(flag);
 }
 
 static enum want want_of(const struct flag *f)

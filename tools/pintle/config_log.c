@@ -132,8 +132,7 @@ enum err config_log_open(struct flag_set *f, struct logger **out, struct err_ctx
     struct log_rotation rotation;
     enum log_level level = LOG_INFO;
     if (strcmp(logger, "zap") != 0) {
-        return strcmp(logger, "capnslog") == 0 ? err_set(ec, ERR_INVALID, "--logger=capnslog is removed in v3.5")
-                                               : err_set(ec, ERR_INVALID, "unknown logger option \"%s\"", logger);
+        return err_set(ec, ERR_INVALID, "unknown logger option \"%s\"", logger);
     }
     enum err e = check_outputs(outputs, ec);
     if (e == OK && rotate) {

@@ -164,9 +164,11 @@ const struct flag flag_table[] = {
     {"experimental-distributed-tracing-sampling-rate", FLAG_INT, "0", FLAG_WORKS, NULL, ""},
     {"experimental-backend-bbolt-freelist-type", FLAG_STRING, "", FLAG_WORKS, NULL, ""},
     {"log-output", FLAG_NAMES, "default", FLAG_WORKS, NULL, ""},
+    {"ca-file", FLAG_STRING, "", FLAG_WORKS, NULL, ""},
+    {"peer-ca-file", FLAG_STRING, "", FLAG_WORKS, NULL, ""},
     {"debug", FLAG_BOOL, "false", FLAG_WORKS, NULL, ""},
     {"log-package-levels", FLAG_STRING, "", FLAG_ACCEPTED, NULL, ""},
-    {"next-cluster-version-compatible", FLAG_STRING, "", FLAG_ACCEPTED, NULL, ""},
+    {"next-cluster-version-compatible", FLAG_BOOL, "false", FLAG_ACCEPTED, NULL, ""},
     /* Of the v2 API and its proxy, which are no more. */
     {"enable-v2", FLAG_BOOL, "false", FLAG_ACCEPTED, NULL, ""},
     {"experimental-enable-v2v3", FLAG_STRING, "", FLAG_REFUSED, NULL, ""},
@@ -176,8 +178,8 @@ const struct flag flag_table[] = {
     {"proxy-dial-timeout", FLAG_UINT, "1000", FLAG_ACCEPTED, NULL, ""},
     {"proxy-write-timeout", FLAG_UINT, "5000", FLAG_ACCEPTED, NULL, ""},
     {"proxy-read-timeout", FLAG_UINT, "0", FLAG_ACCEPTED, NULL, ""},
-    {"discovery", FLAG_STRING, "", FLAG_REFUSED, NULL, ""},
-    {"discovery-proxy", FLAG_STRING, "", FLAG_REFUSED, NULL, ""},
+    {"discovery", FLAG_STRING, "", FLAG_ACCEPTED, NULL, ""},
+    {"discovery-proxy", FLAG_STRING, "", FLAG_ACCEPTED, NULL, ""},
     {NULL, FLAG_STRING, NULL, FLAG_WORKS, NULL, NULL},
 };
 

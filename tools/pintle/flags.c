@@ -104,7 +104,7 @@ static enum err parse_list(enum flag_type type, const char *text, char ***out, s
         while (flen > 0 && isspace((unsigned char)from[flen - 1])) {
             flen--;
         }
-        urls[n++] = xstrndup(from, flen);
+        urls[n++] = type == FLAG_URLS ? url_clean(from, flen) : xstrndup(from, flen);
         enum err e = check_element(type, text, urls[n - 1], ec);
         if (e != OK) {
             free_urls(&urls);
@@ -392,6 +392,39 @@ enum flag_outcome flag_set_parse(struct flag_set *s, int argc, char **argv, cons
     return FLAGS_OK;
 }
 
+bool flag_agrees(struct flag_set *s, const char *name, const char *text)
+{
+    const struct flag_value *v = flag_get(s, name);
+    const struct flag *f = &s->flags[v - s->values];
+    bool scalar = f->type == FLAG_BOOL || f->type == FLAG_UINT || f->type == FLAG_UINT32 ||
+                  f->type == FLAG_INT || f->type == FLAG_DURATION;
+    struct flag_value other = {0};
+    struct err_ctx ec = {{0}};
+    const char *reason = NULL;
+    bool same = strcmp(v->text, text) == 0;
+    if (same || !set_value(f, &other, text, &reason, &ec)) {
+        return same;
+    }
+    same = scalar && other.b == v->b && other.i == v->i;
+    if (other.urls != NULL && v->urls != NULL) {
+        size_t i = 0;
+        while (other.urls[i] != NULL && v->urls[i] != NULL &&
+               strcmp(other.urls[i], v->urls[i]) == 0) {
+            i++;
+        }
+        same = other.urls[i] == NULL && v->urls[i] == NULL;
+    }
+    free_urls(&other.urls);
+    return same;
+}
+
+/* etcd ignores ETCD_CA_FILE since 3.4. To take it would lock out the clients of such a unit. */
+bool flag_is_command_line_only(const char *name)
+{
+    return strcmp(name, "version") == 0 || strcmp(name, "ca-file") == 0 ||
+           strcmp(name, "peer-ca-file") == 0;
+}
+
 static size_t find_variable(const struct flag_set *s, const char *variable, size_t len)
 {
     for (size_t i = 0; i < s->n; i++) {
@@ -422,14 +455,15 @@ enum err flag_set_environment(struct flag_set *s, char **environ_list, void (*ea
             each(arg, *p, false);
             continue;
         }
-        if (strcmp(s->flags[k].name, "version") == 0) {
-            each(arg, *p, false); /* a flag of the command line alone */
+        if (flag_is_command_line_only(s->flags[k].name) ||
+            strcmp(*p, "ETCD_V2_DEPRECATION=not-yet") == 0) { /* the default of 3.5 */
+            each(arg, *p, false);
             continue;
         }
-        if (s->values[k].given) {
+        if (s->values[k].given && text[0] != '\0' && !flag_agrees(s, s->flags[k].name, text)) {
             return err_set(ec, ERR_EXISTS, "%.*s", (int)len, *p);
         }
-        if (text[0] == '\0') {
+        if (s->values[k].given || text[0] == '\0') {
             continue;
         }
         struct err_ctx inner = {{0}};

@@ -91,6 +91,11 @@ bool flag_is_set(struct flag_set *s, const char *name);            /* on the com
 bool flag_gate(struct flag_set *s, enum flag_gate_id id);          /* that gate is on */
 bool flag_gate_stage(struct flag_set *s, bool alpha);              /* AllAlpha or AllBeta was said, and true */
 
+/* Whether `text` means the value that the flag has. */
+bool flag_agrees(struct flag_set *s, const char *name, const char *text);
+/* The flag has no variable and no key in a configuration file. */
+bool flag_is_command_line_only(const char *name);
+
 /* Set a flag as if the command line said so; the text is copied. ERR_INVALID with Go's reason. */
 MUST_CHECK enum err flag_set_assign(struct flag_set *s, const char *name, const char *text, struct err_ctx *ec);
 
@@ -98,7 +103,7 @@ MUST_CHECK enum err flag_set_assign(struct flag_set *s, const char *name, const 
 void flag_set_unchecked(struct flag_set *s, const char *name, const char *text);
 
 /* Hand what was set under names of etcd 3.4 to 3.6 on to today's. `each` hears of every one, with what to use instead
- * (NULL: nothing). ERR_INVALID with etcd's text when both names were used. */
+ * (NULL: nothing). ERR_INVALID with etcd's text when the two names disagree. */
 MUST_CHECK enum err flag_set_modernize(struct flag_set *s, void (*each)(void *arg, const char *old, const char *instead), void *arg, struct err_ctx *ec);
 
 /* Go's literals. */
@@ -112,7 +117,7 @@ enum flag_outcome { FLAGS_OK, FLAGS_HELP, FLAGS_ERROR };
 enum flag_outcome flag_set_parse(struct flag_set *s, int argc, char **argv, const char **rest, struct err_ctx *ec);
 
 /* Take ETCD_* variables. `each` is called for every one: `known` says whether there is such a flag; a variable that a flag of
- * the command line shadows gives ERR_EXISTS with the variable's name in `ec`; a bad value ERR_INVALID with etcd's line. */
+ * the command line contradicts gives ERR_EXISTS with the variable's name in `ec`; a bad value ERR_INVALID with etcd's line. */
 MUST_CHECK enum err flag_set_environment(struct flag_set *s, char **environ_list, void (*each)(void *arg, const char *entry, bool known), void *arg,
                                          struct err_ctx *ec);
 

@@ -44,6 +44,17 @@ static const struct {
     {"experimental-distributed-tracing-sampling-rate", "distributed-tracing-sampling-rate", false, 0},
     {"experimental-backend-bbolt-freelist-type", "backend-bbolt-freelist-type", false, 0},
     {"log-output", "log-outputs", false, 0},
+    {"ca-file", "trusted-ca-file", false, 0},
+    {"peer-ca-file", "peer-trusted-ca-file", false, 0},
+};
+
+/* Defaults of older versions, which units and files write out. */
+static const struct {
+    const char *flag, *old, *now;
+} old_values[] = {
+    {"logger", "capnslog", "zap"},
+    {"discovery-fallback", "proxy", "exit"},
+    {"auto-compaction-mode", "", "periodic"},
 };
 
 static enum err to_gate(struct flag_set *s, size_t i, struct err_ctx *ec)
@@ -51,7 +62,7 @@ static enum err to_gate(struct flag_set *s, size_t i, struct err_ctx *ec)
     struct flag_value *gates = flag_get(s, "feature-gates");
     const struct flag_value *old = flag_get(s, renamed[i].old);
     uint64_t bit = UINT64_C(1) << (unsigned)renamed[i].id;
-    if (((uint64_t)gates->i & bit) != 0) {
+    if (((uint64_t)gates->i & bit) != 0 && ((gates->u & bit) != 0) != old->b) {
         const char *on = (gates->u & bit) != 0 ? "true" : "false";
         return err_set(ec, ERR_INVALID,
                        "cannot specify both flags: --%s=%s and --feature-gates=%s=%s at the same time, please just use --feature-gates=%s=%s",
@@ -64,11 +75,15 @@ static enum err to_gate(struct flag_set *s, size_t i, struct err_ctx *ec)
 
 static enum err to_flag(struct flag_set *s, size_t i, struct err_ctx *ec)
 {
-    if (flag_is_set(s, renamed[i].now)) {
+    const char *text = flag_get(s, renamed[i].old)->text;
+    if (strcmp(renamed[i].old, "log-output") == 0 && strcmp(text, "default") == 0) {
+        return OK;
+    }
+    if (flag_is_set(s, renamed[i].now) && !flag_agrees(s, renamed[i].now, text)) {
         return err_set(ec, ERR_INVALID, "cannot set --%s and --%s at the same time, please use --%s only", renamed[i].old, renamed[i].now,
                        renamed[i].now);
     }
-    return flag_set_assign(s, renamed[i].now, flag_get(s, renamed[i].old)->text, ec);
+    return flag_set_assign(s, renamed[i].now, text, ec);
 }
 
 enum err flag_set_modernize(struct flag_set *s, void (*each)(void *arg, const char *old, const char *instead), void *arg, struct err_ctx *ec)
@@ -85,6 +100,16 @@ enum err flag_set_modernize(struct flag_set *s, void (*each)(void *arg, const ch
         char *instead = renamed[i].gate ? xasprintf("--feature-gates=%s=%s", renamed[i].now, on ? "true" : "false") : xasprintf("--%s", renamed[i].now);
         each(arg, renamed[i].old, instead);
         free(instead);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(old_values); i++) {
+        if (strcmp(flag_get(s, old_values[i].flag)->text, old_values[i].old) == 0) {
+            char *old = xasprintf("%s=%s", old_values[i].flag, old_values[i].old);
+            char *instead = xasprintf("--%s=%s", old_values[i].flag, old_values[i].now);
+            flag_set_unchecked(s, old_values[i].flag, old_values[i].now);
+            each(arg, old, instead);
+            free(old);
+            free(instead);
+        }
     }
     /* etcd 3.4's way of asking for --log-level=debug. */
     if (flag_is_set(s, "debug")) {

@@ -7,9 +7,19 @@
 #ifndef TOOLS_PINTLE_URL_H
 #define TOOLS_PINTLE_URL_H
 
+#include <stdbool.h>
+#include <stddef.h>
+
 #include "base/err.h"
 
-/* ERR_INVALID with etcd's text. */
+/* A copy without surrounding white space, with the scheme in lower case, and with "unix:PATH"
+ * written as "unix://PATH". The caller frees it. */
+char *url_clean(const char *text, size_t len);
+
+/* Whether these bytes are an IPv4 address, or an IPv6 address in brackets. */
+bool url_host_is_ip(const char *host, size_t len);
+
+/* Check a cleaned URL. ERR_INVALID with etcd's text. */
 MUST_CHECK enum err url_check(const char *url, struct err_ctx *ec);
 
 #endif

@@ -124,7 +124,7 @@ static void test_routes(void **state)
     assert_null(route_find("/v3/kv"));
     assert_null(route_find("/v3/kv/put/"));
     assert_true(gateway_takes("/v3beta/kv/put"));
-    assert_false(gateway_takes("/v3alpha/kv/put"));
+    assert_true(gateway_takes("/v3alpha/kv/put"));
     assert_false(gateway_takes("/version"));
 }
 

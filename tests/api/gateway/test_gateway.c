@@ -307,6 +307,10 @@ static void split(const char *reply, struct bytes *head, struct bytes *body)
 }
 
 #define JSON "Content-Type: application/json\r\n"
+#define CALL_ERROR(code, text) "{\"error\":\"" text "\",\"code\":" #code ",\"message\":\"" text "\"}"
+#define STREAM_ERROR(code, text, status, phrase)                                                   \
+    "{\"error\":{\"code\":" #code ",\"message\":\"" text "\",\"grpc_code\":" #code                 \
+    ",\"http_code\":" #status ",\"http_status\":\"" phrase "\"}}\n"
 #define OK_HEAD "HTTP/1.1 200 OK\r\nGrpc-Metadata-Content-Type: application/grpc\r\n" JSON
 #define CHUNKED "Transfer-Encoding: chunked\r\n"
 
@@ -318,25 +322,25 @@ static const struct {
     {"no body", "/v3/kv/put", "", "", OK_HEAD, "{\"prev_kv\":{}}"},
     {"an error of the service", "/v3/kv/deleterange", "", "{}",
      "HTTP/1.1 401 Unauthorized\r\nWWW-Authenticate: etcdserver: \"invalid\" auth token\r\n" JSON,
-     "{\"code\":16,\"message\":\"etcdserver: \\\"invalid\\\"\\nauth token\"}"},
-    {"a body that is no JSON", "/v3/kv/put", "", "{", "HTTP/1.1 400 Bad Request\r\n" JSON, "{\"code\":3,\"message\":\"unexpected EOF\"}"},
-    {"no such path", "/v3/kv/steal", "", "{}", "HTTP/1.1 404 Not Found\r\n" JSON, "{\"code\":5,\"message\":\"Not Found\"}"},
+     CALL_ERROR(16, "etcdserver: \\\"invalid\\\"\\nauth token")},
+    {"a body that is no JSON", "/v3/kv/put", "", "{", "HTTP/1.1 400 Bad Request\r\n" JSON, CALL_ERROR(3, "unexpected EOF")},
+    {"no such path", "/v3/kv/steal", "", "{}", "HTTP/1.1 404 Not Found\r\n" JSON, CALL_ERROR(5, "Not Found")},
     {"a path whose service this server of the test does not have", "/v3/auth/enable", "", "{}", "HTTP/1.1 501 Not Implemented\r\n" JSON,
-     "{\"code\":12,\"message\":\"unknown service etcdserverpb.Auth\"}"},
+     CALL_ERROR(12, "unknown service etcdserverpb.Auth")},
     {"a timeout that is none", "/v3/kv/put", "Grpc-Timeout: 5x\r\n", "{}", "HTTP/1.1 400 Bad Request\r\n" JSON,
-     "{\"code\":3,\"message\":\"invalid grpc-timeout: 5x\"}"},
+     CALL_ERROR(3, "invalid grpc-timeout: 5x")},
     {"a timeout that is over", "/v3/kv/put", "Grpc-Timeout: -5S\r\n", "{}", "HTTP/1.1 504 Gateway Timeout\r\n" JSON,
-     "{\"code\":4,\"message\":\"context deadline exceeded\"}"},
+     CALL_ERROR(4, "context deadline exceeded")},
     {"a timeout of nothing is none", "/v3/kv/put", "Grpc-Timeout: 0S\r\n", "", OK_HEAD, "{\"prev_kv\":{}}"},
     {"a reply that is no message", "/v3/kv/txn", "", "{}", "HTTP/1.1 500 Internal Server Error\r\n" JSON,
-     "{\"code\":13,\"message\":\"the reply is no message\"}"},
+     CALL_ERROR(13, "the reply is no message")},
     {"a stream that ends at once", "/v3/lease/keepalive", "", "", "HTTP/1.1 200 OK\r\n" CHUNKED, ""},
     {"a stream of two", "/v3/lease/keepalive", "", "{\"ID\":1} {\"ID\":2}", OK_HEAD CHUNKED,
      "{\"result\":{\"ID\":\"1\"}}\n{\"result\":{\"ID\":\"2\"}}\n"},
     {"a stream ends where its body is no JSON", "/v3/lease/keepalive", "", "{\"ID\":1} x {\"ID\":2}", OK_HEAD CHUNKED,
      "{\"result\":{\"ID\":\"1\"}}\n"},
     {"a stream that fails before its first message", "/v3/maintenance/snapshot", "", "{}", "HTTP/1.1 401 Unauthorized\r\n" JSON CHUNKED,
-     "{\"error\":{\"code\":16,\"message\":\"etcdserver: \\\"invalid\\\"\\nauth token\"}}\n"},
+     STREAM_ERROR(16, "etcdserver: \\\"invalid\\\"\\nauth token", 401, "Unauthorized")},
 };
 
 static void test_whole(void **state)
@@ -363,7 +367,7 @@ static void test_other_methods(void **state)
     conn_input(&s->mc.conn, slice_str(get));
     turn(s);
     assert_non_null(strstr(came(s), "HTTP/1.1 501 Not Implemented\r\n"));
-    assert_non_null(strstr(came(s), "{\"code\":12,\"message\":\"Method Not Allowed\"}"));
+    assert_non_null(strstr(came(s), CALL_ERROR(12, "Method Not Allowed")));
 }
 
 static void test_metadata(void **state)
@@ -397,7 +401,7 @@ static void test_request_too_large(void **state)
     ask(s, "/v3/kv/put", "", (const char *)b.data);
     bytes_deinit(&b);
     assert_non_null(strstr(came(s), "HTTP/1.1 429 Too Many Requests\r\n"));
-    assert_non_null(strstr(came(s), "{\"code\":8,\"message\":\"grpc: received message larger than max (6003 vs. 4096)\"}"));
+    assert_non_null(strstr(came(s), CALL_ERROR(8, "grpc: received message larger than max (6003 vs. 4096)")));
     assert_int_equal(s->n_messages, 0);
 }
 
@@ -533,23 +537,23 @@ static void test_deadline(void **state)
 static void test_stream_fails_later(void **state)
 {
     struct scene *s = *state;
-    ask(s, "/v3/watch", "", "{}");
+    ask(s, "/v3/watch", "", "{\"create_request\":{}}");
     grpc_finish(s->kept, GRPC_UNAVAILABLE, "etcdserver: no leader");
     turn(s);
     const char *text = came(s);
     assert_int_equal(strncmp(text, "HTTP/1.1 200 OK\r\n", 17), 0);
-    assert_non_null(strstr(text, "{\"error\":{\"code\":14,\"message\":\"etcdserver: no leader\"}}\n\r\n0\r\n\r\n"));
+    assert_non_null(strstr(text, STREAM_ERROR(14, "etcdserver: no leader", 503, "Service Unavailable") "\r\n0\r\n\r\n"));
 }
 
 static void test_server_goes_down(void **state)
 {
     struct scene *s = *state;
-    ask(s, "/v3/watch", "", "{}");
+    ask(s, "/v3/watch", "", "{\"create_request\":{}}");
     hub_drain(&s->hub);
     turn(s);
     assert_int_equal(s->n_drained, 1);
     assert_int_equal(s->n_ended, 1);
-    assert_non_null(strstr(came(s), "{\"error\":{\"code\":14,\"message\":\"etcdserver: server stopped\"}}\n"));
+    assert_non_null(strstr(came(s), STREAM_ERROR(14, "etcdserver: server stopped", 503, "Service Unavailable")));
 }
 
 /* The loop goes while calls are open: all end, and none can be opened any more. */

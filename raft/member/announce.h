@@ -1,0 +1,39 @@
+/* announce.h - log lines that operators' scripts and alert rules search for.
+ *
+ * What        Elections, membership, alarms, users and roles, and the store's size, with etcd's
+ *             messages and field names. A line about a blocked state adds the field `next-step`.
+ * Callers     raft/member.
+ * Thread      The member loop, except where marked.
+ * Invariants  Nothing here changes what the member does. Passwords and values are never logged.
+ */
+#ifndef RAFT_MEMBER_ANNOUNCE_H
+#define RAFT_MEMBER_ANNOUNCE_H
+
+#include "raft/core/raft.h"
+#include "raft/member/member.h"
+
+/* What the log has been told so far; all zero at start. */
+struct announced {
+    bool started;
+    enum raft_role role;
+    uint64_t term;
+    uint64_t alarms_at_ms;      /* the next reminder of active alarms */
+    uint64_t unpublished_at_ms; /* the next warning that the start waits for a quorum */
+};
+
+/* The role or the leader has changed. */
+void announce_election(struct member *m, const struct raft_actions *a, uint64_t old_leader);
+
+/* Once a turn: the state at start, then reminders of what blocks the member. */
+void announce_turn(struct member *m);
+
+/* An entry was applied without error. Entries about keys and leases need not be passed. */
+void announce_applied(struct member *m, const struct raft_entry *e);
+
+/* A membership request was refused with `why` before it was proposed. */
+void announce_rejected(struct member *m, const struct member_change *change, enum err why);
+
+/* engine_defrag, with lines that say how much it freed. On the store thread. */
+MUST_CHECK enum err announce_defragment(struct member *m, struct err_ctx *ec);
+
+#endif
