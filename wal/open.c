@@ -30,9 +30,8 @@ static enum err open_segment(struct wal *w, uint64_t sequence, struct vfs_file *
     return e;
 }
 
-/* Read and check the head of an open segment. */
-static enum err read_head(struct vfs_file *f, uint64_t sequence, struct wal_segment_head *out,
-                          struct err_ctx *ec)
+enum err wal_read_head(struct vfs_file *f, uint64_t sequence, struct wal_segment_head *out,
+                       struct err_ctx *ec)
 {
     char name[WAL_NAME_BYTES];
     wal_segment_name(sequence, name);
@@ -66,7 +65,7 @@ static enum err load_head(struct wal *w, uint64_t sequence, struct wal_segment_h
     if (e != OK) {
         return e;
     }
-    e = read_head(f, sequence, out, ec);
+    e = wal_read_head(f, sequence, out, ec);
     f->ops->close(f);
     return e;
 }
@@ -232,6 +231,9 @@ static enum err open_log(struct wal *w, const struct wal_visitor *visit, struct 
         e = replay_all(w, &names, &r, ec);
     }
     if (e == OK) {
+        e = wal_witness_check(w, ec);
+    }
+    if (e == OK) {
         e = wal_clean(w, &names, ec);
     }
     if (e == OK) {
@@ -317,7 +319,7 @@ enum err wal_identity_of(struct vfs *vfs, const char *dir, struct wal_identity *
     }
     struct wal_segment_head head;
     if (e == OK) {
-        e = read_head(f, names.segments[names.n_segments - 1], &head, ec);
+        e = wal_read_head(f, names.segments[names.n_segments - 1], &head, ec);
     }
     bool found = e == OK && (names.n_segments > 1 || head.first_index > 1);
     if (e == OK && !found) {

@@ -236,7 +236,7 @@ static enum err replay_batches(struct wal_replay *r, const struct wal_replay_seg
 {
     bool sealed = args->sealed_end != 0;
     uint64_t limit = sealed ? args->sealed_end : w->size;
-    uint64_t offset = WAL_SEGMENT_HEAD_BYTES;
+    uint64_t offset = args->from != 0 ? args->from : WAL_SEGMENT_HEAD_BYTES;
     const char *reason = NULL;
     while (offset < limit) {
         uint64_t bytes;

@@ -29,6 +29,7 @@ struct wal_replay_segment_args {
     struct vfs_file *file;
     const char *name; /* for messages */
     const struct wal_segment_head *head;
+    uint64_t from; /* offset of the first batch to read; 0: the segment's first */
     uint64_t
         sealed_end; /* where the next segment's head says that this one ends; 0: this is the last */
 };

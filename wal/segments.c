@@ -55,6 +55,7 @@ void wal_free(struct wal **w)
     }
     close_file(&(*w)->file);
     close_file(&(*w)->next);
+    close_file(&(*w)->witness);
     close_file(&(*w)->lock);
     free((*w)->next_path);
     free((*w)->segments);

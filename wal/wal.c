@@ -36,8 +36,7 @@ static enum err broke(struct wal *w, enum err e)
 
 /* ---- creating ---- */
 
-/* Make the folder, durably. */
-static enum err make_dir(struct wal *w, struct err_ctx *ec)
+enum err wal_make_dir(struct wal *w, struct err_ctx *ec)
 {
     enum err e = w->vfs->ops->mkdir(w->vfs, w->dir, ec);
     if (e != OK && e != ERR_EXISTS) {
@@ -65,6 +64,9 @@ static enum err begin_log(struct wal *w, uint64_t first_index, struct err_ctx *e
     }
     wal_names_deinit(&names);
     if (e == OK) {
+        e = wal_witness_remove(w, ec);
+    }
+    if (e == OK) {
         e = wal_begin_segment(w, 1, first_index, true, ec);
     }
     return e;
@@ -76,7 +78,7 @@ enum err wal_create(const struct wal_config *cfg, struct wal_identity id, uint64
     ASSERT(first_index > 0);
     struct wal *w = wal_alloc(cfg);
     w->id = id;
-    enum err e = make_dir(w, ec);
+    enum err e = wal_make_dir(w, ec);
     if (e == OK) {
         e = wal_lock(w, ec);
     }
@@ -318,7 +320,11 @@ static enum err write_batch(struct wal *w, const struct wal_batch *batch, struct
     struct layout l = begin_layout(w, z.staged, z.n_large);
     struct wal_position last = w->last;
     lay_out(&l, batch, z.bytes, &last);
+    struct wal_witness witness = wal_witness_of(w, z.bytes);
     e = write_and_sync(w, &l, z.bytes, !w->no_sync, ec);
+    if (e == OK) {
+        e = broke(w, wal_witness_write(w, &witness, ec));
+    }
     if (w->stage.cap > STAGE_KEPT_BYTES) {
         bytes_deinit(&w->stage);
     }

@@ -108,8 +108,8 @@ MUST_CHECK enum err wal_create(const struct wal_config *cfg, struct wal_identity
 /* Open the log, lock it against other processes and replay all of it. A torn tail (damage in the
  * last batch, at or behind the durable watermark) is cut off and is no error: the crash came
  * before its sync. What was replayed is durable on return. `visit` may be NULL: verify only.
- * After an error what was visited is void, and no file has been changed unless the error is
- * ERR_IO or ERR_NO_DISK.
+ * After an error what was visited is an earlier state of the log, and no file has been changed
+ * unless the error is ERR_IO or ERR_NO_DISK.
  * Errors: ERR_NOT_FOUND, no log here; ERR_LOCKED; ERR_UNSUPPORTED, a newer format; ERR_FOREIGN,
  * another cluster's or member's segment; ERR_CORRUPT, damage before the watermark, a missing
  * segment or a broken chain, with file, offset and reason; ERR_IO; what a visitor returns. */

@@ -16,6 +16,7 @@
 #include "base/vfs.h"
 #include "wal/dir.h"
 #include "wal/format.h"
+#include "wal/repair.h"
 
 #define WAL_SPARES_MAX 2u                         /* released segments kept for writing again */
 #define WAL_FILL_STEP_BYTES (256u * 1024u)        /* zeroes written and synced by one wal_prepare */
@@ -26,6 +27,17 @@
 struct wal_segment {
     uint64_t sequence;
     uint64_t first_index;
+};
+
+/* The last batch that was synced, with all that a replay needs to begin there. */
+struct wal_witness {
+    struct wal_identity id;
+    uint64_t stamp;
+    uint64_t sequence; /* of its segment; 0: there is no witness */
+    uint64_t chain_start;
+    uint64_t begin, end; /* offsets */
+    uint64_t chain;      /* before the batch */
+    struct wal_end before;
 };
 
 struct wal {
@@ -60,6 +72,9 @@ struct wal {
     bool prepare_refused; /* no room at the last wal_prepare; cleared by an append */
     uint64_t spares[WAL_SPARES_MAX];
     size_t n_spares;
+
+    struct vfs_file *witness; /* owned; NULL: none is kept */
+    uint64_t stamp;
 
     bool broken;
     struct bytes stage; /* heads and small payloads of the batch being written */
@@ -97,7 +112,29 @@ bool wal_can_drop(const struct wal *w);
  * left. */
 MUST_CHECK enum err wal_clean(struct wal *w, const struct wal_names *names, struct err_ctx *ec);
 
+/* open.c */
+
+/* Read and check the head of an open segment. */
+MUST_CHECK enum err wal_read_head(struct vfs_file *f, uint64_t sequence,
+                                  struct wal_segment_head *out, struct err_ctx *ec);
+
+/* witness.c */
+
+/* The witness of a batch of `bytes` bytes that is about to be written. */
+struct wal_witness wal_witness_of(const struct wal *w, uint64_t bytes);
+/* *out is all zero when the file is missing or damaged. */
+MUST_CHECK enum err wal_witness_read(struct vfs *vfs, const char *dir, struct wal_witness *out,
+                                     struct err_ctx *ec);
+MUST_CHECK enum err wal_witness_write(struct wal *w, const struct wal_witness *witness,
+                                      struct err_ctx *ec);
+MUST_CHECK enum err wal_witness_remove(struct wal *w, struct err_ctx *ec);
+/* ERR_CORRUPT when the replayed log ends before the witnessed batch does. */
+MUST_CHECK enum err wal_witness_check(const struct wal *w, struct err_ctx *ec);
+
 /* wal.c */
+
+/* Make the folder, durably. */
+MUST_CHECK enum err wal_make_dir(struct wal *w, struct err_ctx *ec);
 
 /* Write and sync a mark, a batch without content: it says that all before it is durable. With
  * `apart` a second one follows in the next page, so that no single lost page takes the last

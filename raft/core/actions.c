@@ -3,12 +3,13 @@
 
 static struct raft_hard_state hard_state(const struct raft *r)
 {
-    return (struct raft_hard_state){r->term, r->vote, r->log.committed};
+    uint64_t vote = r->doubt.kind == RAFT_DOUBT_NONE ? r->vote : raft_doubt_vote(r->doubt.kind);
+    return (struct raft_hard_state){r->term, vote, r->log.committed};
 }
 
 static bool hard_changed(const struct raft *r)
 {
-    return r->term != r->prev_hard.term || r->vote != r->prev_hard.vote ||
+    return r->term != r->prev_hard.term || hard_state(r).vote != r->prev_hard.vote ||
            r->log.committed != r->prev_hard.commit;
 }
 
@@ -80,8 +81,8 @@ static void fill_log_batch(struct raft *r, struct raft_actions *out)
         r->snapshot_out = raft_snapshot_copy(l->snapshot);
         out->snapshot = r->snapshot_out;
     }
-    out->must_sync =
-        out->n_append > 0 || r->term != r->prev_hard.term || r->vote != r->prev_hard.vote;
+    out->must_sync = out->n_append > 0 || r->term != r->prev_hard.term ||
+                     out->hard_state.vote != r->prev_hard.vote;
     out->log_batch =
         out->n_append > 0 || out->hard_state_changed || out->snapshot != NULL || r->after.n > 0;
     if (out->log_batch) {

@@ -36,6 +36,7 @@ static void reset(struct raft *r, uint64_t term)
         ASSERT(term > r->term);
         r->term = term;
         r->vote = RAFT_NONE;
+        r->credited = 0;
     }
     r->leader = RAFT_NONE;
     r->election_elapsed = 0;
@@ -73,6 +74,7 @@ static void become_candidate(struct raft *r)
     ASSERT(r->role != RAFT_LEADER);
     reset(r, r->term + 1);
     r->vote = r->id;
+    raft_doubt_voted(r);
     r->role = RAFT_CANDIDATE;
     RAFT_TRACE(r, RAFT_LOG_INFO, "%" PRIx64 " became candidate at term %" PRIu64, r->id, r->term);
 }
@@ -110,7 +112,8 @@ static void become_leader(struct raft *r)
 bool raft_promotable(const struct raft *r)
 {
     const struct raft_progress *p = raft_tracker_get(&r->tracker, r->id);
-    return p != NULL && !p->is_learner && r->log.snapshot == NULL && r->lost_index == 0;
+    return p != NULL && !p->is_learner && r->log.snapshot == NULL && r->lost_index == 0 &&
+           (r->doubt.kind == RAFT_DOUBT_NONE || r->doubt.kind == RAFT_DOUBT_FOUNDER);
 }
 
 /* ---- a log that lost something ---- */
@@ -133,15 +136,22 @@ void raft_check_recovered(struct raft *r)
     }
 }
 
-void raft_suspect(struct raft *r, uint64_t term, uint64_t index)
+bool raft_require_log(struct raft *r, uint64_t term, uint64_t index)
 {
-    bool farther = raft_log_up_to_date(&r->log, index, term);
+    bool farther = raft_log_up_to_date(&r->log, index, term) && reaches(term, index, r);
     if (index == 0 || !farther || raft_log_matches(&r->log, index, term)) {
-        return;
+        return false;
     }
     r->lost_term = term;
     r->lost_index = index;
-    raft_become_follower(r, (term > r->term ? term : r->term) + 1, RAFT_NONE);
+    return true;
+}
+
+void raft_suspect(struct raft *r, uint64_t term, uint64_t index)
+{
+    if (raft_require_log(r, term, index)) {
+        raft_become_follower(r, (term > r->term ? term : r->term) + 1, RAFT_NONE);
+    }
 }
 
 static void campaign(struct raft *r, enum raft_campaign_kind kind)
@@ -235,7 +245,8 @@ void raft_handle_vote(struct raft *r, const struct raft_message *m)
     struct raft_message *resp =
         raft_message_create(pre ? RAFT_MSG_PRE_VOTE_RESP : RAFT_MSG_VOTE_RESP, 0);
     resp->to = m->from;
-    bool has_lost = r->lost_index == 0 || reaches(m->log_term, m->index, r);
+    bool has_lost = r->lost_index == 0 || reaches(m->log_term, m->index, r) ||
+                    (m->reject_hint & RAFT_HINT_PAIR) != 0;
     if (free_to && has_lost && raft_log_up_to_date(&r->log, m->index, m->log_term)) {
         trace_vote(r, m, "cast", "for");
         /* The term of the question: a pre-candidate's own is lower, and it would drop ours. */
@@ -244,6 +255,7 @@ void raft_handle_vote(struct raft *r, const struct raft_message *m)
         if (!pre) {
             r->election_elapsed = 0;
             r->vote = m->from;
+            raft_doubt_voted(r);
         }
     } else {
         trace_vote(r, m, "rejected", "from");

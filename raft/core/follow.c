@@ -188,6 +188,7 @@ void raft_handle_append(struct raft *r, const struct raft_message *m)
         uint64_t last_new = m->index + m->n_entries;
         raft_log_commit_to(l, m->commit < last_new ? m->commit : last_new);
         acknowledge(r, m, last_new);
+        raft_doubt_followed(r, m->commit);
         return;
     }
     RAFT_TRACE(r, RAFT_LOG_DEBUG,
@@ -206,10 +207,16 @@ void raft_handle_append(struct raft *r, const struct raft_message *m)
 
 void raft_handle_heartbeat(struct raft *r, const struct raft_message *m)
 {
-    raft_log_commit_to(&r->log, m->commit);
+    /* A log from an older copy may end in entries that this leader has replaced since. */
+    if (!r->config.detects_loss || raft_log_last_term(&r->log) == m->term) {
+        raft_log_commit_to(&r->log, m->commit);
+    }
+    r->credited = m->commit > r->credited ? m->commit : r->credited;
     struct raft_message *resp = answer(m, RAFT_MSG_HEARTBEAT_RESP);
-    resp->context_len = m->context_len;
-    memcpy(resp->context, m->context, m->context_len);
+    if (r->doubt.kind != RAFT_DOUBT_FOUNDER) { /* it may have forgotten a later leader */
+        resp->context_len = m->context_len;
+        memcpy(resp->context, m->context, m->context_len);
+    }
     raft_send(r, resp);
 }
 

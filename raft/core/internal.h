@@ -10,6 +10,7 @@
 #define RAFT_CORE_INTERNAL_H
 
 #include "base/assert.h"
+#include "raft/core/doubt.h"
 #include "raft/core/raft.h"
 
 /* ---- quorum.c: majorities, single and joint ---- */
@@ -237,6 +238,17 @@ struct raft_reads {
     size_t cap;
 };
 
+struct raft_doubt_state {
+    enum raft_doubt kind;
+    uint64_t ticks;        /* lost: since the doubt began; unproven: since the first candidate */
+    uint64_t nonce;        /* lost: the context of its question to the leader */
+    uint64_t asked;        /* lost: the leader that was asked during this tick */
+    uint64_t first_term;   /* lost: nothing was committed with its help from here on; 0: unknown */
+    struct raft_ids heard; /* unproven: the candidates so far, and the longest of their logs */
+    uint64_t longest_term;
+    uint64_t longest_index;
+};
+
 struct raft {
     struct raft_config config; /* pointers to borrowed start state are cleared */
     uint64_t id;
@@ -248,6 +260,8 @@ struct raft {
     uint64_t transferee;
     uint64_t lost_term; /* suspect: the log once reached this far; lost_index 0: it is sound */
     uint64_t lost_index;
+    struct raft_doubt_state doubt;
+    uint64_t credited;           /* the leader counts on this log at least up to here */
     uint64_t pending_conf_index; /* no conf change is proposed while it is above applied */
     uint64_t uncommitted_bytes;  /* leader: payloads proposed and not applied yet */
     uint32_t election_elapsed;
@@ -295,11 +309,30 @@ enum err raft_step(struct raft *r, const struct raft_message *m);
 void raft_trace(const struct raft *r, enum raft_log_level level, const char *fmt, ...)
     PRINTF_LIKE(3, 4);
 
+/* ---- doubt.c ---- */
+
+/* Take the doubt out of the vote that was read from disk. */
+void raft_doubt_restore(struct raft *r);
+/* Learn from a well-formed message. False: it must not be acted on. */
+bool raft_doubt_admits(struct raft *r, const struct raft_message *m);
+/* Whether a well-formed message shows that this log has lost entries or has forked. */
+bool raft_doubt_contradicts(const struct raft *r, const struct raft_message *m);
+void raft_doubt_tick(struct raft *r);
+/* The member has cast a vote, for itself or for another one. */
+void raft_doubt_voted(struct raft *r);
+/* The leader has said that `commit` is committed. */
+void raft_doubt_followed(struct raft *r, uint64_t commit);
+/* A suspect member has left the term of `leader`, to void its progress record. Ask it to stand
+ * again at once, which spares the cluster an election timeout. */
+void raft_doubt_renew_leader(struct raft *r, uint64_t leader);
+
 /* ---- election.c ---- */
 
 void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader);
 void raft_hup(struct raft *r, enum raft_campaign_kind kind);
 bool raft_promotable(const struct raft *r);
+/* Support no candidate whose log ends before there. False: that changes nothing. */
+bool raft_require_log(struct raft *r, uint64_t term, uint64_t index);
 /* The durable log has grown: it may have got back what it lost. */
 void raft_check_recovered(struct raft *r);
 /* A (pre-)vote request that passed the checks of terms. */

@@ -154,6 +154,7 @@ enum err raft_create(const struct raft_config *config, struct raft **out, struct
     r->vote = config->hard_state.vote;
     raft_become_follower(r, r->term, RAFT_NONE);
     r->prev_hard = (struct raft_hard_state){r->term, r->vote, r->log.committed};
+    raft_doubt_restore(r);
     r->prev_leader = r->leader;
     r->prev_role = r->role;
     if (r->config.log != NULL && RAFT_LOG_INFO >= r->config.log_level) {
@@ -437,6 +438,7 @@ static void answer_lower_term(struct raft *r, const struct raft_message *m)
         struct raft_message *resp = raft_message_create(RAFT_MSG_APP_RESP, 0);
         resp->to = m->from;
         raft_send(r, resp);
+        raft_doubt_renew_leader(r, m->from);
     } else if (m->type == RAFT_MSG_PRE_VOTE) {
         /* Silence would let a candidate with a shorter log at a lower term wait for ever. */
         RAFT_TRACE(r, RAFT_LOG_INFO,
@@ -513,6 +515,7 @@ void raft_tick(struct raft *r)
         raft_tick_heartbeat(r);
     } else {
         raft_tick_election(r);
+        raft_doubt_tick(r);
     }
 }
 
@@ -525,7 +528,9 @@ void raft_fast_forward(struct raft *r, uint32_t ticks)
 
 void raft_campaign(struct raft *r)
 {
-    raft_hup(r, r->config.pre_vote ? RAFT_CAMPAIGN_PRE : RAFT_CAMPAIGN_ELECTION);
+    /* A minority of emptied founders must not convince each other that the cluster is new. */
+    bool pre_vote = r->config.pre_vote || r->doubt.kind == RAFT_DOUBT_FOUNDER;
+    raft_hup(r, pre_vote ? RAFT_CAMPAIGN_PRE : RAFT_CAMPAIGN_ELECTION);
 }
 
 enum err raft_propose(struct raft *r, const struct raft_entry *entries, size_t n)
@@ -540,6 +545,14 @@ enum err raft_propose(struct raft *r, const struct raft_entry *entries, size_t n
 enum err raft_receive(struct raft *r, const struct raft_message *m)
 {
     enum err e = raft_check_message(r, m);
+    /* A member that lost its configuration gets answers from a leader that it does not know. */
+    bool well_formed = e == OK || e == ERR_CORRUPT || e == ERR_NOT_FOUND;
+    if (well_formed && !raft_doubt_admits(r, m)) {
+        return OK;
+    }
+    if (e == OK && raft_doubt_contradicts(r, m)) {
+        return ERR_CORRUPT;
+    }
     return e != OK ? e : raft_step(r, m);
 }
 

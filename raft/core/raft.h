@@ -234,6 +234,7 @@ struct raft_config {
     bool no_conf_validation;   /* a leader does not check proposed conf changes */
     bool step_down_on_removal; /* a leader that is removed or demoted becomes a follower */
     bool apply_before_durable; /* hand out committed entries that the own log does not hold yet */
+    bool detects_loss;         /* the log may be older than the leader remembers; see doubt.h */
     uint64_t seed;             /* of the election timeouts */
 
     /* What was durable when the member last stopped; borrowed for the call, entries are ref'd. */
@@ -286,7 +287,7 @@ MUST_CHECK enum err raft_propose(struct raft *r, const struct raft_entry *entrie
  * the configuration. ERR_INVALID: malformed. ERR_BUSY: a full queue (reads). ERR_NO_LEADER: a
  * forwarded proposal met no leader. ERR_CORRUPT: the message contradicts what is committed here, or
  * counts on entries that this log once acknowledged and no longer holds; nothing was changed, and
- * the member must look at its log. */
+ * the caller goes on with raft_doubt_contradicted. */
 MUST_CHECK enum err raft_receive(struct raft *r, const struct raft_message *m);
 
 /* Ask for a linearizable read point. The answer comes as a raft_read_state with this context (1 to

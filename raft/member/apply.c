@@ -68,6 +68,29 @@ static bool is_listed(const struct raft_conf_state *c, uint64_t id)
     return false;
 }
 
+static bool same_ids(const struct raft_ids *a, const struct raft_ids *b)
+{
+    return a->n == b->n && memcmp(a->id, b->id, a->n * sizeof(a->id[0])) == 0;
+}
+
+/* Raft counts quorums by its configuration; restarts and snapshots use the engine's. If they
+ * differ, the process ends before the store can make the difference durable. */
+static void assert_same_conf(struct member *m, const struct raft_conf_state *conf, uint64_t index)
+{
+    struct raft_conf_state stored;
+    member_engine_conf(m, &stored);
+    bool configurations_agree = same_ids(&conf->voters, &stored.voters) &&
+                                same_ids(&conf->learners, &stored.learners) &&
+                                same_ids(&conf->voters_outgoing, &stored.voters_outgoing) &&
+                                same_ids(&conf->learners_next, &stored.learners_next) &&
+                                conf->auto_leave == stored.auto_leave;
+    if (!configurations_agree) {
+        log_fatal(m->cfg.log, "raft and the store disagree about the members; stopping",
+                  F_UINT("index", index));
+    }
+    ASSERT(configurations_agree);
+}
+
 /* `err` is what the engine said to it: a change that it refused is none for raft either. */
 static void apply_conf_change(struct member *m, const struct raft_entry *e, enum err err)
 {
@@ -88,6 +111,7 @@ static void apply_conf_change(struct member *m, const struct raft_entry *e, enum
         ASSERT(none == OK);
     }
     free(cc);
+    assert_same_conf(m, &conf, e->index);
     if (refused) {
         return;
     }
@@ -198,7 +222,9 @@ void apply_some(struct member *m)
         q->n--;
         apply_one(m, &e);
         last = e.index;
-        members = members || e.type != RAFT_ENTRY_NORMAL;
+        /* A publication is the evidence that a member has run, should it lose its directory. */
+        members = members || e.type != RAFT_ENTRY_NORMAL ||
+                  measure_is_publication(measure_kind(buf_slice(e.data)));
         buf_unref(&e.data);
         if (engine_applied_index(m->engine) < last) {
             break; /* it could not be applied: the owner was told, and the process ends */

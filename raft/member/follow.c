@@ -87,8 +87,7 @@ static enum err receive(struct member *m, const struct raft_message *message)
 {
     enum err e = raft_receive(m->raft, message);
     if (e == ERR_CORRUPT) {
-        log_error(m->cfg.log, "message contradicts what this member's log holds", F_HEX("from", message->from),
-                  F_STR("type", raft_message_type_name(message->type)), F_UINT("index", message->index), F_UINT("term", message->term));
+        suspect_contradicted(m, message);
     }
     return e;
 }
@@ -307,6 +306,7 @@ void follow_turn(struct member *m)
         retry_held(m);
     }
     report_failures(m);
+    suspect_turn(m);
     campaign(m);
     if (m->cfg.fast_forward) {
         fast_forward(m);

@@ -18,6 +18,7 @@
 #include "raft/member/limits.h"
 #include "raft/member/member.h"
 #include "raft/member/step.h"
+#include "raft/member/suspect.h"
 
 struct op_list { /* doubly linked by list_prev and list_next */
     struct member_op *first, *last;
@@ -96,6 +97,7 @@ struct member {
 
     /* Member loop only. */
     struct raft *raft; /* owned */
+    struct suspect suspect;
     uint64_t now_ms;
     uint64_t tick_at_ms;
     uint64_t last_tick_ms;
@@ -195,6 +197,10 @@ struct member {
 void member_fail(struct member *m, enum err e, const char *what);
 void member_post(struct member *m, struct news *n); /* any thread; past the inbox's bound */
 
+/* --- recover.c --- */
+/* The configuration that the engine holds, in raft's form. */
+void member_engine_conf(const struct member *m, struct raft_conf_state *out);
+
 /* --- ops.c --- */
 void member_complete(struct member *m, struct member_op *op, enum err e); /* removes nothing from lists */
 void member_complete_list(struct member *m, struct op_list *l, enum err e);
@@ -264,6 +270,7 @@ void measure_destroy(struct measure **x);
 /* The kind of request that an encoded InternalRaftRequest holds, as a number. */
 unsigned measure_kind(struct slice data);
 bool measure_is_priority(unsigned kind);
+bool measure_is_publication(unsigned kind);
 void measure_apply(struct member *m, const struct raft_entry *e, const struct apply_result *r, uint64_t took_ns);
 void measure_request(struct member *m, unsigned kind, bool ok, uint64_t took_ns);
 void measure_installing(struct member *m, bool yes);

@@ -14,7 +14,7 @@
 #include "base/wire.h"
 #include "engine/describe.h"
 
-enum { FIELD_LEASE_REVOKE = 9 };
+enum { FIELD_LEASE_REVOKE = 9, FIELD_MEMBER_ATTRIBUTES = 1301 };
 #define APPLY_SECONDS 0.0001, 2, 20
 #define REQUEST_SECONDS 0.001, 2, 14
 
@@ -51,7 +51,7 @@ static const struct {
     {1203, "AuthRoleGrantPermission"},
     {1204, "AuthRoleRevokePermission"},
     {1300, "ClusterVersionSet"},
-    {1301, "ClusterMemberAttrSet"},
+    {FIELD_MEMBER_ATTRIBUTES, "ClusterMemberAttrSet"},
     {1302, "DowngradeInfoSet"},
 };
 #define KIND_PUT 2u
@@ -83,6 +83,11 @@ unsigned measure_kind(struct slice data)
 bool measure_is_priority(unsigned kind)
 {
     return kinds[kind].field == FIELD_LEASE_REVOKE;
+}
+
+bool measure_is_publication(unsigned kind)
+{
+    return kinds[kind].field == FIELD_MEMBER_ATTRIBUTES;
 }
 
 static struct histogram *apply_seconds(struct measure *x, unsigned kind, bool ok)

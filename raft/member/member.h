@@ -26,6 +26,7 @@
 #include "engine/engine.h"
 #include "engine/install.h"
 #include "engine/watch.h"
+#include "raft/core/doubt.h"
 #include "raft/member/auto_compact.h"
 #include "raft/member/transport.h"
 
@@ -128,6 +129,9 @@ struct member_config {
     const struct member_peer *initial;
     size_t n_initial;
     bool joining;
+    bool has_peers;                 /* by the flags; counts only while the store is empty */
+    enum raft_doubt doubt_if_empty; /* what the other members' answers mean for an empty log */
+    uint64_t directory_stamp;       /* differs from the last start's when the directory is a copy */
     bool force_new_cluster; /* once, on a log that exists: drop what is not committed, and every member but this one */
     const char *const *own_peer_urls; /* for force_new_cluster when the member is not in its own list */
 

@@ -3,7 +3,7 @@
  * The log says what was decided, the store holds the state up to its applied index and remembers a witness: index, term and chain
  * hash of a log entry that was durable when it was applied. On open the two are checked against each other, always: a log that
  * ends before the store's applied index, or whose chain differs at the witness, has lost or changed acknowledged entries, and a
- * member must not run on it.
+ * member must not run on it. salvage.c replaces such a log.
  */
 #include "raft/member/internal.h"
 
@@ -97,7 +97,9 @@ static enum err bootstrap(struct member *m, struct wal *w, struct err_ctx *ec)
         entries[i] = (struct wal_entry){.index = i + 1, .term = 1, .type = RAFT_ENTRY_CONF_CHANGE,
                                         .data = founding_entry(&m->cfg.initial[i])};
     }
-    struct wal_batch batch = {.has_hard_state = true, .hard_state = {.term = 1, .vote = 0, .commit = n}, .entries = entries, .n_entries = n};
+    bool certain = n == 1 || m->cfg.doubt_if_empty == RAFT_DOUBT_NONE;
+    uint64_t vote = certain ? RAFT_NONE : raft_doubt_vote(m->cfg.doubt_if_empty);
+    struct wal_batch batch = {.has_hard_state = true, .hard_state = {1, vote, n}, .entries = entries, .n_entries = n};
     enum err e = wal_append(w, &batch, NULL, ec);
     for (size_t i = 0; i < n; i++) {
         buf_unref(&entries[i].data);
@@ -133,13 +135,16 @@ static void copy_ids(struct raft_ids *out, const uint64_t *ids, size_t n)
     memcpy(out->id, ids, n * sizeof(*ids));
 }
 
-static void raft_conf_of(const struct engine_conf *c, struct raft_conf_state *out)
+void member_engine_conf(const struct member *m, struct raft_conf_state *out)
 {
+    struct engine_conf *c = xcalloc(1, sizeof(*c));
+    engine_conf(m->engine, c);
     copy_ids(&out->voters, c->voters, c->n_voters);
     copy_ids(&out->learners, c->learners, c->n_learners);
     copy_ids(&out->voters_outgoing, c->voters_outgoing, c->n_voters_outgoing);
     copy_ids(&out->learners_next, c->learners_next, c->n_learners_next);
     out->auto_leave = c->auto_leave;
+    free(c);
 }
 
 static enum err create_raft(struct member *m, const struct replay *r, uint64_t applied, struct err_ctx *ec)
@@ -149,7 +154,7 @@ static enum err create_raft(struct member *m, const struct replay *r, uint64_t a
     /* A store that came as a snapshot may be of a later term than the log had heard of. */
     if (engine_applied_term(m->engine) > hs.term && applied > 0) {
         hs.term = engine_applied_term(m->engine);
-        hs.vote = 0;
+        hs.vote = raft_doubt_of_vote(hs.vote) == RAFT_DOUBT_NONE ? RAFT_NONE : hs.vote;
     }
     struct raft_config *rc = xcalloc(1, sizeof(*rc));
     rc->id = m->cfg.member_id;
@@ -161,20 +166,21 @@ static enum err create_raft(struct member *m, const struct replay *r, uint64_t a
     rc->max_uncommitted_bytes = MEMBER_UNCOMMITTED_BYTES_MAX;
     rc->pre_vote = m->cfg.pre_vote;
     rc->check_quorum = true;
+    rc->detects_loss = true;
     rc->apply_before_durable = true; /* enough others hold it; engine_log_durable keeps the store behind the log */
     rc->seed = m->cfg.member_id ^ clock_wall_ns(m->cfg.clock);
     rc->hard_state = hs;
     rc->snapshot_index = r->base;
     rc->snapshot_term = r->base_term;
     rc->applied = applied;
-    struct engine_conf *conf = xcalloc(1, sizeof(*conf));
-    engine_conf(m->engine, conf);
-    raft_conf_of(conf, &rc->conf);
-    free(conf);
+    member_engine_conf(m, &rc->conf);
     rc->entries = r->entries;
     rc->n_entries = r->n;
     enum err e = raft_create(rc, &m->raft, ec);
     free(rc);
+    if (e == OK) {
+        raft_suspect(m->raft, m->suspect.loss.term, m->suspect.loss.index);
+    }
     return err_wrap(ec, e, "log in %s", m->cfg.wal_dir);
 }
 
@@ -351,44 +357,75 @@ static enum err force_alone(struct member *m, const struct wal_config *wc, struc
 /* --- opening --------------------------------------------------------------------------------------------------- */
 
 /* A log that is there and empty, with nothing applied: the member was stopped before it was founded. One that joins stays empty
- * until the leader sends. */
+ * until the leader sends, and so does a log that has replaced a damaged one. */
 static enum err found(struct member *m, const struct wal_config *wc, struct replay *r, struct err_ctx *ec)
 {
-    if (m->cfg.joining || m->cfg.n_initial == 0) {
+    if (m->cfg.joining || m->cfg.n_initial == 0 || r->hs.term != 0 || r->hs.vote != RAFT_NONE) {
         return OK;
     }
     enum err e = bootstrap(m, m->wal, ec);
     return e == OK ? replay_again(m, wc, r, ec) : e;
 }
 
-static enum err open_log(struct member *m, struct err_ctx *ec)
+/* Open the log, or begin one. ERR_CORRUPT: it cannot be used, and *r holds what could be read. */
+static enum err load_log(struct member *m, const struct wal_config *wc, struct replay *r,
+                         struct err_ctx *ec)
 {
-    struct wal_config wc = {.vfs = m->cfg.vfs, .dir = m->cfg.wal_dir, .segment_bytes = m->cfg.segment_bytes, .no_sync = m->cfg.no_sync};
     uint64_t applied = engine_applied_index(m->engine);
     bool exists = false;
     enum err e = wal_exists(m->cfg.vfs, m->cfg.wal_dir, &exists, ec);
     if (e == OK && !exists) {
-        if (applied > 0) {
-            return err_set(ec, ERR_CORRUPT, "no log in %s, but the store has applied entry %" PRIu64 ": the log is lost", m->cfg.wal_dir, applied);
-        }
-        e = create_log(m, &wc, ec);
+        e = salvage_check_absent(m, ec);
     }
-    if (e != OK) {
-        return e;
-    }
-    struct replay r;
-    e = replay_log(m, &wc, &r, ec);
-    if (e == OK && !r.any && applied == 0 && wal_last(m->wal).index == 0) {
-        e = found(m, &wc, &r, ec);
-    }
-    if (e == OK && !log_follows(m, &r)) {
-        e = let_log_follow(m, &wc, &r, ec);
+    if (e == OK && !exists) {
+        e = create_log(m, wc, ec);
     }
     if (e == OK) {
-        e = check(m, &r, applied, ec);
+        e = replay_again(m, wc, r, ec);
+    }
+    if (e == OK && !r->any && applied == 0 && wal_last(m->wal).index == 0) {
+        e = found(m, wc, r, ec);
+    }
+    if (e == OK && !log_follows(m, r)) {
+        e = let_log_follow(m, wc, r, ec);
+    }
+    return e == OK ? check(m, r, applied, ec) : e;
+}
+
+/* Readable entries above the applied one are kept if the log agrees with the store about it. */
+static struct salvage salvage_of(const struct member *m, const struct replay *r)
+{
+    uint64_t applied = engine_applied_index(m->engine);
+    struct salvage s = {.hard_state = r->hs,
+                        .contradicts_store = m->wal != NULL && r->witness_differs};
+    if (r->n == 0 || r->entries[0].index > applied + 1 || r->entries[r->n - 1].index <= applied) {
+        return s;
+    }
+    size_t skip = (size_t)(applied + 1 - r->entries[0].index);
+    uint64_t term = skip > 0 ? r->entries[skip - 1].term : r->base_term;
+    if (!r->witness_differs && (applied == 0 || term == engine_applied_term(m->engine))) {
+        s.entries = r->entries + skip;
+        s.n_entries = r->n - skip;
+    }
+    return s;
+}
+
+static enum err open_log(struct member *m, struct err_ctx *ec)
+{
+    struct wal_config wc = {.vfs = m->cfg.vfs, .dir = m->cfg.wal_dir, .segment_bytes = m->cfg.segment_bytes, .no_sync = m->cfg.no_sync};
+    uint64_t applied = engine_applied_index(m->engine);
+    struct replay r = {0};
+    enum err e = load_log(m, &wc, &r, ec);
+    if (e == ERR_CORRUPT) {
+        struct salvage readable = salvage_of(m, &r);
+        e = salvage_log(m, &wc, &readable, ec);
+        e = e == OK ? load_log(m, &wc, &r, ec) : e;
     }
     if (e == OK && m->cfg.force_new_cluster) {
         e = force_alone(m, &wc, &r, ec);
+    }
+    if (e == OK) {
+        e = salvage_settle(m, &wc, &r.hs, ec);
     }
     if (e == OK) {
         if (r.installed_index != 0) {

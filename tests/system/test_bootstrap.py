@@ -238,6 +238,7 @@ class Founding(Case):
         lost.server.kill()
         lost.server.log.close()
         shutil.rmtree(lost.server.data_dir)
+        lost.server.flags.append("--self-heal=false")
         self.assertEqual(self.refused(lost), f"member {lost_id:x} has already been bootstrapped")
         self.ctl(members[1], "put", "k", "v")
         self.stop_all(members[1:])

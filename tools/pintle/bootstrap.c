@@ -11,13 +11,11 @@
 #include "raft/peer/headers.h"
 #include "tools/pintle/advertised.h"
 #include "tools/pintle/discovery.h"
+#include "tools/pintle/past.h"
 #include "tools/pintle/remote.h"
 #include "tools/pintle/srv_cluster.h"
 #include "tools/pintle/urls.h"
-#include "wal/wal.h"
-
-#define FOUNDING_ASK_MS 1000u /* for the answer of one peer URL */
-#define JOINING_ASK_MS 10000u
+#include "wal/repair.h"
 
 static int compare_strings(const void *a, const void *b)
 {
@@ -56,26 +54,6 @@ static enum err check_names(const struct config *c, const struct founders *f, st
         e = err_set(ec, ERR_INVALID, "initial cluster %s has duplicate url", text);
         free(text);
     }
-    return e;
-}
-
-/* --- founding -------------------------------------------------------------------------------------------------------- */
-
-/* A founder that has lost its disk must not begin again as if nothing had been: it may have voted and acknowledged. */
-static enum err check_not_founded(const struct config *c, const struct founders *f, uint64_t own_id, struct err_ctx *ec)
-{
-    const char **urls = urls_of_others(f, c->name);
-    struct remote_cluster remote = {0};
-    enum err e = OK;
-    if (remote_members(&c->dial, urls, FOUNDING_ASK_MS, NULL, &remote, NULL) == OK) {
-        for (size_t i = 0; i < remote.n; i++) {
-            if (remote.members[i].id == own_id && remote.members[i].client_urls[0] != NULL) {
-                e = err_set(ec, ERR_EXISTS, "member %" PRIx64 " has already been bootstrapped", own_id);
-            }
-        }
-        remote_cluster_deinit(&remote);
-    }
-    free(urls);
     return e;
 }
 
@@ -160,18 +138,12 @@ static enum err check_learners(const struct config *c, const struct remote_clust
     return n <= c->max_learners ? OK : err_set(ec, ERR_TOO_MANY_LEARNERS, "membership: too many learner members in cluster");
 }
 
-static enum err join(const struct config *c, struct founders *f, char **story, struct err_ctx *ec)
+static enum err join(const struct config *c, const struct remote_cluster *remote,
+                     struct founders *f, char **story, struct err_ctx *ec)
 {
-    const char **urls = urls_of_others(f, c->name);
-    struct remote_cluster remote = {0};
-    enum err e = remote_members(&c->dial, urls, JOINING_ASK_MS, c->log, &remote, ec);
-    free(urls);
+    enum err e = match_members(c, remote, f, ec);
     if (e != OK) {
-        return err_wrap(ec, e, "cannot fetch cluster info from peer urls");
-    }
-    e = match_members(c, &remote, f, ec);
-    if (e != OK) {
-        char *text = remote_cluster_text(&remote);
+        char *text = remote_cluster_text(remote);
         *story = xasprintf("error validating peerURLs %s: %s", text, ec->text);
         free(text);
     }
@@ -179,10 +151,34 @@ static enum err join(const struct config *c, struct founders *f, char **story, s
         e = check_versions(c, f, founders_named(f, c->name)->id, ec);
     }
     if (e == OK) {
-        e = check_learners(c, &remote, ec);
+        e = check_learners(c, remote, ec);
     }
     founders_sort(f);
-    remote_cluster_deinit(&remote);
+    return e;
+}
+
+/* Found, join, or come back after a loss, by what the other members say. */
+static enum err ask_others(const struct config *c, bool has_ids, struct origin *out,
+                           struct err_ctx *ec)
+{
+    const char **urls = urls_of_others(&out->members, c->name);
+    bool patient = c->existing_cluster && c->self_heal && !has_ids;
+    struct past past;
+    enum err e = past_ask(c, founders_named(&out->members, c->name), urls, patient, &past, ec);
+    free(urls);
+    out->doubt = past.doubt;
+    out->joining = c->existing_cluster || past.doubt == RAFT_DOUBT_LOST;
+    if (past.doubt == RAFT_DOUBT_LOST) {
+        out->member_id = past.self->id;
+        e = past_rejoin(c, &past, &out->members, ec);
+    } else if (!c->existing_cluster) {
+        e = OK; /* a founder needs no answer */
+    } else if (e == OK) {
+        e = join(c, &past.cluster, &out->members, &out->story, ec);
+    } else {
+        e = err_wrap(ec, e, "cannot fetch cluster info from peer urls");
+    }
+    remote_cluster_deinit(&past.cluster);
     return e;
 }
 
@@ -234,7 +230,7 @@ static enum err read_members(struct config *c, struct founders *out, struct err_
     return err_wrap(ec, e, "error setting up initial cluster");
 }
 
-static enum err from_flags(struct config *c, struct origin *out, struct err_ctx *ec)
+static enum err from_flags(struct config *c, bool has_ids, struct origin *out, struct err_ctx *ec)
 {
     /* A unit keeps the flag long after the cluster was founded; only a new member would need it. */
     if (flag_get(&c->flags, "discovery")->text[0] != '\0') {
@@ -250,8 +246,7 @@ static enum err from_flags(struct config *c, struct origin *out, struct err_ctx 
         e = err_set(ec, ERR_INVALID, "discovery URL should not be set when joining existing initial cluster");
     }
     if (e == OK) {
-        e = c->existing_cluster ? join(c, &out->members, &out->story, ec)
-                                : check_not_founded(c, &out->members, founders_named(&out->members, c->name)->id, ec);
+        e = ask_others(c, has_ids, out, ec);
     }
     if (e == OK && c->discovers) {
         e = discover(c, out, ec);
@@ -259,29 +254,43 @@ static enum err from_flags(struct config *c, struct origin *out, struct err_ctx 
     if (e != OK) {
         return e;
     }
-    out->joining = c->existing_cluster;
     out->cluster_id = out->members.cluster_id;
-    out->member_id = founders_named(&out->members, c->name)->id;
+    if (out->member_id == RAFT_NONE) {
+        out->member_id = founders_named(&out->members, c->name)->id;
+    }
     return OK;
 }
 
-enum err origin_find(struct config *c, struct vfs *v, struct origin *out, struct err_ctx *ec)
+/* The ids in the log or, if that is damaged or gone, in its witness. *known: they were found. */
+static enum err read_identity(const struct config *c, struct vfs *v, struct wal_identity *id,
+                              bool *known, bool *has_entries, struct err_ctx *ec)
 {
-    *out = (struct origin){0};
+    enum err e = wal_exists(v, c->wal_dir, known, ec);
+    if (e == OK) {
+        e = *known ? wal_identity_of(v, c->wal_dir, id, has_entries, ec) : ERR_NOT_FOUND;
+    }
+    if (e == ERR_CORRUPT || e == ERR_NOT_FOUND) { /* member_open reports the damage */
+        uint64_t stamp = 0;
+        e = wal_witness_owner(v, c->wal_dir, id, &stamp, ec);
+        *known = e == OK;
+        *has_entries = e == OK;
+    }
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+static enum err find_ids(struct config *c, struct vfs *v, struct origin *out, struct err_ctx *ec)
+{
     struct wal_identity id = {0};
     bool exists = false;
     bool has_entries = false;
-    enum err e = wal_exists(v, c->wal_dir, &exists, ec);
-    if (e == OK && exists) {
-        e = wal_identity_of(v, c->wal_dir, &id, &has_entries, ec);
-    }
+    enum err e = read_identity(c, v, &id, &exists, &has_entries, ec);
     if (e != OK) {
         return e;
     }
     /* An empty log was made by a start that ended before the member was founded or heard of the cluster: the flags still count. */
     if (!has_entries) {
-        e = from_flags(c, out, ec);
-        if (e == OK || !exists || !c->existing_cluster) {
+        e = from_flags(c, exists, out, ec);
+        if (e == OK || e == ERR_EXISTS || !exists || !c->existing_cluster) {
             return e;
         }
         /* It was let in once. Members that begin anew may know less than they did, and answer with what they had long ago: the leader finds this one. */
@@ -298,6 +307,25 @@ enum err origin_find(struct config *c, struct vfs *v, struct origin *out, struct
     out->member_id = id.member_id;
     out->restarting = true;
     return OK;
+}
+
+static bool flags_name_peers(const struct config *c)
+{
+    struct founders named;
+    struct err_ctx ignored = {{0}}; /* a restart does not depend on these flags */
+    bool several =
+        founders_parse(c->initial_cluster, c->cluster_token, &named, &ignored) == OK && named.n > 1;
+    founders_deinit(&named);
+    return several || c->discovers || c->srv_domain[0] != '\0';
+}
+
+enum err origin_find(struct config *c, struct vfs *v, struct origin *out, struct err_ctx *ec)
+{
+    *out = (struct origin){0};
+    enum err e = find_ids(c, v, out, ec);
+    out->has_peers = flags_name_peers(c);
+    out->directory_stamp = past_directory_stamp(c->wal_dir);
+    return e;
 }
 
 void origin_deinit(struct origin *o)

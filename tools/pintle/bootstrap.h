@@ -17,6 +17,9 @@ struct origin {
     struct founders members; /* by the flags, with their ids; empty when restarting */
     bool joining;
     bool restarting;
+    bool has_peers;           /* by the flags, this member is not alone */
+    enum raft_doubt doubt;    /* if its log is empty */
+    uint64_t directory_stamp; /* past_directory_stamp of the log's folder */
     bool undiscovered; /* an error of --discovery-endpoints */
     char *story; /* owned; of an error that may be longer than an err_ctx holds, else NULL */
 };

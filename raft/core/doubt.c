@@ -1,0 +1,330 @@
+/* doubt.c - see doubt.h.
+ *
+ *   founder  ── takes part in the first election, or hears the first leader ──► none
+ *   founder  ── the cluster has a history ──► unproven (a candidate calls it new) or lost
+ *   unproven ── has caught up, has heard every voter, or has waited long enough ──► none
+ *   any      ── a leader counts on entries that are not here ──► lost
+ *   lost     ── a quorum confirms the leader of term T ──► lost, refilling above term T
+ *   refilling ── has applied a durable entry of a term above T ──► none
+ */
+#include "raft/core/doubt.h"
+
+#include "raft/core/internal.h"
+
+#define FOUNDING_TERM 1u /* of the entries that add the founders; it has no leader */
+/* A candidacy lasts less than two election timeouts. The start-up rule skips less than one. */
+#define CANDIDACY_TIMEOUTS 3u
+/* Up to this many voters, a quorum without this member consists of all the others. */
+#define ALL_CONFIRM_VOTERS_MAX 3u
+
+uint64_t raft_doubt_vote(enum raft_doubt doubt)
+{
+    ASSERT(doubt != RAFT_DOUBT_NONE);
+    return RAFT_LOCAL_APPLY - (uint64_t)doubt;
+}
+
+enum raft_doubt raft_doubt_of_vote(uint64_t vote)
+{
+    uint64_t number = RAFT_LOCAL_APPLY - vote;
+    return number <= RAFT_DOUBT_FORKED ? (enum raft_doubt)number : RAFT_DOUBT_NONE;
+}
+
+enum raft_doubt raft_doubt(const struct raft *r)
+{
+    return r->doubt.kind;
+}
+
+bool raft_doubt_refilling(const struct raft *r)
+{
+    return r->doubt.first_term != 0;
+}
+
+bool raft_is_pair(const struct raft *r, uint64_t other)
+{
+    const struct raft_conf_state *conf = &r->tracker.conf;
+    bool pair = conf->voters.n == 2 && conf->voters_outgoing.n == 0 && r->log.snapshot == NULL &&
+                raft_ids_has(&conf->voters, r->id) && raft_ids_has(&conf->voters, other);
+    for (uint64_t i = r->log.applied + 1; pair && i <= raft_log_last(&r->log); i++) {
+        pair = raft_log_at(&r->log, i)->type == RAFT_ENTRY_NORMAL;
+    }
+    return pair;
+}
+
+static bool asks_for_vote(const struct raft_message *m)
+{
+    return m->type == RAFT_MSG_PRE_VOTE || m->type == RAFT_MSG_VOTE;
+}
+
+static bool is_from_leader(const struct raft_message *m)
+{
+    return m->type == RAFT_MSG_APP || m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_SNAP;
+}
+
+/* ---- changes of state ---- */
+
+static void begin(struct raft *r, enum raft_doubt kind)
+{
+    r->doubt = (struct raft_doubt_state){.kind = kind, .nonce = raft_random(r)};
+    raft_become_follower(r, r->term, RAFT_NONE);
+}
+
+/* The vote of the present term may have been cast and forgotten, so it counts as spent. */
+static void end(struct raft *r)
+{
+    if (r->vote == RAFT_NONE && r->doubt.kind != RAFT_DOUBT_FOUNDER) {
+        r->vote = r->id;
+    }
+    r->doubt = (struct raft_doubt_state){.kind = RAFT_DOUBT_NONE};
+}
+
+void raft_doubt_restore(struct raft *r)
+{
+    enum raft_doubt kind = raft_doubt_of_vote(r->vote);
+    if (kind != RAFT_DOUBT_NONE) {
+        r->vote = RAFT_NONE;
+        begin(r, kind);
+    }
+}
+
+void raft_doubt_voted(struct raft *r)
+{
+    if (r->doubt.kind == RAFT_DOUBT_FOUNDER) {
+        end(r);
+    }
+}
+
+/* ---- evidence ---- */
+
+static bool differs_from_committed(const struct raft *r, uint64_t index, uint64_t term)
+{
+    return index > r->log.base_index && index <= r->log.committed &&
+           !raft_log_matches(&r->log, index, term);
+}
+
+/* `m` is from a leader of this term or a later one. */
+static bool shows_fork(const struct raft *r, const struct raft_message *m)
+{
+    if (r->role == RAFT_LEADER && raft_tracker_is_singleton(&r->tracker) &&
+        raft_ids_has(&r->tracker.conf.voters, r->id)) {
+        return true; /* a sole voter has no rival in its own cluster */
+    }
+    if (m->type != RAFT_MSG_APP) {
+        return false;
+    }
+    bool differs = differs_from_committed(r, m->index, m->log_term);
+    for (size_t i = 0; !differs && i < m->n_entries && m->index + i < r->log.committed; i++) {
+        differs = differs_from_committed(r, m->entries[i].index, m->entries[i].term);
+    }
+    return differs;
+}
+
+/* A heartbeat's commit index is never above what this member acknowledged in that term. */
+static bool shows_loss(const struct raft *r, const struct raft_message *m)
+{
+    if (m->type == RAFT_MSG_HEARTBEAT) {
+        return m->term > r->term && m->commit > 0;
+    }
+    return m->type == RAFT_MSG_APP && m->term == r->term && m->index > r->log.committed &&
+           m->index <= r->credited && !raft_log_matches(&r->log, m->index, m->log_term);
+}
+
+bool raft_doubt_contradicts(const struct raft *r, const struct raft_message *m)
+{
+    return r->config.detects_loss && is_from_leader(m) && m->term >= r->term &&
+           (shows_fork(r, m) || shows_loss(r, m));
+}
+
+void raft_doubt_contradicted(struct raft *r, const struct raft_message *m)
+{
+    begin(r, shows_fork(r, m) ? RAFT_DOUBT_FORKED : RAFT_DOUBT_LOST);
+}
+
+/* ---- a founder ---- */
+
+/* The first leader probes right behind the founding entries. Any other leader or candidate names
+ * an entry of a later term. */
+static void judge_founding(struct raft *r, const struct raft_message *m)
+{
+    bool history = m->log_term > FOUNDING_TERM;
+    if (asks_for_vote(m) && history) {
+        bool newcomer = (m->reject_hint & RAFT_HINT_NEWCOMER) != 0;
+        begin(r, newcomer ? RAFT_DOUBT_UNPROVEN : RAFT_DOUBT_LOST);
+    } else if (m->type == RAFT_MSG_SNAP || (m->type == RAFT_MSG_APP && history)) {
+        begin(r, RAFT_DOUBT_LOST);
+    } else if (m->type == RAFT_MSG_APP && m->term >= r->term) {
+        end(r);
+    }
+}
+
+/* ---- an unproven member ---- */
+
+/* Tell the voters where this log ends. A follower ignores the answers. */
+static void announce(struct raft *r)
+{
+    for (size_t i = 0; !r->is_learner && r->lost_index == 0 && i < r->tracker.n; i++) {
+        if (r->tracker.p[i].id != r->id && !r->tracker.p[i].is_learner) {
+            struct raft_message *m = raft_message_create(RAFT_MSG_PRE_VOTE, 0);
+            m->to = r->tracker.p[i].id;
+            m->term = r->term + 1;
+            m->index = raft_log_last(&r->log);
+            m->log_term = raft_log_last_term(&r->log);
+            raft_send(r, m);
+        }
+    }
+}
+
+/* The longest log of all voters holds every committed entry that still exists. */
+static void end_if_all_heard(struct raft *r)
+{
+    const struct raft_doubt_state *d = &r->doubt;
+    bool all = raft_tracker_get(&r->tracker, r->id) != NULL;
+    for (size_t i = 0; all && i < r->tracker.n; i++) {
+        const struct raft_progress *p = &r->tracker.p[i];
+        all = p->id == r->id || p->is_learner || raft_ids_has(&d->heard, p->id);
+    }
+    if (all) {
+        announce(r);
+        (void)raft_require_log(r, d->longest_term, d->longest_index);
+        end(r);
+    }
+}
+
+static void hear_candidate(struct raft *r, const struct raft_message *m)
+{
+    struct raft_doubt_state *d = &r->doubt;
+    if (d->heard.n < RAFT_MEMBERS_MAX) {
+        raft_ids_add(&d->heard, m->from);
+    }
+    if (m->log_term > d->longest_term ||
+        (m->log_term == d->longest_term && m->index > d->longest_index)) {
+        d->longest_term = m->log_term;
+        d->longest_index = m->index;
+    }
+    end_if_all_heard(r);
+}
+
+void raft_doubt_followed(struct raft *r, uint64_t commit)
+{
+    if (r->doubt.kind == RAFT_DOUBT_UNPROVEN && raft_log_matches(&r->log, commit, r->term)) {
+        end(r);
+    }
+}
+
+static void tick_unproven(struct raft *r)
+{
+    struct raft_doubt_state *d = &r->doubt;
+    d->ticks += d->heard.n > 0 ? 1u : 0u;
+    if (d->ticks >= (uint64_t)RAFT_UNPROVEN_TIMEOUTS * r->config.election_ticks) {
+        end(r);
+        return;
+    }
+    if (r->election_elapsed >= r->config.election_ticks) {
+        raft_become_follower(r, r->term, RAFT_NONE);
+        announce(r);
+    }
+    end_if_all_heard(r);
+}
+
+/* ---- a lost member ---- */
+
+void raft_doubt_renew_leader(struct raft *r, uint64_t leader)
+{
+    bool suspect = r->lost_index != 0 || raft_doubt_refilling(r);
+    if (r->config.detects_loss && suspect && r->leader == RAFT_NONE) {
+        struct raft_message *m = raft_message_create(RAFT_MSG_TIMEOUT_NOW, 0);
+        m->to = leader;
+        raft_send(r, m);
+    }
+}
+
+static struct slice nonce_of(const struct raft *r)
+{
+    return slice_of(&r->doubt.nonce, sizeof(r->doubt.nonce));
+}
+
+/* The leader answers a read once a quorum has confirmed it. This member answers no heartbeat, so
+ * it is not part of that quorum. The question causes heartbeats: hence one question a tick. */
+static void seek_leader(struct raft *r, const struct raft_message *m)
+{
+    if (m->type == RAFT_MSG_HEARTBEAT && r->doubt.asked != m->from) {
+        struct raft_message *question = raft_message_create(RAFT_MSG_READ_INDEX, 1);
+        question->to = m->from;
+        question->entries[0].data = buf_copy(nonce_of(r));
+        raft_send(r, question);
+        r->doubt.asked = m->from;
+    } else if (m->type == RAFT_MSG_READ_INDEX_RESP && m->n_entries == 1 &&
+               slice_eq(buf_slice(m->entries[0].data), nonce_of(r))) {
+        r->doubt.first_term = m->term >= r->term ? m->term + 1 : r->term;
+        raft_become_follower(r, r->doubt.first_term, RAFT_NONE);
+        raft_doubt_renew_leader(r, m->from);
+    }
+}
+
+static bool lost_admits(struct raft *r, const struct raft_message *m)
+{
+    if (asks_for_vote(m)) {
+        /* The other voter of a pair is part of every quorum, so it has every committed entry. */
+        bool pair = (m->reject_hint & RAFT_HINT_PAIR) != 0;
+        if (pair && m->type == RAFT_MSG_VOTE && m->term > r->term) {
+            r->doubt.first_term = m->term;
+        }
+        return pair;
+    }
+    if (raft_doubt_refilling(r)) {
+        return true;
+    }
+    seek_leader(r, m);
+    return false;
+}
+
+static void tick_lost(struct raft *r)
+{
+    struct raft_doubt_state *d = &r->doubt;
+    d->asked = RAFT_NONE;
+    d->ticks++;
+    bool refilled = raft_doubt_refilling(r) && raft_term_of(r, r->log.applied) >= d->first_term &&
+                    raft_term_of(r, raft_durable_index(r)) >= d->first_term;
+    /* A voter outside the confirming quorum may still be a candidate with a forgotten vote. */
+    const struct raft_conf_state *conf = &r->tracker.conf;
+    bool no_candidate = conf->voters.n + conf->voters_outgoing.n <= ALL_CONFIRM_VOTERS_MAX ||
+                        d->ticks >= (uint64_t)CANDIDACY_TIMEOUTS * r->config.election_ticks;
+    if (refilled && no_candidate) {
+        end(r);
+    }
+}
+
+/* ---- events ---- */
+
+bool raft_doubt_admits(struct raft *r, const struct raft_message *m)
+{
+    if (m->from == r->id || m->from == RAFT_LOCAL_APPEND) {
+        return true;
+    }
+    if (r->doubt.kind == RAFT_DOUBT_FOUNDER) {
+        judge_founding(r, m);
+    }
+    if (r->doubt.kind == RAFT_DOUBT_UNPROVEN && asks_for_vote(m)) {
+        hear_candidate(r, m);
+    }
+    switch (r->doubt.kind) {
+    case RAFT_DOUBT_NONE:
+    case RAFT_DOUBT_FOUNDER:
+        return true;
+    case RAFT_DOUBT_UNPROVEN:
+        return !asks_for_vote(m);
+    case RAFT_DOUBT_LOST:
+        return lost_admits(r, m);
+    case RAFT_DOUBT_FORKED:
+        return false;
+    }
+    UNREACHABLE();
+}
+
+void raft_doubt_tick(struct raft *r)
+{
+    if (r->doubt.kind == RAFT_DOUBT_UNPROVEN) {
+        tick_unproven(r);
+    } else if (r->doubt.kind == RAFT_DOUBT_LOST) {
+        tick_lost(r);
+    }
+}

@@ -1,0 +1,148 @@
+/* past.c - see past.h. */
+#include "tools/pintle/past.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/mem.h"
+#include "tools/pintle/urls.h"
+
+#define ASK_MS 1000u          /* for the answer of one peer URL */
+#define JOINING_ASK_MS 10000u /* the same for the first answer, which a joiner cannot do without */
+#define PATIENCE_TIMEOUTS 10u /* election timeouts for which a joiner asks again */
+#define RETRY_MS 200
+#define NS_PER_S UINT64_C(1000000000)
+
+/* What an answer says, from the least informed to the most. */
+enum knowledge { NO_ANSWER, NOBODY_RAN, OTHERS_RAN, THIS_ONE_RAN };
+
+/* A founder's id follows from its flags. A joiner is known by its peer URLs. */
+static bool is_self(const struct config *c, const struct member_peer *own,
+                    const struct member_info *listed)
+{
+    if (!c->existing_cluster) {
+        return listed->id == own->id;
+    }
+    struct err_ctx ignored = {{0}};
+    return urls_compare((const char *const *)listed->peer_urls, own->peer_urls,
+                        clock_now_ms(clock_real()), NULL, &ignored) == OK;
+}
+
+static enum knowledge read_answer(const struct config *c, const struct member_peer *own,
+                                  struct past *answer)
+{
+    bool anyone_ran = false;
+    for (size_t i = 0; i < answer->cluster.n; i++) {
+        const struct member_info *listed = &answer->cluster.members[i];
+        anyone_ran = anyone_ran || listed->client_urls[0] != NULL;
+        if (answer->self == NULL && is_self(c, own, listed)) {
+            answer->self = listed;
+        }
+    }
+    if (answer->self != NULL && answer->self->client_urls[0] != NULL) {
+        answer->doubt = RAFT_DOUBT_LOST;
+        return THIS_ONE_RAN;
+    }
+    /* A member that was added has no name until it runs. The cluster may need its vote at once. */
+    if (c->existing_cluster && (answer->self == NULL || answer->self->name[0] == '\0')) {
+        answer->doubt = RAFT_DOUBT_NONE;
+    } else {
+        answer->doubt = anyone_ran ? RAFT_DOUBT_UNPROVEN : RAFT_DOUBT_FOUNDER;
+    }
+    return anyone_ran ? OTHERS_RAN : NOBODY_RAN;
+}
+
+static enum knowledge ask_each(const struct config *c, const struct member_peer *own,
+                               const char *const *urls, struct logger *log, struct past *best)
+{
+    enum knowledge most = NO_ANSWER;
+    *best = (struct past){.doubt = RAFT_DOUBT_FOUNDER};
+    for (; *urls != NULL && most != THIS_ONE_RAN; urls++) {
+        const char *const one[] = {*urls, NULL};
+        uint64_t timeout_ms = c->existing_cluster && most == NO_ANSWER ? JOINING_ASK_MS : ASK_MS;
+        struct past answer = {0};
+        if (remote_members(&c->dial, one, timeout_ms, log, &answer.cluster, NULL) != OK) {
+            continue;
+        }
+        enum knowledge known = read_answer(c, own, &answer);
+        if (known > most) {
+            remote_cluster_deinit(&best->cluster);
+            *best = answer;
+            most = known;
+        } else {
+            remote_cluster_deinit(&answer.cluster);
+        }
+    }
+    return most;
+}
+
+enum err past_ask(const struct config *c, const struct member_peer *own, const char *const *urls,
+                  bool patient, struct past *out, struct err_ctx *ec)
+{
+    uint64_t until_ms = clock_now_ms(clock_real()) + (uint64_t)PATIENCE_TIMEOUTS * c->election_ms;
+    enum knowledge known = ask_each(c, own, urls, c->existing_cluster ? c->log : NULL, out);
+    while (patient && *urls != NULL && known < OTHERS_RAN &&
+           clock_now_ms(clock_real()) < until_ms) {
+        remote_cluster_deinit(&out->cluster);
+        (void)poll(NULL, 0, RETRY_MS);
+        known = ask_each(c, own, urls, NULL, out);
+    }
+    if (known == NO_ANSWER) {
+        return err_set(ec, ERR_NOT_FOUND,
+                       "could not retrieve cluster information from the given URLs");
+    }
+    return OK;
+}
+
+/* This process does not listen yet, so an answer at its peer URLs comes from another one. */
+static bool runs_elsewhere(const struct config *c, const struct past *past)
+{
+    struct remote_cluster answer = {0};
+    const char *const *urls = (const char *const *)past->self->peer_urls;
+    bool runs = remote_members(&c->dial, urls, ASK_MS, NULL, &answer, NULL) == OK &&
+                answer.id == past->cluster.id;
+    remote_cluster_deinit(&answer);
+    return runs;
+}
+
+static struct member_peer copy_peer(const struct member_info *listed)
+{
+    size_t n = urls_count((const char *const *)listed->peer_urls);
+    const char **urls = xcalloc(n + 1, sizeof(*urls));
+    for (size_t i = 0; i < n; i++) {
+        urls[i] = xstrdup(listed->peer_urls[i]);
+    }
+    return (struct member_peer){listed->id, xstrdup(listed->name), urls};
+}
+
+enum err past_rejoin(const struct config *c, const struct past *past, struct founders *members,
+                     struct err_ctx *ec)
+{
+    if (!c->self_heal || runs_elsewhere(c, past)) {
+        return err_set(ec, ERR_EXISTS, "member %" PRIx64 " has already been bootstrapped",
+                       past->self->id);
+    }
+    if (past->cluster.n > FOUNDERS_MAX) {
+        return err_set(ec, ERR_LIMIT, "the cluster has more than %u members", FOUNDERS_MAX);
+    }
+    founders_deinit(members);
+    for (size_t i = 0; i < past->cluster.n; i++) {
+        members->peers[members->n++] = copy_peer(&past->cluster.members[i]);
+    }
+    members->cluster_id = past->cluster.id;
+    founders_sort(members);
+    return OK;
+}
+
+/* No copying tool can set a birth time. Inode numbers would not do: they are used again. */
+uint64_t past_directory_stamp(const char *dir)
+{
+    struct statx st;
+    if (statx(AT_FDCWD, dir, 0, STATX_BTIME, &st) != 0 || (st.stx_mask & STATX_BTIME) == 0) {
+        return 0;
+    }
+    return (uint64_t)st.stx_btime.tv_sec * NS_PER_S + st.stx_btime.tv_nsec;
+}

@@ -1,0 +1,228 @@
+/* repair.c - reading around damage, and replacing a damaged log; see repair.h. */
+#include "wal/repair.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "wal/replay.h"
+#include "wal/wal_internal.h"
+
+#define EVIDENCE_SUFFIX ".damaged"
+
+static char *segment_path(const char *dir, uint64_t sequence)
+{
+    char name[WAL_NAME_BYTES];
+    wal_segment_name(sequence, name);
+    return wal_path(dir, name);
+}
+
+static uint64_t newest_segment(const struct wal_names *names)
+{
+    return names->n_segments == 0 ? 0 : names->segments[names->n_segments - 1];
+}
+
+/* The witness first: the segment that it names is then among the names, or is replaced by them. */
+static enum err read_folder(struct vfs *vfs, const char *dir, struct wal_witness *witness,
+                            struct wal_names *names, struct err_ctx *ec)
+{
+    enum err e = wal_witness_read(vfs, dir, witness, ec);
+    return e == OK ? wal_names_read(vfs, dir, names, ec) : e;
+}
+
+/* ---- the end behind the damage ---- */
+
+/* Replay from the witnessed batch on. That needs no earlier byte, not even the segment's head. */
+static enum err replay_end(const struct wal_config *cfg, const struct wal_witness *witness,
+                           struct vfs_file *file, struct wal_end *out, struct err_ctx *ec)
+{
+    struct wal_segment_head head = {.sequence = witness->sequence,
+                                    .chain_start = witness->chain_start};
+    struct wal_replay r = {.chain = witness->chain,
+                           .last = {witness->before.index, witness->before.term, 0},
+                           .hard_state = witness->before.hard_state};
+    struct wal_replay_segment_args args = {
+        .file = file, .name = "last segment", .head = &head, .from = witness->begin};
+    uint64_t size = 0;
+    uint64_t end = 0;
+    enum err e = file->ops->size(file, &size, ec);
+    if (e == OK) {
+        e = wal_replay_segment(&r, &args, &end, ec);
+    }
+    if (e != OK) {
+        return e == ERR_CORRUPT ? ERR_NOT_FOUND : e;
+    }
+    if (end == witness->begin || size < cfg->segment_bytes) {
+        return ERR_NOT_FOUND;
+    }
+    *out = (struct wal_end){r.last.index, r.last.term, r.hard_state};
+    return OK;
+}
+
+enum err wal_find_end(const struct wal_config *cfg, struct wal_end *out, struct err_ctx *ec)
+{
+    struct wal_witness witness;
+    struct wal_names names;
+    enum err e = read_folder(cfg->vfs, cfg->dir, &witness, &names, ec);
+    if (e != OK) {
+        return e;
+    }
+    uint64_t newest = newest_segment(&names);
+    wal_names_deinit(&names);
+    if (newest == 0 || newest != witness.sequence) {
+        return ERR_NOT_FOUND;
+    }
+    struct vfs_file *file = NULL;
+    char *path = segment_path(cfg->dir, newest);
+    e = cfg->vfs->ops->open(cfg->vfs, path, VFS_READ, &file, ec);
+    free(path);
+    if (e == OK) {
+        e = replay_end(cfg, &witness, file, out, ec);
+        file->ops->close(file);
+    }
+    return e;
+}
+
+/* ---- replacing ---- */
+
+/* Gathers names, each with its terminator. */
+static void note_evidence(void *names, const char *name)
+{
+    const char *suffix = strchr(name, '.');
+    if (suffix != NULL && strcmp(suffix, ".seg" EVIDENCE_SUFFIX) == 0) {
+        bytes_add(names, name, strlen(name) + 1);
+    }
+}
+
+static enum err drop_old_evidence(struct wal *w, struct err_ctx *ec)
+{
+    struct bytes names = {0};
+    enum err e = w->vfs->ops->list(w->vfs, w->dir, note_evidence, &names, ec);
+    for (size_t at = 0; e == OK && at < names.len;) {
+        const char *name = (const char *)names.data + at;
+        char *path = wal_path(w->dir, name);
+        e = w->vfs->ops->unlink(w->vfs, path, ec);
+        free(path);
+        at += strlen(name) + 1;
+    }
+    bytes_deinit(&names);
+    return e;
+}
+
+static enum err keep_evidence(struct wal *w, const struct wal_names *names, struct err_ctx *ec)
+{
+    enum err e = OK;
+    for (size_t i = 0; e == OK && i < names->n_segments; i++) {
+        char *from = segment_path(w->dir, names->segments[i]);
+        char *to = xasprintf("%s" EVIDENCE_SUFFIX, from);
+        e = w->vfs->ops->rename(w->vfs, from, to, ec);
+        free(to);
+        free(from);
+    }
+    return e == OK ? w->vfs->ops->sync_dir(w->vfs, w->dir, ec) : e;
+}
+
+/* The new segment's head holds the hard state and voids all older segments in one step. */
+static enum err start_over(struct wal *w, uint64_t first_index, struct err_ctx *ec)
+{
+    struct wal_witness witness;
+    struct wal_names names;
+    enum err e = read_folder(w->vfs, w->dir, &witness, &names, ec);
+    if (e != OK) {
+        return e;
+    }
+    uint64_t newest = newest_segment(&names);
+    uint64_t sequence = (newest > witness.sequence ? newest : witness.sequence) + 1;
+    e = wal_clean(w, &names, ec);
+    if (e == OK && names.n_segments > 0) {
+        e = drop_old_evidence(w, ec);
+    }
+    /* With the newest segments gone, a spare may have held this very sequence number before. */
+    if (w->n_spares > 0 && sequence <= w->spares[w->n_spares - 1]) {
+        sequence = w->spares[w->n_spares - 1] + 1;
+    }
+    if (e == OK) {
+        e = wal_begin_segment(w, sequence, first_index, true, ec);
+    }
+    if (e == OK) {
+        e = keep_evidence(w, &names, ec);
+    }
+    wal_names_deinit(&names);
+    return e;
+}
+
+enum err wal_replace(const struct wal_config *cfg, struct wal_identity id,
+                     const struct wal_batch *batch, struct err_ctx *ec)
+{
+    ASSERT(batch->restart_at != 0);
+    ASSERT(batch->has_hard_state);
+    struct wal *w = wal_alloc(cfg);
+    w->id = id;
+    w->has_hard_state = true;
+    w->hard_state = batch->hard_state;
+    w->hard_state.commit = batch->restart_at - 1; /* a crash may come before the entries */
+    enum err e = wal_make_dir(w, ec);
+    if (e == OK) {
+        e = wal_lock(w, ec);
+    }
+    if (e == OK) {
+        e = start_over(w, batch->restart_at, ec);
+    }
+    if (e == OK) {
+        struct wal_batch rest = *batch;
+        rest.restart_at = 0;
+        e = wal_append(w, &rest, NULL, ec);
+    }
+    wal_free(&w);
+    return err_wrap(ec, e, "replace log in %s", cfg->dir);
+}
+
+/* ---- checking a log in use ---- */
+
+/* Check the head, and the records up to `end` unless that is 0. */
+static enum err verify_segment(struct vfs *vfs, const char *path, uint64_t sequence, uint64_t end,
+                               const struct wal_visitor *visit, struct wal_segment_head *head,
+                               struct err_ctx *ec)
+{
+    struct vfs_file *file = NULL;
+    enum err e = vfs->ops->open(vfs, path, VFS_READ, &file, ec);
+    if (e != OK) {
+        return e;
+    }
+    e = wal_read_head(file, sequence, head, ec);
+    if (e == OK && end != 0) {
+        struct wal_replay r = {.visit = visit,
+                               .chain = head->chain_start,
+                               .last = {head->first_index - 1, head->last_term, head->last_chain}};
+        struct wal_replay_segment_args args = {
+            .file = file, .name = path, .head = head, .sealed_end = end};
+        e = wal_replay_segment(&r, &args, &end, ec);
+    }
+    file->ops->close(file);
+    struct vfs_stat st;
+    bool recycled = e == ERR_CORRUPT && vfs->ops->stat(vfs, path, &st, NULL) == ERR_NOT_FOUND;
+    return recycled ? ERR_NOT_FOUND : e;
+}
+
+enum err wal_verify(struct vfs *vfs, const char *dir, const struct wal_visitor *visit,
+                    struct err_ctx *ec)
+{
+    struct wal_witness witness;
+    struct wal_names names;
+    enum err e = read_folder(vfs, dir, &witness, &names, ec);
+    if (e != OK) {
+        return e;
+    }
+    uint64_t sequence = newest_segment(&names);
+    wal_names_deinit(&names);
+    uint64_t end = sequence == witness.sequence ? witness.end : 0;
+    /* Newest first: each head says where the segment before it ends. */
+    struct wal_segment_head head = {0};
+    for (; e == OK && sequence > 0 && !head.starts_over; sequence--) {
+        char *path = segment_path(dir, sequence);
+        e = verify_segment(vfs, path, sequence, end, visit, &head, ec);
+        free(path);
+        end = head.previous_end;
+    }
+    return e == ERR_NOT_FOUND ? OK : e; /* the older segments were released */
+}
