@@ -145,19 +145,10 @@ enum err wal_witness_begin(struct wal *w, uint64_t stamp, struct err_ctx *ec)
     if (w->no_sync) {
         return wal_witness_remove(w, ec);
     }
-    struct wal_witness witness;
-    enum err e = wal_witness_read(w->vfs, w->dir, &witness, ec);
-    if (e != OK) {
-        return e;
-    }
     w->stamp = stamp;
-    witness.stamp = stamp;
-    struct wal_witness now = wal_witness_of(w, 0);
-    if (!is_of(&witness, w) || witness.sequence != now.sequence) {
-        witness = now;
-    }
+    struct wal_witness witness = wal_witness_of(w, 0);
     char *path = wal_path(w->dir, WITNESS_NAME);
-    e = w->vfs->ops->open(w->vfs, path, VFS_CREATE, &w->witness, ec);
+    enum err e = w->vfs->ops->open(w->vfs, path, VFS_CREATE, &w->witness, ec);
     free(path);
     return e == OK ? wal_witness_write(w, &witness, ec) : e;
 }

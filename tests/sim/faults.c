@@ -192,8 +192,48 @@ static bool fail_write(struct sim *s, struct fault *f)
         return false;
     }
     struct vfs_fault_plan plan = {.fail_at = rng_between(&s->rng, 1, 4), .writes_only = true, .with = ERR_IO, .tear_bytes = rng_below(&s->rng, 4096)};
+    plan.with = rng_chance(&s->rng, 500) ? ERR_NO_DISK : plan.with;
     vfs_fault_arm(n->vfs, &plan);
     n->fault_armed = true;
+    return true;
+}
+
+/* --- lost data --- */
+
+/* Now and then the power also goes during the repair. */
+static bool lose(struct sim *s, struct fault *f, void (*damage)(struct node *n))
+{
+    struct node *n = victim(s, f);
+    if (n == NULL || !damage_allowed(n)) {
+        return false;
+    }
+    damage(n);
+    n->crash_in_open = rng_chance(&s->rng, 300) ? (uint32_t)rng_between(&s->rng, 1, 100) : 0;
+    return true;
+}
+
+static bool lose_log(struct sim *s, struct fault *f)
+{
+    return lose(s, f, damage_log);
+}
+
+static bool lose_store(struct sim *s, struct fault *f)
+{
+    return lose(s, f, damage_store);
+}
+
+static bool lose_directory(struct sim *s, struct fault *f)
+{
+    return lose(s, f, damage_directory);
+}
+
+static bool roll_back(struct sim *s, struct fault *f)
+{
+    struct node *n = victim(s, f);
+    if (n == NULL || !damage_allowed(n) || !damage_is_whole(n)) {
+        return false;
+    }
+    damage_roll_back(n, f->next == NULL);
     return true;
 }
 
@@ -422,6 +462,10 @@ static const struct fault_kind kinds[] = {
     {"damaged snapshots", 6, damage_snapshots, heal_snapshots},
     {"clock drift", 6, drift, heal_drift},
     {"clock jump", 3, jump, NULL},
+    {"damaged log", 25, lose_log, heal_start},
+    {"damaged store", 8, lose_store, heal_start},
+    {"deleted directory", 15, lose_directory, heal_start},
+    {"older copy", 15, roll_back, heal_start},
 };
 
 size_t faults_count(void)
@@ -484,7 +528,7 @@ static void fault_event(struct sim *s, struct event *e)
     if (s->calm) {
         return;
     }
-    const struct fault_kind *k = pick(s);
+    const struct fault_kind *k = damage_needs_quiet(s) ? NULL : pick(s);
     if (k != NULL) {
         struct fault *f = xcalloc(1, sizeof(*f));
         f->kind = k;

@@ -105,7 +105,9 @@ static void compare_logs(struct node *n, const struct reading *r)
     if (r->hs.term < n->promised_term) {
         sim_violation(n->sim, "log", "%s: term %" PRIu64 " after a restart, but %" PRIu64 " was promised", n->name, r->hs.term, n->promised_term);
     }
-    if (n->vote_term != 0 && r->hs.term == n->vote_term && r->hs.vote != n->vote) {
+    /* A doubt hides the vote, and leaves it spent. judge_vote still sees any second vote. */
+    bool spent = r->hs.vote == n->id || raft_doubt_of_vote(r->hs.vote) != RAFT_DOUBT_NONE;
+    if (n->vote_term != 0 && !spent && r->hs.term == n->vote_term && r->hs.vote != n->vote) {
         sim_violation(n->sim, "election", "%s: the vote of term %" PRIu64 " was for m%" PRIu64 " and is for m%" PRIu64 " after a restart", n->name,
                       n->vote_term, n->vote & 0xffffu, r->hs.vote & 0xffffu);
     }
@@ -222,7 +224,7 @@ static void promise(struct node *n, uint64_t term)
 
 void judge_send(struct node *n, const struct raft_message *m)
 {
-    bool leads = m->type == RAFT_MSG_APP || m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_SNAP || m->type == RAFT_MSG_TIMEOUT_NOW;
+    bool leads = m->type == RAFT_MSG_APP || m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_SNAP;
     if (leads) {
         judge_leader(n, m);
     } else if (m->type == RAFT_MSG_VOTE_RESP && !m->reject) { /* a candidate's vote for itself counts only once it is durable: MsgVote promises nothing */
@@ -300,9 +302,8 @@ static bool entry_of(const struct node *n, uint64_t index, struct wal_entry *out
     return true;
 }
 
-static bool holds(const struct node *n, uint64_t index, uint64_t hash)
+static bool holds(const struct shadow *sh, uint64_t index, uint64_t hash)
 {
-    const struct shadow *sh = &n->shadow;
     return index > sh->base && index <= sh->base + sh->n && sh->hash[index - sh->base - 1] == hash;
 }
 
@@ -316,7 +317,9 @@ static bool quorum_holds(struct sim *s, uint64_t index, uint64_t hash, bool befo
         if (before ? m->voted : m->voter && !m->gone) {
             const struct node *node = sim_node_of(s, m->id);
             n++;
-            have += node != NULL && holds(node, index, hash) ? 1u : 0u;
+            bool has = node != NULL &&
+                       (holds(&node->shadow, index, hash) || holds(&node->wound.lost, index, hash));
+            have += has ? 1u : 0u;
         }
     }
     return have > n / 2;
@@ -465,6 +468,7 @@ void judge_turn(struct node *n)
     struct member_status st = member_status(n->m);
     judge_committed(n, st.applied_index);
     judge_counting(n, &st);
+    damage_observe(n);
     if (s->violated || st.applied_index == n->checked_applied) {
         return;
     }

@@ -5,6 +5,7 @@
  *     sim --seconds T           fresh ones for T seconds; the first seed is printed
  *     sim --file PATH           those listed there, one a line; # begins a comment
  *     --trace                   everything that happens, line by line
+ *     --long                    worlds of 100 seconds with every kind of fault, and fewer requests
  *     --twice                   each world twice: both have to go the same way
  *     --fault NAME              only this kind of fault (once more: that one too), as named in faults.c
  *     --plant N                 with a bug of the simulator's own machines (tests/sim/planted)
@@ -28,7 +29,7 @@ struct options {
     const char *file;
     enum plant plant;
     uint64_t faults; /* only these kinds; 0: each world its own */
-    bool trace, twice;
+    bool trace, twice, long_worlds;
 };
 
 struct totals {
@@ -65,6 +66,9 @@ static void add_stats(struct totals *t, const struct sim *s)
 static bool run_once(const struct options *o, uint64_t seed, uint64_t *hash, struct totals *t)
 {
     struct sim *s = sim_create(seed, o->plant, o->trace);
+    if (o->long_worlds) {
+        sim_make_long(s);
+    }
     s->set.faults = o->faults != 0 ? o->faults : s->set.faults;
     bool ok = sim_run(s);
     if (!ok) {
@@ -120,6 +124,8 @@ static void report(const struct totals *t, uint64_t ns)
            t->worlds, (double)t->ns_simulated / 1e9, (double)ns / 1e9, ns == 0 ? 0 : (double)t->worlds * 1e9 / (double)ns, x->events, x->messages, x->elections,
            x->faults, x->restarts, x->snapshots_sent, x->snapshots_installed, x->refused_snapshots, x->changes, x->acked, x->unknown, x->reads,
            x->watch_events, x->hung_leaders, x->stranded);
+    printf("%" PRIu64 " losses of data healed, %" PRIu64 " after the directory was emptied\n",
+           x->healed, x->emptied);
 }
 
 static bool parse_fault(const char *name, uint64_t *faults)
@@ -143,6 +149,10 @@ static bool parse(int argc, char **argv, struct options *o)
         }
         if (strcmp(a, "--twice") == 0) {
             o->twice = true;
+            continue;
+        }
+        if (strcmp(a, "--long") == 0) {
+            o->long_worlds = true;
             continue;
         }
         if (i + 1 == argc) {
@@ -183,7 +193,7 @@ int main(int argc, char **argv)
         o.seconds = 20;
     }
     if (!parse(argc, argv, &o)) {
-        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--twice] [--fault NAME] [--plant N]\n");
+        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long] [--twice] [--fault NAME] [--plant N]\n");
         return 2;
     }
     (void)signal(SIGABRT, on_abort);

@@ -540,6 +540,7 @@ void node_create(struct sim *s, struct node *n, uint64_t id, bool joining)
     n->turn_at = UINT64_MAX;
     n->flush_at = UINT64_MAX;
     n->disk_slow = 1;
+    n->doubt_if_empty = joining ? RAFT_DOUBT_NONE : RAFT_DOUBT_FOUNDER;
     (void)snprintf(n->name, sizeof(n->name), "m%" PRIu64, id & 0xffffu);
     (void)snprintf(n->url, sizeof(n->url), "http://sim:%" PRIu64, 1000u + (id & 0xffffu));
     n->urls[0] = n->url;
@@ -562,6 +563,7 @@ void node_wipe(struct node *n)
     n->state = NODE_FREE;
     n->life++;
     shadow_deinit(&n->shadow);
+    damage_forget(n);
     backend_mem_disk_destroy(&n->store);
     vfs_fault_destroy(&n->vfs);
     vfs_mem_destroy(&n->disk);
@@ -571,27 +573,6 @@ void node_wipe(struct node *n)
     free(n->batches);
     n->batches = NULL;
     n->cap_batches = 0;
-}
-
-/* Who founds the cluster, or who is in it now. */
-static size_t initial_members(struct node *n, struct member_peer *out)
-{
-    struct sim *s = n->sim;
-    size_t k = 0;
-    for (size_t i = 0; i < SIM_SLOTS; i++) {
-        struct node *o = &s->nodes[i];
-        if (o->state == NODE_FREE || (n->joining ? model_is_gone(&s->model, o->id) : o->joining)) {
-            continue;
-        }
-        struct member_peer p = {o->id, o->name, o->urls};
-        size_t at = k++;
-        while (at > 0 && out[at - 1].id > p.id) {
-            out[at] = out[at - 1];
-            at--;
-        }
-        out[at] = p;
-    }
-    return k;
 }
 
 static void fill_config(struct node *n)
@@ -607,8 +588,12 @@ static void fill_config(struct node *n)
         .name = n->name,
         .client_urls = n->urls,
         .initial = n->peers,
-        .n_initial = initial_members(n, n->peers),
-        .joining = n->joining,
+        .n_initial = sim_initial_members(n, n->peers),
+        .joining = n->joining || n->wound.rejoins,
+        .self_heal = true,
+        .has_peers = true,
+        .doubt_if_empty = n->doubt_if_empty,
+        .directory_stamp = n->directory_stamp,
         .own_peer_urls = n->urls,
         .vfs = n->vfs,
         .clock = &n->clock,
@@ -672,11 +657,12 @@ static void reset_process(struct node *n)
     n->clock_base = n->clock_base > MS ? n->clock_base : MS;
 }
 
-/* The log did not exist: what member_open wrote is read back by the judge at the second start. */
+/* The log was missing or damaged: what member_open wrote is read back by the judge at the second start. */
 static enum err open_member(struct node *n, struct err_ctx *ec)
 {
     bool exists = false;
     enum err e = wal_exists(n->vfs, "wal", &exists, ec);
+    exists = exists && !n->wound.unseen;
     if (e == OK && exists) {
         judge_log(n);
         if (n->sim->violated) {
@@ -687,7 +673,11 @@ static enum err open_member(struct node *n, struct err_ctx *ec)
         fill_config(n);
         e = member_open(&n->cfg, &n->m, ec);
     }
+    if (e == ERR_CORRUPT && damage_follow_advice(n, ec->text)) {
+        return open_member(n, ec);
+    }
     if (e == OK && !exists) {
+        n->wound.unseen = false;
         member_close(&n->m);
         return open_member(n, ec);
     }

@@ -108,6 +108,27 @@ struct node *sim_node_of(struct sim *s, uint64_t id)
     return NULL;
 }
 
+size_t sim_initial_members(struct node *n, struct member_peer *out)
+{
+    struct sim *s = n->sim;
+    bool joins = n->joining || n->wound.rejoins;
+    size_t k = 0;
+    for (size_t i = 0; i < SIM_SLOTS; i++) {
+        struct node *o = &s->nodes[i];
+        if (o->state == NODE_FREE || (joins ? model_is_gone(&s->model, o->id) : o->joining)) {
+            continue;
+        }
+        struct member_peer p = {o->id, o->name, o->urls};
+        size_t at = k++;
+        while (at > 0 && out[at - 1].id > p.id) {
+            out[at] = out[at - 1];
+            at--;
+        }
+        out[at] = p;
+    }
+    return k;
+}
+
 struct node *sim_random_up(struct sim *s)
 {
     struct node *up[SIM_SLOTS];
@@ -189,6 +210,17 @@ struct sim *sim_create(uint64_t seed, enum plant plant, bool trace)
     return s;
 }
 
+void sim_make_long(struct sim *s)
+{
+    struct settings *set = &s->set;
+    set->duration = 100000u * MS;
+    set->heartbeat_ms = 100;
+    set->client_every *= 30u;
+    set->admin_every *= 10u;
+    set->fault_every *= 2u;
+    set->faults = (UINT64_C(1) << faults_count()) - 1u;
+}
+
 /* Everything up to `until`, or until a judge finds something. */
 static void run_until(struct sim *s, uint64_t until)
 {
@@ -243,6 +275,9 @@ static const char *missing(struct sim *s)
         if (!gone && engine_applied_index(member_engine(n->m)) != s->model.n) {
             return "a member has not applied everything";
         }
+        if (!gone && n->wound.doubts) {
+            return "a member has not healed";
+        }
     }
     if (!leases_done(s)) {
         return "a lease that nobody keeps alive does not expire";
@@ -251,7 +286,8 @@ static const char *missing(struct sim *s)
 }
 
 /* A member that never heard that a removal was committed needs the vote of the one that was removed, and that one ended for good. So ends a
- * cluster of two of which one is removed and at once destroyed, in etcd too. What was judged before stands; progress cannot be asked for. */
+ * cluster of two of which one is removed and at once destroyed, in etcd too. What was judged before stands; progress cannot be asked for.
+ * The same holds when a change of membership leaves too few voters beside those that lost data. */
 static bool stranded(struct sim *s)
 {
     for (size_t i = 0; i < SIM_SLOTS; i++) {
@@ -263,7 +299,9 @@ static bool stranded(struct sim *s)
         engine_conf(member_engine(n->m), &c);
         size_t left = 0;
         for (size_t j = 0; j < c.n_voters; j++) {
-            left += model_is_gone(&s->model, c.voters[j]) ? 0u : 1u;
+            const struct node *voter = sim_node_of(s, c.voters[j]);
+            bool unfit = s->stats.changes > 0 && voter != NULL && voter->wound.doubts;
+            left += unfit || model_is_gone(&s->model, c.voters[j]) ? 0u : 1u;
         }
         if (2u * left <= c.n_voters && c.n_voters > left) {
             return true;

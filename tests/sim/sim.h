@@ -78,6 +78,19 @@ struct open_read {
     int64_t revision;
 };
 
+/* What a member has lost (damage.c). */
+struct wound {
+    bool open;          /* until it has applied more than `index` and has no doubt */
+    bool unseen;        /* no start has succeeded since the damage */
+    bool silent;        /* its own disk does not show the loss */
+    bool rejoins;       /* the others tell it that it is a member */
+    bool doubts;        /* by its own account */
+    uint64_t index;     /* committed at the time of the damage */
+    struct shadow lost; /* its log then; a leader may still count on those entries */
+    struct vfs *disk_copy;               /* owned; an earlier state, or NULL */
+    struct backend_mem_disk *store_copy; /* owned; of the same moment */
+};
+
 enum node_state { NODE_FREE, NODE_DOWN, NODE_UP };
 enum stop_kind { STOP_KILL, STOP_POWER, STOP_GRACEFUL };
 
@@ -143,6 +156,9 @@ struct node {
     bool serving;
 
     /* Faults. */
+    struct wound wound;
+    enum raft_doubt doubt_if_empty;
+    uint64_t directory_stamp;
     bool disk_hung;
     uint64_t hung_since;
     bool led_then; /* when its disk hung it led */
@@ -293,6 +309,7 @@ enum plant {
 struct stats {
     uint64_t events, messages, snapshots_sent, snapshots_installed, restarts, acked, unknown, refused, reads, watch_events;
     uint64_t changes, elections, faults, refused_snapshots, hung_leaders, stranded;
+    uint64_t healed, emptied;
 };
 
 struct sim {
@@ -326,6 +343,8 @@ struct sim {
 /* --- run.c ---------------------------------------------------------------------------------------------------- */
 
 struct sim *sim_create(uint64_t seed, enum plant plant, bool trace);
+/* Before sim_run: 100 seconds with every kind of fault, at etcd's heartbeat and a slower pace. */
+void sim_make_long(struct sim *s);
 /* The whole life of a world. False: a judge found something; sim->violation says what. */
 bool sim_run(struct sim *s);
 void sim_destroy(struct sim **s);
@@ -336,6 +355,8 @@ void sim_violation(struct sim *s, const char *judge, const char *fmt, ...) __att
 /* Everything that happens goes into the trace hash; text is made only for --trace. */
 void sim_note(struct sim *s, const struct node *n, uint64_t what, const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 struct node *sim_node_of(struct sim *s, uint64_t id); /* NULL */
+/* The founders or, for a member that joins, the present members; by ascending id. */
+size_t sim_initial_members(struct node *n, struct member_peer *out);
 struct node *sim_random_up(struct sim *s);            /* NULL: none is up */
 struct node *sim_leader(struct sim *s);               /* one that thinks it leads; NULL */
 
@@ -355,6 +376,24 @@ void node_log_pump(struct node *n);
 /* --- disk.c --------------------------------------------------------------------------------------------------- */
 
 struct store_place sim_store_place(struct node *n);
+
+/* --- damage.c --- */
+
+/* Whether the cluster can heal when this member loses data too. */
+bool damage_allowed(struct node *victim);
+/* Each of these four leaves the member down. */
+void damage_log(struct node *n);
+void damage_store(struct node *n);
+void damage_directory(struct node *n);
+/* Take a copy, or go back to it: with `only_fault` perhaps all of it, else the store alone. */
+void damage_roll_back(struct node *n, bool only_fault);
+/* A store from before the member had peers is refused. True: its directory was emptied. */
+bool damage_follow_advice(struct node *n, const char *refusal);
+void damage_observe(struct node *n); /* after each turn */
+bool damage_is_whole(const struct node *n);
+/* A rolled-back member has not caught up yet. A further fault could hide its loss. */
+bool damage_needs_quiet(const struct sim *s);
+void damage_forget(struct node *n);
 
 /* --- net.c ---------------------------------------------------------------------------------------------------- */
 
