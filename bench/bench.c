@@ -9,18 +9,25 @@
 #include "base/clock.h"
 #include "base/mem.h"
 
-static const char key_prefix[] = "/bench/";
+static const char key_prefix[] = BENCH_PREFIX;
 
 uint64_t bench_now_ns(void)
 {
     return clock_now_ns(clock_real());
 }
 
+enum err bench_connect(const struct options *o, uint32_t timeout_ms, struct client **out,
+                       struct err_ctx *ec)
+{
+    const struct client_options options = {.tls.ca_file = o->cacert, .secure = o->cacert != NULL};
+    return client_connect_with(o->endpoint, &options, timeout_ms, out, ec);
+}
+
 bool bench_open(struct bench *b, const struct options *o)
 {
     *b = (struct bench){.options = o, .latency = xcalloc(1, sizeof(*b->latency))};
     struct err_ctx ec = {{0}};
-    if (client_connect(o->endpoint, CONNECT_MS, &b->client, &ec) != OK) {
+    if (bench_connect(o, CONNECT_MS, &b->client, &ec) != OK) {
         (void)fprintf(stderr, "pintle-bench: %s\n", ec.text);
         bench_close(b);
         return false;

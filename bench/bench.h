@@ -10,6 +10,8 @@
 #include "api/proto/rpc.pb-c.h"
 #include "bench/histogram.h"
 
+#define BENCH_PREFIX "/bench/" /* of all keys */
+#define BENCH_PREFIX_END "/bench0"
 #define CALL_MS 120000u
 #define CONNECT_MS 10000u
 #define KEY_BYTES_MAX 256u
@@ -32,6 +34,8 @@ struct options {
     uint64_t first; /* number of the first key */
     int pid;
     uint32_t connections;
+    uint32_t watchers; /* of each key */
+    const char *cacert;
     bool serializable;
     bool physical;
     bool spread; /* begin each range at another key */
@@ -47,6 +51,9 @@ struct bench {
     char first_failure[CLIENT_STATUS_TEXT_MAX + 32];
 };
 
+/* One connection to the endpoint. */
+MUST_CHECK enum err bench_connect(const struct options *o, uint32_t timeout_ms, struct client **out,
+                                  struct err_ctx *ec);
 /* Connect; prints and returns false on failure. */
 bool bench_open(struct bench *b, const struct options *o);
 void bench_close(struct bench *b);
@@ -70,6 +77,12 @@ uint64_t bench_now_ns(void);
 int bench_put(const struct options *o);   /* one client, one call at a time */
 int bench_paced(const struct options *o); /* puts at a fixed rate, latency from when each is due */
 int bench_load(const struct options *o);  /* many keys, pipelined, `batch` to a txn */
+int bench_many(const struct options *o);   /* many clients, each waiting for its answer */
+int bench_steady(const struct options *o); /* the same calls at a fixed rate */
+int bench_kube(const struct options *o);
+int bench_watch(const struct options *o);
+int bench_renew(const struct options *o);
+int bench_expire(const struct options *o);
 int bench_compact(const struct options *o);
 int bench_range(const struct options *o);
 int bench_wait(const struct options *o);  /* until a linearizable read answers */

@@ -15,6 +15,14 @@ static const char usage_text[] =
     "  put      puts one after another           --requests --keys --key-bytes --value-bytes\n"
     "  paced    puts at a fixed rate             --rate --seconds --keys ...\n"
     "  load     many puts outstanding            --requests --keys --depth --batch ...\n"
+    "  many     clients that wait for answers    --path put|get|txn --connections --depth\n"
+    "                                            --keys; ends after --requests or --seconds\n"
+    "  steady   the same calls at a fixed rate   --path --connections --rate --seconds\n"
+    "  kube     API servers' load, which compacts the store   --connections --rate --seconds\n"
+    "  watch    puts to watched keys             --keys --watchers (of each) --connections\n"
+    "                                            --depth (streams of each) --rate --seconds\n"
+    "  renew    keep-alives of --keys leases     --connections --depth --requests --seconds\n"
+    "  expire   leases that end at once          --keys --seconds (their time to live)\n"
     "  compact  compact up to --revision (0: live)   --physical\n"
     "  range    ranges one after another         --requests --limit (1: a get, 0: all) --keys\n"
     "                                            --spread --serializable\n"
@@ -30,7 +38,8 @@ static const char usage_text[] =
     "  failover kill the leader --pid, put through --endpoint HOST:PORT,... --seconds until one "
     "is\n"
     "           acknowledged\n"
-    "all: --endpoint HOST:PORT (127.0.0.1:2379), --first N the number of the first key\n";
+    "all: --endpoint HOST:PORT (127.0.0.1:2379), --first N the number of the first key,\n"
+    "     --cacert FILE for TLS, --pid of the server for its CPU time per unit\n";
 
 struct command {
     const char *name;
@@ -42,7 +51,9 @@ static const struct command commands[] = {
     {"compact", bench_compact},   {"range", bench_range}, {"wait", bench_wait},
     {"frame", bench_frame},       {"call", bench_call},   {"memory", bench_memory},
     {"failover", bench_failover}, {"probe", bench_probe}, {"crowd", bench_crowd},
-    {"floor", bench_floor},
+    {"floor", bench_floor},       {"many", bench_many},   {"steady", bench_steady},
+    {"kube", bench_kube},         {"watch", bench_watch}, {"renew", bench_renew},
+    {"expire", bench_expire},
 };
 
 enum option_id {
@@ -60,6 +71,8 @@ enum option_id {
     FIRST,
     PID,
     CONNECTIONS,
+    WATCHERS,
+    CACERT,
     SERIALIZABLE,
     PHYSICAL,
     SPREAD,
@@ -82,6 +95,8 @@ static const struct option longs[] = {
     {"first", required_argument, NULL, FIRST},
     {"pid", required_argument, NULL, PID},
     {"connections", required_argument, NULL, CONNECTIONS},
+    {"watchers", required_argument, NULL, WATCHERS},
+    {"cacert", required_argument, NULL, CACERT},
     {"serializable", no_argument, NULL, SERIALIZABLE},
     {"physical", no_argument, NULL, PHYSICAL},
     {"spread", no_argument, NULL, SPREAD},
@@ -142,6 +157,8 @@ static bool set_number(struct options *o, int id, const char *text)
         o->first = number(text, 0, 1u << 31);
     } else if (id == PID) {
         o->pid = (int)number(text, 1, INT32_MAX);
+    } else if (id == WATCHERS) {
+        o->watchers = (uint32_t)number(text, 1, 1000000);
     } else if (id == CONNECTIONS) {
         o->connections = (uint32_t)number(text, 1, CROWD_MAX);
     } else {
@@ -162,6 +179,7 @@ static bool parse(int argc, char **argv, struct options *o)
                           .rate = 1000,
                           .seconds = 60,
                           .connections = 100,
+                          .watchers = 1,
                           .limit = 1,
                           .path = "",
                           .file = ""};
@@ -171,6 +189,8 @@ static bool parse(int argc, char **argv, struct options *o)
             set_switch(o, id);
         } else if (id == ENDPOINT || id == PATH || id == OUT_FILE) {
             set_text(o, id, optarg);
+        } else if (id == CACERT) {
+            o->cacert = optarg;
         } else if (!set_number(o, id, optarg)) {
             return false;
         }

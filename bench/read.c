@@ -80,7 +80,7 @@ static bool answers(const struct options *o)
 {
     struct client *c = NULL;
     struct err_ctx ec;
-    if (client_connect(o->endpoint, 1000, &c, &ec) != OK) {
+    if (bench_connect(o, 1000, &c, &ec) != OK) {
         return false;
     }
     struct bytes request = {0};

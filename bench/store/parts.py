@@ -1,0 +1,144 @@
+"""The measurements. A part starts fresh servers and yields the figures of its rows."""
+import dataclasses
+import functools
+import signal
+import time
+from collections.abc import Callable, Iterator
+
+from store.servers import START_S, Server, Subject, figures_of
+
+KEY_BYTES = 40
+VALUE_BYTES = 512  # in the large stores
+SETTLE_S = 3  # for work that a server does by itself after a compaction
+Results = Iterator[tuple[str, float]]
+
+
+@dataclasses.dataclass
+class Sizes:
+    """A load ends after its number of calls or after `seconds`, whichever comes first."""
+    keys: int = 1_000_000
+    puts: int = 100_000
+    many_puts: int = 1_000_000
+    many_gets: int = 2_000_000
+    seconds: int = 2
+    paced_seconds: int = 3
+
+
+def many(server: Server, sizes: Sizes, path: str, shape: str, more: str = "") -> dict[str, float]:
+    """`shape` is connections x streams."""
+    connections, depth = shape.split("x")
+    writes = sizes.puts if shape == "1x1" else sizes.many_puts
+    return server.run(f"many --path {path} --connections {connections} --depth {depth} {more} "
+                      f"--seconds {sizes.seconds} "
+                      f"--requests {sizes.many_gets if path == 'get' else writes}")
+
+
+def fan_out(server: Server, sizes: Sizes) -> float:
+    return 1e6 / server.run("watch --keys 1 --watchers 1000 --connections 10 --depth 1 --rate 100 "
+                            f"--seconds {sizes.seconds}")["server_cpu_us"]
+
+
+def small(subject: Subject, sizes: Sizes) -> Results:
+    with subject.running() as server:
+        yield "memory-empty", server.memory_mib()
+        server.run("put --requests 200")
+        for name, flag in ("serializable", "--serializable"), ("linearizable", ""):
+            yield f"get-{name}", many(server, sizes, "get", "10x100", f"--keys 1 {flag}")["rate"]
+        yield "fan-out", fan_out(server, sizes)
+        alone = many(server, sizes, "put", "1x1")
+        yield "put-1x1", alone["rate"]
+        yield "put-1x1-p50", alone["p50_us"]
+        yield "put-1x1-p99", alone["p99_us"]
+        for shape in "10x100", "100x1", "10x10", "100x10":
+            yield f"put-{shape}", many(server, sizes, "put", shape)["rate"]
+
+
+def tls(subject: Subject, sizes: Sizes) -> Results:
+    with subject.running(tls=True) as server:
+        server.run("put --requests 200")
+        yield "tls-get", many(server, sizes, "get", "10x100", "--keys 1")["rate"]
+        yield "tls-fan-out", fan_out(server, sizes)
+        yield "tls-put", many(server, sizes, "put", "10x100")["rate"]
+
+
+def cluster(subject: Subject, sizes: Sizes) -> Results:
+    with subject.running(members=3) as leader:
+        leader.run("put --requests 200")
+        for shape in "1x1", "10x10", "100x10":
+            yield f"cluster-{shape}", many(leader, sizes, "put", shape)["rate"]
+
+
+def kubernetes(subject: Subject, sizes: Sizes) -> Results:
+    with subject.running() as server:
+        mix = server.run("kube --connections 3 --rate 2000 --keys 2000 --value-bytes 1024 "
+                         f"--first 10000 --seconds {sizes.paced_seconds}")
+        yield "kube-cpu", mix["server_cpu_us"]
+        yield "kube-p99", mix["p99_us"]
+        yield "txn", many(server, sizes, "txn", "10x100", "--keys 10000 --value-bytes 1024")["rate"]
+
+
+def watchers(subject: Subject, sizes: Sizes) -> Results:
+    with subject.running() as server:
+        before = server.memory_mib()
+        found = server.run("watch --keys 10000 --connections 100 --depth 100 --rate 1000 "
+                           f"--seconds {sizes.seconds}")
+        yield "watchers-memory", found["RssAnon_kb"] / 1024 - before
+        yield "watchers-p99", found["event_p99_us"]
+
+
+def leases(subject: Subject, sizes: Sizes) -> Results:
+    with subject.running() as server:
+        common = "--keys 10000 --connections 10 --depth 100"
+        yield "expire", server.run(f"expire {common} --seconds 4")["gone_after_s"]
+        yield "renew", server.run(f"renew {common} --seconds {sizes.seconds} "
+                                  f"--requests {sizes.many_gets}")["rate"]
+
+
+def big(subject: Subject, sizes: Sizes, value_bytes: int = VALUE_BYTES) -> Results:
+    keys = f"--keys {sizes.keys}"
+    with subject.running() as server:
+        yield "load", server.run(f"load {keys} --requests {sizes.keys} --batch 100 --depth 16 "
+                                 f"--value-bytes {value_bytes}")["rate"]
+        page = server.run(f"range {keys} --limit 500 --spread --requests 21")
+        yield "page-500-p50", page["p50_us"]
+        yield "page-500-p99", page["p99_us"]
+        large = server.run(f"range {keys} --limit 10000 --spread --requests 11")
+        yield "range-10000", large["p50_us"]
+        yield "memory", server.memory_mib()
+        server.kill()
+        began = time.monotonic()
+        server.start()
+        server.run(f"wait {keys} --seconds {START_S}")
+        yield "restart", time.monotonic() - began
+        yield "memory-restarted", server.memory_mib()
+
+
+def during(server: Server, puts: str, name: str, work: Callable[[], object]) -> Results:
+    """Latency of puts from just before the work until its end."""
+    with server.launch(f"{puts} --seconds 86400") as load:
+        try:
+            time.sleep(0.1)
+            began = time.monotonic()
+            work()
+            seconds = time.monotonic() - began
+        finally:
+            load.send_signal(signal.SIGINT)
+        found = figures_of(load)
+    yield f"{name}-time", seconds
+    yield from ((f"{name}-{figure}", found[f"{figure}_us"]) for figure in ("p99", "p999", "max"))
+
+
+def maintenance(subject: Subject, sizes: Sizes) -> Results:
+    """Each key is created and then updated ten times."""
+    keys = max(sizes.keys // 10, 100)
+    shape = f"--keys {keys} --value-bytes {VALUE_BYTES}"
+    with subject.running() as server:
+        server.run(f"load {shape} --requests {11 * keys} --batch 100 --depth 16")
+        beside = functools.partial(during, server, "steady --connections 1 --rate 1000")
+        yield from beside("paced", lambda: time.sleep(sizes.paced_seconds))
+        yield from beside("compaction", lambda: server.run("compact --physical"))
+        time.sleep(SETTLE_S)
+        yield "file-size", server.store_bytes() / (keys * (KEY_BYTES + VALUE_BYTES))
+        yield from beside("defrag", lambda: server.control("defrag"))
+        backup = f"{server.home}/backup"
+        yield from beside("snapshot", lambda: server.control("snapshot", "save", backup))

@@ -1,0 +1,66 @@
+"""The rows of bench/compare, by the part that measures them: name, label and unit."""
+from collections.abc import Callable
+
+from store import parts
+from store.servers import Subject
+
+Part = Callable[[Subject, parts.Sizes], parts.Results]
+SLOW: tuple[Part, ...] = (parts.leases, parts.big, parts.maintenance)
+ROWS: dict[Part, dict[str, tuple[str, str]]] = {
+    parts.small: {
+        "put-1x1": ("put, 1 client", "puts/s"),
+        "put-1x1-p50": ("put, 1 client, p50", "us"),
+        "put-1x1-p99": ("put, 1 client, p99", "us"),
+        "put-100x1": ("put, 100x1", "puts/s"),
+        "put-10x10": ("put, 10x10", "puts/s"),
+        "put-10x100": ("put, 10x100", "puts/s"),
+        "put-100x10": ("put, 100x10", "puts/s"),
+        "get-serializable": ("get one key, 10x100, serializable", "gets/s"),
+        "get-linearizable": ("get one key, 10x100, linearizable", "gets/s"),
+        "fan-out": ("one key to 1,000 watchers on 10 connections", "events/CPU s"),
+        "memory-empty": ("memory of an empty member", "MiB"),
+    },
+    parts.tls: {
+        "tls-put": ("TLS: put, 10x100", "puts/s"),
+        "tls-get": ("TLS: get one key, 10x100, linearizable", "gets/s"),
+        "tls-fan-out": ("TLS: one key to 1,000 watchers", "events/CPU s"),
+    },
+    parts.cluster: {
+        "cluster-1x1": ("three members: put, 1 client", "puts/s"),
+        "cluster-10x10": ("three members: put, 10x10", "puts/s"),
+        "cluster-100x10": ("three members: put, 100x10", "puts/s"),
+    },
+    parts.kubernetes: {
+        "txn": ("optimistic transaction, 1 kB, 10,000 keys, 10x100", "txns/s"),
+        "kube-cpu": ("Kubernetes' mix at 2,000 calls/s: CPU per call", "us"),
+        "kube-p99": ("Kubernetes' mix at 2,000 calls/s: p99", "us"),
+    },
+    parts.watchers: {
+        "watchers-memory": ("10,000 watch streams of distinct keys: memory", "MiB"),
+        "watchers-p99": ("10,000 watch streams of distinct keys: p99 delay", "us"),
+    },
+    parts.leases: {
+        "renew": ("keep-alives of 10,000 leases", "renewals/s"),
+        "expire": ("10,000 leases expire at once: all gone after", "s"),
+    },
+    parts.big: {
+        "load": ("large store: load in transactions of 100", "keys/s"),
+        "page-500-p50": ("large store: page of 500 keys, p50", "us"),
+        "page-500-p99": ("large store: page of 500 keys, p99", "us"),
+        "range-10000": ("large store: page of 10,000 keys, p50", "us"),
+        "memory": ("large store: memory after the load", "MiB"),
+        "restart": ("large store: restart after kill -9", "s"),
+        "memory-restarted": ("large store: memory after the restart", "MiB"),
+    },
+    parts.maintenance: {
+        "paced-p99": ("1,000 puts/s: p99, quiet", "us"),
+        "paced-p999": ("1,000 puts/s: p99.9, quiet", "us"),
+        "compaction-p99": ("1,000 puts/s: p99 during a compaction", "us"),
+        "compaction-p999": ("1,000 puts/s: p99.9 during a compaction", "us"),
+        "compaction-max": ("1,000 puts/s: worst during a compaction", "us"),
+        "defrag-p999": ("1,000 puts/s: p99.9 during a defragmentation", "us"),
+        "snapshot-p999": ("1,000 puts/s: p99.9 during a snapshot", "us"),
+        "compaction-time": ("compaction of 10 updates per key", "s"),
+        "file-size": ("store file after that compaction", "x live data"),
+    },
+}

@@ -1,0 +1,41 @@
+"""pintle-bench does the work that it reports. No time is judged."""
+import re
+import subprocess
+import unittest
+
+import harness
+
+
+class Loads(harness.ServerCase):
+    def bench(self, words):
+        output = subprocess.check_output([harness.PINTLE + "-bench", "--connections=3", "--depth=4",
+                                          "--endpoint", self.server.endpoint, *words.split()])
+        return {name: float(n) for name, n in re.findall(r"(\w+)=(-?[\d.]+)", output.decode())}
+
+    def writes(self):
+        return self.json("get", "x")["header"]["revision"] - 1
+
+    def test_a_transaction_that_conflicts_is_not_counted(self):
+        self.assertEqual(self.bench("many --path put --keys 50 --requests 50")["units"], 50)
+        found = self.bench("many --path txn --keys 50 --requests 500")
+        self.assertGreaterEqual(found["conflicts"], 50)
+        self.assertGreater(found["units"], 0)
+        self.assertEqual(self.writes(), 50 + found["units"])
+
+    def test_every_watcher_gets_every_put(self):
+        found = self.bench("watch --keys 5 --watchers 7 --rate 100 --seconds 1")
+        self.assertEqual((self.writes(), found["units"]), (100, 700))
+
+    def test_the_mix_of_kubernetes_has_lists_and_events(self):
+        found = self.bench("kube --keys 900 --rate 1000 --seconds 2")
+        self.assertEqual((found["requests"], found["events"]), (2000, 3 * self.writes()))
+        self.assertGreater(found["lists"], 0)
+
+    def test_leases_expire_with_their_keys_and_not_early(self):
+        self.assertGreater(self.bench("expire --keys 30 --seconds 3")["gone_after_s"], -0.01)
+        self.assertNotIn("kvs", self.json("get", "--prefix", "/bench/"))
+        self.assertEqual(self.bench("renew --keys 30 --requests 200")["units"], 200)
+
+
+if __name__ == "__main__":
+    unittest.main()
