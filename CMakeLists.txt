@@ -60,13 +60,13 @@ endif()
 
 pintle_library(cli            DIR tools/cli    DEPS pintle_base)
 pintle_library(migrate        DIR tools/migrate DEPS pintle_wal pintle_engine pintle_raft_core PkgConfig::CRYPTO)
-pintle_library(server         DIR tools/pintle DEPS pintle_migrate pintle_etcd pintle_peer pintle_client pintle_proxy pintle_srv PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
+pintle_library(server         DIR tools/pintle DEPS pintle_migrate pintle_fetch pintle_etcd pintle_peer pintle_client pintle_proxy pintle_srv PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
 add_executable(pintle tools/pintle/main.c)
 pintle_settings(pintle)
 target_link_libraries(pintle PRIVATE pintle_server)
 pintle_program(pintlectl      DIR tools/pintlectl DEPS pintle_cli pintle_client pintle_proto pintle_srv PkgConfig::CURL m)
 target_sources(pintlectl PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/url.c) # what the server says of members' addresses
-pintle_program(pintleutl      DIR tools/pintleutl DEPS pintle_migrate pintle_cli pintle_wal pintle_engine PkgConfig::CRYPTO)
+pintle_program(pintleutl      DIR tools/pintleutl DEPS pintle_migrate pintle_srv pintle_cli pintle_wal pintle_engine PkgConfig::CRYPTO)
 if(TARGET pintleutl)
   target_include_directories(pintleutl PRIVATE ${PROJECT_BINARY_DIR}/generated)
   foreach(shared advertised cluster dirs url urls) # what the server and a restore say and do alike

@@ -320,7 +320,8 @@ static enum err real_free_bytes(struct vfs *v, const char *path, uint64_t *out, 
     if (statvfs(path, &st) != 0) {
         return fail(ec, errno, "statvfs", path);
     }
-    *out = (uint64_t)st.f_bavail * (uint64_t)st.f_frsize;
+    /* Some file systems, such as ramfs, report no size at all. */
+    *out = st.f_blocks == 0 ? UINT64_MAX : (uint64_t)st.f_bavail * (uint64_t)st.f_frsize;
     return OK;
 }
 

@@ -5,7 +5,6 @@ pintle_tests(DIR wal         DEPS pintle_wal)
 pintle_tests(DIR raft/core   DEPS pintle_raft_core)
 pintle_tests(DIR raft/peer   DEPS pintle_raft_peer)
 pintle_tests(DIR raft/member DEPS pintle_raft_member pintle_raft_peer TIMEOUT 300)
-set_tests_properties(raft/member/test_flush PROPERTIES RUN_SERIAL ON) # it races a real timer
 pintle_tests(DIR engine      DEPS pintle_engine TIMEOUT 300)
 pintle_tests(DIR engine/watch DEPS pintle_engine)
 pintle_tests(DIR engine/auth DEPS pintle_engine TIMEOUT 600)
@@ -102,6 +101,17 @@ pintle_program(kills     DIR tests/kills DEPS pintle_client)
 if(TARGET kills)
   set_target_properties(kills PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 endif()
+
+# Failing disks, kills and pauses of real processes.
+pintle_program(fault-inject DIR tests/fault/inject DEPS pintle_base)
+set_target_properties(fault-inject PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+file(GLOB fault_tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/fault/test_*.py)
+foreach(source ${fault_tests})
+  get_filename_component(stem ${source} NAME_WE)
+  add_test(NAME fault/${stem} COMMAND /usr/bin/python3 ${source})
+  set_tests_properties(fault/${stem} PROPERTIES LABELS system TIMEOUT 600 SKIP_RETURN_CODE 77
+    ENVIRONMENT "PINTLE_BINARY_DIR=${PROJECT_BINARY_DIR}")
+endforeach()
 
 # The differential test. 77: this machine can have no such oracle (no package to fetch, no Go). Always the same requests: tools/soak has new ones.
 foreach(oracle "3.4;200000" "3.7;60000")

@@ -111,7 +111,13 @@ static enum err make_next(struct wal *w, struct err_ctx *ec)
     /* Opening a log reads all of its last file. An unsynced log serves tests, which want a quick
      * start, so its first file begins small and grows as it is written. */
     bool grows = w->no_sync && w->file == NULL;
-    e = f->ops->allocate(f, grows ? WAL_SEGMENT_BYTES_MIN : w->segment_bytes, ec);
+    /* So does a file on a nearly full disk, where a whole segment would take the store's room. */
+    uint64_t free_bytes = 0;
+    e = w->vfs->ops->free_bytes(w->vfs, w->dir, &free_bytes, ec);
+    if (e == OK) {
+        grows = grows || free_bytes < 2 * w->segment_bytes;
+        e = f->ops->allocate(f, grows ? WAL_SEGMENT_BYTES_MIN : w->segment_bytes, ec);
+    }
     if (e != OK) {
         close_file(&f);
         (void)w->vfs->ops->unlink(w->vfs, path, NULL); /* wal_open deletes what stays */

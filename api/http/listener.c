@@ -22,6 +22,7 @@
 
 #include "api/http/conn.h"
 #include "api/http/sock.h"
+#include "api/srv/resolve.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -539,18 +540,26 @@ enum err http_server_bind(struct http_server *s, const char *host, const char *p
                           struct err_ctx *ec)
 {
     bool any = host[0] == '\0';
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
+    /* A name is bound at its first IPv4 address if it has one: Go's choice. */
+    struct host_address literal;
+    struct resolved found;
+    if (!any && !resolve_literal(host, 0, &literal)) {
+        if (resolve_wait(host, 0, 0, &found) != OK) {
+            return err_set(ec, ERR_INVALID, "listen tcp: %s", found.ec.text);
+        }
+        host = resolve_preferred(&found)->ip;
+    }
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
+                                   .ai_flags = AI_PASSIVE | AI_NUMERICHOST};
     struct addrinfo *list = NULL;
     int rc = getaddrinfo(any ? NULL : host, port, &hints, &list);
     if (rc != 0) {
         return err_set(ec, ERR_INVALID, "listen tcp: lookup %s: %s", host, gai_strerror(rc));
     }
-    /* A name is bound at its first IPv4 address if it has one, and "" at the IPv6 wildcard if there
-     * is IPv6: Go's choice. */
-    int wanted = any ? AF_INET6 : AF_INET;
+    /* "" is bound at the IPv6 wildcard if there is IPv6. */
     const struct addrinfo *pick = list;
     for (const struct addrinfo *ai = list; ai != NULL; ai = ai->ai_next) {
-        if (ai->ai_family == wanted) {
+        if (ai->ai_family == AF_INET6) {
             pick = ai;
             break;
         }

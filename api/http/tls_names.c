@@ -1,91 +1,68 @@
 /* tls_names.c - see tls_names.h. */
 #include "api/http/tls_names.h"
 
-#include <arpa/inet.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uv.h>
 
-#include "base/assert.h"
+#include "api/srv/resolve.h"
 #include "base/mem.h"
 
 struct tls_ask {
-    uv_work_t work;
+    struct loop *loop;
+    struct lookup *lookup; /* owned */
     unsigned *n_running;
     char address[TLS_ADDRESS_BYTES];
     struct tls_sans sans;
+    size_t n_tried; /* of the certificate's names */
     void (*answered)(void *owner, bool right, const char *reason);
-    void *owner; /* NULL: forgotten */
-    bool right;
+    void *owner;
     char why[128];
 };
 
-/* The address's own name. */
-static bool reverse(struct tls_ask *a)
-{
-    const struct addrinfo numeric = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *at = NULL;
-    char host[NI_MAXHOST] = "";
-    bool right = false;
-    if (getaddrinfo(a->address, NULL, &numeric, &at) != 0) {
-        return false;
-    }
-    if (getnameinfo(at->ai_addr, at->ai_addrlen, host, sizeof(host), NULL, 0, NI_NAMEREQD) == 0) {
-        right = tls_names_cover(a->sans.names, host);
-    }
-    freeaddrinfo(at);
-    return right;
-}
+static void on_addresses(void *arg, const struct resolved *result);
 
-static bool resolves_to(struct tls_ask *a, const char *name)
+/* A lookup has ended: answer, or try the next name. */
+static void go_on(struct tls_ask *a, bool right)
 {
-    const struct addrinfo stream = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *list = NULL;
-    int rc = getaddrinfo(name, NULL, &stream, &list);
-    if (rc != 0) {
-        (void)snprintf(a->why, sizeof(a->why), "lookup %.80s: %s", name, gai_strerror(rc));
-        return false;
-    }
-    bool right = false;
-    for (const struct addrinfo *i = list; i != NULL && !right; i = i->ai_next) {
-        char text[NI_MAXHOST] = "";
-        right = getnameinfo(i->ai_addr, i->ai_addrlen, text, sizeof(text), NULL, 0, NI_NUMERICHOST) == 0 && strcmp(text, a->address) == 0;
-    }
-    freeaddrinfo(list);
-    return right;
-}
-
-static void on_pool(uv_work_t *w)
-{
-    struct tls_ask *a = w->data;
-    a->right = reverse(a);
-    for (size_t i = 0; a->sans.names[i] != NULL && !a->right; i++) {
-        if (a->sans.names[i][0] != '*') {
-            a->right = resolves_to(a, a->sans.names[i]);
+    a->lookup = NULL;
+    while (!right && a->sans.names[a->n_tried] != NULL) {
+        const char *name = a->sans.names[a->n_tried++];
+        if (name[0] != '*') {
+            a->lookup = resolve_host(loop_uv(a->loop), name, 0, on_addresses, a);
+            return;
         }
     }
+    char reason[TLS_REASON_BYTES];
+    tls_place_reason(&a->sans, a->address, a->why, reason);
+    a->answered(a->owner, right, reason);
+    tls_ask_forget(a);
 }
 
-static void on_loop(uv_work_t *w, int status)
+static void on_addresses(void *arg, const struct resolved *result)
 {
-    struct tls_ask *a = w->data;
-    (*a->n_running)--;
-    if (a->owner != NULL) {
-        char reason[TLS_REASON_BYTES];
-        tls_place_reason(&a->sans, a->address, a->why, reason);
-        a->answered(a->owner, status == 0 && a->right, reason);
+    struct tls_ask *a = arg;
+    if (result->err != OK) {
+        (void)snprintf(a->why, sizeof(a->why), "%.*s", (int)sizeof(a->why) - 1, result->ec.text);
     }
-    tls_sans_deinit(&a->sans);
-    free(a);
+    bool right = false;
+    for (size_t i = 0; i < result->n && !right; i++) {
+        right = strcmp(result->addresses[i].ip, a->address) == 0;
+    }
+    go_on(a, right);
+}
+
+static void on_own_name(void *arg, const struct resolved *result)
+{
+    struct tls_ask *a = arg;
+    go_on(a, result->err == OK && tls_names_cover(a->sans.names, result->name));
 }
 
 struct tls_ask *tls_ask_start(struct loop *l, unsigned *n_running, const char *address, struct tls_sans *sans,
                               void (*answered)(void *owner, bool right, const char *reason), void *owner)
 {
     struct tls_ask *a = xcalloc(1, sizeof(*a));
-    a->work.data = a;
+    a->loop = l;
     a->n_running = n_running;
     (void)snprintf(a->address, sizeof(a->address), "%s", address);
     a->sans = *sans;
@@ -93,11 +70,14 @@ struct tls_ask *tls_ask_start(struct loop *l, unsigned *n_running, const char *a
     a->answered = answered;
     a->owner = owner;
     (*n_running)++;
-    ASSERT(uv_queue_work(loop_uv(l), &a->work, on_pool, on_loop) == 0);
+    a->lookup = resolve_reverse(loop_uv(l), a->address, on_own_name, a);
     return a;
 }
 
 void tls_ask_forget(struct tls_ask *a)
 {
-    a->owner = NULL;
+    resolve_cancel(&a->lookup);
+    (*a->n_running)--;
+    tls_sans_deinit(&a->sans);
+    free(a);
 }

@@ -1,8 +1,9 @@
 /* tls_names.h - asking the name servers whether a certificate's names are those of an address.
  *
- * What        One question on libuv's pool: the address's own name, then the addresses of each name.
- * Callers     api/http/sock.c.   Thread  the loop's; the asking itself is done on the pool.
- * Lifetime    Frees itself once answered, owner or no owner.
+ * What        One question: the address's own name, then the addresses of each name.
+ * Callers     api/http/sock.c.
+ * Thread      the loop's.
+ * Lifetime    Frees itself once answered or forgotten.
  * Source      etcd-server.md 7.1, SAN check.
  */
 #ifndef API_HTTP_TLS_NAMES_H

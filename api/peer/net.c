@@ -75,6 +75,9 @@ static void release(struct net_call *c)
     }
     curl_slist_free_all(c->headers);
     c->headers = NULL;
+    resolve_cancel(&c->lookup);
+    loop_timer_clear(c->net->loop, &c->late);
+    peer_name_deinit(&c->name);
 }
 
 static bool nobody_listens(const struct net_call *c)
@@ -99,6 +102,47 @@ static void finish(struct net_call *c)
     c->ops->ended(c, outcome, reason);
 }
 
+static void on_lookup_late(struct loop *l, struct loop_timer *timer)
+{
+    (void)l;
+    struct net_call *c = CONTAINER_OF(timer, struct net_call, late);
+    (void)snprintf(c->error, sizeof(c->error), "lookup %s: i/o timeout", c->name.host);
+    c->result = CURLE_OPERATION_TIMEDOUT;
+    finish(c);
+}
+
+static void on_resolved(void *arg, const struct resolved *result)
+{
+    struct net_call *c = arg;
+    c->lookup = NULL;
+    loop_timer_clear(c->net->loop, &c->late);
+    (void)snprintf(c->error, sizeof(c->error), "%.*s", (int)sizeof(c->error) - 1, result->ec.text);
+    if (c->deadline_ms != 0) {
+        long left_ms = (long)c->deadline_ms - (long)loop_now_ms(c->net->loop);
+        (void)curl_easy_setopt(c->easy, CURLOPT_TIMEOUT_MS, left_ms > 0 ? left_ms : 1L);
+    }
+    if (result->err == OK) {
+        peer_name_answer(&c->name, c->easy, result);
+    }
+    if (result->err != OK || curl_multi_add_handle(c->net->multi, c->easy) != CURLM_OK) {
+        c->result = CURLE_COULDNT_RESOLVE_HOST;
+        finish(c);
+    }
+}
+
+/* The transfer has sent nothing. It starts again when the addresses are known. */
+static void look_up(struct net_call *c)
+{
+    struct loop *l = c->net->loop;
+    untouch(c);
+    (void)curl_multi_remove_handle(c->net->multi, c->easy);
+    c->lookup = resolve_host(loop_uv(l), c->name.host, 0, on_resolved, c);
+    if (c->deadline_ms != 0) {
+        c->late.fire = on_lookup_late;
+        loop_timer_set(l, &c->late, c->deadline_ms);
+    }
+}
+
 static void settle(struct net *n)
 {
     int left;
@@ -107,6 +151,10 @@ static void settle(struct net *n)
         char *private = NULL;
         (void)curl_easy_getinfo(msg->easy_handle, CURLINFO_PRIVATE, &private);
         struct net_call *c = (struct net_call *)(void *)private;
+        if (c->name.wanted && msg->data.result != CURLE_OK) {
+            look_up(c);
+            continue;
+        }
         c->done = true;
         c->result = msg->data.result;
         touch(c);
@@ -283,7 +331,6 @@ static void set_connection(CURL *easy, const struct net_request *r)
 {
     (void)curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(easy, CURLOPT_PROXY, "");
-    (void)curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L); /* closing does not wait for a name server */
     (void)curl_easy_setopt(easy, CURLOPT_DNS_CACHE_TIMEOUT, NET_NAMES_S);
     (void)curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     (void)curl_easy_setopt(easy, CURLOPT_TCP_NODELAY, 1L);
@@ -373,6 +420,8 @@ void net_start(struct net *n, struct net_call *c, const struct net_ops *ops, con
         (void)curl_easy_setopt(c->easy, CURLOPT_WRITEFUNCTION, write_callback);
         (void)curl_easy_setopt(c->easy, CURLOPT_WRITEDATA, c);
         set_connection(c->easy, r);
+        peer_name_init(&c->name, c->easy, r->url);
+        c->deadline_ms = r->timeout_ms != 0 ? loop_now_ms(n->loop) + r->timeout_ms : 0;
         peer_tls_apply(c->easy, n->tls);
         set_headers(c, r);
         set_body(c, r);
@@ -398,7 +447,7 @@ void net_cancel(struct net_call *c)
 
 void net_resume(struct net_call *c)
 {
-    if (c->easy != NULL && !c->done) {
+    if (c->easy != NULL && !c->done && c->lookup == NULL) {
         (void)curl_easy_pause(c->easy, CURLPAUSE_CONT); /* an error ends the transfer, which is told */
         rearm(c->net);
     }

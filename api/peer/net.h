@@ -12,6 +12,7 @@
 #include <curl/curl.h>
 
 #include "api/http/loop.h"
+#include "api/peer/names.h"
 #include "api/peer/secure.h"
 #include "base/slice.h"
 #include "raft/peer/headers.h"
@@ -52,6 +53,10 @@ struct net_call {
     struct net *net;
     CURL *easy;
     struct curl_slist *headers;
+    struct peer_name name;
+    struct lookup *lookup;  /* owned; the transfer waits for it */
+    struct loop_timer late; /* ends that wait */
+    uint64_t deadline_ms;   /* 0: none */
     struct net_call *next_touched;
     bool touched;
     bool fresh; /* `settled` is due */

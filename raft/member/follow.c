@@ -22,6 +22,9 @@ uint64_t follow_best_voter(const struct member *m)
     uint64_t best_since = UINT64_MAX;
     for (size_t i = 0; t != NULL && i < voters->n; i++) {
         uint64_t since = voters->id[i] == m->cfg.member_id ? 0 : t->active_since_ms(t->arg, voters->id[i]);
+        if (since != 0 && disk_is_troubled(m, voters->id[i])) {
+            since = UINT64_MAX - 1; /* the last choice */
+        }
         if (since != 0 && since < best_since) {
             best = voters->id[i];
             best_since = since;

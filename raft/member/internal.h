@@ -15,6 +15,7 @@
 #include "api/proto/raft_internal.pb-c.h"
 #include "raft/core/raft.h"
 #include "raft/member/announce.h"
+#include "raft/member/disk.h"
 #include "raft/member/limits.h"
 #include "raft/member/member.h"
 #include "raft/member/step.h"
@@ -79,6 +80,7 @@ struct member {
     struct member_log log;
     struct member_store store;
     struct threads *threads; /* owned; NULL: not started, or moved on by calls (step.h) */
+    struct member_disk disk;
 
     /* Any thread. */
     struct queue inbox; /* ops and news; consumer: the member loop */

@@ -30,7 +30,10 @@ static void publish_status(struct member *m)
 
 static void take_op(struct member *m, struct member_op *op)
 {
-    if (atomic_load_explicit(&m->stopping, memory_order_acquire)) {
+    bool stopping = atomic_load_explicit(&m->stopping, memory_order_acquire);
+    enum err refusal = stopping ? ERR_STOPPED : disk_admit(m, op);
+    if (refusal != OK) {
+        op->since_ns = clock_now_ns(m->cfg.clock);
         struct buf *data = op->data;
         op->data = NULL;
         buf_unref(&data);
@@ -38,7 +41,7 @@ static void take_op(struct member *m, struct member_op *op)
             member_stage_discard(m, &op->staged);
             raft_message_destroy(&op->message);
         }
-        member_complete(m, op, ERR_STOPPED);
+        member_complete(m, op, refusal);
         return;
     }
     op->deadline_ms = m->now_ms + m->request_timeout_ms;
@@ -110,7 +113,11 @@ static void take_news(struct member *m, struct news *n)
         break;
     case MEMBER_NEWS_MESSAGE:
         atomic_fetch_sub_explicit(&m->n_messages, 1, memory_order_relaxed);
-        follow_message(m, n->message);
+        if (disk_receive(m, n->message)) {
+            follow_message(m, n->message);
+        } else {
+            raft_message_destroy(&n->message);
+        }
         break;
     case MEMBER_NEWS_LINK:
         follow_link(m, n->id, n->link);
@@ -190,6 +197,7 @@ static void tick(struct member *m)
 bool member_turn(struct member *m)
 {
     m->now_ms = clock_now_ms(m->cfg.clock);
+    pause_begin_turn(m);
     take_inbox(m, queue_take_all(&m->inbox));
     tick(m);
     follow_turn(m);
@@ -200,6 +208,7 @@ bool member_turn(struct member *m)
     read_release(m);
     publish_status(m);
     transfer_turn(m);
+    disk_turn(m);
     duties_turn(m);
     act_flush_sends(m);
     ops_hand_on(m);
@@ -210,6 +219,7 @@ bool member_turn(struct member *m)
             break;
         }
     }
+    pause_end_turn(m);
     /* Duties may have proposed, a round of reads may have ended with others waiting, a campaign may have begun. */
     bool proposals = m->n_batch > 0 && !m->batch_waits;
     return busy || proposals || (m->reads.first == NULL && m->reads_next.first != NULL) || act_may(m) || apply_may(m);

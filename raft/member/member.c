@@ -168,6 +168,9 @@ struct member_status member_status(const struct member *m)
     };
     uint64_t committed = atomic_load_explicit(&m->committed_index, memory_order_acquire);
     s.committed_index = committed > s.applied_index ? committed : s.applied_index;
+    if (atomic_load(&m->disk.stalled) && !s.is_leader) {
+        s.leader = RAFT_NONE; /* so that health checks fail and watchers move to another member */
+    }
     return s;
 }
 

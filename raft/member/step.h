@@ -50,8 +50,12 @@ void member_last_turn(struct member *m);
 /* n requests, oldest first, linked by node.next, are durable. [log's thread] */
 void member_log_done(void *member, struct wal_request *first, struct wal_request *last, size_t n);
 /* One flush of what is pending; *more: again after COMPACTION_PAUSE_MS. ERR_BUSY: something was applied that the own log does not hold yet; a
- * retry comes when it holds more. Another error has been reported to the owner. [store's thread] */
+ * retry comes when it holds more. ERR_NO_SPACE: the disk has no room, and nothing was written.
+ * Another error has been reported to the owner. [store's thread] */
 enum err member_store_flush(struct member *m, bool force, bool *more);
+/* Measure the free space and refill the reserve. Before the first turn, and every SPACE_WATCH_MS
+ * without a flush. [store's thread] */
+void member_store_watch(struct member *m);
 /* Do what `op` asks (after a flush, with its result, which is not ERR_BUSY) and answer it. [store's thread] */
 void member_store_serve(struct member *m, struct member_op *op, enum err flushed);
 

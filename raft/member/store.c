@@ -49,7 +49,7 @@ const struct engine_events member_engine_events = {
 
 /* --- serving --------------------------------------------------------------------------------------------------- */
 
-enum err member_store_flush(struct member *m, bool force, bool *more)
+static enum err flush(struct member *m, bool force, bool *more)
 {
     struct err_ctx ec = {{0}};
     enum err e = engine_flush(m->engine, force, more, &ec);
@@ -64,6 +64,20 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
         member_fail(m, e, ec.text);
         *more = false;
     }
+    return e;
+}
+
+enum err member_store_flush(struct member *m, bool force, bool *more)
+{
+    bool compacts = engine_compact_revision(m->engine) > engine_physical_compact_revision(m->engine);
+    atomic_store(&m->disk.commit_since_ms, clock_now_ms(m->cfg.clock));
+    enum err e = ERR_NO_SPACE; /* the log keeps what is pending */
+    *more = true;
+    if (reserve_make_room(m, compacts)) {
+        e = flush(m, force, more);
+        member_store_watch(m);
+    }
+    atomic_store(&m->disk.commit_since_ms, 0);
     return e;
 }
 
@@ -103,6 +117,7 @@ void member_store_serve(struct member *m, struct member_op *op, enum err flushed
         return;
     }
     if (e == OK && op->kind == MEMBER_DEFRAG) {
+        (void)reserve_make_room(m, true); /* a copy that does not fit fails harmlessly */
         e = announce_defragment(m, &ec);
         if (e != OK) {
             log_error(m->cfg.log, "failed to defragment the store", F_STR("error", ec.text));

@@ -12,8 +12,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-#define TRIM_AFTER_MS 1000u /* of quiet */
-
 /* The store thread: commits what the engine has pending. */
 struct threads {
     struct member *member;
@@ -26,7 +24,6 @@ struct threads {
     bool urgent; /* do not wait for more */
     bool retry;  /* the log holds more than it did when a flush had to wait */
     bool stopping;
-    bool trimmed; /* nothing was done since memory went back to the system */
     bool held;   /* a snapshot was put in place and is not in use yet: no flush */
     struct member_op *requests; /* newest first, linked by list_next */
 };
@@ -43,23 +40,26 @@ static void add_ms(struct timespec *ts, uint64_t ms)
     }
 }
 
-/* Wait until there is something. When nothing has come for a while, what a load has left behind in the allocator goes back to the system. */
+/* Wait until there is something, and watch the free space meanwhile. After the first quiet period,
+ * what a load has left behind in the allocator goes back to the system. */
 static void wait_for_kick(struct threads *t)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    add_ms(&until, TRIM_AFTER_MS);
+    bool trimmed = false;
     while (!t->kicked && !t->stopping && t->requests == NULL) {
-        if (t->trimmed) {
-            pthread_cond_wait(&t->cond, &t->lock);
-        } else if (pthread_cond_timedwait(&t->cond, &t->lock, &until) != 0) {
-            t->trimmed = true;
-            pthread_mutex_unlock(&t->lock);
-            (void)malloc_trim(0);
-            pthread_mutex_lock(&t->lock);
+        struct timespec until;
+        clock_gettime(CLOCK_MONOTONIC, &until);
+        add_ms(&until, SPACE_WATCH_MS);
+        if (pthread_cond_timedwait(&t->cond, &t->lock, &until) == 0) {
+            continue;
         }
+        pthread_mutex_unlock(&t->lock);
+        member_store_watch(t->member);
+        if (!trimmed) {
+            trimmed = true;
+            (void)malloc_trim(0);
+        }
+        pthread_mutex_lock(&t->lock);
     }
-    t->trimmed = false;
 }
 
 /* Wait for work. The lock is held on entry and on return. */
@@ -72,7 +72,7 @@ static void wait_for_work(struct threads *t, bool more)
     uint64_t wait_ms = pause_ms == 0 ? COMPACTION_PAUSE_MS : pause_ms < ENGINE_FLUSH_MS ? pause_ms : ENGINE_FLUSH_MS;
     if (!more) {
         wait_for_kick(t);
-        wait_ms = ENGINE_FLUSH_MS;
+        wait_ms = t->member->cfg.flush_ms != 0 ? t->member->cfg.flush_ms : ENGINE_FLUSH_MS;
     }
     struct timespec until;
     clock_gettime(CLOCK_MONOTONIC, &until);
@@ -281,6 +281,7 @@ void member_start(struct member *m)
     const struct member_log log = {log_submit, log_release, t};
     const struct member_store store = {store_kick, store_request, store_retry, t};
     member_connect(m, &log, &store);
+    member_store_watch(m);
     start_thread(&t->store, store_main, t, "store");
     start_thread(&t->loop, loop_main, t, "member");
 }

@@ -46,6 +46,7 @@ class Names:
         self.udp.bind(("127.0.0.1", 53))
         self.tcp = socket.create_server(("127.0.0.1", 53))
         self.asked = []
+        self.silent = False  # questions over UDP get no answer
         for run in (self.serve_udp, self.serve_tcp):
             threading.Thread(target=run, daemon=True).start()
 
@@ -76,7 +77,9 @@ class Names:
     def serve_udp(self):
         while True:
             query, who = self.udp.recvfrom(4096)
-            self.udp.sendto(self.answer(query, True), who)
+            reply = self.answer(query, True)
+            if not self.silent:
+                self.udp.sendto(reply, who)
 
     def serve_tcp(self):
         while True:

@@ -1,17 +1,18 @@
 /* grpc_proxy_http.c - see grpc_proxy_http.h. */
 #include "tools/pintle/grpc_proxy_http.h"
 
-#include <curl/curl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uv.h>
 
+#include "api/fetch/fetch.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/vfs.h"
 
 #define FETCHES_MAX 8u                     /* of /metrics at a time; more: 503 */
 #define FETCH_BYTES_MAX (64u * 1024u * 1024u) /* of a page; a longer one is cut off and refused */
-#define FETCH_MS 30000L
+#define FETCH_MS 30000u
+#define PEM_BYTES_MAX (4u * 1024u * 1024u)
 
 static const char plain_text[] = "text/plain; charset=utf-8";
 
@@ -23,78 +24,69 @@ static void fail(struct http_exchange *x, int status, const char *text)
 /* --- /metrics ---------------------------------------------------------------------------------------------------- */
 
 struct fetch {
-    uv_work_t work;
     struct proxy_pages *pages;
     struct http_exchange *exchange;
-    char *url;         /* owned */
-    struct bytes body; /* owned */
-    bool fine;
 };
 
-static size_t on_body(char *data, size_t size, size_t n, void *arg)
+static void on_fetched(void *arg, const struct fetch_result *result)
 {
     struct fetch *f = arg;
-    if (f->body.len + size * n > FETCH_BYTES_MAX) {
-        return 0;
-    }
-    bytes_add(&f->body, data, size * n);
-    return size * n;
-}
-
-static void on_fetch(uv_work_t *w)
-{
-    struct fetch *f = w->data;
-    const struct proxy_pages *p = f->pages;
-    CURL *c = curl_easy_init();
-    ASSERT(c != NULL);
-    (void)curl_easy_setopt(c, CURLOPT_URL, f->url);
-    (void)curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, FETCH_MS);
-    (void)curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
-    (void)curl_easy_setopt(c, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    (void)curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_body);
-    (void)curl_easy_setopt(c, CURLOPT_WRITEDATA, f);
-    if (p->ca[0] != '\0' && p->cert[0] != '\0' && p->key[0] != '\0') {
-        (void)curl_easy_setopt(c, CURLOPT_CAINFO, p->ca);
-        (void)curl_easy_setopt(c, CURLOPT_SSLCERT, p->cert);
-        (void)curl_easy_setopt(c, CURLOPT_SSLKEY, p->key);
-    } else if (p->skip_verify) {
-        (void)curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
-        (void)curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
-    }
-    f->fine = curl_easy_perform(c) == CURLE_OK;
-    curl_easy_cleanup(c);
-}
-
-static void on_fetched(uv_work_t *w, int status)
-{
-    struct fetch *f = w->data;
-    (void)status; /* nobody cancels it */
-    if (f->fine) {
-        http_respond(f->exchange, 200, "text/plain; version=0.0.4", NULL, bytes_slice(&f->body));
+    if (result->err == OK) {
+        http_respond(f->exchange, 200, "text/plain; version=0.0.4", NULL, result->body);
     } else {
         fail(f->exchange, 500, "Internal server error\n");
     }
     f->pages->n_fetches--;
-    bytes_deinit(&f->body);
-    free(f->url);
     free(f);
+}
+
+/* The files are read for each request, so renewed certificates take effect. */
+static enum err create_client(const struct proxy_pages *p, struct loop *loop,
+                              struct fetch_client **out, struct err_ctx *ec)
+{
+    const char *const paths[] = {p->ca, p->cert, p->key};
+    struct bytes pem[ARRAY_LEN(paths)] = {{0}};
+    bool has_files = p->ca[0] != '\0' && p->cert[0] != '\0' && p->key[0] != '\0';
+    enum err e = OK;
+    for (size_t i = 0; has_files && e == OK && i < ARRAY_LEN(paths); i++) {
+        e = vfs_read_file(vfs_real(), paths[i], PEM_BYTES_MAX, &pem[i], ec);
+    }
+    const struct fetch_config config = {.ca_pem = bytes_slice(&pem[0]),
+                                        .cert_pem = bytes_slice(&pem[1]),
+                                        .key_pem = bytes_slice(&pem[2]),
+                                        .insecure = !has_files && p->skip_verify};
+    e = e != OK ? e : fetch_client_create(loop, &config, out, ec);
+    for (size_t i = 0; i < ARRAY_LEN(pem); i++) {
+        bytes_deinit(&pem[i]);
+    }
+    return e;
 }
 
 static void metrics_of_server(struct proxy_pages *p, struct http_exchange *x)
 {
+    static const struct fetch_callbacks callbacks = {.done = on_fetched};
     if (p->n_fetches >= FETCHES_MAX) {
         fail(x, 503, "too many requests\n");
         return;
     }
-    struct fetch *f = xcalloc(1, sizeof(*f));
+    struct fetch_client *client = NULL;
+    struct err_ctx ec = {{0}};
+    if (create_client(p, http_exchange_loop(x), &client, &ec) != OK) {
+        log_warn(p->log, "cannot fetch the server's metrics", F_STR("error", ec.text));
+        fail(x, 500, "Internal server error\n");
+        return;
+    }
     bool has_scheme = strncmp(p->endpoint, "http", 4) == 0;
     const char *scheme = has_scheme ? "" : http_exchange_is_secure(x) ? "https://" : "http://";
-    f->pages = p;
-    f->exchange = x;
-    f->url = xasprintf("%s%s/metrics", scheme, p->endpoint);
-    f->work.data = f;
+    char *url = xasprintf("%s%s/metrics", scheme, p->endpoint);
+    struct fetch *f = xalloc(sizeof(*f));
+    *f = (struct fetch){p, x};
     p->n_fetches++;
-    ASSERT(uv_queue_work(loop_uv(http_exchange_loop(x)), &f->work, on_fetch, on_fetched) == 0);
+    const struct fetch_request request = {
+        .url = url, .timeout_ms = FETCH_MS, .body_bytes_max = FETCH_BYTES_MAX};
+    (void)fetch_start(client, &request, &callbacks, f);
+    fetch_client_destroy(&client);
+    free(url);
 }
 
 /* --- health ------------------------------------------------------------------------------------------------------- */

@@ -1,7 +1,7 @@
 /* grpc_proxy_http.h - the proxy's pages: /metrics of a server, /proxy/metrics of its own, /health and /proxy/health.
  *
  * What        A handler for the listeners of `grpc-proxy start`.
- * Callers     tools/pintle/grpc_proxy.c.   Thread  the loop's; /metrics is fetched on libuv's workers.
+ * Callers     tools/pintle/grpc_proxy.c.   Thread  the loop's.
  * Source      etcd-server.md 9.2.
  */
 #ifndef TOOLS_PINTLE_GRPC_PROXY_HTTP_H

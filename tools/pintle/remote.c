@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "api/peer/names.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "engine/membership.h"
@@ -76,7 +77,7 @@ static enum err get(const struct peer_tls *tls, const char *url, const char *pat
     (void)curl_easy_setopt(c, CURLOPT_WRITEDATA, out);
     (void)curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
     (void)curl_easy_setopt(c, CURLOPT_HEADERDATA, out);
-    CURLcode rc = curl_easy_perform(c);
+    CURLcode rc = peer_name_perform(c, full, timeout_ms);
     (void)curl_easy_getinfo(c, CURLINFO_RESPONSE_CODE, &out->status);
     curl_easy_cleanup(c);
     enum err e = rc == CURLE_OK ? OK : err_set(ec, ERR_IO, "Get \"%s\": %s", full, curl_easy_strerror(rc));

@@ -87,15 +87,12 @@ struct server_end server_main(int argc, char **argv, char **environment,
     (void)signal(SIGPIPE, SIG_IGN); /* a client that goes away is an error value, not an end */
     s->metrics = metrics_create();
     s->repairs = repairs_create(s->config.log, s->metrics);
-    s->signal = restart_resume(&s->restart, s->repairs);
+    s->signal = server_resume(s);
     if (s->signal != 0) {
         repairs_destroy(&s->repairs);
         metrics_destroy(&s->metrics);
         config_deinit(&s->config);
         return (struct server_end){.signal = s->signal};
-    }
-    if (s->restart.in_a_row > 0) {
-        s->config.force_new_cluster = false; /* it would drop the members that were added since */
     }
     log_info(s->config.log, "Running: ", F_STRS("args", (const char *const *)argv));
     log_configuration(&s->config);

@@ -18,22 +18,6 @@
 
 #define QUOTA_DEFAULT (2ll << 30)
 
-_Noreturn void server_die(struct server *s, enum err e, const char *text)
-{
-    log_fatal(s->config.log, "discovery failed", F_STR("error", text[0] != '\0' ? text : err_text(e)));
-    exit(1);
-}
-
-_Noreturn void server_restart(struct server *s, enum err e, const char *what)
-{
-    if (s->config.self_heal && !s->closing) {
-        restart_in_place(&s->restart, e, what);
-    }
-    log_fatal(s->config.log, "storage failed; exiting to restart from disk", F_STR("error", what),
-              F_STR("kind", err_text(e)));
-    _exit(1);
-}
-
 /* --- readiness ------------------------------------------------------------------------------------------------ */
 
 struct ready_item {
@@ -245,6 +229,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .repairs = s->repairs,
         .self_heal = c->self_heal,
         .wal_dir = c->wal_dir,
+        .reserve_dir = c->self_heal ? c->snap_dir : NULL,
         .segment_bytes = WAL_SEGMENT_BYTES_DEFAULT,
         .no_sync = c->no_sync,
         .backend = backend,

@@ -51,13 +51,20 @@ struct server {
     _Atomic bool closing; /* the way down has begun */
 };
 
-/* --- serve.c --- */
+/* --- failure.c --- */
 
-/* A start that cannot go on: etcd's line, exit status 1. */
+/* The first step of a start. After a restart in place, it waits and prepares the files. Returns the
+ * signal that ended the wait, else 0. */
+int server_resume(struct server *s);
+/* A start that cannot go on: etcd's line, exit status 1. A member that heals itself waits and tries
+ * again instead if the disk is full, or still fails after a restart in place. */
 _Noreturn void server_die(struct server *s, enum err e, const char *text);
 /* The storage has failed: restart from disk in place. Exits with status 1 instead when healing is
  * off or the server is stopping. Any thread. */
 _Noreturn void server_restart(struct server *s, enum err e, const char *what);
+
+/* --- serve.c --- */
+
 /* Everything that is made before a thread runs, in this order. They end the process when they fail. */
 void server_create_services(struct server *s);
 void server_open_member(struct server *s);

@@ -1,11 +1,11 @@
 /* srv_cluster.c - see srv_cluster.h. */
 #include "tools/pintle/srv_cluster.h"
 
-#include <netdb.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 
+#include "api/srv/resolve.h"
 #include "api/srv/srv.h"
 #include "base/mem.h"
 #include "base/slice.h"
@@ -35,22 +35,12 @@ static void part_add(struct part *p, char *text)
 /* "ip:port" of a host, as one of them stands for all; IPv4 if there is one. NULL: nobody knows it. The caller frees. */
 static char *address_of(const char *host, const char *port, struct err_ctx *ec)
 {
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *found = NULL;
-    int rc = getaddrinfo(host, port, &hints, &found);
-    if (rc != 0) {
-        (void)err_set(ec, ERR_NOT_FOUND, "lookup %s: %s", host, rc == EAI_NONAME ? "no such host" : gai_strerror(rc));
+    struct resolved found;
+    if (resolve_wait(host, 0, 0, &found) != OK) {
+        (void)err_set(ec, ERR_NOT_FOUND, "%s", found.ec.text);
         return NULL;
     }
-    const struct addrinfo *a = found;
-    while (a->ai_family != AF_INET && a->ai_next != NULL) {
-        a = a->ai_next;
-    }
-    a = a->ai_family == AF_INET ? a : found;
-    char ip[NI_MAXHOST] = "";
-    rc = getnameinfo(a->ai_addr, a->ai_addrlen, ip, sizeof(ip), NULL, 0, NI_NUMERICHOST);
-    freeaddrinfo(found);
-    return rc == 0 ? xasprintf("%s:%s", ip, port) : NULL;
+    return xasprintf("%s:%s", resolve_preferred(&found)->ip, port);
 }
 
 /* The addresses of our own URLs, one each. */

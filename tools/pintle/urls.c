@@ -2,12 +2,12 @@
 #include "tools/pintle/urls.h"
 
 #include <arpa/inet.h>
-#include <netdb.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 
+#include "api/srv/resolve.h"
 #include "base/mem.h"
 #include "base/slice.h"
 
@@ -34,30 +34,22 @@ char *urls_join(const char *const *urls, const char *prefix, const char *separat
 }
 
 /* "scheme://address:port" of a URL whose host is a name or an address in another spelling; the caller frees. NULL: it cannot be resolved now. */
-static char *resolve_once(const char *url, const char **why)
+static char *resolve_once(const char *url, struct err_ctx *why)
 {
     const char *host = strstr(url, "://") + 3;
     const char *colon = strrchr(host, ':');
     bool v6 = host[0] == '[';
     char *name = xstrndup(host + (v6 ? 1 : 0), (size_t)(colon - host) - (v6 ? 2u : 0u));
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *found = NULL;
-    char address[NI_MAXHOST];
-    char *out = NULL;
-    int rc = getaddrinfo(name, colon + 1, &hints, &found);
-    if (rc == 0) {
-        rc = getnameinfo(found->ai_addr, found->ai_addrlen, address, sizeof(address), NULL, 0, NI_NUMERICHOST);
-    }
-    if (rc == 0) {
-        v6 = found->ai_family == AF_INET6;
-        out = xasprintf("%.*s%s%s%s%s", (int)(host - url), url, v6 ? "[" : "", address, v6 ? "]" : "", colon);
-    }
-    if (found != NULL) {
-        freeaddrinfo(found);
-    }
+    struct resolved found;
+    enum err e = resolve_wait(name, 0, 0, &found);
     free(name);
-    *why = rc == 0 ? "" : gai_strerror(rc);
-    return out;
+    if (e != OK) {
+        *why = found.ec;
+        return NULL;
+    }
+    const struct host_address *a = &found.addresses[0];
+    return xasprintf(a->any.sa_family == AF_INET6 ? "%.*s[%s]%s" : "%.*s%s%s", (int)(host - url),
+                     url, a->ip, colon);
 }
 
 static bool is_fixed(const char *url)
@@ -73,14 +65,14 @@ static enum err resolve(const char *url, uint64_t deadline_ms, struct logger *lo
         return OK;
     }
     for (;;) {
-        const char *why = "";
+        struct err_ctx why = {{0}};
         *out = resolve_once(url, &why);
         if (*out != NULL) {
             return OK;
         }
-        log_warn(log, "failed to resolve URL Host", F_STR("url", url), F_STR("retry-interval", "1s"), F_STR("error", why));
+        log_warn(log, "failed to resolve URL Host", F_STR("url", url), F_STR("retry-interval", "1s"), F_STR("error", why.text));
         if (clock_now_ms(clock_real()) + RETRY_MS >= deadline_ms) {
-            return err_set(ec, ERR_INVALID, "lookup of %s: %s", url, why);
+            return err_set(ec, ERR_INVALID, "lookup of %s: %s", url, why.text);
         }
         (void)poll(NULL, 0, (int)RETRY_MS);
     }

@@ -6,7 +6,7 @@
 #include "raft/member/internal.h"
 #include "tests/raft/member/fixture.h"
 
-enum { TERM = 2, ATTEMPTS_MAX = 5, TURNS = 100, QUICK_MS = ENGINE_FLUSH_MS / 2 };
+enum { TERM = 2, TURNS = 100, FOUNDING_ENTRIES = 2, DAY_MS = 24 * 3600 * 1000 };
 
 /* A disk whose syncs wait while a test holds the lock. */
 static pthread_mutex_t log_hold = PTHREAD_MUTEX_INITIALIZER;
@@ -37,8 +37,9 @@ static void append(struct fixture *f, uint64_t after, const struct proposal *p)
     }
 }
 
-/* A commit waits for the log; meanwhile as much is applied as makes the next one urgent. How long after the log's return that is in the store, too. */
-static uint64_t stored_after_ms(struct fixture *f, uint64_t last, struct slice large)
+/* A commit waits for the log; meanwhile enough is applied to make the next one urgent. Returns when
+ * that is in the store too. */
+static void store_behind_a_waiting_commit(struct fixture *f, uint64_t last, struct slice large)
 {
     struct ask flushed = {.op = {.kind = MEMBER_FLUSH}};
     pthread_mutex_lock(&log_hold);
@@ -52,18 +53,15 @@ static uint64_t stored_after_ms(struct fixture *f, uint64_t last, struct slice l
         fixture_turn(f);
     }
     assert_false(ask_answered(&flushed));
-    uint64_t since = clock_now_ms(clock_real());
     pthread_mutex_unlock(&log_hold);
     while (engine_pending_bytes(f->m->engine) > 0) {
         fixture_turn(f);
     }
-    uint64_t took = clock_now_ms(clock_real()) - since;
     assert_int_equal(ask_wait(&flushed), OK);
     ask_release(&flushed);
-    return took;
 }
 
-/* What is urgent and comes while a commit waits for the log is not forgotten by its end. A busy machine may be slow once; who forgets is slow each time. */
+/* The periodic commit is a day away, so the test ends only if the urgency is remembered. */
 static void what_is_urgent_stays_so_while_a_commit_waits(void **state)
 {
     (void)state;
@@ -77,14 +75,9 @@ static void what_is_urgent_stays_so_while_a_commit_waits(void **state)
     f.disk->ops = &held_ops;
     f.n_initial = 2;
     fixture_open(&f);
+    f.m->cfg.flush_ms = DAY_MS;
     member_start(f.m);
-    uint64_t last = 2; /* the founding entries */
-    uint64_t took = UINT64_MAX;
-    for (int i = 0; i < ATTEMPTS_MAX && took >= QUICK_MS; i++) {
-        took = stored_after_ms(&f, last, slice_of(large, ENGINE_FLUSH_BYTES));
-        last += 2;
-    }
-    assert_true(took < QUICK_MS);
+    store_behind_a_waiting_commit(&f, FOUNDING_ENTRIES, slice_of(large, ENGINE_FLUSH_BYTES));
     fixture_close(&f);
     f.disk->ops = inner_ops;
     fixture_deinit(&f);

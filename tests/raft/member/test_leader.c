@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "engine/lease.h"
 #include "raft/member/internal.h"
 #include "raft/member/limits.h"
 #include "raft/member/step.h"
@@ -372,6 +373,59 @@ static void a_deposed_leader_revokes_no_lease(void **state)
     stall_past_a_lease(true);
 }
 
+enum { LEASE = 7, LEASE_TTL_S = 5, LONG_PAUSE_MS = 60000 };
+
+static struct world *leader_with_a_lease(void)
+{
+    struct world *w = xcalloc(1, sizeof(*w));
+    world_init(w);
+    w->f.m->cfg.self_heal = true;
+    struct ask a;
+    const struct proposal grant = {.kind = PROPOSE_GRANT, .number = LEASE, .ttl = LEASE_TTL_S};
+    assert_int_equal(propose_start(&w->f, &a, &grant), OK);
+    turns(w, ELECTION_MS);
+    assert_int_equal(ask_wait(&a), OK);
+    ask_release(&a);
+    return w;
+}
+
+/* The lease may have been renewed at the new leader meanwhile. */
+static void a_leader_steps_down_after_a_pause_and_expires_nothing(void **state)
+{
+    (void)state;
+    struct world *w = leader_with_a_lease();
+    fixture_advance(&w->f, LONG_PAUSE_MS);
+    turn(w);
+    assert_false(member_status(w->f.m).is_leader);
+    turns(w, 10 * ELECTION_MS);
+    assert_true(member_status(w->f.m).is_leader);
+    assert_true(lease_exists(engine_leases(w->f.m->engine), LEASE));
+    world_deinit(w);
+    free(w);
+}
+
+/* Jumps between the years 1970 and 2070 with every turn. */
+static uint64_t jumping_wall_ns(void *self)
+{
+    const uint64_t century_ns = UINT64_C(1000000000) * 3600 * 24 * 36525;
+    return clock_now_ms(&((struct fixture *)self)->clock) % 2 * century_ns;
+}
+
+static void the_wall_clock_moves_neither_leases_nor_leadership(void **state)
+{
+    (void)state;
+    struct world *w = leader_with_a_lease();
+    uint64_t term = member_status(w->f.m).term;
+    w->f.clock.wall_ns = jumping_wall_ns;
+    turns(w, (LEASE_TTL_S - 1) * 1000);
+    assert_true(lease_exists(engine_leases(w->f.m->engine), LEASE));
+    turns(w, 2000);
+    assert_false(lease_exists(engine_leases(w->f.m->engine), LEASE));
+    assert_int_equal(member_status(w->f.m).term, term);
+    world_deinit(w);
+    free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -380,6 +434,8 @@ int main(void)
         cmocka_unit_test(the_patience_of_a_removed_leader_ends),
         cmocka_unit_test(another_members_word_is_enough),
         cmocka_unit_test(a_transfer_ends_in_its_own_time),
+        cmocka_unit_test(a_leader_steps_down_after_a_pause_and_expires_nothing),
+        cmocka_unit_test(the_wall_clock_moves_neither_leases_nor_leadership),
         cmocka_unit_test(a_deposed_leader_revokes_no_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

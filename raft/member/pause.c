@@ -1,0 +1,35 @@
+/* pause.c - a leader that stood still steps down.
+ *
+ * After a stopped process or a suspended machine, the others have probably elected a new leader and
+ * renewed leases there. The old leader therefore gives up its role, its lease timers and its read
+ * rounds before it looks at any request. Reads do not depend on this: each asks a quorum anyway.
+ * The pause is measured between turns, because a long apply delays all members alike.
+ */
+#include <inttypes.h>
+
+#include "raft/member/internal.h"
+
+void pause_begin_turn(struct member *m)
+{
+    struct member_disk *d = &m->disk;
+    if (d->paused && atomic_load(&m->leader) != RAFT_NONE) {
+        d->paused = false;
+        repair_done(m->cfg.repairs, REPAIR_CLOCK, "the member knows a leader again");
+    }
+    uint64_t limit_ms = (uint64_t)m->cfg.election_ms + m->cfg.heartbeat_ms;
+    if (!m->cfg.self_heal || m->now_ms <= d->turn_end_ms + limit_ms ||
+        !atomic_load(&m->is_leader) || raft_conf(m->raft)->voters.n <= 1) {
+        return;
+    }
+    d->paused = true;
+    repair_step(m->cfg.repairs, REPAIR_CLOCK, "step-down",
+                "the leader stood still for %" PRIu64 " ms and steps down",
+                m->now_ms - d->turn_end_ms);
+    raft_step_down(m->raft);
+    act(m);
+}
+
+void pause_end_turn(struct member *m)
+{
+    m->disk.turn_end_ms = clock_now_ms(m->cfg.clock);
+}

@@ -1,0 +1,206 @@
+/* inject.c - run a program and make one of its system calls fail, hang or end the process.
+ *
+ *     fault-inject eio|enospc|hang|kill once|lasting N PATH MARKER PROGRAM [ARGUMENT...]
+ *
+ * `kill` counts all system calls of all threads. The others count the calls that change files whose
+ * path begins with PATH, and the calls that change names. The N-th call gets the fault and creates
+ * the file MARKER. A `lasting` fault hits every such call while MARKER exists, so a test can also
+ * begin and end it. The program's process id goes to standard output.
+ *
+ * The calls arrive as seccomp notifications. That covers LMDB and Go programs, survives execve, and
+ * leaves ptrace to the leak checker. Exit status: the program's, or 77 without such notifications.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+
+enum { SKIPPED = 77, HELD_MAX = 64, MARKER_POLL_MS = 20, SIGNAL_STATUS = 128 };
+
+static const struct disk_call {
+    const char *name;
+    int number;
+    bool by_descriptor;
+} disk_calls[] = {
+    {"write", SYS_write, true},        {"write", SYS_writev, true},
+    {"write", SYS_pwrite64, true},     {"write", SYS_pwritev, true},
+    {"fsync", SYS_fsync, true},        {"fsync", SYS_fdatasync, true},
+    {"truncate", SYS_ftruncate, true}, {"allocate", SYS_fallocate, true},
+    {"rename", SYS_renameat, false},   {"rename", SYS_renameat2, false},
+    {"unlink", SYS_unlinkat, false},   {"mkdir", SYS_mkdirat, false},
+#ifdef SYS_rename
+    {"rename", SYS_rename, false},     {"unlink", SYS_unlink, false},
+    {"mkdir", SYS_mkdir, false},
+#endif
+};
+
+struct injector {
+    bool kills, hangs, lasting;
+    int error;
+    long target, count;
+    const char *path, *marker;
+    char **program;
+    _Atomic int listener; /* 0: not yet there */
+    _Atomic pid_t launcher, child;
+    uint64_t held[HELD_MAX];
+    size_t n_held;
+};
+
+static int install_filter(bool all_calls)
+{
+    struct sock_filter code[2 * ARRAY_LEN(disk_calls) + 2] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr))};
+    const struct sock_filter notify = BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_USER_NOTIF);
+    const struct sock_filter allow = BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW);
+    unsigned short n = 1;
+    for (size_t i = 0; i < ARRAY_LEN(disk_calls); i++) {
+        code[n++] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K,
+                                                 (unsigned)disk_calls[i].number, 0, 1);
+        code[n++] = notify;
+    }
+    code[n++] = all_calls ? notify : allow;
+    const struct sock_fprog filter = {n, code};
+    (void)prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+    return (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER,
+                        &filter);
+}
+
+/* A filter binds only this thread and its children, so the main thread can answer. */
+static void *launch(void *arg)
+{
+    struct injector *j = arg;
+    j->launcher = gettid();
+    int listener = install_filter(j->kills);
+    if (listener < 0) {
+        _exit(SKIPPED);
+    }
+    j->listener = listener;
+    pid_t child = fork();
+    ASSERT(child >= 0);
+    if (child == 0) {
+        (void)dprintf(STDOUT_FILENO, "%d\n", (int)getpid());
+        (void)dup2(STDERR_FILENO, STDOUT_FILENO);
+        (void)execv(j->program[0], j->program);
+        _exit(EXIT_FAILURE);
+    }
+    int status = 0;
+    ASSERT(waitpid(child, &status, 0) == child);
+    _exit(WIFEXITED(status) ? WEXITSTATUS(status) : SIGNAL_STATUS + WTERMSIG(status));
+}
+
+/* The call's name if it counts, else NULL. */
+static const char *counted_name(struct injector *j, const struct seccomp_notif *call,
+                                char path[PATH_MAX])
+{
+    if ((pid_t)call->pid == j->launcher) {
+        return NULL;
+    }
+    if (j->kills) {
+        if (j->child == 0 && call->data.nr == SYS_execve) {
+            j->child = (pid_t)call->pid;
+        }
+        return j->child != 0 ? "call" : NULL;
+    }
+    const struct disk_call *known = disk_calls;
+    while (known->number != call->data.nr) {
+        known++;
+    }
+    if (!known->by_descriptor) {
+        return known->name;
+    }
+    char link[64];
+    (void)snprintf(link, sizeof(link), "/proc/%u/fd/%d", call->pid, (int)call->data.args[0]);
+    bool inside =
+        readlink(link, path, PATH_MAX - 1) > 0 && strncmp(path, j->path, strlen(j->path)) == 0;
+    return inside ? known->name : NULL;
+}
+
+static bool is_hit(struct injector *j, const struct seccomp_notif *call)
+{
+    char path[PATH_MAX] = "";
+    const char *name = counted_name(j, call, path);
+    if (name == NULL) {
+        return false;
+    }
+    if (++j->count != j->target) {
+        return j->lasting && access(j->marker, F_OK) == 0;
+    }
+    int fd = open(j->marker, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    ASSERT(fd >= 0);
+    (void)dprintf(fd, "%s %d %s", name, call->data.nr, path);
+    (void)close(fd);
+    return true;
+}
+
+/* `error` 0: the kernel carries the call out. */
+static void reply(const struct injector *j, uint64_t id, int error)
+{
+    struct seccomp_notif_resp answer = {
+        .id = id, .error = -error, .flags = error == 0 ? SECCOMP_USER_NOTIF_FLAG_CONTINUE : 0};
+    (void)ioctl(j->listener, SECCOMP_IOCTL_NOTIF_SEND, &answer); /* the caller may have died */
+}
+
+static void serve_one(struct injector *j)
+{
+    while (j->n_held > 0 && access(j->marker, F_OK) != 0) {
+        reply(j, j->held[--j->n_held], 0);
+    }
+    struct pollfd ready = {.fd = j->listener, .events = POLLIN};
+    struct seccomp_notif call = {0};
+    if ((j->n_held > 0 && poll(&ready, 1, MARKER_POLL_MS) != 1) ||
+        ioctl(j->listener, SECCOMP_IOCTL_NOTIF_RECV, &call) != 0) {
+        return;
+    }
+    if (!is_hit(j, &call)) {
+        reply(j, call.id, 0);
+    } else if (j->hangs) {
+        ASSERT(j->n_held < HELD_MAX);
+        j->held[j->n_held++] = call.id;
+    } else if (j->kills) {
+        (void)kill(j->child, SIGKILL);
+    } else {
+        reply(j, call.id, j->error);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    if (argc < 7) {
+        (void)fputs("usage: fault-inject FAULT once|lasting N PATH MARKER PROGRAM...\n", stderr);
+        return EXIT_FAILURE;
+    }
+    struct injector j = {.kills = strcmp(argv[1], "kill") == 0,
+                         .hangs = strcmp(argv[1], "hang") == 0,
+                         .error = strcmp(argv[1], "enospc") == 0 ? ENOSPC : EIO,
+                         .lasting = strcmp(argv[2], "lasting") == 0,
+                         .target = strtol(argv[3], NULL, 10),
+                         .path = argv[4],
+                         .marker = argv[5],
+                         .program = argv + 6};
+    pthread_t launcher;
+    ASSERT(pthread_create(&launcher, NULL, launch, &j) == 0);
+    while (j.listener == 0) {
+        (void)poll(NULL, 0, 1); /* the launcher cannot wake us: its next system call waits for us */
+    }
+    for (;;) {
+        serve_one(&j);
+    }
+}

@@ -1,0 +1,164 @@
+"""File systems that are filled to the last byte and freed again, under a supervisor.
+
+Each member has a small tmpfs, in a mount namespace of this test.
+"""
+import errno
+import itertools
+import os
+import signal
+import subprocess
+import sys
+import time
+import unittest
+
+from rig import FULL_SIZE, SKIPPED, Cluster, Refused, encode, until
+
+INSIDE = "PINTLE_TEST_OWN_MOUNTS"
+ROUNDS = 10 if FULL_SIZE else 1
+LARGE = "x" * 700_000
+NO_SPACE = "database space exceeded"
+
+
+def mount(cluster, megabytes):
+    for m in cluster.members:
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={megabytes}m", "none", m.volume],
+                       check=True)
+
+
+def fill(member):
+    with open(member.volume + "/filler", "ab", buffering=0) as filler:
+        try:
+            while True:
+                filler.write(bytes(1 << 20))
+        except OSError as error:
+            assert error.errno == errno.ENOSPC
+
+
+def free(member):
+    os.unlink(member.volume + "/filler")
+
+
+def alarms(member):
+    return [alarm["alarm"] for alarm in member.insist("maintenance/alarm").get("alarms", [])]
+
+
+def write_until_refused(cluster, member, value):
+    numbers = itertools.count()
+
+    def attempt():
+        key = f"load/{next(numbers)}"
+        return not member.insist("kv/put", NO_SPACE, key=encode(key), value=encode(value))
+    until("a refused write", attempt)
+    cluster.delete(member, "load/")
+
+
+class FullDisk(unittest.TestCase):
+    def assert_healed(self, cluster):
+        for m in cluster.members:
+            until(f"a clean status of {m.name}", lambda: not m.errors())
+            self.assertEqual(m.exits, 0)
+            self.assertEqual(alarms(m), [])
+        cluster.verify()
+
+    def test_all_members_full_are_read_only_until_space_returns(self):
+        with Cluster(3) as cluster:
+            mount(cluster, 200)
+            cluster.start()
+            for round_number in range(ROUNDS):
+                first = cluster.members[round_number % 3]
+                cluster.put(first, f"kept/{round_number}")
+                cluster.put(first, "deleted")
+                for m in cluster.members:
+                    fill(m)
+                write_until_refused(cluster, first, "x" * 10_000)
+                self.assertEqual(alarms(first), ["NOSPACE"])
+                cluster.compact(first)
+                self.assertEqual(first.steps("restart"), [])
+                for m in cluster.members:
+                    m.stop(signal.SIGKILL)
+                    fill(m)
+                cluster.start()
+                cluster.delete(first, "deleted")
+                cluster.compact(first)
+                for m in cluster.members:
+                    self.assertIn("repair of space (read-only)", m.errors())
+                    self.assertIn('pintle_repair_active{subject="space"} 1', m.fetch("/metrics"))
+                    self.assertEqual(m.fetch("/livez").strip(), "ok")
+                for m in cluster.members:
+                    free(m)
+                freed = time.monotonic()
+                cluster.put(first, "after", str(round_number))
+                print(f"writable {time.monotonic() - freed:.1f} s after space returned")
+                self.assert_healed(cluster)
+
+    def test_one_full_member_does_not_stop_the_others(self):
+        with Cluster(3, election_ms=1000) as cluster:
+            mount(cluster, 400)
+            cluster.start()
+            for _ in range(ROUNDS):
+                victim = cluster.leader()
+                fill(victim)
+                cluster.put(victim, "first", LARGE)
+                writer = cluster.leader(cluster.others(victim))
+
+                def write_and_fill():
+                    cluster.put(writer, "large", LARGE)
+                    fill(victim)
+                    return "(stalled)" in victim.errors()
+                until("the end of the reserve", write_and_fill)
+                cluster.put(writer, "missed")
+                self.assertEqual(alarms(writer), [])
+                with self.assertRaisesRegex(Refused, "no leader"):
+                    victim.call("kv/range", key=encode("missed"))
+                free(victim)
+                self.assert_healed(cluster)
+                cluster.compact(writer)
+                for m in cluster.members:
+                    m.insist("maintenance/defragment")
+            print("restarts in place:", [m.steps("restart").count("restart")
+                                         for m in cluster.members])
+
+    def test_a_store_that_fills_its_disk_recovers_by_delete_and_compaction(self):
+        with Cluster(1) as cluster:
+            mount(cluster, 100)
+            cluster.start()
+            member = cluster.members[0]
+            write_until_refused(cluster, member, LARGE * 2)
+            cluster.compact(member)
+            cluster.put(member, "after")
+            self.assert_healed(cluster)
+            self.assertEqual(member.steps("restart"), [])
+
+    def test_a_first_start_waits_for_space(self):
+        with Cluster(1) as cluster:
+            mount(cluster, 100)
+            member = cluster.members[0]
+            fill(member)
+            member.start()
+            until("a second attempt", lambda: len(member.steps("restart")) > 1)
+            free(member)
+            cluster.put(member, "key")
+            self.assert_healed(cluster)
+
+    def test_a_quota_alarm_outlasts_the_alarm_for_the_disk(self):
+        with Cluster(1, ["--quota-backend-bytes=1000000"]) as cluster:
+            mount(cluster, 100)
+            cluster.start()
+            member = cluster.members[0]
+            write_until_refused(cluster, member, LARGE)
+            fill(member)
+            until("both alarms", lambda: len(alarms(member)) == 2)
+            free(member)
+            until("the end of the repair", lambda: "repair" not in member.errors())
+            left = member.insist("maintenance/alarm")
+            self.assertEqual([a["memberID"] for a in left["alarms"]], [left["header"]["member_id"]])
+
+
+if __name__ == "__main__":
+    if INSIDE not in os.environ:
+        if subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode != 0:
+            print("no mount namespaces here: skipped")
+            sys.exit(SKIPPED)
+        os.execvpe("unshare", ["unshare", "-m", sys.executable, *sys.argv],
+                   {**os.environ, INSIDE: "1"})
+    unittest.main()

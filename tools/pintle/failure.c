@@ -1,0 +1,75 @@
+/* failure.c - whether a failed server exits or restarts in place, and what a restart does first. */
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "raft/member/space.h"
+#include "tools/pintle/server.h"
+
+static void drop_cached_file(void *dir, const char *name)
+{
+    char *path = xasprintf("%s/%s", (const char *)dir, name);
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd >= 0) {
+        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+        (void)close(fd);
+    }
+    free(path);
+}
+
+/* After a failed fsync, Linux keeps the unwritten pages and marks them clean. A start that read
+ * them would take them for durable. */
+static void drop_cached_pages(const struct config *c)
+{
+    struct vfs *v = vfs_real();
+    /* The next start reports a directory that cannot be read. */
+    (void)v->ops->list(v, c->wal_dir, drop_cached_file, c->wal_dir, NULL);
+    (void)v->ops->list(v, c->snap_dir, drop_cached_file, c->snap_dir, NULL);
+}
+
+static void release_reserve(const struct config *c)
+{
+    char *path = xasprintf("%s/" SPACE_RESERVE_NAME, c->snap_dir);
+    (void)unlink(path); /* it may be gone already */
+    free(path);
+}
+
+int server_resume(struct server *s)
+{
+    int stop_signal = restart_resume(&s->restart, s->repairs);
+    if (s->restart.in_a_row > 0) {
+        s->config.force_new_cluster = false; /* it would drop the members that were added since */
+        drop_cached_pages(&s->config);
+    }
+    if (s->restart.cause == ERR_NO_DISK) {
+        release_reserve(&s->config);
+    }
+    return stop_signal;
+}
+
+_Noreturn void server_die(struct server *s, enum err e, const char *text)
+{
+    const char *reason = text[0] != '\0' ? text : err_text(e);
+    /* At an ordinary start, ERR_IO also stands for mistakes such as a wrong address. */
+    bool may_pass = e == ERR_NO_DISK || (e == ERR_IO && s->restart.in_a_row > 0);
+    if (may_pass && s->config.self_heal && !s->config.force_new_cluster) {
+        restart_in_place(&s->restart, e, reason);
+    }
+    log_fatal(s->config.log, "discovery failed", F_STR("error", reason));
+    if (e == ERR_IO) {
+        drop_cached_pages(&s->config);
+    }
+    exit(1);
+}
+
+_Noreturn void server_restart(struct server *s, enum err e, const char *what)
+{
+    if (s->config.self_heal && !s->closing) {
+        restart_in_place(&s->restart, e, what);
+    }
+    log_fatal(s->config.log, "storage failed; exiting to restart from disk", F_STR("error", what),
+              F_STR("kind", err_text(e)));
+    drop_cached_pages(&s->config);
+    _exit(1);
+}
