@@ -226,3 +226,20 @@ enum err wal_verify(struct vfs *vfs, const char *dir, const struct wal_visitor *
     }
     return e == ERR_NOT_FOUND ? OK : e; /* the older segments were released */
 }
+
+bool wal_reaches_first_entry(struct vfs *vfs, const char *dir)
+{
+    struct wal_names names;
+    if (wal_names_read(vfs, dir, &names, NULL) != OK) {
+        return false;
+    }
+    struct wal_segment_head head = {0};
+    enum err e = OK;
+    for (size_t i = names.n_segments; e == OK && i > 0 && !head.starts_over; i--) {
+        char *path = segment_path(dir, names.segments[i - 1]);
+        e = verify_segment(vfs, path, names.segments[i - 1], 0, NULL, &head, NULL);
+        free(path);
+    }
+    wal_names_deinit(&names);
+    return e == OK && head.first_index == 1;
+}

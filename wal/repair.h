@@ -52,4 +52,7 @@ MUST_CHECK enum err wal_loss_read(const struct wal_config *cfg, struct wal_end *
 MUST_CHECK enum err wal_verify(struct vfs *vfs, const char *dir, const struct wal_visitor *visit,
                                struct err_ctx *ec);
 
+/* Does the log still begin with entry 1, so that replaying it gives the whole state? Any thread. */
+bool wal_reaches_first_entry(struct vfs *vfs, const char *dir);
+
 #endif

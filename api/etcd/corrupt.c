@@ -83,7 +83,7 @@ static void submit(struct check *k, enum member_op_kind kind, void (*finish)(str
 
 static void end_with_alarms(struct check *k)
 {
-    if (k->n_alarms == 0) {
+    if (k->n_alarms == 0 || k->server->digests_decide) {
         end(k, true);
     } else {
         submit(k, MEMBER_CALL, on_raised);
@@ -426,6 +426,11 @@ void etcd_server_check_data(struct etcd_server *s)
                  F_NS("interval", s->cfg.compact_hash_check_ms * 1000000u));
         loop_timer_set(l, &s->corrupt.compaction, loop_now_ms(l) + s->cfg.compact_hash_check_ms);
     }
+}
+
+void etcd_server_leave_to_digests(struct etcd_server *s, bool yes)
+{
+    s->digests_decide = yes;
 }
 
 void etcd_server_check_initial(struct etcd_server *s, void (*done)(void *arg, bool consistent), void *arg)

@@ -88,6 +88,7 @@ struct etcd_server {
         bool busy;       /* a check is under way */
         int64_t checked; /* compactions up to this revision were found equal everywhere */
     } corrupt; /* the first loop's */
+    _Atomic bool digests_decide; /* etcd_server_leave_to_digests */
 };
 
 /* What the word about a slow call says of it, of the unary calls of KV but Compact: their state (grpc_call_state). */

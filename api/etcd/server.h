@@ -51,6 +51,9 @@ void etcd_server_attach_peers(struct etcd_server *s, struct peer_transport *t);
  * on the first loop, false when the same history has another hash elsewhere. Who cannot be asked is left out. */
 void etcd_server_check_data(struct etcd_server *s);
 void etcd_server_check_initial(struct etcd_server *s, void (*done)(void *arg, bool consistent), void *arg);
+/* While `yes`, a member that differs steps aside by itself, so those checks only log what they find
+ * and raise no alarm that would stop all members. Any thread. */
+void etcd_server_leave_to_digests(struct etcd_server *s, bool yes);
 /* Who may send plain HTTP requests, and the JSON gateway. Before loops run; never called: everybody, and none. Copied, what it points to is borrowed. */
 struct etcd_http_config {
     struct grpc_server *grpc; /* whose methods the gateway calls; NULL: no gateway */

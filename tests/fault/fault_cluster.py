@@ -172,8 +172,8 @@ class Cluster:
 
     def move_leader(self, target):
         request = {"targetID": self.until("a status", target.status)["header"]["member_id"]}
-        self.until("a new leader",
-                   lambda: self.leader().ask("maintenance/transfer-leadership", request))
+        self.until("a new leader", lambda: self.leader().ask(
+            "maintenance/transfer-leadership", request) is not None)
 
     def put(self, member, timeout=1.0):
         key = f"k{next(self.numbers):08}"

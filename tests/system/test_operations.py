@@ -71,7 +71,7 @@ class Corruption(Case):
         self.stop_all(members)
         self.alter(victim, "k", "other--")
         for m in members:
-            m.server.flags = m.flags(self.initial, more=[*FAST, *more])
+            m.server.flags = m.flags(self.initial, more=[*FAST, "--digest-interval=0", *more])
         return members, victim, ids[victim.name]
 
     def alarms(self, m):

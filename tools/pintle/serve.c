@@ -25,21 +25,13 @@ struct ready_item {
     struct server *server;
 };
 
-static void let_clients_in(struct server *s);
-
 static void on_checked(void *arg, bool consistent)
 {
     struct server *s = arg;
     if (s->closing) {
         return;
     }
-    if (!consistent) {
-        char text[64];
-        (void)snprintf(text, sizeof(text), "%" PRIx64 " found data inconsistency with peers", s->origin.member_id);
-        log_error(s->config.log, "checkInitialHashKV failed", F_STR("error", text));
-        server_die(s, ERR_CORRUPT, text);
-    }
-    let_clients_in(s);
+    heal_start(s->heal, consistent);
 }
 
 static void run_ready(struct loop *l, struct loop_item *item)
@@ -53,7 +45,7 @@ static void run_ready(struct loop *l, struct loop_item *item)
     if (s->operations.initial_check && s->origin.restarting) {
         etcd_server_check_initial(s->etcd, on_checked, s);
     } else {
-        let_clients_in(s);
+        heal_start(s->heal, true);
     }
 }
 
@@ -135,7 +127,7 @@ static void create_peers(struct server *s)
         .election_ms = c->election_ms,
         .spool_dir = c->snap_dir,
         .tls = &c->dial,
-        .other = etcd_server_peer_http(s->etcd),
+        .other = heal_peer_http(s->heal),
     };
     s->peers = peer_transport_create(&pc);
 }
@@ -200,6 +192,7 @@ void server_create_services(struct server *s)
         .client_cert_auth = flag_get(&s->config.flags, "client-cert-auth")->b,
     };
     s->etcd = etcd_server_create(&ec, s->loops, c->n_loops);
+    s->heal = heal_create(s, let_clients_in);
     create_grpc(s);
     create_peers(s);
 }
@@ -286,15 +279,18 @@ void server_open_member(struct server *s)
     struct err_ctx ec = {{0}};
     const struct config *c = &s->config;
     struct backend *backend = NULL;
+    heal_before_open(s->heal);
     s->place = store_place_lmdb(c->snap_dir, BACKEND_MAP_BYTES_DEFAULT, c->no_sync);
     enum err e = backend_lmdb_open(c->snap_dir, BACKEND_MAP_BYTES_DEFAULT, c->no_sync, &backend, &ec);
     if (e != OK) {
+        heal_after_open(s->heal, e);
         server_die(s, e, ec.text);
     }
     log_info(c->log, "opened backend db", F_STR("path", c->snap_dir));
     defragment_at_start(s, backend);
     struct member_config mc = member_config_of(s, backend);
     e = member_open(&mc, &s->member, &ec);
+    heal_after_open(s->heal, e);
     if (e != OK) {
         log_error(c->log, "bootstrap failed", F_STR("error", ec.text[0] != '\0' ? ec.text : err_text(e)));
         server_die(s, e, ec.text);
@@ -336,6 +332,7 @@ void server_run(struct server *s)
     for (unsigned i = 1; i < n; i++) {
         pthread_join(s->threads[i], NULL);
     }
+    heal_stop(s->heal);
     server_hand_over(s);
     member_stop(s->member);
     server_stop_peers(s);
@@ -350,6 +347,7 @@ void server_tear_down(struct server *s)
     loop_destroy(&s->peer_loop);
     etcd_server_destroy(&s->etcd);
     member_close(&s->member);
+    heal_destroy(&s->heal);
     auth_tokens_destroy(&s->tokens);
     peer_transport_destroy(&s->peers);
     http_server_destroy(&s->http);

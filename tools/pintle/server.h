@@ -16,6 +16,7 @@
 #include "tools/pintle/bootstrap.h"
 #include "tools/pintle/config.h"
 #include "tools/pintle/datadir.h"
+#include "tools/pintle/heal.h"
 #include "tools/pintle/operations.h"
 #include "tools/pintle/restart.h"
 #include "tools/pintle/run.h"
@@ -42,6 +43,7 @@ struct server {
     struct http_server *metrics_http; /* NULL: no listener for metrics alone */
     struct server_tls tls;
     struct member *member;
+    struct heal *heal;
     const struct server_guest *guest; /* NULL: none */
     uint64_t grace_ms;                /* for the calls that are under way at the end */
     uv_signal_t signals[2];

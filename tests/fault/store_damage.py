@@ -1,0 +1,214 @@
+#!/usr/bin/python3
+"""Damage the store of real members, and print the results as Markdown rows.
+
+    store_damage.py table [--times 20] [--program ETCD]   random victims and positions
+    store_damage.py sweep                                 a bit in each page, under load
+    store_damage.py diverge [--times 20]                  another value with a right checksum
+    store_damage.py large [--megabytes 1000]              how long a large store takes
+"""
+import argparse
+import os
+import pathlib
+import random
+import re
+import subprocess
+import sys
+import time
+import urllib.request
+
+import log_damage
+from fault_cluster import FAST, PINTLE, Cluster, WrongAnswer
+
+PAGE = 4096
+PROGRAMS = pathlib.Path(PINTLE).parent
+EAGER = (*FAST, "--digest-interval=200ms", "--scrub-interval=300ms", "--scrub-bytes-per-second=0")
+
+
+def store(member):
+    """Pintle's store, or etcd's."""
+    return (member.data_dir / "member" / "snap" / "db").resolve()
+
+
+def flip_at(member, offset):
+    with open(store(member), "r+b") as file:
+        byte = os.pread(file.fileno(), 1, offset) or b"\0"
+        os.pwrite(file.fileno(), bytes([byte[0] ^ 1 << random.randrange(8)]), offset)
+
+
+def written(member):
+    return store(member).read_bytes().rstrip(b"\0")
+
+
+def flip_bits(member):
+    for offset in random.sample([i for i, byte in enumerate(written(member)) if byte], 16):
+        flip_at(member, offset)
+
+
+def flip_in_value(member, key):
+    """Change every copy of the key's value, also those on free pages."""
+    for found in re.finditer((key * 8).encode(), written(member)):
+        flip_at(member, found.start())
+
+
+def flip_in_page(member, page):
+    """Half of the flips hit the page's head or its table of nodes."""
+    flip_at(member, page * PAGE + random.randrange(random.choice([64, PAGE])))
+
+
+def halve(member):
+    os.truncate(store(member), len(written(member)) // 2)
+
+
+def delete(member):
+    store(member).unlink()
+
+
+def commit(member):
+    """Defragmenting commits the store first."""
+    member.cluster.until("a read", lambda: member.cluster.read(member, last=1))
+    member.cluster.until("a commit",
+                         lambda: member.ask("maintenance/defragment", {}, 60) is not None)
+
+
+def alter(member, key, value="diverged"):
+    """Change a stopped member's value as a bug would: all checksums are right afterwards."""
+    subprocess.run([PROGRAMS / "alter_store", store(member).parent, key, value], check=True)
+
+
+def fill(member, megabytes, value_bytes):
+    count = str(int(megabytes * 1000000) // value_bytes)
+    subprocess.run([PROGRAMS / "pintle-bench", "load", f"--endpoint=127.0.0.1:{member.port}",
+                    "--requests", count, "--keys", count, f"--value-bytes={value_bytes}",
+                    f"--batch={min(100, 1000000 // value_bytes)}", "--depth=2"],
+                   check=True, stdout=subprocess.DEVNULL)
+
+
+def metric(member, name):
+    """0 while the member does not serve."""
+    try:
+        with urllib.request.urlopen(f"http://127.0.0.1:{member.port}/metrics", timeout=1) as answer:
+            found = re.search(f"^{name} (.*)", answer.read().decode(), re.M)
+        return float(found[1]) if found else 0
+    except OSError:
+        return 0
+
+
+def wait_said(member, text, times=1):
+    member.cluster.until(text, lambda: member.said().count(text) >= times)
+
+
+def wait_scrubbed(member):
+    """Until a whole scrub has found the member sound, also across a restart."""
+    counts = []
+
+    def two_passes():
+        counts.append(metric(member, "pintle_scrub_passes_total"))
+        return counts[-1] >= min(counts) + 2
+    member.cluster.until("a scrub", two_passes)
+
+
+def while_stopped(victim, damage):
+    victim.kill()
+    damage(victim)
+    victim.start()
+    return victim.cluster.wait_whole()
+
+
+def while_running(victim, damage):
+    begun = time.monotonic()
+    damage(victim)
+    victim.cluster.read(victim, last=2000)
+    wait_scrubbed(victim)
+    victim.cluster.wait_whole()
+    return time.monotonic() - begun
+
+
+def diverge(victim, key):
+    """Seconds from the start of a member with another value until it has the right one."""
+    victim.stop()
+    alter(victim, key)
+    begun = time.monotonic()
+    victim.start()
+    wait_said(victim, "a majority has confirmed the state at")
+    victim.cluster.wait_whole()
+    return time.monotonic() - begun
+
+
+def row(name, result, seconds):
+    print(f"| {name} | {len(seconds)} | {result} | {max(seconds):.1f} s |", flush=True)
+
+
+def table(args):
+    rows = {"16 flipped bits in the store": flip_bits, "store truncated to half": halve,
+            "store deleted": delete}
+    log_damage.TABLE.update({name: (log_damage.beside_stale, f) for name, f in rows.items()})
+    healed = [log_damage.table_row(name, args.times, args.program) for name in rows]
+    sys.exit(0 if all(healed) else 1)
+
+
+def sweep(args):
+    for scenario in while_stopped, while_running:
+        with Cluster(flags=EAGER) as cluster:
+            cluster.start()
+            cluster.write(args.keys)
+            fill(cluster.leader(), 0.03, 10000)
+            for member in cluster.members:
+                commit(member)
+            seconds, rebuilt = [], 0
+            with cluster.load(pause_s=0.1):
+                for page in range(store(cluster.leader()).stat().st_size // PAGE):
+                    victim = random.choice(cluster.members)
+                    cluster.until("a commit", lambda: store(victim).stat().st_size > page * PAGE)
+                    before = store(victim).stat().st_ino
+                    seconds.append(scenario(victim, lambda m: flip_in_page(m, page)))
+                    rebuilt += store(victim).stat().st_ino != before
+                    cluster.check()
+            row(f"a bit in each page, {scenario.__name__}", f"{rebuilt} rebuilt", seconds)
+
+
+def diverge_often(args):
+    with Cluster(flags=(*FAST, "--digest-interval=200ms")) as cluster:
+        cluster.start()
+        cluster.write(args.keys)
+        seconds = []
+        with cluster.load(pause_s=0.05):
+            for key in random.sample(cluster.acknowledged[:args.keys // 2], args.times):
+                victim = random.choice(cluster.members)
+                seconds.append(diverge(victim, key))
+                cluster.check()
+                if "fetched 1 of" not in victim.said():
+                    raise WrongAnswer(f"more than one bucket was fetched:\n{victim.said()}")
+        row("one diverged value", "1 bucket fetched", seconds)
+
+
+def large(args):
+    with Cluster(flags=("--election-timeout=5000",), deadline_s=300) as cluster:
+        cluster.start()
+        cluster.write(10)
+        leader, key = cluster.leader(), cluster.acknowledged[0]
+        fill(leader, args.megabytes, 8000)
+        victim = next(m for m in cluster.members if m is not leader)
+        size = f"store of {store(leader).stat().st_size / 1e9:.2f} GB"
+        row("flipped bit", size, [while_stopped(victim, lambda m: flip_in_value(m, key))])
+        row("truncated to half", size, [while_stopped(victim, halve)])
+        seconds = diverge(victim, key)
+        row("one diverged value", re.findall(r"fetched .*?\)", victim.said())[0], [seconds])
+        cluster.check()
+
+
+def main():
+    runs = {"table": table, "sweep": sweep, "diverge": diverge_often, "large": large}
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("what", choices=runs)
+    parser.add_argument("--times", type=int, default=20)
+    parser.add_argument("--program", default=PINTLE)
+    parser.add_argument("--keys", type=int, default=1500)
+    parser.add_argument("--megabytes", type=int, default=1000)
+    args = parser.parse_args()
+    print("| damage | runs | result | longest repair |\n| --- | --- | --- | --- |")
+    runs[args.what](args)
+
+
+if __name__ == "__main__":
+    main()

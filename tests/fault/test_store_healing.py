@@ -1,0 +1,184 @@
+"""Real members repair a damaged or diverged store, and destroy nothing that they cannot repair."""
+import http.client
+import os
+import unittest
+
+import log_damage
+from fault_cluster import FAST, Cluster, b64
+from store_damage import (EAGER, PAGE, alter, commit, delete, diverge, fill, flip_at, flip_in_value,
+                          halve, metric, store, wait_said, wait_scrubbed, while_stopped)
+
+COMPARING = (*FAST, "--digest-interval=200ms")
+CONFIRMED = "a majority has confirmed the state at"
+REBUILT = "the store is rebuilt"
+
+
+def evidence(member):
+    return store(member).with_suffix(".mdb.damaged")
+
+
+class Case(unittest.TestCase):
+    def start(self, size, flags=COMPARING):
+        self.cluster = self.enterContext(Cluster(size, flags))
+        self.cluster.start()
+        self.cluster.write(40)
+        self.key = self.cluster.acknowledged[0]
+        for member in self.cluster.members:
+            commit(member)
+        return self.cluster.members
+
+    def flip(self, member):
+        flip_in_value(member, self.key)
+
+    def finish(self):
+        self.cluster.check()
+        for member in self.cluster.running():
+            member.stop()
+
+
+class Damage(Case):
+    def test_the_own_log_rebuilds_the_store_at_start(self):
+        member, = self.start(1)
+        for damage in self.flip, halve, delete, lambda m: flip_at(m, PAGE + 16):
+            commit(member)
+            while_stopped(member, damage)
+            self.assertIn("rebuilding the store from this member's log", member.said())
+            self.cluster.check()
+        self.assertEqual(list(store(member).parent.glob("*damaged*")), [evidence(member)])
+        self.finish()
+
+    def test_a_read_finds_damage_while_serving(self):
+        member, = self.start(1)
+        for times, damage in enumerate((self.flip, lambda m: os.truncate(store(m), 2 * PAGE)), 1):
+            commit(member)
+            damage(member)
+            self.cluster.check()
+            wait_said(member, REBUILT, times)
+        self.assertIn("crash by SIGBUS", member.said())
+        self.finish()
+
+    def test_the_scrub_finds_damage_that_nothing_reads(self):
+        flipped, deleted, log_hit = self.start(3, EAGER)
+        with self.cluster.load():
+            wait_scrubbed(flipped)
+        self.assertNotIn("scrub:", flipped.said())
+        for member, damage, text in ((flipped, self.flip, "scrub: bucket key"),
+                                     (deleted, delete, "scrub: store.mdb was deleted"),
+                                     (log_hit, lambda m: log_damage.zero(m, 8), ".seg: byte")):
+            damage(member)
+            wait_said(member, text)
+            self.cluster.wait_whole()
+        self.finish()
+
+    def test_without_healing_the_store_is_left_alone(self):
+        member, = self.start(1)
+        member.stop()
+        self.flip(member)
+        member.start("--self-heal=false")
+        self.assertEqual(member.wait_exit(), 1)
+        self.assertIn("checksum mismatch", member.said())
+        self.assertFalse(evidence(member).exists())
+
+    def test_behind_a_shortened_log_only_a_peer_helps(self):
+        member, = self.start(1)
+        first = log_damage.segment(member)
+        fill(member, 70, 500000)
+        self.cluster.until("a shorter log", lambda: self.cluster.put(member) and not first.exists())
+        member.stop()
+        sound = store(member).read_bytes()
+        member.start()
+        self.cluster.wait_whole()
+        self.flip(member)
+        self.assertIsNone(self.cluster.read(member, timeout=60))
+        self.assertIn("no other copy", self.cluster.until("a status", member.status)["errors"][0])
+        member.stop()
+        member.start()
+        self.assertEqual(member.wait_exit(), 1)
+        self.assertIn("restore a snapshot", member.said())
+        self.assertFalse(evidence(member).exists())
+
+        store(member).write_bytes(sound)
+        member.start()
+        self.cluster.add()
+        self.cluster.wait_whole()
+        self.cluster.until("a note of peers", store(member).with_name("PEERS").exists)
+        member.kill()
+        self.flip(member)
+        member.start(f"--initial-cluster={member.name}={member.peer_url}")  # as kubeadm leaves it
+        self.cluster.wait_whole()
+        self.assertIn("rebuilding the store from a peer", member.said())
+        self.finish()
+
+
+class Divergence(Case):
+    def alarms(self, member):
+        answer = self.cluster.until("the alarms", lambda: member.ask("maintenance/alarm", {}))
+        return [alarm["alarm"] for alarm in answer.get("alarms", [])]
+
+    def test_the_minority_fetches_one_bucket_while_the_others_write(self):
+        victim, other, _ = self.start(3)
+        with self.cluster.load():
+            diverge(victim, self.key)
+        self.assertIn("fetched 1 of 1024 buckets", victim.said())
+        self.assertIn(b"diverged", evidence(victim).read_bytes())
+        self.assertEqual(self.alarms(other), [])
+        self.finish()
+
+    def test_a_leader_yields_to_a_majority_but_not_to_one_member(self):
+        victim, other, late = members = self.start(3)
+        for member in members:
+            member.kill()
+        alter(victim, self.key)
+        victim.start()
+        other.start()
+        self.cluster.move_leader(victim)
+        for member in victim, other:
+            wait_said(member, "found another digest")
+            self.assertNotIn('"diverged"', member.said())
+        late.start()
+        wait_said(victim, CONFIRMED)
+        self.finish()
+
+    def test_etcds_checks_stop_neither_the_member_nor_the_cluster(self):
+        victim, *others = self.start(3, (*COMPARING, "--corrupt-check-time=100ms",
+                                         "--feature-gates=InitialCorruptCheck=true"))
+        for member in others:
+            self.cluster.until("a comparison",
+                               lambda m=member: metric(m, "pintle_digest_confirmed_revision") > 40)
+        diverge(victim, self.key)
+        self.assertEqual(self.alarms(victim), [])
+        self.finish()
+
+    def test_without_a_majority_writes_stop_and_all_stores_stay(self):
+        members = self.start(3)
+        for member in members:
+            member.kill()
+            alter(member, self.key, member.name)
+        self.cluster.acknowledged.remove(self.key)
+        for member in members:
+            member.start()
+        self.cluster.until("an alarm", lambda: self.alarms(members[0]) == ["CORRUPT"])
+        for member in members:
+            wait_said(member, "no state has a majority")
+            self.assertIsNone(self.cluster.put(member))
+            answer = self.cluster.until(
+                "a read", lambda m=member: m.ask("kv/range", {"key": b64(self.key)}))
+            self.assertEqual(answer["kvs"][0]["value"], b64(member.name))
+
+    def test_records_are_not_on_offer_while_no_member_differs(self):
+        member, = self.start(1)
+        header = self.cluster.until("a status", member.status)["header"]
+        cluster, own = (f"{int(header[name]):x}" for name in ("cluster_id", "member_id"))
+        for path, cluster_id, body, status in ((f"digest?to={own}", cluster, "", 200),
+                                               (f"digest?to={own}", "1", "", 412),
+                                               ("digest?to=1", cluster, "", 412),
+                                               (f"resync?to={own}", cluster, "x" * 5000, 400),
+                                               (f"resync?to={own}", cluster, "", 409)):
+            connection = http.client.HTTPConnection(member.peer_url.removeprefix("http://"))
+            self.addCleanup(connection.close)
+            connection.request("POST", f"/pintle/{path}", body, {"X-Etcd-Cluster-ID": cluster_id})
+            self.assertEqual(connection.getresponse().status, status, path)
+
+
+if __name__ == "__main__":
+    unittest.main()

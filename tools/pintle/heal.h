@@ -1,0 +1,42 @@
+/* heal.h - a member finds and repairs a damaged or diverged store.
+ *
+ * What        heal_store.c checks the store at start and sets a damaged one aside. Damage that
+ *             shows later restarts the process in place, so only that check decides.
+ *             heal_crash.c turns a crash into such a restart. heal_scrub.c looks for damage in the
+ *             background. heal_compare.c compares digests, heal_resync.c fetches what differs, and
+ *             heal_peer.c carries their questions. See docs/decisions/0014-store-healing.md.
+ * Callers     tools/pintle/serve.c, in the order of the functions below.
+ * Thread      main, which is the first loop. Scrub and comparison have a thread each.
+ */
+#ifndef TOOLS_PINTLE_HEAL_H
+#define TOOLS_PINTLE_HEAL_H
+
+#include "api/http/exchange.h"
+
+struct server;
+struct heal;
+
+/* Borrows `s`, whose services exist. `serve` lets clients in, on the first loop. */
+struct heal *heal_create(struct server *s, void (*serve)(struct server *s));
+
+/* The peer port's handler. It passes other paths on to the etcd services. */
+struct http_handler heal_peer_http(struct heal *h);
+
+/* Before the store is opened. Ends the process when the store is damaged and cannot be rebuilt. */
+void heal_before_open(struct heal *h);
+
+/* `opened` is the result of opening store and member; nothing was written to the store yet. Does
+ * not return when the store is damaged. */
+void heal_after_open(struct heal *h, enum err opened);
+
+/* The member is ready: start the threads, and let clients in unless its state is in doubt.
+ * `consistent` is false when etcd's initial check has found another hash at a peer. */
+void heal_start(struct heal *h, bool consistent);
+
+/* End the threads, while member and peer loop still run. */
+void heal_stop(struct heal *h);
+
+/* After the loops are destroyed. */
+void heal_destroy(struct heal **h);
+
+#endif

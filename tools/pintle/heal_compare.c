@@ -1,0 +1,214 @@
+/* heal_compare.c - each member compares its digest with all others and judges itself. See heal.h.
+ *
+ *     serving ──minority──► mark, restart ──► aside ──majority──► serving
+ *                                             │   ▲
+ *                                       minority: resync, restart
+ *
+ * The restart ends every watch, cache and guest that has seen the wrong state. Nothing goes through
+ * the log, so etcd members apply the same entries as ever. Only a split raises etcd's alarm.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "engine/digest.h"
+#include "engine/resync.h"
+#include "tools/pintle/heal_internal.h"
+
+#define ASK_MS 2000u
+#define ASIDE_INTERVAL_MS 200u
+#define FOREIGN_PAUSE_MS 60000u /* before a member that knows no digests is asked again */
+#define OFFER_MS 10000u         /* records stay on offer this long after the next round is due */
+#define DOUBT_MS_MAX 10000u     /* for a verdict after etcd's initial check has failed */
+#define RESYNC_TRIES_MAX 3u     /* then the whole store is rebuilt */
+#define MAJORITY_VOTERS_MIN 3u  /* fewer cannot outvote a member */
+
+struct comparer {
+    struct heal *heal;
+    struct server *server;
+    struct engine *engine;
+    struct gauge *confirmed;
+    struct {
+        uint64_t member, until_ms;
+    } foreign[ENGINE_CONF_MAX]; /* by position among the members */
+    uint64_t began_ms;
+    uint64_t reported; /* the member whose difference was logged last */
+    bool alarmed;
+    unsigned n_failed_resyncs;
+};
+
+static bool is_foreign(const struct comparer *c, size_t i, uint64_t member)
+{
+    return c->foreign[i].member == member && clock_now_ms(clock_real()) < c->foreign[i].until_ms;
+}
+
+/* Fill in the others' digests. false: the server is stopping. */
+static bool collect(struct comparer *c, struct digest_ballot *ballots, size_t n, size_t own)
+{
+    size_t asked[ENGINE_CONF_MAX];
+    size_t n_asked = 0;
+    size_t n_voters = 0;
+    for (size_t i = 0; i < n; i++) {
+        n_voters += ballots[i].votes;
+        if (i != own && !is_foreign(c, i, ballots[i].member)) {
+            heal_question(c->heal, n_asked, ballots[i].member, HEAL_DIGEST_PATH, slice_str(""),
+                          ASK_MS);
+            asked[n_asked++] = i;
+        }
+    }
+    if (!heal_ask(c->heal, n_asked)) {
+        return false;
+    }
+    size_t n_digests = 1;
+    for (size_t k = 0; k < n_asked; k++) {
+        const struct peer_question *q = &c->heal->questions[k];
+        if (q->err == OK && q->status == 200) {
+            n_digests += digest_decode(bytes_slice(&q->answer), &ballots[asked[k]].digest) == OK;
+        } else if (q->err == OK && q->status == 404) {
+            c->foreign[asked[k]].member = q->member;
+            c->foreign[asked[k]].until_ms = clock_now_ms(clock_real()) + FOREIGN_PAUSE_MS;
+        }
+    }
+    /* A silent member may be restarting to heal, so it leaves etcd's alarm off. */
+    bool all_heal = n_asked + 1 == n && n_voters >= MAJORITY_VOTERS_MIN;
+    if (!all_heal || n_digests == n) {
+        etcd_server_leave_to_digests(c->server->etcd, all_heal);
+    }
+    return true;
+}
+
+static struct digest_judgement compare(struct comparer *c)
+{
+    size_t n = 0;
+    struct member_info *members = engine_members(c->engine, &n);
+    struct digest_ballot *ballots = xcalloc(n + 1, sizeof(*ballots));
+    struct digest_judgement j = {.verdict = DIGEST_UNDECIDED};
+    size_t own = n;
+    for (size_t i = 0; i < n; i++) {
+        ballots[i].member = members[i].id;
+        ballots[i].votes = !members[i].is_learner;
+        own = members[i].id == c->server->origin.member_id ? i : own;
+    }
+    engine_digest(c->engine, &ballots[own].digest);
+    if (own < n && n <= ENGINE_CONF_MAX && collect(c, ballots, n, own)) {
+        j = digest_judge(ballots, n, own);
+    }
+    free(ballots);
+    free(members);
+    return j;
+}
+
+static void on_majority(struct comparer *c, const struct digest_judgement *j)
+{
+    struct heal *h = c->heal;
+    gauge_set(c->confirmed, (double)j->revision);
+    if (j->other != 0) {
+        h->offer_until_ms = clock_now_ms(clock_real()) + h->digest_interval_ms + OFFER_MS;
+    }
+    if (h->aside && j->revision < h->doubted_revision) {
+        return;
+    }
+    repair_done(c->server->repairs, REPAIR_DIGEST,
+                "a majority has confirmed the state at revision %" PRId64, j->revision);
+    if (h->aside) {
+        heal_file_mark(h, HEAL_DIVERGED, false);
+        engine_set_doubted(c->engine, false);
+        h->aside = false;
+        h->diverged = false;
+        loop_post(c->server->loops[0], &h->admit);
+    }
+}
+
+static void on_minority(struct comparer *c, const struct digest_judgement *j)
+{
+    struct heal *h = c->heal;
+    struct server *s = c->server;
+    struct err_ctx ec = {{0}};
+    if (!h->diverged) {
+        heal_file_mark(h, HEAL_DIVERGED, true);
+        repair_step(s->repairs, REPAIR_DIGEST, "diverged",
+                    "CORRUPT: this member differs from the majority at revision %" PRId64,
+                    j->revision);
+        server_restart(s, ERR_CORRUPT, "the state differs from the majority's");
+    }
+    enum err e = heal_resync(h, j->other, &ec);
+    if (e == ERR_LOCKED || e == ERR_STOPPED) {
+        return;
+    }
+    repair_step(s->repairs, REPAIR_DIGEST, "resync-failed", "%s", ec.text);
+    if (++c->n_failed_resyncs == RESYNC_TRIES_MAX) {
+        heal_file_rename(h, LAYOUT_STORE, HEAL_EVIDENCE);
+        server_restart(s, ERR_CORRUPT, "the diverged store was set aside");
+    }
+}
+
+static bool raise_alarm(struct member *m, struct member_op *op)
+{
+    member_raise_corrupt(m, 0);
+    op->err = OK;
+    return true;
+}
+
+/* Once in a process's life, so that an operator can disarm the alarm. */
+static void on_split(struct comparer *c, const struct digest_judgement *j)
+{
+    if (c->alarmed) {
+        return;
+    }
+    c->heal->alarm = (struct member_op){.kind = MEMBER_CALL, .call = raise_alarm};
+    c->alarmed = member_submit(c->server->member, &c->heal->alarm) == OK;
+    repair_step(c->server->repairs, REPAIR_DIGEST, "no-majority",
+                "the members differ at revision %" PRId64 " and no state has a majority; "
+                "writes are stopped and all stores are kept",
+                j->revision);
+}
+
+static void follow(struct comparer *c, const struct digest_judgement *j)
+{
+    if (j->other != 0 && j->other != c->reported) {
+        log_warn(c->server->config.log, "found another digest at a peer",
+                 F_HEX("remote-peer-id", j->other), F_INT("revision", j->revision));
+    }
+    c->reported = j->other;
+    if (c->heal->diverged && j->verdict != DIGEST_MAJORITY) {
+        server_hand_over(c->server);
+    }
+    switch (j->verdict) {
+    case DIGEST_MAJORITY:
+        on_majority(c, j);
+        break;
+    case DIGEST_MINORITY:
+        on_minority(c, j);
+        break;
+    case DIGEST_SPLIT:
+        on_split(c, j);
+        break;
+    case DIGEST_UNDECIDED:
+        break;
+    }
+    bool overdue = clock_now_ms(clock_real()) - c->began_ms > DOUBT_MS_MAX;
+    if (c->heal->aside && !c->heal->diverged && overdue) {
+        loop_post(c->server->loops[0], &c->heal->give_up);
+        c->heal->aside = false;
+    }
+}
+
+void *heal_compare_main(void *arg)
+{
+    struct heal *h = arg;
+    struct comparer c = {
+        .heal = h,
+        .server = h->server,
+        .engine = member_engine(h->server->member),
+        .confirmed = metrics_gauge(h->server->metrics, "pintle_digest_confirmed_revision",
+                                   "The last revision at which a majority had this digest.", NULL),
+        .began_ms = clock_now_ms(clock_real()),
+    };
+    do {
+        heal_note_peers(h);
+        struct digest_judgement j = compare(&c);
+        if (!h->server->closing) {
+            follow(&c, &j);
+        }
+    } while (heal_sleep(h, h->aside ? ASIDE_INTERVAL_MS : h->digest_interval_ms));
+    return NULL;
+}
