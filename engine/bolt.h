@@ -1,15 +1,15 @@
 /* bolt.h - bbolt database files, the form in which etcd hands out its store.
  *
- * What        A writer that makes a file in one pass, without going back and with little memory,
- * and a reader that believes nothing it reads. etcd's tools take what the writer makes. Callers
- * engine/snapshot.c writes; imports of snapshots read. Thread      pure, without files: bytes go
- * out and come in through callbacks. One thread at a time for each writer or reader. Limits One
- * level of buckets, as etcd has; sequences are 0. Written files have pages of 4096 bytes and no
- * freelist page: what is not reached is free. Format      bbolt's file format version 2,
- * little-endian. File: pages of one size; 0 and 1 hold the two metas, each with an FNV-1a sum. A
- * page begins with id, kind, number of elements and number of further pages that belong to it, then
- * comes an array of elements of 16 bytes (place and lengths of key and value, or of key and child
- * page), then the data. A bucket whose only leaf is small stands inside its parent's leaf.
+ * What        A writer that makes a file in one pass with little memory, and a reader that checks
+ *             everything it reads. etcd's tools accept what the writer makes.
+ * Callers     engine/snapshot.c, engine/install.c, tools/migrate.
+ * Thread      One at a time for each writer or reader. Bytes go out and come in through callbacks.
+ * Limits      One level of buckets, as etcd has; sequences are 0. Written files have pages of 4096
+ *             bytes and no freelist page: what is not reached is free.
+ * Format      bbolt's version 2, little-endian. Pages 0 and 1 hold the metas, each with an FNV-1a
+ *             sum. A page begins with id, kind, number of elements and number of further pages that
+ *             belong to it. Elements of 16 bytes follow (place and lengths of key and value, or of
+ *             key and child page), then the data. A small bucket stands inside its parent's leaf.
  */
 #ifndef ENGINE_BOLT_H
 #define ENGINE_BOLT_H
@@ -44,6 +44,10 @@ struct bolt_writer *bolt_measure_create(void);
 /* `write` gets the file's bytes in order; its error is handed through, and ends the writing. */
 struct bolt_writer *bolt_writer_create(const struct bolt_layout *layout,
                                        enum err (*write)(void *arg, struct slice bytes), void *arg);
+/* A caller that can go back in its file may skip measuring: it gives the writer a zeroed layout and
+ * afterwards writes these first bytes again, for the layout from bolt_finish. */
+#define BOLT_METAS_BYTES (2u * BOLT_PAGE_BYTES)
+void bolt_metas_encode(const struct bolt_layout *layout, uint8_t out[BOLT_METAS_BYTES]);
 void bolt_writer_destroy(struct bolt_writer **w);
 /* The file gets one page more, the last, which to bbolt is free: it holds a sum of all bytes before
  * it, for bolt_check. Before the first bucket, when measuring too. */
@@ -100,5 +104,7 @@ MUST_CHECK enum err bolt_next(struct bolt_reader *r, struct slice *key, struct s
  * written to since must add up to it. The first finding ends it: ERR_CORRUPT. */
 MUST_CHECK enum err bolt_check(const struct bolt_source *src, struct bolt_info *info,
                                struct err_ctx *ec);
+/* The rest of bolt_check, for a reader that has given every pair of every bucket. */
+MUST_CHECK enum err bolt_check_walked(struct bolt_reader *r, struct err_ctx *ec);
 
 #endif

@@ -24,6 +24,7 @@
 #define PAGE_BYTES_MAX (16u << 20)
 #define PAGE_SIZES 15u      /* 1 KiB, 2 KiB, ... 16 MiB */
 #define WINDOW_BYTES 16384u /* read ahead at a time */
+#define HELD_BYTES_MAX (64u << 10) /* a page up to this size is read in one piece */
 #define FILE_BYTES_MAX                                                                             \
     (1ull << 42)         /* so that the bitmaps stay below a GiB even with the smallest pages */
 #define SUM_PIECE_BYTES (256u << 10)
@@ -36,7 +37,7 @@ struct frame {
     uint32_t n;
     uint32_t i; /* next element */
     bool is_leaf;
-    uint8_t *heads; /* owned; the elements */
+    uint8_t *heads; /* owned; the elements, and the data too when the page is held */
 };
 
 struct walk {
@@ -55,6 +56,7 @@ struct found {
     uint32_t flags;
     uint64_t value_at; /* offset in the file */
     uint32_t value_len;
+    const uint8_t *value; /* NULL: its page is not held */
 };
 
 struct bolt_reader {
@@ -78,10 +80,11 @@ static enum err read_at(struct bolt_reader *r, uint64_t at, uint8_t *dst, size_t
                         struct err_ctx *ec)
 {
     ASSERT(n <= r->src.size && at <= r->src.size - n);
-    if (n > WINDOW_BYTES / 4) {
+    bool in_window = at >= r->window_at && at + n <= r->window_at + r->window_len;
+    if (!in_window && n > WINDOW_BYTES / 4) {
         return r->src.read_at(r->src.arg, at, dst, n, ec);
     }
-    if (at < r->window_at || at + n > r->window_at + r->window_len) {
+    if (!in_window) {
         uint64_t left = r->src.size - at;
         r->window_len = 0;
         size_t len = left < WINDOW_BYTES ? (size_t)left : WINDOW_BYTES;
@@ -317,9 +320,10 @@ static enum err walk_push(struct bolt_reader *r, struct walk *w, struct frame f,
     if ((uint64_t)f.n * BOLT_ELEMENT > f.span - BOLT_HEAD) {
         return page_fail(ec, f.page, "more elements than there is room for");
     }
-    f.heads = xalloc((size_t)f.n * BOLT_ELEMENT + 1);
+    size_t n_bytes = f.span <= HELD_BYTES_MAX ? f.span - BOLT_HEAD : (size_t)f.n * BOLT_ELEMENT;
+    f.heads = xalloc(n_bytes + 1);
     w->frames[w->depth++] = f;
-    enum err e = read_at(r, f.base + BOLT_HEAD, f.heads, (size_t)f.n * BOLT_ELEMENT, ec);
+    enum err e = read_at(r, f.base + BOLT_HEAD, f.heads, n_bytes, ec);
     return e == OK ? frame_check(r, &f, ec) : e;
 }
 
@@ -392,13 +396,21 @@ static enum err walk_next(struct bolt_reader *r, struct walk *w, struct found *o
         }
         uint32_t i = f->i++;
         struct element el = element_at(f, i);
-        enum err e = read_bytes(r, f->base + el.key_at, el.key_len, &w->key, ec);
+        const uint8_t *held = f->span <= HELD_BYTES_MAX ? f->heads + (el.key_at - BOLT_HEAD) : NULL;
+        enum err e = OK;
+        if (held != NULL) {
+            bytes_reset(&w->key);
+            bytes_add(&w->key, held, el.key_len);
+        } else {
+            e = read_bytes(r, f->base + el.key_at, el.key_len, &w->key, ec);
+        }
         if (e == OK) {
             e = check_order(w, f, i, ec);
         }
         if (e == OK && f->is_leaf) {
             *out =
-                (struct found){f->page, el.flags, f->base + el.key_at + el.key_len, el.value_len};
+                (struct found){f->page, el.flags, f->base + el.key_at + el.key_len, el.value_len,
+                               held == NULL ? NULL : held + el.key_len};
             return OK;
         }
         if (e == OK) {
@@ -526,10 +538,10 @@ enum err bolt_next(struct bolt_reader *r, struct slice *key, struct slice *value
         return err_set(ec, ERR_LIMIT, "page %llu: a value of %u bytes", (unsigned long long)p.page,
                        p.value_len);
     }
-    e = read_bytes(r, p.value_at, p.value_len, &r->value, ec);
+    e = p.value != NULL ? OK : read_bytes(r, p.value_at, p.value_len, &r->value, ec);
     if (e == OK) {
         *key = bytes_slice(&r->pairs.last);
-        *value = bytes_slice(&r->value);
+        *value = p.value != NULL ? slice_of(p.value, p.value_len) : bytes_slice(&r->value);
     }
     return e;
 }
@@ -652,6 +664,11 @@ static enum err sum_check(struct bolt_reader *r, struct err_ctx *ec)
     return e;
 }
 
+enum err bolt_check_walked(struct bolt_reader *r, struct err_ctx *ec)
+{
+    return r->info.has_freelist ? freelist_check(r, ec) : sum_check(r, ec);
+}
+
 enum err bolt_check(const struct bolt_source *src, struct bolt_info *info, struct err_ctx *ec)
 {
     struct bolt_reader *r = NULL;
@@ -671,7 +688,7 @@ enum err bolt_check(const struct bolt_source *src, struct bolt_info *info, struc
         }
     }
     if (e == ERR_END) {
-        e = r->info.has_freelist ? freelist_check(r, ec) : sum_check(r, ec);
+        e = bolt_check_walked(r, ec);
     }
     bolt_close(&r);
     return e;

@@ -88,30 +88,34 @@ static void head_put(uint8_t *p, uint64_t id, unsigned kind, size_t n, uint64_t 
 
 static enum err write_out(struct bolt_writer *w, struct slice bytes)
 {
-    w->crc = crc32c(w->crc, bytes.data, bytes.len);
+    if (w->has_sum) {
+        w->crc = crc32c(w->crc, bytes.data, bytes.len);
+    }
     return w->write(w->arg, bytes);
 }
 
-static enum err write_metas(struct bolt_writer *w)
+void bolt_metas_encode(const struct bolt_layout *layout, uint8_t out[BOLT_METAS_BYTES])
 {
     for (uint64_t id = 0; id < BOLT_FIRST_PAGE; id++) {
-        uint8_t page[BOLT_PAGE_BYTES] = {0};
+        uint8_t *page = memset(out + id * BOLT_PAGE_BYTES, 0, BOLT_PAGE_BYTES);
         uint8_t *m = page + BOLT_HEAD;
         head_put(page, id, BOLT_PAGE_META, 0, 0);
         le_put(m + BOLT_META_MAGIC, BOLT_MAGIC, 4);
         le_put(m + BOLT_META_VERSION, BOLT_VERSION, 4);
         le_put(m + BOLT_META_PAGE_BYTES, BOLT_PAGE_BYTES, 4);
-        le_put(m + BOLT_META_ROOT, w->layout.root, 8);
+        le_put(m + BOLT_META_ROOT, layout->root, 8);
         le_put(m + BOLT_META_FREELIST, BOLT_NO_FREELIST, 8);
-        le_put(m + BOLT_META_PAGES, w->layout.n_pages, 8);
+        le_put(m + BOLT_META_PAGES, layout->n_pages, 8);
         le_put(m + BOLT_META_TXID, TXID - id, 8);
         le_put(m + BOLT_META_SUM, bolt_meta_sum(m), 8);
-        enum err e = write_out(w, slice_of(page, sizeof(page)));
-        if (e != OK) {
-            return e;
-        }
     }
-    return OK;
+}
+
+static enum err write_metas(struct bolt_writer *w)
+{
+    uint8_t metas[BOLT_METAS_BYTES];
+    bolt_metas_encode(&w->layout, metas);
+    return write_out(w, slice_of(metas, sizeof(metas)));
 }
 
 /* Write a page: `heads` are its `n` elements, the data is `a` and `b`. */
@@ -450,7 +454,7 @@ enum err bolt_finish(struct bolt_writer *w, struct bolt_layout *out)
     if (e != OK) {
         return e;
     }
-    if (w->write != NULL && (root != w->layout.root || w->next != w->layout.n_pages)) {
+    if (w->layout.n_pages != 0 && (root != w->layout.root || w->next != w->layout.n_pages)) {
         return ERR_INVALID;
     }
     *out = (struct bolt_layout){root, w->next};

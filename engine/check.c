@@ -14,8 +14,9 @@
 #include "engine/backend_lmdb_internal.h"
 #include "engine/engine_internal.h"
 
-#define DEPTH_MAX 32u /* LMDB's */
-#define FIRST_PAGE 2u /* behind the meta pages */
+#define DEPTH_MAX 32u   /* LMDB's */
+#define FIRST_PAGE 2u   /* behind the meta pages */
+#define AHEAD_PAGES 32u /* read at a time while the walk goes forward through the file */
 #define META_TREES_AT 40u
 #define FREE_TREE_FLAGS (MDB_INTEGERKEY | MDB_NOSUBDIR)
 
@@ -37,6 +38,9 @@ struct commit {
 struct walk {
     int fd;
     struct store_check *check;
+    const struct store_reading *reading; /* NULL: check everything */
+    struct bytes ahead;                  /* pages from ahead_from on */
+    uint64_t ahead_from;
     struct err_ctx *ec;
     struct commit commit;
     uint64_t file_pages;
@@ -74,13 +78,33 @@ static enum err claim(struct walk *w, uint64_t page)
     return OK;
 }
 
+/* As pread of one page. A scrub reads no free page, since an error there would mean nothing. */
+static ssize_t fetch_page(struct walk *w, uint64_t page, uint8_t *out)
+{
+    uint64_t n_held = w->ahead.len / LMDB_PAGE_BYTES;
+    if (page - w->ahead_from >= n_held) {
+        bool forward = w->reading != NULL && page - w->ahead_from <= 2 * n_held;
+        size_t want = (size_t)(forward ? AHEAD_PAGES : 1) * LMDB_PAGE_BYTES;
+        bytes_reset(&w->ahead);
+        ssize_t n =
+            pread(w->fd, bytes_reserve(&w->ahead, want), want, (off_t)(page * LMDB_PAGE_BYTES));
+        if (n < LMDB_PAGE_BYTES) {
+            return n;
+        }
+        w->ahead.len = (size_t)n;
+        w->ahead_from = page;
+    }
+    memcpy(out, w->ahead.data + (page - w->ahead_from) * LMDB_PAGE_BYTES, LMDB_PAGE_BYTES);
+    return LMDB_PAGE_BYTES;
+}
+
 static enum err read_page(struct walk *w, uint64_t page, uint8_t *out)
 {
     enum err e = claim(w, page);
     if (e != OK) {
         return e;
     }
-    ssize_t n = pread(w->fd, out, LMDB_PAGE_BYTES, (off_t)(page * LMDB_PAGE_BYTES));
+    ssize_t n = fetch_page(w, page, out);
     if (n < 0) {
         return err_set(w->ec, ERR_IO, "read page %" PRIu64 ": %s", page, strerror(errno));
     }
@@ -202,7 +226,7 @@ static enum err visit_name(struct walk *w, const struct lmdb_node *node)
 
 static enum err visit_pair(struct walk *w, const struct lmdb_node *node)
 {
-    struct slice kv;
+    struct slice kv = node->value;
     if (node->flags == LMDB_NODE_TREE) {
         return err_set(w->ec, ERR_CORRUPT, "a pair is marked as a tree");
     }
@@ -214,7 +238,7 @@ static enum err visit_pair(struct walk *w, const struct lmdb_node *node)
         w->check->applied_index = be64_get(node->value.data);
     }
     w->sum += lmdb_pair_hash(w->bucket, node->key, node->value);
-    return OK;
+    return w->reading == NULL ? OK : w->reading->each(w->reading->arg, w->bucket, node->key, kv);
 }
 
 /* The key is the commit that freed the pages. The value is a count, then descending numbers. */
@@ -252,7 +276,8 @@ static enum err walk_commit(struct walk *w)
     *w->check = (struct store_check){.pace = w->check->pace, .arg = w->check->arg};
     enum err e = err_wrap(w->ec, walk_tree(w, &w->commit.names, 0, visit_name), "list of buckets");
     for (unsigned i = 0; e == OK && i < N_BUCKETS; i++) {
-        e = walk_bucket(w, (enum bucket)i);
+        bool wanted = w->reading == NULL || (w->reading->buckets & 1u << i) != 0;
+        e = wanted ? walk_bucket(w, (enum bucket)i) : OK;
     }
     if (e == OK) {
         e = walk_tree(w, &w->commit.free_lists, FREE_TREE_FLAGS, visit_free_list);
@@ -265,6 +290,7 @@ static enum err walk_commit(struct walk *w)
     w->check->n_records = w->buckets[BUCKET_KEY].n_pairs;
     free(w->claimed);
     bytes_deinit(&w->run);
+    bytes_deinit(&w->ahead);
     return e;
 }
 
@@ -281,9 +307,11 @@ static enum err read_commit(struct walk *w)
     return whole ? OK : err_set(w->ec, ERR_IO, "cannot read the meta page");
 }
 
-enum err store_check_file(const char *path, struct store_check *check, struct err_ctx *ec)
+static enum err walk_file(const char *path, struct store_check *check,
+                          const struct store_reading *reading, struct err_ctx *ec)
 {
-    struct walk w = {.fd = open(path, O_RDONLY | O_CLOEXEC), .check = check, .ec = ec};
+    struct walk w = {
+        .fd = open(path, O_RDONLY | O_CLOEXEC), .check = check, .reading = reading, .ec = ec};
     if (w.fd < 0) {
         return err_set(ec, err_from_errno(errno), "open %s: %s", path, strerror(errno));
     }
@@ -291,6 +319,17 @@ enum err store_check_file(const char *path, struct store_check *check, struct er
     e = e == OK ? walk_commit(&w) : e;
     (void)close(w.fd); /* read only */
     return err_wrap(ec, e, "%s", path);
+}
+
+enum err store_check_file(const char *path, struct store_check *check, struct err_ctx *ec)
+{
+    return walk_file(path, check, NULL, ec);
+}
+
+enum err store_read_file(const char *path, const struct store_reading *reading, struct err_ctx *ec)
+{
+    struct store_check check = {0};
+    return walk_file(path, &check, reading, ec);
 }
 
 /* Read the meta pages of the commit that `read` holds. Commits wait meanwhile. */

@@ -29,6 +29,18 @@ struct store_check {
 MUST_CHECK enum err store_check_file(const char *path, struct store_check *check,
                                      struct err_ctx *ec);
 
+/* Some buckets of a file, and a function that gets their pairs in order. */
+struct store_reading {
+    unsigned buckets; /* bit n stands for enum bucket n */
+    /* A record comes without its checksum. The slices are valid during the call. */
+    enum err (*each)(void *arg, enum bucket bucket, struct slice key, struct slice value);
+    void *arg;
+};
+
+/* Check and read these buckets only. Errors: as store_check_file; what `each` returns. */
+MUST_CHECK enum err store_read_file(const char *path, const struct store_reading *reading,
+                                    struct err_ctx *ec);
+
 /* Check the last commit of a running engine on LMDB. Pages that are freed meanwhile are not used
  * again before the end. Errors: as above; ERR_BUSY, a commit came between: try again. */
 MUST_CHECK enum err engine_scrub(struct engine *e, struct store_check *check, struct err_ctx *ec);

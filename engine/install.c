@@ -13,14 +13,12 @@
  */
 #include "engine/install.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "engine/auth.h"
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
 
-#define MEMBER_KEY_BYTES 20u /* an id in hex */
 #define STAGE_TXN_BYTES (32u << 20) /* copied per transaction */
 
 struct staged {
@@ -36,10 +34,8 @@ struct staged {
 struct copier {
     struct backend *to;
     const struct snapshot_origin *origin; /* NULL: the file says all itself */
-    struct snapshot_founding *founding;   /* NULL: the store goes on where the file ends */
     size_t n_bytes;                       /* in the transaction */
     uint64_t index, term;
-    int64_t revision; /* of the last record, or of a compaction behind it */
     bool has_conf;
 };
 
@@ -64,7 +60,6 @@ static enum err put(struct copier *c, enum bucket b, struct slice key, struct sl
         if (record_key_decode(key, &rev, &tombstone) != OK) {
             return err_set(ec, ERR_CORRUPT, "a key of %zu bytes that is no revision", key.len);
         }
-        c->revision = rev.main > c->revision ? rev.main : c->revision;
         record_sum_encode(sum, key, value);
         behind = slice_of(sum, sizeof(sum));
     }
@@ -74,12 +69,6 @@ static enum err put(struct copier *c, enum bucket b, struct slice key, struct sl
 
 static void note_meta(struct copier *c, struct slice key, struct slice value)
 {
-    struct rev compacted;
-    bool tombstone;
-    if ((slice_eq(key, slice_str(ROW_SCHEDULED_COMPACT)) || slice_eq(key, slice_str(ROW_FINISHED_COMPACT))) &&
-        record_key_decode(value, &compacted, &tombstone) == OK && compacted.main > c->revision) {
-        c->revision = compacted.main;
-    }
     if (value.len == 8 && slice_eq(key, slice_str(ROW_CONSISTENT_INDEX))) {
         c->index = be64_get(value.data);
     } else if (value.len == 8 && slice_eq(key, slice_str(ROW_TERM))) {
@@ -100,9 +89,6 @@ static enum err copy_bucket(struct copier *c, struct bolt_reader *r, enum bucket
     while ((e = bolt_next(r, &key, &value, ec)) == OK) {
         if (b == BUCKET_META) {
             note_meta(c, key, value);
-        }
-        if (c->founding != NULL && (b == BUCKET_MEMBERS || b == BUCKET_MEMBERS_REMOVED)) {
-            continue;
         }
         e = put(c, b, key, value, ec);
         if (e != OK) {
@@ -188,50 +174,12 @@ static enum err put_origin(struct copier *c, struct err_ctx *ec)
     return put_position(c, o, ec);
 }
 
-/* A record without bytes at the raised revision, and a compaction to it that has yet to be made: as etcd's tool does it, so that all have equal hashes. */
-static enum err put_bump(struct copier *c, struct err_ctx *ec)
-{
-    uint8_t key[RECORD_KEY_BYTES_MAX];
-    int64_t raised;
-    if (__builtin_add_overflow(c->revision, c->founding->bump, &raised)) {
-        return err_set(ec, ERR_INVALID, "revision %lld cannot be raised by %llu", (long long)c->revision, (unsigned long long)c->founding->bump);
-    }
-    struct slice at = slice_of(key, record_key_encode(key, (struct rev){raised, 0}, false));
-    enum err e = put(c, BUCKET_KEY, at, slice_of("", 0), ec);
-    return e == OK ? put_over(c, ROW_SCHEDULED_COMPACT, at, ec) : e;
-}
-
-/* Entries 1 to n of term 1 have added the members. */
-static enum err put_founding(struct copier *c, struct err_ctx *ec)
-{
-    struct snapshot_founding *f = c->founding;
-    struct snapshot_origin *o = xcalloc(1, sizeof(*o));
-    ASSERT(f->n > 0 && f->n <= ENGINE_CONF_MAX);
-    *o = (struct snapshot_origin){.index = f->n, .term = 1};
-    enum err e = OK;
-    for (size_t i = 0; e == OK && i < f->n; i++) {
-        struct bytes json = {0};
-        char key[MEMBER_KEY_BYTES];
-        o->conf.voters[o->conf.n_voters++] = f->members[i].id;
-        member_json_encode(&f->members[i], &json);
-        (void)snprintf(key, sizeof(key), "%llx", (unsigned long long)f->members[i].id);
-        e = put_row(c, BUCKET_MEMBERS, key, bytes_slice(&json), ec);
-        bytes_deinit(&json);
-    }
-    if (e == OK) {
-        e = put_position(c, o, ec);
-    }
-    free(o);
-    f->revision = c->revision;
-    return e == OK && f->bump > 0 ? put_bump(c, ec) : e;
-}
-
 /* Ours, behind all others: the bucket's name comes last. */
 static enum err put_own_rows(struct copier *c, struct err_ctx *ec)
 {
     uint8_t number[8];
     uint8_t installed[16];
-    enum err e = c->founding != NULL ? put_founding(c, ec) : c->origin != NULL ? put_origin(c, ec) : OK;
+    enum err e = c->origin != NULL ? put_origin(c, ec) : OK;
     if (e != OK) {
         return e;
     }
@@ -244,8 +192,7 @@ static enum err put_own_rows(struct copier *c, struct err_ctx *ec)
     be64_put(installed, c->index);
     be64_put(installed + 8, c->term);
     e = put(c, BUCKET_PINTLE, slice_str(ROW_FORMAT), slice_of(number, 8), ec);
-    return e == OK && c->founding == NULL ? put(c, BUCKET_PINTLE, slice_str(ROW_INSTALLED), slice_of(installed, 16), ec)
-                                          : e;
+    return e == OK ? put(c, BUCKET_PINTLE, slice_str(ROW_INSTALLED), slice_of(installed, 16), ec) : e;
 }
 
 static enum err copy_file(struct copier *c, const struct bolt_source *src, struct err_ctx *ec)
@@ -277,7 +224,7 @@ static enum err copy_file(struct copier *c, const struct bolt_source *src, struc
 
 static enum err build(struct staged *s, const struct engine_config *cfg,
                       const struct bolt_source *src, const struct snapshot_origin *origin,
-                      struct snapshot_founding *founding, struct err_ctx *ec)
+                      struct err_ctx *ec)
 {
     struct backend *b = NULL;
     enum err e = s->place.stage(&s->place, &b, ec);
@@ -285,7 +232,7 @@ static enum err build(struct staged *s, const struct engine_config *cfg,
         return e;
     }
     s->home = home_create(b);
-    struct copier c = {.to = b, .origin = origin, .founding = founding};
+    struct copier c = {.to = b, .origin = origin};
     e = copy_file(&c, src, ec);
     if (e != OK) {
         return e;
@@ -299,13 +246,13 @@ static enum err build(struct staged *s, const struct engine_config *cfg,
     return e == OK ? s->place.finish(&s->place, b, ec) : e;
 }
 
-static enum err stage(const struct engine_config *cfg, const struct store_place *place,
-                      const struct bolt_source *src, const struct snapshot_origin *origin,
-                      struct snapshot_founding *founding, struct staged **out, struct err_ctx *ec)
+enum err engine_stage_of(const struct engine_config *cfg, const struct store_place *place,
+                         const struct bolt_source *src, const struct snapshot_origin *origin,
+                         struct staged **out, struct err_ctx *ec)
 {
     struct staged *s = xcalloc(1, sizeof(*s));
     s->place = *place;
-    enum err e = build(s, cfg, src, origin, founding, ec);
+    enum err e = build(s, cfg, src, origin, ec);
     if (e != OK) {
         staged_discard(&s);
         return err_wrap(ec, e, "stage a snapshot");
@@ -318,20 +265,6 @@ enum err engine_stage(const struct engine_config *cfg, const struct store_place 
                       const struct bolt_source *src, struct staged **out, struct err_ctx *ec)
 {
     return engine_stage_of(cfg, place, src, NULL, out, ec);
-}
-
-enum err engine_stage_of(const struct engine_config *cfg, const struct store_place *place,
-                         const struct bolt_source *src, const struct snapshot_origin *origin,
-                         struct staged **out, struct err_ctx *ec)
-{
-    return stage(cfg, place, src, origin, NULL, out, ec);
-}
-
-enum err engine_stage_founding(const struct engine_config *cfg, const struct store_place *place,
-                               const struct bolt_source *src, struct snapshot_founding *founding,
-                               struct staged **out, struct err_ctx *ec)
-{
-    return stage(cfg, place, src, NULL, founding, out, ec);
 }
 
 uint64_t staged_index(const struct staged *s)

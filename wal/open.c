@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "wal/read.h"
 #include "wal/replay.h"
 #include "wal/wal_internal.h"
 
@@ -335,4 +336,25 @@ enum err wal_identity_of(struct vfs *vfs, const char *dir, struct wal_identity *
     *id = head.id;
     *has_entries = found;
     return OK;
+}
+
+enum err wal_read(struct vfs *vfs, const char *dir, bool is_stopped,
+                  const struct wal_visitor *visit, struct wal_identity *id, uint64_t *last_index,
+                  struct err_ctx *ec)
+{
+    struct wal_config cfg = {.vfs = vfs, .dir = dir, .segment_bytes = WAL_SEGMENT_BYTES_DEFAULT};
+    struct wal *w = wal_alloc(&cfg);
+    struct wal_names names = {0};
+    struct wal_replay r = {.visit = visit};
+    enum err e = wal_names_read(vfs, dir, &names, ec);
+    if (e == OK && names.n_segments == 0) {
+        e = err_set(ec, ERR_NOT_FOUND, "no segment found");
+    }
+    e = e == OK ? replay_all(w, &names, &r, ec) : e;
+    e = e == OK && is_stopped ? wal_witness_check(w, ec) : e;
+    *id = w->id;
+    *last_index = w->last.index;
+    wal_names_deinit(&names);
+    wal_free(&w);
+    return err_wrap(ec, e, "read log in %s", dir);
 }

@@ -85,7 +85,28 @@ static void add_member(struct bytes *out, const struct member_info *m, uint64_t 
     bytes_deinit(&value);
 }
 
+static void add_removed(struct bytes *out, const uint64_t *ids, size_t n, uint64_t index)
+{
+    bytes_add_str(out, ",\"removed_members\":");
+    begin_folder(out, "/0/removed_members", 0);
+    for (size_t i = 0; i < n; i++) {
+        struct bytes path = {0};
+        bytes_printf(&path, "/0/removed_members/%llx%c", (unsigned long long)ids[i], 0);
+        bytes_printf(out, "%s\"%llx\":", i == 0 ? "" : ",", (unsigned long long)ids[i]);
+        add_file(out, (const char *)path.data, "", index);
+        bytes_deinit(&path);
+    }
+    bytes_add_str(out, "}}");
+}
+
 void old_store_encode(const struct member_info *members, size_t n, const char *version, uint64_t index, struct bytes *out)
+{
+    old_store_encode_with_removed(members, n, NULL, 0, version, index, out);
+}
+
+void old_store_encode_with_removed(const struct member_info *members, size_t n,
+                                   const uint64_t *removed, size_t n_removed, const char *version,
+                                   uint64_t index, struct bytes *out)
 {
     bytes_add_str(out, "{\"Root\":");
     begin_folder(out, "/", 0);
@@ -98,6 +119,9 @@ void old_store_encode(const struct member_info *members, size_t n, const char *v
         add_member(out, &members[i], index);
     }
     bytes_add_str(out, "}}");
+    if (n_removed > 0) {
+        add_removed(out, removed, n_removed, index);
+    }
     if (version[0] != '\0') {
         bytes_add_str(out, ",\"version\":");
         add_file(out, "/0/version", version, index);

@@ -205,6 +205,8 @@ static void decide_version(struct member *m, const char *others, bool all)
         }
     } else if (decided && version_cmp(low, now) <= 0) {
         return;
+    } else if (decided && m->cfg.hold_version && strcmp(now_text, VERSION_UNDECIDED) != 0) {
+        return;
     }
     char text[32];
     (void)snprintf(text, sizeof(text), "%u.%u.0", to.major, to.minor);

@@ -165,6 +165,7 @@ struct member_config {
     bool strict_reconfig;     /* etcd's --strict-reconfig-check */
     bool fast_forward;        /* etcd's --initial-election-tick-advance */
     const char *version;      /* "3.7.1": what this member tells others that it is */
+    bool hold_version;        /* as leader, never raise the cluster's version: etcd may come back */
 
     struct member_port *const *ports; /* NULL-terminated; changed goes to every one of them */
     /* The durability path failed for good: log or store. The process must end (and restart from disk). Runs on any of the member's threads. */

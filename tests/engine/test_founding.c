@@ -6,6 +6,7 @@
 
 #include "engine/bolt_store.h"
 #include "engine/record.h"
+#include "tools/migrate/migrate.h"
 
 #define KEYS 200
 
@@ -34,20 +35,27 @@ static void fill(struct fixture *f, int64_t compact, struct bytes *file)
 
 static enum err found(struct target *t, const struct bytes *file, uint64_t bump, int64_t *revision, struct err_ctx *ec)
 {
-    struct bolt_source src = bolt_source_of(file);
-    struct snapshot_founding founding = {.members = founders, .n = 2, .bump = bump};
-    struct staged *s = NULL;
-    enum err e = engine_stage_founding(&t->cfg, &t->place, &src, &founding, &s, ec);
-    if (e != OK) {
-        return e;
+    struct founders all = {.cluster_id = 1, .n = ARRAY_LEN(founders)};
+    for (size_t i = 0; i < all.n; i++) {
+        all.peers[i] = (struct member_peer){.id = founders[i].id,
+                                            .name = founders[i].name,
+                                            .peer_urls = (const char *const *)founders[i].peer_urls};
     }
-    *revision = founding.revision;
-    assert_int_equal(staged_index(s), 2);
-    assert_int_equal(staged_term(s), 1);
-    assert_int_equal(staged_install(s, NULL), OK);
-    engine_adopt(t->e, &s);
-    target_crash(t, false); /* as it is found at the first start */
-    return OK;
+    struct founding founding = {.founders = &all, .member_id = founders[0].id, .bump = bump};
+    struct member_dirs dirs = {files_join(t->dir, "."), files_join(t->dir, "wal")};
+    struct file_path path = files_join(t->dir, "snapshot");
+    struct store_file source;
+    engine_close(&t->e);
+    files_remove(t->dir);
+    assert_int_equal(vfs_real()->ops->mkdir(vfs_real(), t->dir, NULL), OK);
+    assert_int_equal(vfs_write_file(vfs_real(), path.text, bytes_slice(file), NULL), OK);
+    assert_int_equal(store_file_open(path.text, &source, NULL), OK);
+    enum err e = migrate_found(&source, &founding, &dirs, ec);
+    *revision = source.revision;
+    store_file_close(&source);
+    files_remove(dirs.wal.text);
+    target_open(t);
+    return e;
 }
 
 static void expect_founders(struct engine *e)
@@ -210,13 +218,10 @@ static void only_a_change_may_be_without_bytes(void **state)
 
 int main(void)
 {
-    static enum fixture_kind memory = ON_MEMORY;
     static enum fixture_kind lmdb = ON_LMDB;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_file_hashes_as_its_store),
-        cmocka_unit_test_prestate(a_new_cluster_has_the_data_and_its_own_members, &memory),
         cmocka_unit_test_prestate(a_new_cluster_has_the_data_and_its_own_members, &lmdb),
-        cmocka_unit_test_prestate(a_raised_revision_stays, &memory),
         cmocka_unit_test_prestate(a_raised_revision_stays, &lmdb),
         cmocka_unit_test(only_a_change_may_be_without_bytes),
     };

@@ -108,7 +108,7 @@ class Base(ServerCase):
                     "restored", "--initial-advertise-peer-urls", url, "--data-dir", data_dir, *more)
             self.assertEqual((r.returncode, r.stdout), (0, ""), r.stderr)
             self.assertIn("restored snapshot", r.stderr)
-            self.assertEqual(sorted(os.listdir(data_dir)), ["LOCK", "member"])
+            self.assertEqual(sorted(os.listdir(data_dir)), ["member"])
             members.append((i, url, data_dir))
         started = [Member(self, f"r{i}", i, self.cluster, url, data_dir) for i, url, data_dir in members]
         for m in started:

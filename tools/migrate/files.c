@@ -29,6 +29,14 @@ bool files_exist(const char *path)
     return lstat(path, &st) == 0;
 }
 
+bool files_same(const char *one, const char *other)
+{
+    struct stat a;
+    struct stat b;
+    return stat(one, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
 enum file_kind files_kind(const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -81,7 +89,11 @@ void files_remove(const char *path)
 
 static void add_name(void *arg, const char *name)
 {
-    struct file_names *list = arg;
+    files_names_add(arg, name);
+}
+
+void files_names_add(struct file_names *list, const char *name)
+{
     list->names = xrealloc(list->names, (list->n + 1) * sizeof(*list->names));
     list->names[list->n++] = xstrdup(name);
 }
@@ -90,6 +102,15 @@ enum err files_list(const char *dir, struct file_names *out, struct err_ctx *ec)
 {
     *out = (struct file_names){0};
     return files_exist(dir) ? vfs_real()->ops->list(vfs_real(), dir, add_name, out, ec) : OK;
+}
+
+enum err files_require_empty(const char *dir, struct err_ctx *ec)
+{
+    struct file_names list;
+    enum err e = files_list(dir, &list, ec);
+    bool empty = e == OK && list.n == 0;
+    files_names_deinit(&list);
+    return empty ? OK : err_set(ec, ERR_EXISTS, "\"%s\" not empty or could not be read", dir);
 }
 
 void files_names_deinit(struct file_names *list)

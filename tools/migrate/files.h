@@ -22,6 +22,8 @@ enum file_kind { FILE_ABSENT, FILE_BBOLT, FILE_LMDB, FILE_OTHER };
 struct file_path files_join(const char *dir, const char *name);
 /* Whether the name is taken, even by a symbolic link to nothing. */
 bool files_exist(const char *path);
+/* Whether both paths lead to one file or directory. */
+bool files_same(const char *one, const char *other);
 /* What the file is, by its magic number. Follows symbolic links. */
 enum file_kind files_kind(const char *path);
 /* The error in errno, with the text "`verb` `path`: reason". */
@@ -40,6 +42,10 @@ struct file_names {
 };
 /* An absent directory is empty. Call files_names_deinit after an error too. */
 MUST_CHECK enum err files_list(const char *dir, struct file_names *out, struct err_ctx *ec);
+/* ERR_EXISTS unless `dir` is absent or empty. */
+MUST_CHECK enum err files_require_empty(const char *dir, struct err_ctx *ec);
+/* Append a copy of `name`. */
+void files_names_add(struct file_names *list, const char *name);
 /* Free the names. */
 void files_names_deinit(struct file_names *list);
 

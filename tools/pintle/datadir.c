@@ -9,7 +9,7 @@
 #include "tools/migrate/guard.h"
 #include "tools/pintle/dirs.h"
 #include "tools/pintle/layout.h"
-#include "wal/wal.h"
+#include "tools/pintle/takeover.h"
 
 static void mode_text(uint32_t mode, char out[11])
 {
@@ -64,7 +64,7 @@ static void look(void *arg, const char *name)
     if (strcmp(name, LAYOUT_MEMBER) == 0) {
         l->member = true;
     } else if (strcmp(name, LAYOUT_LOCK) != 0 && strcmp(name, "fixtures") != 0 &&
-               strcmp(name, LAYOUT_NOTICE) != 0) {
+               strcmp(name, LAYOUT_NOTICE) != 0 && strstr(name, LAYOUT_MEMBER ".") != name) {
         log_warn(l->c->log, "found invalid file under data directory", F_STR("filename", name), F_STR("data-dir", l->c->data_dir));
     }
 }
@@ -80,17 +80,6 @@ static enum err check_restored(struct vfs *v, const struct config *c, struct err
     return unfinished ? err_set(ec, ERR_INVALID, "%s holds a restore that did not end; restore again, or remove the directory", c->data_dir) : OK;
 }
 
-/* What an etcd server keeps there is left as it is: looked for before anything of ours is made. */
-static enum err check_foreign(struct vfs *v, const struct config *c, struct err_ctx *ec)
-{
-    bool exists = false;
-    bool store = guard_finds_etcd_store(c->snap_dir);
-    if (store || wal_exists(v, c->wal_dir, &exists, NULL) == ERR_FOREIGN) {
-        return err_set(ec, ERR_FOREIGN, "%s holds the %s of an etcd server; use pintleutl snapshot restore", c->data_dir, store ? "store" : "log");
-    }
-    return OK;
-}
-
 enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out, struct err_ctx *ec)
 {
     out->lock = NULL;
@@ -98,7 +87,7 @@ enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out
     if (e != OK) {
         return err_wrap(ec, e, "cannot access data directory");
     }
-    e = check_foreign(v, c, ec);
+    e = takeover_run(c, ec);
     if (e != OK) {
         return e;
     }

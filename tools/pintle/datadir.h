@@ -14,7 +14,7 @@ struct datadir {
     struct vfs_file *lock; /* owned */
 };
 
-/* Make what is missing, look at what is there, lock it. Errors: ERR_FOREIGN, etcd's own files; ERR_LOCKED; ERR_PERM, ERR_IO. */
+/* Make what is missing, look at what is there, lock it. Errors: those of takeover_run; ERR_LOCKED; ERR_PERM, ERR_IO. */
 MUST_CHECK enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out, struct err_ctx *ec);
 void datadir_close(struct datadir *d);
 

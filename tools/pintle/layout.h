@@ -13,6 +13,11 @@
 #define LAYOUT_WAL LAYOUT_MEMBER "/wal"
 #define LAYOUT_STORE "store.mdb" /* in LAYOUT_SNAP */
 #define LAYOUT_ETCD_STORE "db"   /* in LAYOUT_SNAP: etcd's store, or a link to ours */
+#define LAYOUT_DIVERGED "DIVERGED" /* in LAYOUT_SNAP, until a majority confirms the store again */
+/* What a conversion in place replaced. */
+#define LAYOUT_KEPT_ETCD LAYOUT_MEMBER ".etcd"
+#define LAYOUT_KEPT_PINTLE LAYOUT_MEMBER ".pintle"
+#define LAYOUT_KEPT_STORE LAYOUT_MEMBER ".snapshot"
 /* etcd logs these two names before it stops (tools/migrate/guard.h). */
 #define LAYOUT_NOTICE "PINTLE-DATA--to-go-back-to-etcd-run--pintleutl-export"
 #define LAYOUT_LOG_GUARD LAYOUT_NOTICE ".wal"

@@ -1,4 +1,5 @@
 /* serve.c - the way up: services, listeners, member, threads. See server.h. */
+#include "tools/migrate/migrate.h"
 #include "tools/pintle/server.h"
 
 #include <inttypes.h>
@@ -213,6 +214,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .has_peers = s->origin.has_peers,
         .doubt_if_empty = s->origin.doubt,
         .directory_stamp = s->origin.directory_stamp,
+        .hold_version = migrate_keeps_original(c->data_dir),
         .force_new_cluster = c->force_new_cluster && s->origin.restarting,
         .own_peer_urls = (const char *const *)c->advertise_peer,
         .vfs = vfs_real(),

@@ -36,7 +36,7 @@ static enum err hash_store(struct utl *u, const char *dir, int64_t revision, str
 static enum err hash_file(const char *path, int64_t revision, struct hash_kv *out,
                           struct err_ctx *ec)
 {
-    struct source s;
+    struct store_file s;
     struct bolt_info info;
     enum err e = source_open(path, &s, ec);
     if (e == OK) {
@@ -45,7 +45,7 @@ static enum err hash_file(const char *path, int64_t revision, struct hash_kv *ou
     if (e == OK) {
         e = bolt_store_hash_kv(&s.bolt, revision, out, ec);
     }
-    source_close(&s);
+    store_file_close(&s);
     return e;
 }
 

@@ -10,26 +10,20 @@
  *     that begins behind it. Members that are added later get the store as a snapshot, since no log
  *     has what the file had.
  */
-#include <ftw.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "engine/install.h"
 #include "tools/cli/text.h"
+#include "tools/migrate/migrate.h"
 #include "tools/pintle/advertised.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintle/dirs.h"
 #include "tools/pintle/layout.h"
 #include "tools/pintle/url.h"
-#include "tools/pintleutl/source.h"
 #include "tools/pintleutl/utl.h"
-#include "wal/wal.h"
-
-#define TREE_FOLDERS_OPEN 8
-#define INITIAL_TERM 1u
 
 const struct flag restore_flags[] = {
     {"bump-revision", '\0', FLAG_UINT, NULL,
@@ -57,7 +51,7 @@ const struct flag restore_flags[] = {
 
 struct restore {
     struct utl *u;
-    struct source source;
+    struct store_file source;
     struct founders founders;
     const struct member_peer *own;        /* one of them */
     char *data_dir, *snap_dir, *wal_dir;  /* owned; where things go */
@@ -161,24 +155,15 @@ static void name_paths(struct restore *r)
 /* --- folders
  * ------------------------------------------------------------------------------------------ */
 
-static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)
-{
-    (void)st;
-    (void)kind;
-    (void)at;
-    return remove(path);
-}
-
-static void remove_tree(const char *path)
-{
-    (void)nftw(path, remove_one, TREE_FOLDERS_OPEN,
-               FTW_DEPTH |
-                   FTW_PHYS); /* what stays is in the way of the next restore, which then says so */
-}
-
 static void look(void *arg, const char *name)
 {
     bool *in_use = arg;
+    static const char *const kept[] = {LAYOUT_KEPT_ETCD, LAYOUT_KEPT_PINTLE, LAYOUT_KEPT_STORE};
+    for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
+        if (strstr(name, kept[i]) == name) {
+            return; /* a script written for etcd removes only `member` */
+        }
+    }
     *in_use = *in_use || (strcmp(name, LAYOUT_LOCK) != 0 && strcmp(name, LAYOUT_RESTORING) != 0 &&
                           strcmp(name, LAYOUT_NOTICE) != 0);
 }
@@ -208,17 +193,6 @@ static enum err check_free(const struct restore *r, struct err_ctx *ec)
                : OK;
 }
 
-static enum err sync_parent(const char *path, struct err_ctx *ec)
-{
-    const char *slash = strrchr(path, '/');
-    char *parent = slash == NULL   ? xstrdup(".")
-                   : slash == path ? xstrdup("/")
-                                   : xstrndup(path, (size_t)(slash - path));
-    enum err e = vfs_real()->ops->sync_dir(vfs_real(), parent, ec);
-    free(parent);
-    return e;
-}
-
 /* From here on nobody else works in the directory, and no server starts in it. */
 static enum err take_dir(struct restore *r, struct err_ctx *ec)
 {
@@ -238,8 +212,8 @@ static enum err take_dir(struct restore *r, struct err_ctx *ec)
         return e;
     }
     r->has_stage = true;
-    remove_tree(r->stage);
-    remove_tree(r->stage_wal);
+    files_remove(r->stage);
+    files_remove(r->stage_wal);
     e = dirs_make(vfs_real(), r->stage_snap, &made, ec);
     e = e == OK ? dirs_make(vfs_real(), r->stage_wal, &made, ec) : e;
     return e == OK ? v->ops->sync_dir(v, r->data_dir, ec) : e;
@@ -248,30 +222,16 @@ static enum err take_dir(struct restore *r, struct err_ctx *ec)
 static void give_up(struct restore *r)
 {
     if (r->has_stage) {
-        remove_tree(r->stage_wal);
-        remove_tree(r->stage);
+        files_remove(r->stage_wal);
+        files_remove(r->stage);
     }
     if (r->made_dir) {
-        remove_tree(r->data_dir);
+        files_remove(r->data_dir);
     }
 }
 
 /* --- store and log
  * -------------------------------------------------------------------------------------- */
-
-static struct member_info *infos_of(const struct founders *f)
-{
-    static char *const none[] = {NULL};
-    struct member_info *v = xcalloc(f->n, sizeof(*v));
-    for (size_t i = 0; i < f->n; i++) {
-        const struct member_peer *p = &f->peers[i];
-        v[i] = (struct member_info){.id = p->id,
-                                    .name = (char *)(uintptr_t)p->name,
-                                    .peer_urls = (char **)(uintptr_t)p->peer_urls,
-                                    .client_urls = (char **)(uintptr_t)none};
-    }
-    return v;
-}
 
 static void tell_members(const struct restore *r)
 {
@@ -286,44 +246,23 @@ static void tell_members(const struct restore *r)
     }
 }
 
-static enum err make_store(struct restore *r, struct err_ctx *ec)
+static enum err make_member(struct restore *r, struct err_ctx *ec)
 {
     uint64_t bump = (uint64_t)flag_number(&r->u->flags, "bump-revision");
-    struct store_place place = store_place_lmdb(r->stage_snap, BACKEND_MAP_BYTES_DEFAULT, false);
-    struct engine_config cfg = {.quota_bytes = INT64_MAX};
-    struct member_info *members = infos_of(&r->founders);
-    struct snapshot_founding founding = {.members = members, .n = r->founders.n, .bump = bump};
-    struct staged *staged = NULL;
-    enum err e = engine_stage_founding(&cfg, &place, &r->source.bolt, &founding, &staged, ec);
-    if (e == OK) {
-        e = staged_install(staged, ec);
-    }
-    staged_discard(&staged);
-    free(members);
+    struct founding founding = {.founders = &r->founders,
+                                .member_id = r->own->id,
+                                .bump = bump,
+                                .check_sum = !flag_yes(&r->u->flags, "skip-hash-check")};
+    struct member_dirs stage = {files_join(r->stage_snap, "."), files_join(r->stage_wal, ".")};
+    enum err e = migrate_found(&r->source, &founding, &stage, ec);
+    int64_t revision = r->source.revision;
     if (e == OK && bump > 0) {
-        log_info(r->u->log, "bumping latest revision", F_INT("latest-revision", founding.revision),
+        log_info(r->u->log, "bumping latest revision", F_INT("latest-revision", revision),
                  F_UINT("bump-amount", bump),
-                 F_INT("new-latest-revision", founding.revision + (int64_t)bump));
+                 F_INT("new-latest-revision", revision + (int64_t)bump));
         log_info(r->u->log, "marking revision compacted",
-                 F_INT("revision", founding.revision + (int64_t)bump));
+                 F_INT("revision", revision + (int64_t)bump));
     }
-    return e;
-}
-
-static enum err make_log(struct restore *r, struct err_ctx *ec)
-{
-    uint64_t n = r->founders.n;
-    struct wal_config wc = {
-        .vfs = vfs_real(), .dir = r->stage_wal, .segment_bytes = WAL_SEGMENT_BYTES_DEFAULT};
-    struct wal *w = NULL;
-    enum err e =
-        wal_create(&wc, (struct wal_identity){r->founders.cluster_id, r->own->id}, n + 1, &w, ec);
-    if (e == OK) {
-        struct wal_batch batch = {.has_hard_state = true,
-                                  .hard_state = {.term = INITIAL_TERM, .vote = 0, .commit = n}};
-        e = wal_append(w, &batch, NULL, ec);
-    }
-    wal_close(&w);
     return e;
 }
 
@@ -335,13 +274,13 @@ static enum err put_in_place(struct restore *r, struct err_ctx *ec)
     enum err e = v->ops->sync_dir(v, r->stage, ec);
     if (e == OK && r->wal_apart) {
         e = v->ops->rename(v, r->stage_wal, r->wal_dir, ec);
-        e = e == OK ? sync_parent(r->wal_dir, ec) : e;
+        e = e == OK ? files_sync_parent(r->wal_dir, ec) : e;
     }
     e = e == OK ? v->ops->rename(v, r->stage, member, ec) : e;
     r->has_stage = e != OK;
     r->made_dir = r->made_dir && e != OK;
     e = e == OK ? v->ops->sync_dir(v, r->data_dir, ec) : e;
-    e = e == OK ? sync_parent(r->data_dir, ec) : e;
+    e = e == OK ? files_sync_parent(r->data_dir, ec) : e;
     free(member);
     return e;
 }
@@ -366,18 +305,16 @@ static enum err restore(struct restore *r, struct err_ctx *ec)
         return e;
     }
     tell(r, "restoring snapshot");
-    e = source_open(r->u->flags.args[0], &r->source, ec);
-    if (e == OK && !flag_yes(&r->u->flags, "skip-hash-check")) {
-        e = source_verify(&r->source, ec);
-    }
+    e = store_file_open(r->u->flags.args[0], &r->source, ec);
     e = e == OK ? take_dir(r, ec) : e;
-    e = e == OK ? make_store(r, ec) : e;
-    e = e == OK ? make_log(r, ec) : e;
+    e = e == OK ? make_member(r, ec) : e;
     e = e == OK ? put_in_place(r, ec) : e;
     if (e != OK) {
         give_up(r);
         return e;
     }
+    /* Scripts move `member` away and expect an empty directory, as after etcdutl. */
+    files_remove(files_join(r->data_dir, LAYOUT_LOCK).text);
     tell_members(r);
     tell(r, "restored snapshot");
     return OK;
@@ -393,7 +330,7 @@ static void restore_deinit(struct restore *r)
     if (r->lock != NULL) {
         r->lock->ops->close(r->lock);
     }
-    source_close(&r->source);
+    store_file_close(&r->source);
     founders_deinit(&r->founders);
 }
 

@@ -34,7 +34,7 @@ static void print_status(enum utl_format format, const struct bolt_store_status 
 int status_run(struct utl *u)
 {
     struct err_ctx why = {{0}};
-    struct source s;
+    struct store_file s;
     struct bolt_info info;
     struct bolt_store_status st;
     enum utl_format format;
@@ -60,7 +60,7 @@ int status_run(struct utl *u)
     if (code == 0 && e == OK) {
         e = bolt_store_status(&s.bolt, &st, &why);
     }
-    source_close(&s);
+    store_file_close(&s);
     if (code == 0 && e != OK) {
         code = utl_fail(EXIT_ERROR, "%s", why.text[0] != '\0' ? why.text : err_text(e));
     }

@@ -77,10 +77,15 @@ int restore_run(struct utl *u);
 int hashkv_run(struct utl *u);
 int defrag_run(struct utl *u);
 int migrate_run(struct utl *u);
+int import_run(struct utl *u);
+int export_run(struct utl *u);
+int dump_log_run(struct utl *u);
+int dump_store_run(struct utl *u);
 int version_run(struct utl *u);
 int completion_run(struct utl *u);
 /* What the scripts ask. */
 int complete_run(struct utl *u, struct arena *arena, const char *const *words, size_t n);
 extern const struct flag restore_flags[], hashkv_flags[], defrag_flags[], migrate_flags[];
+extern const struct flag import_flags[], export_flags[], dump_log_flags[], dump_store_flags[];
 
 #endif

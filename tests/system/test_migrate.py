@@ -1,0 +1,222 @@
+"""Import, export, restore and dump without a real etcd: crashes, wrong input, moved files."""
+import bz2
+import glob
+import gzip
+import itertools
+import json
+import lzma
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+from migration import UTL, Case, contents, copy
+
+RELEASED = pathlib.Path(__file__).parent / "released"
+KILL_STRIDE = int(os.environ.get("PINTLE_KILL_STRIDE", "5"))  # 1: at every step
+
+
+def replace(pattern, old, new):
+    path = pathlib.Path(max(glob.glob(pattern)))
+    content = path.read_bytes()
+    assert old in content
+    path.write_bytes(content.replace(old, new))
+
+
+class Released(Case):
+    def test_directories_of_earlier_releases_open_whole(self):
+        for commit in ("cd83256", "1a8487a"):
+            with self.subTest(commit):
+                member = self.member()
+                subprocess.run(["tar", "-xf", RELEASED / f"{commit}.tar.gz", "-C", member.home],
+                               check=True)
+                wanted = json.loads((RELEASED / f"{commit}.json").read_text())
+                for _ in range(2):
+                    state = json.loads(json.dumps(member.start().state()))
+                    self.assertEqual({name: state[name] for name in wanted}, wanted)
+                    self.assertEqual(os.readlink(member.data + "/member/snap/db"), "store.mdb")
+                    member.stop()
+                    self.utl("export", *member.place)
+
+
+class Conversion(Case):
+    def test_the_original_is_kept(self):
+        member, pairs = self.filled()
+        self.utl("export", *member.place)
+        original = contents(member.data + "/member")
+        self.assertEqual(member.start().pairs(), pairs)
+        self.assertEqual(contents(member.data + "/member.etcd"), original)
+
+    def test_a_log_on_another_file_system(self):
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as wal_dir:
+            member, pairs = self.filled(wal_dir=wal_dir)
+            for command in ("export", "import"):
+                self.utl(command, "--data-dir", member.data, code=1, says="--wal-dir")
+                self.utl(command, *member.place)
+            self.assertEqual(member.start().pairs(), pairs)
+            member.stop()
+
+    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+    def test_files_that_root_makes_belong_to_the_servers_user(self):
+        member, _ = self.filled()
+        subprocess.run(["chown", "-R", "1234", member.data], check=True)
+        self.utl("export", *member.place)
+        paths = glob.glob(member.data + "/**", recursive=True)
+        self.assertEqual({os.lstat(path).st_uid for path in paths}, {1234})
+
+    def test_copies_of_a_killed_member_hold_its_last_write(self):
+        member, _ = self.filled()
+        member.start().put("last")
+        pairs = member.pairs()
+        self.utl("export", *member.place, code=2, says="stop the server")
+        member.stop(kill=True)
+        before = contents(member.data)
+        snapshot, directory = member.home + "/snapshot", member.home + "/copy"
+        for target in (["--snapshot", snapshot], ["--output-dir", directory]):
+            self.utl("export", *member.place, *target)
+            self.utl("export", *member.place, *target, code=1, says=target[1])
+        self.assertEqual(contents(member.data), before)
+        member.place = ["--data-dir", directory]
+        self.assertEqual(member.start().pairs(), pairs)
+        other = self.member()
+        self.utl("snapshot", "restore", snapshot, *other.place, *other.identity())
+        self.assertEqual(other.start().pairs(), pairs)
+
+    def interrupt(self, member, command, fault, step):
+        """Whether the command was cut short. Every step of a conversion ends with an fsync."""
+        return subprocess.run(
+            ["strace", "-o", os.devnull, "-e", f"inject=fsync:{fault}:when={step}", UTL, command,
+             *member.place], capture_output=True,
+            env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"}).returncode != 0
+
+    def test_a_kill_or_an_error_at_any_step_loses_nothing(self):
+        if subprocess.run("strace true", shell=True, capture_output=True).returncode != 0:
+            self.skipTest("strace does not work here")
+        member, pairs = self.filled(wal_dir="wal")
+        faults = ["signal=KILL", "error=EIO"] if KILL_STRIDE == 1 else ["signal=KILL"]
+        for fault, command in itertools.product(faults, ("export", "import")):
+            copy(member.home, member.home + ".before")
+            for step in itertools.count(1, KILL_STRIDE):
+                copy(member.home + ".before", member.home)
+                if not self.interrupt(member, command, fault, step):
+                    break
+                self.assertEqual(member.start().pairs(), pairs, (command, step))
+                member.stop(kill=True)
+            self.assertGreater(step, 20)
+            print(f"{command}: {fault} up to step {step}")
+
+
+class WrongInput(Case):
+    def test_a_damaged_directory_of_etcd_is_refused_unchanged(self):
+        member, _ = self.filled()
+        self.utl("export", *member.place, "--etcd-version=3.5")
+        copy(member.data, member.home + "/sound")
+        snap = member.data + "/member/snap/"
+        (wal,) = glob.glob(member.data + "/member/wal/*.wal")
+        for says, damage in [
+            ("invalid database", lambda: pathlib.Path(snap + "db").write_text("text" * 5000)),
+            ("in a file of 9000 bytes", lambda: os.truncate(snap + "db", 9000)),
+            ("does not decode", lambda: replace(snap + "db", b"\x0a\x04key7", b"\x0f\x04key7")),
+            ('"3.8.0" is not supported', lambda: replace(snap + "db", b"3.5.0", b"3.8.0")),
+            ("crc mismatch", lambda: replace(snap + "*.snap", b"members", b"mambers")),
+            ("crc mismatch", lambda: replace(wal, b"\x08\x00\x10\x00", b"\x08\x01\x10\x00")),
+            ("the log ends at entry 0", lambda: os.truncate(wal, 100)),
+            ("no log", lambda: os.unlink(wal)),
+            ("no db", lambda: os.unlink(snap + "db")),
+            ("both etcd and Pintle", pathlib.Path(snap + "store.mdb").touch),
+        ]:
+            with self.subTest(says):
+                copy(member.home + "/sound", member.data)
+                damage()
+                before = contents(member.data)
+                self.utl("import", *member.place, code=1, says=says)
+                self.assertIn("cannot take over", member.refusal())
+                self.assertEqual(contents(member.data), before)
+
+    def test_a_damaged_store_of_ours_is_neither_exported_nor_restored(self):
+        member, _ = self.filled()
+        store = member.data + "/member/snap/store.mdb"
+        replace(store, b"value7.", b"value8.")
+        before = contents(member.home)
+        self.utl("export", *member.place, code=1, says="checksum mismatch")
+        self.utl("snapshot", "restore", store, "--skip-hash-check", "--data-dir",
+                 member.home + "/new", code=1, says="checksum mismatch")
+        self.assertEqual(contents(member.home), before)
+
+    def test_wrong_arguments(self):
+        member = self.member()
+        for command in ("import", "export"):
+            self.utl(command, "--data-dir", member.home, code=1, says="is not a data directory")
+            self.utl(command, *member.place, "file", code=128)
+        for flag in ("--etcd-version=3.3", "--etcd-version=new", "--snapshot=", "--output-dir="):
+            self.utl("export", *member.place, flag, code=128)
+        self.assertEqual(os.listdir(member.home), [])
+
+    def test_a_compressed_backup_names_the_next_step(self):
+        member = self.member()
+        path = pathlib.Path(member.home, "backup")
+        for tool, module in {"gzip": gzip, "xz": lzma, "bzip2": bz2}.items():
+            path.write_bytes(module.compress(bytes(9000)))
+            for words in (["snapshot", "restore", *member.place], ["snapshot", "status"]):
+                self.utl(*words, path, code=1, says=f"{tool} -dc")
+
+
+class MovedFiles(Case):
+    def test_restored_files_start_after_a_script_moved_them(self):
+        source, pairs = self.filled()
+        store = source.data + "/member/snap/db"
+        self.assertIn(", 21, 20, ", self.utl("snapshot", "status", store))
+        self.utl("export", *source.place, "--snapshot", source.home + "/saved")
+        for script in ["mv restored data",
+                       "mkdir data; mv restored/member data; rmdir restored",
+                       "cp -rL restored data",
+                       "mkdir -p data/member/snap; mv restored/member/snap/db data/member/snap",
+                       "mv restored data; rm data/member/snap/store.mdb",
+                       f"mkdir -p data/member/snap; cp {source.home}/saved data/member/snap/db"]:
+            with self.subTest(script):
+                member = self.member()
+                self.utl("snapshot", "restore", store, "--skip-hash-check", *member.identity(),
+                         "--data-dir", member.home + "/restored")
+                subprocess.run(["sh", "-ec", script], cwd=member.home, check=True)
+                shutil.rmtree(member.home + "/restored", ignore_errors=True)
+                self.assertEqual(member.start().pairs(), pairs)
+                member.stop()
+
+    def test_a_restored_db_that_lands_on_another_store_is_not_ignored(self):
+        member, pairs = self.filled()
+        db = "/member/snap/db"
+        self.utl("snapshot", "restore", member.data + db, "--skip-hash-check", "--data-dir",
+                 member.home + "/restored")
+        os.rename(member.home + "/restored" + db, member.data + db)
+        self.assertIn("is a restored store", member.refusal())
+        os.unlink(member.data + db)
+        self.assertEqual(member.start().pairs(), pairs)
+
+
+class Dump(Case):
+    def test_lines_show_the_data_and_no_secret(self):
+        member = self.member("--bcrypt-cost=4").start()
+        member.call("lease/grant", ID=255, TTL=900)
+        member.put("two\nlines", "hidden", lease=255)
+        member.enable_auth()
+        member.stop()
+        before = contents(member.data)
+        store = self.utl("dump", "store", member.data)
+        for line in ['key revision=2_0 put "two\\nlines" created=2 version=1 lease=ff size=6',
+                     "lease id=ff ttl=900 remaining=0", 'authUsers "root" role="root"']:
+            self.assertIn(line, store.splitlines())
+        self.assertIn('value="hidden"', self.utl("dump", "store", member.data, "--values"))
+        log = self.utl("dump", "log", member.data)
+        self.assertRegex(log, r'(?s)^change index=1 term=1 .*put:<key:"two\\nlines".*\nstate ')
+        self.assertNotRegex(store + log, r"hidden|secret|\$2a")
+        target = member.home + "/wal"
+        self.utl("dump", "log", member.data, "--etcd-wal", target)
+        self.assertEqual(self.utl("dump", "log", target), log)
+        self.utl("dump", "log", member.data, "--etcd-wal", target, code=1, says="not empty")
+        self.assertEqual(contents(member.data), before)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,135 @@
+/* own_member.c - see own_member.h. */
+#include "tools/migrate/own_member.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "engine/engine_internal.h"
+#include "raft/core/doubt.h"
+#include "tools/pintle/layout.h"
+#include "wal/read.h"
+
+struct reading {
+    struct own_member *member;
+    size_t room;  /* for entries */
+    bool differs; /* the log has another entry at the store's index */
+};
+
+static void drop_entries_from(struct own_member *m, uint64_t index)
+{
+    while (m->n_entries > 0 && m->entries[m->n_entries - 1].index >= index) {
+        buf_unref(&m->entries[--m->n_entries].data);
+    }
+}
+
+static enum err take_entry(void *arg, const struct wal_entry *entry, uint64_t chain)
+{
+    (void)chain;
+    struct reading *r = arg;
+    struct own_member *m = r->member;
+    drop_entries_from(m, entry->index);
+    if (entry->index <= m->applied) {
+        r->differs = entry->index == m->applied && entry->term != m->applied_term;
+        return OK;
+    }
+    if (m->n_entries == r->room) {
+        r->room = 2 * r->room + 1;
+        m->entries = xrealloc(m->entries, r->room * sizeof(*m->entries));
+    }
+    m->entries[m->n_entries] = *entry;
+    m->entries[m->n_entries++].data = entry->data == NULL ? NULL : buf_ref(entry->data);
+    return OK;
+}
+
+static enum err take_state(void *arg, const struct wal_hard_state *state)
+{
+    ((struct reading *)arg)->member->state = *state;
+    return OK;
+}
+
+static enum err open_store(struct own_member *m, const char *dir, struct err_ctx *ec)
+{
+    store_file_close(&m->store);
+    enum err e = store_file_open(files_join(dir, LAYOUT_STORE).text, &m->store, ec);
+    e = e == OK ? store_file_read_head(&m->store, ec) : e;
+    m->applied = store_head_number(&m->store.head, BUCKET_META, ROW_CONSISTENT_INDEX);
+    m->applied_term = store_head_number(&m->store.head, BUCKET_META, ROW_TERM);
+    return e;
+}
+
+static enum err read_log(struct own_member *m, const char *dir, struct err_ctx *ec)
+{
+    struct reading r = {.member = m};
+    struct wal_visitor visitor = {.entry = take_entry, .hard_state = take_state, .arg = &r};
+    uint64_t last = 0;
+    enum err e = wal_read(vfs_real(), dir, true, &visitor, &m->id, &last, ec);
+    if (e != OK) {
+        return e == ERR_NOT_FOUND ? err_set(ec, e, "no log in %s (is --wal-dir missing?)", dir) : e;
+    }
+    if (!r.differs && last == m->applied + m->n_entries) {
+        return OK;
+    }
+    /* A crash came between the leader's snapshot and the restart of the log behind it. */
+    bool installed = store_head_number(&m->store.head, BUCKET_PINTLE, ROW_INSTALLED) != 0;
+    if (installed && (r.differs || last < m->applied)) {
+        drop_entries_from(m, 0);
+        return OK;
+    }
+    return err_set(ec, ERR_CORRUPT, "the log does not continue the store at entry %" PRIu64,
+                   m->applied);
+}
+
+enum err own_member_open(const struct member_dirs *dirs, struct own_member *member,
+                         struct err_ctx *ec)
+{
+    *member = (struct own_member){0};
+    enum err e = open_store(member, dirs->snap.text, ec);
+    e = e == OK ? read_log(member, dirs->wal.text, ec) : e;
+    struct wal_hard_state *state = &member->state;
+    member->is_under_repair = raft_doubt_of_vote(state->vote) != RAFT_DOUBT_NONE ||
+                              files_exist(files_join(dirs->snap.text, LAYOUT_DIVERGED).text);
+    state->commit = state->commit < member->applied ? member->applied : state->commit;
+    if (state->term < member->applied_term) {
+        state->term = member->applied_term;
+        state->vote = 0;
+    }
+    return e;
+}
+
+void own_member_close(struct own_member *member)
+{
+    store_file_close(&member->store);
+    drop_entries_from(member, 0);
+    free(member->entries);
+    member->entries = NULL;
+}
+
+static enum err apply_entries(const struct own_member *m, struct engine *engine, struct err_ctx *ec)
+{
+    for (size_t i = 0; i < m->n_entries; i++) {
+        const struct wal_entry *entry = &m->entries[i];
+        struct apply_result result;
+        engine_apply(engine, entry->index, entry->term, entry->type, buf_slice(entry->data), false,
+                     0, &result);
+        if (engine_applied_index(engine) != entry->index) {
+            return err_set(ec, ERR_CORRUPT, "entry %" PRIu64 " cannot be applied", entry->index);
+        }
+    }
+    bool more = false; /* an unfinished compaction goes on after the restore */
+    return engine_flush(engine, true, &more, ec);
+}
+
+enum err own_member_apply(struct own_member *member, const char *scratch, struct err_ctx *ec)
+{
+    struct engine *engine = NULL;
+    struct engine_config config = {.quota_bytes = INT64_MAX, .compaction_batch_limit = 1};
+    enum err e = store_file_write_lmdb(&member->store, scratch, 0, ec);
+    if (e == OK) {
+        e = backend_lmdb_open(scratch, BACKEND_MAP_BYTES_DEFAULT, true, &config.backend, ec);
+    }
+    e = e == OK ? engine_open(&config, &engine, ec) : e;
+    e = e == OK ? apply_entries(member, engine, ec) : e;
+    engine_close(&engine);
+    drop_entries_from(member, 0);
+    return e == OK ? open_store(member, scratch, ec) : e;
+}

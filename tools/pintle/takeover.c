@@ -1,0 +1,88 @@
+/* takeover.c - see takeover.h. */
+#include "tools/pintle/takeover.h"
+
+#include "engine/engine_internal.h"
+#include "tools/migrate/migrate.h"
+#include "tools/pintle/layout.h"
+#include "wal/wal.h"
+
+static bool has_only_db(const struct config *c)
+{
+    bool has_log = false;
+    return !swap_is_pending(c->data_dir) &&
+           files_kind(files_join(c->snap_dir, LAYOUT_ETCD_STORE).text) != FILE_ABSENT &&
+           !files_exist(files_join(c->snap_dir, LAYOUT_STORE).text) &&
+           wal_exists(vfs_real(), c->wal_dir, &has_log, NULL) == OK && !has_log;
+}
+
+/* The term of the store `name`; 0 when it cannot be read. */
+static uint64_t term_of(const struct config *c, const char *name)
+{
+    struct store_file file;
+    enum err e = store_file_open(files_join(c->snap_dir, name).text, &file, NULL);
+    e = e == OK ? store_file_read_head(&file, NULL) : e;
+    uint64_t term = e == OK ? store_head_number(&file.head, BUCKET_META, ROW_TERM) : 0;
+    store_file_close(&file);
+    return term;
+}
+
+/* Serving the old store would look like a restore that worked. */
+static enum err refuse_two_stores(const struct config *c, struct err_ctx *ec)
+{
+    struct file_path db = files_join(c->snap_dir, LAYOUT_ETCD_STORE);
+    if (files_same(db.text, files_join(c->snap_dir, LAYOUT_STORE).text) ||
+        term_of(c, LAYOUT_ETCD_STORE) != FOUNDING_TERM ||
+        term_of(c, LAYOUT_STORE) <= FOUNDING_TERM) {
+        return OK;
+    }
+    return err_set(ec, ERR_FOREIGN,
+                   "%s is a restored store beside another member's files; replace the whole "
+                   "directory `member` with the restored one, or remove db to keep the old data",
+                   db.text);
+}
+
+static enum err found_on(const struct config *c, struct store_file *file,
+                         const struct founders *founders, struct err_ctx *ec)
+{
+    const struct member_peer *own = founders_named(founders, c->name);
+    if (own == NULL) {
+        return err_set(ec, ERR_INVALID,
+                       "couldn't find local name \"%s\" in the initial cluster configuration",
+                       c->name);
+    }
+    log_info(c->log, "restoring a store that has no log", F_STR("snap-dir", c->snap_dir));
+    struct founding founding = {
+        .founders = founders, .member_id = own->id, .check_sum = file->has_sum};
+    struct member_swap swap;
+    enum err e = swap_open(&swap, c->data_dir, c->wal_dir, ec);
+    e = e == OK ? swap_begin(&swap, ec) : e;
+    e = e == OK ? migrate_found(file, &founding, &swap.next, ec) : e;
+    e = e == OK ? swap_commit(&swap, LAYOUT_KEPT_STORE, ec) : e;
+    swap_close(&swap);
+    return e;
+}
+
+/* Unasked only for a sole member: nothing shows that other founders have the same file. */
+static enum err restore_lone_store(const struct config *c, struct err_ctx *ec)
+{
+    struct file_path path = files_join(c->snap_dir, LAYOUT_ETCD_STORE);
+    struct store_file file;
+    struct founders founders = {0};
+    enum err e = store_file_open(path.text, &file, ec);
+    e = e == OK ? founders_parse(c->initial_cluster, c->cluster_token, &founders, ec) : e;
+    /* A member that saw an election has a log somewhere, with writes that its store lacks. */
+    bool needs_no_log = file.has_sum || term_of(c, LAYOUT_ETCD_STORE) == FOUNDING_TERM;
+    if (e == OK && (c->force_new_cluster || (founders.n == 1 && needs_no_log))) {
+        e = found_on(c, &file, &founders, ec);
+    }
+    founders_deinit(&founders);
+    store_file_close(&file);
+    return err_wrap(ec, e, "cannot restore %s", path.text);
+}
+
+enum err takeover_run(const struct config *c, struct err_ctx *ec)
+{
+    struct migration migration = {.data_dir = c->data_dir, .wal_dir = c->wal_dir, .log = c->log};
+    enum err e = has_only_db(c) ? restore_lone_store(c, ec) : refuse_two_stores(c, ec);
+    return e == OK ? migrate_import(&migration, ec) : e;
+}

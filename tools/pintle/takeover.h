@@ -1,0 +1,16 @@
+/* takeover.h - making a data directory ours before the server opens it.
+ *
+ * What        Imports a member of etcd. Founds a cluster on a store that a restore script has put
+ *             at member/snap/db without a log.
+ * Callers     datadir.c, before it locks the directory.
+ * Thread      main.
+ */
+#ifndef TOOLS_PINTLE_TAKEOVER_H
+#define TOOLS_PINTLE_TAKEOVER_H
+
+#include "tools/pintle/config.h"
+
+/* Does nothing to an empty directory or one of ours. Errors as migrate_import. */
+MUST_CHECK enum err takeover_run(const struct config *c, struct err_ctx *ec);
+
+#endif

@@ -1,0 +1,86 @@
+/* convert.c - `import` and `export`: their flags and exit codes. tools/migrate does the work. */
+#include "tools/migrate/migrate.h"
+#include "tools/pintle/layout.h"
+#include "tools/pintleutl/utl.h"
+
+const struct flag import_flags[] = {
+    {"data-dir", '\0', FLAG_STRING, NULL, "Required. Data directory of a stopped etcd"},
+    {"drop-v2-keys", '\0', FLAG_BOOL, NULL, "Import although keys of the v2 API are left behind"},
+    {"wal-dir", '\0', FLAG_STRING, NULL, "The server's --wal-dir, if it has one"},
+    {.name = NULL},
+};
+
+const struct flag export_flags[] = {
+    {"data-dir", '\0', FLAG_STRING, NULL, "Required. Data directory of a stopped Pintle"},
+    {"etcd-version", '\0', FLAG_STRING, NULL,
+     "Version of etcd that will read the result, 3.4 to 3.7 (default: the cluster's version)"},
+    {"output-dir", '\0', FLAG_STRING, NULL,
+     "Write a new data directory here instead of converting in place"},
+    {"snapshot", '\0', FLAG_STRING, NULL,
+     "Write this snapshot file instead of converting in place"},
+    {"wal-dir", '\0', FLAG_STRING, NULL, "The server's --wal-dir, if it has one"},
+    {.name = NULL},
+};
+
+static struct migration migration_of(struct utl *u)
+{
+    return (struct migration){.data_dir = flag_text(&u->flags, "data-dir"),
+                              .wal_dir = flag_text(&u->flags, "wal-dir"),
+                              .log = u->log};
+}
+
+static int exit_code(enum err e, const struct err_ctx *why)
+{
+    if (e == OK) {
+        return 0;
+    }
+    return utl_fail(e == ERR_LOCKED ? EXIT_LOCKED : EXIT_ERROR, "%s",
+                    why->text[0] != '\0' ? why->text : err_text(e));
+}
+
+int import_run(struct utl *u)
+{
+    if (u->flags.n_args != 0) {
+        return utl_fail(EXIT_BAD_ARGS,
+                        "import takes no arguments; for a file use snapshot restore");
+    }
+    struct migration m = migration_of(u);
+    m.drop_v2_keys = flag_yes(&u->flags, "drop-v2-keys");
+    struct err_ctx why = {{0}};
+    enum err e = migrate_import(&m, &why);
+    if (e == OK && !files_exist(files_join(m.data_dir, LAYOUT_SNAP "/" LAYOUT_STORE).text)) {
+        return utl_fail(EXIT_ERROR, "%s is not a data directory: it has no " LAYOUT_SNAP "/db",
+                        m.data_dir);
+    }
+    return exit_code(e, &why);
+}
+
+int export_run(struct utl *u)
+{
+    const char *version = flag_text(&u->flags, "etcd-version");
+    const char *directory = flag_text(&u->flags, "output-dir");
+    const char *snapshot = flag_text(&u->flags, "snapshot");
+    /* An empty value, as from an unset shell variable, must not mean "in place". */
+    bool to_directory = flag(&u->flags, "output-dir")->changed;
+    bool to_snapshot = flag(&u->flags, "snapshot")->changed;
+    if (u->flags.n_args != 0 || (to_directory && (to_snapshot || directory[0] == '\0')) ||
+        (to_snapshot && snapshot[0] == '\0')) {
+        return utl_fail(EXIT_BAD_ARGS,
+                        "export takes one target: --output-dir DIR or --snapshot FILE");
+    }
+    struct migration m = migration_of(u);
+    m.etcd_minor = etcd_minor_of(slice_str(version[0] == 'v' ? version + 1 : version));
+    if (version[0] != '\0' &&
+        (m.etcd_minor < ETCD_MINOR_OLDEST || m.etcd_minor > ETCD_MINOR_NEWEST)) {
+        return utl_fail(EXIT_BAD_ARGS, "--etcd-version must be between 3.%u and 3.%u",
+                        ETCD_MINOR_OLDEST, ETCD_MINOR_NEWEST);
+    }
+    struct err_ctx why = {{0}};
+    if (to_snapshot) {
+        return exit_code(migrate_export_snapshot(&m, snapshot, &why), &why);
+    }
+    if (to_directory) {
+        return exit_code(migrate_export_copy(&m, directory, &why), &why);
+    }
+    return exit_code(migrate_export(&m, &why), &why);
+}
