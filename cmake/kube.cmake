@@ -79,7 +79,7 @@ pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins DEPS pintle
 
 pintle_library(node_pod       DIR controllers/node/pod DEPS pintle_frame)
 
-pintle_library(node           DIR controllers/node   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_node_pod pintle_kube_client pintle_client pintle_kube_patch)
+pintle_library(node           DIR controllers/node   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_node_pod pintle_kube_auth pintle_kube_client pintle_client pintle_kube_patch)
 
 pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_node pintle_controllers pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
 

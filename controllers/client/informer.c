@@ -156,13 +156,18 @@ static const char *with_selectors(const struct informer *i, struct arena *a, con
     return str_take_bytes(a, &path);
 }
 
+static const char *collection(const struct cache_table *table, struct arena *a)
+{
+    return kube_path_of(a, table->resource, table->namespace != NULL ? table->namespace : "", "");
+}
+
 static void start_watch(struct informer *i, struct arena *a)
 {
     static const struct fetch_callbacks callbacks = {.data = on_watch_data, .done = on_watch_end};
     struct kube_call call = {
         .path = str_printf(
             a, "%s?watch=true&allowWatchBookmarks=true&timeoutSeconds=%u&resourceVersion=%" PRId64,
-            kube_path_of(a, i->table->resource, "", ""), WATCH_S, i->table->revision),
+            collection(i->table, a), WATCH_S, i->table->revision),
         .accept = i->table->detail == CACHE_METADATA ? AS_METADATA("PartialObjectMetadata") : NULL,
         .timeout_ms = WATCH_S * 1100u,
     };
@@ -176,7 +181,7 @@ static void start_page(struct informer *i, struct arena *a, const char *token)
 {
     static const struct fetch_callbacks callbacks = {.done = on_page};
     struct bytes path = {0};
-    bytes_printf(&path, "%s?limit=" PAGE_ITEMS, kube_path_of(a, i->table->resource, "", ""));
+    bytes_printf(&path, "%s?limit=" PAGE_ITEMS, collection(i->table, a));
     if (token[0] != '\0') {
         http_query_add(&path, "continue", token);
     }

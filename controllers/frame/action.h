@@ -28,6 +28,7 @@ struct event_note {
     const char *message;
     bool append_name;      /* of the object that the action returned, to the message */
     const char *component; /* NULL: the controller's */
+    const char *host;      /* optional: the node that reports it */
     const char *action;    /* set: an event in the style of events.k8s.io, as the scheduler's */
     struct val *related;   /* optional: an ObjectReference */
 };

@@ -145,6 +145,9 @@ void cache_list_end(struct cache_table *table, int64_t revision)
     table->revision = table->listed_revision = revision;
     table->loaded = true;
     table->failing = false;
+    if (table->listed != NULL) {
+        table->listed(table->cache->arg);
+    }
 }
 
 void cache_observe(struct cache_table *table, const char *type, const struct val *object)
@@ -215,6 +218,14 @@ void kube_cache_init(struct kube_cache *cache)
     for (size_t i = 0; i < KUBE_RESOURCE_COUNT; i++) {
         cache->built_in[i] = cache_table_for(cache, &kube_resources[i]);
     }
+}
+
+struct cache_table *kube_cache_init_one(struct kube_cache *cache,
+                                        const struct kube_resource *resource)
+{
+    *cache = (struct kube_cache){.arena = kube_arena_create(2 * sizeof(struct cache_table))};
+    cache->built_in[resource->id] = cache_table_for(cache, resource);
+    return cache->built_in[resource->id];
 }
 
 void kube_cache_deinit(struct kube_cache *cache)

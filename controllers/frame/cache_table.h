@@ -15,12 +15,14 @@ enum cache_detail { CACHE_NOTHING, CACHE_METADATA, CACHE_OBJECTS };
 struct cache_table {
     const struct kube_resource *resource;
     struct kube_cache *cache;
-    enum cache_detail detail; /* what the controllers need */
-    bool served;              /* discovery lists it */
-    bool loaded;              /* a list has ended */
-    bool failing;             /* the last list failed */
-    int64_t revision;         /* every change up to this resourceVersion is in the table */
-    int64_t listed_revision;  /* of the last list */
+    const char *namespace;     /* the only one that the informer asks for; NULL: all */
+    void (*listed)(void *arg); /* optional: called with the cache's `arg` after each list */
+    enum cache_detail detail;  /* what the controllers need */
+    bool served;               /* discovery lists it */
+    bool loaded;               /* a list has ended */
+    bool failing;              /* the last list failed */
+    int64_t revision;          /* every change up to this resourceVersion is in the table */
+    int64_t listed_revision;   /* of the last list */
     uint64_t n_changes;
     /* For the informer; each may be NULL, and is borrowed as long as the table. */
     const char *label_selector, *field_selector;
@@ -42,6 +44,9 @@ struct kube_cache {
 };
 
 void kube_cache_init(struct kube_cache *cache);
+/* A cache of one built-in resource. Returns its table. */
+struct cache_table *kube_cache_init_one(struct kube_cache *cache,
+                                        const struct kube_resource *resource);
 void kube_cache_deinit(struct kube_cache *cache);
 
 /* The table for a resource, or for a description of one. A new table copies the description. */

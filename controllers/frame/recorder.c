@@ -119,7 +119,8 @@ static struct record *correlate(struct recorder *r, struct event_note *note, int
     uint64_t source = extend(extend(0, note->component), note->type);
     source = extend(extend(source, val_str(note->subject, "uid")), val_str(note->subject, "name"));
     uint64_t reason = extend(source, note->reason);
-    struct record *event = record_for(r, extend(reason, note->message));
+    uint64_t part = extend(reason, val_str(note->subject, "fieldPath"));
+    struct record *event = record_for(r, extend(part, note->message));
     if (note->action != NULL) {
         return event;
     }
@@ -144,7 +145,9 @@ static void fill_core(struct arena *a, struct val *event, const struct event_not
     val_add(event, "involvedObject", val_clone(a, note->subject));
     val_set_str(a, event, "message", note->message);
     val_set_str(a, event, "source.component", note->component);
+    val_add_nonempty(a, val_get(event, "source"), "host", note->host);
     if (!str_starts(note->message, COMBINED_PREFIX)) {
+        val_add_nonempty(a, event, "reportingInstance", note->host);
         val_set_str(a, event, "reportingComponent", note->component);
     }
     timestamp_set(a, event, "firstTimestamp", record->first_ns / 1000, TIMESTAMP_SECONDS);

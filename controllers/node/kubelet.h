@@ -34,4 +34,20 @@ struct kubelet {
     struct node_pods *pods;
 };
 
+/* The caller zeroes `k` and sets the borrowed fields. `a` lives as long as the kubelet.
+ * Both return NULL, or why the kubelet cannot run. */
+const char *kubelet_init(struct kubelet *k, struct arena *a);
+/* Wait for the runtime, unless *stopping is set, and start all parts. `a` is scratch. */
+const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
+                          const bool *stopping);
+void kubelet_stop(struct kubelet *k);
+/* After every task has returned, and while the loop runs. */
+void kubelet_deinit(struct kubelet *k);
+
+/* Wall-clock time. */
+static inline int64_t kubelet_now_us(void)
+{
+    return (int64_t)(clock_wall_ns(clock_real()) / 1000u);
+}
+
 #endif

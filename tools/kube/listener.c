@@ -40,8 +40,6 @@ struct kube_listener {
 static void find_certificate(struct program *p, const char *name, const char *const *hosts,
                              struct tls_config *config)
 {
-    config->cert_file = option_text(p->flags, "tls-cert-file");
-    config->key_file = option_text(p->flags, "tls-private-key-file");
     if (config->cert_file != NULL && config->key_file != NULL) {
         return;
     }
@@ -59,26 +57,27 @@ static void find_certificate(struct program *p, const char *name, const char *co
     config->key_file = str_printf(p->arena, "%s.key", own.stem);
 }
 
-static struct tls *open_tls(struct program *p, const char *name, const char *const *hosts)
+static struct tls *open_tls(struct program *p, const struct listener_config *port)
 {
     struct err_ctx ec = {{0}};
-    const char *version = flag_text(p->flags, "tls-min-version");
+    const char *version = port->min_version;
     if (!str_in(version, STRINGS("", "VersionTLS12", "VersionTLS13"))) {
         options_fail("--tls-min-version must be VersionTLS12 or VersionTLS13");
     }
     char *ciphers = NULL;
-    const char *const *suites = option_list(p->flags, "tls-cipher-suites");
-    if (suites != NULL) {
-        options_require(tls_ciphers(suites, &ciphers, &ec), &ec);
+    if (port->suites != NULL) {
+        options_require(tls_ciphers(port->suites, &ciphers, &ec), &ec);
     }
     struct tls_config config = {
+        .cert_file = port->cert_file,
+        .key_file = port->key_file,
         .ask_client = true,
         .min = str_eq(version, "VersionTLS13") ? TLS_1_3 : TLS_1_2,
         .ciphers = ciphers,
         .log = p->log,
         .rejected = "TLS handshake error",
     };
-    find_certificate(p, name, hosts, &config);
+    find_certificate(p, port->name, port->hosts, &config);
     struct tls *tls = NULL;
     options_require(tls_create(&config, &tls, &ec), &ec);
     free(ciphers);
@@ -100,27 +99,46 @@ struct kube_listener *kube_listener_open(struct program *p, const char *name,
     if (!ip_parse(slice_str(address), &ip)) {
         options_fail("--bind-address: \"%s\" is no IP address", address);
     }
-    int port = (int)option_number(p->flags, "secure-port", 1, UINT16_MAX);
-    int64_t streams = option_number(p->flags, "http2-max-streams-per-connection", 0, INT32_MAX);
+    const struct listener_config port = {
+        .name = name,
+        .hosts = hosts,
+        .address = address,
+        .port = (int)option_number(p->flags, "secure-port", 1, UINT16_MAX),
+        .cert_file = option_text(p->flags, "tls-cert-file"),
+        .key_file = option_text(p->flags, "tls-private-key-file"),
+        .min_version = flag_text(p->flags, "tls-min-version"),
+        .suites = option_list(p->flags, "tls-cipher-suites"),
+        .without_http2 = option_on(p->flags, "disable-http2-serving"),
+        .streams_max =
+            (uint32_t)option_number(p->flags, "http2-max-streams-per-connection", 0, INT32_MAX),
+    };
+    return kube_listener_open_as(p, &port, handler);
+}
+
+struct kube_listener *kube_listener_open_as(struct program *p, const struct listener_config *port,
+                                            struct http_handler handler)
+{
     struct kube_listener *listener = kube_calloc(p->arena, 1, sizeof(*listener));
     listener->program = p;
-    listener->tls = open_tls(p, name, hosts);
+    listener->tls = open_tls(p, port);
     listener->http = http_server_create(&(struct http_config){
         .http = handler,
-        .prefer_h2 = !option_on(p->flags, "disable-http2-serving"),
+        .prefer_h2 = !port->without_http2,
         .any_method = true,
         .head_bytes_max = HEAD_BYTES_MAX,
         .body_bytes_max = KUBE_BODY_BYTES_MAX,
-        .streams_max = streams > 0 ? (uint32_t)streams : STREAMS_DEFAULT,
+        .streams_max = port->streams_max > 0 ? port->streams_max : STREAMS_DEFAULT,
         .connections_max = process_connections_max(),
     });
     program_defer(p, destroy, listener);
     http_server_secure(listener->http, listener->tls, false);
     struct err_ctx ec = {{0}};
-    options_require(
-        http_server_bind(listener->http, address, str_printf(p->arena, "%d", port), &ec), &ec);
+    options_require(http_server_bind(listener->http, port->address,
+                                     str_printf(p->arena, "%d", port->port), &ec),
+                    &ec);
     http_server_serve(listener->http, &p->loop, 1);
-    log_info(p->log, "Serving securely", F_STR("address", address), F_INT("port", port));
+    log_info(p->log, "Serving securely", F_STR("address", port->address),
+             F_INT("port", port->port));
     return listener;
 }
 

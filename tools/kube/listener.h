@@ -18,6 +18,20 @@ struct kube_listener; /* opaque; it lives until the program ends */
 /* Start serving, or end the program with a message. `hosts` go into a self-signed certificate. */
 struct kube_listener *kube_listener_open(struct program *p, const char *name,
                                          const char *const *hosts, struct http_handler handler);
+/* The same for a command that has other flags. */
+struct listener_config {
+    const char *name;
+    const char *const *hosts;
+    const char *address;
+    int port;
+    const char *cert_file, *key_file; /* may be NULL */
+    const char *min_version;
+    const char *const *suites; /* may be NULL */
+    bool without_http2;
+    uint32_t streams_max; /* 0: the default */
+};
+struct kube_listener *kube_listener_open_as(struct program *p, const struct listener_config *port,
+                                            struct http_handler handler);
 /* Accept no more requests, and wait up to `grace_ms` for the open ones. */
 void kube_listener_close(struct kube_listener *listener, uint64_t grace_ms);
 

@@ -53,6 +53,13 @@ void options_require(enum err e, const struct err_ctx *ec)
     }
 }
 
+void options_check(const char *fault)
+{
+    if (fault != NULL) {
+        options_fail("%s", fault);
+    }
+}
+
 static void add_flag(struct flag_set *set, struct flag row)
 {
     size_t index = 0;
@@ -76,6 +83,9 @@ static void add_working(struct flag_set *set, const struct option_group *group)
 {
     for (const struct flag *row = group->flags; row != NULL && row->name != NULL; row++) {
         add_flag(set, *row);
+    }
+    if (group->make_flags != NULL) {
+        add_working(set, &(struct option_group){.flags = group->make_flags(set->arena)});
     }
 }
 

@@ -16,10 +16,11 @@ struct flag_set; /* likewise */
 /* The flags of one component. Any member may be NULL. Names are separated by spaces.
  * Of two flags with one name in a command, a working one counts, and then the earlier one. */
 struct option_group {
-    const struct flag *flags;     /* they work; the last one has no name */
-    const char *ignored;          /* they take a value */
-    const char *ignored_switches; /* they need no value */
-    const char *refused;          /* any value but "" ends the program */
+    const struct flag *flags;                          /* they work; the last one has no name */
+    const struct flag *(*make_flags)(struct arena *a); /* more of them, from another table */
+    const char *ignored;                               /* they take a value */
+    const char *ignored_switches;                      /* they need no value */
+    const char *refused;                               /* any value but "" ends the program */
 };
 
 /* Parse the words behind the command's name. This function ends the program after --help,
@@ -31,6 +32,8 @@ struct flag_set *options_parse(struct arena *a, const char *command, const char 
 _Noreturn void options_fail(const char *fmt, ...) PRINTF_LIKE(1, 2);
 /* options_fail, unless `e` is OK. */
 void options_require(enum err e, const struct err_ctx *ec);
+/* options_fail, unless `fault` is NULL. */
+void options_check(const char *fault);
 
 bool option_given(const struct flag_set *flags, const char *name);
 /* Set a flag, unless the command line did. `value` is borrowed as long as the flags. */

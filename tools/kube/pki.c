@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
@@ -129,10 +130,11 @@ static bool add_extensions(struct arena *a, X509 *x, X509 *issuer,
     return added;
 }
 
+/* With MBSTRING_UTF8 OpenSSL would refuse more than 64 characters, which a node's name may have. */
 static bool add_name(X509 *x, const char *field, const char *value)
 {
     return value == NULL ||
-           X509_NAME_add_entry_by_txt(X509_get_subject_name(x), field, MBSTRING_UTF8,
+           X509_NAME_add_entry_by_txt(X509_get_subject_name(x), field, V_ASN1_UTF8STRING,
                                       (const unsigned char *)value, -1, -1, 0) == 1;
 }
 
@@ -182,4 +184,56 @@ enum err pki_ensure_certificate(struct arena *a, const struct pki_certificate *w
     EVP_PKEY_free(key);
     EVP_PKEY_free(signing_key);
     return e;
+}
+
+struct slice pki_signing_request(struct arena *a, const struct pki_certificate *wanted)
+{
+    EVP_PKEY *key = read_key(a, wanted->stem);
+    X509 *subject = X509_new();
+    X509_REQ *request = X509_REQ_new();
+    BIO *pem = BIO_new(BIO_s_mem());
+    STACK_OF(X509_EXTENSION) *extensions = sk_X509_EXTENSION_new_null();
+    const char *names = alternative_names(a, wanted->hosts);
+    X509_EXTENSION *row =
+        names != NULL ? X509V3_EXT_conf_nid(NULL, NULL, NID_subject_alt_name, names) : NULL;
+    bool made = (row == NULL || (sk_X509_EXTENSION_push(extensions, row) > 0 &&
+                                 X509_REQ_add_extensions(request, extensions) == 1)) &&
+                key != NULL && describe(subject, key, wanted) &&
+                X509_REQ_set_subject_name(request, X509_get_subject_name(subject)) == 1 &&
+                X509_REQ_set_pubkey(request, key) == 1 &&
+                X509_REQ_sign(request, key, EVP_sha256()) > 0 &&
+                PEM_write_bio_X509_REQ(pem, request) == 1;
+    char *data = NULL;
+    long len = made ? BIO_get_mem_data(pem, &data) : 0;
+    const char *text = str_of_slice(a, slice_of(data, (size_t)len));
+    sk_X509_EXTENSION_pop_free(extensions, X509_EXTENSION_free);
+    BIO_free(pem);
+    X509_REQ_free(request);
+    X509_free(subject);
+    EVP_PKEY_free(key);
+    return slice_str(text);
+}
+
+static int64_t seconds_of(const ASN1_TIME *moment)
+{
+    struct tm civil;
+    return ASN1_TIME_to_tm(moment, &civil) == 1 ? timegm(&civil) : 0;
+}
+
+struct pki_validity pki_validity_of(struct slice pem)
+{
+    struct pki_validity life = {0};
+    BIO *in = BIO_new_mem_buf(pem.data, (int)pem.len);
+    X509 *x = in != NULL ? PEM_read_bio_X509(in, NULL, NULL, "") : NULL;
+    EVP_PKEY *key =
+        x != NULL && BIO_reset(in) == 1 ? PEM_read_bio_PrivateKey(in, NULL, NULL, "") : NULL;
+    if (key != NULL && X509_check_private_key(x, key) == 1) {
+        life.from_s = seconds_of(X509_get0_notBefore(x));
+        life.until_s = seconds_of(X509_get0_notAfter(x));
+    }
+    EVP_PKEY_free(key);
+    X509_free(x);
+    BIO_free(in);
+    ERR_clear_error();
+    return life;
 }

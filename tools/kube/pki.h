@@ -31,4 +31,12 @@ MUST_CHECK enum err pki_ensure_key(struct arena *a, const char *stem, struct err
 MUST_CHECK enum err pki_ensure_certificate(struct arena *a, const struct pki_certificate *wanted,
                                            struct err_ctx *ec);
 
+/* The PEM text of a signing request for STEM.key; empty on failure. */
+struct slice pki_signing_request(struct arena *a, const struct pki_certificate *wanted);
+struct pki_validity {
+    int64_t from_s, until_s; /* since 1970 */
+};
+/* Of the first certificate in `pem`. Both are 0 unless its key is there too. */
+struct pki_validity pki_validity_of(struct slice pem);
+
 #endif

@@ -91,29 +91,37 @@ static struct val *user_of_subject(struct arena *a, const X509_NAME *subject)
     return info;
 }
 
-const struct val *client_authority_identify(struct client_authority *authority,
-                                            struct kube_request *r, bool *presented)
+struct val *client_authority_user(struct client_authority *authority, struct arena *a,
+                                  const struct http_exchange *exchange, const struct clock *clock,
+                                  bool *presented)
 {
     if (authority == NULL) {
         return NULL;
     }
-    uint64_t now_ms = clock_now_ms(r->server->clock);
+    uint64_t now_ms = clock_now_ms(clock);
     if (now_ms >= authority->reload_ms) {
         (void)load(authority, NULL); /* the file may be half written; it is read again soon */
         authority->reload_ms = now_ms + AUTHORITY_RELOAD_MS;
     }
     const struct http_identity *identity = NULL;
-    enum err e = http_exchange_identity(r->exchange, authority->bundle, kube_now_s(r->server),
-                                        &identity, NULL);
+    enum err e =
+        http_exchange_identity(exchange, authority->bundle,
+                               (int64_t)(clock_wall_ns(clock) / 1000000000u), &identity, NULL);
     *presented = *presented || e != ERR_NOT_FOUND;
     struct val *info =
-        e == OK ? user_of_subject(r->arena, X509_get_subject_name(identity->certificate)) : NULL;
+        e == OK ? user_of_subject(a, X509_get_subject_name(identity->certificate)) : NULL;
     if (info != NULL) {
-        kube_user_add_extra(r->arena, info, "credential-id",
-                            str_printf(r->arena, "X509SHA256=%s", identity->fingerprint));
-        kube_user_mark_authenticated(r->arena, info);
+        kube_user_add_extra(a, info, "credential-id",
+                            str_printf(a, "X509SHA256=%s", identity->fingerprint));
+        kube_user_mark_authenticated(a, info);
     }
     return info;
+}
+
+const struct val *client_authority_identify(struct client_authority *authority,
+                                            struct kube_request *r, bool *presented)
+{
+    return client_authority_user(authority, r->arena, r->exchange, r->server->clock, presented);
 }
 
 struct val *certificate_request_subject(struct arena *a, const struct val *request)

@@ -24,6 +24,10 @@ void client_authority_close(struct client_authority **authority);
  * Sets *presented when it has seen a certificate, trusted or not. */
 const struct val *client_authority_identify(struct client_authority *authority,
                                             struct kube_request *r, bool *presented);
+/* The same outside the API server. */
+struct val *client_authority_user(struct client_authority *authority, struct arena *a,
+                                  const struct http_exchange *exchange, const struct clock *clock,
+                                  bool *presented);
 
 /* The UserInfo that a CertificateSigningRequest asks for; NULL when spec.request is malformed. */
 struct val *certificate_request_subject(struct arena *a, const struct val *request);

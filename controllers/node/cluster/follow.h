@@ -18,7 +18,7 @@ struct follower_config {
     const char *fields; /* a field selector: "spec.nodeName=a" */
     /* `before` is NULL for a new object and `after` for a deleted one. Else both have one UID. */
     void (*changed)(void *arg, const struct val *before, const struct val *after);
-    void (*listed)(void *arg); /* a list has ended or has failed */
+    void (*listed)(void *arg); /* a list has ended */
     void *arg;
 };
 

@@ -14,6 +14,7 @@
 
 #define NODE_CALL_TIMEOUT_MS 10000u
 
+struct kube_client;
 struct kubelet;
 
 struct node_reply {
@@ -35,5 +36,14 @@ void node_objects_release(struct kubelet *k, const char *uid);
 /* One uncached request. `body` may be NULL. A PATCH is a strategic merge. */
 struct node_reply node_call(struct kubelet *k, struct task *task, struct arena *a,
                             const char *method, const char *path, const struct val *body);
+struct node_reply node_call_as(struct kube_client *client, struct task *task, struct arena *a,
+                               const char *method, const char *path, const struct val *body);
+/* GET one object. */
+struct node_reply node_read(struct kubelet *k, struct task *task, struct arena *a,
+                            const struct kube_resource *resource, const char *namespace,
+                            const char *name);
+/* Replace an object that has a resourceVersion, or create one that has none. */
+struct node_reply node_write(struct kubelet *k, struct task *task, struct arena *a,
+                             const struct kube_resource *resource, struct val *object);
 
 #endif

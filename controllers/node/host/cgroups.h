@@ -39,8 +39,4 @@ struct cgroup_usage {
 struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, const char *group);
 const char *cgroups_of_all_pods(const struct kubelet *k, struct arena *a);
 
-/* CPU in thousandths as shares, and as a quota for a period. No limit gives the quota 0. */
-int64_t cgroup_cpu_shares(int64_t milli);
-int64_t cgroup_cpu_quota(int64_t milli, int64_t period_us);
-
 #endif

@@ -14,7 +14,7 @@ struct node_config {
     struct val *config;          /* val_int(config, "maxPods"), val_str(config, "podLogsDir") */
     const char *name;            /* of the Node */
     const char *version;         /* of this program, as the Node reports it */
-    const char *root_dir;        /* absolute, without links: /var/lib/kubelet */
+    const char *root_dir;        /* absolute: /var/lib/kubelet */
     const char *const *node_ips; /* --node-ip; may be NULL */
     const struct val *labels;    /* --node-labels; may be NULL */
     bool external_cloud;         /* --cloud-provider=external */

@@ -7,6 +7,7 @@
 #ifndef CONTROLLERS_NODE_HOST_FACTS_H
 #define CONTROLLERS_NODE_HOST_FACTS_H
 
+#include "api/kube/object/quantity.h"
 #include "controllers/node/host/config.h"
 
 enum node_pressure { PRESSURE_MEMORY, PRESSURE_DISK, PRESSURE_PID, N_PRESSURES };
@@ -18,8 +19,9 @@ struct node_facts {
     int64_t boot_time_us;
     struct val *capacity, *allocatable; /* resource lists, with hugepages-* for each page size */
     struct val *info;                   /* status.nodeInfo */
+    const char *cgroup_mount;
     bool cgroup_v2;
-    bool swap_accounting; /* the memory controller can limit swap */
+    bool swap_accounting; /* the memory controller can limit swap; set by cgroups_start */
 
     /* The Node as the API server has it, or as it would be registered. Never NULL.
      * It is valid until the task suspends. */
@@ -37,5 +39,8 @@ struct node_facts {
 /* Fill the fields of the first group. Returns NULL, or why this machine cannot be a node. */
 const char *node_facts_read(struct arena *a, const struct node_config *settings,
                             struct node_facts *facts);
+/* `capacity` less kubeReserved and systemReserved. */
+struct quantity node_unreserved(const struct val *config, const char *resource,
+                                struct quantity capacity);
 
 #endif

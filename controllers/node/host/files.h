@@ -19,8 +19,15 @@
 /* "VERB PATH: reason", from errno. */
 const char *host_fault(struct arena *a, const char *verb, const char *path);
 const char *host_join(struct arena *a, const char *directory, const char *name);
+/* Whether a path is relative and has no "..". */
+bool host_path_stays_below(const char *path);
+/* openat2(2) of a path that cannot lead out of `directory`. `resolve` adds restrictions. */
+int host_open_below(int directory, const char *path, int flags, uint64_t resolve);
+/* Accepts a negative descriptor, and keeps errno. */
+void host_close(int fd);
 /* A whole file with a final NUL, also from /proc and /sys; "" when it cannot be read. */
 const char *host_read(struct arena *a, const char *path);
+struct slice host_read_bytes(struct arena *a, const char *path);
 /* The number behind `key` at the start of a line of `text`; 0 when there is none. */
 int64_t host_number_in(const char *text, const char *key);
 /* Create or overwrite a file in place. A new file gets exactly `mode`. */
@@ -44,7 +51,9 @@ const char *host_share_tree(struct arena *a, const char *path, gid_t group, bool
 
 /* Run `work` on another thread, and suspend until it has returned. */
 void host_offload(struct task *task, void (*work)(void *arg), void *arg);
-/* host_remove_tree through host_offload. */
+/* The same for a function of a path, and for host_remove_tree. */
+typedef const char *host_path_fn(struct arena *a, const char *path);
+const char *host_aside(struct task *task, struct arena *a, host_path_fn *work, const char *path);
 const char *host_remove_tree_aside(struct task *task, struct arena *a, const char *path);
 /* Run a program from PATH and suspend until it has ended. A failure's text has its output. */
 const char *host_run(struct task *task, struct arena *a, const char *const *words);

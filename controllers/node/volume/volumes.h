@@ -15,14 +15,18 @@
 struct kubelet;
 
 void node_volumes_start(struct kubelet *k);
+/* End the calls to CSI drivers. */
+void node_volumes_stop(struct kubelet *k);
 void node_volumes_destroy(struct kubelet *k);
+/* The Node has changed, so a volume may have been attached. */
+void node_volumes_see_node(struct kubelet *k, const struct val *before, const struct val *after);
 
 /* ROOT/pods/UID. */
 const char *node_pod_dir(const struct kubelet *k, struct arena *a, const char *uid);
 
 /* Make the pod's directory, and set up or refresh each volume that a container uses. Call it before
- * the sandbox, for a pod found running, after each change of the pod and on pods_refresh_volumes.
- * A failure records FailedMount and schedules pods_refresh_volumes. Image volumes are skipped. */
+ * the sandbox, for a pod found running, after each change of the pod and on pods_wake.
+ * A failure records FailedMount and schedules pods_wake. Image volumes are skipped. */
 const char *node_volumes_set_up(struct kubelet *k, struct task *task, struct arena *a,
                                 const struct val *pod);
 
@@ -49,7 +53,7 @@ const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct 
 
 /* The Node's status.volumesInUse. */
 struct val *node_volumes_in_use(const struct kubelet *k, struct arena *a);
-/* The volumes that are set up and that the kubelet can measure: name, path and perhaps claim. */
+/* A map of the volumes that are set up. Each has "path", and perhaps "claim" and "own". */
 struct val *node_volumes_of(const struct kubelet *k, struct arena *a, const char *uid);
 
 #endif

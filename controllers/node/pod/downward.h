@@ -4,8 +4,8 @@
  * Callers     volumes and environments.
  * Thread      the arena's owner.
  */
-#ifndef CONTROLLERS_NODE_VOLUME_DOWNWARD_H
-#define CONTROLLERS_NODE_VOLUME_DOWNWARD_H
+#ifndef CONTROLLERS_NODE_POD_DOWNWARD_H
+#define CONTROLLERS_NODE_POD_DOWNWARD_H
 
 #include "api/kube/object/val.h"
 
