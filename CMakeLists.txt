@@ -64,15 +64,15 @@ pintle_library(server         DIR tools/pintle DEPS pintle_migrate pintle_fetch 
 add_executable(pintle tools/pintle/main.c)
 pintle_settings(pintle)
 target_link_libraries(pintle PRIVATE pintle_server)
-pintle_program(pintlectl      DIR tools/pintlectl DEPS pintle_cli pintle_client pintle_proto pintle_srv PkgConfig::CURL m)
-target_sources(pintlectl PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/url.c) # what the server says of members' addresses
-pintle_program(pintleutl      DIR tools/pintleutl DEPS pintle_migrate pintle_srv pintle_cli pintle_wal pintle_engine PkgConfig::CRYPTO)
-if(TARGET pintleutl)
-  target_include_directories(pintleutl PRIVATE ${PROJECT_BINARY_DIR}/generated)
-  foreach(shared advertised cluster dirs url urls) # what the server and a restore say and do alike
-    target_sources(pintleutl PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/${shared}.c)
-  endforeach()
-endif()
+pintle_program(pintlectl      DIR tools/pintlectl DEPS pintle_utl pintle_cli pintle_client pintle_proto pintle_srv PkgConfig::CURL m)
+pintle_library(utl            DIR tools/pintleutl DEPS pintle_migrate pintle_srv pintle_cli pintle_wal pintle_engine PkgConfig::CRYPTO)
+target_include_directories(pintle_utl PRIVATE ${PROJECT_BINARY_DIR}/generated)
+foreach(shared advertised cluster dirs url urls) # what the server and a restore say and do alike
+  target_sources(pintle_utl PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/${shared}.c)
+endforeach()
+add_executable(pintleutl tools/pintleutl/main.c)
+pintle_settings(pintleutl)
+target_link_libraries(pintleutl PRIVATE pintle_utl)
 pintle_program(pintle-bench   DIR bench        DEPS pintle_client pintle_proto PkgConfig::OPENSSL)
 
 include(cmake/kube.cmake)

@@ -61,6 +61,29 @@ fail:
     return e;
 }
 
+enum err client_connect_ready(const char *target, const struct client_options *o,
+                              uint32_t timeout_ms, struct client **out, struct err_ctx *ec)
+{
+    uint64_t until_ns = clock_now_ns(clock_real()) + (uint64_t)timeout_ms * 1000000u;
+    struct client *c = NULL;
+    enum err e = client_connect_with(target, o, timeout_ms, &c, ec);
+    if (e != OK) {
+        return e;
+    }
+    while (e == OK && !c->greeted) {
+        e = clock_now_ns(clock_real()) < until_ns ? client_pump_until(&c, 1, until_ns)
+                                                  : ERR_DEADLINE;
+    }
+    if (e != OK) {
+        (void)err_set(ec, e, "connect to %s: error reading server preface: %s", target,
+                      c->dead ? c->why_dead.text : "no answer in time");
+        client_close(&c);
+        return e;
+    }
+    *out = c;
+    return OK;
+}
+
 enum err client_connect(const char *target, uint32_t timeout_ms, struct client **out,
                         struct err_ctx *ec)
 {

@@ -39,9 +39,12 @@
 #define CLIENT_CODE_CANCELED 1u
 #define CLIENT_CODE_UNKNOWN 2u
 #define CLIENT_CODE_DEADLINE 4u
+#define CLIENT_CODE_DENIED 7u
 #define CLIENT_CODE_EXHAUSTED 8u
+#define CLIENT_CODE_UNIMPLEMENTED 12u
 #define CLIENT_CODE_INTERNAL 13u
 #define CLIENT_CODE_UNAVAILABLE 14u
+#define CLIENT_CODE_UNAUTHENTICATED 16u
 
 struct client;        /* one connection */
 struct client_stream; /* one bidirectional stream on it */
@@ -80,14 +83,20 @@ struct client_options {
 /* Connect to `target`: "host:port", "http://host:port", "unix:path" or "unix://path", and with TLS
  * "https://host:port", "unixs:path" or "unixs://path" (whose certificate has to be for the last part
  * of the path up to a colon, as etcd's clients want it). Blocks for at most `timeout_ms`, with the
- * TLS handshake and without looking up names, then sends the HTTP/2 preface without waiting for the
+ * TLS handshake and the lookup of the name, then sends the HTTP/2 preface without waiting for the
  * peer's settings.
  * Errors: ERR_INVALID, a malformed target or unusable file; ERR_IO; ERR_DEADLINE; ERR_PERM: the
  * handshake failed, be it by us or by them. */
 MUST_CHECK enum err client_connect_with(const char *target, const struct client_options *o,
                                         uint32_t timeout_ms, struct client **out,
                                         struct err_ctx *ec);
-/* The same with no options. */
+/* The same, and wait within `timeout_ms` for the server's settings, as gRPC does. An endpoint
+ * that accepts and stays silent, or refuses our certificate late, then fails here and loses no
+ * call. Also ERR_CLOSED. */
+MUST_CHECK enum err client_connect_ready(const char *target, const struct client_options *o,
+                                         uint32_t timeout_ms, struct client **out,
+                                         struct err_ctx *ec);
+/* client_connect_with without options. */
 MUST_CHECK enum err client_connect(const char *target, uint32_t timeout_ms, struct client **out,
                                    struct err_ctx *ec);
 

@@ -57,6 +57,8 @@ struct metadata_pair {
 struct client {
     int fd;
     bool dead; /* the connection failed; nothing moves any more */
+    struct err_ctx why_dead;
+    bool greeted; /* the server's first frame has come */
     SSL *ssl;  /* NULL: plain */
     BIO_METHOD *bio_method;
     bool more;             /* bytes may be waiting that poll does not know of */

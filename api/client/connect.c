@@ -3,66 +3,95 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "api/srv/resolve.h"
 #include "base/clock.h"
 
-static enum err wait_connected(int fd, uint64_t deadline_ms, struct err_ctx *ec)
-{
-    for (;;) {
-        uint64_t now = clock_now_ms(clock_real());
-        if (now >= deadline_ms) {
-            return err_set(ec, ERR_DEADLINE, "no connection in time");
-        }
-        struct pollfd p = {.fd = fd, .events = POLLOUT};
-        int n = poll(&p, 1, (int)(deadline_ms - now));
-        if (n > 0) {
-            break;
-        }
-        if (n < 0 && errno != EINTR) {
-            return err_set(ec, ERR_IO, "poll: %s", strerror(errno));
-        }
-    }
-    int error = 0;
-    socklen_t len = sizeof(error);
-    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0) {
-        error = errno;
-    }
-    return error == 0 ? OK : err_set(ec, ERR_IO, "connect: %s", strerror(error));
-}
+#define NEXT_ADDRESS_MS 250u /* the head start of one address over the next (RFC 8305) */
 
-static enum err dial_address(const struct sockaddr *address, socklen_t len, uint64_t deadline_ms,
-                             int *out, struct err_ctx *ec)
+/* Start to connect. Returns the socket, or -1 with the reason in `ec`. */
+static int begin(const struct sockaddr *address, socklen_t len, struct err_ctx *ec)
 {
     int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
-        return err_set(ec, ERR_IO, "socket: %s", strerror(errno));
+        (void)err_set(ec, ERR_IO, "socket: %s", strerror(errno));
+        return -1;
     }
-    enum err e = OK;
-    if (connect(fd, address, len) != 0) {
-        e = errno == EINPROGRESS ? wait_connected(fd, deadline_ms, ec)
-                                 : err_set(ec, ERR_IO, "connect: %s", strerror(errno));
-    }
-    if (e != OK) {
+    if (connect(fd, address, len) != 0 && errno != EINPROGRESS) {
+        (void)err_set(ec, ERR_IO, "connect: %s", strerror(errno));
         (void)close(fd);
-        return e;
+        return -1;
     }
     if (address->sa_family != AF_UNIX) {
         int one = 1;
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one)); /* only latency */
     }
-    *out = fd;
-    return OK;
+    return fd;
 }
 
-static enum err dial_unix(const char *path, uint64_t deadline_ms, int *fd, struct err_ctx *ec)
+/* Take the attempts that have ended out of the list. Returns a connected socket, or -1. */
+static int take_connected(struct pollfd *attempts, size_t *n, struct err_ctx *ec)
+{
+    for (size_t i = *n; i-- > 0;) {
+        if (attempts[i].revents == 0) {
+            continue;
+        }
+        int fd = attempts[i].fd;
+        attempts[i] = attempts[--*n];
+        int error = 0;
+        socklen_t len = sizeof(error);
+        if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) == 0 && error == 0) {
+            return fd;
+        }
+        (void)err_set(ec, ERR_IO, "connect: %s", strerror(error != 0 ? error : errno));
+        (void)close(fd);
+    }
+    return -1;
+}
+
+/* The next address is tried when one has failed or had its head start. The first to connect wins. */
+static enum err race(const struct resolved *found, uint64_t deadline_ms, int *fd,
+                     struct err_ctx *ec)
+{
+    struct pollfd attempts[RESOLVE_ADDRESSES_MAX];
+    size_t n = 0;
+    enum err e = ERR_IO;
+    *fd = -1;
+    for (size_t next = 0; *fd < 0 && (n > 0 || next < found->n);) {
+        uint64_t now = clock_now_ms(clock_real());
+        if (now >= deadline_ms) {
+            e = err_set(ec, ERR_DEADLINE, "no connection in time");
+            break;
+        }
+        if (next < found->n) {
+            const struct host_address *a = &found->addresses[next++];
+            attempts[n] = (struct pollfd){.fd = begin(&a->any, a->len, ec), .events = POLLOUT};
+            if (attempts[n].fd < 0) {
+                continue;
+            }
+            n++;
+        }
+        uint64_t share_ms = (deadline_ms - now) / (found->n - next + 1);
+        if (poll(attempts, n, (int)(share_ms < NEXT_ADDRESS_MS ? share_ms : NEXT_ADDRESS_MS)) > 0) {
+            *fd = take_connected(attempts, &n, ec);
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        (void)close(attempts[i].fd);
+    }
+    return *fd >= 0 ? OK : e;
+}
+
+/* A unix socket connects or fails at once. */
+static enum err dial_unix(const char *path, int *fd, struct err_ctx *ec)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     size_t n = strlen(path);
@@ -70,7 +99,8 @@ static enum err dial_unix(const char *path, uint64_t deadline_ms, int *fd, struc
         return err_set(ec, ERR_INVALID, "socket path of %zu bytes", n);
     }
     memcpy(address.sun_path, path, n);
-    return dial_address((const struct sockaddr *)&address, sizeof(address), deadline_ms, fd, ec);
+    *fd = begin((const struct sockaddr *)&address, sizeof(address), ec);
+    return *fd >= 0 ? OK : ERR_IO;
 }
 
 static enum err dial_tcp(const char *host_port, uint64_t deadline_ms, int *fd, struct err_ctx *ec)
@@ -92,18 +122,19 @@ static enum err dial_tcp(const char *host_port, uint64_t deadline_ms, int *fd, s
     memcpy(host, start, n);
     host[n] = '\0';
 
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC};
-    struct addrinfo *list = NULL;
-    int failed = getaddrinfo(host, colon + 1, &hints, &list);
-    if (failed != 0) {
-        return err_set(ec, ERR_INVALID, "%s: %s", host_port, gai_strerror(failed));
+    char *end = NULL;
+    unsigned long port = strtoul(colon + 1, &end, 10);
+    if (*end != '\0' || port > UINT16_MAX) {
+        return err_set(ec, ERR_INVALID, "invalid port in \"%s\"", host_port);
     }
-    enum err e = err_set(ec, ERR_IO, "no address");
-    for (const struct addrinfo *a = list; a != NULL && e != OK; a = a->ai_next) {
-        e = dial_address(a->ai_addr, a->ai_addrlen, deadline_ms, fd, ec);
+    struct resolved found = {.n = 1};
+    uint64_t now = clock_now_ms(clock_real());
+    if (!resolve_literal(host, (uint16_t)port, found.addresses) &&
+        resolve_wait(host, (uint16_t)port, now < deadline_ms ? deadline_ms - now : 1, &found) != OK) {
+        return err_set(ec, found.err == ERR_NOT_FOUND ? ERR_INVALID : found.err, "%s",
+                       found.ec.text);
     }
-    freeaddrinfo(list);
-    return e;
+    return race(&found, deadline_ms, fd, ec);
 }
 
 struct scheme {
@@ -155,8 +186,7 @@ enum err client_dial(struct client *c, const char *target, const struct client_o
         return err_set(ec, ERR_INVALID, "target of %zu bytes", n);
     }
     (void)snprintf(c->authority, sizeof(c->authority), "%s", s->is_unix ? "localhost" : rest);
-    e = s->is_unix ? dial_unix(rest, deadline_ms, &c->fd, ec)
-                   : dial_tcp(rest, deadline_ms, &c->fd, ec);
+    e = s->is_unix ? dial_unix(rest, &c->fd, ec) : dial_tcp(rest, deadline_ms, &c->fd, ec);
     if (e == OK && !s->plain && (s->secure || o->secure)) {
         char host[NAME_MAX_BYTES];
         host_of(rest, s->is_unix, host);

@@ -123,7 +123,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     (void)user;
     (void)nghttp2_session_consume_connection(session, n);
     struct exchange *x = nghttp2_session_get_stream_user_data(session, id);
-    if (x == NULL || x->ended) {
+    if (x == NULL || x->ended || x->http_status != 200) { /* a proxy's error page is no reply */
         (void)nghttp2_session_consume_stream(session, id, n);
         return 0;
     }
@@ -152,6 +152,36 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     return 0;
 }
 
+/* The code of a call that ended without grpc-status: gRPC's doc/http-grpc-status-mapping.md, and
+ * "Errors" in its doc/PROTOCOL-HTTP2.md. */
+static uint32_t code_without_status(int http_status, uint32_t error)
+{
+    static const struct {
+        int http_status;
+        uint32_t error, code;
+    } codes[] = {
+        {400, 0, CLIENT_CODE_INTERNAL},
+        {401, 0, CLIENT_CODE_UNAUTHENTICATED},
+        {403, 0, CLIENT_CODE_DENIED},
+        {404, 0, CLIENT_CODE_UNIMPLEMENTED},
+        {429, 0, CLIENT_CODE_UNAVAILABLE},
+        {502, 0, CLIENT_CODE_UNAVAILABLE},
+        {503, 0, CLIENT_CODE_UNAVAILABLE},
+        {504, 0, CLIENT_CODE_UNAVAILABLE},
+        {0, NGHTTP2_REFUSED_STREAM, CLIENT_CODE_UNAVAILABLE},
+        {0, NGHTTP2_CANCEL, CLIENT_CODE_CANCELED},
+        {0, NGHTTP2_ENHANCE_YOUR_CALM, CLIENT_CODE_EXHAUSTED},
+        {0, NGHTTP2_INADEQUATE_SECURITY, CLIENT_CODE_DENIED},
+    };
+    bool by_http = http_status != 0 && http_status != 200;
+    for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
+        if (by_http ? codes[i].http_status == http_status : error != 0 && codes[i].error == error) {
+            return codes[i].code;
+        }
+    }
+    return by_http ? CLIENT_CODE_UNKNOWN : CLIENT_CODE_INTERNAL;
+}
+
 /* The server has said all it will say, or the stream broke with HTTP/2 error `error`. */
 static void finish(struct exchange *x, uint32_t error)
 {
@@ -161,9 +191,7 @@ static void finish(struct exchange *x, uint32_t error)
         char text[128];
         (void)snprintf(text, sizeof(text), "stream closed without a status: HTTP %d, error %u",
                        x->http_status, error);
-        client_end(x,
-                   error == NGHTTP2_REFUSED_STREAM ? CLIENT_CODE_UNAVAILABLE : CLIENT_CODE_INTERNAL,
-                   true, text);
+        client_end(x, code_without_status(x->http_status, error), true, text);
     } else if (x->status.code == CLIENT_CODE_OK && !x->is_stream && !client_front(x, &n_message)) {
         client_end(x, CLIENT_CODE_INTERNAL, true, "status OK without a whole reply");
     } else {
@@ -173,7 +201,7 @@ static void finish(struct exchange *x, uint32_t error)
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
-    (void)user;
+    ((struct client *)user)->greeted = true;
     bool last = (frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
                 (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
     if (!last) {
@@ -374,6 +402,7 @@ static bool run_news(struct client *c)
 
 void client_fail(struct client *c, const char *why)
 {
+    (void)err_set(&c->why_dead, ERR_CLOSED, "%s", why);
     c->dead = true;
     while (c->live.next != &c->live) {
         client_end(c->live.next, CLIENT_CODE_UNAVAILABLE, true, why);

@@ -286,7 +286,7 @@ enum err client_wire_receive(struct client *c, size_t *n, char why[CLIENT_STATUS
 
 void client_wire_close(struct client *c)
 {
-    if (c->ssl != NULL && SSL_is_init_finished(c->ssl)) {
+    if (c->ssl != NULL && !c->dead && SSL_is_init_finished(c->ssl)) {
         (void)SSL_shutdown(c->ssl); /* the peer's own is not waited for */
     }
     ERR_clear_error();

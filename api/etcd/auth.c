@@ -255,6 +255,10 @@ static void login_begin(struct work *w);
 
 static void login_refuse(struct work *w, enum err e)
 {
+    if (e == ERR_AUTH_FAILED) {
+        log_info(server_of(w->call)->cfg.log, "invalid password",
+                 F_STR("user-name", w->login->name));
+    }
     if (e != ERR_AUTH_NOT_ENABLED) {
         log_warn(server_of(w->call)->cfg.log, "invalid authentication was requested", F_STR("user", w->login->name), F_STR("error", err_text(e)));
     }

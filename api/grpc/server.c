@@ -273,6 +273,7 @@ void grpc_http_config(struct grpc_server *s, struct http_config *out)
         .h2_arg = s,
         .http = s->cfg.http,
         .connections_max = s->cfg.connections_max,
+        .log = s->cfg.log,
         .streams_max = l->concurrent_streams_max,
         .keepalive_min_ms = l->keepalive_min_ms,
         .keepalive_interval_ms = l->keepalive_interval_ms,

@@ -146,6 +146,7 @@ struct grpc_server_config {
     struct http_handler http;
     struct metrics *metrics; /* grpc_server_* families, etcd_network_client_grpc_*_bytes_total */
     unsigned connections_max;
+    struct logger *log; /* of the listeners; may be NULL */
     /* Called for each new call before `started`/`message`; return false after finishing it (not ready, learner, no
      * leader ...). May be NULL. */
     bool (*admit)(void *arg, struct grpc_call *c);

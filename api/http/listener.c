@@ -15,6 +15,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -24,7 +25,10 @@
 #include "api/http/sock.h"
 #include "api/srv/resolve.h"
 #include "base/assert.h"
+#include "base/log.h"
 #include "base/mem.h"
+
+#define SHORTAGE_REMINDER_MS 60000u
 
 struct listener {
     int fd;
@@ -63,6 +67,8 @@ struct http_server {
     /* First loop only. */
     struct loop *first;
     unsigned next_seat;
+    uint64_t descriptors_max;
+    uint64_t low_warning_at_ms, full_warning_at_ms; /* the next ones are not written before */
     struct loop_timer retry;
     struct loop_timer grace;
     struct loop_hook stop_hook;
@@ -222,6 +228,34 @@ static void deal(struct http_server *s, int fd, const struct listener *li)
     }
 }
 
+static bool warning_is_due(struct http_server *s, uint64_t *at_ms)
+{
+    uint64_t now = loop_now_ms(s->first);
+    bool due = now >= *at_ms;
+    *at_ms = due ? now + SHORTAGE_REMINDER_MS : *at_ms;
+    return due;
+}
+
+static void warn_full(struct http_server *s, const char *error)
+{
+    if (warning_is_due(s, &s->full_warning_at_ms)) {
+        log_warn(s->cfg.log, "no file descriptors for more connections; new clients have to wait",
+                 F_STR("error", error), F_UINT("connections", atomic_load(&s->n_conns)),
+                 F_UINT("limit", s->descriptors_max),
+                 F_STR("next-step", "raise the limit of open files (LimitNOFILE=, ulimit -n), or "
+                                    "find the client that leaks connections"));
+    }
+}
+
+/* The kernel hands out the lowest free number, so all below `fd` are in use. */
+static void warn_when_low(struct http_server *s, int fd)
+{
+    if ((uint64_t)fd >= s->descriptors_max / 5 * 4 && warning_is_due(s, &s->low_warning_at_ms)) {
+        log_warn(s->cfg.log, "80% of file descriptors are used", F_INT("used", fd + 1),
+                 F_UINT("limit", s->descriptors_max));
+    }
+}
+
 /* False at the bound: all listeners rest until release_place finds `resting` set. The flag is set
  * before the count is read again, so that a connection which goes in between is not missed. */
 static bool place_is_free(struct http_server *s)
@@ -238,6 +272,7 @@ static bool place_is_free(struct http_server *s)
     for (unsigned i = 0; i < s->n_listeners; i++) {
         listener_rest(&s->listeners[i]);
     }
+    warn_full(s, "too many open files");
     return false;
 }
 
@@ -253,13 +288,16 @@ static void on_connections(uv_poll_t *h, int status, int events)
         int fd = accept4(li->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
             (void)atomic_fetch_add(&s->n_conns, 1);
+            warn_when_low(s, fd);
             deal(s, fd, li);
             continue;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
+            warn_full(s, uv_strerror(-errno));
             /* The socket stays readable, so polling on would spin. */
             listener_rest(li);
             loop_timer_set(s->first, &s->retry, loop_now_ms(s->first) + ACCEPT_RETRY_MS);
+            return;
         }
         if (errno != ECONNABORTED && errno != EINTR) {
             return;
@@ -317,9 +355,16 @@ static void on_first_stop(struct loop *l, void *arg)
     loop_timer_clear(l, &s->grace);
 }
 
+static void bind_other_family(struct http_server *s, const struct listener *li);
+
 void http_server_serve(struct http_server *s, struct loop *const *loops, unsigned n_loops)
 {
     ASSERT(n_loops > 0 && n_loops <= LOOPS_MAX && s->seats == NULL);
+    for (unsigned i = 0, n = s->n_listeners; i < n; i++) {
+        bind_other_family(s, &s->listeners[i]);
+    }
+    struct rlimit files;
+    s->descriptors_max = getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : UINT64_MAX;
     s->first = loops[0];
     s->retry.fire = on_retry;
     s->n_seats = n_loops;
@@ -507,8 +552,7 @@ static uint16_t bound_port(int fd)
     return ntohs(((struct sockaddr_in6 *)(void *)&a)->sin6_port);
 }
 
-static enum err bind_address(struct http_server *s, const struct addrinfo *ai, bool any,
-                             struct err_ctx *ec)
+static enum err bind_address(struct http_server *s, const struct addrinfo *ai, struct err_ctx *ec)
 {
     char address[80];
     format_address(ai->ai_addr, address, sizeof(address));
@@ -517,10 +561,9 @@ static enum err bind_address(struct http_server *s, const struct addrinfo *ai, b
         return bind_failed(ec, "tcp", address, "socket");
     }
     int on = 1;
-    int v6only = any ? 0 : 1; /* an empty host listens for both families, as Go does */
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
     if (ai->ai_family == AF_INET6) {
-        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &v6only, sizeof(v6only));
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
     }
     const char *step = "bind";
     int rc = bind(fd, ai->ai_addr, ai->ai_addrlen);
@@ -552,21 +595,35 @@ enum err http_server_bind(struct http_server *s, const char *host, const char *p
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
                                    .ai_flags = AI_PASSIVE | AI_NUMERICHOST};
     struct addrinfo *list = NULL;
-    int rc = getaddrinfo(any ? NULL : host, port, &hints, &list);
+    int rc = getaddrinfo(any ? "0.0.0.0" : host, port, &hints, &list);
     if (rc != 0) {
         return err_set(ec, ERR_INVALID, "listen tcp: lookup %s: %s", host, gai_strerror(rc));
     }
-    /* "" is bound at the IPv6 wildcard if there is IPv6. */
-    const struct addrinfo *pick = list;
-    for (const struct addrinfo *ai = list; ai != NULL; ai = ai->ai_next) {
-        if (ai->ai_family == AF_INET6) {
-            pick = ai;
-            break;
-        }
-    }
-    enum err e = bind_address(s, pick, any, ec);
+    enum err e = bind_address(s, list, ec);
     freeaddrinfo(list);
     return e;
+}
+
+/* A wildcard address stands for both families, as in Go. The second socket is bound after all that
+ * the user named, so a list such as 0.0.0.0 and [::] on one port works too. */
+static void bind_other_family(struct http_server *s, const struct listener *li)
+{
+    struct host_address a = {.len = sizeof(a.v6)};
+    if (li->is_unix || getsockname(li->fd, &a.any, &a.len) != 0) {
+        return;
+    }
+    bool v4 = a.any.sa_family == AF_INET;
+    if (v4 ? a.v4.sin_addr.s_addr != INADDR_ANY : !IN6_IS_ADDR_UNSPECIFIED(&a.v6.sin6_addr)) {
+        return;
+    }
+    char port[sizeof("65535")];
+    struct err_ctx ec = {{0}};
+    (void)snprintf(port, sizeof(port), "%u", li->port);
+    http_server_secure(s, li->tls, li->plain);
+    if (http_server_bind(s, v4 ? "::" : "0.0.0.0", port, &ec) != OK) {
+        log_info(s->cfg.log, "a wildcard address listens on its own address family only",
+                 F_STR("error", ec.text));
+    }
 }
 
 enum err http_server_bind_unix(struct http_server *s, const char *path, struct err_ctx *ec)

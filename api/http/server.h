@@ -31,6 +31,7 @@ struct http_config {
      * what holds without an answer: gathered, H1_BODY_BYTES_MAX. NULL: that holds for all. */
     void (*begin)(void *arg, const struct http_request *r, struct http_intake *in);
     unsigned connections_max; /* 0: no bound; at it the listeners rest */
+    struct logger *log;       /* is told when file descriptors run short; may be NULL */
     uint32_t streams_max;     /* per connection, SETTINGS_MAX_CONCURRENT_STREAMS */
     uint64_t keepalive_min_ms;
     uint64_t keepalive_interval_ms; /* 0: no pings of ours */

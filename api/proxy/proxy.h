@@ -25,7 +25,7 @@ struct proxy_config {
     struct loop *loop;
     struct logger *log;
     struct metrics *metrics;
-    enum err (*dial)(void *arg, const char *endpoint, uint32_t timeout_ms, struct client **out, struct err_ctx *ec); /* on a worker */
+    enum err (*dial)(void *arg, const char *endpoint, uint32_t timeout_ms, struct client **out, struct err_ctx *ec); /* on another thread */
     void *dial_arg;
     uint64_t look_ms; /* connections that need a look for their keepalive get one this often; 0: they do not */
     const char *const *endpoints; /* copied */

@@ -8,6 +8,7 @@
  */
 #include "api/proxy/upstream.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <uv.h>
@@ -31,8 +32,8 @@ struct up_link {
     int events;
     struct loop_timer timer; /* to dial again, or to drive what could not wait */
     uint32_t pause_ms;
-    /* Of the worker that dials. */
-    uv_work_t work;
+    /* Of the thread that dials. */
+    struct loop_item dial_done;
     struct client *dialled;
     enum err dial_result;
     struct err_ctx dial_error;
@@ -367,18 +368,20 @@ static void come_up(struct up_link *l)
     drive(l);
 }
 
-/* On a worker. */
-static void on_dial(uv_work_t *w)
+/* On a thread of its own: silent endpoints would take all of libuv's four workers. */
+static void *on_dial(void *arg)
 {
-    struct up_link *l = w->data;
+    struct up_link *l = arg;
     const struct upstream_config *cfg = &l->up->cfg;
     l->dial_result = cfg->dial(cfg->dial_arg, l->endpoint, PROXY_DIAL_MS, &l->dialled, &l->dial_error);
+    loop_post(cfg->loop, &l->dial_done);
+    return NULL;
 }
 
-static void on_dialled(uv_work_t *w, int status)
+static void on_dialled(struct loop *loop, struct loop_item *item)
 {
-    (void)status; /* nobody cancels it */
-    struct up_link *l = w->data;
+    (void)loop;
+    struct up_link *l = CONTAINER_OF(item, struct up_link, dial_done);
     struct upstream *up = l->up;
     l->state = LINK_IDLE;
     if (l->removed) {
@@ -402,8 +405,14 @@ static void on_dialled(uv_work_t *w, int status)
 static void dial(struct up_link *l)
 {
     l->state = LINK_DIALLING;
-    l->work.data = l;
-    ASSERT(uv_queue_work(loop_uv(l->up->cfg.loop), &l->work, on_dial, on_dialled) == 0);
+    l->dial_done = (struct loop_item){.run = on_dialled};
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, on_dial, l) == 0) {
+        (void)pthread_detach(thread);
+        return;
+    }
+    l->dial_result = err_set(&l->dial_error, ERR_NO_MEM, "cannot start a thread");
+    loop_post(l->up->cfg.loop, &l->dial_done);
 }
 
 static struct up_link *add(struct upstream *up, const char *endpoint);

@@ -4,7 +4,7 @@
  *             an endpoint when there is none. A read that an endpoint could not answer is asked for again elsewhere; so is a write that certainly
  *             was not begun.
  * Callers     api/proxy.
- * Thread      the loop's; `dial` alone runs on libuv's workers.
+ * Thread      the loop's; `dial` alone runs on other threads.
  * Lifetime    An upstream lives until the process ends. The maker of a call embeds a struct up_call and keeps it until up_close.
  * Bounds      limits.h. Requests are held until they are answered, since they may have to be sent again.
  */
@@ -20,7 +20,7 @@ struct upstream; /* opaque */
 struct upstream_config {
     struct loop *loop;
     struct logger *log;
-    /* Connect, blocking; called on a worker thread. */
+    /* Connect, blocking; called on a thread of its own. */
     enum err (*dial)(void *arg, const char *endpoint, uint32_t timeout_ms, struct client **out, struct err_ctx *ec);
     void *dial_arg;
     uint64_t look_ms; /* as struct proxy_config */

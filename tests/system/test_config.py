@@ -172,7 +172,8 @@ class Logs(Case):
     def test_several(self):
         """Two files and standard output get the same lines, in the format that was asked for."""
         a, b = (os.path.join(self.dir, x) for x in ("a.log", "b.log"))
-        s = self.serve(f"--log-outputs={a},{b},stdout", "--log-format=console", "--log-level=WARN")
+        s = self.serve(f"--log-outputs={a},{b},stdout", "--log-format=console", "--log-level=WARN",
+                       "--name=default")
         self.wait_for(s, a, "default name")
         self.assertEqual(etcd_ready(s), True)
         self.assertEqual(s.stop(), -signal.SIGTERM)

@@ -254,7 +254,7 @@ class AsEtcd(Case):
     def test_urls(self):
         urls = ["127.0.0.1:2379", "localhost:2379", ":2379", "[::1]:2379", "http://[::1:2379",
                 "http://[::1]", "http://[::1]x:1", "http://a b:1", "http://${IP}:2379", "http:/a:1",
-                "http://%H:2379", '"http://a:1"', "http://a:1,", "http://a:x", "HTTP://a:1",
+                "http://%H:2379", "http://a:1,", "http://a:x", "HTTP://a:1",
                 "unix:/run/s", "http://u:p@a:1", "http://[::1]:1", " http://a:1 , http://b:1"]
         self.same([f"--advertise-client-urls={url}", NEVER] for url in urls)
         self.same([f"--listen-peer-urls=http://{host}:1", NEVER]

@@ -56,7 +56,7 @@ VARYING = [
 def plain(data, first_line=False):
     """Without etcdctl's own log lines and stty's complaints, which are no part of the contract, and without what varies."""
     lines = [line for line in data.split(b"\n") if not (line.startswith(b'{"level":') and b"retry_interceptor" in line)
-             and not line.startswith(b"stty: ")]
+             and not line.startswith(b"stty: ") and b'"next-step"' not in line]
     data = lines[0] if first_line and lines else b"\n".join(lines)
     for pattern, by in VARYING:
         data = pattern.sub(by, data)

@@ -14,6 +14,7 @@ import websockets
 import certs
 import oracle_server
 from harness import Server, SharedServerCase, etcdctl
+from test_gateway import modern
 from websocket_client import BINARY, CLOSE, PING, PONG, Closed, WebSocket, frame
 
 MIB = 1024 * 1024
@@ -39,7 +40,7 @@ def put(server, key, value="v", token=None):
 def plain(value):
     own = {"cluster_id", "member_id", "raft_term"}
     if isinstance(value, dict):
-        return {k: "own" if k in own else plain(v) for k, v in value.items()}
+        return {k: "own" if k in own else plain(v) for k, v in modern(value).items()}
     return [plain(v) for v in value] if isinstance(value, list) else value
 
 

@@ -129,6 +129,7 @@ struct kube_listener *kube_listener_open_as(struct program *p, const struct list
         .body_bytes_max = KUBE_BODY_BYTES_MAX,
         .streams_max = port->streams_max > 0 ? port->streams_max : STREAMS_DEFAULT,
         .connections_max = process_connections_max(),
+        .log = p->log,
     });
     program_defer(p, destroy, listener);
     http_server_secure(listener->http, listener->tls, false);

@@ -89,7 +89,7 @@ static enum err connect_to(struct discovery *d, struct err_ctx *ec)
         return OK;
     }
     client_close(&d->client);
-    enum err e = client_connect_with(d->endpoints[d->at], &d->options, d->dial_ms, &d->client, ec);
+    enum err e = client_connect_ready(d->endpoints[d->at], &d->options, d->dial_ms, &d->client, ec);
     if (e == OK) {
         e = authenticate(d, ec);
     }

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "raft/member/space.h"
 #include "tools/pintle/server.h"
+#include "tools/pintle/start_failure.h"
 
 static void drop_cached_file(void *dir, const char *name)
 {
@@ -56,7 +57,7 @@ _Noreturn void server_die(struct server *s, enum err e, const char *text)
     if (may_pass && s->config.self_heal && !s->config.force_new_cluster) {
         restart_in_place(&s->restart, e, reason);
     }
-    log_fatal(s->config.log, "discovery failed", F_STR("error", reason));
+    start_failure_log(s->config.log, reason);
     if (e == ERR_IO) {
         drop_cached_pages(&s->config);
     }

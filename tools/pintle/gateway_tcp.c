@@ -13,9 +13,11 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "api/srv/resolve.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/process.h"
 #include "tools/pintle/flags.h"
 #include "tools/pintle/sd_notify.h"
 #include "tools/pintle/srv_clients.h"
@@ -23,6 +25,9 @@
 #define ENDPOINTS_MAX 1024u
 #define PAIRS_MAX 32768u           /* clients at a time; more are closed at once */
 #define BUFFER_BYTES (32u * 1024u) /* of one read, and at most of what waits in each direction */
+#define DIAL_MS 30000u      /* for the last address there is to try; etcd's */
+#define DIAL_SHARED_MS 2000u /* for the others */
+#define KEEPALIVE_S 15u     /* Go's */
 #define BACKLOG 1024
 #define NS_PER_MS 1000000
 #define ADDRESS_BYTES (INET6_ADDRSTRLEN + 16u)
@@ -32,7 +37,7 @@ struct gateway;
 struct endpoint {
     char *text; /* owned; host:port */
     char *host; /* owned */
-    char *port; /* owned */
+    uint16_t port;
     uint16_t priority, weight; /* of its SRV record; 0 without one */
     bool inactive;
     bool dialling; /* the monitor tries it */
@@ -46,7 +51,7 @@ struct gateway {
     struct endpoint endpoints[ENDPOINTS_MAX];
     size_t n_endpoints;
     size_t next;
-    size_t n_pairs;
+    size_t n_pairs, pairs_max;
     char buffer[BUFFER_BYTES]; /* what was read last */
     const char *listen;
     int64_t retry_ns;
@@ -57,11 +62,11 @@ struct gateway {
 struct dial {
     struct gateway *gateway;
     struct endpoint *endpoint;
-    uv_getaddrinfo_t lookup;
+    uv_timer_t timer;
     uv_connect_t connect;
     uv_tcp_t *tcp; /* owned until handed over */
-    struct addrinfo *found; /* owned */
-    struct addrinfo *at;
+    struct resolved found;
+    size_t next; /* of its addresses */
     char address[ADDRESS_BYTES];
     void (*done)(struct dial *d, int status); /* on success it takes d->tcp */
     void *arg;
@@ -90,77 +95,101 @@ static void free_handle(uv_handle_t *h)
     free(h);
 }
 
+static void tune(uv_tcp_t *tcp)
+{
+    (void)uv_tcp_nodelay(tcp, 1); /* without either the connection still works */
+    (void)uv_tcp_keepalive(tcp, 1, KEEPALIVE_S);
+}
+
 static void dial_next(struct dial *d, int status);
+
+static void free_dial(uv_handle_t *timer)
+{
+    free(timer->data);
+}
 
 static void dial_end(struct dial *d, int status)
 {
-    if (d->found != NULL) {
-        uv_freeaddrinfo(d->found);
-    }
-    if (status != 0 && d->tcp != NULL) {
+    d->done(d, status);
+    uv_close((uv_handle_t *)&d->timer, free_dial);
+}
+
+/* A connect under way ends with UV_ECANCELED. */
+static void drop_socket(struct dial *d)
+{
+    if (d->tcp != NULL) {
         uv_close((uv_handle_t *)d->tcp, free_handle);
         d->tcp = NULL;
     }
-    d->done(d, status);
-    free(d);
+}
+
+static void on_dial_timeout(uv_timer_t *t)
+{
+    drop_socket(t->data);
 }
 
 static void on_connected(uv_connect_t *c, int status)
 {
     struct dial *d = c->data;
     if (status == 0) {
+        tune(d->tcp);
         dial_end(d, 0);
         return;
     }
-    uv_close((uv_handle_t *)d->tcp, free_handle);
-    d->tcp = NULL;
-    d->at = d->at->ai_next;
-    dial_next(d, status);
+    drop_socket(d);
+    dial_next(d, status == UV_ECANCELED ? UV_ETIMEDOUT : status);
+}
+
+static bool has_alternative(const struct dial *d)
+{
+    bool has = d->next < d->found.n;
+    for (size_t i = 0; i < d->gateway->n_endpoints && !has; i++) {
+        const struct endpoint *e = &d->gateway->endpoints[i];
+        has = e != d->endpoint && !e->inactive;
+    }
+    return has;
 }
 
 /* `status` is why the address before this failed. */
 static void dial_next(struct dial *d, int status)
 {
-    while (d->at != NULL) {
-        char ip[INET6_ADDRSTRLEN] = "";
-        (void)uv_ip_name(d->at->ai_addr, ip, sizeof(ip));
-        (void)snprintf(d->address, sizeof(d->address), d->at->ai_family == AF_INET6 ? "[%s]:%s" : "%s:%s", ip, d->endpoint->port);
+    while (d->next < d->found.n) {
+        const struct host_address *a = &d->found.addresses[d->next++];
+        (void)snprintf(d->address, sizeof(d->address),
+                       a->any.sa_family == AF_INET6 ? "[%s]:%u" : "%s:%u", a->ip, d->endpoint->port);
         d->tcp = xcalloc(1, sizeof(*d->tcp));
         ASSERT(uv_tcp_init(&d->gateway->loop, d->tcp) == 0);
         d->connect.data = d;
-        status = uv_tcp_connect(&d->connect, d->tcp, d->at->ai_addr, on_connected);
+        status = uv_tcp_connect(&d->connect, d->tcp, &a->any, on_connected);
         if (status == 0) {
+            uint64_t wait_ms = has_alternative(d) ? DIAL_SHARED_MS : DIAL_MS;
+            ASSERT(uv_timer_start(&d->timer, on_dial_timeout, wait_ms, 0) == 0);
             return;
         }
-        uv_close((uv_handle_t *)d->tcp, free_handle);
-        d->tcp = NULL;
-        d->at = d->at->ai_next;
+        drop_socket(d);
     }
     dial_end(d, status);
 }
 
-static void on_resolved(uv_getaddrinfo_t *r, int status, struct addrinfo *found)
+static void on_resolved(void *arg, const struct resolved *found)
 {
-    struct dial *d = r->data;
-    d->found = found;
-    d->at = found;
-    dial_next(d, status != 0 ? status : UV_EAI_NONAME);
+    struct dial *d = arg;
+    if (found->err == OK) {
+        d->found = *found;
+    }
+    dial_next(d, UV_EAI_NONAME);
 }
 
 static void dial_start(struct gateway *g, struct endpoint *e, void (*done)(struct dial *, int), void *arg)
 {
     struct dial *d = xcalloc(1, sizeof(*d));
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     d->gateway = g;
     d->endpoint = e;
     d->done = done;
     d->arg = arg;
-    d->lookup.data = d;
-    (void)snprintf(d->address, sizeof(d->address), "%s", "");
-    int rc = uv_getaddrinfo(&g->loop, &d->lookup, on_resolved, e->host, e->port, &hints);
-    if (rc != 0) {
-        dial_end(d, rc);
-    }
+    ASSERT(uv_timer_init(&g->loop, &d->timer) == 0);
+    d->timer.data = d;
+    (void)resolve_host(&g->loop, e->host, e->port, on_resolved, d); /* never cancelled */
 }
 
 /* As Go tells of it. */
@@ -256,6 +285,13 @@ static void on_pair_dialled(struct dial *d, int status)
 {
     struct pair *p = d->arg;
     struct gateway *g = p->gateway;
+    if (status == UV_EMFILE || status == UV_ENFILE || status == UV_ENOBUFS || status == UV_ENOMEM) {
+        /* This process is short of something, which says nothing against the endpoint. */
+        log_warn(g->log, "closed a client connection", F_STR("error", uv_strerror(status)));
+        close_pair(p);
+        release(p);
+        return;
+    }
     if (status != 0) {
         char *story = dial_story(d, status);
         d->endpoint->inactive = true;
@@ -324,12 +360,18 @@ static void on_client(uv_stream_t *listener, int status)
     if (status != 0) {
         return;
     }
+    if (g->n_pairs == g->pairs_max) {
+        log_warn(g->log, "no file descriptors for more connections; closing new clients",
+                 F_UINT("connections", g->n_pairs),
+                 F_STR("next-step", "raise the limit of open files, or run more gateways"));
+    }
     uv_tcp_t *client = xcalloc(1, sizeof(*client));
     ASSERT(uv_tcp_init(&g->loop, client) == 0);
-    if (uv_accept(listener, (uv_stream_t *)client) != 0 || g->n_pairs == PAIRS_MAX) {
+    if (uv_accept(listener, (uv_stream_t *)client) != 0 || g->n_pairs == g->pairs_max) {
         uv_close((uv_handle_t *)client, free_handle);
         return;
     }
+    tune(client);
     struct pair *p = xcalloc(1, sizeof(*p));
     p->gateway = g;
     p->client = client;
@@ -468,40 +510,42 @@ static int parse(struct options *o, int argc, char **argv)
     return -1;
 }
 
-/* "host:port", "[host]:port" into two owned texts. */
-static bool split(const char *text, char **host, char **port)
+/* "host:port", "[host]:port" into an owned text and a number. */
+static bool split(const char *text, char **host, uint16_t *port)
 {
     const char *colon = strrchr(text, ':');
     bool v6 = text[0] == '[';
     if (colon == NULL || (v6 && (colon == text || colon[-1] != ']')) || (!v6 && strchr(text, ':') != colon)) {
         return false;
     }
+    char *end = NULL;
+    unsigned long number = strtoul(colon + 1, &end, 10);
+    if ((*end != '\0' && *end != '/') || number > UINT16_MAX) {
+        return false;
+    }
     *host = v6 ? xstrndup(text + 1, (size_t)(colon - text) - 2) : xstrndup(text, (size_t)(colon - text));
-    *port = xstrdup(colon + 1);
+    *port = (uint16_t)number;
     return true;
 }
 
 /* Nobody is forwarded to ourselves. False after saying why on standard output, as etcd does. */
 static bool check_endpoint(const struct gateway *g, const struct endpoint *e)
 {
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *found = NULL;
-    if (getaddrinfo(e->host, NULL, &hints, &found) != 0) {
+    struct resolved found;
+    if (resolve_wait(e->host, e->port, 0, &found) != OK) {
         printf("failed to resolve endpoint host: %s\n", e->host);
         return false;
     }
     bool fine = true;
-    for (const struct addrinfo *a = found; a != NULL && fine; a = a->ai_next) {
-        char ip[INET6_ADDRSTRLEN] = "";
-        (void)uv_ip_name(a->ai_addr, ip, sizeof(ip));
-        char *address = xasprintf(a->ai_family == AF_INET6 ? "[%s]:%s" : "%s:%s", ip, e->port);
+    for (size_t i = 0; i < found.n && fine; i++) {
+        const struct host_address *a = &found.addresses[i];
+        char *address = xasprintf(a->any.sa_family == AF_INET6 ? "[%s]:%u" : "%s:%u", a->ip, e->port);
         fine = strcmp(address, g->listen) != 0;
         if (!fine) {
             printf("SRV or endpoint (%s->%s) should not resolve to the gateway listen addr (%s)\n", e->text, address, g->listen);
         }
         free(address);
     }
-    freeaddrinfo(found);
     return fine;
 }
 
@@ -547,31 +591,36 @@ static bool take_endpoints(struct gateway *g, const struct options *o)
     return fine;
 }
 
+/* Returns 0 or libuv's error. */
+static int listen_at(struct gateway *g, const char *host, uint16_t port)
+{
+    struct resolved found;
+    if (resolve_wait(host, port, 0, &found) != OK) {
+        return UV_EAI_NONAME;
+    }
+    int rc = uv_tcp_bind(&g->listener, &resolve_preferred(&found)->any, 0);
+    return rc != 0 ? rc : uv_listen((uv_stream_t *)&g->listener, BACKLOG, on_client);
+}
+
 static bool bind_listener(struct gateway *g)
 {
     char *host = NULL;
-    char *port = NULL;
+    uint16_t port = 0;
     if (!split(g->listen, &host, &port)) {
         printf("failed to validate listen address: %s\n", g->listen);
         return false;
     }
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
-    struct addrinfo *found = NULL;
-    int rc = getaddrinfo(host[0] == '\0' ? NULL : host, port, &hints, &found);
-    const char *why = rc != 0 ? gai_strerror(rc) : NULL;
     ASSERT(uv_tcp_init(&g->loop, &g->listener) == 0);
     g->listener.data = g;
-    if (rc == 0 && ((rc = uv_tcp_bind(&g->listener, found->ai_addr, 0)) != 0 || (rc = uv_listen((uv_stream_t *)&g->listener, BACKLOG, on_client)) != 0)) {
-        why = uv_strerror(rc);
-    }
-    if (found != NULL) {
-        freeaddrinfo(found);
-    }
+    /* A wildcard stands for both address families, where the kernel has IPv6. */
+    bool any = host[0] == '\0' || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
+    int rc = listen_at(g, any ? "::" : host, port);
+    rc = any && rc == UV_EAFNOSUPPORT ? listen_at(g, "0.0.0.0", port) : rc;
+    const char *why = rc != 0 ? uv_strerror(rc) : NULL;
     if (why != NULL) {
         (void)fprintf(stderr, "listen tcp %s: %s\n", g->listen, why);
     }
     free(host);
-    free(port);
     return why == NULL;
 }
 
@@ -590,7 +639,6 @@ static void destroy(struct gateway *g)
     for (size_t i = 0; i < g->n_endpoints; i++) {
         free(g->endpoints[i].text);
         free(g->endpoints[i].host);
-        free(g->endpoints[i].port);
     }
     log_destroy(&g->log);
     free(g);
@@ -629,6 +677,8 @@ int gateway_main(int argc, char **argv)
     struct gateway *g = xcalloc(1, sizeof(*g));
     g->log = log_create(STDERR_FILENO, LOG_INFO, LOG_JSON, clock_real());
     g->listen = o.listen;
+    unsigned pairs = process_connections_max() / 2;
+    g->pairs_max = pairs == 0 || pairs > PAIRS_MAX ? PAIRS_MAX : pairs;
     g->retry_ns = o.retry_ns;
     go_duration_format(o.retry_ns, g->retry_text, sizeof(g->retry_text));
     log_info(g->log, "Running: ", F_STRS("args", (const char *const *)argv));

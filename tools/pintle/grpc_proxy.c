@@ -256,11 +256,11 @@ static void listen_for_metrics(struct grpc_proxy *g)
 
 /* --- towards the cluster ---------------------------------------------------------------------------------------------- */
 
-/* On a worker. */
+/* On a thread of its own. */
 static enum err dial(void *arg, const char *endpoint, uint32_t timeout_ms, struct client **out, struct err_ctx *ec)
 {
     const struct grpc_proxy *g = arg;
-    return client_connect_with(endpoint, &g->upstream, timeout_ms, out, ec);
+    return client_connect_ready(endpoint, &g->upstream, timeout_ms, out, ec);
 }
 
 static const char *text_or_null(const char *text)
@@ -369,6 +369,7 @@ static void create_proxy(struct grpc_proxy *g)
         .http = proxy_pages_handler(&g->pages),
         .metrics = g->metrics,
         .connections_max = process_connections_max(),
+        .log = g->log,
         .admit = proxy_admit,
         .admit_arg = g->proxy,
         .ended = o->log_calls ? proxy_log_call : NULL,

@@ -155,7 +155,9 @@ static void bind_http(struct server *s)
         return;
     }
     check_split(s, s->config.listen_client, urls);
-    const struct http_config hc = {.http = etcd_server_http(s->etcd), .connections_max = process_connections_max()};
+    const struct http_config hc = {.http = etcd_server_http(s->etcd),
+                                   .connections_max = process_connections_max(),
+                                   .log = s->config.log};
     s->http = http_server_create(&hc);
     const struct target t = {.server = s, .http = s->http, .tls = s->tls.client};
     bind_urls(&t, urls);
@@ -167,7 +169,9 @@ static void bind_metrics(struct server *s)
     if (urls == NULL || urls[0] == NULL) {
         return;
     }
-    const struct http_config hc = {.http = {.handle = on_metrics_request, .arg = s}, .connections_max = process_connections_max()};
+    const struct http_config hc = {.http = {.handle = on_metrics_request, .arg = s},
+                                   .connections_max = process_connections_max(),
+                                   .log = s->config.log};
     s->metrics_http = http_server_create(&hc);
     const struct target t = {.server = s, .http = s->metrics_http, .tls = s->tls.metrics, .host_only = true};
     bind_urls(&t, urls);

@@ -97,6 +97,7 @@ static void create_grpc(struct server *s)
         .http = server_splits_http(s) ? (struct http_handler){.handle = NULL} : etcd_server_http(s->etcd),
         .metrics = s->metrics,
         .connections_max = process_connections_max(),
+        .log = c->log,
         .admit = etcd_server_admit,
         .admit_arg = s->etcd,
         .handling_seconds = s->operations.extensive_metrics,

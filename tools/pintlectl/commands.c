@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tools/pintlectl/offline.h"
+
 const struct flag global_flags[] = {
     {"auth-jwt-token", 0, FLAG_STRING, NULL,
      "a token to authenticate with, in the place of user and password"},
@@ -48,7 +50,7 @@ const struct command commands[] = {
     {"alarm disarm", "", "Ends all alarms", NULL, alarm_disarm_run, GROUP_CLUSTER, false},
     {"alarm list", "", "Shows all alarms", NULL, alarm_list_run, GROUP_CLUSTER, false},
     {"defrag", "", "Gives free space in the files of the endpoints' stores back to the disk",
-     defrag_flags, defrag_run, GROUP_CLUSTER, false},
+     ctl_defrag_flags, ctl_defrag_run, GROUP_CLUSTER, false},
     {"endpoint", "", "Commands about single endpoints", endpoint_flags, NULL, GROUP_CLUSTER, true},
     {"endpoint health", "", "Tells whether endpoints can write", NULL, endpoint_health_run,
      GROUP_CLUSTER, false},
@@ -60,7 +62,7 @@ const struct command commands[] = {
      move_leader_run, GROUP_CLUSTER, false},
     {"watch", "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
      "Shows changes of keys as they come", watch_flags, watch_run, GROUP_KV, false},
-    {"version", "", "Shows the version of this program", NULL, version_run, GROUP_UTILITY, false},
+    {"version", "", "Shows the version of this program", NULL, ctl_version_run, GROUP_UTILITY, false},
     {"lease", "", "Commands about leases", NULL, NULL, GROUP_KV, false},
     {"lease grant", "<ttl>", "Makes a lease", NULL, lease_grant_run, GROUP_KV, false},
     {"lease revoke", "<leaseID>", "Ends a lease and deletes its keys", NULL, lease_revoke_run,
@@ -84,6 +86,10 @@ const struct command commands[] = {
     {"snapshot", "", "Commands about copies of the store", NULL, NULL, GROUP_CLUSTER, false},
     {"snapshot save", "<filename>", "Copies the store of one endpoint to a file", NULL,
      snapshot_save_run, GROUP_CLUSTER, false},
+    {"snapshot restore", "<filename> [options]", "Makes a data directory from a snapshot",
+     restore_flags, snapshot_restore_run, GROUP_CLUSTER, false},
+    {"snapshot status", "<filename>", "Checks a snapshot and shows its hash, revision and size",
+     NULL, snapshot_status_run, GROUP_CLUSTER, false},
     {"make-mirror", "[options] <destination>",
      "Copies keys to another cluster and follows their changes", make_mirror_flags, make_mirror_run,
      GROUP_UTILITY, false},
@@ -126,7 +132,7 @@ const struct command commands[] = {
     {"check datascale", "[options]", "Tells how much memory a server needs for keys",
      check_datascale_flags, check_datascale_run, GROUP_UTILITY, false},
     {"completion", "[bash|zsh|fish|powershell]", "Writes a script that lets a shell complete words",
-     NULL, completion_run, GROUP_UTILITY, false},
+     NULL, ctl_completion_run, GROUP_UTILITY, false},
     {"downgrade", "", "Commands about going back to an older version", NULL, NULL, GROUP_CLUSTER,
      false},
     {"downgrade validate", "<TARGET_VERSION>", "Tells whether the cluster can go back to a version",

@@ -57,13 +57,13 @@ COMMAND(txn_run);
 COMMAND(compaction_run);
 COMMAND(alarm_disarm_run);
 COMMAND(alarm_list_run);
-COMMAND(defrag_run);
+COMMAND(ctl_defrag_run);
 COMMAND(endpoint_health_run);
 COMMAND(endpoint_status_run);
 COMMAND(endpoint_hashkv_run);
 COMMAND(move_leader_run);
 COMMAND(watch_run);
-COMMAND(version_run);
+COMMAND(ctl_version_run);
 COMMAND(lease_grant_run);
 COMMAND(lease_revoke_run);
 COMMAND(lease_timetolive_run);
@@ -75,6 +75,8 @@ COMMAND(member_update_run);
 COMMAND(member_list_run);
 COMMAND(member_promote_run);
 COMMAND(snapshot_save_run);
+COMMAND(snapshot_restore_run);
+COMMAND(snapshot_status_run);
 COMMAND(make_mirror_run);
 COMMAND(lock_run);
 COMMAND(elect_run);
@@ -99,11 +101,11 @@ COMMAND(downgrade_enable_run);
 COMMAND(downgrade_cancel_run);
 COMMAND(check_perf_run);
 COMMAND(check_datascale_run);
-COMMAND(completion_run);
+COMMAND(ctl_completion_run);
 COMMAND(options_run);
 COMMAND(help_run);
 extern const struct flag check_perf_flags[], check_datascale_flags[], get_flags[], put_flags[],
-    del_flags[], txn_flags[], compaction_flags[], defrag_flags[], endpoint_flags[],
+    del_flags[], txn_flags[], compaction_flags[], ctl_defrag_flags[], endpoint_flags[],
     endpoint_hashkv_flags[], watch_flags[], lease_timetolive_flags[], lease_keepalive_flags[],
     member_add_flags[], member_update_flags[], member_list_flags[], make_mirror_flags[],
     lock_flags[], elect_flags[], user_add_flags[], user_get_flags[], user_passwd_flags[],

@@ -5,7 +5,7 @@
 #include "tools/cli/completion.h"
 #include "tools/pintlectl/commands.h"
 
-int completion_run(struct ctl *ctl)
+int ctl_completion_run(struct ctl *ctl)
 {
     char *path = xasprintf("%s completion", ctl->program);
     char *why = completion_complaint(path, ctl->args, ctl->n_args);
@@ -41,7 +41,7 @@ int completion_answer(const struct ctl *ctl, const struct command *at, const cha
                 completion_offer(&c, command_name(p), p->text);
             }
         }
-        if (at != NULL && at->run == completion_run) {
+        if (at != NULL && at->run == ctl_completion_run) {
             completion_offer_list(&c, completion_shells);
         }
     }

@@ -10,10 +10,12 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "tools/pintlectl/advice.h"
 #include "tools/pintlectl/failure_texts.h"
 
 #define CONNECT_MS 20000u       /* as gRPC gives one attempt */
-#define CONNECT_SHARED_MS 2000u /* when there are other endpoints to try */
+#define CONNECT_SHARED_MS 400u  /* with other endpoints to try; as much more in each round */
+#define SHARED_ROUNDS 5u        /* after which that time grows no more */
 #define PAUSE_MS 25u            /* after each round over the endpoints */
 #define PAUSE_LONG_MS 500u      /* from PAUSES on */
 #define PAUSES 40u
@@ -26,6 +28,8 @@ struct conn {
     size_t at;             /* endpoint of `client`, or the next one to try */
     struct client *client; /* NULL: none yet */
     char *token;           /* owned; NULL: anonymous */
+    struct bytes reasons;  /* why each endpoint failed in the first round */
+    bool explained;        /* the reasons were logged, or an endpoint has answered */
     unsigned generation;   /* connections given up */
 };
 
@@ -105,18 +109,25 @@ unsigned conn_generation(const struct conn *c)
     return c->generation;
 }
 
-static bool connect_one(struct conn *c, uint32_t timeout_ms)
+static void explain(struct conn *c)
 {
-    struct err_ctx ec;
-    if (client_connect_with(c->targets[c->at], &c->o.client, timeout_ms, &c->client, &ec) != OK) {
+    if (!c->explained && c->reasons.len > 0) {
+        c->explained = true;
+        bytes_add(&c->reasons, "", 1);
+        advice_for_unreachable((const char *)c->reasons.data);
+    }
+}
+
+static bool connect_one(struct conn *c, uint32_t timeout_ms, bool first_round)
+{
+    struct err_ctx ec = {{0}};
+    if (client_connect_ready(c->targets[c->at], &c->o.client, timeout_ms, &c->client, &ec) != OK) {
+        if (first_round && !c->explained) {
+            bytes_printf(&c->reasons, "%s%s", c->reasons.len > 0 ? "; " : "", ec.text);
+        }
         return false;
     }
-    /* As gRPC does: nothing is sent before the server has said something, so that a handshake it
-     * refuses late is a failed attempt to connect and not a lost call. */
-    if (client_pump(c->client, timeout_ms) != OK) {
-        client_close(&c->client);
-        return false;
-    }
+    c->explained = true;
     if (c->token != NULL && client_metadata(c->client, "token", c->token) != OK) {
         client_close(&c->client);
         return false;
@@ -130,12 +141,17 @@ bool conn_client(struct conn *c, deadline_ns deadline, struct client **out, stru
         if (c->client != NULL) {
             conn_drop(c);
         }
-        uint32_t left = left_ms(deadline, c->o.n_endpoints > 1 ? CONNECT_SHARED_MS : CONNECT_MS);
+        unsigned round = 1 + (unsigned)((tried - 1) / c->o.n_endpoints);
+        uint32_t shared_ms = CONNECT_SHARED_MS * (round < SHARED_ROUNDS ? round : SHARED_ROUNDS);
+        uint32_t left = left_ms(deadline, c->o.n_endpoints > 1 ? shared_ms : CONNECT_MS);
+        if (left == 0 || round == PAUSES) {
+            explain(c);
+        }
         if (left == 0) {
             failure_deadline(f);
             return false;
         }
-        if (connect_one(c, left)) {
+        if (connect_one(c, left, round == 1)) {
             break;
         }
         c->at = (c->at + 1) % c->o.n_endpoints;
@@ -388,6 +404,7 @@ void conn_close(struct conn **c)
         return;
     }
     client_close(&(*c)->client);
+    bytes_deinit(&(*c)->reasons);
     for (size_t i = 0; i < (*c)->o.n_endpoints; i++) {
         free((*c)->targets[i]);
     }

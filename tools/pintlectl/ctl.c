@@ -12,6 +12,7 @@
 #include "api/srv/srv.h"
 #include "base/log.h"
 #include "tools/cli/text.h"
+#include "tools/pintlectl/advice.h"
 #include "tools/pintlectl/environment.h"
 
 #define SEND_DEFAULT (2u * 1024u * 1024u)
@@ -34,6 +35,7 @@ _Noreturn void ctl_fail_with(int code, const struct failure *f)
 {
     char text[FAILURE_TEXT_MAX];
     failure_text(f, text);
+    advice_for_error(text);
     ctl_fail(code, "%s", text);
 }
 

@@ -1,4 +1,4 @@
-/* environment.c - a variable that is set and a flag that is given contradict each other; unknown
+/* environment.c - a variable and a flag with different values contradict each other; unknown
  * variables only deserve a warning. */
 #include "tools/pintlectl/environment.h"
 
@@ -76,11 +76,31 @@ static bool flag_of(const struct ctl *ctl, const char *variable, size_t *i)
     return false;
 }
 
+/* Whether `text` is empty or means the value that flag `i` has. */
+static bool agrees(const struct ctl *ctl, size_t i, const char *text)
+{
+    const struct flag alone[] = {*ctl->flags.flags[i], {0}};
+    struct flag_set other;
+    flags_init(&other, ctl->arena);
+    flags_add(&other, alone);
+    if (*text == '\0' || flags_set(&other, 0, text, NULL) != OK) {
+        return *text == '\0';
+    }
+    const struct flag_value *a = &ctl->flags.values[i];
+    const struct flag_value *b = &other.values[0];
+    bool same = a->yes == b->yes && a->number == b->number && a->n_list == b->n_list &&
+                (alone->kind != FLAG_STRING || strcmp(a->text, b->text) == 0);
+    for (size_t k = 0; same && k < a->n_list; k++) {
+        same = strcmp(a->list[k], b->list[k]) == 0;
+    }
+    return same;
+}
+
 static void verify(const struct ctl *ctl, const char *variable)
 {
     size_t i = 0;
     bool known = flag_of(ctl, variable, &i);
-    if (known && ctl->flags.values[i].given) {
+    if (known && ctl->flags.values[i].given && !agrees(ctl, i, strchr(variable, '=') + 1)) {
         char name[NAME_BYTES];
         variable_name(ctl->flags.flags[i]->name, name);
         log_variable("fatal", "flags/flag.go:86",

@@ -10,6 +10,7 @@
 
 #include "tools/cli/completion.h"
 #include "tools/cli/text.h"
+#include "tools/pintlectl/advice.h"
 #include "tools/pintlectl/commands.h"
 
 #define ARENA_FIRST (64u * 1024u)
@@ -68,6 +69,11 @@ static const struct command *find_command(struct arena *arena, const char **word
 static int unknown_command(const char *program, const char *word)
 {
     (void)fprintf(stderr, "Error: unknown command \"%s\" for \"%s\"\n", word, program);
+    const char *instead = advice_for_command(word);
+    if (instead != NULL) {
+        (void)fprintf(stderr, "That is a command of the v2 API. Use '%s %s'.\n", program, instead);
+        return EXIT_ERROR;
+    }
     bool any = false;
     for (const struct command *c = commands; c->path != NULL; c++) {
         bool near = text_distance(word, c->path) <= SUGGEST_DISTANCE ||
@@ -119,6 +125,13 @@ static int run(struct ctl *ctl, const char **words, size_t n)
         (void)fprintf(stderr, "Error: %s\n", why.text);
         help_usage(ctl->program, c, stderr);
         (void)fputs("\n", stderr);
+        return EXIT_ERROR;
+    }
+    if (e == OK && c != NULL && c->run == NULL && ctl->flags.n_args > 0) {
+        /* A script must not take a help page for work done. */
+        (void)fprintf(stderr, "Error: unknown command \"%s\" for \"%s %s\"\n", ctl->flags.args[0],
+                      ctl->program, c->path);
+        help_usage(ctl->program, c, stderr);
         return EXIT_ERROR;
     }
     if (e == ERR_END || c == NULL || c->run == NULL) {

@@ -7,12 +7,15 @@
 #include "tools/cli/text.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/endpoints.h"
+#include "tools/pintlectl/offline.h"
 #include "tools/pintlectl/print.h"
 
 #define DURATION_BYTES 40u
 
-const struct flag defrag_flags[] = {{"cluster", 0, FLAG_BOOL, NULL, "all members of the cluster"},
-                                    {0}};
+const struct flag ctl_defrag_flags[] = {
+    {"cluster", 0, FLAG_BOOL, NULL, "all members of the cluster"},
+    {"data-dir", 0, FLAG_STRING, NULL, "the data directory of a stopped member instead"},
+    {0}};
 
 /* ---- alarm ---- */
 
@@ -98,8 +101,11 @@ int alarm_disarm_run(struct ctl *ctl)
 
 /* ---- defrag ---- */
 
-int defrag_run(struct ctl *ctl)
+int ctl_defrag_run(struct ctl *ctl)
 {
+    if (flag_text(&ctl->flags, "data-dir")[0] != '\0') {
+        return offline_run(OFFLINE_DEFRAG, ctl->program, &ctl->flags);
+    }
     Etcdserverpb__DefragmentRequest request = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;
     ctl_configure(ctl);
     struct endpoint_list e = endpoints_of(ctl);

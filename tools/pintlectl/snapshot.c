@@ -14,6 +14,7 @@
 #include "tools/cli/text.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/failure_texts.h"
+#include "tools/pintlectl/offline.h"
 #include "tools/pintlectl/print.h"
 
 #define SECTOR 512u
@@ -228,4 +229,14 @@ int snapshot_save_run(struct ctl *ctl)
     }
     free(s.part);
     return 0;
+}
+
+int snapshot_restore_run(struct ctl *ctl)
+{
+    return offline_run(OFFLINE_RESTORE, ctl->program, &ctl->flags);
+}
+
+int snapshot_status_run(struct ctl *ctl)
+{
+    return offline_run(OFFLINE_STATUS, ctl->program, &ctl->flags);
 }

@@ -3,7 +3,7 @@
 
 #include "tools/pintlectl/commands.h"
 
-int version_run(struct ctl *ctl)
+int ctl_version_run(struct ctl *ctl)
 {
     (void)ctl;
     (void)puts("etcdctl version: 3.7.1\nAPI version: 3.7");

@@ -145,6 +145,12 @@ static int run(struct utl *u, struct arena *arena, const char **words, size_t n)
     if (c != NULL && strcmp(c->path, "help") == 0 && e == OK) {
         return help(u, u->flags.args, u->flags.n_args);
     }
+    if (e == OK && c != NULL && c->run == NULL && u->flags.n_args > 0) {
+        /* A script must not take a help page for work done. */
+        const char *word = u->flags.args[0];
+        return utl_fail(EXIT_ERROR, "unknown command \"%s\" for \"%s %s\"%s", word, u->program,
+                        c->path, strcmp(word, "save") == 0 ? "; use `pintlectl snapshot save`" : "");
+    }
     if (e == ERR_END || c == NULL || c->run == NULL) {
         utl_usage(u->program, c, true, stdout);
         return 0;

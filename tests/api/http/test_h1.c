@@ -240,6 +240,12 @@ static void test_faults_are_refused_and_end_the_connection(void **state)
          413},
         {"a chunk over the bound",
          "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n", 400},
+        {"another protocol", "GET / HXYZ/1.1\r\nHost: h\r\n\r\n", 400},
+        {"a chunk without its line end",
+         "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n1\r\naxx0\r\n\r\n", 400},
+        {"chunks in HTTP/1.0", "POST / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n", 400},
+        {"a coding beside chunked",
+         "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: gzip, chunked\r\n\r\n", 501},
         {"a head over the bound", long_field, 431},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

@@ -1,0 +1,48 @@
+/* start_failure.c - see start_failure.h. */
+#include "tools/pintle/start_failure.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+
+/* The first row whose words are in the error counts. */
+static const struct {
+    const char *words, *next_step;
+} steps[] = {
+    {"address already in use",
+     "stop the program that listens there (`ss -ltnp` names it), or choose another port"},
+    {"cannot assign requested address",
+     "listen on an address of this machine or on 0.0.0.0; a public or NAT address belongs in the "
+     "advertised URLs only"},
+    {"bind: permission denied",
+     "choose a port above 1023, or a socket path that this user may write"},
+    {"permission denied", "give the server's user access to the path; after a restore as root, run "
+                          "`chown -R` on the data directory"},
+    {"read-only file system",
+     "mount the path for writing; under systemd, add it to ReadWritePaths="},
+    {"couldn't find local name", "--name must be one of the names in --initial-cluster"},
+    {"missing from --initial-advertise",
+     "this member's URLs in --initial-cluster must equal --initial-advertise-peer-urls"},
+    {"--initial-cluster=",
+     "this member's URLs in --initial-cluster must equal --initial-advertise-peer-urls"},
+    {"has already been bootstrapped",
+     "check --data-dir; if the data is lost, run `pintlectl member remove` and `member add`, and "
+     "start with --initial-cluster-state=existing"},
+    {"error validating peerURLs",
+     "run `pintlectl member add` first, and use the --initial-cluster that it prints"},
+    {"could not retrieve cluster information",
+     "--initial-cluster must list the peer URLs of the running members; a new cluster needs "
+     "--initial-cluster-state=new"},
+};
+
+void start_failure_log(struct logger *log, const char *error)
+{
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        if (strcasestr(error, steps[i].words) != NULL) {
+            log_fatal(log, "failed to start", F_STR("error", error),
+                      F_STR("next-step", steps[i].next_step));
+            return;
+        }
+    }
+    log_fatal(log, "failed to start", F_STR("error", error));
+}

@@ -1,0 +1,15 @@
+/* start_failure.h - the last log line of a start that fails.
+ *
+ * What        The error keeps etcd's text. Common errors get the field `next-step`.
+ * Callers     failure.c.
+ * Thread      any.
+ */
+#ifndef TOOLS_PINTLE_START_FAILURE_H
+#define TOOLS_PINTLE_START_FAILURE_H
+
+#include "base/log.h"
+
+/* Write the fatal line for `error`. The caller ends the process. */
+void start_failure_log(struct logger *log, const char *error);
+
+#endif
