@@ -84,3 +84,5 @@ pintle_library(node           DIR controllers/node   SUBDIRS rpc cri run host cl
 pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_node pintle_controllers pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
 
 pintle_program(pintle-bench-kube DIR bench/kube DEPS pintle_fetch pintle_kube_object)
+
+pintle_program(pintle-bench-dns DIR bench/dns DEPS pintle_kube_dns)

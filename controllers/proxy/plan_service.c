@@ -11,7 +11,7 @@
 #define AFFINITY_DEFAULT_S 10800
 #define AFFINITY_MAX_S 86400
 
-/* Anyone may name any external IP, so it never displaces an address that was assigned. */
+/* Anyone may name any external IP, so an assigned address wins a shared element. */
 enum rank { RANK_CLUSTER_IP, RANK_BALANCER, RANK_EXTERNAL_IP };
 
 struct port_plan {

@@ -4,13 +4,14 @@
 #include "api/kube/request/server.h"
 #include "tools/kube/apiserver.h"
 #include "tools/kube/controller_manager.h"
+#include "tools/kube/dns.h"
 #include "tools/kube/proxy.h"
 #include "tools/kube/scheduler.h"
 #include "tools/kube/server.h"
 
 static const struct kube_command *const commands[] = {
     &server_command,    &apiserver_command,     &controller_manager_command,
-    &scheduler_command, &service_proxy_command,
+    &scheduler_command, &service_proxy_command, &dns_command,
 };
 
 static const struct kube_command *find_command(const char *name)
@@ -39,6 +40,7 @@ int main(int argc, char **argv)
     const char *self = argc > 0 ? basename(argv[0]) : "";
     const struct kube_command *command =
         str_starts(self, "kube-") ? find_command(self + strlen("kube-")) : NULL;
+    command = str_eq(self, "coredns") ? &dns_command : command;
     if (command != NULL) {
         return program_run(command, argv + 1);
     }

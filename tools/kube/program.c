@@ -76,6 +76,11 @@ int program_run(const struct kube_command *command, char **words)
     struct launch launch = {.command = command};
     struct program *p = &launch.program;
     p->arena = kube_arena_create(0);
+    for (char **word = words; command->single_dash && *word != NULL; word++) {
+        if ((*word)[0] == '-' && (*word)[1] != '-' && strcspn(*word, "=") > strlen("-p")) {
+            *word = str_printf(p->arena, "-%s", *word);
+        }
+    }
     p->flags = options_parse(p->arena, command->name, command->summary, command->options, words);
     p->log = open_log(p->flags);
     log_info(p->log, "starting", F_STR("command", command->name),

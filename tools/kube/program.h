@@ -35,6 +35,7 @@ struct kube_command {
     void (*run)(struct program *program);      /* in the main task */
     /* In place of `run`: provide the loop, the tasks and the signals, and return at the end. */
     void (*host)(struct program *program);
+    bool single_dash; /* -name stands for --name, as with Go's package flag */
 };
 
 /* Parse `words`, run the command, and return the exit status. */
