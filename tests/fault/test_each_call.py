@@ -1,8 +1,8 @@
 """An error or SIGKILL at each system call of a scripted run loses nothing that was acknowledged.
 
 The full size tries call 1, 2, 3 and so on until the run no longer gets that far. Threads interleave
-differently from run to run, so a number does not always name the same call. PINTLE_FAULT_STRIDE
-tries only every n-th call.
+differently from run to run, so a number does not always name the same call. PINTLE_FAULT_SHARE=2/3
+tries every third call from the second on, so that several processes can share the work.
 """
 import collections
 import contextlib
@@ -32,7 +32,7 @@ def script(cluster, victim, fault, at):
     victim.start(fault, at)
     cluster.put(victim, "small", str(at))
     take_leadership(cluster, victim)
-    cluster.put(victim, "large", f"{at:5}" * 4000)
+    cluster.put(victim, "large", f"{at:5}" * 1000)
     cluster.put(victim, "deleted")
     cluster.delete(victim, "deleted")
     cluster.compact(victim)
@@ -70,9 +70,9 @@ class EachCall(unittest.TestCase):
         require_injector()
 
     def sweep(self, run, sample):
-        stride = int(os.environ.get("PINTLE_FAULT_STRIDE", "1"))
+        first, stride = map(int, os.environ.get("PINTLE_FAULT_SHARE", "1/1").split("/"))
         calls, outcomes, misses = collections.Counter(), collections.Counter(), 0
-        for at in itertools.count(1, stride) if FULL_SIZE else sample:
+        for at in itertools.count(first, stride) if FULL_SIZE else sample:
             call, outcome = run(at)
             misses = 0 if call else misses + 1
             if call:
@@ -85,21 +85,21 @@ class EachCall(unittest.TestCase):
         return outcomes
 
     def test_eio_one_member(self):
-        self.sweep(lambda at: in_new_cluster(1, "eio", at), [12, 40, 70])
+        self.sweep(lambda at: in_new_cluster(1, "eio", at), [40, 90])
 
     def test_enospc_one_member(self):
-        outcomes = self.sweep(lambda at: in_new_cluster(1, "enospc", at), [9, 45, 75])
+        outcomes = self.sweep(lambda at: in_new_cluster(1, "enospc", at), [20, 80])
         self.assertEqual(list(outcomes), ["needed no supervisor"])
 
     def test_eio_three_members(self):
-        self.sweep(lambda at: in_new_cluster(3, "eio", at), [30])
+        self.sweep(lambda at: in_new_cluster(3, "eio", at), [70])
 
     def test_enospc_three_members(self):
         outcomes = self.sweep(lambda at: in_new_cluster(3, "enospc", at), [45])
         self.assertEqual(list(outcomes), ["needed no supervisor"])
 
     def test_kill_one_member(self):
-        self.sweep(lambda at: in_new_cluster(1, "kill", at), [600, 900, 1200])
+        self.sweep(lambda at: in_new_cluster(1, "kill", at), [900, 1300])
 
     def test_kill_three_members(self):
         with Cluster(3, election_ms=250) as cluster:

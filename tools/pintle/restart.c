@@ -90,6 +90,7 @@ static char **environment_with(char *state)
 int restart_resume(struct restart *r, struct repairs *repairs)
 {
     *r = (struct restart){.reason = "", .began_ms = clock_now_ms(clock_real())};
+    (void)prctl(PR_GET_PDEATHSIG, &r->orphan_signal);
     char *state = getenv(VARIABLE);
     if (state == NULL || strtol(state, &state, 10) != getpid()) {
         return 0;
@@ -116,6 +117,7 @@ void restart_in_place(const struct restart *r, enum err cause, const char *reaso
     if (arguments != NULL) {
         const sigset_t set = stop_signals();
         (void)pthread_sigmask(SIG_SETMASK, &set, NULL);
+        (void)prctl(PR_SET_PDEATHSIG, r->orphan_signal);
         /* LMDB opens its data file without O_CLOEXEC. */
         (void)close_range(FIRST_OWN_DESCRIPTOR, ~0u, CLOSE_RANGE_CLOEXEC);
         (void)execve("/proc/self/exe", arguments, environment);

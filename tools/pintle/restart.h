@@ -22,6 +22,7 @@ struct restart {
     enum err cause;     /* OK at an ordinary start */
     const char *reason; /* the failure's text; lives as long as the process */
     uint64_t began_ms;
+    int orphan_signal; /* PR_SET_PDEATHSIG, which only the main thread has */
 };
 
 /* Fill `r`. After a restart, report it and wait. Returns SIGTERM or SIGINT if that signal ended
