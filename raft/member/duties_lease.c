@@ -11,6 +11,15 @@
 #define LEASE_CHECKPOINT_MIN_S 300  /* ... of leases with more left than this, ... */
 #define LEASE_CHECKPOINTS_MAX 1000u /* ... so many in one entry; all etcd's */
 
+/* A full batch of revocations was applied, so more leases may be due. */
+static void on_batch_revoked(struct member_op *op)
+{
+    if (op->err == OK) {
+        duty_member(op)->lease_scan_at_ms = 0;
+    }
+    duty_forget(op);
+}
+
 static void expire_leases(struct member *m)
 {
     int64_t ids[MEMBER_LEASE_REVOKE_MAX];
@@ -20,7 +29,7 @@ static void expire_leases(struct member *m)
         revoke.id = ids[i];
         Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
         r.lease_revoke = &revoke;
-        duty_propose(m, &r, duty_forget);
+        duty_propose(m, &r, i + 1 == ARRAY_LEN(ids) ? on_batch_revoked : duty_forget);
     }
     counter_add(m->lease_expired, n);
 }
