@@ -48,7 +48,7 @@ static void unlock(struct queue *q)
 static void append_and_unlock(struct queue *q, struct qnode *first, struct qnode *last, size_t n)
 {
     bool was_empty = q->first == NULL;
-    bool waiting = q->waiting;
+    bool waiting = q->waiting && !q->borrowed;
     last->next = NULL;
     *q->last = first;
     q->last = &last->next;
@@ -114,13 +114,13 @@ static void wait_locked(struct queue *q, uint64_t deadline_ns)
     struct timespec until = {.tv_sec = (time_t)(deadline_ns / NS_PER_S),
                              .tv_nsec = (long)(deadline_ns % NS_PER_S)};
     q->waiting = true;
-    while (q->first == NULL) {
-        int rc = deadline_ns == UINT64_MAX ? pthread_cond_wait(&q->filled, &q->lock)
-                                           : pthread_cond_timedwait(&q->filled, &q->lock, &until);
-        if (rc == ETIMEDOUT) {
-            break;
-        }
-        ASSERT(rc == 0);
+    q->wait_over = false;
+    while (q->borrowed || (q->first == NULL && !q->wait_over)) {
+        int rc = deadline_ns == UINT64_MAX || q->wait_over
+                     ? pthread_cond_wait(&q->filled, &q->lock)
+                     : pthread_cond_timedwait(&q->filled, &q->lock, &until);
+        ASSERT(rc == 0 || rc == ETIMEDOUT);
+        q->wait_over = q->wait_over || rc == ETIMEDOUT;
     }
     q->waiting = false;
 }
@@ -139,4 +139,26 @@ void queue_wait(struct queue *q, uint64_t deadline_ns)
     lock(q);
     wait_locked(q, deadline_ns);
     unlock(q);
+}
+
+bool queue_borrow(struct queue *q)
+{
+    lock(q);
+    bool idle = q->waiting && q->first == NULL && !q->wait_over && !q->borrowed;
+    q->borrowed = q->borrowed || idle;
+    unlock(q);
+    return idle;
+}
+
+void queue_give_back(struct queue *q, bool wake)
+{
+    lock(q);
+    ASSERT(q->borrowed);
+    q->borrowed = false;
+    q->wait_over = q->wait_over || wake;
+    wake = q->wait_over || q->first != NULL;
+    unlock(q);
+    if (wake) {
+        (void)pthread_cond_signal(&q->filled);
+    }
 }

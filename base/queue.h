@@ -30,6 +30,8 @@ struct queue {
     size_t n;
     size_t n_max;
     bool waiting; /* the consumer sits in queue_wait */
+    bool borrowed; /* another thread stands in for the consumer, which goes on waiting */
+    bool wait_over; /* the wait ends even without a node */
     void (*wake)(void *arg); /* may be NULL when the consumer uses queue_wait */
     void *wake_arg;
 };
@@ -57,5 +59,11 @@ struct qnode *queue_wait_all(struct queue *q, uint64_t deadline_ns);
 
 /* As queue_wait_all, and takes nothing. */
 void queue_wait(struct queue *q, uint64_t deadline_ns);
+
+/* If the consumer waits at an empty queue, keep it waiting and return true. Until queue_give_back,
+ * the caller is the consumer, and may use all that the consumer owns. */
+bool queue_borrow(struct queue *q);
+/* The consumer wakes if nodes are left, if its time is over, or with `wake`. */
+void queue_give_back(struct queue *q, bool wake);
 
 #endif

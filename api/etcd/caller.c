@@ -31,11 +31,11 @@ static enum err identify(struct etcd_server *s, const struct auth_evidence *ev, 
 /* What is not applied by now is not waited for any more: that is done before a call runs. */
 static enum err identify_now(struct etcd_server *s, const struct auth_evidence *ev, struct auth_who *out)
 {
-    struct err_ctx ec = {{0}};
     if (!auth_enabled(engine_auth(s->engine))) {
         *out = (struct auth_who){.source = AUTH_BY_NOTHING};
         return OK;
     }
+    struct err_ctx ec = {{0}};
     enum err e = identify(s, ev, out, &ec);
     if (e != OK) {
         char print[AUTH_FINGERPRINT_BYTES];

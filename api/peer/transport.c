@@ -10,6 +10,7 @@
 #include "api/peer/internal.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "raft/member/borrow.h"
 
 /* The messages of one call of `send`. */
 struct batch {
@@ -160,7 +161,12 @@ void transport_deliver(struct peer_transport *t, struct raft_message *m, struct 
         raft_message_destroy(&m);
         return;
     }
+    size_t n_items = 1 + m->n_entries;
+    bool borrowed = member_borrow(t->member);
     member_receive(t->member, m);
+    if (borrowed) {
+        member_give_back(t->member, n_items);
+    }
 }
 
 /* --- who is a member ------------------------------------------------------------------------------------------------- */

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/wire.h"
+#include "raft/member/borrow.h"
 
 enum { ENTRY_HEADER = 100, HEADER_ID = 1, HEADER_USER = 2, HEADER_REVISION = 3 };
 
@@ -120,7 +121,9 @@ static void step_hub(struct loop *loop, void *hub)
 
 void store_port_flush(struct store_port *port)
 {
-    while (port->first != NULL) {
+    bool borrowed = port->first != NULL && member_borrow(port->member);
+    size_t n = 0;
+    for (; port->first != NULL; n++) {
         struct member_op *op = port->first;
         port->first = next_op(op);
         op->node.next = NULL;
@@ -130,6 +133,9 @@ void store_port_flush(struct store_port *port)
             op->err = e;
             op->done(op);
         }
+    }
+    if (borrowed) {
+        member_give_back(port->member, n);
     }
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "raft/member/borrow.h"
 
 /* The store thread: commits what the engine has pending. */
 struct threads {
@@ -215,12 +216,51 @@ static void log_release(void *arg, uint64_t index)
     wal_writer_release(t->writer, index);
 }
 
+static void log_done(void *member, struct wal_request *first, struct wal_request *last, size_t n)
+{
+    bool borrowed = member_borrow(member);
+    member_log_done(member, first, last, n);
+    if (borrowed) {
+        member_give_back(member, n);
+    }
+}
+
 static void log_failed(void *arg, enum err e, const struct err_ctx *ec)
 {
     member_fail(arg, e, ec->text);
 }
 
 /* --- the member loop ------------------------------------------------------------------------------------------- */
+
+/* Returns whether another turn is due at once. */
+static bool turn(struct member *m)
+{
+    bool was_installing = m->installing;
+    bool busy = member_turn(m);
+    if (was_installing && !m->installing) {
+        store_release(m->threads);
+    }
+    return busy;
+}
+
+bool member_borrow(struct member *m)
+{
+    return queue_borrow(&m->inbox);
+}
+
+void member_give_back(struct member *m, size_t n_posted)
+{
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    bool wake = m->installing || status.last_index + n_posted >
+                                     engine_applied_index(m->engine) + MEMBER_BORROWED_WORK_MAX;
+    if (!wake) {
+        uint64_t sleeps_until_ms = member_wake_at_ms(m);
+        wake = turn(m) || member_wake_at_ms(m) < sleeps_until_ms;
+    }
+    /* The turn may have taken the news with which member_stop wakes the thread. */
+    queue_give_back(&m->inbox, wake || atomic_load(&m->stopping));
+}
 
 static void *loop_main(void *arg)
 {
@@ -235,11 +275,7 @@ static void *loop_main(void *arg)
             clock_gettime(CLOCK_MONOTONIC, &ts);
             member_wait(m, (uint64_t)ts.tv_sec * 1000000000u + (uint64_t)ts.tv_nsec + (wake_ms - now_ms) * 1000000u);
         }
-        bool was_installing = m->installing;
-        busy = member_turn(m);
-        if (was_installing && !m->installing) {
-            store_release(t);
-        }
+        busy = turn(m);
     }
     member_last_turn(m);
     return NULL;
@@ -267,7 +303,7 @@ void member_start(struct member *m)
     t->kicked = true; /* an unfinished compaction may wait */
     struct wal_writer_config wc = {
         .wal = member_take_wal(m),
-        .done = member_log_done,
+        .done = log_done,
         .failed = log_failed,
         .arg = m,
         .log = m->cfg.log,

@@ -174,6 +174,56 @@ static void a_closed_queue_refuses_and_keeps(void **state)
     queue_deinit(&q);
 }
 
+struct lender {
+    struct queue queue;
+    unsigned n_taken; /* the consumer's, and so also a borrower's */
+    unsigned n_turns;
+};
+
+static void take_turn(struct lender *l)
+{
+    l->n_turns++;
+    for (struct qnode *n = queue_take_all(&l->queue); n != NULL; n = n->next) {
+        l->n_taken++;
+    }
+}
+
+static void *consume_three(void *arg)
+{
+    struct lender *l = arg;
+    while (l->n_taken < 3) {
+        queue_wait(&l->queue, UINT64_MAX);
+        take_turn(l);
+    }
+    return NULL;
+}
+
+static void a_borrower_stands_in_for_a_waiting_consumer(void **state)
+{
+    (void)state;
+    struct lender l = {0};
+    queue_init(&l.queue, 1, NULL, NULL);
+    assert_false(queue_borrow(&l.queue));
+    pthread_t consumer;
+    assert_int_equal(pthread_create(&consumer, NULL, consume_three, &l), 0);
+    struct qnode nodes[3];
+    for (unsigned i = 0; i < 3; i++) {
+        while (!queue_borrow(&l.queue)) {
+            (void)sched_yield();
+        }
+        assert_false(queue_borrow(&l.queue));
+        assert_int_equal(l.n_turns, i);
+        assert_int_equal(queue_push(&l.queue, &nodes[i]), OK);
+        if (i != 1) { /* the second node is left, and wakes the consumer */
+            take_turn(&l);
+        }
+        queue_give_back(&l.queue, i == 2);
+    }
+    assert_int_equal(pthread_join(consumer, NULL), 0);
+    assert_int_equal(l.n_turns, 4);
+    queue_deinit(&l.queue);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +232,7 @@ int main(void)
         cmocka_unit_test(a_closed_queue_refuses_and_keeps),
         cmocka_unit_test(a_deadline_ends_the_wait),
         cmocka_unit_test(producers_keep_their_order),
+        cmocka_unit_test(a_borrower_stands_in_for_a_waiting_consumer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
