@@ -63,6 +63,7 @@ struct lmdb {
     MDB_txn *txn;    /* NULL outside a transaction */
     enum err failed; /* final */
     struct lmdb_sums sums; /* of the transaction */
+    struct lmdb_sums committed; /* by this process last; commit 0: nothing yet */
     uint64_t free_pages;
     struct timespec counted_at;
     /* Any thread. */
@@ -178,6 +179,9 @@ static enum err l_begin(struct backend *b, struct err_ctx *ec)
     if (e != OK) {
         return e;
     }
+    if (l->committed.commit != 0 && memcmp(l->sums.of, l->committed.of, sizeof(l->sums.of)) != 0) {
+        return err_set(ec, ERR_CORRUPT, "store in %s: the last commit is gone", l->dir);
+    }
     int rc = mdb_txn_begin(l->current->mdb, NULL, 0, &l->txn);
     return rc == MDB_SUCCESS ? OK : failed_write(l, rc, "begin", ec);
 }
@@ -249,6 +253,7 @@ static enum err l_commit(struct backend *b, struct err_ctx *ec)
     if (rc != MDB_SUCCESS) {
         return failed_write(l, rc, "commit", ec);
     }
+    l->committed = l->sums;
     measure(l, false);
     return OK;
 }

@@ -229,6 +229,19 @@ static void a_changed_row_reaches_no_snapshot_and_survives_no_check(void **state
     assert_int_equal(engine_scrub(s->f.e, &(struct store_check){0}, NULL), ERR_CORRUPT);
 }
 
+/* The older state is consistent in itself. A commit on top of it would hide the loss for good. */
+static void no_commit_builds_on_an_older_state(void **state)
+{
+    struct store *s = *state;
+    struct bytes file = content_of(s);
+    overwrite(s, 0, file.data + LMDB_PAGE_BYTES, LMDB_PAGE_BYTES);
+    overwrite(s, LMDB_PAGE_BYTES, file.data, LMDB_PAGE_BYTES);
+    bytes_deinit(&file);
+    bool more;
+    struct err_ctx ec = {{0}};
+    assert_int_equal(engine_flush(s->f.e, true, &more, &ec), ERR_CORRUPT);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -237,6 +250,7 @@ int main(void)
         TEST(a_sound_store_passes_at_every_commit),
         TEST(a_flipped_bit_is_found_or_harmless),
         TEST(a_commit_of_an_older_release_is_no_damage),
+        TEST(no_commit_builds_on_an_older_state),
         TEST(missing_pairs_are_never_skipped),
         TEST(a_changed_row_reaches_no_snapshot_and_survives_no_check),
     };

@@ -2,6 +2,7 @@
 """Damage the store of real members, and print the results as Markdown rows.
 
     store_damage.py table [--times 20] [--program ETCD]   random victims and positions
+    store_damage.py peer [--times 20]                     the same, when the logs are too short
     store_damage.py sweep                                 a bit in each page, under load
     store_damage.py diverge [--times 20]                  another value with a right checksum
     store_damage.py large [--megabytes 1000]              how long a large store takes
@@ -86,7 +87,7 @@ def fill(member, megabytes, value_bytes):
 def metric(member, name):
     """0 while the member does not serve."""
     try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{member.port}/metrics", timeout=1) as answer:
+        with urllib.request.urlopen(f"http://127.0.0.1:{member.port}/metrics", timeout=9) as answer:
             found = re.search(f"^{name} (.*)", answer.read().decode(), re.M)
         return float(found[1]) if found else 0
     except OSError:
@@ -138,12 +139,40 @@ def row(name, result, seconds):
     print(f"| {name} | {len(seconds)} | {result} | {max(seconds):.1f} s |", flush=True)
 
 
+DAMAGES = {"16 flipped bits in the store": flip_bits, "store truncated to half": halve,
+           "store deleted": delete}
+
+
 def table(args):
-    rows = {"16 flipped bits in the store": flip_bits, "store truncated to half": halve,
-            "store deleted": delete}
-    log_damage.TABLE.update({name: (log_damage.beside_stale, f) for name, f in rows.items()})
-    healed = [log_damage.table_row(name, args.times, args.program) for name in rows]
+    log_damage.TABLE.update({name: (log_damage.beside_stale, f) for name, f in DAMAGES.items()})
+    healed = [log_damage.table_row(name, args.times, args.program) for name in DAMAGES]
     sys.exit(0 if all(healed) else 1)
+
+
+def shorten_logs(cluster):
+    """Write more than a log segment holds, and delete it again."""
+    firsts = [log_damage.segment(member) for member in cluster.members]
+    leader = cluster.leader()
+    fill(leader, 70, 100000)
+    header = leader.ask("kv/deleterange", {"key": "AA==", "range_end": "AA=="}, 60)["header"]
+    leader.ask("kv/compaction", {"revision": header["revision"], "physical": True}, 60)
+    cluster.until("shorter logs", lambda: cluster.put(leader) and not any(
+        first.exists() for first in firsts))
+    for member in cluster.members:
+        commit(member)
+
+
+def from_peer(args):
+    with Cluster() as cluster:
+        cluster.start()
+        shorten_logs(cluster)
+        for name, damage in DAMAGES.items():
+            seconds, rebuilt = [], 0
+            for _ in range(args.times):
+                seconds.append(log_damage.beside_stale(cluster, damage))
+                rebuilt += any("the store from a peer" in m.said() for m in cluster.members)
+                cluster.check()
+            row(name, f"{rebuilt} rebuilt from a peer", seconds)
 
 
 def sweep(args):
@@ -163,6 +192,8 @@ def sweep(args):
                     seconds.append(scenario(victim, lambda m: flip_in_page(m, page)))
                     rebuilt += store(victim).stat().st_ino != before
                     cluster.check()
+                    if "restart 1" in victim.said():  # a new process begins without a back-off
+                        while_stopped(victim, lambda _: None)
             row(f"a bit in each page, {scenario.__name__}", f"{rebuilt} rebuilt", seconds)
 
 
@@ -197,7 +228,8 @@ def large(args):
 
 
 def main():
-    runs = {"table": table, "sweep": sweep, "diverge": diverge_often, "large": large}
+    runs = {"table": table, "sweep": sweep, "diverge": diverge_often,
+            "peer": from_peer, "large": large}
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("what", choices=runs)

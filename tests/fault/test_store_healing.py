@@ -1,6 +1,7 @@
 """Real members repair a damaged or diverged store, and destroy nothing that they cannot repair."""
 import http.client
 import os
+import resource
 import unittest
 
 import log_damage
@@ -15,6 +16,14 @@ REBUILT = "the store is rebuilt"
 
 def evidence(member):
     return store(member).with_suffix(".mdb.damaged")
+
+
+def cut_branches(member):
+    """LMDB asserts that a branch page has two nodes."""
+    with open(store(member), "r+b") as file:
+        for at in range(0, store(member).stat().st_size, PAGE):
+            if os.pread(file.fileno(), 2, at + 10) == b"\x01\0":
+                os.pwrite(file.fileno(), b"\x12\0", at + 12)
 
 
 class Case(unittest.TestCase):
@@ -48,12 +57,15 @@ class Damage(Case):
         self.finish()
 
     def test_a_read_finds_damage_while_serving(self):
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         member, = self.start(1)
-        for times, damage in enumerate((self.flip, lambda m: os.truncate(store(m), 2 * PAGE)), 1):
+        damages = self.flip, cut_branches, lambda m: os.truncate(store(m), 2 * PAGE)
+        for times, damage in enumerate(damages, 1):
             commit(member)
             damage(member)
             self.cluster.check()
             wait_said(member, REBUILT, times)
+        self.assertIn("crash by SIGABRT", member.said())
         self.assertIn("crash by SIGBUS", member.said())
         self.finish()
 

@@ -1,6 +1,7 @@
 """`pintle-kube server`: its files and safe defaults. Also the store under the name `etcd`."""
 import http.client
 import os
+import pathlib
 import shutil
 import socket
 import ssl
@@ -8,7 +9,7 @@ import subprocess
 import unittest
 
 import kubernetes
-from harness import PATIENCE_S, PINTLE, Client, Plane, free_port
+from harness import PATIENCE_S, PINTLE, Client, Plane, free_port, wait_for
 from hosts import Host
 
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -63,6 +64,14 @@ class Server(unittest.TestCase):
         host.process.stop()
         shutil.rmtree(f"{host.dir}/authority")
         self.assert_refused([], "although there is data")
+
+    def test_a_store_that_is_truncated_while_serving_is_rebuilt(self):
+        host = self.host.start("--api-only", "--store-flag=--scrub-interval=100ms").await_ready()
+        made = host.api.ok("POST", MAPS, {"metadata": {"name": "kept"}})
+        store, = pathlib.Path(host.dir).rglob("store.mdb")
+        os.truncate(store, 8192)
+        wait_for(store.with_suffix(".mdb.damaged").exists, "the store to be set aside")
+        self.assertEqual(host.await_ready().api.ok("GET", f"{MAPS}/kept"), made)
 
     def test_mistakes_are_named(self):
         own, other = (f"127.0.0.1:{free_port()}" for _ in range(2))

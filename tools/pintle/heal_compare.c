@@ -110,7 +110,7 @@ static void on_majority(struct comparer *c, const struct digest_judgement *j)
     repair_done(c->server->repairs, REPAIR_DIGEST,
                 "a majority has confirmed the state at revision %" PRId64, j->revision);
     if (h->aside) {
-        heal_file_mark(h, HEAL_DIVERGED, false);
+        heal_file_mark(h, LAYOUT_DIVERGED, false);
         engine_set_doubted(c->engine, false);
         h->aside = false;
         h->diverged = false;
@@ -124,7 +124,7 @@ static void on_minority(struct comparer *c, const struct digest_judgement *j)
     struct server *s = c->server;
     struct err_ctx ec = {{0}};
     if (!h->diverged) {
-        heal_file_mark(h, HEAL_DIVERGED, true);
+        heal_file_mark(h, LAYOUT_DIVERGED, true);
         repair_step(s->repairs, REPAIR_DIGEST, "diverged",
                     "CORRUPT: this member differs from the majority at revision %" PRId64,
                     j->revision);

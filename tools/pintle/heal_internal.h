@@ -15,7 +15,6 @@
 #define HEAL_EVIDENCE LAYOUT_STORE ".damaged"  /* the last store that was set aside */
 #define HEAL_RESYNCED LAYOUT_STORE ".resynced" /* becomes the store at the next start */
 #define HEAL_COPY_DIR "resync"                 /* where that file is built */
-#define HEAL_DIVERGED "DIVERGED" /* exists until a majority has confirmed the state again */
 /* Without its store a member knows only its flags. These exist when --initial-cluster misleads. */
 #define HEAL_PEERS "PEERS"
 #define HEAL_ALONE "ALONE"
@@ -46,7 +45,7 @@ struct heal {
 
     /* The comparing thread. Other threads may still use what it has posted when it has ended. */
     bool aside;               /* clients are not let in */
-    bool diverged;            /* HEAL_DIVERGED exists */
+    bool diverged;            /* LAYOUT_DIVERGED exists */
     int64_t doubted_revision; /* agreement below it confirms nothing */
     struct peer_question questions[ENGINE_CONF_MAX];
     struct loop_item admit, give_up;

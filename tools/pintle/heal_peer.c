@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/http/work.h"
 #include "engine/digest.h"
 #include "engine/resync.h"
 #include "raft/peer/headers.h"
@@ -111,9 +112,7 @@ static void serve_resync(struct heal *h, struct http_exchange *x, struct slice q
     struct reply *r = xalloc(sizeof(*r));
     *r = (struct reply){.heal = h, .exchange = x, .err = ERR_STOPPED};
     bytes_add(&r->question, question.data, question.len);
-    if (uv_queue_work(loop_uv(http_exchange_loop(x)), &r->work, build_reply, send_reply) != 0) {
-        send_reply(&r->work, UV_ECANCELED);
-    }
+    loop_queue_work(http_exchange_loop(x), &r->work, build_reply, send_reply);
 }
 
 /* An address may have passed to another member, whose answer must not count twice. */

@@ -20,6 +20,7 @@
 #include "tools/pintle/heal_internal.h"
 #include "wal/repair.h"
 
+#define READ_TRIES_MAX 3u
 #define OVERLAP_BYTES_MIN (16 << 20) /* a smaller store is checked before it is loaded */
 
 struct finding {
@@ -96,8 +97,10 @@ static void set_aside(struct heal *h, struct finding *f)
 {
     struct server *s = h->server;
     /* A page that stays unreadable over restarts is a bad sector. */
-    bool damaged = f->err == ERR_CORRUPT || (f->err == ERR_IO && s->restart.in_a_row > 2);
-    if (!damaged || !s->config.self_heal) {
+    if (f->err == ERR_IO && s->restart.in_a_row < READ_TRIES_MAX) {
+        server_restart(s, f->err, f->ec.text);
+    }
+    if ((f->err != ERR_CORRUPT && f->err != ERR_IO) || !s->config.self_heal) {
         server_die(s, f->err, f->ec.text);
     }
     if ((!s->origin.has_peers || s->config.force_new_cluster) && !log_is_complete(h)) {
@@ -112,14 +115,14 @@ static void set_aside(struct heal *h, struct finding *f)
 
 static void resume_divergence(struct heal *h)
 {
-    h->diverged = heal_file_exists(h, HEAL_DIVERGED);
+    h->diverged = heal_file_exists(h, LAYOUT_DIVERGED);
     if (!h->diverged) {
         return;
     }
     if (h->digest_interval_ms == 0) {
         server_die(h->server, ERR_CORRUPT,
                    "this member's state differs from the majority's; turn healing on, or remove "
-                   "the file " LAYOUT_SNAP "/" HEAL_DIVERGED " to serve it as it is");
+                   "the file " LAYOUT_SNAP "/" LAYOUT_DIVERGED " to serve it as it is");
     }
     heal_discard_copy(h);
     if (heal_file_exists(h, HEAL_RESYNCED)) {
