@@ -77,7 +77,7 @@ pintle_library(kube_proxy     DIR controllers/proxy  DEPS pintle_kube_client Pkg
 
 pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins DEPS pintle_kube_client)
 
-pintle_library(node_pod       DIR controllers/node/pod DEPS pintle_frame)
+pintle_library(node_pod       DIR controllers/node/pod DEPS pintle_frame pintle_kube_rules)
 
 pintle_library(node           DIR controllers/node   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_node_pod pintle_kube_auth pintle_kube_client pintle_client pintle_kube_patch)
 

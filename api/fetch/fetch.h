@@ -40,6 +40,7 @@ struct fetch_request {
     const char *url;     /* http(s)://host[:port]/path?query; a local client also takes /path */
     const char *headers; /* NULL or "Name: value\r\n" lines without Content-Length */
     struct slice body;
+    const char *host;         /* the Host field for a remote server; NULL: the URL's */
     const char *address;      /* "host:port" to connect to; NULL: the URL's */
     uint64_t timeout_ms;      /* for the whole call; 0: none */
     uint64_t head_timeout_ms; /* until the answer's head has come; 0: none */

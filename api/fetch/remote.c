@@ -196,9 +196,10 @@ static void write_request(struct bytes *out, const struct fetch_request *request
                           const struct fetch_url *url)
 {
     bool rooted = url->target.len > 0 && url->target.data[0] == '/';
+    struct slice host = request->host != NULL ? slice_str(request->host) : url->authority;
     bytes_printf(out, "%s %s%.*s HTTP/1.1\r\nHost: %.*s\r\n%s", request->method, rooted ? "" : "/",
-                 (int)url->target.len, (const char *)url->target.data, (int)url->authority.len,
-                 (const char *)url->authority.data, request->headers);
+                 (int)url->target.len, (const char *)url->target.data, (int)host.len,
+                 (const char *)host.data, request->headers);
     if (request->body.len > 0 || !only_reads(request->method)) {
         bytes_printf(out, "Content-Length: %zu\r\n", request->body.len);
     }

@@ -5,13 +5,14 @@
 #include "tools/kube/apiserver.h"
 #include "tools/kube/controller_manager.h"
 #include "tools/kube/dns.h"
+#include "tools/kube/kubelet.h"
 #include "tools/kube/proxy.h"
 #include "tools/kube/scheduler.h"
 #include "tools/kube/server.h"
 
 static const struct kube_command *const commands[] = {
     &server_command,    &apiserver_command,     &controller_manager_command,
-    &scheduler_command, &service_proxy_command, &dns_command,
+    &scheduler_command, &kubelet_command, &service_proxy_command, &dns_command,
 };
 
 static const struct kube_command *find_command(const char *name)
@@ -30,7 +31,7 @@ static void print_usage(FILE *out)
     for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
         (void)fprintf(out, "  %-20s%s\n", commands[i]->name, commands[i]->summary);
     }
-    (void)fputs("\nA link named kube-COMMAND runs that command.\n"
+    (void)fputs("\nA link named kube-COMMAND or kubelet runs that command.\n"
                 "\"pintle-kube COMMAND --help\" lists its flags.\n",
                 out);
 }
@@ -40,6 +41,7 @@ int main(int argc, char **argv)
     const char *self = argc > 0 ? basename(argv[0]) : "";
     const struct kube_command *command =
         str_starts(self, "kube-") ? find_command(self + strlen("kube-")) : NULL;
+    command = str_eq(self, kubelet_command.name) ? &kubelet_command : command;
     command = str_eq(self, "coredns") ? &dns_command : command;
     if (command != NULL) {
         return program_run(command, argv + 1);

@@ -1,4 +1,4 @@
-/* dial.c - connect, and wait for the socket in the loop. Names are resolved by libuv's threads. */
+/* dial.c - connect, and wait for the socket in the loop. */
 #include "controllers/node/rpc/dial.h"
 
 #include <errno.h>
@@ -7,11 +7,14 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "api/fetch/url.h"
 #include "api/kube/object/text.h"
+#include "api/srv/resolve.h"
 #include "base/mem.h"
 
 struct wait {
     struct task *task;
+    struct resolved *found;
     bool done;
 };
 
@@ -28,10 +31,11 @@ static void on_writable(uv_poll_t *poll, int status, int events)
     finish(poll->data);
 }
 
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+static void on_resolved(void *arg, const struct resolved *result)
 {
-    request->addrinfo = status == 0 ? found : NULL;
-    finish(request->data);
+    struct wait *wait = arg;
+    *wait->found = *result;
+    finish(wait);
 }
 
 static void free_handle(uv_handle_t *handle)
@@ -84,37 +88,25 @@ static int dial_path(struct task *task, const char *path)
     return connect_to(task, (struct sockaddr *)&address, sizeof(address), 0);
 }
 
-static struct addrinfo *resolve(struct task *task, const char *host, const char *port)
+static int dial_host(struct task *task, const char *target, uint64_t timeout_ms)
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
-    struct addrinfo *found = NULL;
-    if (getaddrinfo(host, port, &hints, &found) == 0) {
-        return found;
-    }
-    struct wait wait = {.task = task};
-    uv_getaddrinfo_t request = {.data = &wait};
-    hints.ai_flags = 0;
-    if (uv_getaddrinfo(loop_uv(task_loop(task)), &request, on_resolved, host, port, &hints) != 0) {
-        return NULL;
-    }
-    task_await(task, &wait.done);
-    return request.addrinfo;
-}
-
-static int dial_host(struct task *task, struct arena *a, const char *target, uint64_t timeout_ms)
-{
-    const char *colon = strrchr(target, ':');
-    if (colon == NULL || colon == target) {
+    struct fetch_address address;
+    if (!fetch_address_parse(slice_str(target), 0, &address)) {
         return -EINVAL;
     }
-    size_t bracket = target[0] == '[' && colon[-1] == ']';
-    struct slice host = slice_of(target + bracket, (size_t)(colon - target) - 2 * bracket);
-    struct addrinfo *found = resolve(task, str_of_slice(a, host), colon + 1);
-    int fd = UV_EAI_NONAME;
-    for (struct addrinfo *i = found; i != NULL && fd < 0 && fd != -ETIMEDOUT; i = i->ai_next) {
-        fd = connect_to(task, i->ai_addr, i->ai_addrlen, timeout_ms);
+    struct resolved found = {0};
+    struct wait wait = {.task = task, .found = &found};
+    struct lookup *lookup =
+        resolve_host(loop_uv(task_loop(task)), address.host, address.port, on_resolved, &wait);
+    task_sleep_unless(task, &wait.done, timeout_ms);
+    if (!wait.done) {
+        resolve_cancel(&lookup);
+        return -ETIMEDOUT;
     }
-    uv_freeaddrinfo(found);
+    int fd = UV_EAI_NONAME;
+    for (size_t i = 0; i < found.n && fd < 0 && fd != -ETIMEDOUT; i++) {
+        fd = connect_to(task, &found.addresses[i].any, found.addresses[i].len, timeout_ms);
+    }
     return fd;
 }
 
@@ -123,7 +115,7 @@ int rpc_dial(struct task *task, struct arena *a, const char *target, uint64_t ti
 {
     target += str_starts(target, "unix://") ? strlen("unix://") : 0;
     bool is_path = target[0] == '/';
-    int fd = is_path ? dial_path(task, target) : dial_host(task, a, target, timeout_ms);
+    int fd = is_path ? dial_path(task, target) : dial_host(task, target, timeout_ms);
     if (fd >= 0) {
         return fd;
     }
