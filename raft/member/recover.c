@@ -259,7 +259,8 @@ static bool log_follows(const struct member *m, const struct replay *r)
     if (r->installed_index == 0 || r->installed_seen) {
         return true;
     }
-    return r->any ? r->first_index == r->installed_index + 1 : wal_last(m->wal).index == r->installed_index;
+    /* A log that begins even later has followed long ago: the store is an older copy. */
+    return (r->any ? r->first_index : wal_last(m->wal).index + 1) > r->installed_index;
 }
 
 static enum err let_log_follow(struct member *m, const struct wal_config *wc, struct replay *r, struct err_ctx *ec)

@@ -38,6 +38,9 @@ static enum suspect_stage stage_of(const struct member *m)
 
 void suspect_contradicted(struct member *m, const struct raft_message *message)
 {
+    if (m->cfg.force_new_cluster || engine_member_removed(m->engine, message->from)) {
+        return; /* a leader of the cluster that this member has left behind */
+    }
     struct raft_status status;
     raft_status(m->raft, &status);
     /* Keys without any elected term come from a snapshot restore. The sender may lead the cluster

@@ -33,11 +33,16 @@ sim_plant(older_term raft/core/replication.c "!raft_log_matches(&r->log, index, 
 sim_plant(stale_read raft/member/read.c "id < m->read_first_ctx || id > m->read_last_ctx" "id > m->read_last_ctx")
 # A member keeps the hash of a pass that went on after a restart.
 sim_plant(resumed_hash engine/engine_restore.c "m->compact_revision, finished, false" "m->compact_revision, finished, true")
+# A member that has lost data votes for any candidate.
+sim_plant(lost_vote raft/core/doubt.c "(m->reject_hint & RAFT_HINT_PAIR) != 0" "true")
+# The engine takes a new voter for a learner, unlike raft.
+sim_plant(other_conf engine/membership_conf.c "add(&c->voters, id)" "add(&c->learners, id)")
 
 add_test(NAME sim/kept COMMAND sim --file ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
 add_test(NAME sim/replay COMMAND sim --seeds 5 --from 1 --twice)
+add_test(NAME sim/long COMMAND sim --long --seeds 10 --from 190) # 193: an older, installed store
 add_test(NAME sim/fresh COMMAND sim) # for PINTLE_SIM_SECONDS, else 20
 add_test(NAME sim/planted COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/planted ${PROJECT_BINARY_DIR})
-set_tests_properties(sim/kept sim/replay sim/fresh PROPERTIES LABELS sim TIMEOUT 1200)
+set_tests_properties(sim/kept sim/replay sim/long sim/fresh PROPERTIES LABELS sim TIMEOUT 1200)
 set_tests_properties(sim/fresh PROPERTIES COST 1000) # begins first: the others fit beside it
 set_tests_properties(sim/planted PROPERTIES LABELS "sim;soak" TIMEOUT 5000)

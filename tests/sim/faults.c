@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "raft/member/space.h"
 
 struct fault_kind;
 
@@ -196,6 +197,25 @@ static bool fail_write(struct sim *s, struct fault *f)
     vfs_fault_arm(n->vfs, &plan);
     n->fault_armed = true;
     return true;
+}
+
+static bool fill_disk(struct sim *s, struct fault *f)
+{
+    struct node *n = victim(s, f);
+    if (n == NULL) {
+        return false;
+    }
+    n->disk_full = true;
+    n->free_bytes = rng_below(&s->rng, (uint64_t)SPACE_LOG_BYTES);
+    return true;
+}
+
+static void heal_full_disk(struct sim *s, struct fault *f)
+{
+    struct node *n = still(s, f);
+    if (n != NULL) {
+        n->disk_full = false;
+    }
 }
 
 /* --- lost data --- */
@@ -466,6 +486,7 @@ static const struct fault_kind kinds[] = {
     {"damaged store", 8, lose_store, heal_start},
     {"deleted directory", 15, lose_directory, heal_start},
     {"older copy", 15, roll_back, heal_start},
+    {"full disk", 10, fill_disk, heal_full_disk},
 };
 
 size_t faults_count(void)

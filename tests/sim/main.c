@@ -120,7 +120,7 @@ static void report(const struct totals *t, uint64_t ns)
     const struct stats *x = &t->stats;
     printf("%" PRIu64 " worlds, %.0f simulated seconds in %.1f s (%.1f worlds/s): %" PRIu64 " events, %" PRIu64 " messages, %" PRIu64 " elections, %" PRIu64
            " faults, %" PRIu64 " starts, %" PRIu64 " snapshots sent, %" PRIu64 " installed, %" PRIu64 " refused, %" PRIu64 " changes of membership asked, %" PRIu64
-           " requests acknowledged, %" PRIu64 " unknown, %" PRIu64 " reads, %" PRIu64 " watch events, %" PRIu64 " leaders' disks hung, %" PRIu64 " worlds stranded by a removal\n",
+           " requests acknowledged, %" PRIu64 " unknown, %" PRIu64 " reads, %" PRIu64 " watch events, %" PRIu64 " leaders' disks hung, %" PRIu64 " worlds left without a quorum by a change of membership\n",
            t->worlds, (double)t->ns_simulated / 1e9, (double)ns / 1e9, ns == 0 ? 0 : (double)t->worlds * 1e9 / (double)ns, x->events, x->messages, x->elections,
            x->faults, x->restarts, x->snapshots_sent, x->snapshots_installed, x->refused_snapshots, x->changes, x->acked, x->unknown, x->reads,
            x->watch_events, x->hung_leaders, x->stranded);

@@ -317,7 +317,13 @@ static enum err execute(struct sim *s, const Etcdserverpb__InternalRaftRequest *
 {
     struct model *m = &s->model;
     int64_t next = m->revision + 1;
-    if (r->put != NULL) {
+    if (m->no_space && (r->put != NULL || r->lease_grant != NULL ||
+                        (r->txn != NULL && engine_txn_cost(r->txn) > 0))) {
+        return ERR_NO_SPACE;
+    }
+    if (r->alarm != NULL && r->alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
+        m->no_space = r->alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
+    } else if (r->put != NULL) {
         if (r->put->lease != 0 && !lease_alive(m, r->put->lease)) {
             return ERR_LEASE_NOT_FOUND;
         }

@@ -206,7 +206,7 @@ static void on_failed(void *arg, enum err e, const char *what)
         return;
     }
     sim_note(n->sim, n, 0xfa11, "failed: %s: %s", err_text(e), what);
-    if (!n->fault_armed) {
+    if (!n->fault_armed && e != ERR_NO_SPACE) { /* a snapshot came to a full disk */
         sim_violation(n->sim, "member", "%s failed without a fault: %s: %s", n->name, err_text(e), what);
     }
     doom(n);
@@ -515,7 +515,7 @@ static void flush_event(struct sim *s, struct event *e)
     serve(n, k, err);
     catch_up_kicks(n);
     node_wake(n);
-    if (err == OK && more) {
+    if ((err == OK || err == ERR_NO_SPACE) && more) {
         schedule_flush(n, s->now + COMPACTION_PAUSE_NS);
     }
 }
@@ -727,6 +727,7 @@ void node_start(struct node *n)
     sim_note(s, n, n->life, "started, applied %" PRIu64, engine_applied_index(member_engine(n->m)));
     judge_turn(n);
     net_node_up(n);
+    sim_watch_space(n);
     schedule_turn(n, s->now + 1000u);
 }
 

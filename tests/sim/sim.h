@@ -160,6 +160,9 @@ struct node {
     enum raft_doubt doubt_if_empty;
     uint64_t directory_stamp;
     bool disk_hung;
+    bool disk_full;
+    uint64_t free_bytes; /* while it is full */
+    struct vfs space;    /* tells the member that figure */
     uint64_t hung_since;
     bool led_then; /* when its disk hung it led */
     uint32_t disk_slow; /* times slower; 1: not */
@@ -258,6 +261,7 @@ struct model {
     size_t last[SIM_KEYS]; /* newest event of the key, plus 1 */
     int64_t key_lease[SIM_KEYS];
     int64_t revision, compacted;
+    bool no_space; /* the alarm for full disks stands */
     struct model_result *results; /* hash table by id, open addressing */
     size_t n_results, cap_results;
     struct model_lease leases[SIM_LEASES];
@@ -376,6 +380,8 @@ void node_log_pump(struct node *n);
 /* --- disk.c --------------------------------------------------------------------------------------------------- */
 
 struct store_place sim_store_place(struct node *n);
+/* Let a member that has just started measure its free space, now and from now on. */
+void sim_watch_space(struct node *n);
 
 /* --- damage.c --- */
 

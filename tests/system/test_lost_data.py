@@ -1,0 +1,197 @@
+"""Members that have lost their log or their directory. tools/soak runs the long forms."""
+import json
+import os
+import pathlib
+import shutil
+import sys
+import time
+import unittest
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "fault"))
+import log_damage as damage  # noqa: E402
+from fault_cluster import FAST, PINTLE, Cluster, Member, b64  # noqa: E402
+
+FIRST_RECORDS = 8  # the sector behind the segment's head
+
+
+def knows_version(member):
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(f"{member.peer_url}/version") as answer:
+        return json.load(answer)["etcdcluster"] not in ("not_decided", "3.0.0")
+
+
+class LostData(unittest.TestCase):
+    def cluster(self, size, *flags, start=True):
+        cluster = self.enterContext(Cluster(size, (*FAST, "--strict-reconfig-check=false", *flags)))
+        if start:
+            cluster.start()
+            cluster.write(20)
+            cluster.wait_whole()
+        return cluster
+
+    def heals(self, cluster):
+        cluster.wait_whole()
+        cluster.check()
+
+    def says(self, member, text):
+        member.cluster.until(text, lambda: text in member.said())
+
+    def refuses(self, member, text, *flags):
+        member.start(*flags)
+        self.assertEqual(member.wait_exit(), 1)
+        self.assertIn(text, member.said())
+
+    def test_the_victim_does_not_elect_a_stale_member(self):
+        cluster = self.cluster(3)
+        for name in "zeroed log sector", "log truncated", "directory deleted, state `new`":
+            scenario, *arguments = damage.TABLE[name]
+            scenario(cluster, *arguments)
+            cluster.check()
+
+    def test_the_leader_drops_its_progress_record(self):
+        cluster = self.cluster(3, "--snapshot-catchup-entries", "1")
+        cluster.write(120)  # an empty member then needs a snapshot
+        damage.under_leader(cluster, damage.wipe, "existing")
+        damage.under_leader(cluster, damage.restore_copy)
+        cluster.check()
+
+    def test_other_programs_as_the_leader(self):
+        programs = [p for p in os.environ.get("PINTLE_OTHER_LEADERS", "").split(":") if p]
+        if not programs:
+            self.skipTest("PINTLE_OTHER_LEADERS names no etcd and no earlier Pintle")
+        for program in programs:
+            with self.subTest(program), Cluster(3, program=program) as cluster:
+                victim, *others = cluster.members
+                cluster.start()
+                cluster.until("a cluster version", lambda: knows_version(victim))
+                victim.kill()
+                damage.wipe(victim)
+                victim.program = PINTLE
+                victim.start()
+                cluster.wait_whole()
+                damage.take_copy(victim)
+                for harm in damage.restore_copy, damage.wipe, lambda m: damage.zero(m, 0):
+                    cluster.move_leader(others[0])
+                    cluster.write(20)
+                    cluster.wait_whole()
+                    victim.kill()
+                    harm(victim)
+                    victim.start()
+                    cluster.until("every write", lambda: cluster.read(victim))
+                    self.says(victim, '"step":"done"')
+
+    def test_a_readable_end_lets_the_victim_vote_and_the_evidence_stays(self):
+        cluster = self.cluster(3)
+        leader = cluster.leader()
+        victim, absent = [m for m in cluster.members if m is not leader]
+        absent.kill()
+        victim.kill()
+        damage.zero(victim, FIRST_RECORDS)
+        path, content = damage.segment(victim), damage.written(victim)
+        self.refuses(victim, "start with --self-heal", "--self-heal=false")
+        victim.start()
+        self.heals(cluster)
+        with open(f"{path}.damaged", "rb") as evidence:
+            self.assertEqual(evidence.read(len(content)), content)
+
+    def test_two_of_five_start_first_and_stay_in_doubt_over_a_restart(self):
+        cluster = self.cluster(5, "--pre-vote=false")
+        first, second, holder, *stale = cluster.members
+        for member in stale:
+            member.kill()
+        cluster.write(20)
+        for member in first, second, holder:
+            member.kill()
+        for member in first, second:
+            damage.wipe(member)
+            member.start()
+            self.says(member, "starting etcd server")
+        for member in stale:
+            member.start()
+        for member in first, second:
+            self.says(member, "wait-for-quorum")
+            member.stop()
+            member.start()
+            self.says(member, "wait-for-quorum")
+        time.sleep(damage.ALONE_S)
+        self.assertIsNone(cluster.read(stale[0], timeout=0.3))
+        holder.start()
+        self.heals(cluster)
+
+    def test_a_learner_and_one_of_two(self):
+        cluster = self.cluster(1)
+        second = cluster.add()
+        cluster.wait_whole()
+        learner = cluster.add(learner=True)
+        cluster.wait_whole()
+        for victim in learner, second:
+            cluster.write(5)
+            victim.kill()
+            damage.wipe(victim)
+            victim.start(state="existing")
+            self.says(victim, '"step":"done"')
+            self.heals(cluster)
+        request = {"key": b64(cluster.acknowledged[-1]), "serializable": True}
+        cluster.until("the last write", lambda: "kvs" in (learner.ask("kv/range", request) or {}))
+
+    def test_a_late_founder_completes_the_quorum(self):
+        cluster = self.cluster(3, start=False)
+        for member in cluster.members[:2]:
+            member.start()
+        cluster.write(5)
+        cluster.members[0].kill()
+        cluster.members[2].start()
+        self.heals(cluster)
+
+    def test_a_cluster_starts_from_copies(self):
+        cluster = self.cluster(3)
+        for member in cluster.members:
+            member.kill()
+        for member in cluster.members:
+            shutil.copytree(member.data_dir, f"{member.data_dir}.copy", symlinks=True)
+            damage.restore_copy(member)
+            member.start()
+        self.heals(cluster)
+
+    def test_a_second_process_does_not_take_a_running_members_place(self):
+        cluster = self.cluster(2)
+        twin = Member(cluster, "twin", cluster.members[0].program)
+        self.addCleanup(twin.kill)
+        self.refuses(twin, "has already been bootstrapped", "--name", "m0",
+                     "--initial-advertise-peer-urls", cluster.members[0].peer_url)
+
+    def test_a_sole_member_refuses_until_the_operator_decides(self):
+        cluster = self.cluster(1)
+        sole = cluster.members[0]
+        sole.stop()
+        damage.zero(sole, FIRST_RECORDS)
+        self.refuses(sole, "run pintleutl snapshot restore, or start once with --force-new-cluster")
+        self.assertEqual(list(sole.wal_dir.glob("*.damaged")), [])
+        sole.start("--force-new-cluster")
+        self.heals(cluster)
+
+    def test_a_first_member_that_founded_its_cluster_again_stops(self):
+        cluster = self.cluster(1)
+        first = cluster.members[0]
+        for _ in range(2):
+            cluster.add()
+            cluster.wait_whole()
+        cluster.write(5)
+        cluster.wait_whole()
+        for member in cluster.members:
+            member.kill()
+        damage.wipe(first)
+        first.start("--initial-cluster", f"m0={first.peer_url}")
+        self.says(first, "ready to serve client requests")
+        for member in cluster.members[1:]:
+            member.start()
+        self.assertEqual(first.wait_exit(), 1)
+        self.assertIn("move the data directory away", first.said())
+        damage.wipe(first)
+        first.start(state="existing")
+        self.heals(cluster)
+
+
+if __name__ == "__main__":
+    unittest.main()
