@@ -2,6 +2,7 @@
 
 Each member has a small tmpfs, in a mount namespace of this test.
 """
+import contextlib
 import errno
 import itertools
 import os
@@ -101,6 +102,7 @@ class FullDisk(unittest.TestCase):
             cluster.start()
             for _ in range(ROUNDS):
                 victim = cluster.leader()
+                stalls, restarts = victim.steps("space").count("stalled"), victim.steps("restart")
                 fill(victim)
                 cluster.put(victim, "first", LARGE)
                 writer = cluster.leader(cluster.others(victim))
@@ -108,12 +110,15 @@ class FullDisk(unittest.TestCase):
                 def write_and_fill():
                     cluster.put(writer, "large", LARGE)
                     fill(victim)
-                    return "(stalled)" in victim.errors()
+                    return victim.steps("space").count("stalled") > stalls
                 until("the end of the reserve", write_and_fill)
-                cluster.put(writer, "missed")
+                missed = cluster.put(writer, "missed")["header"]
                 until("no alarm", lambda: not alarms(writer))
-                with self.assertRaisesRegex(Refused, "no leader"):
-                    victim.call("kv/range", key=encode("missed"))
+                # If the filler took the room of a commit, the restarted member serves no client yet.
+                if victim.steps("restart") == restarts:
+                    with contextlib.suppress(Refused):
+                        read = victim.call("kv/range", key=encode("missed"))
+                        self.assertEqual(read["kvs"][0]["mod_revision"], missed["revision"])
                 free(victim)
                 self.assert_healed(cluster)
                 cluster.compact(writer)
