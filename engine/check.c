@@ -15,25 +15,8 @@
 #include "engine/engine_internal.h"
 
 #define DEPTH_MAX 32u   /* LMDB's */
-#define FIRST_PAGE 2u   /* behind the meta pages */
 #define AHEAD_PAGES 32u /* read at a time while the walk goes forward through the file */
-#define META_TREES_AT 40u
 #define FREE_TREE_FLAGS (MDB_INTEGERKEY | MDB_NOSUBDIR)
-
-/* LMDB's struct MDB_db. */
-struct tree {
-    uint32_t unused;
-    uint16_t flags, depth;
-    uint64_t n_branches, n_leaves, n_overflow, n_pairs;
-    uint64_t root;
-};
-
-/* The end of a meta page. */
-struct commit {
-    struct tree free_lists, names;
-    uint64_t last_page;
-    uint64_t number;
-};
 
 struct walk {
     int fd;
@@ -42,11 +25,11 @@ struct walk {
     struct bytes ahead;                  /* pages from ahead_from on */
     uint64_t ahead_from;
     struct err_ctx *ec;
-    struct commit commit;
+    struct lmdb_commit commit;
     uint64_t file_pages;
     uint8_t *claimed; /* owned; one bit a page */
     struct bytes run; /* an overflow run */
-    struct tree buckets[N_BUCKETS];
+    struct lmdb_tree buckets[N_BUCKETS];
     struct lmdb_sums sums;
     /* Of the tree that is being walked. */
     enum err (*visit)(struct walk *w, const struct lmdb_node *node);
@@ -68,7 +51,7 @@ static bool is_claimed(const struct walk *w, uint64_t page)
 
 static enum err claim(struct walk *w, uint64_t page)
 {
-    if (page < FIRST_PAGE || page > w->commit.last_page) {
+    if (page < LMDB_META_PAGES || page > w->commit.last_page) {
         return bad_page(w, page, "is outside the store");
     }
     if (is_claimed(w, page)) {
@@ -190,7 +173,7 @@ static enum err walk_page(struct walk *w, uint64_t number, unsigned depth, struc
     return e;
 }
 
-static enum err walk_tree(struct walk *w, const struct tree *t, unsigned flags,
+static enum err walk_tree(struct walk *w, const struct lmdb_tree *t, unsigned flags,
                           enum err (*visit)(struct walk *w, const struct lmdb_node *node))
 {
     if (t->flags != flags || t->depth > DEPTH_MAX || (t->depth == 0) != (t->root == UINT64_MAX)) {
@@ -216,8 +199,8 @@ static enum err visit_name(struct walk *w, const struct lmdb_node *node)
     }
     for (unsigned i = 0; i < N_BUCKETS; i++) {
         if (slice_eq(node->key, slice_str(bucket_name((enum bucket)i))) &&
-            node->flags == LMDB_NODE_TREE && node->value.len == sizeof(struct tree)) {
-            memcpy(&w->buckets[i], node->value.data, sizeof(struct tree));
+            node->flags == LMDB_NODE_TREE && node->value.len == sizeof(struct lmdb_tree)) {
+            memcpy(&w->buckets[i], node->value.data, sizeof(struct lmdb_tree));
             return OK;
         }
     }
@@ -302,7 +285,7 @@ static enum err read_commit(struct walk *w)
         return e;
     }
     w->file_pages = layout.file_pages;
-    off_t at = (off_t)(layout.commit % 2 * LMDB_PAGE_BYTES + META_TREES_AT);
+    off_t at = (off_t)(layout.commit % 2 * LMDB_PAGE_BYTES + LMDB_COMMIT_AT);
     bool whole = pread(w->fd, &w->commit, sizeof(w->commit), at) == sizeof(w->commit);
     return whole ? OK : err_set(w->ec, ERR_IO, "cannot read the meta page");
 }

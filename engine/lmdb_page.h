@@ -2,7 +2,7 @@
  *
  * What        Bounds-checked access to LMDB's branch and leaf pages, and the sums that each commit
  *             stores beside the buckets. LMDB itself checks nothing.
- * Callers     engine/backend_lmdb*.c and engine/check.c.
+ * Callers     engine/backend_lmdb*.c, engine/check.c and tools/migrate/lmdb_load.c.
  * Thread      pure functions.
  * Source      struct MDB_page and struct MDB_node of LMDB 0.9, on 64-bit little-endian machines.
  */
@@ -12,6 +12,8 @@
 #include "engine/backend.h"
 
 #define LMDB_PAGE_BYTES 4096u
+#define LMDB_META_PAGES 2u
+#define LMDB_COMMIT_AT 40u   /* in a meta page */
 #define LMDB_SUMS_KEY "sums" /* in the main tree, beside the names of the buckets */
 
 enum { LMDB_BRANCH = 1, LMDB_LEAF = 2, LMDB_OVERFLOW = 4 }; /* kinds of pages */
@@ -27,6 +29,21 @@ struct lmdb_page_head {
         };
         uint32_t n_pages; /* of an overflow run */
     };
+};
+
+/* LMDB's struct MDB_db. */
+struct lmdb_tree {
+    uint32_t unused;
+    uint16_t flags, depth;
+    uint64_t n_branches, n_leaves, n_overflow, n_pairs;
+    uint64_t root;
+};
+
+/* The end of a meta page. */
+struct lmdb_commit {
+    struct lmdb_tree free_lists, names;
+    uint64_t last_page;
+    uint64_t number;
 };
 
 struct lmdb_node {

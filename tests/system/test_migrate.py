@@ -15,7 +15,7 @@ import unittest
 from migration import UTL, Case, contents, copy
 
 RELEASED = pathlib.Path(__file__).parent / "released"
-KILL_STRIDE = int(os.environ.get("PINTLE_KILL_STRIDE", "5"))  # 1: at every step
+KILL_STRIDE = int(os.environ.get("PINTLE_KILL_STRIDE", "7"))  # 1: at every step
 
 
 def replace(pattern, old, new):

@@ -1,6 +1,7 @@
 /* files.c - see files.h. */
 #include "tools/migrate/files.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -55,7 +56,9 @@ enum file_kind files_kind(const char *path)
 enum err files_fail(const char *verb, const char *path, struct err_ctx *ec)
 {
     int number = errno;
-    return err_set(ec, err_from_errno(number), "%s %s: %s", verb, path, strerror(number));
+    const char *reason = strerror(number); /* etcd's tools print it in lower case */
+    return err_set(ec, err_from_errno(number), "%s %s: %c%s", verb, path, tolower(reason[0]),
+                   reason + 1);
 }
 
 enum err files_sync_parent(const char *path, struct err_ctx *ec)

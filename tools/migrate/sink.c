@@ -21,6 +21,7 @@
 #include "tools/migrate/files.h"
 
 #define BUFFER_BYTES ((size_t)4 << 20)
+#define PATCHES_MAX 2u
 #define N_BUFFERS 4u
 
 struct worker {
@@ -33,10 +34,15 @@ struct worker {
 struct file_sink {
     char *path; /* owned */
     int fd;
+    bool syncs_name;
     uint8_t *memory; /* owned; the buffers */
     size_t lengths[N_BUFFERS];
     size_t current;
-    struct bytes head;
+    struct {
+        uint64_t offset;
+        struct bytes bytes;
+    } patches[PATCHES_MAX];
+    size_t n_patches;
     EVP_MD_CTX *sum; /* owned; NULL: none */
     struct worker workers[2];
     size_t n_workers;
@@ -113,6 +119,13 @@ enum err file_sink_open(const char *path, bool with_sum, struct file_sink **out,
     if (fd < 0) {
         return files_fail("create", path, ec);
     }
+    *out = file_sink_adopt(fd, path, with_sum);
+    (*out)->syncs_name = true;
+    return OK;
+}
+
+struct file_sink *file_sink_adopt(int fd, const char *path, bool with_sum)
+{
     (void)fcntl(fd, F_SETFL, O_DIRECT); /* not every file system has it */
     struct file_sink *sink = xcalloc(1, sizeof(*sink));
     sink->path = xstrdup(path);
@@ -127,8 +140,7 @@ enum err file_sink_open(const char *path, bool with_sum, struct file_sink **out,
         ASSERT(EVP_DigestInit_ex(sink->sum, EVP_sha256(), NULL) == 1);
         start_worker(sink, sum_bytes);
     }
-    *out = sink;
-    return OK;
+    return sink;
 }
 
 void file_sink_add(struct file_sink *sink, struct slice bytes)
@@ -155,10 +167,12 @@ bool file_sink_failed(const struct file_sink *sink)
     return sink->failure != 0;
 }
 
-void file_sink_set_head(struct file_sink *sink, struct slice head)
+void file_sink_patch(struct file_sink *sink, uint64_t offset, struct slice bytes)
 {
     ASSERT(sink->sum == NULL);
-    bytes_add(&sink->head, head.data, head.len);
+    ASSERT(sink->n_patches < PATCHES_MAX);
+    sink->patches[sink->n_patches].offset = offset;
+    bytes_add(&sink->patches[sink->n_patches++].bytes, bytes.data, bytes.len);
 }
 
 static enum err finish(struct file_sink *sink, struct err_ctx *ec)
@@ -173,16 +187,20 @@ static enum err finish(struct file_sink *sink, struct err_ctx *ec)
         ASSERT(EVP_DigestFinal_ex(sink->sum, sum, &n) == 1);
         write_bytes(sink, slice_of(sum, n));
     }
-    if (lseek(sink->fd, 0, SEEK_SET) != 0) {
-        return files_fail("seek in", sink->path, ec);
+    for (size_t i = 0; i < sink->n_patches; i++) {
+        if (lseek(sink->fd, (off_t)sink->patches[i].offset, SEEK_SET) < 0) {
+            return files_fail("seek in", sink->path, ec);
+        }
+        write_bytes(sink, bytes_slice(&sink->patches[i].bytes));
     }
-    write_bytes(sink, bytes_slice(&sink->head));
     if (sink->failure != 0) {
         errno = sink->failure;
         return files_fail("write", sink->path, ec);
     }
-    return fsync(sink->fd) == 0 ? files_sync_parent(sink->path, ec)
-                                : files_fail("sync", sink->path, ec);
+    if (fsync(sink->fd) != 0) {
+        return files_fail("sync", sink->path, ec);
+    }
+    return sink->syncs_name ? files_sync_parent(sink->path, ec) : OK;
 }
 
 enum err file_sink_close(struct file_sink **sink, enum err so_far, struct err_ctx *ec)
@@ -204,7 +222,9 @@ enum err file_sink_close(struct file_sink **sink, enum err so_far, struct err_ct
         files_remove(s->path);
     }
     EVP_MD_CTX_free(s->sum);
-    bytes_deinit(&s->head);
+    for (size_t i = 0; i < s->n_patches; i++) {
+        bytes_deinit(&s->patches[i].bytes);
+    }
     free(s->memory);
     free(s->path);
     free(s);

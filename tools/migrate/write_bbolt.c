@@ -66,7 +66,7 @@ enum err store_file_write_bbolt(struct store_file *file, const char *path, bool 
     if (e == OK && !as_snapshot) {
         uint8_t metas[BOLT_METAS_BYTES];
         bolt_metas_encode(&layout, metas);
-        file_sink_set_head(sink, slice_of(metas, sizeof(metas)));
+        file_sink_patch(sink, 0, slice_of(metas, sizeof(metas)));
     }
     return file_sink_close(&sink, e, ec);
 }

@@ -1,36 +1,22 @@
 /* write_lmdb.c - a store file becomes a store of ours; see store_file.h.
  *
  * The small buckets are written first, and an engine is opened on them to verify their rows. The
- * records follow, verified one by one, so no index of the keys is ever built. Transactions are
- * small enough for the processor's cache, and the disk starts on each while the next is made.
+ * records follow, verified one by one, so no index of the keys is ever built.
  */
-#include <fcntl.h>
 #include <inttypes.h>
-#include <unistd.h>
 
 #include "engine/engine_internal.h"
 #include "tools/migrate/files.h"
+#include "tools/migrate/lmdb_load.h"
 #include "tools/migrate/store_file.h"
 #include "tools/pintle/layout.h"
 
 #define TRANSACTION_BYTES (2u << 20)
-#define CACHED_BYTES (16 << 20) /* of the new file's end; older pages leave the page cache */
 
 struct copy {
     struct backend *to;
     size_t n_bytes; /* in the open transaction */
-    int fd;         /* the new file; -1 while the small buckets are written */
 };
-
-/* Reusing a few pages of the cache is faster than filling it, and leaves it to running programs. */
-static void start_writeback(int fd)
-{
-    off_t settled = lseek(fd, 0, SEEK_END) - CACHED_BYTES;
-    (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* the final fsync reports errors */
-    if (settled > 0) {
-        (void)posix_fadvise(fd, 0, settled, POSIX_FADV_DONTNEED);
-    }
-}
 
 static enum err append_row(void *arg, enum bucket bucket, struct slice key, struct slice value,
                            struct err_ctx *ec)
@@ -48,21 +34,19 @@ static enum err append_row(void *arg, enum bucket bucket, struct slice key, stru
     }
     c->n_bytes = 0;
     e = c->to->ops->commit(c->to, ec);
-    if (c->fd >= 0) {
-        start_writeback(c->fd);
-    }
     return e == OK ? c->to->ops->begin(c->to, ec) : e;
 }
 
 static enum err append_record(void *arg, enum bucket bucket, struct slice key, struct slice value,
                               struct err_ctx *ec)
 {
-    return bucket == BUCKET_KEY ? append_row(arg, bucket, key, value, ec) : OK;
+    (void)ec;
+    return bucket == BUCKET_KEY ? lmdb_load_record(arg, key, value) : OK;
 }
 
 static enum err write_small_buckets(struct store_file *file, const char *dir, struct err_ctx *ec)
 {
-    struct copy c = {.fd = -1};
+    struct copy c = {0};
     enum err e = backend_lmdb_open(dir, BACKEND_MAP_BYTES_DEFAULT, true, &c.to, ec);
     if (e != OK) {
         return e;
@@ -108,17 +92,16 @@ static enum err raise_revision(struct store_file *file, struct copy *c, uint64_t
                    : e;
 }
 
-static enum err write_records(struct store_file *file, const char *dir, int fd, uint64_t bump,
-                              struct err_ctx *ec)
+static enum err write_bump(struct store_file *file, const char *dir, uint64_t bump,
+                           struct err_ctx *ec)
 {
-    struct copy c = {.fd = fd};
-    enum err e = backend_lmdb_open(dir, BACKEND_MAP_BYTES_DEFAULT, true, &c.to, ec);
+    struct copy c = {0};
+    enum err e = backend_lmdb_open(dir, BACKEND_MAP_BYTES_DEFAULT, false, &c.to, ec);
     if (e != OK) {
         return e;
     }
     e = c.to->ops->begin(c.to, ec);
-    e = e == OK ? store_file_walk(file, BUCKETS_OF_ETCD, append_record, &c, ec) : e;
-    e = e == OK && bump > 0 ? raise_revision(file, &c, bump, ec) : e;
+    e = e == OK ? raise_revision(file, &c, bump, ec) : e;
     e = e == OK ? c.to->ops->commit(c.to, ec) : e;
     c.to->ops->close(&c.to);
     return e;
@@ -134,14 +117,9 @@ enum err store_file_write_lmdb(struct store_file *file, const char *dir, uint64_
         return e;
     }
     struct file_path path = files_join(dir, LAYOUT_STORE);
-    int fd = open(path.text, O_WRONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return files_fail("open", path.text, ec);
-    }
-    e = write_records(file, dir, fd, bump, ec);
-    if (e == OK && fsync(fd) != 0) {
-        e = files_fail("sync", path.text, ec);
-    }
-    (void)close(fd);
-    return e == OK ? files_sync_parent(path.text, ec) : e;
+    struct lmdb_loader *loader = NULL;
+    e = lmdb_load_begin(path.text, &loader, ec);
+    e = e == OK ? store_file_walk(file, BUCKETS_OF_ETCD, append_record, loader, ec) : e;
+    e = lmdb_load_end(&loader, e, ec);
+    return e == OK && bump > 0 ? write_bump(file, dir, bump, ec) : e;
 }

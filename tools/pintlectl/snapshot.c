@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "tools/cli/text.h"
+#include "tools/migrate/sink.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/failure_texts.h"
 #include "tools/pintlectl/offline.h"
@@ -26,7 +27,7 @@ struct save {
     struct ctl *ctl;
     const char *path;
     char *part; /* owned */
-    int fd;
+    struct file_sink *sink; /* owned; NULL once the file is closed */
     uint64_t n;
     bool fetching; /* the first piece has come */
     char *version; /* the arena's; empty when the server does not say */
@@ -62,34 +63,27 @@ static void log_text(const char *message, const char *name, const char *value)
 
 static _Noreturn void save_failed(struct save *s, const char *text)
 {
-    if (s->fd >= 0) {
-        (void)close(s->fd);
+    if (s->part != NULL) {
         (void)unlink(s->part);
     }
     ctl_fail(EXIT_INTERRUPTED, "%s", text);
 }
 
-static _Noreturn void file_failed(struct save *s, const char *what, const char *operation)
+static void close_file(struct save *s)
 {
-    char *text =
-        xasprintf("%s (%s %s: %s)", what, operation, s->part, ctl_errno(s->ctl->arena, errno));
-    save_failed(s, text);
+    struct err_ctx why = {{0}};
+    enum err e = file_sink_close(&s->sink, OK, &why);
+    if (err_wrap(&why, e, "could not write snapshot") != OK) {
+        save_failed(s, why.text);
+    }
 }
 
 static void write_all(struct save *s, const uint8_t *data, size_t n)
 {
-    while (n > 0) {
-        ssize_t w = write(s->fd, data, n);
-        if (w < 0 && errno == EINTR) {
-            continue;
-        }
-        if (w <= 0) {
-            save_failed(s, xasprintf("could not write snapshot: write %s: %s", s->part,
-                                     ctl_errno(s->ctl->arena, errno)));
-        }
-        data += w;
-        n -= (size_t)w;
-        s->n += (size_t)w;
+    file_sink_add(s->sink, slice_of(data, n));
+    s->n += n;
+    if (file_sink_failed(s->sink)) {
+        close_file(s);
     }
 }
 
@@ -168,9 +162,7 @@ static void finish(struct save *s, uint64_t start)
     struct bytes b = {0};
     char size[TEXT_SIZE_BYTES];
     char took[DURATION_BYTES];
-    if (fsync(s->fd) != 0) {
-        file_failed(s, "could not sync snapshot", "sync");
-    }
+    close_file(s);
     if (s->n % SECTOR != SUM_BYTES) {
         save_failed(s, xasprintf("sha256 checksum not found [bytes: %" PRIu64 "]", s->n));
     }
@@ -186,7 +178,6 @@ static void finish(struct save *s, uint64_t start)
         save_failed(s, xasprintf("could not rename %s to %s (rename %s %s: %s)", s->part, s->path,
                                  s->part, s->path, ctl_errno(s->ctl->arena, errno)));
     }
-    (void)close(s->fd);
     log_text("saved", "path", s->path);
 }
 
@@ -195,7 +186,7 @@ int snapshot_save_run(struct ctl *ctl)
     if (ctl->n_args != 1) {
         ctl_fail(EXIT_BAD_ARGS, "snapshot save expects one argument <filename>");
     }
-    struct save s = {.ctl = ctl, .path = ctl->args[0], .fd = -1, .version = text_field("")};
+    struct save s = {.ctl = ctl, .path = ctl->args[0], .version = text_field("")};
     ctl_configure(ctl);
     if (ctl->options.n_endpoints != 1) {
         struct bytes all = {0};
@@ -214,11 +205,12 @@ int snapshot_save_run(struct ctl *ctl)
         ctl_fail_with(EXIT_INTERRUPTED, &f);
     }
     s.part = xasprintf("%s.part", s.path);
-    s.fd = open(s.part, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (s.fd < 0) {
+    int fd = open(s.part, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0) {
         ctl_fail(EXIT_INTERRUPTED, "could not open %s (open %s: %s)", s.part, s.part,
                  ctl_errno(ctl->arena, errno));
     }
+    s.sink = file_sink_adopt(fd, s.part, false);
     log_text("created temporary db file", "path", s.part);
     uint64_t start = now_ns();
     download(&s);

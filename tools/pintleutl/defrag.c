@@ -129,7 +129,6 @@ int migrate_run(struct utl *u)
     }
     return utl_fail(EXIT_ERROR,
                     "cannot migrate to version %s: a data directory of pintle has one form. For "
-                    "etcd %s, save a snapshot and restore it with the "
-                    "etcdutl of that version",
+                    "etcd %s, run pintleutl export --etcd-version",
                     target, target);
 }
