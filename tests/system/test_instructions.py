@@ -1,0 +1,85 @@
+"""Counts the server's instructions for fixed mixes of requests, with callgrind.
+
+Unlike a time, the count hardly depends on the machine's load: one client calls at a time, and the
+server's timers are set far apart. The store thread works by the clock, so it is not counted.
+After a deliberate change, write the new counts with --update.
+"""
+import json
+import platform
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import harness
+
+RECORDED = Path(__file__).with_name("instructions.json")
+TOLERANCE = 0.15
+MIXES = {
+    "bulk load": "load --keys 5000 --requests 5000 --batch 100",
+    "get": "many --path get --keys 5000 --requests 1000",
+    "page of 500": "range --keys 5000 --limit 500 --spread --requests 40",
+    "put": "many --path put --requests 1000",
+    "transaction": "many --path txn --first 5000 --keys 100 --value-bytes 1024 --requests 1000",
+    "keep-alive": "renew --first 6000 --keys 10 --requests 1000",
+    "watch": "watch --first 7000 --keys 10 --watchers 300 --rate 10 --seconds 1",
+}
+
+
+class CountedServer(harness.Server):
+    def __init__(self, output):
+        super().__init__(["--heartbeat-interval=5000", "--election-timeout=50000", "--io-loops=1",
+                          "--backend-batch-interval=1h", "--unsafe-no-fsync",
+                          "--warning-apply-duration=1h", "--warning-unary-request-duration=1h"])
+        self.output = output
+        self.dumps = 0
+
+    def command(self):
+        return ["valgrind", "--tool=callgrind", f"--callgrind-out-file={self.output}",
+                "--toggle-collect=store_main", "--collect-atstart=yes",
+                f"--vgdb-prefix={self.output}-pipe", *super().command()]
+
+    def instructions(self):
+        """Since the last call."""
+        subprocess.run(["vgdb", f"--vgdb-prefix={self.output}-pipe", f"--pid={self.process.pid}",
+                        "dump"], check=True, capture_output=True, timeout=120)
+        self.dumps += 1
+        profile = Path(f"{self.output}.{self.dumps}").read_text()
+        return int(re.search(r"^totals: (\d+)", profile, re.MULTILINE)[1])
+
+
+def counts():
+    with tempfile.TemporaryDirectory() as folder:
+        server = CountedServer(f"{folder}/profile")
+        try:
+            server.start()
+            for name, words in MIXES.items():
+                harness.etcdctl(server, "defrag", "--command-timeout=100s", timeout=120)  # commits
+                server.instructions()
+                subprocess.run([harness.PINTLE + "-bench", "--endpoint", server.endpoint,
+                                "--connections=1", "--depth=1", *words.split()],
+                               check=True, stdout=subprocess.DEVNULL)
+                yield name, server.instructions()
+        finally:
+            server.close()
+
+
+@unittest.skipUnless(platform.machine() == "x86_64" and Path(harness.BINARY_DIR).name == "release",
+                     "the counts are those of the release build on x86-64")
+class Instructions(unittest.TestCase):
+    def test_no_mix_costs_more_than_recorded(self):
+        recorded = json.loads(RECORDED.read_text())
+        for name, count in counts():
+            print(f"{name}: {count:,} instructions, {count / recorded[name]:.1%} of the record")
+            with self.subTest(name):
+                self.assertLess(count, recorded[name] * (1 + TOLERANCE))
+                self.assertGreater(count, recorded[name] / 2, "record the gain with --update")
+
+
+if __name__ == "__main__":
+    if sys.argv[1:] == ["--update"]:
+        RECORDED.write_text(json.dumps(dict(counts()), indent=2) + "\n")
+    else:
+        unittest.main()
