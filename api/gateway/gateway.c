@@ -691,5 +691,13 @@ void gateway_handle(struct grpc_server *s, struct http_exchange *x, const struct
         free(text);
         return;
     }
-    call(s, route, x, r, &head);
+    /* A body from a file that was saved on Windows may begin with a byte-order mark. */
+    struct http_request plain = *r;
+    if (r->body.len >= 3 && memcmp(r->body.data, "\xef\xbb\xbf", 3) == 0) {
+        plain.body = slice_of(r->body.data + 3, r->body.len - 3);
+    } else if (r->body.len >= 2 && r->body.data[0] >= 0xfe && r->body.data[1] >= 0xfe) {
+        respond_status(x, GRPC_INVALID_ARGUMENT, slice_str("the body is UTF-16; send it as UTF-8"));
+        return;
+    }
+    call(s, route, x, &plain, &head);
 }

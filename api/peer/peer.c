@@ -59,9 +59,13 @@ static void log_refusal(struct peer *p, const struct link_action *a)
     const char *msg = a->outcome == PEER_BAD_CLUSTER   ? "request sent was ignored by remote peer due to cluster ID mismatch"
                       : a->outcome == PEER_BAD_VERSION ? "request sent was ignored by remote peer due to server version incompatibility"
                                                        : "request sent was refused by remote peer";
+    const char *next_step = a->outcome == PEER_BAD_CLUSTER
+                                ? "the two were founded or restored apart: move the stray member's "
+                                  "data directory aside and add it with `pintlectl member add`"
+                                : "read the log of the remote peer";
     log_warn(p->t->cfg.log, msg, F_HEX("remote-peer-id", p->id), F_HEX("local-member-id", p->t->identity.member),
              F_HEX("local-member-cluster-id", p->t->identity.cluster), F_STR("path", link_path_name(a->path)),
-             F_STR("error", peer_outcome_text(a->outcome)));
+             F_STR("error", peer_outcome_text(a->outcome)), F_STR("next-step", next_step));
 }
 
 static void on_dropped(struct peer *p, const struct link_action *a)

@@ -12,6 +12,7 @@
 
 #define NS_PER_S INT64_C(1000000000)
 #define DRIFT_MAX_NS NS_PER_S /* etcd's */
+#define FRESH_EVERY 8u /* probes */
 #define DRIFT_REMINDER_NS (UINT64_C(30) * NS_PER_S)
 
 struct probe {
@@ -21,6 +22,8 @@ struct probe {
     uint64_t since_ns;
     uint64_t drift_due_ns; /* the next warning of drift is not written before this */
     struct bytes answer;
+    unsigned n_sent;
+    bool fresh; /* this one has a connection of its own */
     bool failing; /* the last one failed, and that was logged */
 };
 
@@ -87,7 +90,7 @@ static void on_ended(struct net_call *c, enum peer_outcome outcome, const char *
     struct peer *p = b->peer;
     uint64_t took_ns = clock_now_ns(p->t->cfg.clock) - b->since_ns;
     bool ok = outcome == PEER_OK && c->status == 200;
-    if (ok && p->metrics.round_trip != NULL) {
+    if (ok && !b->fresh && p->metrics.round_trip != NULL) {
         histogram_observe_ns(p->metrics.round_trip, took_ns);
     }
     if (!ok && !b->failing) {
@@ -108,7 +111,14 @@ static void on_timer(struct loop *l, struct loop_timer *timer)
     static const struct net_ops ops = {.data = on_data, .ended = on_ended};
     struct probe *b = CONTAINER_OF(timer, struct probe, timer);
     b->since_ns = clock_now_ns(b->peer->t->cfg.clock);
-    const struct net_request r = {.method = "GET", .url = b->peer->urls[0], .path = PEER_PATH_PROBING, .timeout_ms = PROBE_MS};
+    /* A kept connection does not show what the peer's URL leads to now. The first probe uses one,
+     * because the time of a handshake is no round trip. */
+    b->fresh = b->n_sent++ % FRESH_EVERY == 1;
+    const struct net_request r = {.method = "GET",
+                                  .url = b->peer->urls[0],
+                                  .path = PEER_PATH_PROBING,
+                                  .own_connection = b->fresh,
+                                  .timeout_ms = PROBE_MS};
     net_start(b->peer->t->net, &b->call, &ops, &r);
 }
 

@@ -288,6 +288,17 @@ static void state_at_start(struct member *m)
                                               : "enabled backend quota",
                  F_SIZE("quota-size", quota));
     }
+    size_t n = 0;
+    struct member_info *members = engine_members(m->engine, &n);
+    for (size_t i = 0; i < n; i++) {
+        if (members[i].client_urls[0] != NULL) { /* it has run before */
+            log_info(
+                log, "recovered/added member from store", CLUSTER(m), LOCAL(m),
+                F_HEX("recovered-remote-peer-id", members[i].id),
+                F_STRS("recovered-remote-peer-urls", (const char *const *)members[i].peer_urls));
+        }
+    }
+    free(members);
     log_info(log, "kvstore restored", F_INT("current-rev", engine_revision(m->engine)));
     if (engine_compact_revision(m->engine) > 0) {
         log_info(log, "restored last compact revision",
@@ -310,12 +321,12 @@ void announce_turn(struct member *m)
     }
     if (!m->ready_told && m->now_ms >= told->unpublished_at_ms) {
         told->unpublished_at_ms = m->now_ms + m->request_timeout_ms;
-        log_warn(
-            m->cfg.log, "failed to publish local member to cluster through raft", LOCAL(m),
-            F_NS("publish-timeout", m->request_timeout_ms * 1000000u),
-            F_STR("error", "etcdserver: request timed out"),
-            F_STR("next-step", "clients are served once there is a quorum: start a majority of the "
-                               "members and check that their peer URLs can be reached"));
+        log_warn(m->cfg.log, "failed to publish local member to cluster through raft", LOCAL(m),
+                 F_NS("publish-timeout", m->request_timeout_ms * 1000000u),
+                 F_STR("error", "etcdserver: request timed out"),
+                 F_STR("next-step",
+                       "clients are served once there is a quorum: start a majority of the "
+                       "members and check that their peer URLs can be reached"));
     }
 }
 

@@ -193,6 +193,10 @@ void measure_request(struct member *m, unsigned kind, bool ok, uint64_t took_ns)
 
 void measure_installing(struct member *m, bool yes)
 {
+    if (yes) {
+        log_info(m->cfg.log, "applying snapshot",
+                 F_UINT("current-applied-index", engine_applied_index(m->engine)));
+    }
     gauge_set(m->measure->installing, yes ? 1 : 0);
 }
 

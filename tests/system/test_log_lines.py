@@ -73,6 +73,7 @@ class Lines(Case):
         m.server.stop()
         m.server.flags.append("--quota-backend-bytes=1000000000")
         m.server.start()
+        self.said(m, "recovered/added member from store")
         self.said(m, "an alarm is still active.*alarm disarm.*")
         refused = run("pintlectl", "--endpoints", m.server.endpoint, "put", "a", "b")
         self.assertIn("alarm disarm", refused.stderr)

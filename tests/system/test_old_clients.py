@@ -35,6 +35,10 @@ class Http(SharedServerCase):
         for key in ("[256]", "[-1]", '["1"]', "[[1]]", "[1,", "[1 2]"):
             self.assertEqual(ask(self.server, "/v3/kv/put", '{"key":%s}' % key).status, 400, key)
 
+    def test_byte_order_marks(self):
+        self.assertEqual(ask(self.server, "/v3/kv/txn", "{}\r\n".encode("utf-8-sig")).status, 200)
+        self.assertIn(b"UTF-16", ask(self.server, "/v3/kv/txn", "{}".encode("utf-16")).body)
+
     def test_a_stream_with_a_mistake_is_answered(self):
         for path, body, words in (
                 ("watch", '{"create_request":{"key":"!"}}', "invalid value"),

@@ -189,6 +189,9 @@ void server_bind(struct server *s)
     log_info(c->log, "configuring peer listeners", F_STRS("listen-peer-urls", (const char *const *)c->listen_peer));
     const struct target peers = {.server = s, .tls = s->tls.peer, .peers = true, .host_only = true};
     bind_urls(&peers, c->listen_peer);
+    for (char **url = c->listen_peer; *url != NULL; url++) {
+        log_info(c->log, "serving peer traffic", F_STR("address", address_of(*url)));
+    }
     log_info(c->log, "configuring client listeners", F_STRS("listen-client-urls", (const char *const *)c->listen_client));
     const struct target clients = {.server = s, .tls = s->tls.client};
     bind_urls(&clients, c->listen_client);

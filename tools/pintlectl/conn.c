@@ -13,11 +13,11 @@
 #include "tools/pintlectl/advice.h"
 #include "tools/pintlectl/failure_texts.h"
 
-#define CONNECT_MS 20000u       /* as gRPC gives one attempt */
-#define CONNECT_SHARED_MS 400u  /* with other endpoints to try; as much more in each round */
-#define SHARED_ROUNDS 5u        /* after which that time grows no more */
-#define PAUSE_MS 25u            /* after each round over the endpoints */
-#define PAUSE_LONG_MS 500u      /* from PAUSES on */
+#define CONNECT_MS 20000u      /* as gRPC gives one attempt */
+#define CONNECT_SHARED_MS 400u /* with other endpoints to try; as much more in each round */
+#define SHARED_ROUNDS 5u       /* after which that time grows no more */
+#define PAUSE_MS 25u           /* after each round over the endpoints */
+#define PAUSE_LONG_MS 500u     /* from PAUSES on */
 #define PAUSES 40u
 #define ATTEMPTS_MAX 100u
 #define RENEWALS_MAX 10u

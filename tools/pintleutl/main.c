@@ -149,7 +149,8 @@ static int run(struct utl *u, struct arena *arena, const char **words, size_t n)
         /* A script must not take a help page for work done. */
         const char *word = u->flags.args[0];
         return utl_fail(EXIT_ERROR, "unknown command \"%s\" for \"%s %s\"%s", word, u->program,
-                        c->path, strcmp(word, "save") == 0 ? "; use `pintlectl snapshot save`" : "");
+                        c->path,
+                        strcmp(word, "save") == 0 ? "; use `pintlectl snapshot save`" : "");
     }
     if (e == ERR_END || c == NULL || c->run == NULL) {
         utl_usage(u->program, c, true, stdout);
