@@ -25,6 +25,12 @@ endforeach()
 add_subdirectory(controllers/sim)
 pintle_fuzz(informer DEPS pintle_kube_client)
 
+pintle_tests(DIR controllers/node/pod DEPS pintle_node)
+target_compile_definitions(controllers_node_pod_test_scenarios PRIVATE
+  SCENARIOS_DIR="${PROJECT_SOURCE_DIR}/tests/kube/scenarios")
+pintle_fuzz(node_pod DEPS pintle_node_pod)
+pintle_fuzz(node_rpc DEPS pintle_node)
+
 # tests/fuzz/fuzz_kube_FOLDER_NAME.c links api/kube/FOLDER.
 file(GLOB harnesses CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/fuzz fuzz/fuzz_kube_*.c)
 foreach(source ${harnesses})

@@ -77,10 +77,21 @@ struct val *pod_status_patch(struct arena *a, const struct val *stored, const st
     return patch;
 }
 
+static void drop_empty_members(struct val *v)
+{
+    VAL_EACH (child, v) {
+        drop_empty_members(child);
+        if (child->type >= VAL_LIST && child->len == 0) {
+            val_detach(v, child);
+        }
+    }
+}
+
 uint64_t pod_status_digest(struct arena *a, const struct val *status)
 {
     struct val *own = status != NULL ? val_clone(a, status) : val_new_map(a);
     kube_drop_zeros(own, KUBE_TYPE(core_v1_PodStatus));
+    drop_empty_members(own);
     uint64_t digest = 0;
     VAL_EACH (condition, val_get(own, "conditions")) {
         const char *type = val_str(condition, "type");

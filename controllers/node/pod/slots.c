@@ -68,6 +68,13 @@ struct val *step_lost_state(struct arena *a)
     return state;
 }
 
+bool step_is_outdated(const struct step *s, const struct slot *c)
+{
+    const char *hash = val_get_str(val_get(c->latest, "annotations"), POD_CONTAINER_HASH);
+    return hash != NULL && c->role != ROLE_EPHEMERAL &&
+           !str_eq(hash, pod_container_hash(s->a, c->spec));
+}
+
 /* The last status, with the state of the newest run in place of "waiting". */
 static struct val *recall(const struct step *s, const struct slot *c)
 {
@@ -114,6 +121,11 @@ static void describe_latest(const struct step *s, struct slot *c)
     uint64_t key = step_key(val_str(c->latest, "id"));
     if (c->memory->run.key != key) {
         c->memory->run = (struct run_memory){.key = key};
+        /* An earlier kubelet may have stopped it in order to replace it. */
+        c->memory->run.must_restart =
+            same && !c->running &&
+            (val_str_is(c->old, "lastState.terminated.containerID", id) ||
+             (val_has(c->old, "state.running") && step_is_outdated(s, c)));
         step_begin_probes(s, c);
     }
 }

@@ -6,7 +6,6 @@
 /* Stop a running container that has to be replaced. */
 static void check_running(struct step *s, struct slot *c)
 {
-    const char *hash = val_get_str(val_get(c->latest, "annotations"), POD_CONTAINER_HASH);
     if (c->memory->run.stop != STOP_NONE) {
         return;
     }
@@ -14,8 +13,8 @@ static void check_running(struct step *s, struct slot *c)
         step_stop(s, c, step_grace_s(s), "FailedPostStartHook");
     } else if (!c->current || !val_str_is(c->latest, "state", "CONTAINER_RUNNING")) {
         step_stop(s, c, step_grace_s(s), NULL);
-    } else if (hash != NULL && !str_eq(hash, pod_container_hash(s->a, c->spec))) {
-        c->memory->run.must_restart = c->role != ROLE_EPHEMERAL;
+    } else if (step_is_outdated(s, c)) {
+        c->memory->run.must_restart = true;
         step_stop(s, c, step_grace_s(s),
                   str_printf(s->a, "Container %s definition changed, will be restarted", c->name));
     }

@@ -162,11 +162,12 @@ static void set_details(const struct step *s, struct val *status)
     bool settled = s->m->stage != POD_ACTIVE;
     EACH_SLOT (c, s) {
         val_push(val_ensure(a, status, status_lists[c->role], VAL_LIST), container_status(s, c));
-        settled &= !c->running;
+        settled &= !c->running && (c->role != ROLE_MAIN || c->ended != NULL || step_is_finished(s));
     }
     val_sort(val_get(status, status_lists[ROLE_MAIN]), by_name);
     val_sort(val_get(status, status_lists[ROLE_EPHEMERAL]), by_name);
-    bool decided = settled || had_ended(s) || s->memory->verdict != NULL;
+    bool decided =
+        settled || (had_ended(s) && !meta_is_deleting(s->pod)) || s->memory->verdict != NULL;
     val_set(a, status, "conditions", step_conditions(s, decided ? final_phase(s) : live_phase(s)));
     set_addresses(s, status);
     val_set(a, status, "allocatedResources", pod_requests(a, s->pod, 0));

@@ -146,6 +146,9 @@ void step_read_slots(struct step *s);
 /* The state of a container that the runtime does not know. */
 struct val *step_lost_state(struct arena *a);
 
+/* Whether the newest run was made from another image than the spec names. */
+bool step_is_outdated(const struct step *s, const struct slot *c);
+
 /* restart.c */
 /* The action of the first restart rule that matches the ended run; "" when none does. */
 const char *step_restart_rule(const struct slot *c);

@@ -1,0 +1,28 @@
+/* fuzz_node_pod.c - any text as a manifest, an image, credentials, resolv.conf and variables. */
+#include "controllers/node/pod/config.h"
+#include "controllers/node/pod/environment.h"
+#include "controllers/node/pod/image.h"
+#include "controllers/node/pod/manifest.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct arena *a = kube_arena_create(0);
+    const char *text = str_of_slice(a, slice_of(data, size));
+    const char *result = NULL;
+    struct val *pod = NULL;
+    const char *fault = pod_from_manifest(a, slice_of(data, size), "node", &pod);
+    ASSERT((fault == NULL) == (pod != NULL));
+    pod_image_reference(a, text, &result);
+    pod_image_credentials(a, "r.example/a", slice_of(data, size), val_new_list(a));
+    pod_env_file_value(a, text, "K", &result);
+    struct pod_host host = {.ips = STRINGS("::1")};
+    pod_dns_config(a, &host, pod,
+                   &(struct sandbox_inputs){.resolv_conf = text, .warnings = val_new_map(a)});
+    struct val *variables = val_new_map(a);
+    val_set_str(a, variables, "K", text);
+    pod_expand_words(a, variables, variables);
+    arena_destroy(&a);
+    return 0;
+}
