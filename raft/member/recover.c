@@ -379,6 +379,7 @@ static enum err load_log(struct member *m, const struct wal_config *wc, struct r
         e = salvage_check_absent(m, ec);
     }
     if (e == OK && !exists) {
+        m->cfg.force_new_cluster = false; /* there is no cluster to leave yet */
         e = create_log(m, wc, ec);
     }
     if (e == OK) {

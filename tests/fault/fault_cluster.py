@@ -153,11 +153,11 @@ class Cluster:
         member = Member(self, f"m{len(self.members)}", PINTLE)
         member.learner = learner
         request = {"peerURLs": [member.peer_url], "isLearner": learner}
+        asked = self.leader()  # a sole voter loses its leadership by the addition
 
         def added():
-            leader = self.leader()
-            leader.ask("cluster/member/add", request)
-            listed = (leader.ask("cluster/member/list", {}) or {}).get("members", [])
+            asked.ask("cluster/member/add", request)
+            listed = (asked.ask("cluster/member/list", {}) or {}).get("members", [])
             return any(m["peerURLs"] == [member.peer_url] for m in listed)
         self.until("a new member", added)
         self.members.append(member)

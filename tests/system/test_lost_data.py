@@ -83,9 +83,10 @@ class LostData(unittest.TestCase):
 
     def test_a_readable_end_lets_the_victim_vote_and_the_evidence_stays(self):
         cluster = self.cluster(3)
+        cluster.members[0].kill()
+        cluster.write(1)
         leader = cluster.leader()
-        victim, absent = [m for m in cluster.members if m is not leader]
-        absent.kill()
+        victim = next(m for m in cluster.running() if m is not leader)
         victim.kill()
         damage.zero(victim, FIRST_RECORDS)
         path, content = damage.segment(victim), damage.written(victim)
@@ -164,12 +165,13 @@ class LostData(unittest.TestCase):
     def test_a_sole_member_refuses_until_the_operator_decides(self):
         cluster = self.cluster(1)
         sole = cluster.members[0]
-        sole.stop()
-        damage.zero(sole, FIRST_RECORDS)
-        self.refuses(sole, "run pintleutl snapshot restore, or start once with --force-new-cluster")
-        self.assertEqual(list(sole.wal_dir.glob("*.damaged")), [])
-        sole.start("--force-new-cluster")
-        self.heals(cluster)
+        for harm in lambda: shutil.rmtree(sole.wal_dir), lambda: damage.zero(sole, FIRST_RECORDS):
+            sole.stop()
+            harm()
+            self.refuses(sole, "pintleutl snapshot restore, or start once with --force-new-cluster")
+            self.assertEqual(list(sole.wal_dir.glob("*.damaged")), [])
+            sole.start("--force-new-cluster")
+            self.heals(cluster)
 
     def test_a_first_member_that_founded_its_cluster_again_stops(self):
         cluster = self.cluster(1)

@@ -216,7 +216,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .doubt_if_empty = s->origin.doubt,
         .directory_stamp = s->origin.directory_stamp,
         .hold_version = migrate_keeps_original(c->data_dir),
-        .force_new_cluster = c->force_new_cluster && s->origin.restarting,
+        .force_new_cluster = c->force_new_cluster,
         .own_peer_urls = (const char *const *)c->advertise_peer,
         .vfs = vfs_real(),
         .clock = clock_real(),
