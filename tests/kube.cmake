@@ -24,6 +24,9 @@ endforeach()
 
 add_subdirectory(controllers/sim)
 pintle_fuzz(informer DEPS pintle_kube_client)
+pintle_tests(DIR controllers/node/host DEPS pintle_node)
+pintle_fuzz(node_config DEPS pintle_node)
+pintle_fuzz(node_log DEPS pintle_node)
 
 pintle_tests(DIR controllers/node/pod DEPS pintle_node)
 target_compile_definitions(controllers_node_pod_test_scenarios PRIVATE

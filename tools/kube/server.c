@@ -12,6 +12,7 @@
 #include "tools/cli/flags.h"
 #include "tools/kube/apiserver.h"
 #include "tools/kube/controller_manager.h"
+#include "tools/kube/node.h"
 #include "tools/kube/scheduler.h"
 #include "tools/pintle/run.h"
 
@@ -80,10 +81,12 @@ static void run_main_task(struct task *task, void *arg)
     struct program *p = guest->program;
     struct store *store = store_local_create(guest->port);
     struct apiserver server = apiserver_start(p, store);
+    struct server_node *node = server_node_start(p);
     if (!option_on(p->flags, "api-only")) {
         run_controllers(p, guest->port->member, server.serve);
     }
     task_await(task, &p->stopping);
+    server_node_stop(node);
     apiserver_stop(p, &server);
     store_destroy(&store);
     if (guest->stopped == NULL) { /* a component called program_stop; the store has to follow */
@@ -148,6 +151,7 @@ static void host(struct program *p)
         return;
     }
     choose_addresses(p, &member);
+    server_node_set_defaults(p);
     plane_ensure_credentials(p, &member);
     log_info(p->log, member.alone ? "opening the store" : "waiting for a majority of the hosts",
              F_STR("kubeconfig", plane_path(p, "admin.kubeconfig")));
@@ -160,9 +164,13 @@ static void host(struct program *p)
 }
 
 static const struct option_group server_options = {.flags = flags};
-static const struct option_group *const groups[] = {&server_options,   &apiserver_options,
-                                                    &listener_options, &controller_options,
-                                                    &election_options, NULL};
+static const struct option_group *const groups[] = {&server_options,
+                                                    &apiserver_options,
+                                                    &listener_options,
+                                                    &controller_options,
+                                                    &election_options,
+                                                    &server_node_options,
+                                                    NULL};
 
 const struct kube_command server_command = {
     .name = "server",

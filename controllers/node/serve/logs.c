@@ -62,34 +62,41 @@ static bool still_runs(const struct reading *r)
                       "CONTAINER_RUNNING");
 }
 
-static bool was_rotated(const struct reading *r)
+/* The file that has taken the log's name is held open, because it may be rotated in turn.
+ * Returns whether the runtime has begun to write there. */
+static bool has_moved_on(const struct reading *r, int *next)
 {
     struct stat named;
     struct stat opened;
-    return stat(r->path, &named) == 0 && fstat(r->fd, &opened) == 0 &&
-           named.st_ino != opened.st_ino && named.st_size > 0;
+    if (*next < 0 && stat(r->path, &named) == 0 && fstat(r->fd, &opened) == 0 &&
+        named.st_ino != opened.st_ino) {
+        *next = open(r->path, O_RDONLY | O_CLOEXEC);
+    }
+    return *next >= 0 && fstat(*next, &named) == 0 && (named.st_size > 0 || named.st_nlink == 0);
 }
 
 /* Both questions come before the reading, so that no last line is missed. */
 static void follow(struct reading *r)
 {
-    for (uint64_t pause_ms = 0;;) {
+    int next = -1;
+    uint64_t pause_ms = 0;
+    for (bool goes_on = true; goes_on;) {
         bool runs = still_runs(r);
-        bool rotated = was_rotated(r);
+        bool moved_on = has_moved_on(r, &next);
         off_t before = r->at;
-        if (!send_rest(r)) {
-            return;
-        }
+        goes_on = send_rest(r);
         pause_ms = r->at != before ? 0 : pause_ms;
-        if (rotated) {
+        if (moved_on) {
             host_close(r->fd);
-            r->fd = open(r->path, O_RDONLY | O_CLOEXEC);
+            r->fd = next;
             r->at = 0;
-        } else if (!runs ||
-                   !visit_pause(r->visit, node_back_off(&pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS))) {
-            return;
+            next = -1;
+        } else {
+            goes_on = goes_on && runs &&
+                      visit_pause(r->visit, node_back_off(&pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS));
         }
     }
+    host_close(next);
 }
 
 /* Closes the file. */

@@ -1,0 +1,213 @@
+"""The kubelet around its pods: the Node, its own API, certificates and upkeep."""
+import base64
+import glob
+import gzip
+import os
+import re
+import socket
+import ssl
+import subprocess
+import unittest
+
+from harness import Client, make_certificate, upstream, wait_for
+from node_host import DEFAULT, NODE, ROOT_DIR, KubeletCase, condition, enter, pod, read, run, write
+
+RBAC = "/apis/rbac.authorization.k8s.io/v1"
+REQUESTS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
+
+
+class Agent(KubeletCase):
+    CONFIG = {"containerLogMaxSize": "20Ki", "containerLogMaxFiles": 3,
+              "containerLogMonitorInterval": "600ms", "nodeLeaseDurationSeconds": 2,
+              "kubeReserved": {"cpu": "100m"}}
+
+    def bind(self, role, kind, name):
+        self.api.ok("POST", f"{RBAC}/clusterrolebindings", {
+            "metadata": {"generateName": "test-"}, "subjects": [{"kind": kind, "name": name}],
+            "roleRef": {"kind": "ClusterRole", "name": role}})
+
+    def test_the_node_is_kept_up_to_date(self):
+        def allocatable():
+            return self.api.ok("GET", NODE)["status"]["allocatable"]
+
+        self.assertEqual(allocatable()["cpu"], f"{os.cpu_count() * 1000 - 100}m")
+        for amount in "3", None:
+            self.api.ok("PATCH", f"{NODE}/status", {"status": {
+                "capacity": {"example.com/dongle": amount},
+                "conditions": [{"type": "Ready", "status": "Unknown"},
+                               {"type": "Other", "status": "True"}]}})
+            wait_for(lambda: allocatable().get("example.com/dongle") == amount)
+            wait_for(lambda: condition(self.api.ok("GET", NODE), "Ready") == "True")
+        self.assertEqual(condition(self.api.ok("GET", NODE), "Other"), "True")
+        lease = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/node-1"
+        wait_for(lambda: self.api.call("DELETE", lease)[0] == 200)
+        wait_for(lambda: self.api.call("GET", lease)[0] == 200, "a new lease")
+
+    def test_the_api_server_decides_who_may_ask_what(self):
+        self.api.ok("POST", f"{RBAC}/clusterroles", {"metadata": {"name": "reader"}, "rules": [{
+            "apiGroups": [""], "resources": ["nodes/metrics", "nodes/proxy"], "verbs": ["get"]}]})
+        self.bind("reader", "User", "reader")
+        stem = f"{self.plane.dir}/client"
+        authority = f"{self.plane.dir}/server/authority/ca"
+        reader = Client(10250, None, make_certificate(stem, "/CN=reader", authority))
+        stranger = Client(10250, None, make_certificate(stem, "/CN=reader/O=system:masters"))
+        write("/var/log/a<b>.log", "text")
+        os.symlink(write("/var/lib/outside", "text"), "/var/log/link")
+        for client, path, status in [
+                (Client(10250, None), "/healthz", 401), (Client(10250, "wrong"), "/pods", 401),
+                (stranger, "/pods", 401), (reader, "/metrics/resource", 200),
+                (reader, "/configz", 200), (reader, "/stats/summary", 403), (reader, "/logs/", 403),
+                (reader, "/exec/default/a/b", 403), (self.node, "/exec/default/a/b", 404),
+                (self.node, "/logs/a%3Cb%3E.log", 200), (self.node, "/logs/link", 404),
+                (self.node, "/logs/../lib/outside", 404), (self.node, "/run/a/b/c", 405),
+                (self.node, "/containerLogs/a/b/c?tailLines=-1", 400)]:
+            self.assertEqual(client.call("GET", path)[0], status, path)
+        self.assertNotIn(b"<b>", self.node.ok("GET", "/logs/"))
+        self.assertEqual(run("curl", "-s", "--noproxy", "*", "127.0.0.1:10248/{healthz,pods}"),
+                         "ok404 page not found\n")
+
+    def test_logs_are_followed_through_rotations(self):
+        uid = self.start(pod("talk", "echo one; echo two"))
+        path = f"{DEFAULT}/pods/talk/log"
+        wait_for(lambda: self.api.ok("GET", path) == b"one\ntwo\n")
+        self.assertEqual(self.api.ok("GET", f"{path}?tailLines=1&limitBytes=2"), b"tw")
+        self.assertEqual(self.api.call("GET", f"{path}?previous=true")[0], 400)
+        log = f"/var/log/pods/default_talk_{uid}/main/0.log"
+        lines = run("seq", "600").encode()
+        with self.api.open("GET", f"{path}?follow=true&tailLines=0") as stream:
+            for _ in range(3):
+                before = max(glob.glob(f"{log}*"))[:len(log) + 16]
+                self.shell("talk", "seq 600 >/proc/1/fd/1")
+                self.assertEqual(stream.read(len(lines)), lines)
+                wait_for(lambda: max(glob.glob(f"{log}*"))[:len(log) + 16] > before
+                         and self.api.ok("GET", path)[:6] != b"unable", "a rotation")
+            wait_for(lambda: [name[len(log) + 16:] for name in sorted(glob.glob(f"{log}.*"))]
+                     == [".gz", ""], "one compressed and one plain old log")
+            with gzip.open(glob.glob(f"{log}*.gz")[0]) as old:
+                self.assertIn(b" stdout F 300\n", old.read())
+            self.delete("talk")
+            self.assertEqual(stream.read(), b"")
+
+    def test_kubectl_reaches_into_a_pod(self):
+        kubectl = [upstream("kubectl"), f"--kubeconfig={self.plane.write_kubeconfig(self.api)}",
+                   f"--cache-dir={self.plane.dir}/cache"]
+        self.start(pod("echo", "nc -ll -p 7007 -e cat & read a; echo got $a; read a; exit",
+                       container={"stdin": True}, terminationGracePeriodSeconds=1))
+        data = os.urandom(2 << 20)
+        done = subprocess.run([*kubectl, "exec", "-i", "echo", "--", "sh", "-c", "md5sum; exit 5"],
+                              input=data, capture_output=True)
+        self.assertEqual((done.returncode, done.stdout),
+                         (5, subprocess.check_output("md5sum", input=data)))
+        forward = self.plane.run([*kubectl, "port-forward", "echo", "7008:7007"])
+        wait_for(lambda: forward.check_alive() or "Forwarding" in forward.log())
+        with socket.create_connection(("127.0.0.1", 7008), 60) as connection:
+            connection.sendall(b"x")
+            self.assertEqual(connection.recv(1), b"x")
+        subprocess.run([*kubectl, "attach", "-i", "echo"], input=b"it\n", capture_output=True,
+                       timeout=60)
+        wait_for(lambda: self.api.ok("GET", f"{DEFAULT}/pods/echo/log") == b"got it\n")
+        self.restart()  # with an open tunnel
+
+    def test_a_pod_is_limited_and_measured(self):
+        uid = self.start(pod("sized", volumes={"v": {"emptyDir": {}}},
+                             container={"resources": {"limits": {"cpu": "0.5", "memory": "64Mi"}}}))
+        group = f"/sys/fs/cgroup/memory/kubepods/pod{uid}"
+        self.assertEqual(int(read(f"{group}/memory.limit_in_bytes")), 64 << 20)
+        self.shell("sized", "head -c 1000000 /dev/urandom >/v/f")
+        [stats] = self.node.ok("GET", "/stats/summary")["pods"]
+        self.assertGreaterEqual(stats["ephemeral-storage"]["usedBytes"], 1000000)
+        memory = stats["memory"]
+        self.assertEqual(memory["availableBytes"] + memory["workingSetBytes"], 64 << 20)
+        self.assertRegex(self.node.ok("GET", "/metrics/resource").decode(), re.escape(
+            'container_cpu_usage_seconds_total{container="main",namespace="default",pod="sized"}')
+            + r" \d\.\d+ \d{13}\n")
+        self.assertIn(b"container_memory_rss{", self.node.ok("GET", "/metrics/cadvisor"))
+        self.delete("sized")
+        wait_for(lambda: not glob.glob(group.replace("memory", "*")), "the cgroups to go")
+
+    def test_a_full_disk_evicts_the_pod_that_filled_it_and_no_other(self):
+        root = "--root-dir=/var/lib/small"
+        run("mount", "--mkdir", "-t", "tmpfs", "-o", "size=10m", "small", "/var/lib/small")
+        self.addCleanup(self.restart)
+        self.restart(root)
+        for name, size in ("modest", 100000), ("greedy", 7000000):
+            self.start(pod(name, volumes={"v": {"emptyDir": {}}}))
+            self.shell(name, f"head -c {size} /dev/zero >/v/f")
+        self.restart(root, "--eviction-hard=nodefs.available<50%",
+                     "--eviction-pressure-transition-period=1ms")
+        wait_for(lambda: self.get("greedy")["status"].get("reason") == "Evicted")
+        self.await_event("greedy", "low on resource: ephemeral-storage. Threshold quantity: 5Mi")
+        self.await_event("node-1", "NodeHasDiskPressure")
+        wait_for(lambda: condition(self.api.ok("GET", NODE), "DiskPressure") == "False")
+        self.assertEqual(self.get("modest")["status"]["phase"], "Running")
+
+    def test_only_unused_images_are_removed(self):
+        def images():
+            return set(re.findall(r"/(\w+):", run("ctr", "-n", "k8s.io", "images", "list", "-q")))
+
+        self.start(pod("web", container={"image": "nginx:1.29"}))
+        self.delete("web")
+        self.start(pod("stays"))
+        wait_for(lambda: "nginx" not in run("ctr", "-n", "k8s.io", "containers", "list"))
+        self.assertEqual(images(), {"nginx", "busybox", "pause"})
+        self.addCleanup(self.restart)
+        self.restart(imageMinimumGCAge="50ms", imageMaximumGCAge="1ms")
+        wait_for(lambda: images() == {"busybox", "pause"})
+
+    def test_certificates_are_bootstrapped_and_rotated(self):
+        self.bind("system:node-bootstrapper", "User", "alice")
+        for role, kind, name in ("", "User", "alice"), ("self", "Group", "system:nodes"):
+            self.bind(f"system:certificates.k8s.io:certificatesigningrequests:{role}nodeclient",
+                      kind, name)
+        bootstrap = self.plane.write_kubeconfig(Client(self.api.port, "alice-token"))
+        flags = [f"--bootstrap-kubeconfig={bootstrap}", "--rotate-certificates",
+                 f"--kubeconfig={self.plane.dir}/kubelet.conf"]
+
+        def requests(user, signer):
+            return [row for row in self.api.ok("GET", REQUESTS)["items"] if
+                    row["spec"]["username"] == user and row["spec"]["signerName"].endswith(signer)]
+
+        self.addCleanup(self.restart)
+        self.launch(*flags, serverTLSBootstrap=True)
+        [serving] = wait_for(lambda: requests("system:node:node-1", "serving"))
+        serving["status"] = {"conditions": [{"type": "Approved", "status": "True"}]}
+        self.api.ok("PUT", f"{REQUESTS}/{serving['metadata']['name']}/approval", serving)
+        self.await_log("Serving securely")
+        checking = Client(10250)
+        checking.context = ssl.create_default_context(cafile=f"{self.plane.ca}.crt")
+        self.assertEqual(checking.ok("GET", "/healthz"), b"ok")
+
+        os.remove(bootstrap)
+        current = f"{ROOT_DIR}/pki/kubelet-client-current.pem"
+        write(current, self.aged_certificate())
+        self.restart(*flags)
+        self.await_log("a new certificate is in use")
+        [renewal] = requests("system:node:node-1", "client-kubelet")
+        self.assertIn(base64.b64decode(renewal["status"]["certificate"]).decode(), read(current))
+
+    def aged_certificate(self):
+        """One that has been valid since 2001 and ends tomorrow, with its key."""
+        folder, ca = self.plane.dir, self.plane.ca
+        stem = make_certificate(f"{folder}/aged", "/CN=system:node:node-1/O=system:nodes")
+        config = write(f"{folder}/ca.cnf", f"[ca]\ndefault_ca=ca\npolicy=any\nserial={folder}/n\n"
+                       f"database={write(f'{folder}/index', '')}\n[any]\nO=supplied\nCN=supplied\n")
+        return subprocess.check_output([
+            "openssl", "ca", "-batch", "-notext", "-config", config, "-cert", f"{ca}.crt",
+            "-keyfile", f"{ca}.key", "-ss_cert", f"{stem}.crt", "-outdir", folder, "-md", "sha256",
+            "-rand_serial", "-startdate", "20010101000000Z", "-days", "1"],
+            text=True, stderr=subprocess.DEVNULL) + read(f"{stem}.key")
+
+    def test_without_an_api_server_static_pods_run_and_no_client_is_admitted(self):
+        manifest = write("/var/lib/manifests/alone.json", pod("alone", "echo started"))
+        self.addCleanup(self.restart)
+        self.launch("--kubeconfig=", staticPodPath="/var/lib/manifests")
+        self.await_log("Serving securely")
+        logs = "/var/log/pods/default_alone-node-1_*/main/0.log"
+        wait_for(lambda: any("started" in read(log) for log in glob.glob(logs)))
+        self.assertEqual(self.node.call("GET", "/pods")[0], 401)
+        os.remove(manifest)
+
+
+if __name__ == "__main__":
+    enter()
+    unittest.main()

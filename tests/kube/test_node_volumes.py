@@ -1,0 +1,166 @@
+"""Volumes of real containers."""
+import base64
+import importlib.util
+import json
+import os
+import tempfile
+import unittest
+import unittest.mock
+
+from harness import wait_for
+from node_host import DEFAULT, NODE, ROOT_DIR, KubeletCase, enter, pod, read, run, write
+
+STORAGE = "/apis/storage.k8s.io/v1"
+
+
+class Volumes(KubeletCase):
+    def post(self, path, name, **content):
+        return self.api.ok("POST", path, {"metadata": {"name": name}, **content})
+
+    def folder(self):
+        return os.path.dirname(write(f"{tempfile.mkdtemp(dir='/var/lib')}/precious", "kept"))
+
+    def claim(self, name, **source):
+        size, modes = {"storage": "1Gi"}, ["ReadWriteOnce"]
+        self.post("/api/v1/persistentvolumes", name,
+                  spec={"capacity": size, "accessModes": modes, **source})
+        self.post(f"{DEFAULT}/persistentvolumeclaims", name,
+                  spec={"volumeName": name, "accessModes": modes, "resources": {"requests": size}})
+        return {"persistentVolumeClaim": {"claimName": name}}
+
+    def await_removal(self, uid):
+        wait_for(lambda: not os.path.exists(f"{ROOT_DIR}/pods/{uid}"), "the pod's folder to go")
+        self.assertNotIn(uid, read("/proc/self/mountinfo"))
+
+    def test_projections_wait_for_their_objects_and_follow_them(self):
+        self.post(f"{DEFAULT}/secrets", "word", stringData={"word": "secret"})
+        labels = {"path": "pod/labels", "fieldRef": {"fieldPath": "metadata.labels"}}
+        sources = [{"secret": {"name": "word"}}, {"downwardAPI": {"items": [labels]}},
+                   {"configMap": {"name": "never", "optional": True}},
+                   {"serviceAccountToken": {"path": "token", "audience": "vault"}}]
+        uid = self.create(pod("files", volumes={
+            "config": {"configMap": {"name": "late", "defaultMode": 0o400}},
+            "all": {"projected": {"sources": sources}}},
+            mounts=[{"name": "config", "mountPath": "/pinned", "subPath": "a"}],
+            securityContext={"fsGroup": 3000, "runAsUser": 1000}))
+        self.await_event("files", 'configmap "late" not found')
+        self.post(f"{DEFAULT}/configmaps", "late", data={"a": "one", "b": "two"})
+        self.await_ready("files")
+        self.assertEqual(
+            self.shell("files", "stat -Lc %a:%u:%g /config /config/a /all /all/token").split(),
+            ["2777:0:3000", "440:0:3000", "3777:0:3000", "640:1000:3000"])
+        claims = json.loads(base64.urlsafe_b64decode(
+            self.shell("files", "cat /all/token").split(".")[1] + "=="))
+        self.assertEqual((claims["aud"], claims["kubernetes.io"]["pod"]["uid"]), (["vault"], uid))
+        self.assertIn("Read-only", self.shell("files", "touch /config/x"))
+
+        self.restart()
+        self.api.ok("PATCH", f"{DEFAULT}/configmaps/late", {"data": {"a": "new", "b": None}})
+        self.api.ok("PATCH", f"{DEFAULT}/pods/files", {"metadata": {"labels": {"x": "y"}}})
+        wait_for(lambda: self.shell("files", "cat /config/* /pinned /all/word /all/pod/labels")
+                 == 'newonesecretx="y"', "the new files")
+        self.delete("files")
+        self.await_removal(uid)
+
+    def test_a_link_in_a_sub_path_cannot_leave_the_volume(self):
+        volume = self.folder()
+        os.symlink(self.folder(), f"{volume}/link")
+        self.create(pod("link", volumes={"v": {"hostPath": {"path": volume}}},
+                        mounts=[{"name": "v", "mountPath": "/sub", "subPath": "link/made"}]))
+        self.await_event("link", "leads out of the volume")
+        self.assertEqual(os.listdir(f"{volume}/link"), ["precious"])
+
+    def test_removal_keeps_persistent_data_and_stops_at_a_foreign_mount(self):
+        data, foreign = self.folder(), self.folder()
+        term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
+        local = self.claim("local", local={"path": data},
+                           nodeAffinity={"required": {"nodeSelectorTerms": [term]}})
+        uid = self.start(pod("data", volumes={
+            "local": local, "scratch": {"emptyDir": {}},
+            "memory": {"emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}}},
+            mounts=[{"name": "local", "mountPath": "/sub", "subPath": "a/b"}],
+            securityContext={"fsGroup": 3000}))
+        self.assertIn("size=1024k", self.shell("data", "echo 1 >/sub/f; grep /memory /proc/mounts"))
+        self.assertIn(b'persistentvolumeclaim="local"', self.node.ok("GET", "/metrics"))
+        inner = f"{ROOT_DIR}/pods/{uid}/volumes/kubernetes.io~empty-dir/scratch/inner"
+        self.kubelet.kill()
+        run("mount", "--mkdir", "--bind", foreign, inner)
+        self.api.ok("DELETE", f"{DEFAULT}/pods/data?gracePeriodSeconds=0")
+        self.restart()
+        self.await_log("still mounted")
+        run("umount", inner)
+        self.await_removal(uid)
+        self.assertEqual((read(f"{foreign}/precious"), read(f"{data}/a/b/f")), ("kept", "1\n"))
+        self.assertEqual(os.stat(f"{data}/precious").st_gid, 3000)
+
+    def test_a_volume_that_cannot_be_had_is_named_in_an_event(self):
+        helper = write(f"{self.folder()}/mount", '#!/bin/sh\necho "$@"; exit 1\n')
+        os.chmod(helper, 0o755)
+        with unittest.mock.patch.dict(os.environ, PATH=f"{os.path.dirname(helper)}:/usr/bin"):
+            self.restart()
+        self.addCleanup(self.restart)
+        self.create(pod("wrong", volumes={
+            "file": {"hostPath": {"path": "/var/lib", "type": "File"}},
+            "nfs": {"nfs": {"server": "::1", "path": "/x", "readOnly": True}},
+            "flex": {"flexVolume": {"driver": "a/b"}}}))
+        for text in "is not a file", "-t nfs -o defaults,ro -- [::1]:/x", "is not implemented":
+            self.await_event("wrong", text)
+
+    @unittest.skipUnless(importlib.util.find_spec("grpc"), "no python3-grpcio")
+    def test_a_csi_volume_is_attached_staged_shared_grown_and_released(self):
+        from csi_driver import NAME, Driver, decode, string_map
+        self.post(f"{STORAGE}/csidrivers", NAME, spec={
+            "podInfoOnMount": True, "volumeLifecycleModes": ["Persistent", "Ephemeral"],
+            "tokenRequests": [{"audience": "folders"}]})
+        self.post(f"{DEFAULT}/secrets", "stage", stringData={"key": "k"})
+        driver = Driver(self.folder())
+        self.addCleanup(driver.stop)
+
+        def drivers():
+            return self.api.call("GET", f"{STORAGE}/csinodes/node-1")[1].get("spec", {}).get(
+                "drivers")
+
+        self.assertEqual(wait_for(drivers), [{
+            "name": NAME, "nodeID": "id-1", "topologyKeys": [f"{NAME}/rack"],
+            "allocatable": {"count": 7}}])
+        volume = self.claim("csi", csi={
+            "driver": NAME, "volumeHandle": "h",
+            "nodeStageSecretRef": {"namespace": "default", "name": "stage"}})
+        first = self.create(pod("first", volumes={"v": volume}))
+        wait_for(lambda: self.api.ok("GET", NODE)["status"].get("volumesInUse"))
+        attachment = wait_for(lambda: self.api.ok("GET", f"{STORAGE}/volumeattachments")["items"])
+        self.assertFalse(driver.requests("NodeStageVolume"))
+        self.api.ok("PATCH", "/api/v1/persistentvolumes/csi",
+                    {"spec": {"capacity": {"storage": "2Gi"}}})
+        self.api.ok(
+            "PATCH", f"{STORAGE}/volumeattachments/{attachment[0]['metadata']['name']}/status",
+            {"status": {"attached": True, "attachmentMetadata": {"lun": "1"}}})
+        self.await_ready("first")
+        stage = driver.requests("NodeStageVolume")[0]
+        self.assertEqual((string_map(stage[2]), string_map(stage[5])), ({"lun": "1"}, {"key": "k"}))
+        context = string_map(driver.requests("NodePublishVolume")[0][8])
+        self.assertEqual(context["csi.storage.k8s.io/pod.uid"], first)
+        self.assertIn("folders", json.loads(context["csi.storage.k8s.io/serviceAccount.tokens"]))
+        self.assertEqual(decode(driver.requests("NodeExpandVolume")[0][3][0]), {1: [2 << 30]})
+        claim = self.api.ok("GET", f"{DEFAULT}/persistentvolumeclaims/csi")
+        self.assertEqual(claim["status"]["capacity"], {"storage": "2Gi"})
+
+        second = self.start(pod("second", volumes={"v": volume, "own": {"csi": {"driver": NAME}}}))
+        self.delete("first")
+        self.await_removal(first)
+        self.assertFalse(driver.requests("NodeUnstageVolume"))
+        self.assertEqual(self.shell("second", "cat /v/precious /own/precious"), "keptkept")
+        self.kubelet.kill()
+        self.api.ok("DELETE", f"{DEFAULT}/pods/second?gracePeriodSeconds=0")
+        self.restart()
+        self.await_removal(second)
+        self.assertEqual(len(driver.requests("NodeUnstageVolume")), 1)
+        self.assertEqual(read(f"{driver.folder}/precious"), "kept")
+        wait_for(lambda: not self.api.ok("GET", NODE)["status"].get("volumesInUse"))
+        driver.stop()
+        wait_for(lambda: not drivers(), "the driver to leave the CSINode")
+
+
+if __name__ == "__main__":
+    enter()
+    unittest.main()
