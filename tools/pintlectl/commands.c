@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tools/pintlectl/offline.h"
+extern const struct flag restore_flags[]; /* pintleutl's */
 
 const struct flag global_flags[] = {
     {"auth-jwt-token", 0, FLAG_STRING, NULL,
