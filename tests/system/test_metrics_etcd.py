@@ -20,6 +20,9 @@ NOT_OURS = re.compile("go_")
 # Of ours, those that etcd shows only when there is something to show. A series at 0 is what alert rules want.
 ONLY_OURS = {
     "pintle_repair_active": "etcd does not heal itself",
+    "pintle_digest_confirmed_revision": "etcd has no running digest",
+    "pintle_scrub_bytes_total": "etcd does not scrub",
+    "pintle_scrub_passes_total": "etcd does not scrub",
     **{f"etcd_debugging_{name}": "a name of etcd 3.4" for name in (
         "mvcc_db_total_size_in_bytes", "mvcc_put_total", "mvcc_delete_total", "mvcc_range_total",
         "mvcc_txn_total", "store_reads_total", "store_writes_total")},
@@ -35,6 +38,8 @@ SERIES_FROM_START = {"etcd_debugging_server_alarms", "etcd_server_range_duration
 
 # What is registered and stays at 0 in the work below, and why.
 STILL = {
+    "pintle_scrub_bytes_total": "the first scrub comes later",
+    "pintle_scrub_passes_total": "the first scrub comes later",
     "pintle_repair_active": "nothing is damaged; tests/fault moves it",
     # etcd's own parts, which this server does not have
     "etcd_debugging_disk_backend_commit_rebalance_duration_seconds": "bbolt's: LMDB's trees are balanced as they are written",
