@@ -60,10 +60,13 @@ pintle_install_program(pintle-bench client)
 set(CPACK_DEBIAN_CLIENT_PACKAGE_NAME pintle-client)
 set(CPACK_DEBIAN_CLIENT_DESCRIPTION "The command-line client, the recovery tool and the load tool.")
 
-pintle_install_program(pintle-kube kube kube-apiserver kube-controller-manager kube-scheduler)
-pintle_service_package(pintle-kube kube pintle-kube)
+pintle_install_program(pintle-kube kube kube-apiserver kube-controller-manager kube-scheduler
+                       kubelet kube-proxy coredns)
+pintle_service_package(pintle-kube kube pintle-kube pintle-kube-node)
 set(CPACK_DEBIAN_KUBE_PACKAGE_DEPENDS "passwd, tzdata")
 set(CPACK_DEBIAN_KUBE_PACKAGE_RECOMMENDS "pintle-client")
+set(CPACK_DEBIAN_KUBE_PACKAGE_SUGGESTS
+    "containerd, containernetworking-plugins, iproute2, iptables, nftables")
 set(CPACK_DEBIAN_KUBE_DESCRIPTION "Kubernetes with the store in one program, and its systemd units.")
 
 set(CPACK_GENERATOR DEB)
