@@ -52,6 +52,7 @@ if(TARGET tools_pintlectl_test_txn_text)
 endif()
 
 pintle_fuzz(wire         DEPS pintle_base)
+pintle_fuzz(archive      DEPS pintle_backup)
 pintle_fuzz(wal          DEPS pintle_wal)
 pintle_fuzz(peer         DEPS pintle_raft_peer)
 pintle_fuzz(peer_stream  DEPS pintle_raft_peer)

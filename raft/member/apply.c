@@ -152,6 +152,9 @@ static void apply_one(struct member *m, const struct raft_entry *e)
     if (e->type != RAFT_ENTRY_NORMAL) {
         apply_conf_change(m, e, r.err);
     }
+    if (m->cfg.applied != NULL) {
+        m->cfg.applied(m->cfg.arg, e);
+    }
     answer_applied(m, &r);
 }
 

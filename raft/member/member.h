@@ -175,6 +175,8 @@ struct member_config {
     /* This member was removed from the cluster for good: by an entry that it applied (told when those who stay know it, or
      * after MEMBER_REMOVAL_WAIT_MS), or by another member's word. Once. Member loop. May be NULL. */
     void (*removed)(void *arg);
+    /* This entry was applied. Member loop. May be NULL. */
+    void (*applied)(void *arg, const struct raft_entry *entry);
     void *arg;
 };
 

@@ -6,6 +6,7 @@
 
 #include "engine/engine_internal.h"
 #include "raft/core/doubt.h"
+#include "tools/migrate/replay.h"
 #include "tools/pintle/layout.h"
 #include "wal/read.h"
 
@@ -104,32 +105,12 @@ void own_member_close(struct own_member *member)
     member->entries = NULL;
 }
 
-static enum err apply_entries(const struct own_member *m, struct engine *engine, struct err_ctx *ec)
-{
-    for (size_t i = 0; i < m->n_entries; i++) {
-        const struct wal_entry *entry = &m->entries[i];
-        struct apply_result result;
-        engine_apply(engine, entry->index, entry->term, entry->type, buf_slice(entry->data), false,
-                     0, &result);
-        if (engine_applied_index(engine) != entry->index) {
-            return err_set(ec, ERR_CORRUPT, "entry %" PRIu64 " cannot be applied", entry->index);
-        }
-    }
-    bool more = false; /* an unfinished compaction goes on after the restore */
-    return engine_flush(engine, true, &more, ec);
-}
-
 enum err own_member_apply(struct own_member *member, const char *scratch, struct err_ctx *ec)
 {
     struct engine *engine = NULL;
-    struct engine_config config = {.quota_bytes = INT64_MAX, .compaction_batch_limit = 1};
-    enum err e = store_file_write_lmdb(&member->store, scratch, 0, ec);
-    if (e == OK) {
-        e = backend_lmdb_open(scratch, BACKEND_MAP_BYTES_DEFAULT, true, &config.backend, ec);
-    }
-    e = e == OK ? engine_open(&config, &engine, ec) : e;
-    e = e == OK ? apply_entries(member, engine, ec) : e;
-    engine_close(&engine);
+    enum err e = replay_open(&member->store, scratch, &engine, ec);
+    e = e == OK ? replay_entries(engine, member->entries, member->n_entries, ec) : e;
+    e = replay_close(&engine, e, scratch, &member->store, ec);
     drop_entries_from(member, 0);
     return e == OK ? open_store(member, scratch, ec) : e;
 }

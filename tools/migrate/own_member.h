@@ -1,7 +1,7 @@
 /* own_member.h - the state of a stopped member of ours: its store and the entries behind it.
  *
  * What        Reads store and log, and checks them against each other.
- * Callers     export.c.
+ * Callers     export.c; pintleutl's check and recover.
  * Thread      one, with the data directory locked.
  * Invariants  No file of the member is changed.
  */

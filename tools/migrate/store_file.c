@@ -8,6 +8,7 @@
 #include "engine/check.h"
 #include "engine/engine_internal.h"
 #include "tools/migrate/files.h"
+#include "tools/migrate/unpack.h"
 
 #define SECTOR_BYTES 512u
 #define SUM_PIECE_BYTES (128u << 10)
@@ -56,6 +57,13 @@ enum err store_file_open(const char *path, struct store_file *file, struct err_c
                        "read %s: is a directory; name a snapshot or member/snap/db", path);
     }
     enum err e = file_window_open(&file->window, vfs, path, ec);
+    if (e == OK && has_magic(file, 0, UNPACK_MAGIC)) {
+        struct file_path plain;
+        store_file_close(file);
+        e = unpack_store(path, &file->unpacked, &plain, ec);
+        file->path = xstrdup(plain.text);
+        e = e == OK ? file_window_open(&file->window, vfs, file->path, ec) : e;
+    }
     if (e != OK) {
         return e;
     }
@@ -66,7 +74,7 @@ enum err store_file_open(const char *path, struct store_file *file, struct err_c
         }
     }
     file->bolt = (struct bolt_source){read_at, file->window.file, file->window.size};
-    file->is_lmdb = files_kind(path) == FILE_LMDB;
+    file->is_lmdb = files_kind(file->path) == FILE_LMDB;
     file->has_sum = file->window.size % SECTOR_BYTES == BOLT_TRAILER_BYTES;
     return OK;
 }
@@ -74,6 +82,9 @@ enum err store_file_open(const char *path, struct store_file *file, struct err_c
 void store_file_close(struct store_file *file)
 {
     file_window_close(&file->window);
+    if (file->unpacked != NULL) {
+        (void)fclose(file->unpacked); /* it has no name */
+    }
     free(file->path);
     store_head_deinit(&file->head);
     *file = (struct store_file){0};

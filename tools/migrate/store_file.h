@@ -9,12 +9,15 @@
 #ifndef TOOLS_MIGRATE_STORE_FILE_H
 #define TOOLS_MIGRATE_STORE_FILE_H
 
+#include <stdio.h>
+
 #include "engine/bolt.h"
 #include "tools/migrate/head.h"
 #include "tools/migrate/window.h"
 
 struct store_file {
-    char *path; /* owned */
+    char *path;     /* owned */
+    FILE *unpacked; /* owned; the content of a zstd file, which `path` then names */
     struct file_window window;
     struct bolt_source bolt;
     bool is_lmdb;
@@ -27,8 +30,8 @@ struct store_file {
 typedef enum err store_row_visitor(void *arg, enum bucket bucket, struct slice key,
                                    struct slice value, struct err_ctx *ec);
 
-/* Open the file; call store_file_close after an error too. ERR_INVALID, with the next step, for a
- * compressed file or an archive. */
+/* Open the file; call store_file_close after an error too. ERR_INVALID, with the next step, for an
+ * archive or a compression other than zstd. */
 MUST_CHECK enum err store_file_open(const char *path, struct store_file *file, struct err_ctx *ec);
 /* Accepts a zeroed struct, and leaves one. */
 void store_file_close(struct store_file *file);

@@ -14,6 +14,8 @@
 #include "base/mem.h"
 #include "base/process.h"
 #include "engine/auth_password.h"
+#include "tools/backup/backup.h"
+#include "tools/pintle/layout.h"
 #include "tools/pintle/sd_notify.h"
 #include "wal/wal.h"
 
@@ -59,6 +61,7 @@ static void let_clients_in(struct server *s)
     if (s->guest != NULL) {
         s->guest->start(s->guest->arg, etcd_server_port(s->etcd, s->loops[0]));
     }
+    backup_start(s->backup, s->member);
     sd_notify_ready(s->config.log);
 }
 
@@ -162,6 +165,28 @@ static unsigned bcrypt_cost(struct server *s)
     return PASSWORD_COST_DEFAULT;
 }
 
+static void create_backup(struct server *s)
+{
+    struct flag_set *flags = &s->config.flags;
+    struct err_ctx ec = {{0}};
+    if (flag_get(flags, "snapshot-dir")->text[0] == '\0') {
+        struct file_path inside = files_join(s->config.data_dir, LAYOUT_BACKUPS);
+        ASSERT(flag_set_assign(flags, "snapshot-dir", inside.text, &ec) == OK);
+    }
+    const struct backup_config config = {
+        .schedule = flag_get(flags, "snapshot-schedule")->text,
+        .folder = {flag_get(flags, "snapshot-dir")->text, s->config.name,
+                   flag_get(flags, "snapshot-retention")->u},
+        .archives_log = flag_get(flags, "snapshot-archive-log")->b,
+        .log = s->config.log,
+        .metrics = s->metrics,
+    };
+    enum err e = backup_create(&config, &s->backup, &ec);
+    if (e != OK) {
+        server_die(s, e, ec.text);
+    }
+}
+
 void server_create_services(struct server *s)
 {
     const struct config *c = &s->config;
@@ -195,11 +220,17 @@ void server_create_services(struct server *s)
     };
     s->etcd = etcd_server_create(&ec, s->loops, c->n_loops);
     s->heal = heal_create(s, let_clients_in);
+    create_backup(s);
     create_grpc(s);
     create_peers(s);
 }
 
 /* --- the member ----------------------------------------------------------------------------------------------------- */
+
+static void on_applied(void *arg, const struct raft_entry *entry)
+{
+    backup_applied(((struct server *)arg)->backup, entry);
+}
 
 static struct member_config member_config_of(struct server *s, struct backend *backend)
 {
@@ -249,6 +280,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .ports = etcd_server_ports(s->etcd),
         .failed = on_failed,
         .ready = on_ready,
+        .applied = on_applied,
         .removed = server_on_removed,
         .arg = s,
     };
@@ -339,6 +371,7 @@ void server_run(struct server *s)
     server_hand_over(s);
     member_stop(s->member);
     server_stop_peers(s);
+    backup_stop(s->backup);
 }
 
 void server_tear_down(struct server *s)
@@ -350,6 +383,7 @@ void server_tear_down(struct server *s)
     loop_destroy(&s->peer_loop);
     etcd_server_destroy(&s->etcd);
     member_close(&s->member);
+    backup_destroy(&s->backup);
     heal_destroy(&s->heal);
     auth_tokens_destroy(&s->tokens);
     peer_transport_destroy(&s->peers);

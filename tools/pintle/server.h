@@ -44,6 +44,7 @@ struct server {
     struct server_tls tls;
     struct member *member;
     struct heal *heal;
+    struct backup *backup; /* NULL: no schedule */
     const struct server_guest *guest; /* NULL: none */
     uint64_t grace_ms;                /* for the calls that are under way at the end */
     uv_signal_t signals[2];

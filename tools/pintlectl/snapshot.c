@@ -12,7 +12,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "tools/cli/text.h"
+#include "tools/migrate/files.h"
 #include "tools/migrate/sink.h"
+#include "tools/migrate/store_file.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/failure_texts.h"
 #include "tools/pintlectl/offline.h"
@@ -29,6 +31,7 @@ struct save {
     char *part; /* owned */
     struct file_sink *sink; /* owned; NULL once the file is closed */
     uint64_t n;
+    struct bytes held; /* behind the last whole sector: at the end, the server's sum */
     bool fetching; /* the first piece has come */
     char *version; /* the arena's; empty when the server does not say */
     deadline_ns deadline;
@@ -80,8 +83,16 @@ static void close_file(struct save *s)
 
 static void write_all(struct save *s, const uint8_t *data, size_t n)
 {
-    file_sink_add(s->sink, slice_of(data, n));
     s->n += n;
+    size_t whole = n > s->n % SECTOR ? n - s->n % SECTOR : 0;
+    if (whole > 0) {
+        file_sink_add(s->sink, bytes_slice(&s->held));
+        file_sink_add(s->sink, slice_of(data, whole));
+        bytes_reset(&s->held);
+    }
+    if (n > whole) {
+        bytes_add(&s->held, data + whole, n - whole);
+    }
     if (file_sink_failed(s->sink)) {
         close_file(s);
     }
@@ -157,6 +168,26 @@ static void download(struct save *s)
     log_text("completed snapshot read; closing", NULL, NULL);
 }
 
+/* The sink has ended the file with the sum of what it wrote. That must be the server's sum. */
+static void verify(struct save *s)
+{
+    struct err_ctx why = {{0}};
+    struct store_file file;
+    struct slice sum = {0};
+    enum err e = store_file_open(s->part, &file, &why);
+    e = e == OK ? file_window_get(&file.window, s->n - SUM_BYTES, SUM_BYTES, &sum, &why) : e;
+    if (e == OK && !slice_eq(sum, bytes_slice(&s->held))) {
+        e = err_set(&why, ERR_CORRUPT, "its sha256 is not the server's");
+    }
+    e = e == OK ? store_file_read_head(&file, &why) : e;
+    store_file_close(&file);
+    bytes_deinit(&s->held);
+    /* A newer etcd's snapshot is sound, although we cannot restore it. */
+    if (e != ERR_UNSUPPORTED && err_wrap(&why, e, "the snapshot is damaged and was not saved") != OK) {
+        save_failed(s, why.text);
+    }
+}
+
 static void finish(struct save *s, uint64_t start)
 {
     struct bytes b = {0};
@@ -166,6 +197,7 @@ static void finish(struct save *s, uint64_t start)
     if (s->n % SECTOR != SUM_BYTES) {
         save_failed(s, xasprintf("sha256 checksum not found [bytes: %" PRIu64 "]", s->n));
     }
+    verify(s);
     text_size(s->n, size);
     go_duration_format((int64_t)(now_ns() - start), took, sizeof(took));
     bytes_add_str(&b, ",\"endpoint\":");
@@ -177,6 +209,10 @@ static void finish(struct save *s, uint64_t start)
     if (rename(s->part, s->path) != 0) {
         save_failed(s, xasprintf("could not rename %s to %s (rename %s %s: %s)", s->part, s->path,
                                  s->part, s->path, ctl_errno(s->ctl->arena, errno)));
+    }
+    struct err_ctx why = {{0}};
+    if (files_sync_parent(s->path, &why) == ERR_IO) {
+        save_failed(s, why.text);
     }
     log_text("saved", "path", s->path);
 }
@@ -210,7 +246,7 @@ int snapshot_save_run(struct ctl *ctl)
         ctl_fail(EXIT_INTERRUPTED, "could not open %s (open %s: %s)", s.part, s.part,
                  ctl_errno(ctl->arena, errno));
     }
-    s.sink = file_sink_adopt(fd, s.part, false);
+    s.sink = file_sink_adopt(fd, s.part, true);
     log_text("created temporary db file", "path", s.part);
     uint64_t start = now_ns();
     download(&s);

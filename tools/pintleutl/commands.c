@@ -13,6 +13,12 @@ const struct flag utl_global_flags[] = {
 
 /* help is answered in main.c. */
 const struct utl_command utl_commands[] = {
+    {.path = "check",
+     .use = "<data directory or file> [flags]",
+     .text = "Finds damage in a store, log or snapshot, and says what can be saved",
+     .flags = check_files_flags,
+     .run = check_files_run,
+     .one_word = true},
     {.path = "completion",
      .use = "[bash|zsh|fish|powershell]",
      .text = "Generate completion script",
@@ -63,6 +69,11 @@ const struct utl_command utl_commands[] = {
      .run = migrate_run,
      .required = "data-dir",
      .required_too = "target-version"},
+    {.path = "recover",
+     .use = "<data directory>... [flags]",
+     .text = "Compares the survivors of a lost quorum, and goes on from the freshest",
+     .flags = recover_flags,
+     .run = recover_run},
     {.path = "snapshot", .text = "Manages etcd node snapshots"},
     {.path = "snapshot restore",
      .use = "<filename> --data-dir {output dir} [options] [flags]",

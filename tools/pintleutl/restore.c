@@ -23,6 +23,7 @@
 #include "tools/pintle/dirs.h"
 #include "tools/pintle/layout.h"
 #include "tools/pintle/url.h"
+#include "tools/pintleutl/roll_forward.h"
 #include "tools/pintleutl/utl.h"
 
 const struct flag restore_flags[] = {
@@ -44,6 +45,8 @@ const struct flag restore_flags[] = {
     {"name", '\0', FLAG_STRING, "default", "Human-readable name for this member"},
     {"skip-hash-check", '\0', FLAG_BOOL, NULL,
      "Ignore snapshot integrity hash value (required if copied from data directory)"},
+    {"to-revision", '\0', FLAG_STRING, NULL,
+     "Apply a scheduled snapshot's archived log up to this revision, or \"latest\""},
     {"wal-dir", '\0', FLAG_STRING, NULL,
      "Path to the WAL directory (use --data-dir if none given)"},
     {.name = NULL},
@@ -158,7 +161,8 @@ static void name_paths(struct restore *r)
 static void look(void *arg, const char *name)
 {
     bool *in_use = arg;
-    static const char *const kept[] = {LAYOUT_KEPT_ETCD, LAYOUT_KEPT_PINTLE, LAYOUT_KEPT_STORE};
+    static const char *const kept[] = {LAYOUT_KEPT_ETCD, LAYOUT_KEPT_PINTLE, LAYOUT_KEPT_STORE,
+                                       LAYOUT_BACKUPS};
     for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
         if (strstr(name, kept[i]) == name) {
             return; /* a script written for etcd removes only `member` */
@@ -254,7 +258,19 @@ static enum err make_member(struct restore *r, struct err_ctx *ec)
                                 .bump = bump,
                                 .check_sum = !flag_yes(&r->u->flags, "skip-hash-check")};
     struct member_dirs stage = {files_join(r->stage_snap, "."), files_join(r->stage_wal, ".")};
-    enum err e = migrate_found(&r->source, &founding, &stage, ec);
+    struct file_path scratch = files_join(r->stage, "rolled");
+    enum err e = OK;
+    if (flag(&r->u->flags, "to-revision")->changed) {
+        int64_t reached = 0;
+        founding.check_sum = false;
+        e = roll_forward(&r->source, r->u->flags.args[0], flag_text(&r->u->flags, "to-revision"),
+                         scratch.text, &reached, ec);
+        if (e == OK) {
+            log_info(r->u->log, "applied the archived log", F_INT("revision", reached));
+        }
+    }
+    e = e == OK ? migrate_found(&r->source, &founding, &stage, ec) : e;
+    files_remove(scratch.text);
     int64_t revision = r->source.revision;
     if (e == OK && bump > 0) {
         log_info(r->u->log, "bumping latest revision", F_INT("latest-revision", revision),

@@ -81,11 +81,14 @@ int import_run(struct utl *u);
 int export_run(struct utl *u);
 int dump_log_run(struct utl *u);
 int dump_store_run(struct utl *u);
+int check_files_run(struct utl *u);
+int recover_run(struct utl *u);
 int version_run(struct utl *u);
 int completion_run(struct utl *u);
 /* What the scripts ask. */
 int complete_run(struct utl *u, struct arena *arena, const char *const *words, size_t n);
 extern const struct flag restore_flags[], hashkv_flags[], defrag_flags[], migrate_flags[];
 extern const struct flag import_flags[], export_flags[], dump_log_flags[], dump_store_flags[];
+extern const struct flag check_files_flags[], recover_flags[];
 
 #endif

@@ -1,0 +1,37 @@
+/* archive.h - the files of a scheduled backup.
+ *
+ * What        STEM.db.zst is a snapshot. STEM.log.zst holds the entries that were applied from just
+ *             before that snapshot until the next one. Both are runs of checksummed zstd frames.
+ * Callers     tools/backup writes; pintleutl reads.
+ * Thread      any.
+ * Format      A log's frame holds whole records: index, term, type and length, each as 8 bytes
+ *             big-endian, then the entry's data.
+ */
+#ifndef TOOLS_BACKUP_ARCHIVE_H
+#define TOOLS_BACKUP_ARCHIVE_H
+
+#include <stdio.h>
+
+#include "wal/wal.h"
+
+#define ARCHIVE_SNAPSHOT ".db.zst"
+#define ARCHIVE_LOG ".log.zst"
+#define ARCHIVE_RECORD_HEAD_BYTES 32u
+#define ARCHIVE_FRAME_BYTES_MAX ((size_t)64 << 20) /* unpacked */
+
+/* The length of `name` without `suffix`; 0 if it does not end with it. */
+size_t archive_stem_length(const char *name, const char *suffix);
+/* Append an entry's record to the content of a frame. */
+void archive_add_entry(struct bytes *records, const struct wal_entry *entry);
+/* Compress `content` and append it as one frame. false, with errno: the write failed. */
+bool archive_write_frame(FILE *file, struct slice content);
+
+/* Visit the entries of a log; a frame is verified before its first entry. A last frame that is cut
+ * short ends the log, as after a crash. Errors: ERR_CORRUPT with the offset; the visitor's. */
+MUST_CHECK enum err archive_decode(struct slice log, const struct wal_visitor *visit,
+                                   struct err_ctx *ec);
+/* The same for a file. */
+MUST_CHECK enum err archive_read(const char *path, const struct wal_visitor *visit,
+                                 struct err_ctx *ec);
+
+#endif

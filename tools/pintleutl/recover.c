@@ -1,0 +1,160 @@
+/* recover.c - `recover`: a cluster that lost its quorum goes on from its freshest survivor. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "tools/pintleutl/survivor.h"
+#include "tools/pintleutl/utl.h"
+
+const struct flag recover_flags[] = {
+    {"accept-loss", '\0', FLAG_BOOL, NULL, "Go on although another survivor may hold more"},
+    {"bump-revision", '\0', FLAG_UINT, NULL,
+     "Raise the revision by this much and mark it compacted"},
+    {"from", '\0', FLAG_STRING, NULL,
+     "Make this directory a new cluster; without it, nothing changes"},
+    {"others", '\0', FLAG_STRING, NULL,
+     "TERM/INDEX of the survivors on other hosts, separated by commas"},
+    {"wal-dir", '\0', FLAG_STRING, NULL, "The --wal-dir of --from, or else of the first directory"},
+    {.name = NULL},
+};
+
+struct survey {
+    struct survivor first; /* --from, if given */
+    struct log_end freshest;
+    size_t n_seen;
+    bool any_unreadable;
+};
+
+static bool is_fresher(struct log_end a, struct log_end b)
+{
+    return a.term != b.term ? a.term > b.term : a.index > b.index;
+}
+
+static void count_in(struct survey *survey, struct log_end end)
+{
+    survey->freshest = is_fresher(end, survey->freshest) ? end : survey->freshest;
+    survey->n_seen++;
+}
+
+static bool take_number(const char **text, char separator, uint64_t *out)
+{
+    char *end = NULL;
+    *out = strtoull(*text, &end, 10);
+    bool valid = **text >= '0' && **text <= '9' && (*end == separator || *end == '\0');
+    *text = *end == '\0' ? end : end + 1;
+    return valid;
+}
+
+static bool count_in_others(struct survey *survey, const char *text)
+{
+    for (struct log_end end; *text != '\0'; count_in(survey, end)) {
+        if (!take_number(&text, '/', &end.term) || !take_number(&text, ',', &end.index)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Prints the survivor's line. Returns an exit code if the survey cannot go on. */
+static int examine(struct survey *survey, struct survivor *s, const char *dir, const char *wal_dir)
+{
+    struct err_ctx why = {{0}};
+    enum err e = survivor_open(s, dir, wal_dir, &why);
+    if (e == ERR_LOCKED) {
+        return utl_fail(EXIT_LOCKED, "%s is in use; stop every survivor first", dir);
+    }
+    if (e != OK) {
+        survey->any_unreadable = true;
+        s->end = (struct log_end){0};
+        printf("%s: unreadable (see `check`): %s\n", dir, why.text);
+        return 0;
+    }
+    if (survey->first.end.index != 0 && s->own.id.cluster_id != survey->first.own.id.cluster_id) {
+        return utl_fail(EXIT_ERROR, "%s belongs to another cluster", dir);
+    }
+    count_in(survey, s->end);
+    printf("%s: member %" PRIx64 ", term/index %" PRIu64 "/%" PRIu64 ", revision %" PRId64
+           ", digest %" PRIu32 "%s\n",
+           dir, s->own.id.member_id, s->end.term, s->end.index, s->revision, s->digest,
+           s->own.is_under_repair ? ", under repair" : "");
+    return 0;
+}
+
+static const char *objection(const struct survey *survey)
+{
+    if (is_fresher(survey->freshest, survey->first.end)) {
+        return "another survivor is fresher";
+    }
+    if (survey->first.own.is_under_repair) {
+        return "its data is under repair";
+    }
+    return survey->any_unreadable ? "an unreadable survivor may be fresher" : NULL;
+}
+
+static int found_cluster(struct utl *u, struct survey *survey, const char *dir)
+{
+    struct survivor *s = &survey->first;
+    if (s->end.index == 0) {
+        return utl_fail(EXIT_ERROR, "%s holds nothing to recover from", dir);
+    }
+    if (objection(survey) != NULL && !flag_yes(&u->flags, "accept-loss")) {
+        return utl_fail(EXIT_ERROR, "%s was not changed: %s; choose another, or add --accept-loss",
+                        dir, objection(survey));
+    }
+    struct err_ctx why = {{0}};
+    uint64_t cluster_id = 0;
+    uint64_t bump = (uint64_t)flag_number(&u->flags, "bump-revision");
+    if (survivor_found_cluster(s, bump, &cluster_id, &why) != OK) {
+        return utl_fail(EXIT_ERROR, "%s: %s", dir, why.text);
+    }
+    printf("%s is now the only member of cluster %" PRIx64 ". Its old store is in %s.\n"
+           "Start it, then add the other members with empty directories.\n",
+           dir, cluster_id, s->swap.kept.snap.text);
+    return 0;
+}
+
+static int survey_all(struct utl *u, struct survey *survey, const char *first)
+{
+    if (!count_in_others(survey, flag_text(&u->flags, "others"))) {
+        return utl_fail(EXIT_BAD_ARGS, "--others takes pairs such as 7/5012,7/5009");
+    }
+    int status = examine(survey, &survey->first, first, flag_text(&u->flags, "wal-dir"));
+    for (size_t i = 0; status == 0 && i < u->flags.n_args; i++) {
+        const char *dir = u->flags.args[i];
+        if (dir != first && !files_same(dir, first)) {
+            struct survivor other = {0};
+            status = examine(survey, &other, dir, "");
+            survivor_close(&other);
+        }
+    }
+    if (status == 0 && survey->n_seen > 0) {
+        printf("The freshest log ends at %" PRIu64 "/%" PRIu64 ".\n", survey->freshest.term,
+               survey->freshest.index);
+    }
+    if (status == 0 && 2 * survey->n_seen < survey->first.n_voters) {
+        printf("Only %zu of %zu voters were compared. The others may have acknowledged later "
+               "writes.\n",
+               survey->n_seen, survey->first.n_voters);
+    }
+    return status;
+}
+
+int recover_run(struct utl *u)
+{
+    bool founds = flag(&u->flags, "from")->changed;
+    const char *first =
+        founds || u->flags.n_args == 0 ? flag_text(&u->flags, "from") : u->flags.args[0];
+    if (first[0] == '\0') {
+        return utl_fail(EXIT_BAD_ARGS, "recover needs the data directories of the survivors");
+    }
+    struct survey survey = {0};
+    int status = survey_all(u, &survey, first);
+    if (status == 0 && founds) {
+        status = found_cluster(u, &survey, first);
+    } else if (status == 0) {
+        printf("Nothing was changed. Add --from DIRECTORY to go on from that survivor.\n");
+        status = survey.any_unreadable ? EXIT_ERROR : 0;
+    }
+    survivor_close(&survey.first);
+    return status;
+}

@@ -1,0 +1,39 @@
+/* survivor.h - what a stopped member holds, with every entry of its log applied.
+ *
+ * What        Entries that the member does not know to be committed count too: the others may have
+ *             acknowledged them. They are applied to a scratch copy in the member's directory.
+ * Callers     recover.c.
+ * Thread      one. The directory is locked until survivor_close.
+ */
+#ifndef TOOLS_PINTLEUTL_SURVIVOR_H
+#define TOOLS_PINTLEUTL_SURVIVOR_H
+
+#include "tools/migrate/own_member.h"
+
+/* Of a log's last entry. The higher term is fresher, then the higher index (Raft, 5.4.1). */
+struct log_end {
+    uint64_t term, index;
+};
+
+struct survivor {
+    struct member_swap swap;
+    struct own_member own;
+    struct file_path scratch;
+    struct log_end end;
+    int64_t revision;
+    uint32_t digest;             /* HashKV */
+    struct member_info *members; /* owned */
+    const struct member_info *self;
+    size_t n_voters;
+};
+
+/* `s` is zeroed. Call survivor_close after an error too. ERR_LOCKED: the member runs. */
+MUST_CHECK enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal_dir,
+                                  struct err_ctx *ec);
+/* Make it the only member of a cluster with a new id. The old files are kept in s->swap.kept. */
+MUST_CHECK enum err survivor_found_cluster(struct survivor *s, uint64_t bump, uint64_t *cluster_id,
+                                           struct err_ctx *ec);
+/* Accepts a zeroed struct. */
+void survivor_close(struct survivor *s);
+
+#endif
