@@ -217,6 +217,22 @@ static void judge_vote(struct node *n, uint64_t term, uint64_t vote)
     }
 }
 
+/* A member that has lost a committed entry must not vote for a candidate without it. */
+static void judge_wounded_vote(struct node *n, const struct node *candidate)
+{
+    const struct shadow *lost = &n->wound.lost;
+    const struct model *model = &n->sim->model;
+    if (!n->wound.open || n->wound.silent || candidate == NULL || candidate->wound.open) {
+        return;
+    }
+    uint64_t next = candidate->shadow.base + candidate->shadow.n + 1;
+    if (next > lost->base && next <= lost->base + lost->n && next <= n->wound.index &&
+        lost->hash[next - lost->base - 1] == model->log[next].hash) {
+        sim_violation(n->sim, "election", "%s lost entry %" PRIu64 " and votes for %s without it",
+                      n->name, next, candidate->name);
+    }
+}
+
 static void promise(struct node *n, uint64_t term)
 {
     n->promised_term = term > n->promised_term ? term : n->promised_term;
@@ -229,6 +245,7 @@ void judge_send(struct node *n, const struct raft_message *m)
         judge_leader(n, m);
     } else if (m->type == RAFT_MSG_VOTE_RESP && !m->reject) { /* a candidate's vote for itself counts only once it is durable: MsgVote promises nothing */
         judge_vote(n, m->term, m->to);
+        judge_wounded_vote(n, sim_node_of(n->sim, m->to));
         promise(n, m->term);
     } else if (m->type == RAFT_MSG_APP_RESP && !m->reject) {
         uint64_t last = n->shadow.base + n->shadow.n;
