@@ -139,7 +139,7 @@ class ServiceProxy(unittest.TestCase):
 
     def test_random_changes_end_in_the_rules_of_a_fresh_start(self):
         proxy, rng = self.start(), random.Random(2)
-        for turn in range(8 * KILLS):
+        for turn in range(35 + KILLS):
             name = f"random-{rng.randrange(4)}"
             kind, made = rng.choice([
                 (
