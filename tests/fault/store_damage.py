@@ -145,7 +145,8 @@ DAMAGES = {"16 flipped bits in the store": flip_bits, "store truncated to half":
 
 def table(args):
     log_damage.TABLE.update({name: (log_damage.beside_stale, f) for name, f in DAMAGES.items()})
-    healed = [log_damage.table_row(name, args.times, args.program) for name in DAMAGES]
+    healed = [log_damage.table_row(name, args.times, args.program)
+              for name in DAMAGES if args.only in name]
     sys.exit(0 if all(healed) else 1)
 
 
@@ -166,17 +167,17 @@ def from_peer(args):
     with Cluster() as cluster:
         cluster.start()
         shorten_logs(cluster)
-        for name, damage in DAMAGES.items():
+        for name in (name for name in DAMAGES if args.only in name):
             seconds, rebuilt = [], 0
             for _ in range(args.times):
-                seconds.append(log_damage.beside_stale(cluster, damage))
+                seconds.append(log_damage.beside_stale(cluster, DAMAGES[name]))
                 rebuilt += any("the store from a peer" in m.said() for m in cluster.members)
                 cluster.check()
             row(name, f"{rebuilt} rebuilt from a peer", seconds)
 
 
 def sweep(args):
-    for scenario in while_stopped, while_running:
+    for scenario in (s for s in (while_stopped, while_running) if args.only in s.__name__):
         with Cluster(flags=EAGER) as cluster:
             cluster.start()
             cluster.write(args.keys)
@@ -235,6 +236,7 @@ def main():
     parser.add_argument("what", choices=runs)
     parser.add_argument("--times", type=int, default=20)
     parser.add_argument("--program", default=PINTLE)
+    parser.add_argument("--only", default="", help="rows whose name contains this")
     parser.add_argument("--keys", type=int, default=1500)
     parser.add_argument("--megabytes", type=int, default=1000)
     args = parser.parse_args()
