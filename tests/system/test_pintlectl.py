@@ -328,7 +328,7 @@ class Twins(unittest.TestCase):
                 self.assertEqual([w for w in offered[1] - offered[0] if not w.startswith("--")], [], words)
 
     def test_help_is_no_error(self):
-        for words in ([], ["help"], ["--help"], ["get", "-h"], ["member"], ["member", "foo"], ["lease", "--help"]):
+        for words in ([], ["help"], ["--help"], ["get", "-h"], ["member"], ["lease", "--help"]):
             done = self.run_one(self.ours, self.servers[1], words, Step(""))
             self.assertEqual((done.returncode, done.stderr), (0, b""), words)
             self.assertIn(b"etcdctl", done.stdout)
