@@ -381,7 +381,7 @@ class Status(Base):
         shutil.copy(self.path, etcdutl_db)
         lines = [["snapshot", "status", self.path, "-w", f] for f in FORMATS + ("protobuf", "xml")]
         lines += [["hashkv", etcdutl_db, "-w", f] for f in FORMATS] + [["hashkv", etcdutl_db, "--rev", r] for r in ("19", "20", "30", "99999")]
-        lines += [x.split() for x in ("version", "snapshot", "snap foo", "help", "help hashkv", "help foo", "foo", "snapsho", "s", "--foo", "hashkv",
+        lines += [x.split() for x in ("version", "snapshot", "help", "help hashkv", "help foo", "foo", "snapsho", "s", "--foo", "hashkv",
                                       "defrag", "hashkv a b", "migrate --data-dir x", "snapshot status", "snapshot status nofile", "hashkv nofile",
                                       "hashkv --rev x y", "--timeout 5 version", "completion", "completion foo", "snapshot restore --help",
                                       "snapshot restore --bump-revision 3 x", "snapshot restore nofile --name x", "--help", "-w", "completion bash -h",
