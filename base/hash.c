@@ -14,6 +14,9 @@
 #include <stdbool.h>
 #include <string.h>
 #include <xxhash.h>
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h> /* XXH3_64bits then uses the widest vectors that the processor has */
+#endif
 
 #define BIT(i, n, v) (((i) >> (n)) & 1u ? (v##u) : 0u)
 #define BYTE(i, b0, b1, b2, b3, b4, b5, b6, b7)                                                    \

@@ -92,10 +92,40 @@ static enum err take_bytes(struct slice *rest, struct slice *out)
     return OK;
 }
 
+/* Nearly every field: a tag of one byte, then a number or a length of at most four bytes. */
+static bool take_short_field(struct slice *rest, struct wire_field *out)
+{
+    const uint8_t *p = rest->data;
+    unsigned tag = p[0];
+    bool has_bytes = (tag & 7u) == WIRE_LEN;
+    if (tag < 8u || tag >= 0x80u || (!has_bytes && (tag & 7u) != WIRE_VARINT)) {
+        return false;
+    }
+    size_t number = 0;
+    size_t used = 1;
+    do {
+        if (used == rest->len || used > 4) {
+            return false;
+        }
+        number |= (size_t)(p[used] & 0x7Fu) << (7u * (used - 1));
+    } while (p[used++] >= 0x80u);
+    size_t len = has_bytes ? number : 0;
+    if (len > rest->len - used) {
+        return false;
+    }
+    *rest = slice_of(p + used + len, rest->len - used - len);
+    *out = (struct wire_field){tag >> 3, has_bytes ? WIRE_LEN : WIRE_VARINT, number - len,
+                               slice_of(has_bytes ? p + used : NULL, len)};
+    return true;
+}
+
 enum err wire_next(struct slice *rest, struct wire_field *out)
 {
     if (rest->len == 0) {
         return ERR_END;
+    }
+    if (take_short_field(rest, out)) {
+        return OK;
     }
     struct slice s = *rest;
     uint64_t tag = 0;

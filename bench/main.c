@@ -4,6 +4,7 @@
  * whole series. Exit code 0 only when every call succeeded.
  */
 #include <getopt.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -205,6 +206,9 @@ int main(int argc, char **argv)
             return fputs(usage_text, stdout) < 0;
         }
     }
+    /* Fresh pages for each large reply would cost more than the server's work. */
+    (void)mallopt(M_MMAP_THRESHOLD, 32 << 20);
+    (void)mallopt(M_TRIM_THRESHOLD, 256 << 20);
     struct options o;
     if (parse(argc, argv, &o)) {
         for (size_t i = 0; i < ARRAY_LEN(commands); i++) {

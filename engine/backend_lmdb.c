@@ -13,11 +13,11 @@
  * anew by LMDB.)
  *
  * Readers     A read is lent from a pool of reset transactions that keep their slots in LMDB's
- * reader table; to renew one takes no system call. Each holds a reference to its environment: the
- * one that defragmentation replaced is closed by its last reader. Writer      An error while
- * storing is final: `failed` answers every later begin. Trying again after a failed sync would
- *             corrupt the file. A transaction may be large: beyond 131,071 dirty pages LMDB spills
- * by itself, but the engine's flushes stay far below.
+ *             reader table; to renew one takes no system call. Each holds a reference to its
+ *             environment: the one that defragmentation replaced is closed by its last user.
+ * Writer      An error while storing is final: `failed` answers every later begin. Trying again
+ *             after a failed sync would corrupt the file. A transaction may be large: beyond 131,071
+ *             dirty pages LMDB spills by itself, but the engine's flushes stay far below.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -42,6 +42,7 @@
 #define INCOMING_NAME STORE_NAME ".incoming"
 #define INCOMING_LOCK INCOMING_NAME "-lock"
 
+#define SHORT_READ_MS_MAX 20u
 #define READS_MAX                                                                                  \
     (LMDB_READERS_MAX - 8u) /* a few slots stay for free-page walks and foreign tools */
 #define FREE_LISTS_EVERY_COMMIT                                                                    \
@@ -332,6 +333,7 @@ static void l_read_end(struct backend_read **r)
 {
     if (*r != NULL) {
         mdb_txn_reset((*r)->txn);
+        (*r)->leaf = NULL;
         give_back(*r);
         *r = NULL;
     }
@@ -344,7 +346,8 @@ static enum err l_get(struct backend_read *r, enum bucket k, struct slice key, s
     }
     MDB_val mk = val_of(key);
     MDB_val mv;
-    int rc = mdb_get(r->txn, r->env->dbis[k], &mk, &mv);
+    int rc = k == BUCKET_KEY ? lmdb_find_record(r, mk, &mv)
+                             : mdb_get(r->txn, r->env->dbis[k], &mk, &mv);
     if (rc != MDB_SUCCESS) {
         return lmdb_err(rc);
     }
@@ -468,12 +471,19 @@ static enum err open_store(struct lmdb *l, struct err_ctx *ec)
     return OK;
 }
 
-/* Readers that begin from now on get `fresh`. */
+/* Readers that begin from now on get `fresh`. Closing a large file takes long, so the writer lets
+ * short reads end first: otherwise an I/O loop would have to do it. */
 static void switch_to(struct lmdb *l, struct lmdb_env *fresh)
 {
     lock(l);
-    struct lmdb_env *unused = env_unref(l->current);
+    struct lmdb_env *old = l->current;
     l->current = fresh;
+    for (unsigned ms = 0; old->refs > 1 && ms < SHORT_READ_MS_MAX; ms++) {
+        unlock(l);
+        (void)usleep(1000);
+        lock(l);
+    }
+    struct lmdb_env *unused = env_unref(old);
     unlock(l);
     lmdb_env_close(&unused);
 }

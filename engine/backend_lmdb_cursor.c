@@ -9,7 +9,8 @@
 #include "base/mem.h"
 #include "engine/backend_lmdb_internal.h"
 
-#define MAIN_DBI 1 /* LMDB's tree of the buckets' names */
+#define MAIN_DBI 1              /* LMDB's tree of the buckets' names */
+#define PREFETCH_STEP_BYTES 64u /* a cache line */
 
 struct backend_cursor {
     MDB_cursor *cursor;
@@ -22,6 +23,45 @@ struct backend_cursor {
     bool whole; /* it began at the first pair */
     uint64_t sum;
 };
+
+/* A reader's keys point into the map, where pages are aligned. */
+static const uint8_t *leaf_of(const uint8_t *key)
+{
+    return key - (uintptr_t)key % LMDB_PAGE_BYTES;
+}
+
+/* Records are appended, so the next leaf is usually the next page. A wrong guess cannot fault. */
+static void prefetch_next_leaf(const uint8_t *leaf)
+{
+    for (size_t at = 0; at < LMDB_PAGE_BYTES; at += PREFETCH_STEP_BYTES) {
+        __builtin_prefetch(leaf + LMDB_PAGE_BYTES + at);
+    }
+}
+
+int lmdb_find_record(struct backend_read *r, MDB_val key, MDB_val *value)
+{
+    const uint8_t *before = r->leaf;
+    int rc = MDB_SUCCESS;
+    if (before == NULL) {
+        r->in_run = false;
+        rc = r->records == NULL ? mdb_cursor_open(r->txn, r->env->dbis[BUCKET_KEY], &r->records)
+                                : mdb_cursor_renew(r->txn, r->records);
+    }
+    MDB_val found;
+    bool is_next = r->in_run &&
+                   mdb_cursor_get(r->records, &found, value, MDB_NEXT) == MDB_SUCCESS &&
+                   slice_eq(slice_of_val(found), slice_of_val(key));
+    if (rc == MDB_SUCCESS && !is_next) {
+        found = key;
+        rc = mdb_cursor_get(r->records, &found, value, MDB_SET_KEY);
+    }
+    r->leaf = rc == MDB_SUCCESS ? leaf_of(found.mv_data) : NULL;
+    r->in_run = is_next || r->leaf == before;
+    if (is_next && r->leaf != before) {
+        prefetch_next_leaf(r->leaf);
+    }
+    return rc;
+}
 
 static enum err stored_sums(MDB_txn *read, struct lmdb_sums *out)
 {
@@ -73,8 +113,10 @@ enum err lmdb_cursor_next(struct backend_cursor *c, struct slice *key, struct sl
         return c->rc == MDB_NOTFOUND ? end_of(c) : lmdb_err(c->rc);
     }
     struct slice found = slice_of_val(c->key);
-    /* A reader's keys point into the map, where pages are aligned. */
-    const uint8_t *leaf = found.data - (uintptr_t)found.data % LMDB_PAGE_BYTES;
+    const uint8_t *leaf = leaf_of(found.data);
+    if (leaf != c->leaf) {
+        prefetch_next_leaf(leaf);
+    }
     if ((leaf != c->leaf && lmdb_page_nodes(leaf, LMDB_LEAF) == 0) ||
         slice_cmp(found, c->previous) <= 0) {
         return ERR_CORRUPT;

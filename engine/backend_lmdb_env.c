@@ -20,7 +20,7 @@
 
 #define LOCK_BYTES (LMDB_READERS_MAX * 64 + 256) /* of the lock file: its slots and what is before them */
 #define FREE_DBI 0                 /* LMDB's own tree of free pages: transaction -> count, pages */
-#define COPY_TXN_BYTES (16u << 20) /* appended per transaction of a copy */
+#define COPY_TXN_BYTES (1u << 20) /* appended per transaction of a copy */
 
 static int open_mapped(MDB_env **out, const char *path, uint64_t map_bytes, unsigned flags)
 {
@@ -119,6 +119,7 @@ void lmdb_env_close(struct lmdb_env **env)
     while (x->idle != NULL) {
         struct backend_read *r = x->idle;
         x->idle = r->next_idle;
+        mdb_cursor_close(r->records);
         mdb_txn_abort(r->txn);
         free(r);
     }
@@ -221,6 +222,7 @@ struct copier {
     struct lmdb_env *to;
     MDB_txn *txn; /* of `to` */
     size_t n_bytes;
+    bool no_sync;
     struct lmdb_sums sums; /* the original's, so that damage stays visible in the copy */
 };
 
@@ -231,6 +233,9 @@ static int append(struct copier *c, MDB_dbi dbi, MDB_val *key, MDB_val *value)
         c->txn = NULL;
         c->n_bytes = 0;
         int rc = mdb_txn_commit(done);
+        if (rc == MDB_SUCCESS && !c->no_sync) { /* the log would wait behind one large sync */
+            rc = mdb_env_sync(c->to->mdb, 1);
+        }
         if (rc == MDB_SUCCESS) {
             rc = mdb_txn_begin(c->to->mdb, NULL, 0, &c->txn);
         }
@@ -279,7 +284,7 @@ static int copy_buckets(MDB_txn *from, const struct lmdb_env *from_env, struct c
 enum err lmdb_env_copy(struct lmdb_env *from, struct lmdb_env *to, bool no_sync, struct err_ctx *ec)
 {
     MDB_txn *txn = NULL;
-    struct copier c = {.to = to};
+    struct copier c = {.to = to, .no_sync = no_sync};
     enum err e = lmdb_sums_load(from, &c.sums, ec);
     if (e != OK) {
         return e;
@@ -288,7 +293,7 @@ enum err lmdb_env_copy(struct lmdb_env *from, struct lmdb_env *to, bool no_sync,
     if (rc != MDB_SUCCESS) {
         return lmdb_fail(ec, rc, "begin read");
     }
-    /* Nobody can see the new file yet: one sync at its end is enough. */
+    /* Nobody can see the new file yet, so the order of its writes does not matter. */
     rc = mdb_env_set_flags(to->mdb, MDB_NOSYNC, 1);
     if (rc == MDB_SUCCESS) {
         rc = copy_buckets(txn, from, &c);

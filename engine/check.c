@@ -66,13 +66,14 @@ static ssize_t fetch_page(struct walk *w, uint64_t page, uint8_t *out)
 {
     uint64_t n_held = w->ahead.len / LMDB_PAGE_BYTES;
     if (page - w->ahead_from >= n_held) {
-        bool forward = w->reading != NULL && page - w->ahead_from <= 2 * n_held;
+        bool forward = w->check->pace == NULL && page - w->ahead_from <= 2 * n_held;
         size_t want = (size_t)(forward ? AHEAD_PAGES : 1) * LMDB_PAGE_BYTES;
         bytes_reset(&w->ahead);
         ssize_t n =
             pread(w->fd, bytes_reserve(&w->ahead, want), want, (off_t)(page * LMDB_PAGE_BYTES));
-        if (n < LMDB_PAGE_BYTES) {
-            return n;
+        if (n < LMDB_PAGE_BYTES) { /* the fault may lie in a page that was read ahead */
+            return forward ? pread(w->fd, out, LMDB_PAGE_BYTES, (off_t)(page * LMDB_PAGE_BYTES))
+                           : n;
         }
         w->ahead.len = (size_t)n;
         w->ahead_from = page;

@@ -9,6 +9,8 @@
  */
 #include "engine/record.h"
 
+#include <endian.h>
+
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/wire.h"
@@ -20,19 +22,16 @@ enum kv_field { KV_KEY = 1, KV_CREATE = 2, KV_MOD = 3, KV_VERSION = 4, KV_VALUE 
 
 static uint8_t *put_be64(uint8_t *p, uint64_t v)
 {
-    for (unsigned i = 0; i < 8; i++) {
-        p[i] = (uint8_t)(v >> (56u - 8u * i));
-    }
+    v = htobe64(v);
+    memcpy(p, &v, sizeof(v));
     return p + 8;
 }
 
 static uint64_t take_be64(const uint8_t *p)
 {
-    uint64_t v = 0;
-    for (unsigned i = 0; i < 8; i++) {
-        v = v << 8 | p[i];
-    }
-    return v;
+    uint64_t v;
+    memcpy(&v, p, sizeof(v));
+    return be64toh(v);
 }
 
 size_t record_key_encode(uint8_t out[RECORD_KEY_BYTES_MAX], struct rev r, bool tombstone)
