@@ -56,7 +56,7 @@ struct event_batch; /* engine/watch.h: the changes of one revision, shared by al
 /* How a pass of physical compaction went. */
 struct compaction_report {
     int64_t revision, before; /* the compact revision that this one replaced */
-    uint64_t took_ns, n_deleted;
+    uint64_t took_ns, n_deleted, deleted_bytes;
     bool hashed; /* false: what it removed did not all lie there when it began, so its hash says nothing */
     uint32_t hash;
 };

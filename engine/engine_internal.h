@@ -134,6 +134,7 @@ struct compaction {
     bool keep_all; /* nothing stays at `target`: the hash then counts everything */
     uint32_t crc;
     uint64_t n_deleted;
+    uint64_t deleted_bytes;
     uint64_t started_ns;
 };
 

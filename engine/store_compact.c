@@ -166,6 +166,7 @@ static void take(struct compaction *c, struct compact_step *step, const struct s
             bytes_add(&step->keys, &len, 1);
             bytes_add(&step->keys, v[i].record_key.data, v[i].record_key.len);
             step->n++;
+            c->deleted_bytes += len + v[i].kv.len;
         }
         c->at = v[i].rev;
     }
@@ -311,6 +312,7 @@ void compact_done(struct engine *e, const struct compact_step *step)
         .before = c->pass.before,
         .took_ns = now_ns(e) - c->started_ns,
         .n_deleted = c->n_deleted,
+        .deleted_bytes = c->deleted_bytes,
         .hashed = c->pass.hashable,
         .hash = c->crc,
     };

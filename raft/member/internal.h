@@ -18,6 +18,7 @@
 #include "raft/member/disk.h"
 #include "raft/member/limits.h"
 #include "raft/member/member.h"
+#include "raft/member/rewrite.h"
 #include "raft/member/step.h"
 #include "raft/member/suspect.h"
 
@@ -81,6 +82,7 @@ struct member {
     struct member_store store;
     struct threads *threads; /* owned; NULL: not started, or moved on by calls (step.h) */
     struct member_disk disk;
+    struct rewrite rewrite; /* the store thread's */
 
     /* Any thread. */
     struct queue inbox; /* ops and news; consumer: the member loop */

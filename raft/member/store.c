@@ -28,7 +28,10 @@ static void on_stored(void *arg, uint64_t index, uint64_t index_before)
 
 static void on_compacted(void *arg, const struct compaction_report *r)
 {
-    measure_compacted(arg, r);
+    struct member *m = arg;
+    m->rewrite.removed_bytes += (int64_t)r->deleted_bytes;
+    m->rewrite.compacted = true;
+    measure_compacted(m, r);
     struct news *n = xcalloc(1, sizeof(*n));
     n->head.kind = MEMBER_NEWS_COMPACTED;
     n->revision = r->revision;
@@ -78,6 +81,9 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
         member_store_watch(m);
     }
     atomic_store(&m->disk.commit_since_ms, 0);
+    if (e == OK && !force && !*more) {
+        rewrite_if_due(m);
+    }
     return e;
 }
 
@@ -118,6 +124,7 @@ void member_store_serve(struct member *m, struct member_op *op, enum err flushed
     }
     if (e == OK && op->kind == MEMBER_DEFRAG) {
         (void)reserve_make_room(m, true); /* a copy that does not fit fails harmlessly */
+        m->rewrite.removed_bytes = 0;
         e = announce_defragment(m, &ec);
         if (e != OK) {
             log_error(m->cfg.log, "failed to defragment the store", F_STR("error", ec.text));

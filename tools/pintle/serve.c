@@ -257,6 +257,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .self_heal = c->self_heal,
         .wal_dir = c->wal_dir,
         .reserve_dir = c->self_heal ? c->snap_dir : NULL,
+        .rewrite_dir = flag_get(&s->config.flags, "auto-defrag")->b ? c->snap_dir : NULL,
         .segment_bytes = WAL_SEGMENT_BYTES_DEFAULT,
         .no_sync = c->no_sync,
         .backend = backend,
