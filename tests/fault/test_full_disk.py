@@ -114,7 +114,7 @@ class FullDisk(unittest.TestCase):
                 until("the end of the reserve", write_and_fill)
                 missed = cluster.put(writer, "missed")["header"]
                 until("no alarm", lambda: not alarms(writer))
-                # If the filler took the room of a commit, the restarted member serves no client yet.
+                # If the filler took the room of a commit, the member restarted and waits.
                 if victim.steps("restart") == restarts:
                     with contextlib.suppress(Refused):
                         read = victim.call("kv/range", key=encode("missed"))

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -87,6 +88,22 @@ static char **environment_with(char *state)
     return list;
 }
 
+static void wait_for_exec(int number)
+{
+    (void)number;
+    for (;;) {
+        (void)pause();
+    }
+}
+
+/* During execve, pthread_create fails in all threads that share this thread's file system context.
+ * Such a thread would abort the process. Containers may forbid unshare, so the abort waits too. */
+static void protect_from_other_threads(void)
+{
+    (void)unshare(CLONE_FS);
+    (void)signal(SIGABRT, wait_for_exec);
+}
+
 int restart_resume(struct restart *r, struct repairs *repairs)
 {
     *r = (struct restart){.reason = "", .began_ms = clock_now_ms(clock_real())};
@@ -118,6 +135,7 @@ void restart_in_place(const struct restart *r, enum err cause, const char *reaso
         const sigset_t set = stop_signals();
         (void)pthread_sigmask(SIG_SETMASK, &set, NULL);
         (void)prctl(PR_SET_PDEATHSIG, r->orphan_signal);
+        protect_from_other_threads();
         /* LMDB opens its data file without O_CLOEXEC. */
         (void)close_range(FIRST_OWN_DESCRIPTOR, ~0u, CLOSE_RANGE_CLOEXEC);
         (void)execve("/proc/self/exe", arguments, environment);
