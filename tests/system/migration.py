@@ -8,6 +8,7 @@ import json
 import os
 import random
 import shutil
+import socket
 import subprocess
 import tempfile
 import threading
@@ -16,6 +17,7 @@ import unittest
 
 import oracle_server
 from harness import BINARY_DIR, PINTLE, free_port
+from test_snapshot import oracles
 
 UTL = os.path.join(BINARY_DIR, "bin", "pintleutl")
 PATIENCE_S = 90
@@ -26,12 +28,24 @@ def find_etcds():
     """{version: program}: the oracles, and what tests/interop/build-etcds has built."""
     place = os.environ.get("PINTLE_ETCDS", os.path.join(BINARY_DIR, "..", "etcds"))
     built = {path.split("/")[-2]: path for path in glob.glob(place + "/*/etcd")}
+    if not built:
+        oracles()  # fetches the Debian package
     return dict(sorted({**oracle_server.programs(), **built}.items()))
 
 
 ALL_ETCDS = find_etcds()
 ETCDS = {version: path for version, path in ALL_ETCDS.items() if version >= "3.4"}
-needs_etcd = unittest.skipUnless(ETCDS, "no etcd: tests/oracle/run fetches one")
+needs_etcd = unittest.skipUnless(ETCDS, "no etcd: its package cannot be downloaded")
+
+
+def reserved_port():
+    """A port that other tests do not take while its server is down."""
+    with socket.socket() as holder:
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        port = free_port()
+        holder.bind(("127.0.0.1", port))
+        holder.detach()  # bound until this process ends
+    return port
 
 
 def b64(text):
@@ -78,9 +92,9 @@ class Member:
         self.home = home
         self.data = home + "/data"
         self.place = ["--data-dir", self.data]
-        self.port = free_port()
+        self.port = reserved_port()
         self.url = f"http://127.0.0.1:{self.port}"
-        self.peer = f"http://127.0.0.1:{free_port()}"
+        self.peer = f"http://127.0.0.1:{reserved_port()}"
         self.cluster = f"{name}={self.peer}"
         self.process = None
         self.has_auth = False
@@ -143,7 +157,8 @@ class Member:
         return self.request("POST", "/v3/" + path, json.dumps(body))
 
     def put(self, key, value="v", **more):
-        return int(self.call("kv/put", key=b64(key), value=b64(value), **more)["header"]["revision"])
+        answer = self.call("kv/put", key=b64(key), value=b64(value), **more)
+        return int(answer["header"]["revision"])
 
     def pairs(self):
         return self.call("kv/range", key="AA==", range_end="AA==").get("kvs", [])

@@ -71,7 +71,8 @@ class Killed(Case):
             rounds, compacting = -(-TAKEOVERS // len(ETCDS)), 0
             for first in range(0, rounds, ROUNDS_PER_DIRECTORY):
                 rng = random.Random(f"{version}/{first}")
-                member = self.member("--bcrypt-cost=4", f"--snapshot-count={rng.choice([25, 9999])}")
+                count = rng.choice([25, 9999])
+                member = self.member("--bcrypt-cost=4", f"--snapshot-count={count}")
                 if rng.random() < 0.3:
                     member.place += ["--wal-dir", member.home + "/wal"]
                 with self.subTest(version=version, first=first):
