@@ -78,11 +78,11 @@ bool damage_needs_quiet(const struct sim *s)
 static void wound(struct node *n)
 {
     node_stop(n, STOP_KILL);
-    if (!n->wound.open) {
-        shadow_deinit(&n->wound.lost);
-        n->wound.lost = n->shadow;
-        n->shadow = (struct shadow){0};
-    }
+    struct shadow *lost = n->wound.lost;
+    shadow_deinit(&lost[SIM_LOST_LOGS - 1]);
+    memmove(lost + 1, lost, (SIM_LOST_LOGS - 1) * sizeof(*lost));
+    lost[0] = n->shadow;
+    n->shadow = (struct shadow){0};
     n->wound.open = true;
     n->wound.unseen = true;
     n->wound.index = n->sim->model.n;
@@ -166,7 +166,9 @@ static struct backend_mem_disk *copy_store(const struct node *n)
 
 void damage_forget(struct node *n)
 {
-    shadow_deinit(&n->wound.lost);
+    for (size_t i = 0; i < SIM_LOST_LOGS; i++) {
+        shadow_deinit(&n->wound.lost[i]);
+    }
     backend_mem_disk_destroy(&n->wound.store_copy);
     vfs_mem_destroy(&n->wound.disk_copy);
 }

@@ -220,7 +220,7 @@ static void judge_vote(struct node *n, uint64_t term, uint64_t vote)
 /* A member that has lost a committed entry must not vote for a candidate without it. */
 static void judge_wounded_vote(struct node *n, const struct node *candidate)
 {
-    const struct shadow *lost = &n->wound.lost;
+    const struct shadow *lost = &n->wound.lost[0];
     const struct model *model = &n->sim->model;
     if (!n->wound.open || n->wound.silent || candidate == NULL || candidate->wound.open) {
         return;
@@ -334,8 +334,10 @@ static bool quorum_holds(struct sim *s, uint64_t index, uint64_t hash, bool befo
         if (before ? m->voted : m->voter && !m->gone) {
             const struct node *node = sim_node_of(s, m->id);
             n++;
-            bool has = node != NULL &&
-                       (holds(&node->shadow, index, hash) || holds(&node->wound.lost, index, hash));
+            bool has = node != NULL && holds(&node->shadow, index, hash);
+            for (size_t k = 0; node != NULL && !has && k < SIM_LOST_LOGS; k++) {
+                has = holds(&node->wound.lost[k], index, hash);
+            }
             have += has ? 1u : 0u;
         }
     }

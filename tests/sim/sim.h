@@ -29,6 +29,7 @@
 #define SIM_KEYS 24u       /* key space of the clients */
 #define SIM_WATCHES 4u     /* watching clients */
 #define SIM_OPEN_READS 4u  /* ranges read in steps, per member */
+#define SIM_LOST_LOGS 8u   /* that the judge remembers, per member */
 #define SIM_MEMBERS_EVER 4096u
 #define MS UINT64_C(1000000) /* simulated time is in nanoseconds */
 
@@ -86,7 +87,7 @@ struct wound {
     bool rejoins;       /* the others tell it that it is a member */
     bool doubts;        /* by its own account */
     uint64_t index;     /* committed at the time of the damage */
-    struct shadow lost; /* its log then; a leader may still count on those entries */
+    struct shadow lost[SIM_LOST_LOGS];   /* latest first; a leader may still count on them */
     struct vfs *disk_copy;               /* owned; an earlier state, or NULL */
     struct backend_mem_disk *store_copy; /* owned; of the same moment */
 };

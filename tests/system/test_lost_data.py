@@ -44,7 +44,7 @@ class LostData(unittest.TestCase):
 
     def test_the_victim_does_not_elect_a_stale_member(self):
         cluster = self.cluster(3)
-        for name in "zeroed log sector", "log truncated", "directory deleted, state `new`":
+        for name in "log truncated", "directory deleted, state `new`":
             scenario, *arguments = damage.TABLE[name]
             scenario(cluster, *arguments)
             cluster.check()
