@@ -90,6 +90,7 @@ static enum err read_page(struct walk *w, uint64_t page, uint8_t *out)
     }
     ssize_t n = fetch_page(w, page, out);
     if (n < 0) {
+        w->check->bad_sector = errno == EIO || errno == EBADMSG || errno == EUCLEAN;
         return err_set(w->ec, ERR_IO, "read page %" PRIu64 ": %s", page, strerror(errno));
     }
     if (n < LMDB_PAGE_BYTES) {

@@ -22,6 +22,8 @@ struct store_check {
     uint64_t n_records;
     uint64_t n_pages; /* in use */
     bool has_sums;    /* false: a release without sums wrote the last commit */
+    /* On ERR_IO. */
+    bool bad_sector; /* the medium has failed to deliver a page */
 };
 
 /* Check the file at `path`, which nothing writes meanwhile.

@@ -82,6 +82,18 @@ class Damage(Case):
             self.cluster.wait_whole()
         self.finish()
 
+    def test_an_unfinished_rebuild_does_not_replace_the_evidence(self):
+        member, other = self.start(2)
+        other.kill()
+        for _ in range(2):
+            member.kill()
+            flip_at(member, 16)
+            member.start()
+            wait_said(member, "opened backend db")
+            with open(evidence(member), "ab") as file:
+                file.write(b"seen")
+        self.assertTrue(evidence(member).read_bytes().endswith(b"seenseen"))
+
     def test_without_healing_the_store_is_left_alone(self):
         member, = self.start(1)
         member.stop()

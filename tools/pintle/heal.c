@@ -70,6 +70,7 @@ void heal_start(struct heal *h, bool consistent)
     if (!consistent && h->digest_interval_ms == 0) {
         give_up(NULL, &h->give_up);
     }
+    (void)unlinkat(h->dir, HEAL_REBUILDING, 0); /* usually absent */
     heal_note_peers(h);
     h->aside = h->diverged || !consistent;
     h->doubted_revision = engine_revision(member_engine(h->server->member));

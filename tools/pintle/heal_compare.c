@@ -20,7 +20,8 @@
 #define OFFER_MS 10000u         /* records stay on offer this long after the next round is due */
 #define DOUBT_MS_MAX 10000u     /* for a verdict after etcd's initial check has failed */
 #define RESYNC_TRIES_MAX 3u     /* then the whole store is rebuilt */
-#define MAJORITY_VOTERS_MIN 3u  /* fewer cannot outvote a member */
+#define RESYNC_PAUSE_MS 2000u
+#define MAJORITY_VOTERS_MIN 3u /* fewer cannot outvote a member */
 
 struct comparer {
     struct heal *heal;
@@ -135,7 +136,9 @@ static void on_minority(struct comparer *c, const struct digest_judgement *j)
         return;
     }
     repair_step(s->repairs, REPAIR_DIGEST, "resync-failed", "%s", ec.text);
-    if (++c->n_failed_resyncs == RESYNC_TRIES_MAX) {
+    if (e != ERR_BUSY && e != ERR_LIMIT && e != ERR_INVALID && e != ERR_CORRUPT) {
+        (void)heal_sleep(h, RESYNC_PAUSE_MS); /* disk or network: a rebuild would fail as well */
+    } else if (++c->n_failed_resyncs == RESYNC_TRIES_MAX) {
         heal_file_rename(h, LAYOUT_STORE, HEAL_EVIDENCE);
         server_restart(s, ERR_CORRUPT, "the diverged store was set aside");
     }

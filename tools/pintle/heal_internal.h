@@ -13,6 +13,7 @@
 #include "tools/pintle/server.h"
 
 #define HEAL_EVIDENCE LAYOUT_STORE ".damaged"  /* the last store that was set aside */
+#define HEAL_REBUILDING "REBUILDING"           /* protects that file until the member is ready */
 #define HEAL_RESYNCED LAYOUT_STORE ".resynced" /* becomes the store at the next start */
 #define HEAL_COPY_DIR "resync"                 /* where that file is built */
 /* Without its store a member knows only its flags. These exist when --initial-cluster misleads. */

@@ -20,11 +20,12 @@
 #include "tools/pintle/heal_internal.h"
 #include "wal/repair.h"
 
-#define READ_TRIES_MAX 3u
+#define READ_TRIES_MAX 7u            /* restarts, which take 13 s together */
 #define OVERLAP_BYTES_MIN (16 << 20) /* a smaller store is checked before it is loaded */
 
 struct finding {
     enum err err;
+    bool bad_sector;
     struct err_ctx ec;
 };
 
@@ -32,7 +33,9 @@ static struct finding check_here(const struct heal *h)
 {
     struct finding f = {0};
     char *path = xasprintf("%s/" LAYOUT_STORE, h->server->config.snap_dir);
-    f.err = store_check_file(path, &(struct store_check){0}, &f.ec);
+    struct store_check check = {0};
+    f.err = store_check_file(path, &check, &f.ec);
+    f.bad_sector = check.bad_sector;
     free(path);
     return f;
 }
@@ -92,15 +95,26 @@ static bool log_is_complete(const struct heal *h)
     return wal_reaches_first_entry(vfs_real(), h->server->config.wal_dir);
 }
 
+/* A rebuild that fails early must not replace the store that it was to repair. */
+static void keep_evidence(struct heal *h)
+{
+    if (heal_file_exists(h, HEAL_REBUILDING) && heal_file_exists(h, HEAL_EVIDENCE)) {
+        heal_file_mark(h, LAYOUT_STORE, false);
+    } else {
+        heal_file_rename(h, LAYOUT_STORE, HEAL_EVIDENCE);
+        heal_file_mark(h, HEAL_REBUILDING, true);
+    }
+}
+
 /* Returns only if the store was set aside. */
 static void set_aside(struct heal *h, struct finding *f)
 {
     struct server *s = h->server;
     /* A page that stays unreadable over restarts is a bad sector. */
-    if (f->err == ERR_IO && s->restart.in_a_row < READ_TRIES_MAX) {
+    if (f->bad_sector && s->restart.in_a_row < READ_TRIES_MAX) {
         server_restart(s, f->err, f->ec.text);
     }
-    if ((f->err != ERR_CORRUPT && f->err != ERR_IO) || !s->config.self_heal) {
+    if ((f->err != ERR_CORRUPT && !f->bad_sector) || !s->config.self_heal) {
         server_die(s, f->err, f->ec.text);
     }
     if ((!s->origin.has_peers || s->config.force_new_cluster) && !log_is_complete(h)) {
@@ -108,7 +122,7 @@ static void set_aside(struct heal *h, struct finding *f)
                        "neither a peer nor the log can rebuild the store; restore a snapshot");
         server_die(s, f->err, f->ec.text);
     }
-    heal_file_rename(h, LAYOUT_STORE, HEAL_EVIDENCE);
+    keep_evidence(h);
     repair_step(s->repairs, REPAIR_STORE, "set-aside",
                 "the store is damaged, and is kept as " HEAL_EVIDENCE ": %s", f->ec.text);
 }
