@@ -35,6 +35,7 @@ def enter():
 
 def try_a_container():
     """Runs one on an overlay, as containerd would, without any program of ours."""
+    assert os.path.isdir("/sys/fs/cgroup/memory"), "real-node needs cgroup v1"
     os.chdir(tempfile.mkdtemp(dir="/var/lib"))
     for name in "lower", "upper", "work", "rootfs":
         os.mkdir(name)

@@ -60,7 +60,7 @@ const struct option_group kubelet_options = {
                "registry-burst registry-qps reserved-memory runtime-cgroups "
                "streaming-connection-idle-timeout system-cgroups system-reserved-cgroup "
                "topology-manager-policy-options topology-manager-scope volume-plugin-dir "
-               "volume-stats-agg-period",
+               "volume-stats-agg-period sync-frequency",
     .ignored_switches = "enable-load-reader kernel-memcg-notification log-cadvisor-usage "
                         "make-iptables-util-chains protect-kernel-defaults",
     .refused = "experimental-mounter-path image-credential-provider-bin-dir "

@@ -115,8 +115,7 @@ static void add_features(struct arena *a, struct val *status, const struct val *
         val_set_str(a, handler, "name", val_str(offered, "name"));
         val_set_bool(a, handler, "features.recursiveReadOnlyMounts",
                      val_bool(offered, "features.recursive_read_only_mounts"));
-        val_set_bool(a, handler, "features.userNamespaces",
-                     val_bool(offered, "features.user_namespaces"));
+        val_set_bool(a, handler, "features.userNamespaces", false); /* the kubelet maps no users */
     }
     if (val_has(runtime, "features")) {
         val_set_bool(a, status, "features.supplementalGroupsPolicy",

@@ -1,6 +1,6 @@
 /* pod_network.h - a plain network for pods, for clusters without a network add-on.
  *
- * What        Each pod has a routed link to its host (CNI's ptp) and an address of the Node's range.
+ * What        Each pod has a routed link (CNI's ptp) and an address of its Node's range.
  *             The ranges of other nodes are routed to their addresses, so the hosts have to share
  *             a network segment. Traffic that leaves the cluster's ranges is masqueraded.
  * Callers     the command `node`.

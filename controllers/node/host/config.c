@@ -62,7 +62,6 @@ const struct setting node_config_fields[] = {
     FIELD("runtimeRequestTimeout", "runtime-request-timeout", DURATION, "2m0s"),
     FIELD("staticPodPath", "pod-manifest-path", TEXT, NULL),
     FIELD("fileCheckFrequency", "file-check-frequency", DURATION, "20s"),
-    FIELD("syncFrequency", "sync-frequency", DURATION, "1m0s"),
     FIELD("clusterDNS", "cluster-dns", LIST, NULL),
     FIELD("clusterDomain", "cluster-domain", TEXT, NULL),
     FIELD("resolvConf", "resolv-conf", TEXT, "/etc/resolv.conf"),
@@ -133,7 +132,7 @@ static const char without_effect[] =
     "memoryThrottlingFactor protectKernelDefaults qosReserved registryBurst registryPullQPS "
     "reservedMemory showHiddenMetricsForVersion shutdownGracePeriod "
     "shutdownGracePeriodByPodPriority shutdownGracePeriodCriticalPods staticPodURLHeader "
-    "streamingConnectionIdleTimeout systemCgroups systemReservedCgroup "
+    "streamingConnectionIdleTimeout syncFrequency systemCgroups systemReservedCgroup "
     "topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces volumePluginDir "
     "volumeStatsAggPeriod";
 

@@ -13,7 +13,8 @@
 #include "controllers/node/volume/volumes.h"
 
 #define PERIOD_MS 10000u
-#define CLEANUP_WAIT_S 30 /* beyond the grace period; then the next pod may be evicted */
+#define START_PERIOD_MS 2000u /* until the pods are known */
+#define CLEANUP_WAIT_S 30     /* beyond the grace period; then the next pod may be evicted */
 #define STORAGE "ephemeral-storage"
 
 static const char *bytes_text(struct arena *a, int64_t bytes)
@@ -158,6 +159,7 @@ uint64_t upkeep_pressure(void *arg, struct task *task, struct arena *a)
     if (met == NULL) {
         return PERIOD_MS;
     }
+    uint64_t pause_ms = pods_are_known(k) ? PERIOD_MS : START_PERIOD_MS;
     enum eviction_signal signal = met->signal;
     bool on_disk = eviction_signals[signal].pressure == PRESSURE_DISK;
     node_event(k, "Warning", "EvictionThresholdMet", "Attempting to reclaim %s",
@@ -167,10 +169,13 @@ uint64_t upkeep_pressure(void *arg, struct task *task, struct arena *a)
     }
     const struct val *summary = node_stats_summary(
         k, task, a, STATS_CONTAINERS | (on_disk ? STATS_DISK : 0u), is_evictable);
+    if (summary == NULL) { /* a starved runtime may give no statistics; the cgroups still do */
+        summary = node_stats_summary(k, task, a, on_disk ? STATS_DISK : 0u, is_evictable);
+    }
     const struct val *stats = choose(k, a, summary, signal);
     struct pod_view pod;
     if (measure(k, a, levels) != met || !find_pod(k, stats, &pod)) {
-        return PERIOD_MS;
+        return pause_ms;
     }
     int64_t grace_s = met->hard ? 0 : val_int(k->settings->config, "evictionMaxPodGracePeriod");
     evict(k, &pod,

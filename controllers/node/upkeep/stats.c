@@ -1,4 +1,4 @@
-/* stats.c - ask the runtime, then describe all pods without a pause, then measure the disk aside. */
+/* stats.c - ask the runtime, describe all pods without a pause, then measure the disk aside. */
 #include "controllers/node/upkeep/stats.h"
 
 #include <stdlib.h>

@@ -22,6 +22,7 @@ struct node_volumes {
     struct csi_drivers *drivers; /* owned */
     struct dict busy;            /* the CSI volumes that a task is working on */
     struct val *in_use;          /* owned */
+    bool stopped;                /* failures from now on are caused by the shutdown */
 };
 
 struct volume_job {

@@ -1,4 +1,4 @@
-/* projection.c - volumes whose files come from the API: configMap, secret, downwardAPI, projected. */
+/* projection.c - volumes with files from the API: configMap, secret, downwardAPI, projected. */
 #include "api/kube/object/pod.h"
 #include "controllers/node/pod/downward.h"
 #include "controllers/node/volume/internal.h"

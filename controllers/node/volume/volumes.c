@@ -85,6 +85,7 @@ void node_volumes_start(struct kubelet *k)
 
 void node_volumes_stop(struct kubelet *k)
 {
+    k->volumes->stopped = true;
     csi_drivers_stop(k->volumes->drivers);
 }
 
@@ -278,7 +279,8 @@ const char *node_volumes_set_up(struct kubelet *k, struct task *task, struct are
             .renew_at_us = INT64_MAX,
         };
         const char *fault = set_up_one(&job, states, volume);
-        if (fault != NULL && (!job.waiting || record->pause_ms >= PATIENCE_MS)) {
+        if (fault != NULL && !k->volumes->stopped &&
+            (!job.waiting || record->pause_ms >= PATIENCE_MS)) {
             pod_event(k, pod, NULL, "Warning", "FailedMount", "%s", fault);
         }
         if (obstacle == NULL && !val_has(job.state, "path")) { /* else its old content serves */

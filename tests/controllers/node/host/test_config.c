@@ -24,7 +24,7 @@ static void fields_get_their_defaults(void **state)
 {
     static const char *const rows[][3] = {
         {"authentication: {x509: null}", "authentication.anonymous.enabled", "false"},
-        {"syncFrequency: 0s, logging: {}, memorySwap: {}", "syncFrequency", "\"1m0s\""},
+        {"fileCheckFrequency: 0s, logging: {}, memorySwap: {}", "fileCheckFrequency", "\"20s\""},
         {"port: 0", "port", "10250"},
         {"healthzPort: 0", "healthzPort", "0"},
         {"resolvConf: ''", "resolvConf", "\"\""},
@@ -50,7 +50,7 @@ static void mistakes_are_named(void **state)
         {"authorization: {mode: RBAC}", "one of Webhook,AlwaysAllow"},
         {"enableServer: 'false'", "true or false"},
         {"port: 65536", "between 1 and 65535"},
-        {"syncFrequency: -1s", "a duration"},
+        {"fileCheckFrequency: -1s", "a duration"},
         {"clusterDNS: [dns]", "no IP address"},
         {"cpuManagerPolicy: static", "only the default"},
         {"kubeReserved: {memory: much}", "cannot reserve"},
