@@ -22,6 +22,7 @@
 #include "api/peer/internal.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "raft/member/borrow.h"
 
 /* --- the fake member -------------------------------------------------------------------------------------------- */
 
@@ -52,6 +53,19 @@ static void unlock(struct member *m)
 {
     (void)pthread_cond_broadcast(&m->changed);
     (void)pthread_mutex_unlock(&m->lock);
+}
+
+bool member_borrow(struct member *m)
+{
+    (void)m;
+    return false;
+}
+
+void member_give_back(struct member *m, size_t n_posted)
+{
+    (void)m;
+    (void)n_posted;
+    UNREACHABLE();
 }
 
 void member_receive(struct member *m, struct raft_message *message)
