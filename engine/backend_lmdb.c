@@ -42,7 +42,7 @@
 #define INCOMING_NAME STORE_NAME ".incoming"
 #define INCOMING_LOCK INCOMING_NAME "-lock"
 
-#define SHORT_READ_MS_MAX 20u
+#define SHORT_READ_NS_MAX 20000000
 #define READS_MAX                                                                                  \
     (LMDB_READERS_MAX - 8u) /* a few slots stay for free-page walks and foreign tools */
 #define FREE_LISTS_EVERY_COMMIT                                                                    \
@@ -71,6 +71,7 @@ struct lmdb {
     pthread_mutex_t lock; /* guards the counts and pools of all environments, and the next two */
     struct lmdb_env *current; /* owned through its first reference */
     size_t open_reads;
+    pthread_cond_t old_read_ended; /* of an environment that was replaced */
     _Atomic int64_t file_bytes;
     _Atomic int64_t in_use_bytes;
 };
@@ -307,6 +308,9 @@ static void give_back(struct backend_read *r)
         free(r);
     }
     l->open_reads--;
+    if (env != l->current) {
+        (void)pthread_cond_signal(&l->old_read_ended);
+    }
     struct lmdb_env *unused = env_unref(env);
     unlock(l);
     lmdb_env_close(&unused);
@@ -478,10 +482,12 @@ static void switch_to(struct lmdb *l, struct lmdb_env *fresh)
     lock(l);
     struct lmdb_env *old = l->current;
     l->current = fresh;
-    for (unsigned ms = 0; old->refs > 1 && ms < SHORT_READ_MS_MAX; ms++) {
-        unlock(l);
-        (void)usleep(1000);
-        lock(l);
+    struct timespec until;
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += (until.tv_nsec + SHORT_READ_NS_MAX) / 1000000000;
+    until.tv_nsec = (until.tv_nsec + SHORT_READ_NS_MAX) % 1000000000;
+    while (old->refs > 1 &&
+           pthread_cond_clockwait(&l->old_read_ended, &l->lock, CLOCK_MONOTONIC, &until) == 0) {
     }
     struct lmdb_env *unused = env_unref(old);
     unlock(l);
@@ -541,6 +547,7 @@ static void l_close(struct backend **b)
         (void)close(l->dir_fd); /* and with it the lock */
     }
     (void)pthread_mutex_destroy(&l->lock);
+    (void)pthread_cond_destroy(&l->old_read_ended);
     free(l->new_path);
     free(l->path);
     free(l->dir);
@@ -612,6 +619,7 @@ static struct lmdb *create(const char *dir, uint64_t map_bytes, bool no_sync)
     l->map_bytes = map_bytes;
     l->no_sync = no_sync;
     (void)pthread_mutex_init(&l->lock, NULL);
+    (void)pthread_cond_init(&l->old_read_ended, NULL);
     return l;
 }
 
