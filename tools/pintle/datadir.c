@@ -6,10 +6,12 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "tools/migrate/files.h"
 #include "tools/migrate/guard.h"
 #include "tools/pintle/dirs.h"
 #include "tools/pintle/layout.h"
 #include "tools/pintle/takeover.h"
+#include "wal/repair.h"
 
 static void mode_text(uint32_t mode, char out[11])
 {
@@ -80,6 +82,21 @@ static enum err check_restored(struct vfs *v, const struct config *c, struct err
     return unfinished ? err_set(ec, ERR_INVALID, "%s holds a restore that did not end; restore again, or remove the directory", c->data_dir) : OK;
 }
 
+/* Healing would replace a sound log for want of its store, perhaps on every member at once. */
+static enum err check_mounted(struct vfs *v, const struct config *c, struct err_ctx *ec)
+{
+    bool has_log = false;
+    if (files_exist(files_join(c->data_dir, LAYOUT_MEMBER).text) ||
+        wal_exists(v, c->wal_dir, &has_log, NULL) != OK || !has_log ||
+        wal_reaches_first_entry(v, c->wal_dir)) {
+        return OK;
+    }
+    return err_set(ec, ERR_INVALID,
+                   "--wal-dir holds a log, but %s holds no member: mount its volume or correct "
+                   "--data-dir; if the store is lost, move the log away too",
+                   c->data_dir);
+}
+
 enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out, struct err_ctx *ec)
 {
     out->lock = NULL;
@@ -102,6 +119,7 @@ enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out
         return err_wrap(ec, e, "cannot lock data directory %s", c->data_dir);
     }
     e = check_restored(v, c, ec);
+    e = e != OK ? e : check_mounted(v, c, ec);
     if (e != OK) {
         datadir_close(out);
         return e;

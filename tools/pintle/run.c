@@ -46,6 +46,18 @@ static _Noreturn void die_undiscovered(struct config *c, const char *text)
     exit(1);
 }
 
+/* Only a full disk restarts a member before it is founded. After any other restart, a sole member
+ * without a log has lost its directory, and would serve an empty cluster in place of its data. */
+static void refuse_second_founding(struct server *s)
+{
+    if (s->restart.in_a_row > 0 && s->restart.cause != ERR_NO_DISK && !s->origin.restarting &&
+        s->origin.members.n == 1) {
+        server_die(s, ERR_NOT_FOUND,
+                   "the data directory disappeared while the member ran: mount its volume, or "
+                   "restore a snapshot");
+    }
+}
+
 static void find_origin(struct server *s)
 {
     struct err_ctx ec = {{0}};
@@ -67,6 +79,7 @@ static void find_origin(struct server *s)
         }
         server_die(s, e, text);
     }
+    refuse_second_founding(s);
     log_info(
         s->config.log, s->origin.restarting ? "restarting local member" : "starting local member",
         F_HEX("local-member-id", s->origin.member_id), F_HEX("cluster-id", s->origin.cluster_id));
