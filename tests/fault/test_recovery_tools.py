@@ -182,6 +182,24 @@ class Check(Case):
 
 
 class Recover(Case):
+    def test_a_log_that_still_lacks_acknowledged_entries_is_under_repair(self):
+        self.start(size=2)
+        self.cluster.write(1)
+        self.member.stop()
+        store = self.member.data_dir / "member/snap/store.mdb"
+        before_the_writes = store.read_bytes()
+        self.restart()
+        self.cluster.write(10)
+        for member in self.cluster.members:
+            member.kill()
+        store.write_bytes(before_the_writes)
+        alter(min(self.member.wal_dir.glob("*.seg")), self.cluster.acknowledged[3].encode())
+        self.member.start()
+        self.cluster.until("the repair", lambda: "set-aside" in self.member.said())
+        self.member.kill()
+        self.assertIn("under repair", self.tool("recover", "--from", self.member.data_dir, code=1))
+        self.tool("export", "--data-dir", self.member.data_dir, code=1)
+
     def test_only_the_freshest_goes_on_and_old_members_stay_out(self):
         self.start(size=3)
         fresh, stale, lost = self.cluster.members

@@ -9,6 +9,7 @@
 #include "tools/migrate/replay.h"
 #include "tools/pintle/layout.h"
 #include "wal/read.h"
+#include "wal/repair.h"
 
 struct reading {
     struct own_member *member;
@@ -80,6 +81,15 @@ static enum err read_log(struct own_member *m, const char *dir, struct err_ctx *
                    m->applied);
 }
 
+/* The note of a loss stays until the start after the repair, so the log's end decides. */
+static bool lacks_entries(const struct own_member *m, const char *dir)
+{
+    struct wal_end loss;
+    uint64_t term = m->n_entries > 0 ? m->entries[m->n_entries - 1].term : m->applied_term;
+    return wal_loss_read(&(struct wal_config){.vfs = vfs_real(), .dir = dir}, &loss, NULL) != OK ||
+           loss.term > term || (loss.term == term && loss.index > m->applied + m->n_entries);
+}
+
 enum err own_member_open(const struct member_dirs *dirs, struct own_member *member,
                          struct err_ctx *ec)
 {
@@ -88,6 +98,7 @@ enum err own_member_open(const struct member_dirs *dirs, struct own_member *memb
     e = e == OK ? read_log(member, dirs->wal.text, ec) : e;
     struct wal_hard_state *state = &member->state;
     member->is_under_repair = raft_doubt_of_vote(state->vote) != RAFT_DOUBT_NONE ||
+                              lacks_entries(member, dirs->wal.text) ||
                               files_exist(files_join(dirs->snap.text, LAYOUT_DIVERGED).text);
     state->commit = state->commit < member->applied ? member->applied : state->commit;
     if (state->term < member->applied_term) {
