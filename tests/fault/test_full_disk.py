@@ -137,6 +137,20 @@ class FullDisk(unittest.TestCase):
             self.assert_healed(cluster)
             self.assertEqual(member.steps("restart"), [])
 
+    def test_backups_leave_room_for_the_member(self):
+        with Cluster(1, ["--snapshot-schedule=1s", "--snapshot-retention=0"]) as cluster:
+            mount(cluster, 40)
+            member = cluster.members[0]
+            unfinished = member.data + "/backups/m0-20200101T000000.000Z.db.part"
+            os.makedirs(os.path.dirname(unfinished))
+            with open(unfinished, "wb") as file:
+                file.write(bytes(1 << 20))
+            cluster.start()
+            until("an attempt", lambda: "scheduled backup" in member.log())
+            self.assertIn("MiB are free", member.log())
+            self.assertEqual(os.listdir(os.path.dirname(unfinished)), [])
+            cluster.put(member, "key")
+
     def test_a_first_start_waits_for_space(self):
         with Cluster(1) as cluster:
             mount(cluster, 100)

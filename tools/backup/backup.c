@@ -15,6 +15,7 @@
 #include "api/kube/object/cron.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "raft/member/space.h"
 #include "tools/backup/archive.h"
 
 #define TICK_MS 1000u
@@ -22,6 +23,7 @@
 #define PIECE_BYTES ((size_t)1 << 20)
 #define RECORDS_URGENT_BYTES (ARCHIVE_FRAME_BYTES_MAX / 8) /* written without waiting for a tick */
 #define SCHEDULE_BYTES_MAX ((size_t)64 << 20)
+#define FREE_BYTES_MIN (2 * SPACE_LOW_BYTES) /* left to the member, which may share the disk */
 
 enum { PREVIOUS, NEWEST, N_LOGS };
 
@@ -60,6 +62,20 @@ static void report_failure(struct backup *b, const struct err_ctx *ec)
 {
     counter_add(b->failures, 1);
     log_error(b->config.log, "scheduled backup failed", F_STR("error", ec->text));
+}
+
+/* Small syncs: the member's log may share the disk, and would wait behind a large one. */
+static enum err write_frame(struct backup *b, FILE *file, struct slice content, struct err_ctx *ec)
+{
+    const char *folder = b->config.folder.path;
+    uint64_t room = 0;
+    if (vfs_real()->ops->free_bytes(vfs_real(), folder, &room, NULL) == OK &&
+        room < FREE_BYTES_MIN + content.len) {
+        return err_set(ec, ERR_NO_DISK, "only %u MiB are free in %s", (unsigned)(room / SPACE_MIB),
+                       folder);
+    }
+    bool written = archive_write_frame(file, content) && fdatasync(fileno(file)) == 0;
+    return written ? OK : files_fail("write in", folder, ec);
 }
 
 /* --- the log --- */
@@ -101,11 +117,8 @@ static void write_records(struct backup *b)
     b->records = (struct bytes){0};
     pthread_mutex_unlock(&b->lock);
     for (size_t i = 0; records.len > 0 && i < N_LOGS; i++) {
-        FILE *log = b->logs[i];
-        if (log != NULL &&
-            (!archive_write_frame(log, bytes_slice(&records)) || fdatasync(fileno(log)) != 0)) {
-            struct err_ctx ec;
-            (void)files_fail("archive the log in", b->config.folder.path, &ec);
+        struct err_ctx ec;
+        if (b->logs[i] != NULL && write_frame(b, b->logs[i], bytes_slice(&records), &ec) != OK) {
             report_failure(b, &ec);
             close_file(&b->logs[i]);
             b->has_gap = true;
@@ -157,7 +170,7 @@ static enum err flush_store(struct backup *b, struct err_ctx *ec)
 }
 
 /* The store as `snapshot save` delivers it, with the SHA-256 at its end. */
-static enum err copy_store(struct backup *b, FILE *file, const char *path, struct err_ctx *ec)
+static enum err copy_store(struct backup *b, FILE *file, struct err_ctx *ec)
 {
     struct engine_snapshot *snapshot = NULL;
     struct snapshot_info info;
@@ -170,11 +183,7 @@ static enum err copy_store(struct backup *b, FILE *file, const char *path, struc
         e = b->stopping ? ERR_STOPPED : engine_snapshot_read(snapshot, piece, PIECE_BYTES, &n, ec);
         ASSERT((n > 0 ? EVP_DigestUpdate(sum, piece, n)
                       : EVP_DigestFinal_ex(sum, piece, &sum_bytes)) == 1);
-        /* Small syncs: the member's log may share the disk, and would wait behind a large one. */
-        if (e == OK && (!archive_write_frame(file, slice_of(piece, n + sum_bytes)) ||
-                        fdatasync(fileno(file)) != 0)) {
-            e = files_fail("write", path, ec);
-        }
+        e = e == OK ? write_frame(b, file, slice_of(piece, n + sum_bytes), ec) : e;
         write_records(b);
     }
     engine_snapshot_close(&snapshot);
@@ -200,7 +209,7 @@ static enum err write_backup(struct backup *b, const char *stem, struct err_ctx 
     e = e == OK ? create_file(partial.text, &file, ec) : e;
     e = e == OK && b->config.archives_log ? create_file(log.text, &b->logs[NEWEST], ec) : e;
     e = e == OK ? flush_store(b, ec) : e;
-    e = e == OK ? copy_store(b, file, partial.text, ec) : e;
+    e = e == OK ? copy_store(b, file, ec) : e;
     e = e == OK ? files_move(partial.text, backup_file(stem, ARCHIVE_SNAPSHOT).text, ec) : e;
     close_file(&file);
     if (e != OK) {
@@ -302,6 +311,7 @@ enum err backup_create(const struct backup_config *config, struct backup **out, 
         backup_destroy(&b);
         return e;
     }
+    backup_drop_unfinished(&config->folder); /* the member may need their room to start */
     *out = b;
     return OK;
 }

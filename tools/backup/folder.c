@@ -74,3 +74,8 @@ void backup_prune(const struct backup_folder *folder, const char *newest)
     }
     files_names_deinit(&list);
 }
+
+void backup_drop_unfinished(const struct backup_folder *folder)
+{
+    backup_prune(&(struct backup_folder){.path = folder->path, .member = folder->member}, "");
+}

@@ -25,5 +25,7 @@ struct file_path backup_stem(const struct backup_folder *folder, uint64_t wall_m
 struct file_path backup_file(const char *stem, const char *suffix);
 /* Remove unfinished backups, and those beyond the retention. `newest` stays in any case. */
 void backup_prune(const struct backup_folder *folder, const char *newest);
+/* Remove only the unfinished backups. */
+void backup_drop_unfinished(const struct backup_folder *folder);
 
 #endif
