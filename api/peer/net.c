@@ -235,9 +235,22 @@ static void on_socket_closed(uv_handle_t *h)
     free(h->data);
 }
 
+/* An error from the socket callback would make libcurl abort every transfer. This ends one. */
+static void fail_unwatched(CURL *easy, int status)
+{
+    char *private = NULL;
+    (void)curl_easy_getinfo(easy, CURLINFO_PRIVATE, &private);
+    struct net_call *c = (struct net_call *)(void *)private;
+    if (c != NULL) {
+        (void)snprintf(c->error, sizeof(c->error), "watch the socket: %s", uv_strerror(status));
+        c->result = CURLE_ABORTED_BY_CALLBACK;
+        c->done = true;
+        touch(c);
+    }
+}
+
 static int socket_callback(CURL *easy, curl_socket_t fd, int what, void *arg, void *socket)
 {
-    (void)easy;
     struct net *n = arg;
     struct net_socket *s = socket;
     if (what == CURL_POLL_REMOVE) {
@@ -252,9 +265,11 @@ static int socket_callback(CURL *easy, curl_socket_t fd, int what, void *arg, vo
         s = xcalloc(1, sizeof(*s));
         s->net = n;
         s->fd = fd;
-        if (uv_poll_init(loop_uv(n->loop), &s->poll, fd) != 0) {
+        int status = uv_poll_init(loop_uv(n->loop), &s->poll, fd);
+        if (status != 0) {
             free(s);
-            return -1; /* the transfer ends with an error */
+            fail_unwatched(easy, status);
+            return 0;
         }
         s->poll.data = s;
         (void)curl_multi_assign(n->multi, fd, s);
@@ -262,7 +277,11 @@ static int socket_callback(CURL *easy, curl_socket_t fd, int what, void *arg, vo
     int events = 0;
     events |= (what & CURL_POLL_IN) != 0 ? UV_READABLE : 0;
     events |= (what & CURL_POLL_OUT) != 0 ? UV_WRITABLE : 0;
-    return uv_poll_start(&s->poll, events, on_poll) == 0 ? 0 : -1;
+    int status = uv_poll_start(&s->poll, events, on_poll);
+    if (status != 0) {
+        fail_unwatched(easy, status);
+    }
+    return 0;
 }
 
 /* --- one transfer ------------------------------------------------------------------------------------------- */

@@ -1,0 +1,89 @@
+/* test_net.c - a socket that cannot be watched ends its own transfer and no other. */
+#include <dlfcn.h>
+#include <netinet/in.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include <cmocka.h>
+
+#include "api/peer/net.h"
+#include "base/assert.h"
+
+enum { N_CALLS = 3, TIMEOUT_MS = 60000 };
+
+struct run {
+    struct loop *loop;
+    int listener, accepted[N_CALLS];
+    unsigned n_watches, n_ended, n_answered;
+};
+
+struct call {
+    struct net_call net;
+    struct run *run;
+};
+
+/* Replaces libuv's. The first socket is refused, as at the limit of epoll's watches. */
+int uv_poll_init(uv_loop_t *loop, uv_poll_t *handle, int fd)
+{
+    struct run *run = mock_ptr_type(struct run *);
+    int (*real)(uv_loop_t *, uv_poll_t *, int) = NULL;
+    *(void **)&real = dlsym(RTLD_NEXT, "uv_poll_init");
+    return run->n_watches++ == 0 ? UV_ENOSPC : real(loop, handle, fd);
+}
+
+static void on_ended(struct net_call *net, enum peer_outcome outcome, const char *reason)
+{
+    static const char answer[] = "HTTP/1.1 204 No Content\r\n\r\n";
+    struct run *run = CONTAINER_OF(net, struct call, net)->run;
+    run->n_answered += outcome == PEER_OK;
+    if (++run->n_ended == N_CALLS) {
+        loop_stop(run->loop);
+    }
+    for (int i = 0; run->n_ended == 1 && i < N_CALLS; i++) {
+        assert_non_null(strstr(reason, "watch the socket"));
+        run->accepted[i] = accept(run->listener, NULL, NULL);
+        (void)send(run->accepted[i], answer, sizeof(answer) - 1, MSG_NOSIGNAL);
+    }
+}
+
+static void the_other_transfers_go_on(void **state)
+{
+    (void)state;
+    struct run run = {.loop = loop_create(0), .listener = socket(AF_INET, SOCK_STREAM, 0)};
+    will_return_always(uv_poll_init, &run);
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t length = sizeof(address);
+    assert_int_equal(bind(run.listener, (struct sockaddr *)&address, length), 0);
+    assert_int_equal(getsockname(run.listener, (struct sockaddr *)&address, &length), 0);
+    assert_int_equal(listen(run.listener, N_CALLS), 0);
+    char url[sizeof("http://127.0.0.1:65535")];
+    (void)snprintf(url, sizeof(url), "http://127.0.0.1:%u", ntohs(address.sin_port));
+
+    const struct net_ops ops = {.ended = on_ended};
+    const struct net_request request = {
+        .method = "GET", .url = url, .path = "/", .own_connection = true, .timeout_ms = TIMEOUT_MS};
+    struct net *net = net_create(run.loop, NULL);
+    struct call calls[N_CALLS];
+    for (int i = 0; i < N_CALLS; i++) {
+        calls[i].run = &run;
+        net_start(net, &calls[i].net, &ops, &request);
+    }
+    loop_run(run.loop);
+    assert_int_equal(run.n_answered, N_CALLS - 1);
+    net_destroy(&net);
+    loop_destroy(&run.loop);
+    for (int i = 0; i < N_CALLS; i++) {
+        (void)close(run.accepted[i]);
+    }
+    (void)close(run.listener);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_other_transfers_go_on)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
