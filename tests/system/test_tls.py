@@ -1,4 +1,5 @@
 """TLS as users see it: etcdctl and curl, clusters with certificates, files that are exchanged under load, and clients that misbehave."""
+import contextlib
 import json
 import os
 import shutil
@@ -148,6 +149,26 @@ class Clients(Case):
                 self.wait_log(s, reason)
         self.assertIn("rejected connection on client endpoint", s.log_text())
         self.etcdctl(s, "get", "a", cert=None, code=1)
+
+    def test_a_configuration_file_can_name_the_revocation_list(self):
+        self.ca.make("revoked")
+        crl = self.ca.revoke("crl.der", self.ca.serial)
+        cert, key = self.ca.make("configured")
+        s = Server(["--config-file", self.ca.path("config.yml")])
+        self.addCleanup(self.end, s)
+        with open(self.ca.path("config.yml"), "w") as file:
+            file.write(f"""
+data-dir: {s.data_dir}
+listen-client-urls: https://127.0.0.1:{s.port}
+advertise-client-urls: https://127.0.0.1:{s.port}
+listen-peer-urls: http://127.0.0.1:0
+client-transport-security: {{cert-file: {cert}, key-file: {key}, trusted-ca-file: {self.ca.cert}}}
+client-crl-file: {crl}
+""")
+        s.start()
+        self.assertIn(b"etcdserver", self.get(s.port, context=self.context("configured")))
+        with contextlib.suppress(OSError):
+            self.assertFalse(self.get(s.port, context=self.context("revoked")))
 
     def test_the_certificate_says_who_it_is(self):
         self.ca.make("root-cert", cn="root")

@@ -103,7 +103,7 @@ static const struct {
 static bool has_key(const char *flag)
 {
     static const char *const without[] = {"raft-read-timeout", "raft-write-timeout", "discovery-fallback", "config-file",
-                                          "peer-skip-client-san-verification", "client-crl-file", "peer-crl-file"};
+                                          "peer-skip-client-san-verification"};
     for (size_t i = 0; i < ARRAY_LEN(without); i++) {
         if (strcmp(without[i], flag) == 0) {
             return false;
