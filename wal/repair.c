@@ -94,14 +94,18 @@ static void note_evidence(void *names, const char *name)
     }
 }
 
-static enum err drop_old_evidence(struct wal *w, struct err_ctx *ec)
+enum err wal_drop_evidence(const struct wal_config *cfg, struct err_ctx *ec)
 {
     struct bytes names = {0};
-    enum err e = w->vfs->ops->list(w->vfs, w->dir, note_evidence, &names, ec);
+    bool exists = false;
+    enum err e = wal_exists(cfg->vfs, cfg->dir, &exists, ec);
+    if (e == OK && exists) {
+        e = cfg->vfs->ops->list(cfg->vfs, cfg->dir, note_evidence, &names, ec);
+    }
     for (size_t at = 0; e == OK && at < names.len;) {
         const char *name = (const char *)names.data + at;
-        char *path = wal_path(w->dir, name);
-        e = w->vfs->ops->unlink(w->vfs, path, ec);
+        char *path = wal_path(cfg->dir, name);
+        e = cfg->vfs->ops->unlink(cfg->vfs, path, ec);
         free(path);
         at += strlen(name) + 1;
     }
@@ -134,9 +138,6 @@ static enum err start_over(struct wal *w, uint64_t first_index, struct err_ctx *
     uint64_t newest = newest_segment(&names);
     uint64_t sequence = (newest > witness.sequence ? newest : witness.sequence) + 1;
     e = wal_clean(w, &names, ec);
-    if (e == OK && names.n_segments > 0) {
-        e = drop_old_evidence(w, ec);
-    }
     /* With the newest segments gone, a spare may have held this very sequence number before. */
     if (w->n_spares > 0 && sequence <= w->spares[w->n_spares - 1]) {
         sequence = w->spares[w->n_spares - 1] + 1;

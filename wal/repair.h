@@ -35,9 +35,12 @@ MUST_CHECK enum err wal_find_end(const struct wal_config *cfg, struct wal_end *o
 
 /* Replace whatever log is there by one that holds `batch`, which has restart_at and a hard state.
  * After a crash there is the old log, or the new one with at least the hard state. The old
- * segments are kept in place of those of an earlier replacement. */
+ * segments are kept. */
 MUST_CHECK enum err wal_replace(const struct wal_config *cfg, struct wal_identity id,
                                 const struct wal_batch *batch, struct err_ctx *ec);
+
+/* Delete the segments that earlier replacements kept, unless there is no segment to follow them. */
+MUST_CHECK enum err wal_drop_evidence(const struct wal_config *cfg, struct err_ctx *ec);
 
 /* Durably note index and term of `end`. Index 0 removes the note. */
 MUST_CHECK enum err wal_loss_write(const struct wal_config *cfg, const struct wal_end *end,

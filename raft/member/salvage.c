@@ -126,6 +126,19 @@ static enum err replace(struct member *m, const struct wal_config *wc, const str
     return e;
 }
 
+/* The open log is the stand-in of a repair that never ended. The real log is the evidence. */
+static bool is_stand_in(const struct member *m, const struct wal_config *wc,
+                        const struct salvage *found)
+{
+    if (m->wal == NULL) {
+        return false;
+    }
+    struct wal_end loss;
+    struct wal_end end = {.index = wal_last(m->wal).index, .term = wal_last(m->wal).term};
+    return raft_doubt_of_vote(found->hard_state.vote) == RAFT_DOUBT_LOST ||
+           wal_loss_read(wc, &loss, NULL) != OK || is_beyond(&loss, &end);
+}
+
 enum err salvage_log(struct member *m, const struct wal_config *wc, const struct salvage *found,
                      struct err_ctx *ec)
 {
@@ -135,7 +148,10 @@ enum err salvage_log(struct member *m, const struct wal_config *wc, const struct
         return err_set(ec, ERR_CORRUPT, "%s; %s", damage.text, next_step);
     }
     struct wal_hard_state hs = {found->hard_state.term, raft_doubt_vote(RAFT_DOUBT_LOST), 0};
-    enum err e = note_end(m, wc, found, &hs, ec);
+    enum err e = is_stand_in(m, wc, found) ? OK : wal_drop_evidence(wc, ec);
+    if (e == OK) {
+        e = note_end(m, wc, found, &hs, ec);
+    }
     if (e == OK || e == ERR_NOT_FOUND) {
         e = replace(m, wc, found, hs, ec);
     }

@@ -136,6 +136,48 @@ class LostData(unittest.TestCase):
         request = {"key": b64(cluster.acknowledged[-1]), "serializable": True}
         cluster.until("the last write", lambda: "kvs" in (learner.ask("kv/range", request) or {}))
 
+    def test_an_unfinished_repair_keeps_its_evidence(self):
+        cluster = self.cluster(2)
+        victim = cluster.members[0]
+        for member in cluster.members:
+            member.stop()
+        real_log = damage.segment(victim)
+        damage.zero(victim, FIRST_RECORDS)
+        store = victim.data_dir / "member" / "snap" / "store.mdb"
+        moved = store.rename(cluster.root / "moved")
+        for change in lambda: None, lambda: moved.rename(store):
+            change()
+            victim.start()
+            self.says(victim, "*.seg.damaged")
+            victim.kill()
+        self.assertTrue(os.path.exists(f"{real_log}.damaged"))
+
+    def test_a_lagging_peer_does_not_give_a_replacement_the_removed_id(self):
+        cluster = self.cluster(4)
+        replaced, lagging, asked, _ = cluster.members
+        old_id = cluster.until("a status", replaced.status)["header"]["member_id"]
+        lagging.stop()
+
+        def ids_after(call, request):
+            asked.ask(f"cluster/member/{call}", request)
+            listed = cluster.until("a list", lambda: asked.ask("cluster/member/list", {}))
+            return [m["ID"] for m in listed["members"]]
+        cluster.move_leader(asked)
+        cluster.members.remove(replaced)  # it is expected to end
+        self.addCleanup(replaced.kill)
+        cluster.until("the removal", lambda: old_id not in ids_after("remove", {"ID": old_id}))
+        replaced.kill()
+        damage.wipe(replaced)
+        cluster.until("the addition",
+                      lambda: len(ids_after("add", {"peerURLs": [replaced.peer_url]})) == 4)
+        cluster.members.append(replaced)
+        cluster.members[2].kill()  # without a quorum the lagging peer stays behind
+        cluster.until("no leader", lambda: "leader" not in (asked.status() or {"leader": 1}))
+        lagging.start()
+        self.says(lagging, "peer became active")
+        replaced.start(state="existing")
+        self.heals(cluster)
+
     def test_a_late_founder_completes_the_quorum(self):
         cluster = self.cluster(3, start=False)
         for member in cluster.members[:2]:

@@ -19,16 +19,38 @@
 /* What an answer says, from the least informed to the most. */
 enum knowledge { NO_ANSWER, NOBODY_RAN, OTHERS_RAN, THIS_ONE_RAN };
 
+static bool has_own_urls(const struct member_peer *own, const struct member_info *listed)
+{
+    struct err_ctx ignored = {{0}};
+    return urls_compare((const char *const *)listed->peer_urls, own->peer_urls,
+                        clock_now_ms(clock_real()), NULL, &ignored) == OK;
+}
+
 /* A founder's id follows from its flags. A joiner is known by its peer URLs. */
 static bool is_self(const struct config *c, const struct member_peer *own,
                     const struct member_info *listed)
 {
-    if (!c->existing_cluster) {
-        return listed->id == own->id;
+    return c->existing_cluster ? has_own_urls(own, listed) : listed->id == own->id;
+}
+
+/* After a removal and an addition at one address, a lagging peer still lists the removed member. */
+static bool shows_replacement(const struct past *a, const struct past *b)
+{
+    return a->self != NULL && b->self != NULL && a->self->id != b->self->id &&
+           a->self->name[0] == '\0';
+}
+
+/* Another token means another cluster, so the member does not join this one by itself. */
+static void warn_of_other_id(const struct config *c, const struct past *past)
+{
+    for (size_t i = 0; !c->existing_cluster && past->self == NULL && i < past->cluster.n; i++) {
+        if (strcmp(past->cluster.members[i].name, c->name) == 0) {
+            log_warn(c->log,
+                     "a running cluster lists this member under another id; to join it, "
+                     "empty the data directory and use --initial-cluster-state existing",
+                     F_HEX("cluster-id", past->cluster.id));
+        }
     }
-    struct err_ctx ignored = {{0}};
-    return urls_compare((const char *const *)listed->peer_urls, own->peer_urls,
-                        clock_now_ms(clock_real()), NULL, &ignored) == OK;
 }
 
 static enum knowledge read_answer(const struct config *c, const struct member_peer *own,
@@ -60,7 +82,7 @@ static enum knowledge ask_each(const struct config *c, const struct member_peer 
 {
     enum knowledge most = NO_ANSWER;
     *best = (struct past){.doubt = RAFT_DOUBT_FOUNDER};
-    for (; *urls != NULL && most != THIS_ONE_RAN; urls++) {
+    for (; *urls != NULL && (c->existing_cluster || most != THIS_ONE_RAN); urls++) {
         const char *const one[] = {*urls, NULL};
         uint64_t timeout_ms = c->existing_cluster && most == NO_ANSWER ? JOINING_ASK_MS : ASK_MS;
         struct past answer = {0};
@@ -68,7 +90,8 @@ static enum knowledge ask_each(const struct config *c, const struct member_peer 
             continue;
         }
         enum knowledge known = read_answer(c, own, &answer);
-        if (known > most) {
+        if (shows_replacement(&answer, best) ||
+            (known > most && !shows_replacement(best, &answer))) {
             remote_cluster_deinit(&best->cluster);
             *best = answer;
             most = known;
@@ -94,6 +117,7 @@ enum err past_ask(const struct config *c, const struct member_peer *own, const c
         return err_set(ec, ERR_NOT_FOUND,
                        "could not retrieve cluster information from the given URLs");
     }
+    warn_of_other_id(c, out);
     return OK;
 }
 
