@@ -41,7 +41,9 @@ static enum err found(struct target *t, const struct bytes *file, uint64_t bump,
                                             .name = founders[i].name,
                                             .peer_urls = (const char *const *)founders[i].peer_urls};
     }
-    struct founding founding = {.founders = &all, .member_id = founders[0].id, .bump = bump};
+    struct founding founding = {.cluster_id = all.cluster_id,
+                                .peers = all.peers,
+                                .n_peers = all.n, .member_id = founders[0].id, .bump = bump};
     struct member_dirs dirs = {files_join(t->dir, "."), files_join(t->dir, "wal")};
     struct file_path path = files_join(t->dir, "snapshot");
     struct store_file source;

@@ -12,7 +12,7 @@
 #include "engine/engine_internal.h"
 #include "tools/migrate/etcd_snap.h"
 #include "tools/migrate/fields.h"
-#include "tools/pintle/layout.h"
+#include "tools/migrate/layout.h"
 
 #define OLD_LEARNERS_MAX 1u /* etcd before 3.6 refuses a second one when it applies the entry */
 #define V2_KEYS_PATH "/1/"

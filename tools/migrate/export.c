@@ -11,9 +11,9 @@
 #include "tools/migrate/etcd_snap.h"
 #include "tools/migrate/fields.h"
 #include "tools/migrate/guard.h"
+#include "tools/migrate/layout.h"
 #include "tools/migrate/migrate.h"
 #include "tools/migrate/own_member.h"
-#include "tools/pintle/layout.h"
 
 #define VERSION_BYTES 16u
 

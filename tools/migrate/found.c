@@ -4,8 +4,8 @@
 
 #include "base/assert.h"
 #include "tools/migrate/guard.h"
+#include "tools/migrate/layout.h"
 #include "tools/migrate/migrate.h"
-#include "tools/pintle/layout.h"
 #include "wal/wal.h"
 
 struct sum_check {
@@ -29,8 +29,8 @@ static enum err write_store(struct store_file *file, const struct founding *foun
         return e;
     }
     store_head_drop(&file->head, BUCKETS_OF_MEMBERS, NULL);
-    for (size_t i = 0; i < founding->founders->n; i++) {
-        const struct member_peer *peer = &founding->founders->peers[i];
+    for (size_t i = 0; i < founding->n_peers; i++) {
+        const struct member_peer *peer = &founding->peers[i];
         char *none[] = {NULL};
         struct member_info member = {.id = peer->id,
                                      .name = (char *)(uintptr_t)peer->name,
@@ -38,7 +38,7 @@ static enum err write_store(struct store_file *file, const struct founding *foun
                                      .client_urls = none};
         store_head_put_member(&file->head, &member);
     }
-    e = store_head_set_position(&file->head, founding->founders->n, FOUNDING_TERM, ec);
+    e = store_head_set_position(&file->head, founding->n_peers, FOUNDING_TERM, ec);
     return e == OK ? store_file_write_lmdb(file, dir, founding->bump, ec) : e;
 }
 
@@ -60,10 +60,10 @@ static enum err write_checked_store(struct store_file *file, const struct foundi
 
 static enum err write_log(const struct founding *founding, const char *dir, struct err_ctx *ec)
 {
-    uint64_t n = founding->founders->n;
+    uint64_t n = founding->n_peers;
     struct wal_config config = {
         .vfs = vfs_real(), .dir = dir, .segment_bytes = WAL_SEGMENT_BYTES_DEFAULT};
-    struct wal_identity id = {founding->founders->cluster_id, founding->member_id};
+    struct wal_identity id = {founding->cluster_id, founding->member_id};
     struct wal_batch batch = {.has_hard_state = true,
                               .hard_state = {.term = FOUNDING_TERM, .commit = n}};
     struct wal *log = NULL;

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "tools/migrate/files.h"
-#include "tools/pintle/layout.h"
+#include "tools/migrate/layout.h"
 
 #define STORE_HEAD_BYTES 8192u /* LMDB's two meta pages, which change with every commit */
 

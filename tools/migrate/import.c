@@ -1,8 +1,8 @@
 /* import.c - etcd's data directory becomes ours, in place; see migrate.h. */
 #include "tools/migrate/etcd_member.h"
 #include "tools/migrate/guard.h"
+#include "tools/migrate/layout.h"
 #include "tools/migrate/migrate.h"
-#include "tools/pintle/layout.h"
 
 #define BATCH_ENTRIES 1024u
 #define BATCH_BYTES (8u << 20)

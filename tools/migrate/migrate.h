@@ -11,9 +11,9 @@
 #define TOOLS_MIGRATE_MIGRATE_H
 
 #include "base/log.h"
+#include "raft/member/member.h"
 #include "tools/migrate/store_file.h"
 #include "tools/migrate/swap.h"
-#include "tools/pintle/cluster.h"
 
 struct migration {
     const char *data_dir;
@@ -41,7 +41,9 @@ MUST_CHECK enum err migrate_export_snapshot(const struct migration *m, const cha
 #define FOUNDING_TERM 1u
 
 struct founding {
-    const struct founders *founders;
+    uint64_t cluster_id;
+    const struct member_peer *peers;
+    size_t n_peers;
     uint64_t member_id;
     uint64_t bump; /* see store_file_write_lmdb */
     bool check_sum;

@@ -6,8 +6,8 @@
 
 #include "engine/engine_internal.h"
 #include "raft/core/doubt.h"
+#include "tools/migrate/layout.h"
 #include "tools/migrate/replay.h"
-#include "tools/pintle/layout.h"
 #include "wal/read.h"
 #include "wal/repair.h"
 

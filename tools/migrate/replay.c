@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "tools/migrate/files.h"
-#include "tools/pintle/layout.h"
+#include "tools/migrate/layout.h"
 
 #define COMPACTION_BATCH 1000u
 

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "tools/migrate/guard.h"
-#include "tools/pintle/layout.h"
+#include "tools/migrate/layout.h"
 #include "wal/dir.h"
 
 #define MOVING_OUT "MOVING-OUT"

@@ -7,9 +7,9 @@
 
 #include "engine/engine_internal.h"
 #include "tools/migrate/files.h"
+#include "tools/migrate/layout.h"
 #include "tools/migrate/lmdb_load.h"
 #include "tools/migrate/store_file.h"
-#include "tools/pintle/layout.h"
 
 #define TRANSACTION_BYTES (2u << 20)
 

@@ -9,7 +9,7 @@
 #include "tools/migrate/files.h"
 #include "tools/migrate/guard.h"
 #include "tools/pintle/dirs.h"
-#include "tools/pintle/layout.h"
+#include "tools/migrate/layout.h"
 #include "tools/pintle/takeover.h"
 #include "wal/repair.h"
 

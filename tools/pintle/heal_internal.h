@@ -9,7 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "tools/pintle/layout.h"
+#include "tools/migrate/layout.h"
 #include "tools/pintle/server.h"
 
 #define HEAL_EVIDENCE LAYOUT_STORE ".damaged"  /* the last store that was set aside */

@@ -15,7 +15,7 @@
 #include "base/process.h"
 #include "engine/auth_password.h"
 #include "tools/backup/backup.h"
-#include "tools/pintle/layout.h"
+#include "tools/migrate/layout.h"
 #include "tools/pintle/sd_notify.h"
 #include "wal/wal.h"
 

@@ -2,8 +2,9 @@
 #include "tools/pintle/takeover.h"
 
 #include "engine/engine_internal.h"
+#include "tools/migrate/layout.h"
 #include "tools/migrate/migrate.h"
-#include "tools/pintle/layout.h"
+#include "tools/pintle/cluster.h"
 #include "wal/wal.h"
 
 static bool has_only_db(const struct config *c)
@@ -51,8 +52,11 @@ static enum err found_on(const struct config *c, struct store_file *file,
                        c->name);
     }
     log_info(c->log, "restoring a store that has no log", F_STR("snap-dir", c->snap_dir));
-    struct founding founding = {
-        .founders = founders, .member_id = own->id, .check_sum = file->has_sum};
+    struct founding founding = {.cluster_id = founders->cluster_id,
+                                .peers = founders->peers,
+                                .n_peers = founders->n,
+                                .member_id = own->id,
+                                .check_sum = file->has_sum};
     struct member_swap swap;
     enum err e = swap_open(&swap, c->data_dir, c->wal_dir, ec);
     e = e == OK ? swap_begin(&swap, ec) : e;

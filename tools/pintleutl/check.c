@@ -5,8 +5,8 @@
 #include "engine/engine_internal.h"
 #include "tools/backup/archive.h"
 #include "tools/migrate/guard.h"
+#include "tools/migrate/layout.h"
 #include "tools/migrate/own_member.h"
-#include "tools/pintle/layout.h"
 #include "tools/pintleutl/utl.h"
 #include "wal/read.h"
 

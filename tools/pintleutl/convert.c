@@ -1,6 +1,6 @@
 /* convert.c - `import` and `export`: their flags and exit codes. tools/migrate does the work. */
+#include "tools/migrate/layout.h"
 #include "tools/migrate/migrate.h"
-#include "tools/pintle/layout.h"
 #include "tools/pintleutl/utl.h"
 
 const struct flag import_flags[] = {

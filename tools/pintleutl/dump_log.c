@@ -6,8 +6,8 @@
 #include "tools/cli/text.h"
 #include "tools/migrate/etcd_wal.h"
 #include "tools/migrate/fields.h"
+#include "tools/migrate/layout.h"
 #include "tools/pintle/dirs.h"
-#include "tools/pintle/layout.h"
 #include "tools/pintleutl/utl.h"
 #include "wal/read.h"
 

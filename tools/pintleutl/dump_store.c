@@ -5,8 +5,8 @@
 #include "tools/cli/text.h"
 #include "tools/migrate/fields.h"
 #include "tools/migrate/files.h"
+#include "tools/migrate/layout.h"
 #include "tools/migrate/store_file.h"
-#include "tools/pintle/layout.h"
 #include "tools/pintleutl/utl.h"
 
 const struct flag dump_store_flags[] = {

@@ -21,7 +21,7 @@
 #include "tools/pintle/advertised.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintle/dirs.h"
-#include "tools/pintle/layout.h"
+#include "tools/migrate/layout.h"
 #include "tools/pintle/url.h"
 #include "tools/pintleutl/roll_forward.h"
 #include "tools/pintleutl/utl.h"
@@ -253,7 +253,9 @@ static void tell_members(const struct restore *r)
 static enum err make_member(struct restore *r, struct err_ctx *ec)
 {
     uint64_t bump = (uint64_t)flag_number(&r->u->flags, "bump-revision");
-    struct founding founding = {.founders = &r->founders,
+    struct founding founding = {.cluster_id = r->founders.cluster_id,
+                                .peers = r->founders.peers,
+                                .n_peers = r->founders.n,
                                 .member_id = r->own->id,
                                 .bump = bump,
                                 .check_sum = !flag_yes(&r->u->flags, "skip-hash-check")};

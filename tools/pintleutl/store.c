@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "base/vfs.h"
-#include "tools/pintle/layout.h"
+#include "tools/migrate/layout.h"
 
 #define STORE_FILE "store.mdb"
 #define SNAP_FOLDER "/" LAYOUT_MEMBER "/snap"

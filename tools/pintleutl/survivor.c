@@ -5,9 +5,9 @@
 #include <sys/random.h>
 
 #include "base/assert.h"
+#include "tools/migrate/layout.h"
 #include "tools/migrate/migrate.h"
 #include "tools/migrate/replay.h"
-#include "tools/pintle/layout.h"
 
 static enum err describe(struct survivor *s, struct engine *engine, struct err_ctx *ec)
 {
@@ -60,15 +60,15 @@ enum err survivor_found_cluster(struct survivor *s, uint64_t bump, uint64_t *clu
         return err_set(ec, ERR_INVALID,
                        "it was removed from the cluster; use `export --snapshot` and restore that");
     }
-    const struct founders founders = {
-        .cluster_id = *cluster_id = random_id(),
-        .peers = {{.id = random_id(),
-                   .name = s->self->name,
-                   .peer_urls = (const char *const *)s->self->peer_urls}},
-        .n = 1,
-    };
-    const struct founding founding = {
-        .founders = &founders, .member_id = founders.peers[0].id, .bump = bump};
+    *cluster_id = random_id();
+    const struct member_peer self = {.id = random_id(),
+                                     .name = s->self->name,
+                                     .peer_urls = (const char *const *)s->self->peer_urls};
+    const struct founding founding = {.cluster_id = *cluster_id,
+                                      .peers = &self,
+                                      .n_peers = 1,
+                                      .member_id = self.id,
+                                      .bump = bump};
     enum err e = swap_begin(&s->swap, ec);
     e = e == OK ? migrate_found(&s->own.store, &founding, &s->swap.next, ec) : e;
     return e == OK ? swap_commit(&s->swap, LAYOUT_KEPT_PINTLE, ec) : e;

@@ -1,10 +1,12 @@
 /* layout.h - names in a data directory that both the server and pintleutl know.
  *
- * What        A restore builds the member beside its place and renames it when all is durable. A server does not start beside an unfinished one.
- * Callers     tools/pintle/datadir.c; tools/pintleutl.   Thread  any.
+ * What        A restore builds the member beside its place and renames it when all is durable.
+ *             A server does not start beside an unfinished one.
+ * Callers     tools/migrate, tools/pintle, tools/pintleutl.
+ * Thread      any.
  */
-#ifndef TOOLS_PINTLE_LAYOUT_H
-#define TOOLS_PINTLE_LAYOUT_H
+#ifndef TOOLS_MIGRATE_LAYOUT_H
+#define TOOLS_MIGRATE_LAYOUT_H
 
 #define LAYOUT_LOCK "LOCK" /* held while a process works in the directory */
 #define LAYOUT_MEMBER "member"
@@ -12,8 +14,8 @@
 #define LAYOUT_RESTORING "member.restoring"
 #define LAYOUT_SNAP LAYOUT_MEMBER "/snap"
 #define LAYOUT_WAL LAYOUT_MEMBER "/wal"
-#define LAYOUT_STORE "store.mdb" /* in LAYOUT_SNAP */
-#define LAYOUT_ETCD_STORE "db"   /* in LAYOUT_SNAP: etcd's store, or a link to ours */
+#define LAYOUT_STORE "store.mdb"   /* in LAYOUT_SNAP */
+#define LAYOUT_ETCD_STORE "db"     /* in LAYOUT_SNAP: etcd's store, or a link to ours */
 #define LAYOUT_DIVERGED "DIVERGED" /* in LAYOUT_SNAP, until a majority confirms the store again */
 /* What a conversion in place replaced. */
 #define LAYOUT_KEPT_ETCD LAYOUT_MEMBER ".etcd"
