@@ -28,6 +28,11 @@ class Volumes(KubeletCase):
                   spec={"volumeName": name, "accessModes": modes, "resources": {"requests": size}})
         return {"persistentVolumeClaim": {"claimName": name}}
 
+    def local_claim(self, name, path, **spec):
+        term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
+        return self.claim(name, local={"path": path}, **spec,
+                          nodeAffinity={"required": {"nodeSelectorTerms": [term]}})
+
     def await_removal(self, uid):
         wait_for(lambda: not os.path.exists(f"{ROOT_DIR}/pods/{uid}"), "the pod's folder to go")
         self.assertNotIn(uid, read("/proc/self/mountinfo"))
@@ -72,9 +77,7 @@ class Volumes(KubeletCase):
 
     def test_removal_keeps_persistent_data_and_stops_at_a_foreign_mount(self):
         data, foreign = self.folder(), self.folder()
-        term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
-        local = self.claim("local", local={"path": data},
-                           nodeAffinity={"required": {"nodeSelectorTerms": [term]}})
+        local = self.local_claim("local", data)
         uid = self.start(pod("data", volumes={
             "local": local, "scratch": {"emptyDir": {}},
             "memory": {"emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}}},
@@ -92,6 +95,18 @@ class Volumes(KubeletCase):
         self.await_removal(uid)
         self.assertEqual((read(f"{foreign}/precious"), read(f"{data}/a/b/f")), ("kept", "1\n"))
         self.assertEqual(os.stat(f"{data}/precious").st_gid, 3000)
+
+    def test_a_second_pod_leaves_the_group_of_a_local_volume_alone(self):
+        data = self.folder()
+        volumes = {"v": self.local_claim("common", data)}
+        for name, group in ("database", 3000), ("backup", 4000):
+            self.start(pod(name, volumes=volumes, securityContext={"fsGroup": group}))
+            self.assertEqual(os.stat(f"{data}/precious").st_gid, 3000)
+
+    def test_a_pod_starts_on_a_volume_that_refuses_its_group(self):
+        volumes = {"v": self.local_claim("fixed", self.folder(), mountOptions=["ro"])}
+        self.start(pod("reader", volumes=volumes, securityContext={"fsGroup": 3000}))
+        self.await_event("reader", "apply fsGroup")
 
     def test_a_volume_that_cannot_be_had_is_named_in_an_event(self):
         helper = write(f"{self.folder()}/mount", '#!/bin/sh\necho "$@"; exit 1\n')
@@ -152,7 +167,12 @@ class Volumes(KubeletCase):
         self.assertEqual(self.shell("second", "cat /v/precious /own/precious"), "keptkept")
         self.kubelet.kill()
         self.api.ok("DELETE", f"{DEFAULT}/pods/second?gracePeriodSeconds=0")
+        note = f"{ROOT_DIR}/pods/{second}/volumes/kubernetes.io~csi/csi/vol_data.json"
+        text = read(note)
+        write(note, "")
         self.restart()
+        self.await_log("vol_data.json cannot be read")
+        write(note, text)
         self.await_removal(second)
         self.assertEqual(len(driver.requests("NodeUnstageVolume")), 1)
         self.assertEqual(read(f"{driver.folder}/precious"), "kept")

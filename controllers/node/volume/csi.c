@@ -423,7 +423,9 @@ const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a,
 {
     struct session s = {k, task, a, path, .note = read_note(a, path)};
     if (s.note == NULL) {
-        return remove_note(k, a, path);
+        return host_is_mount(host_join(a, path, "mount"))
+                   ? str_printf(a, "%s is mounted, and its " NOTE " cannot be read", path)
+                   : remove_note(k, a, path);
     }
     const char *fault = session_begin(&s);
     if (fault != NULL) {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "api/kube/object/pod.h"
+#include "controllers/node/cluster/events.h"
 #include "controllers/node/host/cgroup_limits.h"
 #include "controllers/node/volume/internal.h"
 
@@ -135,6 +136,21 @@ static const char *mount_once(struct volume_job *job, const char *type, const ch
                           STRINGS("mount", "-t", type, "-o", options, "--", what, job->path));
 }
 
+/* Whether a pod that has started a container has this persistent volume mounted. */
+static bool is_in_use(const struct volume_job *job)
+{
+    struct arena *a = job->arena;
+    const char *within_pod = job->path + strlen(node_pod_dir(job->kubelet, a, meta_uid(job->pod)));
+    VAL_EACH (uid, host_list(a, node_pod_dir(job->kubelet, a, ""))) {
+        const char *pod_dir = node_pod_dir(job->kubelet, a, uid->string);
+        if (host_is_mount(host_join(a, pod_dir, within_pod)) &&
+            access(host_join(a, pod_dir, "containers"), F_OK) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *volume_local(struct volume_job *job)
 {
     const char *path = val_str(job->source, "path");
@@ -147,8 +163,9 @@ const char *volume_local(struct volume_job *job)
         return S_ISBLK(status.st_mode) ? NULL
                                        : str_printf(job->arena, "%s is not a block device", path);
     }
+    bool in_use = is_in_use(job); /* then a new group could lock its user out */
     const char *fault = mount_once(job, S_ISBLK(status.st_mode) ? "auto" : "none", path);
-    return fault != NULL ? fault : volume_share(job);
+    return fault != NULL || in_use ? fault : volume_share(job);
 }
 
 const char *volume_nfs(struct volume_job *job)
@@ -176,16 +193,22 @@ static void share(void *arg)
     }
 }
 
-/* A marker keeps a restarted kubelet from changing modes under a running database. */
+/* A marker keeps a restarted kubelet from changing modes under a running database. It counts
+ * until the next boot, after which a driver may hand out a new volume. */
 const char *volume_share(struct volume_job *job)
 {
     struct arena *a = job->arena;
     const char *marker = str_printf(
         a, "%s/shared-%s", node_pod_dir(job->kubelet, a, meta_uid(job->pod)), job->state->key);
-    if (job->group < 0 || job->read_only || access(marker, F_OK) == 0) {
+    const char *boot = str_printf(a, "%s\n", val_str(job->kubelet->facts->info, "bootID"));
+    if (job->group < 0 || job->read_only || str_eq(host_read(a, marker), boot)) {
         return NULL;
     }
     struct sharing s = {.job = job};
     host_offload(job->task, share, &s);
-    return s.fault != NULL ? s.fault : host_write(a, marker, (struct slice){0}, 0600);
+    if (s.fault != NULL) { /* many file servers refuse root, and the pod may have access anyway */
+        pod_event(job->kubelet, job->pod, NULL, "Warning", "VolumePermissionChangeFailed", "%s",
+                  s.fault);
+    }
+    return host_write(a, marker, slice_str(boot), 0600);
 }
