@@ -132,12 +132,13 @@ struct val *host_list(struct arena *a, const char *path)
     return names;
 }
 
-/* Asking for no attribute keeps a network file system from asking its server. */
+/* Asking for no attribute keeps a network file system from asking its server.
+ * A file system that has lost its server or its disk fails the call, and is a mount all the same. */
 bool host_is_mount(const char *path)
 {
     struct statx status;
     if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &status) != 0) {
-        return errno == ESTALE || errno == ENOTCONN;
+        return errno == ESTALE || errno == ENOTCONN || errno == EHOSTDOWN || errno == EIO;
     }
     return (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
