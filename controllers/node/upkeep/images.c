@@ -10,40 +10,49 @@
 
 #define PERIOD_MS 300000u
 
-/* containerd 1.6 does not pin the image of its sandboxes. */
-static const char *sandbox_image_id(struct kubelet *k, struct task *task, struct arena *a)
+/* The names of images that are in use although no container names them: those of image volumes, and
+ * that of sandboxes, which containerd 1.6 does not pin. */
+static struct val *needed_names(const struct kubelet *k, struct arena *a, const struct val *status)
+{
+    struct val *names = val_new_list(a);
+    const struct val *config = kube_json_parse(a, val_slice(status, "info.config"), NULL);
+    if (!val_str_is(config, "sandboxImage", "")) {
+        val_push(names, val_new_str(a, val_str(config, "sandboxImage")));
+    }
+    struct pod_views pods = pods_list(k, a);
+    for (size_t i = 0; i < pods.n; i++) {
+        VAL_EACH (volume, val_at(pods.items[i].object, "spec.volumes")) {
+            if (val_has(volume, "image.reference")) {
+                val_push(names, val_new_str(a, val_str(volume, "image.reference")));
+            }
+        }
+    }
+    return names;
+}
+
+/* Add the ids and digests of all images in use, also by dead containers.
+ * Returns false when the runtime has not told them all. */
+static bool find_used(struct kubelet *k, struct task *task, struct arena *a, struct dict *used)
 {
     struct val *request = val_new_map(a);
     val_set_bool(a, request, "verbose", true);
     const struct val *status = rpc_call(k->runtime, task, a, &cri_status, request).reply;
-    const char *name =
-        val_str(kube_json_parse(a, val_slice(status, "info.config"), NULL), "sandboxImage");
-    request = val_new_map(a);
-    val_set_str(a, request, "image.image", name);
-    return name[0] == '\0' ? ""
-                           : val_str(rpc_call(k->images, task, a, &cri_image_status, request).reply,
-                                     "image.id");
-}
-
-/* The ids and names by which containers, dead ones too, and their image volumes refer to images. */
-static struct dict references(const struct kubelet *k, struct arena *a,
-                              const struct val *containers)
-{
-    struct dict used = {.arena = a};
-    VAL_EACH (container, containers) {
-        dict_add(&used, val_slice(container, "image_id"));
-        dict_add(&used, val_slice(container, "image_ref"));
-        dict_add(&used, val_slice(container, "image.image"));
-    }
-    struct pod_views pods = pods_list(k, a);
-    for (size_t i = 0; i < pods.n; i++) {
-        VAL_EACH (container, pods.items[i].containers) {
-            VAL_EACH (mount, val_get(container, "mounts")) {
-                dict_add(&used, val_slice(mount, "image.image"));
-            }
+    VAL_EACH (name, needed_names(k, a, status)) {
+        request = val_new_map(a);
+        val_set_str(a, request, "image.image", name->string);
+        struct rpc_result found = rpc_call(k->images, task, a, &cri_image_status, request);
+        if (found.code == RPC_UNAVAILABLE || found.code == RPC_DEADLINE_EXCEEDED) {
+            return false; /* other errors may come from a pod's malformed name */
         }
+        dict_add(used, val_slice(found.reply, "image.id"));
     }
-    return used;
+    const struct val *listed = rpc_call(k->runtime, task, a, &cri_list_containers, NULL).reply;
+    VAL_EACH (container, val_get(listed, "containers")) {
+        dict_add(used, val_slice(container, "image_id"));
+        dict_add(used, val_slice(container, "image_ref"));
+        dict_add(used, val_slice(container, "image.image"));
+    }
+    return status != NULL && listed != NULL;
 }
 
 static bool is_used(const struct val *image, const struct dict *used)
@@ -64,11 +73,10 @@ static int longest_unused_first(const struct val *x, const struct val *y)
 static struct val *find_unused(struct kubelet *k, struct task *task, struct arena *a)
 {
     const struct val *images = rpc_call(k->images, task, a, &cri_list_images, NULL).reply;
-    const struct val *containers = rpc_call(k->runtime, task, a, &cri_list_containers, NULL).reply;
-    if (images == NULL || containers == NULL) {
+    struct dict used = {.arena = a};
+    if (images == NULL || !find_used(k, task, a, &used)) {
         return NULL;
     }
-    struct dict used = references(k, a, val_get(containers, "containers"));
     struct val *all = val_new_map(a);
     struct val *unused = val_new_map(a);
     int64_t now_ms = (int64_t)loop_now_ms(k->loop);
@@ -93,13 +101,11 @@ int64_t upkeep_free_images(struct kubelet *k, struct task *task, struct arena *a
 {
     int64_t age_min_ms = (int64_t)setting_ms(k->settings, "imageMinimumGCAge");
     int64_t age_max_ms = (int64_t)setting_ms(k->settings, "imageMaximumGCAge");
-    const char *spared = bytes > 0 || age_max_ms > 0 ? sandbox_image_id(k, task, a) : "";
     int64_t freed = 0;
     VAL_EACH (image, find_unused(k, task, a)) {
         int64_t now_ms = (int64_t)loop_now_ms(k->loop);
         bool expired = age_max_ms > 0 && now_ms - val_int(image, "used") > age_max_ms;
-        if ((freed >= bytes && !expired) || now_ms - val_int(image, "found") < age_min_ms ||
-            str_eq(image->key, spared)) {
+        if ((freed >= bytes && !expired) || now_ms - val_int(image, "found") < age_min_ms) {
             continue;
         }
         struct val *request = val_new_map(a);
