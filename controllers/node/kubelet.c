@@ -60,7 +60,8 @@ static bool await_runtime(struct kubelet *k, struct task *task, const bool *stop
     return false;
 }
 
-/* The runtime's own driver counts. containerd 1 names it only in its verbose status. */
+/* The runtime's own driver counts. containerd 1 names it only in its verbose status.
+ * Returns NULL when the runtime does not answer. */
 static const char *cgroup_driver(struct kubelet *k, struct task *task, struct arena *a)
 {
     const struct val *reply = rpc_call(k->runtime, task, a, &cri_runtime_config, NULL).reply;
@@ -70,12 +71,18 @@ static const char *cgroup_driver(struct kubelet *k, struct task *task, struct ar
     struct val *request = val_new_map(a);
     val_set_bool(a, request, "verbose", true);
     reply = rpc_call(k->runtime, task, a, &cri_status, request).reply;
+    if (reply == NULL) {
+        return NULL;
+    }
     const struct val *config =
         val_get(kube_json_parse(a, val_slice(reply, "info.config"), NULL), "containerd");
     const struct val *runtime =
         val_get(val_get(config, "runtimes"), val_str(config, "defaultRuntimeName"));
-    return val_bool(runtime, "options.SystemdCgroup")
-               ? "systemd"
+    if (val_bool(runtime, "options.SystemdCgroup")) {
+        return "systemd";
+    }
+    return val_str_is(runtime, "runtimeType", "io.containerd.runc.v2")
+               ? "cgroupfs"
                : val_str(k->settings->config, "cgroupDriver");
 }
 
@@ -85,7 +92,9 @@ const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
     if (!await_runtime(k, task, stopping)) {
         return NULL;
     }
-    const char *fault = cgroups_start(k, task, a, cgroup_driver(k, task, a));
+    const char *driver = cgroup_driver(k, task, a);
+    const char *fault = driver != NULL ? cgroups_start(k, task, a, driver)
+                                       : "cannot ask the container runtime for its cgroup driver";
     if (fault != NULL) {
         return fault;
     }

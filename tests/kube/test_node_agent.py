@@ -134,6 +134,7 @@ class Agent(KubeletCase):
         self.restart()  # with an open tunnel
 
     def test_a_pod_is_limited_and_measured(self):
+        self.restart(cgroupDriver="systemd")  # kubeadm's choice yields to Debian's containerd
         uid = self.start(pod("sized", volumes={"v": {"emptyDir": {}}},
                              container={"resources": {"limits": {"cpu": "0.5", "memory": "64Mi"}}}))
         group = f"/sys/fs/cgroup/memory/kubepods/pod{uid}"
@@ -141,8 +142,8 @@ class Agent(KubeletCase):
         self.shell("sized", "head -c 1000000 /dev/urandom >/v/f")
         [stats] = self.node.ok("GET", "/stats/summary")["pods"]
         self.assertGreaterEqual(stats["ephemeral-storage"]["usedBytes"], 1000000)
-        memory = stats["memory"]
-        self.assertEqual(memory["availableBytes"] + memory["workingSetBytes"], 64 << 20)
+        for memory in stats["memory"], stats["containers"][0]["memory"]:
+            self.assertEqual(memory["availableBytes"] + memory["workingSetBytes"], 64 << 20)
         self.assertRegex(self.node.ok("GET", "/metrics/resource").decode(), re.escape(
             'container_cpu_usage_seconds_total{container="main",namespace="default",pod="sized"}')
             + r" \d\.\d+ \d{13}\n")

@@ -10,6 +10,7 @@
 #include "controllers/node/host/cgroup_limits.h"
 #include "controllers/node/host/cgroups.h"
 #include "controllers/node/host/files.h"
+#include "controllers/node/pod/resources.h"
 #include "controllers/node/upkeep/upkeep.h"
 #include "controllers/node/volume/volumes.h"
 
@@ -232,8 +233,9 @@ static void add_volumes(struct survey *s, struct val *entry, const struct val *p
 
 /* --- pods and node --- */
 
-static struct val *describe_container(struct survey *s, const struct val *container,
-                                      const struct val *stats, struct val *sum)
+static struct val *describe_container(struct survey *s, const struct val *pod,
+                                      const struct val *container, const struct val *stats,
+                                      struct val *sum)
 {
     struct arena *a = s->arena;
     const struct cgroup_usage usage = {
@@ -245,9 +247,11 @@ static struct val *describe_container(struct survey *s, const struct val *contai
         .n_major_faults = val_int(stats, "memory.major_page_faults.value"),
     };
     struct val *entry = val_new_map(a);
-    val_set_str(a, entry, "name", val_str(container, "metadata.name"));
+    const char *name = val_str(container, "metadata.name");
+    const struct val *limit = val_at(pod_container_named(pod, name), "resources.limits.memory");
+    val_set_str(a, entry, "name", name);
     add_usage(s, entry, val_str(container, "id"), val_int(container, "started_at") / 1000, usage,
-              val_int(container, "resources.linux.memory_limit_in_bytes"));
+              quantity_value(quantity_of(limit)));
     const struct val *layer = val_get(stats, "writable_layer");
     struct val *rootfs = section(s, entry, "rootfs");
     add_used(a, rootfs, runtime_usage(layer));
@@ -286,7 +290,7 @@ static struct val *describe_pod(struct survey *s, const struct pod_view *pod)
     VAL_EACH (container, pod->containers) {
         const struct val *stats = dict_get(&s->containers, val_slice(container, "id"));
         if (stats != NULL && val_str_is(container, "state", "CONTAINER_RUNNING")) {
-            val_push(containers, describe_container(s, container, stats, sum));
+            val_push(containers, describe_container(s, pod->object, container, stats, sum));
         }
     }
     int pid = (int)val_int(val_find(pod->sandboxes, "state", "SANDBOX_READY"), "pid");
