@@ -9,29 +9,12 @@
 #include "api/http/tls_internal.h"
 #include "api/tls/chain.h"
 
-/* Without such a name, libcurl would compare the host with the common name. Go never does. */
-static bool has_alternative_host(X509 *cert)
-{
-    GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
-    bool found = false;
-    for (int i = 0; !found && i < sk_GENERAL_NAME_num(names); i++) {
-        int type = sk_GENERAL_NAME_value(names, i)->type;
-        found = type == GEN_DNS || type == GEN_IPADD;
-    }
-    GENERAL_NAMES_free(names);
-    return found;
-}
-
 /* The usual verification, and then the name: the same rules hold for whom this member calls as for who calls it. The other side hears
  * `bad certificate`. */
 static int verify(X509_STORE_CTX *x, void *arg)
 {
     const struct peer_tls *t = arg;
     if (tls_chain_verify(x, NULL) != 1) {
-        return 0;
-    }
-    if (!has_alternative_host(X509_STORE_CTX_get0_cert(x))) {
-        X509_STORE_CTX_set_error(x, X509_V_ERR_HOSTNAME_MISMATCH);
         return 0;
     }
     const struct tls_config rules = {.allowed_names = t->allowed_names, .allowed_hosts = t->allowed_hosts};

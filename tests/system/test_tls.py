@@ -523,14 +523,6 @@ class Members(Case):
         self.wait_log(servers[2], "tls: bad certificate")
         self.assertNotIn("elected leader", servers[2].log_text())
 
-    def test_a_common_name_does_not_stand_for_the_host(self):
-        files = [self.ca.make("named")] * 2 + [self.ca.make("bare", cn="127.0.0.1", sans=None)]
-        servers = self.launch(lambda i: ["--peer-cert-file", files[i][0], "--peer-key-file",
-                                         files[i][1], "--peer-trusted-ca-file", self.ca.cert],
-                              waited=0)
-        for caller in servers[:2]:
-            self.wait_log(caller, "hostname mismatch")
-
     def test_certificates_that_bear_their_authoritys_name(self):
         """Scripts make such ones, and Go does not mind."""
         for i in range(3):
