@@ -89,12 +89,18 @@ static const char *cgroup_driver(struct kubelet *k, struct task *task, struct ar
 const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
                           const bool *stopping)
 {
-    if (!await_runtime(k, task, stopping)) {
-        return NULL;
+    const char *driver = NULL;
+    while (driver == NULL) {
+        if (!await_runtime(k, task, stopping)) {
+            return NULL;
+        }
+        driver = cgroup_driver(k, task, a);
+        if (driver == NULL) {
+            log_msg(k->log, LOG_WARN, "waiting for the container runtime's status");
+            task_await_for(task, stopping, RUNTIME_RETRY_MAX_MS);
+        }
     }
-    const char *driver = cgroup_driver(k, task, a);
-    const char *fault = driver != NULL ? cgroups_start(k, task, a, driver)
-                                       : "cannot ask the container runtime for its cgroup driver";
+    const char *fault = cgroups_start(k, task, a, driver);
     if (fault != NULL) {
         return fault;
     }
