@@ -215,6 +215,16 @@ void pod_machine_done(struct pod_machine *m, const struct pod_host *host,
     }
 }
 
+static bool finished_before(const struct step *s, int64_t time_us)
+{
+    EACH_SLOT (c, s) {
+        if (c->role == ROLE_MAIN && timestamp_at(c->ended, "finishedAt") >= time_us) {
+            return false;
+        }
+    }
+    return step_is_finished(s);
+}
+
 static void check_deadline(struct step *s)
 {
     static const struct pod_verdict late = {
@@ -222,7 +232,7 @@ static void check_deadline(struct step *s)
     int64_t deadline_s = MIN(INT32_MAX, val_int(s->pod, "spec.activeDeadlineSeconds"));
     int64_t start_us = timestamp_at(s->m->status, "startTime");
     start_us = start_us != TIMESTAMP_ZERO ? start_us : s->host->wall_us;
-    if (deadline_s > 0 &&
+    if (deadline_s > 0 && !finished_before(s, start_us + deadline_s * TIMESTAMP_SECOND) &&
         step_is_due(s, step_time_after(s, start_us, (uint64_t)deadline_s * 1000))) {
         step_event(s, NULL, "Normal", late.reason, "%s", late.message);
         pod_machine_evict(s->m, s->a, late, -1, false);
@@ -239,11 +249,11 @@ struct pod_plan pod_machine_step(struct pod_machine *m, struct arena *a,
         s.memory->born_ms = host->now_ms;
     }
     step_read_slots(&s);
-    if (m->stage == POD_ACTIVE && step_is_finished(&s)) {
-        m->stage = POD_ENDING;
-    }
     if (m->stage == POD_ACTIVE) {
         check_deadline(&s);
+    }
+    if (m->stage == POD_ACTIVE && step_is_finished(&s)) {
+        m->stage = POD_ENDING;
     }
     EACH_SLOT (c, &s) {
         step_probe(&s, c);

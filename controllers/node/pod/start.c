@@ -117,6 +117,9 @@ void step_run(struct step *s)
             check_running(s, c);
         }
     }
+    if (s->sandbox_usable) {
+        s->memory->stopped_sandbox = 0; /* a stop during its creation has had no effect */
+    }
     step_resize(s);
     bool prepared = prepare(s);
     if (s->sandbox_usable && prepared) {

@@ -118,12 +118,11 @@ void step_restart_all(struct step *s)
     }
 }
 
-/* The runs that the status names stay, for their logs. */
+/* The last two runs stay, for their logs. */
 static bool is_needed(const struct step *s, const struct val *run)
 {
     EACH_SLOT (c, s) {
-        if (run == c->latest || (run == c->previous && c->waiting.reason == NULL) ||
-            (run == c->unstarted && !c->running)) {
+        if (run == c->latest || run == c->previous || (run == c->unstarted && !c->running)) {
             return true;
         }
     }

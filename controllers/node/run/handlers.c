@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/metrics.h"
 #include "controllers/node/pod/environment.h"
 #include "controllers/node/rpc/dial.h"
 #include "controllers/node/run/job.h"
@@ -153,6 +154,11 @@ static const char *run_probe(struct pod_job *job, const struct val *probe)
 const char *pod_job_probe(struct pod_job *job)
 {
     const char *fault = run_probe(job, job->action.object);
+    const char *result = fault == NULL ? "successful" : "failed";
+    const char *labels =
+        str_printf(job->a, "probe_type=\"%s\",result=\"%s\"", probe_titles[job->action.number],
+                   job->outcome.undecided ? "unknown" : result);
+    counter_add(metrics_counter(job->k->metrics, "prober_probe_total", "Probes", labels), 1);
     if (fault != NULL && !job->canceled) {
         POD_JOB_EVENT(
             job, "Warning", "Unhealthy", "%s probe %s: %s", probe_titles[job->action.number],

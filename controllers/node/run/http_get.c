@@ -115,8 +115,9 @@ struct pod_http_answer pod_job_http_get(struct pod_job *job, const struct val *g
     struct arena *a = job->a;
     struct node_pods *pods = job->k->pods;
     struct err_ctx ec = {0};
-    if (pods->http == NULL && fetch_client_create(job->k->loop, &(struct fetch_config){.insecure = true}, &pods->http, &ec) !=
-        OK) {
+    if (pods->http == NULL &&
+        fetch_client_create(job->k->loop, &(struct fetch_config){.insecure = true}, &pods->http,
+                            &ec) != OK) {
         return (struct pod_http_answer){.fault = str_copy(a, ec.text)};
     }
     const char *path = escaped(a, val_str(get, "path"));

@@ -66,7 +66,7 @@ const char *pod_job_image(struct pod_job *job, const char *name, const char *pol
                           const struct val *sandbox_config, const struct val **image);
 
 /* pull_access.c */
-/* CRI's AuthConfigs for the image, each as "auth" in a map. Those of a Secret also have "secret". */
+/* CRI's AuthConfigs for the image, each as "auth" in a map, with "secret" if from a Secret. */
 struct val *pod_job_credentials(struct pod_job *job, const char *name);
 /* Whether the pod may use an image that is on the node without asking its registry. */
 bool pod_job_may_use(struct pod_job *job, const struct val *image, const struct val *credentials);

@@ -134,20 +134,21 @@ static void consider(struct reading *in, const char *path)
 /* Returns false when the directory is there and cannot be read. */
 static bool read_all(struct reading *in, const char *path)
 {
-    DIR *directory = opendir(path);
-    if (directory != NULL) {
-        closedir(directory);
-    } else if (errno != ENOENT && errno != ENOTDIR) {
+    struct dirent **files = NULL;
+    int n_files = scandir(path, &files, NULL, alphasort);
+    if (n_files < 0 && errno != ENOENT && errno != ENOTDIR) {
         const char *fault = host_fault(in->a, "open", path);
         log_warn(in->pods->k->log, "cannot read the manifests", F_STR("error", fault));
         return false;
     }
     consider(in, path);
-    VAL_EACH (name, host_list(in->a, path)) {
-        if (name->string[0] != '.') {
-            consider(in, host_join(in->a, path, name->string));
+    for (int i = 0; i < n_files; i++) {
+        if (files[i]->d_name[0] != '.') {
+            consider(in, host_join(in->a, path, files[i]->d_name));
         }
+        free(files[i]);
     }
+    free(files);
     DICT_EACH (entry, &in->pods->records) {
         struct pod_record *r = entry->value;
         if (r->file != NULL && dict_get(&in->kept, entry->key) == NULL) {

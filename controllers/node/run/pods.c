@@ -78,7 +78,7 @@ void pods_destroy(struct kubelet *k)
     loop_timer_clear(k->loop, &pods->admission_timer);
 
     fetch_client_destroy(&pods->http);
-arena_destroy(&pods->arena);
+    arena_destroy(&pods->arena);
     free(pods);
     k->pods = NULL;
 }

@@ -89,7 +89,7 @@ struct node_pods {
     uint64_t mirror_pause_ms;
 
     struct fetch_client *http; /* owned: for probes and hooks; made at its first use */
-size_t n_pulls;
+    size_t n_pulls;
     TAILQ_HEAD(, pull_waiter) pull_queue;
 };
 

@@ -163,9 +163,8 @@ static const char *uid_of(struct arena *a, const char *text)
 static void a_manifests_uid_follows_its_content_alone(void **state)
 {
     const char *uid = uid_of(*state, MANIFEST);
-    assert_string_equal(
-        uid,
-        "d9192c02c68ab51dcf9f8191193f2cc4"); /* another one would restart static pods at an upgrade */
+    /* Another UID would restart static pods at an upgrade. */
+    assert_string_equal(uid, "d9192c02c68ab51dcf9f8191193f2cc4");
     assert_true(pod_uid_is_own(*state, uid));
     assert_string_equal(uid, uid_of(*state, "\xef\xbb\xbf# a comment\r\n\r\n" MANIFEST));
     assert_string_not_equal(uid, uid_of(*state, MANIFEST "  hostPID: true\n"));

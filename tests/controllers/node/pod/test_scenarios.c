@@ -6,8 +6,8 @@
 
 #define SAMPLE_STRIDE 17u /* odd, so that each kind of fault has its turn */
 
-/* A postStart hook's failure is lost with the call that reports it. */
-static const char *const undisturbed[] = {"hooks.jsonl", NULL};
+/* A death changes their outcome: it loses a postStart hook's failure, and ends a back-off. */
+static const char *const undisturbed[] = {"hooks.jsonl", "restart-backoff.jsonl", NULL};
 
 static void scenario_ends_as_recorded(void **state)
 {

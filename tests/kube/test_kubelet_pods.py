@@ -1,0 +1,275 @@
+#!/usr/bin/env python3
+"""The kubelet's pods with real containerd.
+
+PINTLE_SOAK=1 plays every recorded scenario. PINTLE_KILLS is the number of kills of each program.
+"""
+import base64
+import concurrent.futures
+import contextlib
+import glob
+import http.server
+import json
+import os
+import random
+import signal
+import socket
+import struct
+import threading
+import time
+import unittest
+import urllib.request
+
+import node_host
+from harness import HERE, upstream, wait_for
+from node_host import DEFAULT, ROOT_DIR, condition, pod, read, run, write
+from scenario_player import Player, read_steps
+
+SOAK = "PINTLE_SOAK" in os.environ
+KILLS = int(os.environ.get("PINTLE_KILLS", 0))
+ADDRESS = "10.244.9.1"
+MANIFESTS = "/var/lib/manifests"
+# These fill the node, or have only a few seconds for a step.
+ALONE = ("admission", "deadline-and-eviction", "probe-exec", "resize")
+NETWORK = {"cniVersion": "1.0.0", "name": "pods", "plugins": [
+    {"type": "bridge", "bridge": "pods", "isGateway": True,
+     "ipam": {"type": "host-local", "ranges": [[{"subnet": "10.244.0.0/24"}]]}},
+    {"type": "portmap", "capabilities": {"portMappings": True}}]}
+
+
+def ctr(*words):
+    return run("ctr", "-n", "k8s.io", *words).split()
+
+
+def sleepers():
+    """The sorted arguments of the `sleep` processes on this host."""
+    found = []
+    for path in glob.glob("/proc/[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            words = read(path).split("\0")
+            found += words[1:2] if words[0] == "sleep" else []
+    return sorted(found)
+
+
+class PodsCase(node_host.KubeletCase):
+    CONFIG = {"staticPodPath": MANIFESTS, "clusterDNS": ["10.0.0.10"],
+              "clusterDomain": "cluster.local"}
+
+    @classmethod
+    def setUpClass(cls):
+        os.makedirs(MANIFESTS, exist_ok=True)
+        write(f"{os.environ['CNI_DIR']}/pods.conflist", NETWORK)
+        run("ip", "address", "replace", f"{ADDRESS}/32", "dev", "lo")
+        super().setUpClass()
+
+    @classmethod
+    def launch(cls, *flags, **config):
+        super().launch(f"--node-ip={ADDRESS}", *flags, **config)
+
+    def container_id(self, name):
+        """Of a pod that is ready; else None."""
+        found = self.api.call("GET", f"{DEFAULT}/pods/{name}")[1]
+        ready = found["kind"] == "Pod" and condition(found, "Ready") == "True"
+        return found["status"]["containerStatuses"][0]["containerID"] if ready else None
+
+    def kill_containers(self):
+        for task in ctr("tasks", "ls", "-q"):
+            ctr("tasks", "kill", "-s", "KILL", task)
+        wait_for(lambda: not ctr("tasks", "ls", "-q"), "the containers to end")
+
+    def await_empty_node(self):
+        for pattern in (f"{ROOT_DIR}/pods/*", "/var/log/pods/*", "/var/log/containers/*",
+                        "/sys/fs/cgroup/memory/kubepods/*/pod*"):
+            wait_for(lambda: not glob.glob(pattern), f"{pattern} to go")
+        wait_for(lambda: not ctr("containers", "ls", "-q"), "the containers to go")
+        self.assertEqual(sleepers(), [])
+
+    def serve(self, answer):
+        """An HTTP server whose `answer(request)` gives status, headers and body."""
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                status, headers, body = answer(self)
+                self.send_response_only(status)
+                for key, value in {**headers, "Content-Length": len(body)}.items():
+                    self.send_header(key, value)
+                self.end_headers()
+                self.wfile.write(body if self.command == "GET" else b"")
+            do_HEAD = do_GET
+
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        self.addCleanup(server.shutdown)
+        return server.server_port
+
+
+class Pods(PodsCase):
+    def test_recorded_scenarios_end_as_with_upstream(self):
+        names = ["restart-never", "restart-on-failure"]
+        if SOAK:
+            names = sorted(name[:-6] for name in os.listdir(f"{HERE}/scenarios/recorded"))
+            names.remove("probe-grpc")  # its image is built only for the conformance tests
+        names = os.environ.get("PINTLE_SCENARIOS", "").split() or names
+        alone = [name for name in names
+                 if name in ALONE or any("node" in step for step in read_steps(name))]
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            plays = {name: pool.submit(Player(self, name).play)
+                     for name in names if name not in alone}
+        for name in names:
+            with self.subTest(name):
+                (Player(self, name).play if name in alone else plays[name].result)()
+            self.doCleanups()
+        self.await_empty_node()
+
+    def test_a_static_pod_follows_its_manifest(self):
+        path, name = f"{MANIFESTS}/own.yaml", "own-node-1"
+        with open(path, "w", encoding="utf-16") as file:
+            json.dump(pod("own"), file)
+        first = wait_for(lambda: self.container_id(name))
+        write(path, "kind: [")
+        self.await_log("cannot use a manifest")
+        self.api.ok("DELETE", f"{DEFAULT}/pods/{name}?gracePeriodSeconds=0")
+        self.assertEqual(wait_for(lambda: self.container_id(name)), first)
+        write(path, pod("own", "echo changed"))
+        wait_for(lambda: self.container_id(name) not in (None, first), "the new pod")
+        os.remove(path)
+        wait_for(lambda: self.api.call("GET", f"{DEFAULT}/pods/{name}")[0] == 404)
+        self.await_empty_node()
+
+    def test_a_killed_kubelet_keeps_its_pods_and_removes_deleted_ones(self):
+        self.start(pod("stays"))
+        uid = self.start(pod("goes"))
+        before = self.get("stays")["status"]
+        self.kubelet.kill()
+        self.api.ok("DELETE", f"{DEFAULT}/pods/goes?gracePeriodSeconds=0")
+        self.restart()
+        wait_for(lambda: not os.path.exists(f"{ROOT_DIR}/pods/{uid}"))
+        self.assertEqual(self.get("stays")["status"], before)
+        wait_for(lambda: sleepers().count("9999") == 1)
+
+    def test_a_probe_sends_its_headers_and_follows_redirects_on_its_host_only(self):
+        asked = []
+
+        def answer(request):
+            asked.append((request.path, request.headers.get_all("Host")))
+            elsewhere = f"http://localhost:{port}/elsewhere"
+            return 302, {"Location": elsewhere if "next" in request.path else "next"}, b""
+
+        port = self.serve(answer)
+        get = {"host": "127.0.0.1", "port": port, "path": "/a b/c",
+               "httpHeaders": [{"name": "host", "value": "shop"}]}
+        probe = {"httpGet": get, "timeoutSeconds": 60, "periodSeconds": 600}
+        self.start(pod("probed", container={"readinessProbe": probe}))
+        self.assertEqual(asked, [("/a%20b/c", ["shop"]), ("/a%20b/next", ["shop"])])
+
+    def test_a_private_image_is_only_for_pods_with_its_secret(self):
+        registries = f"{os.environ['CNI_DIR']}/../registries"
+        public = read(f"{registries}/_default/hosts.toml").split('"')[1]
+        auth = base64.b64encode(b"user:word").decode()
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+        def answer(request):
+            if request.headers["Authorization"] != f"Basic {auth}":
+                return 401, {"WWW-Authenticate": 'Basic realm="test"'}, b""
+            with direct.open(public + request.path) as reply:
+                return 200, dict(reply.headers), reply.read()
+
+        host = f"127.0.0.1:{self.serve(answer)}"
+        write(f"{registries}/{host}/hosts.toml", f'server="http://{host}"\n[host."http://{host}"]')
+        self.api.ok("POST", f"{DEFAULT}/secrets", {
+            "metadata": {"name": "key"}, "type": "kubernetes.io/dockerconfigjson",
+            "stringData": {".dockerconfigjson": json.dumps({"auths": {host: {"auth": auth}}})}})
+        image = {"image": f"{host}/pause:1"}  # no other pod pulls an image with this ID
+        self.start(pod("owner", container=image, imagePullSecrets=[{"name": "key"}]))
+        self.create(pod("other", container=image))
+        self.await_event("other", "ErrImagePull")
+
+    def test_a_variable_file_is_read_within_its_volume_only(self):
+        outside = write("/var/lib/outside", "K='outside'")
+        variables = [{"name": path.upper(), "valueFrom": {"fileKeyRef": {
+            "volumeName": "v", "path": path, "key": "K", "optional": True}}} for path in "ab"]
+        manifest = pod("reader", volumes={"v": {"emptyDir": {}}}, container={"env": variables})
+        manifest["spec"]["initContainers"] = [{
+            **manifest["spec"]["containers"][0], "name": "writer", "env": [],
+            "command": ["sh", "-c", f"echo \"K='inside'\" >/v/a; ln -s {outside} /v/b"]}]
+        self.start(manifest)
+        self.assertEqual(self.shell("reader", "echo $A-$B"), "inside-\n")
+
+    @unittest.skipUnless(SOAK, "set PINTLE_SOAK=1")
+    def test_the_pods_of_upstreams_kubelet_are_taken_over_without_a_restart(self):
+        command = [upstream("kubelet"), *self.kubelet.command[2:]]
+        self.kubelet.stop()
+        path = write(f"{MANIFESTS}/old.yaml", pod("old"))
+        theirs = self.plane.run(command)
+        self.start(pod("kept", hostNetwork=False))
+        wait_for(lambda: self.container_id("old-node-1"))
+        before = sorted(ctr("tasks", "ls"))
+        theirs.kill()
+        self.restart()
+        self.start(pod("later"))
+        self.delete("later")
+        self.assertEqual(sorted(ctr("tasks", "ls")), before)
+        self.assertTrue(self.container_id("kept") and self.container_id("old-node-1"))
+        os.remove(path)
+        self.delete("kept")
+        self.await_empty_node()
+
+
+@unittest.skipUnless(KILLS, "set PINTLE_KILLS")
+class Kills(PodsCase):
+    """In each round a pod starts, a job runs and the last round's pods end."""
+
+    def kill_kubelet(self):
+        self.kubelet.check_alive()
+        self.kubelet.kill()
+        self.kubelet.start()
+
+    def kill_containerd(self):
+        """The host starts it again."""
+        with socket.socket(socket.AF_UNIX) as link:
+            link.connect("/run/containerd/containerd.sock")
+            pid = struct.unpack("3i", link.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+        os.kill(pid, signal.SIGKILL)
+
+    def begin_round(self, number):
+        script = f"trap exit TERM; sleep {100000 + number} & wait"
+        self.create(pod(f"web{number}", hostNetwork=False, terminationGracePeriodSeconds=2,
+                        container={"command": ["sh", "-c", script]},
+                        initContainers=[{"name": "i", "image": "busybox:1.37", "args": ["true"]}]))
+        self.create(pod(f"job{number}", restartPolicy="OnFailure", container={"command": ["true"]}))
+        for name in "web", "job":
+            self.api.call("DELETE", f"{DEFAULT}/pods/{name}{number - 1}")
+
+    def end_round(self, number):
+        self.await_ready(f"web{number}")
+        wait_for(lambda: self.get(f"job{number}")["status"]["phase"] == "Succeeded", "the job")
+        self.delete(f"web{number - 1}")
+        pauses = ["2147483647"] * 2
+        wait_for(lambda: sleepers() == [str(100000 + number), *pauses, "9999"], "one of each")
+
+    def survive(self, kill):
+        self.start(pod("steady", hostNetwork=False))
+        steady, begun = self.get("steady")["status"], time.monotonic()
+        self.begin_round(0)
+        self.end_round(0)
+        span = time.monotonic() - begun
+        for number in range(1, KILLS + 1):
+            self.begin_round(number)
+            time.sleep(span * (number - random.random()) / KILLS)
+            kill()
+            try:
+                self.end_round(number)
+            except AssertionError as error:
+                self.fail(f"round {number}: {error}: {sleepers()}\n{self.kubelet.log()[-3000:]}")
+            self.assertEqual(self.get("steady")["status"], steady)
+        self.doCleanups()
+        self.await_empty_node()
+
+    def test_no_container_is_lost_doubled_or_left_when_the_kubelet_dies(self):
+        self.survive(self.kill_kubelet)
+
+    def test_no_container_is_lost_doubled_or_left_when_the_runtime_dies(self):
+        self.survive(self.kill_containerd)
+
+
+if __name__ == "__main__":
+    node_host.enter()
+    unittest.main()
