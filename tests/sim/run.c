@@ -285,6 +285,24 @@ static const char *missing(struct sim *s)
     return watch_all_done(s) ? NULL : "a watch has not got everything";
 }
 
+/* Too few voters are sound: the others have lost data, or were added and never got any. */
+static bool lacks_sound_quorum(struct sim *s)
+{
+    size_t voters = 0;
+    size_t sound = 0;
+    bool loss = false;
+    for (size_t i = 0; i < s->model.n_members; i++) {
+        const struct model_member *m = &s->model.members[i];
+        const struct node *n = sim_node_of(s, m->id);
+        if (m->voter && !m->gone) {
+            voters++;
+            loss = loss || (n != NULL && n->wound.doubts);
+            sound += n != NULL && !n->wound.doubts && n->checked_applied > 0 ? 1u : 0u;
+        }
+    }
+    return s->stats.changes > 0 && loss && 2u * sound <= voters;
+}
+
 /* A member that never heard that a removal was committed needs the vote of the one that was removed, and that one ended for good. So ends a
  * cluster of two of which one is removed and at once destroyed, in etcd too. What was judged before stands; progress cannot be asked for.
  * The same holds when a change of membership leaves too few voters beside those that lost data. */
@@ -320,7 +338,7 @@ static bool settle(struct sim *s, const char *when, uint64_t bound)
         run_until(s, s->now + 20u * MS);
         why = missing(s);
     }
-    if (why != NULL && sim_leader(s) == NULL && stranded(s)) {
+    if (why != NULL && sim_leader(s) == NULL && (stranded(s) || lacks_sound_quorum(s))) {
         s->stats.stranded++;
         return false;
     }
