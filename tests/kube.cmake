@@ -29,8 +29,8 @@ pintle_fuzz(node_config DEPS pintle_node)
 pintle_fuzz(node_log DEPS pintle_node)
 
 pintle_tests(DIR controllers/node/pod DEPS pintle_node)
-target_compile_definitions(controllers_node_pod_test_scenarios PRIVATE
-  SCENARIOS_DIR="${PROJECT_SOURCE_DIR}/tests/kube/scenarios")
+set_tests_properties(controllers/node/pod/test_scenarios PROPERTIES
+  WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 pintle_fuzz(node_pod DEPS pintle_node_pod)
 pintle_fuzz(node_rpc DEPS pintle_node)
 

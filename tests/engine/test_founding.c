@@ -35,15 +35,14 @@ static void fill(struct fixture *f, int64_t compact, struct bytes *file)
 
 static enum err found(struct target *t, const struct bytes *file, uint64_t bump, int64_t *revision, struct err_ctx *ec)
 {
-    struct founders all = {.cluster_id = 1, .n = ARRAY_LEN(founders)};
-    for (size_t i = 0; i < all.n; i++) {
-        all.peers[i] = (struct member_peer){.id = founders[i].id,
-                                            .name = founders[i].name,
-                                            .peer_urls = (const char *const *)founders[i].peer_urls};
+    struct member_peer peers[ARRAY_LEN(founders)];
+    for (size_t i = 0; i < ARRAY_LEN(peers); i++) {
+        peers[i] = (struct member_peer){.id = founders[i].id,
+                                        .name = founders[i].name,
+                                        .peer_urls = (const char *const *)founders[i].peer_urls};
     }
-    struct founding founding = {.cluster_id = all.cluster_id,
-                                .peers = all.peers,
-                                .n_peers = all.n, .member_id = founders[0].id, .bump = bump};
+    struct founding founding = {.cluster_id = 1, .peers = peers, .n_peers = ARRAY_LEN(peers),
+                                .member_id = founders[0].id, .bump = bump};
     struct member_dirs dirs = {files_join(t->dir, "."), files_join(t->dir, "wal")};
     struct file_path path = files_join(t->dir, "snapshot");
     struct store_file source;

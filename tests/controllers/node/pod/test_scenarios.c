@@ -23,7 +23,7 @@ static void scenario_ends_as_recorded(void **state)
 int main(void)
 {
     glob_t found;
-    if (glob(SCENARIOS_DIR "/*/*.jsonl", 0, NULL, &found) != 0) {
+    if (glob("tests/kube/scenarios/*/*.jsonl", 0, NULL, &found) != 0) {
         return 1;
     }
     int n_failed = 0;
