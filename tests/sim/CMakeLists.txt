@@ -41,7 +41,13 @@ sim_plant(other_conf engine/membership_conf.c "add(&c->voters, id)" "add(&c->lea
 add_test(NAME sim/kept COMMAND sim --file ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
 add_test(NAME sim/replay COMMAND sim --seeds 5 --from 1 --twice)
 add_test(NAME sim/long COMMAND sim --long --seeds 10 --from 190) # 193: an older, installed store
-add_test(NAME sim/fresh COMMAND sim) # for PINTLE_SIM_SECONDS, else 20
+# Each commit has seeds of its own, so a run on the same commit repeats a failure.
+set(fresh_seeds 2000)
+if(CMAKE_C_FLAGS MATCHES "sanitize")
+  set(fresh_seeds 60)
+endif()
+add_test(NAME sim/fresh WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} COMMAND
+  sh -c [["$0" --seeds $1 --from $((0x0$(git rev-parse HEAD | cut -c1-10) + 1))]] $<TARGET_FILE:sim> ${fresh_seeds})
 add_test(NAME sim/planted COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/planted ${PROJECT_BINARY_DIR})
 set_tests_properties(sim/kept sim/replay sim/long sim/fresh PROPERTIES LABELS sim TIMEOUT 1200)
 set_tests_properties(sim/fresh PROPERTIES COST 1000) # begins first: the others fit beside it
