@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "api/kube/object/json.h"
+#include "controllers/frame/meta.h"
 #include "controllers/node/cluster/events.h"
 #include "controllers/node/cluster/node_object.h"
 #include "controllers/node/cluster/objects.h"
@@ -86,6 +87,27 @@ static const char *cgroup_driver(struct kubelet *k, struct task *task, struct ar
                : val_str(k->settings->config, "cgroupDriver");
 }
 
+/* A kubelet removes every pod that its own sources lack. */
+static const char *check_for_foreign_pods(struct kubelet *k, struct task *task, struct arena *a)
+{
+    struct rpc_result listed = rpc_call(k->runtime, task, a, &cri_list_pod_sandbox, NULL);
+    if (listed.code != 0) {
+        return str_printf(a, "cannot list the runtime's pods: %s", listed.error);
+    }
+    const char *cluster = k->settings->cluster;
+    VAL_EACH (sandbox, val_get(listed.reply, "items")) {
+        const struct val *labels = val_get(sandbox, "labels");
+        if (val_get(labels, CRI_LABEL_POD_UID) != NULL &&
+            (cluster == NULL || !val_str_is(val_get(labels, CRI_LABEL_CLUSTER), "", cluster))) {
+            return str_printf(a,
+                              "the runtime has the pod %s, which no node of this --data-dir made; "
+                              "--take-over-pods removes all pods that this cluster does not have",
+                              str_quote(a, meta_key(a, sandbox)));
+        }
+    }
+    return NULL;
+}
+
 const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
                           const bool *stopping)
 {
@@ -100,7 +122,9 @@ const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
             task_await_for(task, stopping, RUNTIME_RETRY_MAX_MS);
         }
     }
-    const char *fault = cgroups_start(k, task, a, driver);
+    const char *fault =
+        k->settings->refuses_foreign_pods ? check_for_foreign_pods(k, task, a) : NULL;
+    fault = fault != NULL ? fault : cgroups_start(k, task, a, driver);
     if (fault != NULL) {
         return fault;
     }

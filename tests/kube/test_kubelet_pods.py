@@ -7,13 +7,16 @@ import base64
 import concurrent.futures
 import contextlib
 import glob
+import hashlib
 import http.server
 import json
 import os
 import random
+import re
 import signal
 import socket
 import struct
+import subprocess
 import threading
 import time
 import unittest
@@ -22,7 +25,7 @@ import urllib.request
 import node_host
 from harness import HERE, upstream, wait_for
 from node_host import DEFAULT, ROOT_DIR, condition, pod, read, run, write
-from scenario_player import Player, read_steps
+from scenario_player import Player, matches, read_steps
 
 SOAK = "PINTLE_SOAK" in os.environ
 KILLS = int(os.environ.get("PINTLE_KILLS", 0))
@@ -134,6 +137,31 @@ class Pods(PodsCase):
         wait_for(lambda: self.api.call("GET", f"{DEFAULT}/pods/{name}")[0] == 404)
         self.await_empty_node()
 
+    def test_a_static_pod_outlasts_a_start_with_a_broken_manifest(self):
+        manifest = pod("held", "echo once >>/v/file; echo said", {"v": {"emptyDir": {}}})
+        path = write(f"{MANIFESTS}/held.yaml", manifest)
+        other = write(f"{MANIFESTS}/other.yaml", pod("other"))
+        first = wait_for(lambda: self.container_id("held-node-1"))
+        wait_for(lambda: self.container_id("other-node-1"))
+        self.kubelet.kill()
+        write(path, "")
+        os.remove(other)
+        swept_last = write(f"{ROOT_DIR}/pods/zz/file", "")
+        self.restart()
+        wait_for(lambda: not os.path.exists(swept_last) and not glob.glob("/var/log/pods/*other-*"))
+        self.assertEqual(self.container_id("held-node-1"), first)
+        write(path, manifest)
+        wait_for(lambda: self.shell("held-node-1", "cat /v/file") == "once\n")
+        self.assertEqual(self.api.ok("GET", f"{DEFAULT}/pods/held-node-1/log"), b"said\n")
+        self.assertEqual(wait_for(lambda: self.container_id("held-node-1")), first)
+        self.kubelet.kill()
+        os.remove(path)
+        os.symlink(path, path)  # not even root can read it
+        self.restart()
+        self.await_log("keeping a static pod")
+        os.remove(path)
+        self.await_empty_node()
+
     def test_a_killed_kubelet_keeps_its_pods_and_removes_deleted_ones(self):
         self.start(pod("stays"))
         uid = self.start(pod("goes"))
@@ -165,22 +193,45 @@ class Pods(PodsCase):
         public = read(f"{registries}/_default/hosts.toml").split('"')[1]
         auth = base64.b64encode(b"user:word").decode()
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        frozen = threading.Event()
+
+        def fetch(path):
+            with direct.open(public + path) as reply:
+                return reply.headers["Content-Type"], reply.read()
+
+        kind, text = fetch("/v2/pause/manifests/1")
+        manifest = json.loads(text)
+        config = fetch(f"/v2/pause/blobs/{manifest['config']['digest']}")[1] + b" "  # a new ID
+        image_id = f"sha256:{hashlib.sha256(config).hexdigest()}"
+        manifest["config"].update(digest=image_id, size=len(config))
 
         def answer(request):
             if request.headers["Authorization"] != f"Basic {auth}":
                 return 401, {"WWW-Authenticate": 'Basic realm="test"'}, b""
-            with direct.open(public + request.path) as reply:
-                return 200, dict(reply.headers), reply.read()
+            if not frozen.is_set():  # the pull ends, and the kubelet never learns of it
+                self.kubelet.popen.send_signal(signal.SIGSTOP)
+                frozen.set()
+            if "/manifests/" in request.path:
+                return 200, {"Content-Type": kind}, json.dumps(manifest).encode()
+            return 200, {}, config if image_id in request.path else fetch(request.path)[1]
 
         host = f"127.0.0.1:{self.serve(answer)}"
         write(f"{registries}/{host}/hosts.toml", f'server="http://{host}"\n[host."http://{host}"]')
         self.api.ok("POST", f"{DEFAULT}/secrets", {
             "metadata": {"name": "key"}, "type": "kubernetes.io/dockerconfigjson",
             "stringData": {".dockerconfigjson": json.dumps({"auths": {host: {"auth": auth}}})}})
-        image = {"image": f"{host}/pause:1"}  # no other pod pulls an image with this ID
+        image = {"image": f"{host}/pause:1"}
+        self.create(pod("lost", container=image, imagePullSecrets=[{"name": "key"}]))
+        wait_for(lambda: f"{host}/pause@" in " ".join(ctr("images", "ls", "-q")), "the pull")
+        self.kubelet.kill()
+        self.api.ok("DELETE", f"{DEFAULT}/pods/lost?gracePeriodSeconds=0")
+        self.restart()
+        self.create(pod("early", container=image))
+        self.await_event("early", "ErrImagePull")
         self.start(pod("owner", container=image, imagePullSecrets=[{"name": "key"}]))
         self.create(pod("other", container=image))
         self.await_event("other", "ErrImagePull")
+        self.assertEqual(len(os.listdir(f"{ROOT_DIR}/image_pulls")), 1)
 
     def test_a_variable_file_is_read_within_its_volume_only(self):
         outside = write("/var/lib/outside", "K='outside'")
@@ -211,6 +262,52 @@ class Pods(PodsCase):
         os.remove(path)
         self.delete("kept")
         self.await_empty_node()
+
+
+@unittest.skipUnless(SOAK, "set PINTLE_SOAK=1")
+class HostRecordings(PodsCase):
+    """The recordings that need the host's files or kubectl: scenarios/host.jsonl."""
+
+    CONFIG = {**PodsCase.CONFIG, "containerLogMaxSize": "20Ki", "containerLogMaxFiles": 3,
+              "containerLogMonitorInterval": "3s"}
+
+    def recording(self, name):
+        rows = map(json.loads, read(f"{HERE}/scenarios/host.jsonl").splitlines())
+        return next(row for row in rows if row["name"] == name)
+
+    def timeless(self, lines):
+        return sorted(re.sub(r"\d{4}[-\d:.T]+\d", "TIME", line) for line in lines)
+
+    def test_static_pod(self):
+        recorded, name = self.recording("static-pod"), "own-node-1"
+        path = write(f"{MANIFESTS}/own.yaml", recorded["pod"])
+        first = wait_for(lambda: self.container_id(name))
+        self.api.ok("DELETE", f"{DEFAULT}/pods/{name}?gracePeriodSeconds=0")
+        self.assertEqual(wait_for(lambda: self.container_id(name)), first)
+        mirror = self.get(name)
+        self.assertTrue(matches(recorded["mirror"], mirror), mirror)
+        self.assertEqual(sorted(mirror["metadata"]["annotations"]), recorded["annotations"])
+        os.remove(path)
+        self.await_empty_node()
+
+    def test_log_rotation(self):
+        recorded = self.recording("log-rotation")
+        folder = f"/var/log/pods/default_talks_{self.start(recorded['pod'])}/main"
+        wait_for(lambda: self.timeless(os.listdir(folder)) == self.timeless(recorded["files"]))
+        self.assertEqual([os.readlink(link) for link in glob.glob("/var/log/containers/talks_*")],
+                         [f"{folder}/0.log"])
+
+    def test_streams(self):
+        kubectl = [upstream("kubectl"), f"--kubeconfig={self.plane.write_kubeconfig(self.api)}",
+                   f"--cache-dir={self.plane.dir}/cache"]
+        recorded = self.recording("streams")
+        self.start(recorded["pod"])
+        wait_for(lambda: len(self.api.ok("GET", f"{DEFAULT}/pods/talk/log?container=main")) >= 8)
+        for command in recorded["commands"]:
+            done = subprocess.run([*kubectl, *command["words"]], input="typed\n", text=True,
+                                  capture_output=True, timeout=60)
+            self.assertEqual(self.timeless((done.stdout + done.stderr).splitlines()),
+                             self.timeless(command["output"].splitlines()))
 
 
 @unittest.skipUnless(KILLS, "set PINTLE_KILLS")

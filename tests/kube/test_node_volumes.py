@@ -1,5 +1,7 @@
 """Volumes of real containers."""
 import base64
+import contextlib
+import ctypes
 import importlib.util
 import json
 import os
@@ -11,6 +13,25 @@ from harness import wait_for
 from node_host import DEFAULT, NODE, ROOT_DIR, KubeletCase, enter, pod, read, run, write
 
 STORAGE = "/apis/storage.k8s.io/v1"
+MNT_DETACH = 2
+
+
+@contextlib.contextmanager
+def hanging(path):
+    """Covers a folder with a file system that never answers."""
+    libc = ctypes.CDLL(None)
+    try:
+        device = os.open("/dev/fuse", os.O_RDWR)
+    except OSError as error:
+        raise unittest.SkipTest(f"no FUSE: {error}")
+    try:
+        options = f"fd={device},rootmode=40000,user_id=0,group_id=0".encode()
+        if libc.mount(b"hung", path.encode(), b"fuse", ctypes.c_ulong(0), options) != 0:
+            raise unittest.SkipTest("FUSE cannot be mounted")
+        yield
+    finally:
+        libc.umount2(path.encode(), MNT_DETACH)
+        os.close(device)
 
 
 class Volumes(KubeletCase):
@@ -84,7 +105,7 @@ class Volumes(KubeletCase):
             mounts=[{"name": "local", "mountPath": "/sub", "subPath": "a/b"}],
             securityContext={"fsGroup": 3000}))
         self.assertIn("size=1024k", self.shell("data", "echo 1 >/sub/f; grep /memory /proc/mounts"))
-        self.assertIn(b'persistentvolumeclaim="local"', self.node.ok("GET", "/metrics"))
+        wait_for(lambda: b'persistentvolumeclaim="local"' in self.node.ok("GET", "/metrics"))
         inner = f"{ROOT_DIR}/pods/{uid}/volumes/kubernetes.io~empty-dir/scratch/inner"
         self.kubelet.kill()
         run("mount", "--mkdir", "--bind", foreign, inner)
@@ -107,6 +128,31 @@ class Volumes(KubeletCase):
         volumes = {"v": self.local_claim("fixed", self.folder(), mountOptions=["ro"])}
         self.start(pod("reader", volumes=volumes, securityContext={"fsGroup": 3000}))
         self.await_event("reader", "apply fsGroup")
+
+    def threads(self):
+        return len(os.listdir(f"/proc/{self.kubelet.popen.pid}/task"))
+
+    @unittest.skipUnless("PINTLE_SOAK" in os.environ, "set PINTLE_SOAK=1")
+    def test_a_hung_path_holds_up_only_its_own_pods(self):
+        path = self.folder()
+        sources = {"host": {"hostPath": {"path": path, "type": "DirectoryOrCreate"}},
+                   "disk": self.local_claim("disk", path)}
+        with hanging(path):
+            for name, source in sources.items():
+                self.create(pod(name, volumes={"v": source}))
+            self.start(pod("healthy"))
+
+    def test_a_hung_claim_is_left_out_of_the_metrics_and_takes_one_thread(self):
+        paths = {"hung": self.folder(), "sound": self.folder()}
+        self.start(pod("measured", volumes={
+            name: self.claim(name, hostPath={"path": path}) for name, path in paths.items()}))
+        before = self.threads()
+        with hanging(paths["hung"]):
+            for _ in range(10):
+                self.assertNotIn(b'claim="hung"', self.node.ok("GET", "/metrics"))
+            wait_for(lambda: b'claim="sound"' in self.node.ok("GET", "/metrics"))
+            wait_for(lambda: self.threads() <= before + 1, "threads to end")
+        wait_for(lambda: b'claim="hung"' in self.node.ok("GET", "/metrics"))
 
     def test_a_volume_that_cannot_be_had_is_named_in_an_event(self):
         helper = write(f"{self.folder()}/mount", '#!/bin/sh\necho "$@"; exit 1\n')
@@ -161,14 +207,18 @@ class Volumes(KubeletCase):
         self.assertEqual(claim["status"]["capacity"], {"storage": "2Gi"})
 
         second = self.start(pod("second", volumes={"v": volume, "own": {"csi": {"driver": NAME}}}))
-        self.delete("first")
+        note = f"{ROOT_DIR}/pods/{second}/volumes/kubernetes.io~csi/csi/vol_data.json"
+        text = read(note)
+        write(note, "")
+        self.api.ok("DELETE", f"{DEFAULT}/pods/first")
+        wait_for(lambda: driver.requests("NodeUnstageVolume")
+                 or "stays staged" in self.kubelet.log())
+        write(note, text)
         self.await_removal(first)
         self.assertFalse(driver.requests("NodeUnstageVolume"))
         self.assertEqual(self.shell("second", "cat /v/precious /own/precious"), "keptkept")
         self.kubelet.kill()
         self.api.ok("DELETE", f"{DEFAULT}/pods/second?gracePeriodSeconds=0")
-        note = f"{ROOT_DIR}/pods/{second}/volumes/kubernetes.io~csi/csi/vol_data.json"
-        text = read(note)
         write(note, "")
         self.restart()
         self.await_log("vol_data.json cannot be read")

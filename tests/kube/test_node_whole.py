@@ -1,10 +1,11 @@
 """`server --node` and `node`: a whole Kubernetes on a host that has only containerd."""
 import os
+import subprocess
 import tempfile
 import unittest
 
-from harness import PINTLE_KUBE, Client, Process, wait_for
-from node_host import DEFAULT, ROOT_DIR, PodCase, enter, pod, run
+from harness import PATIENCE_S, PINTLE_KUBE, Client, Process, wait_for
+from node_host import DEFAULT, ROOT_DIR, PodCase, enter, pod, run, write
 
 
 class WholeCluster(PodCase):
@@ -38,12 +39,48 @@ class WholeCluster(PodCase):
     def await_answer(self, address, text):
         wait_for(lambda: text in self.shell("web", f"timeout 5 wget -O- {address}"), address)
 
-    def clean_up(self, log):
-        run(PINTLE_KUBE, "node", "--cleanup", *self.node_flags)
+    def clean_up(self, log, *flags):
+        run(PINTLE_KUBE, "node", "--cleanup", f"--data-dir={self.data}", *self.node_flags, *flags)
         self.assertNotIn("the node's process has failed", log)
         self.assertEqual(os.listdir(f"{ROOT_DIR}/pods") + os.listdir(os.environ["CNI_DIR"]), [])
         self.assertEqual(run("ctr", "-n", "k8s.io", "containers", "list", "-q"), "")
         self.assertNotRegex(run("nft", "list", "tables") + run("ip", "route"), "pintle|10.244")
+
+    def assert_refusal(self):
+        """Of the pods on the host, by a new cluster."""
+        def tasks():
+            return sorted(run("ctr", "-n", "k8s.io", "tasks", "list").splitlines())
+
+        before, own = tasks(), self.data
+        self.data = tempfile.mkdtemp(dir="/var/lib")
+        server = self.server("--node", *(f"--node-flag={flag}" for flag in self.node_flags))
+        wait_for(lambda: "--take-over-pods" in server.log() or tasks() != before)
+        server.stop()
+        for flags in ["--cleanup"], ["--cleanup", "--data-dir=/var/lib/absent"], []:
+            result = subprocess.run(
+                [PINTLE_KUBE, "node", f"--data-dir={self.data}", *self.node_flags, *flags],
+                capture_output=True, text=True, timeout=PATIENCE_S)
+            self.assertEqual(tasks(), before)
+            self.assertNotEqual(result.returncode, 0)
+            self.assertIn("--take-over-pods", result.stderr)
+        self.data = own
+
+    @unittest.skipUnless("PINTLE_SOAK" in os.environ, "set PINTLE_SOAK=1")
+    def test_the_pods_of_a_stopped_kubelet_are_removed_only_on_request(self):
+        hook = {"postStart": {"exec": {"command": ["touch", "/v/started"]}}}
+        manifest = write(f"{self.data}/pod.json", pod(
+            "foreign", "", {"v": {"hostPath": {"path": self.data}}}, container={"lifecycle": hook}))
+        config = write(f"{self.data}/kubelet.json", {
+            "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
+            "failCgroupV1": False, "failSwapOn": False, "enableServer": False,
+            "staticPodPath": manifest})
+        kubelet = Process([PINTLE_KUBE, "kubelet", f"--config={config}", *self.node_flags[1:]],
+                          f"{self.data}/log")
+        self.addCleanup(kubelet.kill)
+        wait_for(lambda: kubelet.check_alive() or os.path.exists(f"{self.data}/started"))
+        kubelet.stop()
+        self.assert_refusal()
+        self.clean_up(kubelet.log(), "--take-over-pods")
 
     def test_one_command_is_a_cluster(self):
         for line in ["netns add neighbour", "link add lan type veth peer name lan netns neighbour",
@@ -79,6 +116,7 @@ class WholeCluster(PodCase):
         self.assertIn("pods cannot reach the API", node.log())
         node.stop()
         server.stop()
+        self.assert_refusal()
         self.clean_up(server.log())
 
 

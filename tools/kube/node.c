@@ -1,6 +1,7 @@
 /* node.c - everything that a node needs, set up from the server's data directory. */
 #include "tools/kube/node.h"
 
+#include <openssl/pem.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -28,6 +29,7 @@ static const struct flag flags[] = {
     {"cni-conf-dir", 0, FLAG_STRING, "/etc/cni/net.d", "empty: an add-on connects the pods"},
     {"corefile", 0, FLAG_STRING, NULL, "replaces the built-in configuration of DNS"},
     {"cleanup", 0, FLAG_BOOL, NULL, "remove all pods and the network from this host, and exit"},
+    {"take-over-pods", 0, FLAG_BOOL, NULL, "go on even if that removes another cluster's pods"},
     {"end-with", 0, FLAG_INT, NULL, "stop when this parent process ends"},
     {0},
 };
@@ -194,6 +196,23 @@ static const char *const *pod_ranges(struct program *p)
     return ranges;
 }
 
+/* The hash of the authority's public key, which outlasts a move and a renewal. NULL without one. */
+static const char *cluster_identity(struct program *p)
+{
+    BIO *file = BIO_new_mem_buf(host_read(p->arena, plane_path(p, "authority/ca.crt")), -1);
+    X509 *authority = PEM_read_bio_X509(file, NULL, NULL, NULL);
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    bool known = authority != NULL && X509_pubkey_digest(authority, EVP_sha256(), sum, &len) == 1;
+    X509_free(authority);
+    BIO_free(file);
+    struct bytes hex = {0};
+    for (unsigned i = 0; known && i < len; i++) {
+        bytes_printf(&hex, "%02x", sum[i]);
+    }
+    return known ? str_take_bytes(p->arena, &hex) : NULL;
+}
+
 static void run_node(struct program *p)
 {
     int64_t parent = option_number(p->flags, "end-with", 0, INT32_MAX);
@@ -208,7 +227,9 @@ static void run_node(struct program *p)
         .ranges = pod_ranges(p),
         .cni_dir = option_text(p->flags, "cni-conf-dir"),
     };
+    settings->refuses_foreign_pods = !option_on(p->flags, "take-over-pods");
     if (option_on(p->flags, "cleanup")) {
+        settings->cluster = cluster_identity(p);
         clean_up(p, settings, &network);
         return;
     }
@@ -221,6 +242,7 @@ static void run_node(struct program *p)
             return;
         }
     }
+    settings->cluster = cluster_identity(p);
     serve(p, settings, network);
 }
 

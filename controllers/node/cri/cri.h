@@ -15,6 +15,7 @@
 #define CRI_LABEL_POD_NAMESPACE "io.kubernetes.pod.namespace"
 #define CRI_LABEL_POD_UID "io.kubernetes.pod.uid"
 #define CRI_LABEL_CONTAINER_NAME "io.kubernetes.container.name"
+#define CRI_LABEL_CLUSTER "pintle.cluster" /* on the sandboxes of the command `node` */
 
 /* The runtime itself. */
 extern const struct rpc_method cri_version, cri_status, cri_runtime_config,

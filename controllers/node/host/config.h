@@ -18,6 +18,8 @@ struct node_config {
     const char *const *node_ips; /* --node-ip; may be NULL */
     const struct val *labels;    /* --node-labels; may be NULL */
     bool external_cloud;         /* --cloud-provider=external */
+    const char *cluster;         /* a label for new sandboxes; may be NULL */
+    bool refuses_foreign_pods;   /* do not start beside a sandbox without that label */
 };
 
 enum setting_kind {

@@ -34,7 +34,7 @@ int64_t host_number_in(const char *text, const char *key);
 const char *host_write(struct arena *a, const char *path, struct slice content, mode_t mode);
 /* Create a directory and its parents. New ones get `mode`, less the umask. */
 const char *host_make_dirs(struct arena *a, const char *path, mode_t mode);
-/* The sorted names in a directory; an empty list when it cannot be read. */
+/* The sorted names in a directory; an empty list, with errno set, when it cannot be opened. */
 struct val *host_list(struct arena *a, const char *path);
 bool host_is_mount(const char *path);
 /* Undo all mounts at exactly this path. */

@@ -16,6 +16,7 @@
 
 /* The status codes that callers tell apart. */
 #define RPC_CANCELED 1u
+#define RPC_UNKNOWN 2u
 #define RPC_DEADLINE_EXCEEDED 4u
 #define RPC_NOT_FOUND 5u
 #define RPC_UNIMPLEMENTED 12u

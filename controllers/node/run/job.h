@@ -70,6 +70,9 @@ const char *pod_job_image(struct pod_job *job, const char *name, const char *pol
 struct val *pod_job_credentials(struct pod_job *job, const char *name);
 /* Whether the pod may use an image that is on the node without asking its registry. */
 bool pod_job_may_use(struct pod_job *job, const struct val *image, const struct val *credentials);
+/* Before a pull with a Secret: keep what it brings from counting as preloaded. Sets *intent to a
+ * file to remove once the pull has failed or is noted, unless an interrupted pull has left one. */
+const char *pod_job_note_intent(struct pod_job *job, const char *name, const char **intent);
 /* Remember that this credential, or none, has pulled the image. */
 const char *pod_job_note_pull(struct pod_job *job, const struct val *image,
                               const struct val *credential);

@@ -16,9 +16,10 @@
 struct reading {
     struct node_pods *pods;
     struct arena *a;
-    const struct val *sandboxes; /* at the first reading: all that the runtime has */
+    const struct val *sandboxes; /* all that the runtime has at first, later the held ones */
     struct dict kept;            /* the UIDs that stay */
     struct dict names;
+    struct dict unusable; /* names of files */
 };
 
 static void on_change(uv_fs_event_t *watch, const char *name, int events, int status)
@@ -77,13 +78,15 @@ static void take(struct reading *in, struct val *pod, const char *path, const st
     if (r == NULL) {
         inherit_uid(in, pod, file);
         const struct val *mirror = pods_stored(in->pods, pod);
-        val_carry(in->a, pod, in->sandboxes != NULL && !pod_has_ended(mirror) ? mirror : NULL,
-                  "status");
+        bool resumes = in->pods->manifests_read ? pods_is_held(in->pods->k, meta_uid(pod))
+                                                : in->sandboxes != NULL;
+        val_carry(in->a, pod, resumes && !pod_has_ended(mirror) ? mirror : NULL, "status");
         r = pod_record_add(in->pods, in->a, pod);
         r->content = content;
     }
     free(r->file);
     r->file = xstrdup(path);
+    pod_note_manifest(r, in->a);
     dict_add(&in->kept, slice_str(r->uid));
 }
 
@@ -122,6 +125,7 @@ static void consider(struct reading *in, const char *path)
         return;
     }
     log_warn(in->pods->k->log, "cannot use a manifest", F_STR("path", path), F_STR("error", fault));
+    dict_add(&in->unusable, slice_str(basename(path)));
     DICT_EACH (entry, &in->pods->records) {
         const struct pod_record *r = entry->value;
         if (r->file != NULL && !r->gone && str_eq(r->file, path) &&
@@ -155,6 +159,7 @@ static bool read_all(struct reading *in, const char *path)
             pod_record_drop(r);
         }
     }
+    pods_hold(in->pods, in->a, in->sandboxes, &in->unusable, &in->names);
     return true;
 }
 
@@ -163,13 +168,15 @@ uint64_t pods_read_manifests(void *arg, struct task *task, struct arena *a)
     struct node_pods *pods = arg;
     struct kubelet *k = pods->k;
     const char *path = val_str(pods->host.config, "staticPodPath");
-    struct reading in = {.pods = pods, .a = a, .kept = {.arena = a}, .names = {.arena = a}};
+    struct reading in = {
+        .pods = pods, .a = a, .kept.arena = a, .names.arena = a, .unusable.arena = a};
     if (path[0] == '\0') {
         pods->manifests_read = true;
         return DUTY_WHEN_WOKEN;
     }
     if (pods->manifests_read) {
         task_sleep(task, SETTLE_MS);
+        in.sandboxes = val_copy(a, pods->held);
     } else {
         task_sleep_unless(task, &pods->api_was_asked, k->client != NULL ? API_WAIT_MS : 0);
         struct rpc_result listed = rpc_call(k->runtime, task, a, &cri_list_pod_sandbox, NULL);

@@ -79,6 +79,7 @@ void pods_destroy(struct kubelet *k)
 
     fetch_client_destroy(&pods->http);
     arena_destroy(&pods->arena);
+    free(pods->held);
     free(pods);
     k->pods = NULL;
 }

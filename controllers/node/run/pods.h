@@ -48,7 +48,9 @@ struct pod_views pods_list(const struct kubelet *k, struct arena *a);
 bool pods_find(const struct kubelet *k, const char *namespace, const char *name,
                struct pod_view *out);
 bool pods_find_uid(const struct kubelet *k, const char *uid, struct pod_view *out);
-/* Every source and the runtime have been read, so a UID that is not found has no containers. */
+/* A static pod whose manifest is unusable since the start. It is not found, and has to stay. */
+bool pods_is_held(const struct kubelet *k, const char *uid);
+/* Every source and the runtime have been read: only pods that are found or held have containers. */
 bool pods_are_known(const struct kubelet *k);
 /* NULL, or why the node cannot be Ready. */
 const char *pods_fault(const struct kubelet *k, struct arena *a);

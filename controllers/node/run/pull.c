@@ -1,5 +1,6 @@
 /* pull.c - makes an image available, as its pull policy says. Pulls wait their turn in a queue. */
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "controllers/node/pod/image.h"
 #include "controllers/node/run/job.h"
@@ -99,16 +100,29 @@ static const char *pull_with(struct pull *p, const struct val *credential)
     struct val *request = val_clone(job->a, p->request);
     val_add(request, "sandbox_config", val_clone(job->a, p->sandbox_config));
     val_carry(job->a, request, credential, "auth");
+    const char *intent = NULL;
+    const char *fault =
+        val_has(credential, "secret") ? pod_job_note_intent(job, p->name, &intent) : NULL;
+    if (fault != NULL) {
+        return fault;
+    }
     struct rpc_result result = call(job, &cri_pull_image, request);
+    /* These are the runtime's own answers. After a broken call the image may still arrive. */
+    bool refused = result.code == RPC_UNKNOWN || result.code == RPC_NOT_FOUND;
     if (result.code == 0) {
         result = call(job, &cri_image_status,
                       pod_job_request(job, "image.image", val_str(result.reply, "image_ref")));
     }
     p->image = val_get(result.reply, "image");
     if (p->image == NULL) {
-        return result.code != 0 ? result.error : "the image was removed after its pull";
+        fault = result.code != 0 ? result.error : "the image was removed after its pull";
+    } else {
+        fault = pod_job_note_pull(job, p->image, credential);
     }
-    return pod_job_note_pull(job, p->image, credential);
+    if (intent != NULL && (fault == NULL || refused)) {
+        (void)unlink(intent); /* one that stays only costs a visit to the registry */
+    }
+    return fault;
 }
 
 static const char *time_since(const struct pod_job *job, uint64_t since_ms)

@@ -1,15 +1,25 @@
 /* pull_access.c - credentials for registries, and the pods that may use a private image.
  *
  * ROOT/image_access/HASH-OF-ID holds an empty file for each credential and Secret that has pulled
- * the image, or one for all pods. An image without such a directory came by other means. */
+ * the image, or one for all pods. An image without such a directory came by other means.
+ *
+ * The ID is known only after the pull. Until then a file in ROOT/image_pulls, the intent, lists the
+ * images that were there before. Any other image of that name may be the private one. */
 #include <openssl/sha.h>
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
+#include "base/vfs.h"
 #include "controllers/node/pod/image.h"
 #include "controllers/node/run/job.h"
 
 #define ALL_PODS "all"
+#define INTENTS "image_pulls"
+
+struct intent_file {
+    struct arena *arena;
+    const char *path, *text, *fault;
+};
 
 static const char *sha256_text(struct arena *a, const char *text)
 {
@@ -120,6 +130,38 @@ static bool is_allowlisted(const struct pod_job *job, const struct val *image)
     return false;
 }
 
+/* Only the name's last part counts, because runtimes rewrite the rest. */
+static const char *intent_prefix(struct arena *a, const char *name)
+{
+    return sha256_text(a, basename(pod_image_repository(a, name)));
+}
+
+static bool is_named_by(struct arena *a, const char *intent, const struct val *names)
+{
+    VAL_EACH (name, names) {
+        if (str_starts(intent, intent_prefix(a, name->string))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_intent(const struct pod_job *job, const struct val *image)
+{
+    struct arena *a = job->a;
+    const char *directory = host_join(a, job->k->settings->root_dir, INTENTS);
+    VAL_EACH (file, host_list(a, directory)) {
+        const char *path = host_join(a, directory, file->string);
+        if (!str_ends(path, ".tmp") &&
+            (is_named_by(a, file->string, val_get(image, "repo_tags")) ||
+             is_named_by(a, file->string, val_get(image, "repo_digests"))) &&
+            strstr(host_read(a, path), val_str(image, "id")) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool pod_job_may_use(struct pod_job *job, const struct val *image, const struct val *credentials)
 {
     const char *policy =
@@ -140,8 +182,45 @@ bool pod_job_may_use(struct pod_job *job, const struct val *image, const struct 
     if (record != NULL || access(directory, F_OK) == 0) {
         return upstream_allows(record, credentials);
     }
+    if (has_intent(job, image)) {
+        return false;
+    }
     return str_eq(policy, "NeverVerifyPreloadedImages") ||
            (str_eq(policy, "NeverVerifyAllowlistedImages") && is_allowlisted(job, image));
+}
+
+static void write_intent(void *arg)
+{
+    struct intent_file *file = arg;
+    struct err_ctx ec = {0};
+    if (vfs_write_file(vfs_real(), file->path, slice_str(file->text), &ec) != OK) {
+        file->fault = str_copy(file->arena, ec.text);
+    }
+}
+
+const char *pod_job_note_intent(struct pod_job *job, const char *name, const char **intent)
+{
+    struct arena *a = job->a;
+    const char *directory = host_join(a, job->k->settings->root_dir, INTENTS);
+    const char *path = str_printf(a, "%s/%s-%s-%s", directory, intent_prefix(a, name),
+                                  job->record->uid, job->action.container);
+    if (access(path, F_OK) == 0) {
+        return NULL;
+    }
+    struct rpc_result listed = rpc_call(job->k->images, job->task, a, &cri_list_images, NULL);
+    job->outcome.undecided = listed.code == RPC_UNAVAILABLE;
+    const char *fault = listed.code != 0 ? listed.error : host_make_dirs(a, directory, 0700);
+    if (fault != NULL) {
+        return fault;
+    }
+    struct bytes ids = {0};
+    VAL_EACH (image, val_get(listed.reply, "images")) {
+        bytes_printf(&ids, "%s\n", val_str(image, "id"));
+    }
+    struct intent_file file = {.arena = a, .path = path, .text = str_take_bytes(a, &ids)};
+    host_offload(job->task, write_intent, &file);
+    *intent = path;
+    return file.fault;
 }
 
 const char *pod_job_note_pull(struct pod_job *job, const struct val *image,

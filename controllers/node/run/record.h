@@ -86,6 +86,7 @@ struct node_pods {
     struct node_duty manifest_reader, mirror_keeper;
     struct uv_fs_event_s *manifest_watch; /* owned; may be NULL */
     bool manifests_read;
+    struct val *held; /* owned: the sandboxes of the pods that held.c keeps */
     uint64_t mirror_pause_ms;
 
     struct fetch_client *http; /* owned: for probes and hooks; made at its first use */
@@ -131,6 +132,14 @@ void pod_exits_close(struct pod_record *r);
 /* writer.c */
 void pod_status_touch(struct pod_record *r);
 void pod_status_forget_reply(struct pod_record *r);
+
+/* held.c */
+/* Write down which file a static pod comes from. */
+void pod_note_manifest(const struct pod_record *r, struct arena *a);
+/* Hold those of `sandboxes` that may come from a file in `unusable`, unless `names` has their pod.
+ * All others are released. `sandboxes` lives in `a`. */
+void pods_hold(struct node_pods *pods, struct arena *a, const struct val *sandboxes,
+               const struct dict *unusable, const struct dict *names);
 
 /* manifests.c */
 void pods_unwatch_manifests(struct node_pods *pods);

@@ -69,7 +69,8 @@ static void remove_stale_logs(struct node_pods *pods, struct task *task, struct 
     const char *root = val_str(pods->host.config, "podLogsDir");
     VAL_EACH (name, host_list(a, root)) {
         const char *mark = strrchr(name->string, '_'); /* NAMESPACE_NAME_UID */
-        if (mark != strchr(name->string, '_') && pod_record_find(pods, mark + 1) == NULL) {
+        if (mark != strchr(name->string, '_') && pod_record_find(pods, mark + 1) == NULL &&
+            !pods_is_held(pods->k, mark + 1)) {
             (void)host_remove_tree_aside(task, a, host_join(a, root, name->string));
         }
     }
@@ -109,7 +110,7 @@ uint64_t pods_relist(void *arg, struct task *task, struct arena *a)
     DICT_EACH (entry, &holdings) {
         const struct holding *holding = entry->value;
         const char *uid = str_of_slice(a, entry->key);
-        if (pod_record_find(pods, uid) == NULL &&
+        if (pod_record_find(pods, uid) == NULL && !pods_is_held(k, uid) &&
             (pod_uid_is_static(uid) ? pods->static_known : pods->all_known)) {
             adopt_orphan(pods, a, holding->labels, val_get(containers.reply, "containers"));
         }

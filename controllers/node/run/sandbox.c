@@ -24,6 +24,10 @@ const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt, struct 
         in.resolv_conf = str_of_slice(a, text);
     }
     const char *fault = pod_sandbox_config(a, &host, job->pod, &in, config);
+    if (job->k->settings->cluster != NULL) {
+        val_put(a, val_ensure(a, config, "labels", VAL_MAP), CRI_LABEL_CLUSTER,
+                val_new_str(a, job->k->settings->cluster));
+    }
     VAL_EACH (warning, job->action.kind == POD_RUN_SANDBOX ? in.warnings : NULL) {
         POD_JOB_EVENT(job, "Warning", warning->key, "%s", warning->string);
     }

@@ -136,7 +136,8 @@ static struct val *mirror_changes(const struct node_pods *pods, struct arena *a)
     for (size_t i = 0; i < stored.n; i++) {
         const char *uid = meta_annotation(stored.items[i], POD_MIRROR_ANNOTATION);
         const struct pod_record *r = uid != NULL ? pod_record_find(pods, uid) : NULL;
-        if (uid != NULL && (r == NULL || r->gone || meta_is_deleting(stored.items[i]))) {
+        if (uid != NULL && !pods_is_held(pods->k, uid) &&
+            (r == NULL || r->gone || meta_is_deleting(stored.items[i]))) {
             val_push(changes, val_copy(a, stored.items[i]));
         }
     }

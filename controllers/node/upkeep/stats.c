@@ -26,6 +26,12 @@ struct disk_question {
     struct val *sum; /* the pod's ephemeral storage; NULL: it does not count */
 };
 
+struct claim_question {
+    struct claim_question *next;
+    struct claim_probe *probe;
+    struct val *volumes, *answer; /* a pod's list, and the claim's element of it */
+};
+
 struct survey {
     struct kubelet *kubelet;
     struct arena *arena;
@@ -34,6 +40,7 @@ struct survey {
     struct dict containers; /* the runtime's ContainerStats by id */
     struct val *samples;
     struct disk_question *questions;
+    struct claim_question *claims;
 };
 
 static void disk_levels(const char *path, struct signal_level *bytes, struct signal_level *inodes)
@@ -186,6 +193,30 @@ static void ask_disk(struct survey *s, const char *path, struct val *answer, boo
     s->questions = q;
 }
 
+/* Returns the usage of the whole file system. */
+static struct host_usage describe_disk(struct arena *a, struct val *answer,
+                                       const struct statvfs *fs)
+{
+    val_set_int(a, answer, "availableBytes", (int64_t)(fs->f_bavail * fs->f_frsize));
+    val_set_int(a, answer, "capacityBytes", (int64_t)(fs->f_blocks * fs->f_frsize));
+    val_set_int(a, answer, "inodesFree", (int64_t)fs->f_ffree);
+    val_set_int(a, answer, "inodes", (int64_t)fs->f_files);
+    return (struct host_usage){(int64_t)((fs->f_blocks - fs->f_bfree) * fs->f_frsize),
+                               (int64_t)(fs->f_files - fs->f_ffree)};
+}
+
+static void answer_claim_questions(const struct survey *s, struct task *task)
+{
+    for (const struct claim_question *q = s->claims; q != NULL; q = q->next) {
+        struct statvfs fs;
+        if (claim_probe_end(q->probe, task, &fs)) {
+            add_used(s->arena, q->answer, describe_disk(s->arena, q->answer, &fs));
+        } else {
+            val_detach(q->volumes, q->answer);
+        }
+    }
+}
+
 static void answer_disk_questions(void *arg)
 {
     const struct survey *s = arg;
@@ -195,12 +226,7 @@ static void answer_disk_questions(void *arg)
         if (statvfs(q->path, &fs) != 0) {
             continue;
         }
-        val_set_int(a, q->answer, "availableBytes", (int64_t)(fs.f_bavail * fs.f_frsize));
-        val_set_int(a, q->answer, "capacityBytes", (int64_t)(fs.f_blocks * fs.f_frsize));
-        val_set_int(a, q->answer, "inodesFree", (int64_t)fs.f_ffree);
-        val_set_int(a, q->answer, "inodes", (int64_t)fs.f_files);
-        struct host_usage used = {(int64_t)((fs.f_blocks - fs.f_bfree) * fs.f_frsize),
-                                  (int64_t)(fs.f_files - fs.f_ffree)};
+        struct host_usage used = describe_disk(a, q->answer, &fs);
         used = q->walks ? host_tree_usage(q->path) : used;
         if (!val_has(q->answer, "usedBytes")) {
             add_used(a, q->answer, used);
@@ -226,8 +252,13 @@ static void add_volumes(struct survey *s, struct val *entry, const struct val *p
         if (claimed) {
             val_set_str(a, volume, "pvcRef.name", val_str(state, "claim"));
             val_set_str(a, volume, "pvcRef.namespace", meta_namespace(pod));
+            struct claim_probe *probe = claim_probe_begin(s->kubelet, val_str(state, "path"));
+            struct claim_question *q = kube_alloc(a, sizeof(*q));
+            *q = (struct claim_question){s->claims, probe, val_get(entry, "volume"), volume};
+            s->claims = q;
+        } else {
+            ask_disk(s, val_str(state, "path"), volume, true, sum);
         }
-        ask_disk(s, val_str(state, "path"), volume, own, own ? sum : NULL);
     }
 }
 
@@ -366,5 +397,6 @@ struct val *node_stats_summary(struct kubelet *k, struct task *task, struct aren
     if (s.questions != NULL) {
         host_offload(task, answer_disk_questions, &s);
     }
+    answer_claim_questions(&s, task);
     return summary;
 }

@@ -16,7 +16,7 @@ enum stats_part {
     STATS_CONTAINERS = 1,
     STATS_NETWORK = 2,
     STATS_DISK = 4,   /* walks logs and the pods' own volumes */
-    STATS_CLAIMS = 8, /* asks the file systems of persistent volumes, which may hang */
+    STATS_CLAIMS = 8, /* persistent volumes, except those that do not answer */
 };
 
 /* `parts` are stats_part bits. `wanted` picks among the active pods; NULL takes all.

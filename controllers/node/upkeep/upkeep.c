@@ -16,7 +16,7 @@
 static bool is_orphan(const struct kubelet *k, const char *uid)
 {
     struct pod_view pod;
-    return pods_are_known(k) && !pods_find_uid(k, uid, &pod);
+    return pods_are_known(k) && !pods_find_uid(k, uid, &pod) && !pods_is_held(k, uid);
 }
 
 static void report(const struct kubelet *k, const char *uid, const char *fault)
@@ -62,6 +62,7 @@ void node_upkeep_destroy(struct kubelet *k)
     free(k->upkeep->image_times);
     free(k->upkeep->cpu_samples);
     free(k->upkeep->image_directory);
+    dict_deinit(&k->upkeep->claim_probes);
     free(k->upkeep);
     k->upkeep = NULL;
 }

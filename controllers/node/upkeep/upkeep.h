@@ -7,6 +7,9 @@
 #ifndef CONTROLLERS_NODE_UPKEEP_UPKEEP_H
 #define CONTROLLERS_NODE_UPKEEP_UPKEEP_H
 
+#include <sys/statvfs.h>
+
+#include "api/kube/object/dict.h"
 #include "controllers/node/host/duty.h"
 #include "controllers/node/kubelet.h"
 #include "controllers/node/upkeep/thresholds.h"
@@ -16,9 +19,10 @@
 struct node_upkeep {
     struct node_duty duties[UPKEEP_DUTIES];
     struct thresholds thresholds;
-    struct val *image_times; /* owned: by image id, when it was "found" and last "used" */
-    struct val *cpu_samples; /* owned: by group or container, for rates */
-    char *image_directory;   /* owned; NULL until the runtime has named it */
+    struct val *image_times;  /* owned: by image id, when it was "found" and last "used" */
+    struct val *cpu_samples;  /* owned: by group or container, for rates */
+    char *image_directory;    /* owned; NULL until the runtime has named it */
+    struct dict claim_probes; /* by path: those that are running */
 };
 
 void node_upkeep_start(struct kubelet *k);
@@ -31,5 +35,10 @@ duty_fn upkeep_logs;                            /* log_rotation.c */
 
 /* Remove unused images, the longest unused first, until `bytes` are free. Returns their size. */
 int64_t upkeep_free_images(struct kubelet *k, struct task *task, struct arena *a, int64_t bytes);
+
+/* Measure the file system of a persistent volume. Each begin needs one end, which waits for a
+ * limited time and returns false without an answer. */
+struct claim_probe *claim_probe_begin(struct kubelet *k, const char *path);
+bool claim_probe_end(struct claim_probe *probe, struct task *task, struct statvfs *out);
 
 #endif

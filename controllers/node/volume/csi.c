@@ -80,7 +80,9 @@ static bool is_persistent(const struct val *note)
 
 static const struct val *read_note(struct arena *a, const char *directory)
 {
-    return kube_json_parse(a, host_read_bytes(a, host_join(a, directory, NOTE)), NULL);
+    const struct val *note =
+        kube_json_parse(a, host_read_bytes(a, host_join(a, directory, NOTE)), NULL);
+    return val_has(note, "volumeHandle") ? note : NULL;
 }
 
 static struct val *note_for(const struct volume_job *job)
@@ -106,28 +108,53 @@ static struct val *note_for(const struct volume_job *job)
     return note;
 }
 
-/* The unique names of the persistent volumes that have a note, except that in one directory. */
-static struct val *noted_volumes(const struct kubelet *k, struct arena *a, const char *except)
+static const struct val *list_folder(struct arena *a, const char *path, const char **unreadable)
+{
+    errno = 0;
+    const struct val *names = host_list(a, path);
+    if (names->len == 0 && errno != 0 && errno != ENOENT && errno != ENOTDIR) {
+        *unreadable = path;
+    }
+    return names;
+}
+
+/* The unique names of the persistent volumes that have a note, except that in one directory.
+ * Sets *unreadable to a path if some may be missing. */
+static struct val *noted_volumes(const struct kubelet *k, struct arena *a, const char *except,
+                                 const char **unreadable)
 {
     struct val *names = val_new_list(a);
-    VAL_EACH (uid, host_list(a, node_pod_dir(k, a, ""))) {
+    VAL_EACH (uid, list_folder(a, node_pod_dir(k, a, ""), unreadable)) {
         const char *folder = host_join(a, node_pod_dir(k, a, uid->string), "volumes/" CSI_FOLDER);
-        VAL_EACH (volume, host_list(a, folder)) {
+        VAL_EACH (volume, list_folder(a, folder, unreadable)) {
             const char *directory = host_join(a, folder, volume->string);
-            const struct val *note = str_eq(directory, except) ? NULL : read_note(a, directory);
+            if (str_eq(directory, except)) {
+                continue;
+            }
+            const struct val *note = read_note(a, directory);
+            if (note == NULL && list_folder(a, directory, unreadable)->len > 0) {
+                *unreadable = host_join(a, directory, NOTE);
+            }
             if (is_persistent(note) && !val_contains(names, unique_name(a, note))) {
                 val_push(names, val_new_str(a, unique_name(a, note)));
             }
         }
     }
-    val_sort_strings(names);
     return names;
 }
 
 void csi_count_in_use(struct kubelet *k, struct arena *a)
 {
+    const char *unreadable = NULL;
+    struct val *names = noted_volumes(k, a, "", &unreadable);
+    VAL_EACH (name, unreadable != NULL ? k->volumes->in_use : NULL) { /* or it may be detached */
+        if (!val_contains(names, name->string)) {
+            val_push(names, val_copy(a, name));
+        }
+    }
+    val_sort_strings(names);
     free(k->volumes->in_use);
-    k->volumes->in_use = val_freeze(noted_volumes(k, a, ""));
+    k->volumes->in_use = val_freeze(names);
     node_report_wake(k);
 }
 
@@ -411,6 +438,20 @@ static const char *release(const struct session *s, const struct rpc_method *met
     return NULL;
 }
 
+static const char *unstage_if_unused(const struct session *s)
+{
+    struct arena *a = s->arena;
+    const char *unreadable = NULL;
+    const struct val *others = noted_volumes(s->kubelet, a, s->directory, &unreadable);
+    if (val_contains(others, unique_name(a, s->note))) {
+        return NULL;
+    }
+    if (unreadable != NULL) {
+        return str_printf(a, "the volume stays staged, because %s cannot be read", unreadable);
+    }
+    return release(s, &csi_unstage, val_str(s->fields, "staging_target_path"));
+}
+
 static const char *remove_note(struct kubelet *k, struct arena *a, const char *directory)
 {
     (void)unlink(host_join(a, directory, NOTE)); /* rmdir reports what is left */
@@ -432,9 +473,8 @@ const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a,
         return fault;
     }
     fault = release(&s, &csi_unpublish, val_str(s.fields, "target_path"));
-    if (fault == NULL && val_has(s.fields, "staging_target_path") &&
-        !val_contains(noted_volumes(k, a, path), unique_name(a, s.note))) {
-        fault = release(&s, &csi_unstage, val_str(s.fields, "staging_target_path"));
+    if (fault == NULL && val_has(s.fields, "staging_target_path")) {
+        fault = unstage_if_unused(&s);
     }
     fault = fault != NULL ? fault : remove_note(k, a, path);
     session_end(&s);

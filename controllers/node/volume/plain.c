@@ -22,8 +22,10 @@ static const struct {
     {"BlockDevice", "block device", S_IFBLK},
 };
 
-struct sharing {
+/* Work on a file system that may hang, for host_offload. */
+struct errand {
     const struct volume_job *job;
+    bool is_device;
     const char *fault;
 };
 
@@ -95,12 +97,13 @@ const char *volume_empty_dir(struct volume_job *job)
     return volume_make_directory(job, val_str(job->source, "medium"), bytes_max);
 }
 
-const char *volume_host_path(struct volume_job *job)
+static void check_host_path(void *arg)
 {
+    struct errand *errand = arg;
+    const struct volume_job *job = errand->job;
     struct arena *a = job->arena;
     const char *type = val_str(job->source, "type");
     const char *fault = NULL;
-    job->path = val_str(job->source, "path");
     if (str_ends(type, "OrCreate") && access(job->path, F_OK) != 0 && errno == ENOENT) {
         fault = str_starts(type, "File") ? host_write(a, job->path, (struct slice){0}, 0644)
                                          : host_make_dirs(a, job->path, 0755);
@@ -114,7 +117,15 @@ const char *volume_host_path(struct volume_job *job)
                                host_path_types[i].noun);
         }
     }
-    return fault;
+    errand->fault = fault;
+}
+
+const char *volume_host_path(struct volume_job *job)
+{
+    struct errand errand = {.job = job};
+    job->path = val_str(job->source, "path");
+    host_offload(job->task, check_host_path, &errand);
+    return errand.fault;
 }
 
 /* mount(8) knows the options and the helpers of each file system. */
@@ -151,20 +162,32 @@ static bool is_in_use(const struct volume_job *job)
     return false;
 }
 
+static void check_local_path(void *arg)
+{
+    struct errand *errand = arg;
+    const char *path = val_str(errand->job->source, "path");
+    struct stat status;
+    if (stat(path, &status) != 0) {
+        errand->fault = host_fault(errand->job->arena, "stat", path);
+    } else {
+        errand->is_device = S_ISBLK(status.st_mode);
+    }
+}
+
 const char *volume_local(struct volume_job *job)
 {
     const char *path = val_str(job->source, "path");
-    struct stat status;
-    if (stat(path, &status) != 0) {
-        return host_fault(job->arena, "stat", path);
+    struct errand errand = {.job = job};
+    host_offload(job->task, check_local_path, &errand);
+    if (errand.fault != NULL) {
+        return errand.fault;
     }
     if (job->block) {
         job->path = path;
-        return S_ISBLK(status.st_mode) ? NULL
-                                       : str_printf(job->arena, "%s is not a block device", path);
+        return errand.is_device ? NULL : str_printf(job->arena, "%s is not a block device", path);
     }
     bool in_use = is_in_use(job); /* then a new group could lock its user out */
-    const char *fault = mount_once(job, S_ISBLK(status.st_mode) ? "auto" : "none", path);
+    const char *fault = mount_once(job, errand.is_device ? "auto" : "none", path);
     return fault != NULL || in_use ? fault : volume_share(job);
 }
 
@@ -183,7 +206,7 @@ const char *volume_nfs(struct volume_job *job)
 
 static void share(void *arg)
 {
-    struct sharing *s = arg;
+    struct errand *s = arg;
     const struct volume_job *job = s->job;
     struct stat top;
     if (!val_str_is(job->pod, "spec.securityContext.fsGroupChangePolicy", "OnRootMismatch") ||
@@ -204,7 +227,7 @@ const char *volume_share(struct volume_job *job)
     if (job->group < 0 || job->read_only || str_eq(host_read(a, marker), boot)) {
         return NULL;
     }
-    struct sharing s = {.job = job};
+    struct errand s = {.job = job};
     host_offload(job->task, share, &s);
     if (s.fault != NULL) { /* many file servers refuse root, and the pod may have access anyway */
         pod_event(job->kubelet, job->pod, NULL, "Warning", "VolumePermissionChangeFailed", "%s",
