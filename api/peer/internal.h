@@ -106,6 +106,7 @@ struct question {
 
 /* --- transport.c */
 void transport_busy(struct peer_transport *t, int change); /* n_busy goes up or down */
+uint32_t transport_dial_ms(const struct peer_transport *t);
 uint64_t transport_now_ms(const struct peer_transport *t); /* the member's clock */
 void transport_set_active(struct peer_transport *t, uint64_t id, uint64_t since_ms); /* 0: not active */
 void transport_learn(struct peer_transport *t, uint64_t id, const char *urls); /* a stranger's X-PeerURLs */

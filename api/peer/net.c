@@ -16,6 +16,7 @@
 #include "base/mem.h"
 
 struct net {
+    uint32_t dial_ms;
     struct loop *loop;
     const struct peer_tls *tls; /* borrowed */
     CURLM *multi;
@@ -439,6 +440,7 @@ void net_start(struct net *n, struct net_call *c, const struct net_ops *ops, con
         (void)curl_easy_setopt(c->easy, CURLOPT_WRITEFUNCTION, write_callback);
         (void)curl_easy_setopt(c->easy, CURLOPT_WRITEDATA, c);
         set_connection(c->easy, r);
+        (void)curl_easy_setopt(c->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)n->dial_ms);
         peer_name_init(&c->name, c->easy, r->url);
         c->deadline_ms = r->timeout_ms != 0 ? loop_now_ms(n->loop) + r->timeout_ms : 0;
         peer_tls_apply(c->easy, n->tls);
@@ -474,10 +476,11 @@ void net_resume(struct net_call *c)
 
 /* --- life --------------------------------------------------------------------------------------------------- */
 
-struct net *net_create(struct loop *l, const struct peer_tls *tls)
+struct net *net_create(struct loop *l, const struct peer_tls *tls, uint32_t dial_ms)
 {
     struct net *n = xcalloc(1, sizeof(*n));
     n->tls = tls;
+    n->dial_ms = dial_ms;
     n->loop = l;
     n->timer.fire = on_timer;
     n->touched_last = &n->touched;

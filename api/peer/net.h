@@ -65,8 +65,9 @@ struct net_call {
     char error[CURL_ERROR_SIZE];
 };
 
-/* `tls` is borrowed until the end; NULL: as peer_tls_apply has it. */
-struct net *net_create(struct loop *l, const struct peer_tls *tls);
+/* `tls` is borrowed until the end; NULL: as peer_tls_apply has it.
+ * `dial_ms` bounds the connection and TLS handshake of every call. */
+struct net *net_create(struct loop *l, const struct peer_tls *tls, uint32_t dial_ms);
 /* Every call has ended or was canceled. Before the loop's last turn, which closes the handles. */
 void net_destroy(struct net **n);
 

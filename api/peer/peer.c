@@ -236,7 +236,7 @@ struct peer *peer_create(struct peer_transport *t, uint64_t id, const char *cons
     const struct link_config cfg = {
         .peer = id,
         .n_urls = p->n_urls,
-        .dial_timeout_ms = 1000u + t->cfg.election_ms,
+        .dial_timeout_ms = transport_dial_ms(t),
         .pipeline_only = stranger,
         .now_ms = transport_now_ms(t),
     };

@@ -34,6 +34,11 @@ uint64_t transport_now_ms(const struct peer_transport *t)
     return clock_now_ms(t->cfg.clock);
 }
 
+uint32_t transport_dial_ms(const struct peer_transport *t)
+{
+    return 1000u + t->cfg.election_ms; /* as etcd */
+}
+
 static bool directory_known(void *arg, uint64_t id)
 {
     const struct peer *p = peer_find(arg, id);
@@ -358,7 +363,7 @@ static void start_run(struct loop *l, struct loop_item *item)
         return;
     }
     t->started = true;
-    t->net = net_create(l, t->cfg.tls);
+    t->net = net_create(l, t->cfg.tls, transport_dial_ms(t));
     t->turn_hook = (struct loop_hook){.run = on_turn, .arg = t};
     loop_hook_add(l, &t->turn_hook);
     /* Before the server's own, which ends the exchanges that streams hold. */

@@ -1,4 +1,4 @@
-/* test_net.c - a socket that cannot be watched ends its own transfer and no other. */
+/* test_net.c - a socket that cannot be watched or stays silent ends only its own transfer. */
 #include <dlfcn.h>
 #include <netinet/in.h>
 #include <setjmp.h>
@@ -13,7 +13,7 @@
 #include "api/peer/net.h"
 #include "base/assert.h"
 
-enum { N_CALLS = 3, TIMEOUT_MS = 60000 };
+enum { N_CALLS = 3, TIMEOUT_MS = 60000, URL_BYTES = 32 };
 
 struct run {
     struct loop *loop;
@@ -50,23 +50,28 @@ static void on_ended(struct net_call *net, enum peer_outcome outcome, const char
     }
 }
 
+static void listen_at(int fd, const char *scheme, char url[URL_BYTES])
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t length = sizeof(address);
+    assert_int_equal(bind(fd, (struct sockaddr *)&address, length), 0);
+    assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &length), 0);
+    assert_int_equal(listen(fd, N_CALLS), 0);
+    (void)snprintf(url, URL_BYTES, "%s://127.0.0.1:%u", scheme, ntohs(address.sin_port));
+}
+
 static void the_other_transfers_go_on(void **state)
 {
     (void)state;
     struct run run = {.loop = loop_create(0), .listener = socket(AF_INET, SOCK_STREAM, 0)};
     will_return_always(uv_poll_init, &run);
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    socklen_t length = sizeof(address);
-    assert_int_equal(bind(run.listener, (struct sockaddr *)&address, length), 0);
-    assert_int_equal(getsockname(run.listener, (struct sockaddr *)&address, &length), 0);
-    assert_int_equal(listen(run.listener, N_CALLS), 0);
-    char url[sizeof("http://127.0.0.1:65535")];
-    (void)snprintf(url, sizeof(url), "http://127.0.0.1:%u", ntohs(address.sin_port));
+    char url[URL_BYTES];
+    listen_at(run.listener, "http", url);
 
     const struct net_ops ops = {.ended = on_ended};
     const struct net_request request = {
         .method = "GET", .url = url, .path = "/", .own_connection = true, .timeout_ms = TIMEOUT_MS};
-    struct net *net = net_create(run.loop, NULL);
+    struct net *net = net_create(run.loop, NULL, TIMEOUT_MS);
     struct call calls[N_CALLS];
     for (int i = 0; i < N_CALLS; i++) {
         calls[i].run = &run;
@@ -82,8 +87,39 @@ static void the_other_transfers_go_on(void **state)
     (void)close(run.listener);
 }
 
+static void stop_loop(struct net_call *net, enum peer_outcome outcome, const char *reason)
+{
+    (void)outcome;
+    (void)reason;
+    loop_stop(CONTAINER_OF(net, struct call, net)->run->loop);
+}
+
+/* A snapshot's post has no time limit of its own. */
+static void a_handshake_without_an_answer_is_given_up(void **state)
+{
+    (void)state;
+    struct run run = {
+        .loop = loop_create(0), .listener = socket(AF_INET, SOCK_STREAM, 0), .n_watches = 1};
+    will_return_maybe(uv_poll_init, &run);
+    char url[URL_BYTES];
+    listen_at(run.listener, "https", url);
+    const struct net_ops ops = {.ended = stop_loop};
+    struct net *net = net_create(run.loop, NULL, 200);
+    struct call call = {.run = &run};
+    net_start(net, &call.net, &ops,
+              &(struct net_request){.method = "GET", .url = url, .path = "/"});
+    loop_run(run.loop);
+    assert_int_equal(call.net.result, CURLE_OPERATION_TIMEDOUT);
+    net_destroy(&net);
+    loop_destroy(&run.loop);
+    (void)close(run.listener);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_other_transfers_go_on)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_other_transfers_go_on),
+        cmocka_unit_test(a_handshake_without_an_answer_is_given_up),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
