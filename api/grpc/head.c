@@ -67,7 +67,11 @@ static void take_timeout(struct grpc_call *c, struct slice value)
         c->timeout = call_keep(c, value);
         return;
     }
-    c->deadline_ms = loop_now_ms(c->home->loop) + ms;
+    /* Never before the client's own deadline: etcd's Go client answers an early DeadlineExceeded by
+     * sending the request again, even a write that is still under way. The loop's time is that of
+     * the turn's start, in whole milliseconds, and the two clocks may differ by a thousandth. */
+    uint64_t margin_ms = ms == 0 ? 0 : loop_turn_ms(c->home->loop) + 2 + ms / 1000;
+    c->deadline_ms = loop_now_ms(c->home->loop) + ms + margin_ms;
 }
 
 static void take_path(struct grpc_call *c, struct slice value)

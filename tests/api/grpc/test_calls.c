@@ -255,9 +255,13 @@ static void test_deadline_ends_the_call(void **state)
     uint8_t f[16];
     size_t n = world_frame(f, "abc", 3);
     const char *more[] = {"grpc-timeout", "100m"};
+    while (loop_turn_ms(w->loop) < 5) { /* the request is read late in a long turn */
+    }
     struct reply *r = world_request(w, "/t.S/Keep", more, 1, f, n, false);
     world_turn(w);
-    loop_skip(w->loop, 99);
+    uint64_t left_ms = grpc_call_deadline_ms(w->kept) - loop_now_ms(w->loop);
+    assert_in_range(left_ms, 5 + 101, loop_turn_ms(w->loop) + 105);
+    loop_skip(w->loop, left_ms - 1);
     world_turn(w);
     assert_false(r->closed);
     assert_int_equal(w->n_ended, 0);

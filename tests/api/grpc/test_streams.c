@@ -193,7 +193,7 @@ static void test_deadline_ends_a_stuck_answer(void **state)
     struct reply *r = world_request(w, "/t.S/Bulk", more, 1, f, world_frame(f, "x", 1), false);
     world_turn(w);
     assert_int_equal(r->body.len, 1);
-    loop_skip(w->loop, 1000);
+    loop_skip(w->loop, 1005 + loop_turn_ms(w->loop)); /* with the deadline's margin */
     assert_int_equal(w->n_ended, 1);
     assert_int_equal(w->n_released, 1);
     world_turn(w);
