@@ -62,7 +62,9 @@ void post_start(struct peer *p, const struct link_action *a)
     s->q.conn.close = on_close;
     struct raft_message *m = a->message;
     peer_message_encode(m, &s->body);
+    /* libcurl repeats a request whose reused connection died. A proposal would be applied twice. */
+    const struct net_request request = {.body = bytes_slice(&s->body), .own_connection = m->type == RAFT_MSG_PROP};
     raft_message_destroy(&m);
     peer_ask_post(&p->t->identity, false, &s->q.ask);
-    question_start(&s->q, p, a, &ops, (struct net_request){.body = bytes_slice(&s->body)});
+    question_start(&s->q, p, a, &ops, request);
 }

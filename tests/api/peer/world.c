@@ -586,14 +586,14 @@ size_t spool_files(struct node *n)
 
 struct raft_message *message(struct world *w, unsigned from, unsigned to, enum raft_message_type type, uint64_t index, size_t bytes)
 {
-    struct raft_message *m = raft_message_create(type, type == RAFT_MSG_APP ? 1 : 0);
+    struct raft_message *m = raft_message_create(type, type == RAFT_MSG_APP || type == RAFT_MSG_PROP ? 1 : 0);
     m->from = w->nodes[from].id;
     m->to = w->nodes[to].id;
     m->term = 5;
     m->log_term = 5;
     m->index = index;
     m->commit = index;
-    if (type == RAFT_MSG_APP) {
+    if (m->n_entries > 0) {
         m->entries[0].term = 5;
         m->entries[0].index = index + 1;
         m->entries[0].data = buf_create(bytes);
