@@ -17,7 +17,7 @@
 
 #define VERSION_BYTES 16u
 
-/* Returns the minor version that the store is for now; 0 if the cluster has not decided one. */
+/* Returns the store's current minor version; 0 if the cluster has not decided one. */
 static unsigned fit_versions(const struct migration *m, struct store_head *head)
 {
     unsigned minor = etcd_minor_of(store_head_get(head, BUCKET_CLUSTER, ROW_CLUSTER_VERSION));

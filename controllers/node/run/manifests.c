@@ -43,7 +43,7 @@ void pods_unwatch_manifests(struct node_pods *pods)
     }
 }
 
-/* Each reading watches anew, because the path may now be another directory. */
+/* Each read renews the watch, because the directory may have been replaced. */
 static bool watch(struct node_pods *pods, const char *path)
 {
     pods_unwatch_manifests(pods);
