@@ -1,14 +1,13 @@
 /* probe.c - how long the way to another member is, and how far its clock is from ours:
  * GET /raft/probing now and then. */
-#include <ctype.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "api/peer/internal.h"
 #include "base/assert.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/timestamp.h"
 
 #define NS_PER_S INT64_C(1000000000)
 #define DRIFT_MAX_NS NS_PER_S /* etcd's */
@@ -35,21 +34,11 @@ static bool on_data(struct net_call *c, struct slice piece)
 }
 
 /* RFC 3339 to nanoseconds since 1970; 0 for any other text. */
-static uint64_t parse_time(const char *text)
+static uint64_t parse_time(struct slice text)
 {
-    struct tm date = {0}, zone = {0};
-    const char *p = strptime(text, "%Y-%m-%dT%H:%M:%S", &date);
-    int64_t fraction = 0;
-    if (p != NULL && *p == '.') {
-        for (int64_t unit = NS_PER_S / 10; isdigit((unsigned char)*++p); unit /= 10) {
-            fraction += (*p - '0') * unit;
-        }
-    }
-    if (p == NULL || strptime(p, "%z", &zone) == NULL) {
-        return 0;
-    }
-    int64_t s = timegm(&date) - zone.tm_gmtoff;
-    return s < 0 || s >= INT64_MAX / NS_PER_S ? 0 : (uint64_t)(s * NS_PER_S + fraction);
+    int64_t us = 0;
+    bool fits = timestamp_parse(text, TIMESTAMP_SECONDS, &us) && us > 0 && us < INT64_MAX / 1000;
+    return fits ? (uint64_t)us * 1000u : 0;
 }
 
 static enum err read_now(void *arg, const char *name, struct json *j)
@@ -64,8 +53,7 @@ static void check_clock(struct probe *b, uint64_t took_ns)
     struct json j = {.rest = bytes_slice(&b->answer)};
     struct bytes text = {0};
     enum err e = json_object(&j, read_now, &text);
-    bytes_add(&text, "", 1);
-    uint64_t theirs = e == OK ? parse_time((const char *)text.data) : 0;
+    uint64_t theirs = e == OK ? parse_time(bytes_slice(&text)) : 0;
     bytes_deinit(&text);
     uint64_t ours = clock_wall_ns(cfg->clock) - took_ns / 2;
     uint64_t drift_ns = ours > theirs ? ours - theirs : theirs - ours;
