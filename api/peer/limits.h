@@ -30,5 +30,8 @@
 #define NET_KEEPALIVE_S 30L       /* TCP's probes on idle connections, as etcd */
 #define NET_IDLE_CONNECTIONS 64L  /* kept for posts; the oldest goes */
 #define NET_NAMES_S 5L            /* a name's address is asked for again; members move */
+/* Dial timeouts for the lookup of a call without a deadline; over: the call fails. By default that
+ * is 16 s, which outlasts two silent name servers. */
+#define NET_LOOKUP_DIALS 8u
 
 #endif

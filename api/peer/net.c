@@ -138,10 +138,9 @@ static void look_up(struct net_call *c)
     untouch(c);
     (void)curl_multi_remove_handle(c->net->multi, c->easy);
     c->lookup = resolve_host(loop_uv(l), c->name.host, 0, on_resolved, c);
-    if (c->deadline_ms != 0) {
-        c->late.fire = on_lookup_late;
-        loop_timer_set(l, &c->late, c->deadline_ms);
-    }
+    uint64_t limit_ms = loop_now_ms(l) + (uint64_t)NET_LOOKUP_DIALS * c->net->dial_ms;
+    c->late.fire = on_lookup_late;
+    loop_timer_set(l, &c->late, c->deadline_ms != 0 ? c->deadline_ms : limit_ms);
 }
 
 static void settle(struct net *n)

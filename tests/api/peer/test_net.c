@@ -1,4 +1,5 @@
 /* test_net.c - a socket that cannot be watched or stays silent ends only its own transfer. */
+#include <ares.h>
 #include <dlfcn.h>
 #include <netinet/in.h>
 #include <setjmp.h>
@@ -115,11 +116,40 @@ static void a_handshake_without_an_answer_is_given_up(void **state)
     (void)close(run.listener);
 }
 
+/* Replaces c-ares's: no question leaves, and no answer comes. */
+void ares_getaddrinfo(ares_channel channel, const char *node, const char *service,
+                      const struct ares_addrinfo_hints *hints, ares_addrinfo_callback callback,
+                      void *arg)
+{
+    (void)channel;
+    (void)node;
+    (void)service;
+    (void)hints;
+    (void)callback;
+    (void)arg;
+}
+
+static void a_lookup_without_an_answer_is_given_up(void **state)
+{
+    (void)state;
+    struct run run = {.loop = loop_create(0)};
+    const struct net_ops ops = {.ended = stop_loop};
+    struct net *net = net_create(run.loop, NULL, 100);
+    struct call call = {.run = &run};
+    net_start(net, &call.net, &ops,
+              &(struct net_request){.method = "GET", .url = "http://peer.test:1", .path = "/"});
+    loop_run(run.loop);
+    assert_int_equal(call.net.result, CURLE_OPERATION_TIMEDOUT);
+    net_destroy(&net);
+    loop_destroy(&run.loop);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_other_transfers_go_on),
         cmocka_unit_test(a_handshake_without_an_answer_is_given_up),
+        cmocka_unit_test(a_lookup_without_an_answer_is_given_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
