@@ -153,6 +153,30 @@ class Directories(Case):
                     self.assertEqual(member.start(etcd).state(), wanted)
                     member.stop(kill=True)
 
+    @unittest.skipUnless({"3.4", "3.5"} <= set(ETCDS), "needs etcd 3.4 and 3.5")
+    def test_a_newer_version_in_a_v2_request_is_not_exported(self):
+        member = self.member().start(ETCDS["3.5"], "--backend-batch-interval=1h")
+        eventually(lambda: member.request("GET", "/version")["etcdcluster"] == "3.5.0")
+        member.put("key")
+        pairs = member.pairs()
+        member.stop(kill=True)
+        self.utl("import", *member.place)
+        self.utl("export", *member.place, "--etcd-version", "3.4")
+        self.assertEqual(member.start(ETCDS["3.4"]).pairs(), pairs)
+
+    @unittest.skipUnless("3.5" in ETCDS, "needs etcd 3.5")
+    def test_a_downgrade_to_a_newer_version_is_not_exported(self):
+        member, pairs = self.filled()
+        store = member.data + "/member/snap/store.mdb"
+        before = shutil.copy(store, member.home)
+        member.start().call("maintenance/downgrade", action="ENABLE", version="3.6")
+        member.stop(kill=True)
+        shutil.copy(before, store)  # only the log has the downgrade
+        self.utl("export", *member.place, "--etcd-version", "3.5")
+        for _ in range(2):
+            self.assertEqual(member.start(ETCDS["3.5"]).pairs(), pairs)
+            member.stop()
+
     def test_learners_and_removed_members_are_kept(self):
         for version, etcd in ETCDS.items():
             for count in (1, 9999):

@@ -43,12 +43,37 @@ static unsigned fit_versions(const struct migration *m, struct store_head *head)
     return minor;
 }
 
+/* The cluster version that an entry sets or downgrades to; empty for any other entry. */
+static struct slice version_in(struct slice entry)
+{
+    struct wire_field request = request_field_of(entry);
+    bool bare_v2 = request.number == REQUEST_V2 && slice_eq(request.bytes, slice_str("PUT"));
+    struct first_fields f;
+    if (!first_fields_read(bare_v2 ? entry : request.bytes, &f)) {
+        return (struct slice){0};
+    }
+    if (request.number == REQUEST_V2 && slice_eq(f.bytes[3], slice_str("/0/version"))) {
+        return f.bytes[4];
+    }
+    if (request.number == REQUEST_DOWNGRADE) {
+        return f.bytes[2];
+    }
+    return request.number == REQUEST_CLUSTER_VERSION ? f.bytes[1] : (struct slice){0};
+}
+
 /* Empty an entry that changes no user's data and would stop etcd 3.`minor`. */
 static enum err fit_entry(struct wal_entry *entry, unsigned minor, struct err_ctx *ec)
 {
     struct wire_field request = request_field_of(buf_slice(entry->data));
     struct first_fields f;
-    if (entry->type != 0 || minor == 0 || !first_fields_read(request.bytes, &f)) {
+    if (entry->type != 0 || minor == 0) {
+        return OK;
+    }
+    if (etcd_minor_of(version_in(buf_slice(entry->data))) > minor) {
+        buf_unref(&entry->data);
+        return OK;
+    }
+    if (!first_fields_read(request.bytes, &f)) {
         return OK;
     }
     bool oldest = minor <= ETCD_MINOR_OLDEST;
@@ -61,8 +86,7 @@ static enum err fit_entry(struct wal_entry *entry, unsigned minor, struct err_ct
     }
     bool unknown =
         request.number == REQUEST_AUTH_STATUS || request.number >= REQUEST_CLUSTER_VERSION;
-    if ((oldest && unknown) ||
-        (request.number == REQUEST_CLUSTER_VERSION && etcd_minor_of(f.bytes[1]) > minor)) {
+    if (oldest && unknown) {
         buf_unref(&entry->data);
     }
     return OK;
