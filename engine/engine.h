@@ -208,6 +208,8 @@ struct member_info {
 struct member_info *engine_members(const struct engine *e, size_t *n);
 /* Was a member with this id removed at some time? */
 bool engine_member_removed(const struct engine *e, uint64_t id);
+/* The ids of all such members. The caller frees them. */
+uint64_t *engine_removed_members(const struct engine *e, size_t *n);
 /* Configuration changes may add learners up to this number; over: ERR_TOO_MANY_LEARNERS. [member], before the first apply. 0: no bound, as before the call;
  * ENGINE_NO_LEARNERS: none at all. */
 #define ENGINE_NO_LEARNERS UINT32_MAX

@@ -107,6 +107,18 @@ bool engine_member_removed(const struct engine *e, uint64_t id)
     return removed;
 }
 
+uint64_t *engine_removed_members(const struct engine *e, size_t *n)
+{
+    lock_read(e);
+    *n = e->members.n_removed;
+    uint64_t *ids = xcalloc(*n + 1, sizeof(*ids));
+    for (size_t i = 0; i < *n; i++) {
+        ids[i] = e->members.removed[i];
+    }
+    unlock(e);
+    return ids;
+}
+
 void engine_set_max_learners(struct engine *e, uint32_t n)
 {
     e->learners_max = n;

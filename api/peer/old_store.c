@@ -99,14 +99,8 @@ static void add_removed(struct bytes *out, const uint64_t *ids, size_t n, uint64
     bytes_add_str(out, "}}");
 }
 
-void old_store_encode(const struct member_info *members, size_t n, const char *version, uint64_t index, struct bytes *out)
-{
-    old_store_encode_with_removed(members, n, NULL, 0, version, index, out);
-}
-
-void old_store_encode_with_removed(const struct member_info *members, size_t n,
-                                   const uint64_t *removed, size_t n_removed, const char *version,
-                                   uint64_t index, struct bytes *out)
+void old_store_encode(const struct member_info *members, size_t n, const uint64_t *removed,
+                      size_t n_removed, const char *version, uint64_t index, struct bytes *out)
 {
     bytes_add_str(out, "{\"Root\":");
     begin_folder(out, "/", 0);

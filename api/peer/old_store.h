@@ -11,11 +11,9 @@
 #include "base/slice.h"
 #include "engine/engine.h"
 
-/* Append the store as of `index`. `version`: the cluster's, "" when it is not decided. */
-void old_store_encode(const struct member_info *members, size_t n, const char *version, uint64_t index, struct bytes *out);
-/* The same with the ids of removed members, which etcd never accepts again. */
-void old_store_encode_with_removed(const struct member_info *members, size_t n,
-                                   const uint64_t *removed, size_t n_removed, const char *version,
-                                   uint64_t index, struct bytes *out);
+/* Append the store as of `index`. `version`: the cluster's, "" when it is not decided.
+ * `removed`: the ids that etcd never accepts again. */
+void old_store_encode(const struct member_info *members, size_t n, const uint64_t *removed,
+                      size_t n_removed, const char *version, uint64_t index, struct bytes *out);
 
 #endif

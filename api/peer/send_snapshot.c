@@ -177,14 +177,18 @@ static bool add_old_store(struct snapshot_send *s)
     char version[16];
     size_t n = 0;
     size_t kept = 0;
+    size_t n_removed = 0;
+    uint64_t *removed = engine_removed_members(e, &n_removed); /* first, so no id is in both lists */
     struct member_info *members = engine_members(e, &n);
     for (size_t i = 0; i < n; i++) {
-        if (has_id(&snap->conf.voters, members[i].id) || has_id(&snap->conf.learners, members[i].id)) {
+        members[i].is_learner = has_id(&snap->conf.learners, members[i].id);
+        if (members[i].is_learner || has_id(&snap->conf.voters, members[i].id)) {
             members[kept++] = members[i];
         }
     }
     engine_cluster_version(e, version);
-    old_store_encode(members, kept, version, snap->index, &json);
+    old_store_encode(members, kept, removed, n_removed, version, snap->index, &json);
+    free(removed);
     free(members);
     buf_unref(&snap->data);
     snap->data = buf_copy(bytes_slice(&json));

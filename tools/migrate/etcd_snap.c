@@ -139,8 +139,7 @@ static void encode_members(const struct engine *engine, const struct store_head 
     }
     struct slice row = store_head_get(head, BUCKET_CLUSTER, ROW_CLUSTER_VERSION);
     char *version = xstrndup((const char *)row.data, row.len);
-    old_store_encode_with_removed(all->v, all->n, all->removed, all->n_removed, version, index,
-                                  json);
+    old_store_encode(all->v, all->n, all->removed, all->n_removed, version, index, json);
     free(version);
 }
 

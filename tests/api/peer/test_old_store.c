@@ -24,7 +24,7 @@ static void test_members_and_version(void **state)
         {.id = 0x1000, .peer_urls = clients, .is_learner = true},
     };
     struct bytes out = {0};
-    old_store_encode(members, 2, "3.6.0", 9, &out);
+    old_store_encode(members, 2, NULL, 0, "3.6.0", 9, &out);
     bytes_add(&out, "", 1);
     assert_string_equal(
         (const char *)out.data,

@@ -75,6 +75,18 @@ static void test_somebody_left_meanwhile(void **state)
     assert_clean(w);
 }
 
+/* etcd refuses the entry that promotes a learner whom its v2 store calls a voter. */
+static void test_somebody_was_promoted_meanwhile(void **state)
+{
+    (void)state;
+    struct world *w = open_pair(1); /* the third is a voter now, and a learner in the database */
+    order_snapshot(w);
+    wait_news(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_DELIVERED, 1);
+    const struct buf *json = w->nodes[1].m.installed->snapshot->data;
+    assert_non_null(memmem(json->data, json->len, "isLearner", strlen("isLearner")));
+    assert_clean(w);
+}
+
 static void test_altered_on_the_way(void **state)
 {
     (void)state;
@@ -310,6 +322,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_delivered),
         cmocka_unit_test(test_somebody_left_meanwhile),
+        cmocka_unit_test(test_somebody_was_promoted_meanwhile),
         cmocka_unit_test(test_altered_on_the_way),
         cmocka_unit_test(test_sender_cannot_read_its_store),
         cmocka_unit_test(test_member_refuses_it),

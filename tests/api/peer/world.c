@@ -146,6 +146,13 @@ bool engine_member_removed(const struct engine *e, uint64_t id)
     return removed;
 }
 
+uint64_t *engine_removed_members(const struct engine *e, size_t *n)
+{
+    (void)e;
+    *n = 0;
+    return NULL;
+}
+
 struct member_info *engine_members(const struct engine *e, size_t *n)
 {
     return member_peers((struct member *)(uintptr_t)e, n);
