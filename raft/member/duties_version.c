@@ -16,7 +16,24 @@
 #include "base/wire.h"
 
 #define VERSION_UNDECIDED "3.0.0" /* what etcd begins with when not every member can be asked */
-#define PUBLISH_PATIENCE_MS 10000u  /* after the start; then the others are taken for members like this one */
+#define PUBLISH_PATIENCE_MS 10000u  /* after the start; then a member publishes without a cluster version */
+
+struct version {
+    unsigned major, minor;
+};
+
+static bool version_parse(const char *text, struct version *out)
+{
+    return sscanf(text, "%u.%u", &out->major, &out->minor) == 2;
+}
+
+static int version_cmp(struct version a, struct version b)
+{
+    if (a.major != b.major) {
+        return a.major < b.major ? -1 : 1;
+    }
+    return (a.minor > b.minor) - (a.minor < b.minor);
+}
 
 /* --- publishing ----------------------------------------------------------------------------------------- */
 
@@ -37,47 +54,50 @@ static void on_published(struct member_op *op)
     }
 }
 
-/* Members before 3.6 take what is about the cluster as requests of the long gone v2 API: a PUT at a path. */
-static void propose_v2(struct member *m, const char *path, struct slice value, void (*done)(struct member_op *op))
+/* etcd 3.4 takes what is about the cluster only as a PUT of the v2 API, 3.7 only as `r`, and both
+ * panic at an entry without their form. Below cluster version 3.6 the entry holds both, because an
+ * absent member may be either. Each etcd skips the field that it does not know. */
+static void propose_for(struct member *m, const char *version, Etcdserverpb__InternalRaftRequest *r,
+                        const char *path, struct slice value, void (*done)(struct member_op *op))
 {
+    struct version cluster;
+    if (version_parse(version, &cluster) && version_cmp(cluster, (struct version){3, 6}) >= 0) {
+        duty_propose(m, r, done);
+        return;
+    }
     struct bytes v2 = {0};
-    struct bytes whole = {0};
-    struct bytes header = {0};
-    uint64_t id = member_next_request_id(m);
-    wire_add_uint(&v2, 1, id);
+    struct bytes head = {0};
+    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT;
+    header.id = member_next_request_id(m);
+    Etcdserverpb__InternalRaftRequest v3 = *r;
+    v3.header = &header;
+    wire_add_uint(&v2, 1, header.id);
     wire_add_bytes(&v2, 2, slice_str("PUT"));
     wire_add_bytes(&v2, 3, slice_str(path));
     wire_add_bytes(&v2, 4, value);
-    wire_add_uint(&header, 1, id);
-    wire_add_message(&whole, 2, bytes_slice(&v2));
-    wire_add_message(&whole, 100, bytes_slice(&header));
-    struct buf *data = buf_create(whole.len);
-    memcpy(data->data, whole.data, whole.len);
-    duty_propose_bytes(m, data, id, done);
+    wire_add_message(&head, 2, bytes_slice(&v2));
+    size_t v3_bytes = etcdserverpb__internal_raft_request__get_packed_size(&v3);
+    struct buf *data = buf_create(head.len + v3_bytes);
+    memcpy(data->data, head.data, head.len);
+    etcdserverpb__internal_raft_request__pack(&v3, data->data + head.len);
+    duty_propose_bytes(m, data, header.id, done);
     bytes_deinit(&v2);
-    bytes_deinit(&whole);
-    bytes_deinit(&header);
+    bytes_deinit(&head);
 }
 
-static void publish_v2(struct member *m)
+static void add_attributes(struct bytes *json, const struct member *m)
 {
-    struct bytes json = {0};
-    char path[64];
-    bytes_add_str(&json, "{\"name\":");
-    json_add_string(&json, m->cfg.name);
-    bytes_add_str(&json, ",\"clientURLs\":[");
+    bytes_add_str(json, "{\"name\":");
+    json_add_string(json, m->cfg.name);
+    bytes_add_str(json, ",\"clientURLs\":[");
     for (size_t i = 0; m->cfg.client_urls[i] != NULL; i++) {
-        bytes_add_str(&json, i > 0 ? "," : "");
-        json_add_string(&json, m->cfg.client_urls[i]);
+        bytes_add_str(json, i > 0 ? "," : "");
+        json_add_string(json, m->cfg.client_urls[i]);
     }
-    bytes_add_str(&json, "]}");
-    (void)snprintf(path, sizeof(path), "/0/members/%" PRIx64 "/attributes", m->cfg.member_id);
-    m->publishing = true;
-    propose_v2(m, path, bytes_slice(&json), on_published);
-    bytes_deinit(&json);
+    bytes_add_str(json, "]}");
 }
 
-static void publish_v3(struct member *m)
+void duties_publish(struct member *m)
 {
     size_t n = 0;
     while (m->cfg.client_urls[n] != NULL) {
@@ -96,40 +116,21 @@ static void publish_v3(struct member *m)
     set.member_attributes = &attributes;
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     r.cluster_member_attr_set = &set;
+    struct bytes json = {0};
+    char path[64];
+    char version[16];
+    add_attributes(&json, m);
+    (void)snprintf(path, sizeof(path), "/0/members/%" PRIx64 "/attributes", m->cfg.member_id);
+    engine_cluster_version(m->engine, version);
     m->publishing = true;
-    duty_propose(m, &r, on_published);
+    propose_for(m, version, &r, path, bytes_slice(&json), on_published);
+    bytes_deinit(&json);
     free(urls);
 }
 
 /* --- the cluster's version ------------------------------------------------------------------------------ */
 
-struct version {
-    unsigned major, minor;
-};
-
-static bool version_parse(const char *text, struct version *out)
-{
-    return sscanf(text, "%u.%u", &out->major, &out->minor) == 2;
-}
-
-static int version_cmp(struct version a, struct version b)
-{
-    if (a.major != b.major) {
-        return a.major < b.major ? -1 : 1;
-    }
-    return (a.minor > b.minor) - (a.minor < b.minor);
-}
-
-static bool speaks_v2(struct member *m)
-{
-    char text[16];
-    struct version now;
-    engine_cluster_version(m->engine, text);
-    return version_parse(text, &now) && version_cmp(now, (struct version){3, 6}) < 0 && strcmp(text, VERSION_UNDECIDED) != 0;
-}
-
-/* What the others understand is known once the cluster's version is; an etcd before 3.6 does not survive an entry that it does not know. An
- * undecided 3.0.0 says little: who joins waits a while for better, who founds takes the others for its equals. */
+/* A member is ready once it has published. Clients expect a cluster version of a ready member. */
 bool duties_may_publish(struct member *m)
 {
     const struct raft_conf_state *conf = raft_conf(m->raft);
@@ -142,16 +143,7 @@ bool duties_may_publish(struct member *m)
     }
     char text[16];
     engine_cluster_version(m->engine, text);
-    return text[0] != '\0' && !(m->cfg.joining && strcmp(text, VERSION_UNDECIDED) == 0);
-}
-
-void duties_publish(struct member *m)
-{
-    if (speaks_v2(m)) {
-        publish_v2(m);
-    } else {
-        publish_v3(m);
-    }
+    return text[0] != '\0';
 }
 
 static void on_version_set(struct member_op *op)
@@ -162,19 +154,14 @@ static void on_version_set(struct member_op *op)
     duty_forget(op);
 }
 
-/* `oldest`: of all members that are known about, the lowest version. */
-static void set_version(struct member *m, const char *version, struct version oldest)
+static void set_version(struct member *m, const char *version)
 {
     m->version_proposed = true;
-    if (version_cmp(oldest, (struct version){3, 6}) < 0) {
-        propose_v2(m, "/0/version", slice_str(version), on_version_set);
-        return;
-    }
     Membershippb__ClusterVersionSetRequest set = MEMBERSHIPPB__CLUSTER_VERSION_SET_REQUEST__INIT;
     set.ver = (char *)(uintptr_t)version;
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     r.cluster_version_set = &set;
-    duty_propose(m, &r, on_version_set);
+    propose_for(m, version, &r, "/0/version", slice_str(version), on_version_set);
 }
 
 /* What the cluster's version should be: the lowest of all members, never lower than it was, unless a downgrade is under way. `others` is the lowest
@@ -194,7 +181,7 @@ static void decide_version(struct member *m, const char *others, bool all)
     }
     if (!all || !any) {
         if (!decided) {
-            set_version(m, VERSION_UNDECIDED, low);
+            set_version(m, VERSION_UNDECIDED);
         }
         return;
     }
@@ -212,7 +199,7 @@ static void decide_version(struct member *m, const char *others, bool all)
     (void)snprintf(text, sizeof(text), "%u.%u.0", to.major, to.minor);
     log_info(m->cfg.log, decided ? "updating cluster version using v3 API" : "setting up initial cluster version using v3 API", F_STR("from", now_text),
              F_STR("to", text));
-    set_version(m, text, low);
+    set_version(m, text);
 }
 
 void duties_versions(struct member *m, const char *lowest, bool all)

@@ -8,6 +8,8 @@ import os
 import sys
 import time
 import unittest
+import urllib.error
+import urllib.request
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
@@ -125,6 +127,11 @@ class Mixed(unittest.TestCase):
         if cluster.leader().program != program[source]:
             cluster.move_leader([m for m in cluster.members if m.program == program[source]][0])
             wait_for("the new leader", lambda: cluster.leader().program == program[source])
+        gone = "http://127.0.0.1:%d" % harness.free_ports(1)[0]
+        cluster.retried("member", "add", "gone", "--learner", "--peer-urls=" + gone,
+                        enough="Peer URLs already exists")
+        gone_id = cluster.member_ids()[gone]
+        cluster.retried("member", "remove", "%x" % gone_id, enough="member not found")
         self.put_many(cluster, 30000)
         fourth = cluster.all[3]
         cluster.add(fourth, program=program[joiner])
@@ -138,6 +145,42 @@ class Mixed(unittest.TestCase):
         cluster.wait_caught_up(fourth)
         self.assertGreaterEqual(fourth.metric(r"etcd_network_snapshot_receive_success\S*"), 1)
         cluster.check_hashes()
+        stream = urllib.request.Request(
+            "%s/raft/stream/message/%x" % (fourth.peer_url, gone_id),
+            headers={"X-Etcd-Cluster-ID": "%x" % fourth.status()["header"]["cluster_id"],
+                     "X-Server-Version": version + ".0"})
+        with self.assertRaisesRegex(urllib.error.HTTPError, "410"):  # it knows who was removed
+            urllib.request.urlopen(stream, timeout=30)
+
+    def undecided(self, programs):
+        """The founders start in this order, the last one late. One more never starts, so the
+        cluster's version stays 3.0.0."""
+        cluster = Cluster(len(programs) + 1, programs=programs + [PINTLE])
+        self.addCleanup(cluster.close)
+        self.addCleanup(self.show_logs, cluster)
+        cluster.members.pop()
+        for m in cluster.members[:-1]:
+            m.start()
+        cluster.leader()
+        wait_for("version 3.0", lambda: 'cluster_version="3.0' in cluster.members[0].metrics())
+        cluster.members[-1].start()
+        cluster.leader()
+        cluster.retried("put", "key", "value")
+        cluster.check_hashes()
+        for m in cluster.members:
+            listed = cluster.json("member", "list", endpoints=[m])["members"]
+            self.assertCountEqual([url for x in listed for url in x.get("clientURLs", [])],
+                                  [x.client_url for x in cluster.members])
+        cluster.check_logs()
+
+    def test_pintle_founds_late_with_etcd_3_4(self):
+        self.undecided([etcd("3.4")] * 3 + [PINTLE])
+
+    def test_etcd_3_4_founds_late(self):
+        self.undecided([PINTLE] * 3 + [etcd("3.4")])
+
+    def test_etcd_3_7_founds_late(self):
+        self.undecided([PINTLE] * 3 + [etcd("3.7")])
 
     def test_began_together_with_etcd_3_4(self):
         self.began_together("3.4")
