@@ -198,9 +198,10 @@ class Calls(Case):
         cls.addClassCleanup(cls.shared.close)
         first = Watch(cls.shared, "nothing")
         cls.addClassCleanup(first.close)
-        deadline = time.monotonic() + 20
-        while watches(cls.server) < 2 and time.monotonic() < deadline:
-            time.sleep(0.02)
+
+    def setUp(self):
+        # The watches of the previous test end some time after their clients.
+        self.await_(lambda: watches(self.server), 2, within=20)
 
     def test_keys(self):
         p = self.shared
@@ -341,6 +342,7 @@ class Endpoints(Case):
         self.await_(lambda: watches(server), 5)
         lease = self.ctl(p, "lease", "grant", "60").split()[1]
         gateway.process.kill()
+        self.await_(lambda: b"lost the connection" in p.text(), True)  # a put is never repeated
         for i in range(4):
             self.ctl(p, "put", f"e/{i}", "1")
             self.assertEqual(self.ctl(p, "get", f"e/{i}"), f"e/{i}\n1\n")
