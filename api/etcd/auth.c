@@ -19,11 +19,14 @@
 #include "api/etcd/auth_prepare.h"
 #include "api/etcd/caller.h"
 #include "api/http/work.h"
+#include "base/base64.h"
 #include "base/mem.h"
 #include "engine/auth_password.h"
 
 enum { FIELD_AUTHENTICATE = 1012, FIELD_USER_ADD = 1100, FIELD_USER_CHANGE_PASSWORD = 1103 }; /* of InternalRaftRequest */
 enum { REPLY_TOKEN = 2 };                                                                     /* of AuthenticateResponse */
+enum { STATUS_ENABLED = 2, STATUS_REVISION = 3 }; /* of AuthStatusResponse */
+enum { CLEAR_PASSWORD = 2 };                      /* of both requests that set a password */
 
 /* Requests that go into the log as they come. */
 static const struct {
@@ -87,6 +90,32 @@ static void on_proposed(struct grpc_call *c, struct slice bytes)
     }
 }
 
+static void answer_status(struct grpc_call *c, void *message)
+{
+    (void)message;
+    struct engine *engine = server_of(c)->engine;
+    struct auth_who who;
+    enum err e = caller_identify(c, &who);
+    if (e != OK) {
+        status_finish(c, e);
+        return;
+    }
+    struct bytes body = {0};
+    wire_add_bool(&body, STATUS_ENABLED, auth_enabled(engine_auth(engine)));
+    wire_add_uint(&body, STATUS_REVISION, auth_revision(engine_auth(engine)));
+    reply_send(c, engine_revision(engine), bytes_slice(&body));
+    bytes_deinit(&body);
+}
+
+static void on_status(struct grpc_call *c, struct slice bytes)
+{
+    if (!server_may_have_etcd_3_4(server_of(c))) {
+        on_proposed(c, bytes);
+    } else if (request_decode(c, &etcdserverpb__auth_status_request__descriptor, bytes) != NULL) {
+        request_read_barrier(c, NULL, answer_status);
+    }
+}
+
 /* --- work on passwords ------------------------------------------------------------------------------------------- */
 
 /* One visit to a worker. In the call's arena, whose call is referenced meanwhile; nobody else touches what belongs to the work. */
@@ -100,6 +129,8 @@ struct work {
     void *message; /* AuthUserAddRequest or AuthUserChangePasswordRequest */
     unsigned cost;
     uint8_t salt[PASSWORD_SALT_BYTES];
+    uint8_t decoy[PASSWORD_SALT_BYTES]; /* see propose_hashed */
+    bool sets_password;
     struct bytes encoded; /* what is to be proposed; released when it is */
     /* Logging in. */
     Etcdserverpb__AuthenticateRequest *login;
@@ -178,16 +209,27 @@ static void work_start(struct work *w, void (*run)(struct work *w), void (*done)
 
 static void run_user_add(struct work *w)
 {
+    const Etcdserverpb__AuthUserAddRequest *q = w->message;
+    w->sets_password = q->options == NULL || !q->options->no_password;
     w->err = auth_prepare_user_add(w->message, w->cost, w->salt, &w->encoded);
 }
 
 static void run_change_password(struct work *w)
 {
+    const Etcdserverpb__AuthUserChangePasswordRequest *q = w->message;
+    w->sets_password = q->password[0] != '\0' || q->hashedpassword[0] != '\0';
     w->err = auth_prepare_change_password(w->message, w->cost, w->salt, &w->encoded);
 }
 
+/* etcd 3.4 skips the hash and would set an empty password, so it gets a random one. All others prefer the hash. */
 static void propose_hashed(struct work *w, uint32_t field)
 {
+    if (w->sets_password && server_may_have_etcd_3_4(server_of(w->call))) {
+        struct bytes text = {0};
+        base64_encode(slice_of(w->decoy, sizeof(w->decoy)), &text);
+        wire_add_bytes(&w->encoded, CLEAR_PASSWORD, bytes_slice(&text));
+        bytes_deinit(&text);
+    }
     struct request *r = request_create(w->call, MEMBER_PROPOSE, request_finish_proposal);
     if (r != NULL) {
         request_propose(r, field, bytes_slice(&w->encoded));
@@ -226,7 +268,7 @@ static void hash_start(struct grpc_call *c, void *message, void (*run)(struct wo
         return;
     }
     w->message = message;
-    if (RAND_bytes(w->salt, sizeof(w->salt)) != 1) {
+    if (RAND_bytes(w->salt, sizeof(w->salt)) != 1 || RAND_bytes(w->decoy, sizeof(w->decoy)) != 1) {
         status_finish(c, ERR_IO);
         return;
     }
@@ -368,7 +410,7 @@ static void on_authenticate(struct grpc_call *c, struct slice bytes)
 const struct grpc_method auth_methods[] = {
     {.path = "/etcdserverpb.Auth/AuthEnable", .kind = GRPC_UNARY, .message = on_proposed},
     {.path = "/etcdserverpb.Auth/AuthDisable", .kind = GRPC_UNARY, .message = on_proposed},
-    {.path = "/etcdserverpb.Auth/AuthStatus", .kind = GRPC_UNARY, .message = on_proposed},
+    {.path = "/etcdserverpb.Auth/AuthStatus", .kind = GRPC_UNARY, .message = on_status},
     {.path = "/etcdserverpb.Auth/Authenticate", .kind = GRPC_UNARY, .message = on_authenticate},
     {.path = "/etcdserverpb.Auth/UserAdd", .kind = GRPC_UNARY, .message = on_user_add},
     {.path = "/etcdserverpb.Auth/UserGet", .kind = GRPC_UNARY, .message = on_proposed},

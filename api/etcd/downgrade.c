@@ -76,6 +76,12 @@ void server_storage_version(const struct etcd_server *s, char out[16])
     (void)snprintf(out, 16, "%u.%u.0", older ? cluster.major : own.major, older ? cluster.minor : own.minor);
 }
 
+bool server_may_have_etcd_3_4(const struct etcd_server *s)
+{
+    struct minor cluster;
+    return !cluster_version(s, &cluster) || (cluster.major == 3 && cluster.minor < 5);
+}
+
 static void reply(struct grpc_call *c)
 {
     const struct etcd_server *s = server_of(c);
@@ -133,7 +139,7 @@ static void judge(struct grpc_call *c, void *message)
     ASSERT(parsed); /* on_message asked */
     if (!cluster_version(s, &now)) {
         refuse(c, NO_VERSION);
-    } else if (now.minor == 0 || target.major != now.major || target.minor != now.minor - 1) {
+    } else if (server_may_have_etcd_3_4(s) || target.major != now.major || target.minor != now.minor - 1) {
         refuse(c, INVALID_TARGET);
     } else if (engine_downgrade(s->engine, running)) {
         refuse(c, IN_PROGRESS);

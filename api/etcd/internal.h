@@ -228,6 +228,8 @@ extern const struct grpc_method auth_methods[];
 /* Maintenance.Downgrade, a row of maintenance_methods, and what follows from it: the storage version that is told, never above the cluster's. */
 void downgrade_on_message(struct grpc_call *c, struct slice bytes);
 void server_storage_version(const struct etcd_server *s, char out[16]);
+/* The cluster's version is undecided or below 3.5. etcd 3.4 panics at a request that it does not know. */
+bool server_may_have_etcd_3_4(const struct etcd_server *s);
 
 /* Maintenance.Snapshot, a row of maintenance_methods. */
 void snapshot_on_message(struct grpc_call *c, struct slice bytes);

@@ -4,6 +4,7 @@ The etcds are those that tests/oracle/run can have; without any, the tests are s
 """
 import importlib.machinery
 import importlib.util
+import json
 import os
 import sys
 import time
@@ -181,6 +182,32 @@ class Mixed(unittest.TestCase):
 
     def test_etcd_3_7_founds_late(self):
         self.undecided([PINTLE] * 3 + [etcd("3.7")])
+
+    def test_newer_requests_do_not_harm_etcd_3_4(self):
+        cluster = self.cluster([PINTLE, PINTLE, etcd("3.4")])
+        ours, _, old = cluster.members
+        wait_for("version 3.4", lambda: 'cluster_version="3.4' in ours.metrics())
+
+        def call(member, path, **body):
+            url = member.client_url + "/v3/" + path
+            with urllib.request.urlopen(url, json.dumps(body).encode(), timeout=30) as reply:
+                return json.load(reply)
+        with self.assertRaisesRegex(urllib.error.HTTPError, "400"):
+            call(ours, "maintenance/downgrade", action="ENABLE", version="3.3")
+        self.assertNotIn("enabled", call(ours, "auth/status"))
+        call(ours, "auth/user/add", name="root", password="secret")
+        call(old, "auth/user/add", name="changed", password="before")
+        call(ours, "auth/user/changepw", name="changed", password="secret")
+        call(ours, "auth/role/add", name="root")
+        call(ours, "auth/user/grant", user="root", role="root")
+        call(old, "auth/enable")
+        status = call(ours, "auth/status")
+        self.assertEqual((status["enabled"], status["authRevision"]), (True, "6"))
+        for name in ("root", "changed"):
+            self.assertIn("token", call(ours, "auth/authenticate", name=name, password="secret"))
+            with self.assertRaisesRegex(urllib.error.HTTPError, "400"):
+                call(old, "auth/authenticate", name=name, password="")
+        cluster.check_logs()
 
     def test_began_together_with_etcd_3_4(self):
         self.began_together("3.4")
