@@ -210,6 +210,9 @@ static void take_answer(struct lane *l, struct slice message)
     if (w == NULL) {
         return;
     }
+    if (a.canceled && !a.created) {
+        send_cancel(l, a.id); /* a member keeps a compacted watch until its client cancels it */
+    }
     if (a.canceled) {
         leave(w);
     }

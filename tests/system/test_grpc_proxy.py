@@ -242,6 +242,7 @@ class Calls(Case):
         w = self.watch(p, "old", f"--rev={revision}")
         out, err = w.process.communicate(timeout=20)
         self.assertIn("required revision has been compacted", out + err)
+        self.await_(lambda: watches(self.server), 2)
 
     def test_leases(self):
         p = self.shared
