@@ -72,9 +72,14 @@ bool bench_print(const struct bench *b, uint64_t units, uint64_t elapsed_ns)
 
 void bench_key(const struct options *o, uint64_t n, char key[KEY_BYTES_MAX + 1])
 {
-    int digits = (int)(o->key_bytes - (sizeof(key_prefix) - 1));
-    ASSERT(digits > 0);
-    (void)snprintf(key, KEY_BYTES_MAX + 1, "%s%0*" PRIu64, key_prefix, digits, n);
+    size_t prefix = sizeof(key_prefix) - 1;
+    ASSERT(o->key_bytes > prefix);
+    memset(key, '0', o->key_bytes);
+    memcpy(key, key_prefix, prefix);
+    key[o->key_bytes] = '\0';
+    for (size_t end = o->key_bytes; end > prefix && n > 0; n /= 10) {
+        key[--end] = (char)('0' + n % 10);
+    }
 }
 
 ProtobufCBinaryData bench_binary(const void *data, size_t len)

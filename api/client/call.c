@@ -117,6 +117,8 @@ void client_close(struct client **client)
         stream_free(c->streams.next);
     }
     nghttp2_session_del(c->session);
+    slab_deinit(&c->slab);
+    client_spare_free(c);
     client_wire_close(c); /* nothing was promised about unsent bytes */
     for (size_t i = 0; i < c->n_metadata; i++) {
         free(c->metadata[i].name);
@@ -175,8 +177,7 @@ enum err client_submit(struct client *c, const char *path, struct slice request,
     if (c->n_live >= CLIENT_CALLS_MAX) {
         return ERR_BUSY;
     }
-    struct exchange *x = xcalloc(1, sizeof(*x));
-    x->client = c;
+    struct exchange *x = client_spare_take(c);
     x->half_closed = true;
     x->done = done;
     x->arg = arg;
@@ -184,8 +185,7 @@ enum err client_submit(struct client *c, const char *path, struct slice request,
     frame_message(&x->out, request);
     enum err e = client_begin(x, path, NULL, 0);
     if (e != OK) {
-        bytes_deinit(&x->out);
-        free(x);
+        client_spare_give(x);
         return e;
     }
     list_add(&c->live, x);

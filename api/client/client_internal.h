@@ -11,6 +11,7 @@
 #include <openssl/ssl.h>
 
 #include "api/client/client.h"
+#include "base/slab.h"
 
 #define FRAME_HEAD 5u            /* bytes: compressed flag and big-endian length */
 #define READ_MAX (256u * 1024u)  /* bytes taken from the socket at once */
@@ -42,7 +43,7 @@ struct exchange {
     client_news_fn news; /* streams only; may be NULL */
     void *news_arg;
     struct exchange *news_next, **news_prev; /* news_prev NULL: nothing to tell */
-    struct client_status status;
+    struct client_status status; /* last: only the start of its long text is cleared */
 };
 
 struct client_stream {
@@ -67,6 +68,9 @@ struct client {
     uint64_t heard_ms;     /* when bytes last came */
     uint64_t ping_ms;      /* when a ping was sent that no byte has followed; 0: none */
     nghttp2_session *session;
+    struct slab slab;       /* of the session */
+    struct exchange *spare; /* ended unary calls, kept for the next ones */
+    size_t n_spare;
     char authority[NAME_MAX_BYTES];
     struct metadata_pair metadata[CLIENT_METADATA_MAX];
     size_t n_metadata;
@@ -101,6 +105,11 @@ MUST_CHECK enum err client_wire_send(struct client *c, const uint8_t *data, size
 MUST_CHECK enum err client_wire_receive(struct client *c, size_t *n,
                                         char why[CLIENT_STATUS_TEXT_MAX]);
 void client_wire_close(struct client *c);
+
+/* spare.c: the memory of unary calls */
+struct exchange *client_spare_take(struct client *c); /* empty, and in no list */
+void client_spare_give(struct exchange *x);
+void client_spare_free(struct client *c);
 
 /* session.c */
 MUST_CHECK enum err client_session_create(struct client *c);

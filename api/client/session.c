@@ -268,12 +268,14 @@ enum err client_session_create(struct client *c)
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
     nghttp2_option_set_no_auto_window_update(option, 1);
-    if (nghttp2_session_client_new2(&c->session, callbacks, c, option) != 0) {
+    nghttp2_mem memory = {&c->slab, slab_malloc, slab_free, slab_calloc, slab_realloc};
+    if (nghttp2_session_client_new3(&c->session, callbacks, c, option, &memory) != 0) {
         goto out;
     }
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW},
+        {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}, /* their tree costs time for each stream */
     };
     if (nghttp2_submit_settings(c->session, NGHTTP2_FLAG_NONE, settings, ARRAY_LEN(settings)) ==
             0 &&
@@ -293,6 +295,14 @@ static nghttp2_nv header(const char *name, const char *value)
                         strlen(value), NGHTTP2_NV_FLAG_NONE};
 }
 
+/* A field whose name is in lower case, and whose bytes outlive the session. */
+static nghttp2_nv lasting_header(const char *name, const char *value)
+{
+    nghttp2_nv field = header(name, value);
+    field.flags = NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE;
+    return field;
+}
+
 enum err client_begin(struct exchange *x, const char *path, const struct client_pair *pairs,
                       size_t n_pairs)
 {
@@ -300,13 +310,13 @@ enum err client_begin(struct exchange *x, const char *path, const struct client_
     ASSERT(n_pairs <= CLIENT_METADATA_MAX);
     nghttp2_nv headers[7 + 2 * CLIENT_METADATA_MAX];
     size_t n = 0;
-    headers[n++] = header(":method", "POST");
-    headers[n++] = header(":scheme", c->ssl != NULL ? "https" : "http");
+    headers[n++] = lasting_header(":method", "POST");
+    headers[n++] = lasting_header(":scheme", c->ssl != NULL ? "https" : "http");
     headers[n++] = header(":path", path);
-    headers[n++] = header(":authority", c->authority);
-    headers[n++] = header("content-type", "application/grpc");
-    headers[n++] = header("user-agent", "pintle/" PINTLE_VERSION);
-    headers[n++] = header("te", "trailers");
+    headers[n++] = lasting_header(":authority", c->authority);
+    headers[n++] = lasting_header("content-type", "application/grpc");
+    headers[n++] = lasting_header("user-agent", "pintle/" PINTLE_VERSION);
+    headers[n++] = lasting_header("te", "trailers");
     for (size_t i = 0; i < c->n_metadata; i++) {
         headers[n++] = header(c->metadata[i].name, c->metadata[i].value);
     }
@@ -540,9 +550,7 @@ bool client_run_done(struct client *c)
             (void)nghttp2_session_set_stream_user_data(c->session, x->id, NULL);
         }
         client_forget(x, x->in.len);
-        bytes_deinit(&x->in);
-        bytes_deinit(&x->out);
-        free(x);
+        client_spare_give(x);
         any = true;
     }
     return run_news(c) || any;
@@ -550,12 +558,13 @@ bool client_run_done(struct client *c)
 
 enum err client_drive(struct client *c, bool *again)
 {
-    bool moved = true;
+    bool unread = true;
     uint64_t now = clock_now_ms(clock_real());
     enum err e = c->dead ? ERR_CLOSED : OK;
-    for (unsigned i = 0; i < DRIVE_READS_MAX && e == OK && moved; i++) {
-        moved = false;
+    for (unsigned i = 0; i < DRIVE_READS_MAX && e == OK && unread; i++) {
+        bool moved = false;
         e = receive(c, now, &moved);
+        unread = moved && c->more;
     }
     keep_alive(c, now);
     expire(c, now);
@@ -564,7 +573,7 @@ enum err client_drive(struct client *c, bool *again)
     if (flushed == OK) {
         flushed = client_flush(c);
     }
-    *again = moved || c->news != NULL || c->over.next != &c->over;
+    *again = unread || c->news != NULL || c->over.next != &c->over;
     return e != OK ? e : flushed;
 }
 

@@ -253,6 +253,7 @@ enum err client_wire_receive(struct client *c, size_t *n, char why[CLIENT_STATUS
             return ended(why);
         }
         *n = got > 0 ? (size_t)got : 0;
+        c->more = *n == READ_MAX; /* a shorter read has emptied the socket */
         return got > 0 ? OK : socket_lost(why);
     }
     *n = 0;

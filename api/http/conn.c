@@ -475,7 +475,6 @@ void hub_init(struct hub *h, struct loop *l, const struct http_config *cfg)
     h->waiting_last = &h->waiting;
     TAILQ_INIT(&h->pulled);
     h->in = xalloc(CONN_READ_BYTES);
-    slab_init(&h->slab);
     h2_options_create(h);
     h->app = cfg->h2 == NULL ? NULL : cfg->h2->attach(cfg->h2_arg, l);
 }

@@ -19,7 +19,7 @@
 
 #include "api/http/limits.h"
 #include "api/http/server.h"
-#include "api/http/slab.h"
+#include "base/slab.h"
 #include "base/slice.h"
 
 struct h1;

@@ -526,8 +526,9 @@ bool h2_start(struct conn *c)
     struct h2 *h = xcalloc(1, sizeof(*h));
     c->h2 = h;
     h->grpc = c->hub->cfg->h2 != NULL && (!c->secure || c->hub->cfg->http.handle == NULL);
+    nghttp2_mem memory = {&c->hub->slab, slab_malloc, slab_free, slab_calloc, slab_realloc};
     if (nghttp2_session_server_new3(&h->session, c->hub->h2_callbacks, c, c->hub->h2_option,
-                                    &c->hub->slab.mem) != 0) {
+                                    &memory) != 0) {
         return false;
     }
     uint32_t streams = c->hub->cfg->streams_max;

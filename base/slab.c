@@ -1,6 +1,6 @@
 /* slab.c - free lists by size class. Each block carries its class in front, since free is told no
  * size. */
-#include "api/http/slab.h"
+#include "base/slab.h"
 
 #include <stdint.h>
 #include <stdlib.h>
@@ -24,9 +24,9 @@ static struct slab_block *block_of(void *p)
     return (struct slab_block *)(void *)((unsigned char *)p - HEAD_BYTES);
 }
 
-static void *take(size_t size, void *arg)
+void *slab_malloc(size_t size, void *slab)
 {
-    struct slab *s = arg;
+    struct slab *s = slab;
     size_t class = size == 0 ? 0 : (size - 1) / SLAB_STEP;
     class = class < SLAB_CLASSES ? class : CLASS_LARGE;
     if (class < CLASS_LARGE && s->free[class] != NULL) {
@@ -48,9 +48,9 @@ static void *take(size_t size, void *arg)
     return &b->u;
 }
 
-static void give(void *p, void *arg)
+void slab_free(void *p, void *slab)
 {
-    struct slab *s = arg;
+    struct slab *s = slab;
     if (p == NULL) {
         return;
     }
@@ -64,38 +64,33 @@ static void give(void *p, void *arg)
     s->free[b->class] = b;
 }
 
-static void *take_zeroed(size_t n, size_t size, void *arg)
+void *slab_calloc(size_t n, size_t size, void *slab)
 {
     if (size != 0 && n > SIZE_MAX / size) {
         return NULL;
     }
-    void *p = take(n * size, arg);
+    void *p = slab_malloc(n * size, slab);
     if (p != NULL) {
         memset(p, 0, n * size);
     }
     return p;
 }
 
-static void *resize(void *p, size_t size, void *arg)
+void *slab_realloc(void *p, size_t size, void *slab)
 {
     if (p == NULL) {
-        return take(size, arg);
+        return slab_malloc(size, slab);
     }
     size_t had = block_of(p)->bytes;
     if (size <= had && size > 0) {
         return p;
     }
-    void *q = take(size, arg);
+    void *q = slab_malloc(size, slab);
     if (q != NULL) {
         memcpy(q, p, had < size ? had : size);
-        give(p, arg);
+        slab_free(p, slab);
     }
     return q;
-}
-
-void slab_init(struct slab *s)
-{
-    *s = (struct slab){.mem = {s, take, give, take_zeroed, resize}};
 }
 
 void slab_deinit(struct slab *s)
