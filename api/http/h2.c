@@ -29,6 +29,7 @@ enum goaway { GOAWAY_NONE, GOAWAY_NOTICE, GOAWAY_FINAL };
 
 struct h2 {
     nghttp2_session *session; /* owned */
+    struct bytes *out;        /* borrowed during h2_gather */
     struct h2_stream *streams;
     size_t n_streams;
     struct h2_stream *recent; /* the stream of the last lookup; may be NULL */
@@ -466,15 +467,19 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t error_
     return 0;
 }
 
+/* The payload goes straight to its place in the output. on_send_data follows at once. */
 static ssize_t on_pull(nghttp2_session *session, int32_t id, uint8_t *buf, size_t room,
                        uint32_t *flags, nghttp2_data_source *source, void *arg)
 {
     (void)session;
     (void)id;
-    (void)arg;
+    (void)buf;
+    struct conn *c = arg;
     struct h2_stream *s = source->ptr;
     bool last = false;
-    int64_t n = s->owner->pull(s, buf, room, &last);
+    uint8_t *frame = bytes_reserve(c->h2->out, FRAME_HEAD_BYTES + room);
+    int64_t n = s->owner->pull(s, frame + FRAME_HEAD_BYTES, room, &last);
+    *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
     if (n < 0) {
         s->reset = true; /* nghttp2 sends the RST_STREAM */
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
@@ -486,6 +491,18 @@ static ssize_t on_pull(nghttp2_session *session, int32_t id, uint8_t *buf, size_
         return NGHTTP2_ERR_DEFERRED;
     }
     return (ssize_t)n;
+}
+
+static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *head,
+                        size_t len, nghttp2_data_source *source, void *arg)
+{
+    (void)session;
+    (void)source;
+    ASSERT(frame->data.padlen == 0);
+    struct bytes *out = ((struct conn *)arg)->h2->out;
+    memcpy(out->data + out->len, head, FRAME_HEAD_BYTES);
+    out->len += FRAME_HEAD_BYTES + len;
+    return out->len < CONN_WRITE_BYTES ? 0 : NGHTTP2_ERR_PAUSE;
 }
 
 /* --- session
@@ -500,6 +517,7 @@ void h2_options_create(struct hub *h)
     nghttp2_session_callbacks_set_on_frame_recv_callback(cb, on_frame_recv);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(cb, on_data_chunk);
     nghttp2_session_callbacks_set_on_frame_send_callback(cb, on_frame_send);
+    nghttp2_session_callbacks_set_send_data_callback(cb, on_send_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(cb, on_stream_close);
     ASSERT(nghttp2_option_new(&h->h2_option) == 0);
     nghttp2_option *o = h->h2_option;
@@ -606,6 +624,7 @@ void h2_input(struct conn *c, struct slice in)
 bool h2_gather(struct conn *c, struct bytes *out)
 {
     struct h2 *h = c->h2;
+    h->out = out;
     while (out->len < CONN_WRITE_BYTES) {
         const uint8_t *p;
         ssize_t n = nghttp2_session_mem_send(h->session, &p);
