@@ -28,13 +28,19 @@ static enum err identify(struct etcd_server *s, const struct auth_evidence *ev, 
     return auth_identify(engine_auth(s->engine), s->cfg.tokens, ev, member_status(s->member).applied_index, out, ec);
 }
 
+/* With authentication off, every caller is nobody. The room for the name is too long to clear. */
+static bool is_anonymous(struct etcd_server *s, struct auth_who *out)
+{
+    out->user[0] = '\0';
+    out->revision = 0;
+    out->source = AUTH_BY_NOTHING;
+    out->wait_index = 0;
+    return !auth_enabled(engine_auth(s->engine));
+}
+
 /* What is not applied by now is not waited for any more: that is done before a call runs. */
 static enum err identify_now(struct etcd_server *s, const struct auth_evidence *ev, struct auth_who *out)
 {
-    if (!auth_enabled(engine_auth(s->engine))) {
-        *out = (struct auth_who){.source = AUTH_BY_NOTHING};
-        return OK;
-    }
     struct err_ctx ec = {{0}};
     enum err e = identify(s, ev, out, &ec);
     if (e != OK) {
@@ -48,6 +54,9 @@ static enum err identify_now(struct etcd_server *s, const struct auth_evidence *
 
 enum err caller_identify(struct grpc_call *c, struct auth_who *out)
 {
+    if (is_anonymous(server_of(c), out)) {
+        return OK;
+    }
     const struct auth_evidence ev = evidence_of(c);
     return identify_now(server_of(c), &ev, out);
 }
@@ -55,7 +64,7 @@ enum err caller_identify(struct grpc_call *c, struct auth_who *out)
 enum err caller_identify_token(struct etcd_server *s, struct slice token, struct auth_who *out)
 {
     const struct auth_evidence ev = {.token = token};
-    return identify_now(s, &ev, out);
+    return is_anonymous(s, out) ? OK : identify_now(s, &ev, out);
 }
 
 bool caller_is_ahead(struct grpc_call *c)

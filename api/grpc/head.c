@@ -95,22 +95,17 @@ static void take_key(struct grpc_call *c, enum call_key key, struct slice value)
  * pseudo-headers first, each once. A request with two paths would be checked as one call and served as another. */
 static bool field_is_sound(struct grpc_call *c, struct slice name, struct slice value)
 {
-    static const char *const pseudo[] = {":method", ":scheme", ":path", ":authority"};
-    if (nghttp2_check_header_name(name.data, name.len) == 0 || nghttp2_check_header_value(value.data, value.len) == 0) {
+    if (nghttp2_check_header_value(value.data, value.len) == 0) {
         return false;
     }
-    if (name.data[0] != ':') {
+    if (name.len == 0 || name.data[0] != ':') {
         c->fields_began = true;
-        return !IS(name, "connection");
+        return nghttp2_check_header_name(name.data, name.len) != 0 && !IS(name, "connection");
     }
-    for (unsigned i = 0; i < ARRAY_LEN(pseudo); i++) {
-        if (is(name, pseudo[i], strlen(pseudo[i]))) {
-            bool first = !c->fields_began && (c->pseudo_seen & 1u << i) == 0;
-            c->pseudo_seen |= (uint8_t)(1u << i);
-            return first;
-        }
-    }
-    return false;
+    uint8_t bit = IS(name, ":method") ? 1 : IS(name, ":scheme") ? 2 : IS(name, ":path") ? 4 : IS(name, ":authority") ? 8 : 0;
+    bool first = bit != 0 && !c->fields_began && (c->pseudo_seen & bit) == 0;
+    c->pseudo_seen |= bit;
+    return first;
 }
 
 /* Names are told apart by length first: most headers of a call are none of ours. */

@@ -157,14 +157,21 @@ void store_port_submit(struct store_port *port, struct member_op *op)
     port->last = op;
 }
 
+/* Of a tag with its number or length. A zero is left out. */
+static size_t number_bytes(uint64_t number)
+{
+    return number == 0 ? 0 : 1 + wire_varint_size(number);
+}
+
 void store_add_entry_header(struct bytes *out, uint64_t id, const struct auth_identity *user)
 {
-    struct bytes header = {0};
-    wire_add_uint(&header, HEADER_ID, id);
-    wire_add_bytes(&header, HEADER_USER, slice_str(user->user));
-    wire_add_uint(&header, HEADER_REVISION, user->revision);
-    wire_add_message(out, ENTRY_HEADER, bytes_slice(&header));
-    bytes_deinit(&header);
+    struct slice name = slice_str(user->user);
+    wire_add_message_head(out, ENTRY_HEADER,
+                          number_bytes(id) + number_bytes(name.len) + name.len +
+                              number_bytes(user->revision));
+    wire_add_uint(out, HEADER_ID, id);
+    wire_add_bytes(out, HEADER_USER, name);
+    wire_add_uint(out, HEADER_REVISION, user->revision);
 }
 
 void store_port_propose(struct store_port *port, struct member_op *op, struct slice head,

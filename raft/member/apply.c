@@ -145,10 +145,11 @@ static void answer_applied(struct member *m, struct apply_result *r)
 static void apply_one(struct member *m, const struct raft_entry *e)
 {
     struct apply_result r;
-    uint64_t before = clock_now_ns(m->cfg.clock);
+    uint64_t before = m->recent_ns;
     /* Whether somebody here waits for the answer is known only after decoding; no waiters at all is the cheap case. */
     engine_apply(m->engine, e->index, e->term, (uint32_t)e->type, buf_slice(e->data), m->n_waiters > 0, m->now_ms, &r);
-    measure_apply(m, e, &r, clock_now_ns(m->cfg.clock) - before);
+    m->recent_ns = clock_now_ns(m->cfg.clock);
+    measure_apply(m, e, &r, m->recent_ns - before);
     if (e->type != RAFT_ENTRY_NORMAL) {
         apply_conf_change(m, e, r.err);
     }
@@ -219,6 +220,7 @@ void apply_some(struct member *m)
     uint64_t before = engine_applied_index(m->engine);
     uint64_t last = 0;
     bool members = false;
+    m->recent_ns = clock_now_ns(m->cfg.clock);
     for (size_t i = 0; apply_may(m); i++) {
         struct raft_entry e = q->v[q->first];
         q->first++;

@@ -103,6 +103,7 @@ struct member {
     struct raft *raft; /* owned */
     struct suspect suspect;
     uint64_t now_ms;
+    uint64_t recent_ns; /* for metrics: read at the start of a turn and after each applied entry */
     uint64_t tick_at_ms;
     uint64_t last_tick_ms;
     uint64_t doubt_until_ms; /* this loop stood still: leadership has to be confirmed */

@@ -33,7 +33,7 @@ static void take_op(struct member *m, struct member_op *op)
     bool stopping = atomic_load_explicit(&m->stopping, memory_order_acquire);
     enum err refusal = stopping ? ERR_STOPPED : disk_admit(m, op);
     if (refusal != OK) {
-        op->since_ns = clock_now_ns(m->cfg.clock);
+        op->since_ns = m->recent_ns;
         struct buf *data = op->data;
         op->data = NULL;
         buf_unref(&data);
@@ -196,7 +196,8 @@ static void tick(struct member *m)
 
 bool member_turn(struct member *m)
 {
-    m->now_ms = clock_now_ms(m->cfg.clock);
+    m->recent_ns = clock_now_ns(m->cfg.clock);
+    m->now_ms = m->recent_ns / 1000000u;
     pause_begin_turn(m);
     take_inbox(m, queue_take_all(&m->inbox));
     tick(m);
