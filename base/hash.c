@@ -18,6 +18,8 @@
 #include <xxh_x86dispatch.h> /* XXH3_64bits then uses the widest vectors that the processor has */
 #endif
 
+#define XXH3_SCALAR_BYTES_MAX 240u /* longer input is hashed with vectors */
+
 #define BIT(i, n, v) (((i) >> (n)) & 1u ? (v##u) : 0u)
 #define BYTE(i, b0, b1, b2, b3, b4, b5, b6, b7)                                                    \
     (BIT(i, 0, b0) ^ BIT(i, 1, b1) ^ BIT(i, 2, b2) ^ BIT(i, 3, b3) ^ BIT(i, 4, b4) ^               \
@@ -166,7 +168,22 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t len)
     return has_fast() ? crc32c_fast(crc, data, len) : crc32c_portable(crc, data, len);
 }
 
+#if defined(__x86_64__)
+__attribute__((target("avx"))) static void leave_wide_registers(void)
+{
+    __builtin_ia32_vzeroupper();
+}
+#endif
+
 uint64_t hash64(const void *data, size_t len)
 {
-    return XXH3_64bits(data, len);
+    uint64_t hash = XXH3_64bits(data, len);
+#if defined(__x86_64__)
+    /* Debian's xxHash 0.8.1 leaves the upper halves of the vector registers in use. The next SSE
+     * instruction then stalls for twice as long as hashing a record takes. */
+    if (len > XXH3_SCALAR_BYTES_MAX && __builtin_cpu_supports("avx")) {
+        leave_wide_registers();
+    }
+#endif
+    return hash;
 }
