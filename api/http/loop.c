@@ -3,13 +3,18 @@
  * A turn is: timers (one uv_timer armed for the heap's top), then hooks if any fired, then poll
  * with I/O and inbox, then hooks. A hook that leaves work for the next turn calls loop_again: an
  * idle handle makes the next poll return at once, so sockets still get their share in between.
+ *
+ * Other threads wake the loop through an eventfd. uv_async would do, but in libuv 1.44 a loop that
+ * has preempted the sender spins and yields until the sender runs again.
  */
 #include "api/http/loop.h"
 
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <sys/queue.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "api/http/work.h"
@@ -29,7 +34,8 @@ struct job {
 
 struct loop {
     uv_loop_t uv;
-    uv_async_t async;
+    int bell_fd; /* an eventfd */
+    uv_poll_t bell;
     uv_prepare_t prepare;
     uv_check_t check;
     uv_idle_t idle;
@@ -37,6 +43,7 @@ struct loop {
     unsigned number;
     struct queue inbox; /* any thread pushes, this loop takes; LOOP_INBOX_MAX */
     atomic_bool stop;
+    _Atomic pthread_t thread; /* while loop_run serves; else 0 */
     /* This loop only. */
     struct loop_timer **heap; /* owned; [1..n_timers], soonest first; the timers are borrowed */
     size_t n_timers;
@@ -48,6 +55,7 @@ struct loop {
     LIST_HEAD(, job) jobs;
     bool hooks_due; /* timers fired since the hooks ran */
     bool again;
+    bool posted;         /* by the loop itself, which rings no bell */
     bool stopped;        /* hooks do not run any more */
     uint64_t skipped_ms; /* loop_skip */
 };
@@ -184,7 +192,7 @@ static void on_idle(uv_idle_t *h)
 
 static void settle_turn(struct loop *l)
 {
-    if (l->again) {
+    if (l->again || l->posted) {
         (void)uv_idle_start(&l->idle, on_idle);
     } else {
         (void)uv_idle_stop(&l->idle);
@@ -201,16 +209,9 @@ static void on_prepare(uv_prepare_t *h)
     arm_alarm(l);
 }
 
-static void on_check(uv_check_t *h)
-{
-    struct loop *l = h->data;
-    run_hooks(l);
-    settle_turn(l);
-    arm_alarm(l);
-}
-
 static void run_inbox(struct loop *l)
 {
+    l->posted = false;
     struct qnode *n = queue_take_all(&l->inbox);
     while (n != NULL) {
         struct qnode *next = n->next;
@@ -220,9 +221,24 @@ static void run_inbox(struct loop *l)
     }
 }
 
-static void on_async(uv_async_t *h)
+static void on_check(uv_check_t *h)
 {
     struct loop *l = h->data;
+    if (l->posted) {
+        run_inbox(l);
+    }
+    run_hooks(l);
+    settle_turn(l);
+    arm_alarm(l);
+}
+
+static void on_bell(uv_poll_t *h, int status, int events)
+{
+    (void)events;
+    ASSERT(status == 0);
+    struct loop *l = h->data;
+    eventfd_t rings;
+    (void)eventfd_read(l->bell_fd, &rings);
     run_inbox(l);
     if (atomic_load_explicit(&l->stop, memory_order_acquire)) {
         uv_stop(&l->uv);
@@ -232,7 +248,12 @@ static void on_async(uv_async_t *h)
 static void wake(void *arg)
 {
     struct loop *l = arg;
-    (void)uv_async_send(&l->async);
+    if (atomic_load_explicit(&l->thread, memory_order_relaxed) == pthread_self()) {
+        l->posted = true;
+        settle_turn(l);
+    } else {
+        (void)eventfd_write(l->bell_fd, 1);
+    }
 }
 
 /* --- workers --- */
@@ -280,15 +301,17 @@ struct loop *loop_create(unsigned number)
     queue_init(&l->inbox, LOOP_INBOX_MAX, wake, l);
     /* These fail only when the process is out of descriptors at start-up. */
     ASSERT(uv_loop_init(&l->uv) == 0);
-    ASSERT(uv_async_init(&l->uv, &l->async, on_async) == 0);
+    l->bell_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    ASSERT(uv_poll_init(&l->uv, &l->bell, l->bell_fd) == 0);
     ASSERT(uv_prepare_init(&l->uv, &l->prepare) == 0);
     ASSERT(uv_check_init(&l->uv, &l->check) == 0);
     ASSERT(uv_idle_init(&l->uv, &l->idle) == 0);
     ASSERT(uv_timer_init(&l->uv, &l->alarm) == 0);
-    l->async.data = l;
+    l->bell.data = l;
     l->prepare.data = l;
     l->check.data = l;
     l->alarm.data = l;
+    ASSERT(uv_poll_start(&l->bell, UV_READABLE, on_bell) == 0);
     ASSERT(uv_prepare_start(&l->prepare, on_prepare) == 0);
     ASSERT(uv_check_start(&l->check, on_check) == 0);
     return l;
@@ -303,7 +326,9 @@ void loop_run(struct loop *l)
     (void)sigaddset(&pipe_only, SIGPIPE);
     ASSERT(pthread_sigmask(SIG_BLOCK, &pipe_only, NULL) == 0);
     if (!atomic_load_explicit(&l->stop, memory_order_acquire)) {
+        l->thread = pthread_self();
         (void)uv_run(&l->uv, UV_RUN_DEFAULT);
+        l->thread = 0;
     }
     run_inbox(l); /* what was posted before the stop may still add a stop hook */
     l->stopped = true;
@@ -325,13 +350,14 @@ void loop_destroy(struct loop **lp)
     }
     *lp = NULL;
     run_inbox(l); /* completions that came after the last turn still own their items */
-    uv_close((uv_handle_t *)&l->async, NULL);
+    uv_close((uv_handle_t *)&l->bell, NULL);
     uv_close((uv_handle_t *)&l->prepare, NULL);
     uv_close((uv_handle_t *)&l->check, NULL);
     uv_close((uv_handle_t *)&l->idle, NULL);
     uv_close((uv_handle_t *)&l->alarm, NULL);
     (void)uv_run(&l->uv, UV_RUN_DEFAULT);
     ASSERT(uv_loop_close(&l->uv) == 0);
+    (void)close(l->bell_fd);
     queue_deinit(&l->inbox);
     free(l->heap);
     free(l);
@@ -340,7 +366,7 @@ void loop_destroy(struct loop **lp)
 void loop_stop(struct loop *l)
 {
     atomic_store_explicit(&l->stop, true, memory_order_release);
-    (void)uv_async_send(&l->async);
+    (void)eventfd_write(l->bell_fd, 1);
 }
 
 unsigned loop_number(const struct loop *l)

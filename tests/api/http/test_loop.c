@@ -216,6 +216,55 @@ static void test_alarm_wakes_a_running_loop(void **state)
     loop_destroy(&l);
 }
 
+/* Posts itself again, from its own run, a hook and a timer by turns. */
+struct relay {
+    struct loop_item item;
+    struct loop_timer timer;
+    bool hook_posts;
+    unsigned n_runs;
+};
+
+static void relay_hook(struct loop *l, void *arg)
+{
+    struct relay *r = arg;
+    if (r->hook_posts) {
+        r->hook_posts = false;
+        loop_post(l, &r->item);
+    }
+}
+
+static void relay_timer(struct loop *l, struct loop_timer *t)
+{
+    loop_post(l, &CONTAINER_OF(t, struct relay, timer)->item);
+}
+
+static void relay_run(struct loop *l, struct loop_item *item)
+{
+    struct relay *r = CONTAINER_OF(item, struct relay, item);
+    if (++r->n_runs == 30) {
+        loop_stop(l);
+    } else if (r->n_runs % 3 == 0) {
+        loop_post(l, item);
+    } else if (r->n_runs % 3 == 1) {
+        r->hook_posts = true;
+    } else {
+        loop_timer_set(l, &r->timer, 0);
+    }
+}
+
+static void test_a_loop_does_not_sleep_on_its_own_posts(void **state)
+{
+    (void)state;
+    struct loop *l = loop_create(0);
+    struct relay r = {.item.run = relay_run, .timer.fire = relay_timer};
+    struct loop_hook hook = {.run = relay_hook, .arg = &r};
+    loop_hook_add(l, &hook);
+    loop_post(l, &r.item);
+    loop_run(l);
+    assert_int_equal(r.n_runs, 30);
+    loop_destroy(&l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -223,6 +272,7 @@ int main(void)
         cmocka_unit_test(test_posts_of_many_threads),
         cmocka_unit_test(test_hooks_in_order_and_again),
         cmocka_unit_test(test_items_posted_after_the_end_still_run),
+        cmocka_unit_test(test_a_loop_does_not_sleep_on_its_own_posts),
         cmocka_unit_test(test_alarm_wakes_a_running_loop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
