@@ -70,11 +70,11 @@ enum err caller_identify_token(struct etcd_server *s, struct slice token, struct
 bool caller_is_ahead(struct grpc_call *c)
 {
     struct etcd_server *s = server_of(c);
-    struct err_ctx ec = {{0}};
-    struct auth_who who;
     if (!auth_enabled(engine_auth(s->engine)) || auth_tokens_kind(s->cfg.tokens) != AUTH_TOKENS_SIMPLE) {
         return false;
     }
+    struct err_ctx ec = {{0}};
+    struct auth_who who;
     const struct auth_evidence ev = evidence_of(c);
     return identify(s, &ev, &who, &ec) == ERR_BUSY;
 }

@@ -27,7 +27,8 @@
 #define ASK_RETRY_MS 50u      /* between tries to reach a leader */
 #define ASK_TRY_MS 3000u      /* one question to a leader: one that does not answer may have a successor by then */
 #define NO_LEADER_CHECKS 3u   /* election timeouts in a row without a leader: streams that want one end */
-#define KEEPALIVE_WINDOW 16u  /* renewals of one stream under way at a time */
+#define KEEPALIVE_WINDOW 64u  /* renewals of one stream under way at a time */
+#define KEEPALIVE_WINDOW_FORWARDED 16u /* on a follower, where each takes a connection to the leader */
 #define PASSWORD_WORK_MAX 64u /* passwords of one loop at the workers at a time; over: too many requests. At cost 10 a worker does some 15 a second */
 #define MEMBER_URLS_ASKED_MAX 64u /* peer URLs in one request; over: bad URLs. What the engine keeps of one member */
 #define MEMBER_URL_BYTES_MAX 2048u /* one peer URL; over: bad URLs */

@@ -231,8 +231,8 @@ static bool keepalive_send(struct keepalive *k)
             return false;
         }
         keepalive_reply(k->call, r, e == OK ? r->lease.ttl_s : 0);
-        k->window_first = (k->window_first + 1) % KEEPALIVE_WINDOW;
         k->n_window--;
+        k->window_first = k->n_window == 0 ? 0 : (k->window_first + 1) % KEEPALIVE_WINDOW; /* a quiet stream needs one slot */
     }
     return true;
 }
@@ -328,6 +328,12 @@ static void keepalive_caught_up(struct grpc_call *c, void *message)
     keepalive_go_on(k);
 }
 
+static bool keepalive_has_room(const struct keepalive *k)
+{
+    return k->n_window < KEEPALIVE_WINDOW_FORWARDED ||
+           (k->n_window < KEEPALIVE_WINDOW && member_status(server_of(k->call)->member).is_leader);
+}
+
 static void keepalive_go_on(struct keepalive *k)
 {
     if (!k->ended && k->n > 0 && !k->waiting && !k->waited && caller_is_ahead(k->call)) {
@@ -335,7 +341,7 @@ static void keepalive_go_on(struct keepalive *k)
         request_read_barrier(k->call, k, keepalive_caught_up);
         return;
     }
-    while (!k->ended && !k->waiting && k->n > 0 && k->n_window < KEEPALIVE_WINDOW) {
+    while (!k->ended && !k->waiting && k->n > 0 && keepalive_has_room(k)) {
         if (!keepalive_begin(k)) {
             return;
         }
