@@ -600,6 +600,7 @@ static const struct backend_ops lmdb_ops = {
     .read_begin = l_read_begin,
     .read_end = l_read_end,
     .get = l_get,
+    .find_records = lmdb_find_records,
     .cursor_open = lmdb_cursor_open,
     .cursor_next = lmdb_cursor_next,
     .cursor_close = lmdb_cursor_close,

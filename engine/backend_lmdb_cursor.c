@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "engine/backend_lmdb_internal.h"
+#include "engine/lmdb_search.h"
 
 #define MAIN_DBI 1              /* LMDB's tree of the buckets' names */
 #define PREFETCH_STEP_BYTES 64u /* a cache line */
@@ -61,6 +62,50 @@ int lmdb_find_record(struct backend_read *r, MDB_val key, MDB_val *value)
         prefetch_next_leaf(r->leaf);
     }
     return rc;
+}
+
+/* Where the main tree describes the tree of records; NULL if it does not. */
+static const uint8_t *records_row(MDB_txn *read)
+{
+    MDB_val name = val_of(slice_str(bucket_name(BUCKET_KEY)));
+    MDB_val row;
+    bool found = mdb_get(read, MAIN_DBI, &name, &row) == MDB_SUCCESS;
+    return found && row.mv_size == sizeof(struct lmdb_tree) ? row.mv_data : NULL;
+}
+
+static uint64_t page_count(const struct lmdb_env *env)
+{
+    MDB_envinfo info;
+    (void)mdb_env_info(env->mdb, &info); /* fails only for a NULL argument */
+    return info.me_last_pgno + 1;
+}
+
+/* LMDB does not tell the address, but each page begins with its own number. */
+void lmdb_locate_map(struct lmdb_env *env)
+{
+    MDB_txn *read = NULL;
+    if (mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &read) != MDB_SUCCESS) {
+        return;
+    }
+    const uint8_t *row = records_row(read);
+    if (row != NULL) {
+        uint64_t number;
+        memcpy(&number, leaf_of(row), sizeof(number));
+        env->map = number < page_count(env) ? leaf_of(row) - number * LMDB_PAGE_BYTES : NULL;
+    }
+    mdb_txn_abort(read);
+}
+
+void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
+                       struct slice *values)
+{
+    const uint8_t *row = records_row(r->txn);
+    if (row != NULL && r->env->map != NULL) {
+        struct lmdb_tree tree;
+        memcpy(&tree, row, sizeof(tree));
+        struct slice map = slice_of(r->env->map, page_count(r->env) * LMDB_PAGE_BYTES);
+        lmdb_search(map, &tree, keys, n, values);
+    }
 }
 
 static enum err stored_sums(MDB_txn *read, struct lmdb_sums *out)

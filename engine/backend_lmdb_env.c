@@ -105,6 +105,7 @@ enum err lmdb_env_open(const char *path, uint64_t map_bytes, bool no_sync, bool 
         lmdb_env_close(&env);
         return err_wrap(ec, e, "%s", path);
     }
+    lmdb_locate_map(env);
     env->refs = 1;
     *out = env;
     return OK;

@@ -50,6 +50,7 @@ enum err lmdb_fail(struct err_ctx *ec, int rc, const char *what);
 
 struct lmdb_env {
     MDB_env *mdb;
+    const uint8_t *map; /* of the file; NULL: not known */
     MDB_dbi dbis[N_BUCKETS];
     size_t refs;    /* one of the backend's while it is the current one, one of each open read */
     size_t n_reads; /* made so far, lent or not */
@@ -68,6 +69,9 @@ struct backend_read {
 
 /* As mdb_get in the bucket of records, and quicker for neighbours. */
 int lmdb_find_record(struct backend_read *r, MDB_val key, MDB_val *value);
+void lmdb_locate_map(struct lmdb_env *env);
+void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
+                       struct slice *values);
 
 /* `create`: make the buckets; without it each must be there (ERR_CORRUPT). */
 MUST_CHECK enum err lmdb_env_open(const char *path, uint64_t map_bytes, bool no_sync, bool create,

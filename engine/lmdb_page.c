@@ -7,19 +7,6 @@
 
 #include "base/hash.h"
 
-struct node_head {
-    uint32_t size; /* of the value; in a branch, size and flags together are the child's number */
-    uint16_t flags;
-    uint16_t key_bytes;
-};
-
-static size_t node_offset(const uint8_t *page, size_t i)
-{
-    uint16_t offset;
-    memcpy(&offset, page + sizeof(struct lmdb_page_head) + i * sizeof(offset), sizeof(offset));
-    return offset;
-}
-
 size_t lmdb_page_nodes(const uint8_t *page, unsigned kind)
 {
     struct lmdb_page_head head;
@@ -31,8 +18,8 @@ size_t lmdb_page_nodes(const uint8_t *page, unsigned kind)
     size_t n = (head.lower - sizeof(head)) / 2;
     size_t filled = 0;
     for (size_t i = 0; i < n; i++) {
-        struct node_head node;
-        size_t at = node_offset(page, i);
+        struct lmdb_node_head node;
+        size_t at = lmdb_node_offset(page, i);
         if (at < head.upper || at % 2 != 0 || at + sizeof(node) > LMDB_PAGE_BYTES) {
             return 0;
         }
@@ -51,8 +38,8 @@ size_t lmdb_page_nodes(const uint8_t *page, unsigned kind)
 
 struct lmdb_node lmdb_page_node(const uint8_t *page, unsigned kind, size_t i)
 {
-    struct node_head head;
-    const uint8_t *at = page + node_offset(page, i);
+    struct lmdb_node_head head;
+    const uint8_t *at = page + lmdb_node_offset(page, i);
     memcpy(&head, at, sizeof(head));
     struct lmdb_node node = {.key = slice_of(at + sizeof(head), head.key_bytes)};
     if (kind == LMDB_BRANCH) {

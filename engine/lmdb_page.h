@@ -2,7 +2,7 @@
  *
  * What        Bounds-checked access to LMDB's branch and leaf pages, and the sums that each commit
  *             stores beside the buckets. LMDB itself checks nothing.
- * Callers     engine/backend_lmdb*.c, engine/check.c and tools/migrate/lmdb_load.c.
+ * Callers     engine/backend_lmdb*.c, check.c, lmdb_search.c and tools/migrate/lmdb_load.c.
  * Thread      pure functions.
  * Source      struct MDB_page and struct MDB_node of LMDB 0.9, on 64-bit little-endian machines.
  */
@@ -30,6 +30,19 @@ struct lmdb_page_head {
         uint32_t n_pages; /* of an overflow run */
     };
 };
+
+struct lmdb_node_head {
+    uint32_t size; /* of the value; in a branch, size and flags together are the child's number */
+    uint16_t flags;
+    uint16_t key_bytes;
+};
+
+static inline size_t lmdb_node_offset(const uint8_t *page, size_t i)
+{
+    uint16_t offset;
+    memcpy(&offset, page + sizeof(struct lmdb_page_head) + i * sizeof(offset), sizeof(offset));
+    return offset;
+}
 
 /* LMDB's struct MDB_db. */
 struct lmdb_tree {

@@ -7,9 +7,10 @@
 
 #define TAIL_CHUNKS_FIRST 16u
 #define ROWS_FIRST 16u
-#define FETCH_AHEAD                                                                                \
-    16u /* records looked up before the first of them is checked, so that memory delivers          \
-           meanwhile */
+/* Records looked up before the first of them is checked, so that memory delivers meanwhile. */
+#define FETCH_AHEAD BACKEND_FIND_MAX
+#define SCATTERED_RECORDS_MIN 4u /* so many records ... */
+#define SCATTERED_REVISIONS 4    /* ... so far apart on average share no pages */
 #define CACHE_LINE_BYTES 64u
 #define PREFETCH_BYTES 512u
 
@@ -315,6 +316,27 @@ static int order_cmp(const void *a, const void *b, void *arg)
     return rev_cmp(f->revs[*(const uint16_t *)a], f->revs[*(const uint16_t *)b]);
 }
 
+/* Of these records in revision order, look up at once what can be. */
+static void find_scattered(struct fetch *f, const uint16_t *order, size_t n)
+{
+    const struct backend_ops *ops = store_read_ops(&f->read);
+    int64_t span = f->revs[order[n - 1]].main - f->revs[order[0]].main;
+    if (n < SCATTERED_RECORDS_MIN || span < SCATTERED_REVISIONS * (int64_t)n ||
+        ops->find_records == NULL) {
+        return;
+    }
+    uint8_t bytes[FETCH_AHEAD][RECORD_KEY_BYTES_MAX];
+    struct slice keys[FETCH_AHEAD];
+    struct slice values[FETCH_AHEAD] = {0};
+    for (size_t i = 0; i < n; i++) {
+        keys[i] = slice_of(bytes[i], record_key_encode(bytes[i], f->revs[order[i]], false));
+    }
+    ops->find_records(f->read.read, keys, n, values);
+    for (size_t i = 0; i < n; i++) {
+        f->kvs[order[i]] = values[i];
+    }
+}
+
 enum err fetch_read(struct fetch *f, struct err_ctx *ec)
 {
     if (f->n_backend == 0) {
@@ -336,9 +358,10 @@ enum err fetch_read(struct fetch *f, struct err_ctx *ec)
     enum err e = OK;
     for (size_t from = 0; e == OK && from < n; from += FETCH_AHEAD) {
         size_t to = n - from < FETCH_AHEAD ? n : from + FETCH_AHEAD;
+        find_scattered(f, order + from, to - from);
         for (size_t i = from; e == OK && i < to; i++) {
             struct slice *kv = &f->kvs[order[i]];
-            e = find(&f->read, f->revs[order[i]], kv, ec);
+            e = kv->data != NULL ? OK : find(&f->read, f->revs[order[i]], kv, ec);
             for (size_t at = 0; e == OK && at < kv->len && at < PREFETCH_BYTES;
                  at += CACHE_LINE_BYTES) {
                 __builtin_prefetch(kv->data + at);

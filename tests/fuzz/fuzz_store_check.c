@@ -1,5 +1,5 @@
-/* fuzz_store_check.c - bytes become changes of a sound store file: the check must answer without
- * crashing or hanging. Every three bytes are an offset and the bits to flip there. */
+/* fuzz_store_check.c - bytes become changes of a sound store file: the check and lookups must
+ * answer without crashing or hanging. Every three bytes are an offset and the bits to flip there. */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/vfs.h"
 #include "engine/check.h"
+#include "engine/lmdb_search.h"
 #include "engine/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -31,6 +32,19 @@ static void create_store(const char *dir)
     b->ops->close(&b);
 }
 
+static void search_from_each_page(struct slice file)
+{
+    for (uint64_t root = 0; root <= file.len / LMDB_PAGE_BYTES; root++) {
+        for (int64_t i = 0; i < 100; i += 33) {
+            uint8_t name[RECORD_KEY_BYTES_MAX];
+            struct slice key = slice_of(name, record_key_encode(name, (struct rev){i, 0}, false));
+            struct slice value;
+            lmdb_search(file, &(struct lmdb_tree){.depth = 2, .root = root}, &key, 1, &value);
+            ASSERT(value.data == NULL || value.data + value.len <= file.data + file.len);
+        }
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const char *parent = getenv("TMPDIR");
@@ -44,6 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 0; i + 3 <= size; i += 3) {
         file.data[((size_t)data[i] << 8 | data[i + 1]) % file.len] ^= data[i + 2];
     }
+    search_from_each_page(bytes_slice(&file));
     ASSERT(vfs_write_file(vfs_real(), path, bytes_slice(&file), NULL) == OK);
     enum err e = store_check_file(path, &(struct store_check){0}, NULL);
     ASSERT(e == OK || (e == ERR_CORRUPT && size >= 3));

@@ -1,0 +1,20 @@
+/* lmdb_search.h - many lookups in one tree of a mapped store, side by side.
+ *
+ * What        The records of a range lie all over the file, so a lookup mostly waits for memory.
+ *             Here each lookup asks for its next bytes, and lets the others run until they arrive.
+ *             LMDB has no call for that.
+ * Callers     engine/backend_lmdb_cursor.c.
+ * Thread      a pure function.
+ * Invariants  No content of the file makes it read outside `map`, or run for ever.
+ */
+#ifndef ENGINE_LMDB_SEARCH_H
+#define ENGINE_LMDB_SEARCH_H
+
+#include "engine/lmdb_page.h"
+
+/* Looks up at most BACKEND_FIND_MAX keys. A value's data is NULL if its key is absent, or if a page
+ * on the way is malformed. */
+void lmdb_search(struct slice map, const struct lmdb_tree *tree, const struct slice *keys, size_t n,
+                 struct slice *values);
+
+#endif
