@@ -257,7 +257,7 @@ enum err engine_open_on(const struct engine_config *cfg, struct home *home, stru
 {
     ASSERT(cfg->quota_bytes > 0);
     struct engine *e = create(cfg, home);
-    enum err err = engine_restore(e, ec);
+    enum err err = engine_restore(e, cfg->index_threads, ec);
     if (err != OK) {
         engine_close(&e);
         return err_wrap(ec, err, "load the store");

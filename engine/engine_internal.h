@@ -307,7 +307,7 @@ MUST_CHECK enum err engine_open_on(const struct engine_config *cfg, struct home 
 void engine_pend_rows(struct engine *e);
 
 /* --- engine_restore.c --- */
-MUST_CHECK enum err engine_restore(struct engine *e, struct err_ctx *ec);
+MUST_CHECK enum err engine_restore(struct engine *e, unsigned n_threads, struct err_ctx *ec);
 
 /* --- store_compact.c [store] --- */
 

@@ -9,7 +9,11 @@
 #include "engine/alarm.h"
 #include "engine/auth.h"
 #include "engine/engine_internal.h"
+#include "engine/index_build.h"
 #include "engine/membership.h"
+
+#define THREADED_BYTES_MIN (INT64_C(8) << 20) /* a smaller store is indexed by the scan itself */
+#define SAMPLE_KEYS 64
 
 static enum err get(struct engine *e, struct backend_read *read, enum bucket b, const char *key,
                     struct slice *out)
@@ -223,6 +227,7 @@ static enum err restore_small(struct engine *e, struct backend_read *read, struc
 
 struct loader {
     struct engine *e;
+    struct index_build *index;
     struct rev last;
     bool has_leases;
 };
@@ -259,7 +264,7 @@ static enum err load(struct loader *l, struct slice key, struct slice value, str
         v.create_revision = 0;
         v.version = 0;
     }
-    index_restore_put(l->e->index, view.key, &v);
+    index_build_add(l->index, view.key, &v);
     struct digest_history *history = &l->e->digest_history;
     bool counts = digest_counts(rev, tombstone, history->appended.compacted);
     digest_add(history, rev.main, counts ? be64_get(kv.data + kv.len) : 0);
@@ -276,13 +281,37 @@ static enum err load(struct loader *l, struct slice key, struct slice value, str
     return OK;
 }
 
+/* Keys of records that are spread evenly over the revisions. Damage is left to the scan. */
+static size_t sample_keys(struct engine *e, struct backend_read *read, struct slice out[SAMPLE_KEYS])
+{
+    const struct backend_ops *ops = e->home->backend->ops;
+    size_t n = 0;
+    for (int64_t i = 0; i < SAMPLE_KEYS && e->mark.revision > 0; i++) {
+        uint8_t from[RECORD_KEY_BYTES_MAX];
+        size_t len = record_key_encode(from, (struct rev){e->mark.revision / SAMPLE_KEYS * i, 0}, false);
+        struct backend_cursor *c = NULL;
+        struct slice key;
+        struct slice kv;
+        struct kv_view view;
+        if (ops->cursor_open(read, BUCKET_KEY, slice_of(from, len), &c, NULL) == OK &&
+            ops->cursor_next(c, &key, &kv) == OK && record_check(key, kv, &kv) == OK &&
+            kv_decode(kv, &view) == OK) {
+            out[n++] = view.key;
+        }
+        ops->cursor_close(&c);
+    }
+    return n;
+}
+
 static enum err restore_records(struct engine *e, struct backend_read *read, bool has_revision,
-                                struct err_ctx *ec)
+                                unsigned n_threads, struct err_ctx *ec)
 {
     struct loader l = {.e = e, .last = {-1, 0}, .has_leases = lease_count(e->leases) > 0};
     struct backend_cursor *c = NULL;
     enum err err = e->home->backend->ops->cursor_open(read, BUCKET_KEY, (struct slice){0}, &c, ec);
-    index_restore_begin(e->index);
+    struct slice sample[SAMPLE_KEYS];
+    bool threaded = n_threads > 0 && engine_backend_stats(e).in_use_bytes >= THREADED_BYTES_MIN;
+    l.index = index_build_begin(e->index, n_threads, sample, threaded ? sample_keys(e, read, sample) : 0);
     while (err == OK) {
         struct slice key;
         struct slice value;
@@ -291,7 +320,7 @@ static enum err restore_records(struct engine *e, struct backend_read *read, boo
             err = load(&l, key, value, ec);
         }
     }
-    index_restore_end(e->index);
+    index_build_end(&l.index);
     e->home->backend->ops->cursor_close(&c);
     if (err != ERR_END) {
         return err;
@@ -314,7 +343,7 @@ static enum err restore_records(struct engine *e, struct backend_read *read, boo
     return OK;
 }
 
-enum err engine_restore(struct engine *e, struct err_ctx *ec)
+enum err engine_restore(struct engine *e, unsigned n_threads, struct err_ctx *ec)
 {
     struct backend_read *read = NULL;
     bool has_revision = false;
@@ -327,7 +356,7 @@ enum err engine_restore(struct engine *e, struct err_ctx *ec)
         err = restore_small(e, read, ec);
     }
     if (err == OK) {
-        err = restore_records(e, read, has_revision, ec);
+        err = restore_records(e, read, has_revision, n_threads, ec);
     }
     e->home->backend->ops->read_end(&read);
     if (err != OK) {

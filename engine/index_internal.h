@@ -422,6 +422,8 @@ void tree_replace_leaf(struct index *x, struct path *p, struct leaf *l);
 void tree_shrink(struct index *x, struct path *p);
 /* The separator that ends the leaf's range; NULL: it is the last leaf. */
 const struct separator *tree_upper_bound(const struct index *x, const struct path *p);
+/* Move all keys of `y`, which are above those of `x`, to `x`. `y` is then fit only to be destroyed. */
+void tree_append(struct index *x, struct index *y);
 void tree_free(struct index *x, void *node, uint32_t level);
 
 /* --- index_log.c ------------------------------------------------------------------------------ */

@@ -345,6 +345,62 @@ void tree_rebuild(struct index *x, struct path *p, size_t n, size_t i)
     insert_right(x, p, sep, right);
 }
 
+/* Put `l` behind the last leaf. */
+static void append_leaf(struct index *x, struct leaf *l)
+{
+    struct bytes below = {0};
+    struct bytes above = {0};
+    struct path p;
+    leaf_key(l, 0, false, &above);
+    tree_descend(x, bytes_slice(&above), &p);
+    ASSERT(p.leaf->next == NULL);
+    tree_add_live(x, &p, l->live);
+    if (p.leaf->n == 0) {
+        tree_replace_leaf(x, &p, l);
+    } else {
+        if (x->height > 0) {
+            p.step[x->height - 1].node->live[p.step[x->height - 1].i] = p.leaf->live;
+        }
+        leaf_key(p.leaf, p.leaf->n - 1u, false, &below);
+        link_between(p.leaf, l, NULL);
+        insert_right(x, &p, sep_between(x, bytes_slice(&below), bytes_slice(&above)), l);
+    }
+    bytes_deinit(&below);
+    bytes_deinit(&above);
+}
+
+/* Append the leaves below `node`, and free the inner nodes above them. */
+static void append_subtree(struct index *x, void *node, uint32_t height)
+{
+    if (height == 0) {
+        append_leaf(x, node);
+        return;
+    }
+    struct inner *in = node;
+    for (uint32_t i = 0; i < in->n; i++) {
+        append_subtree(x, in->child[i], height - 1);
+        if (i + 1 < in->n) {
+            sep_free(x, in->sep[i]);
+        }
+    }
+    give(x, in, sizeof *in);
+}
+
+void tree_append(struct index *x, struct index *y)
+{
+    if (y->keys == 0) {
+        return;
+    }
+    x->bytes += y->bytes - INDEX_FIXED_BYTES;
+    x->keys += y->keys;
+    x->live += y->live;
+    x->old_versions += y->old_versions;
+    x->newest = y->newest > x->newest ? y->newest : x->newest;
+    append_subtree(x, y->root, y->height);
+    y->height = 0;
+    y->root = leaf_create(y, sizeof(struct leaf));
+}
+
 /* --- shrinking -------------------------------------------------------------------------------- */
 
 /* A root with a single child is no level of its own. */

@@ -143,6 +143,7 @@ struct member_config {
     bool self_heal;          /* --self-heal */
     const char *wal_dir;
     const char *reserve_dir; /* on the store's disk (space.h); NULL: free space is not watched */
+    unsigned index_threads;  /* as in struct engine_config */
     const char *rewrite_dir; /* the store's directory; NULL: defragment only on request */
     uint64_t flush_ms;       /* how long applied entries wait for a commit; 0: ENGINE_FLUSH_MS */
     uint64_t segment_bytes;

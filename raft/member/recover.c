@@ -488,6 +488,7 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
         .quota_bytes = cfg->quota_bytes,
         .min_lease_ttl_s = (int64_t)((min_ttl_ms + 999u) / 1000u),
         .compaction_batch_limit = cfg->compaction_batch_limit * (cfg->compaction_pause_ms == 0 ? COMPACTION_BATCHES_PER_COMMIT : 1u),
+        .index_threads = cfg->index_threads,
         .compaction_pause_ms = cfg->compaction_pause_ms,
         .metrics = cfg->metrics,
         .events = &member_engine_events,

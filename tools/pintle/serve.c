@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "api/http/server.h"
 #include "base/assert.h"
@@ -257,6 +258,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .self_heal = c->self_heal,
         .wal_dir = c->wal_dir,
         .reserve_dir = c->self_heal ? c->snap_dir : NULL,
+        .index_threads = uv_available_parallelism(),
         .rewrite_dir = flag_get(&s->config.flags, "auto-defrag")->b ? c->snap_dir : NULL,
         .segment_bytes = WAL_SEGMENT_BYTES_DEFAULT,
         .no_sync = c->no_sync,
