@@ -22,6 +22,7 @@
 #define NS_PER_MS UINT64_C(1000000)
 #define NS_PER_S UINT64_C(1000000000)
 #define SLEEP_MAX_NS (60 * NS_PER_S)
+#define RESERVE_BYTES_MAX (16u << 20) /* taken for a reply on the word of its head */
 #define DRIVE_READS_MAX 16u /* reads of READ_MAX in one client_drive */
 
 static int hex_digit(uint8_t c)
@@ -148,6 +149,8 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     client_give_window(x, false);
     if (whole) {
         client_news(x);
+    } else if (!x->is_stream && have == n && have >= FRAME_HEAD && n_message <= RESERVE_BYTES_MAX) {
+        (void)bytes_reserve(&x->in, FRAME_HEAD + n_message - have); /* growing would copy it */
     }
     return 0;
 }
