@@ -15,7 +15,7 @@ static const char usage_text[] =
     "usage: pintle-bench COMMAND [options]\n"
     "  put      puts one after another           --requests --keys --key-bytes --value-bytes\n"
     "  paced    puts at a fixed rate             --rate --seconds --keys ...\n"
-    "  load     many puts outstanding            --requests --keys --depth --batch ...\n"
+    "  load     many puts outstanding            --requests --keys --depth --batch --spread ...\n"
     "  many     clients that wait for answers    --path put|get|txn --connections --depth\n"
     "                                            --keys; ends after --requests or --seconds\n"
     "  steady   the same calls at a fixed rate   --path --connections --rate --seconds\n"

@@ -40,6 +40,26 @@ static uint64_t count_kvs(struct slice reply)
     return n;
 }
 
+/* Replies are looked at where the client holds them, so that no copy is timed. */
+struct pages {
+    struct bench *bench;
+    uint64_t asked_ns;
+    uint64_t n_kvs; /* of the first */
+    size_t bytes;   /* of the last */
+};
+
+static void on_page(void *arg, const struct client_status *status, struct slice reply)
+{
+    struct pages *pages = arg;
+    histogram_add(pages->bench->latency, bench_now_ns() - pages->asked_ns);
+    pages->bytes = reply.len;
+    if (status->code != CLIENT_CODE_OK) {
+        bench_failed(pages->bench, status);
+    } else if (pages->bench->latency->n == 1) {
+        pages->n_kvs = count_kvs(reply);
+    }
+}
+
 int bench_range(const struct options *o)
 {
     struct bench b;
@@ -47,30 +67,23 @@ int bench_range(const struct options *o)
         return 1;
     }
     struct bytes request = {0};
-    struct bytes reply = {0};
-    struct client_status status;
-    uint64_t n_kvs = 0;
+    struct pages pages = {.bench = &b};
     uint64_t span = o->limit > 0 && (uint64_t)o->limit < o->keys ? o->keys - (uint64_t)o->limit : 1;
     enum err e = OK;
     uint64_t start = bench_now_ns();
     for (uint64_t i = 0; i < o->requests && e == OK; i++) {
         /* A stride coprime to most spans visits pages all over the keys. */
         pack_range(o, o->first + (o->spread ? i * 7919u * 104729u % span : 0), &request);
-        uint64_t before = bench_now_ns();
-        e = client_call(b.client, range_path, bytes_slice(&request), CALL_MS, &status, &reply);
-        histogram_add(b.latency, bench_now_ns() - before);
-        if (e == OK && status.code != CLIENT_CODE_OK) {
-            bench_failed(&b, &status);
-        }
-        if (i == 0 && e == OK) {
-            n_kvs = count_kvs(bytes_slice(&reply));
+        pages.asked_ns = bench_now_ns();
+        e = client_submit(b.client, range_path, bytes_slice(&request), CALL_MS, on_page, &pages);
+        while (e == OK && client_in_flight(b.client) > 0) {
+            e = client_pump(b.client, CALL_MS);
         }
     }
     uint64_t elapsed = bench_now_ns() - start;
-    (void)printf("keys=%" PRIu64 " bytes=%zu ", n_kvs, reply.len);
+    (void)printf("keys=%" PRIu64 " bytes=%zu ", pages.n_kvs, pages.bytes);
     bool good = bench_print(&b, b.latency->n, elapsed) && e == OK;
     bytes_deinit(&request);
-    bytes_deinit(&reply);
     bench_close(&b);
     return good ? 0 : 1;
 }

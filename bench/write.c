@@ -25,10 +25,17 @@ static uint8_t *make_value(uint32_t n)
     return value;
 }
 
+/* The key of the n-th put. With --spread, each round takes all keys in a scattered order. */
+static uint64_t key_number(const struct options *o, uint64_t n)
+{
+    uint64_t stride = o->spread ? 2654435761u : 1; /* a prime above any --keys */
+    return o->first + n % o->keys * stride % o->keys;
+}
+
 static void pack_put(const struct options *o, uint64_t n, const uint8_t *value, struct bytes *out)
 {
     char key[KEY_BYTES_MAX + 1];
-    bench_key(o, o->first + n % o->keys, key);
+    bench_key(o, key_number(o, n), key);
     Etcdserverpb__PutRequest q = ETCDSERVERPB__PUT_REQUEST__INIT;
     q.key = bench_binary(key, o->key_bytes);
     q.value = bench_binary(value, o->value_bytes);
@@ -169,7 +176,7 @@ static void pack_batch(const struct options *o, uint64_t first, uint32_t n, cons
     Etcdserverpb__RequestOp *list[BATCH_MAX];
     ASSERT(n <= BATCH_MAX);
     for (uint32_t i = 0; i < n; i++) {
-        bench_key(o, o->first + (first + i) % o->keys, keys[i]);
+        bench_key(o, key_number(o, first + i), keys[i]);
         puts[i] = put_init;
         puts[i].key = bench_binary(keys[i], o->key_bytes);
         puts[i].value = bench_binary(value, o->value_bytes);

@@ -9,7 +9,8 @@ from store.servers import START_S, Server, Subject, figures_of
 
 KEY_BYTES = 40
 VALUE_BYTES = 512  # in the large stores
-SETTLE_S = 3  # for work that a server does by itself after a compaction
+PUT_BYTES = KEY_BYTES + 256  # of all other puts
+SETTLE_S = 3  # for work that a server does by itself after a load or a compaction
 Results = Iterator[tuple[str, float]]
 
 
@@ -54,11 +55,19 @@ def small(subject: Subject, sizes: Sizes) -> Results:
 
 
 def tls(subject: Subject, sizes: Sizes) -> Results:
-    with subject.running(tls=True) as server:
-        server.run("put --requests 200")
-        yield "tls-get", many(server, sizes, "get", "10x100", "--keys 1")["rate"]
-        yield "tls-fan-out", fan_out(server, sizes)
-        yield "tls-put", many(server, sizes, "put", "10x100")["rate"]
+    """Each load runs without TLS just before, because the machine's speed drifts."""
+    loads: dict[str, Callable[[Server], float]] = {
+        "get": lambda server: many(server, sizes, "get", "10x100", "--keys 1")["rate"],
+        "fan-out": lambda server: fan_out(server, sizes),
+        "put": lambda server: many(server, sizes, "put", "10x100")["rate"],
+    }
+    with subject.running() as plain, subject.running(tls=True) as secure:
+        for server in plain, secure:
+            server.run("put --requests 200")
+        for name, load in loads.items():
+            without, with_tls = load(plain), load(secure)
+            yield f"tls-{name}", with_tls
+            yield f"tls-{name}-share", with_tls / without
 
 
 def cluster(subject: Subject, sizes: Sizes) -> Results:
@@ -94,11 +103,12 @@ def leases(subject: Subject, sizes: Sizes) -> Results:
                                   f"--requests {sizes.many_gets}")["rate"]
 
 
-def big(subject: Subject, sizes: Sizes, value_bytes: int = VALUE_BYTES) -> Results:
+def big(subject: Subject, sizes: Sizes, value_bytes: int = VALUE_BYTES, order: str = "") -> Results:
     keys = f"--keys {sizes.keys}"
     with subject.running() as server:
         yield "load", server.run(f"load {keys} --requests {sizes.keys} --batch 100 --depth 16 "
-                                 f"--value-bytes {value_bytes}")["rate"]
+                                 f"--value-bytes {value_bytes} {order}")["rate"]
+        time.sleep(SETTLE_S)
         page = server.run(f"range {keys} --limit 500 --spread --requests 21")
         yield "page-500-p50", page["p50_us"]
         yield "page-500-p99", page["p99_us"]
@@ -113,6 +123,12 @@ def big(subject: Subject, sizes: Sizes, value_bytes: int = VALUE_BYTES) -> Resul
         yield "memory-restarted", server.memory_mib()
 
 
+def scattered(subject: Subject, sizes: Sizes) -> Results:
+    """The large store, with neighbouring keys written far apart, as in a cluster that has aged."""
+    for name, value in big(subject, sizes, order="--spread"):
+        yield f"scattered-{name}", value
+
+
 def during(server: Server, puts: str, name: str, work: Callable[[], object]) -> Results:
     """Latency of puts from just before the work until its end."""
     with server.launch(f"{puts} --seconds 86400") as load:
@@ -125,6 +141,7 @@ def during(server: Server, puts: str, name: str, work: Callable[[], object]) -> 
             load.send_signal(signal.SIGINT)
         found = figures_of(load)
     yield f"{name}-time", seconds
+    yield f"{name}-puts", found["units"]
     yield from ((f"{name}-{figure}", found[f"{figure}_us"]) for figure in ("p99", "p999", "max"))
 
 
@@ -136,9 +153,12 @@ def maintenance(subject: Subject, sizes: Sizes) -> Results:
         server.run(f"load {shape} --requests {11 * keys} --batch 100 --depth 16")
         beside = functools.partial(during, server, "steady --connections 1 --rate 1000")
         yield from beside("paced", lambda: time.sleep(sizes.paced_seconds))
-        yield from beside("compaction", lambda: server.run("compact --physical"))
+        compaction = dict(beside("compaction", lambda: server.run("compact --physical")))
+        yield from compaction.items()
         time.sleep(SETTLE_S)
-        yield "file-size", server.store_bytes() / (keys * (KEY_BYTES + VALUE_BYTES))
+        # The puts beside the compaction are newer than its revision, so the store must keep them.
+        live = keys * (KEY_BYTES + VALUE_BYTES) + compaction["compaction-puts"] * PUT_BYTES
+        yield "file-size", server.store_bytes() / live
         yield from beside("defrag", lambda: server.control("defrag"))
         backup = f"{server.home}/backup"
         yield from beside("snapshot", lambda: server.control("snapshot", "save", backup))

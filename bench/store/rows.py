@@ -5,7 +5,7 @@ from store import parts
 from store.servers import Subject
 
 Part = Callable[[Subject, parts.Sizes], parts.Results]
-SLOW: tuple[Part, ...] = (parts.leases, parts.big, parts.maintenance)
+SLOW: tuple[Part, ...] = (parts.leases, parts.big, parts.scattered, parts.maintenance)
 ROWS: dict[Part, dict[str, tuple[str, str]]] = {
     parts.small: {
         "put-1x1": ("put, 1 client", "puts/s"),
@@ -24,6 +24,9 @@ ROWS: dict[Part, dict[str, tuple[str, str]]] = {
         "tls-put": ("TLS: put, 10x100", "puts/s"),
         "tls-get": ("TLS: get one key, 10x100, linearizable", "gets/s"),
         "tls-fan-out": ("TLS: one key to 1,000 watchers", "events/CPU s"),
+        "tls-put-share": ("TLS beside plaintext: put", "TLS/plain"),
+        "tls-get-share": ("TLS beside plaintext: get", "TLS/plain"),
+        "tls-fan-out-share": ("TLS beside plaintext: watchers", "TLS/plain"),
     },
     parts.cluster: {
         "cluster-1x1": ("three members: put, 1 client", "puts/s"),
@@ -51,6 +54,11 @@ ROWS: dict[Part, dict[str, tuple[str, str]]] = {
         "memory": ("large store: memory after the load", "MiB"),
         "restart": ("large store: restart after kill -9", "s"),
         "memory-restarted": ("large store: memory after the restart", "MiB"),
+    },
+    parts.scattered: {
+        "scattered-page-500-p50": ("scattered store: page of 500 keys, p50", "us"),
+        "scattered-range-10000": ("scattered store: page of 10,000 keys, p50", "us"),
+        "scattered-restart": ("scattered store: restart after kill -9", "s"),
     },
     parts.maintenance: {
         "paced-p99": ("1,000 puts/s: p99, quiet", "us"),
