@@ -476,8 +476,9 @@ static enum err open_store(struct lmdb *l, struct err_ctx *ec)
 }
 
 /* Readers that begin from now on get `fresh`. Closing a large file takes long, so the writer lets
- * short reads end first: otherwise an I/O loop would have to do it. */
-static void switch_to(struct lmdb *l, struct lmdb_env *fresh)
+ * short reads end first: otherwise an I/O loop would have to do it. `for_good`: no power cut can
+ * bring the old file back. */
+static void switch_to(struct lmdb *l, struct lmdb_env *fresh, bool for_good)
 {
     lock(l);
     struct lmdb_env *old = l->current;
@@ -491,7 +492,14 @@ static void switch_to(struct lmdb *l, struct lmdb_env *fresh)
     }
     struct lmdb_env *unused = env_unref(old);
     unlock(l);
+    int fd = -1;
+    if (unused != NULL && for_good && mdb_env_get_fd(unused->mdb, &fd) == MDB_SUCCESS) {
+        fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    }
     lmdb_env_close(&unused);
+    if (fd >= 0) {
+        lmdb_file_release(fd);
+    }
 }
 
 static enum err l_defrag(struct backend *b, struct err_ctx *ec)
@@ -514,7 +522,7 @@ static enum err l_defrag(struct backend *b, struct err_ctx *ec)
         e = put_in_place(l, &made_new, &placed, ec);
     }
     if (placed) {
-        switch_to(l, fresh);
+        switch_to(l, fresh, e == OK && !l->no_sync);
         measure(l, true);
         /* The name is not durable: after a power cut the old file could be back, without what is
          * committed from now on. */

@@ -15,6 +15,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -27,6 +28,7 @@
 #define N_META 2u
 #define NO_PAGE UINT64_MAX /* root of an empty tree */
 #define META_BYTES 152u
+#define RELEASE_STEP_BYTES (1 << 20)
 
 struct meta {
     uint64_t roots[2];
@@ -128,6 +130,25 @@ enum err lmdb_file_resize(const char *path, uint64_t pages, struct err_ctx *ec)
         return err_set(ec, err_from_errno(errno), "resize %s: %s", path, strerror(errno));
     }
     return OK;
+}
+
+/* A write lease is granted only on a file that nothing else has open. */
+static bool is_only_user(int fd)
+{
+    return fcntl(fd, F_SETSIG, SIGURG) == 0 && /* a broken lease must not end the process */
+           fcntl(fd, F_SETLEASE, F_WRLCK) == 0 && fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
+void lmdb_file_release(int fd)
+{
+    struct stat st;
+    if (fstat(fd, &st) == 0 && st.st_nlink == 0 && is_only_user(fd)) {
+        off_t left = st.st_size / RELEASE_STEP_BYTES * RELEASE_STEP_BYTES;
+        while (left > 0 && ftruncate(fd, left) == 0) {
+            left -= RELEASE_STEP_BYTES;
+        }
+    }
+    (void)close(fd); /* frees the rest */
 }
 
 enum err lmdb_dir_sync(int dir_fd, struct err_ctx *ec)

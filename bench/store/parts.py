@@ -129,14 +129,16 @@ def scattered(subject: Subject, sizes: Sizes) -> Results:
         yield f"scattered-{name}", value
 
 
-def during(server: Server, puts: str, name: str, work: Callable[[], object]) -> Results:
-    """Latency of puts from just before the work until its end."""
+def during(server: Server, puts: str, name: str, work: Callable[[], object],
+           after_s: float = 0) -> Results:
+    """Latency of puts from just before the work until `after_s` past its end."""
     with server.launch(f"{puts} --seconds 86400") as load:
         try:
             time.sleep(0.1)
             began = time.monotonic()
             work()
             seconds = time.monotonic() - began
+            time.sleep(after_s)
         finally:
             load.send_signal(signal.SIGINT)
         found = figures_of(load)
@@ -153,9 +155,8 @@ def maintenance(subject: Subject, sizes: Sizes) -> Results:
         server.run(f"load {shape} --requests {11 * keys} --batch 100 --depth 16")
         beside = functools.partial(during, server, "steady --connections 1 --rate 1000")
         yield from beside("paced", lambda: time.sleep(sizes.paced_seconds))
-        compaction = dict(beside("compaction", lambda: server.run("compact --physical")))
+        compaction = dict(beside("compaction", lambda: server.run("compact --physical"), SETTLE_S))
         yield from compaction.items()
-        time.sleep(SETTLE_S)
         # The puts beside the compaction are newer than its revision, so the store must keep them.
         live = keys * (KEY_BYTES + VALUE_BYTES) + compaction["compaction-puts"] * PUT_BYTES
         yield "file-size", server.store_bytes() / live

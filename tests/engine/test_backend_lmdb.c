@@ -510,6 +510,29 @@ static void a_killed_process_loses_no_commit(void **state)
     }
 }
 
+/* A copy that is being taken, or a hard link, must not see the old file shrink. */
+static void only_a_file_without_other_users_is_freed_in_steps(void **state)
+{
+    struct fixture *f = *state;
+    enum { UNUSED, OPEN, LINKED };
+    assert_int_equal(backend_lmdb_open(f->dir, MAP_BYTES, false, &f->b, &f->ec), OK);
+    put_range(f, 0, 3000, 1000);
+    char *other_name = xasprintf("%s/link", f->dir);
+    for (int use = UNUSED; use <= LINKED; use++) {
+        struct stat before;
+        struct stat after;
+        int fd = open(f->path, use == OPEN ? O_RDONLY : O_PATH); /* O_PATH is no use of it */
+        assert_int_equal(use == LINKED ? link(f->path, other_name) : 0, 0);
+        assert_int_equal(fstat(fd, &before), 0);
+        assert_int_equal(f->b->ops->defrag(f->b, &f->ec), OK);
+        assert_int_equal(fstat(fd, &after), 0);
+        assert_int_equal(after.st_size < before.st_size, use == UNUSED);
+        assert_int_equal(count_now(f), 3000);
+        (void)close(fd);
+    }
+    free(other_name);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -522,6 +545,7 @@ int main(void)
         TEST(a_store_is_opened_once),
         TEST(reads_outlive_two_defragmentations),
         TEST(defragmentation_packs_half_empty_pages),
+        TEST(only_a_file_without_other_users_is_freed_in_steps),
         TEST(too_many_reads_are_refused),
         TEST(keys_have_a_bound),
         TEST(a_full_disk_is_said_to_be_full),
