@@ -107,6 +107,26 @@ class Conversion(Case):
             self.assertGreater(step, 20)
             print(f"{command}: {fault} up to step {step}")
 
+    def test_a_restore_reports_each_failed_sync_of_its_store(self):
+        if subprocess.run("strace true", shell=True, capture_output=True).returncode != 0:
+            self.skipTest("strace does not work here")
+        member, _ = self.filled()
+        snapshot = member.home + "/snapshot"
+        self.utl("export", *member.place, "--snapshot", snapshot)
+        codes = []
+        for call in ("fsync", "fdatasync"):
+            for step in itertools.count(1):
+                done = subprocess.run(
+                    ["strace", "-y", "-e", call, "-e", f"inject={call}:error=EIO:when={step}", UTL,
+                     "snapshot", "restore", snapshot, f"--data-dir={member.home}/{call}{step}",
+                     "--bump-revision=9", "--mark-compacted"], capture_output=True, text=True,
+                    env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"})
+                failed = [line for line in done.stderr.splitlines() if "INJECTED" in line]
+                if not failed:
+                    break
+                codes += [done.returncode for line in failed if "store.mdb" in line]
+        self.assertEqual(set(codes), {1})
+
 
 class WrongInput(Case):
     def test_a_damaged_directory_of_etcd_is_refused_unchanged(self):

@@ -69,6 +69,17 @@ enum err files_sync_parent(const char *path, struct err_ctx *ec)
     return e;
 }
 
+enum err files_sync(const char *path, struct err_ctx *ec)
+{
+    struct vfs_file *file = NULL;
+    enum err e = vfs_real()->ops->open(vfs_real(), path, 0, &file, ec);
+    if (e == OK) {
+        e = file->ops->sync(file, ec);
+        file->ops->close(file);
+    }
+    return e;
+}
+
 enum err files_move(const char *from, const char *to, struct err_ctx *ec)
 {
     enum err e = vfs_real()->ops->rename(vfs_real(), from, to, ec);

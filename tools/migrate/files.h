@@ -30,6 +30,7 @@ enum file_kind files_kind(const char *path);
 enum err files_fail(const char *verb, const char *path, struct err_ctx *ec);
 /* Make the name `path`, or its absence, durable. */
 MUST_CHECK enum err files_sync_parent(const char *path, struct err_ctx *ec);
+MUST_CHECK enum err files_sync(const char *path, struct err_ctx *ec); /* a file's content */
 /* Rename durably. */
 MUST_CHECK enum err files_move(const char *from, const char *to, struct err_ctx *ec);
 /* Remove a file or a whole directory as far as possible. Does not follow symbolic links. */

@@ -96,7 +96,7 @@ static enum err write_bump(struct store_file *file, const char *dir, uint64_t bu
                            struct err_ctx *ec)
 {
     struct copy c = {0};
-    enum err e = backend_lmdb_open(dir, BACKEND_MAP_BYTES_DEFAULT, false, &c.to, ec);
+    enum err e = backend_lmdb_open(dir, BACKEND_MAP_BYTES_DEFAULT, true, &c.to, ec);
     if (e != OK) {
         return e;
     }
@@ -104,7 +104,7 @@ static enum err write_bump(struct store_file *file, const char *dir, uint64_t bu
     e = e == OK ? raise_revision(file, &c, bump, ec) : e;
     e = e == OK ? c.to->ops->commit(c.to, ec) : e;
     c.to->ops->close(&c.to);
-    return e;
+    return e == OK ? files_sync(files_join(dir, LAYOUT_STORE).text, ec) : e;
 }
 
 enum err store_file_write_lmdb(struct store_file *file, const char *dir, uint64_t bump,
