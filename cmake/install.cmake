@@ -1,6 +1,6 @@
 # `cmake --install` and the Debian packages. A component is a package: server, client, kube.
 
-add_custom_target(programs DEPENDS pintle pintlectl pintleutl pintle-bench pintle-kube)
+add_custom_target(programs DEPENDS pintle pintlectl pintleutl pintle-bench pintle-kube pintle-node)
 
 # A program with its manual page and completions, which are made from its --help.
 function(pintle_install_program name component)
@@ -60,8 +60,8 @@ pintle_install_program(pintle-bench client)
 set(CPACK_DEBIAN_CLIENT_PACKAGE_NAME pintle-client)
 set(CPACK_DEBIAN_CLIENT_DESCRIPTION "The command-line client, the recovery tool and the load tool.")
 
-pintle_install_program(pintle-kube kube kube-apiserver kube-controller-manager kube-scheduler
-                       kubelet kube-proxy coredns)
+pintle_install_program(pintle-kube kube kube-apiserver kube-controller-manager kube-scheduler)
+pintle_install_program(pintle-node kube kubelet kube-proxy coredns)
 pintle_service_package(pintle-kube kube pintle-kube pintle-kube-node)
 set(CPACK_DEBIAN_KUBE_PACKAGE_DEPENDS "passwd, tzdata")
 set(CPACK_DEBIAN_KUBE_PACKAGE_RECOMMENDS "pintle-client")

@@ -81,7 +81,22 @@ pintle_library(node_pod       DIR controllers/node/pod DEPS pintle_frame pintle_
 
 pintle_library(node           DIR controllers/node   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_node_pod pintle_kube_auth pintle_kube_client pintle_client pintle_kube_patch)
 
-pintle_program(pintle-kube    DIR tools/kube         DEPS pintle_cli pintle_node pintle_controllers pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
+pintle_library(kube_commands  DIR tools/kube         DEPS pintle_cli pintle_node pintle_controllers pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
+add_executable(pintle-kube tools/kube/main.c)
+pintle_settings(pintle-kube)
+target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)
+
+# Each library and each relocation costs memory on every node: docs/decisions/0027-node-program.md.
+pintle_program(pintle-node    DIR tools/node         DEPS pintle_kube_commands)
+target_link_options(pintle-node PRIVATE LINKER:--as-needed,--gc-sections)
+include(CheckCSourceRuns)
+block() # Packed relocations need a linker and a C library that agree on them.
+  set(CMAKE_REQUIRED_LINK_OPTIONS LINKER:--fatal-warnings,-z,pack-relative-relocs)
+  check_c_source_runs("int x, *p = &x; int main(void) { return p != &x; }" PINTLE_PACKS_RELOCATIONS)
+endblock()
+if(PINTLE_PACKS_RELOCATIONS)
+  target_link_options(pintle_kube_commands INTERFACE LINKER:-z,pack-relative-relocs)
+endif()
 
 pintle_program(pintle-bench-kube DIR bench/kube DEPS pintle_fetch pintle_kube_object)
 

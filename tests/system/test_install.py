@@ -71,6 +71,12 @@ class Prefix(unittest.TestCase):
             page = run("zcat", self.prefix / f"share/man/man1/{program}.1.gz")
             self.assertIn(flag.replace("-", "\\-"), page, program)
 
+    def test_the_programs_of_a_worker_load_no_library_of_the_store(self):
+        for name, command in ("kubelet", "kubelet"), ("kube-proxy", "proxy"), ("coredns", "dns"):
+            link = self.prefix / "lib/pintle/bin" / name
+            self.assertIn(f"pintle-node {command} [flags]", run(link, "--help"))
+            self.assertNotRegex(run("ldd", link), "libcurl|liblmdb")
+
     def test_bash_completes_commands_and_flags(self):
         script = """PATH=$0/bin:$PATH; source "$0/share/bash-completion/completions/$1"
             COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))

@@ -15,6 +15,7 @@ SUMMARIES = {
     "pintleutl": "check, restore and convert the data of Pintle and etcd",
     "pintle-bench": "load tool for Pintle and etcd",
     "pintle-kube": "Kubernetes in one program",
+    "pintle-node": "kubelet, service proxy and DNS of a Kubernetes node",
 }
 # Pages that the program's own list of commands does not lead to.
 FURTHER_PAGES = {

@@ -112,7 +112,8 @@ static void print_class(const struct flag_set *set, const char *class)
     printf("\n");
 }
 
-static _Noreturn void print_help(struct flag_set *set, const char *command, const char *summary)
+static _Noreturn void print_help(struct flag_set *set, const char *program, const char *command,
+                                 const char *summary)
 {
     usage_sort(set->flags, set->n);
     const struct flag *working[FLAGS_MAX];
@@ -122,7 +123,7 @@ static _Noreturn void print_help(struct flag_set *set, const char *command, cons
             working[n++] = set->flags[i];
         }
     }
-    printf("%s\n\nUsage:\n  pintle-kube %s [flags]\n\nFlags:\n", summary, command);
+    printf("%s\n\nUsage:\n  %s %s [flags]\n\nFlags:\n", summary, program, command);
     usage_flags(working, n, command, stdout);
     print_class(set, ignored);
     print_class(set, refused);
@@ -143,8 +144,9 @@ static void refuse_unusable(const struct flag_set *set, const char *command)
     }
 }
 
-struct flag_set *options_parse(struct arena *a, const char *command, const char *summary,
-                               const struct option_group *const *groups, char **words)
+struct flag_set *options_parse(struct arena *a, const char *program, const char *command,
+                               const char *summary, const struct option_group *const *groups,
+                               char **words)
 {
     struct flag_set *set = kube_alloc(a, sizeof(*set));
     flags_init(set, a);
@@ -163,7 +165,7 @@ struct flag_set *options_parse(struct arena *a, const char *command, const char 
     struct err_ctx ec = {{0}};
     enum err e = flags_parse(set, (const char *const *)words, n_words, &ec);
     if (e == ERR_END) {
-        print_help(set, command, summary);
+        print_help(set, program, command, summary);
     }
     options_require(e, &ec);
     if (flag_yes(set, "version")) {

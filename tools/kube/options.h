@@ -25,8 +25,9 @@ struct option_group {
 
 /* Parse the words behind the command's name. This function ends the program after --help,
  * --version and any mistake. `groups` ends with NULL. */
-struct flag_set *options_parse(struct arena *a, const char *command, const char *summary,
-                               const struct option_group *const *groups, char **words);
+struct flag_set *options_parse(struct arena *a, const char *program, const char *command,
+                               const char *summary, const struct option_group *const *groups,
+                               char **words);
 
 /* Print "Error: ..." and end the program with status 1. */
 _Noreturn void options_fail(const char *fmt, ...) PRINTF_LIKE(1, 2);

@@ -71,7 +71,7 @@ static void run_own_loop(struct launch *launch)
     loop_destroy(&p->loop);
 }
 
-int program_run(const struct kube_command *command, char **words)
+int program_run(const char *name, const struct kube_command *command, char **words)
 {
     struct launch launch = {.command = command};
     struct program *p = &launch.program;
@@ -81,7 +81,8 @@ int program_run(const struct kube_command *command, char **words)
             *word = str_printf(p->arena, "-%s", *word);
         }
     }
-    p->flags = options_parse(p->arena, command->name, command->summary, command->options, words);
+    p->flags =
+        options_parse(p->arena, name, command->name, command->summary, command->options, words);
     p->log = open_log(p->flags);
     log_info(p->log, "starting", F_STR("command", command->name),
              F_STR("version", KUBE_BUILD_VERSION));

@@ -2,7 +2,7 @@
  *
  * What        Flags, log, metrics, one loop, and a main task in which a command reads top down:
  *             start the components, wait for a signal, stop them.
- * Callers     main.c and the commands.
+ * Callers     dispatch.c and the commands.
  * Thread      main.
  */
 #ifndef TOOLS_KUBE_PROGRAM_H
@@ -38,8 +38,8 @@ struct kube_command {
     bool single_dash; /* -name stands for --name, as with Go's package flag */
 };
 
-/* Parse `words`, run the command, and return the exit status. */
-int program_run(const struct kube_command *command, char **words);
+/* Parse `words`, run the command, and return the exit status. `name` is the program's. */
+int program_run(const char *name, const struct kube_command *command, char **words);
 /* Set `stopping` and wake the main task. */
 void program_stop(struct program *program);
 /* In the main task: stop the pool and wait until all other tasks have returned. */
