@@ -60,18 +60,6 @@ static struct slice without_managed_fields(struct arena *a, struct slice json)
     return slice_of(copy, head + 2 + tail);
 }
 
-static struct val *only_paths(struct arena *a, const struct val *object, const char *const *paths)
-{
-    struct val *kept = val_new_map(a);
-    val_carry(a, kept, object, "metadata.name");
-    val_carry(a, kept, object, "metadata.namespace");
-    val_carry(a, kept, object, "metadata.resourceVersion");
-    for (; *paths != NULL; paths++) {
-        val_carry(a, kept, object, *paths);
-    }
-    return kept;
-}
-
 static struct val *decode(const struct informer *i, struct arena *a, struct slice json)
 {
     const struct kube_resource *resource = i->table->resource;
@@ -81,7 +69,8 @@ static struct val *decode(const struct informer *i, struct arena *a, struct slic
         return NULL;
     }
     if (i->table->kept_paths != NULL) {
-        return only_paths(a, object, i->table->kept_paths);
+        val_keep(object, i->table->kept_paths);
+        return object;
     }
     val_unset(object, "metadata.managedFields");
     val_set_str(a, object, "kind", resource->kind);

@@ -8,10 +8,13 @@
 #define KEY_BYTES 128u /* a namespace and a Service have names of 63 bytes at most */
 
 static const char *const *const kept_paths[DNS_TABLES] = {
-    [DNS_SERVICES] = STRINGS("spec.clusterIPs", "spec.type", "spec.externalName", "spec.ports"),
-    [DNS_NAMESPACES] = STRINGS("metadata.labels"),
-    [DNS_SLICES] = STRINGS("metadata.labels", "ports", "endpoints"),
-    [DNS_PODS] = STRINGS("status.podIPs"),
+    [DNS_SERVICES] = CACHE_KEEP("spec.clusterIPs", "spec.type", "spec.externalName",
+                                "spec.ports.name", "spec.ports.protocol", "spec.ports.port"),
+    [DNS_NAMESPACES] = CACHE_KEEP("metadata.labels"),
+    [DNS_SLICES] =
+        CACHE_KEEP("metadata.labels.kubernetes.io/service-name", "ports", "endpoints.addresses",
+                   "endpoints.conditions.ready", "endpoints.hostname", "endpoints.targetRef.name"),
+    [DNS_PODS] = CACHE_KEEP("status.podIPs"),
 };
 
 static struct slice service_key(char key[KEY_BYTES], const struct val *object, const char *name)

@@ -10,6 +10,10 @@
 #include "api/kube/object/dict.h"
 #include "controllers/frame/cache.h"
 
+/* Paths for val_keep, with those that the cache itself needs. */
+#define CACHE_KEEP(...)                                                                            \
+    STRINGS("metadata.name", "metadata.namespace", "metadata.resourceVersion", __VA_ARGS__)
+
 enum cache_detail { CACHE_NOTHING, CACHE_METADATA, CACHE_OBJECTS };
 
 struct cache_table {
@@ -26,7 +30,7 @@ struct cache_table {
     uint64_t n_changes;
     /* For the informer; each may be NULL, and is borrowed as long as the table. */
     const char *label_selector, *field_selector;
-    const char *const *kept_paths; /* all else but name, namespace and revision is dropped */
+    const char *const *kept_paths; /* a CACHE_KEEP; all else is dropped */
     uint64_t n_lists;              /* private */
     struct dict entries;           /* private */
     struct dict buckets;           /* private */

@@ -12,15 +12,17 @@
 #define TRIGGER_TIME "endpoints.kubernetes.io/last-change-trigger-time"
 
 static const char *const *const kept_paths[SVC_TABLES] = {
-    [SVC_SERVICES] = STRINGS(
-        "spec.clusterIPs", "spec.ports", "spec.externalIPs", "spec.internalTrafficPolicy",
+    [SVC_SERVICES] = CACHE_KEEP(
+        "spec.clusterIPs", "spec.ports.name", "spec.ports.protocol", "spec.ports.port",
+        "spec.ports.nodePort", "spec.externalIPs", "spec.internalTrafficPolicy",
         "spec.externalTrafficPolicy", "spec.sessionAffinity", "spec.sessionAffinityConfig",
         "spec.healthCheckNodePort", "spec.loadBalancerSourceRanges", "status.loadBalancer.ingress"),
-    [SVC_SLICES] =
-        STRINGS("metadata.labels", "metadata.annotations", "addressType", "ports", "endpoints"),
+    [SVC_SLICES] = CACHE_KEEP("metadata.labels.kubernetes.io/service-name", "metadata.annotations",
+                              "addressType", "ports", "endpoints.addresses", "endpoints.conditions",
+                              "endpoints.nodeName", "endpoints.hints"),
     [SVC_NODES] =
-        STRINGS("metadata.labels", "metadata.deletionTimestamp", "spec", "status.addresses"),
-    [SVC_RANGES] = STRINGS("spec"),
+        CACHE_KEEP("metadata.labels", "metadata.deletionTimestamp", "spec", "status.addresses"),
+    [SVC_RANGES] = CACHE_KEEP("spec"),
 };
 
 /* Returns the Service's key. */

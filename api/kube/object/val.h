@@ -126,6 +126,10 @@ void val_set_int(struct arena *a, struct val *v, const char *path, int64_t integ
 void val_set_bool(struct arena *a, struct val *v, const char *path, bool boolean);
 /* Make `path` in `to` a copy of `path` in `from`, or remove it when `from` lacks it. */
 void val_carry(struct arena *a, struct val *to, const struct val *from, const char *path);
+#define VAL_KEPT_PATHS_MAX 32u
+/* Remove every member that is on none of `paths`, and the maps that this leaves empty. Here a path
+ * goes through each element of a list, and may name a key with dots. Lists keep their length. */
+void val_keep(struct val *v, const char *const *paths);
 /* The map or list at `path`, made when it is absent or of another type. */
 struct val *val_ensure(struct arena *a, struct val *v, const char *path, enum val_type type);
 /* Insert behind `previous`, or in front when that is NULL. */

@@ -211,3 +211,48 @@ void val_sort_strings(struct val *list)
 {
     val_sort(list, by_string);
 }
+
+/* What follows the member's key in `path`: "" when the path ends there, NULL when it passes by. */
+static const char *path_below(const struct val *member, const char *path)
+{
+    if (strnlen(path, member->key_len) < member->key_len ||
+        memcmp(path, member->key, member->key_len) != 0) {
+        return NULL;
+    }
+    const char *rest = path + member->key_len;
+    if (rest[0] == '.') {
+        return rest + 1;
+    }
+    return rest[0] == '\0' ? rest : NULL;
+}
+
+void val_keep(struct val *v, const char *const *paths)
+{
+    VAL_EACH (element, val_is(v, VAL_LIST) ? v : NULL) {
+        val_keep(element, paths);
+    }
+    if (!val_is(v, VAL_MAP)) {
+        return;
+    }
+    struct val *next = v->first;
+    v->first = v->last = NULL;
+    v->len = 0;
+    for (struct val *member = next; member != NULL; member = next) {
+        next = member->next;
+        const char *below[VAL_KEPT_PATHS_MAX + 1];
+        size_t n = 0;
+        for (const char *const *path = paths; *path != NULL; path++) {
+            ASSERT(n < VAL_KEPT_PATHS_MAX);
+            below[n] = path_below(member, *path);
+            n += below[n] != NULL;
+        }
+        below[n] = NULL;
+        bool whole = str_in("", below);
+        if (!whole && n > 0) {
+            val_keep(member, below);
+        }
+        if (whole || (n > 0 && val_first(member) != NULL)) {
+            val_push(v, member);
+        }
+    }
+}

@@ -43,6 +43,7 @@ struct follower *follower_start(struct kube_client *client, const struct followe
     f->cache.changed = on_change;
     f->cache.arg = f;
     table->detail = CACHE_OBJECTS;
+    table->kept_paths = config->kept_paths;
     table->listed = on_listed;
     table->namespace =
         config->namespace != NULL ? str_copy(f->cache.arena, config->namespace) : NULL;

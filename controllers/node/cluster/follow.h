@@ -9,13 +9,14 @@
 #define CONTROLLERS_NODE_CLUSTER_FOLLOW_H
 
 #include "controllers/client/client.h"
-#include "controllers/frame/cache.h"
+#include "controllers/frame/cache_table.h"
 
 /* Copied. Only `resource` is required. The callbacks must not call follower_stop. */
 struct follower_config {
     const struct kube_resource *resource;
     const char *namespace;
-    const char *fields; /* a field selector: "spec.nodeName=a" */
+    const char *fields;            /* a field selector: "spec.nodeName=a" */
+    const char *const *kept_paths; /* a CACHE_KEEP, borrowed until the stop */
     /* `before` is NULL for a new object and `after` for a deleted one. Else both have one UID. */
     void (*changed)(void *arg, const struct val *before, const struct val *after);
     void (*listed)(void *arg); /* a list has ended */

@@ -76,6 +76,10 @@ static void on_pods_listed(void *arg)
     }
 }
 
+/* What pod_service_variables reads. Every kubelet holds every Service. */
+static const char *const *const service_paths =
+    CACHE_KEEP("spec.clusterIP", "spec.ports.name", "spec.ports.protocol", "spec.ports.port");
+
 void pods_follow_api(struct node_pods *pods)
 {
     const struct follower_config bound = {
@@ -85,7 +89,8 @@ void pods_follow_api(struct node_pods *pods)
         .listed = on_pods_listed,
         .arg = pods,
     };
-    const struct follower_config services = {.resource = KUBE_RESOURCE(services)};
+    const struct follower_config services = {.resource = KUBE_RESOURCE(services),
+                                             .kept_paths = service_paths};
     pods->services = follower_start(pods->k->client, &services);
     pods->bound = follower_start(pods->k->client, &bound);
 }

@@ -106,6 +106,24 @@ static void text_is_quoted_and_converted(void **state)
     assert_int_equal(text.len, 3);
 }
 
+static void only_the_members_on_a_path_are_kept(void **state)
+{
+    static const struct {
+        const char *before, *after;
+    } rows[] = {
+        {"{a: 1, ab: {c: 1, cc: 2, d: 3}, abc: 4}", "{ab: {c: 1}}"},
+        {"{ab: [{c: 1, d: 2}, {d: 3}, {c: {e: 4}}]}", "{ab: [{c: 1}, {}, {c: {e: 4}}]}"},
+        {"{ab: {d: 1}, labels: 2}", "{}"},
+        {"{ab: {c: {}}}", "{ab: {c: {}}}"},
+        {"{labels: {k: 1, k.io/name: 2, k.io/names: 3}}", "{labels: {k.io/name: 2}}"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct val *v = tree(*state, rows[i].before);
+        val_keep(v, STRINGS("ab.c", "labels.k.io/name"));
+        assert_true(val_equal(v, tree(*state, rows[i].after)));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -114,6 +132,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(edits_leave_a_frozen_copy_alone, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_dict_and_a_map_agree_after_random_changes, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(only_the_members_on_a_path_are_kept, set_up, tear_down),
         cmocka_unit_test_setup_teardown(text_is_quoted_and_converted, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
