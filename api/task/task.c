@@ -160,6 +160,11 @@ void task_pool_stop(struct task_pool *pool)
     make_all_ready(pool, WAITING);
 }
 
+void task_pool_trim(struct task_pool *pool)
+{
+    destroy_all_but(pool, IDLE, 0);
+}
+
 size_t task_pool_count(const struct task_pool *pool)
 {
     const size_t *n = pool->n_tasks;

@@ -31,6 +31,8 @@ struct task_pool *task_pool_create(struct loop *loop);
 void task_pool_destroy(struct task_pool **pool);
 /* Shutdown: end every task_sleep, now and from now on. */
 void task_pool_stop(struct task_pool *pool);
+/* Unmap the stacks that are kept for reuse. */
+void task_pool_trim(struct task_pool *pool);
 /* Tasks that were started and have not returned. */
 size_t task_pool_count(const struct task_pool *pool);
 

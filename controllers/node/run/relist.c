@@ -86,7 +86,9 @@ uint64_t pods_relist(void *arg, struct task *task, struct arena *a)
 {
     struct node_pods *pods = arg;
     struct kubelet *k = pods->k;
-    malloc_trim(0); /* returns what a burst of pods has left unused */
+    /* Return what a burst of pods has left unused. */
+    task_pool_trim(k->tasks);
+    malloc_trim(0);
     struct rpc_result sandboxes = rpc_call(k->runtime, task, a, &cri_list_pod_sandbox, NULL);
     struct rpc_result containers = rpc_call(k->runtime, task, a, &cri_list_containers, NULL);
     if (sandboxes.code != 0 || containers.code != 0 || pods->stopping) {

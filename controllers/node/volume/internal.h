@@ -23,6 +23,8 @@ struct node_volumes {
     struct dict busy;            /* the CSI volumes that a task is working on */
     struct val *in_use;          /* owned */
     bool stopped;                /* failures from now on are caused by the shutdown */
+    bool lacks_noswap;           /* the kernel's tmpfs */
+    unsigned n_token_requests;   /* that await their answer */
 };
 
 struct volume_job {

@@ -48,6 +48,22 @@ static int64_t huge_page_bytes(const struct volume_job *job, const char *medium)
     return found;
 }
 
+/* Linux before 6.4 refuses noswap, and prints each refusal on the console. */
+static bool mount_tmpfs(const struct volume_job *job, int64_t bytes)
+{
+    struct node_volumes *all = job->kubelet->volumes;
+    const char *options = str_printf(job->arena, "noswap,mode=0,size=%" PRId64, bytes);
+    if (!all->lacks_noswap && mount("tmpfs", job->path, "tmpfs", 0, options) == 0) {
+        return true;
+    }
+    bool refused = all->lacks_noswap || errno == EINVAL;
+    if (!refused || mount("tmpfs", job->path, "tmpfs", 0, strchr(options, ',') + 1) != 0) {
+        return false;
+    }
+    all->lacks_noswap = true;
+    return true;
+}
+
 static const char *mount_memory(struct volume_job *job, const char *medium, int64_t bytes_max)
 {
     struct arena *a = job->arena;
@@ -55,11 +71,7 @@ static const char *mount_memory(struct volume_job *job, const char *medium, int6
         int64_t size = quantity_value(quantities_get(job->kubelet->facts->allocatable, "memory"));
         size = lower_limit(lower_limit(size, bytes_max),
                            cgroup_limits_of_pod(a, job->pod, 0).memory_bytes);
-        const char *options = str_printf(a, "noswap,mode=0,size=%" PRId64, size);
-        bool mounted = mount("tmpfs", job->path, "tmpfs", 0, options) == 0 ||
-                       mount("tmpfs", job->path, "tmpfs", 0, strchr(options, ',') + 1) ==
-                           0; /* before Linux 6.4 */
-        return mounted ? NULL : host_fault(a, "mount", job->path);
+        return mount_tmpfs(job, size) ? NULL : host_fault(a, "mount", job->path);
     }
     int64_t page_bytes = huge_page_bytes(job, medium);
     if (page_bytes == 0) {

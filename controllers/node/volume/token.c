@@ -8,6 +8,23 @@
 
 #define AGE_MAX_US (86400 * TIMESTAMP_SECOND)
 #define RETRY_US (10 * TIMESTAMP_SECOND)
+#define REQUESTS_AT_ONCE 4u /* further ones wait, but no longer than WAIT_MAX_MS */
+#define WAIT_STEP_MS 10u
+#define WAIT_MAX_MS 2000u
+
+/* A burst of pods shares a few connections. Each new one costs a handshake and memory. */
+static struct node_reply post_in_turn(const struct volume_job *job, const char *path,
+                                      const struct val *request)
+{
+    unsigned *n_open = &job->kubelet->volumes->n_token_requests;
+    for (unsigned ms = 0; *n_open >= REQUESTS_AT_ONCE && ms < WAIT_MAX_MS; ms += WAIT_STEP_MS) {
+        (void)task_sleep(job->task, WAIT_STEP_MS); /* at shutdown it returns at once */
+    }
+    ++*n_open;
+    struct node_reply reply = node_call(job->kubelet, job->task, job->arena, "POST", path, request);
+    --*n_open;
+    return reply;
+}
 
 static struct node_reply request_token(const struct volume_job *job, const struct val *wish)
 {
@@ -25,7 +42,7 @@ static struct node_reply request_token(const struct volume_job *job, const struc
     val_set_str(a, spec, "boundObjectRef.uid", meta_uid(job->pod));
     const char *account = kube_path_of(a, KUBE_RESOURCE(serviceaccounts), meta_namespace(job->pod),
                                        val_str(job->pod, "spec.serviceAccountName"));
-    return node_call(job->kubelet, job->task, a, "POST", host_join(a, account, "token"), request);
+    return post_in_turn(job, host_join(a, account, "token"), request);
 }
 
 const char *volume_token(struct volume_job *job, const struct val *wish, const struct val **out)
