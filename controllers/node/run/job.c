@@ -34,6 +34,7 @@ static void run(struct task *task, void *arg)
     }
     if (kinds[kind].changes_runtime) {
         pod_observe(r, task);
+        pods_trim_when_quiet(r->pods);
     }
     struct pod_host host = pods_host(r->pods, r);
     pod_machine_done(&r->machine, &host, &job->action, job->outcome);

@@ -76,6 +76,7 @@ void pods_destroy(struct kubelet *k)
     dict_deinit(&pods->records);
     pods_unwatch_manifests(pods);
     loop_timer_clear(k->loop, &pods->admission_timer);
+    loop_timer_clear(k->loop, &pods->trim_timer);
 
     fetch_client_destroy(&pods->http);
     arena_destroy(&pods->arena);

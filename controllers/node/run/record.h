@@ -72,7 +72,7 @@ struct node_pods {
     struct dict records;  /* owned, by UID */
     uint64_t n_arrivals;
     bool stopping;
-    struct loop_timer admission_timer;
+    struct loop_timer admission_timer, trim_timer;
 
     struct follower *bound, *services; /* owned; NULL without an API server */
     bool api_was_asked;                /* the first list has ended or failed */
@@ -132,6 +132,9 @@ void pod_exits_close(struct pod_record *r);
 /* writer.c */
 void pod_status_touch(struct pod_record *r);
 void pod_status_forget_reply(struct pod_record *r);
+
+/* trim.c */
+void pods_trim_when_quiet(struct node_pods *pods);
 
 /* held.c */
 /* Write down which file a static pod comes from. */

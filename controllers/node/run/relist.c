@@ -2,7 +2,6 @@
  *
  * Containers without a pod get a record that is already gone, so the usual steps remove them. */
 #include <errno.h>
-#include <malloc.h>
 #include <unistd.h>
 
 #include "controllers/node/run/job.h"
@@ -86,9 +85,7 @@ uint64_t pods_relist(void *arg, struct task *task, struct arena *a)
 {
     struct node_pods *pods = arg;
     struct kubelet *k = pods->k;
-    /* Return what a burst of pods has left unused. */
-    task_pool_trim(k->tasks);
-    malloc_trim(0);
+    pods_trim_when_quiet(pods);
     struct rpc_result sandboxes = rpc_call(k->runtime, task, a, &cri_list_pod_sandbox, NULL);
     struct rpc_result containers = rpc_call(k->runtime, task, a, &cri_list_containers, NULL);
     if (sandboxes.code != 0 || containers.code != 0 || pods->stopping) {
