@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -30,9 +31,12 @@ struct call {
 /* Replaces libuv's. The first socket is refused, as at the limit of epoll's watches. */
 int uv_poll_init(uv_loop_t *loop, uv_poll_t *handle, int fd)
 {
-    struct run *run = mock_ptr_type(struct run *);
     int (*real)(uv_loop_t *, uv_poll_t *, int) = NULL;
     *(void **)&real = dlsym(RTLD_NEXT, "uv_poll_init");
+    if (isfdtype(fd, S_IFSOCK) != 1) {
+        return real(loop, handle, fd); /* the loop's own eventfd */
+    }
+    struct run *run = mock_ptr_type(struct run *);
     return run->n_watches++ == 0 ? UV_ENOSPC : real(loop, handle, fd);
 }
 
