@@ -40,7 +40,7 @@ MUST_CHECK enum err lmdb_file_check(const char *path, struct lmdb_layout *out, s
 MUST_CHECK enum err lmdb_fd_check(int fd, struct lmdb_layout *out, struct err_ctx *ec);
 MUST_CHECK enum err lmdb_file_resize(const char *path, uint64_t pages, struct err_ctx *ec);
 /* Close a file whose name is durably gone, and free its blocks in small steps. Freeing them at once
- * keeps the disk from the log's syncs. A file with another name or user stays whole. */
+ * delays the log's syncs. A file with another name or user stays whole. */
 void lmdb_file_release(int fd);
 MUST_CHECK enum err lmdb_dir_sync(int dir_fd, struct err_ctx *ec);
 

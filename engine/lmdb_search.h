@@ -5,7 +5,7 @@
  *             LMDB has no call for that.
  * Callers     engine/backend_lmdb_cursor.c.
  * Thread      a pure function.
- * Invariants  No content of the file makes it read outside `map`, or run for ever.
+ * Invariants  It terminates and reads only inside `map`, whatever the file contains.
  */
 #ifndef ENGINE_LMDB_SEARCH_H
 #define ENGINE_LMDB_SEARCH_H
@@ -13,7 +13,7 @@
 #include "engine/lmdb_page.h"
 
 /* Looks up at most BACKEND_FIND_MAX keys. A value's data is NULL if its key is absent, or if a page
- * on the way is malformed. */
+ * on the way is malformed. Values point into `map`. */
 void lmdb_search(struct slice map, const struct lmdb_tree *tree, const struct slice *keys, size_t n,
                  struct slice *values);
 

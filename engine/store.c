@@ -316,7 +316,7 @@ static int order_cmp(const void *a, const void *b, void *arg)
     return rev_cmp(f->revs[*(const uint16_t *)a], f->revs[*(const uint16_t *)b]);
 }
 
-/* Of these records in revision order, look up at once what can be. */
+/* Look up these records, given in revision order, in one batch if they lie far apart. */
 static void find_scattered(struct fetch *f, const uint16_t *order, size_t n)
 {
     const struct backend_ops *ops = store_read_ops(&f->read);

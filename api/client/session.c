@@ -22,7 +22,7 @@
 #define NS_PER_MS UINT64_C(1000000)
 #define NS_PER_S UINT64_C(1000000000)
 #define SLEEP_MAX_NS (60 * NS_PER_S)
-#define RESERVE_BYTES_MAX (16u << 20) /* taken for a reply on the word of its head */
+#define RESERVE_BYTES_MAX (16u << 20) /* a reply up to this size gets its buffer at once */
 #define DRIVE_READS_MAX 16u /* reads of READ_MAX in one client_drive */
 
 static int hex_digit(uint8_t c)

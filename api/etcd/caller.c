@@ -28,7 +28,7 @@ static enum err identify(struct etcd_server *s, const struct auth_evidence *ev, 
     return auth_identify(engine_auth(s->engine), s->cfg.tokens, ev, member_status(s->member).applied_index, out, ec);
 }
 
-/* With authentication off, every caller is nobody. The room for the name is too long to clear. */
+/* With authentication off, callers have no identity. Clearing the whole name buffer would be slow. */
 static bool is_anonymous(struct etcd_server *s, struct auth_who *out)
 {
     out->user[0] = '\0';

@@ -8,7 +8,7 @@
 
 #define AGE_MAX_US (86400 * TIMESTAMP_SECOND)
 #define RETRY_US (10 * TIMESTAMP_SECOND)
-#define REQUESTS_AT_ONCE 4u /* further ones wait, but no longer than WAIT_MAX_MS */
+#define REQUESTS_AT_ONCE 4u /* other requests wait up to WAIT_MAX_MS */
 #define WAIT_STEP_MS 10u
 #define WAIT_MAX_MS 2000u
 
