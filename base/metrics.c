@@ -373,7 +373,7 @@ double gauge_value(const struct gauge *g)
     return from_bits(atomic_load_explicit(&g->bits, memory_order_relaxed));
 }
 
-void histogram_observe(struct histogram *h, double v)
+void histogram_observe_many(struct histogram *h, double v, uint64_t n)
 {
     /* Most observations fall into the low buckets, so a walk beats a search. */
     unsigned i = 0;
@@ -383,8 +383,15 @@ void histogram_observe(struct histogram *h, double v)
     if (isnan(v)) {
         i = h->n_bounds;
     }
-    atomic_fetch_add_explicit(&h->counts[i], 1, memory_order_relaxed);
-    add_double(&h->sum_bits, v);
+    atomic_fetch_add_explicit(&h->counts[i], n, memory_order_relaxed);
+    if (v != 0) {
+        add_double(&h->sum_bits, v * (double)n);
+    }
+}
+
+void histogram_observe(struct histogram *h, double v)
+{
+    histogram_observe_many(h, v, 1);
 }
 
 void histogram_observe_ns(struct histogram *h, uint64_t ns)

@@ -50,6 +50,7 @@ void gauge_set(struct gauge *g, double v);
 void gauge_add(struct gauge *g, double v);
 double gauge_value(const struct gauge *g);
 void histogram_observe(struct histogram *h, double v);
+void histogram_observe_many(struct histogram *h, double v, uint64_t n); /* n times the same */
 void histogram_observe_ns(struct histogram *h, uint64_t ns); /* as seconds */
 
 /* Append the exposition (version 0.0.4): families by name, series by labels. */

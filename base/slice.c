@@ -10,7 +10,7 @@
 
 #define BYTES_CAP_FIRST 64u
 
-static void grow(struct bytes *b, size_t n)
+void bytes_grow(struct bytes *b, size_t n)
 {
     ASSERT(n <= SIZE_MAX / 2 - b->len);
     size_t need = b->len + n;
@@ -20,14 +20,6 @@ static void grow(struct bytes *b, size_t n)
     }
     b->data = xrealloc(b->data, cap);
     b->cap = cap;
-}
-
-uint8_t *bytes_reserve(struct bytes *b, size_t n)
-{
-    if (b->data == NULL || b->cap - b->len < n) {
-        grow(b, n);
-    }
-    return b->data + b->len;
 }
 
 void bytes_add(struct bytes *b, const void *data, size_t n)

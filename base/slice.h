@@ -46,8 +46,17 @@ struct bytes {
     size_t cap;
 };
 
+void bytes_grow(struct bytes *b, size_t n); /* for bytes_reserve */
+
 /* Make room for `n` more bytes and return where they go (len is not changed). */
-uint8_t *bytes_reserve(struct bytes *b, size_t n);
+static inline uint8_t *bytes_reserve(struct bytes *b, size_t n)
+{
+    if (b->data == NULL || b->cap - b->len < n) {
+        bytes_grow(b, n);
+    }
+    return b->data + b->len;
+}
+
 void bytes_add(struct bytes *b, const void *data, size_t n);
 void bytes_add_str(struct bytes *b, const char *s);
 void bytes_printf(struct bytes *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

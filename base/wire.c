@@ -45,26 +45,6 @@ void wire_add_bytes(struct bytes *b, uint32_t field, struct slice s)
     }
 }
 
-enum err wire_take_varint(struct slice *rest, uint64_t *out)
-{
-    size_t n_max = rest->len < WIRE_VARINT_MAX ? rest->len : WIRE_VARINT_MAX;
-    uint64_t v = 0;
-    for (size_t i = 0; i < n_max; i++) {
-        uint8_t byte = rest->data[i];
-        v |= (uint64_t)(byte & 0x7Fu) << (7u * i);
-        if (byte < 0x80u) {
-            /* The tenth byte holds bit 63 alone. */
-            if (i == WIRE_VARINT_MAX - 1u && byte > 1) {
-                return ERR_INVALID;
-            }
-            *out = v;
-            *rest = slice_of(rest->data + i + 1, rest->len - i - 1);
-            return OK;
-        }
-    }
-    return ERR_INVALID;
-}
-
 /* Little-endian number of `n` bytes off the front. */
 static enum err take_fixed(struct slice *rest, size_t n, uint64_t *out)
 {

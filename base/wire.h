@@ -42,6 +42,12 @@ static inline uint8_t *wire_put_tag(uint8_t *p, uint32_t field, enum wire_type t
     return wire_put_varint(p, ((uint64_t)field << 3) | (uint64_t)type);
 }
 
+/* A number as a field; zero is left out. */
+static inline uint8_t *wire_put_uint(uint8_t *p, uint32_t field, uint64_t v)
+{
+    return v == 0 ? p : wire_put_varint(wire_put_tag(p, field, WIRE_VARINT), v);
+}
+
 static inline size_t wire_tag_size(uint32_t field)
 {
     return wire_varint_size((uint64_t)field << 3);
@@ -69,6 +75,29 @@ struct wire_field {
 MUST_CHECK enum err wire_next(struct slice *rest, struct wire_field *out);
 
 /* Read one varint off the front. ERR_INVALID when it is cut or overlong. */
-MUST_CHECK enum err wire_take_varint(struct slice *rest, uint64_t *out);
+MUST_CHECK static inline enum err wire_take_varint(struct slice *rest, uint64_t *out)
+{
+    if (rest->len > 0 && rest->data[0] < 0x80u) {
+        *out = rest->data[0];
+        *rest = slice_of(rest->data + 1, rest->len - 1);
+        return OK;
+    }
+    size_t n_max = rest->len < WIRE_VARINT_MAX ? rest->len : WIRE_VARINT_MAX;
+    uint64_t v = 0;
+    for (size_t i = 0; i < n_max; i++) {
+        uint8_t byte = rest->data[i];
+        v |= (uint64_t)(byte & 0x7Fu) << (7u * i);
+        if (byte < 0x80u) {
+            /* The tenth byte holds bit 63 alone. */
+            if (i == WIRE_VARINT_MAX - 1u && byte > 1) {
+                return ERR_INVALID;
+            }
+            *out = v;
+            *rest = slice_of(rest->data + i + 1, rest->len - i - 1);
+            return OK;
+        }
+    }
+    return ERR_INVALID;
+}
 
 #endif

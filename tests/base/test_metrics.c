@@ -53,7 +53,7 @@ static void the_text_format(void **state)
     histogram_observe(h, 0.003);
     histogram_observe_ns(h, 2500000);
     histogram_observe(h, 100);
-    histogram_observe(bare, 0);
+    histogram_observe_many(bare, 0.5, 3);
     assert_rendered(m, "# HELP asked Asked.\n"
                        "# TYPE asked gauge\n"
                        "asked 7.5\n"
@@ -62,10 +62,10 @@ static void the_text_format(void **state)
                        "asked_total 7.5\n"
                        "# HELP bare Bare.\n"
                        "# TYPE bare histogram\n"
-                       "bare_bucket{le=\"1\"} 1\n"
-                       "bare_bucket{le=\"+Inf\"} 1\n"
-                       "bare_sum 0\n"
-                       "bare_count 1\n"
+                       "bare_bucket{le=\"1\"} 3\n"
+                       "bare_bucket{le=\"+Inf\"} 3\n"
+                       "bare_sum 1.5\n"
+                       "bare_count 3\n"
                        "# HELP db_size Size.\n"
                        "# TYPE db_size gauge\n"
                        "db_size 9.5\n"

@@ -37,7 +37,7 @@ static void order(void **state)
     assert_true(slice_eq(slice_of(NULL, 0), slice_str("")));
 }
 
-static void bytes_grow(void **state)
+static void bytes_grow_as_needed(void **state)
 {
     (void)state;
     struct bytes b = {0};
@@ -79,7 +79,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(order),
-        cmocka_unit_test(bytes_grow),
+        cmocka_unit_test(bytes_grow_as_needed),
         cmocka_unit_test(printing_appends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
