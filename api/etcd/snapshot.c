@@ -21,8 +21,8 @@
 #include "base/mem.h"
 
 #define BLOB_BYTES 32768u                    /* of one message, as etcd */
-#define PIECE_BYTES (16u * BLOB_BYTES)       /* read by one visit to a worker */
-#define QUEUE_BYTES (2u * PIECE_BYTES)       /* unsent: above it, reading waits */
+#define PIECE_BYTES (4u * BLOB_BYTES)        /* read by one visit to a worker */
+#define QUEUE_BYTES (8u * PIECE_BYTES)       /* unsent: above it, reading waits */
 #define GRACE_MS 120000u                     /* any client has this long, ... */
 #define RATE_BYTES_PER_MS 1024u              /* ... and longer by the size at about 1 MiB/s */
 #define DIGEST_BYTES 32u

@@ -19,6 +19,7 @@
 
 #include "api/http/work.h"
 #include "base/assert.h"
+#include "base/background.h"
 #include "base/mem.h"
 
 #define HEAP_FIRST 64u
@@ -261,6 +262,7 @@ static void wake(void *arg)
 static void run_job(uv_work_t *request)
 {
     struct job *job = CONTAINER_OF(request, struct job, request);
+    background_thread();
     job->run(job->work);
 }
 

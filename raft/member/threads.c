@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/background.h"
 #include "base/mem.h"
 #include "raft/member/borrow.h"
 
@@ -142,6 +143,7 @@ static void *store_main(void *arg)
     struct threads *t = arg;
     bool more = false;
     bool stop = false;
+    background_thread();
     while (!stop) {
         pthread_mutex_lock(&t->lock);
         wait_for_work(t, more);

@@ -17,10 +17,12 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/background.h"
 #include "base/mem.h"
 #include "tools/migrate/files.h"
 
 #define BUFFER_BYTES ((size_t)4 << 20)
+#define WRITE_BYTES ((size_t)256 << 10) /* a member's syncs on this disk wait behind each write */
 #define PATCHES_MAX 2u
 #define N_BUFFERS 4u
 
@@ -58,7 +60,7 @@ static bool use_page_cache(int fd)
 static void write_bytes(struct file_sink *sink, struct slice bytes)
 {
     while (bytes.len > 0 && sink->failure == 0) {
-        ssize_t n = write(sink->fd, bytes.data, bytes.len);
+        ssize_t n = write(sink->fd, bytes.data, bytes.len < WRITE_BYTES ? bytes.len : WRITE_BYTES);
         if (n > 0) {
             bytes = slice_of(bytes.data + n, bytes.len - (size_t)n);
         } else if (errno != EINTR && !(errno == EINVAL && use_page_cache(sink->fd))) {
@@ -87,6 +89,7 @@ static void wait_for(sem_t *semaphore)
 static void *run_worker(void *arg)
 {
     struct worker *w = arg;
+    background_thread();
     for (size_t i = 0;; i = (i + 1) % N_BUFFERS) {
         wait_for(&w->filled);
         if (w->sink->lengths[i] < BUFFER_BYTES) {

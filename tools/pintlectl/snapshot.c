@@ -20,6 +20,7 @@
 #include "tools/pintlectl/offline.h"
 #include "tools/pintlectl/print.h"
 
+#define SAVE_NICENESS 10 /* hashing must not delay the requests of a member on this host */
 #define SECTOR 512u
 #define SUM_BYTES 32u /* SHA-256 at the end of the stream */
 #define NS_PER_MS 1000000u
@@ -246,6 +247,7 @@ int snapshot_save_run(struct ctl *ctl)
         ctl_fail(EXIT_INTERRUPTED, "could not open %s (open %s: %s)", s.part, s.part,
                  ctl_errno(ctl->arena, errno));
     }
+    (void)!nice(SAVE_NICENESS);
     s.sink = file_sink_adopt(fd, s.part, true);
     log_text("created temporary db file", "path", s.part);
     uint64_t start = now_ns();
