@@ -1,0 +1,27 @@
+/* unpack.h - decoding a request in its usual form, in one pass and without copying its bytes.
+ *
+ * What        A shortcut in front of protobuf-c, which needs two passes, copies every value and
+ *             must be guarded against deep nesting. It gives the same struct or declines.
+ * Callers     engine/apply.c for entries; api/etcd for requests.
+ * Thread      pure functions.
+ * Invariants  What it accepts is well formed, and protobuf-c decodes it to an equal message.
+ */
+#ifndef ENGINE_UNPACK_H
+#define ENGINE_UNPACK_H
+
+#include <protobuf-c/protobuf-c.h>
+
+#include "base/arena.h"
+#include "base/slice.h"
+
+#define UNPACK_DEPTH_MAX 8u       /* messages inside each other; deeper: declined */
+#define UNPACK_MESSAGES_MAX 1024u /* in all; more: declined */
+
+/* Decode a proto3 message into `arena`. Fields of type bytes point into `encoded`.
+ * Returns NULL for anything unusual, valid or not: an unknown field, a repeated number, a message
+ * to be merged, an overlong tag or length, a string that is not UTF-8. The caller then asks
+ * protobuf-c. */
+void *unpack_usual(const ProtobufCMessageDescriptor *type, struct slice encoded,
+                   struct arena *arena);
+
+#endif
