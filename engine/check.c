@@ -158,9 +158,13 @@ static enum err walk_page(struct walk *w, uint64_t number, unsigned depth, struc
     if (n == 0 || number_in(slice_of(page, sizeof(page)), 0) != number) {
         return bad_page(w, number, "is malformed");
     }
+    struct lmdb_node following = lmdb_page_node(page, kind, 0);
     for (size_t i = 0; e == OK && i < n; i++) {
-        struct lmdb_node node = lmdb_page_node(page, kind, i);
-        struct slice next = i + 1 < n ? lmdb_page_node(page, kind, i + 1).key : high;
+        struct lmdb_node node = following;
+        if (i + 1 < n) {
+            following = lmdb_page_node(page, kind, i + 1);
+        }
+        struct slice next = i + 1 < n ? following.key : high;
         if (kind == LMDB_BRANCH) {
             e = walk_page(w, node.page, depth - 1, i == 0 ? low : node.key, next);
         } else if ((i == 0 && is_below(w, node.key, low)) ||
@@ -169,7 +173,9 @@ static enum err walk_page(struct walk *w, uint64_t number, unsigned depth, struc
         } else {
             w->n_pairs++;
             e = node.flags == LMDB_NODE_BIG ? read_run(w, &node) : OK;
-            e = e == OK ? err_wrap(w->ec, w->visit(w, &node), "page %" PRIu64, number) : e;
+            if (e == OK && (e = w->visit(w, &node)) != OK) {
+                e = err_wrap(w->ec, e, "page %" PRIu64, number);
+            }
         }
     }
     return e;
@@ -209,11 +215,19 @@ static enum err visit_name(struct walk *w, const struct lmdb_node *node)
     return err_set(w->ec, ERR_CORRUPT, "unknown bucket");
 }
 
+static bool skips_sums(const struct walk *w)
+{
+    return w->bucket == BUCKET_KEY && w->check->skip_record_sums;
+}
+
 static enum err visit_pair(struct walk *w, const struct lmdb_node *node)
 {
     struct slice kv = node->value;
     if (node->flags == LMDB_NODE_TREE) {
         return err_set(w->ec, ERR_CORRUPT, "a pair is marked as a tree");
+    }
+    if (skips_sums(w)) {
+        return OK;
     }
     if (w->bucket == BUCKET_KEY && record_check(node->key, node->value, &kv) != OK) {
         return err_set(w->ec, ERR_CORRUPT, "checksum mismatch");
@@ -246,7 +260,7 @@ static enum err walk_bucket(struct walk *w, enum bucket bucket)
     w->bucket = bucket;
     w->sum = 0;
     enum err e = walk_tree(w, &w->buckets[bucket], 0, visit_pair);
-    if (e == OK && w->check->has_sums && w->sum != w->sums.of[bucket]) {
+    if (e == OK && w->check->has_sums && !skips_sums(w) && w->sum != w->sums.of[bucket]) {
         e = err_set(w->ec, ERR_CORRUPT, "the pairs do not add up to the stored sum");
     }
     return err_wrap(w->ec, e, "bucket %s", bucket_name(bucket));
@@ -258,7 +272,8 @@ static enum err walk_commit(struct walk *w)
         return bad_page(w, w->commit.last_page, "is behind the end of the file");
     }
     w->claimed = xcalloc(w->commit.last_page / 8 + 1, 1);
-    *w->check = (struct store_check){.pace = w->check->pace, .arg = w->check->arg};
+    w->check->applied_index = w->check->n_pages = 0;
+    w->check->has_sums = w->check->bad_sector = false;
     enum err e = err_wrap(w->ec, walk_tree(w, &w->commit.names, 0, visit_name), "list of buckets");
     for (unsigned i = 0; e == OK && i < N_BUCKETS; i++) {
         bool wanted = w->reading == NULL || (w->reading->buckets & 1u << i) != 0;

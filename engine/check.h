@@ -17,6 +17,7 @@ struct store_check {
     /* Called after each read; may sleep. false ends the check with ERR_CANCELED. May be NULL. */
     bool (*pace)(void *arg, size_t n_bytes);
     void *arg;
+    bool skip_record_sums; /* the caller loads the store, which verifies them */
     /* Results, on OK. */
     uint64_t applied_index;
     uint64_t n_records;

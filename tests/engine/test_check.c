@@ -146,6 +146,46 @@ static void a_flipped_bit_is_found_or_harmless(void **state)
     bytes_deinit(&file);
 }
 
+static enum err load(struct store *s)
+{
+    struct engine_config cfg = {.cluster_id = 1,
+                                .member_id = 2,
+                                .quota_bytes = INT64_MAX,
+                                .min_lease_ttl_s = 2,
+                                .compaction_batch_limit = 1000};
+    struct engine *e = NULL;
+    enum err err = backend_lmdb_open(s->f.dir, 1u << 30, true, &cfg.backend, NULL);
+    err = err == OK ? engine_open(&cfg, &e, NULL) : err;
+    engine_close(&e);
+    return err;
+}
+
+/* The check that runs beside the loading of a store leaves the records' sums to it. */
+static void loading_finds_what_the_check_beside_it_skips(void **state)
+{
+    struct store *s = *state;
+    uint32_t hash = hash_after_reopening(s);
+    struct bytes file = content_of(s);
+    unsigned n_left = 0;
+    for (unsigned i = 0; i < 600; i++) {
+        size_t at = draw(s, file.len);
+        uint8_t flipped = (uint8_t)(file.data[at] ^ 1u << draw(s, 8));
+        overwrite(s, at, &flipped, 1);
+        if (store_check_file(s->path, &(struct store_check){.skip_record_sums = true}, NULL) ==
+            OK) {
+            if (store_check_file(s->path, &(struct store_check){0}, NULL) == OK) {
+                assert_int_equal(hash_after_reopening(s), hash);
+            } else {
+                assert_int_equal(load(s), ERR_CORRUPT);
+                n_left++;
+            }
+        }
+        overwrite(s, 0, file.data, file.len);
+    }
+    assert_true(n_left > 20);
+    bytes_deinit(&file);
+}
+
 static void a_commit_of_an_older_release_is_no_damage(void **state)
 {
     struct store *s = *state;
@@ -249,6 +289,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_sound_store_passes_at_every_commit),
         TEST(a_flipped_bit_is_found_or_harmless),
+        TEST(loading_finds_what_the_check_beside_it_skips),
         TEST(a_commit_of_an_older_release_is_no_damage),
         TEST(no_commit_builds_on_an_older_state),
         TEST(missing_pairs_are_never_skipped),

@@ -56,6 +56,15 @@ class Damage(Case):
         self.assertEqual(list(store(member).parent.glob("*damaged*")), [evidence(member)])
         self.finish()
 
+    def test_a_large_store_is_verified_while_it_loads(self):
+        member, = self.start(1)
+        fill(member, 20, 8000)
+        commit(member)
+        while_stopped(member, self.flip)
+        self.assertIn("checksum mismatch", member.said())
+        self.assertNotIn("ready to serve", member.said().partition("rebuilding the store")[0])
+        self.finish()
+
     def test_a_read_finds_damage_while_serving(self):
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         member, = self.start(1)

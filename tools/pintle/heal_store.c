@@ -1,7 +1,8 @@
 /* heal_store.c - the check at start, and what follows from damage. See heal.h.
  *
- * A child process checks the file. A large store is loaded meanwhile: loading verifies what it
- * reads and writes nothing. If loading crashes, the process restarts and then checks first.
+ * A child process checks the file. A large store is loaded meanwhile: loading writes nothing
+ * and verifies every record, so the child checks only their pages. If loading crashes, the process
+ * restarts and then checks first.
  *
  * A member without a store needs nothing special. Recovery replays the log into an empty store, or
  * has the leader send a snapshot when the log begins too late.
@@ -29,18 +30,18 @@ struct finding {
     struct err_ctx ec;
 };
 
-static struct finding check_here(const struct heal *h)
+static struct finding check_here(const struct heal *h, bool skip_record_sums)
 {
     struct finding f = {0};
     char *path = xasprintf("%s/" LAYOUT_STORE, h->server->config.snap_dir);
-    struct store_check check = {0};
+    struct store_check check = {.skip_record_sums = skip_record_sums};
     f.err = store_check_file(path, &check, &f.ec);
     f.bad_sector = check.bad_sector;
     free(path);
     return f;
 }
 
-static void begin_check(struct heal *h)
+static void begin_check(struct heal *h, bool beside_loading)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) {
@@ -51,7 +52,7 @@ static void begin_check(struct heal *h)
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
         (void)dup2(ends[1], STDOUT_FILENO);
         closefrom(STDERR_FILENO + 1); /* listeners and locks must end with the parent */
-        struct finding f = check_here(h);
+        struct finding f = check_here(h, beside_loading);
         _exit(write(STDOUT_FILENO, &f, sizeof(f)) != sizeof(f));
     }
     (void)close(ends[1]);
@@ -74,7 +75,7 @@ static struct finding end_check(struct heal *h)
         (void)waitpid(h->checker, NULL, 0);
         h->checker = 0;
     }
-    return answered ? f : check_here(h);
+    return answered ? f : check_here(h, false);
 }
 
 /* Sound pages may still hold rows that make no sense. */
@@ -156,11 +157,11 @@ void heal_before_open(struct heal *h)
                           (h->flags_name_peers && !heal_file_exists(h, HEAL_ALONE));
     resume_divergence(h);
     if (fstatat(h->dir, LAYOUT_STORE, &st, 0) == 0) {
-        begin_check(h);
-        bool overlap = h->checker != 0 && st.st_size >= OVERLAP_BYTES_MIN && s->config.self_heal &&
+        bool overlap = st.st_size >= OVERLAP_BYTES_MIN && s->config.self_heal &&
                        s->restart.in_a_row == 0 && !s->config.force_new_cluster &&
                        flag_get(&s->config.flags, "bootstrap-defrag-threshold-megabytes")->u == 0;
-        struct finding f = overlap ? (struct finding){0} : end_check(h);
+        begin_check(h, overlap);
+        struct finding f = overlap && h->checker != 0 ? (struct finding){0} : end_check(h);
         if (f.err == OK) {
             heal_resume_crash(&s->restart);
         } else {
