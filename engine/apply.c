@@ -14,6 +14,7 @@
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
 #include "engine/txn.h"
+#include "engine/unpack.h"
 
 #define LEASE_GRANT_COST 64
 #define OLD_REQUEST_FIELD 2u
@@ -37,7 +38,7 @@ struct entry {
     struct apply_result *out;
     bool compacts;
     struct pass pass; /* of an entry that compacts */
-    struct err_ctx ec;
+    struct err_ctx *ec;
 };
 
 /* --- decoding
@@ -68,7 +69,7 @@ static ProtobufCAllocator scratch_allocator(struct engine *e)
 static enum err apply_put(struct entry *x, const Etcdserverpb__PutRequest *p)
 {
     bool fits = engine_quota_fits(x->e, engine_put_cost(p));
-    enum err err = put_check(x->e, p, &x->out->err, &x->ec);
+    enum err err = put_check(x->e, p, &x->out->err, x->ec);
     if (err != OK || x->out->err != OK) {
         return err;
     }
@@ -107,7 +108,7 @@ static enum err apply_delete(struct entry *x, const Etcdserverpb__DeleteRangeReq
 static enum err apply_txn(struct entry *x, const Etcdserverpb__TxnRequest *t)
 {
     bool fits = engine_quota_fits(x->e, engine_txn_cost(t));
-    enum err err = txn_apply(x->e, t, x->body, &x->out->err, &x->ec);
+    enum err err = txn_apply(x->e, t, x->body, &x->out->err, x->ec);
     x->out->over_quota = err == OK && x->out->err == OK && !fits;
     return err;
 }
@@ -329,18 +330,32 @@ static bool wrapped_old_request(const Etcdserverpb__InternalRaftRequest *r, stru
     return false;
 }
 
-static enum err apply_request(struct entry *x, struct slice data)
+/* NULL: the entry is dealt with. */
+static Etcdserverpb__InternalRaftRequest *decode_unusual(struct entry *x, struct slice data)
 {
     x->out->err = entry_depth(data); /* before it is decoded */
     if (x->out->err != OK) {
-        return OK;
+        return NULL;
     }
+    arena_reset(x->e->scratch);
     ProtobufCAllocator a = scratch_allocator(x->e);
     Etcdserverpb__InternalRaftRequest *r =
         etcdserverpb__internal_raft_request__unpack(&a, data.len, data.data);
     if (r == NULL) {
         /* Etcd up to 3.5 writes requests of its v2 API as they are. They never decode as ours. */
         x->out->err = membership_apply_old(x->e, data, &x->out->request_id);
+    }
+    return r;
+}
+
+static enum err apply_request(struct entry *x, struct slice data)
+{
+    Etcdserverpb__InternalRaftRequest *r =
+        unpack_usual(&etcdserverpb__internal_raft_request__descriptor, data, x->e->scratch);
+    if (r == NULL) {
+        r = decode_unusual(x, data);
+    }
+    if (r == NULL) {
         return OK;
     }
     x->out->request_id = r->header != NULL && r->header->id != 0 ? r->header->id : r->id;
@@ -441,7 +456,7 @@ static void halt(struct entry *x, enum err err)
     e->halted = true;
     x->out->err = err;
     if (e->events != NULL && e->events->failed != NULL) {
-        e->events->failed(e->events_arg, err, &x->ec);
+        e->events->failed(e->events_arg, err, x->ec);
     }
 }
 
@@ -450,7 +465,10 @@ static void take_body(struct apply_result *out, struct bytes *body)
     if (out->err == OK && body->len > 0) {
         out->body = buf_copy(bytes_slice(body));
     }
-    bytes_deinit(body);
+    bytes_reset(body);
+    if (body->cap > ENGINE_SCRATCH_FIRST) {
+        bytes_deinit(body);
+    }
 }
 
 void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type, struct slice data,
@@ -467,11 +485,13 @@ void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type
         return;
     }
     ASSERT(index == e->mark.index + 1 || e->mark.index == 0);
-    struct bytes body = {0};
+    struct err_ctx ec;
+    ec.text[0] = '\0'; /* clearing all of it would be slow */
     struct entry x = {.e = e,
+                      .ec = &ec,
                       .index = index,
                       .now_ms = now_ms,
-                      .body = want_reply ? &body : NULL,
+                      .body = want_reply ? &e->reply : NULL,
                       .out = out};
     enum err err = OK;
     arena_reset(e->scratch);
@@ -488,7 +508,7 @@ void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type
     } else {
         publish(&x, term);
     }
-    take_body(out, &body);
+    take_body(out, &e->reply);
     out->revision = e->mark.revision;
 }
 

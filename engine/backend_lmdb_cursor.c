@@ -99,13 +99,16 @@ void lmdb_locate_map(struct lmdb_env *env)
 void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
                        struct slice *values)
 {
-    const uint8_t *row = records_row(r->txn);
-    if (row != NULL && r->env->map != NULL) {
-        struct lmdb_tree tree;
-        memcpy(&tree, row, sizeof(tree));
-        struct slice map = slice_of(r->env->map, page_count(r->env) * LMDB_PAGE_BYTES);
-        lmdb_search(map, &tree, keys, n, values);
+    if (r->commit != mdb_txn_id(r->txn)) {
+        const uint8_t *row = records_row(r->txn);
+        if (row == NULL || r->env->map == NULL) {
+            return;
+        }
+        r->commit = mdb_txn_id(r->txn);
+        memcpy(&r->tree, row, sizeof(r->tree));
+        r->map = slice_of(r->env->map, page_count(r->env) * LMDB_PAGE_BYTES);
     }
+    lmdb_search(r->map, &r->tree, keys, n, values);
 }
 
 static enum err stored_sums(MDB_txn *read, struct lmdb_sums *out)

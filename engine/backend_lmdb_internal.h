@@ -67,6 +67,9 @@ struct backend_read {
     MDB_cursor *records; /* owned; made by the first lookup of a record */
     const uint8_t *leaf; /* of the record found last; NULL: none in this transaction */
     bool in_run;         /* it was close to the record before */
+    size_t commit;       /* that the next two describe; 0: none */
+    struct lmdb_tree tree; /* of the records */
+    struct slice map;
     struct backend_read *next_idle;
 };
 

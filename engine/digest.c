@@ -12,10 +12,11 @@
 
 void digest_add(struct digest_history *h, int64_t revision, uint64_t checksum)
 {
-    h->last = (struct digest_point){revision, h->last.sum + checksum};
+    const struct digest_point point = {revision, h->last.sum + checksum};
+    h->last = point;
     uint64_t step = (uint64_t)revision;
     for (size_t level = 0; level < DIGEST_LEVELS; level++) {
-        h->appended.points[level * DIGEST_LEVEL_POINTS + step % DIGEST_LEVEL_POINTS] = h->last;
+        h->appended.points[level * DIGEST_LEVEL_POINTS + step % DIGEST_LEVEL_POINTS] = point;
         if (step % (1u << DIGEST_LEVEL_BITS) != 0) {
             break;
         }

@@ -297,6 +297,7 @@ void engine_close(struct engine **ep)
     lease_table_destroy(&e->leases);
     auth_destroy(&e->auth);
     arena_destroy(&e->scratch);
+    bytes_deinit(&e->reply);
     ASSERT(atomic_load(&e->n_snapshots) == 0);
     home_unref(&e->home);
     engine_close(&e->replaced);

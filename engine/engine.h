@@ -177,6 +177,8 @@ MUST_CHECK enum err engine_range_open(struct engine *e, const Etcdserverpb__Rang
 /* The next up to `room` bytes of the encoded `kvs` fields, in order, filling `room` while bytes are left. 0 with ERR_COMPACTED, ERR_CORRUPT or ERR_IO in *err when the
  * rest cannot be had. */
 size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum err *err);
+/* The bytes that are next and need no reading: usually all of a small reply. Valid until the next call. */
+struct slice engine_range_ready(const struct range_read *rr);
 /* For RangeStream: append whole `kvs` fields to `out`: at most n_max of them, ending after bytes_target. *n = 0 at the end. */
 MUST_CHECK enum err engine_range_chunk(struct range_read *rr, size_t n_max, size_t bytes_target, struct bytes *out, size_t *n);
 void engine_range_close(struct range_read **rr);

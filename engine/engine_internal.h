@@ -8,6 +8,7 @@
 #ifndef ENGINE_ENGINE_INTERNAL_H
 #define ENGINE_ENGINE_INTERNAL_H
 
+#include <endian.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
@@ -204,6 +205,7 @@ struct engine {
     /* Member loop only. */
     struct lease_table *leases; /* owned */
     struct arena *scratch;      /* of one entry */
+    struct bytes reply;         /* of one entry */
     struct rows entry_rows;
     size_t entry_bytes;
     struct change *changes; /* owned; of one entry */
@@ -339,19 +341,15 @@ void hashes_add(struct hashes *h, const struct hash_kv *v);
 /* Big-endian numbers of rows. */
 static inline void be64_put(uint8_t out[8], uint64_t v)
 {
-    for (int i = 7; i >= 0; i--) {
-        out[i] = (uint8_t)v;
-        v >>= 8;
-    }
+    v = htobe64(v);
+    memcpy(out, &v, sizeof(v));
 }
 
 static inline uint64_t be64_get(const uint8_t *p)
 {
-    uint64_t v = 0;
-    for (int i = 0; i < 8; i++) {
-        v = v << 8 | p[i];
-    }
-    return v;
+    uint64_t v;
+    memcpy(&v, p, sizeof(v));
+    return be64toh(v);
 }
 
 /* Names of rows. */

@@ -132,13 +132,18 @@ static void insert_key(struct index *x, struct path *p, uint32_t i, struct slice
     if (shares) {
         size_t need = item_bytes(&it, l->prefix_len);
         size_t used = leaf_used(l) + need;
-        if (need > leaf_room(l) && used <= LEAF_BYTES_MAX && !prefix_may_grow(l)) {
-            l = leaf_copy(x, l, used);
+        bool appends = l->next == NULL && i == l->n; /* then the leaf is likely to get full */
+        if (need > leaf_room(l) && used <= LEAF_BYTES_MAX && (appends || !prefix_may_grow(l))) {
+            l = leaf_copy(x, l, appends ? LEAF_BYTES_MAX : used);
             tree_replace_leaf(x, p, l);
         }
         if (need <= leaf_room(l)) {
             leaf_insert(l, i, &it);
             x->epoch++;
+            return;
+        }
+        if (appends && l->heap == l->n * VERSION_BYTES) { /* no longer prefix would save a byte */
+            tree_add_last(x, p, &it);
             return;
         }
     }
@@ -149,44 +154,73 @@ static void insert_key(struct index *x, struct path *p, uint32_t i, struct slice
     tree_rebuild(x, p, n + 1, i);
 }
 
-/* Record the change `v`, put or tombstone, of a known or unknown key. */
+/* Set x->place. */
+static void locate(struct index *x, struct slice key)
+{
+    if (x->appending) {
+        tree_descend_last(x, &x->place);
+        x->place_slot = leaf_find(x->place.leaf, key, &x->place_found);
+        if (x->place_slot > 0) {
+            return;
+        }
+    }
+    tree_descend(x, key, &x->place);
+    x->appending = x->place.leaf->next == NULL;
+    x->place_slot = leaf_find(x->place.leaf, key, &x->place_found);
+}
+
+/* Record the change `v`, put or tombstone, of the key that was located last. */
 static void apply_change(struct index *x, struct slice key, const struct key_version *v)
 {
-    struct path p;
-    tree_descend(x, key, &p);
-    bool found;
-    uint32_t i = leaf_find(p.leaf, key, &found);
-    bool was_live = found && (leaf_slots(p.leaf)[i].bits & SLOT_TOMB) == 0;
+    struct path *p = &x->place;
+    uint32_t i = x->place_slot;
+    bool was_live = x->place_found && (leaf_slots(p->leaf)[i].bits & SLOT_TOMB) == 0;
     ASSERT(was_live || !v->tombstone || x->restoring);
     int delta = (int)!v->tombstone - (int)was_live;
     if (delta != 0) {
-        tree_add_live(x, &p, delta);
+        tree_add_live(x, p, delta);
         x->live += delta;
         if (!x->restoring) {
             count_log_add(x, key, v->mod.main, delta);
         }
     }
-    if (found) {
-        replace_version(x, &p, i, v);
+    if (x->place_found) {
+        replace_version(x, p, i, v);
     } else {
-        insert_key(x, &p, i, key, v);
+        insert_key(x, p, i, key, v);
     }
+    p->leaf = NULL;
     if (v->mod.main > x->newest) {
         x->newest = v->mod.main;
     }
 }
 
-void index_put(struct index *x, struct slice key, const struct key_version *v)
+bool index_find(struct index *x, struct slice key, struct key_version *out)
 {
+    locate(x, key);
+    return x->place_found && leaf_version_at(x->place.leaf, x->place_slot, INDEX_LATEST, out) &&
+           !out->tombstone;
+}
+
+void index_put_found(struct index *x, struct slice key, const struct key_version *v)
+{
+    ASSERT(x->place.leaf != NULL);
     ASSERT(!v->tombstone);
     ASSERT(v->mod.main >= x->newest);
     apply_change(x, key, v);
+}
+
+void index_put(struct index *x, struct slice key, const struct key_version *v)
+{
+    locate(x, key);
+    index_put_found(x, key, v);
 }
 
 void index_tombstone(struct index *x, struct slice key, struct rev at)
 {
     ASSERT(at.main >= x->newest);
     struct key_version v = {.mod = at, .tombstone = true};
+    locate(x, key);
     apply_change(x, key, &v);
 }
 
@@ -199,6 +233,7 @@ void index_restore_begin(struct index *x)
 void index_restore_put(struct index *x, struct slice key, const struct key_version *v)
 {
     ASSERT(x->restoring);
+    locate(x, key);
     apply_change(x, key, v);
 }
 
@@ -214,6 +249,7 @@ void index_restore_end(struct index *x)
 /* Find the cursor's place and its end by key. */
 static void seek(struct index_cursor *c)
 {
+    ASSERT(c->passed_leaf == NULL);
     struct slice key = bytes_slice(&c->key);
     bool found;
     const struct leaf *l = tree_leaf(c->x, key);
@@ -268,7 +304,7 @@ static inline void prefetch_walk(const struct leaf *l)
 
 /* Go to the next slot whose key was alive at `at` and give its version. The slot is left for the
  * caller to step over. */
-static bool next_visible(struct index_cursor *c, struct key_version *v)
+static inline bool next_visible(struct index_cursor *c, struct key_version *v)
 {
     const struct leaf *l = c->leaf;
     while (l != NULL) {
@@ -306,9 +342,32 @@ bool index_cursor_next(struct index_cursor *c, struct slice *key, struct key_ver
     leaf_key(l, c->slot, c->has_prefix, &c->key);
     c->has_prefix = (leaf_slots(l)[c->slot].bits & SLOT_LONG) == 0;
     c->started = true;
+    c->passed_leaf = NULL;
     c->slot++;
     *key = bytes_slice(&c->key);
     return true;
+}
+
+bool index_cursor_next_version(struct index_cursor *c, struct key_version *v)
+{
+    index_cursor_resume(c);
+    if (!next_visible(c, v)) {
+        return false;
+    }
+    c->passed_leaf = c->leaf;
+    c->passed_slot = c->slot++;
+    return true;
+}
+
+void index_cursor_pause(struct index_cursor *c)
+{
+    if (c->passed_leaf != NULL) {
+        ASSERT(c->epoch == c->x->epoch);
+        leaf_key(c->passed_leaf, c->passed_slot, false, &c->key);
+        c->has_prefix = false;
+        c->started = true;
+        c->passed_leaf = NULL;
+    }
 }
 
 /* --- counting --------------------------------------------------------------------------------- */

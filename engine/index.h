@@ -55,6 +55,10 @@ bool index_version_at(const struct index *x, struct slice key, int64_t at, struc
 /* Record a put: `v` is above every change so far and carries create revision and version as
  * computed by the caller. */
 void index_put(struct index *x, struct slice key, const struct key_version *v);
+/* index_get of the latest version, which also finds the key's place for index_put_found. The index
+ * must not be changed between the two. */
+bool index_find(struct index *x, struct slice key, struct key_version *out);
+void index_put_found(struct index *x, struct slice key, const struct key_version *v);
 /* Record a deletion of a live key. */
 void index_tombstone(struct index *x, struct slice key, struct rev at);
 
@@ -78,6 +82,8 @@ struct index_cursor {
     const void *end_leaf; /* where `to` begins; NULL: no end */
     uint32_t end_slot;
     uint64_t epoch;
+    const void *passed_leaf; /* of the key returned last, if `key` is not yet that one; else NULL */
+    uint32_t passed_slot;
     struct bytes key; /* current key, assembled */
 };
 void index_cursor_init(struct index_cursor *c, const struct index *x, struct slice from,
@@ -85,6 +91,9 @@ void index_cursor_init(struct index_cursor *c, const struct index *x, struct sli
 void index_cursor_deinit(struct index_cursor *c);
 /* The next live key; *key is valid until the next call on this cursor. false at the end. */
 bool index_cursor_next(struct index_cursor *c, struct slice *key, struct key_version *v);
+/* The same without the key, which is quicker. Call index_cursor_pause before the index may change. */
+bool index_cursor_next_version(struct index_cursor *c, struct key_version *v);
+void index_cursor_pause(struct index_cursor *c);
 /* Continue behind the key last returned (or at `from` when none was). */
 void index_cursor_resume(struct index_cursor *c);
 

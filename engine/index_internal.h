@@ -170,6 +170,7 @@ struct index {
     uint64_t bytes;
     struct count_log log;
     bool restoring;
+    bool appending; /* the last change was in the last leaf, so the next one is likely there too */
     /* Compaction under way: keys below `compact_key` are done. */
     bool compacting;
     int64_t compact_revision;
@@ -177,6 +178,10 @@ struct index {
     /* Scratch of the writer: two leaves taken apart, and one entry more. */
     struct item *items;
     uint8_t *scratch;
+    /* Where the key that is about to change is, or belongs. */
+    struct path place;
+    uint32_t place_slot;
+    bool place_found;
 };
 
 #define SCRATCH_ITEMS (2u * LEAF_ITEMS_MAX + 1u)
@@ -411,12 +416,15 @@ static inline bool leaf_version_at(const struct leaf *l, uint32_t i, int64_t at,
 /* --- index_tree.c ----------------------------------------------------------------------------- */
 
 void tree_descend(const struct index *x, struct slice key, struct path *p);
+void tree_descend_last(const struct index *x, struct path *p); /* to the last leaf */
 const struct leaf *tree_leaf(const struct index *x, struct slice key);
 int64_t tree_rank(const struct index *x, struct slice key); /* live keys below `key` */
 void tree_add_live(const struct index *x, struct path *p, int64_t delta);
 /* Put items[0 .. n) of the index in place of the path's leaf, as one leaf or two; `i` is the item
  * that made it grow. */
 void tree_rebuild(struct index *x, struct path *p, size_t n, size_t i);
+/* Put a leaf with this one item behind the path's leaf, the last one. */
+void tree_add_last(struct index *x, struct path *p, const struct item *it);
 void tree_replace_leaf(struct index *x, struct path *p, struct leaf *l);
 /* After removals: release the leaf, make it smaller, or join it with a neighbour. */
 void tree_shrink(struct index *x, struct path *p);

@@ -21,6 +21,15 @@ static struct long_key *entry_long_key(const uint8_t *entry)
     return k;
 }
 
+/* In pieces of constant size, which need no call. */
+static inline void payload_copy(uint8_t *to, const uint8_t *from, uint16_t bits)
+{
+    memcpy(to, from, VERSION_BYTES);
+    if ((bits & SLOT_ROOM) != 0) {
+        memcpy(to + VERSION_BYTES, from + VERSION_BYTES, POINTER_BYTES);
+    }
+}
+
 /* Order of slot `s` against a key whose suffix is `key` with the given head. */
 static int slot_cmp(const struct leaf *l, const struct slot *s, uint32_t head, struct suffix key)
 {
@@ -172,7 +181,7 @@ uint8_t *leaf_unpack(const struct leaf *l, struct item *items, uint8_t *scratch)
         const struct slot *s = &slots[i];
         struct item *it = &items[i];
         it->flags = s->bits & SLOT_FLAGS;
-        memcpy(it->payload, leaf_payload(l, s), payload_bytes(s->bits));
+        payload_copy(it->payload, leaf_payload(l, s), s->bits);
         if ((s->bits & SLOT_LONG) != 0) {
             it->long_key = entry_long_key(leaf_entry(l, s));
             it->key = slice_of(it->long_key->data, it->long_key->len);
@@ -234,7 +243,9 @@ void leaf_insert(struct leaf *l, uint32_t i, const struct item *it)
     l->heap = (uint16_t)(l->heap + rest + payload_bytes(s.bits));
     s.head = head_of(suffix, it->key.len - l->prefix_len);
     s.tail = l->heap;
-    memmove(&slots[i + 1], &slots[i], (l->n - i) * sizeof *slots);
+    if (i < l->n) {
+        memmove(&slots[i + 1], &slots[i], (l->n - i) * sizeof *slots);
+    }
     slots[i] = s;
     uint8_t *entry = leaf_entry(l, &s);
     if (it->long_key != NULL) {
@@ -242,7 +253,7 @@ void leaf_insert(struct leaf *l, uint32_t i, const struct item *it)
     } else if (rest > 0) {
         memcpy(entry, suffix + HEAD_BYTES, rest);
     }
-    memcpy(entry + rest, it->payload, payload_bytes(s.bits));
+    payload_copy(entry + rest, it->payload, s.bits);
     l->n++;
     l->live = (uint16_t)(l->live + ((s.bits & SLOT_TOMB) == 0));
     l->marked = (uint16_t)(l->marked + slot_marked(s.bits));

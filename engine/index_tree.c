@@ -175,6 +175,18 @@ void tree_descend(const struct index *x, struct slice key, struct path *p)
     p->leaf = node;
 }
 
+void tree_descend_last(const struct index *x, struct path *p)
+{
+    void *node = x->root;
+    for (uint32_t level = 0; level < x->height; level++) {
+        struct inner *in = node;
+        p->step[level].node = in;
+        p->step[level].i = in->n - 1;
+        node = in->child[in->n - 1];
+    }
+    p->leaf = node;
+}
+
 const struct leaf *tree_leaf(const struct index *x, struct slice key)
 {
     const void *node = x->root;
@@ -343,6 +355,20 @@ void tree_rebuild(struct index *x, struct path *p, size_t n, size_t i)
     }
     link_between(left, right, left->next);
     insert_right(x, p, sep, right);
+}
+
+void tree_add_last(struct index *x, struct path *p, const struct item *it)
+{
+    struct bytes below = {0};
+    struct leaf *l = leaf_pack(x, it, 1);
+    if (x->height > 0) {
+        p->step[x->height - 1].node->live[p->step[x->height - 1].i] = p->leaf->live;
+    }
+    leaf_key(p->leaf, p->leaf->n - 1u, false, &below);
+    link_between(p->leaf, l, NULL);
+    insert_right(x, p, sep_between(x, bytes_slice(&below), it->key), l);
+    bytes_deinit(&below);
+    x->epoch++;
 }
 
 /* Put `l` behind the last leaf. */

@@ -36,25 +36,6 @@ size_t lmdb_page_nodes(const uint8_t *page, unsigned kind)
     return head.upper + filled == LMDB_PAGE_BYTES ? n : 0;
 }
 
-struct lmdb_node lmdb_page_node(const uint8_t *page, unsigned kind, size_t i)
-{
-    struct lmdb_node_head head;
-    const uint8_t *at = page + lmdb_node_offset(page, i);
-    memcpy(&head, at, sizeof(head));
-    struct lmdb_node node = {.key = slice_of(at + sizeof(head), head.key_bytes)};
-    if (kind == LMDB_BRANCH) {
-        node.page = (uint64_t)head.flags << 32 | head.size;
-        return node;
-    }
-    node.flags = head.flags;
-    node.value = slice_of(node.key.data + node.key.len, head.size);
-    if (head.flags == LMDB_NODE_BIG) {
-        memcpy(&node.page, node.value.data, sizeof(node.page));
-        node.value.data = NULL;
-    }
-    return node;
-}
-
 uint64_t lmdb_pair_hash(enum bucket bucket, struct slice key, struct slice value)
 {
     if (bucket == BUCKET_KEY) {

@@ -71,7 +71,24 @@ struct lmdb_node {
 size_t lmdb_page_nodes(const uint8_t *page, unsigned kind);
 
 /* Node `i` of a page that lmdb_page_nodes has accepted. */
-struct lmdb_node lmdb_page_node(const uint8_t *page, unsigned kind, size_t i);
+static inline struct lmdb_node lmdb_page_node(const uint8_t *page, unsigned kind, size_t i)
+{
+    struct lmdb_node_head head;
+    const uint8_t *at = page + lmdb_node_offset(page, i);
+    memcpy(&head, at, sizeof(head));
+    struct lmdb_node node = {.key = slice_of(at + sizeof(head), head.key_bytes)};
+    if (kind == LMDB_BRANCH) {
+        node.page = (uint64_t)head.flags << 32 | head.size;
+        return node;
+    }
+    node.flags = head.flags;
+    node.value = slice_of(node.key.data + node.key.len, head.size);
+    if (head.flags == LMDB_NODE_BIG) {
+        memcpy(&node.page, node.value.data, sizeof(node.page));
+        node.value.data = NULL;
+    }
+    return node;
+}
 
 /* The value of LMDB_SUMS_KEY. It reveals changed rows, and missing or surplus pairs. */
 struct lmdb_sums {

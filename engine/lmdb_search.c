@@ -1,6 +1,8 @@
 /* lmdb_search.c - see lmdb_search.h. All lookups go down one level together. */
 #include "engine/lmdb_search.h"
 
+#include <endian.h>
+
 #include "base/assert.h"
 
 #define LINE_BYTES 64u
@@ -52,6 +54,17 @@ static void enter(struct lookup *l, unsigned kind)
     prefetch_middle(l);
 }
 
+/* Record keys nearly always differ in their first eight bytes. */
+static inline bool is_above(struct slice a, struct slice b)
+{
+    uint64_t heads[2] = {0};
+    if (a.len >= sizeof(heads[0]) && b.len >= sizeof(heads[1])) {
+        memcpy(&heads[0], a.data, sizeof(heads[0]));
+        memcpy(&heads[1], b.data, sizeof(heads[1]));
+    }
+    return heads[0] != heads[1] ? be64toh(heads[0]) > be64toh(heads[1]) : slice_cmp(a, b) > 0;
+}
+
 static void search_pages(struct lookup *lookups, const struct slice *keys, size_t n)
 {
     for (bool more = true; more;) {
@@ -61,7 +74,7 @@ static void search_pages(struct lookup *lookups, const struct slice *keys, size_
             if (l->high - l->low > 1) {
                 struct lmdb_node_head head;
                 size_t middle = (l->low + l->high) / 2;
-                bool above = slice_cmp(key_of(l->page, middle, &head), keys[i]) > 0;
+                bool above = is_above(key_of(l->page, middle, &head), keys[i]);
                 *(above ? &l->high : &l->low) = middle;
                 prefetch_middle(l);
                 more = true;

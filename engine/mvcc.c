@@ -43,7 +43,7 @@ void mvcc_put(struct mvcc_txn *w, struct slice key, struct slice value, int64_t 
     struct engine *e = w->e;
     struct rev rev = next_rev(w);
     struct key_version old;
-    bool exists = index_get(e->index, key, INDEX_LATEST, &old);
+    bool exists = index_find(e->index, key, &old);
     struct kv_view kv = {
         .key = key,
         .create_revision = exists ? old.create_revision : rev.main,
@@ -56,7 +56,7 @@ void mvcc_put(struct mvcc_txn *w, struct slice key, struct slice value, int64_t 
     struct key_version v = {rev, kv.create_revision, kv.version, b->len, false};
     struct buf *shared = buf_ref(b);
     lock_write(e);
-    index_put(e->index, key, &v);
+    index_put_found(e->index, key, &v);
     tail_append(&e->tail, rev, false, b);
     unlock(e);
     e->entry_bytes += shared->len + RECORD_OVERHEAD_BYTES;

@@ -40,7 +40,7 @@ static bool has_filters(const Etcdserverpb__RangeRequest *r)
            r->max_create_revision != 0;
 }
 
-static bool passes(const Etcdserverpb__RangeRequest *r, const struct key_version *v)
+static inline bool passes(const Etcdserverpb__RangeRequest *r, const struct key_version *v)
 {
     return (r->max_mod_revision == 0 || v->mod.main <= r->max_mod_revision) &&
            (r->min_mod_revision == 0 || v->mod.main >= r->min_mod_revision) &&
@@ -117,18 +117,17 @@ static void cursor_close(struct range_read *rr)
 
 /* The next survivor. `*budget` is how many keys may still be looked at under this hold of the lock.
  */
-static bool next_survivor(struct range_read *rr, struct tally *t, size_t *budget,
-                          struct key_version *v)
+static inline bool next_survivor(struct range_read *rr, struct tally *t, size_t *budget,
+                                 struct key_version *v)
 {
     while (*budget > 0 && !t->ended) {
-        struct slice key;
         (*budget)--;
         if (rr->span.single) {
             t->ended = true;
             if (!index_get(rr->e->index, rr->span.from, rr->at, v)) {
                 return false;
             }
-        } else if (!index_cursor_next(&rr->cursor, &key, v)) {
+        } else if (!index_cursor_next_version(&rr->cursor, v)) {
             t->ended = true;
             return false;
         }
@@ -240,6 +239,7 @@ static enum err walk_gather(struct range_read *rr, struct fetch *f)
         t.bytes += range_field_bytes(v.kv_bytes);
         fetch_add(f, v.mod);
     }
+    index_cursor_pause(&rr->cursor);
     if (t.ended && (int64_t)f->n < rr->left) {
         return ERR_NOT_FOUND; /* fewer keys than were counted */
     }
@@ -372,6 +372,9 @@ static enum err add_pin(struct range_read *rr, bool pin, uint64_t now_ms, struct
 /* The lock is released now and then, so that writers get in. */
 static enum err breathe(struct range_read *rr, struct err_ctx *ec)
 {
+    if (rr->walking) {
+        index_cursor_pause(&rr->cursor);
+    }
     unlock(rr->e);
     lock_read(rr->e);
     enum err err = still_valid(rr, ec);
@@ -708,6 +711,11 @@ size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum 
         n += take;
     }
     return n;
+}
+
+struct slice engine_range_ready(const struct range_read *rr)
+{
+    return slice_of(rr->chunk + rr->chunk_at, rr->chunk_len - rr->chunk_at);
 }
 
 enum err engine_range_chunk(struct range_read *rr, size_t n_max, size_t bytes_target,

@@ -80,14 +80,6 @@ size_t kv_encoded_size(const struct kv_view *kv)
            int_size(kv->version) + bytes_size(kv->value) + int_size(kv->lease);
 }
 
-static uint8_t *put_int(uint8_t *p, enum kv_field field, int64_t v)
-{
-    if (v == 0) {
-        return p;
-    }
-    return wire_put_varint(wire_put_tag(p, (uint32_t)field, WIRE_VARINT), (uint64_t)v);
-}
-
 static uint8_t *put_bytes(uint8_t *p, enum kv_field field, struct slice s)
 {
     if (s.len == 0) {
@@ -101,11 +93,11 @@ static uint8_t *put_bytes(uint8_t *p, enum kv_field field, struct slice s)
 uint8_t *kv_encode(uint8_t *p, const struct kv_view *kv)
 {
     p = put_bytes(p, KV_KEY, kv->key);
-    p = put_int(p, KV_CREATE, kv->create_revision);
-    p = put_int(p, KV_MOD, kv->mod_revision);
-    p = put_int(p, KV_VERSION, kv->version);
+    p = wire_put_uint(p, KV_CREATE, (uint64_t)kv->create_revision);
+    p = wire_put_uint(p, KV_MOD, (uint64_t)kv->mod_revision);
+    p = wire_put_uint(p, KV_VERSION, (uint64_t)kv->version);
     p = put_bytes(p, KV_VALUE, kv->value);
-    return put_int(p, KV_LEASE, kv->lease);
+    return wire_put_uint(p, KV_LEASE, (uint64_t)kv->lease);
 }
 
 struct buf *kv_encode_buf(const struct kv_view *kv)
@@ -156,25 +148,68 @@ static enum err take_field(const struct wire_field *f, struct kv_view *kv)
     return OK;
 }
 
-enum err kv_decode(struct slice encoded, struct kv_view *out)
+static enum err decode_any(struct slice encoded, struct kv_view *out)
 {
     struct kv_view kv = {0};
-    for (;;) {
-        struct wire_field f;
-        enum err e = wire_next(&encoded, &f);
-        if (e == ERR_END) {
-            break;
-        }
-        if (e != OK || take_field(&f, &kv) != OK) {
+    struct wire_field f;
+    enum err e;
+    while ((e = wire_next(&encoded, &f)) == OK) {
+        if (take_field(&f, &kv) != OK) {
             return ERR_CORRUPT;
         }
     }
     /* No key is ever empty, and zeroed bytes must not pass for a KeyValue. */
-    if (kv.key.len == 0) {
+    if (e != ERR_END || kv.key.len == 0) {
         return ERR_CORRUPT;
     }
     *out = kv;
     return OK;
+}
+
+/* The number after this tag, if the tag comes next. Otherwise 0, and nothing is taken. */
+static inline uint64_t take_tagged(struct slice *rest, enum kv_field field, enum wire_type type)
+{
+    uint64_t number = 0;
+    if (rest->len > 0 && rest->data[0] == ((unsigned)field << 3 | type)) {
+        struct slice after = slice_of(rest->data + 1, rest->len - 1);
+        if (wire_take_varint(&after, &number) == OK && (type != WIRE_LEN || number <= after.len)) {
+            *rest = after;
+            return number;
+        }
+    }
+    return 0;
+}
+
+static inline struct slice take_tagged_bytes(struct slice *rest, enum kv_field field)
+{
+    size_t len = take_tagged(rest, field, WIRE_LEN);
+    if (len == 0) {
+        return slice_of(NULL, 0);
+    }
+    *rest = slice_of(rest->data + len, rest->len - len);
+    return slice_of(rest->data - len, len);
+}
+
+/* Every known writer puts the fields in the order of their numbers. */
+static bool decode_in_order(struct slice rest, struct kv_view *kv)
+{
+    kv->key = take_tagged_bytes(&rest, KV_KEY);
+    kv->create_revision = (int64_t)take_tagged(&rest, KV_CREATE, WIRE_VARINT);
+    kv->mod_revision = (int64_t)take_tagged(&rest, KV_MOD, WIRE_VARINT);
+    kv->version = (int64_t)take_tagged(&rest, KV_VERSION, WIRE_VARINT);
+    kv->value = take_tagged_bytes(&rest, KV_VALUE);
+    kv->lease = (int64_t)take_tagged(&rest, KV_LEASE, WIRE_VARINT);
+    return rest.len == 0;
+}
+
+enum err kv_decode(struct slice encoded, struct kv_view *out)
+{
+    struct kv_view kv;
+    if (decode_in_order(encoded, &kv) && kv.key.len > 0) {
+        *out = kv;
+        return OK;
+    }
+    return decode_any(encoded, out);
 }
 
 enum err record_view(struct slice kv, bool tombstone, struct kv_view *out)

@@ -9,8 +9,7 @@
 #define ROWS_FIRST 16u
 /* Records looked up before the first of them is checked, so that memory delivers meanwhile. */
 #define FETCH_AHEAD BACKEND_FIND_MAX
-#define SCATTERED_RECORDS_MIN 4u /* so many records ... */
-#define SCATTERED_REVISIONS 4    /* ... so far apart on average share no pages */
+#define SCATTERED_REVISIONS 4 /* records that are so far apart on average share no pages */
 #define CACHE_LINE_BYTES 64u
 #define PREFETCH_BYTES 512u
 
@@ -316,19 +315,19 @@ static int order_cmp(const void *a, const void *b, void *arg)
     return rev_cmp(f->revs[*(const uint16_t *)a], f->revs[*(const uint16_t *)b]);
 }
 
-/* Look up these records, given in revision order, in one batch if they lie far apart. */
+/* Look up these records, given in revision order, in one batch. Neighbours are left to a cursor. */
 static void find_scattered(struct fetch *f, const uint16_t *order, size_t n)
 {
     const struct backend_ops *ops = store_read_ops(&f->read);
     int64_t span = f->revs[order[n - 1]].main - f->revs[order[0]].main;
-    if (n < SCATTERED_RECORDS_MIN || span < SCATTERED_REVISIONS * (int64_t)n ||
-        ops->find_records == NULL) {
+    if (span < SCATTERED_REVISIONS * (int64_t)(n - 1) || ops->find_records == NULL) {
         return;
     }
     uint8_t bytes[FETCH_AHEAD][RECORD_KEY_BYTES_MAX];
     struct slice keys[FETCH_AHEAD];
-    struct slice values[FETCH_AHEAD] = {0};
+    struct slice values[FETCH_AHEAD];
     for (size_t i = 0; i < n; i++) {
+        values[i] = (struct slice){0};
         keys[i] = slice_of(bytes[i], record_key_encode(bytes[i], f->revs[order[i]], false));
     }
     ops->find_records(f->read.read, keys, n, values);

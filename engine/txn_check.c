@@ -265,20 +265,24 @@ static enum err touches(Etcdserverpb__RequestOp *const *ops, size_t n, struct to
     return OK;
 }
 
+static enum err check_duplicates(Etcdserverpb__RequestOp *const *ops, size_t n)
+{
+    if (n == 1 && ops[0]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+        return OK;
+    }
+    struct touched touched = {0};
+    enum err err = touches(ops, n, &touched);
+    touched_deinit(&touched);
+    return err;
+}
+
 enum err engine_check_txn(const Etcdserverpb__TxnRequest *r, uint32_t ops_max)
 {
     enum err err = check_level(r, ops_max, 1);
-    struct touched yes = {0};
-    struct touched no = {0};
     if (err == OK) {
-        err = touches(r->success, r->n_success, &yes);
+        err = check_duplicates(r->success, r->n_success);
     }
-    if (err == OK) {
-        err = touches(r->failure, r->n_failure, &no);
-    }
-    touched_deinit(&yes);
-    touched_deinit(&no);
-    return err;
+    return err != OK ? err : check_duplicates(r->failure, r->n_failure);
 }
 
 /* --- what a txn is

@@ -77,6 +77,7 @@ struct watch_hub {
     bool near_turn;                            /* the next slice is for those near the feed's end */
     struct gauge *watchers_gauge, *slow_gauge; /* NULL without metrics */
     struct counter *events_counter;
+    uint64_t n_delivered; /* events of this dispatch, for the counter */
 };
 
 /* --- lists and states
@@ -193,6 +194,10 @@ static void begin_dispatch(struct watch_hub *h)
 
 static void end_dispatch(struct watch_hub *h)
 {
+    if (h->events_counter != NULL && h->n_delivered > 0) {
+        counter_add(h->events_counter, h->n_delivered);
+    }
+    h->n_delivered = 0;
     watch_dispatch_reset(h->dispatch);
     for (size_t i = 0; i < h->n_deferred; i++) {
         struct watcher *w = h->deferred[i];
@@ -236,9 +241,7 @@ static void offer(struct watch_hub *h, struct watcher *w, int64_t done)
     bool taken = w->owner->deliver(w->arg, w, &d);
     if (taken) {
         w->next = done;
-        if (h->events_counter != NULL) {
-            counter_add(h->events_counter, d.n_events);
-        }
+        h->n_delivered += d.n_events;
     } else if (!w->removed) {
         /* What lies before the first event is not for this watcher. */
         w->next = first;

@@ -92,6 +92,9 @@ struct watch_dispatch *watch_dispatch_create(struct engine *e)
 
 static void drop_variants(struct watch_dispatch *d)
 {
+    if (d->chosen == NULL) {
+        return; /* none was made */
+    }
     for (size_t i = 0; i < N_VARIANTS; i++) {
         struct variant *v = &d->variants[i];
         v->made = false;

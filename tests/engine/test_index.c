@@ -342,10 +342,16 @@ static void some_bound(struct run *t, struct bytes *out, size_t *i)
 static void do_change(struct run *t)
 {
     size_t i = below(&t->rng, t->m.n);
+    bool was_alive = alive_at(&t->m, i, INDEX_LATEST) != NULL;
     struct key_version v = next_change(&t->m, &t->rng, i, below(&t->rng, 5) < 2);
     model_add(&t->m, i, &v);
     if (v.tombstone) {
         index_tombstone(t->x, key_of(&t->m, i), v.mod);
+    } else if (below(&t->rng, 2) == 0) {
+        struct key_version old = {0};
+        assert_int_equal(index_find(t->x, key_of(&t->m, i), &old), was_alive);
+        assert_true(!was_alive || old.create_revision == v.create_revision);
+        index_put_found(t->x, key_of(&t->m, i), &v);
     } else {
         index_put(t->x, key_of(&t->m, i), &v);
     }
@@ -430,15 +436,19 @@ static void do_walk(struct run *t)
             (w->to.data == NULL || slice_cmp(key_of(&t->m, w->from_i), bytes_slice(&w->to)) < 0);
         struct slice key;
         struct key_version v;
-        assert_int_equal(index_cursor_next(&w->c, &key, &v), more);
+        bool keyed = below(&t->rng, 2) == 0;
+        assert_int_equal(keyed ? index_cursor_next(&w->c, &key, &v)
+                               : index_cursor_next_version(&w->c, &v),
+                         more);
         if (!more) {
             walk_close(w);
             return;
         }
-        assert_true(slice_eq(key, key_of(&t->m, w->from_i)));
+        assert_true(!keyed || slice_eq(key, key_of(&t->m, w->from_i)));
         assert_version(alive_at(&t->m, w->from_i, w->c.at), &v);
         w->from_i++;
     }
+    index_cursor_pause(&w->c);
 }
 
 static void do_compact(struct run *t, bool whole)

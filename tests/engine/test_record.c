@@ -151,6 +151,8 @@ static void damaged_key_values_are_refused(void **state)
         {"eleven-byte number", "\x0a\x01k\x10\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", 15,
          ERR_CORRUPT},
         {"an unknown field is skipped", "\x0a\x01k\x38\x05\x42\x02zz", 9, OK},
+        {"fields may come in any order", "\x20\x01\x2a\x01v\x0a\x01k", 8, OK},
+        {"value runs past the end", "\x0a\x01k\x2a\x02v", 6, ERR_CORRUPT},
         {"the last of a field counts", "\x0a\x01j\x0a\x01k", 6, OK},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
