@@ -70,6 +70,7 @@ static void attach(struct client *c, SSL_CTX *ctx)
     BIO_set_data(b, c);
     BIO_set_init(b, 1);
     SSL_set_bio(c->ssl, b, b);
+    SSL_set_read_ahead(c->ssl, 1); /* otherwise each record takes two reads */
     SSL_set_connect_state(c->ssl);
 }
 

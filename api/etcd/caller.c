@@ -15,9 +15,9 @@ static struct slice common_name_of(const struct grpc_call *c)
 static struct auth_evidence evidence_of(const struct grpc_call *c)
 {
     return (struct auth_evidence){
-        .token = grpc_call_metadata(c, "token"),
-        .authorization = grpc_call_metadata(c, "authorization"),
-        .gateway = grpc_call_metadata(c, "grpcgateway-accept"),
+        .token = grpc_call_metadata(c, GRPC_KEY_TOKEN),
+        .authorization = grpc_call_metadata(c, GRPC_KEY_AUTHORIZATION),
+        .gateway = grpc_call_metadata(c, GRPC_KEY_GATEWAY_ACCEPT),
         .common_name = common_name_of(c),
         .client_cert_auth = server_of(c)->cfg.client_cert_auth,
     };

@@ -201,8 +201,8 @@ static void on_promoted(struct leader_ask *a)
 
 static bool keep_token(struct grpc_call *c, const char **out)
 {
-    struct slice token = grpc_call_metadata(c, "token");
-    token = token.len > 0 ? token : grpc_call_metadata(c, "authorization");
+    struct slice token = grpc_call_metadata(c, GRPC_KEY_TOKEN);
+    token = token.len > 0 ? token : grpc_call_metadata(c, GRPC_KEY_AUTHORIZATION);
     char *copy = token.len == 0 ? NULL : arena_calloc(grpc_call_arena(c), token.len + 1, 1);
     if (copy != NULL) {
         memcpy(copy, token.data, token.len);

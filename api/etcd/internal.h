@@ -20,7 +20,7 @@
 #define STREAM_CHUNK_BYTES (256u << 10)   /* one message of RangeStream, about */
 #define STREAM_QUEUE_BYTES (512u << 10)   /* RangeStream pauses above this */
 
-#define STREAM_MESSAGE_BYTES (64u << 20)  /* a decoded message of a stream; over: as for bytes that are none */
+#define STREAM_MESSAGE_BYTES (64u << 20)  /* a briefly decoded message; over: as for bytes that are none */
 #define CLIENT_VERSION_MAX 15u            /* bytes of a client-api-version that is counted by its name; longer ones count as "unknown" */
 #define CLIENT_VERSIONS_MAX 16u           /* names counted apart; any more count as "unknown" */
 
@@ -47,12 +47,14 @@ struct etcd_loop {
     struct store_port port;
     struct loop_hook stop_hook;
     struct bytes scratch;         /* reply under construction; empty between calls */
-    struct arena *message;        /* owned; one decoded message of a stream, until the next one is */
+    struct arena *message;        /* owned; of request_decode_briefly */
     struct led_stream *led;       /* owned */
     struct loop_timer led_timer;  /* set while there are any */
     unsigned no_leader_checks;    /* in a row */
     struct leader_ask *asks;      /* waiting for their next try */
     unsigned n_password_work;     /* hashes and comparisons of passwords under way */
+    int64_t timed_revision;       /* of the last watch response whose sending was timed */
+    uint64_t untimed_sends;       /* since then */
     char version_shown[16];       /* the cluster version that etcd_cluster_version has 1 for */
     struct client_version {
         char text[CLIENT_VERSION_MAX + 1];
@@ -68,6 +70,7 @@ struct etcd_server {
     struct member *member; /* borrowed */
     struct engine *engine; /* borrowed */
     struct peer_transport *peers; /* borrowed; NULL: this member is alone */
+    struct bytes header_start;    /* of every reply: tag, a place for the length, and the two ids */
     struct etcd_loop *loops;
     unsigned n_loops;
     struct etcd_loop peer_loop; /* for requests on the peer port: no watchers, no calls */
@@ -94,14 +97,15 @@ struct etcd_server {
 
 /* What the word about a slow call says of it, of the unary calls of KV but Compact: their state (grpc_call_state). */
 struct call_note {
-    const ProtobufCMessage *request; /* in the call's arena */
+    const ProtobufCMessage *request; /* NULL once it is proposed ... */
+    const struct request *proposal;  /* ... and then part of this entry */
     int64_t response_count;
     bool succeeded; /* of a txn: its first branch was taken */
     bool answered;
 };
 
 /* A read of KV is answered: say so when it took longer than applying may (slow.c). `n` is how many pairs a range gives; -1: a txn. */
-void slow_read(struct grpc_call *c, const ProtobufCMessage *request, int64_t n, uint64_t bytes, enum err e);
+void slow_read(struct grpc_call *c, const ProtobufCMessage *request, uint64_t now_ns, int64_t n, uint64_t bytes, enum err e);
 
 struct etcd_server *server_of(const struct grpc_call *c);
 struct etcd_loop *loop_of(const struct etcd_server *s, const struct loop *l);
@@ -116,8 +120,9 @@ struct request {
     void (*next)(struct grpc_call *c, void *message); /* behind a read barrier */
     int64_t number; /* the service's own: a lease, its TTL */
     void *answer;   /* what the member loop found, for `finish` to send and free */
-    /* Of a proposal on behalf of somebody: to be made anew when it turns out that users have changed meanwhile. */
+    /* Of a proposal, which is made again if users have changed meanwhile. */
     struct buf *proposed; /* referenced; its first `n_proposed` bytes are the request without its header */
+    struct slice entry;   /* its bytes, valid until `finish` returns */
     size_t n_proposed;
     uint64_t auth_revision;
     unsigned tries;
@@ -125,8 +130,8 @@ struct request {
 
 /* The request message, decoded into the call's arena; NULL after ending the call with grpc-go's error for bytes that are none. */
 void *request_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes);
-/* The same for a call that gets many: the message is gone when the loop decodes its next one, so that a long life adds nothing up. */
-void *request_decode_stream(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes);
+/* The same without a copy. The message points into `bytes`, and is gone when the loop decodes its next one. */
+void *request_decode_briefly(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes);
 void request_refuse_bytes(struct grpc_call *c); /* end the call: these are no message */
 struct request *request_create(struct grpc_call *c, enum member_op_kind kind, void (*finish)(struct request *r));
 /* Hand the op to the member at the end of this turn. A refusal comes back through `finish`. */
@@ -143,6 +148,7 @@ void request_finish_proposal(struct request *r);
  * request's `message`. */
 void request_read_barrier(struct grpc_call *c, void *message, void (*next)(struct grpc_call *c, void *message));
 
+void reply_header_prepare(struct etcd_server *s); /* once the member is known */
 /* Encode field 1, the header. revision 0 is left out. Returns its length. */
 size_t reply_header(const struct etcd_server *s, int64_t revision, uint8_t out[REPLY_HEADER_MAX]);
 /* Header and fields behind it as the only reply. */

@@ -121,20 +121,21 @@ static void range_send_large(struct grpc_call *c, struct range_read *read, const
 static void range_send_small(struct grpc_call *c, struct range_read *read, const struct range_info *info)
 {
     struct etcd_server *server = server_of(c);
-    struct bytes *b = &loop_of(server, grpc_call_loop(c))->scratch;
+    struct slice kvs = engine_range_ready(read);
+    if (kvs.len < info->kvs_bytes) {
+        struct bytes *b = &loop_of(server, grpc_call_loop(c))->scratch;
+        enum err e = OK;
+        bytes_reset(b);
+        uint8_t *dst = bytes_reserve(b, (size_t)info->kvs_bytes);
+        kvs = slice_of(dst, engine_range_pull(read, dst, (size_t)info->kvs_bytes, &e));
+        if (e != OK) {
+            status_finish(c, e);
+            return;
+        }
+    }
     uint8_t head[REPLY_HEADER_MAX];
     uint8_t tail[RANGE_TAIL_MAX];
-    enum err e = OK;
-    bytes_reset(b);
-    uint8_t *dst = bytes_reserve(b, (size_t)info->kvs_bytes);
-    for (size_t got = 0; got < info->kvs_bytes && e == OK;) {
-        got += engine_range_pull(read, dst + got, (size_t)info->kvs_bytes - got, &e);
-    }
-    if (e != OK) {
-        status_finish(c, e);
-        return;
-    }
-    struct slice pieces[] = {{head, reply_header(server, info->header_revision, head)}, {dst, (size_t)info->kvs_bytes}, {tail, range_tail(info, tail)}};
+    struct slice pieces[] = {{head, reply_header(server, info->header_revision, head)}, kvs, {tail, range_tail(info, tail)}};
     grpc_reply(c, pieces, ARRAY_LEN(pieces));
 }
 
@@ -143,17 +144,19 @@ struct range_opening {
     const Etcdserverpb__RangeRequest *request;
     struct range_read *read;
     struct range_info info;
+    uint64_t began_ns, opened_ns;
     enum err err;
 };
 
 static enum err range_open(struct grpc_call *c, void *arg)
 {
     struct range_opening *o = arg;
-    struct err_ctx ec = {{0}};
+    struct err_ctx ec;
+    ec.text[0] = '\0'; /* clearing all of it would be slow */
     struct etcd_server *s = server_of(c);
-    uint64_t began_ns = clock_now_ns(s->cfg.clock);
     enum err e = engine_range_open(s->engine, o->request, loop_now_ms(grpc_call_loop(c)), &o->read, &o->info, &ec);
-    histogram_observe_ns(s->range_seconds[e == OK ? 1 : 0], clock_now_ns(s->cfg.clock) - began_ns);
+    o->opened_ns = clock_now_ns(clock_real());
+    histogram_observe_ns(s->range_seconds[e == OK ? 1 : 0], o->opened_ns - o->began_ns);
     if (e != OK && ec.text[0] != '\0') {
         log_debug(s->cfg.log, "failed to read a range", F_STR("error", ec.text));
     }
@@ -167,11 +170,12 @@ static void range_undo(void *arg)
 }
 
 /* false: the call has been ended. What is read later is of the revision that was opened for `who`. */
-static bool range_open_for_caller(struct grpc_call *c, const Etcdserverpb__RangeRequest *request, struct range_opening *o, struct auth_who *who)
+static bool range_open_for_caller(struct grpc_call *c, const Etcdserverpb__RangeRequest *request, uint64_t now_ns, struct range_opening *o,
+                                  struct auth_who *who)
 {
     const struct demand_request demands = {.kind = DEMAND_OF_RANGE, .of.range = request};
     const struct caller_read r = {.demands = &demands, .read = range_open, .undo = range_undo, .arg = o};
-    *o = (struct range_opening){.request = request};
+    *o = (struct range_opening){.request = request, .began_ns = now_ns, .opened_ns = now_ns};
     o->err = caller_read(c, &r, who);
     if (o->err != OK) {
         status_finish(c, o->err);
@@ -179,12 +183,12 @@ static bool range_open_for_caller(struct grpc_call *c, const Etcdserverpb__Range
     return o->err == OK;
 }
 
-static void range_serve(struct grpc_call *c, void *message)
+static void range_serve(struct grpc_call *c, void *message, uint64_t now_ns)
 {
     struct range_opening o;
     struct auth_who who;
-    bool ok = range_open_for_caller(c, message, &o, &who);
-    slow_read(c, message, o.info.n_kvs, o.info.kvs_bytes, o.err);
+    bool ok = range_open_for_caller(c, message, now_ns, &o, &who);
+    slow_read(c, message, o.opened_ns, o.info.n_kvs, o.info.kvs_bytes, o.err);
     uint64_t took_ms = loop_now_ms(grpc_call_loop(c)) - grpc_call_began_ms(c);
     histogram_observe(server_of(c)->range_request_seconds[ok ? 1 : 0], (double)took_ms / 1e3);
     if (!ok) {
@@ -201,6 +205,11 @@ static void range_serve(struct grpc_call *c, void *message)
     engine_range_close(&o.read);
 }
 
+static void range_serve_later(struct grpc_call *c, void *message)
+{
+    range_serve(c, message, clock_now_ns(clock_real()));
+}
+
 static void on_range(struct grpc_call *c, struct slice bytes)
 {
     Etcdserverpb__RangeRequest *r = request_decode(c, &etcdserverpb__range_request__descriptor, bytes);
@@ -211,10 +220,11 @@ static void on_range(struct grpc_call *c, struct slice bytes)
     enum err e = engine_check_range(r);
     if (e != OK) {
         status_finish(c, e);
-    } else if (r->serializable) {
-        range_serve(c, r);
+    } else if (r->serializable || member_read_is_current(server_of(c)->member)) {
+        uint64_t began_ns = grpc_call_began_ns(c); /* recent enough to save a look at the clock */
+        range_serve(c, r, began_ns != 0 ? began_ns : clock_now_ns(clock_real()));
     } else {
-        request_read_barrier(c, r, range_serve);
+        request_read_barrier(c, r, range_serve_later);
     }
 }
 
@@ -297,7 +307,7 @@ static void stream_serve(struct grpc_call *c, void *message)
 {
     struct range_opening o;
     struct auth_who who;
-    if (!range_open_for_caller(c, message, &o, &who)) {
+    if (!range_open_for_caller(c, message, clock_now_ns(clock_real()), &o, &who)) {
         return;
     }
     struct range_stream *s = xcalloc(1, sizeof(*s));
@@ -333,12 +343,31 @@ static void on_range_stream(struct grpc_call *c, struct slice bytes)
 
 /* --- writes ---------------------------------------------------------------------------------------------------- */
 
-static void propose(struct grpc_call *c, uint32_t field, struct slice bytes, void (*finish)(struct request *r), void *message)
+static void propose(struct grpc_call *c, uint32_t field, struct slice bytes, void (*finish)(struct request *r))
 {
     struct request *r = request_create(c, MEMBER_PROPOSE, finish);
     if (r != NULL) {
-        r->message = message;
+        if (note_of(c) != NULL) {
+            note_of(c)->proposal = r;
+        }
         request_propose(r, field, bytes);
+    }
+}
+
+/* A write's message is needed only to check it, so it is not kept. */
+static void serve_write(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes,
+                        void (*serve)(struct grpc_call *c, const void *message, struct slice bytes))
+{
+    const ProtobufCMessage *message = request_decode_briefly(c, d, bytes);
+    if (message == NULL) {
+        return;
+    }
+    note(c, message);
+    serve(c, message, bytes);
+    struct call_note *n = note_of(c);
+    if (n != NULL && n->request == message) {
+        bool has_entry = n->proposal != NULL && n->proposal->entry.len > 0;
+        n->request = has_entry || grpc_call_ended(c) ? NULL : request_decode(c, d, bytes); /* its refusal comes later */
     }
 }
 
@@ -365,13 +394,9 @@ static void finish_counted(struct request *r)
     request_finish_proposal(r);
 }
 
-static void on_put(struct grpc_call *c, struct slice bytes)
+static void put(struct grpc_call *c, const void *message, struct slice bytes)
 {
-    Etcdserverpb__PutRequest *r = request_decode(c, &etcdserverpb__put_request__descriptor, bytes);
-    if (r == NULL) {
-        return;
-    }
-    note(c, &r->base);
+    const Etcdserverpb__PutRequest *r = message;
     if (!engine_quota_fits(server_of(c)->engine, engine_put_cost(r))) {
         reply_raise_nospace(c);
         return;
@@ -381,22 +406,27 @@ static void on_put(struct grpc_call *c, struct slice bytes)
         status_finish(c, e);
         return;
     }
-    propose(c, FIELD_PUT, bytes, request_finish_proposal, NULL);
+    propose(c, FIELD_PUT, bytes, request_finish_proposal);
 }
 
-static void on_delete_range(struct grpc_call *c, struct slice bytes)
+static void on_put(struct grpc_call *c, struct slice bytes)
 {
-    Etcdserverpb__DeleteRangeRequest *r = request_decode(c, &etcdserverpb__delete_range_request__descriptor, bytes);
-    if (r == NULL) {
-        return;
-    }
-    note(c, &r->base);
-    enum err e = engine_check_delete(r);
+    serve_write(c, &etcdserverpb__put_request__descriptor, bytes, put);
+}
+
+static void delete_range(struct grpc_call *c, const void *message, struct slice bytes)
+{
+    enum err e = engine_check_delete(message);
     if (e != OK) {
         status_finish(c, e);
         return;
     }
-    propose(c, FIELD_DELETE_RANGE, bytes, finish_counted, NULL);
+    propose(c, FIELD_DELETE_RANGE, bytes, finish_counted);
+}
+
+static void on_delete_range(struct grpc_call *c, struct slice bytes)
+{
+    serve_write(c, &etcdserverpb__delete_range_request__descriptor, bytes, delete_range);
 }
 
 struct txn_reading {
@@ -422,7 +452,7 @@ static void txn_serve(struct grpc_call *c, void *message)
     const struct caller_read r = {.demands = &demands, .read = txn_read, .arg = &t};
     struct auth_who who;
     enum err e = caller_read(c, &r, &who);
-    slow_read(c, message, -1, b->len, e);
+    slow_read(c, message, clock_now_ns(clock_real()), -1, b->len, e);
     if (e == OK) {
         note_result(c, bytes_slice(b));
         reply_send(c, t.revision, bytes_slice(b));
@@ -434,45 +464,25 @@ static void txn_serve(struct grpc_call *c, void *message)
     }
 }
 
-/* Compares and ops of an encoded txn, at all levels. Asked before decoding, since two bytes of request become a hundred in memory; what
- * a valid txn may have fits into a request only below TXN_ELEMENTS_MAX. The recursion ends where engine_txn_depth has looked. */
-static size_t txn_elements(struct slice txn)
+/* Reading may have to wait, so the message must last. */
+static void read_in_txn(struct grpc_call *c, struct slice bytes, bool serializable)
 {
-    enum { COMPARE = 1, SUCCESS = 2, FAILURE = 3, REQUEST_TXN = 4 };
-    size_t n = 0;
-    struct wire_field f;
-    while (wire_next(&txn, &f) == OK) {
-        if (f.type != WIRE_LEN || f.number < COMPARE || f.number > FAILURE) {
-            continue;
-        }
-        n++;
-        struct wire_field op;
-        while (f.number != COMPARE && wire_next(&f.bytes, &op) == OK) {
-            if (op.type == WIRE_LEN && op.number == REQUEST_TXN) {
-                n += txn_elements(op.bytes);
-            }
-        }
-    }
-    return n;
-}
-
-static void on_txn(struct grpc_call *c, struct slice bytes)
-{
-    struct etcd_server *s = server_of(c);
-    enum err deep = engine_txn_depth(bytes);
-    if (deep == ERR_INVALID) {
-        request_refuse_bytes(c);
-        return;
-    }
-    if (deep != OK || txn_elements(bytes) > TXN_ELEMENTS_MAX) {
-        status_finish(c, ERR_TOO_MANY_OPS);
-        return;
-    }
     Etcdserverpb__TxnRequest *r = request_decode(c, &etcdserverpb__txn_request__descriptor, bytes);
     if (r == NULL) {
         return;
     }
     note(c, &r->base);
+    if (serializable) {
+        txn_serve(c, r);
+    } else {
+        request_read_barrier(c, r, txn_serve);
+    }
+}
+
+static void txn(struct grpc_call *c, const void *message, struct slice bytes)
+{
+    struct etcd_server *s = server_of(c);
+    const Etcdserverpb__TxnRequest *r = message;
     if (!engine_quota_fits(s->engine, engine_txn_cost(r))) {
         reply_raise_nospace(c);
         return;
@@ -481,13 +491,16 @@ static void on_txn(struct grpc_call *c, struct slice bytes)
     bool serializable = false;
     if (e != OK) {
         status_finish(c, e);
-    } else if (!engine_txn_is_read_only(r, &serializable)) {
-        propose(c, STORE_ENTRY_TXN, bytes, finish_counted, NULL);
-    } else if (serializable) {
-        txn_serve(c, r);
+    } else if (engine_txn_is_read_only(r, &serializable)) {
+        read_in_txn(c, bytes, serializable);
     } else {
-        request_read_barrier(c, r, txn_serve);
+        propose(c, STORE_ENTRY_TXN, bytes, finish_counted);
     }
+}
+
+static void on_txn(struct grpc_call *c, struct slice bytes)
+{
+    serve_write(c, &etcdserverpb__txn_request__descriptor, bytes, txn);
 }
 
 /* --- Compact ------------------------------------------------------------------------------------------------------ */
@@ -506,9 +519,8 @@ static void finish_compaction(struct request *r)
 
 static void on_compact(struct grpc_call *c, struct slice bytes)
 {
-    Etcdserverpb__CompactionRequest *r = request_decode(c, &etcdserverpb__compaction_request__descriptor, bytes);
-    if (r != NULL) {
-        propose(c, STORE_ENTRY_COMPACTION, bytes, finish_compaction, r);
+    if (request_decode_briefly(c, &etcdserverpb__compaction_request__descriptor, bytes) != NULL) {
+        propose(c, STORE_ENTRY_COMPACTION, bytes, finish_compaction);
     }
 }
 

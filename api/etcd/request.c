@@ -1,109 +1,10 @@
-/* request.c - decoding, handing over, answering: what every service does alike. */
+/* request.c - handing over and answering: what every service does alike. */
 #include "api/etcd/caller.h"
 
-#include <stdio.h>
-
 #include "base/assert.h"
-#include "base/utf8.h"
 #include "base/wire.h"
 
-#define MESSAGE_DEPTH_MAX (2u * ENGINE_TXN_DEPTH_MAX + 2u) /* a txn, its op, the txn in that, ..., a request and its fields */
-
-/* --- decoding ------------------------------------------------------------------------------------------- */
-
-static void *pb_alloc(void *data, size_t size)
-{
-    return arena_alloc(data, size);
-}
-
-static void pb_free(void *data, void *p)
-{
-    (void)data;
-    (void)p; /* the arena goes as a whole */
-}
-
-/* proto3 wants UTF-8 in `string` fields (not in bytes). Only flat messages have any among ours. */
-static bool strings_valid(const ProtobufCMessage *m)
-{
-    for (unsigned i = 0; i < m->descriptor->n_fields; i++) {
-        const ProtobufCFieldDescriptor *f = &m->descriptor->fields[i];
-        if (f->type != PROTOBUF_C_TYPE_STRING) {
-            continue;
-        }
-        const char *member = (const char *)m + f->offset;
-        if (f->label == PROTOBUF_C_LABEL_REPEATED) {
-            size_t n = *(const size_t *)(const void *)((const char *)m + f->quantifier_offset);
-            char *const *list = *(char *const *const *)(const void *)member;
-            for (size_t k = 0; k < n; k++) {
-                if (!utf8_valid(slice_str(list[k]))) {
-                    return false;
-                }
-            }
-        } else {
-            const char *s = *(char *const *)(const void *)member;
-            if (s != NULL && !utf8_valid(slice_str(s))) {
-                return false;
-            }
-        }
-    }
-    return true;
-}
-
-/* grpc-go has two words for it: unary calls are decoded by the server, messages of streams where they are received. */
-static void refuse_message(struct grpc_call *c, const char *what)
-{
-    bool unary = grpc_call_method(c)->kind == GRPC_UNARY;
-    char text[160];
-    (void)snprintf(text, sizeof(text), "grpc: %s: %s", unary ? "error unmarshalling request" : "failed to unmarshal the received message", what);
-    grpc_finish(c, GRPC_INTERNAL, text);
-}
-
-void request_refuse_bytes(struct grpc_call *c)
-{
-    refuse_message(c, "proto: cannot parse invalid wire-format data");
-}
-
-/* The decoder goes on behind bytes that are no field to others (number 0, a varint of too many bits), and recurses without a bound. A request goes to the
- * log as it is, so it must be the same to every reader: to our own, which look before it is decoded, to the decoder, and to etcd. */
-static bool is_well_formed(const ProtobufCMessageDescriptor *d, struct slice message, unsigned depth)
-{
-    struct wire_field f;
-    enum err e;
-    while ((e = wire_next(&message, &f)) == OK) {
-        const ProtobufCFieldDescriptor *fd = f.type == WIRE_LEN ? protobuf_c_message_descriptor_get_field(d, f.number) : NULL;
-        if (fd != NULL && fd->type == PROTOBUF_C_TYPE_MESSAGE && (depth == 0 || !is_well_formed(fd->descriptor, f.bytes, depth - 1))) {
-            return false;
-        }
-    }
-    return e == ERR_END;
-}
-
-static void *decode(struct grpc_call *c, struct arena *arena, const ProtobufCMessageDescriptor *d, struct slice bytes)
-{
-    ProtobufCAllocator alloc = {.alloc = pb_alloc, .free = pb_free, .allocator_data = arena};
-    ProtobufCMessage *m = is_well_formed(d, bytes, MESSAGE_DEPTH_MAX) ? protobuf_c_message_unpack(d, &alloc, bytes.len, bytes.data) : NULL;
-    if (m == NULL) {
-        request_refuse_bytes(c);
-        return NULL;
-    }
-    if (!strings_valid(m)) {
-        refuse_message(c, "string field contains invalid UTF-8");
-        return NULL;
-    }
-    return m;
-}
-
-void *request_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes)
-{
-    return decode(c, grpc_call_arena(c), d, bytes);
-}
-
-void *request_decode_stream(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes)
-{
-    struct etcd_loop *l = loop_of(server_of(c), grpc_call_loop(c));
-    arena_reset(l->message);
-    return decode(c, l->message, d, bytes);
-}
+enum { HEADER_CLUSTER = 1, HEADER_MEMBER = 2, HEADER_REVISION = 3, HEADER_TERM = 4 }; /* of ResponseHeader */
 
 /* --- handing over ------------------------------------------------------------------------------------------ */
 
@@ -131,7 +32,10 @@ static void on_answer(struct member_op *op)
     if (goes_again(r)) {
         return; /* and so does the reference */
     }
+    struct buf *proposed = r->proposed;
+    r->proposed = NULL;
     r->finish(r);
+    buf_unref(&proposed);
     grpc_call_unref(&c); /* the request may be gone with it */
 }
 
@@ -166,10 +70,9 @@ static void set_data(struct request *r, struct slice head, struct slice body, co
 {
     store_port_propose(port_of(r->call), &r->op, head, body, who);
     r->auth_revision = who->revision;
-    if (who->revision != 0) {
-        r->proposed = buf_ref(r->op.data);
-        r->n_proposed = head.len + body.len;
-    }
+    r->proposed = buf_ref(r->op.data);
+    r->entry = buf_slice(r->proposed);
+    r->n_proposed = head.len + body.len;
 }
 
 static void propose(struct request *r, uint32_t number, struct slice encoded, const struct auth_identity *who)
@@ -203,8 +106,7 @@ static bool goes_again(struct request *r)
 {
     struct buf *old = r->proposed;
     struct auth_who who;
-    r->proposed = NULL;
-    bool again = old != NULL && r->op.err == ERR_AUTH_OLD_REVISION && r->tries < CALLER_TRIES_MAX && !grpc_call_ended(r->call) &&
+    bool again = r->auth_revision != 0 && r->op.err == ERR_AUTH_OLD_REVISION && r->tries < CALLER_TRIES_MAX && !grpc_call_ended(r->call) &&
                  caller_identify(r->call, &who) == OK && who.revision > r->auth_revision;
     if (again) {
         const struct auth_identity id = auth_identity_of(&who);
@@ -212,25 +114,26 @@ static bool goes_again(struct request *r)
         r->tries++;
         r->op = (struct member_op){.done = on_answer};
         set_data(r, slice_of(old->data, r->n_proposed), (struct slice){NULL, 0}, &id);
+        buf_unref(&old);
     }
-    buf_unref(&old);
     return again;
 }
 
 /* --- answering ------------------------------------------------------------------------------------------------- */
 
+void reply_header_prepare(struct etcd_server *s)
+{
+    wire_add_message_head(&s->header_start, 1, 0);
+    wire_add_uint(&s->header_start, HEADER_CLUSTER, member_cluster_id(s->member));
+    wire_add_uint(&s->header_start, HEADER_MEMBER, member_id(s->member));
+}
+
 size_t reply_header(const struct etcd_server *s, int64_t revision, uint8_t out[REPLY_HEADER_MAX])
 {
-    uint64_t fields[4] = {member_cluster_id(s->member), member_id(s->member), (uint64_t)revision, engine_applied_term(s->engine)};
-    uint8_t *p = out + 2;
-    for (uint32_t i = 0; i < 4; i++) {
-        if (fields[i] != 0) {
-            p = wire_put_tag(p, i + 1, WIRE_VARINT);
-            p = wire_put_varint(p, fields[i]);
-        }
-    }
     static_assert(2 + 4 * (1 + WIRE_VARINT_MAX) <= REPLY_HEADER_MAX, "the longest header fits, its length in one byte");
-    out[0] = 1u << 3 | WIRE_LEN;
+    memcpy(out, s->header_start.data, s->header_start.len);
+    uint8_t *p = wire_put_uint(out + s->header_start.len, HEADER_REVISION, (uint64_t)revision);
+    p = wire_put_uint(p, HEADER_TERM, engine_applied_term(s->engine));
     out[1] = (uint8_t)(p - out - 2);
     return (size_t)(p - out);
 }

@@ -78,6 +78,7 @@ void etcd_server_attach(struct etcd_server *s, struct member *m)
 {
     s->member = m;
     s->engine = member_engine(m);
+    reply_header_prepare(s);
     for (unsigned i = 0; i < s->n_loops; i++) {
         store_port_attach(&s->loops[i].port, s->loops[i].loop, m);
         store_port_watch(&s->loops[i].port, s->cfg.metrics);
@@ -109,6 +110,7 @@ void etcd_server_destroy(struct etcd_server **sp)
         arena_destroy(&s->loops[i].message);
     }
     store_port_deinit(&s->peer_loop.port);
+    bytes_deinit(&s->header_start);
     free(s->loops);
     free(s->ports);
     free(s->methods);
@@ -132,13 +134,13 @@ bool etcd_server_admit(void *server, struct grpc_call *c)
         status_finish(c, ERR_LEARNER);
         return false;
     }
-    struct slice version = grpc_call_metadata(c, "client-api-version");
+    struct slice version = grpc_call_metadata(c, GRPC_KEY_CLIENT_API_VERSION);
     if (!utf8_valid(version)) {
         grpc_finish(c, GRPC_INVALID_ARGUMENT, "etcdserver: invalid client api version");
         return false;
     }
     server_count_request(l, stream, version);
-    if (slice_eq(grpc_call_metadata(c, "hasleader"), slice_str("true"))) {
+    if (slice_eq(grpc_call_metadata(c, GRPC_KEY_HASLEADER), slice_str("true"))) {
         if (st.leader == 0) {
             status_finish(c, ERR_NO_LEADER);
             return false;

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "api/etcd/internal.h"
+#include "api/proto/raft_internal.pb-c.h"
 #include "engine/describe.h"
 
 struct stats {
@@ -51,6 +52,17 @@ static void stats_of(struct call_note *n, const struct grpc_end *how, struct sta
     }
 }
 
+static void stats_of_entry(struct call_note note, const struct grpc_end *how, struct stats *out)
+{
+    struct slice entry = note.proposal->entry;
+    Etcdserverpb__InternalRaftRequest *r = etcdserverpb__internal_raft_request__unpack(NULL, entry.len, entry.data);
+    if (r != NULL) {
+        note.request = r->put != NULL ? &r->put->base : r->txn != NULL ? &r->txn->base : &r->delete_range->base;
+        stats_of(&note, how, out);
+        etcdserverpb__internal_raft_request__free_unpacked(r, NULL);
+    }
+}
+
 static bool is_kv(const char *path)
 {
     static const char *const paths[] = {"/etcdserverpb.KV/Range", "/etcdserverpb.KV/Put", "/etcdserverpb.KV/DeleteRange", "/etcdserverpb.KV/Txn"};
@@ -84,8 +96,10 @@ void etcd_server_ended(void *server, struct grpc_call *c, const struct grpc_end 
     struct stats st = {.request_count = -1, .request_size = -1, .response_count = -1, .response_size = -1};
     char start[48];
     char remote[GRPC_REMOTE_BYTES];
-    if (note != NULL) {
+    if (note != NULL && note->request != NULL) {
         stats_of(note, how, &st);
+    } else if (note != NULL && note->proposal != NULL) {
+        stats_of_entry(*note, how, &st);
     }
     format_time(clock_wall_ns(s->cfg.clock) - how->took_ns, start);
     grpc_call_remote(c, remote);
@@ -104,11 +118,11 @@ void etcd_server_ended(void *server, struct grpc_call *c, const struct grpc_end 
     bytes_deinit(&st.content);
 }
 
-void slow_read(struct grpc_call *c, const ProtobufCMessage *request, int64_t n, uint64_t bytes, enum err e)
+void slow_read(struct grpc_call *c, const ProtobufCMessage *request, uint64_t now_ns, int64_t n, uint64_t bytes, enum err e)
 {
     struct etcd_server *s = server_of(c);
     uint64_t began_ns = grpc_call_began_ns(c);
-    uint64_t took_ns = began_ns == 0 ? 0 : clock_now_ns(clock_real()) - began_ns;
+    uint64_t took_ns = began_ns == 0 ? 0 : now_ns - began_ns;
     if (s->cfg.slow_apply_ns == 0 || took_ns <= s->cfg.slow_apply_ns) {
         return;
     }

@@ -21,7 +21,7 @@ void bytes_set(struct bytes *b, struct slice s)
     bytes_add(b, s.data, s.len);
 }
 
-static char *keep_metadata(const struct grpc_call *c, const char *key, size_t *len)
+static char *keep_metadata(const struct grpc_call *c, enum grpc_key key, size_t *len)
 {
     struct slice v = grpc_call_metadata(c, key);
     *len = v.len;
@@ -34,11 +34,11 @@ struct waiter *waiter_create(struct grpc_call *c, struct slice prefix_of)
     w->call = c;
     w->grpc = grpc_call_server(c);
     w->loop = grpc_call_loop(c);
-    w->token = keep_metadata(c, "token", &w->token_len);
-    w->authorization = keep_metadata(c, "authorization", &w->authorization_len);
+    w->token = keep_metadata(c, GRPC_KEY_TOKEN, &w->token_len);
+    w->authorization = keep_metadata(c, GRPC_KEY_AUTHORIZATION, &w->authorization_len);
     struct slice common_name = grpc_call_common_name(c);
     w->common_name = common_name.len > 0 ? xstrndup((const char *)common_name.data, common_name.len) : NULL;
-    w->from_gateway = grpc_call_metadata(c, "grpcgateway-accept").data != NULL;
+    w->from_gateway = grpc_call_metadata(c, GRPC_KEY_GATEWAY_ACCEPT).data != NULL;
     w->local.ready = on_ready;
     bytes_add(&w->prefix, prefix_of.data, prefix_of.len);
     bytes_add(&w->prefix, "/", 1);

@@ -124,27 +124,22 @@ struct response {
 
 #define RESPONSE_FIELDS_MAX 384u
 
-static uint8_t *put_uint(uint8_t *p, uint32_t field, uint64_t v)
-{
-    return v == 0 ? p : wire_put_varint(wire_put_tag(p, field, WIRE_VARINT), v);
-}
-
 /* Everything of a WatchResponse but its events. `out` has REPLY_HEADER_MAX + RESPONSE_FIELDS_MAX bytes. */
 static size_t encode_head(const struct watch_stream *s, const struct response *r, uint8_t *out)
 {
     size_t reason = r->reason == NULL ? 0 : strlen(r->reason);
     ASSERT(reason + 64 <= RESPONSE_FIELDS_MAX);
     uint8_t *p = out + reply_header(s->loop->server, r->revision, out);
-    p = put_uint(p, WATCH_ID, (uint64_t)r->id);
-    p = put_uint(p, WATCH_CREATED, r->created);
-    p = put_uint(p, WATCH_CANCELED, r->canceled);
-    p = put_uint(p, WATCH_COMPACT_REVISION, (uint64_t)r->compact_revision);
+    p = wire_put_uint(p, WATCH_ID, (uint64_t)r->id);
+    p = wire_put_uint(p, WATCH_CREATED, r->created);
+    p = wire_put_uint(p, WATCH_CANCELED, r->canceled);
+    p = wire_put_uint(p, WATCH_COMPACT_REVISION, (uint64_t)r->compact_revision);
     if (reason > 0) {
         p = wire_put_varint(wire_put_tag(p, WATCH_REASON, WIRE_LEN), reason);
         memcpy(p, r->reason, reason);
         p += reason;
     }
-    p = put_uint(p, WATCH_FRAGMENT, r->fragment);
+    p = wire_put_uint(p, WATCH_FRAGMENT, r->fragment);
     return (size_t)(p - out);
 }
 
@@ -207,6 +202,36 @@ static void on_drained(struct grpc_call *c)
     store_port_wake(&s->loop->port);
 }
 
+static void send_delivery(struct stream_watch *w, const struct watch_delivery *d)
+{
+    struct response r = {.revision = d->header_revision, .id = w->id};
+    size_t threshold = w->stream->loop->server->cfg.max_request_bytes + FRAGMENT_EXTRA;
+    w->sent = true;
+    if (w->fragment && d->n_events > 1 && d->bytes + REPLY_HEADER_MAX >= threshold) {
+        send_fragments(w->stream, &r, d, threshold);
+    } else {
+        send_events(w->stream, &r, d->events, d->n_events);
+    }
+}
+
+/* Timing a send costs as much as the send. So only a revision's first one is timed, and it also stands for those since the last. */
+static void send_timed(struct stream_watch *w, const struct watch_delivery *d)
+{
+    struct etcd_loop *l = w->stream->loop;
+    l->untimed_sends++;
+    if (d->header_revision == l->timed_revision) {
+        send_delivery(w, d);
+        return;
+    }
+    uint64_t began_ns = now_ns(w->stream);
+    send_delivery(w, d);
+    double seconds = (double)(now_ns(w->stream) - began_ns) / 1e9;
+    histogram_observe_many(l->server->watch_send[WATCH_SEND_EVENTS], seconds, l->untimed_sends);
+    histogram_observe_many(l->server->watch_send[WATCH_SEND_EVENT], seconds / (double)d->n_events, l->untimed_sends);
+    l->timed_revision = d->header_revision;
+    l->untimed_sends = 0;
+}
+
 static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_delivery *d)
 {
     struct stream_watch *w = arg;
@@ -219,18 +244,7 @@ static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_de
         grpc_call_on_drain(s->call, WATCH_RESUME_BYTES, on_drained);
         return false;
     }
-    struct response r = {.revision = d->header_revision, .id = w->id};
-    size_t threshold = s->loop->server->cfg.max_request_bytes + FRAGMENT_EXTRA;
-    uint64_t began_ns = now_ns(s);
-    w->sent = true;
-    if (w->fragment && d->n_events > 1 && d->bytes + REPLY_HEADER_MAX >= threshold) {
-        send_fragments(s, &r, d, threshold);
-    } else {
-        send_events(s, &r, d->events, d->n_events);
-    }
-    uint64_t took_ns = now_ns(s) - began_ns;
-    histogram_observe_ns(s->loop->server->watch_send[WATCH_SEND_EVENTS], took_ns);
-    histogram_observe_ns(s->loop->server->watch_send[WATCH_SEND_EVENT], took_ns / d->n_events);
+    send_timed(w, d);
     return true;
 }
 
@@ -364,7 +378,7 @@ static void progress(struct watch_stream *s)
 
 static void serve(struct grpc_call *c, struct slice bytes)
 {
-    Etcdserverpb__WatchRequest *q = request_decode_stream(c, &etcdserverpb__watch_request__descriptor, bytes);
+    Etcdserverpb__WatchRequest *q = request_decode_briefly(c, &etcdserverpb__watch_request__descriptor, bytes);
     struct watch_stream *s = *grpc_call_state(c);
     if (q == NULL) {
         counter_add(s->loop->server->stream_failures[0], 1);

@@ -171,7 +171,7 @@ void call_handled(struct grpc_call *c, enum grpc_code code)
         return;
     }
     uint64_t took_ms = loop_now_ms(c->home->loop) - c->began_ms;
-    counter_add(c->row->handled[code], 1);
+    tally_one(&c->home->tallies[TALLY_HANDLED], c->row->handled[code]);
     if (c->row->seconds != NULL) {
         histogram_observe(c->row->seconds, (double)took_ms / 1e3);
     }
@@ -190,7 +190,7 @@ bool call_admit(struct grpc_call *c)
     c->counted = true;
     c->began_ms = loop_now_ms(c->home->loop);
     c->began_ns = server_config(c->home->server)->ended == NULL ? 0 : clock_now_ns(clock_real());
-    counter_add(c->row->started, 1);
+    tally_one(&c->home->tallies[TALLY_STARTED], c->row->started);
     return server_admit(c);
 }
 
@@ -412,7 +412,7 @@ static void count_sent(struct grpc_call *c, uint64_t len)
     if (!c->inner) {
         c->home->sent_bytes += len;
         c->sent_bytes += len;
-        counter_add(c->row->sent, 1);
+        tally_one(&c->home->tallies[TALLY_SENT], c->row->sent);
     }
 }
 
@@ -440,7 +440,7 @@ static uint8_t *queue_room(struct grpc_call *c, size_t len)
         b->len -= c->out_at;
         c->out_at = 0;
     }
-    uint8_t *p = bytes_reserve(b, len);
+    uint8_t *p = bytes_reserve(b, b->len == 0 && c->out_expected > len ? c->out_expected : len);
     b->len += len;
     return p;
 }
@@ -512,6 +512,9 @@ static size_t take_out(struct grpc_call *c, uint8_t *dst, size_t room)
         c->out_at += n;
     }
     if (c->out_at == c->out.len) {
+        if (n > 0) {
+            c->out_expected = c->out.len < CALL_EXPECT_BYTES_MAX ? c->out.len : CALL_EXPECT_BYTES_MAX;
+        }
         c->out_at = 0;
         keep_small(&c->out);
     }
@@ -652,27 +655,14 @@ struct arena *grpc_call_arena(struct grpc_call *c)
     return c->arena;
 }
 
-struct slice grpc_call_metadata(const struct grpc_call *c, const char *key)
+struct slice grpc_call_metadata(const struct grpc_call *c, enum grpc_key key)
 {
-    static const char *const names[KEY_N] = {
-        [KEY_TOKEN] = "token",
-        [KEY_AUTHORIZATION] = "authorization",
-        [KEY_HASLEADER] = "hasleader",
-        [KEY_CLIENT_API_VERSION] = "client-api-version",
-        [KEY_GATEWAY_ACCEPT] = "grpcgateway-accept",
-        [KEY_COMMON_NAME] = ":common-name", /* which no metadata can be called */
-    };
-    for (size_t i = 0; i < KEY_N; i++) {
-        if (strcmp(names[i], key) == 0) {
-            return c->keys[i];
-        }
-    }
-    return (struct slice){NULL, 0};
+    return c->keys[key];
 }
 
 struct slice grpc_call_common_name(const struct grpc_call *c)
 {
-    return c->in_process ? c->keys[KEY_COMMON_NAME] : slice_str(h2_common_name(&c->stream));
+    return c->in_process ? c->common_name : slice_str(h2_common_name(&c->stream));
 }
 
 void grpc_call_remote(const struct grpc_call *c, char out[GRPC_REMOTE_BYTES])

@@ -19,22 +19,12 @@
     (256u * 1024u * 1024u)    /* one call's unsent bytes: ended with ResourceExhausted */
 #define CALL_POOL_MAX 4096u   /* idle call objects of one loop; more are freed */
 #define CALL_KEEP_BYTES 4096u /* a larger buffer is not kept with a pooled call */
+#define CALL_EXPECT_BYTES_MAX (256u * 1024u) /* room that a stream's queue gets at once */
 #define CALL_STALL_MS 120000u /* for a request to come whole, and for CALL_STEP_BYTES of an answer to be taken; over: reset. Not of bidirectional streams */
 #define CALL_STEP_BYTES 65536u
 #define STATUS_TEXT_MAX 8192u /* bytes of a status message as it came; the rest is cut */
 #define FRAME_HEAD_BYTES 5u   /* flag and big-endian length before each message */
 #define GRPC_CODE_N 17u
-
-/* Request metadata that is kept; everything else is dropped as it comes. */
-enum call_key {
-    KEY_TOKEN,
-    KEY_AUTHORIZATION,
-    KEY_HASLEADER,
-    KEY_CLIENT_API_VERSION,
-    KEY_GATEWAY_ACCEPT,
-    KEY_COMMON_NAME, /* no metadata: of who a call made inside is for */
-    KEY_N
-};
 
 struct method_row;
 struct call_home;
@@ -62,7 +52,8 @@ struct grpc_call {
     bool gzip;                 /* messages may be compressed */
     struct slice encoding;     /* arena; when one that is not known */
     struct slice timeout;      /* arena; when malformed */
-    struct slice keys[KEY_N];  /* arena */
+    struct slice keys[N_GRPC_KEYS]; /* arena */
+    struct slice common_name;  /* arena; of a call that is made in this process */
     uint64_t deadline_ms;
     struct loop_timer timer; /* fires at the deadline */
     /* Request body. */
@@ -73,6 +64,7 @@ struct grpc_call {
     /* Answer: `out` from `out_at`, then the source, then `after`. */
     struct bytes out;
     size_t out_at;
+    size_t out_expected; /* the length of the last queue; growing to it in steps would copy it */
     struct grpc_source *source; /* until its release */
     uint64_t source_left;
     struct bytes after;
@@ -100,6 +92,30 @@ struct grpc_call {
     void *state;
 };
 
+/* What a counter has yet to be told. An atomic addition for each message would be slow. */
+enum tally_kind { TALLY_STARTED, TALLY_RECEIVED, TALLY_SENT, TALLY_HANDLED, N_TALLIES };
+struct tally {
+    struct counter *counter;
+    uint64_t n;
+};
+
+static inline void tally_flush(struct tally *t)
+{
+    if (t->n > 0) {
+        counter_add(t->counter, t->n);
+        t->n = 0;
+    }
+}
+
+static inline void tally_one(struct tally *t, struct counter *counter)
+{
+    if (t->counter != counter) {
+        tally_flush(t);
+        t->counter = counter;
+    }
+    t->n++;
+}
+
 /* One loop's calls. */
 struct call_home {
     struct loop *loop;
@@ -115,6 +131,7 @@ struct call_home {
     bool detached;
     uint64_t received_bytes; /* of messages, since the last turn end */
     uint64_t sent_bytes;
+    struct tally tallies[N_TALLIES]; /* flushed when a turn ends */
 };
 
 struct method_row {

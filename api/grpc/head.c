@@ -6,7 +6,7 @@
 #include "api/grpc/call.h"
 #include "base/assert.h"
 
-static bool is(struct slice s, const char *literal, size_t len)
+static inline bool is(struct slice s, const char *literal, size_t len)
 {
     return s.len == len && memcmp(s.data, literal, len) == 0;
 }
@@ -84,85 +84,86 @@ static void take_path(struct grpc_call *c, struct slice value)
     }
 }
 
-static void take_key(struct grpc_call *c, enum call_key key, struct slice value)
+static void take_key(struct grpc_call *c, enum grpc_key key, struct slice value)
 {
     if (c->keys[key].data == NULL) {
         c->keys[key] = call_keep(c, value);
     }
 }
 
-/* RFC 9113 8.2 and 8.3, which nghttp2 does not look at here (h2.c, NO_HTTP_MESSAGING): letters that may stand in a field, no fields of HTTP/1, and the
- * pseudo-headers first, each once. A request with two paths would be checked as one call and served as another. */
-static bool field_is_sound(struct grpc_call *c, struct slice name, struct slice value)
+/* Looks at eight bytes at a time. false leaves the question open. */
+static bool has_no_control(struct slice value)
 {
-    if (nghttp2_check_header_value(value.data, value.len) == 0) {
+    const uint64_t ones = UINT64_MAX / 0xFFu;
+    uint64_t word = 0;
+    uint64_t found = 0;
+    if (value.len < sizeof(word)) {
         return false;
     }
-    if (name.len == 0 || name.data[0] != ':') {
-        c->fields_began = true;
-        return nghttp2_check_header_name(name.data, name.len) != 0 && !IS(name, "connection");
+    for (size_t at = 0; at < value.len; at += sizeof(word)) {
+        size_t last = value.len - sizeof(word);
+        memcpy(&word, value.data + (at < last ? at : last), sizeof(word));
+        found |= ((word - ones * ' ') | ((word ^ ones * 0x7Fu) - ones)) & ~word;
     }
-    uint8_t bit = IS(name, ":method") ? 1 : IS(name, ":scheme") ? 2 : IS(name, ":path") ? 4 : IS(name, ":authority") ? 8 : 0;
-    bool first = bit != 0 && !c->fields_began && (c->pseudo_seen & bit) == 0;
-    c->pseudo_seen |= bit;
-    return first;
+    return (found & ones * 0x80u) == 0;
 }
 
-/* Names are told apart by length first: most headers of a call are none of ours. */
+/* false: it is unknown, repeated or late. A request with two paths would be checked as one call and served as another. */
+static bool take_pseudo(struct grpc_call *c, struct slice name, struct slice value)
+{
+    uint8_t bit = IS(name, ":method") ? 1 : IS(name, ":scheme") ? 2 : IS(name, ":path") ? 4 : IS(name, ":authority") ? 8 : 0;
+    if (bit == 0 || c->fields_began || (c->pseudo_seen & bit) != 0) {
+        return false;
+    }
+    c->pseudo_seen |= bit;
+    if (IS(name, ":path")) {
+        take_path(c, value);
+    } else if (IS(name, ":method")) {
+        c->post = IS(value, "POST");
+        if (!c->post) {
+            c->verb = call_keep(c, value);
+        }
+    }
+    return true;
+}
+
+/* false: no such name may stand in HTTP/2. */
+static bool take_field(struct grpc_call *c, struct slice name, struct slice value)
+{
+    c->fields_began = true;
+    if (IS(name, "content-type")) {
+        c->content_type_ok = is_grpc_type(value);
+        if (!c->content_type_ok) {
+            c->content_type = call_keep(c, value);
+        }
+    } else if (IS(name, "grpc-timeout")) {
+        take_timeout(c, value);
+    } else if (IS(name, "grpc-encoding")) {
+        c->gzip = IS(value, "gzip");
+        c->encoding = c->gzip || IS(value, "identity") ? (struct slice){NULL, 0} : call_keep(c, value);
+    } else if (IS(name, "token")) {
+        take_key(c, GRPC_KEY_TOKEN, value);
+    } else if (IS(name, "authorization")) {
+        take_key(c, GRPC_KEY_AUTHORIZATION, value);
+    } else if (IS(name, "hasleader")) {
+        take_key(c, GRPC_KEY_HASLEADER, value);
+    } else if (IS(name, "client-api-version")) {
+        take_key(c, GRPC_KEY_CLIENT_API_VERSION, value);
+    } else if (IS(name, "grpcgateway-accept")) {
+        take_key(c, GRPC_KEY_GATEWAY_ACCEPT, value);
+    } else if (!IS(name, "te") && !IS(name, "user-agent")) {
+        return nghttp2_check_header_name(name.data, name.len) != 0 && !IS(name, "connection");
+    }
+    return true;
+}
+
+/* Checks RFC 9113 8.2 and 8.3, which nghttp2 does not look at here (h2.c, NO_HTTP_MESSAGING). */
 void call_header(struct grpc_call *c, struct slice name, struct slice value)
 {
-    if (!field_is_sound(c, name, value)) {
+    bool is_pseudo = name.len > 0 && name.data[0] == ':';
+    bool sound = has_no_control(value) || nghttp2_check_header_value(value.data, value.len) != 0;
+    if (!sound || !(is_pseudo ? take_pseudo(c, name, value) : take_field(c, name, value))) {
         h2_reset(&c->stream, NGHTTP2_PROTOCOL_ERROR);
-        return;
-    }
-    switch (name.len) {
-    case 5:
-        if (IS(name, ":path")) {
-            take_path(c, value);
-        } else if (IS(name, "token")) {
-            take_key(c, KEY_TOKEN, value);
-        }
-        break;
-    case 7:
-        if (IS(name, ":method")) {
-            c->post = IS(value, "POST");
-            if (!c->post) {
-                c->verb = call_keep(c, value);
-            }
-        }
-        break;
-    case 9:
-        if (IS(name, "hasleader")) {
-            take_key(c, KEY_HASLEADER, value);
-        }
-        break;
-    case 12:
-        if (IS(name, "content-type")) {
-            c->content_type_ok = is_grpc_type(value);
-            if (!c->content_type_ok) {
-                c->content_type = call_keep(c, value);
-            }
-        } else if (IS(name, "grpc-timeout")) {
-            take_timeout(c, value);
-        }
-        break;
-    case 13:
-        if (IS(name, "grpc-encoding")) {
-            c->gzip = IS(value, "gzip");
-            c->encoding = c->gzip || IS(value, "identity") ? (struct slice){NULL, 0} : call_keep(c, value);
-        } else if (IS(name, "authorization")) {
-            take_key(c, KEY_AUTHORIZATION, value);
-        }
-        break;
-    case 18:
-        if (IS(name, "client-api-version")) {
-            take_key(c, KEY_CLIENT_API_VERSION, value);
-        } else if (IS(name, "grpcgateway-accept")) {
-            take_key(c, KEY_GATEWAY_ACCEPT, value);
-        }
-        break;
-    default:
-        break;
     }
 }
 

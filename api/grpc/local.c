@@ -65,7 +65,7 @@ void local_detach(struct call_home *h)
 
 /* --- public ---------------------------------------------------------------------------------------------------------------- */
 
-static void set_key(struct grpc_call *c, enum call_key key, struct slice value)
+static void set_key(struct grpc_call *c, enum grpc_key key, struct slice value)
 {
     if (value.data != NULL) {
         c->keys[key] = call_keep(c, value);
@@ -91,13 +91,13 @@ bool grpc_local_open(struct grpc_local *l, struct grpc_server *s, struct loop *l
     } else {
         c->path = call_keep(c, slice_str(head->path));
     }
-    set_key(c, KEY_TOKEN, head->token);
-    set_key(c, KEY_AUTHORIZATION, head->authorization);
-    set_key(c, KEY_HASLEADER, head->hasleader);
-    set_key(c, KEY_CLIENT_API_VERSION, head->client_api_version);
-    set_key(c, KEY_COMMON_NAME, head->common_name);
+    set_key(c, GRPC_KEY_TOKEN, head->token);
+    set_key(c, GRPC_KEY_AUTHORIZATION, head->authorization);
+    set_key(c, GRPC_KEY_HASLEADER, head->hasleader);
+    set_key(c, GRPC_KEY_CLIENT_API_VERSION, head->client_api_version);
+    c->common_name = call_keep(c, head->common_name);
     if (head->from_gateway) {
-        set_key(c, KEY_GATEWAY_ACCEPT, slice_str("*/*"));
+        set_key(c, GRPC_KEY_GATEWAY_ACCEPT, slice_str("*/*"));
     }
     uint64_t now = loop_now_ms(loop);
     if (head->timeout_ms < UINT64_MAX - now) {

@@ -165,6 +165,9 @@ static bool on_turn_end(void *loop_state)
         counter_add(h->server->sent_bytes, h->sent_bytes);
         h->sent_bytes = 0;
     }
+    for (size_t i = 0; i < N_TALLIES; i++) {
+        tally_flush(&h->tallies[i]);
+    }
     bool drained = call_run_drains(h);
     return local_run(h) || drained;
 }

@@ -47,6 +47,16 @@ enum grpc_code {
 
 enum grpc_kind { GRPC_UNARY, GRPC_CLIENT_STREAM, GRPC_SERVER_STREAM, GRPC_BIDI };
 
+/* Request metadata that is kept; everything else is dropped as it comes. */
+enum grpc_key {
+    GRPC_KEY_TOKEN,
+    GRPC_KEY_AUTHORIZATION,
+    GRPC_KEY_HASLEADER,
+    GRPC_KEY_CLIENT_API_VERSION,
+    GRPC_KEY_GATEWAY_ACCEPT,
+    N_GRPC_KEYS
+};
+
 struct grpc_call;   /* opaque */
 struct grpc_server; /* opaque: one for the process, serving on every loop */
 
@@ -75,9 +85,8 @@ const struct grpc_method *grpc_call_method(const struct grpc_call *c);
 struct loop *grpc_call_loop(const struct grpc_call *c);
 struct grpc_server *grpc_call_server(const struct grpc_call *c);
 struct arena *grpc_call_arena(struct grpc_call *c); /* lives as long as the call */
-/* First value of a request metadata key (lower case); NULL data when absent. Kept: token, authorization, hasleader,
- * client-api-version, grpcgateway-accept. */
-struct slice grpc_call_metadata(const struct grpc_call *c, const char *key);
+/* The first value of a key; NULL data when absent. */
+struct slice grpc_call_metadata(const struct grpc_call *c, enum grpc_key key);
 /* The common name of the client's verified certificate, empty without one and once the call is closed. Borrowed until then. A call from inside has
  * the name that its maker gave it. */
 struct slice grpc_call_common_name(const struct grpc_call *c);

@@ -387,6 +387,13 @@ void conn_push(struct conn *c)
     }
 }
 
+void conn_push_many(struct conn *c)
+{
+    if (c->state == CONN_H2 && h2_frames_waiting(c) >= CONN_PUSH_FRAMES) {
+        conn_push(c);
+    }
+}
+
 /* One pass over what is dirty now. Connections with more to write are collected for the next turn,
  * so that one busy connection cannot keep the loop from its sockets. */
 static void flush_dirty(struct hub *h, struct conn **later)

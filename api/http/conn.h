@@ -1,7 +1,7 @@
 /* conn.h - one connection, between bytes and protocols. Internal to api/http and its tests.
  *
- * What        conn_input takes what was read. Output is gathered once per turn by hub_flush and
- *             goes out through a small table of functions, so that tests can use memory instead.
+ * What        conn_input takes what was read. Output is gathered at the end of a turn by hub_flush
+ *             and goes out through a small table of functions, so that tests can use memory instead.
  * Callers     listener.c (sockets), h1.c, h2.c, tests.
  * Thread      the connection's loop.
  * Invariants  A connection is torn down only from hub_flush or hub_deinit, never within conn_input
@@ -131,6 +131,8 @@ void conn_written(struct conn *c, bool ok);
 /* For h1.c and h2.c. */
 void conn_mark_dirty(struct conn *c);
 void conn_push(struct conn *c); /* write now, from a hook; it stays dirty */
+/* After a read: write now if many answers are ready, while their memory is in the cache. */
+void conn_push_many(struct conn *c);
 void conn_kill(struct conn *c);
 void conn_finish(struct conn *c); /* write what is gathered, then linger and close */
 void conn_reading(struct conn *c, bool on);
@@ -155,6 +157,7 @@ bool h2_start(struct conn *c); /* false: no memory */
 void h2_stop(struct conn *c);  /* ends all streams */
 void h2_input(struct conn *c, struct slice in);
 bool h2_gather(struct conn *c, struct bytes *out); /* true: more is waiting */
+size_t h2_frames_waiting(const struct conn *c);    /* other than DATA */
 void h2_drain(struct conn *c);
 void h2_timer(struct conn *c);
 /* From `request`: give this stream, whose head is `fields`, and all later ones of its connection to

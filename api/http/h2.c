@@ -15,10 +15,9 @@
 #include <stdlib.h>
 
 #include "api/http/conn.h"
+#include "api/http/h2_trailer.h"
 #include "base/assert.h"
 #include "base/mem.h"
-
-#define FRAME_HEAD_BYTES 9u /* RFC 9113 4.1 */
 
 struct allowance {
     uint32_t left;
@@ -43,8 +42,9 @@ struct h2 {
     bool calmed; /* the connection ends: it was a flood */
     unsigned strikes;
     uint32_t head_bytes; /* of the header list that comes in */
+    uint32_t head_bytes_max;
     struct allowance resets, chatter;
-    uint8_t frame_head[FRAME_HEAD_BYTES]; /* of the frame that comes in */
+    uint8_t frame_head[H2_FRAME_HEAD_BYTES]; /* of the frame that comes in */
     uint8_t n_frame_head;
     uint32_t frame_left; /* of its payload; at first the preface */
     uint64_t since_ms; /* start of the connection, or of the current header block */
@@ -54,6 +54,7 @@ struct h2 {
     uint64_t goaway_ms;
     size_t partial_bytes;
     size_t queued_bytes;
+    struct h2_trailer trailer; /* of the DATA frame that is being pulled */
 };
 
 static const uint8_t drain_ping[8] = {'d', 'r', 'a', 'i', 'n', 0, 0, 1};
@@ -205,7 +206,7 @@ static void stream_unanswered(struct conn *c, const struct h2_stream *s)
 
 /* Frames that carry no part of a request. A client sends at most two WINDOW_UPDATEs for each frame of
  * ours, and a PING to see how fast it was. */
-static bool is_chatter(const uint8_t head[FRAME_HEAD_BYTES])
+static bool is_chatter(const uint8_t head[H2_FRAME_HEAD_BYTES])
 {
     switch (head[3]) {
     case NGHTTP2_HEADERS:
@@ -227,11 +228,12 @@ static bool count_frames(struct conn *c, struct slice in)
         size_t skip = h->frame_left < in.len ? h->frame_left : in.len;
         h->frame_left -= (uint32_t)skip;
         in = slice_of(in.data + skip, in.len - skip);
-        while (in.len > 0 && h->n_frame_head < FRAME_HEAD_BYTES) {
-            h->frame_head[h->n_frame_head++] = in.data[0];
-            in = slice_of(in.data + 1, in.len - 1);
-        }
-        if (h->n_frame_head < FRAME_HEAD_BYTES) {
+        size_t lacking = H2_FRAME_HEAD_BYTES - h->n_frame_head;
+        size_t taken = lacking < in.len ? lacking : in.len;
+        memcpy(h->frame_head + h->n_frame_head, in.data, taken);
+        h->n_frame_head += (uint8_t)taken;
+        in = slice_of(in.data + taken, in.len - taken);
+        if (h->n_frame_head < H2_FRAME_HEAD_BYTES) {
             return true;
         }
         const uint8_t *head = h->frame_head;
@@ -320,7 +322,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     struct conn *c = arg;
     struct h2 *h = c->h2;
     h->head_bytes += (uint32_t)(name_len + value_len + 32);
-    if (h->head_bytes > 2 * hub_head_bytes_max(c->hub)) {
+    if (h->head_bytes > 2 * h->head_bytes_max) {
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     }
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
@@ -330,7 +332,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     if (s == NULL || s->reset) {
         return 0;
     }
-    if (h->head_bytes > hub_head_bytes_max(c->hub)) {
+    if (h->head_bytes > h->head_bytes_max) {
         h2_reset(s, NGHTTP2_FRAME_SIZE_ERROR);
         return 0;
     }
@@ -401,6 +403,7 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         break;
     case NGHTTP2_SETTINGS:
         h->settings_seen = true;
+        h2_trailer_see_settings(&h->trailer, &frame->settings);
         break;
     case NGHTTP2_PING:
         ping_received(c, &frame->ping);
@@ -477,8 +480,8 @@ static ssize_t on_pull(nghttp2_session *session, int32_t id, uint8_t *buf, size_
     struct conn *c = arg;
     struct h2_stream *s = source->ptr;
     bool last = false;
-    uint8_t *frame = bytes_reserve(c->h2->out, FRAME_HEAD_BYTES + room);
-    int64_t n = s->owner->pull(s, frame + FRAME_HEAD_BYTES, room, &last);
+    uint8_t *frame = bytes_reserve(c->h2->out, H2_FRAME_HEAD_BYTES + room);
+    int64_t n = s->owner->pull(s, frame + H2_FRAME_HEAD_BYTES, room, &last);
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
     if (n < 0) {
         s->reset = true; /* nghttp2 sends the RST_STREAM */
@@ -499,10 +502,11 @@ static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const ui
     (void)session;
     (void)source;
     ASSERT(frame->data.padlen == 0);
-    struct bytes *out = ((struct conn *)arg)->h2->out;
-    memcpy(out->data + out->len, head, FRAME_HEAD_BYTES);
-    out->len += FRAME_HEAD_BYTES + len;
-    return out->len < CONN_WRITE_BYTES ? 0 : NGHTTP2_ERR_PAUSE;
+    struct h2 *h = ((struct conn *)arg)->h2;
+    memcpy(h->out->data + h->out->len, head, H2_FRAME_HEAD_BYTES);
+    h->out->len += H2_FRAME_HEAD_BYTES + len;
+    h2_trailer_write(&h->trailer, h->out, len);
+    return h->out->len < CONN_WRITE_BYTES ? 0 : NGHTTP2_ERR_PAUSE;
 }
 
 /* --- session
@@ -543,6 +547,7 @@ bool h2_start(struct conn *c)
 {
     struct h2 *h = xcalloc(1, sizeof(*h));
     c->h2 = h;
+    h->head_bytes_max = hub_head_bytes_max(c->hub);
     h->grpc = c->hub->cfg->h2 != NULL && (!c->secure || c->hub->cfg->http.handle == NULL);
     nghttp2_mem memory = {&c->hub->slab, slab_malloc, slab_free, slab_calloc, slab_realloc};
     if (nghttp2_session_server_new3(&h->session, c->hub->h2_callbacks, c, c->hub->h2_option,
@@ -554,7 +559,7 @@ bool h2_start(struct conn *c)
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
          streams < H2_STREAMS_MAX ? streams : H2_STREAMS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, H2_STREAM_WINDOW_BYTES},
-        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, hub_head_bytes_max(c->hub)},
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, h->head_bytes_max},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
     };
     if (nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, settings, ARRAY_LEN(settings)) !=
@@ -616,9 +621,14 @@ void h2_input(struct conn *c, struct slice in)
         h->since_ms = h->last_read_ms;
         rearm(c);
     }
-    if (c->writing && nghttp2_session_get_outbound_queue_size(h->session) > H2_FRAMES_WAITING_MAX) {
+    if (c->writing && h2_frames_waiting(c) > H2_FRAMES_WAITING_MAX) {
         conn_reading(c, false);
     }
+}
+
+size_t h2_frames_waiting(const struct conn *c)
+{
+    return nghttp2_session_get_outbound_queue_size(c->h2->session);
 }
 
 bool h2_gather(struct conn *c, struct bytes *out)
@@ -685,8 +695,11 @@ void h2_respond(struct h2_stream *s, const nghttp2_nv *head, size_t n, bool body
 
 void h2_trailers(struct h2_stream *s, const nghttp2_nv *trailers, size_t n)
 {
+    if (s->conn == NULL || h2_trailer_take(&s->conn->h2->trailer, trailers, n)) {
+        return;
+    }
     s->has_trailers = true;
-    if (s->conn != NULL && nghttp2_submit_trailer(s->conn->h2->session, s->id, trailers, n) != 0) {
+    if (nghttp2_submit_trailer(s->conn->h2->session, s->id, trailers, n) != 0) {
         conn_kill(s->conn);
     }
 }

@@ -33,7 +33,7 @@ struct h2_stream {
     bool sent;            /* and on their way */
     bool deferred;        /* pull had nothing; h2_resume is needed */
     bool reset;           /* we have submitted RST_STREAM */
-    bool has_trailers;    /* they end the stream, not the last DATA frame */
+    bool has_trailers;    /* nghttp2 has them, and they end the stream */
     uint64_t since_ms;
     size_t partial_bytes; /* h2_partial_set */
     size_t queued_bytes;  /* h2_queued_set */
@@ -65,7 +65,7 @@ struct h2_handler {
 
 /* Response head; without `body` it ends the stream. */
 void h2_respond(struct h2_stream *s, const nghttp2_nv *head, size_t n, bool body);
-void h2_trailers(struct h2_stream *s, const nghttp2_nv *trailers, size_t n); /* only from pull */
+void h2_trailers(struct h2_stream *s, const nghttp2_nv *trailers, size_t n); /* only from the last pull */
 void h2_resume(struct h2_stream *s);
 /* Of the client's verified certificate; "" without one, and once the stream is closed. Borrowed until then. */
 const char *h2_common_name(const struct h2_stream *s);

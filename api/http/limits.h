@@ -17,6 +17,7 @@
     1024u /* in a turn, of a connection that asks and gives up, again and again */
 #define CONN_WRITE_BYTES                                                                           \
     (256u * 1024u) /* gathered for one write(2) of a connection and turn; the rest waits a turn */
+#define CONN_PUSH_FRAMES 16u /* so many answers to one read do not wait for the end of the turn */
 #define CONN_SETUP_MS 10000u  /* from accept to a protocol and its first request head: closed */
 #define CONN_HEAD_MS 10000u   /* from the first byte of a later request head to its last: closed */
 #define CONN_IDLE_MS 300000u  /* HTTP/1.1 between requests: closed */

@@ -507,6 +507,7 @@ static void on_read(uv_stream_t *h, ssize_t n, const uv_buf_t *b)
     } else {
         conn_input(&s->conn, in);
     }
+    conn_push_many(&s->conn);
     if ((size_t)n == b->len) {
         pause_reading(s); /* libuv would read on up to 32 times */
     }

@@ -17,11 +17,11 @@ struct proxy *proxy_of(const struct grpc_call *c)
 
 struct up_head head_for(const struct grpc_call *c, const char *path)
 {
-    struct slice token = grpc_call_metadata(c, "token");
-    struct slice leader = grpc_call_metadata(c, "hasleader");
+    struct slice token = grpc_call_metadata(c, GRPC_KEY_TOKEN);
+    struct slice leader = grpc_call_metadata(c, GRPC_KEY_HASLEADER);
     return (struct up_head){
         .path = path,
-        .token = token.len > 0 ? token : grpc_call_metadata(c, "authorization"),
+        .token = token.len > 0 ? token : grpc_call_metadata(c, GRPC_KEY_AUTHORIZATION),
         .has_leader = slice_eq(leader, slice_str("true")),
     };
 }

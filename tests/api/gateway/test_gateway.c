@@ -44,7 +44,7 @@ static void saw(struct grpc_call *c)
     s->n_messages++;
     s->seen[0] = '\0';
     for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
-        struct slice v = grpc_call_metadata(c, keys[i]);
+        struct slice v = grpc_call_metadata(c, (enum grpc_key)i);
         size_t n = strlen(s->seen);
         (void)snprintf(s->seen + n, sizeof(s->seen) - n, "%s=%.*s;", keys[i], (int)v.len, v.len == 0 ? "" : (const char *)v.data);
     }

@@ -237,11 +237,11 @@ static void test_metadata_is_kept(void **state)
     struct reply *r = world_request(w, "/t.S/Keep", more, 4, f, n, false);
     world_turn(w);
     assert_non_null(w->kept);
-    assert_true(slice_eq(grpc_call_metadata(w->kept, "token"), slice_str("secret")));
-    assert_true(slice_eq(grpc_call_metadata(w->kept, "hasleader"), slice_str("true")));
-    assert_true(slice_eq(grpc_call_metadata(w->kept, "client-api-version"), slice_str("3.7")));
-    assert_null(grpc_call_metadata(w->kept, "authorization").data);
-    assert_null(grpc_call_metadata(w->kept, "x-other").data);
+    assert_true(slice_eq(grpc_call_metadata(w->kept, GRPC_KEY_TOKEN), slice_str("secret")));
+    assert_true(slice_eq(grpc_call_metadata(w->kept, GRPC_KEY_HASLEADER), slice_str("true")));
+    assert_true(slice_eq(grpc_call_metadata(w->kept, GRPC_KEY_CLIENT_API_VERSION), slice_str("3.7")));
+    assert_null(grpc_call_metadata(w->kept, GRPC_KEY_AUTHORIZATION).data);
+    assert_null(grpc_call_metadata(w->kept, GRPC_KEY_GATEWAY_ACCEPT).data);
     grpc_finish(w->kept, GRPC_OK, NULL);
     grpc_finish(w->kept, GRPC_INTERNAL, "a second end is nothing");
     world_turn(w);
@@ -337,6 +337,60 @@ static void test_header_list_limit(void **state)
     assert_string_equal(r->status, "0");
 }
 
+/* After such a SETTINGS frame the next header block has to begin with the table's new size. */
+static void test_trailers_follow_a_change_of_the_header_table(void **state)
+{
+    struct world *w = *state;
+    for (unsigned shrinks = 0; shrinks <= 1; shrinks++) {
+        struct reply *r = world_request(w, "/t.S/Bidi", NULL, 0, "\0\0\0\0\1x", 6, true);
+        world_turn(w);
+        assert_int_equal(r->n_heads, 1);
+        const nghttp2_settings_entry no_table = {NGHTTP2_SETTINGS_HEADER_TABLE_SIZE, 0};
+        assert_int_equal(nghttp2_submit_settings(w->client, 0, &no_table, shrinks), 0);
+        world_turn(w);
+        world_add(w, r, NULL, 0, false);
+        assert_string_equal(r->status, "0");
+        assert_int_equal(r->n_data, 1);
+        assert_true(r->closed);
+        assert_int_equal(r->error, 0);
+    }
+}
+
+static void test_a_control_byte_is_found_anywhere_in_a_value(void **state)
+{
+    struct world *w = *state;
+    for (const char *c = "\n\x1f\x7f\t\x80~"; *c != '\0'; c++) {
+        for (size_t at = 0; at < 19; at++) {
+            char value[] = "nineteen-characters";
+            value[at] = *c;
+            const char *more[] = {"x-note", value};
+            struct reply *r = world_request(w, "/t.S/Echo", more, 1, "\0\0\0\0\0", 5, false);
+            world_turn(w);
+            assert_true(r->closed);
+            assert_int_equal(r->error, strchr("\t\x80~", *c) == NULL ? NGHTTP2_PROTOCOL_ERROR : 0);
+        }
+    }
+}
+
+static void test_only_many_answers_are_written_before_the_turn_ends(void **state)
+{
+    struct world *w = *state;
+    (void)world_call(w, "/t.S/Echo", "settings are exchanged");
+    for (unsigned n = 1; n <= CONN_PUSH_FRAMES; n++) {
+        (void)world_request(w, "/t.S/Echo", NULL, 0, "\0\0\0\0\0", 5, false);
+        const uint8_t *p;
+        for (ssize_t len; (len = nghttp2_session_mem_send(w->client, &p)) > 0;) {
+            conn_input(&w->mc.conn, slice_of(p, (size_t)len));
+        }
+        conn_push_many(&w->mc.conn);
+        assert_int_equal(w->mc.out.len > 0, n == CONN_PUSH_FRAMES);
+    }
+    world_turn(w);
+    for (size_t i = 0; i < w->n_replies; i++) {
+        assert_string_equal(w->replies[i].status, "0");
+    }
+}
+
 static void test_timeouts(void **state)
 {
     (void)state;
@@ -386,6 +440,9 @@ int main(void)
         WORLD_TEST(test_lost_connection_ends_all_calls),
         WORLD_TEST(test_admit_refuses_before_the_handler),
         WORLD_TEST(test_header_list_limit),
+        WORLD_TEST(test_trailers_follow_a_change_of_the_header_table),
+        WORLD_TEST(test_a_control_byte_is_found_anywhere_in_a_value),
+        WORLD_TEST(test_only_many_answers_are_written_before_the_turn_ends),
         cmocka_unit_test(test_timeouts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

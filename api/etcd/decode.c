@@ -1,0 +1,160 @@
+/* decode.c - from a request's bytes to its message, or to grpc-go's error.
+ *
+ * engine/unpack.h takes the usual requests. All others are checked for their form and size first,
+ * and then go to protobuf-c.
+ */
+#include <stdio.h>
+
+#include "api/etcd/internal.h"
+#include "base/utf8.h"
+#include "engine/unpack.h"
+
+/* A txn, its op, the txn in that, ..., a request and its fields. */
+#define MESSAGE_DEPTH_MAX (2u * ENGINE_TXN_DEPTH_MAX + 2u)
+#define COPY_BYTES_MAX 65536u /* of a request that is kept; protobuf-c copies a larger one */
+
+static void *pb_alloc(void *data, size_t size)
+{
+    return arena_alloc(data, size);
+}
+
+static void pb_free(void *data, void *p)
+{
+    (void)data;
+    (void)p; /* the arena goes as a whole */
+}
+
+/* proto3 wants UTF-8 in `string` fields (not in bytes). Only flat messages have any among ours. */
+static bool strings_valid(const ProtobufCMessage *m)
+{
+    for (unsigned i = 0; i < m->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *f = &m->descriptor->fields[i];
+        if (f->type != PROTOBUF_C_TYPE_STRING) {
+            continue;
+        }
+        const char *member = (const char *)m + f->offset;
+        if (f->label == PROTOBUF_C_LABEL_REPEATED) {
+            size_t n = *(const size_t *)(const void *)((const char *)m + f->quantifier_offset);
+            char *const *list = *(char *const *const *)(const void *)member;
+            for (size_t k = 0; k < n; k++) {
+                if (!utf8_valid(slice_str(list[k]))) {
+                    return false;
+                }
+            }
+        } else {
+            const char *s = *(char *const *)(const void *)member;
+            if (s != NULL && !utf8_valid(slice_str(s))) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* grpc-go words it differently for unary calls and for streams. */
+static void refuse_message(struct grpc_call *c, const char *what)
+{
+    bool unary = grpc_call_method(c)->kind == GRPC_UNARY;
+    char text[160];
+    (void)snprintf(
+        text, sizeof(text), "grpc: %s: %s",
+        unary ? "error unmarshalling request" : "failed to unmarshal the received message", what);
+    grpc_finish(c, GRPC_INTERNAL, text);
+}
+
+void request_refuse_bytes(struct grpc_call *c)
+{
+    refuse_message(c, "proto: cannot parse invalid wire-format data");
+}
+
+/* protobuf-c reads on after bytes that others reject (field 0, a varint of too many bits), and
+ * recurses without a bound. A request enters the log unchanged, so all readers must agree on it. */
+static bool is_well_formed(const ProtobufCMessageDescriptor *d, struct slice message,
+                           unsigned depth)
+{
+    struct wire_field f;
+    enum err e;
+    while ((e = wire_next(&message, &f)) == OK) {
+        const ProtobufCFieldDescriptor *fd =
+            f.type == WIRE_LEN ? protobuf_c_message_descriptor_get_field(d, f.number) : NULL;
+        if (fd != NULL && fd->type == PROTOBUF_C_TYPE_MESSAGE &&
+            (depth == 0 || !is_well_formed(fd->descriptor, f.bytes, depth - 1))) {
+            return false;
+        }
+    }
+    return e == ERR_END;
+}
+
+/* Compares and ops of an encoded txn, at all levels. engine_txn_depth has bounded the recursion. */
+static size_t txn_elements(struct slice txn)
+{
+    enum { COMPARE = 1, SUCCESS = 2, FAILURE = 3, REQUEST_TXN = 4 };
+    size_t n = 0;
+    struct wire_field f;
+    while (wire_next(&txn, &f) == OK) {
+        if (f.type != WIRE_LEN || f.number < COMPARE || f.number > FAILURE) {
+            continue;
+        }
+        n++;
+        struct wire_field op;
+        while (f.number != COMPARE && wire_next(&f.bytes, &op) == OK) {
+            if (op.type == WIRE_LEN && op.number == REQUEST_TXN) {
+                n += txn_elements(op.bytes);
+            }
+        }
+    }
+    return n;
+}
+
+/* Two bytes of a txn become a hundred in memory. false: the call has been ended. */
+static bool txn_is_bounded(struct grpc_call *c, struct slice bytes)
+{
+    enum err deep = engine_txn_depth(bytes);
+    if (deep == ERR_INVALID) {
+        request_refuse_bytes(c);
+        return false;
+    }
+    if (deep != OK || txn_elements(bytes) > TXN_ELEMENTS_MAX) {
+        status_finish(c, ERR_TOO_MANY_OPS);
+        return false;
+    }
+    return true;
+}
+
+static void *decode_any(struct grpc_call *c, struct arena *arena,
+                        const ProtobufCMessageDescriptor *d, struct slice bytes)
+{
+    if (d == &etcdserverpb__txn_request__descriptor && !txn_is_bounded(c, bytes)) {
+        return NULL;
+    }
+    ProtobufCAllocator alloc = {.alloc = pb_alloc, .free = pb_free, .allocator_data = arena};
+    ProtobufCMessage *m = is_well_formed(d, bytes, MESSAGE_DEPTH_MAX)
+                              ? protobuf_c_message_unpack(d, &alloc, bytes.len, bytes.data)
+                              : NULL;
+    if (m == NULL) {
+        request_refuse_bytes(c);
+        return NULL;
+    }
+    if (!strings_valid(m)) {
+        refuse_message(c, "string field contains invalid UTF-8");
+        return NULL;
+    }
+    return m;
+}
+
+void *request_decode(struct grpc_call *c, const ProtobufCMessageDescriptor *d, struct slice bytes)
+{
+    struct arena *arena = grpc_call_arena(c);
+    const void *copy = bytes.len <= COPY_BYTES_MAX ? arena_dup(arena, bytes.data, bytes.len) : NULL;
+    void *m = copy != NULL ? unpack_usual(d, slice_of(copy, bytes.len), arena) : NULL;
+    return m != NULL ? m : decode_any(c, arena, d, bytes);
+}
+
+void *request_decode_briefly(struct grpc_call *c, const ProtobufCMessageDescriptor *d,
+                             struct slice bytes)
+{
+    struct etcd_loop *l = loop_of(server_of(c), grpc_call_loop(c));
+    arena_reset(l->message);
+    void *m = unpack_usual(d, bytes, l->message);
+    return m != NULL ? m : decode_any(c, l->message, d, bytes);
+}
