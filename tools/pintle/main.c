@@ -8,6 +8,10 @@
 
 #include "tools/pintle/run.h"
 
+/* Read by jemalloc (docs/decisions/0028-allocator.md). Freed memory returns within a second. */
+const char *const malloc_conf =
+    "background_thread:true,max_background_threads:1,dirty_decay_ms:1000,thp:never";
+
 int main(int argc, char **argv)
 {
     struct server_end end = server_main(argc, argv, environ, NULL);
