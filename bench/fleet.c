@@ -176,6 +176,7 @@ void fleet_begin(struct fleet *f)
 {
     *f->bench.latency = (struct histogram){0};
     f->server_cpu_ns = cpu_ns(f->bench.options->pid);
+    f->own_cpu_ns = cpu_ns(0);
     f->began_ns = bench_now_ns();
 }
 
@@ -189,8 +190,9 @@ int fleet_end(struct fleet *f, uint64_t units)
     uint64_t elapsed_ns = bench_now_ns() - f->began_ns;
     int pid = f->bench.options->pid;
     if (pid != 0 && units > 0) {
-        printf("server_cpu_us=%.3f ",
-               (double)(cpu_ns(pid) - f->server_cpu_ns) / 1e3 / (double)units);
+        printf("server_cpu_us=%.3f client_cpu_us=%.3f ",
+               (double)(cpu_ns(pid) - f->server_cpu_ns) / 1e3 / (double)units,
+               (double)(cpu_ns(0) - f->own_cpu_ns) / 1e3 / (double)units);
     }
     return bench_print(&f->bench, units, elapsed_ns) ? 0 : 1;
 }

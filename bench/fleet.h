@@ -23,7 +23,8 @@ struct fleet {
     bool interrupted; /* by SIGINT */
     uint64_t began_ns;
     uint64_t server_cpu_ns; /* when it began */
-    struct bytes reply;     /* of the last fleet_call */
+    uint64_t own_cpu_ns;
+    struct bytes reply; /* of the last fleet_call */
 };
 
 void fleet_open(struct fleet *f, const struct options *o);
@@ -38,7 +39,7 @@ struct slice fleet_call(struct fleet *f, const char *path, struct slice request)
 void fleet_begin(struct fleet *f);
 /* --seconds have passed at `now_ns`, or SIGINT came. */
 bool fleet_is_over(const struct fleet *f, uint64_t now_ns);
-/* Prints the result, with the server's CPU time if --pid names it. Returns the exit code. */
+/* Prints the result, with both ends' CPU time if --pid names the server. Returns the exit code. */
 int fleet_end(struct fleet *f, uint64_t units);
 
 /* Ends the program with `what` as its message unless `holds`. */

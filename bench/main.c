@@ -34,13 +34,14 @@ static const char usage_text[] =
     "  probe    a put, a get, a put ...          --seconds\n"
     "  floor    what this machine itself costs: how late a timer is, and a small write's sync\n"
     "           below --path DIR (none: timers alone)   --rate --seconds\n"
+    "  loopback a reply of --value-bytes over TCP from a server that does no work   --requests\n"
     "  crowd    clients that no server wants, until standard input ends   --path SCENE\n"
     "                                            --connections --seconds (at most)\n"
     "  failover kill the leader --pid, put through --endpoint HOST:PORT,... --seconds until one "
     "is\n"
     "           acknowledged\n"
     "all: --endpoint HOST:PORT (127.0.0.1:2379), --first N the number of the first key,\n"
-    "     --cacert FILE for TLS, --pid of the server for its CPU time per unit\n";
+    "     --cacert FILE for TLS, --pid of the server for both ends' CPU time per unit\n";
 
 struct command {
     const char *name;
@@ -54,7 +55,7 @@ static const struct command commands[] = {
     {"failover", bench_failover}, {"probe", bench_probe}, {"crowd", bench_crowd},
     {"floor", bench_floor},       {"many", bench_many},   {"steady", bench_steady},
     {"kube", bench_kube},         {"watch", bench_watch}, {"renew", bench_renew},
-    {"expire", bench_expire},
+    {"expire", bench_expire},     {"loopback", bench_loopback},
 };
 
 enum option_id {

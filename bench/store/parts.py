@@ -3,7 +3,7 @@ import dataclasses
 import functools
 import signal
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator
 
 from store.servers import START_S, Server, Subject, figures_of
 
@@ -11,7 +11,7 @@ KEY_BYTES = 40
 VALUE_BYTES = 512  # in the large stores
 PUT_BYTES = KEY_BYTES + 256  # of all other puts
 SETTLE_S = 3  # for work that a server does by itself after a load or a compaction
-Results = Iterator[tuple[str, float]]
+Results = Generator[tuple[str, float], None, None]
 
 
 @dataclasses.dataclass
@@ -44,7 +44,10 @@ def small(subject: Subject, sizes: Sizes) -> Results:
         yield "memory-empty", server.memory_mib()
         server.run("put --requests 200")
         for name, flag in ("serializable", "--serializable"), ("linearizable", ""):
-            yield f"get-{name}", many(server, sizes, "get", "10x100", f"--keys 1 {flag}")["rate"]
+            gets = many(server, sizes, "get", "10x100", f"--keys 1 {flag}")
+            yield f"get-{name}", gets["rate"]
+        yield "get-cpu", gets["server_cpu_us"]
+        yield "get-client-cpu", gets["client_cpu_us"]
         yield "fan-out", fan_out(server, sizes)
         alone = many(server, sizes, "put", "1x1")
         yield "put-1x1", alone["rate"]
@@ -112,6 +115,8 @@ def big(subject: Subject, sizes: Sizes, value_bytes: int = VALUE_BYTES, order: s
         page = server.run(f"range {keys} --limit 500 --spread --requests 21")
         yield "page-500-p50", page["p50_us"]
         yield "page-500-p99", page["p99_us"]
+        bare = server.run(f"loopback --value-bytes {page['bytes']:.0f} --requests 201")
+        yield "page-500-loopback", bare["p50_us"]
         large = server.run(f"range {keys} --limit 10000 --spread --requests 11")
         yield "range-10000", large["p50_us"]
         yield "memory", server.memory_mib()

@@ -36,6 +36,9 @@ class Loads(harness.ServerCase):
         self.assertNotIn("kvs", self.json("get", "--prefix", "/bench/"))
         self.assertEqual(self.bench("renew --keys 30 --requests 200")["units"], 200)
 
+    def test_the_bare_socket_answers_each_request(self):
+        self.assertEqual(self.bench("loopback --value-bytes 300000 --requests 9")["requests"], 9)
+
 
 if __name__ == "__main__":
     unittest.main()
