@@ -132,7 +132,7 @@ static void insert_key(struct index *x, struct path *p, uint32_t i, struct slice
     if (shares) {
         size_t need = item_bytes(&it, l->prefix_len);
         size_t used = leaf_used(l) + need;
-        bool appends = l->next == NULL && i == l->n; /* then the leaf is likely to get full */
+        bool appends = l->next == NULL && i == l->n; /* such a leaf usually fills up */
         if (need > leaf_room(l) && used <= LEAF_BYTES_MAX && (appends || !prefix_may_grow(l))) {
             l = leaf_copy(x, l, appends ? LEAF_BYTES_MAX : used);
             tree_replace_leaf(x, p, l);
@@ -142,7 +142,8 @@ static void insert_key(struct index *x, struct path *p, uint32_t i, struct slice
             x->epoch++;
             return;
         }
-        if (appends && l->heap == l->n * VERSION_BYTES) { /* no longer prefix would save a byte */
+        /* The leaf stores no key suffixes, so repacking it would free no space. */
+        if (appends && l->heap == l->n * VERSION_BYTES) {
             tree_add_last(x, p, &it);
             return;
         }

@@ -271,7 +271,7 @@ enum err client_session_create(struct client *c)
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
     nghttp2_option_set_no_auto_window_update(option, 1);
-    nghttp2_option_set_no_http_messaging(option, 1); /* on_header checks the three fields it uses */
+    nghttp2_option_set_no_http_messaging(option, 1); /* on_header parses the three fields it uses */
     nghttp2_mem memory = {&c->slab, slab_malloc, slab_free, slab_calloc, slab_realloc};
     if (nghttp2_session_client_new3(&c->session, callbacks, c, option, &memory) != 0) {
         goto out;

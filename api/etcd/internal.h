@@ -20,7 +20,7 @@
 #define STREAM_CHUNK_BYTES (256u << 10)   /* one message of RangeStream, about */
 #define STREAM_QUEUE_BYTES (512u << 10)   /* RangeStream pauses above this */
 
-#define STREAM_MESSAGE_BYTES (64u << 20)  /* a briefly decoded message; over: as for bytes that are none */
+#define STREAM_MESSAGE_BYTES (64u << 20)  /* arena of request_decode_briefly; a larger message is refused as malformed */
 #define CLIENT_VERSION_MAX 15u            /* bytes of a client-api-version that is counted by its name; longer ones count as "unknown" */
 #define CLIENT_VERSIONS_MAX 16u           /* names counted apart; any more count as "unknown" */
 
@@ -54,7 +54,7 @@ struct etcd_loop {
     struct leader_ask *asks;      /* waiting for their next try */
     unsigned n_password_work;     /* hashes and comparisons of passwords under way */
     int64_t timed_revision;       /* of the last watch response whose sending was timed */
-    uint64_t untimed_sends;       /* since then */
+    uint64_t untimed_sends;       /* watch responses that the next timed one stands for */
     char version_shown[16];       /* the cluster version that etcd_cluster_version has 1 for */
     struct client_version {
         char text[CLIENT_VERSION_MAX + 1];
@@ -97,8 +97,8 @@ struct etcd_server {
 
 /* What the word about a slow call says of it, of the unary calls of KV but Compact: their state (grpc_call_state). */
 struct call_note {
-    const ProtobufCMessage *request; /* NULL once it is proposed ... */
-    const struct request *proposal;  /* ... and then part of this entry */
+    const ProtobufCMessage *request; /* in the call's arena; NULL for a proposed write */
+    const struct request *proposal;  /* of a write; its `finish` must end the call, because the entry is freed then */
     int64_t response_count;
     bool succeeded; /* of a txn: its first branch was taken */
     bool answered;

@@ -214,7 +214,7 @@ static void send_delivery(struct stream_watch *w, const struct watch_delivery *d
     }
 }
 
-/* Timing a send costs as much as the send. So only a revision's first one is timed, and it also stands for those since the last. */
+/* Timing a send costs as much as the send. Only a revision's first send is timed, and its time is also recorded for the untimed ones. */
 static void send_timed(struct stream_watch *w, const struct watch_delivery *d)
 {
     struct etcd_loop *l = w->stream->loop;

@@ -92,7 +92,7 @@ struct grpc_call {
     void *state;
 };
 
-/* What a counter has yet to be told. An atomic addition for each message would be slow. */
+/* Increments that are not yet added to their counter. This avoids an atomic addition for each message. */
 enum tally_kind { TALLY_STARTED, TALLY_RECEIVED, TALLY_SENT, TALLY_HANDLED, N_TALLIES };
 struct tally {
     struct counter *counter;

@@ -91,7 +91,7 @@ static void take_key(struct grpc_call *c, enum grpc_key key, struct slice value)
     }
 }
 
-/* Looks at eight bytes at a time. false leaves the question open. */
+/* Tests eight bytes at a time. After false, the caller must check byte by byte. */
 static bool has_no_control(struct slice value)
 {
     const uint64_t ones = UINT64_MAX / 0xFFu;

@@ -171,14 +171,14 @@ static void loading_finds_what_the_check_beside_it_skips(void **state)
         size_t at = draw(s, file.len);
         uint8_t flipped = (uint8_t)(file.data[at] ^ 1u << draw(s, 8));
         overwrite(s, at, &flipped, 1);
-        if (store_check_file(s->path, &(struct store_check){.skip_record_sums = true}, NULL) ==
-            OK) {
-            if (store_check_file(s->path, &(struct store_check){0}, NULL) == OK) {
-                assert_int_equal(hash_after_reopening(s), hash);
-            } else {
-                assert_int_equal(load(s), ERR_CORRUPT);
-                n_left++;
-            }
+        struct store_check pages_only = {.skip_record_sums = true};
+        bool pages_pass = store_check_file(s->path, &pages_only, NULL) == OK;
+        bool all_passes = store_check_file(s->path, &(struct store_check){0}, NULL) == OK;
+        if (pages_pass && all_passes) {
+            assert_int_equal(hash_after_reopening(s), hash);
+        } else if (pages_pass) {
+            assert_int_equal(load(s), ERR_CORRUPT);
+            n_left++;
         }
         overwrite(s, 0, file.data, file.len);
     }
