@@ -129,9 +129,9 @@ struct call_home {
     struct grpc_call *slow, **slow_last; /* calls that wait for their clients, the longest first */
     struct loop_timer slow_timer;
     bool detached;
-    uint64_t received_bytes; /* of messages, since the last turn end */
+    uint64_t received_bytes; /* of messages, since the last flush of the tallies */
     uint64_t sent_bytes;
-    struct tally tallies[N_TALLIES]; /* flushed when a turn ends */
+    struct tally tallies[N_TALLIES]; /* flushed before a write and when a turn ends */
 };
 
 struct method_row {

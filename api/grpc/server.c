@@ -154,7 +154,7 @@ static void *on_attach(void *arg, struct loop *l)
     return h;
 }
 
-static bool on_turn_end(void *loop_state)
+static void publish_counts(void *loop_state)
 {
     struct call_home *h = loop_state;
     if (h->received_bytes > 0) {
@@ -168,6 +168,12 @@ static bool on_turn_end(void *loop_state)
     for (size_t i = 0; i < N_TALLIES; i++) {
         tally_flush(&h->tallies[i]);
     }
+}
+
+static bool on_turn_end(void *loop_state)
+{
+    struct call_home *h = loop_state;
+    publish_counts(h);
     bool drained = call_run_drains(h);
     return local_run(h) || drained;
 }
@@ -236,6 +242,7 @@ static const struct h2_handler handler = {
     .pull = on_pull,
     .closed = on_closed,
     .draining = on_draining,
+    .before_write = publish_counts,
     .turn_end = on_turn_end,
 };
 

@@ -647,6 +647,10 @@ bool h2_gather(struct conn *c, struct bytes *out)
         }
         bytes_add(out, p, (size_t)n);
     }
+    const struct h2_handler *app = c->hub->cfg->h2;
+    if (app != NULL && app->before_write != NULL) {
+        app->before_write(c->hub->app);
+    }
     conn_reading(c, true);
     if (h->calmed) {
         return false; /* the GOAWAY is ahead of all DATA, and who floods is owed no more */

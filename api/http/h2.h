@@ -59,6 +59,8 @@ struct h2_handler {
                    uint32_t error_code); /* 0: both sides ended properly; s->conn is NULL */
     /* The connection goes down once its streams have ended: end what would not by itself. */
     void (*draining)(struct h2_stream *s);
+    /* Frames are about to be written to a socket. May be NULL. */
+    void (*before_write)(void *loop_state);
     /* End of turn, after sockets were written to; true: something may have been queued. */
     bool (*turn_end)(void *loop_state);
 };

@@ -391,6 +391,39 @@ static void test_only_many_answers_are_written_before_the_turn_ends(void **state
     }
 }
 
+static uint64_t echoes;
+
+static uint64_t total(const struct world *w, const char *name)
+{
+    return counter_value(metrics_counter(w->metrics, name, "", NULL));
+}
+
+static ssize_t check_counters_and_write(struct conn *c, const uint8_t *p, size_t n)
+{
+    const struct world *w = CONTAINER_OF(mem_of(c), struct world, mc);
+    const struct method_row *row = server_find(w->server, slice_str("/t.S/Echo"));
+    assert_int_equal(counter_value(row->started), echoes);
+    assert_int_equal(counter_value(row->received), echoes);
+    assert_int_equal(counter_value(row->sent), echoes);
+    assert_int_equal(counter_value(row->handled[GRPC_OK]), echoes);
+    assert_int_equal(total(w, "etcd_network_client_grpc_received_bytes_total"), echoes * strlen("hello"));
+    assert_int_equal(total(w, "etcd_network_client_grpc_sent_bytes_total"), echoes * strlen("hello"));
+    return mem_try_write(c, p, n);
+}
+
+/* A client that has its answer may read /metrics at once, from another loop. */
+static void test_a_call_is_counted_before_its_answer_is_written(void **state)
+{
+    struct world *w = *state;
+    struct conn_io checking = mem_io;
+    checking.try_write = check_counters_and_write;
+    w->mc.conn.io = &checking;
+    for (echoes = 1; echoes <= 3; echoes++) {
+        assert_string_equal(world_call(w, "/t.S/Echo", "hello")->status, "0");
+    }
+    w->mc.conn.io = &mem_io;
+}
+
 static void test_timeouts(void **state)
 {
     (void)state;
@@ -443,6 +476,7 @@ int main(void)
         WORLD_TEST(test_trailers_follow_a_change_of_the_header_table),
         WORLD_TEST(test_a_control_byte_is_found_anywhere_in_a_value),
         WORLD_TEST(test_only_many_answers_are_written_before_the_turn_ends),
+        WORLD_TEST(test_a_call_is_counted_before_its_answer_is_written),
         cmocka_unit_test(test_timeouts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

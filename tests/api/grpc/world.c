@@ -318,6 +318,7 @@ struct world *world_open(const struct world_options *o)
     const struct grpc_method **tables = xcalloc(2, sizeof(*tables));
     tables[0] = table;
     w->loop = loop_create(0);
+    w->metrics = metrics_create();
     const struct grpc_server_config cfg = {
         .limits = {.recv_bytes_max = WORLD_RECV_MAX,
                    .concurrent_streams_max = o->streams_max == 0 ? UINT32_MAX : o->streams_max,
@@ -326,6 +327,7 @@ struct world *world_open(const struct world_options *o)
                    .keepalive_timeout_ms = 20000},
         .tables = tables,
         .http = {no_http, NULL},
+        .metrics = w->metrics,
         .admit = admit,
         .admit_arg = w,
     };
@@ -351,6 +353,7 @@ void world_close(struct world **wp)
     hub_deinit(&w->hub);
     loop_destroy(&w->loop);
     grpc_server_destroy(&w->server);
+    metrics_destroy(&w->metrics);
     nghttp2_session_del(w->client);
     for (size_t i = 0; i < w->n_replies; i++) {
         bytes_deinit(&w->replies[i].body);

@@ -31,6 +31,7 @@ struct reply {
 
 struct world {
     struct loop *loop;
+    struct metrics *metrics;
     struct grpc_server *server;
     struct http_config http;
     struct hub hub;
