@@ -37,6 +37,9 @@ find_program(PROTOC_C protoc-c REQUIRED)
 # Who may know whom: the DEPS line of each folder is its list of permissions, and arrows point
 # downwards only (docs/architecture.md).
 pintle_library(base           DIR base         DEPS Threads::Threads PkgConfig::XXHASH PkgConfig::ZLIB)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  set_source_files_properties(base/hash_avx2.c PROPERTIES COMPILE_OPTIONS "-mavx2;-O3")
+endif()
 pintle_protos(proto           DIR api/proto    DEPS PkgConfig::PROTOBUFC)
 pintle_library(wal            DIR wal          DEPS pintle_base)
 pintle_library(raft_core      DIR raft/core    DEPS pintle_base)

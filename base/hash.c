@@ -13,10 +13,11 @@
 
 #include <stdbool.h>
 #include <string.h>
+
+#define XXH_INLINE_ALL
 #include <xxhash.h>
-#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
-#include <xxh_x86dispatch.h> /* XXH3_64bits then uses the widest vectors that the processor has */
-#endif
+
+#include "base/hash_avx2.h"
 
 #define XXH3_SCALAR_BYTES_MAX 240u /* longer input is hashed with vectors */
 
@@ -168,22 +169,12 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t len)
     return has_fast() ? crc32c_fast(crc, data, len) : crc32c_portable(crc, data, len);
 }
 
-#if defined(__x86_64__)
-__attribute__((target("avx"))) static void leave_wide_registers(void)
-{
-    __builtin_ia32_vzeroupper();
-}
-#endif
-
 uint64_t hash64(const void *data, size_t len)
 {
-    uint64_t hash = XXH3_64bits(data, len);
 #if defined(__x86_64__)
-    /* Debian's xxHash 0.8.1 leaves the upper halves of the vector registers in use. The next SSE
-     * instruction then stalls for twice as long as hashing a record takes. */
-    if (len > XXH3_SCALAR_BYTES_MAX && __builtin_cpu_supports("avx")) {
-        leave_wide_registers();
+    if (len > XXH3_SCALAR_BYTES_MAX && __builtin_cpu_supports("avx2")) {
+        return hash64_avx2(data, len);
     }
 #endif
-    return hash;
+    return XXH3_64bits(data, len);
 }

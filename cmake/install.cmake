@@ -10,6 +10,9 @@ function(pintle_install_program name component)
                   \"${PROJECT_SOURCE_DIR}/tools/install/describe.py\" \"$<TARGET_FILE:${name}>\"
                   ${PROJECT_VERSION} \"${made}\")" COMPONENT ${component})
   install(DIRECTORY ${made}/ DESTINATION share COMPONENT ${component})
+  # xxHash is compiled in, and its licence asks for the notice.
+  install(FILES /usr/share/doc/libxxhash-dev/copyright DESTINATION share/doc/pintle/xxhash
+          RENAME ${name}.copyright COMPONENT ${component} OPTIONAL)
   # The original's names stay off the PATH, so that both can be installed at once.
   file(MAKE_DIRECTORY ${made}-names)
   foreach(original ${ARGN})

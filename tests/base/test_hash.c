@@ -104,6 +104,13 @@ static void hash64_is_xxh3(void **state)
     assert_true(hash64("", 0) == UINT64_C(0x2D06800538D394C2));
     assert_true(hash64("abc", 3) == XXH3_64bits("abc", 3));
     assert_true(hash64("abc", 3) != hash64("abd", 3));
+    uint8_t data[4200];
+    for (size_t i = 0; i < sizeof(data); i++) {
+        data[i] = (uint8_t)(i * i >> 3);
+    }
+    for (size_t len = 0; len < sizeof(data) - 64; len++) { /* against the shared library */
+        assert_true(hash64(data + len % 61, len) == XXH3_64bits(data + len % 61, len));
+    }
 }
 
 int main(void)
