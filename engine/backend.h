@@ -64,9 +64,10 @@ struct backend_ops {
     void (*read_end)(struct backend_read **r);
     /* ERR_NOT_FOUND. *value is valid until read_end. */
     enum err (*get)(struct backend_read *r, enum bucket k, struct slice key, struct slice *value);
-    /* A quicker get for keys that lie far apart in BUCKET_KEY. Where a value's data stays NULL, get has the answer.
+    /* A quicker get for several keys of BUCKET_KEY. Where a value's data stays NULL, get has the answer.
+     * `neighbours` is a hint that the keys ascend and lie close together.
      * The caller zeroes `values`. They are valid until read_end. This function may be NULL. */
-    void (*find_records)(struct backend_read *r, const struct slice *keys, size_t n, struct slice *values);
+    void (*find_records)(struct backend_read *r, const struct slice *keys, size_t n, bool neighbours, struct slice *values);
     /* A cursor at the first key >= from. */
     enum err (*cursor_open)(struct backend_read *r, enum bucket k, struct slice from, struct backend_cursor **out, struct err_ctx *ec);
     /* ERR_END after the last. Slices valid until read_end. */

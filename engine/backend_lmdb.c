@@ -337,7 +337,6 @@ static void l_read_end(struct backend_read **r)
 {
     if (*r != NULL) {
         mdb_txn_reset((*r)->txn);
-        (*r)->leaf = NULL;
         give_back(*r);
         *r = NULL;
     }
@@ -350,8 +349,7 @@ static enum err l_get(struct backend_read *r, enum bucket k, struct slice key, s
     }
     MDB_val mk = val_of(key);
     MDB_val mv;
-    int rc = k == BUCKET_KEY ? lmdb_find_record(r, mk, &mv)
-                             : mdb_get(r->txn, r->env->dbis[k], &mk, &mv);
+    int rc = mdb_get(r->txn, r->env->dbis[k], &mk, &mv);
     if (rc != MDB_SUCCESS) {
         return lmdb_err(rc);
     }

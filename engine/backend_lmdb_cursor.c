@@ -7,11 +7,11 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/prefetch.h"
 #include "engine/backend_lmdb_internal.h"
 #include "engine/lmdb_search.h"
 
-#define MAIN_DBI 1              /* LMDB's tree of the buckets' names */
-#define PREFETCH_STEP_BYTES 64u /* a cache line */
+#define MAIN_DBI 1 /* LMDB's tree of the buckets' names */
 
 struct backend_cursor {
     MDB_cursor *cursor;
@@ -34,34 +34,7 @@ static const uint8_t *leaf_of(const uint8_t *key)
 /* Records are appended, so the next leaf is usually the next page. A wrong guess cannot fault. */
 static void prefetch_next_leaf(const uint8_t *leaf)
 {
-    for (size_t at = 0; at < LMDB_PAGE_BYTES; at += PREFETCH_STEP_BYTES) {
-        __builtin_prefetch(leaf + LMDB_PAGE_BYTES + at);
-    }
-}
-
-int lmdb_find_record(struct backend_read *r, MDB_val key, MDB_val *value)
-{
-    const uint8_t *before = r->leaf;
-    int rc = MDB_SUCCESS;
-    if (before == NULL) {
-        r->in_run = false;
-        rc = r->records == NULL ? mdb_cursor_open(r->txn, r->env->dbis[BUCKET_KEY], &r->records)
-                                : mdb_cursor_renew(r->txn, r->records);
-    }
-    MDB_val found;
-    bool is_next = r->in_run &&
-                   mdb_cursor_get(r->records, &found, value, MDB_NEXT) == MDB_SUCCESS &&
-                   slice_eq(slice_of_val(found), slice_of_val(key));
-    if (rc == MDB_SUCCESS && !is_next) {
-        found = key;
-        rc = mdb_cursor_get(r->records, &found, value, MDB_SET_KEY);
-    }
-    r->leaf = rc == MDB_SUCCESS ? leaf_of(found.mv_data) : NULL;
-    r->in_run = is_next || r->leaf == before;
-    if (is_next && r->leaf != before) {
-        prefetch_next_leaf(r->leaf);
-    }
-    return rc;
+    prefetch_bytes(leaf + LMDB_PAGE_BYTES, LMDB_PAGE_BYTES);
 }
 
 /* Where the main tree describes the tree of records; NULL if it does not. */
@@ -97,7 +70,7 @@ void lmdb_locate_map(struct lmdb_env *env)
 }
 
 void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
-                       struct slice *values)
+                       bool neighbours, struct slice *values)
 {
     if (r->commit != mdb_txn_id(r->txn)) {
         const uint8_t *row = records_row(r->txn);
@@ -108,7 +81,7 @@ void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t 
         memcpy(&r->tree, row, sizeof(r->tree));
         r->map = slice_of(r->env->map, page_count(r->env) * LMDB_PAGE_BYTES);
     }
-    lmdb_search(r->map, &r->tree, keys, n, values);
+    (neighbours ? lmdb_search_run : lmdb_search)(r->map, &r->tree, keys, n, values);
 }
 
 static enum err stored_sums(MDB_txn *read, struct lmdb_sums *out)

@@ -120,7 +120,6 @@ void lmdb_env_close(struct lmdb_env **env)
     while (x->idle != NULL) {
         struct backend_read *r = x->idle;
         x->idle = r->next_idle;
-        mdb_cursor_close(r->records);
         mdb_txn_abort(r->txn);
         free(r);
     }

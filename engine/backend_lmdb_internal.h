@@ -64,20 +64,15 @@ struct backend_read {
     struct lmdb *lmdb;
     struct lmdb_env *env; /* ref */
     MDB_txn *txn;
-    MDB_cursor *records; /* owned; made by the first lookup of a record */
-    const uint8_t *leaf; /* of the record found last; NULL: none in this transaction */
-    bool in_run;         /* it was close to the record before */
-    size_t commit;       /* that the next two describe; 0: none */
+    size_t commit;         /* that the next two describe; 0: none */
     struct lmdb_tree tree; /* of the records */
     struct slice map;
     struct backend_read *next_idle;
 };
 
-/* As mdb_get in the bucket of records, and quicker for neighbours. */
-int lmdb_find_record(struct backend_read *r, MDB_val key, MDB_val *value);
 void lmdb_locate_map(struct lmdb_env *env);
 void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
-                       struct slice *values);
+                       bool neighbours, struct slice *values);
 
 /* `create`: make the buckets; without it each must be there (ERR_CORRUPT). */
 MUST_CHECK enum err lmdb_env_open(const char *path, uint64_t map_bytes, bool no_sync, bool create,

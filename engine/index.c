@@ -296,11 +296,8 @@ void index_cursor_resume(struct index_cursor *c)
 /* A walk reads the whole of a leaf: ask for it at once, and for where the next one begins. */
 static inline void prefetch_walk(const struct leaf *l)
 {
-    const uint8_t *p = (const uint8_t *)l;
-    for (size_t at = 0; at < l->cap; at += CACHE_LINE_BYTES) {
-        __builtin_prefetch(p + at);
-    }
-    __builtin_prefetch(l->next);
+    prefetch_bytes(l, l->cap);
+    prefetch(l->next);
 }
 
 /* Go to the next slot whose key was alive at `at` and give its version. The slot is left for the
@@ -349,15 +346,33 @@ bool index_cursor_next(struct index_cursor *c, struct slice *key, struct key_ver
     return true;
 }
 
-bool index_cursor_next_version(struct index_cursor *c, struct key_version *v)
+size_t index_cursor_versions(struct index_cursor *c, struct key_version *out, size_t n_max,
+                             uint64_t bytes_max)
 {
     index_cursor_resume(c);
-    if (!next_visible(c, v)) {
-        return false;
+    const int64_t at = c->at;
+    uint64_t bytes = 0;
+    size_t n = 0;
+    while (n < n_max && bytes < bytes_max && next_visible(c, &out[n])) {
+        /* The live keys that follow in this leaf need none of next_visible's other cases. */
+        const struct leaf *l = c->leaf;
+        const struct slot *slots = leaf_slots(l);
+        uint32_t end = l == c->end_leaf ? c->end_slot : l->n;
+        uint32_t i = c->slot + 1;
+        bytes += out[n++].kv_bytes;
+        for (; i < end && n < n_max && bytes < bytes_max; i++) {
+            const uint8_t *payload = leaf_payload(l, &slots[i]);
+            if ((slots[i].bits & SLOT_TOMB) != 0 || payload_main(payload) > at) {
+                break;
+            }
+            payload_version(slots[i].bits, payload, &out[n]);
+            bytes += out[n++].kv_bytes;
+        }
+        c->passed_leaf = l;
+        c->passed_slot = i - 1;
+        c->slot = i;
     }
-    c->passed_leaf = c->leaf;
-    c->passed_slot = c->slot++;
-    return true;
+    return n;
 }
 
 void index_cursor_pause(struct index_cursor *c)

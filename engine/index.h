@@ -91,8 +91,10 @@ void index_cursor_init(struct index_cursor *c, const struct index *x, struct sli
 void index_cursor_deinit(struct index_cursor *c);
 /* The next live key; *key is valid until the next call on this cursor. false at the end. */
 bool index_cursor_next(struct index_cursor *c, struct slice *key, struct key_version *v);
-/* The same without the key, which is quicker. Call index_cursor_pause before the index may change. */
-bool index_cursor_next_version(struct index_cursor *c, struct key_version *v);
+/* The versions of the next live keys, without the keys. It stops after `n_max` of them, or once their
+ * kv_bytes reach `bytes_max`. Both are above 0. Returns how many; 0 at the end.
+ * Call index_cursor_pause before the index may change. */
+size_t index_cursor_versions(struct index_cursor *c, struct key_version *out, size_t n_max, uint64_t bytes_max);
 void index_cursor_pause(struct index_cursor *c);
 /* Continue behind the key last returned (or at `from` when none was). */
 void index_cursor_resume(struct index_cursor *c);

@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 #include "engine/index.h"
 
 /* --- leaves ----------------------------------------------------------------------------------- */
@@ -32,8 +33,6 @@
 #define VERSION_BYTES 24u /* main, sub, kv_bytes, main - create, version */
 #define POINTER_BYTES 8u
 #define PAYLOAD_BYTES_MAX (VERSION_BYTES + POINTER_BYTES)
-
-#define CACHE_LINE_BYTES 64u
 
 /* One key: where its bytes are, its suffix length, its flags. */
 struct slot {

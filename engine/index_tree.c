@@ -156,9 +156,7 @@ static struct inner *inner_split(struct index *x, struct inner *node, bool appen
  * together they cost one wait for memory. */
 static inline void node_prefetch(const void *node)
 {
-    for (size_t at = 0; at < 10u * CACHE_LINE_BYTES; at += CACHE_LINE_BYTES) {
-        __builtin_prefetch((const uint8_t *)node + at);
-    }
+    prefetch_bytes(node, 10u * CACHE_LINE_BYTES);
 }
 
 void tree_descend(const struct index *x, struct slice key, struct path *p)

@@ -1,13 +1,15 @@
-/* lmdb_search.c - see lmdb_search.h. All lookups go down one level together. */
+/* lmdb_search.c - see lmdb_search.h. */
 #include "engine/lmdb_search.h"
 
 #include <endian.h>
 
 #include "base/assert.h"
+#include "base/prefetch.h"
+#include "engine/record.h"
 
-#define LINE_BYTES 64u
 #define NODE_COMPARED_BYTES 39u   /* a node's head and the vector that memcmp loads behind it */
 #define BRANCH_OFFSETS_BYTES 320u /* the head and offsets of a full branch of record keys */
+#define RUN_STEPS_MAX 16u         /* nodes that a run passes over before it searches instead */
 
 /* A binary search for the last node of a page whose key is not above the wanted one. */
 struct lookup {
@@ -35,8 +37,8 @@ static inline struct slice key_of(const uint8_t *page, size_t i, struct lmdb_nod
 static inline void prefetch_middle(const struct lookup *l)
 {
     size_t at = lmdb_node_offset(l->page, (l->low + l->high) / 2);
-    __builtin_prefetch(l->page + at % LMDB_PAGE_BYTES);
-    __builtin_prefetch(l->page + (at + NODE_COMPARED_BYTES) % LMDB_PAGE_BYTES);
+    prefetch(l->page + at % LMDB_PAGE_BYTES);
+    prefetch(l->page + (at + NODE_COMPARED_BYTES) % LMDB_PAGE_BYTES);
 }
 
 static void enter(struct lookup *l, unsigned kind)
@@ -65,6 +67,15 @@ static inline bool is_above(struct slice a, struct slice b)
     return heads[0] != heads[1] ? be64toh(heads[0]) > be64toh(heads[1]) : slice_cmp(a, b) > 0;
 }
 
+/* The same as slice_eq, without a call for keys of records. */
+static inline bool is_equal(struct slice a, struct slice b)
+{
+    if (a.len != RECORD_KEY_BYTES || b.len != RECORD_KEY_BYTES) {
+        return slice_eq(a, b);
+    }
+    return memcmp(a.data, b.data, RECORD_KEY_BYTES) == 0;
+}
+
 static void search_pages(struct lookup *lookups, const struct slice *keys, size_t n)
 {
     for (bool more = true; more;) {
@@ -83,22 +94,20 @@ static void search_pages(struct lookup *lookups, const struct slice *keys, size_
     }
 }
 
-static void descend(struct lookup *l, struct slice map, size_t prefetch_bytes)
+static void descend(struct lookup *l, struct slice map, size_t wanted_bytes)
 {
     struct lmdb_node_head head = {0};
     bool sound = l->page != NULL && key_of(l->page, l->low, &head).data != NULL;
     l->page = sound ? page_at(map, (uint64_t)head.flags << 32 | head.size) : NULL;
-    for (size_t at = 0; l->page != NULL && at < prefetch_bytes; at += LINE_BYTES) {
-        __builtin_prefetch(l->page + at);
-    }
+    prefetch_bytes(l->page, l->page != NULL ? wanted_bytes : 0);
 }
 
-static struct slice value_of(const struct lookup *l, struct slice map, struct slice wanted)
+static inline struct slice value_of(const struct lookup *l, struct slice map, struct slice wanted)
 {
     const struct slice none = {0};
     struct lmdb_node_head head = {0};
     struct slice key = l->page != NULL ? key_of(l->page, l->low, &head) : none;
-    if (key.data == NULL || !slice_eq(key, wanted)) {
+    if (key.data == NULL || !is_equal(key, wanted)) {
         return none;
     }
     const uint8_t *value = key.data + key.len;
@@ -115,6 +124,7 @@ static struct slice value_of(const struct lookup *l, struct slice map, struct sl
     return head.size <= map.len - at ? slice_of(map.data + at, head.size) : none;
 }
 
+/* All lookups go down one level together. */
 void lmdb_search(struct slice map, const struct lmdb_tree *tree, const struct slice *keys, size_t n,
                  struct slice *values)
 {
@@ -132,10 +142,76 @@ void lmdb_search(struct slice map, const struct lmdb_tree *tree, const struct sl
             break;
         }
         for (size_t i = 0; i < n; i++) {
-            descend(&lookups[i], map, depth > 2 ? BRANCH_OFFSETS_BYTES : LINE_BYTES);
+            descend(&lookups[i], map, depth > 2 ? BRANCH_OFFSETS_BYTES : CACHE_LINE_BYTES);
         }
     }
     for (size_t i = 0; i < n; i++) {
         values[i] = value_of(&lookups[i], map, keys[i]);
+    }
+}
+
+/* --- runs of neighbours --- */
+
+/* A place in a leaf, and that leaf's place in its parent. `high` is a page's number of nodes. */
+struct run {
+    struct lookup parent, leaf;
+};
+
+static void prefetch_next_leaf(const struct run *r, struct slice map)
+{
+    struct lookup next = r->parent;
+    if (++next.low < next.high) {
+        descend(&next, map, LMDB_PAGE_BYTES);
+    }
+}
+
+static void run_seek(struct run *r, struct slice map, const struct lmdb_tree *tree,
+                     struct slice key)
+{
+    *r = (struct run){.leaf.page = page_at(map, tree->root)};
+    for (unsigned depth = tree->depth;; depth--) {
+        enter(&r->leaf, depth > 1 ? LMDB_BRANCH : LMDB_LEAF);
+        size_t n_nodes = r->leaf.high;
+        search_pages(&r->leaf, &key, 1);
+        r->leaf.high = n_nodes;
+        if (depth <= 1) {
+            break;
+        }
+        r->parent = r->leaf;
+        descend(&r->leaf, map, CACHE_LINE_BYTES);
+    }
+    prefetch_next_leaf(r, map);
+}
+
+/* Go to the next node. false: the run has left its parent, or a page is malformed. */
+static inline bool run_step(struct run *r, struct slice map)
+{
+    if (++r->leaf.low < r->leaf.high) {
+        return true;
+    }
+    if (++r->parent.low >= r->parent.high) {
+        return false;
+    }
+    r->leaf = r->parent;
+    descend(&r->leaf, map, 0);
+    enter(&r->leaf, LMDB_LEAF);
+    prefetch_next_leaf(r, map);
+    return r->leaf.page != NULL;
+}
+
+void lmdb_search_run(struct slice map, const struct lmdb_tree *tree, const struct slice *keys,
+                     size_t n, struct slice *values)
+{
+    struct run r = {0};
+    for (size_t i = 0; i < n; i++) {
+        struct slice value = {0};
+        for (unsigned k = 0; value.data == NULL && k < RUN_STEPS_MAX && run_step(&r, map); k++) {
+            value = value_of(&r.leaf, map, keys[i]);
+        }
+        if (value.data == NULL) {
+            run_seek(&r, map, tree, keys[i]);
+            value = value_of(&r.leaf, map, keys[i]);
+        }
+        values[i] = value;
     }
 }

@@ -1,8 +1,8 @@
-/* lmdb_search.h - many lookups in one tree of a mapped store, side by side.
+/* lmdb_search.h - many lookups in one tree of a mapped store.
  *
  * What        The records of a range lie all over the file, so a lookup mostly waits for memory.
  *             Here each lookup asks for its next bytes, and lets the others run until they arrive.
- *             LMDB has no call for that.
+ *             LMDB has no call for that. Records that are neighbours are read along their leaves.
  * Callers     engine/backend_lmdb_cursor.c.
  * Thread      a pure function.
  * Invariants  It terminates and reads only inside `map`, whatever the file contains.
@@ -16,5 +16,9 @@
  * on the way is malformed. Values point into `map`. */
 void lmdb_search(struct slice map, const struct lmdb_tree *tree, const struct slice *keys, size_t n,
                  struct slice *values);
+
+/* The same result, quicker for any number of ascending keys that lie close together. */
+void lmdb_search_run(struct slice map, const struct lmdb_tree *tree, const struct slice *keys,
+                     size_t n, struct slice *values);
 
 #endif

@@ -16,7 +16,7 @@
 #include "engine/range_internal.h"
 
 #define KVS_FIELD 2u
-#define REFS_FIRST 64u
+#define WALK_BATCH 64u /* versions taken from the index in one call */
 
 struct span span_of(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
 {
@@ -115,48 +115,61 @@ static void cursor_close(struct range_read *rr)
     }
 }
 
-/* The next survivor. `*budget` is how many keys may still be looked at under this hold of the lock.
- */
-static inline bool next_survivor(struct range_read *rr, struct tally *t, size_t *budget,
-                                 struct key_version *v)
+/* One hold of the lock, and the survivors of its last batch. */
+struct step {
+    size_t budget; /* keys that may still be looked at */
+    size_t n;
+    struct key_version v[WALK_BATCH];
+};
+
+/* Look at a batch of at most `wanted` keys, ending after `bytes_max`. false: the step is over. */
+static bool next_survivors(struct range_read *rr, struct tally *t, struct step *s, int64_t wanted,
+                           uint64_t bytes_max)
 {
-    while (*budget > 0 && !t->ended) {
-        (*budget)--;
-        if (rr->span.single) {
-            t->ended = true;
-            if (!index_get(rr->e->index, rr->span.from, rr->at, v)) {
-                return false;
-            }
-        } else if (!index_cursor_next_version(&rr->cursor, v)) {
-            t->ended = true;
-            return false;
-        }
-        if (passes(rr->r, v)) {
-            t->survivors++;
-            return true;
+    size_t n_max = s->budget < WALK_BATCH ? s->budget : WALK_BATCH;
+    n_max = (uint64_t)wanted < n_max ? (size_t)wanted : n_max;
+    if (t->ended || n_max == 0) {
+        return false;
+    }
+    size_t n = index_cursor_versions(&rr->cursor, s->v, n_max, bytes_max);
+    t->ended = n == 0;
+    s->budget -= n;
+    s->n = n;
+    if (has_filters(rr->r)) {
+        s->n = 0;
+        for (size_t i = 0; i < n; i++) {
+            s->v[s->n] = s->v[i];
+            s->n += passes(rr->r, &s->v[i]);
         }
     }
-    return false;
+    t->survivors += (int64_t)s->n;
+    return true;
 }
 
-/* One step of counting and sizing; with `f`, revisions are gathered too. */
+/* Count and size `n` keys of the reply; with `f`, their revisions are gathered too. */
+static void tally_kvs(struct tally *t, const struct key_version *v, size_t n, struct fetch *f)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < n; i++) {
+        bytes += range_field_bytes(v[i].kv_bytes);
+    }
+    for (size_t i = 0; f != NULL && i < n; i++) {
+        fetch_add(f, v[i].mod);
+    }
+    t->n_kvs += (int64_t)n;
+    t->bytes += bytes;
+}
+
+/* One step of counting and sizing. */
 static void walk_step(struct range_read *rr, struct tally *t, struct fetch *f)
 {
     int64_t wanted = survivors_wanted(rr->r);
-    int64_t limit = rr->r->limit > 0 ? rr->r->limit : INT64_MAX;
-    size_t budget = ENGINE_STEP_KEYS;
-    struct key_version v;
-    while (next_survivor(rr, t, &budget, &v)) {
-        if (t->survivors <= limit) {
-            t->n_kvs++;
-            t->bytes += range_field_bytes(v.kv_bytes);
-            if (f != NULL) {
-                fetch_add(f, v.mod);
-            }
-        }
-        if (t->survivors >= wanted) {
-            t->ended = true;
-        }
+    struct step s;
+    s.budget = ENGINE_STEP_KEYS;
+    while (next_survivors(rr, t, &s, wanted - t->survivors, UINT64_MAX)) {
+        bool over_limit = t->survivors == wanted; /* by the one key that tells `more` */
+        tally_kvs(t, s.v, s.n - over_limit, f);
+        t->ended = t->ended || over_limit;
     }
 }
 
@@ -195,6 +208,13 @@ static size_t encoded_bytes(const struct range_read *rr, const struct slice *kvs
     return total;
 }
 
+static inline uint8_t *put_field(uint8_t *p, struct slice kv)
+{
+    p = wire_put_varint(wire_put_tag(p, KVS_FIELD, WIRE_LEN), kv.len);
+    memcpy(p, kv.data, kv.len);
+    return p + kv.len;
+}
+
 static void chunk_encode(struct range_read *rr, const struct slice *kvs, size_t n)
 {
     size_t total = encoded_bytes(rr, kvs, n);
@@ -210,9 +230,7 @@ static void chunk_encode(struct range_read *rr, const struct slice *kvs, size_t 
     size_t scratch_cap = 0;
     for (size_t i = 0; i < n; i++) {
         struct slice kv = rr->r->keys_only ? without_value(kvs[i], &scratch, &scratch_cap) : kvs[i];
-        p = wire_put_varint(wire_put_tag(p, KVS_FIELD, WIRE_LEN), kv.len);
-        memcpy(p, kv.data, kv.len);
-        p += kv.len;
+        p = put_field(p, kv);
     }
     free(scratch);
     rr->chunk_len = (size_t)(p - rr->chunk);
@@ -221,23 +239,39 @@ static void chunk_encode(struct range_read *rr, const struct slice *kvs, size_t 
     rr->left -= (int64_t)n;
 }
 
+/* The free part of a caller's buffer. */
+struct room {
+    uint8_t *at;
+    size_t len;
+};
+
+/* Fields that fit go straight to `room`, which saves a copy. The others become the chunk. */
+static void room_encode(struct range_read *rr, struct room *room, const struct slice *kvs, size_t n)
+{
+    size_t i = 0;
+    for (; !rr->r->keys_only && i < n && range_field_bytes(kvs[i].len) <= room->len; i++) {
+        room->len -= range_field_bytes(kvs[i].len);
+        room->at = put_field(room->at, kvs[i]);
+    }
+    rr->left -= (int64_t)i;
+    chunk_encode(rr, kvs + i, n - i);
+}
+
 /* --- chunks of a large range
  * ---------------------------------------------------------------------------- */
 
-static enum err walk_gather(struct range_read *rr, struct fetch *f)
+static enum err walk_gather(struct range_read *rr, struct fetch *f, size_t target)
 {
     struct tally t = {0};
-    size_t budget = ENGINE_STEP_KEYS;
-    struct key_version v;
+    struct step s;
+    s.budget = ENGINE_STEP_KEYS;
     if (rr->walking) {
         index_cursor_resume(&rr->cursor);
     } else {
         cursor_open(rr);
     }
-    while (t.bytes < RANGE_CHUNK_BYTES && (int64_t)f->n < rr->left &&
-           next_survivor(rr, &t, &budget, &v)) {
-        t.bytes += range_field_bytes(v.kv_bytes);
-        fetch_add(f, v.mod);
+    while (t.bytes < target && next_survivors(rr, &t, &s, rr->left - t.n_kvs, target - t.bytes)) {
+        tally_kvs(&t, s.v, s.n, f);
     }
     index_cursor_pause(&rr->cursor);
     if (t.ended && (int64_t)f->n < rr->left) {
@@ -269,8 +303,8 @@ static enum err refs_chunk_of_values(struct range_read *rr)
     return OK;
 }
 
-/* Fill the chunk with the next kvs. */
-static enum err next_chunk(struct range_read *rr, struct err_ctx *ec)
+/* Read the next kvs into `room`, and into the chunk what does not fit there. */
+static enum err next_kvs(struct range_read *rr, struct room *room, struct err_ctx *ec)
 {
     if (rr->mode == RANGE_REFS && rr->refs[rr->ref_at].kv != NULL) {
         return refs_chunk_of_values(rr);
@@ -280,7 +314,9 @@ static enum err next_chunk(struct range_read *rr, struct err_ctx *ec)
     lock_read(rr->e);
     enum err err = still_valid(rr, ec);
     if (err == OK && rr->mode == RANGE_WALK) {
-        err = walk_gather(rr, &f);
+        bool direct = !rr->r->keys_only && room->len >= RANGE_DIRECT_BYTES_MIN &&
+                      room->len < RANGE_CHUNK_BYTES;
+        err = walk_gather(rr, &f, direct ? room->len : RANGE_CHUNK_BYTES);
     } else if (err == OK) {
         refs_gather(rr, &f);
     }
@@ -295,10 +331,15 @@ static enum err next_chunk(struct range_read *rr, struct err_ctx *ec)
     }
     if (err == OK) {
         rr->ref_at += f.n;
-        chunk_encode(rr, f.kvs, f.n);
+        room_encode(rr, room, f.kvs, f.n);
     }
     fetch_release(&f);
     return missing(rr, err, ec);
+}
+
+static enum err next_chunk(struct range_read *rr, struct err_ctx *ec)
+{
+    return next_kvs(rr, &(struct room){0}, ec);
 }
 
 /* --- opening
@@ -480,22 +521,22 @@ static enum err collect_refs(struct range_read *rr, struct tally *t, struct err_
     int64_t wanted = survivors_wanted(rr->r);
     size_t cap = 0;
     for (;;) {
-        size_t budget = ENGINE_STEP_KEYS;
-        struct key_version v;
-        while (next_survivor(rr, t, &budget, &v)) {
-            if (rr->n_refs == RANGE_REFS_MAX) {
+        struct step s;
+        s.budget = ENGINE_STEP_KEYS;
+        while (next_survivors(rr, t, &s, wanted - t->survivors, UINT64_MAX)) {
+            if (s.n > RANGE_REFS_MAX - rr->n_refs) {
                 return err_set(ec, ERR_LIMIT, "more than %u keys to sort", RANGE_REFS_MAX);
             }
-            if (rr->n_refs == cap) {
-                cap = cap == 0 ? REFS_FIRST : cap * 2;
+            if (s.n > cap - rr->n_refs) {
+                cap = cap == 0 ? WALK_BATCH : cap * 2;
                 rr->refs = xrealloc(rr->refs, cap * sizeof(*rr->refs));
             }
-            rr->refs[rr->n_refs] = (struct range_ref){
-                v.mod, v.kv_bytes, place_of(rr->r, rr->n_refs), order_of(rr->r, &v, rr->n_refs), NULL};
-            rr->n_refs++;
-            if (t->survivors >= wanted) {
-                t->ended = true;
+            for (const struct key_version *v = s.v; v < s.v + s.n; v++, rr->n_refs++) {
+                rr->refs[rr->n_refs] =
+                    (struct range_ref){v->mod, v->kv_bytes, place_of(rr->r, rr->n_refs),
+                                       order_of(rr->r, v, rr->n_refs), NULL};
             }
+            t->ended = t->ended || t->survivors == wanted;
         }
         if (t->ended) {
             return OK;
@@ -689,28 +730,28 @@ enum err engine_range_open(struct engine *e, const Etcdserverpb__RangeRequest *r
 
 size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum err *err)
 {
-    size_t n = 0;
+    struct room rest = {dst, room};
     *err = OK;
-    while (n < room) {
+    while (rest.len > 0) {
         if (rr->chunk_at == rr->chunk_len) {
             if (rr->left == 0) {
                 break;
             }
             rr->chunk_len = 0;
             rr->chunk_at = 0;
-            *err = next_chunk(rr, NULL);
+            *err = next_kvs(rr, &rest, NULL);
             if (*err != OK) {
                 return 0;
             }
             continue;
         }
         size_t take = rr->chunk_len - rr->chunk_at;
-        take = take < room - n ? take : room - n;
-        memcpy(dst + n, rr->chunk + rr->chunk_at, take);
+        take = take < rest.len ? take : rest.len;
+        memcpy(rest.at, rr->chunk + rr->chunk_at, take);
         rr->chunk_at += take;
-        n += take;
+        rest = (struct room){rest.at + take, rest.len - take};
     }
-    return n;
+    return room - rest.len;
 }
 
 struct slice engine_range_ready(const struct range_read *rr)

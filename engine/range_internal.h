@@ -12,6 +12,7 @@
 #define RANGE_WHOLE_BYTES (64u << 10) /* replies up to this size are collected at open */
 #define RANGE_CHUNK_BYTES                                                                          \
     (64u << 10) /* read at a time for larger ones, or one record if that is larger */
+#define RANGE_DIRECT_BYTES_MIN 4096u /* a pull of this size reads only as much as it takes */
 #define RANGE_REFS_MAX (16u << 20) /* keys that a sorted range can order; more: ERR_LIMIT */
 #define RANGE_SORT_BYTES_MAX                                                                       \
     (512u << 20) /* bytes of values that a range sorted by value can hold; more: ERR_LIMIT */

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/prefetch.h"
 #include "engine/engine_internal.h"
 
 #define TAIL_CHUNKS_FIRST 16u
@@ -10,7 +11,6 @@
 /* Records looked up before the first of them is checked, so that memory delivers meanwhile. */
 #define FETCH_AHEAD BACKEND_FIND_MAX
 #define SCATTERED_REVISIONS 4 /* records that are so far apart on average share no pages */
-#define CACHE_LINE_BYTES 64u
 #define PREFETCH_BYTES 512u
 
 /* --- tail
@@ -272,9 +272,11 @@ void fetch_init(struct fetch *f, struct engine *e)
 
 enum err fetch_hold(struct fetch *f, struct err_ctx *ec)
 {
+    int64_t stored = f->e->tail.stored.main;
     f->n_backend = 0;
     for (size_t i = 0; i < f->n; i++) {
-        const struct tail_record *r = tail_find(&f->e->tail, f->revs[i]);
+        const struct tail_record *r =
+            f->revs[i].main < stored ? NULL : tail_find(&f->e->tail, f->revs[i]);
         f->holds[i] = r == NULL ? NULL : buf_ref(r->kv);
         f->kvs[i] = buf_slice(f->holds[i]);
         f->n_backend += r == NULL;
@@ -285,25 +287,17 @@ enum err fetch_hold(struct fetch *f, struct err_ctx *ec)
     return store_read_begin(f->e, &f->read, ec);
 }
 
-/* Look a record up; its bytes are not yet checked. Only live versions are ever asked for, never
- * tombstones. */
-static enum err find(const struct store_read *r, struct rev rev, struct slice *stored,
-                     struct err_ctx *ec)
+/* Look a record up unless *kv has it, and check its sum. *kv becomes the record without the sum.
+ * Only live versions are ever asked for, never tombstones. */
+static inline enum err read_record(const struct store_read *r, struct rev rev, struct slice key,
+                                   struct slice *kv, struct err_ctx *ec)
 {
-    uint8_t key[RECORD_KEY_BYTES_MAX];
-    size_t len = record_key_encode(key, rev, false);
-    enum err e = store_read_ops(r)->get(r->read, BUCKET_KEY, slice_of(key, len), stored);
-    return e == OK ? OK
-                   : err_set(ec, e, "bucket key: revision %lld_%lld", (long long)rev.main,
-                             (long long)rev.sub);
-}
-
-/* Check the sum of what was found; *kv becomes the record without it. */
-static enum err check(struct rev rev, struct slice *kv, struct err_ctx *ec)
-{
-    uint8_t key[RECORD_KEY_BYTES_MAX];
-    size_t len = record_key_encode(key, rev, false);
-    enum err e = record_check(slice_of(key, len), *kv, kv);
+    enum err e = kv->data != NULL ? OK : store_read_ops(r)->get(r->read, BUCKET_KEY, key, kv);
+    if (e != OK) {
+        return err_set(ec, e, "bucket key: revision %lld_%lld", (long long)rev.main,
+                       (long long)rev.sub);
+    }
+    e = record_check(key, *kv, kv);
     return e == OK ? OK
                    : err_set(ec, e, "bucket key: revision %lld_%lld: checksum mismatch",
                              (long long)rev.main, (long long)rev.sub);
@@ -315,14 +309,10 @@ static int order_cmp(const void *a, const void *b, void *arg)
     return rev_cmp(f->revs[*(const uint16_t *)a], f->revs[*(const uint16_t *)b]);
 }
 
-/* Look up these records, given in revision order, in one batch. Neighbours are left to a cursor. */
-static void find_scattered(struct fetch *f, const uint16_t *order, size_t n)
+/* Read at most FETCH_AHEAD records, given in revision order. */
+static enum err read_batch(struct fetch *f, const uint16_t *order, size_t n, struct err_ctx *ec)
 {
     const struct backend_ops *ops = store_read_ops(&f->read);
-    int64_t span = f->revs[order[n - 1]].main - f->revs[order[0]].main;
-    if (span < SCATTERED_REVISIONS * (int64_t)(n - 1) || ops->find_records == NULL) {
-        return;
-    }
     uint8_t bytes[FETCH_AHEAD][RECORD_KEY_BYTES_MAX];
     struct slice keys[FETCH_AHEAD];
     struct slice values[FETCH_AHEAD];
@@ -330,10 +320,20 @@ static void find_scattered(struct fetch *f, const uint16_t *order, size_t n)
         values[i] = (struct slice){0};
         keys[i] = slice_of(bytes[i], record_key_encode(bytes[i], f->revs[order[i]], false));
     }
-    ops->find_records(f->read.read, keys, n, values);
-    for (size_t i = 0; i < n; i++) {
+    int64_t span = f->revs[order[n - 1]].main - f->revs[order[0]].main;
+    bool neighbours = span < SCATTERED_REVISIONS * (int64_t)(n - 1);
+    if (ops->find_records != NULL) {
+        ops->find_records(f->read.read, keys, n, neighbours, values);
+    }
+    for (size_t i = 0; !neighbours && i < n; i++) {
+        prefetch_bytes(values[i].data, values[i].len < PREFETCH_BYTES ? values[i].len : PREFETCH_BYTES);
+    }
+    enum err e = OK;
+    for (size_t i = 0; e == OK && i < n; i++) {
+        e = read_record(&f->read, f->revs[order[i]], keys[i], &values[i], ec);
         f->kvs[order[i]] = values[i];
     }
+    return e;
 }
 
 enum err fetch_read(struct fetch *f, struct err_ctx *ec)
@@ -356,19 +356,7 @@ enum err fetch_read(struct fetch *f, struct err_ctx *ec)
     }
     enum err e = OK;
     for (size_t from = 0; e == OK && from < n; from += FETCH_AHEAD) {
-        size_t to = n - from < FETCH_AHEAD ? n : from + FETCH_AHEAD;
-        find_scattered(f, order + from, to - from);
-        for (size_t i = from; e == OK && i < to; i++) {
-            struct slice *kv = &f->kvs[order[i]];
-            e = kv->data != NULL ? OK : find(&f->read, f->revs[order[i]], kv, ec);
-            for (size_t at = 0; e == OK && at < kv->len && at < PREFETCH_BYTES;
-                 at += CACHE_LINE_BYTES) {
-                __builtin_prefetch(kv->data + at);
-            }
-        }
-        for (size_t i = from; e == OK && i < to; i++) {
-            e = check(f->revs[order[i]], &f->kvs[order[i]], ec);
-        }
+        e = read_batch(f, order + from, n - from < FETCH_AHEAD ? n - from : FETCH_AHEAD, ec);
     }
     return store_report(f->e, e, ec);
 }
@@ -398,11 +386,9 @@ enum err store_read_one(struct engine *e, struct rev rev, struct buf **out, stru
     if (r != NULL || err != OK) {
         return err;
     }
-    struct slice kv;
-    err = find(&read, rev, &kv, ec);
-    if (err == OK) {
-        err = check(rev, &kv, ec);
-    }
+    uint8_t key[RECORD_KEY_BYTES_MAX];
+    struct slice kv = {0};
+    err = read_record(&read, rev, slice_of(key, record_key_encode(key, rev, false)), &kv, ec);
     if (err == OK) {
         *out = buf_copy(kv);
     }

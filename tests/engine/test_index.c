@@ -408,6 +408,45 @@ static void walk_close(struct walk *w)
     }
 }
 
+/* Move the model's side of the walk to its next live key. false at the end. */
+static bool walk_has_more(struct run *t, struct walk *w)
+{
+    while (w->from_i < t->m.n && alive_at(&t->m, w->from_i, w->c.at) == NULL) {
+        w->from_i++;
+    }
+    return w->from_i < t->m.n &&
+           (w->to.data == NULL || slice_cmp(key_of(&t->m, w->from_i), bytes_slice(&w->to)) < 0);
+}
+
+static bool walk_one_key(struct run *t, struct walk *w)
+{
+    struct slice key;
+    struct key_version v;
+    bool more = walk_has_more(t, w);
+    assert_int_equal(index_cursor_next(&w->c, &key, &v), more);
+    if (more) {
+        assert_true(slice_eq(key, key_of(&t->m, w->from_i)));
+        assert_version(alive_at(&t->m, w->from_i++, w->c.at), &v);
+    }
+    return more;
+}
+
+static bool walk_versions(struct run *t, struct walk *w)
+{
+    struct key_version v[8];
+    size_t n_max = 1 + below(&t->rng, ARRAY_LEN(v));
+    uint64_t bytes_max = 1 + below(&t->rng, UINT64_C(1) << below(&t->rng, 34));
+    size_t n = index_cursor_versions(&w->c, v, n_max, bytes_max);
+    size_t i = 0;
+    for (uint64_t bytes = 0; i < n_max && bytes < bytes_max && walk_has_more(t, w); i++) {
+        assert_true(i < n);
+        assert_version(alive_at(&t->m, w->from_i++, w->c.at), &v[i]);
+        bytes += v[i].kv_bytes;
+    }
+    assert_int_equal(n, i);
+    return n > 0;
+}
+
 /* A few steps of one of the walks, which other changes interrupt. */
 static void do_walk(struct run *t)
 {
@@ -428,25 +467,10 @@ static void do_walk(struct run *t)
         index_cursor_resume(&w->c);
     }
     for (size_t steps = 1 + below(&t->rng, 40); steps > 0; steps--) {
-        while (w->from_i < t->m.n && alive_at(&t->m, w->from_i, w->c.at) == NULL) {
-            w->from_i++;
-        }
-        bool more =
-            w->from_i < t->m.n &&
-            (w->to.data == NULL || slice_cmp(key_of(&t->m, w->from_i), bytes_slice(&w->to)) < 0);
-        struct slice key;
-        struct key_version v;
-        bool keyed = below(&t->rng, 2) == 0;
-        assert_int_equal(keyed ? index_cursor_next(&w->c, &key, &v)
-                               : index_cursor_next_version(&w->c, &v),
-                         more);
-        if (!more) {
+        if (!(below(&t->rng, 2) == 0 ? walk_one_key(t, w) : walk_versions(t, w))) {
             walk_close(w);
             return;
         }
-        assert_true(!keyed || slice_eq(key, key_of(&t->m, w->from_i)));
-        assert_version(alive_at(&t->m, w->from_i, w->c.at), &v);
-        w->from_i++;
     }
     index_cursor_pause(&w->c);
 }

@@ -1,4 +1,4 @@
-/* test_lmdb_search.c - lookups side by side find what LMDB finds, and survive any damage. */
+/* test_lmdb_search.c - both searches find what LMDB finds, and survive any damage. */
 #include <stdlib.h>
 
 #include "base/vfs.h"
@@ -26,21 +26,25 @@ static void write_some(struct fixture *f, unsigned *seed, unsigned n)
 }
 
 /* Some lie before the first record or behind the last, and some name a tombstone's revision. */
-static void draw_keys(const struct fixture *f, unsigned *seed, struct wanted *w)
+static void draw_keys(const struct fixture *f, unsigned *seed, bool ascending, struct wanted *w)
 {
     *w = (struct wanted){0};
+    int gap_max = 1 << rand_r(seed) % 6;
+    struct rev rev = {0};
     for (size_t i = 0; i < BACKEND_FIND_MAX; i++) {
-        struct rev rev = {rand_r(seed) % (engine_revision(f->e) + 3), 0};
+        rev.main = ascending && i > 0 ? rev.main + 1 + rand_r(seed) % gap_max
+                                      : rand_r(seed) % (engine_revision(f->e) + 3);
         w->keys[i] = slice_of(w->bytes[i], record_key_encode(w->bytes[i], rev, false));
     }
 }
 
 static void assert_agrees(struct fixture *f, struct store_read *r, unsigned *seed)
 {
-    for (unsigned round = 0; round < 300; round++) {
+    for (unsigned round = 0; round < 800; round++) {
         struct wanted w;
-        draw_keys(f, seed, &w);
-        store_read_ops(r)->find_records(r->read, w.keys, BACKEND_FIND_MAX, w.values);
+        bool as_run = round % 4 < 2; /* a wrong hint must not change the result */
+        draw_keys(f, seed, round % 2 == 0, &w);
+        store_read_ops(r)->find_records(r->read, w.keys, BACKEND_FIND_MAX, as_run, w.values);
         for (size_t i = 0; i < BACKEND_FIND_MAX; i++) {
             struct slice value = {0};
             (void)store_read_ops(r)->get(r->read, BUCKET_KEY, w.keys[i], &value);
@@ -100,8 +104,10 @@ static void test_damage_leads_nowhere_outside_the_map(void **state)
             map[(size_t)rand_r(&seed) % file.len] = (uint8_t)rand_r(&seed);
         }
         struct wanted w;
-        draw_keys(&f, &seed, &w);
-        lmdb_search(slice_of(map, file.len), &tree, w.keys, BACKEND_FIND_MAX, w.values);
+        bool as_run = round % 2 == 0;
+        draw_keys(&f, &seed, as_run, &w);
+        (as_run ? lmdb_search_run : lmdb_search)(slice_of(map, file.len), &tree, w.keys,
+                                                 BACKEND_FIND_MAX, w.values);
         for (const struct slice *v = w.values; v < w.values + BACKEND_FIND_MAX; v++) {
             n_found += v->data != NULL;
             assert_true(v->data == NULL || (v->data >= map && v->data + v->len <= map + file.len));

@@ -38,9 +38,14 @@ static void search_from_each_page(struct slice file)
         for (int64_t i = 0; i < 100; i += 33) {
             uint8_t name[RECORD_KEY_BYTES_MAX];
             struct slice key = slice_of(name, record_key_encode(name, (struct rev){i, 0}, false));
-            struct slice value;
-            lmdb_search(file, &(struct lmdb_tree){.depth = 2, .root = root}, &key, 1, &value);
-            ASSERT(value.data == NULL || value.data + value.len <= file.data + file.len);
+            const struct lmdb_tree tree = {.depth = 2, .root = root};
+            struct slice values[3];
+            lmdb_search(file, &tree, &key, 1, values);
+            /* The repeated key makes the run step through the following nodes. */
+            lmdb_search_run(file, &tree, (struct slice[]){key, key}, 2, values + 1);
+            for (const struct slice *v = values; v < values + ARRAY_LEN(values); v++) {
+                ASSERT(v->data == NULL || v->data + v->len <= file.data + file.len);
+            }
         }
     }
 }
