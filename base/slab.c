@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/prefetch.h"
+
 #define CLASS_LARGE SLAB_CLASSES
 
 struct slab_block {
@@ -32,6 +34,7 @@ void *slab_malloc(size_t size, void *slab)
     if (class < CLASS_LARGE && s->free[class] != NULL) {
         struct slab_block *b = s->free[class];
         s->free[class] = b->u.next;
+        prefetch_bytes(b->u.next, HEAD_BYTES);
         s->free_bytes -= b->bytes;
         return &b->u;
     }

@@ -199,8 +199,15 @@ static void apply_change(struct index *x, struct slice key, const struct key_ver
 bool index_find(struct index *x, struct slice key, struct key_version *out)
 {
     locate(x, key);
-    return x->place_found && leaf_version_at(x->place.leaf, x->place_slot, INDEX_LATEST, out) &&
-           !out->tombstone;
+    if (!x->place_found) {
+        return false;
+    }
+    const struct leaf *l = x->place.leaf;
+    const struct slot *s = &leaf_slots(l)[x->place_slot];
+    if ((s->bits & SLOT_HIST) != 0) {
+        prefetch(payload_history(leaf_payload(l, s))); /* index_put_found appends to it */
+    }
+    return leaf_version_at(l, x->place_slot, INDEX_LATEST, out) && !out->tombstone;
 }
 
 void index_put_found(struct index *x, struct slice key, const struct key_version *v)

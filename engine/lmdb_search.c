@@ -99,7 +99,7 @@ static void descend(struct lookup *l, struct slice map, size_t wanted_bytes)
     struct lmdb_node_head head = {0};
     bool sound = l->page != NULL && key_of(l->page, l->low, &head).data != NULL;
     l->page = sound ? page_at(map, (uint64_t)head.flags << 32 | head.size) : NULL;
-    prefetch_bytes(l->page, l->page != NULL ? wanted_bytes : 0);
+    prefetch_bytes(l->page, wanted_bytes);
 }
 
 static inline struct slice value_of(const struct lookup *l, struct slice map, struct slice wanted)

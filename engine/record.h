@@ -32,6 +32,7 @@ static inline int rev_cmp(struct rev a, struct rev b)
 #define RECORD_KEY_BYTES 17u
 #define RECORD_KEY_BYTES_MAX 18u /* with the tombstone mark */
 #define RECORD_SUM_BYTES 8u
+#define RECORD_PREFETCH_BYTES 512u /* the processor fetches the rest of a longer record by itself */
 
 /* Write the backend key; returns its length, 17 or 18. */
 size_t record_key_encode(uint8_t out[RECORD_KEY_BYTES_MAX], struct rev r, bool tombstone);

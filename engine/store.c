@@ -11,7 +11,6 @@
 /* Records looked up before the first of them is checked, so that memory delivers meanwhile. */
 #define FETCH_AHEAD BACKEND_FIND_MAX
 #define SCATTERED_REVISIONS 4 /* records that are so far apart on average share no pages */
-#define PREFETCH_BYTES 512u
 
 /* --- tail
  * ------------------------------------------------------------------------------------------- */
@@ -326,7 +325,8 @@ static enum err read_batch(struct fetch *f, const uint16_t *order, size_t n, str
         ops->find_records(f->read.read, keys, n, neighbours, values);
     }
     for (size_t i = 0; !neighbours && i < n; i++) {
-        prefetch_bytes(values[i].data, values[i].len < PREFETCH_BYTES ? values[i].len : PREFETCH_BYTES);
+        size_t len = values[i].len;
+        prefetch_bytes(values[i].data, len < RECORD_PREFETCH_BYTES ? len : RECORD_PREFETCH_BYTES);
     }
     enum err e = OK;
     for (size_t i = 0; e == OK && i < n; i++) {

@@ -8,6 +8,7 @@
  * An entry may be applied before the own log holds it, when enough others' logs do. The store must
  * not get ahead of the log all the same: a seal that does waits until the log has caught up.
  */
+#include "base/prefetch.h"
 #include "engine/engine_internal.h"
 
 static void seal_take(struct engine *e, struct seal *s)
@@ -57,6 +58,9 @@ static enum err write_records(struct engine *e, const struct seal *s, struct err
             unlock(e);
         }
         const struct tail_record *r = &chunk->records[i % TAIL_CHUNK_RECORDS];
+        if (i + 1 < s->to && (i + 1) % TAIL_CHUNK_RECORDS != 0) {
+            prefetch_bytes(r[1].kv, RECORD_PREFETCH_BYTES);
+        }
         uint8_t key[RECORD_KEY_BYTES_MAX];
         uint8_t sum[RECORD_SUM_BYTES];
         struct slice k = slice_of(key, record_key_encode(key, r->rev, r->tombstone));

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 
 static const nghttp2_nv head_fields[] = {
     H2_NV(":status", "200"),
@@ -35,6 +36,8 @@ struct grpc_call *call_open(struct call_home *h)
     } else {
         h->pool = c->next;
         h->n_pool--;
+        prefetch_bytes(h->pool, sizeof(*c));
+        prefetch_bytes(c->arena, CALL_ARENA_WARM_BYTES);
     }
     c->home = h;
     c->refs = 1;

@@ -18,6 +18,7 @@
 #define CALL_QUEUE_BYTES_MAX                                                                       \
     (256u * 1024u * 1024u)    /* one call's unsent bytes: ended with ResourceExhausted */
 #define CALL_POOL_MAX 4096u   /* idle call objects of one loop; more are freed */
+#define CALL_ARENA_WARM_BYTES 512u /* of a pooled call's arena, prefetched when the call opens */
 #define CALL_KEEP_BYTES 4096u /* a larger buffer is not kept with a pooled call */
 #define CALL_EXPECT_BYTES_MAX (256u * 1024u) /* room that a stream's queue gets at once */
 #define CALL_STALL_MS 120000u /* for a request to come whole, and for CALL_STEP_BYTES of an answer to be taken; over: reset. Not of bidirectional streams */

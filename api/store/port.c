@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 #include "base/wire.h"
 #include "raft/member/borrow.h"
 
@@ -32,6 +33,7 @@ static void run_answers(struct loop *loop, struct loop_item *item)
     struct answers_item *answers = CONTAINER_OF(item, struct answers_item, item);
     for (struct member_op *op = answers->first, *next; op != NULL; op = next) {
         next = next_op(op);
+        prefetch_bytes(next, sizeof(*next) + CACHE_LINE_BYTES);
         op->done(op);
     }
     free(answers);
@@ -59,6 +61,7 @@ static void run_changes(struct loop *loop, struct loop_item *item)
     (void)loop;
     struct changes_item *changes = CONTAINER_OF(item, struct changes_item, item);
     for (size_t i = 0; i < changes->n; i++) {
+        prefetch(changes->batches[i + 1 < changes->n ? i + 1 : i]);
         watch_hub_feed(changes->hub, changes->batches[i]);
     }
     free(changes);

@@ -10,7 +10,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 
+#define ENTRY_PREFETCH_BYTES 1536u /* of the next entry, while one is applied */
 #define ANSWER_EVERY 512u /* entries applied before answers are handed on */
 
 /* Entries are borrowed from raft, and a configuration change calls back into raft: so they are copied. */
@@ -214,6 +216,14 @@ static void compact_log(struct member *m)
     raft_compact(m->raft, rs.applied - keep);
 }
 
+/* Another thread wrote the entries. Ask for the next one's bytes, and the length of the one after. */
+static void prefetch_entries(const struct apply_queue *q)
+{
+    struct slice next = buf_slice(q->n > 0 ? q->v[q->first].data : NULL);
+    prefetch_bytes(next.data, next.len < ENTRY_PREFETCH_BYTES ? next.len : ENTRY_PREFETCH_BYTES);
+    prefetch_bytes(q->n > 1 ? q->v[q->first + 1].data : NULL, sizeof(struct buf));
+}
+
 void apply_some(struct member *m)
 {
     struct apply_queue *q = &m->apply;
@@ -225,6 +235,7 @@ void apply_some(struct member *m)
         struct raft_entry e = q->v[q->first];
         q->first++;
         q->n--;
+        prefetch_entries(q);
         apply_one(m, &e);
         last = e.index;
         /* A publication is the evidence that a member has run, should it lose its directory. */

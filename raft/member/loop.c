@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/prefetch.h"
 
 static void publish_status(struct member *m)
 {
@@ -146,6 +147,7 @@ static void take_inbox(struct member *m, struct qnode *node)
 {
     while (node != NULL) {
         struct qnode *next = node->next;
+        prefetch_bytes(next, sizeof(struct member_op));
         struct inbox_head *head = (struct inbox_head *)(void *)node;
         if (head->kind == MEMBER_NEWS_LOG) {
             act_on_durable(m, CONTAINER_OF(head, struct log_batch, news));
