@@ -69,8 +69,8 @@ void lmdb_locate_map(struct lmdb_env *env)
     mdb_txn_abort(read);
 }
 
-void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
-                       bool neighbours, struct slice *values)
+void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n, bool neighbours,
+                       struct slice *values)
 {
     if (r->commit != mdb_txn_id(r->txn)) {
         const uint8_t *row = records_row(r->txn);
