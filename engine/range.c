@@ -15,7 +15,6 @@
 #include "base/wire.h"
 #include "engine/range_internal.h"
 
-#define KVS_FIELD 2u
 #define WALK_BATCH 64u /* versions taken from the index in one call */
 
 struct span span_of(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
@@ -27,11 +26,6 @@ struct span span_of(ProtobufCBinaryData key, ProtobufCBinaryData range_end)
     s.to = slice_pb(range_end);
     s.empty = !s.single && slice_cmp(s.from, s.to) >= 0;
     return s;
-}
-
-size_t range_field_bytes(size_t kv_bytes)
-{
-    return 1 + wire_varint_size(kv_bytes) + kv_bytes;
 }
 
 static bool has_filters(const Etcdserverpb__RangeRequest *r)
@@ -173,90 +167,6 @@ static void walk_step(struct range_read *rr, struct tally *t, struct fetch *f)
     }
 }
 
-/* --- encoding
- * ----------------------------------------------------------------------------------------- */
-
-static struct slice without_value(struct slice kv, uint8_t **scratch, size_t *cap)
-{
-    struct kv_view view;
-    enum err err = kv_decode(kv, &view);
-    ASSERT(err == OK); /* its checksum was right */
-    view.value = (struct slice){0};
-    size_t n = kv_encoded_size(&view);
-    if (n > *cap) {
-        *scratch = xrealloc(*scratch, n);
-        *cap = n;
-    }
-    kv_encode(*scratch, &view);
-    return slice_of(*scratch, n);
-}
-
-static size_t encoded_bytes(const struct range_read *rr, const struct slice *kvs, size_t n)
-{
-    size_t total = 0;
-    for (size_t i = 0; i < n; i++) {
-        size_t len = kvs[i].len;
-        if (rr->r->keys_only) {
-            struct kv_view view;
-            enum err err = kv_decode(kvs[i], &view);
-            ASSERT(err == OK);
-            view.value = (struct slice){0};
-            len = kv_encoded_size(&view);
-        }
-        total += range_field_bytes(len);
-    }
-    return total;
-}
-
-static inline uint8_t *put_field(uint8_t *p, struct slice kv)
-{
-    p = wire_put_varint(wire_put_tag(p, KVS_FIELD, WIRE_LEN), kv.len);
-    memcpy(p, kv.data, kv.len);
-    return p + kv.len;
-}
-
-static void chunk_encode(struct range_read *rr, const struct slice *kvs, size_t n)
-{
-    size_t total = encoded_bytes(rr, kvs, n);
-    if (total > rr->chunk_cap) {
-        if (rr->chunk != rr->room) {
-            free(rr->chunk);
-        }
-        rr->chunk = xalloc(total);
-        rr->chunk_cap = total;
-    }
-    uint8_t *p = rr->chunk;
-    uint8_t *scratch = NULL;
-    size_t scratch_cap = 0;
-    for (size_t i = 0; i < n; i++) {
-        struct slice kv = rr->r->keys_only ? without_value(kvs[i], &scratch, &scratch_cap) : kvs[i];
-        p = put_field(p, kv);
-    }
-    free(scratch);
-    rr->chunk_len = (size_t)(p - rr->chunk);
-    rr->chunk_at = 0;
-    ASSERT(rr->chunk_len == total);
-    rr->left -= (int64_t)n;
-}
-
-/* The free part of a caller's buffer. */
-struct room {
-    uint8_t *at;
-    size_t len;
-};
-
-/* Fields that fit go straight to `room`, which saves a copy. The others become the chunk. */
-static void room_encode(struct range_read *rr, struct room *room, const struct slice *kvs, size_t n)
-{
-    size_t i = 0;
-    for (; !rr->r->keys_only && i < n && range_field_bytes(kvs[i].len) <= room->len; i++) {
-        room->len -= range_field_bytes(kvs[i].len);
-        room->at = put_field(room->at, kvs[i]);
-    }
-    rr->left -= (int64_t)i;
-    chunk_encode(rr, kvs + i, n - i);
-}
-
 /* --- chunks of a large range
  * ---------------------------------------------------------------------------- */
 
@@ -299,12 +209,12 @@ static enum err refs_chunk_of_values(struct range_read *rr)
         kvs[n] = buf_slice(rr->refs[rr->ref_at++].kv);
         bytes += kvs[n++].len;
     }
-    chunk_encode(rr, kvs, n);
+    range_encode(rr, kvs, n);
     return OK;
 }
 
 /* Read the next kvs into `room`, and into the chunk what does not fit there. */
-static enum err next_kvs(struct range_read *rr, struct room *room, struct err_ctx *ec)
+static enum err next_kvs(struct range_read *rr, struct range_room *room, struct err_ctx *ec)
 {
     if (rr->mode == RANGE_REFS && rr->refs[rr->ref_at].kv != NULL) {
         return refs_chunk_of_values(rr);
@@ -331,7 +241,7 @@ static enum err next_kvs(struct range_read *rr, struct room *room, struct err_ct
     }
     if (err == OK) {
         rr->ref_at += f.n;
-        room_encode(rr, room, f.kvs, f.n);
+        range_encode_into(rr, room, f.kvs, f.n);
     }
     fetch_release(&f);
     return missing(rr, err, ec);
@@ -339,7 +249,7 @@ static enum err next_kvs(struct range_read *rr, struct room *room, struct err_ct
 
 static enum err next_chunk(struct range_read *rr, struct err_ctx *ec)
 {
-    return next_kvs(rr, &(struct room){0}, ec);
+    return next_kvs(rr, &(struct range_room){0}, ec);
 }
 
 /* --- opening
@@ -391,7 +301,7 @@ static enum err open_one(struct engine *e, const Etcdserverpb__RangeRequest *r, 
     if (err == OK) {
         *out = create(e, r, at, f.n == 0 ? 0 : range_field_bytes(f.kvs[0].len));
         (*out)->left = (int64_t)f.n;
-        chunk_encode(*out, f.kvs, f.n);
+        range_encode(*out, f.kvs, f.n);
         info->n_kvs = (int64_t)f.n;
         info->kvs_bytes = (*out)->chunk_len;
     }
@@ -462,7 +372,7 @@ static enum err open_walk(struct range_read *rr, bool pin, uint64_t now_ms, stru
         }
         if (err == OK) {
             rr->left = t.n_kvs;
-            chunk_encode(rr, f.kvs, f.n);
+            range_encode(rr, f.kvs, f.n);
             info->kvs_bytes = rr->chunk_len;
         }
         fetch_release(&f);
@@ -730,7 +640,7 @@ enum err engine_range_open(struct engine *e, const Etcdserverpb__RangeRequest *r
 
 size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum err *err)
 {
-    struct room rest = {dst, room};
+    struct range_room rest = {dst, room};
     *err = OK;
     while (rest.len > 0) {
         if (rr->chunk_at == rr->chunk_len) {
@@ -749,7 +659,7 @@ size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum 
         take = take < rest.len ? take : rest.len;
         memcpy(rest.at, rr->chunk + rr->chunk_at, take);
         rr->chunk_at += take;
-        rest = (struct room){rest.at + take, rest.len - take};
+        rest = (struct range_room){rest.at + take, rest.len - take};
     }
     return room - rest.len;
 }

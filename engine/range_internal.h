@@ -1,19 +1,20 @@
 /* range_internal.h - a range over any view of the key space, for readers and inside transactions.
  *
  * What        The struct behind engine_range_open, and opening one under a lock already held.
- * Callers     engine/range.c, engine/txn.c.
+ * Callers     engine/range.c, range_encode.c, txn.c.
  * Thread      any.
  */
 #ifndef ENGINE_RANGE_INTERNAL_H
 #define ENGINE_RANGE_INTERNAL_H
 
+#include "base/wire.h"
 #include "engine/engine_internal.h"
 
 #define RANGE_WHOLE_BYTES (64u << 10) /* replies up to this size are collected at open */
 #define RANGE_CHUNK_BYTES                                                                          \
     (64u << 10) /* read at a time for larger ones, or one record if that is larger */
 #define RANGE_DIRECT_BYTES_MIN 4096u /* a pull of this size reads only as much as it takes */
-#define RANGE_REFS_MAX (16u << 20) /* keys that a sorted range can order; more: ERR_LIMIT */
+#define RANGE_REFS_MAX (16u << 20)   /* keys that a sorted range can order; more: ERR_LIMIT */
 #define RANGE_SORT_BYTES_MAX                                                                       \
     (512u << 20) /* bytes of values that a range sorted by value can hold; more: ERR_LIMIT */
 
@@ -21,7 +22,8 @@
 struct range_ref {
     struct rev rev;
     uint32_t kv_bytes;
-    uint32_t place; /* among equals: in the order of keys, whichever way is sorted, as etcd's sorting has it for up to twelve */
+    uint32_t
+        place; /* among equals: in the order of keys, whichever way is sorted, as etcd's sorting has it for up to twelve */
     int64_t order;  /* what it is sorted by; for VALUE: offset << 32 | length of the value in kv */
     struct buf *kv; /* ref, for VALUE only */
 };
@@ -62,6 +64,21 @@ MUST_CHECK enum err range_open_at(struct engine *e, const Etcdserverpb__RangeReq
                                   struct range_info *info, struct err_ctx *ec);
 
 /* A single kvs field on the wire. */
-size_t range_field_bytes(size_t kv_bytes);
+static inline size_t range_field_bytes(size_t kv_bytes)
+{
+    return 1 + wire_varint_size(kv_bytes) + kv_bytes;
+}
+
+/* The free part of a caller's buffer. */
+struct range_room {
+    uint8_t *at;
+    size_t len;
+};
+
+/* Make these records the chunk, and count them as read. */
+void range_encode(struct range_read *rr, const struct slice *kvs, size_t n);
+/* The same, but the first fields go straight to `room` while they fit. That saves a copy. */
+void range_encode_into(struct range_read *rr, struct range_room *room, const struct slice *kvs,
+                       size_t n);
 
 #endif
