@@ -89,10 +89,12 @@ static void compare_logs(struct node *n, const struct reading *r)
     uint64_t old_last = old->base + old->n;
     uint64_t new_last = new->base + new->n;
     uint64_t free_from = n->maybe_valid ? n->maybe_from : UINT64_MAX;
-    if (new_last < old_last && free_from > new_last + 1) {
+    bool restarted = n->recovery_cut && new->n == 0 && new_last != old_last;
+    n->log_restarted = n->log_restarted || restarted;
+    if (!restarted && new_last < old_last && free_from > new_last + 1) {
         sim_violation(n->sim, "log", "%s: durable entries are lost: the log ended at %" PRIu64 ", now at %" PRIu64, n->name, old_last, new_last);
     }
-    if (new->base > old_last && !n->maybe_valid) {
+    if (!restarted && new->base > old_last && !n->maybe_valid) {
         sim_violation(n->sim, "log", "%s: the log begins at %" PRIu64 " and ended at %" PRIu64, n->name, new->base + 1, old_last);
     }
     uint64_t from = (old->base > new->base ? old->base : new->base) + 1;
@@ -147,7 +149,10 @@ void judge_log(struct node *n)
 void judge_opened(struct node *n)
 {
     uint64_t last = wal_last(n->wal).index;
-    if (last != n->shadow.base + n->shadow.n) {
+    bool moved = n->log_restarted || last != n->shadow.base + n->shadow.n;
+    n->recovery_cut = false;
+    n->log_restarted = false;
+    if (moved) {
         if (last != engine_applied_index(member_engine(n->m))) {
             sim_violation(n->sim, "log", "%s: recovery moved the end of the log to %" PRIu64, n->name, last);
         }

@@ -701,6 +701,7 @@ void node_start(struct node *n)
     enum err e = open_member(n, &ec);
     if (e != OK && planned && !s->violated) {
         sim_note(s, n, 0xc4a6, "crashed in recovery: %s", ec.text);
+        n->recovery_cut = true;
         if (n->m != NULL) {
             member_close(&n->m);
         }

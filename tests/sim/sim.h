@@ -177,6 +177,8 @@ struct node {
     struct shadow shadow;
     bool maybe_valid; /* of what was in the log at the crash, entries from here on may be there or not */
     uint64_t maybe_from;
+    bool recovery_cut;  /* a recovery crashed since the member was last up */
+    bool log_restarted; /* by such a recovery; judge_opened checks the new end */
     uint64_t judged; /* entries up to here were compared with the canon */
     uint64_t checked_applied;
     uint64_t promised_term;
