@@ -175,9 +175,7 @@ static enum err walk_gather(struct range_read *rr, struct fetch *f, size_t targe
     struct tally t = {0};
     struct step s;
     s.budget = ENGINE_STEP_KEYS;
-    if (rr->walking) {
-        index_cursor_resume(&rr->cursor);
-    } else {
+    if (!rr->walking) {
         cursor_open(rr);
     }
     while (t.bytes < target && next_survivors(rr, &t, &s, rr->left - t.n_kvs, target - t.bytes)) {

@@ -13,7 +13,7 @@
 #define RANGE_WHOLE_BYTES (64u << 10) /* replies up to this size are collected at open */
 #define RANGE_CHUNK_BYTES                                                                          \
     (64u << 10) /* read at a time for larger ones, or one record if that is larger */
-#define RANGE_DIRECT_BYTES_MIN 4096u /* a pull of this size reads only as much as it takes */
+#define RANGE_DIRECT_BYTES_MIN 4096u /* a smaller pull is served from a whole chunk */
 #define RANGE_REFS_MAX (16u << 20)   /* keys that a sorted range can order; more: ERR_LIMIT */
 #define RANGE_SORT_BYTES_MAX                                                                       \
     (512u << 20) /* bytes of values that a range sorted by value can hold; more: ERR_LIMIT */
@@ -22,8 +22,9 @@
 struct range_ref {
     struct rev rev;
     uint32_t kv_bytes;
-    uint32_t
-        place; /* among equals: in the order of keys, whichever way is sorted, as etcd's sorting has it for up to twelve */
+    /* Among equals: in the order of keys, whichever way is sorted, as etcd's sorting has it for up
+     * to twelve. */
+    uint32_t place;
     int64_t order;  /* what it is sorted by; for VALUE: offset << 32 | length of the value in kv */
     struct buf *kv; /* ref, for VALUE only */
 };

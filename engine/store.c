@@ -75,7 +75,8 @@ uint64_t tail_above(const struct tail *t, struct rev rev)
     return low;
 }
 
-const struct tail_record *tail_find(const struct tail *t, struct rev rev)
+/* NULL: not in the tail. */
+static inline const struct tail_record *tail_find(const struct tail *t, struct rev rev)
 {
     if (rev_cmp(rev, t->stored) <= 0) {
         return NULL;
@@ -271,11 +272,9 @@ void fetch_init(struct fetch *f, struct engine *e)
 
 enum err fetch_hold(struct fetch *f, struct err_ctx *ec)
 {
-    int64_t stored = f->e->tail.stored.main;
     f->n_backend = 0;
     for (size_t i = 0; i < f->n; i++) {
-        const struct tail_record *r =
-            f->revs[i].main < stored ? NULL : tail_find(&f->e->tail, f->revs[i]);
+        const struct tail_record *r = tail_find(&f->e->tail, f->revs[i]);
         f->holds[i] = r == NULL ? NULL : buf_ref(r->kv);
         f->kvs[i] = buf_slice(f->holds[i]);
         f->n_backend += r == NULL;

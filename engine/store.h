@@ -61,8 +61,6 @@ void tail_append(struct tail *t, struct rev rev, bool tombstone, struct buf *kv)
 const struct tail_record *tail_at(const struct tail *t, uint64_t number);
 /* Number of the first record above `rev`; t->end when there is none. */
 uint64_t tail_above(const struct tail *t, struct rev rev);
-/* NULL: not in the tail. */
-const struct tail_record *tail_find(const struct tail *t, struct rev rev);
 /* What a drop left behind: whole chunks, and a run of records in a chunk that is still in use. */
 struct tail_dropped {
     struct tail_chunk *whole; /* owned list */

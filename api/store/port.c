@@ -33,6 +33,7 @@ static void run_answers(struct loop *loop, struct loop_item *item)
     struct answers_item *answers = CONTAINER_OF(item, struct answers_item, item);
     for (struct member_op *op = answers->first, *next; op != NULL; op = next) {
         next = next_op(op);
+        /* The op is the head of its owner's request, whose first fields `done` reads too. */
         prefetch_bytes(next, sizeof(*next) + CACHE_LINE_BYTES);
         op->done(op);
     }

@@ -27,7 +27,7 @@ static void write_keys(struct fixture *f, unsigned stride, unsigned *seed)
     free(value);
 }
 
-/* Each pull has an allocation of its own, so that the address sanitizer sees an overrun. */
+/* The buffer has exactly `room` bytes, so that the address sanitizer sees an overrun. */
 static struct range_info pull_all(struct fixture *f, const Etcdserverpb__RangeRequest *r,
                                   size_t room, struct bytes *out)
 {
