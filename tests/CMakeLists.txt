@@ -9,17 +9,13 @@ pintle_tests(DIR engine      DEPS pintle_engine TIMEOUT 300)
 target_link_libraries(engine_test_founding PRIVATE pintle_migrate)
 pintle_tests(DIR engine/watch DEPS pintle_engine)
 pintle_tests(DIR engine/auth DEPS pintle_engine TIMEOUT 600)
-if(TARGET engine_auth_test_engine)
-  target_sources(engine_auth_test_engine PRIVATE engine/engine_fixture.c engine/install_support.c
-    engine/bolt_support.c)
-endif()
+target_sources(engine_auth_test_engine PRIVATE engine/engine_fixture.c engine/install_support.c
+  engine/bolt_support.c)
 pintle_tests(DIR api/http    DEPS pintle_http)
 pintle_tests(DIR api/grpc    DEPS pintle_grpc)
 pintle_tests(DIR api/gateway DEPS pintle_gateway)
 pintle_tests(DIR api/client  DEPS pintle_client pintle_grpc)
-if(TARGET api_client_test_secure)
-  target_sources(api_client_test_secure PRIVATE api/http/tls_certs.c)
-endif()
+target_sources(api_client_test_secure PRIVATE api/http/tls_certs.c)
 pintle_tests(DIR api/proxy   DEPS pintle_proxy)
 pintle_tests(DIR api/peer    DEPS pintle_peer TIMEOUT 300)
 pintle_tests(DIR api/etcd    DEPS pintle_etcd)
@@ -28,14 +24,10 @@ pintle_tests(DIR api/etcd    DEPS pintle_etcd)
 file(GLOB auth_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/api/etcd/auth_*.c)
 pintle_tests(DIR api/auth    DEPS pintle_store PkgConfig::CRYPTO)
 foreach(test token_simple jwt who)
-  if(TARGET api_auth_test_${test})
-    target_sources(api_auth_test_${test} PRIVATE ${auth_sources})
-  endif()
+  target_sources(api_auth_test_${test} PRIVATE ${auth_sources})
 endforeach()
 pintle_fuzz(jwt          DEPS pintle_engine PkgConfig::CRYPTO)
-if(TARGET fuzz_jwt)
-  target_sources(fuzz_jwt PRIVATE ${auth_sources})
-endif()
+target_sources(fuzz_jwt PRIVATE ${auth_sources})
 
 pintle_tests(DIR bench       DEPS pintle_base)
 target_sources(bench_test_histogram PRIVATE ${PROJECT_SOURCE_DIR}/bench/histogram.c)
@@ -45,11 +37,9 @@ pintle_fuzz(etcd_wal     DEPS pintle_migrate)
 pintle_fuzz(etcd_snap    DEPS pintle_migrate)
 pintle_tests(DIR tools/cli DEPS pintle_cli)
 pintle_tests(DIR tools/pintlectl DEPS pintle_cli pintle_proto)
-if(TARGET tools_pintlectl_test_txn_text)
-  foreach(part txn_text failure_texts)
-    target_sources(tools_pintlectl_test_txn_text PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintlectl/${part}.c)
-  endforeach()
-endif()
+foreach(part txn_text failure_texts)
+  target_sources(tools_pintlectl_test_txn_text PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintlectl/${part}.c)
+endforeach()
 
 pintle_fuzz(wire         DEPS pintle_base)
 pintle_fuzz(archive      DEPS pintle_backup)
@@ -72,62 +62,44 @@ pintle_fuzz(grpc         DEPS pintle_grpc)
 pintle_fuzz(gateway      DEPS pintle_gateway)
 pintle_fuzz(websocket    DEPS pintle_gateway)
 pintle_fuzz(flags        DEPS pintle_raft_member PkgConfig::OPENSSL)
-if(TARGET fuzz_flags)
-  target_sources(fuzz_flags PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/flags.c
-    ${PROJECT_SOURCE_DIR}/tools/pintle/flags_gates.c ${PROJECT_SOURCE_DIR}/tools/pintle/flags_old.c
-    ${PROJECT_SOURCE_DIR}/tools/pintle/flag_table.c ${PROJECT_SOURCE_DIR}/tools/pintle/cluster.c
-    ${PROJECT_SOURCE_DIR}/tools/pintle/url.c)
-endif()
+target_sources(fuzz_flags PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/flags.c
+  ${PROJECT_SOURCE_DIR}/tools/pintle/flags_gates.c ${PROJECT_SOURCE_DIR}/tools/pintle/flags_old.c
+  ${PROJECT_SOURCE_DIR}/tools/pintle/flag_table.c ${PROJECT_SOURCE_DIR}/tools/pintle/cluster.c
+  ${PROJECT_SOURCE_DIR}/tools/pintle/url.c)
 pintle_fuzz(yaml         DEPS pintle_base PkgConfig::YAML)
-if(TARGET fuzz_yaml)
-  target_sources(fuzz_yaml PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/flags.c
-    ${PROJECT_SOURCE_DIR}/tools/pintle/flags_gates.c ${PROJECT_SOURCE_DIR}/tools/pintle/flags_old.c
-    ${PROJECT_SOURCE_DIR}/tools/pintle/flag_table.c ${PROJECT_SOURCE_DIR}/tools/pintle/yaml.c
-    ${PROJECT_SOURCE_DIR}/tools/pintle/config_file.c ${PROJECT_SOURCE_DIR}/tools/pintle/url.c)
-endif()
+target_sources(fuzz_yaml PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintle/flags.c
+  ${PROJECT_SOURCE_DIR}/tools/pintle/flags_gates.c ${PROJECT_SOURCE_DIR}/tools/pintle/flags_old.c
+  ${PROJECT_SOURCE_DIR}/tools/pintle/flag_table.c ${PROJECT_SOURCE_DIR}/tools/pintle/yaml.c
+  ${PROJECT_SOURCE_DIR}/tools/pintle/config_file.c ${PROJECT_SOURCE_DIR}/tools/pintle/url.c)
 
 # Alters a stopped member's store, for the tests of corruption checks.
 pintle_program(alter_store DIR tests/alter_store DEPS pintle_engine)
 # The differential test against etcd; tests/oracle/run starts the servers and calls it.
 pintle_program(oracle    DIR tests/oracle DEPS pintle_client pintle_proto)
-if(TARGET oracle)
-  set_target_properties(oracle PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-endif()
+set_target_properties(oracle PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
 add_test(NAME tidy COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tools/tidy ${PROJECT_BINARY_DIR})
+pintle_add_test(runner/test_runner 120 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/runner/test_runner.py -v)
 
 # Tests against the running server: real clients, kills, bad input. Debian's python3 has the etcd client's module.
-file(GLOB system_tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/system/test_*.py)
-foreach(source ${system_tests})
-  get_filename_component(stem ${source} NAME_WE)
-  add_test(NAME system/${stem} COMMAND /usr/bin/python3 ${source})
-  set_tests_properties(system/${stem} PROPERTIES LABELS system TIMEOUT 600
-    ENVIRONMENT "PINTLE_BINARY_DIR=${PROJECT_BINARY_DIR}")
-endforeach()
+# Foreign bytes meet the whole server with the sanitizers on, too.
+pintle_python_tests(system BOTH bad_input http)
 
 pintle_program(kills     DIR tests/kills DEPS pintle_client)
-if(TARGET kills)
-  set_target_properties(kills PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-endif()
+set_target_properties(kills PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
 # Failing disks, kills and pauses of real processes.
 pintle_program(fault-inject DIR tests/fault/inject DEPS pintle_base)
 set_target_properties(fault-inject PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-file(GLOB fault_tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/fault/test_*.py)
-foreach(source ${fault_tests})
-  get_filename_component(stem ${source} NAME_WE)
-  add_test(NAME fault/${stem} COMMAND /usr/bin/python3 ${source})
-  set_tests_properties(fault/${stem} PROPERTIES LABELS system TIMEOUT 600 SKIP_RETURN_CODE 77
-    ENVIRONMENT "PINTLE_BINARY_DIR=${PROJECT_BINARY_DIR}")
-endforeach()
+pintle_python_tests(fault)
 
 # The differential test. 77: this machine can have no such oracle (no package to fetch, no Go). Always the same requests: tools/soak has new ones.
 foreach(oracle "3.4;200000" "3.7;60000")
   list(GET oracle 0 version)
   list(GET oracle 1 requests)
-  add_test(NAME system/oracle_${version}
-    COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/oracle/run ${PROJECT_BINARY_DIR} --only ${version} --requests ${requests} --seed 7 --again 1)
-  set_tests_properties(system/oracle_${version} PROPERTIES LABELS system TIMEOUT 900 SKIP_RETURN_CODE 77 COST 900)
+  pintle_add_test(system/oracle_${version} 900 /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/oracle/run
+    ${PROJECT_BINARY_DIR} --only ${version} --requests ${requests} --seed 7)
+  set_tests_properties(system/oracle_${version} PROPERTIES LABELS "system;release" COST 900)
 endforeach()
 
 # Clusters of real processes: the judge of histories and its tests, the clients, the wires between namespaces.
@@ -136,19 +108,21 @@ pintle_program(cluster-check    DIR tests/cluster/checker  DEPS pintle_base)
 pintle_program(cluster-workload DIR tests/cluster/workload DEPS pintle_client)
 pintle_program(cluster-wires    DIR tests/cluster/wires    DEPS pintle_base)
 foreach(program cluster-check cluster-workload cluster-wires)
-  if(TARGET ${program})
-    set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-  endif()
+  set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 endforeach()
 foreach(source check.c check_events.c check_search.c history.c)
   target_sources(cluster-check PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/${source})
 endforeach()
-if(TARGET cluster-workload)
-  target_sources(cluster-workload PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/history.c)
-endif()
+target_sources(cluster-workload PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/history.c)
 
 # Whole clusters on simulated disks, clocks and networks.
 add_subdirectory(sim)
 add_subdirectory(mutants)
 
 include(kube.cmake)
+
+pintle_check_all_tests_are_built()
+
+# All that the tests with processes and the simulators need, without the unit tests.
+add_custom_target(test-programs)
+pintle_depend_on_programs(test-programs ${PROJECT_SOURCE_DIR})

@@ -5,7 +5,7 @@ endforeach()
 pintle_tests(DIR api/store DEPS pintle_server pintle_task)
 pintle_fuzz(store_messages DEPS pintle_store)
 pintle_fuzz(scheduler_config DEPS pintle_scheduler)
-foreach(folder schema object cel rules patch fields table storage request auth admit read write connect discovery custom upkeep serve)
+foreach(folder schema object cel rules patch fields table storage auth admit connect serve)
   pintle_tests(DIR api/kube/${folder} DEPS pintle_kube_${folder})
 endforeach()
 target_sources(api_fetch_test_fetch PRIVATE api/http/tls_certs.c)
@@ -42,10 +42,6 @@ foreach(source ${harnesses})
 endforeach()
 
 # Tests against running programs.
-file(GLOB kube_tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/kube/test_*.py)
-foreach(source ${kube_tests})
-  get_filename_component(stem ${source} NAME_WE)
-  add_test(NAME kube/${stem} COMMAND /usr/bin/python3 ${source})
-  set_tests_properties(kube/${stem} PROPERTIES LABELS system TIMEOUT 900 SKIP_RETURN_CODE 77
-    ENVIRONMENT "PINTLE_BINARY_DIR=${PROJECT_BINARY_DIR}")
-endforeach()
+pintle_python_tests(kube DEBUG
+  access connect controller_client controller_manager custom_resources dns kubelet_pods node_agent
+  node_cgroups node_volumes node_whole recorded_api scheduler service_proxy webhooks)

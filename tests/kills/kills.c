@@ -1,6 +1,6 @@
 /* kills.c - SIGKILL at random moments under load: nothing acknowledged may be lost.
  *
- * usage: kills PINTLE DATA_DIR PORT KILLS [SEED]
+ * usage: kills PINTLE DATA_DIR PORT KILLS SEED
  *
  * Each round starts the server on the same data directory, checks every key against what was acknowledged before, lets several
  * clients write for a random while, and kills it. A key's value is a counter: after a restart it must be at least the highest
@@ -250,11 +250,11 @@ static struct client *connect_ready(pid_t pid, const char *target)
 
 int main(int argc, char **argv)
 {
-    if (argc < 5) {
-        (void)fprintf(stderr, "usage: kills PINTLE DATA_DIR PORT KILLS [SEED]\n");
+    if (argc != 6) {
+        (void)fprintf(stderr, "usage: kills PINTLE DATA_DIR PORT KILLS SEED\n");
         return 2;
     }
-    uint64_t seed = argc > 5 ? (uint64_t)strtoull(argv[5], NULL, 10) : (uint64_t)getpid() * 2654435761u;
+    uint64_t seed = (uint64_t)strtoull(argv[5], NULL, 10);
     unsigned kills = (unsigned)strtoul(argv[4], NULL, 10);
     char url[64];
     char target[64];

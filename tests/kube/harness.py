@@ -17,6 +17,7 @@ import unittest
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.append(os.path.dirname(HERE))
+from seed import SEED  # noqa: E402,F401 (also seeds `random`)
 from ports import free_port  # noqa: E402
 
 BINARY_DIR = os.path.abspath(os.environ.get("PINTLE_BINARY_DIR", f"{ROOT}/build/release"))

@@ -4,6 +4,7 @@ import glob
 import gzip
 import json
 import os
+import random
 import re
 import socket
 import ssl
@@ -118,7 +119,7 @@ class Agent(KubeletCase):
                    f"--cache-dir={self.plane.dir}/cache"]
         self.start(pod("echo", "nc -ll -p 7007 -e cat & read a; echo got $a; read a; exit",
                        container={"stdin": True}, terminationGracePeriodSeconds=1))
-        data = os.urandom(2 << 20)
+        data = random.randbytes(2 << 20)
         done = subprocess.run([*kubectl, "exec", "-i", "echo", "--", "sh", "-c", "md5sum; exit 5"],
                               input=data, capture_output=True)
         self.assertEqual((done.returncode, done.stdout),

@@ -22,7 +22,7 @@ def inside(test_file):
         return
     if subprocess.run(["unshare", "-n", "-m", "true"], capture_output=True).returncode != 0:
         print("no namespaces here: skipped")
-        sys.exit(0)
+        sys.exit(77)
     with tempfile.TemporaryDirectory() as d:
         for name, text in (("resolv.conf", "nameserver 127.0.0.1\noptions timeout:1 attempts:1\n"), ("hosts", "127.0.0.1 localhost\n"),
                            ("nsswitch.conf", "hosts: files dns\n")):

@@ -34,7 +34,7 @@ class BadInput(unittest.TestCase):
 
     def setUp(self):
         # Freed memory goes back at once, so that what the process holds can be judged.
-        self.server = Server(self.flags, environment={"ASAN_OPTIONS": "quarantine_size_mb=1"}).start()
+        self.server = Server(self.flags, environment={"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=1"}).start()
         self.addCleanup(self.server.close)
         self.connections = []
         self.revision = 1

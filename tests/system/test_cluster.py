@@ -4,6 +4,7 @@ PINTLE_CLUSTER_SERVER names another server with etcd's flags to run the same sto
 """
 import json
 import os
+import random
 import re
 import subprocess
 import sys
@@ -233,7 +234,7 @@ def damage(directory):
             if size >= 4096:
                 with open(path, "r+b") as f:
                     f.seek(size // 4)
-                    f.write(os.urandom(min(size // 2, 1 << 20)))
+                    f.write(random.randbytes(min(size // 2, 1 << 20)))
                 hit += 1
     if hit == 0:
         raise AssertionError("no file to damage in " + directory)

@@ -1,12 +1,13 @@
-"""A few runs of random faults; tools/soak has the long ones. PINTLE_CLUSTER_SEED repeats a seed, PINTLE_CLUSTER_RUNS asks for more."""
+"""A few runs of random faults; tools/soak has the long ones. PINTLE_SEED repeats a seed, PINTLE_CLUSTER_RUNS asks for more."""
 import os
 import subprocess
 import sys
-import time
 import unittest
 
+import harness
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-SEED = os.environ.get("PINTLE_CLUSTER_SEED", str(int(time.time()) * 100 % (1 << 31)))
+SEED = os.environ.get("PINTLE_CLUSTER_SEED", str(harness.SEED % (1 << 31)))
 RUNS = os.environ.get("PINTLE_CLUSTER_RUNS", "1")
 
 

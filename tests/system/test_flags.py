@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import random
 import shutil
 import signal
 import socket
@@ -331,7 +332,7 @@ class Directory(Case):
                 path = os.path.join(data, "member", name)
                 os.makedirs(os.path.dirname(path), 0o700)
                 with open(path, "wb") as f:
-                    f.write(os.urandom(8192))
+                    f.write(random.randbytes(8192))
                 before = sorted(glob.glob(data + "/**", recursive=True))
                 self.assertIn(f"holds the {kind} of an etcd server", self.refuses())
                 self.assertEqual(sorted(glob.glob(data + "/**", recursive=True)), before)

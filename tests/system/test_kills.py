@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import unittest
 
-from harness import BINARY_DIR, PINTLE, free_port
+from harness import BINARY_DIR, PINTLE, SEED, free_port
 
 KILLS = os.environ.get("PINTLE_KILLS", "220")
 
@@ -14,7 +14,7 @@ class Kills(unittest.TestCase):
     def test_kills_under_load(self):
         directory = tempfile.mkdtemp(prefix="pintle-kills-")
         self.addCleanup(shutil.rmtree, directory, True)
-        done = subprocess.run([os.path.join(BINARY_DIR, "tests", "kills"), PINTLE, os.path.join(directory, "data"), str(free_port()), KILLS],
+        done = subprocess.run([os.path.join(BINARY_DIR, "tests", "kills"), PINTLE, os.path.join(directory, "data"), str(free_port()), KILLS, str(SEED)],
                               capture_output=True, text=True, timeout=540)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertIn(f"{KILLS} kills", done.stdout)

@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import random
 import shutil
 import signal
 import socket
@@ -301,7 +302,7 @@ class Misbehaviour(Case):
             c = socket.create_connection(("127.0.0.1", s.port), timeout=60)
             c.sendall(piece)
             stuck.append(c)
-        for garbage in (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\x16\x03\x01\xff\xff" + bytes(100), os.urandom(5000)):
+        for garbage in (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\x16\x03\x01\xff\xff" + bytes(100), random.randbytes(5000)):
             with socket.create_connection(("127.0.0.1", s.port), timeout=20) as c:
                 c.sendall(garbage)
                 try:

@@ -35,8 +35,8 @@ kube_sim_test(replay kube-sim --from 1 --seeds 10 --twice)
 # With the sanitizers these would take minutes.
 if(NOT CMAKE_C_FLAGS MATCHES "sanitize")
   # Each commit has seeds of its own, so a run on the same commit repeats a failure.
-  kube_sim_test(fresh sh -c [["$0" --from $((0x0$(git rev-parse HEAD | cut -c1-10) + 1))]]
-    $<TARGET_FILE:kube-sim>)
+  kube_sim_test(fresh sh -c [["$0" --from $("$1" "$2")]]
+    $<TARGET_FILE:kube-sim> ${PINTLE_PYTHON} ${PROJECT_SOURCE_DIR}/tests/seed.py)
   kube_sim_plant(no-wait frame/round.c "table->revision >= action->revision" "true")
   kube_sim_plant(no-retry frame/round.c "if (work->failed)" "if (false)")
   kube_sim_plant(stale-list frame/cache.c "e->list != table->n_lists" "false")
