@@ -14,7 +14,7 @@
 static const char *const subject_names[REPAIR_SUBJECTS] = {
     [REPAIR_LOG] = "log",       [REPAIR_DIRECTORY] = "directory", [REPAIR_STORE] = "store",
     [REPAIR_DIGEST] = "digest", [REPAIR_SPACE] = "space",         [REPAIR_DISK] = "disk",
-    [REPAIR_CLOCK] = "clock",   [REPAIR_RESTART] = "restart",
+    [REPAIR_CLOCK] = "clock",   [REPAIR_RESTART] = "restart",     [REPAIR_HISTORY] = "history",
 };
 
 struct repairs {

@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 
-#define REPAIR_TEXT_BYTES 512u /* of a status entry; a longer text is cut */
+#define REPAIR_TEXT_BYTES 768u /* of a status entry; a longer text is cut */
 
 /* Repairs of different subjects run independently. */
 enum repair_subject {
@@ -25,6 +25,7 @@ enum repair_subject {
     REPAIR_DISK,      /* hung disk */
     REPAIR_CLOCK,     /* paused process or machine */
     REPAIR_RESTART,   /* restart in place */
+    REPAIR_HISTORY,   /* a peer of another history */
     REPAIR_SUBJECTS
 };
 

@@ -245,6 +245,7 @@ struct snapshot_info {
     uint64_t bytes; /* of the file */
     uint64_t index; /* applied: consistent_index */
     uint64_t term;
+    uint64_t history; /* its name; 0: none */
     struct engine_conf conf; /* as of that index */
 };
 /* Walks the store once, to find the size. The engine outlives the snapshot. Errors: ERR_TOO_MANY_REQUESTS, ERR_CORRUPT, ERR_IO. */

@@ -17,6 +17,7 @@
 #include "base/metrics.h"
 #include "engine/digest.h"
 #include "engine/engine.h"
+#include "engine/history_name.h"
 #include "engine/index.h"
 #include "engine/lease.h"
 #include "engine/store.h"
@@ -177,6 +178,7 @@ struct engine {
     struct alarm alarms[ENGINE_ALARMS_MAX]; /* by type, then id */
     size_t n_alarms;
     char cluster_version[ENGINE_VERSION_BYTES];
+    struct history history;
     bool downgrading;
     char downgrade_target[ENGINE_VERSION_BYTES];
 
@@ -363,6 +365,7 @@ static inline uint64_t be64_get(const uint8_t *p)
 #define ROW_REVISION "revision" /* in BUCKET_PINTLE, as those below */
 #define ROW_WITNESS "witness"
 #define ROW_INSTALLED "installed" /* index and term of the snapshot the store was made of */
+#define ROW_HISTORY "history"
 #define ROW_FORMAT "format"
 #define FORMAT_VERSION 1u
 

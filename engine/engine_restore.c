@@ -201,6 +201,16 @@ static enum err restore_bucket(struct engine *e, struct backend_read *read, enum
     return err == ERR_END ? OK : err_wrap(ec, err, "load bucket %s", bucket_name(b));
 }
 
+static enum err restore_history(struct engine *e, struct backend_read *read, struct err_ctx *ec)
+{
+    struct slice row;
+    enum err err = get(e, read, BUCKET_PINTLE, ROW_HISTORY, &row);
+    if (err == OK && history_decode(row, &e->history) != OK) {
+        return err_set(ec, ERR_CORRUPT, "bucket pintle: history: %zu bytes", row.len);
+    }
+    return err == ERR_NOT_FOUND ? OK : err;
+}
+
 static enum err restore_small(struct engine *e, struct backend_read *read, struct err_ctx *ec)
 {
     static const enum bucket small[] = {BUCKET_AUTH,    BUCKET_AUTH_ROLES,      BUCKET_AUTH_USERS,
@@ -208,7 +218,7 @@ static enum err restore_small(struct engine *e, struct backend_read *read, struc
                                         BUCKET_MEMBERS_REMOVED, BUCKET_CLUSTER,
                                         /* Walked only to verify their sums. */
                                         BUCKET_META, BUCKET_PINTLE};
-    enum err err = OK;
+    enum err err = restore_history(e, read, ec);
     for (size_t i = 0; err == OK && i < ARRAY_LEN(small); i++) {
         err = restore_bucket(e, read, small[i], ec);
     }

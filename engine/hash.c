@@ -208,7 +208,8 @@ static bool is_skipped(enum bucket b, struct slice key)
 {
     return b == BUCKET_META &&
            (slice_eq(key, slice_str(ROW_CONSISTENT_INDEX)) || slice_eq(key, slice_str(ROW_TERM)) ||
-            slice_eq(key, slice_str("storageVersion")));
+            slice_eq(key, slice_str("storageVersion")) ||
+            slice_eq(key, slice_str(ROW_SNAPSHOT_HISTORY)));
 }
 
 static enum err hash_bucket(const struct store_read *read, enum bucket b, uint32_t *crc,

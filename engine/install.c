@@ -87,6 +87,9 @@ static enum err copy_bucket(struct copier *c, struct bolt_reader *r, enum bucket
     struct slice value;
     enum err e;
     while ((e = bolt_next(r, &key, &value, ec)) == OK) {
+        if (b == BUCKET_META && slice_eq(key, slice_str(ROW_SNAPSHOT_HISTORY))) {
+            continue;
+        }
         if (b == BUCKET_META) {
             note_meta(c, key, value);
         }
@@ -192,6 +195,11 @@ static enum err put_own_rows(struct copier *c, struct err_ctx *ec)
     be64_put(installed, c->index);
     be64_put(installed + 8, c->term);
     e = put(c, BUCKET_PINTLE, slice_str(ROW_FORMAT), slice_of(number, 8), ec);
+    if (e == OK && c->origin != NULL) {
+        uint8_t history[HISTORY_ROW_BYTES];
+        history_encode(c->origin->history, history);
+        e = put(c, BUCKET_PINTLE, slice_str(ROW_HISTORY), slice_of(history, sizeof(history)), ec);
+    }
     return e == OK ? put(c, BUCKET_PINTLE, slice_str(ROW_INSTALLED), slice_of(installed, 16), ec) : e;
 }
 
@@ -324,6 +332,7 @@ static void swap_shared(struct engine *e, struct engine *s)
     e->n_alarms = s->n_alarms;
     memcpy(e->alarms, s->alarms, sizeof(e->alarms));
     memcpy(e->cluster_version, s->cluster_version, sizeof(e->cluster_version));
+    e->history = s->history;
     e->downgrading = s->downgrading;
     memcpy(e->downgrade_target, s->downgrade_target, sizeof(e->downgrade_target));
     atomic_store(&e->revision, atomic_load(&s->revision));

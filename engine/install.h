@@ -13,6 +13,7 @@
 
 #include "engine/bolt.h"
 #include "engine/engine.h"
+#include "engine/history_name.h"
 
 /* Where stores lie. LMDB: a folder (store_place_lmdb). In memory: tests. */
 struct store_place {
@@ -43,6 +44,7 @@ MUST_CHECK enum err engine_stage(const struct engine_config *cfg, const struct s
 struct snapshot_origin {
     uint64_t index, term;
     struct engine_conf conf;
+    struct history history;
 };
 /* As engine_stage, for a file that may be of an older etcd: before 3.5 it names neither term nor configuration, and its index may be behind by entries that
  * changed nothing. The staged state is then of `origin` in all three. ERR_CORRUPT also when the file is ahead of it. */

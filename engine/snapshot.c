@@ -6,7 +6,7 @@
  *
  * The buckets are etcd's already, with three differences: a record's value is followed by our
  * checksum, which is verified and left behind; our own bucket comes last and is left out; the
- * version of the schema is added unless the store has it.
+ * version of the schema is added unless the store has it. The name of the history is added too.
  */
 #include <stdlib.h>
 
@@ -32,6 +32,7 @@ struct engine_snapshot {
     struct engine *e;
     struct store_read read; /* owned */
     bool has_version;          /* the store names its schema itself */
+    struct history history;
     struct feed feed;
     struct bytes out; /* what the writer gave and nobody took, from out_at on */
     size_t out_at;
@@ -78,24 +79,34 @@ static enum err begin_bucket(struct engine_snapshot *s, struct err_ctx *ec)
     return store_read_ops(&s->read)->cursor_open(s->read.read, b, (struct slice){0}, &f->cursor, ec);
 }
 
-/* All of `meta` at once: it is small, and the added row goes between others. */
+/* All of `meta` at once: it is small, and the added rows go between others. */
 static enum err feed_meta(struct engine_snapshot *s, struct err_ctx *ec)
 {
     const struct backend_ops *ops = store_read_ops(&s->read);
     struct feed *f = &s->feed;
-    struct slice version = slice_str(ROW_STORAGE_VERSION);
-    bool due = !s->has_version;
+    uint8_t name[8];
+    be64_put(name, s->history.name);
+    struct {
+        struct slice key, value;
+        bool due;
+    } added[] = {
+        {slice_str(ROW_SNAPSHOT_HISTORY), slice_of(name, sizeof(name)), s->history.name != 0},
+        {slice_str(ROW_STORAGE_VERSION), slice_str(ENGINE_STORAGE_VERSION), !s->has_version},
+    };
     enum err e = OK;
     while (e == OK) {
         struct slice key;
         struct slice value;
         e = ops->cursor_next(f->cursor, &key, &value);
-        if (due && (e == ERR_END || (e == OK && slice_cmp(version, key) < 0))) {
-            due = false;
-            enum err added = add(f, version, slice_str(ENGINE_STORAGE_VERSION), ec);
-            e = added == OK ? e : added;
+        for (size_t i = 0; i < ARRAY_LEN(added); i++) {
+            if (added[i].due && (e == ERR_END || (e == OK && slice_cmp(added[i].key, key) < 0))) {
+                added[i].due = false;
+                enum err failure = add(f, added[i].key, added[i].value, ec);
+                e = failure == OK ? e : failure;
+            }
         }
-        if (e == OK) {
+        /* A restore leaves the name of the snapshot's history behind. */
+        if (e == OK && !slice_eq(key, added[0].key)) {
             e = add(f, key, value, ec);
         }
     }
@@ -186,6 +197,7 @@ static enum err prepare(struct engine_snapshot *s, struct snapshot_info *info, s
         return err_set(ec, e, "bucket meta: " ROW_STORAGE_VERSION);
     }
     s->has_version = e == OK;
+    info->history = s->history.name;
     s->feed = (struct feed){.writer = bolt_measure_create(), .measuring = true};
     bolt_add_sum(s->feed.writer);
     e = OK;
@@ -227,6 +239,7 @@ enum err engine_snapshot_open(struct engine *e, struct engine_snapshot **out,
     s->e = e;
     lock_read(e);
     enum err err = store_read_begin(e, &s->read, ec);
+    s->history = e->history;
     unlock(e);
     if (err == OK) {
         err = prepare(s, &found, ec);

@@ -1,77 +1,21 @@
-/* witness.c - the files WITNESS and LOSS; see repair.h.
- *
- * Each is a row of 64-bit numbers followed by their hash, and fits one sector.
- */
+/* witness.c - the files WITNESS and LOSS; see repair.h. Both have the form of note.h. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/hash.h"
 #include "base/mem.h"
+#include "wal/note.h"
 #include "wal/repair.h"
 #include "wal/wal_internal.h"
 
 #define WITNESS_NAME "WITNESS"
 #define LOSS_NAME "LOSS"
-#define NUMBER_BYTES sizeof(uint64_t)
 #define WITNESS_NUMBERS 13u
-#define ROW_BYTES_MAX ((WITNESS_NUMBERS + 1u) * NUMBER_BYTES)
 
-static_assert(sizeof(struct wal_witness) == WITNESS_NUMBERS * NUMBER_BYTES,
+static_assert(sizeof(struct wal_witness) == WITNESS_NUMBERS * sizeof(uint64_t),
               "the file holds the fields in their order");
-
-/* Returns the length. */
-static size_t encode_row(const uint64_t *numbers, size_t n, uint8_t out[ROW_BYTES_MAX])
-{
-    for (size_t i = 0; i < n; i++) {
-        wal_put_u64(out + i * NUMBER_BYTES, numbers[i]);
-    }
-    wal_put_u64(out + n * NUMBER_BYTES, hash64(out, n * NUMBER_BYTES));
-    return (n + 1) * NUMBER_BYTES;
-}
-
-static enum err read_row(struct vfs *vfs, const char *dir, const char *name, uint64_t *numbers,
-                         size_t n, struct err_ctx *ec)
-{
-    char *path = wal_path(dir, name);
-    struct vfs_file *file = NULL;
-    enum err e = vfs->ops->open(vfs, path, VFS_READ, &file, ec);
-    free(path);
-    if (e != OK) {
-        return e;
-    }
-    uint8_t row[ROW_BYTES_MAX];
-    size_t bytes = n * NUMBER_BYTES;
-    size_t got = 0;
-    e = file->ops->pread(file, row, bytes + NUMBER_BYTES, 0, &got, ec);
-    file->ops->close(file);
-    if (e != OK) {
-        return e;
-    }
-    if (got != bytes + NUMBER_BYTES || wal_get_u64(row + bytes) != hash64(row, bytes)) {
-        return err_set(ec, ERR_CORRUPT, "%s/%s: checksum mismatch", dir, name);
-    }
-    for (size_t i = 0; i < n; i++) {
-        numbers[i] = wal_get_u64(row + i * NUMBER_BYTES);
-    }
-    return OK;
-}
-
-static enum err remove_row(struct vfs *vfs, const char *dir, const char *name, struct err_ctx *ec)
-{
-    char *path = wal_path(dir, name);
-    struct vfs_stat st;
-    enum err e = vfs->ops->stat(vfs, path, &st, ec);
-    if (e == OK) {
-        e = vfs->ops->unlink(vfs, path, ec);
-    }
-    if (e == OK) {
-        e = vfs->ops->sync_dir(vfs, dir, ec);
-    }
-    free(path);
-    return e == ERR_NOT_FOUND ? OK : e;
-}
+static_assert(WITNESS_NUMBERS <= WAL_NOTE_NUMBERS_MAX, "the witness is a note");
 
 /* ---- the witness ---- */
 
@@ -79,7 +23,7 @@ enum err wal_witness_read(struct vfs *vfs, const char *dir, struct wal_witness *
                           struct err_ctx *ec)
 {
     uint64_t numbers[WITNESS_NUMBERS] = {0};
-    enum err e = read_row(vfs, dir, WITNESS_NAME, numbers, WITNESS_NUMBERS, ec);
+    enum err e = wal_note_read(vfs, dir, WITNESS_NAME, numbers, WITNESS_NUMBERS, ec);
     memcpy(out, numbers, sizeof(*out));
     return e == ERR_NOT_FOUND || e == ERR_CORRUPT ? OK : e;
 }
@@ -90,15 +34,15 @@ enum err wal_witness_write(struct wal *w, const struct wal_witness *witness, str
         return OK;
     }
     uint64_t numbers[WITNESS_NUMBERS];
-    uint8_t row[ROW_BYTES_MAX];
+    uint8_t row[WAL_NOTE_BYTES_MAX];
     memcpy(numbers, witness, sizeof(numbers));
-    struct iovec iov = {row, encode_row(numbers, WITNESS_NUMBERS, row)};
+    struct iovec iov = {row, wal_note_encode(numbers, WITNESS_NUMBERS, row)};
     return w->witness->ops->pwritev(w->witness, &iov, 1, 0, ec);
 }
 
 enum err wal_witness_remove(struct wal *w, struct err_ctx *ec)
 {
-    return remove_row(w->vfs, w->dir, WITNESS_NAME, ec);
+    return wal_note_remove(w->vfs, w->dir, WITNESS_NAME, ec);
 }
 
 struct wal_witness wal_witness_of(const struct wal *w, uint64_t bytes)
@@ -171,21 +115,16 @@ enum err wal_witness_owner(struct vfs *vfs, const char *dir, struct wal_identity
 enum err wal_loss_write(const struct wal_config *cfg, const struct wal_end *end, struct err_ctx *ec)
 {
     if (end->index == 0) {
-        return remove_row(cfg->vfs, cfg->dir, LOSS_NAME, ec);
+        return wal_note_remove(cfg->vfs, cfg->dir, LOSS_NAME, ec);
     }
     const uint64_t numbers[] = {end->index, end->term};
-    uint8_t row[ROW_BYTES_MAX];
-    size_t bytes = encode_row(numbers, ARRAY_LEN(numbers), row);
-    char *path = wal_path(cfg->dir, LOSS_NAME);
-    enum err e = vfs_write_file(cfg->vfs, path, slice_of(row, bytes), ec);
-    free(path);
-    return e;
+    return wal_note_write(cfg->vfs, cfg->dir, LOSS_NAME, numbers, ARRAY_LEN(numbers), ec);
 }
 
 enum err wal_loss_read(const struct wal_config *cfg, struct wal_end *out, struct err_ctx *ec)
 {
     uint64_t numbers[2] = {0};
-    enum err e = read_row(cfg->vfs, cfg->dir, LOSS_NAME, numbers, ARRAY_LEN(numbers), ec);
+    enum err e = wal_note_read(cfg->vfs, cfg->dir, LOSS_NAME, numbers, ARRAY_LEN(numbers), ec);
     *out = (struct wal_end){.index = numbers[0], .term = numbers[1]};
     return e == ERR_NOT_FOUND ? OK : e;
 }

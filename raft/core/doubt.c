@@ -11,7 +11,6 @@
 
 #include "raft/core/internal.h"
 
-#define FOUNDING_TERM 1u /* of the entries that add the founders; it has no leader */
 /* A candidacy lasts less than two election timeouts. The start-up rule skips less than one. */
 #define CANDIDACY_TIMEOUTS 3u
 /* Up to this many voters, a quorum without this member consists of all the others. */
@@ -145,7 +144,7 @@ void raft_doubt_contradicted(struct raft *r, const struct raft_message *m)
  * an entry of a later term. */
 static void judge_founding(struct raft *r, const struct raft_message *m)
 {
-    bool history = m->log_term > FOUNDING_TERM;
+    bool history = m->log_term > RAFT_FOUNDING_TERM;
     if (asks_for_vote(m) && history) {
         bool newcomer = (m->reject_hint & RAFT_HINT_NEWCOMER) != 0;
         begin(r, newcomer ? RAFT_DOUBT_UNPROVEN : RAFT_DOUBT_LOST);

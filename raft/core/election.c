@@ -103,8 +103,9 @@ static void become_leader(struct raft *r)
     /* There may be a conf change among the entries that are not applied yet: looking for it costs
      * more than waiting for the end of the log. */
     r->pending_conf_index = raft_log_last(&r->log);
-    struct raft_entry empty = {0};
-    bool appended = raft_append_own(r, &empty, 1);
+    bool first = raft_log_last_term(&r->log) <= RAFT_FOUNDING_TERM;
+    struct raft_entry entry = {.data = first ? r->first_entry : NULL};
+    bool appended = raft_append_own(r, &entry, 1);
     ASSERT(appended);
     RAFT_TRACE(r, RAFT_LOG_INFO, "%" PRIx64 " became leader at term %" PRIu64, r->id, r->term);
 }

@@ -178,6 +178,7 @@ void raft_destroy(struct raft **rp)
     if (r == NULL) {
         return;
     }
+    buf_unref(&r->first_entry);
     raft_log_deinit(&r->log);
     raft_tracker_deinit(&r->tracker);
     raft_reads_deinit(&r->pending_reads);
@@ -191,6 +192,17 @@ void raft_destroy(struct raft **rp)
     raft_snapshot_destroy(&r->snapshot_out);
     free(r);
     *rp = NULL;
+}
+
+void raft_set_first_entry(struct raft *r, struct buf *data)
+{
+    buf_unref(&r->first_entry);
+    r->first_entry = buf_ref(data);
+}
+
+const struct raft_entry *raft_entry_at(const struct raft *r, uint64_t index)
+{
+    return raft_log_at(&r->log, index);
 }
 
 /* ---- sending ---- */

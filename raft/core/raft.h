@@ -56,6 +56,8 @@
 /* Terms and indexes in messages are below this, so that one more never wraps. */
 #define RAFT_NUMBER_MAX (UINT64_C(1) << 62)
 
+#define RAFT_FOUNDING_TERM 1u /* of the entries that add the founders; it has no leader */
+
 #define RAFT_NONE 0u                 /* no member */
 #define RAFT_LOCAL_APPEND UINT64_MAX /* `from` of messages that the log's completion feeds back */
 #define RAFT_LOCAL_APPLY (UINT64_MAX - 1u)
@@ -135,6 +137,13 @@ struct raft_snapshot {
     struct buf *data; /* NULL: empty; owned reference */
 };
 
+/* Our addition to a message: the sender's history (raft/member/stamp.h). Raft does not read it. */
+struct raft_stamp {
+    uint64_t name;
+    uint64_t origin;
+    uint8_t flags; /* 0: there is no stamp */
+};
+
 /* raftpb.Message. A field that a type does not use is 0. Made by raft_message_create, freed by
  * raft_message_destroy; immutable once given away. */
 struct raft_message {
@@ -150,6 +159,7 @@ struct raft_message {
     uint64_t reject_hint;
     uint8_t context_len;
     uint8_t context[RAFT_CONTEXT_BYTES_MAX];
+    struct raft_stamp stamp;
     struct raft_snapshot *snapshot; /* owned; NULL: none */
     size_t n_entries;
     struct raft_entry *entries; /* inside the message's own allocation; data are owned references */
@@ -263,6 +273,10 @@ struct raft; /* opaque */
 MUST_CHECK enum err raft_create(const struct raft_config *config, struct raft **out,
                                 struct err_ctx *ec);
 void raft_destroy(struct raft **r);
+
+/* The data (ref'd) of this member's first entry as leader, if no elected entry precedes it. Without
+ * this call that entry is empty, like the first of any other term. */
+void raft_set_first_entry(struct raft *r, struct buf *data);
 
 /* ---- events ---- */
 
@@ -424,5 +438,7 @@ size_t raft_peers(const struct raft *r, struct raft_peer *out, size_t max);
 
 /* The term of an entry that is in memory, or of the one just below; 0 when unknown. */
 uint64_t raft_term_of(const struct raft *r, uint64_t index);
+/* An entry that is in memory; borrowed until the next call. */
+const struct raft_entry *raft_entry_at(const struct raft *r, uint64_t index);
 
 #endif

@@ -17,6 +17,7 @@
 void act_send(struct member *m, struct raft_message *message)
 {
     disk_stamp(m, message);
+    history_stamp(m, message);
     if (m->n_out == m->out_cap) {
         m->out_cap = m->out_cap == 0 ? 64 : 2 * m->out_cap;
         m->out = xrealloc(m->out, m->out_cap * sizeof(struct raft_message *));

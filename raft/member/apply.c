@@ -148,10 +148,15 @@ static void apply_one(struct member *m, const struct raft_entry *e)
 {
     struct apply_result r;
     uint64_t before = m->recent_ns;
+    /* The entry that names the history is no request. */
+    bool names = e->index == m->history.first_index && e->type == RAFT_ENTRY_NORMAL;
+    struct slice data = buf_slice(names ? NULL : e->data);
     /* Whether somebody here waits for the answer is known only after decoding; no waiters at all is the cheap case. */
-    engine_apply(m->engine, e->index, e->term, (uint32_t)e->type, buf_slice(e->data), m->n_waiters > 0, m->now_ms, &r);
+    engine_apply(m->engine, e->index, e->term, (uint32_t)e->type, data, m->n_waiters > 0, m->now_ms, &r);
     m->recent_ns = clock_now_ns(m->cfg.clock);
-    measure_apply(m, e, &r, m->recent_ns - before);
+    if (!names) {
+        measure_apply(m, e, &r, m->recent_ns - before);
+    }
     if (e->type != RAFT_ENTRY_NORMAL) {
         apply_conf_change(m, e, r.err);
     }
@@ -230,6 +235,7 @@ void apply_some(struct member *m)
     uint64_t before = engine_applied_index(m->engine);
     uint64_t last = 0;
     bool members = false;
+    history_settle(m);
     m->recent_ns = clock_now_ns(m->cfg.clock);
     for (size_t i = 0; apply_may(m); i++) {
         struct raft_entry e = q->v[q->first];
@@ -256,6 +262,7 @@ void apply_some(struct member *m)
     set_witness(m);
     if (members) { /* who was removed goes when the others know it (follow.c), and a crash must not make them forget */
         act_write_held(m);
+        history_members_changed(m);
     }
     compact_log(m);
     size_t pending = engine_pending_bytes(m->engine);

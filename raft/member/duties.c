@@ -113,7 +113,7 @@ void duties_turn(struct member *m)
         return;
     }
     bool due = m->now_ms >= m->duty_again_ms;
-    if (due && !m->published && !m->publishing && !suspect_incomplete(m) && duties_may_publish(m)) {
+    if (due && !m->published && !m->publishing && !suspect_incomplete(m) && history_is_durable(m) && duties_may_publish(m)) {
         duties_publish(m);
     }
     if (!atomic_load_explicit(&m->is_leader, memory_order_relaxed)) {

@@ -25,7 +25,7 @@ uint64_t follow_best_voter(const struct member *m)
         if (since != 0 && disk_is_troubled(m, voters->id[i])) {
             since = UINT64_MAX - 1; /* the last choice */
         }
-        if (since != 0 && since < best_since) {
+        if (since != 0 && since < best_since && !history_is_stranger(m, voters->id[i])) {
             best = voters->id[i];
             best_since = since;
         }
@@ -91,6 +91,8 @@ static enum err receive(struct member *m, const struct raft_message *message)
     enum err e = raft_receive(m->raft, message);
     if (e == ERR_CORRUPT) {
         suspect_contradicted(m, message);
+    } else if (e == OK) {
+        history_received(m, message);
     }
     return e;
 }
@@ -102,7 +104,7 @@ static bool is_deferred(const struct raft_message *message, enum err e)
 
 void follow_message(struct member *m, struct raft_message *message)
 {
-    enum err e = receive(m, message);
+    enum err e = history_admits(m, message) ? receive(m, message) : ERR_FOREIGN;
     if (is_deferred(message, e) && m->n_held_proposals < MEMBER_HELD_PROPOSALS_MAX) {
         if (m->held_proposals == NULL) {
             m->held_proposals = xalloc(MEMBER_HELD_PROPOSALS_MAX * sizeof(m->held_proposals[0]));
@@ -310,6 +312,7 @@ void follow_turn(struct member *m)
     }
     report_failures(m);
     suspect_turn(m);
+    history_turn(m);
     campaign(m);
     if (m->cfg.fast_forward) {
         fast_forward(m);

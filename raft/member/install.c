@@ -48,6 +48,7 @@ enum err member_stage(struct member *m, const struct bolt_source *src, const str
     }
     struct snapshot_origin *origin = xcalloc(1, sizeof(*origin));
     origin_of(message->snapshot, origin);
+    origin->history = history_of_snapshot(message);
     enum err e = engine_stage_of(&m->engine_cfg, m->cfg.place, src, origin, out, ec);
     free(origin);
     if (e != OK) {
@@ -78,7 +79,10 @@ void install_begin(struct member *m, struct member_op *op)
     ASSERT(m->install == NULL); /* one at a time: `staging` */
     m->install = op;
     /* Whether raft takes it has to show at once (take_inbox), which it does only while act() may run. */
-    enum err e = m->n_log_inflight < MEMBER_LOG_INFLIGHT_MAX ? raft_receive(m->raft, op->message) : ERR_BUSY;
+    enum err e = m->n_log_inflight < MEMBER_LOG_INFLIGHT_MAX ? OK : ERR_BUSY;
+    if (e == OK) {
+        e = history_admits(m, op->message) ? raft_receive(m->raft, op->message) : ERR_FOREIGN;
+    }
     if (e != OK) {
         log_warn(m->cfg.log, "refused a snapshot", F_HEX("from", op->message->from), F_STR("error", err_text(e)));
         finish(m, op, e);
@@ -115,6 +119,7 @@ void install_placed(struct member *m, struct member_op *op)
     uint64_t term = staged_term(op->staged);
     ops_hand_on(m); /* what was changed before goes out before */
     engine_adopt(m->engine, &op->staged);
+    history_installed(m, op->message);
     atomic_store_explicit(&m->staging, false, memory_order_release);
     apply_drop(m, index);
     m->installing = false;

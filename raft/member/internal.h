@@ -16,6 +16,7 @@
 #include "raft/core/raft.h"
 #include "raft/member/announce.h"
 #include "raft/member/disk.h"
+#include "raft/member/history.h"
 #include "raft/member/limits.h"
 #include "raft/member/member.h"
 #include "raft/member/rewrite.h"
@@ -102,6 +103,7 @@ struct member {
     /* Member loop only. */
     struct raft *raft; /* owned */
     struct suspect suspect;
+    struct member_history history;
     uint64_t now_ms;
     uint64_t recent_ns; /* for metrics: read at the start of a turn and after each applied entry */
     uint64_t tick_at_ms;

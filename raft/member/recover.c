@@ -180,6 +180,7 @@ static enum err create_raft(struct member *m, const struct replay *r, uint64_t a
     free(rc);
     if (e == OK) {
         raft_suspect(m->raft, m->suspect.loss.term, m->suspect.loss.index);
+        history_offer_name(m);
     }
     return err_wrap(ec, e, "log in %s", m->cfg.wal_dir);
 }
@@ -500,6 +501,9 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
     if (e == OK) {
         engine_set_max_learners(m->engine, cfg->max_learners);
         m->compacted_to = engine_physical_compact_revision(m->engine);
+        e = history_open(m, ec);
+    }
+    if (e == OK) {
         e = open_log(m, ec);
     }
     if (e != OK) {

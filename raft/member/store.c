@@ -80,6 +80,9 @@ enum err member_store_flush(struct member *m, bool force, bool *more)
         e = flush(m, force, more);
         member_store_watch(m);
     }
+    if (e == OK) {
+        history_note(m);
+    }
     atomic_store(&m->disk.commit_since_ms, 0);
     if (e == OK && !force && !*more) {
         rewrite_if_due(m);

@@ -1,6 +1,4 @@
 /* suspect.c - the member loop's part in the repair of a log; see suspect.h. */
-#include <stdlib.h>
-
 #include "raft/member/internal.h"
 
 static const struct {
@@ -57,14 +55,7 @@ void suspect_contradicted(struct member *m, const struct raft_message *message)
 void suspect_add_hints(struct member *m, struct raft_message *request)
 {
     request->reject_hint = raft_is_pair(m->raft, request->to) ? RAFT_HINT_PAIR : 0;
-    size_t n = 0;
-    struct member_info *members = engine_members(m->engine, &n);
-    for (size_t i = 0; i < n; i++) {
-        if (members[i].id == request->to && members[i].client_urls[0] == NULL) {
-            request->reject_hint |= RAFT_HINT_NEWCOMER;
-        }
-    }
-    free(members);
+    request->reject_hint |= raft_ids_has(&m->history.ran, request->to) ? 0 : RAFT_HINT_NEWCOMER;
 }
 
 static void report(struct member *m, enum suspect_stage stage)

@@ -11,11 +11,17 @@
  */
 #include "raft/peer/codec.h"
 
+#include <endian.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/wire.h"
+
+/* Ours, far from etcd's numbers: flags, name and origin, the two as 8 bytes, big-endian. */
+#define STAMP_FIELD 2000u
+#define STAMP_BYTES 17u
+#define STAMP_FIELD_BYTES (STAMP_BYTES + 3u) /* its tag takes two bytes */
 
 /* ---- writing ---- */
 
@@ -117,7 +123,17 @@ size_t peer_message_bytes(const struct raft_message *m)
     if (m->snapshot != NULL) {
         n += run_bytes(peer_snapshot_bytes(m->snapshot));
     }
+    n += m->stamp.flags == 0 ? 0 : STAMP_FIELD_BYTES;
     return m->context_len == 0 ? n : n + run_bytes(m->context_len);
+}
+
+static uint8_t *put_stamp(uint8_t *p, const struct raft_stamp *stamp)
+{
+    const uint64_t numbers[] = {htobe64(stamp->name), htobe64(stamp->origin)};
+    p = put_head(p, STAMP_FIELD, STAMP_BYTES);
+    p[0] = stamp->flags;
+    memcpy(p + 1, numbers, sizeof(numbers));
+    return p + STAMP_BYTES;
 }
 
 static uint8_t *put_message(uint8_t *p, const struct raft_message *m)
@@ -142,7 +158,8 @@ static uint8_t *put_message(uint8_t *p, const struct raft_message *m)
     if (m->context_len > 0) {
         p = put_run(p, 12, m->context, m->context_len);
     }
-    return put_number(p, 13, m->vote);
+    p = put_number(p, 13, m->vote);
+    return m->stamp.flags == 0 ? p : put_stamp(p, &m->stamp);
 }
 
 static void grown(struct bytes *out, size_t len, const uint8_t *end)
@@ -420,12 +437,25 @@ static enum err read_nested(struct raft_message *m, const struct wire_field *f, 
     return OK;
 }
 
+/* A later version may append more. Anything shorter is not a stamp. */
+static void read_stamp(const struct wire_field *f, struct raft_stamp *stamp)
+{
+    uint64_t numbers[2];
+    if (f->type == WIRE_LEN && f->bytes.len >= STAMP_BYTES && f->bytes.data[0] != 0) {
+        memcpy(numbers, f->bytes.data + 1, sizeof(numbers));
+        *stamp = (struct raft_stamp){be64toh(numbers[0]), be64toh(numbers[1]), f->bytes.data[0]};
+    }
+}
+
 static enum err read_message(struct slice in, struct raft_message *m)
 {
     struct wire_field f;
     size_t n_read = 0;
     enum err e;
     while ((e = wire_next(&in, &f)) == OK) {
+        if (f.number == STAMP_FIELD) {
+            read_stamp(&f, &m->stamp);
+        }
         if (f.number > 13) {
             continue;
         }

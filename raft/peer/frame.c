@@ -78,7 +78,9 @@ static bool continues(const struct peer_encoder *e, const struct raft_message *m
 {
     bool bare = m->vote == 0 && !m->reject && m->reject_hint == 0 && m->context_len == 0 &&
                 m->snapshot == NULL && m->from == e->local && m->to == e->remote;
-    return bare && e->term != 0 && m->term == e->term && m->log_term == e->term &&
+    bool same_stamp = m->stamp.flags == e->stamp.flags && m->stamp.name == e->stamp.name &&
+                      m->stamp.origin == e->stamp.origin;
+    return bare && same_stamp && e->term != 0 && m->term == e->term && m->log_term == e->term &&
            m->index == e->index;
 }
 
@@ -98,6 +100,7 @@ static void encode_append(struct peer_encoder *e, const struct raft_message *m, 
         add_u8(out, TYPE_MESSAGE);
         add_message(out, m);
         e->term = m->term;
+        e->stamp = m->stamp;
     }
     e->index = last;
 }
@@ -303,6 +306,7 @@ static enum err on_body(struct peer_decoder *d, struct slice part, enum peer_fra
     }
     if (d->stream == PEER_STREAM_APPEND) {
         d->term = m->term;
+        d->stamp = m->stamp;
         d->index = m->n_entries == 0 ? m->index : m->entries[m->n_entries - 1].index;
     }
     *frame = PEER_FRAME_MESSAGE;
@@ -358,6 +362,7 @@ static struct raft_message *on_commit(struct peer_decoder *d, uint64_t commit)
     m->to = d->local;
     m->term = d->term;
     m->log_term = d->term;
+    m->stamp = d->stamp;
     m->index = d->index;
     m->commit = commit;
     if (d->n_read > 0) {

@@ -1,8 +1,10 @@
 /* import.c - etcd's data directory becomes ours, in place; see migrate.h. */
+#include "base/assert.h"
 #include "tools/migrate/etcd_member.h"
 #include "tools/migrate/guard.h"
 #include "tools/migrate/layout.h"
 #include "tools/migrate/migrate.h"
+#include "wal/note.h"
 
 #define BATCH_ENTRIES 1024u
 #define BATCH_BYTES (8u << 20)
@@ -58,7 +60,10 @@ static enum err write_log(struct etcd_member *etcd, const char *dir, struct err_
     struct wal_batch batch = {.has_hard_state = true, .hard_state = settled_state(etcd)};
     e = e == OK ? wal_append(log, &batch, NULL, ec) : e;
     wal_close(&log);
-    return e;
+    /* etcd keeps no name, so named members must not take this one for a stranger. */
+    const uint64_t mixed[WAL_NOTE_HISTORY_NUMBERS] = {0, 0, true};
+    return e == OK ? wal_note_write(vfs_real(), dir, WAL_NOTE_HISTORY, mixed, ARRAY_LEN(mixed), ec)
+                   : e;
 }
 
 static enum err convert(const struct migration *m, struct etcd_member *etcd, struct err_ctx *ec)

@@ -111,6 +111,7 @@ enum err store_file_write_lmdb(struct store_file *file, const char *dir, uint64_
                                struct err_ctx *ec)
 {
     store_head_drop(&file->head, BUCKET_BIT(BUCKET_PINTLE), NULL);
+    store_head_drop(&file->head, BUCKET_BIT(BUCKET_META), ROW_SNAPSHOT_HISTORY);
     store_head_put_number(&file->head, BUCKET_PINTLE, ROW_FORMAT, FORMAT_VERSION);
     enum err e = write_small_buckets(file, dir, ec);
     if (e != OK) {

@@ -1,0 +1,207 @@
+/* history.c - stamping messages, and refusing those of another history; see history.h. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "raft/member/internal.h"
+#include "raft/member/stamp.h"
+
+void history_members_changed(struct member *m)
+{
+    size_t n = 0;
+    struct member_info *members = engine_members(m->engine, &n);
+    m->history.ran.n = 0;
+    for (size_t i = 0; i < n && m->history.ran.n < RAFT_MEMBERS_MAX; i++) {
+        if (members[i].client_urls[0] != NULL) {
+            raft_ids_add(&m->history.ran, members[i].id);
+        }
+    }
+    free(members);
+}
+
+static struct raft_stamp stamp_for(struct member *m, uint64_t receiver)
+{
+    history_settle(m);
+    const struct member_history *h = &m->history;
+    struct history own = h->known;
+    unsigned flags = STAMP_PRESENT | (raft_ids_has(&h->ran, receiver) ? STAMP_RAN : 0);
+    const struct raft_entry *first = h->young ? history_first_elected(m) : NULL;
+    if (first != NULL && !history_entry_decode(buf_slice(first->data), &own)) {
+        flags |= STAMP_MIXED; /* the first leader gives no names */
+    } else if (h->young) {
+        flags |= STAMP_YOUNG;
+        own.origin = h->origin;
+    }
+    flags |= h->known.mixed ? STAMP_MIXED : 0;
+    return (struct raft_stamp){own.name, own.origin, (uint8_t)flags};
+}
+
+void history_stamp(struct member *m, struct raft_message *message)
+{
+    message->stamp = stamp_for(m, message->to);
+}
+
+/* --- strangers --- */
+
+static size_t find_stranger(const struct member_history *h, uint64_t id)
+{
+    size_t i = 0;
+    while (i < h->n_strangers && h->strangers[i].id != id) {
+        i++;
+    }
+    return i;
+}
+
+bool history_is_stranger(const struct member *m, uint64_t id)
+{
+    return find_stranger(&m->history, id) < m->history.n_strangers;
+}
+
+static void meet_stranger(struct member *m, const struct raft_stamp *own,
+                          const struct raft_message *message)
+{
+    struct member_history *h = &m->history;
+    size_t i = find_stranger(h, message->from);
+    if (i == ARRAY_LEN(h->strangers)) {
+        return;
+    }
+    h->strangers[i].heard_ms = m->now_ms;
+    if (i < h->n_strangers) {
+        return;
+    }
+    h->strangers[h->n_strangers++].id = message->from;
+    char ours[STAMP_TEXT_BYTES];
+    char theirs[STAMP_TEXT_BYTES];
+    stamp_describe(own, ours);
+    stamp_describe(&message->stamp, theirs);
+    repair_step(m->cfg.repairs, REPAIR_HISTORY, "other-history",
+                "member %" PRIx64 " holds %s, and this member holds %s. They ignore each other and "
+                "keep their data. Check that every member has its volume, and that all were "
+                "restored together. To give up a history, move its members' data directories away "
+                "and start them with --initial-cluster-state existing",
+                message->from, theirs, ours);
+}
+
+static void forget_stranger(struct member *m, size_t i)
+{
+    struct member_history *h = &m->history;
+    h->strangers[i] = h->strangers[--h->n_strangers];
+    if (h->n_strangers == 0) {
+        repair_done(m->cfg.repairs, REPAIR_HISTORY, "no member of another history is heard");
+    }
+}
+
+void history_turn(struct member *m)
+{
+    history_name_late(m);
+    uint64_t silence_ms = (uint64_t)HISTORY_STRANGER_TIMEOUTS * m->cfg.election_ms;
+    for (size_t i = m->history.n_strangers; i-- > 0;) {
+        if (m->now_ms >= m->history.strangers[i].heard_ms + silence_ms) {
+            forget_stranger(m, i);
+        }
+    }
+}
+
+/* --- incoming messages --- */
+
+static bool is_from_leader(const struct raft_message *message)
+{
+    return message->type == RAFT_MSG_APP || message->type == RAFT_MSG_HEARTBEAT ||
+           message->type == RAFT_MSG_SNAP || message->type == RAFT_MSG_TIMEOUT_NOW;
+}
+
+/* The highest term at which raft would take the sender's log and its own for equal; 0: none. */
+static uint64_t matching_term(const struct member *m, const struct raft_message *message)
+{
+    if (message->type == RAFT_MSG_SNAP) {
+        const struct raft_snapshot *s = message->snapshot;
+        return s != NULL && raft_term_of(m->raft, s->index) == s->term ? s->term : 0;
+    }
+    if (message->type != RAFT_MSG_APP ||
+        raft_term_of(m->raft, message->index) != message->log_term) {
+        return 0;
+    }
+    uint64_t term = message->log_term;
+    for (size_t i = 0; i < message->n_entries; i++) {
+        if (raft_term_of(m->raft, message->entries[i].index) != message->entries[i].term) {
+            break;
+        }
+        term = message->entries[i].term;
+    }
+    return term;
+}
+
+/* Within one founding, different first entries have different terms, and raft replaces the loser.
+ * Logs that agree in an elected term in spite of them come from two foundings. */
+static bool is_rival_founding(const struct member *m, const struct raft_stamp *own,
+                              const struct raft_message *message)
+{
+    return stamp_has(own, STAMP_YOUNG) && own->name != 0 && message->stamp.name != own->name &&
+           matching_term(m, message) > RAFT_FOUNDING_TERM;
+}
+
+/* The founding entries of an empty member look like the start of a restored log, which stands for
+ * all the restored data. Such a member needs a snapshot. */
+static bool lacks_restored_state(const struct member *m, const struct raft_stamp *own,
+                                 const struct raft_message *message)
+{
+    return stamp_is_blank(own) && message->stamp.origin > HISTORY_ORIGIN_EMPTY &&
+           matching_term(m, message) != 0;
+}
+
+/* A rejection with the hint 0 sends the leader back before its first entry. */
+static void ask_for_snapshot(struct member *m, const struct raft_message *append)
+{
+    struct raft_message *answer = raft_message_create(RAFT_MSG_APP_RESP, 0);
+    answer->to = append->from;
+    answer->from = m->cfg.member_id;
+    answer->term = append->term;
+    answer->index = append->index;
+    answer->reject = true;
+    act_send(m, answer);
+}
+
+/* A member that founded a cluster of one by mistake serves an empty store. Raft stops it when the
+ * real leader calls (raft/core/doubt.h). A restored one goes on. */
+static bool must_stop(const struct member *m, const struct raft_stamp *own,
+                      const struct raft_message *message)
+{
+    const struct raft_conf_state *conf = raft_conf(m->raft);
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    return own->origin <= HISTORY_ORIGIN_EMPTY && status.role == RAFT_LEADER &&
+           conf->voters.n == 1 && conf->voters_outgoing.n == 0 &&
+           conf->voters.id[0] == m->cfg.member_id &&
+           (message->type == RAFT_MSG_APP || message->type == RAFT_MSG_HEARTBEAT);
+}
+
+bool history_admits(struct member *m, struct raft_message *message)
+{
+    const struct raft_stamp *peer = &message->stamp;
+    bool same = stamp_is_named(peer) && peer->name == m->history.known.name;
+    if (same && history_is_stranger(m, message->from)) {
+        forget_stranger(m, find_stranger(&m->history, message->from));
+    }
+    if (same || !stamp_has(peer, STAMP_PRESENT)) {
+        return true;
+    }
+    struct raft_stamp own = stamp_for(m, message->from);
+    if (stamp_is_foreign(&own, peer) || is_rival_founding(m, &own, message)) {
+        meet_stranger(m, &own, message);
+        return must_stop(m, &own, message);
+    }
+    if (stamp_outranks(&own, peer)) {
+        if (message->type == RAFT_MSG_PRE_VOTE || message->type == RAFT_MSG_VOTE) {
+            message->index = 0; /* it is heard, and refused for its empty log */
+            message->log_term = 0;
+        }
+        return !is_from_leader(message);
+    }
+    if (lacks_restored_state(m, &own, message)) {
+        if (message->type == RAFT_MSG_APP) {
+            ask_for_snapshot(m, message);
+        }
+        return false;
+    }
+    return true;
+}

@@ -1,0 +1,287 @@
+/* history_name.c - how a member gets and keeps the name of its history; see history.h.
+ *
+ *     young ── the first elected entry commits, and holds a name ──► named
+ *       │                                                              ▲
+ *       └── it is empty ──► nameless ── hears the name from its leader or a follower,
+ *                                       or leads and has heard from every member that it has none
+ *
+ * The first entry is a Range request for the key "pintle/history/NAME/ORIGIN". Every version of
+ * etcd skips a Range that nobody waits for.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/mem.h"
+#include "raft/member/internal.h"
+#include "raft/member/stamp.h"
+#include "wal/note.h"
+
+#define KEY_PREFIX "pintle/history/"
+#define HEX_DIGITS 16u
+#define KEY_BYTES (sizeof(KEY_PREFIX) + 2 * HEX_DIGITS) /* the second slash takes the NUL's place */
+#define KEY_OFFSET 4u                                   /* behind two tags and two lengths */
+
+/* --- the first entry --- */
+
+static struct buf *entry_encode(struct history history)
+{
+    char key[KEY_BYTES + 1];
+    (void)snprintf(key, sizeof(key), KEY_PREFIX "%016" PRIx64 "/%016" PRIx64, history.name,
+                   history.origin);
+    Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    range.key = (ProtobufCBinaryData){KEY_BYTES, (uint8_t *)key};
+    Etcdserverpb__RequestHeader header = ETCDSERVERPB__REQUEST_HEADER__INIT; /* etcd needs one */
+    Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    request.range = &range;
+    request.header = &header;
+    struct buf *data = buf_create(etcdserverpb__internal_raft_request__get_packed_size(&request));
+    etcdserverpb__internal_raft_request__pack(&request, data->data);
+    return data;
+}
+
+bool history_entry_decode(struct slice data, struct history *out)
+{
+    if (data.len < KEY_OFFSET + KEY_BYTES) {
+        return false;
+    }
+    char key[KEY_BYTES + 1] = "";
+    memcpy(key, data.data + KEY_OFFSET, KEY_BYTES);
+    const char *name = key + strlen(KEY_PREFIX);
+    struct history found = {.name = strtoull(name, NULL, 16),
+                            .origin = strtoull(name + HEX_DIGITS + 1, NULL, 16)};
+    /* The entry has one spelling, so encoding it again checks all the other bytes. */
+    struct buf *again = entry_encode(found);
+    bool names = found.name != 0 && slice_eq(buf_slice(again), data);
+    buf_unref(&again);
+    if (names) {
+        *out = found;
+    }
+    return names;
+}
+
+const struct raft_entry *history_first_elected(const struct member *m)
+{
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    for (uint64_t i = status.first_index; i <= status.last_index; i++) {
+        if (raft_term_of(m->raft, i) > RAFT_FOUNDING_TERM) {
+            return raft_entry_at(m->raft, i);
+        }
+    }
+    return NULL;
+}
+
+/* --- learning the name --- */
+
+/* From the clocks, so that the simulator repeats it. It has to be unique, not secret. */
+static uint64_t draw_name(const struct member *m)
+{
+    const uint64_t parts[] = {clock_wall_ns(m->cfg.clock), clock_now_ns(m->cfg.clock),
+                              m->cfg.member_id};
+    return hash64(parts, sizeof(parts)) | 1u;
+}
+
+static void announce_name(struct member *m)
+{
+    char name[HEX_DIGITS + 1];
+    char labels[sizeof(name) + 8];
+    (void)snprintf(name, sizeof(name), "%016" PRIx64, m->history.known.name);
+    (void)snprintf(labels, sizeof(labels), "name=\"%s\"", name);
+    log_info(m->cfg.log, "history named", F_STR("history", name));
+    gauge_set(metrics_gauge(m->cfg.metrics, "pintle_history_info",
+                            "The name of this member's history.", labels),
+              1);
+}
+
+/* What either of the two says; the first name stands. */
+static struct history merged(struct history first, struct history second)
+{
+    struct history history = first.name != 0 ? first : second;
+    history.mixed = first.mixed || second.mixed;
+    return history;
+}
+
+static void learn(struct member *m, struct history news)
+{
+    struct member_history *h = &m->history;
+    bool was_named = h->known.name != 0;
+    h->known = merged(h->known, news);
+    if (!history_eq(h->known, engine_history_name(m->engine))) {
+        engine_set_history_name(m->engine, h->known);
+        if (m->store.kick != NULL) {
+            m->store.kick(m->store.arg, true);
+        }
+    }
+    if (!was_named && h->known.name != 0) {
+        h->young = false;
+        announce_name(m);
+    }
+}
+
+void history_settle(struct member *m)
+{
+    const struct raft_entry *first = m->history.young ? history_first_elected(m) : NULL;
+    if (first == NULL) {
+        return;
+    }
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    if (first->index > status.hard_state.commit) {
+        return;
+    }
+    m->history.young = false;
+    m->history.first_index = first->index;
+    struct history named;
+    if (history_entry_decode(buf_slice(first->data), &named)) {
+        learn(m, named);
+    }
+}
+
+bool history_is_durable(const struct member *m)
+{
+    return !m->history.young && m->durable_index >= m->history.first_index;
+}
+
+static struct history history_of_stamp(const struct raft_stamp *stamp)
+{
+    return (struct history){stamp->name, stamp->origin, stamp_has(stamp, STAMP_MIXED)};
+}
+
+static void note_nameless(struct member_history *h, uint64_t id, uint64_t term)
+{
+    if (h->nameless_term != term) {
+        h->nameless_term = term;
+        h->nameless.n = 0;
+    }
+    if (h->nameless.n < RAFT_MEMBERS_MAX) {
+        raft_ids_add(&h->nameless, id);
+    }
+}
+
+/* Only the leader of this term and its followers count: a deposed leader may hold a name that its
+ * successor has not heard of. */
+static bool is_from_partner(const struct member *m, const struct raft_message *message)
+{
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    bool orders = message->type == RAFT_MSG_APP || message->type == RAFT_MSG_HEARTBEAT;
+    bool answers = message->type == RAFT_MSG_APP_RESP || message->type == RAFT_MSG_HEARTBEAT_RESP;
+    return message->term == status.hard_state.term &&
+           (status.role == RAFT_LEADER ? answers : orders && message->from == status.leader);
+}
+
+void history_received(struct member *m, const struct raft_message *message)
+{
+    struct member_history *h = &m->history;
+    const struct raft_stamp *stamp = &message->stamp;
+    bool stamped = stamp_has(stamp, STAMP_PRESENT);
+    bool mixed = !stamped || stamp_has(stamp, STAMP_MIXED);
+    if ((h->known.name != 0 && (h->known.mixed || !mixed)) || !is_from_partner(m, message)) {
+        return;
+    }
+    history_settle(m);
+    if (!stamped) {
+        learn(m, (struct history){.mixed = true});
+    } else if (stamp->name == 0) {
+        note_nameless(h, message->from, message->term);
+    } else if (stamp_is_named(stamp) && (!h->young || stamp->origin == HISTORY_ORIGIN_UNKNOWN)) {
+        /* Any other name reaches a young member with the first entry or with a snapshot. */
+        learn(m, history_of_stamp(stamp));
+    }
+}
+
+void history_name_late(struct member *m)
+{
+    struct member_history *h = &m->history;
+    if (h->young || h->known.name != 0) {
+        return;
+    }
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    note_nameless(h, m->cfg.member_id, status.hard_state.term);
+    struct raft_peer peers[RAFT_MEMBERS_MAX];
+    bool all = status.role == RAFT_LEADER && engine_applied_term(m->engine) == h->nameless_term;
+    size_t n = all ? raft_peers(m->raft, peers, ARRAY_LEN(peers)) : 0;
+    for (size_t i = 0; i < n; i++) {
+        all = all && raft_ids_has(&h->nameless, peers[i].id);
+    }
+    if (all) {
+        learn(m, (struct history){draw_name(m), HISTORY_ORIGIN_UNKNOWN, true});
+    }
+}
+
+/* --- snapshots --- */
+
+struct history history_of_snapshot(const struct raft_message *message)
+{
+    if (!stamp_has(&message->stamp, STAMP_PRESENT)) {
+        return (struct history){.mixed = true};
+    }
+    /* A store of an elected term proves that even a young sender's name was committed. */
+    bool elected = message->snapshot->term > RAFT_FOUNDING_TERM;
+    return elected ? history_of_stamp(&message->stamp) : (struct history){0};
+}
+
+void history_installed(struct member *m, const struct raft_message *message)
+{
+    struct member_history *h = &m->history;
+    h->young = h->young && message->snapshot->term <= RAFT_FOUNDING_TERM;
+    h->origin = message->stamp.origin;
+    learn(m, history_of_snapshot(message));
+    history_offer_name(m);
+    history_members_changed(m);
+}
+
+/* --- the note beside the log --- */
+
+void history_note(struct member *m)
+{
+    struct history now = engine_history_name(m->engine);
+    if (history_eq(now, m->history.noted)) {
+        return;
+    }
+    const uint64_t numbers[WAL_NOTE_HISTORY_NUMBERS] = {now.name, now.origin, now.mixed};
+    /* After a failure the store still has the name, and the next commit tries again. */
+    if (wal_note_write(m->history.vfs, m->cfg.wal_dir, WAL_NOTE_HISTORY, numbers,
+                       ARRAY_LEN(numbers), NULL) == OK) {
+        m->history.noted = now;
+    }
+}
+
+enum err history_open(struct member *m, struct err_ctx *ec)
+{
+    struct member_history *h = &m->history;
+    uint64_t numbers[WAL_NOTE_HISTORY_NUMBERS] = {0};
+    h->vfs = m->cfg.vfs;
+    /* A note that cannot be read is written again. */
+    if (wal_note_read(h->vfs, m->cfg.wal_dir, WAL_NOTE_HISTORY, numbers, ARRAY_LEN(numbers),
+                      NULL) == OK) {
+        h->noted = (struct history){numbers[0], numbers[1], numbers[2] != 0};
+    }
+    struct history stored = engine_history_name(m->engine);
+    if (stored.name != 0 && h->noted.name != 0 && stored.name != h->noted.name) {
+        return err_set(ec, ERR_FOREIGN,
+                       "the store belongs to history %016" PRIx64 ", but the log in %s to history "
+                       "%016" PRIx64 ": mount the volumes that belong together, or move both away",
+                       stored.name, m->cfg.wal_dir, h->noted.name);
+    }
+    h->young = engine_applied_term(m->engine) <= RAFT_FOUNDING_TERM;
+    learn(m, merged(stored, h->noted));
+    history_members_changed(m);
+    return h->young ? engine_origin(m->engine, &h->origin, ec) : OK;
+}
+
+void history_offer_name(struct member *m)
+{
+    struct member_history *h = &m->history;
+    if (h->young) {
+        struct buf *entry =
+            entry_encode((struct history){.name = draw_name(m), .origin = h->origin});
+        raft_set_first_entry(m->raft, entry);
+        buf_unref(&entry);
+    }
+}

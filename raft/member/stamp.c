@@ -1,0 +1,67 @@
+/* stamp.c - see stamp.h. */
+#include "raft/member/stamp.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "engine/history_name.h"
+
+bool stamp_is_blank(const struct raft_stamp *s)
+{
+    return stamp_has(s, STAMP_YOUNG) && s->origin == HISTORY_ORIGIN_EMPTY;
+}
+
+/* A restored member that has not yet taken part in any history. */
+static bool restored_refuses(const struct raft_stamp *restored, const struct raft_stamp *other)
+{
+    if (stamp_is_blank(other)) {
+        return false;
+    }
+    if (other->origin != HISTORY_ORIGIN_UNKNOWN && other->origin != restored->origin) {
+        return true;
+    }
+    /* If it has run in the other's history, it was restored to leave that history. */
+    return stamp_has(other, STAMP_RAN) && (restored->name == 0 || restored->name != other->name);
+}
+
+static bool refuses(const struct raft_stamp *a, const struct raft_stamp *b)
+{
+    if (stamp_has(a, STAMP_YOUNG)) {
+        return !stamp_is_blank(a) && restored_refuses(a, b);
+    }
+    if (a->name == 0 || stamp_has(b, STAMP_YOUNG)) {
+        return false;
+    }
+    /* Only a program without names can leave a member of a named history nameless. */
+    return b->name != 0 ? a->name != b->name
+                        : !stamp_has(a, STAMP_MIXED) && !stamp_has(b, STAMP_MIXED);
+}
+
+bool stamp_is_foreign(const struct raft_stamp *a, const struct raft_stamp *b)
+{
+    return stamp_has(a, STAMP_PRESENT) && stamp_has(b, STAMP_PRESENT) &&
+           (refuses(a, b) || refuses(b, a));
+}
+
+bool stamp_outranks(const struct raft_stamp *own, const struct raft_stamp *peer)
+{
+    if (!stamp_has(peer, STAMP_YOUNG)) {
+        return false;
+    }
+    return stamp_has(own, STAMP_YOUNG) ? stamp_is_blank(peer) && !stamp_is_blank(own)
+                                       : peer->name != own->name;
+}
+
+void stamp_describe(const struct raft_stamp *s, char out[STAMP_TEXT_BYTES])
+{
+    const char *beginning = s->origin == HISTORY_ORIGIN_UNKNOWN ? ""
+                            : s->origin == HISTORY_ORIGIN_EMPTY ? " (founded empty)"
+                                                                : " (restored)";
+    if (s->name != 0) {
+        (void)snprintf(out, STAMP_TEXT_BYTES, "history %016" PRIx64 "%s", s->name, beginning);
+    } else if (stamp_has(s, STAMP_YOUNG) && !stamp_is_blank(s)) {
+        (void)snprintf(out, STAMP_TEXT_BYTES, "a new restore of state %016" PRIx64, s->origin);
+    } else {
+        (void)snprintf(out, STAMP_TEXT_BYTES, "a history without a name");
+    }
+}
