@@ -3,6 +3,7 @@
 
 #include "api/proto/raft.pb-c.h"
 #include "engine/describe.h"
+#include "raft/member/history.h"
 #include "tools/cli/text.h"
 #include "tools/migrate/etcd_wal.h"
 #include "tools/migrate/fields.h"
@@ -124,7 +125,11 @@ static enum err write_entry(void *arg, const struct wal_entry *entry, uint64_t c
         etcd_wal_add_snapshot(&d->writer, start, (struct slice){0});
     }
     d->has_entries = true;
-    etcd_wal_add_entry(&d->writer, entry);
+    /* In etcd's log the first entry of a term is empty, and its readers count on that. */
+    struct wal_entry plain = *entry;
+    struct history history;
+    plain.data = history_entry_decode(buf_slice(entry->data), &history) ? NULL : entry->data;
+    etcd_wal_add_entry(&d->writer, &plain);
     return OK;
 }
 
