@@ -1,18 +1,29 @@
 /* resolve.c - one c-ares channel for each lookup, with its sockets under uv_poll.
  *
- * c-ares cancels whole channels only, and reads resolv.conf when a channel is created. A channel
- * for each lookup therefore gives both cancellation and a current configuration. A channel must not
- * be destroyed from its own callback, so the callback stores the result and the timer delivers it.
+ * c-ares cancels whole channels only. A channel for each lookup therefore gives both cancellation and
+ * a current configuration. c-ares is given absolute names only: the hosts file and the search list
+ * are name_files.h's. A callback must not destroy its channel, so it stores the outcome, and the
+ * timer delivers that or asks for the next name.
  */
 #include "api/srv/resolve.h"
 
 #include <ares.h>
-#include <resolv.h>
+#include <arpa/nameser.h>
 #include <stdlib.h>
 #include <uv.h>
 
+#include "api/srv/name_files.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/vfs.h"
+
+#define LOCALHOST_LINES "127.0.0.1 localhost\n::1 localhost" /* for a hosts file without them */
+
+enum lookup_state {
+    LOOKUP_WAITING,   /* for a callback */
+    LOOKUP_NEXT_NAME, /* the timer asks for it */
+    LOOKUP_ANSWERED,  /* the timer delivers the result */
+};
 
 struct lookup_socket {
     uv_poll_t poll;
@@ -29,7 +40,11 @@ struct lookup {
     uint16_t port;
     uint64_t deadline_ms;  /* on the loop's clock */
     struct bytes *message; /* resolve_records_wait only */
-    bool answered;
+    int type;              /* of its records */
+    struct search_list search;
+    size_t n_asked; /* names of `search` */
+    int failure;    /* the status to report if no name is found */
+    enum lookup_state state;
     struct resolved result;
     resolve_done_fn *done;
     void *arg;
@@ -49,7 +64,7 @@ static void fill_address(struct host_address *out, const struct sockaddr *from, 
 
 static void set_outcome(struct lookup *l, int status)
 {
-    l->answered = true;
+    l->state = LOOKUP_ANSWERED;
     struct resolved *r = &l->result;
     if (status == ARES_ENOTFOUND || status == ARES_ENODATA || status == ARES_EBADNAME) {
         r->err = err_set(&r->ec, ERR_NOT_FOUND, "lookup %s: no such host", l->subject);
@@ -57,6 +72,20 @@ static void set_outcome(struct lookup *l, int status)
         r->err = err_set(&r->ec, ERR_DEADLINE, "lookup %s: i/o timeout", l->subject);
     } else if (status != ARES_SUCCESS) {
         r->err = err_set(&r->ec, ERR_IO, "lookup %s: server misbehaving", l->subject);
+    }
+}
+
+/* Any failure leads on to the next name. As in Go, a lookup of addresses reports the failure of the
+ * name as given, and one of other records the last failure. */
+static void end_question(struct lookup *l, int status)
+{
+    if (l->message != NULL || l->n_asked == 1 || l->n_asked == l->search.as_given + 1) {
+        l->failure = status;
+    }
+    if (status != ARES_SUCCESS && l->n_asked < l->search.n) {
+        l->state = LOOKUP_NEXT_NAME;
+    } else {
+        set_outcome(l, status == ARES_SUCCESS ? status : l->failure);
     }
 }
 
@@ -72,7 +101,7 @@ static void on_addresses(void *arg, int status, int timeouts, struct ares_addrin
         }
         ares_freeaddrinfo(found);
     }
-    set_outcome(l, status == ARES_SUCCESS && r->n == 0 ? ARES_ENODATA : status);
+    end_question(l, status == ARES_SUCCESS && r->n == 0 ? ARES_ENODATA : status);
 }
 
 static void on_name(void *arg, int status, int timeouts, struct hostent *found)
@@ -92,7 +121,44 @@ static void on_message(void *arg, int status, int timeouts, unsigned char *messa
     if (status == ARES_SUCCESS) {
         bytes_add(l->message, message, (size_t)len);
     }
-    set_outcome(l, status);
+    end_question(l, status);
+}
+
+/* --- questions --- */
+
+static bool add_hosts(struct lookup *l, struct slice text)
+{
+    struct resolved *r = &l->result;
+    char ip[IP_TEXT_BYTES];
+    while (r->n < RESOLVE_ADDRESSES_MAX && hosts_next_address(&text, l->subject, ip)) {
+        r->n += resolve_literal(ip, l->port, &r->addresses[r->n]);
+    }
+    return r->n > 0;
+}
+
+static bool find_in_hosts(struct lookup *l)
+{
+    struct bytes text = {0};
+    bool found = vfs_read_file(vfs_real(), "/etc/hosts", NAME_FILE_BYTES_MAX, &text, NULL) == OK &&
+                 add_hosts(l, bytes_slice(&text));
+    bytes_deinit(&text);
+    return found || add_hosts(l, slice_str(LOCALHOST_LINES));
+}
+
+static void ask_next(struct lookup *l)
+{
+    const char *name = l->search.names[l->n_asked++];
+    l->state = LOOKUP_WAITING;
+    if (l->message == NULL) {
+        const struct ares_addrinfo_hints hints = {.ai_socktype = SOCK_STREAM};
+        ares_getaddrinfo(l->channel, name, NULL, &hints, on_addresses, l);
+        return;
+    }
+    /* c-ares 1.28 deprecates this call, but 1.18 has no other for such records. */
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+    ares_query(l->channel, name, ns_c_in, l->type, on_message, l);
+#pragma GCC diagnostic pop
 }
 
 /* --- driving the channel --- */
@@ -107,7 +173,8 @@ static void free_owner(uv_handle_t *handle)
 static void arm(struct lookup *l)
 {
     uint64_t now_ms = uv_now(l->timer.loop);
-    uint64_t wait_ms = l->answered || now_ms >= l->deadline_ms ? 0 : l->deadline_ms - now_ms;
+    bool due = l->state != LOOKUP_WAITING || now_ms >= l->deadline_ms;
+    uint64_t wait_ms = due ? 0 : l->deadline_ms - now_ms;
     struct timeval next;
     if (wait_ms > 0 && ares_timeout(l->channel, NULL, &next) != NULL) {
         uint64_t next_ms = (uint64_t)(next.tv_sec * 1000 + next.tv_usec / 1000 + 1);
@@ -119,15 +186,19 @@ static void arm(struct lookup *l)
 static void on_timer(uv_timer_t *timer)
 {
     struct lookup *l = timer->data;
-    if (!l->answered && uv_now(timer->loop) >= l->deadline_ms) {
+    if (l->state != LOOKUP_ANSWERED && uv_now(timer->loop) >= l->deadline_ms) {
         set_outcome(l, ARES_ETIMEOUT);
     }
-    if (l->answered) {
+    if (l->state == LOOKUP_ANSWERED) {
         l->done(l->arg, &l->result);
         resolve_cancel(&l);
         return;
     }
-    ares_process_fd(l->channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+    if (l->state == LOOKUP_NEXT_NAME) {
+        ask_next(l);
+    } else {
+        ares_process_fd(l->channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+    }
     arm(l);
 }
 
@@ -163,24 +234,55 @@ static void on_socket_state(void *arg, ares_socket_t fd, int readable, int writa
     }
 }
 
-static bool open_channel(struct lookup *l)
+/* c-ares 1.18 refuses a list in which an address has a zone. It then keeps the servers that it has
+ * read from resolv.conf itself. */
+static void set_servers(struct lookup *l, const struct resolv_conf *conf)
 {
-    struct ares_options options = {.sock_state_cb = on_socket_state, .sock_state_cb_data = l};
-    int given = ARES_OPT_SOCK_STATE_CB;
-    /* c-ares 1.18 ignores the options `timeout` and `attempts`, so the C library reads them. */
-    struct __res_state settings = {0};
-    if (res_ninit(&settings) == 0) {
-        options.timeout = (settings.retrans > 0 ? settings.retrans : 1) * 1000;
-        options.tries = settings.retry > 0 ? settings.retry : 1;
-        given |= ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES;
-        res_nclose(&settings);
+    struct bytes list = {0};
+    for (size_t i = 0; i < conf->n_servers; i++) {
+        bytes_printf(&list, "%s%s", i > 0 ? "," : "", conf->servers[i]);
     }
+    bytes_add(&list, "", 1);
+    (void)ares_set_servers_csv(l->channel, (const char *)list.data);
+    bytes_deinit(&list);
+}
+
+static bool open_channel(struct lookup *l, const struct resolv_conf *conf, bool with_hosts)
+{
+    char hosts_then_dns[] = "fb";
+    struct ares_options options = {
+        .flags = ARES_FLAG_NOSEARCH | ARES_FLAG_NOALIASES | (conf->tcp_only ? ARES_FLAG_USEVC : 0),
+        .timeout = (int)conf->timeout_s * 1000,
+        .tries = (int)conf->attempts,
+        .ndots = 1,
+        .ndomains = 0, /* 1.18 searches its domains even for an absolute name */
+        .lookups = with_hosts ? hosts_then_dns : hosts_then_dns + 1,
+        .sock_state_cb = on_socket_state,
+        .sock_state_cb_data = l,
+    };
+    int given = ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_NDOTS |
+                ARES_OPT_DOMAINS | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB |
+                (conf->rotate ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE);
     int status = ares_init_options(&l->channel, &options, given);
     if (status != ARES_SUCCESS) {
         l->channel = NULL;
         set_outcome(l, status);
+        return false;
     }
-    return status == ARES_SUCCESS;
+    set_servers(l, conf);
+    return true;
+}
+
+static void begin_search(struct lookup *l)
+{
+    struct resolv_conf conf;
+    resolv_conf_load(&conf);
+    resolv_conf_search(&conf, l->subject, &l->search);
+    if (l->search.n == 0) {
+        set_outcome(l, ARES_EBADNAME);
+    } else if (open_channel(l, &conf, false)) {
+        ask_next(l);
+    }
 }
 
 static struct lookup *lookup_create(uv_loop_t *loop, const char *subject, resolve_done_fn *done,
@@ -232,11 +334,10 @@ struct lookup *resolve_host(uv_loop_t *loop, const char *host, uint16_t port, re
     if (resolve_literal(host, port, &l->result.addresses[0])) {
         l->result.n = 1;
         set_outcome(l, ARES_SUCCESS);
-    } else if (host[0] == '\0') {
-        set_outcome(l, ARES_EBADNAME);
-    } else if (open_channel(l)) {
-        const struct ares_addrinfo_hints hints = {.ai_socktype = SOCK_STREAM};
-        ares_getaddrinfo(l->channel, host, NULL, &hints, on_addresses, l);
+    } else if (find_in_hosts(l)) {
+        set_outcome(l, ARES_SUCCESS);
+    } else {
+        begin_search(l);
     }
     arm(l);
     return l;
@@ -245,10 +346,12 @@ struct lookup *resolve_host(uv_loop_t *loop, const char *host, uint16_t port, re
 struct lookup *resolve_reverse(uv_loop_t *loop, const char *ip, resolve_done_fn *done, void *arg)
 {
     struct lookup *l = lookup_create(loop, ip, done, arg);
+    struct resolv_conf conf;
+    resolv_conf_load(&conf);
     struct host_address a;
     if (!resolve_literal(ip, 0, &a)) {
         set_outcome(l, ARES_EBADNAME);
-    } else if (open_channel(l)) {
+    } else if (open_channel(l, &conf, true)) {
         bool v6 = a.any.sa_family == AF_INET6;
         ares_gethostbyaddr(l->channel, v6 ? (void *)&a.v6.sin6_addr : (void *)&a.v4.sin_addr,
                            v6 ? sizeof(a.v6.sin6_addr) : sizeof(a.v4.sin_addr), a.any.sa_family,
@@ -298,9 +401,8 @@ enum err resolve_records_wait(const char *name, int type, struct bytes *message)
     struct resolved result = {0};
     struct lookup *l = lookup_create(&loop, name, copy_result, &result);
     l->message = message;
-    if (open_channel(l)) {
-        ares_search(l->channel, name, ns_c_in, type, on_message, l);
-    }
+    l->type = type;
+    begin_search(l);
     wait_for(l);
     return result.err;
 }

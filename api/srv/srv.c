@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "api/srv/name_files.h"
 #include "api/srv/resolve.h"
 #include "base/mem.h"
 
@@ -20,15 +21,12 @@
 /* --- asking ------------------------------------------------------------------------------------------------------ */
 
 /* The server that is asked first, as Go's texts name it. */
-static void server_text(const struct __res_state *state, char *out, size_t n)
+static void server_text(char *out, size_t n)
 {
-    char address[INET_ADDRSTRLEN] = "";
-    if (state->nscount > 0 && state->nsaddr_list[0].sin_family == AF_INET) {
-        (void)inet_ntop(AF_INET, &state->nsaddr_list[0].sin_addr, address, sizeof(address));
-        (void)snprintf(out, n, " on %s:%u", address, ntohs(state->nsaddr_list[0].sin_port));
-    } else {
-        out[0] = '\0';
-    }
+    struct resolv_conf conf;
+    resolv_conf_load(&conf);
+    bool v6 = strchr(conf.servers[0], ':') != NULL;
+    (void)snprintf(out, n, " on %s%s%s:%d", v6 ? "[" : "", conf.servers[0], v6 ? "]" : "", NS_DEFAULTPORT);
 }
 
 /* A host as it may stand in a URL. */
@@ -137,15 +135,10 @@ static void order(struct srv_list *l)
 
 enum err srv_lookup(const char *service, const char *domain, struct srv_list *out, struct err_ctx *ec)
 {
-    struct __res_state state = {0};
     struct srv_list found = {0};
-    char server[64] = "";
-    if (res_ninit(&state) != 0) {
-        return err_set(ec, ERR_IO, "lookup _%s._tcp.%s: no name servers", service, domain);
-    }
-    server_text(&state, server, sizeof(server));
+    char server[IP_TEXT_BYTES + sizeof(" on []:53")];
+    server_text(server, sizeof(server));
     char *name = xasprintf("_%s._tcp.%s", service, domain);
-    res_nclose(&state);
     struct bytes answer = {0};
     enum err e = resolve_records_wait(name, ns_t_srv, &answer);
     if (e == OK) {

@@ -1,0 +1,46 @@
+/* name_files.h - resolv.conf and the hosts file, read by the rules of Go's resolver.
+ *
+ * What        Which names a lookup asks for, in which order, and of which servers. Libraries differ
+ *             in this from each other and from etcd. See docs/decisions/0016-name-resolution.md.
+ * Callers     api/srv.
+ * Thread      any. Only resolv_conf_load touches the system.
+ * Source      resolv.conf(5), hosts(5) and the package net of Go.
+ */
+#ifndef API_SRV_NAME_FILES_H
+#define API_SRV_NAME_FILES_H
+
+#include "base/slice.h"
+
+#define DNS_NAME_BYTES 255u /* 253 characters, the final dot and a NUL; longer is not asked for */
+#define IP_TEXT_BYTES 64u   /* an address with its zone and a NUL */
+#define NAME_SERVERS_MAX 3u /* further ones are ignored, as in Go and the C library */
+#define SEARCH_DOMAINS_MAX 32u          /* Kubernetes' limit; further ones are ignored */
+#define NAME_FILE_BYTES_MAX (64u << 20) /* a longer file counts as missing */
+
+struct resolv_conf {
+    char servers[NAME_SERVERS_MAX][IP_TEXT_BYTES];
+    size_t n_servers;
+    char domains[SEARCH_DOMAINS_MAX][DNS_NAME_BYTES]; /* without a final dot */
+    size_t n_domains;
+    unsigned ndots, timeout_s, attempts;
+    bool rotate, tcp_only;
+};
+
+/* Absolute names, each with its final dot. */
+struct search_list {
+    char names[SEARCH_DOMAINS_MAX + 1][DNS_NAME_BYTES];
+    size_t n;
+    size_t as_given; /* the index of the name without a search domain */
+};
+
+/* Any text gives a usable result. Without search domains, that of `host_name` is used. */
+void resolv_conf_parse(struct slice text, const char *host_name, struct resolv_conf *out);
+/* Read /etc/resolv.conf, and the variables LOCALDOMAIN and RES_OPTIONS. */
+void resolv_conf_load(struct resolv_conf *out);
+/* The names to ask for in turn. There are none if `name` cannot be in the DNS. */
+void resolv_conf_search(const struct resolv_conf *conf, const char *name, struct search_list *out);
+
+/* Find the next address of `name` in a hosts file, and move `text` behind its line. */
+bool hosts_next_address(struct slice *text, const char *name, char ip[IP_TEXT_BYTES]);
+
+#endif
