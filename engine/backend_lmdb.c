@@ -146,9 +146,9 @@ static void measure(struct lmdb *l, bool always)
     (void)mdb_env_info(l->current->mdb, &info); /* fails only for a NULL argument */
     uint64_t pages = (uint64_t)info.me_last_pgno + 1;
     uint64_t used = pages > l->free_pages ? pages - l->free_pages : 0;
-    atomic_store_explicit(&l->file_bytes, (int64_t)(pages * LMDB_PAGE_BYTES), memory_order_relaxed);
-    atomic_store_explicit(&l->in_use_bytes, (int64_t)(used * LMDB_PAGE_BYTES),
-                          memory_order_relaxed);
+    uint32_t page_bytes = l->current->page_bytes;
+    atomic_store_explicit(&l->file_bytes, (int64_t)(pages * page_bytes), memory_order_relaxed);
+    atomic_store_explicit(&l->in_use_bytes, (int64_t)(used * page_bytes), memory_order_relaxed);
 }
 
 /* --- writing
@@ -447,7 +447,7 @@ static enum err open_store(struct lmdb *l, struct err_ctx *ec)
      * length. */
     bool is_short = layout.file_pages <= layout.last_page;
     if (is_short) {
-        e = lmdb_file_resize(l->path, layout.last_page + 1, ec);
+        e = lmdb_file_resize(l->path, (layout.last_page + 1) * layout.page_bytes, ec);
         if (e != OK) {
             return e;
         }
@@ -462,7 +462,7 @@ static enum err open_store(struct lmdb *l, struct err_ctx *ec)
         if (is_short) {
             /* The damage stays as it was found. */
             struct err_ctx undo;
-            if (lmdb_file_resize(l->path, layout.file_pages, &undo) != OK) {
+            if (lmdb_file_resize(l->path, layout.file_pages * layout.page_bytes, &undo) != OK) {
                 return err_wrap(ec, e, "now extended to %llu pages",
                                 (unsigned long long)layout.last_page + 1);
             }
@@ -514,8 +514,9 @@ static enum err l_defrag(struct backend *b, struct err_ctx *ec)
         e = lmdb_env_open(l->new_path, l->map_bytes, l->no_sync, true, &fresh, ec);
     }
     if (e == OK) {
-        e = or_full(l, lmdb_env_copy(l->current, fresh, l->no_sync, ec), ec);
+        e = lmdb_env_copy(l->current, fresh, l->no_sync, ec);
     }
+    e = or_full(l, e, ec);
     if (e == OK) {
         e = put_in_place(l, &made_new, &placed, ec);
     }

@@ -4,7 +4,9 @@
  * ends with ERR_CORRUPT instead of ERR_END unless the pairs add up to the bucket's sum. So neither
  * a start nor a snapshot can accept a bucket with a changed or a missing row.
  */
+#include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "base/prefetch.h"
@@ -15,6 +17,7 @@
 
 struct backend_cursor {
     MDB_cursor *cursor;
+    const struct lmdb_env *env;
     enum bucket bucket;
     MDB_val key;
     MDB_val value;
@@ -25,16 +28,16 @@ struct backend_cursor {
     uint64_t sum;
 };
 
-/* A reader's keys point into the map, where pages are aligned. */
-static const uint8_t *leaf_of(const uint8_t *key)
+/* A reader's keys point into the map. */
+static const uint8_t *leaf_of(const struct lmdb_env *env, const uint8_t *key)
 {
-    return key - (uintptr_t)key % LMDB_PAGE_BYTES;
+    return key - ((size_t)(key - env->map) & (env->page_bytes - 1));
 }
 
 /* Records are appended, so the next leaf is usually the next page. A wrong guess cannot fault. */
-static void prefetch_next_leaf(const uint8_t *leaf)
+static void prefetch_next_leaf(const uint8_t *leaf, size_t page_bytes)
 {
-    prefetch_bytes(leaf + LMDB_PAGE_BYTES, LMDB_PAGE_BYTES);
+    prefetch_bytes(leaf + page_bytes, page_bytes);
 }
 
 /* Where the main tree describes the tree of records; NULL if it does not. */
@@ -53,20 +56,71 @@ static uint64_t page_count(const struct lmdb_env *env)
     return info.me_last_pgno + 1;
 }
 
-/* LMDB does not tell the address, but each page begins with its own number. */
-void lmdb_locate_map(struct lmdb_env *env)
+static enum err read_at(const struct lmdb_env *env, uint64_t page, size_t offset, void *out,
+                        size_t n_bytes, struct err_ctx *ec)
 {
-    MDB_txn *read = NULL;
-    if (mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &read) != MDB_SUCCESS) {
-        return;
+    int fd = -1;
+    (void)mdb_env_get_fd(env->mdb, &fd); /* fails only for a NULL argument */
+    ssize_t n = pread(fd, out, n_bytes, (off_t)(page * env->page_bytes + offset));
+    if (n < 0) {
+        return lmdb_fail(ec, errno, "read the list of buckets");
     }
-    const uint8_t *row = records_row(read);
-    if (row != NULL) {
-        uint64_t number;
-        memcpy(&number, leaf_of(row), sizeof(number));
-        env->map = number < page_count(env) ? leaf_of(row) - number * LMDB_PAGE_BYTES : NULL;
+    return (size_t)n == n_bytes ? OK : err_set(ec, ERR_CORRUPT, "the list of buckets is cut off");
+}
+
+/* Where in the file the first key of the main tree is. That tree is a single leaf. */
+static enum err first_name_offset(const struct lmdb_env *env, uint64_t commit_number, uint64_t *out,
+                                  struct err_ctx *ec)
+{
+    struct lmdb_commit commit;
+    struct {
+        struct lmdb_page_head head;
+        uint16_t first_node;
+    } leaf;
+    enum err e =
+        read_at(env, commit_number % LMDB_META_PAGES, LMDB_COMMIT_AT, &commit, sizeof(commit), ec);
+    e = e == OK ? read_at(env, commit.names.root, 0, &leaf, sizeof(leaf), ec) : e;
+    if (e != OK) {
+        return e;
+    }
+    if (leaf.head.kind != LMDB_LEAF || leaf.first_node >= env->page_bytes) {
+        return err_set(ec, ERR_CORRUPT, "the list of buckets is malformed");
+    }
+    *out = commit.names.root * env->page_bytes + leaf.first_node + sizeof(struct lmdb_node_head);
+    return OK;
+}
+
+static enum err first_name(MDB_txn *read, MDB_val *out, struct err_ctx *ec)
+{
+    MDB_cursor *cursor = NULL;
+    int rc = mdb_cursor_open(read, MAIN_DBI, &cursor);
+    if (rc == MDB_SUCCESS) {
+        rc = mdb_cursor_get(cursor, out, NULL, MDB_FIRST);
+        mdb_cursor_close(cursor);
+    }
+    return rc == MDB_SUCCESS ? OK : lmdb_fail(ec, rc, "list of buckets");
+}
+
+/* LMDB does not tell the address. It follows from one key's address and its offset in the file. */
+enum err lmdb_locate_map(struct lmdb_env *env, struct err_ctx *ec)
+{
+    MDB_stat stat;
+    (void)mdb_env_stat(env->mdb, &stat); /* fails only for a NULL argument */
+    env->page_bytes = stat.ms_psize;
+    MDB_txn *read = NULL;
+    int rc = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &read);
+    if (rc != MDB_SUCCESS) {
+        return lmdb_fail(ec, rc, "begin read");
+    }
+    uint64_t offset = 0;
+    MDB_val name = {0};
+    enum err e = first_name_offset(env, mdb_txn_id(read), &offset, ec);
+    e = e == OK ? first_name(read, &name, ec) : e;
+    if (e == OK) {
+        env->map = (const uint8_t *)name.mv_data - offset;
     }
     mdb_txn_abort(read);
+    return e;
 }
 
 void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n, bool neighbours,
@@ -74,14 +128,14 @@ void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t 
 {
     if (r->commit != mdb_txn_id(r->txn)) {
         const uint8_t *row = records_row(r->txn);
-        if (row == NULL || r->env->map == NULL) {
+        if (row == NULL) {
             return;
         }
         r->commit = mdb_txn_id(r->txn);
         memcpy(&r->tree, row, sizeof(r->tree));
-        r->map = slice_of(r->env->map, page_count(r->env) * LMDB_PAGE_BYTES);
+        r->map = (struct lmdb_map){r->env->map, page_count(r->env), r->env->page_bytes};
     }
-    (neighbours ? lmdb_search_run : lmdb_search)(r->map, &r->tree, keys, n, values);
+    (neighbours ? lmdb_search_run : lmdb_search)(&r->map, &r->tree, keys, n, values);
 }
 
 static enum err stored_sums(MDB_txn *read, struct lmdb_sums *out)
@@ -111,7 +165,8 @@ enum err lmdb_cursor_open(struct backend_read *r, enum bucket k, struct slice fr
         return lmdb_fail(ec, rc, "open cursor");
     }
     struct backend_cursor *c = xalloc(sizeof(*c));
-    *c = (struct backend_cursor){.cursor = cursor, .bucket = k, .whole = from.len == 0};
+    *c = (struct backend_cursor){
+        .cursor = cursor, .env = r->env, .bucket = k, .whole = from.len == 0};
     if (c->whole) {
         c->rc = mdb_cursor_get(cursor, &c->key, &c->value, MDB_FIRST);
     } else {
@@ -134,11 +189,11 @@ enum err lmdb_cursor_next(struct backend_cursor *c, struct slice *key, struct sl
         return c->rc == MDB_NOTFOUND ? end_of(c) : lmdb_err(c->rc);
     }
     struct slice found = slice_of_val(c->key);
-    const uint8_t *leaf = leaf_of(found.data);
+    const uint8_t *leaf = leaf_of(c->env, found.data);
     if (leaf != c->leaf) {
-        prefetch_next_leaf(leaf);
+        prefetch_next_leaf(leaf, c->env->page_bytes);
     }
-    if ((leaf != c->leaf && lmdb_page_nodes(leaf, LMDB_LEAF) == 0) ||
+    if ((leaf != c->leaf && lmdb_page_nodes(leaf, c->env->page_bytes, LMDB_LEAF) == 0) ||
         slice_cmp(found, c->previous) <= 0) {
         return ERR_CORRUPT;
     }

@@ -101,11 +101,13 @@ enum err lmdb_env_open(const char *path, uint64_t map_bytes, bool no_sync, bool 
     if (e == OK) {
         e = open_buckets(env, create, ec);
     }
+    if (e == OK) {
+        e = lmdb_locate_map(env, ec);
+    }
     if (e != OK) {
         lmdb_env_close(&env);
         return err_wrap(ec, e, "%s", path);
     }
-    lmdb_locate_map(env);
     env->refs = 1;
     *out = env;
     return OK;

@@ -34,6 +34,7 @@ struct meta {
     uint64_t roots[2];
     uint64_t last_page;
     uint64_t txn;
+    uint32_t page_bytes;
 };
 
 static uint64_t number_at(const uint8_t *page, size_t at, size_t bytes)
@@ -45,10 +46,12 @@ static uint64_t number_at(const uint8_t *page, size_t at, size_t bytes)
     return v;
 }
 
-static enum err read_meta(int fd, unsigned slot, struct meta *out, struct err_ctx *ec)
+/* `page_bytes` is what slot 0 has said, and is not used for that slot. */
+static enum err read_meta(int fd, unsigned slot, uint32_t page_bytes, struct meta *out,
+                          struct err_ctx *ec)
 {
     uint8_t page[META_BYTES];
-    ssize_t n = pread(fd, page, sizeof(page), (off_t)(slot * LMDB_PAGE_BYTES));
+    ssize_t n = pread(fd, page, sizeof(page), (off_t)slot * page_bytes);
     if (n < 0) {
         return err_set(ec, err_from_errno(errno), "read meta page %u: %s", slot, strerror(errno));
     }
@@ -63,7 +66,6 @@ static enum err read_meta(int fd, unsigned slot, struct meta *out, struct err_ct
     } fixed[] = {
         {"page number", 0, 8, slot},           {"flags", 10, 2, META_FLAG},
         {"magic", 16, 4, META_MAGIC},          {"version", 20, 4, META_VERSION},
-        {"page size", 40, 4, LMDB_PAGE_BYTES},
     };
     for (size_t i = 0; i < ARRAY_LEN(fixed); i++) {
         uint64_t v = number_at(page, fixed[i].at, fixed[i].bytes);
@@ -76,7 +78,11 @@ static enum err read_meta(int fd, unsigned slot, struct meta *out, struct err_ct
         .roots = {number_at(page, 80, 8), number_at(page, 128, 8)},
         .last_page = number_at(page, 136, 8),
         .txn = number_at(page, 144, 8),
+        .page_bytes = (uint32_t)number_at(page, 40, 4),
     };
+    if (slot == 0 ? !lmdb_is_page_size(out->page_bytes) : out->page_bytes != page_bytes) {
+        return err_set(ec, ERR_CORRUPT, "meta page %u: page size is %#x", slot, out->page_bytes);
+    }
     for (size_t i = 0; i < ARRAY_LEN(out->roots); i++) {
         uint64_t root = out->roots[i];
         if (root != NO_PAGE && (root < N_META || root > out->last_page)) {
@@ -89,9 +95,9 @@ static enum err read_meta(int fd, unsigned slot, struct meta *out, struct err_ct
 
 enum err lmdb_fd_check(int fd, struct lmdb_layout *out, struct err_ctx *ec)
 {
-    struct meta m[N_META];
+    struct meta m[N_META] = {0};
     for (unsigned i = 0; i < N_META; i++) {
-        enum err e = read_meta(fd, i, &m[i], ec);
+        enum err e = read_meta(fd, i, m[0].page_bytes, &m[i], ec);
         if (e != OK) {
             return e;
         }
@@ -107,9 +113,10 @@ enum err lmdb_fd_check(int fd, struct lmdb_layout *out, struct err_ctx *ec)
     if (fstat(fd, &st) != 0) {
         return err_set(ec, err_from_errno(errno), "stat: %s", strerror(errno));
     }
-    *out = (struct lmdb_layout){.file_pages = (uint64_t)st.st_size / LMDB_PAGE_BYTES,
+    *out = (struct lmdb_layout){.file_pages = (uint64_t)st.st_size / newest->page_bytes,
                                 .last_page = newest->last_page,
-                                .commit = newest->txn};
+                                .commit = newest->txn,
+                                .page_bytes = newest->page_bytes};
     return OK;
 }
 
@@ -124,9 +131,9 @@ enum err lmdb_file_check(const char *path, struct lmdb_layout *out, struct err_c
     return err_wrap(ec, e, "%s", path);
 }
 
-enum err lmdb_file_resize(const char *path, uint64_t pages, struct err_ctx *ec)
+enum err lmdb_file_resize(const char *path, uint64_t bytes, struct err_ctx *ec)
 {
-    if (truncate(path, (off_t)(pages * LMDB_PAGE_BYTES)) != 0) {
+    if (truncate(path, (off_t)bytes) != 0) {
         return err_set(ec, err_from_errno(errno), "resize %s: %s", path, strerror(errno));
     }
     return OK;

@@ -12,7 +12,7 @@
 
 #include "engine/lmdb_page.h"
 
-#define LMDB_TAIL_PAGES_MAX (1u << 20) /* a file that lacks more than 4 GiB is damaged */
+#define LMDB_TAIL_PAGES_MAX (1u << 20) /* a file that lacks more pages is damaged */
 #define LMDB_READERS_MAX 1024u /* slots of the reader table; more reads at a time: ERR_BUSY */
 #define LMDB_MAP_BYTES_MIN (1ull << 30) /* with less address space than this we do not start */
 
@@ -33,12 +33,13 @@ struct lmdb_layout {
     uint64_t file_pages; /* whole pages that are there */
     uint64_t last_page;  /* highest page number the newest state knows */
     uint64_t commit;     /* the number of that state */
+    uint32_t page_bytes;
 };
 
 /* Look at both meta pages. ERR_NOT_FOUND; ERR_CORRUPT with the reason. */
 MUST_CHECK enum err lmdb_file_check(const char *path, struct lmdb_layout *out, struct err_ctx *ec);
 MUST_CHECK enum err lmdb_fd_check(int fd, struct lmdb_layout *out, struct err_ctx *ec);
-MUST_CHECK enum err lmdb_file_resize(const char *path, uint64_t pages, struct err_ctx *ec);
+MUST_CHECK enum err lmdb_file_resize(const char *path, uint64_t bytes, struct err_ctx *ec);
 /* Close a file whose name is durably gone, and free its blocks in small steps. Freeing them at once
  * delays the log's syncs. A file with another name or user stays whole. */
 void lmdb_file_release(int fd);
@@ -53,7 +54,8 @@ enum err lmdb_fail(struct err_ctx *ec, int rc, const char *what);
 
 struct lmdb_env {
     MDB_env *mdb;
-    const uint8_t *map; /* of the file; NULL: not known */
+    const uint8_t *map; /* of the file */
+    uint32_t page_bytes;
     MDB_dbi dbis[N_BUCKETS];
     size_t refs;    /* one of the backend's while it is the current one, one of each open read */
     size_t n_reads; /* made so far, lent or not */
@@ -66,11 +68,12 @@ struct backend_read {
     MDB_txn *txn;
     size_t commit;         /* that the next two describe; 0: none */
     struct lmdb_tree tree; /* of the records */
-    struct slice map;
+    struct lmdb_map map;
     struct backend_read *next_idle;
 };
 
-void lmdb_locate_map(struct lmdb_env *env);
+/* Fill in `map` and `page_bytes`. */
+MUST_CHECK enum err lmdb_locate_map(struct lmdb_env *env, struct err_ctx *ec);
 void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
                        bool neighbours, struct slice *values);
 

@@ -27,6 +27,8 @@ struct walk {
     struct err_ctx *ec;
     struct lmdb_commit commit;
     uint64_t file_pages;
+    uint32_t page_bytes;
+    uint8_t *path;    /* owned; a page for each level of a tree */
     uint8_t *claimed; /* owned; one bit a page */
     struct bytes run; /* an overflow run */
     struct lmdb_tree buckets[N_BUCKETS];
@@ -64,22 +66,21 @@ static enum err claim(struct walk *w, uint64_t page)
 /* As pread of one page. A scrub reads no free page, since an error there would mean nothing. */
 static ssize_t fetch_page(struct walk *w, uint64_t page, uint8_t *out)
 {
-    uint64_t n_held = w->ahead.len / LMDB_PAGE_BYTES;
+    uint64_t n_held = w->ahead.len / w->page_bytes;
     if (page - w->ahead_from >= n_held) {
         bool forward = w->check->pace == NULL && page - w->ahead_from <= 2 * n_held;
-        size_t want = (size_t)(forward ? AHEAD_PAGES : 1) * LMDB_PAGE_BYTES;
+        size_t want = (size_t)(forward ? AHEAD_PAGES : 1) * w->page_bytes;
         bytes_reset(&w->ahead);
         ssize_t n =
-            pread(w->fd, bytes_reserve(&w->ahead, want), want, (off_t)(page * LMDB_PAGE_BYTES));
-        if (n < LMDB_PAGE_BYTES) { /* the fault may lie in a page that was read ahead */
-            return forward ? pread(w->fd, out, LMDB_PAGE_BYTES, (off_t)(page * LMDB_PAGE_BYTES))
-                           : n;
+            pread(w->fd, bytes_reserve(&w->ahead, want), want, (off_t)(page * w->page_bytes));
+        if (n < w->page_bytes) { /* the fault may lie in a page that was read ahead */
+            return forward ? pread(w->fd, out, w->page_bytes, (off_t)(page * w->page_bytes)) : n;
         }
         w->ahead.len = (size_t)n;
         w->ahead_from = page;
     }
-    memcpy(out, w->ahead.data + (page - w->ahead_from) * LMDB_PAGE_BYTES, LMDB_PAGE_BYTES);
-    return LMDB_PAGE_BYTES;
+    memcpy(out, w->ahead.data + (page - w->ahead_from) * w->page_bytes, w->page_bytes);
+    return w->page_bytes;
 }
 
 static enum err read_page(struct walk *w, uint64_t page, uint8_t *out)
@@ -93,12 +94,12 @@ static enum err read_page(struct walk *w, uint64_t page, uint8_t *out)
         w->check->bad_sector = errno == EIO || errno == EBADMSG || errno == EUCLEAN;
         return err_set(w->ec, ERR_IO, "read page %" PRIu64 ": %s", page, strerror(errno));
     }
-    if (n < LMDB_PAGE_BYTES) {
+    if (n < w->page_bytes) {
         return bad_page(w, page, "is behind the end of the file");
     }
     struct store_check *c = w->check;
     c->n_pages++;
-    return c->pace == NULL || c->pace(c->arg, LMDB_PAGE_BYTES) ? OK : ERR_CANCELED;
+    return c->pace == NULL || c->pace(c->arg, w->page_bytes) ? OK : ERR_CANCELED;
 }
 
 /* Let the node's value point at the content of its overflow run. */
@@ -106,21 +107,21 @@ static enum err read_run(struct walk *w, struct lmdb_node *node)
 {
     struct lmdb_page_head head;
     bytes_reset(&w->run);
-    enum err e = read_page(w, node->page, bytes_reserve(&w->run, LMDB_PAGE_BYTES));
+    enum err e = read_page(w, node->page, bytes_reserve(&w->run, w->page_bytes));
     if (e != OK) {
         return e;
     }
     memcpy(&head, w->run.data, sizeof(head));
     size_t needed = sizeof(head) + node->value.len;
     if (head.number != node->page || head.kind != LMDB_OVERFLOW ||
-        (uint64_t)head.n_pages * LMDB_PAGE_BYTES < needed) {
+        (uint64_t)head.n_pages * w->page_bytes < needed) {
         return bad_page(w, node->page, "does not begin a long value");
     }
-    w->run.len = LMDB_PAGE_BYTES;
+    w->run.len = w->page_bytes;
     for (uint32_t i = 1; e == OK && i < head.n_pages; i++) {
         if (w->run.len < needed) {
-            e = read_page(w, node->page + i, bytes_reserve(&w->run, LMDB_PAGE_BYTES));
-            w->run.len += LMDB_PAGE_BYTES;
+            e = read_page(w, node->page + i, bytes_reserve(&w->run, w->page_bytes));
+            w->run.len += w->page_bytes;
         } else {
             e = claim(w, node->page + i); /* a shorter value took the place of a longer one */
         }
@@ -148,14 +149,14 @@ static bool is_below(const struct walk *w, struct slice a, struct slice b)
 static enum err walk_page(struct walk *w, uint64_t number, unsigned depth, struct slice low,
                           struct slice high)
 {
-    uint8_t page[LMDB_PAGE_BYTES];
+    uint8_t *page = w->path + (size_t)(depth - 1) * w->page_bytes;
     unsigned kind = depth > 1 ? LMDB_BRANCH : LMDB_LEAF;
     enum err e = read_page(w, number, page);
     if (e != OK) {
         return e;
     }
-    size_t n = lmdb_page_nodes(page, kind);
-    if (n == 0 || number_in(slice_of(page, sizeof(page)), 0) != number) {
+    size_t n = lmdb_page_nodes(page, w->page_bytes, kind);
+    if (n == 0 || number_in(slice_of(page, w->page_bytes), 0) != number) {
         return bad_page(w, number, "is malformed");
     }
     struct lmdb_node following = lmdb_page_node(page, kind, 0);
@@ -272,6 +273,7 @@ static enum err walk_commit(struct walk *w)
         return bad_page(w, w->commit.last_page, "is behind the end of the file");
     }
     w->claimed = xcalloc(w->commit.last_page / 8 + 1, 1);
+    w->path = xalloc((size_t)DEPTH_MAX * w->page_bytes);
     w->check->applied_index = w->check->n_pages = 0;
     w->check->has_sums = w->check->bad_sector = false;
     enum err e = err_wrap(w->ec, walk_tree(w, &w->commit.names, 0, visit_name), "list of buckets");
@@ -288,6 +290,7 @@ static enum err walk_commit(struct walk *w)
         e = is_claimed(w, page) ? OK : bad_page(w, page, "is behind the end of the file");
     }
     w->check->n_records = w->buckets[BUCKET_KEY].n_pairs;
+    free(w->path);
     free(w->claimed);
     bytes_deinit(&w->run);
     bytes_deinit(&w->ahead);
@@ -302,7 +305,8 @@ static enum err read_commit(struct walk *w)
         return e;
     }
     w->file_pages = layout.file_pages;
-    off_t at = (off_t)(layout.commit % 2 * LMDB_PAGE_BYTES + LMDB_COMMIT_AT);
+    w->page_bytes = layout.page_bytes;
+    off_t at = (off_t)(layout.commit % 2 * w->page_bytes + LMDB_COMMIT_AT);
     bool whole = pread(w->fd, &w->commit, sizeof(w->commit), at) == sizeof(w->commit);
     return whole ? OK : err_set(w->ec, ERR_IO, "cannot read the meta page");
 }

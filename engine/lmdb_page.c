@@ -7,12 +7,12 @@
 
 #include "base/hash.h"
 
-size_t lmdb_page_nodes(const uint8_t *page, unsigned kind)
+size_t lmdb_page_nodes(const uint8_t *page, size_t page_bytes, unsigned kind)
 {
     struct lmdb_page_head head;
     memcpy(&head, page, sizeof(head));
     if (head.kind != kind || head.lower < sizeof(head) || head.lower % 2 != 0 ||
-        head.lower > head.upper || head.upper > LMDB_PAGE_BYTES) {
+        head.lower > head.upper || head.upper > page_bytes) {
         return 0;
     }
     size_t n = (head.lower - sizeof(head)) / 2;
@@ -20,7 +20,7 @@ size_t lmdb_page_nodes(const uint8_t *page, unsigned kind)
     for (size_t i = 0; i < n; i++) {
         struct lmdb_node_head node;
         size_t at = lmdb_node_offset(page, i);
-        if (at < head.upper || at % 2 != 0 || at + sizeof(node) > LMDB_PAGE_BYTES) {
+        if (at < head.upper || at % 2 != 0 || at + sizeof(node) > page_bytes) {
             return 0;
         }
         memcpy(&node, page + at, sizeof(node));
@@ -28,12 +28,12 @@ size_t lmdb_page_nodes(const uint8_t *page, unsigned kind)
         if (kind == LMDB_LEAF) {
             bytes += node.flags == LMDB_NODE_BIG ? sizeof(uint64_t) : node.size;
         }
-        if (at + bytes > LMDB_PAGE_BYTES || (kind == LMDB_LEAF && node.flags > LMDB_NODE_TREE)) {
+        if (at + bytes > page_bytes || (kind == LMDB_LEAF && node.flags > LMDB_NODE_TREE)) {
             return 0;
         }
         filled += bytes + bytes % 2;
     }
-    return head.upper + filled == LMDB_PAGE_BYTES ? n : 0;
+    return head.upper + filled == page_bytes ? n : 0;
 }
 
 uint64_t lmdb_pair_hash(enum bucket bucket, struct slice key, struct slice value)

@@ -11,7 +11,9 @@
 
 #include "engine/backend.h"
 
-#define LMDB_PAGE_BYTES 4096u
+/* A new file gets the kernel's page size, up to LMDB's limit, and keeps it on any other machine. */
+#define LMDB_PAGE_BYTES_MIN 4096u
+#define LMDB_PAGE_BYTES_MAX 32768u
 #define LMDB_META_PAGES 2u
 #define LMDB_COMMIT_AT 40u   /* in a meta page */
 #define LMDB_SUMS_KEY "sums" /* in the main tree, beside the names of the buckets */
@@ -46,7 +48,7 @@ static inline size_t lmdb_node_offset(const uint8_t *page, size_t i)
 
 /* LMDB's struct MDB_db. */
 struct lmdb_tree {
-    uint32_t unused;
+    uint32_t page_bytes; /* in the tree of free lists only */
     uint16_t flags, depth;
     uint64_t n_branches, n_leaves, n_overflow, n_pairs;
     uint64_t root;
@@ -59,6 +61,19 @@ struct lmdb_commit {
     uint64_t number;
 };
 
+static inline bool lmdb_is_page_size(uint64_t bytes)
+{
+    return bytes >= LMDB_PAGE_BYTES_MIN && bytes <= LMDB_PAGE_BYTES_MAX &&
+           (bytes & (bytes - 1)) == 0;
+}
+
+/* A mapped file. Its address is aligned to the kernel's pages, which may be smaller than its own. */
+struct lmdb_map {
+    const uint8_t *data;
+    uint64_t n_pages;
+    uint32_t page_bytes;
+};
+
 struct lmdb_node {
     struct slice key;
     struct slice value; /* of a leaf's node; data is NULL when it lies in an overflow run */
@@ -68,7 +83,7 @@ struct lmdb_node {
 
 /* The number of nodes of a page of this kind. 0: it is damaged, because the nodes do not exactly
  * fill the space that its head names. */
-size_t lmdb_page_nodes(const uint8_t *page, unsigned kind);
+size_t lmdb_page_nodes(const uint8_t *page, size_t page_bytes, unsigned kind);
 
 /* Node `i` of a page that lmdb_page_nodes has accepted. */
 static inline struct lmdb_node lmdb_page_node(const uint8_t *page, unsigned kind, size_t i)

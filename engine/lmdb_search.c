@@ -17,43 +17,44 @@ struct lookup {
     size_t low, high;    /* that node is in [low, high) */
 };
 
-static const uint8_t *page_at(struct slice map, uint64_t number)
+static const uint8_t *page_at(const struct lmdb_map *map, uint64_t number)
 {
-    return number < map.len / LMDB_PAGE_BYTES ? map.data + number * LMDB_PAGE_BYTES : NULL;
+    return number < map->n_pages ? map->data + number * map->page_bytes : NULL;
 }
 
 /* The key of node `i`. Its data is NULL if it leaves the page. */
-static inline struct slice key_of(const uint8_t *page, size_t i, struct lmdb_node_head *head)
+static inline struct slice key_of(const uint8_t *page, size_t page_bytes, size_t i,
+                                  struct lmdb_node_head *head)
 {
     size_t at = lmdb_node_offset(page, i) + sizeof(*head);
-    if (at > LMDB_PAGE_BYTES) {
+    if (at > page_bytes) {
         return slice_of(NULL, 0);
     }
     memcpy(head, page + at - sizeof(*head), sizeof(*head));
-    return at + head->key_bytes <= LMDB_PAGE_BYTES ? slice_of(page + at, head->key_bytes)
-                                                   : slice_of(NULL, 0);
+    return at + head->key_bytes <= page_bytes ? slice_of(page + at, head->key_bytes)
+                                              : slice_of(NULL, 0);
 }
 
-static inline void prefetch_middle(const struct lookup *l)
+static inline void prefetch_middle(const struct lookup *l, size_t page_bytes)
 {
     size_t at = lmdb_node_offset(l->page, (l->low + l->high) / 2);
-    prefetch(l->page + at % LMDB_PAGE_BYTES);
-    prefetch(l->page + (at + NODE_COMPARED_BYTES) % LMDB_PAGE_BYTES);
+    prefetch(l->page + (at & (page_bytes - 1)));
+    prefetch(l->page + ((at + NODE_COMPARED_BYTES) & (page_bytes - 1)));
 }
 
-static void enter(struct lookup *l, unsigned kind)
+static void enter(struct lookup *l, size_t page_bytes, unsigned kind)
 {
     struct lmdb_page_head head = {0};
     if (l->page != NULL) {
         memcpy(&head, l->page, sizeof(head));
     }
-    if (head.kind != kind || head.lower < sizeof(head) + 2 || head.lower > LMDB_PAGE_BYTES) {
+    if (head.kind != kind || head.lower < sizeof(head) + 2 || head.lower > page_bytes) {
         *l = (struct lookup){0};
         return;
     }
     l->low = 0;
     l->high = (head.lower - sizeof(head)) / 2;
-    prefetch_middle(l);
+    prefetch_middle(l, page_bytes);
 }
 
 /* Record keys nearly always differ in their first eight bytes. */
@@ -76,7 +77,8 @@ static inline bool is_equal(struct slice a, struct slice b)
     return memcmp(a.data, b.data, RECORD_KEY_BYTES) == 0;
 }
 
-static void search_pages(struct lookup *lookups, const struct slice *keys, size_t n)
+static void search_pages(struct lookup *lookups, size_t page_bytes, const struct slice *keys,
+                         size_t n)
 {
     for (bool more = true; more;) {
         more = false;
@@ -85,33 +87,34 @@ static void search_pages(struct lookup *lookups, const struct slice *keys, size_
             if (l->high - l->low > 1) {
                 struct lmdb_node_head head;
                 size_t middle = (l->low + l->high) / 2;
-                bool above = is_above(key_of(l->page, middle, &head), keys[i]);
+                bool above = is_above(key_of(l->page, page_bytes, middle, &head), keys[i]);
                 *(above ? &l->high : &l->low) = middle;
-                prefetch_middle(l);
+                prefetch_middle(l, page_bytes);
                 more = true;
             }
         }
     }
 }
 
-static void descend(struct lookup *l, struct slice map, size_t wanted_bytes)
+static void descend(struct lookup *l, const struct lmdb_map *map, size_t wanted_bytes)
 {
     struct lmdb_node_head head = {0};
-    bool sound = l->page != NULL && key_of(l->page, l->low, &head).data != NULL;
+    bool sound = l->page != NULL && key_of(l->page, map->page_bytes, l->low, &head).data != NULL;
     l->page = sound ? page_at(map, (uint64_t)head.flags << 32 | head.size) : NULL;
     prefetch_bytes(l->page, wanted_bytes);
 }
 
-static inline struct slice value_of(const struct lookup *l, struct slice map, struct slice wanted)
+static inline struct slice value_of(const struct lookup *l, const struct lmdb_map *map,
+                                    struct slice wanted)
 {
     const struct slice none = {0};
     struct lmdb_node_head head = {0};
-    struct slice key = l->page != NULL ? key_of(l->page, l->low, &head) : none;
+    struct slice key = l->page != NULL ? key_of(l->page, map->page_bytes, l->low, &head) : none;
     if (key.data == NULL || !is_equal(key, wanted)) {
         return none;
     }
     const uint8_t *value = key.data + key.len;
-    size_t room = (size_t)(l->page + LMDB_PAGE_BYTES - value);
+    size_t room = (size_t)(l->page + map->page_bytes - value);
     uint64_t run;
     if (head.flags != LMDB_NODE_BIG || room < sizeof(run)) {
         return head.flags == 0 && head.size <= room ? slice_of(value, head.size) : none;
@@ -120,13 +123,14 @@ static inline struct slice value_of(const struct lookup *l, struct slice map, st
     if (page_at(map, run) == NULL) {
         return none;
     }
-    size_t at = run * LMDB_PAGE_BYTES + sizeof(struct lmdb_page_head);
-    return head.size <= map.len - at ? slice_of(map.data + at, head.size) : none;
+    size_t at = run * map->page_bytes + sizeof(struct lmdb_page_head);
+    return head.size <= map->n_pages * map->page_bytes - at ? slice_of(map->data + at, head.size)
+                                                            : none;
 }
 
 /* All lookups go down one level together. */
-void lmdb_search(struct slice map, const struct lmdb_tree *tree, const struct slice *keys, size_t n,
-                 struct slice *values)
+void lmdb_search(const struct lmdb_map *map, const struct lmdb_tree *tree, const struct slice *keys,
+                 size_t n, struct slice *values)
 {
     ASSERT(n <= BACKEND_FIND_MAX);
     struct lookup lookups[BACKEND_FIND_MAX];
@@ -135,9 +139,9 @@ void lmdb_search(struct slice map, const struct lmdb_tree *tree, const struct sl
     }
     for (unsigned depth = tree->depth;; depth--) {
         for (size_t i = 0; i < n; i++) {
-            enter(&lookups[i], depth > 1 ? LMDB_BRANCH : LMDB_LEAF);
+            enter(&lookups[i], map->page_bytes, depth > 1 ? LMDB_BRANCH : LMDB_LEAF);
         }
-        search_pages(lookups, keys, n);
+        search_pages(lookups, map->page_bytes, keys, n);
         if (depth <= 1) {
             break;
         }
@@ -157,22 +161,22 @@ struct run {
     struct lookup parent, leaf;
 };
 
-static void prefetch_next_leaf(const struct run *r, struct slice map)
+static void prefetch_next_leaf(const struct run *r, const struct lmdb_map *map)
 {
     struct lookup next = r->parent;
     if (++next.low < next.high) {
-        descend(&next, map, LMDB_PAGE_BYTES);
+        descend(&next, map, map->page_bytes);
     }
 }
 
-static void run_seek(struct run *r, struct slice map, const struct lmdb_tree *tree,
+static void run_seek(struct run *r, const struct lmdb_map *map, const struct lmdb_tree *tree,
                      struct slice key)
 {
     *r = (struct run){.leaf.page = page_at(map, tree->root)};
     for (unsigned depth = tree->depth;; depth--) {
-        enter(&r->leaf, depth > 1 ? LMDB_BRANCH : LMDB_LEAF);
+        enter(&r->leaf, map->page_bytes, depth > 1 ? LMDB_BRANCH : LMDB_LEAF);
         size_t n_nodes = r->leaf.high;
-        search_pages(&r->leaf, &key, 1);
+        search_pages(&r->leaf, map->page_bytes, &key, 1);
         r->leaf.high = n_nodes;
         if (depth <= 1) {
             break;
@@ -184,7 +188,7 @@ static void run_seek(struct run *r, struct slice map, const struct lmdb_tree *tr
 }
 
 /* Go to the next node. false: the run has left its parent, or a page is malformed. */
-static inline bool run_step(struct run *r, struct slice map)
+static inline bool run_step(struct run *r, const struct lmdb_map *map)
 {
     if (++r->leaf.low < r->leaf.high) {
         return true;
@@ -194,13 +198,13 @@ static inline bool run_step(struct run *r, struct slice map)
     }
     r->leaf = r->parent;
     descend(&r->leaf, map, 0);
-    enter(&r->leaf, LMDB_LEAF);
+    enter(&r->leaf, map->page_bytes, LMDB_LEAF);
     prefetch_next_leaf(r, map);
     return r->leaf.page != NULL;
 }
 
-void lmdb_search_run(struct slice map, const struct lmdb_tree *tree, const struct slice *keys,
-                     size_t n, struct slice *values)
+void lmdb_search_run(const struct lmdb_map *map, const struct lmdb_tree *tree,
+                     const struct slice *keys, size_t n, struct slice *values)
 {
     struct run r = {0};
     for (size_t i = 0; i < n; i++) {

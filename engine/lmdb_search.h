@@ -14,11 +14,11 @@
 
 /* Looks up at most BACKEND_FIND_MAX keys. A value's data is NULL if its key is absent, or if a page
  * on the way is malformed. Values point into `map`. */
-void lmdb_search(struct slice map, const struct lmdb_tree *tree, const struct slice *keys, size_t n,
-                 struct slice *values);
+void lmdb_search(const struct lmdb_map *map, const struct lmdb_tree *tree, const struct slice *keys,
+                 size_t n, struct slice *values);
 
 /* The same result, quicker for any number of ascending keys that lie close together. */
-void lmdb_search_run(struct slice map, const struct lmdb_tree *tree, const struct slice *keys,
-                     size_t n, struct slice *values);
+void lmdb_search_run(const struct lmdb_map *map, const struct lmdb_tree *tree,
+                     const struct slice *keys, size_t n, struct slice *values);
 
 #endif

@@ -3,6 +3,7 @@
 #include <lmdb.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/vfs.h"
@@ -11,6 +12,7 @@
 #include "engine_fixture.h"
 
 #define VALUE_BYTES_MAX 9000u
+#define PAGE_BYTES ((size_t)MIN(getpagesize(), (int)LMDB_PAGE_BYTES_MAX)) /* of a new store */
 
 struct store {
     struct fixture f;
@@ -129,9 +131,9 @@ static void a_flipped_bit_is_found_or_harmless(void **state)
     unsigned n_found = 0;
     for (unsigned i = 0; i < 1200; i++) {
         /* Heads and ends of pages hold the most structure. */
-        size_t within = draw(s, i % 3 == 0 ? LMDB_PAGE_BYTES : 160);
-        size_t at = (size_t)draw(s, file.len / LMDB_PAGE_BYTES) * LMDB_PAGE_BYTES +
-                    (i % 3 == 1 ? within : LMDB_PAGE_BYTES - 1 - within);
+        size_t within = draw(s, i % 3 == 0 ? PAGE_BYTES : 160);
+        size_t at = (size_t)draw(s, file.len / PAGE_BYTES) * PAGE_BYTES +
+                    (i % 3 == 1 ? within : PAGE_BYTES - 1 - within);
         uint8_t flipped = (uint8_t)(file.data[at] ^ 1u << draw(s, 8));
         overwrite(s, at, &flipped, 1);
         if (store_check_file(s->path, &(struct store_check){0}, NULL) == ERR_CORRUPT) {
@@ -228,10 +230,10 @@ static void missing_pairs_are_never_skipped(void **state)
     assert_int_equal(engine_hash(s->f.e, &sound, &revision, NULL), OK);
     engine_on_damage(s->f.e, count_report, s);
     unsigned n_failed = 0;
-    for (size_t at = 0; at < file.len; at += LMDB_PAGE_BYTES) {
+    for (size_t at = 0; at < file.len; at += PAGE_BYTES) {
         struct lmdb_page_head head;
         memcpy(&head, file.data + at, sizeof(head));
-        if (head.kind > LMDB_LEAF || lmdb_page_nodes(file.data + at, head.kind) < 3) {
+        if (head.kind > LMDB_LEAF || lmdb_page_nodes(file.data + at, PAGE_BYTES, head.kind) < 3) {
             continue;
         }
         head.lower -= 2;
@@ -274,8 +276,8 @@ static void no_commit_builds_on_an_older_state(void **state)
 {
     struct store *s = *state;
     struct bytes file = content_of(s);
-    overwrite(s, 0, file.data + LMDB_PAGE_BYTES, LMDB_PAGE_BYTES);
-    overwrite(s, LMDB_PAGE_BYTES, file.data, LMDB_PAGE_BYTES);
+    overwrite(s, 0, file.data + PAGE_BYTES, PAGE_BYTES);
+    overwrite(s, PAGE_BYTES, file.data, PAGE_BYTES);
     bytes_deinit(&file);
     bool more;
     struct err_ctx ec = {{0}};

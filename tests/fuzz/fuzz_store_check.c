@@ -32,17 +32,18 @@ static void create_store(const char *dir)
     b->ops->close(&b);
 }
 
-static void search_from_each_page(struct slice file)
+static void search_from_each_page(struct slice file, uint32_t page_bytes)
 {
-    for (uint64_t root = 0; root <= file.len / LMDB_PAGE_BYTES; root++) {
+    const struct lmdb_map map = {file.data, file.len / page_bytes, page_bytes};
+    for (uint64_t root = 0; root <= map.n_pages; root++) {
         for (int64_t i = 0; i < 100; i += 33) {
             uint8_t name[RECORD_KEY_BYTES_MAX];
             struct slice key = slice_of(name, record_key_encode(name, (struct rev){i, 0}, false));
             const struct lmdb_tree tree = {.depth = 2, .root = root};
             struct slice values[3];
-            lmdb_search(file, &tree, &key, 1, values);
+            lmdb_search(&map, &tree, &key, 1, values);
             /* The repeated key makes the run step through the following nodes. */
-            lmdb_search_run(file, &tree, (struct slice[]){key, key}, 2, values + 1);
+            lmdb_search_run(&map, &tree, (struct slice[]){key, key}, 2, values + 1);
             for (const struct slice *v = values; v < values + ARRAY_LEN(values); v++) {
                 ASSERT(v->data == NULL || v->data + v->len <= file.data + file.len);
             }
@@ -59,11 +60,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *lock = xasprintf("%s-lock", path);
     struct bytes file = {0};
     create_store(dir);
-    ASSERT(vfs_read_file(vfs_real(), path, 1u << 16, &file, NULL) == OK);
+    ASSERT(vfs_read_file(vfs_real(), path, 1u << 20, &file, NULL) == OK);
     for (size_t i = 0; i + 3 <= size; i += 3) {
         file.data[((size_t)data[i] << 8 | data[i + 1]) % file.len] ^= data[i + 2];
     }
-    search_from_each_page(bytes_slice(&file));
+    for (uint32_t bytes = LMDB_PAGE_BYTES_MIN; bytes <= LMDB_PAGE_BYTES_MAX; bytes *= 2) {
+        search_from_each_page(bytes_slice(&file), bytes);
+    }
     ASSERT(vfs_write_file(vfs_real(), path, bytes_slice(&file), NULL) == OK);
     enum err e = store_check_file(path, &(struct store_check){0}, NULL);
     ASSERT(e == OK || (e == ERR_CORRUPT && size >= 3));

@@ -16,14 +16,14 @@
 #include "tools/migrate/sink.h"
 #include "tools/migrate/window.h"
 
-#define NODE_BYTES_MAX 2038u /* LMDB's: a longer node keeps its value in an overflow run */
-#define CHILDREN_MAX 144u    /* fit into a branch with the longest keys */
+#define CHILDREN_IN(page_bytes)                                                                    \
+    ((page_bytes) / LMDB_PAGE_BYTES_MIN * 144u) /* with the longest keys */
 #define CHILDREN_MIN 2u
 #define LEVELS_MAX 8u
 
 union page {
     struct lmdb_page_head head;
-    uint8_t bytes[LMDB_PAGE_BYTES];
+    uint8_t bytes[LMDB_PAGE_BYTES_MAX];
 };
 
 struct node_head {
@@ -39,12 +39,13 @@ struct child {
 };
 
 struct level {
-    struct child children[CHILDREN_MAX];
+    struct child children[CHILDREN_IN(LMDB_PAGE_BYTES_MAX)];
     size_t n;
 };
 
 struct lmdb_loader {
     struct file_sink *sink; /* owned */
+    size_t page_bytes;      /* the seed's */
     struct lmdb_commit commit;
     union page names; /* the one page of the main tree */
     uint64_t next_page;
@@ -54,17 +55,23 @@ struct lmdb_loader {
     struct level levels[LEVELS_MAX];
 };
 
-static void page_init(union page *page, uint16_t kind)
+static void page_init(union page *page, size_t page_bytes, uint16_t kind)
 {
-    memset(page, 0, sizeof(*page));
+    memset(page, 0, page_bytes);
     page->head.kind = kind;
     page->head.lower = sizeof(page->head);
-    page->head.upper = LMDB_PAGE_BYTES;
+    page->head.upper = (uint16_t)page_bytes;
 }
 
 static size_t node_bytes(size_t key_bytes, size_t value_bytes)
 {
     return (sizeof(struct node_head) + key_bytes + value_bytes + 1) & ~(size_t)1;
+}
+
+/* LMDB's limit: a longer node keeps its value in an overflow run. */
+static size_t node_bytes_max(size_t page_bytes)
+{
+    return (page_bytes - sizeof(struct lmdb_page_head)) / 2 - sizeof(uint16_t);
 }
 
 static bool page_fits(const union page *page, size_t n_bytes)
@@ -92,13 +99,13 @@ static void emit(struct lmdb_loader *l, union page *page, struct slice first_key
 {
     ASSERT(height + 1 < LEVELS_MAX);
     page->head.number = l->next_page++;
-    file_sink_add(l->sink, slice_of(page, sizeof(*page)));
+    file_sink_add(l->sink, slice_of(page, l->page_bytes));
     struct level *level = &l->levels[height];
     struct child *child = &level->children[level->n++];
     *child = (struct child){.page = page->head.number, .key_bytes = first_key.len};
     memcpy(child->key, first_key.data, first_key.len);
-    if (level->n == CHILDREN_MAX) {
-        emit_branch(l, height, CHILDREN_MAX - CHILDREN_MIN);
+    if (level->n == CHILDREN_IN(l->page_bytes)) {
+        emit_branch(l, height, level->n - CHILDREN_MIN);
     }
 }
 
@@ -108,7 +115,7 @@ static void emit_branch(struct lmdb_loader *l, size_t height, size_t n)
     struct level *level = &l->levels[height];
     struct child *children = level->children;
     union page page;
-    page_init(&page, LMDB_BRANCH);
+    page_init(&page, l->page_bytes, LMDB_BRANCH);
     for (size_t i = 0; i < n; i++) {
         struct node_head node = {(uint32_t)children[i].page, (uint16_t)(children[i].page >> 32),
                                  (uint16_t)(i == 0 ? 0 : children[i].key_bytes)};
@@ -124,35 +131,52 @@ static void emit_leaf(struct lmdb_loader *l)
 {
     l->tree.n_leaves++;
     emit(l, &l->leaf, lmdb_page_node(l->leaf.bytes, LMDB_LEAF, 0).key, 0);
-    page_init(&l->leaf, LMDB_LEAF);
+    page_init(&l->leaf, l->page_bytes, LMDB_LEAF);
 }
 
 static void emit_overflow(struct lmdb_loader *l, struct slice kv, struct slice checksum)
 {
-    static const uint8_t zeros[LMDB_PAGE_BYTES];
+    static const uint8_t zeros[LMDB_PAGE_BYTES_MAX];
     struct lmdb_page_head head = {.number = l->next_page, .kind = LMDB_OVERFLOW};
     size_t n_bytes = sizeof(head) + kv.len + checksum.len;
-    head.n_pages = (uint32_t)((n_bytes + LMDB_PAGE_BYTES - 1) / LMDB_PAGE_BYTES);
+    head.n_pages = (uint32_t)((n_bytes + l->page_bytes - 1) / l->page_bytes);
     file_sink_add(l->sink, slice_of(&head, sizeof(head)));
     file_sink_add(l->sink, kv);
     file_sink_add(l->sink, checksum);
-    file_sink_add(l->sink, slice_of(zeros, (size_t)head.n_pages * LMDB_PAGE_BYTES - n_bytes));
+    file_sink_add(l->sink, slice_of(zeros, (size_t)head.n_pages * l->page_bytes - n_bytes));
     l->next_page += head.n_pages;
     l->tree.n_overflow += head.n_pages;
+}
+
+static enum err adopt_page_size(struct lmdb_loader *l, struct file_window *seed, struct err_ctx *ec)
+{
+    struct lmdb_commit commit;
+    struct slice bytes;
+    enum err e = file_window_get(seed, LMDB_COMMIT_AT, sizeof(commit), &bytes, ec);
+    if (e != OK) {
+        return e;
+    }
+    memcpy(&commit, bytes.data, sizeof(commit));
+    l->page_bytes = commit.free_lists.page_bytes;
+    if (!lmdb_is_page_size(l->page_bytes)) {
+        return err_set(ec, ERR_CORRUPT, "the new store has pages of %zu bytes", l->page_bytes);
+    }
+    page_init(&l->leaf, l->page_bytes, LMDB_LEAF);
+    return OK;
 }
 
 static enum err copy_seed(struct lmdb_loader *l, struct file_window *seed, struct err_ctx *ec)
 {
     for (; l->next_page <= l->commit.last_page; l->next_page++) {
         union page page = {.bytes = {0}};
-        uint64_t offset = l->next_page * LMDB_PAGE_BYTES;
+        uint64_t offset = l->next_page * l->page_bytes;
         if (offset < seed->size) { /* free pages at the end may be missing */
             struct slice bytes;
-            enum err e = file_window_get(seed, offset, sizeof(page), &bytes, ec);
+            enum err e = file_window_get(seed, offset, l->page_bytes, &bytes, ec);
             if (e != OK) {
                 return e;
             }
-            memcpy(&page, bytes.data, sizeof(page));
+            memcpy(&page, bytes.data, l->page_bytes);
         }
         struct lmdb_commit commit;
         memcpy(&commit, page.bytes + LMDB_COMMIT_AT, sizeof(commit));
@@ -161,7 +185,7 @@ static enum err copy_seed(struct lmdb_loader *l, struct file_window *seed, struc
         } else if (l->next_page == l->commit.names.root) {
             l->names = page;
         }
-        file_sink_add(l->sink, slice_of(&page, sizeof(page)));
+        file_sink_add(l->sink, slice_of(&page, l->page_bytes));
     }
     return OK;
 }
@@ -170,11 +194,11 @@ enum err lmdb_load_begin(const char *path, struct lmdb_loader **out, struct err_
 {
     struct lmdb_loader *l = xcalloc(1, sizeof(*l));
     *out = l;
-    page_init(&l->leaf, LMDB_LEAF);
     struct file_window seed;
     enum err e = file_window_open(&seed, vfs_real(), path, ec);
     files_remove(path);
     e = e == OK ? file_sink_open(path, false, &l->sink, ec) : e;
+    e = e == OK ? adopt_page_size(l, &seed, ec) : e;
     e = e == OK ? copy_seed(l, &seed, ec) : e;
     file_window_close(&seed);
     return e;
@@ -186,7 +210,7 @@ enum err lmdb_load_record(struct lmdb_loader *loader, struct slice key, struct s
     uint8_t checksum[RECORD_SUM_BYTES];
     record_sum_encode(checksum, key, kv);
     size_t size = kv.len + sizeof(checksum);
-    bool is_big = node_bytes(key.len, size) > NODE_BYTES_MAX;
+    bool is_big = node_bytes(key.len, size) > node_bytes_max(loader->page_bytes);
     size_t in_leaf = is_big ? sizeof(loader->next_page) : size;
     if (!page_fits(&loader->leaf, node_bytes(key.len, in_leaf))) {
         emit_leaf(loader);
@@ -218,7 +242,7 @@ static void finish_tree(struct lmdb_loader *l)
 /* The value of a row of the main tree, which LMDB has just written. */
 static uint8_t *named_value(struct lmdb_loader *l, const char *name, size_t n_bytes)
 {
-    size_t n = lmdb_page_nodes(l->names.bytes, LMDB_LEAF);
+    size_t n = lmdb_page_nodes(l->names.bytes, l->page_bytes, LMDB_LEAF);
     for (size_t i = 0;; i++) {
         ASSERT(i < n);
         struct lmdb_node node = lmdb_page_node(l->names.bytes, LMDB_LEAF, i);
@@ -238,9 +262,9 @@ static void enter_tree(struct lmdb_loader *l)
     lmdb_sums_seal(&sums, l->commit.number);
     memcpy(stored, &sums, sizeof(sums));
     l->commit.last_page = l->next_page - 1;
-    file_sink_patch(l->sink, l->commit.names.root * LMDB_PAGE_BYTES,
-                    slice_of(&l->names, sizeof(l->names)));
-    file_sink_patch(l->sink, l->commit.number % LMDB_META_PAGES * LMDB_PAGE_BYTES + LMDB_COMMIT_AT,
+    file_sink_patch(l->sink, l->commit.names.root * l->page_bytes,
+                    slice_of(&l->names, l->page_bytes));
+    file_sink_patch(l->sink, l->commit.number % LMDB_META_PAGES * l->page_bytes + LMDB_COMMIT_AT,
                     slice_of(&l->commit, sizeof(l->commit)));
 }
 
