@@ -12,7 +12,7 @@
 
 #include "tools/pintle/heal_internal.h"
 
-#define HANDLER_S_MAX 10 /* a handler that hangs, as on a broken heap, is killed after this */
+#define HANDLER_S_MAX 10 /* a handler that hangs, as on a dead disk, is killed after this */
 
 static const struct {
     int number;

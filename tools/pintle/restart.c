@@ -12,10 +12,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <unistd.h>
-
-#include "base/mem.h"
 
 #define VARIABLE "PINTLE_RESTARTED"
 #define FIRST_OWN_DESCRIPTOR 3u
@@ -48,44 +47,71 @@ static int wait_for_signal(unsigned wait_ms)
     return number > 0 ? number : 0;
 }
 
-/* The process's arguments, which point into `text`. A guest's differ from server_main's. */
-static char **read_arguments(struct bytes *text)
+/* Reads at most `room` bytes of the process's arguments into `out`, or only counts them if `out` is
+ * NULL. Returns their size, or 0. A guest's arguments differ from server_main's. */
+static size_t read_arguments(char *out, size_t room)
 {
     int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        return NULL;
+        return 0;
     }
     char chunk[1024];
+    size_t size = 0;
     ssize_t n_read = 0;
-    while ((n_read = read(fd, chunk, sizeof(chunk))) > 0) {
-        bytes_add(text, chunk, (size_t)n_read);
+    while ((n_read = read(fd, chunk, sizeof(chunk))) > 0 && (size_t)n_read <= room - size) {
+        if (out != NULL) {
+            memcpy(out + size, chunk, (size_t)n_read);
+        }
+        size += (size_t)n_read;
     }
     (void)close(fd);
-    if (n_read < 0 || text->len == 0) {
-        return NULL;
-    }
-    char **arguments = xcalloc(text->len + 1, sizeof(*arguments));
-    for (size_t at = 0, n = 0; at < text->len; n++) {
-        arguments[n] = (char *)text->data + at;
-        at += strlen(arguments[n]) + 1;
-    }
-    return arguments;
+    return n_read == 0 ? size : 0;
 }
 
-static char **environment_with(char *state)
+/* What execve takes. It has a mapping of its own, because a crash may have broken the heap or left
+ * the allocator locked. */
+struct command {
+    char **arguments; /* the start of the mapping; NULL: none */
+    char **environment;
+    size_t mapped_bytes;
+};
+
+static bool command_init(struct command *c, char *state)
 {
-    size_t n = 0;
-    while (environ[n] != NULL) {
-        n++;
+    size_t text_bytes = read_arguments(NULL, SIZE_MAX);
+    size_t n_variables = 0;
+    while (environ[n_variables] != NULL) {
+        n_variables++;
     }
-    char **list = xcalloc(n + 2, sizeof(*list));
-    list[0] = state;
-    for (size_t i = 0, at = 1; i < n; i++) {
+    /* An argument has at least one byte. Both lists and the text end with zeroes. */
+    size_t n_pointers = text_bytes + 1 + n_variables + 2;
+    *c = (struct command){.mapped_bytes = n_pointers * sizeof(char *) + text_bytes + 1};
+    void *memory =
+        mmap(NULL, c->mapped_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (memory == MAP_FAILED) {
+        return false;
+    }
+    c->arguments = memory;
+    c->environment = c->arguments + text_bytes + 1;
+    char *text = (char *)(c->arguments + n_pointers);
+    text_bytes = read_arguments(text, text_bytes);
+    for (size_t at = 0, n = 0; at < text_bytes; at += strlen(text + at) + 1) {
+        c->arguments[n++] = text + at;
+    }
+    c->environment[0] = state;
+    for (size_t i = 0, n = 1; i < n_variables; i++) {
         if (strncmp(environ[i], VARIABLE "=", strlen(VARIABLE "=")) != 0) {
-            list[at++] = environ[i];
+            c->environment[n++] = environ[i];
         }
     }
-    return list;
+    return text_bytes > 0;
+}
+
+static void command_deinit(struct command *c)
+{
+    if (c->arguments != NULL) {
+        (void)munmap(c->arguments, c->mapped_bytes);
+    }
 }
 
 static void wait_for_exec(int number)
@@ -128,19 +154,15 @@ void restart_in_place(const struct restart *r, enum err cause, const char *reaso
     char state[REPAIR_TEXT_BYTES];
     (void)snprintf(state, sizeof(state), VARIABLE "=%d %u %d %s", (int)getpid(),
                    calm ? 1 : r->in_a_row + 1, (int)cause, reason);
-    struct bytes text = {0};
-    char **arguments = read_arguments(&text);
-    char **environment = environment_with(state);
-    if (arguments != NULL) {
+    struct command command;
+    if (command_init(&command, state)) {
         const sigset_t set = stop_signals();
         (void)pthread_sigmask(SIG_SETMASK, &set, NULL);
         (void)prctl(PR_SET_PDEATHSIG, r->orphan_signal);
         protect_from_other_threads();
         /* LMDB opens its data file without O_CLOEXEC. */
         (void)close_range(FIRST_OWN_DESCRIPTOR, ~0u, CLOSE_RANGE_CLOEXEC);
-        (void)execve("/proc/self/exe", arguments, environment);
+        (void)execve("/proc/self/exe", command.arguments, command.environment);
     }
-    free(environment);
-    free(arguments);
-    bytes_deinit(&text);
+    command_deinit(&command);
 }

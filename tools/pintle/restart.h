@@ -29,7 +29,8 @@ struct restart {
  * the wait, else 0. */
 int restart_resume(struct restart *r, struct repairs *repairs);
 
-/* End all threads at once, as a crash does, and start again. Returns only if that is impossible. */
+/* End all threads at once, as a crash does, and start again. Returns only if that is impossible.
+ * Uses neither the heap nor a lock, so a signal handler may call it. */
 void restart_in_place(const struct restart *r, enum err cause, const char *reason);
 
 #endif
