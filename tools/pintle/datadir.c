@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/file_system.h"
 #include "base/mem.h"
 #include "tools/migrate/files.h"
 #include "tools/migrate/guard.h"
@@ -97,6 +98,20 @@ static enum err check_mounted(struct vfs *v, const struct config *c, struct err_
                    c->data_dir);
 }
 
+/* One line, even if both the store and the log are remote. */
+static void warn_if_remote(const struct config *c)
+{
+    const char *const dirs[] = {c->snap_dir, c->wal_dir};
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++) {
+        const char *kind = file_system_remote_kind(dirs[i]);
+        if (kind != NULL) {
+            log_warn(c->log, "data is on a remote file system, where locks and mapped files are unreliable; use a local disk or a block volume",
+                     F_STR("path", dirs[i]), F_STR("file-system", kind));
+            return;
+        }
+    }
+}
+
 enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out, struct err_ctx *ec)
 {
     out->lock = NULL;
@@ -140,8 +155,10 @@ enum err datadir_open(struct vfs *v, const struct config *c, struct datadir *out
     free(path);
     if (e != OK) {
         datadir_close(out);
+        return e;
     }
-    return e;
+    warn_if_remote(c);
+    return OK;
 }
 
 void datadir_close(struct datadir *d)

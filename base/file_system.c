@@ -1,0 +1,39 @@
+/* file_system.c - see file_system.h. */
+#include "base/file_system.h"
+
+#include <linux/magic.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/vfs.h>
+
+#include "base/assert.h"
+
+/* These are missing from linux/magic.h. */
+#define GFS2_TYPE 0x01161970u
+#define GPFS_TYPE 0x47504653u
+#define LUSTRE_TYPE 0x0BD00BD0u
+
+static const struct {
+    uint32_t type;
+    const char *name;
+} remote[] = {
+    {NFS_SUPER_MAGIC, "NFS"},   {SMB_SUPER_MAGIC, "SMB"},     {CIFS_SUPER_MAGIC, "SMB"},
+    {SMB2_SUPER_MAGIC, "SMB"},  {CEPH_SUPER_MAGIC, "CephFS"}, {V9FS_MAGIC, "9p"},
+    {AFS_SUPER_MAGIC, "AFS"},   {AFS_FS_MAGIC, "AFS"},        {OCFS2_SUPER_MAGIC, "OCFS2"},
+    {GFS2_TYPE, "GFS2"},        {GPFS_TYPE, "GPFS"},          {LUSTRE_TYPE, "Lustre"},
+    {FUSE_SUPER_MAGIC, "FUSE"},
+};
+
+const char *file_system_remote_kind(const char *path)
+{
+    struct statfs found;
+    if (statfs(path, &found) != 0) {
+        return NULL;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(remote); i++) {
+        if (remote[i].type == (uint32_t)found.f_type) {
+            return remote[i].name;
+        }
+    }
+    return NULL;
+}
