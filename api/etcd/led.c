@@ -70,6 +70,7 @@ static const struct {
 } learner_table[] = {
     {"/etcdserverpb.Maintenance/Status", LEARNER_SERVES},
     {"/etcdserverpb.Maintenance/Snapshot", LEARNER_SERVES},
+    {"/etcdserverpb.Maintenance/Defragment", LEARNER_SERVES},
     {"/etcdserverpb.KV/Range", LEARNER_SERVES_SERIALIZABLE},
 };
 

@@ -5,9 +5,9 @@
 
 static const struct status table[ERR_N] = {
     [OK] = {GRPC_OK, ""},
-    /* This machine's troubles: the member is about to stop, or one record is bad. */
-    [ERR_IO] = {GRPC_UNAVAILABLE, "etcdserver: server stopped"},
-    [ERR_NO_DISK] = {GRPC_UNAVAILABLE, "etcdserver: server stopped"},
+    /* This machine's troubles: the member may well go on serving. Clients repeat a call that is Unavailable, which makes no room. */
+    [ERR_IO] = {GRPC_UNAVAILABLE, "etcdserver: storage is unavailable: input/output error"},
+    [ERR_NO_DISK] = {GRPC_RESOURCE_EXHAUSTED, "etcdserver: the disk is full: no space left on device"},
     [ERR_NO_MEM] = {GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"},
     [ERR_CORRUPT] = {GRPC_DATA_LOSS, "etcdserver: corrupt cluster"},
     [ERR_FOREIGN] = {GRPC_INTERNAL, "foreign data"},

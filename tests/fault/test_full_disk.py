@@ -5,6 +5,7 @@ Each member has a small tmpfs, in a mount namespace of this test.
 import contextlib
 import errno
 import itertools
+import json
 import os
 import signal
 import subprocess
@@ -18,6 +19,7 @@ INSIDE = "PINTLE_TEST_OWN_MOUNTS"
 ROUNDS = 10 if FULL_SIZE else 1
 LARGE = "x" * 700_000
 NO_SPACE = "database space exceeded"
+RESOURCE_EXHAUSTED = 8  # clients would repeat a call that is Unavailable
 
 
 def mount(cluster, megabytes):
@@ -136,6 +138,22 @@ class FullDisk(unittest.TestCase):
             cluster.put(member, "after")
             self.assert_healed(cluster)
             self.assertEqual(member.steps("restart"), [])
+
+    def test_a_defragmentation_without_room_says_that_the_disk_is_full(self):
+        with Cluster(1) as cluster:
+            mount(cluster, 200)
+            cluster.start()
+            member = cluster.members[0]
+            for i in range(40):  # more than the reserve holds
+                cluster.put(member, f"large/{i}", LARGE)
+            member.call("maintenance/defragment")
+            fill(member)
+            with self.assertRaisesRegex(Refused, "the disk is full") as refusal:
+                member.call("maintenance/defragment")
+            self.assertEqual(json.loads(str(refusal.exception))["code"], RESOURCE_EXHAUSTED)
+            free(member)
+            member.insist("maintenance/defragment")
+            self.assert_healed(cluster)
 
     def test_backups_leave_room_for_the_member(self):
         with Cluster(1, ["--snapshot-schedule=1s", "--snapshot-retention=0"]) as cluster:
