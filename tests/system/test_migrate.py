@@ -26,19 +26,38 @@ def replace(pattern, old, new):
 
 
 class Released(Case):
+    def unpack(self, name):
+        """A member with these files in its home, and the state that they hold."""
+        member = self.member()
+        subprocess.run(["tar", "-xf", RELEASED / f"{name}.tar.gz", "-C", member.home], check=True)
+        return member, json.loads((RELEASED / f"{name}.json").read_text())
+
+    def assert_serves(self, member, wanted):
+        state = json.loads(json.dumps(member.start().state()))
+        self.assertEqual({name: state[name] for name in wanted}, wanted)
+        member.stop()
+
     def test_directories_of_earlier_releases_open_whole(self):
-        for commit in ("cd83256", "1a8487a"):
+        for commit in ("cd83256", "1a8487a", "0463d11"):
             with self.subTest(commit):
-                member = self.member()
-                subprocess.run(["tar", "-xf", RELEASED / f"{commit}.tar.gz", "-C", member.home],
-                               check=True)
-                wanted = json.loads((RELEASED / f"{commit}.json").read_text())
+                member, wanted = self.unpack(commit)
                 for _ in range(2):
-                    state = json.loads(json.dumps(member.start().state()))
-                    self.assertEqual({name: state[name] for name in wanted}, wanted)
+                    self.assert_serves(member, wanted)
                     self.assertEqual(os.readlink(member.data + "/member/snap/db"), "store.mdb")
-                    member.stop()
                     self.utl("export", *member.place)
+
+    def test_backups_of_earlier_releases_restore_whole(self):
+        for name, pattern, *flags in (
+                ("cd83256-snapshot", "snapshot.db"),
+                ("0463d11-snapshot", "snapshot.db"),
+                ("0463d11-scheduled", "backups/*.db.zst", "--to-revision", "latest")):
+            with self.subTest(name):
+                member, wanted = self.unpack(name)
+                backup, = pathlib.Path(member.home).glob(pattern)
+                self.utl("check", backup)
+                self.utl("snapshot", "restore", backup, *flags, *member.place, *member.identity())
+                for _ in range(2):
+                    self.assert_serves(member, wanted)
 
 
 class Conversion(Case):

@@ -1,0 +1,168 @@
+"""Clusters of earlier releases are upgraded member by member, while clients write.
+
+tests/system/released/build makes the earlier servers. A release without one is skipped.
+"""
+import base64
+import glob
+import json
+import os
+import re
+import sys
+import unittest
+import urllib.request
+
+from harness import BINARY_DIR, PINTLE
+from migration import Case, Load, eventually
+
+RELEASES = ("cd83256", "0463d11")
+WRITES_PER_STEP = 40
+SKIPPED = 77
+
+
+def server_of(commit):
+    return os.path.join(BINARY_DIR, "..", "released", commit, "pintle")
+
+
+def return_to_format_1(member):
+    """The step of docs/data-format.md. It finds nothing in a directory of format 1."""
+    for pattern in "/member/snap/db", "/member/wal/PINTLE-DATA--*":
+        for path in glob.glob(member.data + pattern):
+            os.unlink(path)
+
+
+def leads(member):
+    status = member.call("maintenance/status")
+    return status.get("leader") == status["header"]["member_id"]
+
+
+def leader_of(members):
+    return eventually(lambda: next(filter(leads, members), None))
+
+
+def hand_over(members, successor):
+    wanted = successor.call("maintenance/status")["header"]["member_id"]
+
+    def attempt():
+        leader_of(members).call("maintenance/transfer-leadership", targetID=wanted)
+        return leads(successor)
+    eventually(attempt)
+
+
+def history_of(member):
+    with urllib.request.urlopen(member.url + "/metrics") as page:
+        return re.findall(r'^pintle_history_info\{name="([0-9a-f]{16})"\} 1$', page.read().decode(),
+                          re.M)
+
+
+def logged_history(member):
+    lines = [json.loads(line) for line in member.log().split("\n")[:-1] if "history named" in line]
+    return [line["history"] for line in lines[-1:]]
+
+
+class Upgrade(Case):
+    def found(self, commit):
+        """Three members of that release, and the writers for them."""
+        if not os.path.exists(server_of(commit)):
+            self.skipTest(f"no server of {commit}: run tests/system/released/build")
+        self.old = server_of(commit)
+        self.members = [self.member(name=f"m{i}") for i in range(3)]
+        cluster = ",".join(member.cluster for member in self.members)
+        for member in self.members:
+            member.cluster = cluster
+            member.launch(self.old)
+        for member in self.members:
+            eventually(member.serves)
+        self.load = Load(self.members)
+        return self.members
+
+    def replace(self, member, program, kill=False):
+        """The others must take writes while the member is away, and with it afterwards."""
+        self.load.wait(WRITES_PER_STEP)
+        self.assertIsNone(member.process.poll(), member.log()[-3000:])
+        member.stop(kill=kill)
+        self.assert_no_repair(member)
+        if program == server_of("cd83256"):
+            return_to_format_1(member)
+        self.load.wait(WRITES_PER_STEP)
+        member.start(program)
+        self.load.wait(WRITES_PER_STEP)
+
+    def assert_no_repair(self, member):
+        """Healing would hide that one version cannot read the other's files."""
+        for sign in "set-aside", "CORRUPT":
+            self.assertNotIn(sign, member.log())
+
+    def assert_whole(self):
+        eventually(lambda: len({self.hash_of(member) for member in self.members}) == 1)
+        for member in self.members:
+            self.assertEqual(eventually(lambda: [self.load.lost(member)]), [[]])
+            # Each of these keys was sent once, whether or not an answer came.
+            repeated = [kv for kv in eventually(member.pairs)
+                        if base64.b64decode(kv["key"]).startswith(b"k") and kv["version"] != "1"]
+            self.assertEqual(repeated, [])
+            self.assertNotIn("alarms", eventually(lambda: member.call("maintenance/alarm")))
+            self.assert_no_repair(member)
+        names = [eventually(lambda: history_of(member)) for member in self.members]
+        self.assertEqual(names, [names[0][:1]] * 3)
+        self.assertEqual([eventually(lambda: logged_history(m)) for m in self.members], names)
+
+    @staticmethod
+    def hash_of(member):
+        member.serves()  # waits until the member has applied all that is committed
+        answer = member.call("maintenance/hashkv")
+        return answer["header"]["revision"], answer["hash"]
+
+    def upgrade(self, commit):
+        members = self.found(commit)
+        with self.load:
+            for member in sorted(members, key=leads):  # the leader last
+                self.replace(member, PINTLE)
+        self.assert_whole()
+
+    def upgrade_with_kills(self, commit):
+        first, second, third = members = self.found(commit)
+        with self.load:
+            self.replace(first, PINTLE)
+            for leader, program in (third, self.old), (first, PINTLE), (second, PINTLE), (
+                    third, self.old), (second, PINTLE):
+                hand_over(members, leader)
+                self.replace(leader, program, kill=True)
+            self.replace(third, PINTLE)
+        self.assert_whole()
+
+    def upgrade_with_a_rollback(self, commit):
+        first, second, third = members = self.found(commit)
+        with self.load:
+            self.replace(first, PINTLE)
+            self.replace(second, PINTLE)
+            hand_over(members, second)
+            self.replace(second, self.old)
+            hand_over(members, second)
+            self.replace(third, PINTLE)
+            self.replace(second, PINTLE)
+        self.assert_whole()
+
+    def test_cd83256(self):
+        self.upgrade("cd83256")
+
+    def test_cd83256_with_killed_leaders(self):
+        self.upgrade_with_kills("cd83256")
+
+    def test_cd83256_with_a_rollback(self):
+        self.upgrade_with_a_rollback("cd83256")
+
+    def test_0463d11(self):
+        self.upgrade("0463d11")
+
+    def test_0463d11_with_killed_leaders(self):
+        self.upgrade_with_kills("0463d11")
+
+    def test_0463d11_with_a_rollback(self):
+        self.upgrade_with_a_rollback("0463d11")
+
+
+if __name__ == "__main__":
+    if not any(os.path.exists(server_of(commit)) for commit in RELEASES):
+        print("skipped: no earlier servers; run tests/system/released/build")
+        sys.exit(SKIPPED)
+    unittest.main()
