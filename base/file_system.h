@@ -1,5 +1,6 @@
 /* file_system.h - the kind of file system that holds a path.
  *
+ * What        Tells remote file systems from local ones.
  * Callers     tools/pintle/datadir.c.
  * Thread      any.
  * Source      statfs(2).

@@ -23,7 +23,7 @@
 static struct slice take_until(struct slice *rest, const char *separators)
 {
     size_t n = 0;
-    while (n < rest->len && memchr(separators, rest->data[n], strlen(separators)) == NULL) {
+    while (n < rest->len && (rest->data[n] == 0 || strchr(separators, rest->data[n]) == NULL)) {
         n++;
     }
     struct slice taken = slice_of(rest->data, n);

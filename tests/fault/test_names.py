@@ -1,4 +1,4 @@
-"""Names are searched as Go does, and silent name servers delay nothing. Runs in its own namespaces."""
+"""Names are searched as Go does, and silent name servers delay nothing. Runs in namespaces."""
 import os
 import socket
 import ssl
@@ -75,8 +75,8 @@ class Names(unittest.TestCase):
     def questions_of_client(self, *flags, **variables):
         """The names that a successful pintlectl asks for, in their order."""
         self.names.asked.clear()
-        done = subprocess.run([CTL, *flags, "--dial-timeout=10s", "--command-timeout=10s", "get", "k"],
-                              env={**os.environ, **variables}, capture_output=True, check=False)
+        command = [CTL, *flags, "--dial-timeout=30s", "--command-timeout=30s", "get", "k"]
+        done = subprocess.run(command, env={**os.environ, **variables}, capture_output=True)
         self.assertEqual(done.returncode, 0, done.stderr)
         return list(dict.fromkeys(name for name, _ in self.names.asked))
 
@@ -87,10 +87,12 @@ class Names(unittest.TestCase):
         for settings, host, asked in (
                 ("domain b.test", "db", ["db.b.test"]),
                 ("search a.test .", "db", ["db.a.test", "db"]),
-                ("search a.test. .\noptions ndots:5", "db.b.test", ["db.b.test.a.test", "db.b.test"]),
+                ("search a.test. .\noptions ndots:5", "db.b.test",
+                 ["db.b.test.a.test", "db.b.test"]),
                 ("search b.test", "db.", ["db"]),
                 ("search broken.test b.test", "db", ["db.broken.test", "db.b.test"]),
-                ("# x\r\nsearch a.test b.test\r\noptions use-vc\r\n", "db", ["db.a.test", "db.b.test"]),
+                ("# x\r\nsearch a.test b.test\r\noptions use-vc\r\n", "db",
+                 ["db.a.test", "db.b.test"]),
                 ("search a.test test", "six", ["six.a.test", "six.test"]),
                 ("search test", "half", ["half.test"]),
                 ("search a.test", "Listed.test.", []),

@@ -12,13 +12,15 @@ CTL = os.path.join(BINARY_DIR, "bin", "pintlectl")
 class Defragment(Case):
     def test_a_learner_is_defragmented_with_its_cluster(self):
         voter, learner = self.member().start(), self.member(name="learner")
-        eventually(lambda: voter.call("cluster/member/add", peerURLs=[learner.peer], isLearner=True))
+        eventually(lambda: voter.call("cluster/member/add", peerURLs=[learner.peer],
+                                      isLearner=True))
         learner.cluster += "," + voter.cluster
         learner.flags.append("--initial-cluster-state=existing")
         learner.launch()
         voter.put("key")
         eventually(lambda: learner.call("kv/range", key=b64("key"), serializable=True).get("kvs"))
-        eventually(lambda: all("clientURLs" in m for m in voter.call("cluster/member/list")["members"]))
+        eventually(lambda: all("clientURLs" in listed
+                               for listed in voter.call("cluster/member/list")["members"]))
         store = learner.data + "/member/snap/store.mdb"
         with open(store, "rb") as before:
             done = subprocess.run([CTL, "--endpoints", voter.url, "--command-timeout=60s",

@@ -33,7 +33,7 @@ class Machines(Case):
     @classmethod
     def setUpClass(cls):
         if "san.so" in subprocess.check_output(["ldd", PINTLE], text=True):
-            raise unittest.SkipTest("the server has a sanitizer")
+            raise unittest.SkipTest("the server has a sanitizer of its own")
         cls.library = cls.enterClassContext(tempfile.TemporaryDirectory()) + "/other_machine.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", cls.library,
                         pathlib.Path(__file__).with_name("other_machine.c")], check=True)

@@ -1,22 +1,22 @@
 """Clusters of earlier releases are upgraded member by member, while clients write.
 
-tests/system/released/build makes the earlier servers. A release without one is skipped.
+tests/system/released/build makes the earlier servers. A release without one is skipped, unless
+PINTLE_SOAK is set: then it is built first.
 """
 import base64
 import glob
 import json
 import os
 import re
-import sys
+import subprocess
 import unittest
 import urllib.request
 
 from harness import BINARY_DIR, PINTLE
 from migration import Case, Load, eventually
 
-RELEASES = ("cd83256", "0463d11")
+BUILD = os.path.join(os.path.dirname(__file__), "released", "build")
 WRITES_PER_STEP = 40
-SKIPPED = 77
 
 
 def server_of(commit):
@@ -62,8 +62,10 @@ def logged_history(member):
 class Upgrade(Case):
     def found(self, commit):
         """Three members of that release, and the writers for them."""
+        if os.environ.get("PINTLE_SOAK"):
+            subprocess.run([BUILD, commit], check=True)
         if not os.path.exists(server_of(commit)):
-            self.skipTest(f"no server of {commit}: run tests/system/released/build")
+            self.skipTest(f"no server of {commit}: set PINTLE_SOAK=1 to build it")
         self.old = server_of(commit)
         self.members = [self.member(name=f"m{i}") for i in range(3)]
         cluster = ",".join(member.cluster for member in self.members)
@@ -162,7 +164,4 @@ class Upgrade(Case):
 
 
 if __name__ == "__main__":
-    if not any(os.path.exists(server_of(commit)) for commit in RELEASES):
-        print("skipped: no earlier servers; run tests/system/released/build")
-        sys.exit(SKIPPED)
     unittest.main()
