@@ -139,7 +139,7 @@ static bool call_lookup(struct member *m, struct member_op *op)
     struct lease_ask *a = lease_of(ask_of(CONTAINER_OF(op, struct request, op)));
     struct lease_table *leases = engine_leases(member_engine(m));
     if (!member_status(m).is_leader) {
-        op->err = ERR_LEADER_CHANGED; /* whoever lost the lead knows no remaining times any more */
+        op->err = ERR_NOT_LEADER; /* it knows no remaining times any more: its successor is asked */
         return true;
     }
     struct lease_info info = {0};

@@ -55,7 +55,8 @@ struct peer {
 
 struct peer_activity {
     uint64_t id;
-    uint64_t since_ms;
+    uint64_t since_ms; /* 0: not active */
+    enum peer_proposals proposals;
 };
 
 struct peer_transport {
@@ -109,6 +110,8 @@ void transport_busy(struct peer_transport *t, int change); /* n_busy goes up or 
 uint32_t transport_dial_ms(const struct peer_transport *t);
 uint64_t transport_now_ms(const struct peer_transport *t); /* the member's clock */
 void transport_set_active(struct peer_transport *t, uint64_t id, uint64_t since_ms); /* 0: not active */
+void transport_set_extras(struct peer_transport *t, uint64_t id, unsigned level); /* as agreed on a stream */
+void transport_forget(struct peer_transport *t, uint64_t id); /* both */
 void transport_learn(struct peer_transport *t, uint64_t id, const char *urls); /* a stranger's X-PeerURLs */
 /* A message that came: checked here, then the member's. Taken. */
 void transport_deliver(struct peer_transport *t, struct raft_message *m, struct peer_verdict *verdict);

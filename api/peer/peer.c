@@ -158,6 +158,9 @@ static void act(struct peer *p, const struct link_actions *out, const struct lin
         break;
     case LINK_STREAM_UP:
         log_stream(p, a, true);
+        if (a->writer && a->path == LINK_PATH_MESSAGE) {
+            tell(p, LINK_NEWS_ACTIVE); /* the last one may have lost what it had written, unnoticed */
+        }
         break;
     case LINK_STREAM_DOWN:
         log_stream(p, a, false);
@@ -273,7 +276,6 @@ void peer_destroy(struct peer *p)
     if (!p->stranger) {
         log_info(t->cfg.log, "stopping remote peer", F_HEX("remote-peer-id", p->id));
         probe_stop(p);
-        transport_set_active(t, p->id, 0);
         if (p->metrics.active != NULL) {
             gauge_set(p->metrics.active, 0);
             gauge_set(p->metrics.known, 0);
@@ -286,6 +288,7 @@ void peer_destroy(struct peer *p)
     }
     loop_timer_clear(t->cfg.loop, &p->timer);
     link_destroy(&p->link);
+    transport_forget(t, p->id);
     if (!p->stranger) {
         log_info(t->cfg.log, "stopped remote peer", F_HEX("remote-peer-id", p->id));
     }

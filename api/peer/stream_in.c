@@ -59,6 +59,7 @@ static void on_head(struct net_call *c)
     s->up = s->outcome == PEER_OK;
     s->broken = !s->up;
     if (s->up) {
+        transport_set_extras(s->q.conn.peer->t, s->q.conn.peer->id, extras);
         peer_decoder_init(&s->decoder, s->stream, s->q.conn.peer->t->identity.member, s->q.conn.peer->id, extras > 0);
     }
 }

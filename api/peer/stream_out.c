@@ -96,6 +96,7 @@ void stream_out_attach(struct peer *p, struct http_exchange *x, const struct pee
     http_exchange_on_gone(x, on_gone, s);
     http_stream_on_written(x, on_written, s);
     peer_conn_add(p, &s->conn);
+    transport_set_extras(p->t, p->id, v->extras);
     struct link_event ev = {.kind = LINK_EV_ATTACHED, .stream = v->stream, .conn = s->conn.id};
     peer_step(p, &ev);
 }

@@ -70,34 +70,69 @@ void transport_busy(struct peer_transport *t, int change)
 
 /* --- the table of activity ------------------------------------------------------------------------------------ */
 
+/* Under the lock. NULL: there is no row, and none is wanted or there is no room. */
+static struct peer_activity *activity_of(struct peer_transport *t, uint64_t id, bool create)
+{
+    for (size_t i = 0; i < t->n_activity; i++) {
+        if (t->activity[i].id == id) {
+            return &t->activity[i];
+        }
+    }
+    if (!create || t->n_activity == PEER_ACTIVE_MAX) {
+        return NULL;
+    }
+    t->activity[t->n_activity] = (struct peer_activity){.id = id};
+    return &t->activity[t->n_activity++];
+}
+
 void transport_set_active(struct peer_transport *t, uint64_t id, uint64_t since_ms)
 {
     (void)pthread_mutex_lock(&t->lock);
-    size_t i = 0;
-    while (i < t->n_activity && t->activity[i].id != id) {
-        i++;
-    }
-    if (since_ms == 0) {
-        if (i < t->n_activity) {
-            t->activity[i] = t->activity[--t->n_activity];
-        }
-    } else if (i < PEER_ACTIVE_MAX) {
-        t->activity[i] = (struct peer_activity){id, since_ms};
-        t->n_activity += i == t->n_activity ? 1u : 0u;
+    struct peer_activity *a = activity_of(t, id, true);
+    if (a != NULL) {
+        a->since_ms = since_ms;
     }
     (void)pthread_mutex_unlock(&t->lock);
 }
 
-static uint64_t table_active_since_ms(void *arg, uint64_t id)
+/* Only etcd sends no level. Its raft has always ignored a message of an earlier term. */
+void transport_set_extras(struct peer_transport *t, uint64_t id, unsigned level)
 {
-    struct peer_transport *t = arg;
-    uint64_t since_ms = 0;
     (void)pthread_mutex_lock(&t->lock);
-    for (size_t i = 0; i < t->n_activity; i++) {
-        since_ms = t->activity[i].id == id ? t->activity[i].since_ms : since_ms;
+    struct peer_activity *a = activity_of(t, id, true);
+    if (a != NULL) {
+        a->proposals = level >= PEER_EXTRAS_PROPOSALS ? PEER_PROPOSALS_RESENT : level == 0 ? PEER_PROPOSALS_BOUND : PEER_PROPOSALS_PLAIN;
     }
     (void)pthread_mutex_unlock(&t->lock);
-    return since_ms;
+}
+
+void transport_forget(struct peer_transport *t, uint64_t id)
+{
+    (void)pthread_mutex_lock(&t->lock);
+    struct peer_activity *a = activity_of(t, id, false);
+    if (a != NULL) {
+        *a = t->activity[--t->n_activity];
+    }
+    (void)pthread_mutex_unlock(&t->lock);
+}
+
+static struct peer_activity read_activity(struct peer_transport *t, uint64_t id)
+{
+    (void)pthread_mutex_lock(&t->lock);
+    const struct peer_activity *a = activity_of(t, id, false);
+    struct peer_activity copy = a != NULL ? *a : (struct peer_activity){.id = id};
+    (void)pthread_mutex_unlock(&t->lock);
+    return copy;
+}
+
+static uint64_t table_active_since_ms(void *arg, uint64_t id)
+{
+    return read_activity(arg, id).since_ms;
+}
+
+static enum peer_proposals table_proposals(void *arg, uint64_t id)
+{
+    return read_activity(arg, id).proposals;
 }
 
 /* --- messages that go out --------------------------------------------------------------------------------------- */
@@ -447,6 +482,7 @@ struct peer_transport *peer_transport_create(const struct peer_transport_config 
         .active_since_ms = table_active_since_ms,
         .ask_versions = table_ask_versions,
         .arg = t,
+        .proposals = table_proposals,
     };
     t->start_item.run = start_run;
     t->members_item.run = members_run;

@@ -119,7 +119,10 @@ enum err raft_check_message(const struct raft *r, const struct raft_message *m)
     if (e != OK) {
         return e;
     }
-    if (m->type == RAFT_MSG_PROP || m->type == RAFT_MSG_READ_INDEX) {
+    if (m->type == RAFT_MSG_PROP) {
+        return check_request(m);
+    }
+    if (m->type == RAFT_MSG_READ_INDEX) {
         return m->term == 0 ? check_request(m) : ERR_INVALID;
     }
     if (m->term == 0) {

@@ -264,6 +264,7 @@ struct raft {
     struct raft_doubt_state doubt;
     uint64_t credited;           /* the leader counts on this log at least up to here */
     uint64_t pending_conf_index; /* no conf change is proposed while it is above applied */
+    uint64_t resent_index;       /* of the last entry that came in a second copy; see bound.c */
     uint64_t uncommitted_bytes;  /* leader: payloads proposed and not applied yet */
     uint32_t election_elapsed;
     uint32_t heartbeat_elapsed;

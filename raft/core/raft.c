@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "raft/core/bound.h"
 #include "raft/core/internal.h"
 
 void raft_trace(const struct raft *r, enum raft_log_level level, const char *fmt, ...)
@@ -229,10 +230,8 @@ void raft_send(struct raft *r, struct raft_message *m)
     }
     if (is_vote(m->type)) {
         ASSERT(m->term != 0); /* votes carry the term they are about */
-    } else if (m->type == RAFT_MSG_PROP || m->type == RAFT_MSG_READ_INDEX) {
-        m->term = 0; /* requests of no term: whoever leads when they arrive answers */
-    } else {
-        m->term = r->term;
+    } else if (m->type != RAFT_MSG_PROP && m->type != RAFT_MSG_READ_INDEX) {
+        m->term = r->term; /* requests have none, unless they are bound to one (bound.h) */
     }
     if (m->type == RAFT_MSG_APP_RESP || m->type == RAFT_MSG_VOTE_RESP ||
         m->type == RAFT_MSG_PRE_VOTE_RESP) {
@@ -565,6 +564,9 @@ enum err raft_receive(struct raft *r, const struct raft_message *m)
     if (e == OK && raft_doubt_contradicts(r, m)) {
         return ERR_CORRUPT;
     }
+    if (e == OK && m->type == RAFT_MSG_PROP && m->term != 0) {
+        return raft_receive_bound(r, m);
+    }
     return e != OK ? e : raft_step(r, m);
 }
 
@@ -663,6 +665,13 @@ void raft_transfer_leader(struct raft *r, uint64_t to)
 void raft_step_down(struct raft *r)
 {
     if (r->role == RAFT_LEADER) {
+        raft_become_follower(r, r->term, RAFT_NONE);
+    }
+}
+
+void raft_withdraw(struct raft *r)
+{
+    if (r->role == RAFT_PRE_CANDIDATE) {
         raft_become_follower(r, r->term, RAFT_NONE);
     }
 }

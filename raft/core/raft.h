@@ -326,6 +326,9 @@ void raft_transfer_leader(struct raft *r, uint64_t to);
  * when its disk hangs. Nothing happens to anybody else. */
 void raft_step_down(struct raft *r);
 
+/* A pre-candidate gives up in favour of another one. Nothing happens in any other role. */
+void raft_withdraw(struct raft *r);
+
 /* A follower forgets its leader: it no longer ignores requests for votes on the leader's behalf.
  * When connections to the leader die, members that call this elect another one without waiting for
  * the election timeout (one of them calls raft_campaign). Not with lease_reads. */

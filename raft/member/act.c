@@ -225,17 +225,14 @@ static void on_soft_state(struct member *m, const struct raft_actions *a)
     if (a->leader == RAFT_NONE && before != RAFT_NONE) {
         atomic_store_explicit(&m->no_leader_since_ms, m->now_ms, memory_order_release);
     } else if (a->leader != RAFT_NONE) {
-        m->read_retry_ms = m->now_ms; /* whoever was asked before, ask this one */
         atomic_store_explicit(&m->no_leader_since_ms, 0, memory_order_release);
-        m->gone_leader = RAFT_NONE;
     }
     if (leads && !led) {
         m->elected_ms = m->now_ms;
         m->version_at_ms = m->now_ms;
     }
-    if (before != RAFT_NONE && before != a->leader) {
-        member_complete_list(m, &m->reads, ERR_LEADER_CHANGED);
-        member_complete_list(m, &m->reads_next, ERR_LEADER_CHANGED);
+    if (before != a->leader) {
+        read_leader_changed(m, a->leader);
     }
     if (before != a->leader && a->leader != RAFT_NONE) {
         counter_add(m->leader_changes, 1);

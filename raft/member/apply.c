@@ -148,6 +148,9 @@ static void apply_one(struct member *m, const struct raft_entry *e)
 {
     struct apply_result r;
     uint64_t before = m->recent_ns;
+    if (e->term > m->flight.applied_term) {
+        flight_new_term(m, e->term);
+    }
     /* The entry that names the history is no request. */
     bool names = e->index == m->history.first_index && e->type == RAFT_ENTRY_NORMAL;
     struct slice data = buf_slice(names ? NULL : e->data);

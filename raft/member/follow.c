@@ -1,8 +1,4 @@
-/* follow.c - what comes from other members, and what is done when the leader is gone.
- *
- * A leader whose process died leaves evidence (raft/peer/link.h, LINK_GONE). A member that sees it forgets the leader and asks for
- * votes soon, not all voters at the same moment: each waits its turn by the order of ids, and asks again while there is no leader.
- * Nothing is decided by that: a new leader still needs a quorum of votes, and whoever still hears the old leader refuses.
+/* follow.c - what comes from other members and from the links to them.
  *
  * A member that was removed does not go at once. Its own log may be what made the removal's quorum, and until those who stay have heard of the
  * commit they go by the configuration before, in which its vote counts: of two members the one that stays could do nothing without it, for ever. Who
@@ -104,7 +100,14 @@ static bool is_deferred(const struct raft_message *message, enum err e)
 
 void follow_message(struct member *m, struct raft_message *message)
 {
-    enum err e = history_admits(m, message) ? receive(m, message) : ERR_FOREIGN;
+    if (!history_admits(m, message) || (m->failover.running && !failover_admits(m, message))) {
+        raft_message_destroy(&message);
+        return;
+    }
+    enum err e = receive(m, message);
+    if (m->failover.running) {
+        failover_heard(m, message);
+    }
     if (is_deferred(message, e) && m->n_held_proposals < MEMBER_HELD_PROPOSALS_MAX) {
         if (m->held_proposals == NULL) {
             m->held_proposals = xalloc(MEMBER_HELD_PROPOSALS_MAX * sizeof(m->held_proposals[0]));
@@ -174,25 +177,11 @@ static void report_failures(struct member *m)
 
 /* --- links ------------------------------------------------------------------------------------------------ */
 
-static void leader_gone(struct member *m, uint64_t id)
+/* Raft sends its own messages again, but not proposals and reads. */
+static void note_loss(struct member *m, uint64_t id)
 {
-    if (id != atomic_load_explicit(&m->leader, memory_order_relaxed)) {
-        return;
-    }
-    const struct raft_ids *voters = &raft_conf(m->raft)->voters;
-    uint64_t rank = 0;
-    size_t own = 0;
-    for (; own < voters->n && voters->id[own] != m->cfg.member_id; own++) {
-        rank += voters->id[own] != id ? 1u : 0u;
-    }
-    if (own == voters->n) {
-        return; /* no voter: the others elect */
-    }
-    log_info(m->cfg.log, "the leader's process is gone; asking for votes", F_HEX("local-member-id", m->cfg.member_id), F_HEX("leader", id));
-    m->gone_leader = id;
-    m->campaign_at_ms = m->now_ms + rank * MEMBER_FAILOVER_STEP_MS;
-    m->campaign_until_ms = m->now_ms + m->cfg.election_ms;
-    raft_forget_leader(m->raft);
+    uint64_t leader = atomic_load_explicit(&m->leader, memory_order_relaxed);
+    m->flight.link_failed = m->flight.link_failed || id == leader || leader == RAFT_NONE;
 }
 
 void follow_link(struct member *m, uint64_t id, enum link_news news)
@@ -200,6 +189,7 @@ void follow_link(struct member *m, uint64_t id, enum link_news news)
     switch (news) {
     case LINK_NEWS_UNREACHABLE:
         raft_report_unreachable(m->raft, id);
+        note_loss(m, id);
         return;
     case LINK_NEWS_SNAPSHOT_DELIVERED:
         forget_failures(m, id);
@@ -210,9 +200,10 @@ void follow_link(struct member *m, uint64_t id, enum link_news news)
         snapshot_failed(m, id);
         return;
     case LINK_NEWS_GONE:
-        leader_gone(m, id);
+        failover_begin(m, id);
         return;
     case LINK_NEWS_ACTIVE:
+        note_loss(m, id); /* with what the last connection had taken */
         return;
     case LINK_NEWS_REMOVED:
         heard_removed(m, id);
@@ -222,24 +213,6 @@ void follow_link(struct member *m, uint64_t id, enum link_news news)
 }
 
 /* --- each turn --------------------------------------------------------------------------------------------- */
-
-static void campaign(struct member *m)
-{
-    if (m->gone_leader == RAFT_NONE || m->now_ms < m->campaign_at_ms) {
-        return;
-    }
-    const struct raft_ids *voters = &raft_conf(m->raft)->voters;
-    struct raft_status rs;
-    raft_status(m->raft, &rs);
-    if (rs.leader != RAFT_NONE || m->now_ms >= m->campaign_until_ms || follow_disk_hangs(m)) {
-        m->gone_leader = RAFT_NONE;
-        return;
-    }
-    m->campaign_at_ms = m->now_ms + voters->n * MEMBER_FAILOVER_STEP_MS;
-    if (rs.role != RAFT_CANDIDATE) { /* one that asks for votes already waits for them */
-        raft_campaign(m->raft);
-    }
-}
 
 /* etcd's start-up rule: once two other members are connected there is no need to wait out a whole election timeout. */
 static void fast_forward(struct member *m)
@@ -313,7 +286,7 @@ void follow_turn(struct member *m)
     report_failures(m);
     suspect_turn(m);
     history_turn(m);
-    campaign(m);
+    failover_turn(m);
     if (m->cfg.fast_forward) {
         fast_forward(m);
     }

@@ -124,6 +124,7 @@ void install_placed(struct member *m, struct member_op *op)
     apply_drop(m, index);
     m->installing = false;
     m->n_positions = 0;
+    flight_snapshot(m, term);
     ops_compacted(m, engine_physical_compact_revision(m->engine));
     m->store.kick(m->store.arg, false); /* an unfinished compaction may have come with the snapshot */
     m->published = false; /* the new state may not know this member's name yet */

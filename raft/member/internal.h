@@ -2,7 +2,7 @@
  *
  * What        The struct behind member.h and step.h, and the seams between the files: recover.c (open, bootstrap, replay),
  *             loop.c (one turn), ops.c (ops and their answers), read.c (linearizable reads), act.c (what raft says), apply.c
- *             (committed entries), install.c (snapshots that come), change.c (membership), follow.c (links, failover),
+ *             (committed entries), install.c (snapshots that come), change.c (membership), follow.c (messages, links),
  *             duties*.c (publishing, versions, leases, compacting, alarms), store.c (the store's side), threads.c (all of it with threads).
  * Callers     raft/member only.
  * Thread      see the groups of fields below.
@@ -16,6 +16,8 @@
 #include "raft/core/raft.h"
 #include "raft/member/announce.h"
 #include "raft/member/disk.h"
+#include "raft/member/failover.h"
+#include "raft/member/flight.h"
 #include "raft/member/history.h"
 #include "raft/member/limits.h"
 #include "raft/member/member.h"
@@ -142,15 +144,18 @@ struct member {
     struct member_op *waiters[WAITER_SLOTS]; /* proposals by request id */
     size_t n_waiters;
     struct op_list proposals; /* the same ones, by deadline */
-    struct raft_entry *batch; /* entries to propose */
+    struct raft_entry *batch; /* entries to propose; their data are their ops' */
     struct member_op **batch_ops; /* NULL: nobody waits any more, and it is not proposed */
     size_t n_batch, batch_cap;
-    bool batch_waits; /* for a leader */
+    bool batch_waits; /* for a leader, or for the fate of earlier proposals */
+    struct flight flight;
 
     struct op_list reads;      /* the round in flight */
     struct op_list reads_next; /* for the next round */
     uint64_t read_first_ctx, read_last_ctx; /* contexts of the round in flight; 0: none */
     uint64_t read_retry_ms;
+    bool read_again;         /* the round's question may be lost: ask at once */
+    uint64_t leader_lost_ms; /* reads from before then wait for a new leader; 0: none do */
     struct op_list reads_indexed; /* wait for wait_index to be applied */
 
     struct op_list applied_waits; /* WAIT_APPLIED, by wait_index */
@@ -163,9 +168,7 @@ struct member {
     struct event_batch **turn_batches; /* revisions of this turn, not yet handed on */
     size_t n_turn_batches, turn_batches_cap;
 
-    uint64_t gone_leader;   /* its process is gone: others are to be elected; RAFT_NONE: no such thing */
-    uint64_t campaign_at_ms;
-    uint64_t campaign_until_ms;
+    struct failover failover;
     bool forwarded;         /* the start-up rule of fast_forward is done with */
     uint64_t forward_at_ms;
     bool removed_told;
@@ -216,6 +219,7 @@ void member_take_proposal(struct member *m, struct member_op *op);
 void waiter_add(struct member *m, struct member_op *op);
 /* The op that waits for this request, taken out; NULL when nobody does. */
 struct member_op *waiter_take(struct member *m, uint64_t request_id);
+void ops_queue(struct member *m, struct member_op *op); /* a waiter with data, at the end of the batch */
 void ops_propose(struct member *m);
 void ops_expire(struct member *m);
 void ops_hand_on(struct member *m); /* answers and revisions to the ports */
@@ -227,6 +231,8 @@ void ops_compacted(struct member *m, int64_t revision);
 /* --- read.c --- */
 void read_start_round(struct member *m);
 void read_on_state(struct member *m, const struct raft_read_state *rs);
+void read_leader_changed(struct member *m, uint64_t leader); /* RAFT_NONE: it is lost */
+void read_expire_leaderless(struct member *m);
 void read_release(struct member *m);
 void read_confirm_leader(struct member *m, struct member_op *op);
 void read_wait_applied(struct member *m, struct member_op *op);

@@ -12,6 +12,7 @@
 #define MEMBER_LOG_INFLIGHT_MAX 16384u  /* batches at the log thread; full: raft's actions wait. Bytes are bounded by what raft lets be uncommitted */
 #define MEMBER_PRIORITY_LAG_MAX 10000u  /* the same for revocations of leases, with the gate PriorityRequest */
 #define MEMBER_UNCOMMITTED_BYTES_MAX 268435456u /* proposed, not yet applied; over: ERR_TOO_MANY_REQUESTS */
+#define MEMBER_KEPT_BYTES_MAX 268435456u /* of proposals in flight, to repeat them; over: the next one fails if its leader does */
 /* Under way to one follower, and one message more; full: the rest waits for its answers. A link drops what passes LINK_STREAM_BYTES_MAX of encoded messages,
  * and a leader that hears of it begins again. Of small entries the payload, which counts here, is less than half of what is encoded: so a quarter. */
 #define MEMBER_INFLIGHT_BYTES_MAX 16777216u
@@ -31,7 +32,7 @@
 #define MEMBER_ACTIVE_MS 5000u          /* a link has to be up so long to count in the checks of a change of membership, as etcd */
 #define MEMBER_FORWARD_POLL_MS 50u      /* start-up: how often connected members are counted ... */
 #define MEMBER_FORWARD_MAX_MS 5000u     /* ... and for how long, as etcd */
-#define MEMBER_FAILOVER_STEP_MS 30u     /* between the attempts of the voters that saw the leader's process go */
+#define MEMBER_FAILOVER_STEP_MS 10u     /* between the attempts of the voters that saw the leader's process go */
 #define MEMBER_REMOVAL_WAIT_MS 10000u  /* a removed member stays so long for those who stay to hear of it; then it goes all the same */
 #define MEMBER_STEP_BUDGET 64u          /* pieces of background work per idle turn */
 

@@ -48,6 +48,7 @@ static void take_op(struct member *m, struct member_op *op)
     op->deadline_ms = m->now_ms + m->request_timeout_ms;
     switch (op->kind) {
     case MEMBER_PROPOSE:
+        op->repeatable = true;
         member_take_proposal(m, op);
         return;
     case MEMBER_READ_INDEX:
@@ -70,6 +71,7 @@ static void take_op(struct member *m, struct member_op *op)
         }
         return;
     case MEMBER_CHANGE:
+        op->repeatable = false;
         change_begin(m, op);
         return;
     case MEMBER_TRANSFER:
@@ -194,6 +196,7 @@ static void tick(struct member *m)
     m->tick_at_ms = m->now_ms + m->cfg.heartbeat_ms;
     engine_note_time(m->engine, m->now_ms); /* abandoned reads grow old also when nothing else happens */
     ops_expire(m);
+    flight_tick(m);
 }
 
 bool member_turn(struct member *m)
@@ -225,14 +228,15 @@ bool member_turn(struct member *m)
     pause_end_turn(m);
     /* Duties may have proposed, a round of reads may have ended with others waiting, a campaign may have begun. */
     bool proposals = m->n_batch > 0 && !m->batch_waits;
-    return busy || proposals || (m->reads.first == NULL && m->reads_next.first != NULL) || act_may(m) || apply_may(m);
+    bool reads = m->reads.first == NULL ? m->reads_next.first != NULL : m->read_again;
+    return busy || proposals || reads || act_may(m) || apply_may(m);
 }
 
 uint64_t member_wake_at_ms(const struct member *m)
 {
     uint64_t at = m->tick_at_ms;
-    if (m->gone_leader != RAFT_NONE && m->campaign_at_ms < at) {
-        at = m->campaign_at_ms;
+    if (m->failover.running && m->failover.at_ms < at) {
+        at = m->failover.at_ms;
     }
     if (m->cfg.fast_forward && !m->forwarded && m->forward_at_ms < at) {
         at = m->forward_at_ms;

@@ -53,7 +53,7 @@ struct member_port {
 /* --- ops: what the loops ask of the member ----------------------------------------------------------------- */
 
 enum member_op_kind {
-    MEMBER_PROPOSE,    /* data goes through the log; answered when applied (or refused, or timed out) */
+    MEMBER_PROPOSE,    /* data goes through the log; answered when applied (or refused, or timed out); survives a change of leader */
     MEMBER_READ_INDEX, /* answered once everything acknowledged before the op was submitted is applied here */
     MEMBER_CALL,       /* `call` runs on the member loop; answered when it returns true, or later by member_answer */
     MEMBER_FLUSH,      /* answered once everything applied so far is durable in the store */
@@ -62,7 +62,7 @@ enum member_op_kind {
     MEMBER_CHANGE,     /* change the membership by `change`; answered when applied here, or refused (etcd-server.md 3.8) */
     MEMBER_TRANSFER,   /* hand leadership to `target`; answered when it leads; ERR_NOT_LEADER, ERR_BAD_TRANSFEREE, ERR_TIMEOUT */
     MEMBER_WAIT_APPLIED, /* answered once everything that is committed now is applied; ERR_TIMEOUT_APPLIED after a second */
-    MEMBER_CONFIRM_LEADER, /* answered once it is sure that this member still led when the op was submitted; ERR_NOT_LEADER, ERR_NOT_PRIMARY */
+    MEMBER_CONFIRM_LEADER, /* answered once it is sure that this member still led when the op was submitted; ERR_NOT_LEADER, or a read's errors */
     MEMBER_INSTALL,    /* a snapshot from the leader: `message` and `staged`; answered when it is installed and durable, or not needed */
     MEMBER_NEWS_LOG,   /* private, and so are those that follow: news from the member's own threads and links */
     MEMBER_NEWS_STORED,
@@ -110,6 +110,9 @@ struct member_op {
     uint64_t wait_index;
     uint64_t since_ns; /* PROPOSE: when it was taken */
     unsigned request;  /* PROPOSE: measure.c's number of its kind */
+    bool queued;       /* a proposal that waits in the batch, at wait_index */
+    bool bound;        /* a proposal that raft has taken for one term (flight.h) */
+    bool repeatable;   /* a client's request, which may be proposed again if it is lost */
 };
 
 /* --- life ------------------------------------------------------------------------------------------------------ */
@@ -212,7 +215,7 @@ enum link_news {
     LINK_NEWS_SNAPSHOT_DELIVERED, /* raft_report_snapshot */
     LINK_NEWS_SNAPSHOT_FAILED,
     LINK_NEWS_GONE,   /* its process is gone (raft/peer/link.h, LINK_GONE) */
-    LINK_NEWS_ACTIVE, /* it is there (again) */
+    LINK_NEWS_ACTIVE, /* it is there (again), or has opened a new stream for this member's messages */
     LINK_NEWS_REMOVED /* it says that this member was removed */
 };
 void member_link_news(struct member *m, uint64_t id, enum link_news news);

@@ -1,7 +1,7 @@
 /* ops.c - ops that wait, and how their answers leave.
  *
  * A proposal is found again by its request id when its entry is applied. Without a leader, or while leadership is being handed over,
- * proposals stay in `batch` until there is somebody to take them, or their time is over.
+ * proposals stay in `batch` until there is somebody to take them, or their time is over. flight.h has what happens to them afterwards.
  */
 #include "raft/member/internal.h"
 
@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "raft/core/bound.h"
 
 void op_list_add(struct op_list *l, struct member_op *op)
 {
@@ -132,26 +133,39 @@ struct member_op *waiter_take(struct member *m, uint64_t request_id)
             op->hash_next = NULL;
             m->n_waiters--;
             op_list_remove(&m->proposals, op);
+            if (op->bound) {
+                flight_unbind(&m->flight, op);
+            } else if (op->queued) {
+                m->batch_ops[op->wait_index] = NULL;
+                op->queued = false;
+            }
+            buf_unref(&op->data);
             return op;
         }
     }
     return NULL;
 }
 
-void member_take_proposal(struct member *m, struct member_op *op)
+void ops_queue(struct member *m, struct member_op *op)
 {
     if (m->n_batch == m->batch_cap) {
         m->batch_cap = m->batch_cap == 0 ? 1024 : 2 * m->batch_cap;
         m->batch = xrealloc(m->batch, m->batch_cap * sizeof(*m->batch));
         m->batch_ops = xrealloc(m->batch_ops, m->batch_cap * sizeof(struct member_op *));
     }
-    op->deadline_ms = m->now_ms + m->request_timeout_ms;
+    op->queued = true;
     op->wait_index = m->n_batch;
-    op->since_ns = m->recent_ns;
-    op->request = op->kind == MEMBER_PROPOSE ? measure_kind(buf_slice(op->data)) : 0;
     enum raft_entry_type type = op->kind == MEMBER_CHANGE ? RAFT_ENTRY_CONF_CHANGE : RAFT_ENTRY_NORMAL;
     m->batch[m->n_batch] = (struct raft_entry){.type = type, .data = op->data};
     m->batch_ops[m->n_batch++] = op;
+}
+
+void member_take_proposal(struct member *m, struct member_op *op)
+{
+    op->deadline_ms = m->now_ms + m->request_timeout_ms;
+    op->since_ns = m->recent_ns;
+    op->request = op->kind == MEMBER_PROPOSE ? measure_kind(buf_slice(op->data)) : 0;
+    ops_queue(m, op);
     waiter_add(m, op);
 }
 
@@ -169,12 +183,11 @@ static void drop_abandoned(struct member *m)
     m->n_batch = kept;
 }
 
-/* There is nobody to take a proposal now, and that will change. */
-static bool must_wait(const struct member *m)
+/* There is nobody to take a proposal now, or it would overtake one of an earlier term that may be repeated. */
+static bool must_wait(const struct member *m, const struct raft_status *rs)
 {
-    struct raft_status rs;
-    raft_status(m->raft, &rs);
-    return rs.leader == RAFT_NONE || rs.transferee != RAFT_NONE;
+    bool overtakes = m->flight.n_bound > 0 && m->flight.term != rs->hard_state.term;
+    return rs->leader == RAFT_NONE || rs->transferee != RAFT_NONE || overtakes;
 }
 
 /* One call for all. */
@@ -184,7 +197,9 @@ void ops_propose(struct member *m)
     if (m->n_batch == 0) {
         return;
     }
-    if (must_wait(m)) {
+    struct raft_status rs;
+    raft_status(m->raft, &rs);
+    if (must_wait(m, &rs)) {
         m->batch_waits = true;
         return;
     }
@@ -193,18 +208,22 @@ void ops_propose(struct member *m)
     if (n == 0) {
         return;
     }
-    enum err e = raft_propose(m->raft, m->batch, n);
+    bool bound = flight_support(m, rs.leader) != PEER_PROPOSALS_PLAIN;
+    enum err e = bound ? raft_propose_bound(m->raft, m->batch, n, false) : raft_propose(m->raft, m->batch, n);
     if (e == ERR_NOT_LEADER) { /* a leader that was removed: another one comes, or the end of this process */
         m->batch_waits = true;
         return;
     }
     for (size_t i = 0; i < n; i++) {
-        /* Too much is uncommitted for all of them: as many as fit. */
+        /* This member leads, and too much is uncommitted for all of them: as many as fit. */
         enum err own = e == ERR_BUSY ? raft_propose(m->raft, &m->batch[i], 1) : e;
         struct member_op *op = m->batch_ops[i];
-        buf_unref(&m->batch[i].data);
-        op->data = NULL;
-        if (own != OK) {
+        op->queued = false;
+        if (own == OK && bound) {
+            flight_bind(&m->flight, op, rs.hard_state.term);
+        } else if (own == OK) {
+            buf_unref(&op->data);
+        } else {
             counter_add(m->proposals_failed, 1);
             struct member_op *taken = waiter_take(m, op->request_id);
             ASSERT(taken == op);
@@ -274,12 +293,6 @@ void ops_expire(struct member *m)
 {
     while (m->proposals.first != NULL && m->proposals.first->deadline_ms <= m->now_ms) {
         struct member_op *op = waiter_take(m, m->proposals.first->request_id);
-        if (op->data != NULL) { /* nobody took it */
-            ASSERT(m->batch_ops[op->wait_index] == op);
-            m->batch_ops[op->wait_index] = NULL;
-            buf_unref(&m->batch[op->wait_index].data);
-            op->data = NULL;
-        }
         counter_add(m->proposals_failed, 1);
         member_complete(m, op, timeout_kind(m, op));
     }
@@ -288,6 +301,7 @@ void ops_expire(struct member *m)
                  "timed out waiting for read index response (local node might have slow network)",
                  F_NS("timeout", m->request_timeout_ms * 1000000u));
     }
+    read_expire_leaderless(m);
     expire_list(m, &m->reads, ERR_TIMEOUT);
     expire_list(m, &m->reads_next, ERR_TIMEOUT);
     expire_list(m, &m->reads_indexed, ERR_TIMEOUT);
@@ -297,16 +311,10 @@ void ops_expire(struct member *m)
 
 void ops_answer_all(struct member *m, enum err e)
 {
-    for (size_t i = 0; i < m->n_batch; i++) {
-        if (m->batch_ops[i] != NULL) {
-            m->batch_ops[i]->data = NULL;
-            buf_unref(&m->batch[i].data);
-        }
-    }
-    m->n_batch = 0;
     while (m->proposals.first != NULL) {
         member_complete(m, waiter_take(m, m->proposals.first->request_id), e);
     }
+    m->n_batch = 0;
     struct op_list *lists[] = {&m->reads,         &m->reads_next, &m->reads_indexed,    &m->applied_waits,
                                &m->transfers,     &m->lease_waits, &m->compaction_waits};
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {

@@ -1,7 +1,7 @@
 /* read.c - linearizable reads, and waiting for what is committed.
  *
  * All reads that wait share one round of the core's ReadIndex. Each attempt has a context of its own, never used again: after
- * a restart the counter starts from the clock, far above what it was.
+ * a restart the counter starts from the clock, far above what it was. A round outlives its leader: the next leader's answer is as good.
  */
 #include "raft/member/internal.h"
 
@@ -18,6 +18,7 @@ static void ask(struct member *m)
         ctx[i] = (uint8_t)(id >> (56 - 8 * i));
     }
     m->read_retry_ms = m->now_ms + READ_RETRY_MS;
+    m->read_again = false;
     enum err e = raft_read_index(m->raft, slice_of(ctx, sizeof(ctx)));
     if (e != OK) {
         log_debug(m->cfg.log, "read index refused; will ask again", F_STR("error", err_text(e)));
@@ -30,6 +31,8 @@ void read_start_round(struct member *m)
         m->reads = m->reads_next;
         m->reads_next = (struct op_list){0};
         m->read_first_ctx = m->read_last_ctx + 1;
+        ask(m);
+    } else if (m->reads.first != NULL && m->read_again) {
         ask(m);
     } else if (m->reads.first != NULL && m->now_ms >= m->read_retry_ms) {
         counter_add(m->slow_reads, 1);
@@ -53,12 +56,35 @@ void read_on_state(struct member *m, const struct raft_read_state *rs)
         op_list_remove(&m->reads, op);
         if (op->kind == MEMBER_CONFIRM_LEADER) {
             bool leads = atomic_load_explicit(&m->is_leader, memory_order_relaxed);
-            member_complete(m, op, leads ? OK : ERR_NOT_PRIMARY);
+            member_complete(m, op, leads ? OK : ERR_NOT_LEADER);
             continue;
         }
         op->wait_index = rs->index;
         op_list_add(&m->reads_indexed, op);
     }
+}
+
+void read_leader_changed(struct member *m, uint64_t leader)
+{
+    m->read_again = leader != RAFT_NONE;
+    m->leader_lost_ms = leader == RAFT_NONE ? m->now_ms : 0;
+}
+
+/* No successor within an election timeout: this member may be cut off, and etcd's error sends the client to another one. */
+void read_expire_leaderless(struct member *m)
+{
+    if (m->leader_lost_ms == 0 || m->now_ms < m->leader_lost_ms + m->cfg.election_ms) {
+        return;
+    }
+    struct op_list *lists[] = {&m->reads, &m->reads_next};
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        while (lists[i]->first != NULL && lists[i]->first->deadline_ms <= m->leader_lost_ms + m->request_timeout_ms) {
+            struct member_op *op = lists[i]->first;
+            op_list_remove(lists[i], op);
+            member_complete(m, op, ERR_LEADER_CHANGED);
+        }
+    }
+    m->leader_lost_ms = 0;
 }
 
 void read_release(struct member *m)

@@ -3,13 +3,20 @@
  * What        A table of functions. Implementations: api/peer (sockets), tests/sim (a simulated network), and none at all
  *             for a member that is alone (member_config.transport is NULL).
  * Callers     raft/member. The news that come back are member_receive and member_link_news (member.h).
- * Thread      everything is called on the member loop and must only hand on, except active_since_ms, which answers from any
- *             thread at once.
+ * Thread      everything is called on the member loop and must only hand on, except those marked [any], which answer
+ *             from any thread at once.
  */
 #ifndef RAFT_MEMBER_TRANSPORT_H
 #define RAFT_MEMBER_TRANSPORT_H
 
 #include "raft/core/raft.h"
+
+/* What a member does, as leader, with a MsgProp that has a term (raft/core/bound.h). */
+enum peer_proposals {
+    PEER_PROPOSALS_PLAIN,  /* refuses it, or nothing is known: Pintle below extras level 2 */
+    PEER_PROPOSALS_BOUND,  /* appends it only in that term: etcd */
+    PEER_PROPOSALS_RESENT, /* also drops a second copy */
+};
 
 struct member_transport {
     /* n messages for other members, all taken. Each one is sent or lost; a lost one is reported as LINK_NEWS_UNREACHABLE, and of each MsgSnap
@@ -23,6 +30,8 @@ struct member_transport {
     /* Ask every other member for its version; the answer is one member_versions. */
     void (*ask_versions)(void *arg);
     void *arg;
+    /* As `id` said last; a link that is down keeps the value. NULL: PEER_PROPOSALS_RESENT for all. [any] */
+    enum peer_proposals (*proposals)(void *arg, uint64_t id);
 };
 
 #endif

@@ -26,9 +26,11 @@
 #define PEER_HEADER_URLS "X-PeerURLs"
 /* Ours: the highest level of extra messages that the speaker understands, as a decimal number. Both
  * sides use the lower of the two; without the header it is 0 and none are sent. Level 1: extra
- * frames are read, and those of a kind that is not known are passed over. */
+ * frames are read, and those of a kind that is not known are passed over. Level 2: a MsgProp may
+ * have a term, and may be sent twice (raft/core/bound.h). */
 #define PEER_HEADER_EXTRAS "X-Pintle-Extras"
-#define PEER_EXTRAS_LEVEL 1u
+#define PEER_EXTRAS_LEVEL 2u
+#define PEER_EXTRAS_PROPOSALS 2u
 
 #define PEER_PATH_PIPELINE "/raft"
 #define PEER_PATH_APPEND "/raft/stream/msgapp"

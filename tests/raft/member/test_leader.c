@@ -175,7 +175,7 @@ static void ask_versions(void *arg)
 static void world_init(struct world *w)
 {
     memset(w, 0, sizeof(*w));
-    w->transport = (struct member_transport){on_send, on_members_changed, active_since_ms, ask_versions, w};
+    w->transport = (struct member_transport){on_send, on_members_changed, active_since_ms, ask_versions, w, NULL};
     fixture_init(&w->f);
     fixture_freeze(&w->f); /* a heartbeat each second turn */
     w->f.n_initial = 2;

@@ -1,0 +1,129 @@
+/* failover.c - see failover.h.
+ *
+ * The voters take turns by rank, one step apart, and ask for pre-votes until they get them. Three
+ * rules keep them out of each other's way:
+ *
+ * - Of two pre-candidates, the one with the longer log goes on; with equal logs, the lower id.
+ * - Who grants a pre-vote or a vote, or enters a new term, waits for that election. A campaign now
+ *   could depose its winner.
+ * - A candidate that meets a rival or a refusal tries again after a few steps, by rank. This wait
+ *   doubles with each term, so that slow disks or links can finish an election.
+ */
+#include "raft/member/failover.h"
+
+#include "raft/member/internal.h"
+
+#define SPLIT_STEPS 3u     /* that a contested candidate of rank 0 waits for the other votes */
+#define WAIT_HEARTBEATS 2u /* for an election that nobody contests */
+#define DOUBLINGS_MAX 6u
+
+void failover_begin(struct member *m, uint64_t id)
+{
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    const struct raft_ids *voters = &raft_conf(m->raft)->voters;
+    if (id != status.leader || !raft_ids_has(voters, status.id)) {
+        return;
+    }
+    uint64_t rank = 0;
+    for (size_t i = 0; voters->id[i] != status.id; i++) {
+        rank += voters->id[i] != id ? 1u : 0u;
+    }
+    log_info(m->cfg.log, "the leader's process is gone; asking for votes",
+             F_HEX("local-member-id", status.id), F_HEX("leader", id));
+    m->failover = (struct failover){
+        .running = true,
+        .at_ms = m->now_ms + rank * MEMBER_FAILOVER_STEP_MS,
+        .until_ms = m->now_ms + m->cfg.election_ms,
+        .rank = rank,
+        .term = status.hard_state.term,
+    };
+    raft_forget_leader(m->raft);
+}
+
+/* The end of a wait of `base_ms` and this member's steps, doubled for each failed election. */
+static uint64_t after(const struct member *m, uint64_t base_ms)
+{
+    const struct failover *f = &m->failover;
+    uint32_t failed = f->n_terms > 0 ? f->n_terms - 1 : 0;
+    uint64_t wait_ms = base_ms + f->rank * MEMBER_FAILOVER_STEP_MS;
+    return m->now_ms + (wait_ms << (failed < DOUBLINGS_MAX ? failed : DOUBLINGS_MAX));
+}
+
+static void await_election(struct member *m)
+{
+    m->failover.at_ms = after(m, (uint64_t)WAIT_HEARTBEATS * m->cfg.heartbeat_ms);
+}
+
+static struct raft_status observe(struct member *m)
+{
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    if (status.hard_state.term != m->failover.term) {
+        m->failover.term = status.hard_state.term;
+        m->failover.n_terms++;
+        await_election(m);
+    }
+    return status;
+}
+
+/* Positive if the candidate's log is longer than the own, in raft's sense; 0 if they are equal. */
+static int compare_logs(const struct raft_message *request, const struct raft_status *own)
+{
+    if (request->log_term != own->last_term) {
+        return request->log_term > own->last_term ? 1 : -1;
+    }
+    return (request->index > own->last_index) - (request->index < own->last_index);
+}
+
+bool failover_admits(struct member *m, const struct raft_message *message)
+{
+    const struct raft_status status = observe(m);
+    if (message->type != RAFT_MSG_PRE_VOTE || message->term <= status.hard_state.term) {
+        return true;
+    }
+    int order = compare_logs(message, &status);
+    bool worse = order < 0 || (order == 0 && message->from > status.id);
+    if (worse && status.role == RAFT_PRE_CANDIDATE) {
+        m->failover.at_ms = m->now_ms; /* it may have ignored us while it still had a leader */
+        return order < 0;              /* raft refuses that one */
+    }
+    if (order >= 0) {
+        raft_withdraw(m->raft);
+        await_election(m);
+    }
+    return true;
+}
+
+void failover_heard(struct member *m, const struct raft_message *message)
+{
+    bool was_asked = message->type == RAFT_MSG_VOTE;
+    bool was_refused = message->type == RAFT_MSG_VOTE_RESP && message->reject;
+    const struct raft_status status = observe(m);
+    if (message->term != status.hard_state.term || !(was_asked || was_refused)) {
+        return;
+    }
+    if (status.hard_state.vote == message->from) {
+        await_election(m);
+    } else if (status.hard_state.vote == status.id) {
+        uint64_t retry_ms = after(m, (uint64_t)SPLIT_STEPS * MEMBER_FAILOVER_STEP_MS);
+        m->failover.at_ms = retry_ms < m->failover.at_ms ? retry_ms : m->failover.at_ms;
+    }
+}
+
+void failover_turn(struct member *m)
+{
+    struct failover *f = &m->failover;
+    if (!f->running) {
+        return;
+    }
+    const struct raft_status status = observe(m);
+    if (status.leader != RAFT_NONE || m->now_ms >= f->until_ms || follow_disk_hangs(m)) {
+        f->running = false;
+    } else if (m->now_ms >= f->at_ms) {
+        f->n_campaigns++; /* ever more rarely, if there is no quorum */
+        f->at_ms = m->now_ms + (f->n_campaigns + UINT64_C(1)) * MEMBER_FAILOVER_STEP_MS;
+        raft_campaign(m->raft);
+        (void)observe(m); /* without pre-vote, the next term has begun */
+    }
+}
