@@ -192,6 +192,8 @@ void fixture_init(struct fixture *f)
     f->n_initial = 1;
     f->max_request_bytes = 1u << 20;
     f->member_id = MEMBER;
+    f->heartbeat_ms = HEARTBEAT_MS;
+    f->election_ms = ELECTION_MS;
     pthread_mutex_init(&f->lock, NULL);
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
@@ -240,7 +242,9 @@ enum err fixture_try_open(struct fixture *f, struct err_ctx *ec)
     static const char *const urls_a[] = {"http://127.0.0.1:2380", NULL};
     static const char *const urls_b[] = {"http://127.0.0.1:2381", NULL};
     static const char *const client_urls[] = {"http://127.0.0.1:2379", NULL};
-    static const struct member_peer peers[] = {{MEMBER, "a", urls_a}, {OTHER_MEMBER, "b", urls_b}};
+    static const char *const more[][2] = {{"http://127.0.0.1:2382"}, {"http://127.0.0.1:2383"}, {"http://127.0.0.1:2384"}};
+    static const struct member_peer peers[] = {{MEMBER, "a", urls_a}, {OTHER_MEMBER, "b", urls_b}, {MEMBER_ID(2), "c", more[0]},
+                                               {MEMBER_ID(3), "d", more[1]}, {MEMBER_ID(4), "e", more[2]}};
     assert_null(f->m);
     f->ready = false;
     f->n_failed = 0;
@@ -261,8 +265,8 @@ enum err fixture_try_open(struct fixture *f, struct err_ctx *ec)
         .backend = &f->store.base,
         .place = f->place,
         .transport = f->transport,
-        .heartbeat_ms = HEARTBEAT_MS,
-        .election_ms = ELECTION_MS,
+        .heartbeat_ms = f->heartbeat_ms,
+        .election_ms = f->election_ms,
         .pre_vote = true,
         .catch_up_entries = 5000,
         .quota_bytes = INT64_MAX,

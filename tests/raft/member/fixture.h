@@ -28,6 +28,7 @@
 #define CLUSTER 0xc1u
 #define MEMBER 0xa1u
 #define OTHER_MEMBER 0xb2u
+#define MEMBER_ID(i) (MEMBER + (uint64_t)(i) * (OTHER_MEMBER - MEMBER)) /* of founder i, up to five */
 
 /* A store whose commits can be made to fail; closing it leaves what it holds. */
 struct gate {
@@ -56,6 +57,7 @@ struct fixture {
     const struct member_transport *transport; /* member_config's */
     uint32_t max_request_bytes; /* member_config's */
     uint64_t member_id;
+    uint32_t heartbeat_ms, election_ms; /* member_config's */
     const struct member_port *ports[2];
 
     pthread_mutex_t lock; /* guards what follows */
