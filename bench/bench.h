@@ -93,6 +93,6 @@ int bench_probe(const struct options *o); /* puts and gets in turn for some time
 int bench_floor(const struct options *o); /* of timers, and of the disk below `path`: needs no server */
 int bench_loopback(const struct options *o); /* needs no server either */
 int bench_crowd(const struct options *o); /* clients that a server would rather not have, until standard input ends */
-int bench_failover(const struct options *o); /* kill a leader, wait for the next one's first put */
+int bench_failover(const struct options *o); /* kill a leader under busy writers */
 
 #endif

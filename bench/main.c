@@ -37,9 +37,8 @@ static const char usage_text[] =
     "  loopback a reply of --value-bytes over TCP from a server that does no work   --requests\n"
     "  crowd    clients that no server wants, until standard input ends   --path SCENE\n"
     "                                            --connections --seconds (at most)\n"
-    "  failover kill the leader --pid, put through --endpoint HOST:PORT,... --seconds until one "
-    "is\n"
-    "           acknowledged\n"
+    "  failover kill the leader --pid under --connections writers at --endpoint HOST:PORT,...\n"
+    "                                            --seconds (at most)\n"
     "all: --endpoint HOST:PORT (127.0.0.1:2379), --first N the number of the first key,\n"
     "     --cacert FILE for TLS, --pid of the server for both ends' CPU time per unit\n";
 

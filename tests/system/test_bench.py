@@ -1,7 +1,9 @@
 """pintle-bench does the work that it reports. No time is judged."""
 import re
 import subprocess
+import sys
 import unittest
+from pathlib import Path
 
 import harness
 
@@ -38,6 +40,15 @@ class Loads(harness.ServerCase):
 
     def test_the_bare_socket_answers_each_request(self):
         self.assertEqual(self.bench("loopback --value-bytes 300000 --requests 9")["requests"], 9)
+
+
+class Failover(unittest.TestCase):
+    def test_no_put_fails_or_is_applied_twice_when_leaders_die(self):
+        script = Path(__file__).resolve().parents[2] / "bench/compare-failover"
+        output = subprocess.check_output([sys.executable, script, Path(harness.PINTLE).parents[1],
+                                          "--kills=2", "--etcd-kills=0"], text=True)
+        rows = re.findall(r"\| Pintle \| (\d) \| 2 \| [1-9][\d,]+ \| 0 \| 0 \| 0 \|", output)
+        self.assertEqual(rows, ["3", "5"], output)
 
 
 if __name__ == "__main__":
