@@ -13,12 +13,12 @@
 #include "raft/member/member.h"
 
 struct failover {
-    bool running;      /* until there is a leader, and for an election timeout at most */
-    uint64_t at_ms;    /* of the next campaign */
+    bool running;   /* until there is a leader, and for an election timeout at most */
+    uint64_t at_ms; /* of the next campaign */
     uint64_t until_ms;
-    uint64_t rank;     /* by id, among the surviving voters */
-    uint64_t term;     /* raft's, when last seen */
-    uint32_t n_terms;  /* that have begun since */
+    uint64_t rank;    /* by id, among the surviving voters */
+    uint64_t term;    /* raft's, when last seen */
+    uint32_t n_terms; /* that have begun since */
     uint32_t n_campaigns;
 };
 

@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "tests/api/peer/world.h"
 
@@ -139,10 +140,40 @@ static void test_answers(void **state)
     }
 }
 
+#define WITH_EXTRAS(level) "HTTP/1.1 200 OK\r\nX-Server-Version: 3.7.1\r\nX-Pintle-Extras: " level "\r\nTransfer-Encoding: chunked\r\n\r\n"
+
+/* One member is replaced by other versions. Each has hung up by the time it is looked at. */
+static void a_leader_gets_the_proposals_that_its_last_stream_announced(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *answer;
+        enum peer_proposals proposals;
+    } versions[] = {
+        {WITH_EXTRAS("2"), PEER_PROPOSALS_RESENT},
+        {WITH_EXTRAS("1"), PEER_PROPOSALS_PLAIN},
+        {OKAY, PEER_PROPOSALS_BOUND},
+    };
+    struct world *w = world_prepare(2);
+    node_up(w, 0);
+    const struct member_transport *table = peer_transport_table(w->nodes[0].t);
+    assert_int_equal(table->proposals(table->arg, 0xa1), PEER_PROPOSALS_PLAIN);
+    for (size_t i = 0; i < ARRAY_LEN(versions); i++) {
+        /* The second dial shows that the first answer was read. */
+        struct fake f = {.answer = (const uint8_t *)versions[i].answer, .len = strlen(versions[i].answer), .n_answered = 2};
+        fake_open(&f, &w->nodes[1]);
+        assert_int_equal(pthread_join(f.thread, NULL), 0);
+        (void)close(f.fd);
+        assert_int_equal(table->proposals(table->arg, 0xa1), versions[i].proposals);
+    }
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_answers),
+        cmocka_unit_test(a_leader_gets_the_proposals_that_its_last_stream_announced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
