@@ -149,6 +149,17 @@ static bool lacks_restored_state(const struct member *m, const struct raft_stamp
            matching_term(m, message) != 0;
 }
 
+/* The member has run in the sender's history, so it has lost its data. Raft cannot tell once the
+ * member has voted in another founding, because that ends a founder's doubt. */
+static bool has_lost_history(const struct member *m, const struct raft_stamp *own,
+                             const struct raft_stamp *peer)
+{
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    return stamp_is_blank(own) && stamp_has(peer, STAMP_RAN) && own->name != peer->name &&
+           raft_doubt(m->raft) < RAFT_DOUBT_LOST && !status.suspect;
+}
+
 /* A rejection with the hint 0 sends the leader back before its first entry. */
 static void ask_for_snapshot(struct member *m, const struct raft_message *append)
 {
@@ -189,6 +200,9 @@ bool history_admits(struct member *m, struct raft_message *message)
     if (stamp_is_foreign(&own, peer) || is_rival_founding(m, &own, message)) {
         meet_stranger(m, &own, message);
         return must_stop(m, &own, message);
+    }
+    if (has_lost_history(m, &own, peer)) {
+        raft_doubt_contradicted(m->raft, message);
     }
     if (stamp_outranks(&own, peer)) {
         if (message->type == RAFT_MSG_PRE_VOTE || message->type == RAFT_MSG_VOTE) {
