@@ -1,5 +1,5 @@
 # The simulator, its kept seeds, and builds of it with planted bugs.
-foreach(dep pintle_raft_member pintle_raft_peer pintle_engine)
+foreach(dep pintle_migrate pintle_raft_member pintle_raft_peer pintle_engine)
   if(NOT TARGET ${dep})
     return()
   endif()
@@ -8,7 +8,7 @@ endforeach()
 file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_library(sim_world OBJECT ${sim_sources})
 pintle_settings(sim_world)
-target_link_libraries(sim_world PUBLIC pintle_raft_member pintle_raft_peer pintle_engine)
+target_link_libraries(sim_world PUBLIC pintle_migrate pintle_raft_member pintle_raft_peer pintle_engine)
 
 add_executable(sim)
 target_link_libraries(sim PRIVATE sim_world)
@@ -46,9 +46,13 @@ set(fresh_seeds 2000)
 if(CMAKE_C_FLAGS MATCHES "sanitize")
   set(fresh_seeds 60)
 endif()
-add_test(NAME sim/fresh WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} COMMAND
-  sh -c [["$0" --seeds $1 --from $((0x0$(git rev-parse HEAD | cut -c1-10) + 1))]] $<TARGET_FILE:sim> ${fresh_seeds})
+add_test(NAME sim/fresh COMMAND sh -c [["$0" --seeds $1 --from $("$2" "$3")]]
+  $<TARGET_FILE:sim> ${fresh_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
+math(EXPR mistaken_seeds "${fresh_seeds} / 2")
+add_test(NAME sim/mistakes COMMAND sh -c [["$0" --mistakes --seeds $1 --from $("$2" "$3")]]
+  $<TARGET_FILE:sim> ${mistaken_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
+add_test(NAME sim/mistakes_replay COMMAND sim --mistakes --seeds 10 --from 1 --twice)
 add_test(NAME sim/planted COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/planted ${PROJECT_BINARY_DIR})
-set_tests_properties(sim/kept sim/replay sim/long sim/fresh PROPERTIES LABELS sim TIMEOUT 1200)
+set_tests_properties(sim/kept sim/replay sim/long sim/fresh sim/mistakes sim/mistakes_replay PROPERTIES LABELS sim TIMEOUT 1200)
 set_tests_properties(sim/fresh PROPERTIES COST 1000) # begins first: the others fit beside it
 set_tests_properties(sim/planted PROPERTIES LABELS "sim;soak" TIMEOUT 5000)

@@ -77,7 +77,7 @@ static struct client_op *op_create(struct node *n, enum kind kind)
     struct client_op *c = xcalloc(1, sizeof(*c));
     c->node = n;
     c->kind = kind;
-    c->seen = n->sim->seen_revision;
+    c->seen = n->history->seen_revision;
     c->asked_at = n->sim->now;
     c->op.port = &n->port;
     return c;
@@ -150,12 +150,13 @@ static void make_put(struct sim *s, struct put_parts *p, uint32_t key)
     p->put.value = (ProtobufCBinaryData){p->value->len, p->value->data};
 }
 
-static int64_t some_lease(struct sim *s)
+static int64_t some_lease(const struct node *n)
 {
+    struct sim *s = n->sim;
     for (int i = 0; i < 8; i++) {
-        const struct model_lease *l = &s->model.leases[rng_below(&s->rng, SIM_LEASES)];
-        if (l->alive) {
-            return l->id;
+        size_t at = rng_below(&s->rng, SIM_LEASES);
+        if (node_model(n)->lease_alive[at]) {
+            return s->leases[at].id;
         }
     }
     return 0;
@@ -168,7 +169,7 @@ static void put_something(struct node *n, bool probe)
     c->probe = probe;
     struct put_parts p;
     make_put(s, &p, (uint32_t)rng_below(&s->rng, SIM_KEYS));
-    p.put.lease = !probe && rng_chance(&s->rng, 150) ? some_lease(s) : 0;
+    p.put.lease = !probe && rng_chance(&s->rng, 150) ? some_lease(n) : 0;
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     r.put = &p.put;
     propose(c, &r);
@@ -207,7 +208,7 @@ static void ask_txn(struct node *n)
     struct put_parts no;
     make_put(s, &yes, key);
     make_put(s, &no, (key + 1) % SIM_KEYS);
-    const struct model_event *e = model_at(&s->model, key, s->model.revision);
+    const struct model_event *e = model_at(node_model(n), key, node_model(n)->revision);
     Etcdserverpb__Compare cmp = ETCDSERVERPB__COMPARE__INIT;
     cmp.key = (ProtobufCBinaryData){3, (uint8_t *)yes.name};
     if (rng_chance(&s->rng, 500)) {
@@ -250,14 +251,14 @@ static void ask_txn(struct node *n)
 static void ask_grant(struct node *n)
 {
     struct sim *s = n->sim;
-    struct model_lease *l = NULL;
+    struct asked_lease *l = NULL;
     for (size_t i = 0; i < SIM_LEASES && l == NULL; i++) {
-        l = s->model.leases[i].id == 0 ? &s->model.leases[i] : NULL;
+        l = s->leases[i].id == 0 ? &s->leases[i] : NULL;
     }
     if (l == NULL) {
         return;
     }
-    l->id = 1 + (int64_t)(l - s->model.leases) + (int64_t)(rng_below(&s->rng, 1u << 30) << 8);
+    l->id = 1 + (int64_t)(l - s->leases) + (int64_t)(rng_below(&s->rng, 1u << 30) << 8);
     l->ttl = rng_chance(&s->rng, 700) ? (int64_t)rng_between(&s->rng, 1, 4) : 100000;
     l->granted_at = s->now;
     struct client_op *c = op_create(n, ASK_GRANT);
@@ -272,11 +273,11 @@ static void ask_grant(struct node *n)
 
 static void ask_revoke(struct node *n)
 {
-    int64_t id = some_lease(n->sim);
+    int64_t id = some_lease(n);
     if (id == 0) {
         return;
     }
-    model_lease(&n->sim->model, id)->revoke_asked = true;
+    sim_lease(n->sim, id)->revoke_asked = true;
     Etcdserverpb__LeaseRevokeRequest v = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     v.id = id;
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
@@ -287,8 +288,8 @@ static void ask_revoke(struct node *n)
 static void ask_compact(struct node *n)
 {
     struct sim *s = n->sim;
-    int64_t newest = s->model.revision;
-    int64_t from = s->model.compacted < 1 ? 1 : s->model.compacted;
+    int64_t newest = node_model(n)->revision;
+    int64_t from = node_model(n)->compacted < 1 ? 1 : node_model(n)->compacted;
     Etcdserverpb__CompactionRequest x = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     x.revision = (int64_t)rng_between(&s->rng, (uint64_t)from, (uint64_t)newest + (rng_chance(&s->rng, 50) ? 5u : 0u));
     x.physical = rng_chance(&s->rng, 200);
@@ -346,15 +347,15 @@ static void read_now(struct node *n, int64_t at, int64_t at_least, const char *w
         sim_violation(s, what, "%s answers at revision %" PRId64 ", and %" PRId64 " had been acknowledged before the read was asked", n->name,
                       info.header_revision, at_least);
     }
-    if (at_least >= 0 && info.header_revision > s->seen_revision) {
-        s->seen_revision = info.header_revision;
+    if (at_least >= 0 && info.header_revision > n->history->seen_revision) {
+        n->history->seen_revision = info.header_revision;
     }
 }
 
 static void ask_read(struct node *n, bool probe)
 {
     if (member_read_is_current(n->m)) {
-        read_now(n, 0, n->sim->seen_revision, "read");
+        read_now(n, 0, n->history->seen_revision, "read");
     }
     struct client_op *c = op_create(n, ASK_READ);
     c->probe = probe;
@@ -422,7 +423,7 @@ static bool renew(struct member *m, struct member_op *op)
 static void ask_keepalive(struct node *n)
 {
     struct sim *s = n->sim;
-    int64_t id = some_lease(s);
+    int64_t id = some_lease(n);
     struct node *leader = sim_leader(s);
     if (id == 0 || leader == NULL || s->calm) {
         return;
@@ -462,7 +463,7 @@ static void ask_read_local(struct node *n)
 
 static void ask_read_old(struct node *n)
 {
-    read_now(n, (int64_t)rng_between(&n->sim->rng, 1, (uint64_t)n->sim->model.revision), -1, "read of the past");
+    read_now(n, (int64_t)rng_between(&n->sim->rng, 1, (uint64_t)node_model(n)->revision), -1, "read of the past");
 }
 
 static const struct {
@@ -523,7 +524,7 @@ static struct node *free_slot(struct sim *s)
         if (n->state == NODE_FREE) {
             return n;
         }
-        if (n->state == NODE_DOWN && model_is_gone(&s->model, n->id)) {
+        if (n->state == NODE_DOWN && node_is_gone(n) && s->set.mistake_every == 0) { /* else another history may list it */
             node_wipe(n);
             return n;
         }
@@ -535,7 +536,7 @@ static size_t present(struct sim *s, struct node *out[SIM_SLOTS])
 {
     size_t k = 0;
     for (size_t i = 0; i < SIM_SLOTS; i++) {
-        if (s->nodes[i].state != NODE_FREE && !model_is_gone(&s->model, s->nodes[i].id)) {
+        if (s->nodes[i].state != NODE_FREE && !node_is_gone(&s->nodes[i])) {
             out[k++] = &s->nodes[i];
         }
     }
@@ -601,7 +602,8 @@ static void start_added(struct sim *s)
         }
         bool listed = false;
         for (size_t j = 0; j < SIM_SLOTS; j++) {
-            listed = listed || (s->nodes[j].state == NODE_UP && listed_by(&s->nodes[j], n->id));
+            struct node *o = &s->nodes[j];
+            listed = listed || (o->state == NODE_UP && (!s->calm || o->history == s->wanted) && listed_by(o, n->id));
         }
         if (listed) {
             n->stay_down = false;
@@ -637,7 +639,7 @@ static void change_answered(struct client_op *c)
             node_wipe(n);
         }
     }
-    if (c->kind == ASK_REMOVE && c->op.err == OK && !model_is_gone(&s->model, c->change.id)) {
+    if (c->kind == ASK_REMOVE && c->op.err == OK && !model_is_gone(node_model(c->node), c->change.id)) {
         sim_violation(s, "membership", "%s says that m%" PRIu64 " was removed, and it was not", c->node->name, c->change.id & 0xffffu);
     }
 }
@@ -666,7 +668,8 @@ static void judge_proposal(struct client_op *c)
         s->stats.unknown++;
         return;
     }
-    const struct model_result *r = model_result(&s->model, c->op.request_id);
+    struct sim_history *h = c->node->history;
+    const struct model_result *r = model_result(&h->model, c->op.request_id);
     if (r == NULL) {
         sim_violation(s, "answer", "%s acknowledges a %s that is not in the committed log", c->node->name, names[c->kind]);
         return;
@@ -684,8 +687,9 @@ static void judge_proposal(struct client_op *c)
         judge_txn(c, r->succeeded);
     }
     s->stats.acked++;
-    if (r->revision > s->seen_revision) {
-        s->seen_revision = r->revision;
+    h->acked_index = r->index > h->acked_index ? r->index : h->acked_index;
+    if (r->revision > h->seen_revision) {
+        h->seen_revision = r->revision;
     }
 }
 
@@ -748,7 +752,7 @@ bool client_probe(struct sim *s)
     bool all = true;
     for (size_t i = 0; i < SIM_SLOTS; i++) {
         struct node *n = &s->nodes[i];
-        if (n->state == NODE_FREE || n->stay_down || model_is_gone(&s->model, n->id)) {
+        if (n->state == NODE_FREE || n->stay_down || model_is_gone(&s->wanted->model, n->id)) {
             continue;
         }
         all = all && n->probes[0] == PROBE_DONE && n->probes[1] == PROBE_DONE;

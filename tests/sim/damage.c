@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "raft/member/internal.h"
+#include "tests/sim/lineage.h"
 #include "wal/dir.h"
 
 #define SECTOR ((size_t)512)
@@ -23,7 +24,7 @@ enum harm { ZERO, FLIP, DUPLICATE, SWAP, ZERO_TO_END, TRUNCATE, DELETE, HARMS };
 
 static bool is_present(const struct node *n)
 {
-    return n->state != NODE_FREE && !model_is_gone(&n->sim->model, n->id);
+    return n->state != NODE_FREE && !node_is_gone(n);
 }
 
 bool damage_is_whole(const struct node *n)
@@ -34,20 +35,22 @@ bool damage_is_whole(const struct node *n)
 bool damage_allowed(struct node *victim)
 {
     struct sim *s = victim->sim;
+    const struct model *model = node_model(victim);
     size_t voters = 0;
     size_t earlier_voters = 0;
     size_t unfit = 0;
-    for (size_t i = 0; i < s->model.n_members; i++) {
-        const struct model_member *m = &s->model.members[i];
+    for (size_t i = 0; i < model->n_members; i++) {
+        const struct model_member *m = &model->members[i];
         const struct node *n = sim_node_of(s, m->id);
         earlier_voters += m->voted ? 1u : 0u;
         if (m->voter && !m->gone) {
             voters++;
-            unfit += n == NULL || n == victim || !damage_is_whole(n) ? 1u : 0u;
+            bool apart = n == NULL || n->history != victim->history;
+            unfit += apart || n == victim || !damage_is_whole(n) ? 1u : 0u;
         }
     }
     bool one_of_two = voters == 2 && earlier_voters >= 2 && unfit == 1;
-    return is_present(victim) && (2 * unfit < voters || one_of_two);
+    return is_present(victim) && lineage_is_bound(victim) && (2 * unfit < voters || one_of_two);
 }
 
 void damage_observe(struct node *n)
@@ -85,7 +88,9 @@ static void wound(struct node *n)
     n->shadow = (struct shadow){0};
     n->wound.open = true;
     n->wound.unseen = true;
-    n->wound.index = n->sim->model.n;
+    n->wound.history = n->history;
+    n->wound.index = node_model(n)->n;
+    n->asks = false;
     n->booted = false;
     n->promised_term = 0;
     n->doubt_if_empty = RAFT_DOUBT_LOST;
@@ -118,7 +123,7 @@ static void add_path(void *paths, const char *name)
     bytes_printf(paths, "wal/%s%c", name, '\0');
 }
 
-static struct vfs *copy_disk(struct vfs *from)
+struct vfs *damage_copy_disk(struct vfs *from)
 {
     struct vfs *to = vfs_mem_create();
     struct bytes paths = {0};
@@ -137,10 +142,11 @@ static struct vfs *copy_disk(struct vfs *from)
     return to;
 }
 
-static struct backend_mem_disk *copy_store(const struct node *n)
+struct backend_mem_disk *damage_copy_store(struct backend_mem_disk *store)
 {
     struct backend_mem_disk *copy = backend_mem_disk_create();
-    struct backend *from = backend_mem_disk_open(n->store);
+    struct store_place place = store_place_mem(copy);
+    struct backend *from = backend_mem_disk_open(store);
     struct backend *to = backend_mem_disk_open(copy);
     struct backend_read *read = NULL;
     const struct slice none = {NULL, 0};
@@ -157,20 +163,20 @@ static struct backend_mem_disk *copy_store(const struct node *n)
         from->ops->cursor_close(&cursor);
     }
     ASSERT(to->ops->commit(to, NULL) == OK);
-    ASSERT(n->place.finish(&n->place, to, NULL) == OK);
+    ASSERT(place.finish(&place, to, NULL) == OK);
     from->ops->read_end(&read);
     from->ops->close(&from);
     to->ops->close(&to);
     return copy;
 }
 
-void damage_forget(struct node *n)
+void damage_forget(struct wound *w)
 {
     for (size_t i = 0; i < SIM_LOST_LOGS; i++) {
-        shadow_deinit(&n->wound.lost[i]);
+        shadow_deinit(&w->lost[i]);
     }
-    backend_mem_disk_destroy(&n->wound.store_copy);
-    vfs_mem_destroy(&n->wound.disk_copy);
+    backend_mem_disk_destroy(&w->store_copy);
+    vfs_mem_destroy(&w->disk_copy);
 }
 
 /* --- the faults --- */
@@ -212,7 +218,7 @@ void damage_log(struct node *n)
         set_disk(n, vfs_mem_create());
         return;
     }
-    set_disk(n, copy_disk(n->disk)); /* all is on disk by now, the witness too */
+    set_disk(n, damage_copy_disk(n->disk)); /* all is on disk by now, the witness too */
     struct wal_names names;
     char name[WAL_NAME_BYTES];
     ASSERT(wal_names_read(n->disk, "wal", &names, NULL) == OK);
@@ -241,11 +247,8 @@ void damage_store(struct node *n)
     set_store(n, backend_mem_disk_create());
 }
 
-static bool knows_durably(const struct node *n, uint64_t id)
+bool node_lists_as_run(const struct node *n, uint64_t id)
 {
-    if (n->state != NODE_UP || n->n_items > 0) {
-        return false;
-    }
     size_t count = 0;
     struct member_info *members = engine_members(member_engine(n->m), &count);
     bool known = false;
@@ -256,14 +259,20 @@ static bool knows_durably(const struct node *n, uint64_t id)
     return known;
 }
 
+static bool knows_durably(const struct node *n, uint64_t id)
+{
+    return n->state == NODE_UP && n->n_items == 0 && node_lists_as_run(n, id);
+}
+
 /* The founding is long past, and every member that can campaign knows that the victim has run. */
 static bool is_known_founder(const struct node *victim)
 {
     const struct sim *s = victim->sim;
+    const struct model *model = node_model(victim);
     size_t founded = s->set.n_founders + 1u;
     bool known =
-        s->set.admin_every == 0 && s->model.n >= founded &&
-        s->now > s->model.log[founded].seen_at + MS * PACKET_LIFE_HEARTBEATS * s->set.heartbeat_ms;
+        s->set.admin_every == 0 && model->n >= founded &&
+        s->now > model->log[founded].seen_at + MS * PACKET_LIFE_HEARTBEATS * s->set.heartbeat_ms;
     for (size_t i = 0; known && i < SIM_SLOTS; i++) {
         const struct node *n = &s->nodes[i];
         known = !is_present(n) || n->wound.open || knows_durably(n, victim->id);
@@ -283,15 +292,15 @@ void damage_directory(struct node *n)
     }
 }
 
-/* Every member is up and whole, and follows one leader. */
-static bool is_quiet(struct sim *s)
+bool damage_is_quiet(struct sim *s)
 {
     const struct node *leader = sim_leader(s);
     bool quiet = leader != NULL && s->set.admin_every == 0;
     for (size_t i = 0; quiet && i < SIM_SLOTS; i++) {
         const struct node *n = &s->nodes[i];
         quiet = !is_present(n) || (n->state == NODE_UP && damage_is_whole(n) && !n->fault_armed &&
-                                   !n->crash_in_append && member_status(n->m).leader == leader->id);
+                                   !n->crash_in_append && n->history == leader->history &&
+                                   member_status(n->m).leader == leader->id);
     }
     return quiet;
 }
@@ -301,11 +310,12 @@ void damage_roll_back(struct node *n, bool only_fault)
     struct wound *w = &n->wound;
     if (w->disk_copy == NULL) {
         node_stop(n, STOP_KILL);
-        w->disk_copy = copy_disk(n->disk);
-        w->store_copy = copy_store(n);
+        w->disk_copy = damage_copy_disk(n->disk);
+        w->store_copy = damage_copy_store(n->store);
+        w->copy_history = n->history;
         return;
     }
-    bool whole_directory = only_fault && is_quiet(n->sim);
+    bool whole_directory = only_fault && damage_is_quiet(n->sim);
     bool leads = member_status(n->m).is_leader;
     wound(n);
     set_store(n, w->store_copy);

@@ -55,7 +55,7 @@ static struct node *still(struct sim *s, const struct fault *f)
 static void heal_start(struct sim *s, struct fault *f)
 {
     struct node *n = still(s, f);
-    if (n != NULL && n->state == NODE_DOWN && (!s->calm || !model_is_gone(&s->model, n->id))) {
+    if (n != NULL && n->state == NODE_DOWN && (!s->calm || !node_is_gone(n))) {
         node_start(n);
     }
 }
@@ -102,7 +102,7 @@ static void heal_everywhere(struct sim *s, struct fault *f)
 {
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         struct node *n = &s->nodes[i];
-        if ((f->mask >> i & 1u) != 0 && n->state == NODE_DOWN && !n->stay_down && !model_is_gone(&s->model, n->id)) {
+        if ((f->mask >> i & 1u) != 0 && n->state == NODE_DOWN && !n->stay_down && !node_is_gone(n)) {
             node_start(n);
         }
     }
@@ -326,7 +326,7 @@ static void storm_event(struct sim *s, struct event *e)
         if (rng_chance(&s->rng, 300)) {
             node_stop(old, STOP_POWER);
         }
-        if (old->state == NODE_DOWN && !old->stay_down && !model_is_gone(&s->model, old->id)) {
+        if (old->state == NODE_DOWN && !old->stay_down && !node_is_gone(old)) {
             node_start(old);
         }
     }
@@ -590,7 +590,7 @@ void faults_heal_all(struct sim *s)
         n->paused_to = 0;
         n->crash_in_append = false;
         n->crash_in_open = 0;
-        if (n->state == NODE_DOWN && !n->stay_down && !model_is_gone(&s->model, n->id)) {
+        if (n->state == NODE_DOWN && !n->stay_down && !node_is_gone(n)) {
             node_start(n);
         }
     }

@@ -7,6 +7,8 @@
  *   state        equal applied index, equal revision, compaction, members and configuration; equal hashes at equal revisions, and of equal compactions
  *   election     one leader per term, one vote per term, restarts included; a removed member does not lead
  *   ack          an acknowledged append is durable
+ *   once         no request is committed twice (model.c)
+ *   history      a directory stays in its history, and acknowledged entries stay in some directory (lineage.h)
  *   read, watch  what a client is given is what the model has
  */
 #include "tests/sim/sim.h"
@@ -18,6 +20,8 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/wire.h"
+#include "tests/sim/directory.h"
+#include "tests/sim/lineage.h"
 
 #define REMOVED_LEADS_MAX (30000u * MS) /* a leader that was removed hands over, or stops, within this */
 
@@ -115,26 +119,37 @@ static void compare_logs(struct node *n, const struct reading *r)
     }
 }
 
-void judge_log(struct node *n)
+enum err shadow_read(struct vfs *disk, struct shadow *out, struct wal_hard_state *hs, struct err_ctx *ec)
 {
     struct reading r = {0};
     struct wal_visitor v = {on_entry, on_hard_state, &r};
-    struct wal_config wc = {.vfs = n->vfs, .dir = "wal", .segment_bytes = WAL_SEGMENT_BYTES_MIN};
+    struct wal_config wc = {.vfs = disk, .dir = "wal", .segment_bytes = WAL_SEGMENT_BYTES_MIN};
     struct wal *w = NULL;
     struct wal_identity id;
-    struct err_ctx ec = {{0}};
-    enum err e = wal_open(&wc, &v, &w, &id, &ec);
+    enum err e = wal_open(&wc, &v, &w, &id, ec);
     if (e != OK) {
         shadow_deinit(&r.shadow);
-        if (!n->fault_armed) {
-            sim_violation(n->sim, "log", "%s: its log cannot be read: %s", n->name, ec.text);
-        }
-        return;
+        return e;
     }
     if (r.shadow.n == 0) {
         r.shadow.base = wal_last(w).index;
     }
     wal_close(&w);
+    *out = r.shadow;
+    *hs = r.hs;
+    return OK;
+}
+
+void judge_log(struct node *n)
+{
+    struct reading r = {0};
+    struct err_ctx ec = {{0}};
+    if (shadow_read(n->vfs, &r.shadow, &r.hs, &ec) != OK) {
+        if (!n->fault_armed) {
+            sim_violation(n->sim, "log", "%s: its log cannot be read: %s", n->name, ec.text);
+        }
+        return;
+    }
     if (n->booted) {
         compare_logs(n, &r);
     }
@@ -193,10 +208,11 @@ void judge_appended(struct node *n, const struct wal_request *r)
 static void judge_leader(struct node *n, const struct raft_message *m)
 {
     struct sim *s = n->sim;
-    if (m->term >= sizeof(s->model.leader_of_term) / sizeof(s->model.leader_of_term[0])) {
+    /* Two foundings from one start have a term 2 each. */
+    if (m->term >= ARRAY_LEN(node_model(n)->leader_of_term) || !lineage_is_bound(n)) {
         return;
     }
-    uint64_t *leader = &s->model.leader_of_term[m->term];
+    uint64_t *leader = &node_model(n)->leader_of_term[m->term];
     if (*leader == 0) {
         *leader = n->id;
         s->stats.elections++;
@@ -226,13 +242,12 @@ static void judge_vote(struct node *n, uint64_t term, uint64_t vote)
 static void judge_wounded_vote(struct node *n, const struct node *candidate)
 {
     const struct shadow *lost = &n->wound.lost[0];
-    const struct model *model = &n->sim->model;
-    if (!n->wound.open || n->wound.silent || candidate == NULL || candidate->wound.open) {
+    if (!n->wound.open || n->wound.silent || candidate == NULL || candidate->wound.open || candidate->history != n->wound.history) {
         return;
     }
     uint64_t next = candidate->shadow.base + candidate->shadow.n + 1;
     if (next > lost->base && next <= lost->base + lost->n && next <= n->wound.index &&
-        lost->hash[next - lost->base - 1] == model->log[next].hash) {
+        lost->hash[next - lost->base - 1] == node_model(candidate)->log[next].hash) {
         sim_violation(n->sim, "election", "%s lost entry %" PRIu64 " and votes for %s without it",
                       n->name, next, candidate->name);
     }
@@ -249,9 +264,11 @@ void judge_send(struct node *n, const struct raft_message *m)
     if (leads) {
         judge_leader(n, m);
     } else if (m->type == RAFT_MSG_VOTE_RESP && !m->reject) { /* a candidate's vote for itself counts only once it is durable: MsgVote promises nothing */
+        lineage_votes(n, m->to, m->term);
         judge_vote(n, m->term, m->to);
         judge_wounded_vote(n, sim_node_of(n->sim, m->to));
         promise(n, m->term);
+        lineage_promised(n, m->to);
     } else if (m->type == RAFT_MSG_APP_RESP && !m->reject) {
         uint64_t last = n->shadow.base + n->shadow.n;
         uint64_t applied = engine_applied_index(member_engine(n->m));
@@ -261,6 +278,7 @@ void judge_send(struct node *n, const struct raft_message *m)
             sim_violation(n->sim, "ack", "%s acknowledges entry %" PRIu64 ", and its durable log ends at %" PRIu64, n->name, m->index, last);
         }
         promise(n, m->term);
+        lineage_promised(n, m->to);
     }
     sim_note(n->sim, n, (uint64_t)m->type << 48 ^ m->index << 16 ^ m->term, "sends %s to m%" PRIu64 ", term %" PRIu64 ", index %" PRIu64 ", commit %" PRIu64 ", %zu entries%s",
              raft_message_type_name(m->type), m->to & 0xffffu, m->term, m->index, m->commit, m->n_entries, m->reject ? ", reject" : "");
@@ -324,26 +342,26 @@ static bool entry_of(const struct node *n, uint64_t index, struct wal_entry *out
     return true;
 }
 
-static bool holds(const struct shadow *sh, uint64_t index, uint64_t hash)
+bool shadow_holds(const struct shadow *sh, uint64_t index, uint64_t hash)
 {
     return index > sh->base && index <= sh->base + sh->n && sh->hash[index - sh->base - 1] == hash;
 }
 
 /* More than half of those who vote, or voted before the last change of membership, have it in their logs. */
-static bool quorum_holds(struct sim *s, uint64_t index, uint64_t hash, bool before)
+static bool quorum_holds(struct sim *s, const struct model *model, uint64_t index, uint64_t hash, bool before)
 {
     size_t n = 0;
     size_t have = 0;
-    for (size_t i = 0; i < s->model.n_members; i++) {
-        const struct model_member *m = &s->model.members[i];
+    for (size_t i = 0; i < model->n_members; i++) {
+        const struct model_member *m = &model->members[i];
         if (before ? m->voted : m->voter && !m->gone) {
             const struct node *node = sim_node_of(s, m->id);
             n++;
-            bool has = node != NULL && holds(&node->shadow, index, hash);
+            bool has = node != NULL && shadow_holds(&node->shadow, index, hash);
             for (size_t k = 0; node != NULL && !has && k < SIM_LOST_LOGS; k++) {
-                has = holds(&node->wound.lost[k], index, hash);
+                has = shadow_holds(&node->wound.lost[k], index, hash);
             }
-            have += has ? 1u : 0u;
+            have += has || directory_shelf_holds(s, m->id, index, hash) ? 1u : 0u;
         }
     }
     return have > n / 2;
@@ -359,14 +377,21 @@ static void judge_committed(struct node *n, uint64_t applied)
     struct wal_entry e;
     for (uint64_t i = n->judged + 1; i <= applied && !s->violated && entry_of(n, i, &e); i++) {
         uint64_t hash = model_entry_hash(e.term, e.type, e.data);
-        if (i > s->model.n + 1) {
-            sim_violation(s, "commit", "%s holds entry %" PRIu64 " as committed, but nobody holds %zu", n->name, i, s->model.n + 1);
-        } else if (i == s->model.n + 1 && i > s->set.n_founders && !quorum_holds(s, i, hash, false) && !quorum_holds(s, i, hash, true)) {
+        if (!lineage_applies(n, i, hash)) {
+            n->judged = i;
+            continue;
+        }
+        struct model *model = node_model(n);
+        if (i > model->n + 1) {
+            sim_violation(s, "commit", "%s holds entry %" PRIu64 " as committed, but nobody holds %zu", n->name, i, model->n + 1);
+        } else if (i == model->n + 1 && i > s->set.n_founders && !quorum_holds(s, model, i, hash, false) && !quorum_holds(s, model, i, hash, true)) {
             sim_violation(s, "commit", "%s applied entry %" PRIu64 ", which no quorum holds", n->name, i);
-        } else if (i == s->model.n + 1) {
-            model_commit(s, e.term, e.type, e.data, hash);
-        } else if (s->model.log[i].hash != hash) {
-            sim_violation(s, "commit", "entry %" PRIu64 " is committed twice: of term %" PRIu64 ", and on %s of term %" PRIu64, i, s->model.log[i].term,
+        } else if (i == model->n + 1) {
+            model_commit(s, model, e.term, e.type, e.data);
+            sim_note(s, NULL, hash, "committed %zu in history %u (term %" PRIu64 ", type %u), revision %" PRId64, model->n, n->history->number, e.term, e.type,
+                     model->revision);
+        } else if (model->log[i].hash != hash) {
+            sim_violation(s, "commit", "entry %" PRIu64 " is committed twice: of term %" PRIu64 ", and on %s of term %" PRIu64, i, model->log[i].term,
                           n->name, e.term);
         }
         n->judged = i;
@@ -444,7 +469,7 @@ static void judge_compactions(struct node *n)
     struct hash_kv v[16];
     size_t n_stored = engine_compaction_hashes(member_engine(n->m), v, ARRAY_LEN(v));
     for (size_t i = 0; i < n_stored; i++) {
-        struct hash_seen *seen = &seen_at(&n->sim->model, v[i].hash_revision)->stored;
+        struct hash_seen *seen = &seen_at(node_model(n), v[i].hash_revision)->stored;
         if (seen->any && (seen->compacted != v[i].compact_revision || seen->hash != v[i].hash)) {
             sim_violation(n->sim, "state", "%s remembers hash %08x of the compaction from %" PRId64 " to %" PRId64 ", another has %08x (from %" PRId64 ")",
                           n->name, v[i].hash, v[i].compact_revision, v[i].hash_revision, seen->hash, seen->compacted);
@@ -464,7 +489,7 @@ static void judge_hash(struct node *n)
         sim_violation(s, "state", "%s cannot hash its keys: %s", n->name, ec.text);
         return;
     }
-    struct hash_seen *seen = &seen_at(&s->model, h.hash_revision)->walked;
+    struct hash_seen *seen = &seen_at(node_model(n), h.hash_revision)->walked;
     if (seen->any && seen->compacted == h.compact_revision && seen->hash != h.hash) {
         sim_violation(s, "state", "%s has another hash of the keys at revision %" PRId64 " (compacted at %" PRId64 ")", n->name, h.hash_revision,
                       h.compact_revision);
@@ -477,7 +502,7 @@ static void judge_members(struct node *n, uint64_t applied)
     struct sim *s = n->sim;
     n->conf_checked = applied;
     uint64_t h = members_hash(member_engine(n->m));
-    struct canon_entry *c = &s->model.log[applied];
+    struct canon_entry *c = &node_model(n)->log[applied];
     if (c->members_hash == 0) {
         c->members_hash = h;
     } else if (c->members_hash != h) {
@@ -493,24 +518,25 @@ void judge_turn(struct node *n)
     judge_committed(n, st.applied_index);
     judge_counting(n, &st);
     damage_observe(n);
+    lineage_observe(n);
     if (s->violated || st.applied_index == n->checked_applied) {
         return;
     }
-    if (st.applied_index > s->model.n) {
-        sim_violation(s, "commit", "%s applied entry %" PRIu64 ", and only %zu are committed", n->name, st.applied_index, s->model.n);
+    if (st.applied_index > node_model(n)->n) {
+        sim_violation(s, "commit", "%s applied entry %" PRIu64 ", and only %zu are committed", n->name, st.applied_index, node_model(n)->n);
         return;
     }
     if (st.applied_index < n->checked_applied) {
         sim_violation(s, "state", "%s: applied goes back from %" PRIu64 " to %" PRIu64, n->name, n->checked_applied, st.applied_index);
         return;
     }
-    const struct canon_entry *c = &s->model.log[st.applied_index];
+    const struct canon_entry *c = &node_model(n)->log[st.applied_index];
     if (engine_revision(e) != c->revision || engine_compact_revision(e) != c->compacted) {
         sim_violation(s, "state", "%s at entry %" PRIu64 ": revision %" PRId64 " (compacted %" PRId64 "), the model has %" PRId64 " (%" PRId64 ")", n->name,
                       st.applied_index, engine_revision(e), engine_compact_revision(e), c->revision, c->compacted);
         return;
     }
-    if (st.applied_index >= n->conf_checked + 8 || s->model.log[st.applied_index].members_hash != 0) {
+    if (st.applied_index >= n->conf_checked + 8 || node_model(n)->log[st.applied_index].members_hash != 0) {
         judge_members(n, st.applied_index);
     }
     if (rng_chance(&s->rng, 8)) {
@@ -545,7 +571,7 @@ void judge_range(struct node *n, const Etcdserverpb__RangeRequest *r, const stru
 {
     struct sim *s = n->sim;
     int64_t revision = r->revision != 0 ? r->revision : info->header_revision;
-    if (info->header_revision > s->model.revision) {
+    if (info->header_revision > node_model(n)->revision) {
         sim_violation(s, what, "%s answers at revision %" PRId64 ", which is not committed", n->name, info->header_revision);
         return;
     }
@@ -557,7 +583,7 @@ void judge_range(struct node *n, const Etcdserverpb__RangeRequest *r, const stru
     s->stats.reads++;
     size_t i = 0;
     for (uint32_t k = 0; k < SIM_KEYS; k++) {
-        const struct model_event *e = in_range(k, r) ? model_at(&s->model, k, revision) : NULL;
+        const struct model_event *e = in_range(k, r) ? model_at(node_model(n), k, revision) : NULL;
         if (e == NULL) {
             continue;
         }
@@ -593,7 +619,7 @@ static bool same_event(const Mvccpb__Event *got, const struct model_event *e)
 static void judge_event(struct watching *w, struct slice field)
 {
     struct sim *s = w->sim;
-    const struct model *m = &s->model;
+    const struct model *m = node_model(w->node);
     struct wire_field f;
     enum err e = wire_next(&field, &f);
     Mvccpb__Event *got = e == OK ? mvccpb__event__unpack(NULL, f.bytes.len, f.bytes.data) : NULL;
@@ -621,7 +647,7 @@ bool judge_delivery(struct watching *w, const struct watch_delivery *d)
         judge_event(w, d->events[i]);
     }
     /* Of one revision all, or nothing. */
-    const struct model *m = &w->sim->model;
+    const struct model *m = node_model(w->node);
     for (size_t i = w->cursor; i < m->n_events && m->events[i].revision < w->next && !w->sim->violated; i++) {
         if (matches(w, &m->events[i])) {
             sim_violation(w->sim, "watch", "%s: revision %" PRId64 " is delivered in part", w->node->name, m->events[i].revision);
@@ -630,8 +656,13 @@ bool judge_delivery(struct watching *w, const struct watch_delivery *d)
     return true;
 }
 
-void judge_content(struct node *n)
+void judge_stored(struct node *n, struct engine *engine)
 {
+    uint64_t applied = engine_applied_index(engine);
+    if (applied > node_model(n)->n || engine_revision(engine) != node_model(n)->log[applied].revision) {
+        sim_violation(n->sim, "content", "%s at entry %" PRIu64 " is no state of history %u", n->name, applied, n->history->number);
+        return;
+    }
     Etcdserverpb__RangeRequest r = ETCDSERVERPB__RANGE_REQUEST__INIT;
     uint8_t from[1] = {'a'};
     uint8_t to[1] = {'z'};
@@ -640,7 +671,7 @@ void judge_content(struct node *n)
     struct range_read *rr = NULL;
     struct range_info info;
     struct err_ctx ec = {{0}};
-    enum err e = engine_range_open(member_engine(n->m), &r, node_local_ns(n, n->sim->now) / MS, &rr, &info, &ec);
+    enum err e = engine_range_open(engine, &r, node_local_ns(n, n->sim->now) / MS, &rr, &info, &ec);
     if (e != OK) {
         sim_violation(n->sim, "content", "%s cannot be read: %s", n->name, ec.text);
         return;
@@ -650,5 +681,10 @@ void judge_content(struct node *n)
     engine_range_close(&rr);
     judge_range(n, &r, &info, slice_of(b.data, got), "content");
     bytes_deinit(&b);
+}
+
+void judge_content(struct node *n)
+{
+    judge_stored(n, member_engine(n->m));
     judge_hash(n);
 }

@@ -3,9 +3,10 @@
  *     sim --seed S              one world
  *     sim --seeds N --from S    N of them, one after the other
  *     sim --seconds T           fresh ones for T seconds; the first seed is printed
- *     sim --file PATH           those listed there, one a line; # begins a comment
+ *     sim --file PATH           those listed there, one a line, perhaps followed by --mistakes; # begins a comment
  *     --trace                   everything that happens, line by line
  *     --long                    worlds of 100 seconds with every kind of fault, and fewer requests
+ *     --mistakes                short worlds in which the operator makes mistakes, beside the faults
  *     --twice                   each world twice: both have to go the same way
  *     --fault NAME              only this kind of fault (once more: that one too), as named in faults.c
  *     --plant N                 with a bug of the simulator's own machines (tests/sim/planted)
@@ -23,13 +24,14 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "tests/sim/mistakes.h"
 
 struct options {
     uint64_t seed, n_seeds, seconds;
     const char *file;
     enum plant plant;
     uint64_t faults; /* only these kinds; 0: each world its own */
-    bool trace, twice, long_worlds;
+    bool trace, twice, long_worlds, mistakes;
 };
 
 struct totals {
@@ -68,6 +70,9 @@ static bool run_once(const struct options *o, uint64_t seed, uint64_t *hash, str
     struct sim *s = sim_create(seed, o->plant, o->trace);
     if (o->long_worlds) {
         sim_make_long(s);
+    }
+    if (o->mistakes) {
+        sim_make_mistaken(s);
     }
     s->set.faults = o->faults != 0 ? o->faults : s->set.faults;
     bool ok = sim_run(s);
@@ -109,7 +114,9 @@ static bool run_file(const struct options *o, struct totals *t)
     while (ok && fgets(line, sizeof(line), f) != NULL) {
         char *end = NULL;
         uint64_t seed = strtoull(line, &end, 10);
-        ok = end == line || run_seed(o, seed, t);
+        struct options own = *o;
+        own.mistakes = o->mistakes || strncmp(end, " --mistakes", strlen(" --mistakes")) == 0;
+        ok = end == line || run_seed(&own, seed, t);
     }
     (void)fclose(f);
     return ok;
@@ -155,6 +162,10 @@ static bool parse(int argc, char **argv, struct options *o)
             o->long_worlds = true;
             continue;
         }
+        if (strcmp(a, "--mistakes") == 0) {
+            o->mistakes = true;
+            continue;
+        }
         if (i + 1 == argc) {
             return false;
         }
@@ -193,7 +204,7 @@ int main(int argc, char **argv)
         o.seconds = 20;
     }
     if (!parse(argc, argv, &o)) {
-        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long] [--twice] [--fault NAME] [--plant N]\n");
+        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long | --mistakes] [--twice] [--fault NAME] [--plant N]\n");
         return 2;
     }
     (void)signal(SIGABRT, on_abort);
@@ -217,5 +228,8 @@ int main(int argc, char **argv)
         }
     }
     report(&t, clock_now_ns(clock_real()) - begun);
+    if (o.mistakes && ok) {
+        mistakes_report(&t.stats);
+    }
     return ok ? 0 : 1;
 }

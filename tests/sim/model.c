@@ -25,8 +25,16 @@ void model_init(struct model *m)
     m->log[0].compacted = -1;
 }
 
+static void forget_entries(struct model *m)
+{
+    for (; m->n > 0; m->n--) {
+        buf_unref(&m->log[m->n].data);
+    }
+}
+
 void model_deinit(struct model *m)
 {
+    forget_entries(m);
     free(m->log);
     free(m->events);
     free(m->results);
@@ -95,8 +103,9 @@ static struct model_result *slot_of(struct model_result *table, size_t cap, uint
     return &table[i];
 }
 
-/* A request that was proposed twice answers as its first entry did. */
-static void add_result(struct model *m, const struct model_result *r)
+/* A member may propose a request again, but only one copy may ever be committed. An id alone can come
+ * twice, after a clock was set back. */
+static void add_result(struct sim *s, struct model *m, const struct model_result *r)
 {
     if (r->id == 0) {
         return;
@@ -117,6 +126,8 @@ static void add_result(struct model *m, const struct model_result *r)
     if (slot->id == 0) {
         *slot = *r;
         m->n_results++;
+    } else if (slot->request_hash == r->request_hash) {
+        sim_violation(s, "once", "entries %llu and %llu hold the same request", (unsigned long long)slot->index, (unsigned long long)r->index);
     }
 }
 
@@ -238,39 +249,38 @@ static bool txn(struct model *m, int64_t revision, const Etcdserverpb__TxnReques
 
 /* --- leases ---------------------------------------------------------------------------------------------------------- */
 
-struct model_lease *model_lease(struct model *m, int64_t id)
+struct asked_lease *sim_lease(struct sim *s, int64_t id)
 {
     for (size_t i = 0; i < SIM_LEASES; i++) {
-        if (m->leases[i].id == id) {
-            return &m->leases[i];
+        if (s->leases[i].id == id) {
+            return &s->leases[i];
         }
     }
     return NULL;
 }
 
-static bool lease_alive(struct model *m, int64_t id)
+static bool lease_alive(struct sim *s, const struct model *m, int64_t id)
 {
-    const struct model_lease *l = model_lease(m, id);
-    return l != NULL && l->alive;
+    const struct asked_lease *l = sim_lease(s, id);
+    return l != NULL && m->lease_alive[l - s->leases];
 }
 
-static enum err grant(struct sim *s, const Etcdserverpb__LeaseGrantRequest *r)
+static enum err grant(struct sim *s, struct model *m, const Etcdserverpb__LeaseGrantRequest *r)
 {
-    struct model_lease *l = model_lease(&s->model, r->id);
+    struct asked_lease *l = sim_lease(s, r->id);
     if (l == NULL) {
         sim_violation(s, "model", "a lease %lld that no client asked for", (long long)r->id);
         return OK;
     }
-    if (l->alive) {
+    if (m->lease_alive[l - s->leases]) {
         return ERR_LEASE_EXISTS;
     }
-    l->alive = true;
-    l->was = true;
+    m->lease_alive[l - s->leases] = true;
     return OK;
 }
 
 /* Who expires a lease early does harm. With clocks that jump nobody can say what early is. */
-static void judge_revoke(struct sim *s, const struct model_lease *l)
+static void judge_revoke(struct sim *s, const struct asked_lease *l)
 {
     if (l->revoke_asked || !s->set.clock_steady) {
         return;
@@ -282,15 +292,14 @@ static void judge_revoke(struct sim *s, const struct model_lease *l)
     }
 }
 
-static enum err revoke(struct sim *s, int64_t revision, int64_t id, bool *changed)
+static enum err revoke(struct sim *s, struct model *m, int64_t revision, int64_t id, bool *changed)
 {
-    struct model *m = &s->model;
-    if (!lease_alive(m, id)) {
+    if (!lease_alive(s, m, id)) {
         return ERR_LEASE_NOT_FOUND;
     }
-    struct model_lease *l = model_lease(m, id);
+    struct asked_lease *l = sim_lease(s, id);
     judge_revoke(s, l);
-    l->alive = false;
+    m->lease_alive[l - s->leases] = false;
     for (uint32_t k = 0; k < SIM_KEYS; k++) {
         if (m->key_lease[k] == id) {
             *changed = delete_key(m, revision, k) || *changed;
@@ -313,9 +322,8 @@ static enum err compact(struct model *m, int64_t revision)
     return OK;
 }
 
-static enum err execute(struct sim *s, const Etcdserverpb__InternalRaftRequest *r, bool *changed, bool *succeeded)
+static enum err execute(struct sim *s, struct model *m, const Etcdserverpb__InternalRaftRequest *r, bool *changed, bool *succeeded)
 {
-    struct model *m = &s->model;
     int64_t next = m->revision + 1;
     if (m->no_space && (r->put != NULL || r->lease_grant != NULL ||
                         (r->txn != NULL && engine_txn_cost(r->txn) > 0))) {
@@ -324,7 +332,7 @@ static enum err execute(struct sim *s, const Etcdserverpb__InternalRaftRequest *
     if (r->alarm != NULL && r->alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
         m->no_space = r->alarm->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
     } else if (r->put != NULL) {
-        if (r->put->lease != 0 && !lease_alive(m, r->put->lease)) {
+        if (r->put->lease != 0 && !lease_alive(s, m, r->put->lease)) {
             return ERR_LEASE_NOT_FOUND;
         }
         put(m, next, r->put);
@@ -334,18 +342,17 @@ static enum err execute(struct sim *s, const Etcdserverpb__InternalRaftRequest *
     } else if (r->txn != NULL) {
         *changed = txn(m, next, r->txn, succeeded);
     } else if (r->lease_grant != NULL) {
-        return grant(s, r->lease_grant);
+        return grant(s, m, r->lease_grant);
     } else if (r->lease_revoke != NULL) {
-        return revoke(s, next, r->lease_revoke->id, changed);
+        return revoke(s, m, next, r->lease_revoke->id, changed);
     } else if (r->compaction != NULL) {
         return compact(m, r->compaction->revision);
     }
     return OK;
 }
 
-static void normal_entry(struct sim *s, const struct buf *data)
+static void normal_entry(struct sim *s, struct model *m, const struct buf *data)
 {
-    struct model *m = &s->model;
     if (data == NULL || data->len == 0) {
         return;
     }
@@ -356,12 +363,13 @@ static void normal_entry(struct sim *s, const struct buf *data)
     }
     bool changed = false;
     bool succeeded = false;
-    enum err e = execute(s, r, &changed, &succeeded);
+    enum err e = execute(s, m, r, &changed, &succeeded);
     if (changed) {
         m->revision++;
     }
     struct model_result result = {.id = r->header == NULL ? 0 : r->header->id, .index = m->n, .err = e, .revision = m->revision, .succeeded = succeeded};
-    add_result(m, &result);
+    result.request_hash = hash64(data->data, data->len);
+    add_result(s, m, &result);
     etcdserverpb__internal_raft_request__free_unpacked(r, NULL);
 }
 
@@ -383,6 +391,11 @@ bool model_is_gone(const struct model *m, uint64_t id)
         }
     }
     return false;
+}
+
+bool node_is_gone(const struct node *n)
+{
+    return model_is_gone(node_model(n), n->id);
 }
 
 static bool is_only_voter(const struct model *m, const struct model_member *x)
@@ -420,19 +433,28 @@ static void change_entry(struct model *m, const struct buf *data)
     raftpb__conf_change__free_unpacked(cc, NULL);
 }
 
-void model_commit(struct sim *s, uint64_t term, uint32_t type, struct buf *data, uint64_t hash)
+void model_commit(struct sim *s, struct model *m, uint64_t term, uint32_t type, struct buf *data)
 {
-    struct model *m = &s->model;
     if (m->n + 1 == m->cap) {
         m->cap *= 2;
         m->log = xrealloc(m->log, m->cap * sizeof(*m->log));
     }
     m->n++;
     if (type == RAFT_ENTRY_NORMAL) {
-        normal_entry(s, data);
+        normal_entry(s, m, data);
     } else {
         change_entry(m, data);
     }
-    m->log[m->n] = (struct canon_entry){.term = term, .hash = hash, .revision = m->revision, .compacted = m->compacted, .seen_at = s->now};
-    sim_note(s, NULL, hash, "committed %zu (term %llu, type %u), revision %lld", m->n, (unsigned long long)term, type, (long long)m->revision);
+    m->log[m->n] = (struct canon_entry){.term = term, .type = type, .data = data == NULL ? NULL : buf_ref(data), .hash = model_entry_hash(term, type, data),
+                                        .revision = m->revision, .compacted = m->compacted, .seen_at = s->now};
+}
+
+void model_refound(struct sim *s, struct model *m)
+{
+    forget_entries(m);
+    for (size_t i = 0; i < s->set.n_founders; i++) {
+        m->members[i] = (struct model_member){.id = s->nodes[i].id, .voter = true, .voted = true};
+        m->log[++m->n] = (struct canon_entry){.term = 1, .revision = m->revision, .compacted = m->compacted};
+    }
+    m->n_members = s->set.n_founders;
 }

@@ -14,9 +14,11 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "raft/peer/codec.h"
+#include "tests/sim/lineage.h"
 
 struct packet {
     uint64_t from, to;
+    struct sim_history *history; /* the sender's */
     struct bytes bytes;
 };
 
@@ -29,6 +31,7 @@ struct transfer {
     struct raft_message *message; /* owned */
     struct engine_snapshot *reading; /* owned */
     struct snapshot_info info;
+    struct sim_history *history; /* of what is read */
     struct bytes db;
     uint64_t sum; /* of what was sent: the transport's own check */
     struct staged *staged; /* owned */
@@ -200,6 +203,7 @@ static void packet_event(struct sim *s, struct event *e)
     s->stats.messages++;
     sim_note(s, to, hash64(p->bytes.data, p->bytes.len), "got %s from m%" PRIu64 ", term %" PRIu64 ", index %" PRIu64 ", %zu entries%s",
              raft_message_type_name(m->type), m->from & 0xffffu, m->term, m->index, m->n_entries, m->reject ? ", reject" : "");
+    to->heard[from->slot] = p->history;
     member_receive(to->m, m);
     node_wake(to);
     drop_packet(e);
@@ -211,6 +215,7 @@ static void post(struct node *from, const struct node *to, const struct raft_mes
     struct packet *p = xcalloc(1, sizeof(*p));
     p->from = from->id;
     p->to = m->to;
+    p->history = lineage_of(from);
     peer_message_encode(m, &p->bytes);
     const struct wire *w = wire_of(s, from, to);
     if (w->cut || rng_chance(&s->rng, w->loss)) {
@@ -279,6 +284,11 @@ static void on_installed(struct member_op *op)
     finish(x, op->err == OK, op->err == OK ? "installed" : err_text(op->err));
 }
 
+struct sim_history *net_snapshot_history(struct member_op *op)
+{
+    return CONTAINER_OF(op, struct transfer, op)->history;
+}
+
 static void install_event(struct sim *s, struct event *e)
 {
     struct transfer *x = e->p;
@@ -298,6 +308,7 @@ static void install_event(struct sim *s, struct event *e)
     x->message = NULL;
     x->staged = NULL;
     x->submitted = true;
+    x->to->heard[x->from->slot] = x->history;
     sim_note(s, x->to, 0x1257a, "a snapshot of %" PRIu64 " goes in", x->info.index);
     node_wake(x->to);
 }
@@ -315,6 +326,11 @@ static enum err read_at(void *arg, uint64_t offset, uint8_t *dst, size_t n, stru
     }
     memcpy(dst, b->data + offset, n);
     return OK;
+}
+
+struct bolt_source net_bolt_source(const struct bytes *file)
+{
+    return (struct bolt_source){read_at, (void *)(uintptr_t)file, file->len};
 }
 
 static void damage(struct sim *s, struct transfer *x)
@@ -349,7 +365,7 @@ static void arrive_event(struct sim *s, struct event *e)
         damage(s, x);
     }
     bool whole = hash64(x->db.data, x->db.len) == x->sum;
-    struct bolt_source src = {read_at, &x->db, x->db.len};
+    struct bolt_source src = net_bolt_source(&x->db);
     struct err_ctx ec = {{0}};
     enum err err = member_stage(x->to->m, &src, x->message, &x->staged, &ec);
     if (!whole) {
@@ -436,6 +452,7 @@ static void open_event(struct sim *s, struct event *e)
         finish(x, false, ec.text);
         return;
     }
+    x->history = x->from->history;
     step(x, rng_between(&s->rng, 0, 100) * MS, "snapshot is read", read_event);
 }
 
@@ -476,6 +493,24 @@ void net_deinit(struct sim *s)
 
 /* --- the table ------------------------------------------------------------------------------------------------------------ */
 
+/* In one world of three, some members stand for etcd or an older release. This draws no random number. */
+static enum peer_proposals on_proposals(void *arg, uint64_t id)
+{
+    static const enum peer_proposals kinds[] = {PEER_PROPOSALS_PLAIN, PEER_PROPOSALS_BOUND, PEER_PROPOSALS_RESENT};
+    const struct sim *s = ((struct node *)arg)->sim;
+    const uint64_t parts[] = {s->seed, id};
+    return s->seed % 3u == 0 ? kinds[hash64(parts, sizeof(parts)) % ARRAY_LEN(kinds)] : PEER_PROPOSALS_RESENT;
+}
+
+/* An older release refuses a proposal with a term, and etcd would append a second copy. */
+static void judge_proposal(struct node *n, const struct raft_message *m)
+{
+    enum peer_proposals support = on_proposals(n, m->to);
+    if ((m->term != 0 && support == PEER_PROPOSALS_PLAIN) || (m->reject && support != PEER_PROPOSALS_RESENT)) {
+        sim_violation(n->sim, "once", "%s sends m%" PRIu64 " a kind of proposal that it does not support", n->name, m->to & 0xffffu);
+    }
+}
+
 static void on_send(void *arg, struct raft_message *const *messages, size_t count)
 {
     struct node *n = arg;
@@ -487,6 +522,9 @@ static void on_send(void *arg, struct raft_message *const *messages, size_t coun
             continue;
         }
         judge_send(n, m);
+        if (m->type == RAFT_MSG_PROP) {
+            judge_proposal(n, m);
+        }
         if (m->type == RAFT_MSG_SNAP) {
             begin_transfer(n, m);
             continue;
@@ -557,5 +595,5 @@ static void on_ask_versions(void *arg)
 struct member_transport net_transport(struct node *n)
 {
     return (struct member_transport){.send = on_send, .members_changed = on_members_changed, .active_since_ms = on_active_since,
-                                     .ask_versions = on_ask_versions, .arg = n};
+                                     .ask_versions = on_ask_versions, .proposals = on_proposals, .arg = n};
 }

@@ -12,64 +12,13 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "tests/sim/directory.h"
+#include "tests/sim/lineage.h"
+#include "tests/sim/misplace.h"
 
 #define TURN_NS 20000u          /* a turn begins so long after something came in, at most */
 #define BUSY_TURNS_MAX 3000u    /* in a row; more: it runs in circles */
 #define COMPACTION_PAUSE_NS (100u * MS)
-#define FOUNDING_CLUSTER UINT64_C(0x51a7c0de)
-
-/* --- clocks ------------------------------------------------------------------------------------------------------ */
-
-uint64_t node_local_ns(const struct node *n, uint64_t at)
-{
-    if (at < n->clock_since) { /* asked about the past, by links that were up before */
-        uint64_t back = n->clock_since - at;
-        return n->clock_base > back + MS ? n->clock_base - back : MS;
-    }
-    uint64_t real = at - n->clock_since;
-    int64_t drift = (int64_t)(real / 1000000u) * n->clock_ppm;
-    return n->clock_base + (uint64_t)((int64_t)real + drift);
-}
-
-static uint64_t monotonic(void *self)
-{
-    struct node *n = self;
-    return node_local_ns(n, n->sim->now);
-}
-
-static uint64_t wall(void *self)
-{
-    struct node *n = self;
-    return n->wall_base + n->sim->now;
-}
-
-void node_set_rate(struct node *n, int64_t ppm)
-{
-    n->clock_base = node_local_ns(n, n->sim->now);
-    n->clock_since = n->sim->now;
-    n->clock_ppm = ppm;
-}
-
-void node_jump(struct node *n, uint64_t ns)
-{
-    n->clock_base += ns;
-}
-
-/* When the member's clock shows `local_ms`; never before now. */
-static uint64_t when_local(const struct node *n, uint64_t local_ms)
-{
-    uint64_t local = node_local_ns(n, n->sim->now);
-    uint64_t want = local_ms * MS;
-    if (local_ms >= UINT64_MAX / (2u * MS)) {
-        return n->sim->now + 10000u * MS;
-    }
-    if (want <= local) {
-        return n->sim->now;
-    }
-    uint64_t wait = want - local;
-    int64_t back = (int64_t)(wait / 1000000u) * n->clock_ppm;
-    return n->sim->now + (uint64_t)((int64_t)wait - back) + 1000u;
-}
 
 /* --- turns --------------------------------------------------------------------------------------------------------- */
 
@@ -152,11 +101,11 @@ static void turn_event(struct sim *s, struct event *e)
     bool more = member_turn(n->m);
     n->in_call = false;
     judge_turn(n);
-    if (n->heard_removed && !model_is_gone(&s->model, n->id)) {
+    if (n->heard_removed && !lineage_removed_anywhere(n)) {
         sim_violation(s, "membership", "%s stops as removed, but nobody removed it", n->name);
     }
     deliver(n);
-    uint64_t wake = more ? s->now : when_local(n, member_wake_at_ms(n->m));
+    uint64_t wake = more ? s->now : node_when_local(n, member_wake_at_ms(n->m));
     n->busy_turns = wake <= s->now ? n->busy_turns + 1u : 0;
     if (n->busy_turns > BUSY_TURNS_MAX) {
         sim_violation(s, "progress", "%s has had %u turns in a row, and wants another at once (%s)", n->name, n->busy_turns, more ? "more to do" : "due");
@@ -195,6 +144,7 @@ static void on_restored(void *arg, int64_t revision)
     struct node *n = arg;
     drop_batches(n); /* changes of the old state that were not handed on: history has them, or the snapshot */
     n->sim->stats.snapshots_installed++;
+    lineage_arrived(n);
     n->restored = revision;
     n->was_restored = true;
 }
@@ -206,7 +156,7 @@ static void on_failed(void *arg, enum err e, const char *what)
         return;
     }
     sim_note(n->sim, n, 0xfa11, "failed: %s: %s", err_text(e), what);
-    if (!n->fault_armed && e != ERR_NO_SPACE) { /* a snapshot came to a full disk */
+    if (!lineage_forks(n) && !n->fault_armed && e != ERR_NO_SPACE) { /* a snapshot came to a full disk */
         sim_violation(n->sim, "member", "%s failed without a fault: %s: %s", n->name, err_text(e), what);
     }
     doom(n);
@@ -481,6 +431,9 @@ static void serve(struct node *n, size_t k, enum err err)
     memmove(n->requests, n->requests + k, n->n_requests * sizeof(requests[0]));
     for (size_t i = 0; i < k; i++) {
         member_store_serve(n->m, requests[i], err);
+        if (requests[i]->kind == MEMBER_INSTALL && requests[i]->err == OK) {
+            lineage_installed(n, net_snapshot_history(requests[i]));
+        }
     }
 }
 
@@ -548,10 +501,8 @@ void node_create(struct sim *s, struct node *n, uint64_t id, bool joining)
     n->vfs = vfs_fault_create(n->disk, &(struct vfs_fault_plan){0});
     n->store = backend_mem_disk_create();
     n->place = sim_store_place(n);
-    n->clock = (struct clock){monotonic, wall, n};
-    n->clock_base = rng_between(&s->rng, 1, 1000000) * MS;
-    n->clock_since = s->now;
-    n->wall_base = UINT64_C(1700000000000000000) + rng_below(&s->rng, UINT64_C(1000000000000000));
+    n->history = s->empty;
+    node_clock_init(n);
 }
 
 void node_wipe(struct node *n)
@@ -563,7 +514,8 @@ void node_wipe(struct node *n)
     n->state = NODE_FREE;
     n->life++;
     shadow_deinit(&n->shadow);
-    damage_forget(n);
+    damage_forget(&n->wound);
+    repairs_destroy(&n->repairs);
     backend_mem_disk_destroy(&n->store);
     vfs_fault_destroy(&n->vfs);
     vfs_mem_destroy(&n->disk);
@@ -575,15 +527,17 @@ void node_wipe(struct node *n)
     n->cap_batches = 0;
 }
 
-static void fill_config(struct node *n)
+void node_configure(struct node *n)
 {
     const struct settings *set = &n->sim->set;
+    repairs_destroy(&n->repairs);
+    n->repairs = repairs_create(NULL, n->sim->metrics);
     n->transport = net_transport(n);
     n->port = (struct member_port){.answered = on_answered, .changed = on_changed, .restored = on_restored, .arg = n};
     n->ports[0] = &n->port;
     n->ports[1] = NULL;
     n->cfg = (struct member_config){
-        .cluster_id = FOUNDING_CLUSTER,
+        .cluster_id = SIM_CLUSTER_ID,
         .member_id = n->id,
         .name = n->name,
         .client_urls = n->urls,
@@ -598,6 +552,7 @@ static void fill_config(struct node *n)
         .vfs = n->vfs,
         .clock = &n->clock,
         .metrics = n->sim->metrics,
+        .repairs = n->repairs,
         .wal_dir = "wal",
         .segment_bytes = WAL_SEGMENT_BYTES_MIN,
         .backend = backend_mem_disk_open(n->store),
@@ -628,7 +583,7 @@ static void restart_event(struct sim *s, struct event *e)
     node_start(e->node);
 }
 
-static void start_later(struct node *n, uint64_t ms)
+void node_start_later(struct node *n, uint64_t ms)
 {
     sim_schedule(n->sim, &(struct event){.at = n->sim->now + ms * MS, .name = "start", .run = restart_event, .node = n, .life = n->life,
                                        .when_down = true});
@@ -670,7 +625,7 @@ static enum err open_member(struct node *n, struct err_ctx *ec)
         }
     }
     if (e == OK) {
-        fill_config(n);
+        node_configure(n);
         e = member_open(&n->cfg, &n->m, ec);
     }
     if (e == ERR_CORRUPT && damage_follow_advice(n, ec->text)) {
@@ -687,10 +642,11 @@ static enum err open_member(struct node *n, struct err_ctx *ec)
 void node_start(struct node *n)
 {
     struct sim *s = n->sim;
-    if (n->state != NODE_DOWN || s->violated) {
+    if (n->state != NODE_DOWN || n->forked || n->stay_down || s->violated) {
         return;
     }
     reset_process(n);
+    directory_ask_peers(n);
     struct vfs_fault_plan plan = {.fail_at = n->crash_in_open, .sticky = true, .with = ERR_IO};
     vfs_fault_arm(n->vfs, &plan);
     bool planned = n->crash_in_open != 0;
@@ -708,7 +664,7 @@ void node_start(struct node *n)
         vfs_mem_crash(n->disk, rng_next(&s->rng));
         backend_mem_disk_crash(n->store, rng_chance(&s->rng, 500));
         n->life++;
-        start_later(n, rng_between(&s->rng, 1, 500));
+        node_start_later(n, rng_between(&s->rng, 1, 500));
         return;
     }
     if (e != OK) {
@@ -725,6 +681,8 @@ void node_start(struct node *n)
     n->hub = watch_hub_create(member_engine(n->m), NULL);
     s->stats.restarts++;
     judge_opened(n);
+    lineage_opened(n);
+    misplace_judge_owner(n);
     sim_note(s, n, n->life, "started, applied %" PRIu64, engine_applied_index(member_engine(n->m)));
     judge_turn(n);
     net_node_up(n);
@@ -776,6 +734,7 @@ void node_stop(struct node *n, enum stop_kind how)
     }
     wal_close(&n->wal);
     member_close(&n->m);
+    lineage_arrived(n);
     client_forget(n);
     drop_batches(n);
     n->n_items = 0;
@@ -784,9 +743,9 @@ void node_stop(struct node *n, enum stop_kind how)
     }
     n->life++;
     net_node_down(n);
-    if (!model_is_gone(&s->model, n->id)) {
+    if (!node_is_gone(n)) {
         if (n->doomed) {
-            start_later(n, rng_between(&s->rng, 1, 2000));
+            node_start_later(n, rng_between(&s->rng, 1, 2000));
         }
     }
 }

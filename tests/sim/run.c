@@ -13,6 +13,9 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "tests/sim/directory.h"
+#include "tests/sim/lineage.h"
+#include "tests/sim/mistakes.h"
 
 #define EVENTS_MAX 2000000u /* of one world; more: it runs in circles */
 
@@ -96,6 +99,16 @@ void sim_violation(struct sim *s, const char *judge, const char *fmt, ...)
     }
 }
 
+void sim_give_up(struct sim *s, const char *why)
+{
+    if (!s->violated) {
+        sim_note(s, NULL, 0x91fe, "not judged any further: %s", why);
+        s->violated = true;
+        s->given_up = true;
+        s->stats.given_up++;
+    }
+}
+
 /* --- finding members -------------------------------------------------------------------------------------------------------- */
 
 struct node *sim_node_of(struct sim *s, uint64_t id)
@@ -115,7 +128,7 @@ size_t sim_initial_members(struct node *n, struct member_peer *out)
     size_t k = 0;
     for (size_t i = 0; i < SIM_SLOTS; i++) {
         struct node *o = &s->nodes[i];
-        if (o->state == NODE_FREE || (joins ? model_is_gone(&s->model, o->id) : o->joining)) {
+        if (o->state == NODE_FREE || (joins ? model_is_gone(node_model(n), o->id) : o->joining)) {
             continue;
         }
         struct member_peer p = {o->id, o->name, o->urls};
@@ -196,7 +209,7 @@ struct sim *sim_create(uint64_t seed, enum plant plant, bool trace)
     s->plant = plant;
     s->trace = trace;
     draw_settings(s);
-    model_init(&s->model);
+    lineage_init(s);
     s->metrics = metrics_create();
     net_init(s);
     s->next_id = 0x1000u + rng_below(&s->rng, 0x100000u) * 0x10000u;
@@ -219,6 +232,20 @@ void sim_make_long(struct sim *s)
     set->admin_every *= 10u;
     set->fault_every *= 2u;
     set->faults = (UINT64_C(1) << faults_count()) - 1u;
+}
+
+void sim_make_mistaken(struct sim *s)
+{
+    struct settings *set = &s->set;
+    set->heartbeat_ms = 20;
+    set->election_ticks = (uint32_t)rng_between(&s->rng, 5, 8);
+    set->catch_up = rng_chance(&s->rng, 500) ? set->catch_up : 5000; /* entries mix where snapshots replace */
+    set->client_every = rng_between(&s->rng, 8, 30) * MS;
+    set->admin_every = rng_chance(&s->rng, 400) ? set->admin_every : 0;
+    set->fault_long /= 4u;
+    set->duration = rng_between(&s->rng, 2500, 5000) * MS;
+    set->value_max = 200;
+    set->mistake_every = rng_between(&s->rng, 150, 1200) * MS;
 }
 
 /* Everything up to `until`, or until a judge finds something. */
@@ -245,8 +272,7 @@ static void run_until(struct sim *s, uint64_t until)
 static bool leases_done(const struct sim *s)
 {
     for (size_t i = 0; i < SIM_LEASES; i++) {
-        const struct model_lease *l = &s->model.leases[i];
-        if (l->alive && l->ttl < 1000) {
+        if (s->wanted->model.lease_alive[i] && s->leases[i].ttl < 1000) {
             return false;
         }
     }
@@ -265,14 +291,17 @@ static const char *missing(struct sim *s)
         if (n->state == NODE_FREE || n->stay_down) {
             continue;
         }
-        bool gone = model_is_gone(&s->model, n->id);
+        bool gone = model_is_gone(&s->wanted->model, n->id);
         if (gone && n->state == NODE_UP) {
             return "a removed member does not know it";
         }
         if (!gone && n->state != NODE_UP) {
             return "a member is down";
         }
-        if (!gone && engine_applied_index(member_engine(n->m)) != s->model.n) {
+        if (!gone && n->history != s->wanted) {
+            return "a member is of another history";
+        }
+        if (!gone && engine_applied_index(member_engine(n->m)) != s->wanted->model.n) {
             return "a member has not applied everything";
         }
         if (!gone && n->wound.doubts) {
@@ -291,8 +320,8 @@ static bool lacks_sound_quorum(struct sim *s)
     size_t voters = 0;
     size_t sound = 0;
     bool loss = false;
-    for (size_t i = 0; i < s->model.n_members; i++) {
-        const struct model_member *m = &s->model.members[i];
+    for (size_t i = 0; i < s->wanted->model.n_members; i++) {
+        const struct model_member *m = &s->wanted->model.members[i];
         const struct node *n = sim_node_of(s, m->id);
         if (m->voter && !m->gone) {
             voters++;
@@ -319,7 +348,7 @@ static bool stranded(struct sim *s)
         for (size_t j = 0; j < c.n_voters; j++) {
             const struct node *voter = sim_node_of(s, c.voters[j]);
             bool unfit = s->stats.changes > 0 && voter != NULL && voter->wound.doubts;
-            left += unfit || model_is_gone(&s->model, c.voters[j]) ? 0u : 1u;
+            left += unfit || model_is_gone(&s->wanted->model, c.voters[j]) ? 0u : 1u;
         }
         if (2u * left <= c.n_voters && c.n_voters > left) {
             return true;
@@ -365,14 +394,16 @@ bool sim_run(struct sim *s)
     }
     client_init(s);
     faults_init(s);
+    mistakes_init(s);
     run_until(s, s->now + s->set.duration);
     if (s->violated) {
-        return false;
+        return s->given_up;
     }
     s->calm = true;
     sim_note(s, NULL, 0xca13, "calm");
     faults_heal_all(s);
     net_init(s);
+    mistakes_mend(s);
     uint64_t election = (uint64_t)s->set.heartbeat_ms * s->set.election_ticks * MS;
     uint64_t bound = 30u * election + 30000u * MS;
     bool whole = settle(s, "after everything was healed", bound);
@@ -391,7 +422,8 @@ bool sim_run(struct sim *s)
         (void)settle(s, "after the last requests", bound);
     }
     final_judgement(s);
-    return !s->violated;
+    lineage_judge_kept(s);
+    return !s->violated || s->given_up;
 }
 
 void sim_destroy(struct sim **sp)
@@ -410,7 +442,8 @@ void sim_destroy(struct sim **sp)
     }
     faults_deinit(s);
     net_deinit(s);
-    model_deinit(&s->model);
+    directory_deinit_shelf(s);
+    lineage_deinit(s);
     metrics_destroy(&s->metrics);
     free(s->heap);
     free(s);

@@ -8,6 +8,8 @@
  *                 net.c    ─┤   node.c: one member  └─ model.c: the log that was committed, and what it means
  *                 disk.c   ─┘
  *
+ *             With --mistakes, mistakes.h plays an operator, and lineage.h tells the histories apart.
+ *
  * Callers     tests/sim/main.c.
  * Thread      one.
  * Adding      A fault is a row of the table in faults.c; a judge is a function that calls sim_violation.
@@ -31,10 +33,13 @@
 #define SIM_OPEN_READS 4u  /* ranges read in steps, per member */
 #define SIM_LOST_LOGS 8u   /* that the judge remembers, per member */
 #define SIM_MEMBERS_EVER 4096u
+#define SIM_CLUSTER_ID UINT64_C(0x51a7c0de)
 #define MS UINT64_C(1000000) /* simulated time is in nanoseconds */
 
 struct sim;
 struct node;
+struct sim_history;
+struct directory;
 
 /* --- events --------------------------------------------------------------------------------------------------- */
 
@@ -86,10 +91,13 @@ struct wound {
     bool silent;        /* its own disk does not show the loss */
     bool rejoins;       /* the others tell it that it is a member */
     bool doubts;        /* by its own account */
+    struct sim_history *history; /* that it was of then */
     uint64_t index;     /* committed at the time of the damage */
     struct shadow lost[SIM_LOST_LOGS];   /* latest first; a leader may still count on them */
     struct vfs *disk_copy;               /* owned; an earlier state, or NULL */
     struct backend_mem_disk *store_copy; /* owned; of the same moment */
+    struct sim_history *copy_history;
+    const struct sim_history *vote_history; /* of the candidate that it voted for last */
 };
 
 enum node_state { NODE_FREE, NODE_DOWN, NODE_UP };
@@ -107,6 +115,9 @@ struct node {
     bool joining;
     bool booted;  /* its log exists */
     bool removed; /* an entry that is committed removed it */
+    bool forked;  /* its directory refuses to start, for a good reason */
+    bool asks;    /* its directory began empty: the peers' answers decide how it starts */
+    bool existing; /* and its flags say that the cluster exists */
 
     /* Machine. */
     struct vfs *disk; /* owned */
@@ -126,6 +137,7 @@ struct node {
     struct member_port port;
     struct member_port *ports[2];
     struct watch_hub *hub;
+    struct repairs *repairs; /* owned */
     struct wal *wal;
     uint64_t turn_at;   /* UINT64_MAX: none is due */
     uint32_t busy_turns; /* in a row, each asking for another at once */
@@ -174,6 +186,9 @@ struct node {
     enum { PROBE_WANTED, PROBE_ASKED, PROBE_DONE } probes[2]; /* the last write and the last read */
 
     /* Judged. */
+    struct sim_history *history;          /* that its directory is of */
+    struct sim_history *arriving;         /* of a snapshot that is in the store, and not yet in the engine */
+    struct sim_history *heard[SIM_SLOTS]; /* of the last message from each slot */
     struct shadow shadow;
     bool maybe_valid; /* of what was in the log at the crash, entries from here on may be there or not */
     uint64_t maybe_from;
@@ -187,6 +202,7 @@ struct node {
     bool lead_before; /* at the last judgement */
     uint64_t lead_term, lead_term_before, committed_before;
     bool heard_removed;
+    bool reported; /* this process has reported another history */
     uint64_t removed_at; /* simulated time at which it applied its own removal; 0: not */
     uint64_t up_since;
     uint64_t conf_checked; /* applied index at which members were last compared */
@@ -206,6 +222,8 @@ struct wire { /* one direction between two slots */
 
 struct canon_entry {
     uint64_t term;
+    uint32_t type;
+    struct buf *data; /* ref */
     uint64_t hash;
     int64_t revision; /* after it */
     int64_t compacted;
@@ -226,15 +244,15 @@ struct model_event {
 struct model_result { /* what an entry with a request id had to answer */
     uint64_t id;
     uint64_t index;
+    uint64_t request_hash;
     enum err err;
     int64_t revision;
     bool succeeded;
 };
 
-struct model_lease {
+struct asked_lease {
     int64_t id;
     int64_t ttl;
-    bool alive, was;
     bool revoke_asked;
     uint64_t granted_at; /* when the client asked */
 };
@@ -267,7 +285,7 @@ struct model {
     bool no_space; /* the alarm for full disks stands */
     struct model_result *results; /* hash table by id, open addressing */
     size_t n_results, cap_results;
-    struct model_lease leases[SIM_LEASES];
+    bool lease_alive[SIM_LEASES]; /* by the place in sim.leases */
     struct hashes_seen *hashes; /* by revision */
     size_t cap_hashes;
     uint64_t leader_of_term[8192];
@@ -275,12 +293,26 @@ struct model {
     size_t n_members;
 };
 
+/* A line of committed entries. A world without mistakes has one. With them (lineage.h), each state
+ * that a cluster can begin from is a history too, a start, which ends with the founding entries. */
+struct sim_history {
+    struct sim_history *next;
+    unsigned number;
+    struct sim_history *start;  /* that it began from; a start's is itself */
+    struct sim_history *source; /* of a restored start: the backup holds this one up to source_index */
+    uint64_t source_index;
+    struct bytes backup;
+    struct model model;
+    int64_t seen_revision; /* the highest that some client was told of */
+    uint64_t acked_index;  /* the last entry that a client was told of */
+};
+
 /* --- clients -------------------------------------------------------------------------------------------------- */
 
 struct watching {
     struct sim *sim;
     struct node *node; /* NULL: looking for one */
-    uint32_t life;
+    const struct sim_history *history; /* that `cursor` and `next` were last used in */
     struct watcher *w;
     bool whole;
     uint32_t key;
@@ -304,6 +336,7 @@ struct settings {
     uint32_t fsync_max_us;
     uint64_t faults; /* bit i: kind i of the table may happen */
     bool clock_steady; /* no jumps: leases can be timed */
+    uint64_t mistake_every; /* 0: the operator makes none */
 };
 
 enum plant {
@@ -317,6 +350,11 @@ struct stats {
     uint64_t events, messages, snapshots_sent, snapshots_installed, restarts, acked, unknown, refused, reads, watch_events;
     uint64_t changes, elections, faults, refused_snapshots, hung_leaders, stranded;
     uint64_t healed, emptied;
+    /* Mistakes that took effect, and what came of them. */
+    uint64_t empty_starts, empty_majorities, refoundings, mounts, returns, roll_backs;
+    uint64_t restores_of_all, restores_of_some, restores_mixed, restores_repeated, restored_histories;
+    uint64_t clones, swaps, mixed_volumes;
+    uint64_t meetings, adoptions, forks, advice_followed, kept_histories, given_up;
 };
 
 struct sim {
@@ -329,6 +367,7 @@ struct sim {
     uint64_t trace_hash;
     bool trace;
     bool violated;
+    bool given_up; /* with `violated`: the world has ended, and nothing was found */
     char violation[1024];
     enum plant plant;
     struct settings set;
@@ -336,11 +375,14 @@ struct sim {
     struct node nodes[SIM_SLOTS];
     struct wire wires[SIM_SLOTS][SIM_SLOTS];
     uint32_t snapshot_damage; /* of a thousand: cut off or altered on the way */
-    struct model model;
+    struct sim_history *histories; /* owned; the newest first */
+    struct sim_history *empty;     /* the start of a founding */
+    struct sim_history *wanted;    /* that the cluster has to end in */
+    struct directory *shelf;   /* owned; directories that are not mounted */
+    struct asked_lease leases[SIM_LEASES];
     struct watching watches[SIM_WATCHES];
     uint64_t next_value;
     uint64_t next_id;
-    int64_t seen_revision; /* the highest that some client was told of */
     bool calm;             /* the end: no new faults or changes */
     struct fault *faults;
     struct transfer *transfers; /* snapshots on their way */
@@ -352,6 +394,8 @@ struct sim {
 struct sim *sim_create(uint64_t seed, enum plant plant, bool trace);
 /* Before sim_run: 100 seconds with every kind of fault, at etcd's heartbeat and a slower pace. */
 void sim_make_long(struct sim *s);
+/* Before sim_run: a short world in which the operator makes mistakes. */
+void sim_make_mistaken(struct sim *s);
 /* The whole life of a world. False: a judge found something; sim->violation says what. */
 bool sim_run(struct sim *s);
 void sim_destroy(struct sim **s);
@@ -359,6 +403,8 @@ void sim_destroy(struct sim **s);
 /* Copies *e. `at` is not before now. */
 void sim_schedule(struct sim *s, const struct event *e);
 void sim_violation(struct sim *s, const char *judge, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* End the world without a finding: something has happened that no member can detect. */
+void sim_give_up(struct sim *s, const char *why);
 /* Everything that happens goes into the trace hash; text is made only for --trace. */
 void sim_note(struct sim *s, const struct node *n, uint64_t what, const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 struct node *sim_node_of(struct sim *s, uint64_t id); /* NULL */
@@ -375,10 +421,24 @@ void node_stop(struct node *n, enum stop_kind how);
 void node_wipe(struct node *n); /* frees the slot; it is down */
 /* Something was handed to the member: it needs a turn soon. */
 void node_wake(struct node *n);
+void node_log_pump(struct node *n);
+void node_start_later(struct node *n, uint64_t ms);
+/* Fill n->cfg, which opens the store. */
+void node_configure(struct node *n);
+
+static inline struct model *node_model(const struct node *n)
+{
+    return &n->history->model;
+}
+
+/* --- clock.c --- */
+
+void node_clock_init(struct node *n);
 uint64_t node_local_ns(const struct node *n, uint64_t at);
+/* When the member's clock shows `local_ms`; never before now. */
+uint64_t node_when_local(const struct node *n, uint64_t local_ms);
 void node_set_rate(struct node *n, int64_t ppm);
 void node_jump(struct node *n, uint64_t ns);
-void node_log_pump(struct node *n);
 
 /* --- disk.c --------------------------------------------------------------------------------------------------- */
 
@@ -402,7 +462,14 @@ void damage_observe(struct node *n); /* after each turn */
 bool damage_is_whole(const struct node *n);
 /* A rolled-back member has not caught up yet. A further fault could hide its loss. */
 bool damage_needs_quiet(const struct sim *s);
-void damage_forget(struct node *n);
+/* Every member is up and whole, and follows one leader. */
+bool damage_is_quiet(struct sim *s);
+/* The running member has applied the entry by which `id` published itself. */
+bool node_lists_as_run(const struct node *n, uint64_t id);
+void damage_forget(struct wound *w);
+struct vfs *damage_copy_disk(struct vfs *from);
+/* The store is not open. */
+struct backend_mem_disk *damage_copy_store(struct backend_mem_disk *store);
 
 /* --- net.c ---------------------------------------------------------------------------------------------------- */
 
@@ -413,18 +480,26 @@ void net_node_closing(struct node *n); /* snapshots that are read from it or sta
 void net_set_cut(struct sim *s, unsigned from, unsigned to, bool cut);
 void net_deinit(struct sim *s);
 void net_node_down(struct node *n);
+/* Borrows `file`. */
+struct bolt_source net_bolt_source(const struct bytes *file);
+/* The history of the snapshot that a MEMBER_INSTALL brings. */
+struct sim_history *net_snapshot_history(struct member_op *op);
 
 /* --- model.c -------------------------------------------------------------------------------------------------- */
 
 void model_init(struct model *m);
 void model_deinit(struct model *m);
 /* The next entry of the log is committed. */
-void model_commit(struct sim *s, uint64_t term, uint32_t type, struct buf *data, uint64_t hash);
+void model_commit(struct sim *s, struct model *m, uint64_t term, uint32_t type, struct buf *data);
+/* Keep the keys and leases, and begin a new log with the founders, as a restore does. */
+void model_refound(struct sim *s, struct model *m);
 const struct model_result *model_result(const struct model *m, uint64_t request_id);
 /* The key's event as of a revision; NULL: not there. */
 const struct model_event *model_at(const struct model *m, uint32_t key, int64_t revision);
 bool model_is_gone(const struct model *m, uint64_t id);
-struct model_lease *model_lease(struct model *m, int64_t id);
+/* Its own history has removed it. */
+bool node_is_gone(const struct node *n);
+struct asked_lease *sim_lease(struct sim *s, int64_t id); /* NULL */
 uint64_t model_entry_hash(uint64_t term, uint32_t type, const struct buf *data);
 /* Keys are k00 ... ; -1: none of them. */
 int model_key(struct slice key);
@@ -447,7 +522,12 @@ void judge_appended(struct node *n, const struct wal_request *r);
 void judge_range(struct node *n, const Etcdserverpb__RangeRequest *r, const struct range_info *info, struct slice kvs, const char *what);
 bool judge_delivery(struct watching *w, const struct watch_delivery *d);
 void judge_content(struct node *n);
+/* The keys of `engine` are those of the member's history at the engine's applied index. */
+void judge_stored(struct node *n, struct engine *engine);
 void shadow_deinit(struct shadow *sh);
+bool shadow_holds(const struct shadow *sh, uint64_t index, uint64_t hash);
+/* Read the entries of the log on `disk` into an empty shadow. */
+MUST_CHECK enum err shadow_read(struct vfs *disk, struct shadow *out, struct wal_hard_state *hs, struct err_ctx *ec);
 
 /* --- client.c ------------------------------------------------------------------------------------------------- */
 

@@ -19,7 +19,7 @@ static bool deliver(void *arg, struct watcher *watcher, const struct watch_deliv
 
 static void skip_to(struct watching *w, int64_t revision)
 {
-    const struct model *m = &w->sim->model;
+    const struct model *m = node_model(w->node);
     while (w->cursor < m->n_events && m->events[w->cursor].revision < revision) {
         w->cursor++;
     }
@@ -31,9 +31,9 @@ static void compacted(void *arg, struct watcher *watcher, int64_t revision)
     struct watching *w = arg;
     struct sim *s = w->sim;
     (void)watcher;
-    if (revision > s->model.compacted || w->next >= revision) {
+    if (revision > node_model(w->node)->compacted || w->next >= revision) {
         sim_violation(s, "watch", "%s: a watch at revision %" PRId64 " hears that %" PRId64 " is compacted (the model: %" PRId64 ")", w->node->name, w->next,
-                      revision, s->model.compacted);
+                      revision, node_model(w->node)->compacted);
     }
     w->dead = true;
     skip_to(w, revision);
@@ -47,6 +47,10 @@ static void attach(struct watching *w)
     struct node *n = sim_random_up(s);
     if (n == NULL || n->doomed) {
         return;
+    }
+    if (w->history != n->history) {
+        w->cursor = 0;
+        w->next = 1;
     }
     uint8_t key[4];
     char name[8];
@@ -65,6 +69,7 @@ static void attach(struct watching *w)
 static void leave(struct watching *w)
 {
     watch_remove(w->node->hub, &w->w);
+    w->history = w->node->history;
     w->node = NULL;
 }
 
@@ -86,7 +91,7 @@ static void watch_event(struct sim *s, struct event *e)
 
 bool watch_all_done(struct sim *s)
 {
-    const struct model *m = &s->model;
+    const struct model *m = &s->wanted->model;
     for (size_t i = 0; i < SIM_WATCHES; i++) {
         const struct watching *w = &s->watches[i];
         if (w->node == NULL) {
