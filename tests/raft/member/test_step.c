@@ -99,6 +99,7 @@ static void shell_init(struct shell *s)
         step(s);
     }
     assert_true(s->f.ready);
+    s->n_urgent = 0; /* the history's name is stored at once */
 }
 
 static void shell_deinit(struct shell *s)
@@ -222,6 +223,7 @@ static void a_snapshot_lets_the_store_not_get_ahead_of_the_log(void **state)
     assert_int_equal(engine_applied_index(member_engine(s.f.m)), 3);
     assert_int_equal(s.n_requests, 1);
     assert_int_equal(member_store_flush(s.f.m, false, &more), ERR_BUSY);
+    s.n_urgent = 0; /* what the first entry says of the history is stored at once */
     assert_int_equal(ask_submit(&s.f, &waiting), OK);
     send_snapshot(&s, &file, &a);
     turn(&s);
