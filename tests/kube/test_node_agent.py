@@ -168,6 +168,16 @@ class Agent(KubeletCase):
         wait_for(lambda: condition(self.api.ok("GET", NODE), "DiskPressure") == "False")
         self.assertEqual(self.get("modest")["status"]["phase"], "Running")
 
+    def test_a_volume_is_measured_before_a_restarted_kubelet_has_set_it_up(self):
+        """Else an eviction just after a restart would pass over the pod that filled the disk."""
+        self.api.ok("POST", f"{DEFAULT}/configmaps",
+                    {"metadata": {"name": "large"}, "data": {"f": "x" * 500000}})
+        self.start(pod("holder", volumes={"v": {"configMap": {"name": "large"}}}))
+        self.api.ok("DELETE", f"{DEFAULT}/configmaps/large")  # so it is never set up again
+        self.restart()
+        [stats] = wait_for(lambda: self.node.ok("GET", "/stats/summary")["pods"])
+        self.assertGreaterEqual(stats["ephemeral-storage"]["usedBytes"], 500000)
+
     def test_only_unused_images_are_removed(self):
         def images():
             return set(re.findall(r"/(\w+):", run("ctr", "-n", "k8s.io", "images", "list", "-q")))

@@ -237,27 +237,33 @@ static void answer_disk_questions(void *arg)
     }
 }
 
+static struct val *add_volume(struct survey *s, struct val *entry, const char *name)
+{
+    struct arena *a = s->arena;
+    struct val *volume = val_push(val_ensure(a, entry, "volume", VAL_LIST), val_new_map(a));
+    timestamp_set(a, volume, "time", s->now_us, TIMESTAMP_MICROS);
+    val_set_str(a, volume, "name", name);
+    return volume;
+}
+
 static void add_volumes(struct survey *s, struct val *entry, const struct val *pod, struct val *sum)
 {
     struct arena *a = s->arena;
-    VAL_EACH (state, node_volumes_of(s->kubelet, a, meta_uid(pod))) {
-        bool own = val_bool(state, "own") && (s->parts & STATS_DISK) != 0;
-        bool claimed = val_has(state, "claim") && (s->parts & STATS_CLAIMS) != 0;
-        if (!own && !claimed) {
-            continue;
+    const char *uid = meta_uid(pod);
+    if ((s->parts & STATS_DISK) != 0) {
+        VAL_EACH (path, node_volumes_on_disk(s->kubelet, a, uid)) {
+            ask_disk(s, path->string, add_volume(s, entry, path->key), true, sum);
         }
-        struct val *volume = val_push(val_ensure(a, entry, "volume", VAL_LIST), val_new_map(a));
-        timestamp_set(a, volume, "time", s->now_us, TIMESTAMP_MICROS);
-        val_set_str(a, volume, "name", state->key);
-        if (claimed) {
+    }
+    VAL_EACH (state, (s->parts & STATS_CLAIMS) != 0 ? node_volumes_of(s->kubelet, a, uid) : NULL) {
+        if (val_has(state, "claim")) {
+            struct val *volume = add_volume(s, entry, state->key);
             val_set_str(a, volume, "pvcRef.name", val_str(state, "claim"));
             val_set_str(a, volume, "pvcRef.namespace", meta_namespace(pod));
             struct claim_probe *probe = claim_probe_begin(s->kubelet, val_str(state, "path"));
             struct claim_question *q = kube_alloc(a, sizeof(*q));
             *q = (struct claim_question){s->claims, probe, val_get(entry, "volume"), volume};
             s->claims = q;
-        } else {
-            ask_disk(s, val_str(state, "path"), volume, true, sum);
         }
     }
 }

@@ -387,3 +387,16 @@ struct val *node_volumes_of(const struct kubelet *k, struct arena *a, const char
     }
     return ready;
 }
+
+struct val *node_volumes_on_disk(const struct kubelet *k, struct arena *a, const char *uid)
+{
+    const char *top = host_join(a, node_pod_dir(k, a, uid), "volumes");
+    struct val *paths = val_new_map(a);
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        const char *folder = host_join(a, top, kinds[i].folder);
+        VAL_EACH (name, kinds[i].own ? host_list(a, folder) : NULL) {
+            val_put(a, paths, name->string, val_new_str(a, host_join(a, folder, name->string)));
+        }
+    }
+    return paths;
+}

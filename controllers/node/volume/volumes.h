@@ -55,5 +55,8 @@ const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct 
 struct val *node_volumes_in_use(const struct kubelet *k, struct arena *a);
 /* A map of the volumes that are set up. Each has "path", and perhaps "claim" and "own". */
 struct val *node_volumes_of(const struct kubelet *k, struct arena *a, const char *uid);
+/* A map from name to path of the volumes whose content belongs to the pod. It is read from the
+ * disk, so it includes those that a restarted kubelet has not set up again. */
+struct val *node_volumes_on_disk(const struct kubelet *k, struct arena *a, const char *uid);
 
 #endif
