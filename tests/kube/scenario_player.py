@@ -12,6 +12,22 @@ from node_host import NODE, ROOT_DIR, condition
 PATIENCE_S = 240
 SETTLE_S = 1  # a shell ignores TERM until it has set its trap
 
+# By scenario and pod: changes for recorded pods that leave a real runtime only seconds for a step.
+STAY = "sleep 9999 & wait"
+PATIENT_PROBE = {"periodSeconds": 1, "timeoutSeconds": 60}
+PATIENT_SPECS = {("deadline-and-eviction", "deadline"): {"activeDeadlineSeconds": 30}}
+PATIENT_CONTAINERS = {
+    ("deadline-and-eviction", "full"): {"command": [
+        "sh", "-c", f"trap 'exit 1' TERM; dd if=/dev/zero of=/v/f bs=1M count=8; {STAY}"]},
+    # Only the first run fails its probe, and only that one ends on TERM. /dev/shm outlives it.
+    ("probe-exec", "probed"): {
+        "command": ["sh", "-c", "touch /tmp/ready; mkdir /dev/shm/ran && "
+                    f"trap 'exit 0' TERM && touch /tmp/dead; {STAY}"],
+        "readinessProbe": {"exec": {"command": ["cat", "/tmp/ready"]}, **PATIENT_PROBE},
+        "livenessProbe": {"exec": {"command": ["test", "!", "-e", "/tmp/dead"]}, **PATIENT_PROBE,
+                          "failureThreshold": 2, "terminationGracePeriodSeconds": 60}},
+}
+
 
 def read_steps(name):
     with open(f"{HERE}/scenarios/recorded/{name}.jsonl", encoding="utf-8") as file:
@@ -58,6 +74,8 @@ class Player:
 
     def create(self, pod, **_):
         name = pod["metadata"]["name"]
+        pod["spec"].update(PATIENT_SPECS.get((self.name, name), {}))
+        pod["spec"]["containers"][0].update(PATIENT_CONTAINERS.get((self.name, name), {}))
         self.statuses[name] = queue.Queue()
         self.uids[name] = self.api.ok("POST", f"{self.base}/pods", pod)["metadata"]["uid"]
 

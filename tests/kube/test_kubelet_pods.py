@@ -31,8 +31,7 @@ SOAK = "PINTLE_SOAK" in os.environ
 KILLS = int(os.environ.get("PINTLE_KILLS", 0))
 ADDRESS = "10.244.9.1"
 MANIFESTS = "/var/lib/manifests"
-# These fill the node, or have only a few seconds for a step.
-ALONE = ("admission", "deadline-and-eviction", "probe-exec", "resize")
+ALONE = ("admission", "resize")  # these fill the node
 NETWORK = {"cniVersion": "1.0.0", "name": "pods", "plugins": [
     {"type": "bridge", "bridge": "pods", "isGateway": True,
      "ipam": {"type": "host-local", "ranges": [[{"subnet": "10.244.0.0/24"}]]}},
