@@ -17,6 +17,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 BINARY_DIR = os.environ.get("PINTLE_BINARY_DIR", os.path.join(ROOT, "build", "release"))
 PINTLE = os.path.join(BINARY_DIR, "bin", "pintle")
 START_SECONDS = 60
+# A stopping server gives calls two election timeouts, which is then longer than stop() waits.
+LONG_GRACE = ["--election-timeout", "50000"]
 
 
 class Server:

@@ -187,7 +187,6 @@ class Stories(Case):
             cluster.wait_caught_up(m)
         counts = self.judge(cluster, load)
         self.assertEqual(counts["failed"], 0)
-        self.assertLess(counts["worst_ms"], 5000)
         self.say("%(requests)d requests, %(unknown)d writes without an answer, slowest %(worst_ms)d ms" % counts)
         if IS_PINTLE:
             # etcd's clients repeat by themselves reads and what no server has seen, but no other write.

@@ -186,9 +186,9 @@ class Refused(Discovery):
             with self.subTest(size):
                 if size is not None:
                     self.put(s, PREFIX + "/_config/size", size)
-                began = time.monotonic()
-                self.assertEqual(self.errors(m)[-2]["error"], f"failed to join discovery cluster ({text})")
-                self.assertLess(time.monotonic() - began, 20)
+                lines = self.errors(m)
+                self.assertEqual(lines[-2]["error"], f"failed to join discovery cluster ({text})")
+                self.assertNotIn("retry connecting to discovery service", [line["msg"] for line in lines])
         self.put(s, PREFIX + "/_config/size", "2")
         self.put(s, PREFIX + "/members/1", "z=notaurl")
         self.assertEqual(self.errors(m)[-2]["error"], "failed to join discovery cluster (discovery: invalid peer URL)")

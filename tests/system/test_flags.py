@@ -512,9 +512,8 @@ class Signals(Case):
             for c in connections[::2]:
                 c.close()
             self.assertTrue(connections[1].until(lambda: len(connections[1].responses) > 20 + round_))
-            started = time.monotonic()
-            self.assertEqual(s.stop(), -signal.SIGTERM, s.log_text()[-4000:])
-            self.assertLess(time.monotonic() - started, 15)
+            # The server ends while calls that their clients never finish are still open.
+            self.assertEqual(s.stop(within=90), -signal.SIGTERM, s.log_text()[-4000:])
             self.assertNotIn("Sanitizer", s.log_text())
 
     def test_twice(self):

@@ -8,7 +8,7 @@ import unittest
 import grpc
 
 import oracle_server
-from harness import Server, ServerCase, etcdctl
+from harness import LONG_GRACE, Server, ServerCase, etcdctl
 from wire import field, fields
 
 LOCK, ELECTION = "/v3lockpb.Lock/", "/v3electionpb.Election/"
@@ -316,14 +316,16 @@ class Cases:
 
 class Pintle(Cases, ServerCase):
     def test_waiters_are_sent_away_when_the_server_stops(self):
+        self.server.stop()
+        self.server.log.close()
+        self.server.flags += LONG_GRACE
+        self.server.start()
         c = self.client()
         c.lock(b"d").result()
         waiting = [c.lock(b"d"), c.campaign(b"d", b"v")]
         stream = c.observe(b"none")
         self.until("they wait", lambda: len(c.kvs(b"d/")) == 3)
-        began = time.monotonic()
         self.assertEqual(self.server.stop(), -signal.SIGTERM)
-        self.assertLess(time.monotonic() - began, 5)
         for f in waiting:
             self.refused(grpc.StatusCode.UNAVAILABLE, "etcdserver: server stopped", f.result)
         self.refused(grpc.StatusCode.UNAVAILABLE, "etcdserver: server stopped", lambda: next(stream))

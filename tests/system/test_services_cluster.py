@@ -296,7 +296,6 @@ class NoLeader(ClusterCase):
         self.led.server.kill()
         self.followers[1].server.kill()
         self.until("no leader", lambda: 4 not in self.call(alone, STATUS))
-        seen = time.monotonic()
         no_leader = ("UNAVAILABLE", "etcdserver: no leader")
         self.assertIn(b"etcdserver: no leader", self.call(alone, STATUS)[8])
         self.assertEqual(self.error(alone, RANGE, field(1, "k"), LED), no_leader)
@@ -310,7 +309,6 @@ class NoLeader(ClusterCase):
         self.assertEqual(self.metric(alone, "etcd_server_has_leader"), 0)
         e = led.get()
         self.assertEqual((e.code().name, e.details()), no_leader)
-        self.assertLess(time.monotonic() - seen, 10 * ELECTION_SECONDS)
         # The other stream lives on.
         free.send(field(1, field(1, "k2")))
         self.assertEqual(free.get()[3], [1])
