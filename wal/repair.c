@@ -5,10 +5,11 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "wal/evidence.h"
 #include "wal/replay.h"
 #include "wal/wal_internal.h"
 
-#define EVIDENCE_SUFFIX ".damaged"
+#define REPLACING_NAME "REPLACING" /* exists while void segments may still have their names */
 
 static char *segment_path(const char *dir, uint64_t sequence)
 {
@@ -85,45 +86,33 @@ enum err wal_find_end(const struct wal_config *cfg, struct wal_end *out, struct 
 
 /* ---- replacing ---- */
 
-/* Gathers names, each with its terminator. */
-static void note_evidence(void *names, const char *name)
+static enum err set_replacing(struct vfs *vfs, const char *dir, bool on, struct err_ctx *ec)
 {
-    const char *suffix = strchr(name, '.');
-    if (suffix != NULL && strcmp(suffix, ".seg" EVIDENCE_SUFFIX) == 0) {
-        bytes_add(names, name, strlen(name) + 1);
+    char *path = wal_path(dir, REPLACING_NAME);
+    struct vfs_file *file = NULL;
+    enum err e =
+        on ? vfs->ops->open(vfs, path, VFS_CREATE, &file, ec) : vfs->ops->unlink(vfs, path, ec);
+    free(path);
+    if (file != NULL) {
+        file->ops->close(file);
     }
+    return e == OK ? vfs->ops->sync_dir(vfs, dir, ec) : e;
 }
 
-enum err wal_drop_evidence(const struct wal_config *cfg, struct err_ctx *ec)
-{
-    struct bytes names = {0};
-    bool exists = false;
-    enum err e = wal_exists(cfg->vfs, cfg->dir, &exists, ec);
-    if (e == OK && exists) {
-        e = cfg->vfs->ops->list(cfg->vfs, cfg->dir, note_evidence, &names, ec);
-    }
-    for (size_t at = 0; e == OK && at < names.len;) {
-        const char *name = (const char *)names.data + at;
-        char *path = wal_path(cfg->dir, name);
-        e = cfg->vfs->ops->unlink(cfg->vfs, path, ec);
-        free(path);
-        at += strlen(name) + 1;
-    }
-    bytes_deinit(&names);
-    return e;
-}
-
-static enum err keep_evidence(struct wal *w, const struct wal_names *names, struct err_ctx *ec)
+/* Rename the first `n` segments, which ends the replacement. */
+static enum err keep_evidence(struct vfs *vfs, const char *dir, const uint64_t *segments, size_t n,
+                              struct err_ctx *ec)
 {
     enum err e = OK;
-    for (size_t i = 0; e == OK && i < names->n_segments; i++) {
-        char *from = segment_path(w->dir, names->segments[i]);
-        char *to = xasprintf("%s" EVIDENCE_SUFFIX, from);
-        e = w->vfs->ops->rename(w->vfs, from, to, ec);
+    for (size_t i = 0; e == OK && i < n; i++) {
+        char *from = segment_path(dir, segments[i]);
+        char *to = xasprintf("%s" WAL_DAMAGED_SUFFIX, from);
+        e = vfs->ops->rename(vfs, from, to, ec);
         free(to);
         free(from);
     }
-    return e == OK ? w->vfs->ops->sync_dir(w->vfs, w->dir, ec) : e;
+    e = e == OK ? vfs->ops->sync_dir(vfs, dir, ec) : e;
+    return e == OK ? set_replacing(vfs, dir, false, ec) : e;
 }
 
 /* The new segment's head holds the hard state and voids all older segments in one step. */
@@ -143,10 +132,13 @@ static enum err start_over(struct wal *w, uint64_t first_index, struct err_ctx *
         sequence = w->spares[w->n_spares - 1] + 1;
     }
     if (e == OK) {
+        e = set_replacing(w->vfs, w->dir, true, ec);
+    }
+    if (e == OK) {
         e = wal_begin_segment(w, sequence, first_index, true, ec);
     }
     if (e == OK) {
-        e = keep_evidence(w, &names, ec);
+        e = keep_evidence(w->vfs, w->dir, names.segments, names.n_segments, ec);
     }
     wal_names_deinit(&names);
     return e;
@@ -226,6 +218,29 @@ enum err wal_verify(struct vfs *vfs, const char *dir, const struct wal_visitor *
         end = head.previous_end;
     }
     return e == ERR_NOT_FOUND ? OK : e; /* the older segments were released */
+}
+
+enum err wal_finish_replace(struct vfs *vfs, const char *dir, struct err_ctx *ec)
+{
+    struct vfs_stat st;
+    struct wal_names names;
+    char *path = wal_path(dir, REPLACING_NAME);
+    enum err e = vfs->ops->stat(vfs, path, &st, ec);
+    free(path);
+    e = e == OK ? wal_names_read(vfs, dir, &names, ec) : e;
+    if (e != OK) {
+        return e == ERR_NOT_FOUND ? OK : e;
+    }
+    struct wal_segment_head head = {0};
+    path = segment_path(dir, newest_segment(&names));
+    e = verify_segment(vfs, path, newest_segment(&names), 0, NULL, &head, ec);
+    free(path);
+    if (e == OK || e == ERR_CORRUPT || e == ERR_NOT_FOUND) {
+        size_t n_void = e == OK && head.starts_over ? names.n_segments - 1 : 0;
+        e = keep_evidence(vfs, dir, names.segments, n_void, ec);
+    }
+    wal_names_deinit(&names);
+    return e;
 }
 
 bool wal_reaches_first_entry(struct vfs *vfs, const char *dir)

@@ -2,7 +2,7 @@
  *
  * What        The file WITNESS names the last batch that was synced. With it, wal_open tells an
  *             acknowledged batch that was damaged from a torn one. The file LOSS says how far a
- *             replaced log once reached. Replaced segments are kept as *.seg.damaged.
+ *             replaced log once reached. Replaced segments are kept (evidence.h).
  * Callers     raft/member; tools/pintle.
  * Thread      the log's owner. wal_verify may run on any thread, beside the writer.
  * Invariants  The witness is written after the sync and is not synced itself. It may be behind the
@@ -39,8 +39,9 @@ MUST_CHECK enum err wal_find_end(const struct wal_config *cfg, struct wal_end *o
 MUST_CHECK enum err wal_replace(const struct wal_config *cfg, struct wal_identity id,
                                 const struct wal_batch *batch, struct err_ctx *ec);
 
-/* Delete the segments that earlier replacements kept, unless there is no segment to follow them. */
-MUST_CHECK enum err wal_drop_evidence(const struct wal_config *cfg, struct err_ctx *ec);
+/* Call before wal_open, which would recycle the old segments that a crash in wal_replace has left
+ * under their names. */
+MUST_CHECK enum err wal_finish_replace(struct vfs *vfs, const char *dir, struct err_ctx *ec);
 
 /* Durably note index and term of `end`. Index 0 removes the note. */
 MUST_CHECK enum err wal_loss_write(const struct wal_config *cfg, const struct wal_end *end,

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "raft/member/internal.h"
+#include "wal/evidence.h"
 
 static bool is_beyond(const struct wal_end *a, const struct wal_end *b)
 {
@@ -148,20 +149,29 @@ enum err salvage_log(struct member *m, const struct wal_config *wc, const struct
         return err_set(ec, ERR_CORRUPT, "%s; %s", damage.text, next_step);
     }
     struct wal_hard_state hs = {found->hard_state.term, raft_doubt_vote(RAFT_DOUBT_LOST), 0};
-    enum err e = is_stand_in(m, wc, found) ? OK : wal_drop_evidence(wc, ec);
+    bool stand_in = is_stand_in(m, wc, found);
+    bool sound = m->wal != NULL && !stand_in; /* it contradicts the store, or does not reach it */
+    enum err e = wal_keep_sound_evidence(wc, ec);
+    if (e == OK && !stand_in) {
+        e = wal_drop_evidence(wc, ec);
+    }
     if (e == OK) {
         e = note_end(m, wc, found, &hs, ec);
     }
     if (e == OK || e == ERR_NOT_FOUND) {
         e = replace(m, wc, found, hs, ec);
     }
+    if (e == OK && sound) {
+        e = wal_keep_sound_evidence(wc, ec);
+    }
     if (e == OK) {
         m->suspect.log_replaced = true;
         m->suspect.reported = SUSPECT_FETCHING;
         repair_step(m->cfg.repairs, REPAIR_LOG, "set-aside",
-                    "%s; the old segments are kept as *.seg.damaged, and the log continues behind "
+                    "%s; the old segments are kept as %s/*.seg%s, and the log continues behind "
                     "entry %" PRIu64,
-                    damage.text, engine_applied_index(m->engine) + found->n_entries);
+                    damage.text, wc->dir, sound ? WAL_KEPT_SUFFIX : WAL_DAMAGED_SUFFIX,
+                    engine_applied_index(m->engine) + found->n_entries);
     }
     return e;
 }

@@ -1,6 +1,7 @@
 /* test_repair.c - the witness, the end behind the damage, and a crash during a replacement. */
 #include "tests/wal/support.h"
 
+#include "wal/evidence.h"
 #include "wal/repair.h"
 #include "wal/wal_internal.h"
 
@@ -91,12 +92,84 @@ static void a_crash_leaves_the_damage_or_the_new_hard_state(void **state)
     }
 }
 
+static bool has_file(const struct wal_config *cfg, const char *path)
+{
+    struct vfs_stat st;
+    return cfg->vfs->ops->stat(cfg->vfs, path, &st, NULL) == OK;
+}
+
+static const struct wal_batch new_start = {
+    .has_hard_state = true, .hard_state = {8, 77, 1}, .restart_at = 2};
+
+static void only_a_damaged_log_is_dropped(void **state)
+{
+    (void)state;
+    for (int damaged = 0; damaged <= 1; damaged++) {
+        struct wal_witness witness;
+        struct wal_config cfg = killed_log(&witness);
+        if (damaged) {
+            assert_int_equal(vfs_mem_flip(cfg.vfs, FIRST_SEGMENT, 0), OK);
+        }
+        assert_int_equal(wal_replace(&cfg, owner, &new_start, NULL), OK);
+        assert_int_equal(wal_keep_sound_evidence(&cfg, NULL), OK);
+        assert_int_equal(has_file(&cfg, FIRST_SEGMENT ".damaged"), damaged);
+        assert_int_equal(wal_drop_evidence(&cfg, NULL), OK);
+        assert_false(has_file(&cfg, FIRST_SEGMENT ".damaged"));
+        assert_int_equal(has_file(&cfg, FIRST_SEGMENT ".kept"), !damaged);
+        vfs_mem_destroy(&cfg.vfs);
+    }
+}
+
+static void a_kept_segment_is_not_replaced(void **state)
+{
+    (void)state;
+    struct wal_witness witness;
+    struct wal_config cfg = killed_log(&witness);
+    struct vfs_file *older = NULL;
+    assert_int_equal(cfg.vfs->ops->open(cfg.vfs, FIRST_SEGMENT ".kept", VFS_CREATE, &older, NULL),
+                     OK);
+    older->ops->close(older);
+    assert_int_equal(wal_replace(&cfg, owner, &new_start, NULL), OK);
+    assert_int_equal(wal_keep_sound_evidence(&cfg, NULL), OK);
+    assert_true(has_file(&cfg, FIRST_SEGMENT ".kept-2"));
+    vfs_mem_destroy(&cfg.vfs);
+}
+
+static void a_crash_at_any_step_loses_no_sound_log(void **state)
+{
+    (void)state;
+    enum err e = ERR_IO;
+    for (uint64_t call = 1; e != OK; call++) {
+        struct wal_witness witness;
+        struct wal_config cfg = killed_log(&witness);
+        struct vfs_fault_plan plan = {.fail_at = call, .sticky = true, .with = ERR_IO};
+        struct wal_config faulty = cfg;
+        faulty.vfs = vfs_fault_create(cfg.vfs, &plan);
+        e = wal_replace(&faulty, owner, &new_start, NULL);
+        e = e == OK ? wal_keep_sound_evidence(&faulty, NULL) : e;
+        vfs_fault_destroy(&faulty.vfs);
+        vfs_mem_crash(cfg.vfs, call);
+        struct wal *w = NULL;
+        assert_int_equal(wal_finish_replace(cfg.vfs, cfg.dir, NULL), OK);
+        assert_int_equal(wal_open(&cfg, NULL, &w, NULL, NULL), OK);
+        bool in_use = wal_last(w).index == N_BATCHES;
+        wal_close(&w);
+        assert_int_equal(wal_keep_sound_evidence(&cfg, NULL), OK);
+        assert_int_equal(wal_drop_evidence(&cfg, NULL), OK);
+        assert_true(in_use || has_file(&cfg, FIRST_SEGMENT ".kept"));
+        vfs_mem_destroy(&cfg.vfs);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_flipped_byte_is_found_and_only_a_sound_end_is_trusted),
         cmocka_unit_test(a_damaged_witness_is_ignored_and_a_damaged_note_is_not),
         cmocka_unit_test(a_crash_leaves_the_damage_or_the_new_hard_state),
+        cmocka_unit_test(only_a_damaged_log_is_dropped),
+        cmocka_unit_test(a_kept_segment_is_not_replaced),
+        cmocka_unit_test(a_crash_at_any_step_loses_no_sound_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
