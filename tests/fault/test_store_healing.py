@@ -2,12 +2,15 @@
 import http.client
 import os
 import resource
+import shutil
+import subprocess
 import unittest
 
 import log_damage
 from fault_cluster import FAST, Cluster, b64
-from store_damage import (EAGER, PAGE, alter, commit, delete, diverge, fill, flip_at, flip_in_value,
-                          halve, metric, store, wait_said, wait_scrubbed, while_stopped)
+from store_damage import (EAGER, PAGE, PROGRAMS, alter, commit, delete, diverge, fill, flip_at,
+                          flip_in_value, halve, metric, store, wait_said, wait_scrubbed,
+                          while_stopped)
 
 COMPARING = (*FAST, "--digest-interval=200ms")
 CONFIRMED = "a majority has confirmed the state at"
@@ -16,6 +19,10 @@ REBUILT = "the store is rebuilt"
 
 def evidence(member):
     return store(member).with_suffix(".mdb.damaged")
+
+
+def kept(member, number):
+    return store(member).with_suffix(f".mdb.kept-{number}")
 
 
 def cut_branches(member):
@@ -103,6 +110,39 @@ class Damage(Case):
                 file.write(b"seen")
         self.assertTrue(evidence(member).read_bytes().endswith(b"seenseen"))
 
+    def test_a_sound_store_under_the_name_of_the_evidence_is_not_replaced(self):
+        member, = self.start(1)
+        member.stop()
+        sound = store(member).read_bytes()
+        evidence(member).write_bytes(sound)  # as earlier releases kept a diverged store
+        while_stopped(member, self.flip)
+        self.assertEqual(kept(member, 1).read_bytes(), sound)
+        self.assertIn(str(kept(member, 1)), member.said())
+        self.assertTrue(evidence(member).exists())
+        self.finish()
+
+    def test_a_sound_log_that_does_not_reach_the_store_outlasts_later_repairs(self):
+        member, *_ = self.start(3)
+        member.stop()
+        older = self.cluster.root / "older"
+        shutil.copytree(member.wal_dir, older)
+        member.start()
+        self.cluster.write(5)
+        commit(member)
+        member.stop()
+        shutil.rmtree(member.wal_dir)
+        older.rename(member.wal_dir)
+        segment = log_damage.segment(member)
+        member.start()
+        self.cluster.wait_whole()
+        self.assertIn(f"{member.wal_dir}/*.seg.kept", member.said())
+        self.cluster.write(5)
+        commit(member)
+        while_stopped(member, lambda m: log_damage.zero(m, 8))
+        self.assertIn("*.seg.damaged", member.said())
+        self.assertTrue(segment.with_suffix(".seg.kept").exists())
+        self.finish()
+
     def test_without_healing_the_store_is_left_alone(self):
         member, = self.start(1)
         member.stop()
@@ -153,8 +193,42 @@ class Divergence(Case):
         with self.cluster.load():
             diverge(victim, self.key)
         self.assertIn("fetched 1 of 1024 buckets", victim.said())
-        self.assertIn(b"diverged", evidence(victim).read_bytes())
+        self.assertIn(b"diverged", kept(victim, 1).read_bytes())
         self.assertEqual(self.alarms(other), [])
+        self.finish()
+
+    def open_kept(self, path):
+        """The values of a new sole member that is restored from `path`, by key."""
+        with Cluster(1) as reader:
+            member, = reader.members
+            subprocess.run([PROGRAMS / "pintleutl", "snapshot", "restore", path, "--skip-hash-check",
+                            "--data-dir", member.data_dir, "--name", member.name,
+                            "--initial-cluster", f"{member.name}={member.peer_url}",
+                            "--initial-advertise-peer-urls", member.peer_url],
+                           check=True, capture_output=True)
+            reader.start()
+            answer = reader.until("a read", lambda: reader.read(member))
+            return {kv["key"]: kv["value"] for kv in answer["kvs"]}
+
+    def test_every_diverged_store_is_kept_whole_and_can_be_restored(self):
+        victim, *_ = self.start(3)
+        served = []
+        for number in 1, 2:
+            victim.stop()
+            alter(victim, self.key, f"own-{number}")
+            victim.start("--digest-interval=0")
+            for _ in range(20):
+                self.cluster.until("a write", lambda: self.cluster.put(victim))
+            victim.kill()  # the last writes are only in its log
+            served.append({b64(key) for key in self.cluster.acknowledged})
+            victim.start()
+            wait_said(victim, CONFIRMED)
+            self.cluster.wait_whole()
+        for number, keys in enumerate(served, 1):
+            self.assertIn(str(kept(victim, number)), victim.said())
+            values = self.open_kept(kept(victim, number))
+            self.assertEqual(values[b64(self.key)], b64(f"own-{number}"))
+            self.assertLessEqual(keys, set(values))
         self.finish()
 
     def test_a_leader_yields_to_a_majority_but_not_to_one_member(self):

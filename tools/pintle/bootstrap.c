@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "api/etcd/server.h"
 #include "base/assert.h"
@@ -323,6 +324,7 @@ enum err origin_find(struct config *c, struct vfs *v, struct origin *out, struct
 {
     *out = (struct origin){0};
     enum err e = find_ids(c, v, out, ec);
+    out->process_id = clock_wall_ns(clock_real()) ^ (uint64_t)getpid() << 40;
     out->has_peers = flags_name_peers(c);
     out->directory_stamp = past_directory_stamp(c->wal_dir);
     return e;

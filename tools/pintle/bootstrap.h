@@ -20,6 +20,7 @@ struct origin {
     bool has_peers;           /* by the flags, this member is not alone */
     enum raft_doubt doubt;    /* if its log is empty */
     uint64_t directory_stamp; /* past_directory_stamp of the log's folder */
+    uint64_t process_id;      /* tells this process from another one with the same member id */
     bool undiscovered; /* an error of --discovery-endpoints */
     char *story; /* owned; of an error that may be longer than an err_ctx holds, else NULL */
 };

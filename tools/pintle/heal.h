@@ -4,7 +4,8 @@
  *             shows later restarts the process in place, so only that check decides.
  *             heal_crash.c turns a crash into such a restart. heal_scrub.c looks for damage in the
  *             background. heal_compare.c compares digests, heal_resync.c fetches what differs, and
- *             heal_peer.c carries their questions. See docs/decisions/0014-store-healing.md.
+ *             heal_peer.c carries their questions. heal_keep.c keeps the stores that are replaced.
+ *             See docs/decisions/0014-store-healing.md.
  * Callers     tools/pintle/serve.c, in the order of the functions below.
  * Thread      main, which is the first loop. Scrub and comparison have a thread each.
  */

@@ -125,21 +125,27 @@ static void on_minority(struct comparer *c, const struct digest_judgement *j)
     struct server *s = c->server;
     struct err_ctx ec = {{0}};
     if (!h->diverged) {
+        heal_file_mark(h, HEAL_RESYNCED, false); /* of a repair that an operator has ended */
         heal_file_mark(h, LAYOUT_DIVERGED, true);
         repair_step(s->repairs, REPAIR_DIGEST, "diverged",
                     "CORRUPT: this member differs from the majority at revision %" PRId64,
                     j->revision);
         server_restart(s, ERR_CORRUPT, "the state differs from the majority's");
     }
-    enum err e = heal_resync(h, j->other, &ec);
+    /* The restart has replayed the log, so this commit holds all that the member has served. */
+    enum err e = heal_commit_store(h, &ec);
+    e = e == OK ? heal_check_room(h, &ec) : e;
+    bool may_replace = e == OK;
+    e = may_replace ? heal_resync(h, j->other, &ec) : e;
     if (e == ERR_LOCKED || e == ERR_STOPPED) {
         return;
     }
-    repair_step(s->repairs, REPAIR_DIGEST, "resync-failed", "%s", ec.text);
-    if (e != ERR_BUSY && e != ERR_LIMIT && e != ERR_INVALID && e != ERR_CORRUPT) {
+    repair_step(s->repairs, REPAIR_DIGEST, e == ERR_NO_DISK ? "no-room" : "resync-failed", "%s",
+                ec.text);
+    if (!may_replace || (e != ERR_BUSY && e != ERR_LIMIT && e != ERR_INVALID && e != ERR_CORRUPT)) {
         (void)heal_sleep(h, RESYNC_PAUSE_MS); /* disk or network: a rebuild would fail as well */
     } else if (++c->n_failed_resyncs == RESYNC_TRIES_MAX) {
-        heal_file_rename(h, LAYOUT_STORE, HEAL_EVIDENCE);
+        heal_keep_sound(h, LAYOUT_STORE);
         server_restart(s, ERR_CORRUPT, "the diverged store was set aside");
     }
 }

@@ -10,17 +10,19 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "tools/migrate/layout.h"
+#include "tools/pintle/remote.h"
 #include "tools/pintle/server.h"
 
-#define HEAL_EVIDENCE LAYOUT_STORE ".damaged"  /* the last store that was set aside */
+#define HEAL_EVIDENCE LAYOUT_STORE ".damaged"  /* the last damaged store */
 #define HEAL_REBUILDING "REBUILDING"           /* protects that file until the member is ready */
+#define HEAL_KEPT LAYOUT_STORE ".kept-"        /* and a number: a sound store that was replaced */
 #define HEAL_RESYNCED LAYOUT_STORE ".resynced" /* becomes the store at the next start */
 #define HEAL_COPY_DIR "resync"                 /* where that file is built */
 /* Without its store a member knows only its flags. These exist when --initial-cluster misleads. */
 #define HEAL_PEERS "PEERS"
 #define HEAL_ALONE "ALONE"
 
-#define HEAL_DIGEST_PATH "/pintle/digest"
+#define HEAL_DIGEST_PATH REMOTE_DIGEST_PATH
 #define HEAL_RESYNC_PATH "/pintle/resync"
 
 struct heal {
@@ -50,7 +52,7 @@ struct heal {
     int64_t doubted_revision; /* agreement below it confirms nothing */
     struct peer_question questions[ENGINE_CONF_MAX];
     struct loop_item admit, give_up;
-    struct member_op alarm;
+    struct member_op alarm, flush;
 
     /* Any thread. */
     _Atomic uint64_t offer_until_ms; /* a peer differs, and may fetch records until then */
@@ -76,6 +78,20 @@ void heal_file_rename(struct heal *h, const char *from, const char *to);
 /* Damage has shown while running: restart, or only report it if nothing could repair it. */
 void heal_damage(struct heal *h, enum repair_subject subject, const char *what);
 
+/* --- heal_keep.c --- */
+
+/* Rename the file `name`, if it exists, to a new HEAL_KEPT, and log its path. */
+void heal_keep_sound(struct heal *h, const char *name);
+/* Rename the store to HEAL_EVIDENCE. Only a damaged file is replaced. */
+void heal_keep_damaged(struct heal *h, const char *reason);
+/* Log the path of each kept store. */
+void heal_report_kept(struct heal *h);
+/* Make everything that is applied durable in the store. Comparing thread. After ERR_STOPPED it
+ * must not be called again. */
+MUST_CHECK enum err heal_commit_store(struct heal *h, struct err_ctx *ec);
+/* ERR_NO_DISK: a second store would fill the disk. */
+MUST_CHECK enum err heal_check_room(struct heal *h, struct err_ctx *ec);
+
 /* --- heal_crash.c --- */
 
 /* Begin or cease to restart in place after SIGBUS, SIGSEGV, SIGFPE and SIGABRT. */
@@ -90,6 +106,9 @@ void heal_question(struct heal *h, size_t i, uint64_t member, const char *path, 
                    uint32_t timeout_ms);
 /* Ask the first `n` questions and wait. false: the server is stopping; leave them alone. */
 bool heal_ask(struct heal *h, size_t n);
+/* Wait for h->n_unanswered calls of heal_answered, on any thread. false: the server is stopping. */
+bool heal_wait(struct heal *h);
+void heal_answered(struct heal *h);
 
 /* --- heal_resync.c --- */
 

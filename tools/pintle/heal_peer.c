@@ -12,14 +12,18 @@
 #define CONTENT_TYPE "application/octet-stream"
 #define QUESTION_BYTES_MAX 4096u /* a longer one: 400 */
 
-static void on_answer(struct peer_question *q)
+void heal_answered(struct heal *h)
 {
-    struct heal *h = q->arg;
     pthread_mutex_lock(&h->lock);
     if (--h->n_unanswered == 0) {
         pthread_cond_broadcast(&h->changed);
     }
     pthread_mutex_unlock(&h->lock);
+}
+
+static void on_answer(struct peer_question *q)
+{
+    heal_answered(q->arg);
 }
 
 void heal_question(struct heal *h, size_t i, uint64_t member, const char *path, struct slice body,
@@ -47,6 +51,11 @@ bool heal_ask(struct heal *h, size_t n)
     for (size_t i = 0; i < n; i++) {
         peer_ask_member(h->server->peers, &h->questions[i]);
     }
+    return heal_wait(h);
+}
+
+bool heal_wait(struct heal *h)
+{
     pthread_mutex_lock(&h->lock);
     while (h->n_unanswered > 0 && !h->stopping) {
         pthread_cond_wait(&h->changed, &h->lock);
@@ -126,11 +135,22 @@ static bool is_addressed_here(const struct origin *origin, const struct http_req
            strcmp(r->query, query) == 0;
 }
 
+/* The answer to remote_find_process. */
+static void serve_process(const struct origin *origin, struct http_exchange *x, const char *asker)
+{
+    uint64_t id = 0;
+    bool same = peer_id_parse(slice_str(asker), &id) == OK && id == origin->process_id;
+    http_respond(x, same ? 409 : 200, CONTENT_TYPE, NULL, slice_str(""));
+}
+
 static void handle(void *arg, struct http_exchange *x, const struct http_request *r)
 {
     struct heal *h = arg;
     bool digest = strcmp(r->path, HEAL_DIGEST_PATH) == 0;
-    if (h->digest_interval_ms == 0 || (!digest && strcmp(r->path, HEAL_RESYNC_PATH) != 0)) {
+    const char *asker = digest ? http_request_header(r, REMOTE_HEADER_PROCESS) : "";
+    if (asker[0] != '\0' && is_addressed_here(&h->server->origin, r)) {
+        serve_process(&h->server->origin, x, asker);
+    } else if (h->digest_interval_ms == 0 || (!digest && strcmp(r->path, HEAL_RESYNC_PATH) != 0)) {
         struct http_handler other = etcd_server_peer_http(h->server->etcd);
         other.handle(other.arg, x, r);
     } else if (strcmp(r->method, "POST") != 0 || r->too_large || r->body.len > QUESTION_BYTES_MAX) {

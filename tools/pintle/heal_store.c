@@ -96,17 +96,6 @@ static bool log_is_complete(const struct heal *h)
     return wal_reaches_first_entry(vfs_real(), h->server->config.wal_dir);
 }
 
-/* A rebuild that fails early must not replace the store that it was to repair. */
-static void keep_evidence(struct heal *h)
-{
-    if (heal_file_exists(h, HEAL_REBUILDING) && heal_file_exists(h, HEAL_EVIDENCE)) {
-        heal_file_mark(h, LAYOUT_STORE, false);
-    } else {
-        heal_file_rename(h, LAYOUT_STORE, HEAL_EVIDENCE);
-        heal_file_mark(h, HEAL_REBUILDING, true);
-    }
-}
-
 /* Returns only if the store was set aside. */
 static void set_aside(struct heal *h, struct finding *f)
 {
@@ -123,9 +112,7 @@ static void set_aside(struct heal *h, struct finding *f)
                        "neither a peer nor the log can rebuild the store; restore a snapshot");
         server_die(s, f->err, f->ec.text);
     }
-    keep_evidence(h);
-    repair_step(s->repairs, REPAIR_STORE, "set-aside",
-                "the store is damaged, and is kept as " HEAL_EVIDENCE ": %s", f->ec.text);
+    heal_keep_damaged(h, f->ec.text);
 }
 
 static void resume_divergence(struct heal *h)
@@ -141,7 +128,7 @@ static void resume_divergence(struct heal *h)
     }
     heal_discard_copy(h);
     if (heal_file_exists(h, HEAL_RESYNCED)) {
-        heal_file_rename(h, LAYOUT_STORE, HEAL_EVIDENCE);
+        heal_keep_sound(h, LAYOUT_STORE);
         heal_file_rename(h, HEAL_RESYNCED, LAYOUT_STORE);
     }
     repair_step(h->server->repairs, REPAIR_DIGEST, "aside",
@@ -155,6 +142,7 @@ void heal_before_open(struct heal *h)
     h->flags_name_peers = s->origin.has_peers;
     s->origin.has_peers = heal_file_exists(h, HEAL_PEERS) ||
                           (h->flags_name_peers && !heal_file_exists(h, HEAL_ALONE));
+    heal_report_kept(h);
     resume_divergence(h);
     if (fstatat(h->dir, LAYOUT_STORE, &st, 0) == 0) {
         bool overlap = st.st_size >= OVERLAP_BYTES_MIN && s->config.self_heal &&

@@ -121,15 +121,15 @@ enum err past_ask(const struct config *c, const struct member_peer *own, const c
     return OK;
 }
 
-/* This process does not listen yet, so an answer at its peer URLs comes from another one. */
+/* This process does not listen yet, so the member that answers is another process. */
 static bool runs_elsewhere(const struct config *c, const struct past *past)
 {
-    struct remote_cluster answer = {0};
-    const char *const *urls = (const char *const *)past->self->peer_urls;
-    bool runs = remote_members(&c->dial, urls, ASK_MS, NULL, &answer, NULL) == OK &&
-                answer.id == past->cluster.id;
-    remote_cluster_deinit(&answer);
-    return runs;
+    const struct wal_identity id = {past->cluster.id, past->self->id};
+    char *const *url = past->self->peer_urls;
+    while (*url != NULL && !remote_is_member(&c->dial, *url, id, ASK_MS)) {
+        url++;
+    }
+    return *url != NULL;
 }
 
 static struct member_peer copy_peer(const struct member_info *listed)

@@ -3,20 +3,24 @@
 
 #include <curl/curl.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "api/etcd/server.h"
 #include "api/peer/names.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "engine/membership.h"
+#include "raft/member/owner.h"
 #include "raft/peer/headers.h"
 
 struct answer {
     struct bytes body;
     long status;
     uint64_t cluster_id; /* of the header; 0: none */
+    bool is_binary;      /* by its type, so it is no page of a proxy */
 };
 
 static size_t on_body(char *data, size_t size, size_t n, void *arg)
@@ -51,9 +55,17 @@ static size_t on_header(char *data, size_t size, size_t n, void *arg)
     return size * n;
 }
 
-/* The answer to a GET, whatever its status. ERR_IO with curl's reason. */
-static enum err get(const struct peer_tls *tls, const char *url, const char *path, uint64_t timeout_ms, struct answer *out, struct err_ctx *ec)
+/* The answer to a request without a body, whatever its status. ERR_IO with curl's reason. */
+static enum err request(const struct peer_tls *tls, const char *url, const struct peer_ask *ask,
+                        uint64_t timeout_ms, struct answer *out, struct err_ctx *ec)
 {
+    const char *path = ask->path;
+    struct curl_slist *headers = NULL;
+    for (size_t i = 0; i < ask->n_headers; i++) {
+        char *line = xasprintf("%s: %s", ask->headers[i].name, ask->headers[i].value);
+        headers = curl_slist_append(headers, line);
+        free(line);
+    }
     CURL *c = curl_easy_init();
     ASSERT(c != NULL);
     char *full = NULL;
@@ -68,6 +80,8 @@ static enum err get(const struct peer_tls *tls, const char *url, const char *pat
         full = xasprintf("%s%s", url, path);
     }
     (void)curl_easy_setopt(c, CURLOPT_URL, full);
+    (void)curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, ask->method);
+    (void)curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers);
     (void)curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
     (void)curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(c, CURLOPT_PROXY, "");
@@ -79,13 +93,25 @@ static enum err get(const struct peer_tls *tls, const char *url, const char *pat
     (void)curl_easy_setopt(c, CURLOPT_HEADERDATA, out);
     CURLcode rc = peer_name_perform(c, full, timeout_ms);
     (void)curl_easy_getinfo(c, CURLINFO_RESPONSE_CODE, &out->status);
+    const char *type = NULL;
+    (void)curl_easy_getinfo(c, CURLINFO_CONTENT_TYPE, &type);
+    out->is_binary = type != NULL && strcmp(type, "application/octet-stream") == 0;
     curl_easy_cleanup(c);
+    curl_slist_free_all(headers);
     enum err e = rc == CURLE_OK ? OK : err_set(ec, ERR_IO, "Get \"%s\": %s", full, curl_easy_strerror(rc));
     free(full);
     if (e != OK) {
         bytes_deinit(&out->body);
     }
     return e;
+}
+
+static enum err get(const struct peer_tls *tls, const char *url, const char *path,
+                    uint64_t timeout_ms, struct answer *out, struct err_ctx *ec)
+{
+    struct peer_ask ask = {.method = "GET"};
+    (void)snprintf(ask.path, sizeof(ask.path), "%s", path);
+    return request(tls, url, &ask, timeout_ms, out, ec);
 }
 
 /* --- members ------------------------------------------------------------------------------------------------------- */
@@ -255,4 +281,52 @@ bool remote_downgrade_enabled(const struct peer_tls *tls, const char *const *url
         }
     }
     return false;
+}
+
+/* --- who answers --- */
+
+/* The request asks for a stream from the member itself to nobody. A member that has a link to that
+ * sender refuses the addressee with 412. Only the member itself has no such link, and says 404. */
+bool remote_is_member(const struct peer_tls *tls, const char *url, struct wal_identity id,
+                      uint64_t timeout_ms)
+{
+    struct peer_identity self;
+    struct peer_ask ask;
+    struct answer a;
+    ASSERT(peer_identity_init(&self, id.cluster_id, id.member_id, ETCD_VERSION, "") == OK);
+    peer_ask_stream(&self, PEER_STREAM_MESSAGE, RAFT_NONE, &ask);
+    if (request(tls, url, &ask, timeout_ms, &a, NULL) != OK) {
+        return false;
+    }
+    bytes_deinit(&a.body);
+    /* A member that has not heard of the sender says 404 too. */
+    struct remote_cluster listed = {0};
+    const char *const urls[] = {url, NULL};
+    bool is_member = a.status == 404 && a.cluster_id == id.cluster_id &&
+                     remote_members(tls, urls, timeout_ms, NULL, &listed, NULL) == OK &&
+                     owner_find(listed.members, listed.n, id.member_id) != NULL;
+    remote_cluster_deinit(&listed);
+    return is_member;
+}
+
+/* Only the addressed member gives a digest. It says 409 instead when it has asked itself. */
+enum remote_process remote_find_process(const struct peer_tls *tls, const char *url,
+                                        struct wal_identity id, uint64_t process_id,
+                                        uint64_t timeout_ms)
+{
+    struct peer_ask ask = {.method = "POST"};
+    struct answer a;
+    (void)snprintf(ask.path, sizeof(ask.path), REMOTE_DIGEST_PATH "?to=%" PRIx64, id.member_id);
+    peer_id_format(id.cluster_id, ask.cluster);
+    peer_id_format(process_id, ask.from);
+    ask.headers[ask.n_headers++] = (struct peer_header){PEER_HEADER_CLUSTER_ID, ask.cluster};
+    ask.headers[ask.n_headers++] = (struct peer_header){REMOTE_HEADER_PROCESS, ask.from};
+    if (request(tls, url, &ask, timeout_ms, &a, NULL) != OK) {
+        return REMOTE_UNKNOWN;
+    }
+    bytes_deinit(&a.body);
+    if (a.status == 409) {
+        return REMOTE_THIS_PROCESS;
+    }
+    return a.status == 200 && a.is_binary ? REMOTE_TWIN : REMOTE_UNKNOWN;
 }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tools/pintle/claim.h"
 #include "tools/pintle/server.h"
 
 static void log_configuration(const struct config *c)
@@ -58,17 +59,32 @@ static void refuse_second_founding(struct server *s)
     }
 }
 
+/* A directory that holds a member is checked before anything in it changes. The check may need
+ * TLS, which in an empty directory needs a place for its certificates first. */
+static enum err open_directory(struct server *s, struct err_ctx *ec)
+{
+    struct config *c = &s->config;
+    struct directory_owner owner = {0};
+    bool checked =
+        s->restart.in_a_row == 0 && !c->force_new_cluster && directory_owner_read(c, false, &owner);
+    enum err e = OK;
+    if (checked) {
+        e = server_tls_open(c, &s->tls, ec);
+        e = e == OK ? claim_check(c, &owner, ec) : e;
+    }
+    directory_owner_deinit(&owner);
+    e = e == OK ? datadir_open(vfs_real(), c, &s->datadir, ec) : e;
+    return e == OK && !checked ? server_tls_open(c, &s->tls, ec) : e;
+}
+
 static void find_origin(struct server *s)
 {
     struct err_ctx ec = {{0}};
-    enum err e = datadir_open(vfs_real(), &s->config, &s->datadir, &ec);
+    enum err e = open_directory(s, &ec);
     if (e != OK) {
         server_die(s, e, ec.text);
     }
-    e = server_tls_open(&s->config, &s->tls, &ec);
-    if (e != OK) {
-        server_die(s, e, ec.text);
-    }
+    ec = (struct err_ctx){{0}};
     e = origin_find(&s->config, vfs_real(), &s->origin, &ec);
     if (e != OK) {
         const char *text = s->origin.story != NULL ? s->origin.story : ec.text;

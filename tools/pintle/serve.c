@@ -17,8 +17,9 @@
 #include "engine/auth_password.h"
 #include "tools/backup/backup.h"
 #include "tools/migrate/layout.h"
+#include "tools/pintle/claim_watch.h"
 #include "tools/pintle/sd_notify.h"
-#include "wal/wal.h"
+#include "wal/repair.h"
 
 #define QUOTA_DEFAULT (2ll << 30)
 
@@ -317,9 +318,13 @@ void server_open_member(struct server *s)
     struct err_ctx ec = {{0}};
     const struct config *c = &s->config;
     struct backend *backend = NULL;
+    enum err e = wal_finish_replace(vfs_real(), c->wal_dir, &ec);
+    if (e != OK) {
+        server_die(s, e, ec.text);
+    }
     heal_before_open(s->heal);
     s->place = store_place_lmdb(c->snap_dir, BACKEND_MAP_BYTES_DEFAULT, c->no_sync);
-    enum err e = backend_lmdb_open(c->snap_dir, BACKEND_MAP_BYTES_DEFAULT, c->no_sync, &backend, &ec);
+    e = backend_lmdb_open(c->snap_dir, BACKEND_MAP_BYTES_DEFAULT, c->no_sync, &backend, &ec);
     if (e != OK) {
         heal_after_open(s->heal, e);
         server_die(s, e, ec.text);
@@ -362,6 +367,7 @@ void server_run(struct server *s)
              F_STRS("advertise-client-urls", (const char *const *)s->config.advertise_client),
              F_STRS("listen-client-urls", (const char *const *)s->config.listen_client));
     member_start(s->member);
+    struct claim_watch *watch = claim_watch_start(s);
     for (unsigned i = 1; i < n; i++) {
         ASSERT(pthread_create(&s->threads[i], NULL, loop_main, s->loops[i]) == 0);
     }
@@ -375,6 +381,7 @@ void server_run(struct server *s)
     member_stop(s->member);
     server_stop_peers(s);
     backup_stop(s->backup);
+    claim_watch_stop(&watch);
 }
 
 void server_tear_down(struct server *s)

@@ -9,6 +9,11 @@
 static const struct {
     const char *words, *next_step;
 } steps[] = {
+    {"the data directory belongs to member",
+     "check --data-dir and --wal-dir; if this is a copy, move it away and start with "
+     "--initial-cluster-state=existing, which fetches the data; if that member has moved here, "
+     "stop its old process and run `pintlectl member update`; to open a copy as a cluster of its "
+     "own, use --force-new-cluster"},
     {"address already in use",
      "stop the program that listens there (`ss -ltnp` names it), or choose another port"},
     {"cannot assign requested address",

@@ -1,0 +1,234 @@
+/* claim.c - see claim.h.
+ *
+ * The directory's member list may be old: the member may have been down during `member update`.
+ * Where flags and directory disagree, a running member's list therefore decides.
+ */
+#include "tools/pintle/claim.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "raft/member/owner.h"
+#include "tools/pintle/cluster.h"
+#include "tools/pintle/own_address.h"
+#include "tools/pintle/past.h"
+#include "tools/pintle/remote.h"
+#include "wal/repair.h"
+
+#define ASK_MS 1000u
+/* For a directory that is no copy, at its own URL. Behind a NAT that URL may be silent at every
+ * restart. claim_watch.c finds an owner that answers later. */
+#define QUICK_ASK_MS 250u
+
+struct inquiry {
+    const struct config *config;
+    const struct directory_owner *directory;
+    struct owner_claim claim;
+    struct founders named;      /* by --initial-cluster; a restart does not depend on it */
+    struct remote_cluster live; /* n is 0: no member of this cluster has answered */
+};
+
+static void read_named(const struct config *c, struct founders *out)
+{
+    struct err_ctx ignored = {{0}};
+    if (founders_parse(c->initial_cluster, c->cluster_token, out, &ignored) != OK) {
+        founders_deinit(out);
+        *out = (struct founders){0};
+    }
+}
+
+static bool is_at_own_url(const struct inquiry *q, const struct member_info *members, size_t n)
+{
+    const struct member_info *owner = owner_find(members, n, q->claim.member_id);
+    return owner != NULL && owner_has_url(owner, q->claim.peer_urls);
+}
+
+/* The list of a lagging member, or of the cluster that --force-new-cluster has left. */
+static bool is_outdated(const struct inquiry *q, const struct remote_cluster *answer)
+{
+    for (size_t i = 0; i < answer->n; i++) {
+        if (engine_member_removed(q->directory->engine, answer->members[i].id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Keep the first list, or the first that has this member at its new URL. */
+static void ask(struct inquiry *q, const char *const *urls)
+{
+    struct remote_cluster answer = {0};
+    if (is_at_own_url(q, q->live.members, q->live.n) ||
+        remote_members(&q->config->dial, urls, ASK_MS, NULL, &answer, NULL) != OK) {
+        return;
+    }
+    if (answer.id == q->directory->id.cluster_id && !is_outdated(q, &answer) &&
+        owner_find(answer.members, answer.n, q->claim.member_id) != NULL &&
+        (q->live.n == 0 || is_at_own_url(q, answer.members, answer.n))) {
+        remote_cluster_deinit(&q->live);
+        q->live = answer;
+    } else {
+        remote_cluster_deinit(&answer);
+    }
+}
+
+static void ask_others(struct inquiry *q)
+{
+    const struct directory_owner *d = q->directory;
+    for (size_t i = 0; i < d->n_members; i++) {
+        if (d->members[i].id != q->claim.member_id) {
+            ask(q, (const char *const *)d->members[i].peer_urls);
+        }
+    }
+    for (size_t i = 0; i < q->named.n && q->live.n == 0; i++) {
+        bool known = strcmp(q->named.peers[i].name, q->claim.name) == 0;
+        for (size_t k = 0; k < d->n_members; k++) {
+            known = known || (d->members[k].id != q->claim.member_id &&
+                              owner_has_url(&d->members[k], q->named.peers[i].peer_urls));
+        }
+        if (!known) {
+            ask(q, q->named.peers[i].peer_urls);
+        }
+    }
+}
+
+/* A copy that was made before `member add` does not list the new member. The flags list both. */
+static enum err check_named(const struct inquiry *q, const struct member_info *owner,
+                            struct err_ctx *ec)
+{
+    const struct member_peer *self = founders_named(&q->named, q->claim.name);
+    const struct member_peer *other = founders_named(&q->named, owner->name);
+    if (self == NULL || other == NULL || other == self || !owner_has_url(owner, other->peer_urls) ||
+        owner_has_url(owner, q->claim.peer_urls)) {
+        return OK;
+    }
+    return err_set(ec, ERR_FOREIGN,
+                   "the data directory belongs to member %" PRIx64 " (\"%s\" at %s), which "
+                   "--initial-cluster lists beside this member, \"%s\"",
+                   owner->id, owner->name, other->peer_urls[0], self->name);
+}
+
+static bool is_copy(const struct config *c)
+{
+    struct wal_identity id;
+    uint64_t stamp = 0;
+    return wal_witness_owner(vfs_real(), c->wal_dir, &id, &stamp, NULL) == OK &&
+           stamp != past_directory_stamp(c->wal_dir);
+}
+
+static enum err check_stopped(const struct inquiry *q, const struct member_info *owner,
+                              uint64_t timeout_ms, struct err_ctx *ec)
+{
+    for (char *const *url = owner->peer_urls; *url != NULL; url++) {
+        if (remote_is_member(&q->config->dial, *url, q->directory->id, timeout_ms)) {
+            return claim_twin(owner, *url, ec);
+        }
+    }
+    return OK;
+}
+
+static enum err judge(struct inquiry *q, bool advertises, struct err_ctx *ec)
+{
+    const struct member_info *members = q->directory->members;
+    size_t n = q->directory->n_members;
+    const struct member_info *owner = owner_find(members, n, q->claim.member_id);
+    if (owner != NULL && own_address_among(owner->peer_urls, q->config->listen_peer, false)) {
+        return OK;
+    }
+    bool as_listed = is_at_own_url(q, members, n) ||
+                     (!advertises && owner != NULL && strcmp(owner->name, q->claim.name) == 0 &&
+                      owner_check(members, n, &q->claim, NULL) == OK);
+    if (!as_listed) {
+        ask_others(q);
+    }
+    if (q->live.n > 0) {
+        members = q->live.members;
+        n = q->live.n;
+        owner = owner_find(members, n, q->claim.member_id);
+    }
+    enum err e = owner_check(members, n, &q->claim, ec);
+    if (e == OK && owner != NULL) {
+        e = check_named(q, owner, ec);
+    }
+    /* The copy of a sole member talks to nobody. */
+    if (e == OK && owner != NULL && n > 1) {
+        e = check_stopped(q, owner, as_listed && !is_copy(q->config) ? QUICK_ASK_MS : ASK_MS, ec);
+    }
+    return e;
+}
+
+static enum err inquire(struct config *c, const struct directory_owner *d, struct err_ctx *ec)
+{
+    /* The default URL says nothing about this member, and may be a neighbour's. */
+    bool advertises = flag_is_set(&c->flags, "initial-advertise-peer-urls");
+    char **urls = advertises ? c->advertise_peer : c->listen_peer;
+    struct inquiry q = {.config = c,
+                        .directory = d,
+                        .claim = {d->id.member_id, c->name, (const char *const *)urls}};
+    read_named(c, &q.named);
+    enum err e = judge(&q, advertises, ec);
+    founders_deinit(&q.named);
+    remote_cluster_deinit(&q.live);
+    return e;
+}
+
+enum err claim_check(struct config *c, struct directory_owner *d, struct err_ctx *ec)
+{
+    enum err e = inquire(c, d, ec);
+    if (e != OK && !d->is_current) { /* the store may lack the latest change of membership */
+        directory_owner_deinit(d);
+        e = directory_owner_read(c, true, d) ? inquire(c, d, ec) : OK;
+    }
+    if (e != OK) {
+        (void)claim_compare_cluster(c, d->id.cluster_id);
+    }
+    return e;
+}
+
+enum err claim_twin(const struct member_info *owner, const char *url, struct err_ctx *ec)
+{
+    return err_set(ec, ERR_FOREIGN,
+                   "the data directory belongs to member %" PRIx64 " (\"%s\"), which is running "
+                   "at %s",
+                   owner->id, owner->name, url);
+}
+
+static bool lists_this_process(const struct config *c, const struct remote_cluster *answer)
+{
+    for (size_t i = 0; i < answer->n; i++) {
+        if (owner_has_url(&answer->members[i], (const char *const *)c->advertise_peer)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool claim_compare_cluster(const struct config *c, uint64_t cluster_id)
+{
+    struct founders named;
+    read_named(c, &named);
+    bool answered = false;
+    bool confirmed = false;
+    uint64_t other_id = 0;
+    for (size_t i = 0; i < named.n && !confirmed; i++) {
+        struct remote_cluster answer = {0};
+        if (strcmp(named.peers[i].name, c->name) != 0 &&
+            remote_members(&c->dial, named.peers[i].peer_urls, ASK_MS, NULL, &answer, NULL) == OK) {
+            answered = true;
+            confirmed = answer.id == cluster_id;
+            other_id = lists_this_process(c, &answer) ? answer.id : other_id;
+        }
+        remote_cluster_deinit(&answer);
+    }
+    founders_deinit(&named);
+    if (!confirmed && other_id != 0) {
+        log_warn(c->log, "the data directory is of another cluster than the members in the flags",
+                 F_STR("data-dir", c->data_dir), F_HEX("local-member-cluster-id", cluster_id),
+                 F_HEX("remote-cluster-id", other_id),
+                 F_STR("next-step", "to join them, check --data-dir, or move this directory away "
+                                    "and start with --initial-cluster-state=existing; if this one "
+                                    "holds a restore, restore the other members too"));
+    }
+    return answered;
+}

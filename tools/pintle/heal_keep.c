@@ -1,0 +1,142 @@
+/* heal_keep.c - the stores that are set aside. See heal.h.
+ *
+ * A store that passes the check may be the only copy of some writes. It gets the name HEAL_KEPT
+ * with a new number, and only an operator deletes it. Each step is one rename, so a crash leaves
+ * the file under one of its two names.
+ */
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "engine/check.h"
+#include "raft/member/space.h"
+#include "tools/migrate/files.h"
+#include "tools/pintle/heal_internal.h"
+
+static struct file_path full_path(const struct heal *h, const char *name)
+{
+    char dir[PATH_MAX];
+    const char *given = h->server->config.snap_dir;
+    return files_join(realpath(given, dir) != NULL ? dir : given, name);
+}
+
+/* 0: `name` is not that of a kept store. */
+static unsigned long number_of(const char *name)
+{
+    return strstr(name, HEAL_KEPT) == name ? strtoul(name + strlen(HEAL_KEPT), NULL, 10) : 0;
+}
+
+static void note_highest(void *arg, const char *name)
+{
+    unsigned long *highest = arg;
+    *highest = number_of(name) > *highest ? number_of(name) : *highest;
+}
+
+static void list_names(struct heal *h, void (*each)(void *arg, const char *name), void *arg)
+{
+    struct vfs *v = vfs_real();
+    struct err_ctx ec = {{0}};
+    enum err e = v->ops->list(v, h->server->config.snap_dir, each, arg, &ec);
+    if (e != OK) {
+        server_restart(h->server, e, ec.text);
+    }
+}
+
+static void report(void *arg, const char *name)
+{
+    const struct heal *h = arg;
+    if (number_of(name) > 0) {
+        log_warn(h->server->config.log, "a sound store that a repair has replaced is kept",
+                 F_STR("path", full_path(h, name).text),
+                 F_STR("next-step", "it may hold writes that the cluster lacks: read it with "
+                                    "`pintleutl snapshot restore --skip-hash-check`, or delete it"));
+    }
+}
+
+void heal_keep_sound(struct heal *h, const char *name)
+{
+    if (!heal_file_exists(h, name)) {
+        return;
+    }
+    unsigned long highest = 0;
+    list_names(h, note_highest, &highest);
+    char *kept = xasprintf(HEAL_KEPT "%lu", highest + 1);
+    heal_file_rename(h, name, kept);
+    report(h, kept);
+    free(kept);
+}
+
+void heal_report_kept(struct heal *h)
+{
+    list_names(h, report, h);
+}
+
+/* Earlier releases gave diverged stores the name of the evidence too. */
+static void rescue_evidence(struct heal *h)
+{
+    struct store_check check = {0};
+    struct err_ctx ec = {{0}};
+    if (heal_file_exists(h, HEAL_EVIDENCE) &&
+        store_check_file(full_path(h, HEAL_EVIDENCE).text, &check, &ec) != ERR_CORRUPT &&
+        !check.bad_sector) {
+        heal_keep_sound(h, HEAL_EVIDENCE);
+    }
+}
+
+/* A rebuild that fails early must not replace the store that it was to repair. */
+void heal_keep_damaged(struct heal *h, const char *reason)
+{
+    rescue_evidence(h);
+    if (heal_file_exists(h, HEAL_REBUILDING) && heal_file_exists(h, HEAL_EVIDENCE)) {
+        heal_file_mark(h, LAYOUT_STORE, false);
+    } else {
+        heal_file_rename(h, LAYOUT_STORE, HEAL_EVIDENCE);
+        heal_file_mark(h, HEAL_REBUILDING, true);
+    }
+    repair_step(h->server->repairs, REPAIR_STORE, "set-aside",
+                "the store is damaged, and is kept as " HEAL_EVIDENCE ": %s", reason);
+}
+
+static void on_flushed(struct member_op *op)
+{
+    heal_answered(CONTAINER_OF(op, struct heal, flush));
+}
+
+enum err heal_commit_store(struct heal *h, struct err_ctx *ec)
+{
+    h->flush = (struct member_op){.kind = MEMBER_FLUSH, .done = on_flushed};
+    h->n_unanswered = 1; /* no answer is under way */
+    enum err e = member_submit(h->server->member, &h->flush);
+    if (e == OK) {
+        e = heal_wait(h) ? h->flush.err : ERR_STOPPED;
+    }
+    if (e != OK) {
+        return err_set(ec, e, "cannot commit the store: %s", err_text(e));
+    }
+    /* LMDB leaves the last commit's meta page to the next sync. */
+    e = files_sync(full_path(h, LAYOUT_STORE).text, ec);
+    if (e == ERR_IO) {
+        server_restart(h->server, e, ec->text);
+    }
+    return e;
+}
+
+enum err heal_check_room(struct heal *h, struct err_ctx *ec)
+{
+    struct vfs *v = vfs_real();
+    struct stat st;
+    uint64_t free_bytes = 0;
+    if (fstatat(h->dir, LAYOUT_STORE, &st, 0) != 0 ||
+        v->ops->free_bytes(v, h->server->config.snap_dir, &free_bytes, NULL) != OK) {
+        return OK; /* the copy finds out */
+    }
+    uint64_t needed_bytes = (uint64_t)(st.st_size + SPACE_LOW_BYTES);
+    if (free_bytes >= needed_bytes) {
+        return OK;
+    }
+    return err_set(ec, ERR_NO_DISK,
+                   "the repair needs %" PRIu64 " free bytes and the disk has %" PRIu64
+                   "; no kept store is deleted: make room, or move %s* elsewhere",
+                   needed_bytes, free_bytes, full_path(h, HEAL_KEPT).text);
+}

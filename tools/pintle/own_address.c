@@ -1,0 +1,72 @@
+/* own_address.c - see own_address.h. */
+#include "tools/pintle/own_address.h"
+
+#include <netdb.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+
+static const char *address_of(const char *url)
+{
+    const char *mark = strstr(url, "://");
+    return mark != NULL ? mark + strlen("://") : url;
+}
+
+static bool can_bind(const char *host, const char *port)
+{
+    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV,
+                                   .ai_socktype = SOCK_STREAM};
+    struct addrinfo *found = NULL;
+    if (getaddrinfo(strcmp(host, "localhost") == 0 ? "127.0.0.1" : host, port, &hints, &found) != 0) {
+        return false;
+    }
+    const int on = 1;
+    int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool bound = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+                 bind(fd, found->ai_addr, found->ai_addrlen) == 0;
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    freeaddrinfo(found);
+    return bound;
+}
+
+static bool is_wildcard(const char *address, const char *colon_port)
+{
+    const char *colon = strrchr(address, ':');
+    return colon != NULL && strcmp(colon, colon_port) == 0 &&
+           (strstr(address, "0.0.0.0:") == address || strstr(address, "[::]:") == address);
+}
+
+static bool leads_to(const char *url, const char *listen_url, bool listening)
+{
+    if (strstr(url, "unix") == url) {
+        return strcmp(url, listen_url) == 0;
+    }
+    const char *address = address_of(url);
+    const char *listener = address_of(listen_url);
+    const char *colon = strrchr(address, ':');
+    if (colon == NULL || (strcmp(address, listener) != 0 && !is_wildcard(listener, colon))) {
+        return false;
+    }
+    size_t bracket = address[0] == '[' && colon[-1] == ']';
+    char *host = xstrndup(address + bracket, (size_t)(colon - address) - 2 * bracket);
+    bool local = can_bind(host, listening ? "0" : colon + 1);
+    free(host);
+    return local;
+}
+
+bool own_address_among(char *const *urls, char *const *listen, bool listening)
+{
+    for (; *urls != NULL; urls++) {
+        for (char *const *listener = listen; *listener != NULL; listener++) {
+            if (leads_to(*urls, *listener, listening)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}

@@ -1,0 +1,17 @@
+/* own_address.h - does a peer URL lead to this process?
+ *
+ * What        Decides from --listen-peer-urls and this host's addresses. It resolves no name and
+ *             sends nothing, so a name, a NAT and a load balancer give "not known".
+ * Callers     tools/pintle/claim.c, claim_watch.c.
+ * Thread      any.
+ */
+#ifndef TOOLS_PINTLE_OWN_ADDRESS_H
+#define TOOLS_PINTLE_OWN_ADDRESS_H
+
+#include <stdbool.h>
+
+/* Whether one of `urls` is known to lead to a listener on one of `listen`; both end with NULL.
+ * Unless this process is `listening` already, the port must be free. */
+bool own_address_among(char *const *urls, char *const *listen, bool listening);
+
+#endif
