@@ -15,6 +15,7 @@
 #include <uv.h>
 
 #include "api/etcd/corrupt_rules.h"
+#include "api/etcd/question_history.h"
 #include "api/http/work.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -38,6 +39,7 @@ struct check {
     size_t n_alarms;
     struct corrupt_answer *answers; /* owned, and so are the questions */
     struct peer_question *questions;
+    struct question_type type;
     size_t n, n_left;
 };
 
@@ -229,6 +231,7 @@ static void ask_all(struct check *k, int64_t revision)
         }
     }
     free(members);
+    k->type = question_type_of(s->engine, "application/json");
     k->n_left = k->n;
     if (k->n == 0 || s->peers == NULL) {
         k->n = 0;
@@ -237,7 +240,7 @@ static void ask_all(struct check *k, int64_t revision)
     }
     for (size_t i = 0; i < k->n; i++) {
         struct peer_question *q = &k->questions[i];
-        *q = (struct peer_question){.member = k->answers[i].member, .method = "GET", .path = "/members/hashkv", .content_type = "application/json",
+        *q = (struct peer_question){.member = k->answers[i].member, .method = "GET", .path = "/members/hashkv", .content_type = k->type.text,
                                     .timeout_ms = (uint32_t)member_request_timeout_ms(s->member), .loop = k->loop->loop, .answered = on_answer, .arg = k};
         bytes_printf(&q->body, "{\"revision\":%" PRId64 "}", revision);
         peer_ask_member(s->peers, q); /* answers come through the loop, never from here */

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <uv.h>
 
+#include "api/etcd/question_history.h"
 #include "api/http/work.h"
 #include "base/mem.h"
 #include "engine/membership.h"
@@ -322,6 +323,10 @@ static void serve_hash(struct etcd_server *s, struct http_exchange *x, const str
     const char *theirs = http_request_header(r, "X-Etcd-Cluster-ID");
     if (theirs[0] != '\0' && strcmp(theirs, own) != 0) {
         send_error(x, 412, NULL, "cluster ID mismatch");
+        return;
+    }
+    if (question_is_foreign(s->engine, r)) {
+        send_error(x, 412, NULL, QUESTION_HISTORY_REFUSAL);
         return;
     }
     int64_t revision = 0;

@@ -201,8 +201,9 @@ class Divergence(Case):
         """The values of a new sole member that is restored from `path`, by key."""
         with Cluster(1) as reader:
             member, = reader.members
-            subprocess.run([PROGRAMS / "pintleutl", "snapshot", "restore", path, "--skip-hash-check",
-                            "--data-dir", member.data_dir, "--name", member.name,
+            subprocess.run([PROGRAMS / "pintleutl", "snapshot", "restore", path,
+                            "--skip-hash-check", "--data-dir", member.data_dir,
+                            "--name", member.name,
                             "--initial-cluster", f"{member.name}={member.peer_url}",
                             "--initial-advertise-peer-urls", member.peer_url],
                            check=True, capture_output=True)
@@ -214,12 +215,10 @@ class Divergence(Case):
         victim, *_ = self.start(3)
         served = []
         for number in 1, 2:
-            victim.stop()
-            alter(victim, self.key, f"own-{number}")
-            victim.start("--digest-interval=0")
             for _ in range(20):
                 self.cluster.until("a write", lambda: self.cluster.put(victim))
             victim.kill()  # the last writes are only in its log
+            alter(victim, self.key, f"own-{number}")
             served.append({b64(key) for key in self.cluster.acknowledged})
             victim.start()
             wait_said(victim, CONFIRMED)
@@ -271,6 +270,31 @@ class Divergence(Case):
             answer = self.cluster.until(
                 "a read", lambda m=member: m.ask("kv/range", {"key": b64(self.key)}))
             self.assertEqual(answer["kvs"][0]["value"], b64(member.name))
+
+    def test_a_member_of_another_history_is_not_compared(self):
+        old, *others = members = self.start(3, (*COMPARING, "--corrupt-check-time=100ms"))
+        for member in members:
+            member.stop()
+        self.cluster.acknowledged.clear()
+        for member in others:
+            shutil.rmtree(member.data_dir)
+            member.start()
+        self.cluster.write(40)
+        leader = self.cluster.leader()
+        old.start()
+        wait_said(leader, '"error":"history mismatch', 5)  # the answers to HashKV
+        self.assertEqual(self.alarms(leader), [])
+        for member in members:
+            self.assertNotIn("found another digest", member.said())
+        header = self.cluster.until("a status", leader.status)["header"]
+        cluster, own = (f"{int(header[name]):x}" for name in ("cluster_id", "member_id"))
+        for path, suffix, status in (("digest", "", 200), ("digest", "; history=1", 412),
+                                     ("resync", "", 409), ("resync", "; history=1", 412)):
+            connection = http.client.HTTPConnection(leader.peer_url.removeprefix("http://"))
+            self.addCleanup(connection.close)
+            connection.request("POST", f"/pintle/{path}?to={own}", "", {
+                "X-Etcd-Cluster-ID": cluster, "Content-Type": f"application/octet-stream{suffix}"})
+            self.assertEqual(connection.getresponse().status, status, path)
 
     def test_records_are_not_on_offer_while_no_member_differs(self):
         member, = self.start(1)

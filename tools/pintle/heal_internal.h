@@ -7,6 +7,7 @@
 #ifndef TOOLS_PINTLE_HEAL_INTERNAL_H
 #define TOOLS_PINTLE_HEAL_INTERNAL_H
 
+#include "api/etcd/question_history.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "tools/migrate/layout.h"
@@ -51,6 +52,7 @@ struct heal {
     bool diverged;            /* LAYOUT_DIVERGED exists */
     int64_t doubted_revision; /* agreement below it confirms nothing */
     struct peer_question questions[ENGINE_CONF_MAX];
+    struct question_type question_type;
     struct loop_item admit, give_up;
     struct member_op alarm, flush;
 

@@ -49,8 +49,9 @@ static void report(void *arg, const char *name)
     if (number_of(name) > 0) {
         log_warn(h->server->config.log, "a sound store that a repair has replaced is kept",
                  F_STR("path", full_path(h, name).text),
-                 F_STR("next-step", "it may hold writes that the cluster lacks: read it with "
-                                    "`pintleutl snapshot restore --skip-hash-check`, or delete it"));
+                 F_STR("next-step",
+                       "it may hold writes that the cluster lacks: read it with "
+                       "`pintleutl snapshot restore --skip-hash-check`, or delete it"));
     }
 }
 

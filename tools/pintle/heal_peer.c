@@ -32,10 +32,11 @@ void heal_question(struct heal *h, size_t i, uint64_t member, const char *path, 
     struct peer_question *q = &h->questions[i];
     bytes_deinit(&q->body);
     bytes_deinit(&q->answer);
+    h->question_type = question_type_of(member_engine(h->server->member), CONTENT_TYPE);
     *q = (struct peer_question){
         .member = member,
         .method = "POST",
-        .content_type = CONTENT_TYPE,
+        .content_type = h->question_type.text,
         .timeout_ms = timeout_ms,
         .loop = h->server->peer_loop,
         .answered = on_answer,
@@ -157,6 +158,8 @@ static void handle(void *arg, struct http_exchange *x, const struct http_request
         refuse(x, 400, "malformed question");
     } else if (!is_addressed_here(&h->server->origin, r)) {
         refuse(x, 412, "cluster ID or member ID mismatch");
+    } else if (question_is_foreign(member_engine(h->server->member), r)) {
+        refuse(x, 412, QUESTION_HISTORY_REFUSAL);
     } else if (digest) {
         serve_digest(h, x);
     } else {
