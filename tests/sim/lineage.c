@@ -119,9 +119,11 @@ struct sim_history *lineage_of(const struct node *n)
 static void bind(struct node *n, struct sim_history *h)
 {
     struct wound *w = &n->wound;
-    if (w->history != NULL &&
-        w->history != h) { /* its loss and its older copy are of another one */
+    if (w->history != NULL && w->history != h) {
+        /* What damage took from it, its votes included, was of another history. */
+        w->history = h;
         w->index = 0;
+        n->vote_term = 0;
     }
     if (w->copy_history != h) {
         backend_mem_disk_destroy(&w->store_copy);
