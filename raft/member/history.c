@@ -149,10 +149,10 @@ static bool lacks_restored_state(const struct member *m, const struct raft_stamp
            matching_term(m, message) != 0;
 }
 
-/* The member has run in the sender's history, so it has lost its data. Raft cannot tell once the
+/* The member has run in the sender's history, and has begun empty since. Raft cannot tell once the
  * member has voted in another founding, because that ends a founder's doubt. */
-static bool has_lost_history(const struct member *m, const struct raft_stamp *own,
-                             const struct raft_stamp *peer)
+static bool has_begun_anew(const struct member *m, const struct raft_stamp *own,
+                           const struct raft_stamp *peer)
 {
     struct raft_status status;
     raft_status(m->raft, &status);
@@ -197,11 +197,14 @@ bool history_admits(struct member *m, struct raft_message *message)
         return true;
     }
     struct raft_stamp own = stamp_for(m, message->from);
-    if (stamp_is_foreign(&own, peer) || is_rival_founding(m, &own, message)) {
+    /* A first entry of its own may be committed, so the member keeps it. */
+    bool anew = has_begun_anew(m, &own, peer);
+    if (stamp_is_foreign(&own, peer) || is_rival_founding(m, &own, message) ||
+        (anew && own.name != 0)) {
         meet_stranger(m, &own, message);
         return must_stop(m, &own, message);
     }
-    if (has_lost_history(m, &own, peer)) {
+    if (anew) {
         raft_doubt_contradicted(m->raft, message);
     }
     if (stamp_outranks(&own, peer)) {
