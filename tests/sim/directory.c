@@ -28,6 +28,7 @@ static void exchange(struct node *n, struct directory *d)
     SWAP(forked);
     SWAP(asks);
     SWAP(existing);
+    SWAP(invited);
     SWAP(maybe_valid);
     SWAP(recovery_cut);
     SWAP(log_restarted);
@@ -117,6 +118,7 @@ bool directory_outdate(const struct node *n, const struct sim_history *h)
             d->outdated = true;
             any = true;
         }
+        any = any || (d->owner == n->id && d->wound.history == h);
     }
     return any;
 }

@@ -23,7 +23,7 @@ struct directory {
     struct wound wound;
     enum raft_doubt doubt_if_empty;
     uint64_t directory_stamp, maybe_from, promised_term, vote_term, vote;
-    bool booted, forked, asks, existing, maybe_valid, recovery_cut, log_restarted;
+    bool booted, forked, asks, existing, invited, maybe_valid, recovery_cut, log_restarted;
 };
 
 /* These three stop the member, and put its directory on the shelf. */
@@ -36,7 +36,8 @@ void directory_mount(struct node *n, struct directory *d);
 
 /* Before a start on an empty directory: learn from the peers what tools/pintle/past.c would. */
 void directory_ask_peers(struct node *n);
-/* Mark the member's shelved directories of `h` as outdated. False: it has none. */
+/* Mark the member's shelved directories of `h` as outdated. False: it has none, and had none that
+ * was damaged since. */
 bool directory_outdate(const struct node *n, const struct sim_history *h);
 /* A shelved directory of the member has voted in `h`, or at its start, in `term` or later. */
 bool directory_shelf_voted(const struct node *n, const struct sim_history *h, uint64_t term);

@@ -119,6 +119,11 @@ struct sim_history *lineage_of(const struct node *n)
 static void bind(struct node *n, struct sim_history *h)
 {
     struct wound *w = &n->wound;
+    if (n->history->source != NULL && !n->invited && w->history == NULL &&
+        h->model.n >= first_elected(n->sim)) {
+        sim_violation(n->sim, "history", "%s was restored, and returns to history %u", n->name,
+                      h->number);
+    }
     if (w->history != NULL && w->history != h) {
         /* What damage took from it, its votes included, was of another history. */
         w->history = h;
@@ -186,14 +191,27 @@ void lineage_opened(struct node *n)
         n->history = applied == 0 ? s->empty : n->history->start;
     }
     n->reported = false;
+    n->seen_running = 0;
     memset(n->heard, 0, sizeof(n->heard));
 }
 
 /* --- what members say and do --- */
 
+static void note_running(struct node *n)
+{
+    for (unsigned i = 0; i < n->sim->set.n_founders; i++) {
+        if ((n->seen_running >> i & 1u) == 0 && node_lists_as_run(n, n->sim->nodes[i].id)) {
+            n->seen_running |= 1u << i;
+        }
+    }
+}
+
 void lineage_observe(struct node *n)
 {
     struct sim *s = n->sim;
+    if (has_mistakes(s) && engine_applied_index(member_engine(n->m)) != n->checked_applied) {
+        note_running(n);
+    }
     char text[REPAIR_TEXT_BYTES];
     if (n->reported || !repair_status(n->repairs, REPAIR_HISTORY, text)) {
         return;

@@ -5,8 +5,9 @@
  *             The first directory to apply such an entry begins a history. Entries are compared as
  *             opaque bytes; the names and stamps of the product are never read.
  * Invariants  A bound directory stays in its history, and takes entries only on top of that
- *             history's start. Only an empty one may take any snapshot. What a client was told of
- *             stays whole in some directory. Only histories that differ are reported.
+ *             history's start. Only an empty one may take any snapshot. A restored one does not
+ *             return to peers that have seen its member run. What a client was told of stays whole
+ *             in some directory. A report of another history needs a mistake.
  * Callers     tests/sim. In a world without mistakes every directory is of the one history.
  * Thread      one.
  */

@@ -19,6 +19,7 @@
 struct packet {
     uint64_t from, to;
     struct sim_history *history; /* the sender's */
+    bool invites;                /* the sender has never seen the receiver run */
     struct bytes bytes;
 };
 
@@ -32,6 +33,7 @@ struct transfer {
     struct engine_snapshot *reading; /* owned */
     struct snapshot_info info;
     struct sim_history *history; /* of what is read */
+    bool invites;                /* as in a packet */
     struct bytes db;
     uint64_t sum; /* of what was sent: the transport's own check */
     struct staged *staged; /* owned */
@@ -204,6 +206,7 @@ static void packet_event(struct sim *s, struct event *e)
     sim_note(s, to, hash64(p->bytes.data, p->bytes.len), "got %s from m%" PRIu64 ", term %" PRIu64 ", index %" PRIu64 ", %zu entries%s",
              raft_message_type_name(m->type), m->from & 0xffffu, m->term, m->index, m->n_entries, m->reject ? ", reject" : "");
     to->heard[from->slot] = p->history;
+    to->invited = to->invited || p->invites;
     member_receive(to->m, m);
     node_wake(to);
     drop_packet(e);
@@ -216,6 +219,7 @@ static void post(struct node *from, const struct node *to, const struct raft_mes
     p->from = from->id;
     p->to = m->to;
     p->history = lineage_of(from);
+    p->invites = (from->seen_running >> to->slot & 1u) == 0;
     peer_message_encode(m, &p->bytes);
     const struct wire *w = wire_of(s, from, to);
     if (w->cut || rng_chance(&s->rng, w->loss)) {
@@ -309,6 +313,7 @@ static void install_event(struct sim *s, struct event *e)
     x->staged = NULL;
     x->submitted = true;
     x->to->heard[x->from->slot] = x->history;
+    x->to->invited = x->to->invited || x->invites;
     sim_note(s, x->to, 0x1257a, "a snapshot of %" PRIu64 " goes in", x->info.index);
     node_wake(x->to);
 }
@@ -472,6 +477,8 @@ static void begin_transfer(struct node *n, struct raft_message *m)
     struct transfer *x = xcalloc(1, sizeof(*x));
     *x = (struct transfer){.sim = s, .next = s->transfers, .from = n, .from_life = n->life, .from_id = n->id, .to_id = m->to, .message = m};
     s->transfers = x;
+    const struct node *to = sim_node_of(s, m->to);
+    x->invites = to == NULL || (n->seen_running >> to->slot & 1u) == 0;
     x->op = (struct member_op){.kind = MEMBER_FLUSH, .done = on_flushed};
     if (member_submit(n->m, &x->op) != OK) {
         finish(x, false, "not taken");

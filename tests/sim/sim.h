@@ -117,6 +117,7 @@ struct node {
     bool removed; /* an entry that is committed removed it */
     bool forked;  /* its directory refuses to start, for a good reason */
     bool asks;    /* its directory began empty: the peers' answers decide how it starts */
+    bool invited;  /* its directory has heard from a peer that had never seen it run */
     bool existing; /* and its flags say that the cluster exists */
 
     /* Machine. */
@@ -202,6 +203,7 @@ struct node {
     bool lead_before; /* at the last judgement */
     uint64_t lead_term, lead_term_before, committed_before;
     bool heard_removed;
+    unsigned seen_running; /* slots that it listed as having run, before this turn */
     bool reported; /* this process has reported another history */
     uint64_t removed_at; /* simulated time at which it applied its own removal; 0: not */
     uint64_t up_since;
