@@ -9,6 +9,7 @@
 #include <openssl/evp.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,10 +18,12 @@
 #include "base/mem.h"
 #include "raft/member/space.h"
 #include "tools/backup/archive.h"
+#include "tools/backup/retention.h"
 
 #define TICK_MS 1000u
 #define RETRY_MS 30000u
-#define PIECE_BYTES ((size_t)1 << 20)
+#define PIECE_BYTES ARCHIVE_PIECE_BYTES
+#define GROWTH_SHARE 32u /* the store may grow by one such part between estimate and backup */
 #define RECORDS_URGENT_BYTES (ARCHIVE_FRAME_BYTES_MAX / 8) /* written without waiting for a tick */
 #define SCHEDULE_BYTES_MAX ((size_t)64 << 20)
 #define FREE_BYTES_MIN (2 * SPACE_LOW_BYTES) /* left to the member, which may share the disk */
@@ -38,6 +41,7 @@ struct backup {
     struct member_op flush;
     /* The thread's. */
     FILE *logs[N_LOGS];
+    struct retention retention;
     /* Shared. Flags are set before `news` is signalled under the lock. */
     atomic_bool stopping, flushed, has_gap;
     pthread_mutex_t lock;
@@ -64,18 +68,32 @@ static void report_failure(struct backup *b, const struct err_ctx *ec)
     log_error(b->config.log, "scheduled backup failed", F_STR("error", ec->text));
 }
 
+/* A disk that does not tell is tried. */
+static uint64_t free_bytes(const struct backup *b)
+{
+    uint64_t room = 0;
+    enum err e = vfs_real()->ops->free_bytes(vfs_real(), b->config.folder.path, &room, NULL);
+    return e == OK ? room : UINT64_MAX;
+}
+
 /* Small syncs: the member's log may share the disk, and would wait behind a large one. */
 static enum err write_frame(struct backup *b, FILE *file, struct slice content, struct err_ctx *ec)
 {
     const char *folder = b->config.folder.path;
-    uint64_t room = 0;
-    if (vfs_real()->ops->free_bytes(vfs_real(), folder, &room, NULL) == OK &&
-        room < FREE_BYTES_MIN + content.len) {
+    uint64_t room = free_bytes(b);
+    if (room < FREE_BYTES_MIN + content.len) {
         return err_set(ec, ERR_NO_DISK, "only %u MiB are free in %s", (unsigned)(room / SPACE_MIB),
                        folder);
     }
     bool written = archive_write_frame(file, content) && fdatasync(fileno(file)) == 0;
     return written ? OK : files_fail("write in", folder, ec);
+}
+
+static enum err write_label(struct backup *b, FILE *file, const struct backup_label *label,
+                            struct err_ctx *ec)
+{
+    bool written = backup_label_write(file, label) && fdatasync(fileno(file)) == 0;
+    return written ? OK : files_fail("write in", b->config.folder.path, ec);
 }
 
 /* --- the log --- */
@@ -141,6 +159,16 @@ static void rest(struct backup *b)
     write_records(b);
 }
 
+/* Long reading goes on only while the archive keeps pace and the member runs. */
+static bool keep_pace(void *arg)
+{
+    struct backup *b = arg;
+    if (b->logs[PREVIOUS] != NULL) { /* otherwise the entries wait for the next log */
+        write_records(b);
+    }
+    return !b->stopping;
+}
+
 static void announce(struct backup *b, atomic_bool *flag)
 {
     pthread_mutex_lock(&b->lock);
@@ -169,15 +197,58 @@ static enum err flush_store(struct backup *b, struct err_ctx *ec)
     return e == OK ? OK : err_set(ec, e, "flush the store: %s", err_text(e));
 }
 
-/* The store as `snapshot save` delivers it, with the SHA-256 at its end. */
-static enum err copy_store(struct backup *b, FILE *file, struct err_ctx *ec)
+/* Compresses the store without writing it. */
+static enum err measure_store(struct backup *b, uint64_t *bytes, struct err_ctx *ec)
 {
     struct engine_snapshot *snapshot = NULL;
     struct snapshot_info info;
     uint8_t *piece = xalloc(PIECE_BYTES);
+    *bytes = 0;
+    enum err e = engine_snapshot_open(member_engine(b->member), &snapshot, &info, ec);
+    for (size_t n = 1; e == OK && n > 0;) {
+        e = keep_pace(b) ? engine_snapshot_read(snapshot, piece, PIECE_BYTES, &n, ec) : ERR_STOPPED;
+        *bytes += e == OK ? archive_frame_bytes(slice_of(piece, n)) : 0;
+    }
+    engine_snapshot_close(&snapshot);
+    free(piece);
+    return e;
+}
+
+/* The store is measured only if it might not fit, since that takes as long as the backup. */
+static enum err make_room(struct backup *b, struct err_ctx *ec)
+{
+    const struct engine *engine = member_engine(b->member);
+    const uint64_t margin = FREE_BYTES_MIN + PIECE_BYTES;
+    uint64_t bytes = (uint64_t)engine_backend_stats(engine).in_use_bytes;
+    if (free_bytes(b) >= margin + 2 * bytes + ENGINE_FLUSH_BYTES) {
+        return OK;
+    }
+    enum err e = flush_store(b, ec);
+    e = e == OK ? measure_store(b, &bytes, ec) : e;
+    uint64_t needed = margin + bytes + bytes / GROWTH_SHARE;
+    uint64_t room = free_bytes(b);
+    if (e != OK || room >= needed || retention_make_room(&b->retention, needed - room)) {
+        return e;
+    }
+    return err_set(
+        ec, ERR_NO_DISK,
+        "only %u MiB are free in %s, and %u MiB are needed to leave %u MiB to the member",
+        (unsigned)(room / SPACE_MIB), b->config.folder.path, (unsigned)(needed / SPACE_MIB + 1),
+        (unsigned)(FREE_BYTES_MIN / SPACE_MIB));
+}
+
+/* The store as `snapshot save` delivers it, with the SHA-256 at its end, and then the label. */
+static enum err copy_store(struct backup *b, FILE *file, struct backup_label label,
+                           struct err_ctx *ec)
+{
+    struct engine_snapshot *snapshot = NULL;
+    struct snapshot_info info = {0};
+    uint8_t *piece = xalloc(PIECE_BYTES);
     EVP_MD_CTX *sum = EVP_MD_CTX_new();
     ASSERT(sum != NULL && EVP_DigestInit_ex(sum, EVP_sha256(), NULL) == 1);
     enum err e = engine_snapshot_open(member_engine(b->member), &snapshot, &info, ec);
+    label.index = info.index;
+    label.revision = engine_revision(member_engine(b->member));
     for (unsigned sum_bytes = 0; e == OK && sum_bytes == 0;) {
         size_t n = 0;
         e = b->stopping ? ERR_STOPPED : engine_snapshot_read(snapshot, piece, PIECE_BYTES, &n, ec);
@@ -189,7 +260,7 @@ static enum err copy_store(struct backup *b, FILE *file, struct err_ctx *ec)
     engine_snapshot_close(&snapshot);
     EVP_MD_CTX_free(sum);
     free(piece);
-    return e;
+    return e == OK ? write_label(b, file, &label, ec) : e;
 }
 
 static enum err create_file(const char *path, FILE **out, struct err_ctx *ec)
@@ -204,12 +275,19 @@ static enum err write_backup(struct backup *b, const char *stem, struct err_ctx 
     struct file_path partial = backup_file(stem, BACKUP_PARTIAL);
     struct file_path log = backup_file(stem, ARCHIVE_LOG);
     FILE *file = NULL;
-    const char *folder = b->config.folder.path;
-    enum err e = mkdir(folder, 0700) == 0 ? files_sync_parent(folder, ec) : OK;
-    e = e == OK ? create_file(partial.text, &file, ec) : e;
-    e = e == OK && b->config.archives_log ? create_file(log.text, &b->logs[NEWEST], ec) : e;
+    enum err e = create_file(partial.text, &file, ec);
+    if (e != OK) {
+        return e;
+    }
+    (void)flock(fileno(file), LOCK_EX); /* where locks fail, nobody can test them either */
+    struct backup_label label = retention_next_label(&b->retention);
+    label.has_log = b->config.archives_log;
+    if (label.has_log) {
+        e = create_file(log.text, &b->logs[NEWEST], ec);
+        e = e == OK ? write_label(b, b->logs[NEWEST], &label, ec) : e;
+    }
     e = e == OK ? flush_store(b, ec) : e;
-    e = e == OK ? copy_store(b, file, ec) : e;
+    e = e == OK ? copy_store(b, file, label, ec) : e;
     e = e == OK ? files_move(partial.text, backup_file(stem, ARCHIVE_SNAPSHOT).text, ec) : e;
     close_file(&file);
     if (e != OK) {
@@ -227,11 +305,14 @@ static enum err write_backup(struct backup *b, const char *stem, struct err_ctx 
 static bool back_up(struct backup *b, bool extra)
 {
     struct err_ctx ec = {{0}};
+    const char *folder = b->config.folder.path;
+    enum err e = mkdir(folder, 0700) == 0 ? files_sync_parent(folder, &ec) : OK;
+    e = e == OK ? make_room(b, &ec) : e;
     struct file_path stem = backup_stem(&b->config.folder, wall_ms(), extra);
     bool had_gap = atomic_exchange(&b->has_gap, false);
-    enum err e = write_backup(b, stem.text, &ec);
+    e = e == OK ? write_backup(b, stem.text, &ec) : e;
     if (e == OK) {
-        backup_prune(&b->config.folder, stem.text);
+        retention_prune(&b->retention, stem.text);
         gauge_set(b->last_success, (double)wall_ms() / 1e3);
         struct file_path path = backup_file(stem.text, ARCHIVE_SNAPSHOT);
         log_info(b->config.log, "saved scheduled backup", F_STR("path", path.text));
@@ -252,6 +333,7 @@ static void *run(void *arg)
     int64_t due_s = INT64_MAX;
     uint64_t retry_ms = 0; /* also the earliest time of the next extra snapshot */
     bool failed = false;
+    retention_open(&b->retention, (struct packed_pace){keep_pace, b});
     for (; !b->stopping; rest(b)) {
         int64_t now_s = (int64_t)(wall_ms() / 1000);
         bool due = now_s >= due_s;
@@ -319,7 +401,14 @@ enum err backup_create(const struct backup_config *config, struct backup **out, 
 void backup_start(struct backup *b, struct member *member)
 {
     if (b != NULL) {
+        struct engine *engine = member_engine(member);
         b->member = member;
+        b->retention = (struct retention){.folder = &b->config.folder,
+                                          .store_dir = b->config.store_dir,
+                                          .log = b->config.log,
+                                          .engine = engine,
+                                          .start_index = engine_applied_index(engine),
+                                          .start_revision = engine_revision(engine)};
         ASSERT(pthread_create(&b->thread, NULL, run, b) == 0);
         (void)pthread_setname_np(b->thread, "backup");
     }
@@ -336,6 +425,7 @@ void backup_stop(struct backup *b)
 void backup_destroy(struct backup **b)
 {
     if (*b != NULL) {
+        retention_close(&(*b)->retention);
         bytes_deinit(&(*b)->records);
         arena_destroy(&(*b)->arena);
         free(*b);

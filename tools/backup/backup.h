@@ -20,6 +20,7 @@ struct backup; /* opaque */
 struct backup_config {
     const char *schedule; /* a duration or a cron expression; "": none */
     struct backup_folder folder;
+    const char *store_dir; /* of the member; may be NULL */
     bool archives_log;
     struct logger *log;
     struct metrics *metrics;

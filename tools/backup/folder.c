@@ -1,14 +1,18 @@
 /* folder.c - see folder.h. */
 #include "tools/backup/folder.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/file.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "tools/backup/archive.h"
 
 #define STAMP_SHAPE "-00000000T000000.000Z"
 #define EXTRA "-extra"
 
-struct file_path backup_stem(const struct backup_folder *folder, uint64_t wall_ms, bool extra)
+static struct file_path stem_at(const struct backup_folder *folder, uint64_t wall_ms, bool extra)
 {
     char stamp[sizeof(STAMP_SHAPE)] = "";
     struct tm parts;
@@ -20,6 +24,38 @@ struct file_path backup_stem(const struct backup_folder *folder, uint64_t wall_m
     return stem;
 }
 
+struct file_path backup_stem(const struct backup_folder *folder, uint64_t wall_ms, bool extra)
+{
+    for (;; wall_ms++) { /* a clock that was set back meets its old names again */
+        struct file_path stem = stem_at(folder, wall_ms, extra);
+        if (!files_exist(backup_file(stem.text, BACKUP_PARTIAL).text) &&
+            !files_exist(backup_file(stem.text, ARCHIVE_SNAPSHOT).text) &&
+            !files_exist(backup_file(stem.text, ARCHIVE_LOG).text)) {
+            return stem;
+        }
+    }
+}
+
+struct backup_name backup_name_of(const char *stem)
+{
+    const char *slash = strrchr(stem, '/');
+    const char *name = slash == NULL ? stem : slash + 1;
+    size_t without_extra = archive_stem_length(name, EXTRA);
+    size_t end = without_extra > 0 ? without_extra : strlen(name);
+    struct backup_name found = {.is_extra = without_extra > 0};
+    if (end <= strlen(STAMP_SHAPE) || end > NAME_MAX) {
+        return found;
+    }
+    const char *at = name + end - strlen(STAMP_SHAPE);
+    for (const char *shape = STAMP_SHAPE; *shape != '\0'; shape++, at++) {
+        if (*shape == '0' ? *at < '0' || *at > '9' : *at != *shape) {
+            return found;
+        }
+    }
+    memcpy(found.member, name, end - strlen(STAMP_SHAPE));
+    return found;
+}
+
 struct file_path backup_file(const char *stem, const char *suffix)
 {
     struct file_path path;
@@ -29,53 +65,33 @@ struct file_path backup_file(const char *stem, const char *suffix)
     return path;
 }
 
-/* What follows the member and the stamp; NULL for any other name. */
-static const char *after_stamp(const struct backup_folder *folder, const char *name)
+static bool is_being_written(const char *path)
 {
-    if (strncmp(name, folder->member, strlen(folder->member)) != 0) {
-        return NULL;
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        return true; /* just finished, or another user's */
     }
-    const char *at = name + strlen(folder->member);
-    for (const char *shape = STAMP_SHAPE; *shape != '\0'; shape++, at++) {
-        if (*shape == '0' ? *at < '0' || *at > '9' : *at != *shape) {
-            return NULL;
-        }
-    }
-    return at;
-}
-
-void backup_prune(const struct backup_folder *folder, const char *newest)
-{
-    struct file_names list = {0};
-    uint64_t limit = folder->retention == 0 ? UINT64_MAX : folder->retention;
-    uint64_t n_scheduled = 0;
-    uint64_t n_extra = 0;
-    /* A folder that cannot be listed is tried again after the next backup. */
-    for (size_t i = files_list(folder->path, &list, NULL) == OK ? list.n : 0; i-- > 0;) {
-        const char *suffix = after_stamp(folder, list.names[i]);
-        if (suffix == NULL) {
-            continue;
-        }
-        bool extra = strncmp(suffix, EXTRA, strlen(EXTRA)) == 0;
-        suffix += extra ? strlen(EXTRA) : 0;
-        bool goes = strcmp(suffix, BACKUP_PARTIAL) == 0;
-        if (strcmp(suffix, ARCHIVE_SNAPSHOT) == 0) {
-            goes = n_scheduled >= limit || (extra && n_extra >= limit);
-            n_scheduled += !extra;
-            n_extra += extra;
-        }
-        struct file_path path = files_join(folder->path, list.names[i]);
-        struct file_path stem = path;
-        stem.text[archive_stem_length(stem.text, suffix)] = '\0';
-        if (goes && strcmp(stem.text, newest) != 0) {
-            files_remove(backup_file(stem.text, ARCHIVE_LOG).text);
-            files_remove(path.text);
-        }
-    }
-    files_names_deinit(&list);
+    bool locked = flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    (void)close(fd); /* only locked */
+    return locked;
 }
 
 void backup_drop_unfinished(const struct backup_folder *folder)
 {
-    backup_prune(&(struct backup_folder){.path = folder->path, .member = folder->member}, "");
+    struct file_names list = {0};
+    /* A folder that cannot be listed is tried again after the next backup. */
+    for (size_t i = files_list(folder->path, &list, NULL) == OK ? list.n : 0; i-- > 0;) {
+        struct file_path path = files_join(folder->path, list.names[i]);
+        struct file_path stem = path;
+        stem.text[archive_stem_length(stem.text, BACKUP_PARTIAL)] = '\0';
+        if (stem.text[0] == '\0' || strcmp(backup_name_of(stem.text).member, folder->member) != 0 ||
+            is_being_written(path.text)) {
+            continue;
+        }
+        if (!files_exist(backup_file(stem.text, ARCHIVE_SNAPSHOT).text)) {
+            files_remove(backup_file(stem.text, ARCHIVE_LOG).text);
+        }
+        files_remove(path.text);
+    }
+    files_names_deinit(&list);
 }

@@ -1,10 +1,10 @@
-/* folder.h - the names of a member's backups, and their retention.
+/* folder.h - the names of a member's backups.
  *
- * What        A stem is MEMBER-20261225T043000.000Z. Backups outside the schedule add "-extra". They
- *             are counted apart, so that repeated restarts cannot push the scheduled ones out.
- * Callers     backup.c.
- * Thread      the backup's.
- * Invariants  Only names of exactly this form and of this member are ever removed.
+ * What        A stem is MEMBER-20261225T043000.000Z. Backups outside the schedule add "-extra".
+ * Callers     tools/backup; pintleutl's restore to a revision.
+ * Thread      any.
+ * Invariants  The writer of an unfinished backup holds a lock on it: members of other clusters may
+ *             use the same folder and the same name.
  */
 #ifndef TOOLS_BACKUP_FOLDER_H
 #define TOOLS_BACKUP_FOLDER_H
@@ -19,13 +19,18 @@ struct backup_folder {
     uint64_t retention; /* backups of each kind to keep; 0: all */
 };
 
-/* The path of a new backup, without a suffix. */
+struct backup_name {
+    char member[NAME_MAX + 1]; /* "": the stem has another form */
+    bool is_extra;
+};
+
+/* The path of a new backup, without a suffix. No file has that stem yet. */
 struct file_path backup_stem(const struct backup_folder *folder, uint64_t wall_ms, bool extra);
+/* What a stem, with or without its folder, says. */
+struct backup_name backup_name_of(const char *stem);
 /* One of a backup's files. */
 struct file_path backup_file(const char *stem, const char *suffix);
-/* Remove unfinished backups, and those beyond the retention. `newest` stays in any case. */
-void backup_prune(const struct backup_folder *folder, const char *newest);
-/* Remove only the unfinished backups. */
+/* Remove the member's unfinished backups that nobody is writing. */
 void backup_drop_unfinished(const struct backup_folder *folder);
 
 #endif

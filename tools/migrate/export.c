@@ -170,6 +170,7 @@ static enum err write_copy(const struct migration *m, struct own_member *own, co
     e = vfs->ops->mkdir(vfs, to.snap.text, ec);
     e = e == OK ? vfs->ops->mkdir(vfs, to.wal.text, ec) : e;
     e = e == OK ? write_member(m, own, &to, ec) : e;
+    e = e == OK ? files_give(stage.text, files_owner(target), ec) : e;
     e = e == OK ? vfs->ops->sync_dir(vfs, stage.text, ec) : e;
     e = e == OK ? files_move(stage.text, files_join(target, LAYOUT_MEMBER).text, ec) : e;
     files_remove(stage.text);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "tools/migrate/layout.h"
 #include "wal/dir.h"
 
 #define MAGIC_OFFSET 16 /* both formats begin with a page header of this size */
@@ -101,6 +102,30 @@ void files_remove(const char *path)
     (void)nftw(path, remove_one, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS);
 }
 
+struct file_owner files_owner(const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 ? (struct file_owner){st.st_uid, st.st_gid}
+                                : (struct file_owner){0};
+}
+
+enum err files_give(const char *path, struct file_owner owner, struct err_ctx *ec)
+{
+    struct stat st;
+    if (geteuid() != 0 || owner.user == 0 || lstat(path, &st) != 0) {
+        return OK;
+    }
+    /* The content first: until the directory is handed over, its new owner cannot change it. */
+    struct file_names list = {0};
+    enum err e = S_ISDIR(st.st_mode) && st.st_uid == 0 ? files_list(path, &list, ec) : OK;
+    for (size_t i = 0; e == OK && i < list.n; i++) {
+        e = files_give(files_join(path, list.names[i]).text, owner, ec);
+    }
+    files_names_deinit(&list);
+    bool refused = e == OK && lchown(path, owner.user, owner.group) != 0 && errno != EPERM;
+    return refused ? files_fail("change the owner of", path, ec) : e;
+}
+
 static void add_name(void *arg, const char *name)
 {
     files_names_add(arg, name);
@@ -122,7 +147,8 @@ enum err files_require_empty(const char *dir, struct err_ctx *ec)
 {
     struct file_names list;
     enum err e = files_list(dir, &list, ec);
-    bool empty = e == OK && list.n == 0;
+    bool empty =
+        e == OK && (list.n == 0 || (list.n == 1 && strcmp(list.names[0], LAYOUT_LOST_FOUND) == 0));
     files_names_deinit(&list);
     return empty ? OK : err_set(ec, ERR_EXISTS, "\"%s\" not empty or could not be read", dir);
 }

@@ -8,6 +8,7 @@
 #define TOOLS_MIGRATE_FILES_H
 
 #include <limits.h>
+#include <sys/types.h>
 
 #include "base/vfs.h"
 
@@ -36,6 +37,16 @@ MUST_CHECK enum err files_move(const char *from, const char *to, struct err_ctx 
 /* Remove a file or a whole directory as far as possible. Does not follow symbolic links. */
 void files_remove(const char *path);
 
+struct file_owner {
+    uid_t user;
+    gid_t group;
+};
+/* Follows symbolic links. Root, if there is no such file. */
+struct file_owner files_owner(const char *path);
+/* What root makes must belong to the user that runs the server: hand over a file, or a directory
+ * with its content. Does nothing unless the caller is root. Does not follow symbolic links. */
+MUST_CHECK enum err files_give(const char *path, struct file_owner owner, struct err_ctx *ec);
+
 /* The sorted names in a directory. */
 struct file_names {
     char **names; /* owned */
@@ -43,7 +54,7 @@ struct file_names {
 };
 /* An absent directory is empty. Call files_names_deinit after an error too. */
 MUST_CHECK enum err files_list(const char *dir, struct file_names *out, struct err_ctx *ec);
-/* ERR_EXISTS unless `dir` is absent or empty. */
+/* ERR_EXISTS unless `dir` is absent or empty. The lost+found of a fresh volume does not count. */
 MUST_CHECK enum err files_require_empty(const char *dir, struct err_ctx *ec);
 /* Append a copy of `name`. */
 void files_names_add(struct file_names *list, const char *name);

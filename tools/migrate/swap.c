@@ -60,15 +60,9 @@ static void locate(const struct member_swap *swap, const char *name, struct memb
     out->wal = beside(swap->data_dir, swap->live.wal.text, name, "wal");
 }
 
-/* What root makes must belong to the user that runs the server. */
 static enum err give_to_owner(const struct member_swap *swap, const char *path, struct err_ctx *ec)
 {
-    struct stat owner;
-    if (geteuid() != 0 || stat(swap->live.snap.text, &owner) != 0 || owner.st_uid == 0) {
-        return OK;
-    }
-    bool given = lchown(path, owner.st_uid, owner.st_gid) == 0 || errno == EPERM;
-    return given ? OK : files_fail("change the owner of", path, ec);
+    return files_give(path, files_owner(swap->live.snap.text), ec);
 }
 
 static enum err make_dir(const struct member_swap *swap, const char *path, struct err_ctx *ec)

@@ -22,12 +22,14 @@ struct unpacking {
 
 static enum err unpack_piece(struct unpacking *u, size_t n, struct err_ctx *ec)
 {
-    for (ZSTD_inBuffer in = {u->packed, n, 0}; in.pos < in.size;) {
+    bool holds_more = false; /* a full output buffer may have left bytes inside the decoder */
+    for (ZSTD_inBuffer in = {u->packed, n, 0}; in.pos < in.size || holds_more;) {
         ZSTD_outBuffer out = {u->plain, sizeof(u->plain), 0};
         u->frame_rest = ZSTD_decompressStream(u->zstd, &out, &in);
         if (ZSTD_isError(u->frame_rest)) {
             return err_set(ec, ERR_CORRUPT, "%s", ZSTD_getErrorName(u->frame_rest));
         }
+        holds_more = out.pos == out.size && u->frame_rest != 0;
         if (fwrite(u->plain, 1, out.pos, u->to) != out.pos || fflush(u->to) != 0) {
             return files_fail("write to", "$TMPDIR", ec);
         }

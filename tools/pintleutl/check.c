@@ -4,6 +4,8 @@
 #include "engine/check.h"
 #include "engine/engine_internal.h"
 #include "tools/backup/archive.h"
+#include "tools/backup/folder.h"
+#include "tools/backup/label.h"
 #include "tools/migrate/guard.h"
 #include "tools/migrate/layout.h"
 #include "tools/migrate/own_member.h"
@@ -46,6 +48,11 @@ static bool check_store(const char *path)
     struct store_file file;
     uint64_t n_records = 0;
     enum err e = store_file_open(path, &file, &why);
+    if (e == ERR_NO_DISK) {
+        printf("snapshot %s: not checked: $TMPDIR has no room to unpack it\n", path);
+        store_file_close(&file);
+        return false;
+    }
     e = e == OK ? store_file_walk(&file, BUCKETS_OF_ETCD, count_record, &n_records, &why) : e;
     e = e == OK ? store_file_read_head(&file, &why) : e;
     e = e == OK && file.is_lmdb ? store_check_file(file.path, &(struct store_check){0}, &why) : e;
@@ -78,12 +85,24 @@ static enum err note_entry(void *arg, const struct wal_entry *entry, uint64_t ch
     return OK;
 }
 
+static enum err check_archived(const char *path, const struct wal_visitor *visit,
+                               size_t *torn_bytes, struct err_ctx *ec)
+{
+    struct file_path stem = backup_file(path, "");
+    stem.text[archive_stem_length(stem.text, ARCHIVE_LOG)] = '\0';
+    struct backup_label label = {0};
+    (void)backup_label_read(backup_file(stem.text, ARCHIVE_SNAPSHOT).text, &label);
+    enum err e = backup_label_match(path, &label, ec);
+    return e == OK ? archive_read(path, visit, torn_bytes, ec) : e;
+}
+
 static bool check_log(const char *path, struct log_span *span)
 {
     struct err_ctx why = {{0}};
     const struct wal_visitor visit = {.entry = note_entry, .arg = span};
+    size_t torn_bytes = 0;
     enum err e = archive_stem_length(path, ARCHIVE_LOG) > 0
-                     ? archive_read(path, &visit, &why)
+                     ? check_archived(path, &visit, &torn_bytes, &why)
                      : wal_read(vfs_real(), path, true, &visit, &(struct wal_identity){0},
                                 &(uint64_t){0}, &why);
     bool sound = verdict("log", path, e, &why);
@@ -91,6 +110,9 @@ static bool check_log(const char *path, struct log_span *span)
         printf("no entries\n");
     } else {
         printf("entries %" PRIu64 " to %" PRIu64 "\n", span->first, span->last);
+    }
+    if (torn_bytes > 0) {
+        printf("  the last %zu bytes are no whole frame, as after a crash\n", torn_bytes);
     }
     return sound;
 }

@@ -59,7 +59,8 @@ int defrag_run(struct utl *u)
     enum err e = utl_stat(path, &why);
     *strrchr(path, '/') = '\0';
     if (e == OK) {
-        e = defragment(u, path, &why);
+        struct file_owner owner = store_owner(path);
+        e = store_give_back(path, owner, defragment(u, path, &why), &why);
     }
     free(path);
     if (e == OK || e == ERR_LOCKED) {

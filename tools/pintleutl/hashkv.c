@@ -86,6 +86,9 @@ int hashkv_run(struct utl *u)
     char *dir = store_dir_of(path);
     enum err e =
         dir != NULL ? hash_store(u, dir, revision, &h, &why) : hash_file(path, revision, &h, &why);
+    if (dir != NULL) {
+        e = store_give_back(dir, store_owner(dir), e, &why); /* its lock file may be new */
+    }
     free(dir);
     if (e == ERR_LOCKED) {
         return EXIT_LOCKED;

@@ -63,6 +63,12 @@ static int examine(struct survey *survey, struct survivor *s, const char *dir, c
     if (e == ERR_LOCKED) {
         return utl_fail(EXIT_LOCKED, "%s is in use; stop every survivor first", dir);
     }
+    if (e == ERR_NO_DISK) {
+        return utl_fail(EXIT_ERROR,
+                        "%s was not examined: its disk has no room for a scratch copy of the "
+                        "store; free some space, or copy the directory to a larger disk (%s)",
+                        dir, why.text);
+    }
     if (e != OK) {
         survey->any_unreadable = true;
         s->end = (struct log_end){0};

@@ -2,7 +2,7 @@
  *
  * The member is built in DIR/member.restoring, on the disk where it is to stay, and gets its name
  * when all of it is durable; a separate log is built beside
- * its place and named just before. So DIR either has a whole member or, marked by the folder that
+ * its place, or inside it if that is an empty directory, and moved just before. So DIR either has a whole member or, marked by the folder that
  * is left, none, and then no server starts on it.
  *
  *     what a new member of a cluster of n finds: a store at entry n of term 1, whose members and
@@ -60,6 +60,7 @@ struct restore {
     char *data_dir, *snap_dir, *wal_dir;  /* owned; where things go */
     char *stage, *stage_snap, *stage_wal; /* owned; where they are made */
     bool wal_apart;
+    bool wal_dir_stays; /* it exists, perhaps as a mount point */
     bool made_dir, has_stage;
     struct vfs_file *lock; /* owned */
 };
@@ -151,25 +152,34 @@ static void name_paths(struct restore *r)
         r->wal_apart ? path_of(wal_dir) : xasprintf("%s/" LAYOUT_MEMBER "/wal", r->data_dir);
     r->stage = xasprintf("%s/" LAYOUT_RESTORING, r->data_dir);
     r->stage_snap = xasprintf("%s/snap", r->stage);
-    r->stage_wal =
-        r->wal_apart ? xasprintf("%s.restoring", r->wal_dir) : xasprintf("%s/wal", r->stage);
+    r->wal_dir_stays = r->wal_apart && files_exist(r->wal_dir);
+    r->stage_wal = r->wal_dir_stays ? xasprintf("%s/" LAYOUT_RESTORING, r->wal_dir)
+                   : r->wal_apart   ? xasprintf("%s.restoring", r->wal_dir)
+                                    : xasprintf("%s/wal", r->stage);
 }
 
 /* --- folders
  * ------------------------------------------------------------------------------------------ */
 
-static void look(void *arg, const char *name)
+/* What was set aside stays: a script written for etcd moves or removes only `member`. */
+static bool may_stay(const char *name)
 {
-    bool *in_use = arg;
-    static const char *const kept[] = {LAYOUT_KEPT_ETCD, LAYOUT_KEPT_PINTLE, LAYOUT_KEPT_STORE,
-                                       LAYOUT_BACKUPS};
-    for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
-        if (strstr(name, kept[i]) == name) {
-            return; /* a script written for etcd removes only `member` */
-        }
+    return strstr(name, LAYOUT_MEMBER ".") == name || strstr(name, LAYOUT_BACKUPS) == name ||
+           strcmp(name, LAYOUT_LOCK) == 0 || strcmp(name, LAYOUT_NOTICE) == 0 ||
+           strcmp(name, LAYOUT_LOST_FOUND) == 0;
+}
+
+static bool is_free(const struct restore *r, const char *dir)
+{
+    struct file_names list;
+    bool all_stay = files_list(dir, &list, NULL) == OK;
+    for (size_t i = 0; all_stay && i < list.n; i++) {
+        all_stay = may_stay(list.names[i]) ||
+                   (r->wal_apart && strcmp(list.names[i], LAYOUT_MEMBER) != 0 &&
+                    files_same(files_join(dir, list.names[i]).text, r->wal_dir));
     }
-    *in_use = *in_use || (strcmp(name, LAYOUT_LOCK) != 0 && strcmp(name, LAYOUT_RESTORING) != 0 &&
-                          strcmp(name, LAYOUT_NOTICE) != 0);
+    files_names_deinit(&list);
+    return all_stay;
 }
 
 static enum err refuse(struct err_ctx *ec, const char *what, const char *path, const char *why)
@@ -181,18 +191,12 @@ static enum err refuse(struct err_ctx *ec, const char *what, const char *path, c
     return e;
 }
 
-/* Nothing is there but what an interrupted restore has left. */
 static enum err check_free(const struct restore *r, struct err_ctx *ec)
 {
-    struct vfs *v = vfs_real();
-    struct vfs_stat st;
-    struct err_ctx ignored = {{0}};
-    bool in_use = false;
-    if (v->ops->stat(v, r->data_dir, &st, &ignored) == OK &&
-        (v->ops->list(v, r->data_dir, look, &in_use, &ignored) != OK || in_use)) {
+    if (!is_free(r, r->data_dir)) {
         return refuse(ec, "data-dir", r->data_dir, "not empty or could not be read");
     }
-    return r->wal_apart && v->ops->stat(v, r->wal_dir, &st, &ignored) == OK
+    return r->wal_apart && (!is_free(r, r->wal_dir) || files_same(r->wal_dir, r->data_dir))
                ? refuse(ec, "wal-dir", r->wal_dir, "exists")
                : OK;
 }
@@ -228,6 +232,8 @@ static void give_up(struct restore *r)
     if (r->has_stage) {
         files_remove(r->stage_wal);
         files_remove(r->stage);
+        /* The server could not open a lock that root has made. */
+        files_remove(files_join(r->data_dir, LAYOUT_LOCK).text);
     }
     if (r->made_dir) {
         files_remove(r->data_dir);
@@ -266,7 +272,7 @@ static enum err make_member(struct restore *r, struct err_ctx *ec)
         int64_t reached = 0;
         founding.check_sum = false;
         e = roll_forward(&r->source, r->u->flags.args[0], flag_text(&r->u->flags, "to-revision"),
-                         scratch.text, &reached, ec);
+                         scratch.text, r->u->log, &reached, ec);
         if (e == OK) {
             log_info(r->u->log, "applied the archived log", F_INT("revision", reached));
         }
@@ -284,15 +290,33 @@ static enum err make_member(struct restore *r, struct err_ctx *ec)
     return e;
 }
 
+static enum err move_log(const struct restore *r, struct err_ctx *ec)
+{
+    if (!r->wal_dir_stays) {
+        return files_move(r->stage_wal, r->wal_dir, ec);
+    }
+    struct file_names list;
+    enum err e = files_list(r->stage_wal, &list, ec);
+    for (size_t i = 0; e == OK && i < list.n; i++) {
+        e = files_move(files_join(r->stage_wal, list.names[i]).text,
+                       files_join(r->wal_dir, list.names[i]).text, ec);
+    }
+    files_names_deinit(&list);
+    files_remove(r->stage_wal);
+    return e;
+}
+
 /* Everything is durable under the names of the stage. */
 static enum err put_in_place(struct restore *r, struct err_ctx *ec)
 {
     struct vfs *v = vfs_real();
     char *member = xasprintf("%s/" LAYOUT_MEMBER, r->data_dir);
-    enum err e = v->ops->sync_dir(v, r->stage, ec);
+    struct file_owner owner = files_owner(r->data_dir);
+    enum err e = files_give(r->stage, owner, ec);
+    e = e == OK ? v->ops->sync_dir(v, r->stage, ec) : e;
     if (e == OK && r->wal_apart) {
-        e = v->ops->rename(v, r->stage_wal, r->wal_dir, ec);
-        e = e == OK ? files_sync_parent(r->wal_dir, ec) : e;
+        e = files_give(r->stage_wal, owner, ec);
+        e = e == OK ? move_log(r, ec) : e;
     }
     e = e == OK ? v->ops->rename(v, r->stage, member, ec) : e;
     r->has_stage = e != OK;

@@ -1,4 +1,4 @@
-/* roll_forward.h - a scheduled snapshot, brought to a later revision by its archived log.
+/* roll_forward.h - a scheduled snapshot, brought to a later revision by the archive beside it.
  *
  * What        The first step of `snapshot restore --to-revision`.
  * Callers     restore.c.
@@ -7,12 +7,14 @@
 #ifndef TOOLS_PINTLEUTL_ROLL_FORWARD_H
 #define TOOLS_PINTLEUTL_ROLL_FORWARD_H
 
+#include "base/log.h"
 #include "tools/migrate/store_file.h"
 
 /* `file` is the freshly opened snapshot `path`. `wanted` is a revision or "latest". Afterwards `file`
  * is a verified store at *reached, in the new directory `scratch`. An error says which revisions
- * the files do reach. */
+ * the files do reach, and which files lie beyond. Files that were passed over are logged. */
 MUST_CHECK enum err roll_forward(struct store_file *file, const char *path, const char *wanted,
-                                 const char *scratch, int64_t *reached, struct err_ctx *ec);
+                                 const char *scratch, struct logger *log, int64_t *reached,
+                                 struct err_ctx *ec);
 
 #endif

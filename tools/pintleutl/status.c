@@ -1,8 +1,10 @@
 /* status.c - `snapshot status` and `version`. */
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "engine/bolt_store.h"
+#include "engine/history_name.h"
 #include "tools/cli/text.h"
 #include "tools/pintleutl/source.h"
 #include "tools/pintleutl/utl.h"
@@ -29,6 +31,17 @@ static void print_status(enum utl_format format, const struct bolt_store_status 
     (void)snprintf(f[4].shown, sizeof(f[4].shown), "%s", st->version);
     (void)snprintf(f[4].plain, sizeof(f[4].plain), "%s", st->version);
     utl_print(format, f, ARRAY_LEN(f));
+}
+
+/* Scripts count columns and compare whole objects, so only `fields` gets one more line. The other
+ * formats get it on a terminal. */
+static void print_history(enum utl_format format, uint64_t history)
+{
+    if (history != 0 && format == FORMAT_FIELDS) {
+        (void)printf("\"History\" : %" PRIx64 "\n", history);
+    } else if (history != 0 && isatty(STDOUT_FILENO)) {
+        (void)fprintf(stderr, "history %" PRIx64 "\n", history);
+    }
 }
 
 int status_run(struct utl *u)
@@ -60,12 +73,15 @@ int status_run(struct utl *u)
     if (code == 0 && e == OK) {
         e = bolt_store_status(&s.bolt, &st, &why);
     }
+    bool has_head = e == OK && store_file_read_head(&s, &(struct err_ctx){{0}}) == OK;
+    uint64_t history = has_head ? store_head_number(&s.head, BUCKET_META, ROW_SNAPSHOT_HISTORY) : 0;
     store_file_close(&s);
     if (code == 0 && e != OK) {
         code = utl_fail(EXIT_ERROR, "%s", why.text[0] != '\0' ? why.text : err_text(e));
     }
     if (code == 0) {
         print_status(format, &st);
+        print_history(format, history);
     }
     return code;
 }

@@ -45,6 +45,11 @@ char *store_dir_of(const char *path)
     return found;
 }
 
+struct file_owner store_owner(const char *dir)
+{
+    return files_owner(files_join(dir, STORE_FILE).text);
+}
+
 enum err store_open(struct utl *u, const char *dir, struct backend **out, struct err_ctx *ec)
 {
     int64_t timeout_ns = flag_number(&u->flags, "timeout");
@@ -64,4 +69,13 @@ enum err store_open(struct utl *u, const char *dir, struct backend **out, struct
         const struct timespec pause = {.tv_nsec = RETRY_NS};
         (void)nanosleep(&pause, NULL);
     }
+}
+
+enum err store_give_back(const char *dir, struct file_owner owner, enum err so_far,
+                         struct err_ctx *ec)
+{
+    struct err_ctx *why = so_far == OK ? ec : NULL;
+    enum err e = files_give(files_join(dir, STORE_FILE).text, owner, why);
+    e = e == OK ? files_give(files_join(dir, STORE_FILE "-lock").text, owner, why) : e;
+    return so_far == OK ? e : so_far;
 }

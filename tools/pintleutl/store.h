@@ -7,13 +7,20 @@
 #define TOOLS_PINTLEUTL_STORE_H
 
 #include "engine/backend.h"
+#include "tools/migrate/files.h"
 #include "tools/pintleutl/utl.h"
 
 /* The folder of our store that `path` means: a data directory, the folder itself, or the file in
  * it. NULL: none of ours. The caller frees. */
 char *store_dir_of(const char *path);
+/* Who has the store in the folder `dir`. */
+struct file_owner store_owner(const char *dir);
 /* ERR_LOCKED after the timeout, which is then logged; else as backend_lmdb_open. */
 MUST_CHECK enum err store_open(struct utl *u, const char *dir, struct backend **out,
                                struct err_ctx *ec);
+/* After the store was closed or could not be opened: give its files back to `owner`, who had the
+ * store before. Returns `so_far` if that is an error. */
+MUST_CHECK enum err store_give_back(const char *dir, struct file_owner owner, enum err so_far,
+                                    struct err_ctx *ec);
 
 #endif

@@ -27,7 +27,8 @@ struct survivor {
     size_t n_voters;
 };
 
-/* `s` is zeroed. Call survivor_close after an error too. ERR_LOCKED: the member runs. */
+/* `s` is zeroed. Call survivor_close after an error too. ERR_LOCKED: the member runs.
+ * ERR_NO_DISK: there is no room for the scratch copy, which says nothing about the member. */
 MUST_CHECK enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal_dir,
                                   struct err_ctx *ec);
 /* Make it the only member of a cluster with a new id. The old files are kept in s->swap.kept. */

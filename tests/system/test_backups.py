@@ -1,0 +1,307 @@
+"""Which backups the retention removes, how far a restore gets, and the tools on real volumes.
+
+As root, the file runs in a mount namespace of its own, and small volumes are tmpfs.
+"""
+import base64
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "fault"))
+from fault_cluster import PINTLE, Cluster, b64  # noqa: E402
+
+INSIDE = "PINTLE_TEST_OWN_MOUNTS"
+NEVER = "--snapshot-schedule=0 3 29 2 *"
+OFTEN = "--snapshot-schedule=1s"
+ARCHIVING = (NEVER, "--snapshot-archive-log")  # one backup at each start
+LABEL_BYTES = 64
+MIB = 1 << 20
+USER = 12345
+needs_mounts = unittest.skipUnless(INSIDE in os.environ, "needs root and mount namespaces")
+
+
+def log_of(snapshot):
+    return snapshot.with_name(snapshot.name.replace(".db.zst", ".log.zst"))
+
+
+def cut(path, length):
+    path.write_bytes(path.read_bytes()[:length])
+
+
+def flip(path, at):
+    content = bytearray(path.read_bytes())
+    content[at] ^= 1
+    path.write_bytes(content)
+
+
+def block(kind, size, last=False):
+    """The head of a zstd block (RFC 8878, 3.1.1.2)."""
+    return (size << 3 | kind << 1 | last).to_bytes(3, "little")
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(1))
+        self.member = self.cluster.members[0]
+        self.folder = self.cluster.root / "backups"
+
+    def tool(self, *words, code=0):
+        done = subprocess.run([f"{PINTLE}utl", *map(str, words)], text=True, timeout=120,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertEqual(done.returncode, code, done.stdout)
+        self.assertNotIn("Sanitizer", done.stdout)
+        return done.stdout
+
+    def start(self, *flags):
+        self.member.start(f"--snapshot-dir={self.folder}", *flags)
+        self.cluster.until("a read", self.revision)
+
+    def revision(self):
+        answer = self.member.ask("kv/range", {"key": b64("k")}, timeout=60)
+        return answer and int(answer["header"]["revision"])
+
+    def put(self, count, value="dg=="):
+        for i in range(count):
+            self.assertTrue(self.member.ask("kv/put", {"key": b64(f"k{i}"), "value": value}, 60))
+
+    def saved(self):
+        """The backups of this run, oldest first."""
+        found = re.findall(r'saved scheduled backup","path":"([^"]+)', self.member.said())
+        return [pathlib.Path(path) for path in found]
+
+    def wait_saved(self, count=1):
+        return self.cluster.until("backups", lambda: self.saved()[count - 1:])[0]
+
+    def session(self, puts=0, retention=0):
+        """Start, get one backup, write into its log, and stop. Returns the backup."""
+        self.start(*ARCHIVING, f"--snapshot-retention={retention}")
+        backup = self.wait_saved()
+        self.put(puts)
+        self.member.stop()
+        return backup
+
+    def kept(self):
+        return set(self.folder.glob("*.db.zst"))
+
+    def restore(self, snapshot, *flags, code=0):
+        member = self.member
+        shutil.rmtree(member.data_dir / "member", ignore_errors=True)
+        return self.tool("snapshot", "restore", snapshot, "--data-dir", member.data_dir, *flags,
+                         "--name=m0", f"--initial-cluster=m0={member.peer_url}",
+                         f"--initial-advertise-peer-urls={member.peer_url}", code=code)
+
+    def mount(self, path, megabytes):
+        path.mkdir(exist_ok=True)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={megabytes}m", "none", path],
+                       check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", path], check=True)
+        (path / "lost+found").mkdir()
+
+    def as_released(self, snapshot):
+        """Earlier releases wrote no labels."""
+        cut(snapshot, -LABEL_BYTES)
+        log_of(snapshot).write_bytes(log_of(snapshot).read_bytes()[LABEL_BYTES:])
+
+
+class Retention(Case):
+    def test_an_empty_store_keeps_the_old_backups_even_beyond_their_revision(self):
+        old = {self.session(puts=3), self.session(puts=3)}
+        self.as_released(min(old))
+        shutil.rmtree(self.member.data_dir)
+        self.session(puts=20, retention=1)
+        self.assertIn("later revisions than the store", self.member.said())
+        newest = self.session(retention=1)
+        self.assertIn("backups of another history", self.member.said())
+        self.assertEqual(self.kept(), old | {newest})
+
+    def test_a_restored_store_keeps_the_backups_of_its_predecessor(self):
+        old = [self.session(puts=3) for _ in range(3)]
+        self.restore(old[1])
+        self.session(puts=20, retention=1)
+        newest = self.session(retention=1)
+        self.assertEqual(self.kept(), {*old, newest})
+
+    def test_a_store_that_went_back_in_time_keeps_the_backups_that_it_lost(self):
+        self.session()
+        image = shutil.copytree(self.member.data_dir, self.cluster.root / "image", symlinks=True)
+        self.start(*ARCHIVING)
+        self.put(5, value=b64("lost"))
+        self.member.stop()
+        lost = self.session()
+        shutil.rmtree(self.member.data_dir)
+        image.rename(self.member.data_dir)
+        passed = self.session(puts=20, retention=1)
+        self.session(retention=1)
+        self.assertEqual((lost.exists(), passed.exists()), (True, False))
+
+    def test_backups_without_a_label_go_only_if_the_store_descends_from_them(self):
+        self.session(puts=3)
+        ancestor = self.session(puts=3)
+        self.as_released(ancestor)
+        compacted = self.session(puts=3)
+        self.session(retention=1)
+        self.assertFalse(ancestor.exists() or compacted.exists())
+        self.start(*ARCHIVING)
+        compacted = self.wait_saved()
+        self.put(3)
+        self.assertTrue(self.member.ask("kv/compaction", {"revision": self.revision()}, 60))
+        self.member.stop()
+        self.as_released(compacted)
+        newest = self.session(retention=1)
+        self.assertIn("may be of another history", self.member.said())
+        self.assertEqual(self.kept(), {compacted, newest})
+
+    def test_damaged_backups_do_not_count(self):
+        good, altered, truncated, empty = (self.session(puts=1) for _ in range(4))
+        flip(altered, 100)
+        cut(truncated, 200)
+        cut(empty, 0)
+        newest = self.session(retention=2)
+        self.assertEqual(self.member.said().count("a backup is damaged"), 2)
+        self.assertLessEqual({good, newest}, self.kept())
+
+    def test_the_order_does_not_depend_on_the_clock(self):
+        first = self.session()
+        for path in first, log_of(first):
+            path.rename(path.with_name(path.name.replace("m0-2", "m0-3")))
+        later = {self.session(retention=2), self.session(retention=2)}
+        self.assertEqual(self.kept(), later)
+
+    def test_clusters_with_one_member_name_share_a_folder(self):
+        other = self.enterContext(Cluster(1))
+        flags = (OFTEN, "--snapshot-retention=1", f"--snapshot-dir={self.folder}")
+        other.members[0].start(*flags)
+        self.start(*flags)
+        self.wait_saved(2)
+        other.until("backups", lambda: other.members[0].said().count("saved sched") >= 2)
+        self.member.stop()
+        other.members[0].stop()
+        shown = [self.tool("snapshot", "status", "-w=fields", path) for path in self.kept()]
+        histories = [re.search(r'"History" : (\w+)', text)[1] for text in shown]
+        self.assertEqual((len(histories), len(set(histories))), (2, 2))
+
+    @needs_mounts
+    def test_a_short_disk_costs_the_oldest_backups_but_never_the_last_two(self):
+        self.mount(self.folder, 64 + 1 + 7)  # the member's reserve, a frame, and three backups
+        self.start()
+        self.put(4, value=base64.b64encode(os.urandom(MIB // 2)).decode())
+        self.member.stop()
+        backups = [self.session(retention=9) for _ in range(4)]
+        self.assertIn("removed a backup early", self.member.said())
+        self.assertEqual(self.kept(), set(backups[1:]))
+        (self.folder / "filler").write_bytes(bytes(3 * MIB))
+        self.start(*ARCHIVING)
+        self.cluster.until("a failure", lambda: "MiB are needed" in self.member.said())
+        self.assertEqual(self.kept(), set(backups[1:]))
+
+
+class RollForward(Case):
+    def reached(self, snapshot, wanted="latest"):
+        said = self.restore(snapshot, f"--to-revision={wanted}")
+        return int(re.search(r'applied the archived log.*"revision": ?(\d+)', said)[1])
+
+    def test_it_goes_on_through_restarts_and_past_damage(self):
+        first, second, third = (self.session(puts=3) for _ in range(3))
+        self.assertEqual([self.reached(first, n) for n in (3, 4, 6, 9, "latest")], [3, 4, 6, 9, 10])
+        cut(third, 200)  # its log continues the second's
+        self.assertEqual(self.reached(first), 10)
+        cut(log_of(first), 0)
+        self.assertEqual(self.reached(first), 10)
+        said = self.restore(first, "--to-revision=3", code=1)
+        self.assertRegex(said, rf"revisions 1 to 1, short of {third.name}: .*gap up to revision 4")
+        self.assertIn(second.name, said)
+        cut(log_of(second), LABEL_BYTES)
+        said = self.restore(first, "--to-revision=latest", code=1)
+        self.assertRegex(said, rf"revisions 1 to 4, short of {third.name}: .*no log leads past")
+
+    def test_the_end_of_the_last_log_is_judged(self):
+        other = log_of(self.session()).read_bytes()
+        backup = self.session(puts=3)
+        log = log_of(backup)
+        whole = log.read_bytes()
+        for content, reaches_end in ((whole + bytes(4096), True), (whole[:-20], False),
+                                     (whole[:-20] + bytes(4096), False)):
+            log.write_bytes(content)
+            self.assertEqual(self.reached(backup) == 4, reaches_end)
+            self.assertIn("cut short", self.restore(backup, "--to-revision=latest"))
+        for content, complaint in ((b"", "truncated"), (other, "another backup"),
+                                   (whole + bytes(64) + whole, "frame at byte")):
+            log.write_bytes(content)
+            self.assertIn(complaint, self.restore(backup, "--to-revision=latest", code=1))
+            self.assertIn(complaint, self.tool("check", log, code=1))
+
+    def test_another_history_is_left_out(self):
+        first = self.session(puts=3)
+        shutil.rmtree(self.member.data_dir)
+        self.session(puts=9)
+        other = self.session(puts=9)
+        self.assertEqual(self.reached(first), 4)
+        self.assertIn(other.name, self.restore(first, "--to-revision=8", code=1))
+
+    def test_backups_without_labels_are_followed_only_if_they_join_up(self):
+        backups = [self.session(puts=3) for _ in range(3)]
+        for backup in backups:
+            self.as_released(backup)
+        self.assertEqual(self.reached(backups[0]), 10)
+        cut(log_of(backups[1]), 0)
+        said = self.restore(backups[0], "--to-revision=latest", code=1)
+        self.assertIn(f"revisions 1 to 4, short of {backups[2].name}", said)
+
+
+class Tools(Case):
+    def test_a_snapshot_that_ends_with_a_full_buffer_is_unpacked(self):
+        self.session()
+        packed = self.cluster.root / "packed.zst"
+        self.tool("export", "--data-dir", self.member.data_dir, "--snapshot", packed)
+        # Frame head with a window of 128 KiB and no checksum, a raw block, and two runs of zeros.
+        # The first block is short, so the last one does not fit into the output at once.
+        store = packed.read_bytes()[:-32]
+        packed.write_bytes(b"\x28\xb5\x2f\xfd\x00\x38" + block(0, len(store)) + store +
+                           block(1, 1 << 17) + b"\0" + block(1, 1 << 17, last=True) + b"\0")
+        self.restore(packed, "--skip-hash-check")
+
+    @needs_mounts
+    def test_a_restore_takes_fresh_volumes_and_keeps_their_owner(self):
+        backup = self.session(puts=3)
+        data, wal = self.member.data_dir, self.cluster.root / "wal"
+        for volume in data, wal:
+            self.mount(volume, 300)
+            os.chown(volume, USER, USER)
+        (data / "member.before").mkdir()
+        self.restore(backup, "--to-revision=latest", "--wal-dir", wal)
+        self.assertIn("exists", self.tool("snapshot", "restore", backup, "--wal-dir", wal,
+                                          "--data-dir", self.cluster.root / "new", code=1))
+        for command in ("defrag", "--data-dir"), ("hashkv",):
+            (data / "member/snap/store.mdb-lock").unlink(missing_ok=True)
+            self.tool(*command, data)
+            made = [*data.glob("member/**/*"), *wal.glob("*.*")]
+            self.assertEqual([path for path in made if path.lstat().st_uid != USER], [])
+        self.start("--wal-dir", str(wal))
+        self.assertEqual(self.revision(), 4)
+
+    @needs_mounts
+    def test_recover_does_not_blame_a_survivor_for_a_full_disk(self):
+        self.mount(self.member.data_dir, 300)
+        self.session(puts=3)
+        filler = self.member.data_dir / "filler"
+        room = shutil.disk_usage(self.member.data_dir).free
+        for left in 0, 16384, 32768:
+            with open(filler, "wb") as file:
+                os.posix_fallocate(file.fileno(), 0, room - left)
+            said = self.tool("recover", self.member.data_dir, code=1)
+            self.assertIn("no room for a scratch copy", said)
+            self.assertNotIn("unreadable", said)
+        filler.unlink()
+        self.tool("recover", self.member.data_dir)
+
+
+if __name__ == "__main__":
+    if INSIDE not in os.environ and os.geteuid() == 0 and subprocess.run(
+            ["unshare", "-m", "true"], capture_output=True).returncode == 0:
+        os.execvpe("unshare", ["unshare", "-m", sys.executable, *sys.argv],
+                   {**os.environ, INSIDE: "1"})
+    unittest.main()
