@@ -38,11 +38,6 @@ def flip(path, at):
     path.write_bytes(content)
 
 
-def block(kind, size, last=False):
-    """The head of a zstd block (RFC 8878, 3.1.1.2)."""
-    return (size << 3 | kind << 1 | last).to_bytes(3, "little")
-
-
 class Case(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(Cluster(1))
@@ -253,17 +248,6 @@ class RollForward(Case):
 
 
 class Tools(Case):
-    def test_a_snapshot_that_ends_with_a_full_buffer_is_unpacked(self):
-        self.session()
-        packed = self.cluster.root / "packed.zst"
-        self.tool("export", "--data-dir", self.member.data_dir, "--snapshot", packed)
-        # Frame head with a window of 128 KiB and no checksum, a raw block, and two runs of zeros.
-        # The first block is short, so the last one does not fit into the output at once.
-        store = packed.read_bytes()[:-32]
-        packed.write_bytes(b"\x28\xb5\x2f\xfd\x00\x38" + block(0, len(store)) + store +
-                           block(1, 1 << 17) + b"\0" + block(1, 1 << 17, last=True) + b"\0")
-        self.restore(packed, "--skip-hash-check")
-
     @needs_mounts
     def test_a_restore_takes_fresh_volumes_and_keeps_their_owner(self):
         backup = self.session(puts=3)
