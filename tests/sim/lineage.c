@@ -247,8 +247,9 @@ void lineage_votes(struct node *n, uint64_t to, uint64_t term)
         return;
     }
     const struct sim_history *h = n->heard[candidate->slot];
-    if (n->wound.open && h != n->wound.vote_history) {
-        n->vote_term = 0; /* the votes that damage took from it were given in another history */
+    /* The votes that damage took were given in another history, or in a founding that is over. */
+    if (n->wound.open && (h != n->wound.vote_history || lineage_is_start(h))) {
+        n->vote_term = 0;
     }
     n->wound.vote_history = h;
     if (passes_as_new(n, candidate) && directory_shelf_voted(n, h, term)) {
