@@ -84,6 +84,20 @@ static bool is_wanted_member(const struct node *n)
     return false;
 }
 
+/* The links refuse a removed member before any stamp is read. So `n` hears no other history from
+ * those that it has removed, and they stop on its word. The operator goes by their logs then. */
+static bool stops_a_wanted_member(const struct node *n)
+{
+    for (size_t i = 0; n->state == NODE_UP && i < SIM_SLOTS; i++) {
+        const struct node *o = &n->sim->nodes[i];
+        if (o->state != NODE_FREE && o->heard_removed && is_wanted_member(o) &&
+            engine_member_removed(member_engine(n->m), o->id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void look_after(struct node *n)
 {
     struct sim *s = n->sim;
@@ -94,6 +108,10 @@ static void look_after(struct node *n)
     } else if (foreign && (n->forked || (n->state == NODE_UP && n->reported))) {
         directory_empty(n, true);
         s->stats.advice_followed++;
+        node_start(n);
+    } else if (foreign && stops_a_wanted_member(n)) {
+        directory_empty(n, true);
+        s->stats.false_removals++;
         node_start(n);
     } else if (n->state == NODE_DOWN && is_wanted_member(n) && (n->heard_removed || foreign)) {
         node_start(n); /* it was removed in another history */

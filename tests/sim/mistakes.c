@@ -303,6 +303,7 @@ void mistakes_report(const struct stats *stats)
         {stats->adoptions, "empty members filled by a restored cluster"},
         {stats->forks, "sole voters stopped as forked"},
         {stats->advice_followed, "members emptied after their report"},
+        {stats->false_removals, "members emptied because they told others that they were removed"},
         {stats->kept_histories, "unwanted histories found whole in a kept directory"},
         {stats->given_up, "worlds ended early by a loss that no member can detect"},
     };

@@ -645,6 +645,9 @@ void node_start(struct node *n)
     if (n->state != NODE_DOWN || n->forked || n->stay_down || s->violated) {
         return;
     }
+    if (n->up_since != 0 && s->now - n->up_since < MS) {
+        n->wall_base += MS; /* request ids follow from the wall clock, and no real restart is so quick */
+    }
     reset_process(n);
     directory_ask_peers(n);
     struct vfs_fault_plan plan = {.fail_at = n->crash_in_open, .sticky = true, .with = ERR_IO};

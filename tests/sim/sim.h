@@ -356,7 +356,7 @@ struct stats {
     uint64_t empty_starts, empty_majorities, refoundings, mounts, returns, roll_backs;
     uint64_t restores_of_all, restores_of_some, restores_mixed, restores_repeated, restored_histories;
     uint64_t clones, swaps, mixed_volumes;
-    uint64_t meetings, adoptions, forks, advice_followed, kept_histories, given_up;
+    uint64_t meetings, adoptions, forks, advice_followed, false_removals, kept_histories, given_up;
 };
 
 struct sim {
