@@ -98,7 +98,7 @@ endfunction()
 function(pintle_tests)
   cmake_parse_arguments(A "" "DIR;TIMEOUT" "DEPS" ${ARGN})
   if(NOT A_TIMEOUT)
-    set(A_TIMEOUT 120)
+    set(A_TIMEOUT 300) # only for a hang: wal/test_crash takes a minute on a busy machine
   endif()
   file(GLOB tests CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/${A_DIR}/test_*.c)
   pintle_require_sources(tests/${A_DIR} ${tests})

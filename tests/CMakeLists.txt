@@ -121,6 +121,10 @@ add_subdirectory(mutants)
 
 include(kube.cmake)
 
+# The longest begin first, so that none of them runs alone at the end.
+set_tests_properties(system/test_kills system/test_cluster system/test_install system/test_instructions
+  system/test_bad_input kube/test_recorded_api PROPERTIES COST 500)
+
 pintle_check_all_tests_are_built()
 
 # All that the tests with processes and the simulators need, without the unit tests.
