@@ -12,6 +12,7 @@
 
 #define NO_PUT 1u
 #define NO_DELETE 2u
+#define CHOSEN_ID_MAX 8 /* of the ids that a request names itself */
 
 struct event_queue {
     Mvccpb__Event **events; /* owned, [at, n) wait for the other side */
@@ -442,7 +443,7 @@ static bool create(struct watches *w, struct watch_stream *s, struct watcher *wa
     create.fragment = random_in(&world->random, 300);
     create.progress_notify = random_in(&world->random, 200);
     if (random_in(&world->random, 250)) {
-        create.watch_id = (int64_t)random_below(&world->random, 12) - 3;
+        create.watch_id = (int64_t)random_below(&world->random, CHOSEN_ID_MAX + 4) - 3;
         create.watch_id -= create.watch_id == -1; /* -1 stands for "none" in answers */
     }
     *watcher = (struct watcher){
@@ -567,6 +568,11 @@ bool watches_random(struct watches *w)
     }
     if (kind < 60) {
         return nonsense(w, s);
+    }
+    /* etcd holds back the events that a cancellation overtakes, and gives them to the next watcher
+     * with that id. So none may be under way if the id can come again. */
+    if (watcher->used && watcher->id <= CHOSEN_ID_MAX && !watches_barrier(w)) {
+        return false;
     }
     return watcher->used ? cancel(w, s, watcher) : create(w, s, watcher);
 }
