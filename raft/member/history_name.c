@@ -252,6 +252,22 @@ void history_note(struct member *m)
     }
 }
 
+/* A store without an elected entry has no name yet, but the log has to begin from its state. An
+ * empty store stands in for a damaged one. */
+static enum err check_origin(const struct member *m, struct err_ctx *ec)
+{
+    const struct member_history *h = &m->history;
+    if (engine_applied_index(m->engine) == 0 || h->noted.origin == HISTORY_ORIGIN_UNKNOWN ||
+        h->noted.origin == h->origin) {
+        return OK;
+    }
+    return err_set(ec, ERR_FOREIGN,
+                   "the store is newly restored or founded, but the log in %s belongs to history "
+                   "%016" PRIx64 ", which began with other data: mount the volumes that belong "
+                   "together, or move both away",
+                   m->cfg.wal_dir, h->noted.name);
+}
+
 enum err history_open(struct member *m, struct err_ctx *ec)
 {
     struct member_history *h = &m->history;
@@ -270,9 +286,15 @@ enum err history_open(struct member *m, struct err_ctx *ec)
                        stored.name, m->cfg.wal_dir, h->noted.name);
     }
     h->young = engine_applied_term(m->engine) <= RAFT_FOUNDING_TERM;
-    learn(m, merged(stored, h->noted));
-    history_members_changed(m);
-    return h->young ? engine_origin(m->engine, &h->origin, ec) : OK;
+    enum err e = h->young ? engine_origin(m->engine, &h->origin, ec) : OK;
+    if (e == OK && h->young) {
+        e = check_origin(m, ec);
+    }
+    if (e == OK) {
+        learn(m, merged(stored, h->noted));
+        history_members_changed(m);
+    }
+    return e;
 }
 
 void history_offer_name(struct member *m)

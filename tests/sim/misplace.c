@@ -59,11 +59,14 @@ static uint64_t stored_index(struct backend_mem_disk *store)
     return applied;
 }
 
-/* Both have committed entries, and not of the same history. */
+/* The log is sound and of an elected term, and the store holds a state that it does not continue. */
 static bool differ(const struct node *n, const struct directory *d)
 {
-    return lineage_is_bound(n) && damage_is_whole(n) && d->history != n->history &&
-           stored_index(d->store) > n->sim->set.n_founders && !d->wound.open;
+    uint64_t applied = stored_index(d->store);
+    const struct sim_history *stored =
+        applied > n->sim->set.n_founders ? d->history : d->history->start;
+    return lineage_is_bound(n) && damage_is_whole(n) && applied > 0 && stored != n->sim->empty &&
+           stored != n->history && stored != n->history->start && !d->wound.open;
 }
 
 bool misplace_store(struct node *n, const struct directory *d)
