@@ -44,6 +44,7 @@ struct peer {
     uint64_t id;
     char id_text[PEER_ID_TEXT_BYTES];
     bool stranger;
+    uint64_t foreign_history; /* whose removal of this member was logged last */
     struct link *link;  /* owned */
     char **urls;        /* owned, one allocation; NULL-terminated, at most LINK_URLS_MAX */
     uint32_t n_urls;
@@ -132,6 +133,12 @@ void metrics_count(struct counter *c, uint64_t n); /* NULL counts nothing */
 void metrics_spool(struct peer_transport *t, uint64_t from, bool ok, uint64_t ns);
 void metrics_spool_synced(struct peer_transport *t, uint64_t ns); /* any thread */
 void metrics_spool_change(struct peer_transport *t, uint64_t from, double change);
+
+/* --- removal.c --- */
+/* Name this member's history in the answer to a removed member. */
+void removal_add_header(const struct peer_transport *t, const struct peer_verdict *v, struct bytes *headers);
+/* `outcome`, or PEER_REFUSED if it is a removal in another history. */
+enum peer_outcome removal_check(struct peer *p, const struct net_call *call, enum peer_outcome outcome);
 
 /* --- question.c */
 /* With q->ask and q->conn.close set; of `r` what is more than the ask. */

@@ -312,7 +312,7 @@ static size_t header_callback(char *at, size_t size, size_t n_items, void *arg)
     struct net_call *c = arg;
     struct slice line = slice_of(at, size * n_items);
     if (line.len >= 5 && memcmp(line.data, "HTTP/", 5) == 0) {
-        c->version[0] = c->cluster[0] = c->extras[0] = '\0';
+        c->version[0] = c->cluster[0] = c->extras[0] = c->history[0] = '\0';
     } else if (line.len <= 2) {
         long status = 0;
         (void)curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &status);
@@ -326,6 +326,7 @@ static size_t header_callback(char *at, size_t size, size_t n_items, void *arg)
     } else {
         (void)(take_field(line, PEER_HEADER_VERSION, c->version, sizeof(c->version)) ||
                take_field(line, PEER_HEADER_CLUSTER_ID, c->cluster, sizeof(c->cluster)) ||
+               take_field(line, PEER_HEADER_HISTORY, c->history, sizeof(c->history)) ||
                take_field(line, PEER_HEADER_EXTRAS, c->extras, sizeof(c->extras)));
     }
     return line.len;

@@ -47,6 +47,7 @@ struct net_call {
     bool timed_out;
     char version[32];                 /* X-Server-Version */
     char cluster[PEER_ID_TEXT_BYTES]; /* X-Etcd-Cluster-ID */
+    char history[24];                 /* X-Pintle-History */
     char extras[8];                   /* X-Pintle-Extras */
 
     const struct net_ops *ops;

@@ -42,7 +42,7 @@ static void on_ended(struct net_call *c, enum peer_outcome outcome, const char *
     (void)snprintf(text, sizeof(text), "%s", outcome == PEER_OK ? "" : reason);
     if (outcome == PEER_OK) {
         const struct peer_answer answer = {.status = c->status, .body = bytes_slice(&s->q.refusal)};
-        outcome = peer_check_post_answer(&answer);
+        outcome = removal_check(p, c, peer_check_post_answer(&answer));
         metrics_count(p->metrics.sent_bytes, s->body.len);
     }
     struct link_event ev = {

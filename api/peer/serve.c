@@ -44,6 +44,7 @@ static void format_headers(const struct peer_transport *t, const struct peer_ver
     if (v->say_cluster) {
         bytes_printf(&text, PEER_HEADER_CLUSTER_ID ": %s\r\n", cluster);
     }
+    removal_add_header(t, v, &text);
     if (v->allow != NULL) {
         bytes_printf(&text, "Allow: %s\r\n", v->allow);
     }

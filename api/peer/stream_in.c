@@ -43,7 +43,8 @@ static enum peer_outcome check_answer(struct stream_in *s, unsigned *extras)
         .extras = slice_str(s->q.call.extras),
         .body = bytes_slice(&s->q.refusal),
     };
-    return peer_check_stream_answer(&s->q.conn.peer->t->identity, &answer, extras);
+    struct peer *p = s->q.conn.peer;
+    return removal_check(p, &s->q.call, peer_check_stream_answer(&p->t->identity, &answer, extras));
 }
 
 /* --- inside libcurl ------------------------------------------------------------------------------------------- */

@@ -24,6 +24,7 @@
 #define PEER_HEADER_MIN_CLUSTER_VERSION "X-Min-Cluster-Version"
 #define PEER_HEADER_TO "X-Raft-To"
 #define PEER_HEADER_URLS "X-PeerURLs"
+#define PEER_HEADER_HISTORY "X-Pintle-History" /* ours: in the answer to a removed member */
 /* Ours: the highest level of extra messages that the speaker understands, as a decimal number. Both
  * sides use the lower of the two; without the header it is 0 and none are sent. Level 1: extra
  * frames are read, and those of a kind that is not known are passed over. Level 2: a MsgProp may

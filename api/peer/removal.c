@@ -1,0 +1,44 @@
+/* removal.c - a member's word that another was removed holds only within their history.
+ *
+ * The refusal comes before any raft message, so no stamp can tell. A restore brings back the ids
+ * that the old history had removed, and an old member would otherwise stop their new holders.
+ */
+#include <inttypes.h>
+
+#include "api/peer/internal.h"
+#include "engine/history_name.h"
+
+void removal_add_header(const struct peer_transport *t, const struct peer_verdict *v,
+                        struct bytes *headers)
+{
+    if (v->refusal != PEER_REMOVED_SENDER && v->refusal != PEER_REMOVED_AUTHOR) {
+        return;
+    }
+    uint64_t name = engine_history_name(member_engine(t->member)).name;
+    if (name != 0) {
+        bytes_printf(headers, PEER_HEADER_HISTORY ": %016" PRIx64 "\r\n", name);
+    }
+}
+
+enum peer_outcome removal_check(struct peer *p, const struct net_call *call,
+                                enum peer_outcome outcome)
+{
+    uint64_t theirs = 0;
+    if (outcome != PEER_REMOVED || peer_id_parse(slice_str(call->history), &theirs) != OK) {
+        return outcome;
+    }
+    const struct engine *engine = member_engine(p->t->member);
+    uint64_t own = engine_history_name(engine).name;
+    bool restored =
+        engine_applied_term(engine) <= RAFT_FOUNDING_TERM && engine_revision(engine) > 1;
+    if (own == theirs || (own == 0 && !restored)) {
+        return outcome;
+    }
+    if (p->foreign_history != theirs) {
+        p->foreign_history = theirs;
+        log_warn(p->t->cfg.log, "ignored a removal that another history has made",
+                 F_HEX("remote-peer-id", p->id), F_STR("remote-peer-history", call->history),
+                 F_STR("hint", "to give up that history, move that member's data directory away"));
+    }
+    return PEER_REFUSED;
+}
