@@ -78,6 +78,12 @@ static int examine(struct survey *survey, struct survivor *s, const char *dir, c
     if (survey->first.end.index != 0 && s->own.id.cluster_id != survey->first.own.id.cluster_id) {
         return utl_fail(EXIT_ERROR, "%s belongs to another cluster", dir);
     }
+    if (s->history != 0 && survey->first.history != 0 && s->history != survey->first.history) {
+        return utl_fail(EXIT_ERROR,
+                        "%s holds history %016" PRIx64 ", but the first survivor holds %016" PRIx64
+                        "; their logs cannot be compared, so name the survivors of one history",
+                        dir, s->history, survey->first.history);
+    }
     count_in(survey, s->end);
     printf("%s: member %" PRIx64 ", term/index %" PRIu64 "/%" PRIu64 ", revision %" PRId64
            ", digest %" PRIu32 "%s\n",

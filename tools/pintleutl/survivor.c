@@ -5,6 +5,7 @@
 #include <sys/random.h>
 
 #include "base/assert.h"
+#include "engine/engine_internal.h"
 #include "tools/migrate/layout.h"
 #include "tools/migrate/migrate.h"
 #include "tools/migrate/replay.h"
@@ -36,6 +37,9 @@ enum err survivor_open(struct survivor *s, const char *data_dir, const char *wal
     if (e != OK) {
         return e;
     }
+    struct history history;
+    struct slice row = store_head_get(&s->own.store.head, BUCKET_PINTLE, ROW_HISTORY);
+    s->history = history_decode(row, &history) == OK ? history.name : 0;
     s->scratch = files_join(data_dir, "recover.tmp");
     files_remove(s->scratch.text);
     struct engine *engine = NULL;

@@ -19,6 +19,7 @@ struct survivor {
     struct member_swap swap;
     struct own_member own;
     struct file_path scratch;
+    uint64_t history; /* its name; 0: none */
     struct log_end end;
     int64_t revision;
     uint32_t digest;             /* HashKV */
