@@ -193,11 +193,13 @@ class Histories(unittest.TestCase):
         other.kill()
         self.restore(backup, removed, other)
         self.start(removed, other)
-        self.cluster.until("its word", lambda: "because it was removed" in old.said())
+        self.cluster.until("its word", lambda: "ignored a removal" in removed.said())
         self.cluster.write(5)
+        self.assertNotIn("says that this one was removed", removed.said())
         self.holds_exactly(removed)
 
-    def test_a_store_and_a_log_of_two_histories_do_not_start(self):
+    def found_twice(self):
+        """One member, whose first directory is unmounted. Returns it and the two names."""
         del self.members[1:]
         member, = self.members
         names = []
@@ -208,6 +210,16 @@ class Histories(unittest.TestCase):
             member.stop()
             if len(names) == 1:
                 unmount(member)
+        return member, names
+
+    def test_a_recovery_does_not_compare_two_histories(self):
+        member, names = self.found_twice()
+        with self.assertRaises(subprocess.CalledProcessError) as refusal:
+            run("pintleutl", "recover", member.data_dir, f"{member.data_dir}.volume")
+        self.assertRegex(refusal.exception.stderr.decode(), f"history {names[0]}.*{names[1]}")
+
+    def test_a_store_and_a_log_of_two_histories_do_not_start(self):
+        member, names = self.found_twice()
         shutil.rmtree(member.wal_dir)
         shutil.copytree(f"{member.data_dir}.volume/member/wal", member.wal_dir)
         before = sorted(os.listdir(member.wal_dir))

@@ -67,7 +67,7 @@ static void look(void *arg, const char *name)
     if (strcmp(name, LAYOUT_MEMBER) == 0) {
         l->member = true;
     } else if (strcmp(name, LAYOUT_LOCK) != 0 && strcmp(name, "fixtures") != 0 && strcmp(name, LAYOUT_BACKUPS) != 0 &&
-               strcmp(name, LAYOUT_NOTICE) != 0 && strstr(name, LAYOUT_MEMBER ".") != name) {
+               strcmp(name, LAYOUT_NOTICE) != 0 && strcmp(name, LAYOUT_LOST_FOUND) != 0 && strstr(name, LAYOUT_MEMBER ".") != name) {
         log_warn(l->c->log, "found invalid file under data directory", F_STR("filename", name), F_STR("data-dir", l->c->data_dir));
     }
 }

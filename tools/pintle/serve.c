@@ -179,6 +179,7 @@ static void create_backup(struct server *s)
         .schedule = flag_get(flags, "snapshot-schedule")->text,
         .folder = {flag_get(flags, "snapshot-dir")->text, s->config.name,
                    flag_get(flags, "snapshot-retention")->u},
+        .store_dir = s->config.snap_dir,
         .archives_log = flag_get(flags, "snapshot-archive-log")->b,
         .log = s->config.log,
         .metrics = s->metrics,
