@@ -73,6 +73,30 @@ static bool hash_of_a_compaction(const struct rules_context *c, const struct fie
     return world_compaction_at(c->pair->world, q->revision) != NULL;
 }
 
+/* Asks both sides whether any key lives at the hashed revision. */
+static bool hash_of_no_keys(const struct rules_context *c, const struct field_value *oracle,
+                            const struct field_value *subject)
+{
+    (void)oracle;
+    (void)subject;
+    const struct step *s = step_is(c, M_HASH_KV);
+    if (s == NULL || c->pair->world->compacted <= 0) {
+        return false;
+    }
+    const Etcdserverpb__HashKVResponse *hashed = (const void *)s->outcome[SUBJECT].reply;
+    uint8_t zero = 0;
+    Etcdserverpb__RangeRequest q = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    q.key = q.range_end = (ProtobufCBinaryData){1, &zero};
+    q.revision = hashed->hash_revision;
+    q.count_only = true;
+    struct step count = step_of(M_RANGE, &q);
+    bool same = pair_run(c->pair, &count, 1);
+    const Etcdserverpb__RangeResponse *counted = (const void *)count.outcome[ORACLE].reply;
+    bool none = same && counted != NULL && counted->count == 0;
+    pair_release(&count, 1);
+    return none;
+}
+
 static bool range_is_keys_only(const struct rules_context *c, const struct field_value *oracle,
                                const struct field_value *subject)
 {
@@ -214,6 +238,8 @@ static const struct rule rules[] = {
      ON_FIELD("HashKVResponse", "compact_revision", hash_of_unsettled_compaction)},
     {V36 | V37, "a compaction leaves its hash when its background part and the one before are over",
      ON_STATUS(hash_may_be_lost)},
+    {V_ALL, "without a live key etcd also hashes what a compaction has not yet removed for good",
+     ON_FIELD("HashKVResponse", "hash", hash_of_no_keys)},
     {V34 | V36, "inside a txn the lease is looked up before the key since 3.7",
      ON_STATUS(txn_put_order)},
     {V34, "a txn's puts are checked before its ranges, whatever their order, until 3.4",
