@@ -20,6 +20,7 @@ NOT_OURS = re.compile("go_")
 # Of ours, those that etcd shows only when there is something to show. A series at 0 is what alert rules want.
 ONLY_OURS = {
     "pintle_repair_active": "etcd does not heal itself",
+    "pintle_history_info": "etcd does not name its histories",
     "pintle_digest_confirmed_revision": "etcd has no running digest",
     "pintle_scrub_bytes_total": "etcd does not scrub",
     "pintle_scrub_passes_total": "etcd does not scrub",

@@ -7,6 +7,7 @@ import json
 import lzma
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -252,7 +253,9 @@ class Dump(Case):
         self.assertNotRegex(store + log, r"hidden|secret|\$2a")
         target = member.home + "/wal"
         self.utl("dump", "log", member.data, "--etcd-wal", target)
-        self.assertEqual(self.utl("dump", "log", target), log)
+        naming = r'size=\d+ header:{} range:{key:"pintle/history/\w{16}/\w{16}"}'
+        unnamed, count = re.subn(naming, "size=0 header:{} ", log)
+        self.assertEqual((self.utl("dump", "log", target), count), (unnamed, 1))
         self.utl("dump", "log", member.data, "--etcd-wal", target, code=1, says="not empty")
         self.assertEqual(contents(member.data), before)
 

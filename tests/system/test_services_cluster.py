@@ -12,7 +12,7 @@ import grpc
 
 import oracle_server
 import test_bootstrap
-from harness import etcdctl
+from harness import etcdctl, free_port
 from wire import field, fields
 
 ELECTION_SECONDS = 0.5
@@ -203,7 +203,7 @@ class Membership(ClusterCase):
         for x in self.members:
             self.assertEqual(self.error(x, CLUSTER + "Promote", field(1, ids["m0"])),
                              ("FAILED_PRECONDITION", "etcdserver: can only promote a learner member"))
-        url = f"http://127.0.0.1:{self.members[0].server.port + 1}"
+        url = f"http://127.0.0.1:{free_port()}"
         added = self.call(m, CLUSTER + "Add", field(1, " HTTP" + url[4:] + " ") + field(2, 1))
         new = fields(added[2][0])
         self.assertEqual((new[3], new[5], new.get(2)), ([url.encode()], [1], None))
