@@ -97,6 +97,11 @@ static void test_damage_leads_nowhere_outside_the_map(void **state)
     struct bytes file = {0};
     assert_int_equal(vfs_read_file(vfs_real(), path, 1u << 24, &file, NULL), OK);
     uint8_t *map = xalloc(file.len);
+    struct store_read read = {0};
+    assert_int_equal(store_read_begin(f.e, &read, NULL), OK);
+    uint32_t page_bytes = read.read->env->page_bytes;
+    store_read_end(&read);
+    const struct lmdb_map mapped = {map, file.len / page_bytes, page_bytes};
     size_t n_found = 0;
     for (unsigned round = 0; round < 3000; round++) {
         memcpy(map, file.data, file.len);
@@ -106,8 +111,8 @@ static void test_damage_leads_nowhere_outside_the_map(void **state)
         struct wanted w;
         bool as_run = round % 2 == 0;
         draw_keys(&f, &seed, as_run, &w);
-        (as_run ? lmdb_search_run : lmdb_search)(slice_of(map, file.len), &tree, w.keys,
-                                                 BACKEND_FIND_MAX, w.values);
+        (as_run ? lmdb_search_run : lmdb_search)(&mapped, &tree, w.keys, BACKEND_FIND_MAX,
+                                                 w.values);
         for (const struct slice *v = w.values; v < w.values + BACKEND_FIND_MAX; v++) {
             n_found += v->data != NULL;
             assert_true(v->data == NULL || (v->data >= map && v->data + v->len <= map + file.len));
