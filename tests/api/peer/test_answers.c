@@ -96,6 +96,8 @@ static const struct row rows[] = {
     {"an end before the head", "HTTP/1.1 200 OK\r\nX-Ser", 0, 0, false, false},
     {"a version without streams", OLD "0\r\n\r\n", 0, 0, false, false},
     {"another cluster", "HTTP/1.1 412 Precondition Failed\r\nContent-Length: 20\r\n\r\ncluster ID mismatch\n", 0, 0, false, false},
+    {"removed in its own history", "HTTP/1.1 410 Gone\r\nX-Server-Version: 3.7.1\r\nX-Pintle-History: 00000000000000ab\r\nContent-Length: 15\r\n\r\nremoved member\n", 0, 0, false, true},
+    {"removed in another history", "HTTP/1.1 410 Gone\r\nX-Server-Version: 3.7.1\r\nX-Pintle-History: 00000000000000cd\r\nContent-Length: 15\r\n\r\nremoved member\n", 0, 0, false, false},
     {"this one was removed", "HTTP/1.1 410 Gone\r\nX-Server-Version: 3.7.1\r\nContent-Length: 15\r\n\r\nremoved member\n", 0, 0, false, true},
     {"an endless refusal", "HTTP/1.1 500 Internal Server Error\r\nContent-Length: 99999999\r\n\r\nno", 0, 0, false, false},
     {"an end in good order", OKAY "0\r\n\r\n", 0, 0, true, false},

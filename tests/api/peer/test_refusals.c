@@ -45,7 +45,7 @@ static const struct refusal refusals[] = {
     {"no id", "GET /raft/stream/message/zz HTTP/1.1\r\n" IDS, "", "404 Not Found", {NOSNIFF}, "invalid from\n"},
     {"a member nobody knows", "GET /raft/stream/message/77 HTTP/1.1\r\nX-Raft-To: a0\r\n" IDS, "", "404 Not Found", {NOSNIFF},
      "error sender not found\n"},
-    {"a member that was removed", "GET /raft/stream/message/a2 HTTP/1.1\r\nX-Raft-To: a0\r\n" IDS, "", "410 Gone", {NOSNIFF}, "removed member\n"},
+    {"a member that was removed", "GET /raft/stream/message/a2 HTTP/1.1\r\nX-Raft-To: a0\r\n" IDS, "", "410 Gone", {NOSNIFF, "X-Pintle-History: 00000000000000ab"}, "removed member\n"},
     {"meant for another", "GET /raft/stream/message/a1 HTTP/1.1\r\nX-Raft-To: a7\r\n" IDS, "", "412 Precondition Failed", {NOSNIFF},
      "to field mismatch\n"},
     {"no message", "POST /raft HTTP/1.1\r\n" IDS, "\xff\xff\xff", "400 Bad Request", {NOSNIFF, PLAIN}, "error unmarshalling raft message\n"},

@@ -146,6 +146,24 @@ bool engine_member_removed(const struct engine *e, uint64_t id)
     return removed;
 }
 
+struct history engine_history_name(const struct engine *e)
+{
+    (void)e;
+    return (struct history){.name = 0xab};
+}
+
+uint64_t engine_applied_term(const struct engine *e)
+{
+    (void)e;
+    return 2;
+}
+
+int64_t engine_revision(const struct engine *e)
+{
+    (void)e;
+    return 1;
+}
+
 uint64_t *engine_removed_members(const struct engine *e, size_t *n)
 {
     (void)e;
