@@ -10,7 +10,7 @@
 
 #define LAYOUT_LOCK "LOCK" /* held while a process works in the directory */
 #define LAYOUT_MEMBER "member"
-#define LAYOUT_BACKUPS "backups" /* the default of --snapshot-dir */
+#define LAYOUT_BACKUPS "backups"       /* the default of --snapshot-dir */
 #define LAYOUT_LOST_FOUND "lost+found" /* at the root of a fresh volume */
 #define LAYOUT_RESTORING "member.restoring"
 #define LAYOUT_SNAP LAYOUT_MEMBER "/snap"
