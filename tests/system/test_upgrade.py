@@ -142,7 +142,12 @@ class Upgrade(Case):
             hand_over(members, second)
             self.replace(third, PINTLE)
             self.replace(second, PINTLE)
+            name = eventually(lambda: history_of(first))
+            for program in self.old, PINTLE:  # the name outlasts a rollback of all members
+                for member in members:
+                    self.replace(member, program)
         self.assert_whole()
+        self.assertEqual(history_of(first), name)
 
     def test_cd83256(self):
         self.upgrade("cd83256")
@@ -161,6 +166,25 @@ class Upgrade(Case):
 
     def test_0463d11_with_a_rollback(self):
         self.upgrade_with_a_rollback("0463d11")
+
+    def test_two_volumes_are_missing_at_the_first_start_after_0463d11(self):
+        holder, *others = members = self.found("0463d11")
+        with self.load:
+            self.load.wait(WRITES_PER_STEP)
+        for member in members:
+            member.stop()
+        for member in others:
+            os.rename(member.data, member.data + ".volume")
+            member.launch(PINTLE)
+        eventually(others[0].serves)
+        holder.launch(PINTLE)
+        eventually(lambda: "other-history" in holder.log())
+        for member in others:
+            member.stop()
+            os.rename(member.data, member.data + ".empty")
+            os.rename(member.data + ".volume", member.data)
+            member.start(PINTLE)
+        self.assert_whole()
 
 
 if __name__ == "__main__":
