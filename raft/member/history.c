@@ -150,14 +150,13 @@ static bool lacks_restored_state(const struct member *m, const struct raft_stamp
 }
 
 /* The member has run in the sender's history, and has begun empty since. Raft cannot tell once the
- * member has voted in another founding, because that ends a founder's doubt. */
+ * member has voted in another founding, because that ends a founder's doubt. Only the end of its own
+ * damaged log bounds what it has lost: a bound that it has heard may be of another history. */
 static bool has_begun_anew(const struct member *m, const struct raft_stamp *own,
                            const struct raft_stamp *peer)
 {
-    struct raft_status status;
-    raft_status(m->raft, &status);
     return stamp_is_blank(own) && stamp_has(peer, STAMP_RAN) && own->name != peer->name &&
-           raft_doubt(m->raft) < RAFT_DOUBT_LOST && !status.suspect;
+           raft_doubt(m->raft) < RAFT_DOUBT_LOST && m->suspect.loss.index == 0;
 }
 
 /* A rejection with the hint 0 sends the leader back before its first entry. */
