@@ -278,7 +278,9 @@ void judge_send(struct node *n, const struct raft_message *m)
             sim_violation(n->sim, "ack", "%s acknowledges entry %" PRIu64 ", and its durable log ends at %" PRIu64, n->name, m->index, last);
         }
         promise(n, m->term);
-        lineage_promised(n, m->to);
+        if (m->index > 0) { /* otherwise it only tells a stale leader of the later term */
+            lineage_promised(n, m->to);
+        }
     }
     sim_note(n->sim, n, (uint64_t)m->type << 48 ^ m->index << 16 ^ m->term, "sends %s to m%" PRIu64 ", term %" PRIu64 ", index %" PRIu64 ", commit %" PRIu64 ", %zu entries%s",
              raft_message_type_name(m->type), m->to & 0xffffu, m->term, m->index, m->commit, m->n_entries, m->reject ? ", reject" : "");
