@@ -3,7 +3,7 @@
  * What        A dead process leaves evidence (raft/peer/link.h, LINK_GONE). A voter that sees it
  *             forgets the leader and campaigns without waiting for the election timeout. This
  *             module only picks the moments, and leaves some pre-votes unanswered. A leader still
- *             needs a quorum of votes, and whoever still hears the old leader refuses.
+ *             needs a quorum of votes, and a voter that hears the old leader refuses.
  * Callers     raft/member.
  * Thread      the member loop.
  */

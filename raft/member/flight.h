@@ -28,7 +28,7 @@ enum peer_proposals flight_support(const struct member *m, uint64_t leader);
 
 /* Raft has taken `op` as a proposal bound to `term`. */
 void flight_bind(struct flight *f, struct member_op *op, uint64_t term);
-/* `op` is bound no longer. It keeps its data, if it has any. */
+/* Release `op` from its term. It keeps its data, if it has any. */
 void flight_unbind(struct flight *f, struct member_op *op);
 
 /* Everything is applied that precedes the first entry of `term`, which is above applied_term.

@@ -218,7 +218,7 @@ void damage_log(struct node *n)
         set_disk(n, vfs_mem_create());
         return;
     }
-    set_disk(n, damage_copy_disk(n->disk)); /* all is on disk by now, the witness too */
+    set_disk(n, damage_copy_disk(n->disk)); /* everything is on disk, the witness too */
     struct wal_names names;
     char name[WAL_NAME_BYTES];
     ASSERT(wal_names_read(n->disk, "wal", &names, NULL) == OK);

@@ -231,7 +231,7 @@ static bool lacks_committed(const struct node *n, const struct sim_history *h)
            !shadow_holds(&n->shadow, h->model.n, h->model.log[h->model.n].hash);
 }
 
-/* To a peer that has never seen it run, a member that began anew looks like a late one. No member
+/* To a peer that has never seen it run, an emptied member looks like a late one. No member
  * can tell that it has forgotten its promises (decision 0013). */
 static bool passes_as_new(const struct node *n, const struct node *peer)
 {

@@ -13,7 +13,7 @@
 /* The folder of our store that `path` means: a data directory, the folder itself, or the file in
  * it. NULL: none of ours. The caller frees. */
 char *store_dir_of(const char *path);
-/* Who has the store in the folder `dir`. */
+/* The owner of the store in the folder `dir`. */
 struct file_owner store_owner(const char *dir);
 /* ERR_LOCKED after the timeout, which is then logged; else as backend_lmdb_open. */
 MUST_CHECK enum err store_open(struct utl *u, const char *dir, struct backend **out,
