@@ -53,9 +53,10 @@ class Machines(Case):
         """The stopped member passes every check, and serves `pairs`."""
         self.assertEqual(page_bytes_of(member), min(page_bytes, LMDB_PAGE_BYTES_MAX))
         self.utl("check", member.data)
+        # Measured at rest: a running member's next commit may grow the file at any moment.
+        file_bytes = os.path.getsize(member.data + "/member/snap/store.mdb")
         self.assertTrue(member.start().pairs() == pairs)
-        size = int(member.call("maintenance/status")["dbSize"])
-        self.assertGreaterEqual(size, os.path.getsize(member.data + "/member/snap/store.mdb"))
+        self.assertGreaterEqual(int(member.call("maintenance/status")["dbSize"]), file_bytes)
         self.assertEqual(log_lines(member, "set-aside"), [])
 
     def test_a_store_moves_between_page_sizes(self):
