@@ -65,7 +65,7 @@ endif()
 
 pintle_library(cli            DIR tools/cli    DEPS pintle_base)
 pintle_library(migrate        DIR tools/migrate DEPS pintle_wal pintle_engine pintle_peer PkgConfig::CRYPTO PkgConfig::ZSTD)
-pintle_library(backup         DIR tools/backup DEPS pintle_migrate pintle_kube_object) # for cron
+pintle_library(backup         DIR tools/backup DEPS pintle_migrate)
 pintle_library(server         DIR tools/pintle DEPS pintle_backup pintle_migrate pintle_fetch pintle_etcd pintle_peer pintle_client pintle_proxy pintle_srv PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
 add_executable(pintle tools/pintle/main.c)
 pintle_settings(pintle)

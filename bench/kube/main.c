@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "api/kube/object/text.h"
 #include "base/assert.h"
+#include "base/text.h"
 #include "bench/kube/kubelets.h"
 #include "bench/kube/load.h"
 

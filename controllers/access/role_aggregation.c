@@ -3,9 +3,9 @@
  * There is one key. Within a round each role sees the new rules of those before it. Otherwise two
  * roles that select each other would swap their rules forever.
  */
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/selector.h"
+#include "base/dict.h"
 #include "controllers/all.h"
 
 #define NAME "clusterrole-aggregation-controller"

@@ -9,8 +9,8 @@
 
 #include <sys/socket.h>
 
-#include "api/kube/object/ip.h"
 #include "api/kube/object/val.h"
+#include "base/ip.h"
 
 /* A list of strings: the addresses of one interface, or with NULL all but the loopback ones. */
 struct val *interface_addresses(struct arena *a, const char *name);

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "api/kube/object/text.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 #define CLOSE_GRACE_MS 100u
 

@@ -8,8 +8,8 @@
 
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
+#include "base/dict.h"
 #include "base/mem.h"
 #include "controllers/frame/controller.h"
 

@@ -1,7 +1,7 @@
 /* served.c - from discovery documents to descriptions of resources. */
 #include "controllers/client/served.h"
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 static void add_version(struct arena *a, const char *group, const struct val *version,
                         struct dict *found, struct bytes *failures)

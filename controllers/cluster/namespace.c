@@ -6,7 +6,7 @@
  */
 #include <inttypes.h>
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/all.h"
 
 #define NOTICE_US (5 * TIMESTAMP_SECOND) /* for every API server to start refusing new objects */

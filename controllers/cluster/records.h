@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_CLUSTER_RECORDS_H
 #define CONTROLLERS_CLUSTER_RECORDS_H
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/frame/settings.h"
 
 /* The record under `key`, or NULL. */

@@ -4,9 +4,9 @@
  * amount back. So a full count runs only when usage may have dropped. A new object leads to a count
  * that can only raise the figures, under the quota's key with RAISE_SUFFIX.
  */
-#include "api/kube/object/dict.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/quota.h"
+#include "base/dict.h"
 #include "controllers/all.h"
 
 #define RAISE_SUFFIX "/raise"

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "base/hash.h"
 
 #define BLANKS " \t\r\f\v"

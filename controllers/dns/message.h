@@ -9,7 +9,7 @@
 #ifndef CONTROLLERS_DNS_MESSAGE_H
 #define CONTROLLERS_DNS_MESSAGE_H
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/dns/name.h"
 
 #define DNS_HEADER_BYTES 12u

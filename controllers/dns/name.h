@@ -9,7 +9,7 @@
 #ifndef CONTROLLERS_DNS_NAME_H
 #define CONTROLLERS_DNS_NAME_H
 
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 
 #define DNS_NAME_BYTES_MAX 255u /* on the wire; RFC 1035 */
 #define DNS_LABEL_BYTES_MAX 63u

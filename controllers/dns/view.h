@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_DNS_VIEW_H
 #define CONTROLLERS_DNS_VIEW_H
 
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 #include "controllers/frame/cache_table.h"
 #include "controllers/frame/object_index.h"
 

@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_FRAME_CACHE_TABLE_H
 #define CONTROLLERS_FRAME_CACHE_TABLE_H
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/frame/cache.h"
 
 /* Paths for val_keep, with those that the cache itself needs. */

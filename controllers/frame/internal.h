@@ -8,7 +8,7 @@
 #ifndef CONTROLLERS_FRAME_INTERNAL_H
 #define CONTROLLERS_FRAME_INTERNAL_H
 
-#include "controllers/frame/heap.h"
+#include "base/heap.h"
 #include "controllers/frame/manager.h"
 #include "controllers/frame/recorder.h"
 

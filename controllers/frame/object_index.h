@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_FRAME_OBJECT_INDEX_H
 #define CONTROLLERS_FRAME_OBJECT_INDEX_H
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/frame/cache.h"
 
 struct object_index {

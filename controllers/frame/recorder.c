@@ -7,9 +7,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/names.h"
+#include "base/dict.h"
 #include "base/hash.h"
 #include "base/mem.h"
 

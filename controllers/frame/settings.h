@@ -7,8 +7,8 @@
 #ifndef CONTROLLERS_FRAME_SETTINGS_H
 #define CONTROLLERS_FRAME_SETTINGS_H
 
-#include "api/kube/object/ip.h"
 #include "api/kube/object/val.h"
+#include "base/ip.h"
 
 struct node_settings {
     int64_t period_us;                  /* between two looks at the zones */

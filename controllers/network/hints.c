@@ -1,8 +1,8 @@
 /* hints.c - topology hints. An endpoint serves its own zone unless another is short of them. */
 #include "controllers/network/hints.h"
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/quantity.h"
+#include "base/dict.h"
 
 #define OVERLOAD_MAX 1.2 /* an endpoint's load against the average; over: no hints */
 

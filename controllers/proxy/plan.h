@@ -9,7 +9,7 @@
 #ifndef CONTROLLERS_PROXY_PLAN_H
 #define CONTROLLERS_PROXY_PLAN_H
 
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 #include "controllers/frame/cache.h"
 #include "controllers/proxy/ruleset.h"
 #include "controllers/proxy/settings.h"

@@ -10,7 +10,7 @@
 #ifndef CONTROLLERS_PROXY_RULESET_H
 #define CONTROLLERS_PROXY_RULESET_H
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 #define SVC_TABLE "pintle-proxy"
 /* An unused chain is emptied at once and deleted this much later. Kernels before 6.2 count the

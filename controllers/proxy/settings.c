@@ -3,7 +3,7 @@
 
 #include <net/if.h>
 
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 
 #define INTERFACE_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.@+"
 

@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_PROXY_SETTINGS_H
 #define CONTROLLERS_PROXY_SETTINGS_H
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 #define SVC_MASQUERADE_MARK 0x4000u /* kube-proxy's bit 14 */
 

@@ -16,10 +16,10 @@
 
 #include <sys/param.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/selector.h"
-#include "controllers/frame/heap.h"
+#include "base/dict.h"
+#include "base/heap.h"
 #include "controllers/scheduler/config.h"
 
 #define CYCLES_KEY "cycles" /* all other keys are UIDs of pods */

@@ -5,9 +5,9 @@
  */
 #include <math.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
+#include "base/dict.h"
 #include "base/log.h"
 #include "controllers/workload/autoscaler.h"
 

@@ -5,7 +5,7 @@
  */
 #include <stdlib.h>
 
-#include "api/kube/object/cron.h"
+#include "base/cron.h"
 #include "controllers/all.h"
 #include "controllers/workload/adoption.h"
 #include "controllers/workload/job.h"

@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_WORKLOAD_DELETION_ORDER_H
 #define CONTROLLERS_WORKLOAD_DELETION_ORDER_H
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/frame/controller.h"
 
 /* Without a node, in an earlier phase, not ready, ready more recently, restarted more, newer. */

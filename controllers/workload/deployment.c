@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
+#include "base/dict.h"
 #include "controllers/all.h"
 #include "controllers/workload/adoption.h"
 #include "controllers/workload/template.h"

@@ -8,7 +8,7 @@
 #ifndef CONTROLLERS_WORKLOAD_INDEX_SET_H
 #define CONTROLLERS_WORKLOAD_INDEX_SET_H
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 struct index_range {
     int64_t first, last;

@@ -12,7 +12,7 @@
 #ifndef CONTROLLERS_WORKLOAD_JOB_H
 #define CONTROLLERS_WORKLOAD_JOB_H
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/workload/index_set.h"
 #include "controllers/workload/pods.h"
 

@@ -8,7 +8,7 @@
 #ifndef CONTROLLERS_WORKLOAD_REVISIONS_H
 #define CONTROLLERS_WORKLOAD_REVISIONS_H
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/workload/common.h"
 
 #define REVISIONS_POD_LABEL "controller-revision-hash"

@@ -1,7 +1,7 @@
 /* stateful_set_claims.c - create the claims of a StatefulSet and apply its retention policy. */
 #include "controllers/workload/stateful_set_claims.h"
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 #define CLAIMS KUBE_RESOURCE(persistentvolumeclaims)
 #define TEMPLATES "spec.volumeClaimTemplates"

@@ -9,8 +9,8 @@
 #ifndef TESTS_CONTROLLERS_MODEL_H
 #define TESTS_CONTROLLERS_MODEL_H
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/status.h"
+#include "base/dict.h"
 #include "controllers/frame/meta.h"
 #include "tests/sim/random.h"
 

@@ -1,6 +1,6 @@
 /* Ranges: the printed form is unambiguous, and contains the address that was written. */
-#include "api/kube/object/ip.h"
 #include "base/assert.h"
+#include "base/ip.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* fuzz_kube_object_time.c - the input as a timestamp, as a zone file and as a schedule. */
-#include "api/kube/object/cron.h"
 #include "api/kube/object/timestamp.h"
 #include "base/assert.h"
+#include "base/cron.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -13,8 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "api/kube/object/cron.h"
 #include "base/assert.h"
+#include "base/cron.h"
 #include "base/mem.h"
 #include "raft/member/space.h"
 #include "tools/backup/archive.h"

@@ -1,5 +1,5 @@
 /* apiserver_address.c - the addresses, ranges and names that the flags describe. */
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 #include "controllers/node/host/address.h"
 #include "tools/kube/apiserver.h"
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "api/http/server.h"
-#include "api/kube/object/ip.h"
 #include "api/kube/request/request.h"
+#include "base/ip.h"
 #include "base/process.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/pki.h"

@@ -8,7 +8,7 @@
 #ifndef TOOLS_KUBE_OPTIONS_H
 #define TOOLS_KUBE_OPTIONS_H
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 struct flag;     /* tools/cli/flags.h */
 struct flag_set; /* likewise */

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 
 #define CLOCK_SKEW_S 3600 /* a certificate is valid from this long before it was made */
 

@@ -11,7 +11,7 @@
 
 #include <sys/types.h>
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 #define PKI_VALID_DAYS 3650
 

@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "api/kube/object/ip.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/yaml.h"
+#include "base/ip.h"
 #include "controllers/proxy/proxy.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/control.h"

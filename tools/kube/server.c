@@ -7,8 +7,8 @@
 
 #include <signal.h>
 
-#include "api/kube/object/ip.h"
 #include "api/store/local.h"
+#include "base/ip.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/apiserver.h"
 #include "tools/kube/controller_manager.h"

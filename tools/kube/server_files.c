@@ -10,7 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 #include "tools/kube/apiserver.h"
 #include "tools/kube/pki.h"
 #include "tools/kube/server.h"

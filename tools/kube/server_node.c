@@ -5,7 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 #include "controllers/node/cluster/pod_network.h"
 #include "controllers/node/host/address.h"
 #include "controllers/node/host/duty.h"

@@ -3,7 +3,7 @@
  * Both ports of the store demand a certificate of the store's own authority. Certificates of the
  * cluster's authority, which users and nodes hold, do not open them.
  */
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/server.h"
 

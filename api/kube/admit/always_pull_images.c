@@ -1,7 +1,7 @@
 /* always_pull_images.c - AlwaysPullImages: no pod uses a cached image without credentials. */
 #include "api/kube/admit/plugin.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
+#include "base/dict.h"
 
 static const struct {
     const char *list, *image, *policy;

@@ -1,6 +1,6 @@
 /* deny_external_ips.c - DenyServiceExternalIPs: no service gains an external IP. */
 #include "api/kube/admit/plugin.h"
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 static struct kube_status *check(struct kube_admission *ad)
 {

@@ -1,8 +1,8 @@
 /* extended_resource_toleration.c - ExtendedResourceToleration: a pod that asks for a device
  * tolerates the taint with the device's name. */
 #include "api/kube/admit/plugin.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
+#include "base/dict.h"
 
 static struct kube_status *add_tolerations(struct kube_admission *ad)
 {

@@ -1,8 +1,8 @@
 /* limit_ranger.c - LimitRanger: defaults and bounds for the resources of pods and claims. */
 #include "api/kube/admit/plugin.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
+#include "base/dict.h"
 
 #define PAIRS_MAX 100000u /* containers times amounts in the namespace's ranges; over: 403 */
 

@@ -3,8 +3,8 @@
 #include "api/kube/auth/authz.h"
 #include "api/kube/auth/certificate.h"
 #include "api/kube/auth/identity.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
+#include "base/dict.h"
 
 /* The sources of volumes and of projections that name API objects. */
 static const struct {

@@ -4,7 +4,7 @@
  */
 #include "api/kube/admit/plugin.h"
 #include "api/kube/auth/authz.h"
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 #define OWNERS "metadata.ownerReferences"
 

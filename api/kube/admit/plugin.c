@@ -1,7 +1,7 @@
 /* plugin.c - what admission plugins share. */
 #include "api/kube/admit/plugin.h"
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 struct kube_status *admit_find(struct kube_admission *ad, const struct kube_resource *resource,
                                const char *name, const struct val **out)

@@ -7,8 +7,8 @@
 
 #include "api/kube/admit/plugin.h"
 #include "api/kube/admit/pod_standards.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
+#include "base/dict.h"
 #include "base/mem.h"
 
 #define LABEL "pod-security.kubernetes.io/"

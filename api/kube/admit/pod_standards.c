@@ -10,9 +10,9 @@
 #include <inttypes.h>
 
 #include "api/kube/auth/words.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
 #include "base/assert.h"
+#include "base/dict.h"
 
 #define CONTEXT "securityContext."
 #define APPARMOR_ANNOTATION "container.apparmor.security.beta.kubernetes.io/"

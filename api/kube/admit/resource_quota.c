@@ -7,10 +7,10 @@
 #include <stdlib.h>
 
 #include "api/kube/admit/plugin.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/quota.h"
+#include "base/dict.h"
 #include "base/mem.h"
 
 #define ATTEMPTS_MAX 32u /* against other writers of the quotas; over: 409 */

@@ -1,9 +1,9 @@
 /* service_account.c - ServiceAccount: each pod gets an account, its token and its pull secrets. */
 #include "api/kube/admit/plugin.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/pod.h"
+#include "base/dict.h"
 
 #define DEFAULT_TRIES 25u /* further looks for a missing default account; then 403 */
 #define DEFAULT_RETRY_MS 40u

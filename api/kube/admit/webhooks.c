@@ -7,10 +7,10 @@
 #include "api/kube/admit/plugin.h"
 #include "api/kube/admit/webhook_review.h"
 #include "api/kube/admit/webhook_set.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
 #include "api/kube/patch/patch.h"
 #include "api/kube/webhook/webhook.h"
+#include "base/dict.h"
 
 #define PARALLEL_CALLS_MAX 16u /* of one request; further ones wait for a turn */
 

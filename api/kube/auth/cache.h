@@ -8,7 +8,7 @@
 #ifndef API_KUBE_AUTH_CACHE_H
 #define API_KUBE_AUTH_CACHE_H
 
-#include "api/kube/object/dict.h"
+#include "api/kube/object/val.h"
 
 #define CREDENTIAL_CACHE_MAX 4096u /* entries; full: another entry leaves */
 

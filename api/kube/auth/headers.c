@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 static const char *find_name(const char *const *names, const char *header, bool is_prefix)
 {

@@ -10,8 +10,8 @@
 
 #include "api/kube/auth/lookup.h"
 #include "api/kube/auth/words.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
+#include "base/dict.h"
 #include "base/mem.h"
 
 struct edge {

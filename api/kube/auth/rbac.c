@@ -11,8 +11,8 @@
 #include "api/kube/auth/lookup.h"
 #include "api/kube/auth/rbac_rule.h"
 #include "api/kube/auth/words.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/names.h"
+#include "base/dict.h"
 #include "base/mem.h"
 
 enum { CLUSTER_ROLES, ROLES, CLUSTER_BINDINGS, BINDINGS, N_VIEWS };

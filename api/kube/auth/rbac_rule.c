@@ -6,7 +6,7 @@
 #include "api/kube/auth/rbac_rule.h"
 
 #include "api/kube/auth/words.h"
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 /* One verb on one resource or path. */
 struct right {

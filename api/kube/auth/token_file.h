@@ -7,7 +7,7 @@
 #ifndef API_KUBE_AUTH_TOKEN_FILE_H
 #define API_KUBE_AUTH_TOKEN_FILE_H
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 /* Add each record to `users`, a table in an arena: the token's SHA-256 -> UserInfo.
  * `text` has \n line ends. Errors: ERR_INVALID with the line, and never with its content. */

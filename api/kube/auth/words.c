@@ -1,7 +1,7 @@
 /* words.c - lists of strings, and how refusals print them. */
 #include "api/kube/auth/words.h"
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 bool word_has_nul(const struct val *word)
 {

@@ -5,8 +5,8 @@
 #include <math.h>
 
 #include "api/kube/cel/library.h"
-#include "api/kube/object/ip.h"
 #include "api/kube/object/quantity.h"
+#include "base/ip.h"
 
 #define ORDER(x, y) (((x) > (y)) - ((x) < (y)))
 

@@ -9,8 +9,8 @@
 #define API_KUBE_CONNECT_INTERNAL_H
 
 #include "api/kube/connect/connect.h"
-#include "api/kube/object/ip.h"
 #include "api/kube/webhook/clients.h"
+#include "base/ip.h"
 
 #define SPDY_UPGRADE_LINES "Connection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
 #define CHANNELS_PROTOCOL "v5.channel.k8s.io"

@@ -8,7 +8,7 @@
 #define API_KUBE_DISCOVERY_CACHE_H
 
 #include "api/kube/discovery/discovery.h"
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 struct kube_discovery {
     const struct kube_registry *registry;

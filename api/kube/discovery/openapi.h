@@ -8,9 +8,9 @@
 #ifndef API_KUBE_DISCOVERY_OPENAPI_H
 #define API_KUBE_DISCOVERY_OPENAPI_H
 
-#include "api/kube/object/dict.h"
 #include "api/kube/request/request.h"
 #include "api/kube/schema/resource.h"
+#include "base/dict.h"
 
 struct openapi {
     struct arena *arena;

@@ -10,7 +10,7 @@
 
 #include "api/kube/fields/fields.h"
 #include "api/kube/fields/fieldset.h"
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 #define MANAGED_FIELDS "metadata.managedFields"
 

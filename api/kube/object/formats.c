@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "api/kube/object/ip.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/timestamp.h"
 #include "base/assert.h"
+#include "base/ip.h"
 
 #define DIGITS "0123456789"
 #define HOSTNAME_BYTES_MAX 255u

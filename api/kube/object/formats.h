@@ -7,7 +7,7 @@
 #ifndef API_KUBE_OBJECT_FORMATS_H
 #define API_KUBE_OBJECT_FORMATS_H
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 typedef bool kube_format_fn(const char *text);
 

@@ -7,7 +7,7 @@
 #ifndef API_KUBE_OBJECT_NAMES_H
 #define API_KUBE_OBJECT_NAMES_H
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 #define NAME_FAULTS_MAX 5u
 #define NAME_SUBDOMAIN_BYTES_MAX 253u

@@ -5,11 +5,11 @@
 #include "api/kube/object/normalize.h"
 
 #include "api/kube/object/codec_internal.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/limits.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/timestamp.h"
+#include "base/dict.h"
 
 #define LINEAR_MEMBERS_MAX 12u   /* a larger map is searched for equal keys through a dict */
 #define SHOWN_KEY_BYTES_MAX 512u /* of each key in a finding; the rest is cut */

@@ -2,10 +2,10 @@
  *
  * Init containers run one after another, beside the sidecars that were started before them.
  * Then all sidecars and containers run together. The pod needs the peak of these phases. */
-#include "api/kube/object/dict.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
+#include "base/dict.h"
 
 struct usage {
     struct quantity running;

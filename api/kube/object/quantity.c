@@ -6,7 +6,7 @@
 
 #include <math.h>
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 #define DIGITS_MAX 37
 #define DIGITS_LIMIT ((quantity_digits)1000000000000000000 * 1000000000000000000 * 10) /* 10^37 */

@@ -8,7 +8,7 @@
 #ifndef API_KUBE_OBJECT_REGEX_H
 #define API_KUBE_OBJECT_REGEX_H
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 #define REGEX_STEPS_MAX 20000000 /* a budget that lasts about a third of a second */
 

@@ -10,7 +10,7 @@
 #ifndef API_KUBE_OBJECT_SCAN_H
 #define API_KUBE_OBJECT_SCAN_H
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 /* The member `key` of the object at the front of `json`. */
 struct slice kube_scan_member(struct slice json, struct slice key);

@@ -1,7 +1,7 @@
 /* status.c - upstream's wording of failures, and their Status objects. */
 #include "api/kube/object/status.h"
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 static bool is_set(const char *s)
 {

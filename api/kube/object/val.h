@@ -16,9 +16,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "api/kube/object/text.h"
 #include "base/arena.h"
+#include "base/dict.h"
 #include "base/slice.h"
+#include "base/text.h"
 
 enum val_type { VAL_NULL, VAL_BOOL, VAL_INT, VAL_DOUBLE, VAL_STRING, VAL_LIST, VAL_MAP };
 
@@ -148,5 +149,10 @@ struct val *val_detach_after(struct val *parent, struct val *previous);
 void val_sort(struct val *parent, int (*compare)(const struct val *, const struct val *));
 void val_sort_keys(struct val *map);
 void val_sort_strings(struct val *list);
+
+/* The members of `map` by key. */
+struct dict dict_of_members(struct arena *a, const struct val *map);
+/* The elements of `list` by the string at `path`. The first of equal ones is kept. */
+struct dict dict_of_elements(struct arena *a, const struct val *list, const char *path);
 
 #endif

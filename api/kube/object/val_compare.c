@@ -1,7 +1,7 @@
 /* val_compare.c - equality and hashes of trees. */
 #include "api/kube/object/val.h"
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "base/hash.h"
 
 #define SCAN_MEMBERS_MAX 32u /* larger maps in different order are compared through an index */
@@ -145,4 +145,22 @@ uint64_t val_hash(const struct val *v)
         return mix(VAL_MAP, sum);
     }
     UNREACHABLE();
+}
+
+struct dict dict_of_members(struct arena *a, const struct val *map)
+{
+    struct dict d = {.arena = a};
+    VAL_EACH (member, map) {
+        dict_put_new(&d, val_key(member), member);
+    }
+    return d;
+}
+
+struct dict dict_of_elements(struct arena *a, const struct val *list, const char *path)
+{
+    struct dict d = {.arena = a};
+    VAL_EACH (element, list) {
+        dict_put_new(&d, val_slice(element, path), element);
+    }
+    return d;
 }

@@ -7,10 +7,10 @@
 #include <math.h>
 #include <yaml.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/limits.h"
 #include "api/kube/object/yaml_scalar.h"
+#include "base/dict.h"
 
 #define TAG_PREFIX "tag:yaml.org,2002:"
 #define TAG_DIRECTIVES_MAX 1000u /* libyaml compares each one with all earlier ones */

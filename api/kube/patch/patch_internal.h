@@ -9,9 +9,9 @@
 #ifndef API_KUBE_PATCH_PATCH_INTERNAL_H
 #define API_KUBE_PATCH_PATCH_INTERNAL_H
 
-#include "api/kube/object/dict.h"
 #include "api/kube/patch/patch.h"
 #include "api/kube/schema/schema.h"
+#include "base/dict.h"
 
 /* The members of `map` by key. Edit the index, then close it. */
 struct dict patch_members_open(const struct val *map);

@@ -1,6 +1,6 @@
 /* addresses.c - checks and warnings for IP addresses and ranges. */
-#include "api/kube/object/ip.h"
 #include "api/kube/rules/check.h"
+#include "base/ip.h"
 
 static bool is_stored(const struct check *c, const char *path)
 {

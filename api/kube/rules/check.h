@@ -14,8 +14,8 @@
 #ifndef API_KUBE_RULES_CHECK_H
 #define API_KUBE_RULES_CHECK_H
 
-#include "api/kube/object/dict.h"
 #include "api/kube/rules/rules.h"
+#include "base/dict.h"
 
 struct check {
     struct kube_change *change; /* collects causes and warnings */

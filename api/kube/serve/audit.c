@@ -3,11 +3,11 @@
 
 #include <stdlib.h>
 
-#include "api/kube/object/ip.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/yaml.h"
 #include "api/kube/serve/match.h"
+#include "base/ip.h"
 #include "base/log_output.h"
 #include "base/mem.h"
 

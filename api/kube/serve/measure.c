@@ -3,10 +3,10 @@
 
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/serve/target.h"
 #include "api/kube/storage/storage.h"
+#include "base/dict.h"
 #include "base/mem.h"
 
 #define COUNT_INTERVAL_MS 60000u

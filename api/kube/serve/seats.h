@@ -14,7 +14,7 @@
 
 #include <sys/queue.h>
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 struct seat_limits {
     uint32_t seats;            /* UINT32_MAX: the level is exempt */

@@ -11,11 +11,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/scan.h"
 #include "api/kube/storage/source.h"
 #include "api/kube/storage/value.h"
 #include "base/assert.h"
+#include "base/dict.h"
 #include "base/mem.h"
 
 /* At each tick a feed asks for progress, or closes when it had no reader since the last tick. */

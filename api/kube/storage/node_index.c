@@ -6,8 +6,8 @@
 
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/storage/view.h"
+#include "base/dict.h"
 #include "base/mem.h"
 
 struct node_pods {

@@ -7,11 +7,11 @@
 
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/scan.h"
 #include "api/kube/storage/feed.h"
 #include "api/kube/storage/storage_internal.h"
+#include "base/dict.h"
 #include "base/mem.h"
 
 #define VIEW_WAIT_MS 10000u /* for a first load, and for a write to come back */

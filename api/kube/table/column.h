@@ -9,9 +9,9 @@
 
 #include <inttypes.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/table/table.h"
+#include "base/dict.h"
 
 #define NONE "<none>"
 #define UNSET "<unset>"

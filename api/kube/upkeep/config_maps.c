@@ -7,10 +7,10 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/upkeep/internal.h"
+#include "base/dict.h"
 
 #define DATE_BYTES 10u /* YYYY-MM-DD */
 

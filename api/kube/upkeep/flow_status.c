@@ -1,6 +1,6 @@
 /* flow_status.c - the condition Dangling, which tells whether a flow schema's level exists. */
-#include "api/kube/object/dict.h"
 #include "api/kube/upkeep/internal.h"
+#include "base/dict.h"
 
 #define MANAGER "api-priority-and-fairness-config-consumer-v1"
 

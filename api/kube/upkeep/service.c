@@ -4,8 +4,8 @@
  * those keys, so a server that dies drops out when its lease expires. Ports are written only by a
  * server's first pass: servers with different ports would otherwise overwrite each other for ever.
  */
-#include "api/kube/object/ip.h"
 #include "api/kube/upkeep/internal.h"
+#include "base/ip.h"
 
 #define MASTER_LEASE_TTL_S 15
 #define MASTER_LEASES_MAX 1000 /* the size of an EndpointSlice; further servers are left out */

@@ -9,7 +9,7 @@
 #define API_KUBE_WEBHOOK_CLIENTS_H
 
 #include "api/fetch/fetch.h"
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 #define KUBE_CLIENTS_MAX 256u         /* over: all are closed and made again when needed */
 #define KUBE_CLIENTS_RELOAD_MS 60000u /* files that are unusable by then change nothing */

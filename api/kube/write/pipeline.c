@@ -4,10 +4,10 @@
  * client hears about, so it is upstream's.
  */
 #include "api/kube/auth/authz.h"
-#include "api/kube/object/dict.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/rules/rules.h"
 #include "api/kube/write/service_internal.h"
+#include "base/dict.h"
 
 #define GENERATED_NAME_ATTEMPTS_MAX 8u
 

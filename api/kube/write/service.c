@@ -1,6 +1,6 @@
 /* service.c - which IP families a Service gets, and the order of its allocations. */
-#include "api/kube/object/ip.h"
 #include "api/kube/write/service_internal.h"
+#include "base/ip.h"
 
 #define LOW_PLACES_MIN 16u
 

@@ -6,11 +6,11 @@
  */
 #include <stdlib.h>
 
-#include "api/kube/object/ip.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/storage/view.h"
 #include "api/kube/write/service_internal.h"
+#include "base/ip.h"
 #include "base/mem.h"
 
 #define LOW_SHARE 16u

@@ -5,7 +5,7 @@
  */
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "base/mem.h"
 #include "controllers/dns/plugin.h"
 

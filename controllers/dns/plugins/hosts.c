@@ -1,5 +1,5 @@
 /* hosts.c - the plugin `hosts`: addresses from a hosts file and from lines of its block. */
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/dns/plugin.h"
 
 #define TTL_DEFAULT_S 3600u

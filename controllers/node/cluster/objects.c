@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
+#include "base/dict.h"
 #include "base/mem.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"

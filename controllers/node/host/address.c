@@ -5,7 +5,7 @@
 #include <net/if.h>
 #include <netdb.h>
 
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 
 /* The interface of the IPv4 default route, from proc_net(5); NULL without one. */
 static const char *default_interface(struct arena *a)

@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_NODE_HOST_ADDRESS_H
 #define CONTROLLERS_NODE_HOST_ADDRESS_H
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 /* An address under which other hosts reach this one, or else the loopback address. */
 const char *host_address(struct arena *a, bool ipv6);

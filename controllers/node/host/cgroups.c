@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
+#include "base/dict.h"
 #include "base/mem.h"
 #include "controllers/frame/meta.h"
 #include "controllers/node/host/cgroup_limits.h"

@@ -1,9 +1,9 @@
 /* config.c - the fields of kubelet.config.k8s.io/v1beta1, their flags and their defaults. */
 #include "controllers/node/host/config.h"
 
-#include "api/kube/object/ip.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/yaml.h"
+#include "base/ip.h"
 #include "base/log.h"
 #include "controllers/node/upkeep/thresholds.h"
 

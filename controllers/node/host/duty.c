@@ -1,7 +1,7 @@
 /* duty.c - the loop of a recurring task. */
 #include "controllers/node/host/duty.h"
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 static void repeat(struct task *task, void *arg)
 {

@@ -6,10 +6,10 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "api/kube/object/ip.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/timestamp.h"
+#include "base/ip.h"
 #include "controllers/node/host/address.h"
 #include "controllers/node/host/files.h"
 #include "controllers/node/upkeep/thresholds.h"

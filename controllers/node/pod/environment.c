@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <limits.h>
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/frame/meta.h"
 #include "controllers/node/pod/downward.h"
 

@@ -1,6 +1,6 @@
 /* status.c - the PodStatus at the end of a step. It holds only what the kubelet owns. */
-#include "api/kube/object/ip.h"
 #include "api/kube/object/normalize.h"
+#include "base/ip.h"
 #include "controllers/node/pod/step.h"
 
 static const char *const status_lists[] = {

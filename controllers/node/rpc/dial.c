@@ -8,9 +8,9 @@
 #include <uv.h>
 
 #include "api/fetch/url.h"
-#include "api/kube/object/text.h"
 #include "api/srv/resolve.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 struct wait {
     struct task *task;

@@ -13,8 +13,8 @@
 #include <sys/param.h>
 #include <sys/queue.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/pod.h"
+#include "base/dict.h"
 #include "base/mem.h"
 #include "controllers/frame/meta.h"
 #include "controllers/node/cluster/events.h"

@@ -10,7 +10,7 @@
 
 #include <sys/types.h>
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 #define LOG_HEAD_BYTES_MAX 96u /* before the text; over: the line is malformed */
 #define LOG_PIECE_BYTES 32768u /* read at once */

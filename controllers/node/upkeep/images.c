@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
+#include "base/dict.h"
 #include "controllers/node/cluster/events.h"
 #include "controllers/node/upkeep/stats.h"
 #include "controllers/node/upkeep/upkeep.h"

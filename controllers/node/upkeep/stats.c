@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/statvfs.h>
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "base/mem.h"
 #include "controllers/frame/meta.h"
 #include "controllers/node/host/cgroup_limits.h"

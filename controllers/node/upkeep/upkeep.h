@@ -9,7 +9,7 @@
 
 #include <sys/statvfs.h>
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/node/host/duty.h"
 #include "controllers/node/kubelet.h"
 #include "controllers/node/upkeep/thresholds.h"

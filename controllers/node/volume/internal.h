@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_NODE_VOLUME_INTERNAL_H
 #define CONTROLLERS_NODE_VOLUME_INTERNAL_H
 
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 #include "controllers/frame/meta.h"
 #include "controllers/node/cluster/objects.h"
 #include "controllers/node/host/facts.h"

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/timestamp.h"
+#include "base/dict.h"
 #include "controllers/node/host/files.h"
 
 /* Without empty and "." parts. NULL for a path that is no file's within the volume. */

@@ -7,8 +7,8 @@
 #ifndef TESTS_API_KUBE_ARENA_FIXTURE_H
 #define TESTS_API_KUBE_ARENA_FIXTURE_H
 
-#include "api/kube/object/text.h"
 #include "base/assert.h"
+#include "base/text.h"
 
 static inline int arena_setup(void **state)
 {

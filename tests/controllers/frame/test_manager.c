@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "api/kube/object/yaml.h"
-#include "controllers/frame/heap.h"
+#include "base/heap.h"
 #include "controllers/frame/manager.h"
 #include "controllers/frame/recorder.h"
 

@@ -1,6 +1,6 @@
 /* network.c - IP addresses and ranges. Both are a struct cidr; an address has the full prefix. */
 #include "api/kube/cel/library.h"
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 
 enum property { UNSPECIFIED, LOOPBACK, LINK_LOCAL_MULTICAST, LINK_LOCAL_UNICAST, GLOBAL_UNICAST };
 

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "api/kube/cel/library.h"
-#include "api/kube/object/time_zone.h"
 #include "api/kube/object/timestamp.h"
 #include "base/log.h"
 #include "base/number.h"
+#include "base/time_zone.h"
 
 #define SECONDS_MIN (TIMESTAMP_ZERO / TIMESTAMP_SECOND)
 #define SECONDS_MAX INT64_C(253402300799) /* the end of the year 9999 */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "api/kube/cel/library.h"
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 #include "base/utf8.h"
 
 #define MARKS "-._~!$&'()*+,;=:%" /* allowed in every part */

@@ -1,9 +1,9 @@
 /* common.c - small checks that several kinds of core/v1 use. */
-#include "api/kube/object/ip.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/normalize.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/rules/core/core.h"
+#include "base/ip.h"
 
 bool core_made_of(const char *text, const char *characters)
 {

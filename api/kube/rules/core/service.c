@@ -1,6 +1,6 @@
 /* service.c - Services. Their addresses and node ports are allocated before these hooks run. */
-#include "api/kube/object/ip.h"
 #include "api/kube/rules/core/core.h"
+#include "base/ip.h"
 
 #define TOPOLOGY_HINTS "service.kubernetes.io/topology-aware-hints"
 #define TOPOLOGY_MODE "service.kubernetes.io/topology-mode"

@@ -1,8 +1,8 @@
 /* service_addresses.c - the cluster IPs and IP families of a Service.
  *
  * A service may gain or release a second family. What it keeps may not change. */
-#include "api/kube/object/ip.h"
 #include "api/kube/rules/core/core.h"
+#include "base/ip.h"
 
 static bool check_spellings(const struct check *ips)
 {

@@ -1,8 +1,8 @@
 /* cron_job.c - the schedule, time zone and job template of a CronJob. */
 #include <strings.h>
 
-#include "api/kube/object/cron.h"
 #include "api/kube/rules/groups/groups.h"
+#include "base/cron.h"
 
 #define NAME_BYTES_MAX 52 /* the controller appends 11 characters to name a Job */
 #define ZONE_PART_BYTES_MAX 14

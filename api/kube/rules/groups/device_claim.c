@@ -1,8 +1,8 @@
 /* device_claim.c - DeviceClass, ResourceClaim and ResourceClaimTemplate. */
-#include "api/kube/object/ip.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/rules/groups/groups.h"
+#include "base/ip.h"
 
 #define ITEMS_MAX 32 /* requests, constraints, configurations, selectors and results */
 #define SUBREQUESTS_MAX 8

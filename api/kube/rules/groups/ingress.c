@@ -1,6 +1,6 @@
 /* ingress.c - Ingress and IngressClass. */
-#include "api/kube/object/ip.h"
 #include "api/kube/rules/groups/groups.h"
+#include "base/ip.h"
 
 #define CLASS_ANNOTATION "kubernetes.io/ingress.class"
 #define CONTROLLER_BYTES_MAX 250

@@ -1,6 +1,6 @@
 /* network.c - NetworkPolicy, IPAddress, ServiceCIDR and EndpointSlice. */
-#include "api/kube/object/ip.h"
 #include "api/kube/rules/groups/groups.h"
+#include "base/ip.h"
 
 #define ENDPOINTS_MAX 1000
 #define ADDRESSES_MAX 100

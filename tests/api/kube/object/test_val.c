@@ -7,9 +7,9 @@
 
 #include <cmocka.h>
 
-#include "api/kube/object/dict.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/yaml.h"
+#include "base/dict.h"
 
 static int set_up(void **state)
 {

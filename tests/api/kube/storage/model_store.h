@@ -7,8 +7,8 @@
 #ifndef TESTS_API_KUBE_STORAGE_MODEL_STORE_H
 #define TESTS_API_KUBE_STORAGE_MODEL_STORE_H
 
-#include "api/kube/object/text.h"
 #include "api/store/store.h"
+#include "base/text.h"
 
 #define MODEL_EVENTS_MAX 1024u
 #define MODEL_WATCHES_MAX 16u

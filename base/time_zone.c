@@ -4,12 +4,12 @@
  *   block  = "TZif", 16 bytes, six counts, transition times, their type indexes, types, the rest
  *   rule   = a POSIX TZ value for the time after the last transition: CET-1CEST,M3.5.0,M10.5.0/3
  */
-#include "api/kube/object/time_zone.h"
+#include "base/time_zone.h"
 
 #include <ctype.h>
 #include <stdio.h>
 
-#include "api/kube/object/timestamp.h"
+#include "base/timestamp.h"
 
 #define COUNTS_AT 20u
 #define HEADER_BYTES 44u

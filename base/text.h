@@ -1,13 +1,13 @@
 /* text.h - memory and strings in an arena.
  *
  * What        Allocation that does not fail, and the string helpers that every layer needs.
- * Callers     everything in api/kube and controllers.
+ * Callers     everything.
  * Thread      the arena's owner.
  * Invariants  These arenas have no cap. The decoders bound their input instead, and every step
  *             that can multiply its input has a limit of its own.
  */
-#ifndef API_KUBE_OBJECT_TEXT_H
-#define API_KUBE_OBJECT_TEXT_H
+#ifndef BASE_TEXT_H
+#define BASE_TEXT_H
 
 #include <stdarg.h>
 #include <stdbool.h>

@@ -3,7 +3,7 @@
  * One block holds `capacity` entries and, behind them, as many bucket heads. A link is 1 + the
  * index of an entry, and 0 ends a chain.
  */
-#include "api/kube/object/dict.h"
+#include "base/dict.h"
 
 #include <stdlib.h>
 
@@ -72,7 +72,7 @@ static struct dict_entry *entry_for(struct dict *d, struct slice key)
     return &d->entries[*link - 1];
 }
 
-static bool put_if_absent(struct dict *d, struct slice key, const void *value)
+bool dict_put_new(struct dict *d, struct slice key, const void *value)
 {
     struct dict_entry *entry = entry_for(d, key);
     if (entry->value != NULL) {
@@ -108,7 +108,7 @@ void *dict_put(struct dict *d, struct slice key, const void *value)
 
 bool dict_add(struct dict *d, struct slice key)
 {
-    return put_if_absent(d, key, "");
+    return dict_put_new(d, key, "");
 }
 
 void *dict_remove(struct dict *d, struct slice key)
@@ -127,22 +127,4 @@ void *dict_remove(struct dict *d, struct slice key)
     }
     d->n--;
     return value;
-}
-
-struct dict dict_of_members(struct arena *a, const struct val *map)
-{
-    struct dict d = {.arena = a};
-    VAL_EACH (member, map) {
-        put_if_absent(&d, val_key(member), member);
-    }
-    return d;
-}
-
-struct dict dict_of_elements(struct arena *a, const struct val *list, const char *path)
-{
-    struct dict d = {.arena = a};
-    VAL_EACH (element, list) {
-        put_if_absent(&d, val_slice(element, path), element);
-    }
-    return d;
 }

@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "api/kube/object/cron.h"
-#include "api/kube/object/timestamp.h"
+#include "base/cron.h"
+#include "base/timestamp.h"
 
 static void zones_agree_with_the_c_library(void **state)
 {
@@ -69,11 +69,14 @@ static void a_schedule_gives_its_next_time_or_a_message(void **state)
         struct cron schedule;
         const char *result = cron_parse(*state, rows[i].schedule, NULL, &schedule);
         if (result == NULL) {
-            int64_t after_us = timestamp_at(val_new_str(*state, rows[i].after), "");
+            int64_t after_us = 0;
+            assert_true(timestamp_parse(slice_str(rows[i].after), TIMESTAMP_SECONDS, &after_us));
             int64_t next_s = cron_next(&schedule, after_us / TIMESTAMP_SECOND);
-            result = next_s == CRON_NEVER
-                         ? "never"
-                         : timestamp_text(*state, next_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS);
+            char *text = kube_alloc(*state, TIMESTAMP_BYTES);
+            if (next_s != CRON_NEVER) {
+                timestamp_format(next_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS, text);
+            }
+            result = next_s == CRON_NEVER ? "never" : text;
         }
         if (!str_eq(result, rows[i].expected)) {
             fail_msg("%s: %s", rows[i].claim, result);

@@ -2,7 +2,7 @@
  *
  * inet_pton refuses leading zeros, and validation has to name them as the fault. Parsing
  * therefore strips them first. inet_ntop is not used, because it prints ::102:304 as ::1.2.3.4. */
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>

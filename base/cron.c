@@ -2,13 +2,13 @@
  *
  * The search advances in UTC and tests the local time, so clock changes need no special case.
  */
-#include "api/kube/object/cron.h"
+#include "base/cron.h"
 
 #include <inttypes.h>
 #include <strings.h>
 
-#include "api/kube/object/timestamp.h"
 #include "base/log.h"
+#include "base/timestamp.h"
 
 #define UNRESTRICTED (UINT64_C(1) << 63) /* the field was "*" or "?" */
 #define SPACES " \t\n\v\f\r"

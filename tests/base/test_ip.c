@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "api/kube/object/ip.h"
+#include "base/ip.h"
 
 static void ranges_are_read_and_printed(void **state)
 {

@@ -1,5 +1,5 @@
 /* text.c - memory and strings in an arena. */
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 #include <ctype.h>
 #include <errno.h>

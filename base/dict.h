@@ -2,16 +2,16 @@
  *
  * What        Sets and indexes, in an arena for one request or on the heap for a long life.
  *             `struct dict d = {.arena = a};` and `struct dict d = {0};` are empty tables.
- * Callers     everything in api/kube and controllers.
+ * Callers     everything.
  * Thread      its owner's.
  * Invariants  Keys are borrowed while they are in the table. Values are never NULL.
  *             `entries` is in insertion order, except that a removal moves the last entry into
  *             the gap. Hash values therefore never influence a result.
  */
-#ifndef API_KUBE_OBJECT_DICT_H
-#define API_KUBE_OBJECT_DICT_H
+#ifndef BASE_DICT_H
+#define BASE_DICT_H
 
-#include "api/kube/object/val.h"
+#include "base/text.h"
 
 struct dict_entry {
     struct slice key;
@@ -36,14 +36,11 @@ void dict_deinit(struct dict *d);
 void *dict_get(const struct dict *d, struct slice key);
 /* Insert, or replace both key and value. Returns the previous value or NULL. */
 void *dict_put(struct dict *d, struct slice key, const void *value);
+/* Insert and return true, or return false and change nothing when the key is already there. */
+bool dict_put_new(struct dict *d, struct slice key, const void *value);
 /* For sets: insert the key and return true, or return false when it is already there. */
 bool dict_add(struct dict *d, struct slice key);
 /* Returns the removed value or NULL. */
 void *dict_remove(struct dict *d, struct slice key);
-
-/* The members of `map` by key. */
-struct dict dict_of_members(struct arena *a, const struct val *map);
-/* The elements of `list` by the string at `path`. The first of equal ones is kept. */
-struct dict dict_of_elements(struct arena *a, const struct val *list, const char *path);
 
 #endif

@@ -1,5 +1,5 @@
 /* text_file.c - text as editors and shells save it: byte-order marks, UTF-16, other line ends. */
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <stdio.h>

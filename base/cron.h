@@ -6,10 +6,10 @@
  * Thread      any; a schedule is read only.
  * Invariants  A local time that a clock change skips never fires. One that it repeats fires twice.
  */
-#ifndef API_KUBE_OBJECT_CRON_H
-#define API_KUBE_OBJECT_CRON_H
+#ifndef BASE_CRON_H
+#define BASE_CRON_H
 
-#include "api/kube/object/time_zone.h"
+#include "base/time_zone.h"
 
 #define CRON_NEVER INT64_MAX
 #define CRON_YEARS_MAX 5 /* calendar years that cron_next looks ahead */

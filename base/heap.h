@@ -4,8 +4,8 @@
  * Callers     the work queue and the scheduler's queues.
  * Thread      its owner's.
  */
-#ifndef CONTROLLERS_FRAME_HEAP_H
-#define CONTROLLERS_FRAME_HEAP_H
+#ifndef BASE_HEAP_H
+#define BASE_HEAP_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -6,10 +6,10 @@
  * Thread      any; a zone is read only. Loading reads one small file.
  * Invariants  A NULL zone is UTC.
  */
-#ifndef API_KUBE_OBJECT_TIME_ZONE_H
-#define API_KUBE_OBJECT_TIME_ZONE_H
+#ifndef BASE_TIME_ZONE_H
+#define BASE_TIME_ZONE_H
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 #define TIME_ZONE_DIRECTORY "/usr/share/zoneinfo"
 #define TIME_ZONE_BYTES_MAX 16384u /* of a file; the largest real ones have 4 KiB */

@@ -1,5 +1,5 @@
 /* heap.c - a binary heap in an array that starts at index 1. */
-#include "controllers/frame/heap.h"
+#include "base/heap.h"
 
 #include <stdbool.h>
 #include <stdlib.h>

@@ -4,10 +4,10 @@
  * Callers     validation, the allocation of service addresses, controllers, CEL.
  * Thread      any.
  */
-#ifndef API_KUBE_OBJECT_IP_H
-#define API_KUBE_OBJECT_IP_H
+#ifndef BASE_IP_H
+#define BASE_IP_H
 
-#include "api/kube/object/text.h"
+#include "base/text.h"
 
 struct ip {
     uint8_t bytes[16]; /* network order; the unused ones are 0 */
