@@ -113,7 +113,7 @@ static uint64_t parse_range(struct parser *p, const struct field *field, const c
 /* The runs of text between separators. */
 static const char **words_of(struct arena *a, const char *text, const char *separators, size_t *n)
 {
-    const char **words = kube_calloc(a, strlen(text) / 2 + 2, sizeof(*words));
+    const char **words = xarena_calloc(a, strlen(text) / 2 + 2, sizeof(*words));
     char *rest = str_copy(a, text);
     for (*n = 0; rest != NULL;) {
         const char *word = strsep(&rest, separators);

@@ -46,7 +46,7 @@ static void grow(struct dict *d)
     struct dict old = *d;
     size_t slot_bytes = sizeof(struct dict_entry) + sizeof(uint32_t);
     d->capacity = old.capacity == 0 ? CAPACITY_FIRST : old.capacity * 2;
-    d->entries = d->arena != NULL ? kube_calloc(d->arena, d->capacity, slot_bytes)
+    d->entries = d->arena != NULL ? xarena_calloc(d->arena, d->capacity, slot_bytes)
                                   : xcalloc(d->capacity, slot_bytes);
     for (uint32_t i = 0; i < old.n; i++) {
         uint32_t *head = bucket(d, old.entries[i].hash);

@@ -9,19 +9,19 @@
 #include "base/base64.h"
 #include "base/utf8.h"
 
-struct arena *kube_arena_create(size_t first_bytes)
+struct arena *xarena_create(size_t first_bytes)
 {
     return arena_create(first_bytes, SIZE_MAX / 4);
 }
 
-void *kube_alloc(struct arena *a, size_t size)
+void *xarena_alloc(struct arena *a, size_t size)
 {
     void *memory = arena_alloc(a, size);
     ASSERT(memory != NULL);
     return memory;
 }
 
-void *kube_calloc(struct arena *a, size_t n, size_t size)
+void *xarena_calloc(struct arena *a, size_t n, size_t size)
 {
     void *memory = arena_calloc(a, n, size);
     ASSERT(memory != NULL);
@@ -59,7 +59,7 @@ bool str_to_int(const char *s, int64_t *out)
 
 char *str_of_slice(struct arena *a, struct slice s)
 {
-    char *copy = kube_alloc(a, s.len + 1);
+    char *copy = xarena_alloc(a, s.len + 1);
     if (s.len > 0) {
         memcpy(copy, s.data, s.len);
     }
@@ -91,7 +91,7 @@ char *str_vprintf(struct arena *a, const char *fmt, va_list args)
     if ((size_t)len < sizeof(small)) {
         return str_of_slice(a, slice_of(small, (size_t)len));
     }
-    char *text = kube_alloc(a, (size_t)len + 1);
+    char *text = xarena_alloc(a, (size_t)len + 1);
     (void)vsnprintf(text, (size_t)len + 1, fmt, args);
     return text;
 }
@@ -180,7 +180,7 @@ const char **str_split(struct arena *a, const char *s, char separator)
     for (const char *c = s; *c != '\0'; c++) {
         n += *c == separator;
     }
-    const char **parts = kube_calloc(a, n + 1, sizeof(*parts));
+    const char **parts = xarena_calloc(a, n + 1, sizeof(*parts));
     char *rest = str_copy(a, s);
     for (size_t i = 0; i < n; i++) {
         parts[i] = rest;

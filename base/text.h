@@ -21,9 +21,9 @@
 /* A NULL-terminated list of strings that lives until the end of the enclosing block. */
 #define STRINGS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
-struct arena *kube_arena_create(size_t first_bytes);
-void *kube_alloc(struct arena *a, size_t size) __attribute__((returns_nonnull));
-void *kube_calloc(struct arena *a, size_t n, size_t size) __attribute__((returns_nonnull));
+struct arena *xarena_create(size_t first_bytes);
+void *xarena_alloc(struct arena *a, size_t size) __attribute__((returns_nonnull));
+void *xarena_calloc(struct arena *a, size_t n, size_t size) __attribute__((returns_nonnull));
 
 static inline bool str_eq(const char *x, const char *y)
 {

@@ -46,7 +46,7 @@ struct slice str_to_utf8(struct arena *a, struct slice text)
 
 static struct slice with_unix_line_ends(struct arena *a, struct slice text)
 {
-    uint8_t *copy = kube_alloc(a, text.len + 1);
+    uint8_t *copy = xarena_alloc(a, text.len + 1);
     size_t len = 0;
     for (size_t i = 0; i < text.len; i++) {
         if (text.data[i] != '\n' || i == 0 || text.data[i - 1] != '\r') {

@@ -167,9 +167,9 @@ const struct time_zone *time_zone_decode(struct arena *a, struct slice file)
     const uint8_t *times = block + HEADER_BYTES;
     const uint8_t *indexes = times + n * 8;
     const uint8_t *types = indexes + n;
-    struct time_zone *zone = kube_calloc(a, 1, sizeof(*zone));
+    struct time_zone *zone = xarena_calloc(a, 1, sizeof(*zone));
     zone->n_transitions = n + 1;
-    zone->transitions = kube_calloc(a, n + 1, sizeof(*zone->transitions));
+    zone->transitions = xarena_calloc(a, n + 1, sizeof(*zone->transitions));
     for (size_t i = 0; i <= n; i++) {
         size_t type = i == 0 ? 0 : indexes[i - 1];
         if (type >= count(block, TYPES)) {

@@ -59,7 +59,7 @@ int main(int argc, char **argv)
         (void)fputs("usage: pintle-bench-dns DOMAIN NOERROR|NXDOMAIN MILLISECONDS\n", stderr);
         return 2;
     }
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct load load = {.fd = socket(AF_INET, SOCK_DGRAM, 0),
                         .code = dns_number_of(DNS_CODE_WORDS, argv[2])};
     for (uint16_t i = 0; i < NAMES; i++) {
@@ -69,7 +69,7 @@ int main(int argc, char **argv)
                                            dns_name_parse(a, str_printf(a, "s%u.%s", i, argv[1])),
                                        .type = DNS_A,
                                        .class = DNS_CLASS_IN};
-        uint8_t *wire = kube_alloc(a, DNS_UDP_BYTES);
+        uint8_t *wire = xarena_alloc(a, DNS_UDP_BYTES);
         load.questions[i] = (struct iovec){wire, dns_message_write(&question, wire, DNS_UDP_BYTES)};
     }
     struct sockaddr_in server = {

@@ -140,7 +140,7 @@ enum err kubelets_run(const char *url, const char *token, struct err_ctx *ec)
                               token);
     struct kubelets k = {.rewatch.fire = start_watch,
                          .loop = loop_create(0),
-                         .scratch = kube_arena_create(SCRATCH_BYTES),
+                         .scratch = xarena_create(SCRATCH_BYTES),
                          .url = url,
                          .headers = headers};
     STAILQ_INIT(&k.chores);

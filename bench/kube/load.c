@@ -241,7 +241,7 @@ enum err load_run(const struct load_plan *plan, struct load_result *out, struct 
 {
     struct run run = {.plan = plan,
                       .loop = loop_create(0),
-                      .arena = kube_arena_create(0),
+                      .arena = xarena_create(0),
                       .n_actors = plan->n_clients + plan->n_watchers,
                       .next_number = plan->first,
                       .ec = ec};
@@ -250,7 +250,7 @@ enum err load_run(const struct load_plan *plan, struct load_result *out, struct 
                    "Authorization: Bearer %s\r\nAccept: %s\r\nContent-Type: application/json\r\n"
                    "User-Agent: pintle-bench-kube\r\n",
                    plan->token, plan->accept);
-    run.actors = kube_calloc(run.arena, (size_t)run.n_actors, sizeof(*run.actors));
+    run.actors = xarena_calloc(run.arena, (size_t)run.n_actors, sizeof(*run.actors));
     for (int64_t i = 0; i < run.n_actors; i++) {
         run.actors[i] = (struct actor){.run = &run, .url = plan->url};
     }

@@ -150,7 +150,7 @@ static void *create(const struct controller_settings *settings)
 {
     struct issuer *issuer = xcalloc(1, sizeof(*issuer));
     struct err_ctx ec = {{0}};
-    issuer->arena = kube_arena_create(0);
+    issuer->arena = xarena_create(0);
     enum err e = jws_keys_add(&issuer->keys, issuer->arena, settings->access.token_key, true, &ec);
     ASSERT(e == OK); /* the program has checked the key */
     return issuer;

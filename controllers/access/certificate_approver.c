@@ -29,7 +29,7 @@ static void ask(struct sync *s, const struct val *request, bool renewal)
     val_set_str(a, right, "resource", REQUESTS->plural);
     val_set_str(a, right, "subresource", renewal ? "selfnodeclient" : "nodeclient");
 
-    struct question *question = kube_alloc(a, sizeof(*question));
+    struct question *question = xarena_alloc(a, sizeof(*question));
     *question = (struct question){str_copy(a, meta_uid(request)), renewal};
     struct action *action = act_create(s, KUBE_RESOURCE(subjectaccessreviews), review);
     action->wants_result = true;

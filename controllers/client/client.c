@@ -11,7 +11,7 @@
 
 static enum err read_token(struct kube_client *client, struct err_ctx *ec)
 {
-    struct arena *a = kube_arena_create(SCRATCH_BYTES);
+    struct arena *a = xarena_create(SCRATCH_BYTES);
     struct slice text;
     enum err e = str_read_file(a, client->config.token_file, &text, ec);
     if (e == OK) {
@@ -93,7 +93,7 @@ static struct fetch_client *transport_for(const struct kube_client *client,
 struct fetch_call *kube_client_start(struct kube_client *client, const struct kube_call *call,
                                      const struct fetch_callbacks *callbacks, void *arg)
 {
-    struct arena *a = kube_arena_create(SCRATCH_BYTES);
+    struct arena *a = xarena_create(SCRATCH_BYTES);
     struct fetch_request request = request_of(client, call, a);
     struct fetch_call *started = fetch_start(transport_for(client, call), &request, callbacks, arg);
     arena_destroy(&a);

@@ -168,7 +168,7 @@ void election_run(struct task *task, const struct election_config *config,
         .client = work->client,
         .task = task,
         .identity = xasprintf("%s%s", is_member ? MEMBER_PREFIX : "", config->identity),
-        .arena = kube_arena_create(0),
+        .arena = xarena_create(0),
         .guard.fire = on_guard,
     };
     for (; e.n_leases < ELECTION_LEASES_MAX && config->leases[e.n_leases] != NULL; e.n_leases++) {

@@ -55,7 +55,7 @@ static struct slice without_managed_fields(struct arena *a, struct slice json)
     }
     size_t head = (size_t)(cut.data - json.data);
     size_t tail = json.len - head - cut.len;
-    uint8_t *copy = kube_alloc(a, head + 2 + tail);
+    uint8_t *copy = xarena_alloc(a, head + 2 + tail);
     memcpy(mempcpy(mempcpy(copy, json.data, head), "[]", 2), cut.data + cut.len, tail);
     return slice_of(copy, head + 2 + tail);
 }
@@ -96,7 +96,7 @@ static bool take_event(struct informer *i, struct arena *a, struct slice line)
 static void on_watch_data(void *arg, struct slice piece)
 {
     struct informer *i = arg;
-    struct arena *a = kube_arena_create(SCRATCH_BYTES);
+    struct arena *a = xarena_create(SCRATCH_BYTES);
     i->prepare(i->arg);
     while (!i->must_list && piece.len > 0) {
         const uint8_t *end = memchr(piece.data, '\n', piece.len);
@@ -214,7 +214,7 @@ static const char *take_page(struct informer *i, struct arena *a, struct slice p
 static void on_page(void *arg, const struct fetch_result *result)
 {
     struct informer *i = arg;
-    struct arena *a = kube_arena_create(SCRATCH_BYTES);
+    struct arena *a = xarena_create(SCRATCH_BYTES);
     i->call = NULL;
     i->prepare(i->arg);
     const char *fault = kube_client_fault(a, result);
@@ -230,7 +230,7 @@ static void resume(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
     struct informer *i = CONTAINER_OF(timer, struct informer, pause);
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     if (i->must_list) {
         cache_list_begin(i->table);
         start_page(i, a, "");

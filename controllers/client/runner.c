@@ -232,7 +232,7 @@ struct runner *runner_start(const struct runner_config *config)
         .hook = {.run = on_turn, .arg = r},
         .alarm.fire = on_alarm,
         .discovery_timer.fire = discover,
-        .discovery_arena = kube_arena_create(0),
+        .discovery_arena = xarena_create(0),
         .discovery_pause_ms = DISCOVERY_SOON_MS,
         .metrics_timer.fire = publish_metrics,
     };

@@ -187,7 +187,7 @@ struct sender *sender_create(struct kube_client *client, bool use_accounts,
                          .impersonates = use_accounts && !remote,
                          .done = done,
                          .arg = arg};
-    s->scratch = kube_arena_create(0);
+    s->scratch = xarena_create(0);
     for (size_t i = 0; i < (remote ? SENDER_REMOTE_MAX : SENDER_LOCAL_MAX); i++) {
         free_slot(s, &s->slots[i]);
     }

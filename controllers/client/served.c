@@ -12,7 +12,7 @@ static void add_version(struct arena *a, const char *group, const struct val *ve
         bytes_printf(failures, "%s%s", failures->len > 0 ? "," : "", api_version);
     }
     VAL_EACH (item, val_get(version, "resources")) {
-        struct kube_resource *resource = kube_alloc(a, sizeof(*resource));
+        struct kube_resource *resource = xarena_alloc(a, sizeof(*resource));
         *resource = (struct kube_resource){
             .id = KUBE_RESOURCE_COUNT,
             .group = group,
@@ -44,7 +44,7 @@ struct served served_resources(struct arena *a, const struct val *documents)
         }
     }
     struct served served = {
-        .resources = kube_calloc(a, found.n + 1, sizeof(*served.resources)),
+        .resources = xarena_calloc(a, found.n + 1, sizeof(*served.resources)),
         .failures = str_take_bytes(a, &failures),
     };
     DICT_EACH (entry, &found) {

@@ -60,7 +60,7 @@ static struct dependent *dependents_of(const struct sync *s, const struct val *o
     for (const struct kube_resource *r; (r = cached_next_resource(s->cache, &cursor)) != NULL;) {
         struct objects owned = cached_owned_by(s->cache, s->arena, r, uid);
         for (size_t i = 0; i < owned.n; i++) {
-            struct dependent *dependent = kube_alloc(s->arena, sizeof(*dependent));
+            struct dependent *dependent = xarena_alloc(s->arena, sizeof(*dependent));
             *dependent = (struct dependent){first, r, owned.items[i]};
             first = dependent;
         }

@@ -45,7 +45,7 @@ struct objects links_find(struct sync *s, const struct dict *links, const char *
     if (members == NULL) {
         return found;
     }
-    found.items = kube_calloc(s->arena, members->n, sizeof(*found.items));
+    found.items = xarena_calloc(s->arena, members->n, sizeof(*found.items));
     DICT_EACH (member, members) {
         const char **parts = str_split(s->arena, str_of_slice(s->arena, member->key), '/');
         const struct val *object = resource->namespaced

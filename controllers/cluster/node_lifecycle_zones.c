@@ -30,7 +30,7 @@ static struct zone *zone_of(struct dict *zones, const struct val *node)
                                               "topology.kubernetes.io/zone"));
     struct zone *zone = dict_get(zones, slice_str(key));
     if (zone == NULL) {
-        zone = kube_calloc(zones->arena, 1, sizeof(*zone));
+        zone = xarena_calloc(zones->arena, 1, sizeof(*zone));
         zone->key = key;
         dict_put(zones, slice_str(key), zone);
     }

@@ -40,11 +40,11 @@ static void count_resource(struct sync *s, const struct val *quota,
     VAL_EACH (limit, val_at(quota, "spec.hard")) {
         if (quota_counts(resource->group, resource->plural, limit->key) &&
             dict_get(sums, val_key(limit)) == NULL) {
-            dict_put(sums, val_key(limit), kube_calloc(s->arena, 1, sizeof(struct quantity)));
+            dict_put(sums, val_key(limit), xarena_calloc(s->arena, 1, sizeof(struct quantity)));
         }
     }
     struct objects objects = cached_list(s->cache, s->arena, resource, s->namespace);
-    struct arena *scratch = kube_arena_create(0);
+    struct arena *scratch = xarena_create(0);
     for (size_t i = 0; i < objects.n; i++) {
         VAL_EACH (amount, usage_of(scratch, s->now_us, quota, resource, objects.items[i])) {
             struct quantity *sum = dict_get(sums, val_key(amount));

@@ -45,7 +45,7 @@ static struct dns_message *route(struct dns_query *q)
 static struct dns_edns echo_edns(struct arena *a, struct dns_edns edns)
 {
     struct slice asked = edns.options;
-    uint8_t *kept = asked.len > 0 ? kube_alloc(a, asked.len) : NULL;
+    uint8_t *kept = asked.len > 0 ? xarena_alloc(a, asked.len) : NULL;
     edns.options = slice_of(kept, 0);
     for (size_t at = 0, len = 0; at < asked.len; at += len) {
         unsigned option = dns_get16(asked.data + at);
@@ -123,7 +123,7 @@ struct dns_message *dns_reply(const struct dns_query *q, uint16_t code, uint16_t
 {
     uint16_t asked = q->request.flags;
     asked &= (asked & DNS_OPCODE) != 0 ? DNS_OPCODE : DNS_RD | DNS_CD;
-    struct dns_message *reply = kube_alloc(q->arena, sizeof(*reply));
+    struct dns_message *reply = xarena_alloc(q->arena, sizeof(*reply));
     *reply = (struct dns_message){
         .flags = DNS_QR | asked | flags, .code = code, .name = q->request.name};
     return reply;

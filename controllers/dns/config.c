@@ -102,8 +102,8 @@ static void add_block(struct dns_setup *s, const struct directive *d, uint16_t d
     if (d->block == NULL && !d->has_block) {
         dns_setup_fail(s, d, "expected a server block in braces");
     }
-    const char **keys = kube_calloc(s->arena, d->n_args + 2, sizeof(*keys));
-    uint16_t *ports = kube_calloc(s->arena, d->n_args + 1, sizeof(*ports));
+    const char **keys = xarena_calloc(s->arena, d->n_args + 2, sizeof(*keys));
+    uint16_t *ports = xarena_calloc(s->arena, d->n_args + 1, sizeof(*ports));
     for (size_t i = 0; i <= d->n_args; i++) {
         ports[i] = default_port;
         keys[i] = split_key(s, d, d->words[i], &ports[i]);
@@ -123,13 +123,13 @@ static void add_block(struct dns_setup *s, const struct directive *d, uint16_t d
 struct dns_config *dns_config_load(struct dns_host *host, const char *path, const char *text,
                                    uint16_t port, struct err_ctx *ec)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const struct directive *root = corefile_parse(a, host, path, text, ec);
     if (root == NULL) {
         arena_destroy(&a);
         return NULL;
     }
-    struct dns_config *config = kube_alloc(a, sizeof(*config));
+    struct dns_config *config = xarena_alloc(a, sizeof(*config));
     *config =
         (struct dns_config){.arena = a, .host = host, .n_refs = 1, .hash = corefile_hash(root)};
     host->n_configs++;

@@ -75,7 +75,7 @@ static const char *take_word(struct parser *p, struct cursor *c)
 /* The words up to a brace or the line's end. A final comma continues the line. */
 static struct directive *take_directive(struct parser *p, struct cursor *c)
 {
-    struct directive *d = kube_alloc(p->arena, sizeof(*d));
+    struct directive *d = xarena_alloc(p->arena, sizeof(*d));
     *d = (struct directive){.file = c->file, .line = c->line};
     struct val *words = val_new_list(p->arena);
     do {
@@ -83,7 +83,7 @@ static struct directive *take_directive(struct parser *p, struct cursor *c)
         skip_blanks(c, str_ends(word, ","));
     } while (!p->failed && strchr("\n", *c->at) == NULL && !at_brace(c, '{') && !at_brace(c, '}'));
     d->n_args = words->len - 1;
-    d->words = kube_calloc(p->arena, words->len + 1, sizeof(*d->words));
+    d->words = xarena_calloc(p->arena, words->len + 1, sizeof(*d->words));
     size_t i = 0;
     VAL_EACH (word, words) {
         d->words[i++] = word->string;
@@ -170,7 +170,7 @@ const struct directive *corefile_parse(struct arena *a, struct dns_host *host, c
 {
     struct parser p = {.arena = a, .host = host, .snippets.arena = a, .ec = ec};
     struct cursor c = {.file = path, .at = text, .line = 1};
-    struct directive *root = kube_calloc(a, 1, sizeof(*root));
+    struct directive *root = xarena_calloc(a, 1, sizeof(*root));
     parse_lines(&p, &c, false, &root->block);
     if (root->block == NULL) {
         fail(&p, &c, "no server block");

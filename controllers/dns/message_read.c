@@ -65,7 +65,7 @@ static bool take_data(struct reader *r, size_t len, struct dns_record *record)
         names_len += name_len;
     }
     size_t rest = r->at - inner.at;
-    uint8_t *data = kube_alloc(r->arena, layout.offset + names_len + rest);
+    uint8_t *data = xarena_alloc(r->arena, layout.offset + names_len + rest);
     memcpy(mempcpy(mempcpy(data, record->data.data, layout.offset), names, names_len),
            r->wire.data + inner.at, rest);
     record->data = slice_of(data, layout.offset + names_len + rest);

@@ -85,7 +85,7 @@ static struct cluster *open_cluster(struct dns_server *server,
                                     struct err_ctx *ec)
 {
     struct cluster *c = xcalloc(1, sizeof(*c));
-    struct arena *a = c->arena = kube_arena_create(0);
+    struct arena *a = c->arena = xarena_create(0);
     dns_view_init(&c->view);
     c->view.own_addresses = interface_addresses(a, NULL);
     for (size_t i = 0; i < DNS_TABLES; i++) {

@@ -45,7 +45,7 @@ void dns_add(struct arena *a, struct dns_records *to, struct dns_record record)
 {
     if (to->n == to->capacity) {
         to->capacity = to->capacity * 2 + 2;
-        struct dns_record *items = kube_alloc(a, to->capacity * sizeof(*items));
+        struct dns_record *items = xarena_alloc(a, to->capacity * sizeof(*items));
         to->items = to->n > 0 ? memcpy(items, to->items, to->n * sizeof(*items)) : items;
     }
     to->items[to->n++] = record;
@@ -62,7 +62,7 @@ struct dns_records *dns_records_at(struct dict *names, const char *name)
 {
     struct dns_records *records = dict_get(names, slice_str(name));
     if (records == NULL) {
-        records = kube_calloc(names->arena, 1, sizeof(*records));
+        records = xarena_calloc(names->arena, 1, sizeof(*records));
         dict_put(names, slice_str(name), records);
     }
     return records;
@@ -83,7 +83,7 @@ void dns_add_pointer(struct arena *a, struct dns_records *to, struct dns_record 
     if (len == 0) {
         return;
     }
-    uint8_t *data = kube_alloc(a, record.data.len + len);
+    uint8_t *data = xarena_alloc(a, record.data.len + len);
     memcpy(record.data.len > 0 ? mempcpy(data, record.data.data, record.data.len) : data, wire,
            len);
     record.class = DNS_CLASS_IN;

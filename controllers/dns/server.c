@@ -25,7 +25,7 @@ static const char *read_corefile(struct dns_server *server, struct arena *a, str
 /* Returns the configuration with its ports open, or NULL. */
 static struct dns_config *load(struct dns_server *server, struct err_ctx *ec)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const char *text = read_corefile(server, a, ec);
     uint16_t port = server->options.port != 0 ? server->options.port : 53;
     struct dns_config *config =
@@ -39,7 +39,7 @@ static struct dns_config *load(struct dns_server *server, struct err_ctx *ec)
 
 static bool corefile_changed(struct dns_server *server)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct err_ctx ec = {{0}};
     const char *text = read_corefile(server, a, &ec);
     const struct directive *root =
@@ -59,7 +59,7 @@ static bool forwards_to_itself(struct task *task, struct dns_config *config,
     }
     uint8_t wire[DNS_UDP_BYTES];
     struct dns_call call = {.config = config,
-                            .arena = kube_arena_create(0),
+                            .arena = xarena_create(0),
                             .listener = site->listener,
                             .client.ip = {.bytes = {127, 0, 0, 1}, .len = 4},
                             .task = task};
@@ -149,9 +149,8 @@ enum err dns_server_start(struct task *task, const struct dns_server_config *con
                           struct dns_server **out, struct err_ctx *ec)
 {
     struct dns_server *server = xalloc(sizeof(*server));
-    *server = (struct dns_server){.options = *config,
-                                  .loop = task_loop(task),
-                                  .scratch = kube_arena_create(BATCH_SCRATCH_BYTES)};
+    *server = (struct dns_server){
+        .options = *config, .loop = task_loop(task), .scratch = xarena_create(BATCH_SCRATCH_BYTES)};
     dns_outside_open(server);
     server->config = load(server, ec);
     if (server->config == NULL) {

@@ -108,7 +108,7 @@ const char **dns_take_line(struct arena *a, const char **text)
         char *line = str_of_slice(a, slice_of(*text, len));
         *text += strcspn(*text, "\n");
         *text += **text == '\n';
-        const char **words = kube_calloc(a, len / 2 + 2, sizeof(*words));
+        const char **words = xarena_calloc(a, len / 2 + 2, sizeof(*words));
         size_t n = 0;
         while (line != NULL) {
             words[n] = strsep(&line, " \t\r");

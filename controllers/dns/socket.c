@@ -115,7 +115,7 @@ static struct dns_message *converse(const struct dns_socket *s, const struct dns
               : transfer(s, question, len, UV_WRITABLE))) {
         return NULL;
     }
-    struct dns_message *reply = kube_alloc(q->arena, sizeof(*reply));
+    struct dns_message *reply = xarena_alloc(q->arena, sizeof(*reply));
     for (size_t i = 0; i < STRAY_REPLIES_MAX; i++) {
         struct slice wire = {0};
         if (!(tcp ? dns_stream_read : read_datagram)(s, q->arena, &wire)) {
@@ -155,14 +155,14 @@ bool dns_stream_read(const struct dns_socket *s, struct arena *a, struct slice *
     if (!transfer(s, head, sizeof(head), UV_READABLE)) {
         return false;
     }
-    uint8_t *data = kube_alloc(a, dns_get16(head));
+    uint8_t *data = xarena_alloc(a, dns_get16(head));
     *out = slice_of(data, dns_get16(head));
     return transfer(s, data, out->len, UV_READABLE);
 }
 
 bool dns_stream_write(const struct dns_socket *s, struct arena *a, struct slice message)
 {
-    uint8_t *data = kube_alloc(a, 2 + message.len);
+    uint8_t *data = xarena_alloc(a, 2 + message.len);
     dns_put16(data, message.len);
     memcpy(data + 2, message.data, message.len);
     return transfer(s, data, 2 + message.len, UV_WRITABLE);

@@ -38,7 +38,7 @@ static bool answer_one(struct task *task, const struct connection *c, struct are
 static void serve(struct task *task, void *arg)
 {
     struct connection *c = arg;
-    struct arena *a = kube_arena_create(DNS_SCRATCH_BYTES);
+    struct arena *a = xarena_create(DNS_SCRATCH_BYTES);
     while (answer_one(task, c, a)) {
         arena_reset(a);
         task_yield(task);

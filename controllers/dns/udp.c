@@ -70,7 +70,7 @@ static struct slice answer(struct dns_listener *listener, const struct envelope 
                             .overloaded = server->n_waiting >= DNS_WAITING_MAX};
     struct slice reply = dns_answer(&call, question);
     if (call.needs_task) {
-        call.arena = kube_arena_create(DNS_SCRATCH_BYTES);
+        call.arena = xarena_create(DNS_SCRATCH_BYTES);
         question.data = arena_dup(call.arena, question.data, question.len);
         const struct waiting w = {listener, *envelope, call, question};
         dns_config_ref(call.config);

@@ -35,7 +35,7 @@ const char *kube_path_of(struct arena *a, const struct kube_resource *resource,
 struct action *act_request(struct sync *s, const char *method, const char *path, struct val *body)
 {
     ASSERT(s->key != NULL);
-    struct action *action = kube_alloc(s->arena, sizeof(*action));
+    struct action *action = xarena_alloc(s->arena, sizeof(*action));
     *action = (struct action){
         .method = method,
         .path = str_copy(s->arena, path),
@@ -136,7 +136,7 @@ struct action *act_post(struct sync *s, const struct kube_resource *resource,
 static struct event_note *add_note(struct sync *s, struct event_note **list,
                                    const struct val *subject, const char *type, const char *reason)
 {
-    struct event_note *note = kube_alloc(s->arena, sizeof(*note));
+    struct event_note *note = xarena_alloc(s->arena, sizeof(*note));
     *note = (struct event_note){.subject = meta_object_reference(s->arena, subject),
                                 .type = type,
                                 .reason = str_copy(s->arena, reason)};

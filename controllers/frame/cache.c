@@ -171,11 +171,11 @@ static struct cache_table *new_table(struct kube_cache *cache, const struct kube
 {
     struct arena *a = cache->arena;
     if (resource->id != KUBE_RESOURCE_COUNT) {
-        struct cache_table *table = kube_alloc(a, sizeof(*table));
+        struct cache_table *table = xarena_alloc(a, sizeof(*table));
         *table = (struct cache_table){.cache = cache, .resource = resource};
         return table;
     }
-    struct custom_table *custom = kube_alloc(a, sizeof(*custom));
+    struct custom_table *custom = xarena_alloc(a, sizeof(*custom));
     custom->table = (struct cache_table){.cache = cache, .resource = &custom->resource};
     custom->resource = (struct kube_resource){
         .id = KUBE_RESOURCE_COUNT,
@@ -214,7 +214,7 @@ struct cache_table *cache_table_of(const struct kube_cache *cache,
 
 void kube_cache_init(struct kube_cache *cache)
 {
-    *cache = (struct kube_cache){.arena = kube_arena_create(0)};
+    *cache = (struct kube_cache){.arena = xarena_create(0)};
     for (size_t i = 0; i < KUBE_RESOURCE_COUNT; i++) {
         cache->built_in[i] = cache_table_for(cache, &kube_resources[i]);
     }
@@ -223,7 +223,7 @@ void kube_cache_init(struct kube_cache *cache)
 struct cache_table *kube_cache_init_one(struct kube_cache *cache,
                                         const struct kube_resource *resource)
 {
-    *cache = (struct kube_cache){.arena = kube_arena_create(2 * sizeof(struct cache_table))};
+    *cache = (struct kube_cache){.arena = xarena_create(2 * sizeof(struct cache_table))};
     cache->built_in[resource->id] = cache_table_for(cache, resource);
     return cache->built_in[resource->id];
 }
@@ -271,7 +271,7 @@ static const struct dict *indexed(const struct kube_cache *cache,
 
 static struct objects objects_in(struct arena *a, const struct dict *entries)
 {
-    struct objects all = {.items = kube_alloc(a, (entries->n + 1) * sizeof(*all.items))};
+    struct objects all = {.items = xarena_alloc(a, (entries->n + 1) * sizeof(*all.items))};
     DICT_EACH (entry, entries) {
         all.items[all.n++] = ((const struct entry *)entry->value)->object;
     }

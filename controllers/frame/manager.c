@@ -55,7 +55,7 @@ struct manager *manager_create(const struct controller *const *controllers,
     m->settings = settings;
     m->random = seed;
     m->look_again_us = NEVER;
-    m->scratch = kube_arena_create(SCRATCH_BYTES);
+    m->scratch = xarena_create(SCRATCH_BYTES);
     m->recorder = recorder_create(settings->instance);
     STAILQ_INIT(&m->unsent);
     TAILQ_INIT(&m->settling);

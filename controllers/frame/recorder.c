@@ -226,7 +226,7 @@ struct recorder *recorder_create(const char *instance)
 {
     struct recorder *r = xcalloc(1, sizeof(*r));
     r->instance = instance != NULL ? instance : "";
-    r->scratch = kube_arena_create(8192);
+    r->scratch = xarena_create(8192);
     for (enum record_state state = RESTING; state < N_STATES; state++) {
         TAILQ_INIT(&r->lists[state]);
     }
@@ -277,14 +277,14 @@ struct action *recorder_next(struct recorder *r)
         return NULL;
     }
     move(r, record, SENDING);
-    struct arena *a = record->arena = kube_arena_create(2048);
+    struct arena *a = record->arena = xarena_create(2048);
     bool create = record->sent_count == 0;
     record->sent_count = record->count;
     char *path = str_copy(a, record->path);
     if (create) {
         *strrchr(path, '/') = '\0';
     }
-    struct action *action = kube_alloc(a, sizeof(*action));
+    struct action *action = xarena_alloc(a, sizeof(*action));
     *action = (struct action){
         .method = create ? "POST" : "PATCH",
         .path = path,

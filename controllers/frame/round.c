@@ -120,7 +120,7 @@ void round_begin(struct work *work)
     worker->n_busy++;
     worker->n_syncs++;
 
-    struct sync s = sync_for(worker, kube_arena_create(SYNC_ARENA_BYTES));
+    struct sync s = sync_for(worker, xarena_create(SYNC_ARENA_BYTES));
     const char *slash = strchr(work->key, '/');
     s.key = work->key;
     s.namespace =

@@ -57,7 +57,7 @@ static void plan_family(struct sync *s, struct slice_plan *plan, struct objects 
                         const char *family)
 {
     const struct val *service = plan->owner;
-    struct val **ready = kube_calloc(s->arena, pods.n, sizeof(*ready));
+    struct val **ready = xarena_calloc(s->arena, pods.n, sizeof(*ready));
     size_t n_ready = 0;
     bool empty = true;
     for (size_t i = 0; i < pods.n; i++) {

@@ -62,7 +62,7 @@ static struct zone *zone_named(struct dict *zones, const char *name)
 {
     struct zone *zone = dict_get(zones, slice_str(name));
     if (zone == NULL) {
-        zone = kube_calloc(zones->arena, 1, sizeof(*zone));
+        zone = xarena_calloc(zones->arena, 1, sizeof(*zone));
         zone->name = name;
         dict_put(zones, slice_str(name), zone);
     }

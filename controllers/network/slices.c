@@ -43,7 +43,7 @@ void slices_want(struct slice_plan *plan, const char *family, const struct val *
     struct slice key = group_key(a, family, ports);
     struct group *group = dict_get(&plan->groups, key);
     if (group == NULL) {
-        group = kube_alloc(a, sizeof(*group));
+        group = xarena_alloc(a, sizeof(*group));
         *group =
             (struct group){.family = family, .ports = val_clone(a, ports), .unplaced.arena = a};
         VAL_EACH (port, group->ports) {
@@ -59,7 +59,7 @@ void slices_want(struct slice_plan *plan, const char *family, const struct val *
 static struct draft *add_draft(struct arena *a, struct group *group, struct draft draft)
 {
     draft.next = group->drafts;
-    group->drafts = kube_alloc(a, sizeof(draft));
+    group->drafts = xarena_alloc(a, sizeof(draft));
     *group->drafts = draft;
     return group->drafts;
 }

@@ -20,7 +20,7 @@
 
 const char *kubelet_init(struct kubelet *k, struct arena *a)
 {
-    k->facts = kube_calloc(a, 1, sizeof(*k->facts));
+    k->facts = xarena_calloc(a, 1, sizeof(*k->facts));
     const char *fault = node_facts_read(a, k->settings, k->facts);
     if (fault != NULL) {
         return fault;
@@ -43,7 +43,7 @@ const char *kubelet_init(struct kubelet *k, struct arena *a)
 static bool await_runtime(struct kubelet *k, struct task *task, const bool *stopping)
 {
     for (uint64_t pause_ms = 0; !*stopping;) {
-        struct arena *a = kube_arena_create(0);
+        struct arena *a = xarena_create(0);
         struct rpc_result version = rpc_call_with(k->runtime, task, a, &cri_version, NULL,
                                                   (struct rpc_options){.cancel = stopping});
         (void)snprintf(k->facts->runtime_name, sizeof(k->facts->runtime_name), "%s",

@@ -93,11 +93,11 @@ static int on_flow(const struct nlmsghdr *flow, void *arg)
 enum err svc_conntrack_clear(struct task *task, const struct ruleset *rules, size_t family,
                              uint64_t *n_deleted, struct err_ctx *ec)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct sweep s = {.task = task,
                       .rules = rules,
                       .family = family,
-                      .scratch = kube_arena_create(REQUEST_BYTES),
+                      .scratch = xarena_create(REQUEST_BYTES),
                       .own_addresses = interface_addresses(a, NULL),
                       .deleter = svc_netlink_open(0)};
     struct mnl_socket *lister = svc_netlink_open(0);

@@ -41,7 +41,7 @@ static void serve_healthz(void *arg, struct http_exchange *x, const struct http_
         plain_port_text(x, 404, NOT_FOUND);
         return;
     }
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct val *body = val_new_map(a);
     timestamp_set(a, body, "lastUpdated", proxy->updated_us, TIMESTAMP_MICROS);
     timestamp_set(a, body, "currentTime", svc_wall_us(), TIMESTAMP_MICROS);
@@ -86,7 +86,7 @@ static void serve_check(void *arg, struct http_exchange *x, const struct http_re
 {
     (void)r;
     const struct health_check *check = arg;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     char remote[HTTP_REMOTE_BYTES];
     http_exchange_remote(x, remote);
     size_t n = check->n_ready[strchr(remote, '.') != NULL ? 0 : 1];
@@ -108,7 +108,7 @@ static void serve_check(void *arg, struct http_exchange *x, const struct http_re
 static const char *const *check_addresses(const struct svc_model *m, struct arena *a, unsigned port)
 {
     const struct val *own = interface_addresses(a, NULL);
-    const char **addresses = kube_calloc(a, own->len + 2, sizeof(*addresses));
+    const char **addresses = xarena_calloc(a, own->len + 2, sizeof(*addresses));
     size_t n = 0;
     bool everywhere = true;
     for (size_t family = 0; family < m->n_families; family++) {
@@ -130,7 +130,7 @@ static const char *const *check_addresses(const struct svc_model *m, struct aren
 
 static void open_check(struct service_proxy *proxy, struct health_check *check)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct err_ctx ec = {{0}};
     const char *const *addresses = check_addresses(&proxy->model, a, check->number);
     struct http_handler handler = {serve_check, check};

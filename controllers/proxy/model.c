@@ -179,7 +179,7 @@ bool svc_model_is_loaded(const struct svc_model *m)
 
 size_t svc_model_update(struct svc_model *m)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     if (m->node_marked) {
         m->node_marked = false;
         update_node(m, a);

@@ -115,7 +115,7 @@ void svc_report_event(struct service_proxy *proxy, const char *service, const ch
     if (proxy->event_call != NULL) {
         return;
     }
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const char *node = proxy->config.settings.node_name;
     char *name = str_copy(a, service != NULL ? service : node);
     const char *namespace = service != NULL ? strsep(&name, "/") : "default";

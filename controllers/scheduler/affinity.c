@@ -63,8 +63,8 @@ static struct tally *tally_for(struct scheduler *sched, struct dict *tallies,
     struct tally *tally = dict_get(tallies, slice_str(label));
     if (tally == NULL) {
         const struct topology *topology = sched_topology(&sched->layout, label);
-        tally =
-            kube_calloc(tallies->arena, 1, sizeof(*tally) + topology->n_domains * sizeof(int64_t));
+        tally = xarena_calloc(tallies->arena, 1,
+                              sizeof(*tally) + topology->n_domains * sizeof(int64_t));
         tally->topology = topology;
         dict_put(tallies, slice_str(str_copy(tallies->arena, label)), tally);
     }
@@ -91,7 +91,7 @@ static int64_t add_matches(const struct pairing *p, struct dict *tallies, const 
 
 struct affinity *affinity_create(struct sync *s, const struct plan *plan)
 {
-    struct affinity *own = kube_calloc(plan->arena, 1, sizeof(*own));
+    struct affinity *own = xarena_calloc(plan->arena, 1, sizeof(*own));
     own->plan = plan;
     own->namespace = meta_namespace(plan->pod);
     own->labels = meta_labels(plan->pod);

@@ -233,7 +233,7 @@ static void read_profiles(struct config_reader *r, const struct val *document,
         scheduler_config_fail(r, "there are more than %u profiles", PROFILES_MAX);
         return;
     }
-    config->profiles = kube_calloc(r->arena, config->n_profiles, sizeof(struct profile));
+    config->profiles = xarena_calloc(r->arena, config->n_profiles, sizeof(struct profile));
     for (size_t i = 0; i < config->n_profiles && r->error == NULL; i++) {
         const struct val *source = val_index(sources, i);
         struct profile *profile = &config->profiles[i];
@@ -270,7 +270,7 @@ const struct scheduler_config *scheduler_config_read(struct arena *a, const stru
         scheduler_config_number(&r, document, "podInitialBackoffSeconds", 1, 1, INT32_MAX);
     int64_t max_s =
         scheduler_config_number(&r, document, "podMaxBackoffSeconds", 10, first_s, INT32_MAX);
-    struct scheduler_config *config = kube_calloc(a, 1, sizeof(*config));
+    struct scheduler_config *config = xarena_calloc(a, 1, sizeof(*config));
     config->backoff_first_us = first_s * TIMESTAMP_SECOND;
     config->backoff_max_us = max_s * TIMESTAMP_SECOND;
     read_profiles(&r, document, config);

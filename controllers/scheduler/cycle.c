@@ -35,7 +35,7 @@ enum verdict cycle_refuse(struct cycle *c, enum verdict verdict, const char *rea
     if (c->reasons != NULL) {
         size_t *count = dict_get(c->reasons, slice_str(reason));
         if (count == NULL) {
-            count = kube_calloc(c->arena, 1, sizeof(*count));
+            count = xarena_calloc(c->arena, 1, sizeof(*count));
             dict_put(c->reasons, slice_str(reason), count);
         }
         ++*count;
@@ -55,7 +55,7 @@ static int compare_texts(const void *x, const void *y)
 
 const char *cycle_summary(struct cycle *c, const struct dict *reasons)
 {
-    const char **parts = kube_calloc(c->arena, reasons->n + 1, sizeof(*parts));
+    const char **parts = xarena_calloc(c->arena, reasons->n + 1, sizeof(*parts));
     size_t n = 0;
     DICT_EACH (entry, reasons) {
         parts[n++] =
@@ -128,7 +128,7 @@ static struct sched_node *search(struct cycle *c)
     }
     uint32_t n_nodes = sched->layout.n;
     size_t wanted = score_sample_size(n_nodes, c->profile->nodes_percent);
-    struct sample sample = {.slots = kube_alloc(c->arena, wanted * sizeof(*sample.slots))};
+    struct sample sample = {.slots = xarena_alloc(c->arena, wanted * sizeof(*sample.slots))};
     VAL_EACH (name, c->plan->named_nodes) {
         const struct sched_node *node = dict_get(&sched->nodes, val_slice(name, ""));
         if (sample.n < wanted && exists_and_fits(c, node)) {
@@ -169,7 +169,7 @@ static const char *after_remedies(struct cycle *c, const char *message,
 static const char *explain(struct cycle *c, const char *obstacle)
 {
     const struct layout *layout = &c->sched->layout;
-    enum verdict *verdicts = kube_calloc(c->arena, layout->n, sizeof(*verdicts));
+    enum verdict *verdicts = xarena_calloc(c->arena, layout->n, sizeof(*verdicts));
     struct dict named = dict_of_elements(c->arena, c->plan->named_nodes, "");
     struct dict reasons = {.arena = c->arena};
     c->reasons = &reasons;

@@ -10,8 +10,8 @@
 struct decision *sched_decision(struct sched_pod *pod)
 {
     if (pod->decision == NULL) {
-        struct arena *a = kube_arena_create(DECISION_BYTES);
-        pod->decision = kube_alloc(a, sizeof(*pod->decision));
+        struct arena *a = xarena_create(DECISION_BYTES);
+        pod->decision = xarena_alloc(a, sizeof(*pod->decision));
         *pod->decision =
             (struct decision){.arena = a, .volumes = val_new_map(a), .victims = val_new_list(a)};
     }
@@ -47,7 +47,7 @@ struct sched_write *sched_write(struct sched_pod *pod, const struct kube_resourc
     while (*end != NULL) {
         end = &(*end)->next;
     }
-    *end = kube_alloc(a, sizeof(**end));
+    *end = xarena_alloc(a, sizeof(**end));
     **end = (struct sched_write){NULL, resource, subresource, val_copy(a, object), val_new_map(a)};
     return *end;
 }

@@ -22,7 +22,7 @@ struct device_pool {
 
 static void prepend(struct arena *a, struct pool_item **list, const struct val *value)
 {
-    struct pool_item *item = kube_alloc(a, sizeof(*item));
+    struct pool_item *item = xarena_alloc(a, sizeof(*item));
     *item = (struct pool_item){*list, value};
     *list = item;
 }
@@ -33,7 +33,7 @@ static struct device_pool *pool_of(struct cycle *c, const struct val *source, co
     const char *id = str_printf(a, "%s/%s", val_str(source, "driver"), val_str(source, name_path));
     struct device_pool *pool = dict_get(&c->devices->pools, slice_str(id));
     if (pool == NULL) {
-        pool = kube_alloc(a, sizeof(*pool));
+        pool = xarena_alloc(a, sizeof(*pool));
         *pool = (struct device_pool){
             .id = id, .generation = -1, .devices.arena = a, .counter_sets.arena = a};
         dict_put(&c->devices->pools, slice_str(id), pool);
@@ -79,10 +79,10 @@ void devices_index_pools(struct cycle *c)
 
 static struct dict *read_amounts(struct arena *a, const struct val *map)
 {
-    struct dict *amounts = kube_calloc(a, 1, sizeof(*amounts));
+    struct dict *amounts = xarena_calloc(a, 1, sizeof(*amounts));
     amounts->arena = a;
     VAL_EACH (member, map) {
-        struct quantity *amount = kube_alloc(a, sizeof(*amount));
+        struct quantity *amount = xarena_alloc(a, sizeof(*amount));
         *amount = quantity_of(val_get(member, "value"));
         dict_put(amounts, val_key(member), amount);
     }
@@ -127,7 +127,7 @@ static void open_pool(struct arena *a, struct device_pool *pool)
                                              read_amounts(a, val_get(set, "counters"))) != NULL;
         }
         VAL_EACH (spec, val_get(item->value, "devices")) {
-            struct device *device = kube_alloc(a, sizeof(*device));
+            struct device *device = xarena_alloc(a, sizeof(*device));
             *device = (struct device){
                 .spec = spec,
                 .slice = item->value,

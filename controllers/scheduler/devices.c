@@ -57,7 +57,7 @@ static const char *read_options(struct cycle *c, struct device_request *request,
     struct device_option **end = &request->options;
     for (int64_t points = SUBREQUESTS_MAX; spec != NULL; points--) {
         const char *class = val_str(spec, "deviceClassName");
-        struct device_option *option = *end = kube_alloc(a, sizeof(*option));
+        struct device_option *option = *end = xarena_alloc(a, sizeof(*option));
         *option = (struct device_option){
             .spec = spec,
             .class = cached_get(c->sync->cache, KUBE_RESOURCE(deviceclasses), "", class),
@@ -92,7 +92,7 @@ static const char *read_requests(struct cycle *c, struct pod_devices *devices)
                               meta_key(c->arena, claim));
         }
         VAL_EACH (source, val_at(claim, "spec.devices.requests")) {
-            struct device_request *request = *end = kube_alloc(c->arena, sizeof(*request));
+            struct device_request *request = *end = xarena_alloc(c->arena, sizeof(*request));
             *request = (struct device_request){.claim = claim, .name = val_str(source, "name")};
             end = &request->next;
             const char *obstacle = read_options(c, request, source);
@@ -110,14 +110,14 @@ const char *devices_prepare(struct cycle *c)
         (c->profile->filters & PLUGIN(DEVICES)) == 0) {
         return NULL;
     }
-    struct pod_devices *devices = kube_calloc(c->arena, 1, sizeof(*devices));
+    struct pod_devices *devices = xarena_calloc(c->arena, 1, sizeof(*devices));
     devices->claims = devices->pools = devices->programs = (struct dict){.arena = c->arena};
     const char *obstacle = find_claims(c->sync, c->pod, &devices->claims);
     obstacle = obstacle != NULL ? obstacle : read_requests(c, devices);
     if (obstacle != NULL || devices->claims.n == 0) {
         return obstacle;
     }
-    devices->points = kube_calloc(c->arena, c->sched->layout.n, sizeof(*devices->points));
+    devices->points = xarena_calloc(c->arena, c->sched->layout.n, sizeof(*devices->points));
     c->devices = devices;
     c->filters |= PLUGIN(DEVICES);
     if (devices->requests != NULL) {

@@ -109,8 +109,8 @@ void sched_node_changed(struct sync *s, const struct val *before, const struct v
 
 static struct topology *number_domains(const struct layout *layout, const char *label)
 {
-    struct topology *topology = kube_alloc(layout->arena, sizeof(*topology));
-    topology->domain_of = kube_calloc(layout->arena, layout->n + 1, sizeof(uint32_t));
+    struct topology *topology = xarena_alloc(layout->arena, sizeof(*topology));
+    topology->domain_of = xarena_calloc(layout->arena, layout->n + 1, sizeof(uint32_t));
     topology->n_domains = 1;
     struct dict seen = {0};
     for (uint32_t slot = 0; slot < layout->n; slot++) {
@@ -129,9 +129,9 @@ static void interleave_zones(struct layout *layout)
 {
     struct arena *a = layout->arena;
     const struct topology *zones = number_domains(layout, LABEL_ZONE);
-    uint32_t *n_in_zone = kube_calloc(a, zones->n_domains, sizeof(uint32_t));
-    uint32_t *round_of = kube_calloc(a, layout->n + 1, sizeof(uint32_t));
-    uint32_t *round_start = kube_calloc(a, layout->n + 1, sizeof(uint32_t));
+    uint32_t *n_in_zone = xarena_calloc(a, zones->n_domains, sizeof(uint32_t));
+    uint32_t *round_of = xarena_calloc(a, layout->n + 1, sizeof(uint32_t));
+    uint32_t *round_start = xarena_calloc(a, layout->n + 1, sizeof(uint32_t));
     for (uint32_t i = 0; i < layout->n; i++) {
         round_of[i] = n_in_zone[zones->domain_of[i]]++;
         round_start[round_of[i] + 1]++;
@@ -139,7 +139,7 @@ static void interleave_zones(struct layout *layout)
     for (uint32_t i = 0; i < layout->n; i++) {
         round_start[i + 1] += round_start[i];
     }
-    struct sched_node **ordered = kube_calloc(a, layout->n + 1, sizeof(*ordered));
+    struct sched_node **ordered = xarena_calloc(a, layout->n + 1, sizeof(*ordered));
     for (uint32_t i = 0; i < layout->n; i++) {
         struct sched_node *node = layout->nodes[i];
         node->slot = round_start[round_of[i]]++;
@@ -155,9 +155,9 @@ void sched_layout_ensure(struct scheduler *sched)
         return;
     }
     drop_layout(sched);
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     *layout = (struct layout){.arena = a, .topologies = {.arena = a}};
-    layout->nodes = kube_calloc(a, sched->nodes.n + 1, sizeof(*layout->nodes));
+    layout->nodes = xarena_calloc(a, sched->nodes.n + 1, sizeof(*layout->nodes));
     DICT_EACH (entry, &sched->nodes) {
         struct sched_node *node = entry->value;
         if (node->object != NULL) {

@@ -53,14 +53,14 @@ void plan_count(struct sync *s, struct plan *plan, const struct sched_node *node
 
 static struct plan *create(struct cycle *c, const struct val *signature, uint64_t hash)
 {
-    struct arena *a = kube_arena_create(PLAN_BYTES);
-    struct plan *plan = kube_alloc(a, sizeof(*plan));
+    struct arena *a = xarena_create(PLAN_BYTES);
+    struct plan *plan = xarena_alloc(a, sizeof(*plan));
     *plan = (struct plan){
         .arena = a,
         .profile = c->profile,
         .pod = val_copy(a, signature),
         .hash = hash,
-        .rows = kube_calloc(a, c->sched->layout.n, sizeof(*plan->rows)),
+        .rows = xarena_calloc(a, c->sched->layout.n, sizeof(*plan->rows)),
     };
     if ((c->profile->filters & PLUGIN(NODE_AFFINITY)) != 0) {
         plan->named_nodes = sched_named_nodes(a, plan->pod);

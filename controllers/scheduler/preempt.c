@@ -43,7 +43,7 @@ static struct candidate lesser_pods(struct cycle *c, struct sched_node *node)
             continue;
         }
         if (k.victims == NULL) {
-            k.victims = kube_calloc(c->arena, node->pods.n, sizeof(*k.victims));
+            k.victims = xarena_calloc(c->arena, node->pods.n, sizeof(*k.victims));
         }
         int64_t start_us = timestamp_at(pod->object, "status.startTime");
         k.victims[k.n++] = (struct victim){

@@ -112,7 +112,7 @@ static void review(struct sync *s)
 {
     struct scheduler *sched = s->state;
     const struct heap *waiting = &sched->queues[STAGE_WAITING];
-    struct sched_pod **woken = kube_calloc(s->arena, waiting->n + 1, sizeof(*woken));
+    struct sched_pod **woken = xarena_calloc(s->arena, waiting->n + 1, sizeof(*woken));
     size_t n = 0;
     sched->awaited = 0;
     for (size_t i = 1; i <= waiting->n; i++) {

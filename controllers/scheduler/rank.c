@@ -60,8 +60,8 @@ struct sched_node *cycle_best_node(struct cycle *c, struct sample sample)
     if (sample.n == 1) {
         return c->sched->layout.nodes[sample.slots[0]];
     }
-    int64_t *totals = kube_alloc(c->arena, sample.n * sizeof(*totals));
-    sample.scores = kube_alloc(c->arena, sample.n * sizeof(*sample.scores));
+    int64_t *totals = xarena_alloc(c->arena, sample.n * sizeof(*totals));
+    sample.scores = xarena_alloc(c->arena, sample.n * sizeof(*sample.scores));
     for (size_t i = 0; i < sample.n; i++) {
         totals[i] = absolute_score(c, sample.slots[i]);
     }

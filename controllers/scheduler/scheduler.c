@@ -66,8 +66,8 @@ static void *create(const struct controller_settings *settings)
 {
     struct scheduler *sched = xcalloc(1, sizeof(*sched));
     const char *error = NULL;
-    sched->arena = kube_arena_create(0);
-    sched->scratch = kube_arena_create(SCRATCH_BYTES);
+    sched->arena = xarena_create(0);
+    sched->scratch = xarena_create(SCRATCH_BYTES);
     sched->config = settings->scheduler != NULL ? settings->scheduler
                                                 : scheduler_config_read(sched->arena, NULL, &error);
     ASSERT(error == NULL);

@@ -127,7 +127,7 @@ struct spread *spread_create(struct cycle *c, struct plan *plan, const char *whe
     const struct val *sources = val_at(plan->pod, "spec.topologySpreadConstraints");
     bool is_default = val_first(sources) == NULL;
     sources = is_default ? c->profile->default_spread : sources;
-    struct spread *spread = kube_calloc(
+    struct spread *spread = xarena_calloc(
         plan->arena, 1, sizeof(*spread) + val_count(sources, "") * sizeof(struct constraint));
     spread->pod = plan->pod;
     spread->namespace = meta_namespace(plan->pod);
@@ -141,8 +141,8 @@ struct spread *spread_create(struct cycle *c, struct plan *plan, const char *whe
             return NULL;
         }
         k.topology = sched_topology(layout, val_str(source, "topologyKey"));
-        k.counts = kube_calloc(plan->arena, k.by_node ? layout->n : k.topology->n_domains,
-                               sizeof(*k.counts));
+        k.counts = xarena_calloc(plan->arena, k.by_node ? layout->n : k.topology->n_domains,
+                                 sizeof(*k.counts));
         spread->constraints[spread->n++] = k;
     }
     return spread->n > 0 ? spread : NULL;
@@ -167,7 +167,7 @@ static int64_t lowest_count(struct cycle *c, struct constraint *k)
 {
     const struct layout *layout = &c->sched->layout;
     if (k->has_nodes == NULL) {
-        k->has_nodes = kube_calloc(c->plan->arena, k->topology->n_domains, sizeof(bool));
+        k->has_nodes = xarena_calloc(c->plan->arena, k->topology->n_domains, sizeof(bool));
         for (uint32_t slot = 0; slot < layout->n; slot++) {
             bool *has = &k->has_nodes[k->topology->domain_of[slot]];
             *has = *has || includes(c->plan->hard_spread, k, layout->nodes[slot]);
@@ -204,7 +204,7 @@ enum verdict filter_spread(struct cycle *c, const struct sched_node *node)
 /* A pod weighs more where there are many domains to choose from. */
 static double weight_of_pod(struct arena *a, const struct constraint *k, struct sample sample)
 {
-    bool *seen = kube_calloc(a, k->topology->n_domains, sizeof(*seen));
+    bool *seen = xarena_calloc(a, k->topology->n_domains, sizeof(*seen));
     unsigned n_domains = 0;
     for (size_t i = 0; i < sample.n; i++) {
         uint32_t domain = k->topology->domain_of[sample.slots[i]];
@@ -222,7 +222,7 @@ bool spread_score(struct cycle *c, struct sample sample)
     if (spread == NULL) {
         return false;
     }
-    double *crowding = kube_calloc(c->arena, sample.n, sizeof(*crowding));
+    double *crowding = xarena_calloc(c->arena, sample.n, sizeof(*crowding));
     for (size_t i = 0; i < sample.n; i++) {
         sample.scores[i] = lacks_label(spread, sample.slots[i]) ? SCORE_IGNORED : 0;
     }

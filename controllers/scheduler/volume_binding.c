@@ -185,7 +185,7 @@ const char *volumes_prepare(struct cycle *c)
         return NULL;
     }
     c->filters |= PLUGINS_OF_VOLUMES;
-    c->volumes = kube_calloc(c->arena, 1, sizeof(*c->volumes) + n * sizeof(struct pod_claim));
+    c->volumes = xarena_calloc(c->arena, 1, sizeof(*c->volumes) + n * sizeof(struct pod_claim));
     struct dict seen = {.arena = c->arena};
     const char *obstacle = NULL;
     VAL_EACH (source, sources) {

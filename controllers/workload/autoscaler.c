@@ -42,7 +42,7 @@ static void warn(const struct scaling *pass, const char *reason, const char *mes
 static void continue_with(const struct scaling *pass, step_fn *step)
 {
     struct sync *s = pass->sync;
-    struct memo *memo = kube_alloc(s->arena, sizeof(*memo));
+    struct memo *memo = xarena_alloc(s->arena, sizeof(*memo));
     *memo = (struct memo){step, val_copy(s->arena, pass->autoscaler),
                           val_copy(s->arena, pass->scale), pass->current};
     s->first->memo = memo;

@@ -33,7 +33,7 @@ int64_t amount_of(struct arena *a, const struct val *amount, int64_t total, enum
 
 struct objects objects_with_room(struct arena *a, size_t capacity)
 {
-    return (struct objects){.items = kube_calloc(a, capacity + 1, sizeof(const struct val *))};
+    return (struct objects){.items = xarena_calloc(a, capacity + 1, sizeof(const struct val *))};
 }
 
 struct objects objects_where(struct arena *a, struct objects all, bool (*test)(const struct val *))

@@ -68,7 +68,7 @@ static struct site *site_named(struct daemons *d, const char *node)
 {
     struct site *site = dict_get(&d->sites, slice_str(node));
     if (site == NULL) {
-        site = kube_calloc(d->sync->arena, 1, sizeof(*site));
+        site = xarena_calloc(d->sync->arena, 1, sizeof(*site));
         dict_put(&d->sites, slice_str(node), site);
     }
     return site;

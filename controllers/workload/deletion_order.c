@@ -82,8 +82,8 @@ static bool goes_before(const struct ranked *x, const struct ranked *y)
 /* Upstream's order is not transitive, which qsort does not allow. A merge sort tolerates that. */
 static void sort_pods(const struct sync *s, struct objects pods, const struct dict *crowding)
 {
-    struct ranked *rows = kube_calloc(s->arena, pods.n + 1, sizeof(*rows));
-    struct ranked *merged = kube_calloc(s->arena, pods.n + 1, sizeof(*rows));
+    struct ranked *rows = xarena_calloc(s->arena, pods.n + 1, sizeof(*rows));
+    struct ranked *merged = xarena_calloc(s->arena, pods.n + 1, sizeof(*rows));
     for (size_t i = 0; i < pods.n; i++) {
         rows[i] = rank(s, pods.items[i], crowding);
     }
@@ -115,7 +115,7 @@ void deletion_order_count(struct dict *crowding, struct objects pods)
         struct slice node = val_slice(pods.items[i], "spec.nodeName");
         int64_t *count = dict_get(crowding, node);
         if (count == NULL) {
-            count = kube_calloc(crowding->arena, 1, sizeof(*count));
+            count = xarena_calloc(crowding->arena, 1, sizeof(*count));
             dict_put(crowding, node, count);
         }
         *count += pods_is_active(pods.items[i]);

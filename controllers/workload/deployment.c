@@ -65,7 +65,7 @@ static struct rollout survey(struct sync *s, const struct val *deployment, struc
         .draft = val_clone(a, deployment),
         .replicas = val_int(deployment, "spec.replicas"),
         .is_rolling = !val_str_is(deployment, "spec.strategy.type", "Recreate"),
-        .sets = kube_calloc(a, sets.n + 1, sizeof(*r.sets)),
+        .sets = xarena_calloc(a, sets.n + 1, sizeof(*r.sets)),
     };
     if (r.is_rolling) {
         const struct val *bounds = val_at(deployment, "spec.strategy.rollingUpdate");

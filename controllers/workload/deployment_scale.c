@@ -145,7 +145,7 @@ static void scale_in_proportion(const struct rollout *r)
     int64_t total = r->replicas > 0 ? smaller_of(r->replicas + r->surge_max, INT32_MAX) : 0;
     int64_t rest = total - rollout_planned(r);
     bool grows = rest > 0;
-    struct portion *portions = kube_calloc(r->sync->arena, r->n_sets, sizeof(*portions));
+    struct portion *portions = xarena_calloc(r->sync->arena, r->n_sets, sizeof(*portions));
     size_t n = 0;
     ROLLOUT_EACH (set, r) {
         if (set->replicas > 0) {

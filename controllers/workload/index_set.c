@@ -7,7 +7,7 @@
 
 struct index_set index_set_parse(struct arena *a, const char *text, int64_t end)
 {
-    struct index_set set = {.ranges = kube_calloc(a, strlen(text) / 2 + 1, sizeof(*set.ranges))};
+    struct index_set set = {.ranges = xarena_calloc(a, strlen(text) / 2 + 1, sizeof(*set.ranges))};
     for (const char **part = str_split(a, text, ','); *part != NULL; part++) {
         const char **ends = str_split(a, *part, '-');
         int64_t first = number_or(ends[0], -1);
@@ -26,7 +26,7 @@ static int by_first(const void *x, const void *y)
 
 struct index_set index_set_union(struct arena *a, struct index_set x, struct index_set y)
 {
-    struct index_range *ranges = kube_calloc(a, x.n + y.n + 1, sizeof(*ranges));
+    struct index_range *ranges = xarena_calloc(a, x.n + y.n + 1, sizeof(*ranges));
     for (size_t i = 0; i < x.n + y.n; i++) {
         ranges[i] = i < x.n ? x.ranges[i] : y.ranges[i - x.n];
     }

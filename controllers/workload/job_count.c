@@ -29,7 +29,7 @@ int64_t job_pod_index(const struct job_run *run, const struct val *pod)
 struct index_set job_indexes_of(const struct job_run *run, struct objects pods)
 {
     struct arena *a = run->sync->arena;
-    struct index_set set = {.ranges = kube_calloc(a, pods.n + 1, sizeof(*set.ranges))};
+    struct index_set set = {.ranges = xarena_calloc(a, pods.n + 1, sizeof(*set.ranges))};
     for (size_t i = 0; i < pods.n; i++) {
         int64_t index = job_pod_index(run, pods.items[i]);
         if (index >= 0) {

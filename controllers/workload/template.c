@@ -12,7 +12,7 @@ const char *template_hash(struct arena *a, const struct val *workload)
     const uint64_t parts[] = {val_hash(val_at(workload, "spec.template")),
                               (uint64_t)val_int(workload, "status.collisionCount")};
     uint64_t hash = hash64(parts, sizeof(parts));
-    char *text = kube_calloc(a, HASH_DIGITS + 1, 1);
+    char *text = xarena_calloc(a, HASH_DIGITS + 1, 1);
     for (size_t i = 0; i < HASH_DIGITS; i++, hash /= 10) {
         text[i] = digits[hash % 10];
     }

@@ -72,7 +72,7 @@ static void a_schedule_gives_its_next_time_or_a_message(void **state)
             int64_t after_us = 0;
             assert_true(timestamp_parse(slice_str(rows[i].after), TIMESTAMP_SECONDS, &after_us));
             int64_t next_s = cron_next(&schedule, after_us / TIMESTAMP_SECOND);
-            char *text = kube_alloc(*state, TIMESTAMP_BYTES);
+            char *text = xarena_alloc(*state, TIMESTAMP_BYTES);
             if (next_s != CRON_NEVER) {
                 timestamp_format(next_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS, text);
             }
@@ -86,7 +86,7 @@ static void a_schedule_gives_its_next_time_or_a_message(void **state)
 
 int main(void)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(zones_agree_with_the_c_library, a),
         cmocka_unit_test_prestate(a_zone_name_stays_in_its_directory, a),

@@ -11,7 +11,7 @@
 static void ranges_are_read_and_printed(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     static const char *const rows[][3] = {
         {"host bits go", "10.1.255.3/17", "10.1.128.0/17"},
         {"leading zeros are decimal", "010.0.0.0/08", "10.0.0.0/8"},
@@ -38,7 +38,7 @@ static void ranges_are_read_and_printed(void **state)
 static void a_range_ends_at_its_size(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct cidr range;
     assert_true(cidr_parse(slice_str("10.0.254.9/23"), &range));
     struct ip last = cidr_address(&range, cidr_size(&range) - 1);

@@ -37,7 +37,7 @@ struct objects model_list(const struct model *m, struct arena *a,
     struct selector selector = {0};
     ASSERT(labels[0] == '\0' || selector_parse_labels(a, labels, &selector) == NULL);
     const struct dict *all = &m->tables[resource->id].objects;
-    struct objects found = {.items = kube_calloc(a, all->n + 1, sizeof(*found.items))};
+    struct objects found = {.items = xarena_calloc(a, all->n + 1, sizeof(*found.items))};
     DICT_EACH (entry, all) {
         if ((namespace[0] == '\0' || str_eq(meta_namespace(entry->value), namespace)) &&
             (labels[0] == '\0' || selector_matches(&selector, meta_labels(entry->value)))) {

@@ -47,8 +47,8 @@ struct world *world_create(const struct controller *const *controllers, uint64_t
                                              "kube-node-lease"};
     struct world *w = xcalloc(1, sizeof(*w));
     w->options = default_options();
-    w->arena = w->model.arena = kube_arena_create(ARENA_BYTES);
-    w->scratch = kube_arena_create(ARENA_BYTES);
+    w->arena = w->model.arena = xarena_create(ARENA_BYTES);
+    w->scratch = xarena_create(ARENA_BYTES);
     w->kubelets = w->runs = w->counts = w->answers = (struct dict){.arena = w->arena};
     w->model.now_us = SECONDS(WORLD_START_S);
     w->model.rng.state = seed;

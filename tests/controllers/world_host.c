@@ -70,7 +70,7 @@ static const struct count *count_request(struct world *w, const struct call *c)
     struct count *count = dict_get(&w->counts, slice_str(key));
     if (count == NULL) {
         key = str_copy(w->arena, key);
-        count = kube_alloc(w->arena, sizeof(*count));
+        count = xarena_alloc(w->arena, sizeof(*count));
         *count = (struct count){str_copy(w->arena, c->method), strchr(key, ' ') + 1, 0};
         dict_put(&w->counts, slice_str(key), count);
     }

@@ -146,7 +146,7 @@ static struct run *run_of(struct world *w, const struct val *pod)
         return run;
     }
     const char *image = val_str(val_first(val_at(pod, "spec.containers")), "image");
-    run = kube_alloc(w->arena, sizeof(*run));
+    run = xarena_alloc(w->arena, sizeof(*run));
     *run = (struct run){
         .start_at_us = after_s(w, w->options.pod_start_s),
         .exit_at_us = WORLD_NEVER,

@@ -123,7 +123,7 @@ struct objects world_list(struct world *w, const char *plural, const char *label
 const char *world_column(struct world *w, const char *plural, const char *labels, const char *field)
 {
     struct objects found = world_list(w, plural, labels);
-    const char **cells = kube_calloc(w->arena, found.n + 1, sizeof(*cells));
+    const char **cells = xarena_calloc(w->arena, found.n + 1, sizeof(*cells));
     for (size_t i = 0; i < found.n; i++) {
         const struct val *v = val_at(found.items[i], field);
         cells[i] = "-";

@@ -5,7 +5,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     struct val *object = val_new_map(a);
     val_set_str(a, object, "spec.signerName", "kubernetes.io/kube-apiserver-client-kubelet");
     val_set_str(a, object, "spec.request", str_base64(a, slice_of(data, size), BASE64_PADDED));

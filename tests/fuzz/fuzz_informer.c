@@ -48,7 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     size_t len = (size_t)(end - data);
     struct script script = {.answers = {slice_of(data, len), slice_of(end + 1, size - len - 1)}};
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct manager *manager = manager_create(controllers, &settings, 1);
     struct served served = served_resources(a, kube_json_parse_stored(a, script.answers[0], NULL));
     manager_discover(manager, served.resources, served.n, served.failures);

@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     struct jws token;
     if (jws_parse(a, slice_of(data, size), &token)) {
         ASSERT(data[token.signed_part.len] == '.');

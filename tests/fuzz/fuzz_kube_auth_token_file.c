@@ -7,7 +7,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct dict users = {.arena = kube_arena_create(4096)};
+    struct dict users = {.arena = xarena_create(4096)};
     struct err_ctx ec = {0};
     enum err e = token_file_parse(slice_of(data, size), &users, &ec);
     ASSERT((e == OK) == (ec.text[0] == '\0'));

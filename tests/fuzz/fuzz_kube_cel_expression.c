@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const struct cel_type *self = cel_type_of_schema(
         &(struct dict){.arena = a}, kube_json_parse(a, slice_str(schema), NULL), false);
     const struct cel_environment environment = {

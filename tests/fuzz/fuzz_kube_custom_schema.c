@@ -32,7 +32,7 @@ static void try_object(struct arena *a, const struct kube_resource *resource, st
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct kube_resource *definitions = KUBE_RESOURCE(customresourcedefinitions);
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct val *source = val_first(kube_yaml_parse(a, slice_of(data, size), NULL));
     if (source != NULL && kube_normalize(a, source, definitions->type, NULL) == NULL &&
         accepts(a, definitions, source)) {

@@ -38,7 +38,7 @@ static struct val *apply(const struct fields_writer *writer, const struct val *p
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const char *const managers[] = {"updater", "kubectl", "other", "kubectl"};
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     struct fields_writer writer = {.arena = a,
                                    .resource = KUBE_RESOURCE(pods),
                                    .subresource = "",

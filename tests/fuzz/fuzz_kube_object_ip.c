@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (!cidr_parse(slice_of(data, size), &range)) {
         return 0;
     }
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct cidr again;
     ASSERT(cidr_parse(slice_str(cidr_text(a, &range)), &again));
     ASSERT(!again.ip.leading_zeros);

@@ -31,7 +31,7 @@ static void check_typed(struct arena *a, struct val *v, struct bytes *out)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct slice text = slice_of(data, size);
     struct bytes out = {0};
     kube_protobuf_transcode(&out, text, KUBE_TYPE(core_v1_Pod), 1);

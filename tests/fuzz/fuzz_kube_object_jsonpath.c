@@ -7,7 +7,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     char *json = str_of_slice(a, slice_of(data, size));
     const struct jsonpath *path = NULL;
     if (jsonpath_parse(a, strsep(&json, "\n"), &path) == NULL && json != NULL) {

@@ -8,7 +8,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const char *input = str_of_slice(a, slice_of(data, size));
     struct slice pattern = slice_of(input, strcspn(input, "\n"));
     const char *text = input + pattern.len + (pattern.len < size);

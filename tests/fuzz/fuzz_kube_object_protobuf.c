@@ -6,7 +6,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct val *v = kube_protobuf_parse(a, slice_of(data, size), NULL, NULL);
     const struct kube_type *type = kube_type_of_kind(val_str(v, "apiVersion"), val_str(v, "kind"));
     if (type != NULL && kube_normalize(a, v, type, NULL) == NULL) {

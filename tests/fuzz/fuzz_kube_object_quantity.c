@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (quantity_parse(slice_of(data, size), &q) != NULL) {
         return 0;
     }
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct quantity again;
     const char *text = "";
     ASSERT(quantity_canonical(a, slice_of(data, size), &text) == NULL);

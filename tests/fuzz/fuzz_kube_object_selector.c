@@ -6,7 +6,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     const char *text = str_of_slice(a, slice_of(data, size));
     struct selector s;
     if (selector_parse_labels(a, text, &s) == NULL) {

@@ -7,7 +7,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     struct slice input = slice_of(data, size);
     int64_t time_us = 0;
     if (timestamp_parse(input, TIMESTAMP_SECONDS, &time_us)) {

@@ -5,7 +5,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     VAL_EACH (document, kube_yaml_parse_all(a, slice_of(data, size), NULL)) {
         const struct val *v = kube_json_parse(a, kube_json_encode(a, document, NULL), NULL);
         struct bytes out = {0};

@@ -44,7 +44,7 @@ static void run(struct arena *a, const struct val *object, const struct val *pat
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     const struct val *object = val_first(kube_json_parse(a, slice_of(data, size), NULL));
     if (object != NULL && object->next != NULL) {
         run(a, object, object->next);

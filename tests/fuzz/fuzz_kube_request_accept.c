@@ -6,7 +6,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const char *header = str_of_slice(a, slice_of(data, size));
     ASSERT(!accept_gzip(header) || strstr(header, "gzip") != NULL);
     for (unsigned offers = 0; offers < 2 * ACCEPT_BUILT_IN; offers++) {

@@ -58,7 +58,7 @@ static void handle(void *arg, struct http_exchange *x, const struct http_request
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct world w = {.arena = kube_arena_create(4096)};
+    struct world w = {.arena = xarena_create(4096)};
     struct mem_site site = {.cfg = {.http = {handle, &w},
                                     .prefer_h2 = true,
                                     .any_method = true,

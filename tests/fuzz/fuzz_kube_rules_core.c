@@ -39,7 +39,7 @@ static void write_object(struct arena *a, const struct kube_resource *resource,
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const struct val *input = kube_json_parse(a, slice_of(data, size), NULL);
     for (size_t i = 0; i < KUBE_RESOURCE_COUNT; i++) {
         if (kube_resources[i].group[0] == '\0' &&

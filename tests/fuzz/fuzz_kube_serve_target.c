@@ -3,7 +3,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct kube_request r = {
         .arena = a,
         .method = size % 2 == 0 ? "GET" : "DELETE",

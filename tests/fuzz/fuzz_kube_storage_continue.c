@@ -21,7 +21,7 @@ static void check(struct arena *a, const char *text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     check(a, str_of_slice(a, slice_of(data, size)));
     check(a, str_base64(a, slice_of(data, size), BASE64_URL_UNPADDED));
     arena_destroy(&a);

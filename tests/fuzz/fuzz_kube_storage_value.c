@@ -24,7 +24,7 @@ static void check(struct arena *a, const struct kube_resource *resource, struct 
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct slice value = slice_of(data, size);
     check(a, KUBE_RESOURCE(pods), value);
     check(a, KUBE_RESOURCE(events_v1_events), value);

@@ -5,7 +5,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct val *config = val_new_map(a);
     if (node_config_merge(a, config, slice_of(data, size)) == NULL &&
         node_config_complete(a, config, val_new_list(a)) == NULL) {

@@ -5,7 +5,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     (void)rpc_decode(a, cri_container_status.reply, slice_of(data, size));
     const struct val *images = rpc_decode(a, cri_list_images.reply, slice_of(data, size));
     struct bytes again = {0};

@@ -25,7 +25,7 @@ static const char *const *service_ranges(struct program *p)
 {
     const char *list = option_text(p->flags, "service-cluster-ip-range");
     const char *const *given = list != NULL ? str_split(p->arena, list, ',') : NULL;
-    const char **ranges = kube_calloc(p->arena, 3, sizeof(*ranges));
+    const char **ranges = xarena_calloc(p->arena, 3, sizeof(*ranges));
     for (size_t i = 0; given != NULL && given[i] != NULL; i++) {
         struct cidr range;
         if (!cidr_parse(slice_str(str_trim(p->arena, given[i])), &range) ||
@@ -97,5 +97,5 @@ const char *const *apiserver_hosts(struct program *p, const struct kube_settings
         option_text(p->flags, "external-hostname"), /* last, because it may be NULL */
         NULL,
     };
-    return memcpy(kube_alloc(p->arena, sizeof(hosts)), hosts, sizeof(hosts));
+    return memcpy(xarena_alloc(p->arena, sizeof(hosts)), hosts, sizeof(hosts));
 }

@@ -49,7 +49,7 @@ struct controller_settings *control_settings(struct program *p)
 {
     struct utsname host = {0};
     (void)uname(&host); /* fails only for a bad address */
-    struct controller_settings *settings = kube_calloc(p->arena, 1, sizeof(*settings));
+    struct controller_settings *settings = xarena_calloc(p->arena, 1, sizeof(*settings));
     settings->instance = str_copy(p->arena, host.nodename);
     return settings;
 }

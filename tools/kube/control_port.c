@@ -97,8 +97,8 @@ static void on_request(void *arg, struct http_exchange *exchange,
     } else if (port->n_reviews == REVIEWS_MAX) {
         respond(exchange, 429, "Too many requests, please try again later.\n");
     } else {
-        struct arena *a = kube_arena_create(0);
-        struct visit *v = kube_alloc(a, sizeof(*v));
+        struct arena *a = xarena_create(0);
+        struct visit *v = xarena_alloc(a, sizeof(*v));
         *v = (struct visit){.port = port, .arena = a, .exchange = exchange};
         v->path = str_copy(a, request->path);
         v->token = str_copy(a, request->authorization + strlen("Bearer "));
@@ -123,7 +123,7 @@ struct kube_listener *control_port_open(struct program *p, const char *name,
     if (option_number(p->flags, "secure-port", 0, UINT16_MAX) == 0) {
         return NULL;
     }
-    struct port *port = kube_alloc(p->arena, sizeof(*port));
+    struct port *port = xarena_alloc(p->arena, sizeof(*port));
     *port = (struct port){.program = p, .client = client, .name = name};
     if (!option_given(p->flags, "cert-dir") && option_text(p->flags, "tls-cert-file") == NULL) {
         const char *base = getenv("TMPDIR");

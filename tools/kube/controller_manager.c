@@ -48,7 +48,7 @@ const struct controller *const *controller_manager_select(struct program *p,
     while (all_controllers[n_all] != NULL) {
         n_all++;
     }
-    const struct controller **selected = kube_calloc(p->arena, n_all + 2, sizeof(*selected));
+    const struct controller **selected = xarena_calloc(p->arena, n_all + 2, sizeof(*selected));
     size_t n = 0;
     for (size_t i = 0; i < n_all; i++) {
         if (is_selected(all_controllers[i], items)) {

@@ -50,7 +50,7 @@ static void run(struct program *p)
               1);
     (void)signal(SIGHUP, SIG_IGN);
     struct dns_server *server = NULL;
-    uv_signal_t *reload = kube_calloc(p->arena, 1, sizeof(*reload));
+    uv_signal_t *reload = xarena_calloc(p->arena, 1, sizeof(*reload));
     ASSERT(uv_signal_init(loop_uv(p->loop), reload) == 0);
     reload->data = &server;
     ASSERT(uv_signal_start(reload, on_reload_signal, SIGUSR1) == 0);

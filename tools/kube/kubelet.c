@@ -36,7 +36,7 @@ static void open_secure_port(struct program *p, struct kubelet_run *run)
     const struct kubelet *k = &run->kubelet;
     const struct val *config = k->settings->config;
     const char **suites =
-        kube_calloc(p->arena, val_count(config, "tlsCipherSuites") + 1, sizeof(*suites));
+        xarena_calloc(p->arena, val_count(config, "tlsCipherSuites") + 1, sizeof(*suites));
     size_t n = 0;
     VAL_EACH (suite, val_get(config, "tlsCipherSuites")) {
         suites[n++] = suite->string;
@@ -83,7 +83,7 @@ static void open_plain_port(struct program *p, struct kubelet_run *run, enum nod
 struct kubelet_run *kubelet_run_start(struct program *p, const struct node_config *settings,
                                       struct kube_client *client)
 {
-    struct kubelet_run *run = kube_calloc(p->arena, 1, sizeof(*run));
+    struct kubelet_run *run = xarena_calloc(p->arena, 1, sizeof(*run));
     struct kubelet *k = &run->kubelet;
     struct err_ctx ec = {{0}};
     *k = (struct kubelet){.loop = p->loop,
@@ -97,7 +97,7 @@ struct kubelet_run *kubelet_run_start(struct program *p, const struct node_confi
     options_require(node_server_create(k, &run->server, &ec), &ec);
     /* A kubelet that already runs on this host has the port, so this one ends before it acts. */
     open_plain_port(p, run, NODE_PORT_HEALTH, "healthzBindAddress", "healthzPort");
-    struct arena *scratch = kube_arena_create(0);
+    struct arena *scratch = xarena_create(0);
     options_check(kubelet_start(k, p->task, scratch, &p->stopping));
     arena_destroy(&scratch);
     if (!p->stopping) {

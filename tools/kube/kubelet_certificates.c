@@ -147,7 +147,7 @@ static struct renewal *new_renewal(struct program *p, const char *node, const ch
     char folder[PATH_MAX];
     options_check(host_make_dirs(p->arena, given, 0700));
     options_check(realpath(given, folder) == NULL ? host_fault(p->arena, "resolve", given) : NULL);
-    struct renewal *r = kube_alloc(p->arena, sizeof(*r));
+    struct renewal *r = xarena_alloc(p->arena, sizeof(*r));
     *r = (struct renewal){
         .program = p,
         .client = client,

@@ -32,7 +32,7 @@ static const char *const path_fields[] = {"staticPodPath",
 
 static const struct flag *flags_of_fields(struct arena *a)
 {
-    struct flag *rows = kube_calloc(a, FLAGS_MAX, sizeof(*rows));
+    struct flag *rows = xarena_calloc(a, FLAGS_MAX, sizeof(*rows));
     struct flag *row = rows;
     for (const struct setting *field = node_config_fields; field->path != NULL; field++) {
         if (field->flag != NULL) {
@@ -192,7 +192,7 @@ struct node_config *kubelet_settings(struct program *p, struct val *config)
         options_fail("--cloud-provider must be empty or external");
     }
     read_config(p, config);
-    struct node_config *settings = kube_alloc(p->arena, sizeof(*settings));
+    struct node_config *settings = xarena_alloc(p->arena, sizeof(*settings));
     *settings = (struct node_config){
         .config = config,
         .name = node_name(p),

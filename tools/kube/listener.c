@@ -118,7 +118,7 @@ struct kube_listener *kube_listener_open(struct program *p, const char *name,
 struct kube_listener *kube_listener_open_as(struct program *p, const struct listener_config *port,
                                             struct http_handler handler)
 {
-    struct kube_listener *listener = kube_calloc(p->arena, 1, sizeof(*listener));
+    struct kube_listener *listener = xarena_calloc(p->arena, 1, sizeof(*listener));
     listener->program = p;
     listener->tls = open_tls(p, port);
     listener->http = http_server_create(&(struct http_config){

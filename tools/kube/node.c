@@ -150,7 +150,7 @@ static void serve(struct program *p, const struct node_config *settings,
 
 static bool is_empty(const struct kubelet *k)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     bool empty = pods_are_known(k) && pods_list(k, a).n == 0 &&
                  host_list(a, node_pod_dir(k, a, ""))->len == 0;
     arena_destroy(&a);

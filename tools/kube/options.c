@@ -41,7 +41,7 @@ static _Noreturn void end_program(int status)
 void options_fail(const char *fmt, ...)
 {
     const char *text = NULL;
-    STR_FORMAT_ARGUMENTS(text, kube_arena_create(0), fmt);
+    STR_FORMAT_ARGUMENTS(text, xarena_create(0), fmt);
     (void)fprintf(stderr, "Error: %s\n", text);
     end_program(1);
 }
@@ -64,7 +64,7 @@ static void add_flag(struct flag_set *set, struct flag row)
 {
     size_t index = 0;
     if (!flags_find(set, row.name, &index)) {
-        struct flag *table = kube_calloc(set->arena, 2, sizeof(*table));
+        struct flag *table = xarena_calloc(set->arena, 2, sizeof(*table));
         table[0] = row;
         flags_add(set, table);
     }
@@ -148,7 +148,7 @@ struct flag_set *options_parse(struct arena *a, const char *program, const char 
                                const char *summary, const struct option_group *const *groups,
                                char **words)
 {
-    struct flag_set *set = kube_alloc(a, sizeof(*set));
+    struct flag_set *set = xarena_alloc(a, sizeof(*set));
     flags_init(set, a);
     for (size_t i = 0; groups[i] != NULL; i++) {
         add_working(set, groups[i]);

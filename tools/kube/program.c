@@ -75,7 +75,7 @@ int program_run(const char *name, const struct kube_command *command, char **wor
 {
     struct launch launch = {.command = command};
     struct program *p = &launch.program;
-    p->arena = kube_arena_create(0);
+    p->arena = xarena_create(0);
     for (char **word = words; command->single_dash && *word != NULL; word++) {
         if ((*word)[0] == '-' && (*word)[1] != '-' && strcspn(*word, "=") > strlen("-p")) {
             *word = str_printf(p->arena, "-%s", *word);
@@ -128,7 +128,7 @@ void program_drain_tasks(struct program *program)
 
 void program_defer(struct program *program, void (*run)(void *arg), void *arg)
 {
-    struct program_cleanup *cleanup = kube_alloc(program->arena, sizeof(*cleanup));
+    struct program_cleanup *cleanup = xarena_alloc(program->arena, sizeof(*cleanup));
     *cleanup = (struct program_cleanup){.next = program->cleanups, .run = run, .arg = arg};
     program->cleanups = cleanup;
 }

@@ -132,7 +132,7 @@ static void wait_for_end(struct program *p, struct slice config_text)
 {
     const char *path = option_text(p->flags, "config");
     while (!task_await_for(p->task, &p->stopping, CONFIG_CHECK_MS)) {
-        struct arena *a = kube_arena_create(0);
+        struct arena *a = xarena_create(0);
         struct err_ctx ec = {{0}};
         struct slice text = {0};
         if (path != NULL && str_read_file(a, path, &text, &ec) == OK &&

@@ -106,7 +106,7 @@ struct server_node *server_node_start(struct program *p)
         return NULL;
     }
     struct arena *a = p->arena;
-    struct server_node *node = kube_calloc(a, 1, sizeof(*node));
+    struct server_node *node = xarena_calloc(a, 1, sizeof(*node));
     node->program = p;
     options_check(readlink("/proc/self/exe", node->self, PATH_MAX - 1) < 0 ? "--node needs /proc"
                                                                            : NULL);
@@ -119,7 +119,7 @@ struct server_node *server_node_start(struct program *p)
         str_printf(a, "--logging-format=%s", flag_text(p->flags, "logging-format")),
     };
     const struct flag_value *more = flag(p->flags, "node-flag");
-    node->words = kube_calloc(a, ARRAY_LEN(fixed) + more->n_list + 1, sizeof(*node->words));
+    node->words = xarena_calloc(a, ARRAY_LEN(fixed) + more->n_list + 1, sizeof(*node->words));
     const char **end = mempcpy(node->words, fixed, sizeof(fixed));
     for (size_t i = 0; i < more->n_list; i++) {
         if (i > 0 && more->list[i][0] != '-') { /* the list was split at a comma within a value */

@@ -87,7 +87,7 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"log-level", log_enabled(p->log, LOG_DEBUG) ? "info" : "warn"},
         {"log-format", str_eq(flag_text(p->flags, "logging-format"), "json") ? "json" : "console"},
     };
-    char **words = kube_calloc(a, ARRAY_LEN(rows) + FLAGS_LIST_MAX + 2, sizeof(*words));
+    char **words = xarena_calloc(a, ARRAY_LEN(rows) + FLAGS_LIST_MAX + 2, sizeof(*words));
     int n = 0;
     words[n++] = str_copy(a, "pintle");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

@@ -101,7 +101,7 @@ enum err kube_admit_create(struct kube_server *server, const struct kube_admit_c
 {
     struct kube_admit *admit = xcalloc(1, sizeof *admit);
     admit->flags = *config;
-    admit->arena = kube_arena_create(1024);
+    admit->arena = xarena_create(1024);
     struct val *settings = NULL;
     enum err e = check_names(config->enable, true, ec);
     e = e != OK ? e : check_names(config->disable, false, ec);

@@ -21,7 +21,7 @@ const struct admit_expression *admit_compile(struct cel_policy *scope, const str
     const struct admit_expression **link = &first;
     VAL_EACH (entry, entries) {
         enum cel_use own = val_has(entry, "jsonPatch") ? CEL_USE_JSON_PATCH : use;
-        struct admit_expression *e = kube_calloc(scope->arena, 1, sizeof *e);
+        struct admit_expression *e = xarena_calloc(scope->arena, 1, sizeof *e);
         e->entry = entry;
         e->text = val_str(entry, paths[own]);
         e->program = cel_policy_compile(scope, own, val_slice(entry, paths[own]));
@@ -106,7 +106,7 @@ void admit_evaluator_init(struct admit_evaluator *e, struct kube_admission *ad,
     *e = (struct admit_evaluator){.scope = inputs.scope, .budget = CEL_BUDGET};
     struct cel_run *run = &e->run;
     *run = (struct cel_run){
-        .arena = kube_arena_create(SCRATCH_BYTES), .authorize = authorize, .context = ad->request};
+        .arena = xarena_create(SCRATCH_BYTES), .authorize = authorize, .context = ad->request};
     for (size_t i = 0; i < ARRAY_LEN(trees); i++) {
         e->values[i] = cel_import(run, trees[i], CEL_TYPE_OF(DYN));
     }

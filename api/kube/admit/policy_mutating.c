@@ -18,7 +18,7 @@ struct history {
 static struct history *history_of(struct kube_admission *ad)
 {
     if (*ad->memo == NULL) {
-        struct history *history = kube_alloc(ad->arena, sizeof *history);
+        struct history *history = xarena_alloc(ad->arena, sizeof *history);
         *history = (struct history){.repeatable.arena = ad->arena};
         *ad->memo = history;
     }

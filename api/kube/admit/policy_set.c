@@ -101,7 +101,7 @@ static int compare_bindings(const struct val *x, const struct val *y)
 
 static struct policy *add_policy(struct policy_set *set, const char *name, const struct val *object)
 {
-    struct policy *policy = kube_calloc(set->arena, 1, sizeof *policy);
+    struct policy *policy = xarena_calloc(set->arena, 1, sizeof *policy);
     policy->name = name;
     policy->spec = val_copy(set->arena, val_at(object, "spec"));
     policy->fails_open = val_str_is(policy->spec, "failurePolicy", "Ignore");
@@ -113,8 +113,8 @@ static struct policy *add_policy(struct policy_set *set, const char *name, const
 
 static struct policy_set *take_snapshot(const struct policy_source *source, uint64_t generation)
 {
-    struct arena *a = kube_arena_create(SET_ARENA_BYTES);
-    struct policy_set *set = kube_alloc(a, sizeof *set);
+    struct arena *a = xarena_create(SET_ARENA_BYTES);
+    struct policy_set *set = xarena_alloc(a, sizeof *set);
     *set = (struct policy_set){1, a, {.arena = a}, {.arena = a}, generation};
     struct val *bindings = val_new_map(a);
     VIEW_EACH (binding, source->bindings, "") {
@@ -139,7 +139,7 @@ static struct policy_set *take_snapshot(const struct policy_source *source, uint
 static void compile(struct policy *policy)
 {
     const struct val *spec = policy->spec;
-    struct cel_policy *scope = cel_policy_create(kube_arena_create(SET_ARENA_BYTES), spec);
+    struct cel_policy *scope = cel_policy_create(xarena_create(SET_ARENA_BYTES), spec);
     VAL_EACH (variable, val_at(spec, "variables")) {
         cel_policy_declare(scope, variable);
     }

@@ -104,7 +104,7 @@ static void collect(const struct policy_call *call, const char *name, struct sli
     struct slice key = slice_str(str_printf(a, "%s/%s", call->policy->name, name));
     struct dict *values = dict_get(&verdict->annotations, key);
     if (values == NULL) {
-        values = kube_alloc(a, sizeof *values);
+        values = xarena_alloc(a, sizeof *values);
         *values = (struct dict){.arena = a};
         dict_put(&verdict->annotations, key, values);
     }

@@ -186,7 +186,7 @@ static struct kube_status *charge_all(const struct kube_admission *ad)
         failure = failure != NULL ? failure : check_measurable(ad, quota, limited_names(ad, quota));
     }
     struct storage_change *changes =
-        kube_calloc(ad->arena, 1 + val_count(quotas, ""), sizeof *changes);
+        xarena_calloc(ad->arena, 1 + val_count(quotas, ""), sizeof *changes);
     size_t n_changes = 0;
     for (struct val *quota = val_first(quotas); quota != NULL && failure == NULL;
          quota = quota->next) {

@@ -56,7 +56,7 @@ static struct webhook_entry entry_of(struct cel_policy *scope, const char *confi
 
 static struct webhook_set *take_snapshot(const struct kube_view *view)
 {
-    struct arena *a = kube_arena_create(SET_ARENA_BYTES);
+    struct arena *a = xarena_create(SET_ARENA_BYTES);
     struct val *by_name = val_new_map(a);
     size_t n = 0;
     VIEW_EACH (configuration, view, "") {
@@ -65,9 +65,9 @@ static struct webhook_set *take_snapshot(const struct kube_view *view)
         n += val_count(copy, "webhooks");
     }
     val_sort_keys(by_name);
-    struct webhook_set *set = kube_alloc(a, sizeof(*set));
+    struct webhook_set *set = xarena_alloc(a, sizeof(*set));
     *set = (struct webhook_set){.refs = 1, .arena = a};
-    set->entries = kube_calloc(a, n, sizeof(*set->entries));
+    set->entries = xarena_calloc(a, n, sizeof(*set->entries));
     struct cel_policy *scope = cel_policy_create(a, NULL);
     VAL_EACH (configuration, by_name) {
         VAL_EACH (hook, val_at(configuration, "webhooks")) {

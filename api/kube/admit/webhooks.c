@@ -109,7 +109,7 @@ static struct history *resume_history(struct kube_admission *ad)
 {
     struct history *history = *ad->memo;
     if (history == NULL) {
-        history = kube_alloc(ad->arena, sizeof(*history));
+        history = xarena_alloc(ad->arena, sizeof(*history));
         *history = (struct history){.called.arena = ad->arena};
         *ad->memo = history;
     } else if (!val_equivalent(history->last_output, ad->object)) {
@@ -189,7 +189,7 @@ static struct kube_status *validate(struct kube_admission *ad)
         return failure;
     }
     struct batch batch = {.ad = ad};
-    batch.reviews = kube_alloc(ad->arena, set->n * sizeof(*batch.reviews));
+    batch.reviews = xarena_alloc(ad->arena, set->n * sizeof(*batch.reviews));
     struct admit_subject subject = {0};
     for (size_t i = 0; i < set->n && failure == NULL; i++) {
         bool selected = false;

@@ -43,7 +43,7 @@ static int by_priority(const struct val *x, const struct val *y)
 /* A group has the highest priority that one of its versions asks for. */
 static void publish(struct kube_aggregate *aggregate)
 {
-    struct arena *a = kube_arena_create(PUBLISH_ARENA_BYTES);
+    struct arena *a = xarena_create(PUBLISH_ARENA_BYTES);
     struct val *versions = val_new_list(a);
     DICT_EACH (entry, &aggregate->monitors) {
         const struct monitor *m = entry->value;

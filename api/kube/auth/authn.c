@@ -75,7 +75,7 @@ enum err kube_authn_create(struct kube_server *server, const struct kube_authn_c
     (void)server;
     struct kube_authn *authn = xcalloc(1, sizeof *authn);
     authn->config = *config;
-    authn->arena = kube_arena_create(8192);
+    authn->arena = xarena_create(8192);
     authn->static_tokens.arena = authn->arena;
     authn->audiences =
         words_of(authn->arena, has_any(config->audiences) ? config->audiences : config->issuers);

@@ -21,7 +21,7 @@ struct client_authority {
 /* On failure the previous authorities stay. */
 static enum err load(struct client_authority *authority, struct err_ctx *ec)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     struct slice pem = {0};
     enum err e = str_read_file(a, authority->path, &pem, ec);
     struct http_authorities *bundle = NULL;

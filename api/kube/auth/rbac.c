@@ -46,7 +46,7 @@ static struct slice subject_key(struct arena *a, char kind, const char *namespac
 {
     size_t namespace_bytes = strlen(namespace) + 1;
     size_t name_bytes = strlen(name) + 1;
-    char *key = kube_alloc(a, 1 + namespace_bytes + name_bytes);
+    char *key = xarena_alloc(a, 1 + namespace_bytes + name_bytes);
     key[0] = kind;
     memcpy(key + 1, namespace, namespace_bytes);
     memcpy(key + 1 + namespace_bytes, name, name_bytes);
@@ -129,7 +129,7 @@ static void remove_grant(struct rbac *rbac, struct slice key, const struct val *
 
 static void binding_changed(void *arg, const struct val *before, const struct val *after)
 {
-    struct arena *a = kube_arena_create(2048);
+    struct arena *a = xarena_create(2048);
     VAL_EACH (subject, val_get(before, "subjects")) {
         remove_grant(arg, key_of(a, before, subject), before);
         arena_reset(a);

@@ -69,7 +69,7 @@ static void add_user(struct dict *users, const struct val *fields)
                 words_of(a, *groups == '\0' ? STRINGS("") : str_split(a, groups, ',')));
     }
     kube_user_mark_authenticated(a, info);
-    struct credential_digest *digest = kube_alloc(a, sizeof *digest);
+    struct credential_digest *digest = xarena_alloc(a, sizeof *digest);
     *digest = credential_digest(val_slice(val_index(fields, TOKEN), ""));
     dict_put(users, slice_of(digest, sizeof *digest), info);
 }

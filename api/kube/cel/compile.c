@@ -81,13 +81,13 @@ static const char *refusal(struct arena *a, struct slice source)
 struct cel_program *cel_compile(struct arena *a, const struct cel_environment *environment,
                                 struct slice source)
 {
-    struct cel_program *program = kube_alloc(a, sizeof *program);
+    struct cel_program *program = xarena_alloc(a, sizeof *program);
     *program = (struct cel_program){.type = CEL_TYPE_OF(DYN), .error = refusal(a, source)};
     if (program->error != NULL) {
         return program;
     }
     struct cel_compiler c = {.arena = a,
-                             .scratch = kube_arena_create(SCRATCH_BYTES),
+                             .scratch = xarena_create(SCRATCH_BYTES),
                              .environment = environment,
                              .program = program};
     c.source = slice_of(str_of_slice(c.scratch, source), source.len);

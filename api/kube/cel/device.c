@@ -93,7 +93,7 @@ static struct cel_value by_domain(struct cel_run *run, const char *driver,
 const char *cel_device_matches(struct arena *a, const struct cel_program *selector,
                                const char *driver, const struct val *device, bool *matches)
 {
-    struct cel_run run = {.arena = kube_arena_create(SCRATCH_BYTES)};
+    struct cel_run run = {.arena = xarena_create(SCRATCH_BYTES)};
     struct cel_value v = cel_collection_new(&run, CEL_TYPE_OF(MAP));
     cel_insert(&run, v, cel_str("driver"), cel_str(driver));
     cel_insert(&run, v, cel_str("allowMultipleAllocations"),

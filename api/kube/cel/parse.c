@@ -79,7 +79,7 @@ static void add_child(struct cel_compiler *c, struct cel_node *parent, struct ce
 {
     uint32_t n = parent->n++;
     if (n != 1 && (n & (n - 1)) == 0) { /* the capacities are 2, 4, 8 and so on */
-        struct cel_node **args = kube_alloc(c->arena, (n > 0 ? 2 * n : 2) * sizeof *args);
+        struct cel_node **args = xarena_alloc(c->arena, (n > 0 ? 2 * n : 2) * sizeof *args);
         for (uint32_t i = 0; i < n; i++) {
             args[i] = parent->args[i];
         }
@@ -96,7 +96,7 @@ static void add_child(struct cel_compiler *c, struct cel_node *parent, struct ce
 static struct cel_node *new_node(struct cel_compiler *c, enum cel_node_kind kind, const char *name,
                                  struct cel_node *first)
 {
-    struct cel_node *node = kube_calloc(c->arena, 1, sizeof *node);
+    struct cel_node *node = xarena_calloc(c->arena, 1, sizeof *node);
     node->kind = kind;
     node->name = name;
     node->offset = c->token.offset;
@@ -118,7 +118,7 @@ const char *cel_dotted_name(struct cel_compiler *c, const struct cel_node *node)
         return NULL;
     }
     len += strlen(part->name);
-    char *name = kube_calloc(c->scratch, len + 1, 1);
+    char *name = xarena_calloc(c->scratch, len + 1, 1);
     for (part = node;; part = part->args[0]) {
         struct slice text = slice_str(part->name);
         len -= text.len;

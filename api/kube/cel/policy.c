@@ -48,7 +48,7 @@ static const struct cel_type *namespace_type(struct arena *a)
 
 struct cel_policy *cel_policy_create(struct arena *a, const struct val *spec)
 {
-    struct cel_policy *policy = kube_alloc(a, sizeof *policy);
+    struct cel_policy *policy = xarena_alloc(a, sizeof *policy);
     struct cel_type *variables = cel_type_object(a, "kubernetes.variables", NULL);
     *policy = (struct cel_policy){.arena = a, .variables_type = variables, .variables.arena = a};
     policy->environment = (struct cel_environment){

@@ -36,7 +36,7 @@ const struct cel_type cel_types[CEL_PARAMETER + 1] = {
 
 struct cel_type *cel_type_new(struct arena *a, enum cel_kind kind, const struct cel_type *element)
 {
-    struct cel_type *type = kube_alloc(a, sizeof *type);
+    struct cel_type *type = xarena_alloc(a, sizeof *type);
     *type = cel_types[kind];
     type->element = element;
     type->fields.arena = a;

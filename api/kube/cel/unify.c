@@ -78,7 +78,7 @@ static bool infer(struct cel_compiler *c, const struct cel_type *parameter,
     if (occurs(c, parameter, type, 0)) {
         return false;
     }
-    struct cel_inference *entry = kube_alloc(c->scratch, sizeof *entry);
+    struct cel_inference *entry = xarena_alloc(c->scratch, sizeof *entry);
     /* Parameters are made by this compilation, so they are writable. */
     *entry =
         (struct cel_inference){c->inferences, (struct cel_type *)parameter, parameter->element};
@@ -262,7 +262,7 @@ const struct cel_type *cel_resolve_call(struct cel_compiler *c, struct cel_node 
             bool agrees = result == NULL || cel_type_equal(cel_settle(c, c->scratch, result),
                                                            cel_settle(c, c->scratch, type));
             result = agrees ? type : CEL_TYPE_OF(DYN);
-            *last = kube_alloc(c->arena, sizeof overload);
+            *last = xarena_alloc(c->arena, sizeof overload);
             **last = overload;
             last = &(*last)->next;
         }

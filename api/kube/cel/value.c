@@ -47,7 +47,7 @@ struct cel_value cel_some(struct cel_run *run, struct cel_value v)
 struct cel_value cel_opaque(struct cel_run *run, enum cel_kind kind, const void *data, size_t size)
 {
     return (struct cel_value){.kind = kind,
-                              .opaque = memcpy(kube_alloc(run->arena, size), data, size)};
+                              .opaque = memcpy(xarena_alloc(run->arena, size), data, size)};
 }
 
 const char *cel_type_name(struct cel_value v)
@@ -118,7 +118,7 @@ struct slice cel_key_bytes(struct cel_value key, uint8_t buffer[CEL_KEY_BYTES])
 
 struct cel_value cel_collection_new(struct cel_run *run, const struct cel_type *type)
 {
-    struct cel_collection *c = kube_alloc(run->arena, sizeof *c);
+    struct cel_collection *c = xarena_alloc(run->arena, sizeof *c);
     *c = (struct cel_collection){.type = type, .index.arena = run->arena};
     return (struct cel_value){.kind = type->kind, .collection = c};
 }
@@ -126,7 +126,7 @@ struct cel_value cel_collection_new(struct cel_run *run, const struct cel_type *
 static struct cel_value *grown(struct arena *a, const struct cel_collection *c,
                                const struct cel_value *old)
 {
-    struct cel_value *values = kube_alloc(a, c->capacity * sizeof *values);
+    struct cel_value *values = xarena_alloc(a, c->capacity * sizeof *values);
     return c->n > 0 ? memcpy(values, old, c->n * sizeof *values) : values;
 }
 
@@ -152,9 +152,10 @@ void cel_insert(struct cel_run *run, struct cel_value map, struct cel_value key,
         return;
     }
     for (uintptr_t i = c->index.n > 0 ? c->n - 1 : 0; i < c->n; i++) {
-        struct slice bytes = c->keys[i].kind == CEL_STRING
-                                 ? c->keys[i].text
-                                 : cel_key_bytes(c->keys[i], kube_alloc(run->arena, CEL_KEY_BYTES));
+        struct slice bytes =
+            c->keys[i].kind == CEL_STRING
+                ? c->keys[i].text
+                : cel_key_bytes(c->keys[i], xarena_alloc(run->arena, CEL_KEY_BYTES));
         dict_put(&c->index, bytes, (const void *)(i + 1));
     }
 }

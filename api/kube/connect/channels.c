@@ -175,7 +175,7 @@ struct kube_status *connect_channels(struct kube_request *r, const char *url,
     static const struct relay_mode mode = {begin, relay_upgrade_failure, from_server, from_client,
                                            finish};
     bool tty = val_bool(options, "tty");
-    struct session *s = kube_alloc(r->arena, sizeof(*s));
+    struct session *s = xarena_alloc(r->arena, sizeof(*s));
     *s = (struct session){.relay = {.mode = &mode, .request = r}, .ping.fire = on_ping_due};
     s->inputs = (val_bool(options, "stdin") ? BIT_OF(STDIN) : 0) | (tty ? BIT_OF(RESIZE) : 0);
     s->outputs = BIT_OF(STATUS) | (val_bool(options, "stdout") ? BIT_OF(STDOUT) : 0) |

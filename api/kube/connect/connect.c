@@ -24,7 +24,7 @@ static const struct {
 
 static enum err load_bundle(struct kube_connect *connect, const char *file, struct err_ctx *ec)
 {
-    struct arena *a = kube_arena_create(BUNDLE_ARENA_BYTES);
+    struct arena *a = xarena_create(BUNDLE_ARENA_BYTES);
     struct slice pem;
     struct fetch_client *client = NULL;
     enum err e = str_read_file(a, file, &pem, ec);

@@ -150,7 +150,7 @@ static struct kube_status *begin_tunnel(struct relay *relay, int status, struct 
 static struct kube_status *tunnel(struct kube_request *r, const char *url)
 {
     static const struct relay_mode mode = {.begin = begin_tunnel, .failure = relay_upgrade_failure};
-    struct relay *relay = kube_alloc(r->arena, sizeof(*relay));
+    struct relay *relay = xarena_alloc(r->arena, sizeof(*relay));
     *relay = (struct relay){.mode = &mode, .request = r};
     const struct fetch_request call = {
         .method = "POST",

@@ -155,7 +155,7 @@ struct kube_status *kube_forward(struct kube_request *r, const struct kube_forwa
 {
     static const struct relay_mode mode = {
         .begin = begin, .failure = failure, .from_server = from_server, .finish = finish};
-    struct forwarding *f = kube_alloc(r->arena, sizeof(*f));
+    struct forwarding *f = xarena_alloc(r->arena, sizeof(*f));
     *f = (struct forwarding){
         .relay = {.mode = &mode, .request = r, .finite = to->call.timeout_ms != 0},
         .to = *to,

@@ -126,7 +126,7 @@ static bool from_server(struct relay *relay, struct slice piece)
         relay_send(relay, piece);
         return true;
     }
-    struct arena *a = kube_arena_create(2 * piece.len + 1);
+    struct arena *a = xarena_create(2 * piece.len + 1);
     kube_socket_send(relay->socket, slice_str(str_base64(a, piece, BASE64_PADDED)), false);
     arena_destroy(&a);
     return true;
@@ -182,7 +182,7 @@ struct kube_status *connect_log(struct kube_request *r)
                                            .failure = kubelet_failure,
                                            .from_server = from_server,
                                            .from_client = ignore_client};
-    struct log_stream *log = kube_alloc(r->arena, sizeof(*log));
+    struct log_stream *log = xarena_alloc(r->arena, sizeof(*log));
     *log = (struct log_stream){.relay = {.mode = &mode, .request = r}};
     const char *query = NULL;
     struct kube_status *failure = kubelet_query(r, &query);

@@ -92,7 +92,7 @@ static struct kube_status *locate_node(struct kube_request *r, struct destinatio
 /* Endpoints can name any address. Only that of a pod in the same namespace is used. */
 static bool is_own_pod(struct kube_request *r, const struct val *address)
 {
-    struct arena *a = kube_arena_create(POD_ARENA_BYTES);
+    struct arena *a = xarena_create(POD_ARENA_BYTES);
     const struct storage_call call = {r->server->storage, r->task, a};
     struct val *pod = NULL;
     bool own = val_str_is(address, "targetRef.namespace", r->namespace) &&

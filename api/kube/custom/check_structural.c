@@ -213,7 +213,7 @@ void custom_check_structural(const struct check *c, const struct kube_constraint
     *causes = (struct kube_causes){0};
     check_node(c, s, val_at(c->v, ""));
     custom_visit_junctors(c, s, check_declared, &(struct counterpart){c, s});
-    struct kube_cause *sorted = kube_calloc(c->arena, causes->n, sizeof(*sorted));
+    struct kube_cause *sorted = xarena_calloc(c->arena, causes->n, sizeof(*sorted));
     size_t n = 0;
     for (const struct kube_cause *cause = causes->first; cause != NULL; cause = cause->next) {
         sorted[n++] = *cause;

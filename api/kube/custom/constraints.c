@@ -38,9 +38,9 @@ static void compile_properties(struct compiler *c, struct kube_constraints *s)
         s->is_resource ? KUBE_TYPE(meta_v1_PartialObjectMetadata) : NULL;
     uint32_t n = s->is_resource ? STANDARD_FIELDS : 0;
     size_t capacity = n + val_count(declared, "");
-    struct kube_field *fields = kube_calloc(c->arena, capacity, sizeof(*fields));
-    uint32_t *defaulted = kube_calloc(c->arena, capacity, sizeof(*defaulted));
-    s->properties = kube_calloc(c->arena, capacity, sizeof(void *));
+    struct kube_field *fields = xarena_calloc(c->arena, capacity, sizeof(*fields));
+    uint32_t *defaulted = xarena_calloc(c->arena, capacity, sizeof(*defaulted));
+    s->properties = xarena_calloc(c->arena, capacity, sizeof(void *));
     if (standard != NULL) {
         memcpy(fields, standard->fields, n * sizeof(*fields));
     }
@@ -68,13 +68,13 @@ static void compile_properties(struct compiler *c, struct kube_constraints *s)
     s->type.shape = KUBE_STRUCT;
     s->type.fields = fields;
     s->type.n_fields = n;
-    kube_type_index(&s->type, kube_calloc(c->arena, kube_type_slot_count(n), sizeof(uint32_t)));
+    kube_type_index(&s->type, xarena_calloc(c->arena, kube_type_slot_count(n), sizeof(uint32_t)));
 }
 
 static void compile_list_type(struct arena *a, struct kube_constraints *s)
 {
     if (val_str_is(s->source, X_LIST_TYPE, "map")) {
-        const char **keys = kube_calloc(a, val_count(s->source, X_LIST_KEYS) + 1, sizeof(*keys));
+        const char **keys = xarena_calloc(a, val_count(s->source, X_LIST_KEYS) + 1, sizeof(*keys));
         s->type.list_keys = keys;
         s->type.list_type = KUBE_LIST_MAP;
         VAL_EACH (key, val_at(s->source, X_LIST_KEYS)) {
@@ -167,7 +167,7 @@ static void compile_junctors(struct compiler *c, struct kube_constraints *s)
 
 static struct kube_constraints *compile(struct compiler *c, const struct val *source, bool root)
 {
-    struct kube_constraints *s = kube_calloc(c->arena, 1, sizeof(*s));
+    struct kube_constraints *s = xarena_calloc(c->arena, 1, sizeof(*s));
     s->source = source;
     s->json_type = val_bool(source, X_INT_OR_STRING) ? "integer,string" : val_str(source, "type");
     s->nullable = val_bool(source, "nullable");

@@ -212,7 +212,7 @@ static uint64_t attend(struct kube_definitions *all, const char *name)
 
 static uint64_t attend_all(struct kube_definitions *all)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct val *names = val_new_list(a);
     VIEW_EACH (object, all->view, "") {
         if (needs_cleanup(object) || !custom_is_settled(a, object)) {

@@ -9,7 +9,7 @@
 /* A copy of a list of strings. */
 static const char *const *strings_of(struct arena *a, const struct val *list)
 {
-    const char **strings = kube_calloc(a, val_count(list, "") + 1, sizeof(*strings));
+    const char **strings = xarena_calloc(a, val_count(list, "") + 1, sizeof(*strings));
     size_t n = 0;
     VAL_EACH (element, list) {
         strings[n++] = str_copy(a, val_str(element, ""));
@@ -122,8 +122,8 @@ static void destroy(struct kube_custom *custom)
 struct custom_definition *custom_definition_create(struct kube_server *server, struct slice spec,
                                                    const struct val *names, int64_t revision)
 {
-    struct arena *a = kube_arena_create(ARENA_FIRST_BYTES);
-    struct custom_definition *d = kube_calloc(a, 1, sizeof(*d));
+    struct arena *a = xarena_create(ARENA_FIRST_BYTES);
+    struct custom_definition *d = xarena_calloc(a, 1, sizeof(*d));
     d->arena = a;
     d->server = server;
     d->spec = kube_json_parse_stored(a, spec, NULL);
@@ -151,7 +151,7 @@ struct custom_definition *custom_definition_create(struct kube_server *server, s
     };
     common.key = str_printf(a, "/%s/%s", common.group, common.plural);
     d->name = str_printf(a, "%s.%s", common.plural, common.group);
-    d->versions = kube_calloc(a, val_count(d->spec, "versions"), sizeof(*d->versions));
+    d->versions = xarena_calloc(a, val_count(d->spec, "versions"), sizeof(*d->versions));
     VAL_EACH (source, val_at(d->spec, "versions")) {
         add_version(d, &common, source);
     }

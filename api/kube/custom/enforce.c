@@ -175,7 +175,7 @@ void custom_enforce(const struct check *c, const struct kube_constraints *s, str
                           "correct the existing errors to complete validation");
         return;
     }
-    run->arena = kube_arena_create(SCRATCH_BYTES);
+    run->arena = xarena_create(SCRATCH_BYTES);
     visit(c, s, &(struct anchor){.at = is_object && c->old != NULL ? c : NULL}, run);
     arena_destroy(&run->arena);
     if (run->exhausted && c->change->causes.n == 0) {

@@ -66,7 +66,7 @@ const struct custom_validations *custom_compile_validations(struct dict *types,
     if (n == 0) {
         return NULL;
     }
-    struct custom_validations *all = kube_calloc(a, 1, sizeof *all + n * sizeof all->rules[0]);
+    struct custom_validations *all = xarena_calloc(a, 1, sizeof *all + n * sizeof all->rules[0]);
     all->self = cel_type_of_schema(types, s->source, s->is_resource);
     const struct cel_type *self = all->self != NULL ? all->self : CEL_TYPE_OF(DYN);
     VAL_EACH (rule, val_at(s->source, X_VALIDATIONS)) {

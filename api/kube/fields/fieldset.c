@@ -46,7 +46,7 @@ bool fieldset_accept(struct val *set)
 
 static struct val *new_step(struct arena *a, struct slice step, const struct val *below)
 {
-    struct val *node = kube_alloc(a, sizeof *node);
+    struct val *node = xarena_alloc(a, sizeof *node);
     *node = *below;
     node->key = (const char *)step.data;
     node->key_len = (uint32_t)step.len;
@@ -65,7 +65,7 @@ void fieldset_add_field(struct arena *a, struct val **set, struct slice name,
                         const struct val *below)
 {
     if (below != NULL) {
-        char *step = kube_alloc(a, PREFIX_BYTES + name.len + 1);
+        char *step = xarena_alloc(a, PREFIX_BYTES + name.len + 1);
         step[0] = 'f';
         step[1] = ':';
         memcpy(step + PREFIX_BYTES, name.data, name.len);

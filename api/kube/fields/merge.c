@@ -29,7 +29,7 @@ static void merge_members(struct arena *a, const struct kube_type *type, struct 
 static void merge_elements(struct arena *a, const struct kube_type *type, struct val *live,
                            const struct val *config)
 {
-    struct applied *applied = kube_calloc(a, config->len, sizeof *applied);
+    struct applied *applied = xarena_calloc(a, config->len, sizeof *applied);
     struct dict by_step = {.arena = a};
     size_t n_applied = 0;
     VAL_EACH (element, config) {
@@ -39,7 +39,7 @@ static void merge_elements(struct arena *a, const struct kube_type *type, struct
     struct stored_element {
         struct val *element;
         struct applied *match;
-    } *stored = kube_calloc(a, live->len, sizeof *stored);
+    } *stored = xarena_calloc(a, live->len, sizeof *stored);
     size_t n_stored = 0;
     VAL_EACH (element, live) {
         struct applied *match = dict_get(&by_step, fields_element_step(a, type, element));

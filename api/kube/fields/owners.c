@@ -12,7 +12,7 @@ static struct owner *append(struct arena *a, struct owners *owners, struct owner
 {
     if (owners->n == owners->capacity) {
         owners->capacity = 2 * owners->n + 4;
-        struct owner *all = kube_alloc(a, owners->capacity * sizeof *all);
+        struct owner *all = xarena_alloc(a, owners->capacity * sizeof *all);
         for (size_t i = 0; i < owners->n; i++) {
             all[i] = owners->all[i];
         }
@@ -128,7 +128,7 @@ void owners_cap(struct arena *a, struct owners *owners)
         if (group != NULL) {
             n_left--;
         } else {
-            group = kube_calloc(a, 1, sizeof *group);
+            group = xarena_calloc(a, 1, sizeof *group);
             dict_put(&groups, version, group);
         }
         append(a, group, owners->all[i]);

@@ -171,7 +171,7 @@ struct kube_status *fields_take(const struct fields_writer *writer, struct owner
         struct fields_delta *delta =
             other != NULL ? dict_get(&by_version, slice_str(owner->api_version)) : &own;
         if (delta == NULL) {
-            delta = kube_alloc(a, sizeof *delta);
+            delta = xarena_alloc(a, sizeof *delta);
             dict_put(&by_version, slice_str(owner->api_version), delta);
             struct kube_status *status =
                 compare_in(writer, owner->api_version, other, before, after, delta);

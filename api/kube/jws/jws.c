@@ -126,7 +126,7 @@ static const char *key_number(struct arena *a, const struct jws_key *key, const 
         return "";
     }
     int width = key->algorithm->curve != NULL ? key->algorithm->number_bytes : BN_num_bytes(number);
-    uint8_t *bytes = kube_alloc(a, (size_t)width);
+    uint8_t *bytes = xarena_alloc(a, (size_t)width);
     BN_bn2binpad(number, bytes, width);
     BN_free(number);
     return encode(a, slice_of(bytes, (size_t)width));
@@ -187,7 +187,7 @@ static size_t signature_to_der(struct slice signature, int width, uint8_t **der)
 
 static struct slice signature_from_der(struct arena *a, struct slice der, int width)
 {
-    uint8_t *bytes = kube_alloc(a, 2 * (size_t)width);
+    uint8_t *bytes = xarena_alloc(a, 2 * (size_t)width);
     ECDSA_SIG *pair = d2i_ECDSA_SIG(NULL, &der.data, (long)der.len);
     ASSERT(pair != NULL);
     BN_bn2binpad(ECDSA_SIG_get0_r(pair), bytes, width);
@@ -238,7 +238,7 @@ const char *jws_sign(struct arena *a, const struct jws_key *key, const struct va
     const char *text = str_printf(a, "%s.%s", encode(a, slice_str(header)),
                                   encode(a, kube_json_encode(a, claims, NULL)));
     size_t length = (size_t)EVP_PKEY_get_size(key->key);
-    uint8_t *bytes = kube_alloc(a, length);
+    uint8_t *bytes = xarena_alloc(a, length);
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     bool done = context != NULL &&
                 EVP_DigestSignInit(context, NULL, algorithm->digest(), NULL, key->key) == 1 &&

@@ -59,7 +59,7 @@ static inline uint8_t peek(struct parser *p)
 static inline struct val *new_value(struct parser *p)
 {
     if (p->spare == p->spare_end) {
-        p->spare = kube_calloc(p->arena, VALUES_PER_BLOCK, sizeof(struct val));
+        p->spare = xarena_calloc(p->arena, VALUES_PER_BLOCK, sizeof(struct val));
         p->spare_end = p->spare + VALUES_PER_BLOCK;
     }
     return p->spare++;
@@ -300,7 +300,7 @@ static bool parse_value(struct parser *p, struct val *v)
 
 static struct val *parse(struct parser *p, struct slice text)
 {
-    p->at = kube_alloc(p->arena, text.len + WORD_BYTES);
+    p->at = xarena_alloc(p->arena, text.len + WORD_BYTES);
     p->end = p->at + text.len;
     if (text.len > 0) {
         memcpy(p->at, text.data, text.len);

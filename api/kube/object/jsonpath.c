@@ -54,7 +54,7 @@ static struct jsonpath *new_step(struct parser *p, enum step_kind kind)
     if (++p->n_steps > JSONPATH_STEPS_MAX) {
         fail(p, "too many steps");
     }
-    struct jsonpath *step = kube_calloc(p->arena, 1, sizeof(*step));
+    struct jsonpath *step = xarena_calloc(p->arena, 1, sizeof(*step));
     step->kind = kind;
     return step;
 }

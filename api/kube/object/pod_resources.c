@@ -24,7 +24,7 @@ static struct usage *usage_of(struct tally *t, const struct val *amount)
 {
     struct usage *usage = dict_get(&t->usage, val_key(amount));
     if (usage == NULL) {
-        usage = kube_calloc(t->arena, 1, sizeof(*usage));
+        usage = xarena_calloc(t->arena, 1, sizeof(*usage));
         dict_put(&t->usage, val_key(amount), usage);
     }
     return usage;

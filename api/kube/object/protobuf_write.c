@@ -286,7 +286,7 @@ static struct slice take_json(struct transcoder *t)
 static const struct val *take_tree(struct transcoder *t)
 {
     if (t->scratch == NULL) {
-        t->scratch = kube_arena_create(SCRATCH_FIRST_BYTES);
+        t->scratch = xarena_create(SCRATCH_FIRST_BYTES);
     }
     arena_reset(t->scratch);
     const struct val *v = kube_json_parse_stored(t->scratch, take_json(t), NULL);

@@ -180,7 +180,7 @@ static const char *go_problem(int pcre2_error)
 
 static void *allocate_in_arena(size_t size, void *arena)
 {
-    return kube_alloc(arena, size);
+    return xarena_alloc(arena, size);
 }
 
 static void leave_in_arena(void *memory, void *arena)

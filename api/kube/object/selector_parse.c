@@ -63,7 +63,7 @@ static int compare_terms(const void *x, const void *y)
 
 static struct selector with_room(struct arena *a, size_t n_terms)
 {
-    return (struct selector){.terms = kube_calloc(a, n_terms, sizeof(struct selector_term))};
+    return (struct selector){.terms = xarena_calloc(a, n_terms, sizeof(struct selector_term))};
 }
 
 /* How many comma-separated parts the text has before `end`. */
@@ -80,7 +80,7 @@ static size_t count_parts(const char *text, char end)
 static struct selector_term *add_term(struct arena *a, struct selector *s, const char *key,
                                       enum selector_op op, const char *value)
 {
-    const char **values = kube_calloc(a, 2, sizeof(*values));
+    const char **values = xarena_calloc(a, 2, sizeof(*values));
     values[0] = value;
     s->terms[s->n_terms] = (struct selector_term){key, op, values, value != NULL};
     return &s->terms[s->n_terms++];
@@ -92,7 +92,7 @@ static const char *finish(struct arena *a, struct selector *s, const char *error
     if (error != NULL) {
         *s = (struct selector){.nothing = true};
     } else if (s->n_terms > 1) {
-        const struct selector_term **order = kube_calloc(a, s->n_terms, sizeof(void *));
+        const struct selector_term **order = xarena_calloc(a, s->n_terms, sizeof(void *));
         for (size_t i = 0; i < s->n_terms; i++) {
             order[i] = &s->terms[i];
         }
@@ -198,7 +198,7 @@ static const char *expected(const struct lexer *l, const char *what)
 
 static const char *parse_set(struct lexer *l, struct selector_term *term)
 {
-    const char **values = kube_calloc(l->arena, count_parts(l->rest, ')') + 1, sizeof(*values));
+    const char **values = xarena_calloc(l->arena, count_parts(l->rest, ')') + 1, sizeof(*values));
     if (!take(l, "(")) {
         return str_printf(l->arena, "found '%s' expected: '('", l->token);
     }
@@ -311,7 +311,7 @@ static const char *parse_field(struct arena *a, const char *whole, char *part, s
 
 const char *selector_parse_fields(struct arena *a, const char *text, struct selector *out)
 {
-    char **parts = kube_calloc(a, count_parts(text, '\0'), sizeof(*parts));
+    char **parts = xarena_calloc(a, count_parts(text, '\0'), sizeof(*parts));
     size_t n = 0;
     for (const char *at = text; *at != '\0'; at += *at == ',') {
         const char *start = at;
@@ -354,7 +354,7 @@ static const char *add_expressions(struct arena *a, struct selector *s, const st
         const struct val *values = val_at(expression, "values");
         struct selector_term *term =
             add_term(a, s, str_copy(a, val_str(expression, "key")), op, NULL);
-        term->values = kube_calloc(a, val_count(values, "") + 1, sizeof(*term->values));
+        term->values = xarena_calloc(a, val_count(values, "") + 1, sizeof(*term->values));
         VAL_EACH (value, values) {
             term->values[term->n_values++] = str_copy(a, val_str(value, ""));
         }

@@ -24,7 +24,7 @@ void kube_causes_add(struct arena *a, struct kube_causes *causes, const char *re
     if (kube_causes_full(causes)) {
         return;
     }
-    struct kube_cause *cause = kube_alloc(a, sizeof(*cause));
+    struct kube_cause *cause = xarena_alloc(a, sizeof(*cause));
     *cause = (struct kube_cause){
         .reason = keep(a, reason), .field = keep(a, field), .message = keep(a, message)};
     *(causes->last != NULL ? &causes->last->next : &causes->first) = cause;
@@ -49,7 +49,7 @@ const char *kube_causes_text(struct arena *a, const struct kube_causes *causes)
 
 struct kube_status *kube_fail(struct arena *a, int code, const char *reason, const char *fmt, ...)
 {
-    struct kube_status *s = kube_calloc(a, 1, sizeof(*s));
+    struct kube_status *s = xarena_calloc(a, 1, sizeof(*s));
     s->code = code;
     s->reason = keep(a, reason);
     STR_FORMAT_ARGUMENTS(s->message, a, fmt);

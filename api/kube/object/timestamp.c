@@ -30,7 +30,7 @@ const char *timestamp_error(struct arena *a, struct slice text, enum timestamp_f
 
 const char *timestamp_text(struct arena *a, int64_t time_us, enum timestamp_form form)
 {
-    char *text = kube_alloc(a, TIMESTAMP_BYTES);
+    char *text = xarena_alloc(a, TIMESTAMP_BYTES);
     timestamp_format(time_us, form, text);
     return text;
 }

@@ -114,7 +114,7 @@ bool val_contains(const struct val *list, const char *string)
 
 struct val *val_new(struct arena *a, enum val_type type)
 {
-    struct val *v = kube_alloc(a, sizeof(*v));
+    struct val *v = xarena_alloc(a, sizeof(*v));
     *v = (struct val){.type = type, .first = NULL, .last = NULL};
     if (type == VAL_STRING) {
         v->string = "";
@@ -223,7 +223,7 @@ static struct val *copy_tree(struct arena *a, const struct val *v, bool with_tex
     struct block b = {0};
     measure(v, &b);
     size_t bytes = b.n_values * sizeof(struct val) + (with_text ? b.text_bytes : 0);
-    b.values = a != NULL ? kube_alloc(a, bytes) : xalloc(bytes);
+    b.values = a != NULL ? xarena_alloc(a, bytes) : xalloc(bytes);
     b.text = with_text ? (char *)(b.values + b.n_values) : NULL;
     return place(&b, v);
 }

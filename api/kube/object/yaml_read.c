@@ -219,7 +219,7 @@ static struct val *read_node(struct reader *r, unsigned depth)
                     : type == YAML_SEQUENCE_START_EVENT ? read_sequence(r, depth)
                                                         : read_mapping(r, depth);
     if (v != NULL && anchor != NULL) {
-        struct val *kept = kube_alloc(r->arena, sizeof(*kept)); /* an equal key overwrites `v` */
+        struct val *kept = xarena_alloc(r->arena, sizeof(*kept)); /* an equal key overwrites `v` */
         *kept = *v;
         dict_put(&r->anchors, slice_str(anchor), kept);
     }

@@ -125,7 +125,7 @@ static void write_node(struct writer *w, struct val *v, unsigned depth)
 
 void kube_yaml_write(struct bytes *out, const struct val *v)
 {
-    struct writer w = {.arena = kube_arena_create(ARENA_FIRST_BYTES)};
+    struct writer w = {.arena = xarena_create(ARENA_FIRST_BYTES)};
     int initialized = yaml_emitter_initialize(&w.emitter);
     ASSERT(initialized);
     yaml_emitter_set_output(&w.emitter, append, out);

@@ -32,7 +32,7 @@ static struct slice take_token(struct arena *a, const uint8_t **rest, const uint
     const uint8_t *from = *rest + 1;
     const uint8_t *slash = memchr(from, '/', (size_t)(end - from));
     *rest = slash != NULL ? slash : end;
-    uint8_t *token = kube_alloc(a, (size_t)(*rest - from) + 1);
+    uint8_t *token = xarena_alloc(a, (size_t)(*rest - from) + 1);
     size_t len = 0;
     while (from < *rest) {
         bool escaped = from[0] == '~' && (from[1] == '0' || from[1] == '1');

@@ -86,7 +86,7 @@ struct buf *frame_of_event(struct bytes *buffer, const struct render *render, en
     if (bytes.len == 0) {
         return NULL;
     }
-    struct watch_frame *frame = kube_alloc(event->scratch, sizeof(*frame));
+    struct watch_frame *frame = xarena_alloc(event->scratch, sizeof(*frame));
     *frame = (struct watch_frame){event->frames, *render, type, buf_copy(bytes)};
     event->frames = frame;
     return frame->bytes;
@@ -95,7 +95,7 @@ struct buf *frame_of_event(struct bytes *buffer, const struct render *render, en
 struct slice frame_of_bookmark(struct bytes *buffer, const struct render *render, int64_t revision,
                                bool ends_initial_events)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct val *tree = val_new_map(a);
     if (ends_initial_events) {
         val_add(val_ensure(a, tree, "metadata.annotations", VAL_MAP), "k8s.io/initial-events-end",
@@ -111,7 +111,7 @@ struct slice frame_of_bookmark(struct bytes *buffer, const struct render *render
 struct slice frame_of_failure(struct bytes *buffer, const struct render *render,
                               const struct kube_status *failure)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct marks marks = open_frame(buffer, render, FRAME_ERROR);
     render_status(buffer, a, &render->form, failure);
     arena_destroy(&a);

@@ -278,7 +278,7 @@ struct kube_status *read_watch(struct kube_request *r, const struct list_options
         return accept_refuse(r->arena, KUBE_MEDIA_STREAMS);
     }
     struct kube_read *read = r->server->read;
-    struct api_watch *watch = kube_alloc(r->arena, sizeof(*watch));
+    struct api_watch *watch = xarena_alloc(r->arena, sizeof(*watch));
     *watch = (struct api_watch){.timer.fire = on_timer,
                                 .read = read,
                                 .r = r,

@@ -297,7 +297,7 @@ static const struct stored *in_table_order(struct arena *a, const struct render 
         val_set_int(a, val_push(rows, row), "index", (int64_t)i);
     }
     kube_table_sort(render->table, rows);
-    struct stored *sorted = kube_calloc(a, n_items, sizeof(*sorted));
+    struct stored *sorted = xarena_calloc(a, n_items, sizeof(*sorted));
     size_t n_sorted = 0;
     VAL_EACH (row, rows) {
         sorted[n_sorted++] = items[val_int(row, "index")];
@@ -311,7 +311,7 @@ struct kube_status *render_items(struct bytes *out, struct arena *a, const struc
     if (render->table != NULL && kube_table_is_sorted(render->table)) {
         items = in_table_order(a, render, items, n_items);
     }
-    struct arena *scratch = kube_arena_create(0);
+    struct arena *scratch = xarena_create(0);
     size_t n_done = 0;
     while (n_done < n_items && render_item(out, scratch, render, &items[n_done], n_done == 0)) {
         arena_reset(scratch);

@@ -7,8 +7,8 @@
 
 struct kube_request *kube_request_create(struct kube_server *server, struct task *task)
 {
-    struct arena *a = kube_arena_create(ARENA_FIRST_BYTES);
-    struct kube_request *r = kube_alloc(a, sizeof(*r));
+    struct arena *a = xarena_create(ARENA_FIRST_BYTES);
+    struct kube_request *r = xarena_alloc(a, sizeof(*r));
     *r = (struct kube_request){
         .server = server,
         .task = task,
@@ -86,8 +86,8 @@ void kube_annotate(struct kube_request *r, const char *key, const char *value)
 
 void kube_add_header(struct kube_request *r, const char *name, const char *value)
 {
-    char *lines = kube_alloc(r->arena, strlen(r->reply_lines) + strlen(name) + strlen(value) +
-                                           sizeof(": \r\n"));
+    char *lines = xarena_alloc(r->arena, strlen(r->reply_lines) + strlen(name) + strlen(value) +
+                                             sizeof(": \r\n"));
     char *end = stpcpy(stpcpy(stpcpy(lines, r->reply_lines), name), ": ");
     for (; *value != '\0'; value++) {
         *end++ = (char)((unsigned char)*value < ' ' || *value == 0x7f ? ' ' : *value);

@@ -47,7 +47,7 @@ const char *kube_generate_name(struct kube_server *server, struct arena *a, cons
 {
     static const char alphabet[] = "bcdfghjklmnpqrstvwxz2456789"; /* no vowels, so no words */
     size_t len = strnlen(prefix, NAME_PREFIX_MAX);
-    char *name = memcpy(kube_calloc(a, len + NAME_SUFFIX_LEN + 1, 1), prefix, len);
+    char *name = memcpy(xarena_calloc(a, len + NAME_SUFFIX_LEN + 1, 1), prefix, len);
     uint64_t bits = kube_random(server);
     for (size_t i = 0; i < NAME_SUFFIX_LEN; i++) {
         name[len + i] = alphabet[bits % (sizeof(alphabet) - 1)];

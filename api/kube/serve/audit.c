@@ -106,7 +106,7 @@ enum err kube_audit_open(const struct kube_audit_config *config, struct kube_aud
         return OK;
     }
     struct kube_audit *audit = xcalloc(1, sizeof(*audit));
-    audit->scratch = kube_arena_create(SCRATCH_BYTES);
+    audit->scratch = xarena_create(SCRATCH_BYTES);
     enum err e = read_policy(audit, config->policy_file, ec);
     if (e == OK) { /* A rotating file is created with mode 0600, which request bodies need. */
         struct log_rotation rotation = config->rotation;

@@ -192,7 +192,7 @@ static struct kube_request *request_of(struct kube_serve *serve, struct http_exc
                                        const struct http_request *request)
 {
     struct kube_request *r = kube_request_create(&serve->server, NULL);
-    struct passage *p = kube_calloc(r->arena, 1, sizeof(*p));
+    struct passage *p = xarena_calloc(r->arena, 1, sizeof(*p));
     p->start_ns = clock_now_ns(serve->server.clock);
     p->too_large = request->too_large;
     r->owner = p;

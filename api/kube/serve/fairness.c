@@ -119,7 +119,7 @@ static void rebuild(struct kube_fairness *f)
 {
     share_seats(f);
     arena_reset(f->arena);
-    f->routes = kube_calloc(f->arena, view_count(f->schemas, "") + 1, sizeof(*f->routes));
+    f->routes = xarena_calloc(f->arena, view_count(f->schemas, "") + 1, sizeof(*f->routes));
     f->n_routes = 0;
     VIEW_EACH (schema, f->schemas, "") {
         const struct val *level =
@@ -142,8 +142,7 @@ static void on_change(void *arg, const struct val *before, const struct val *aft
 struct kube_fairness *kube_fairness_create(struct kube_server *server, uint32_t n_seats)
 {
     struct kube_fairness *f = xalloc(sizeof(*f));
-    *f =
-        (struct kube_fairness){.server = server, .n_seats = n_seats, .arena = kube_arena_create(0)};
+    *f = (struct kube_fairness){.server = server, .n_seats = n_seats, .arena = xarena_create(0)};
     struct view_config config = {.changed = on_change, .arg = f};
     config.resource = KUBE_RESOURCE(flowschemas);
     f->schemas = view_open(server->storage, &config);

@@ -38,7 +38,7 @@ struct kube_measure *kube_measure_create(struct metrics *metrics)
 {
     struct kube_measure *m = xcalloc(1, sizeof(*m));
     m->metrics = metrics;
-    m->arena = kube_arena_create(0);
+    m->arena = xarena_create(0);
     const char *name = "apiserver_current_inflight_requests";
     const char *help = "Requests that are being handled.";
     m->reading = metrics_gauge(metrics, name, help, "request_kind=\"readOnly\"");
@@ -110,7 +110,7 @@ static struct series *add_series(struct kube_measure *m, const struct kube_reque
                                  const char *values[N_LABELS], struct slice key)
 {
     const char *labels = label_text(r->arena, values, DRY_RUN);
-    struct series *s = kube_alloc(m->arena, sizeof(*s));
+    struct series *s = xarena_alloc(m->arena, sizeof(*s));
     s->total = metrics_counter(m->metrics, "apiserver_request_total", "Answered requests.",
                                str_printf(r->arena, "code=\"%d\",%s", r->code, labels));
     s->duration = metrics_histogram_of(m->metrics, "apiserver_request_duration_seconds",

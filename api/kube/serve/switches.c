@@ -37,7 +37,7 @@ static enum err parse_switch(struct kube_serve *serve, struct arena *a, const ch
 
 enum err serve_apply_switches(struct kube_serve *serve, struct err_ctx *ec)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct val *switches = val_new_map(a);
     const char *const *items = serve->config.api_switches;
     enum err e = OK;

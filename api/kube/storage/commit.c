@@ -82,7 +82,7 @@ static struct kube_status *mark_conflicts(struct arena *a, struct storage_change
 static struct kube_status *transact(const struct storage_call *call, struct storage_change *changes,
                                     size_t n_changes, int64_t *revision, bool *lease_lost)
 {
-    struct store_op *ops = kube_alloc(call->arena, n_changes * sizeof(*ops));
+    struct store_op *ops = xarena_alloc(call->arena, n_changes * sizeof(*ops));
     for (size_t i = 0; i < n_changes; i++) {
         changes[i].conflict = false;
         struct kube_status *failure = make_op(call, &changes[i], &ops[i]);

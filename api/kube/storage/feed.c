@@ -197,7 +197,7 @@ static struct feed_source *watch_behind(const struct feed *feed, int64_t revisio
 
 static void fail_watch(struct feed_reader *reader, enum err err, int64_t compact_revision)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const char *why =
         err == ERR_INVALID ? "the conversion of an object failed" : "the store refused the watch";
     fail(reader, err == ERR_COMPACTED
@@ -401,9 +401,9 @@ static struct feed *find_feed(struct kube_storage *storage, const struct kube_re
             return feed;
         }
     }
-    struct arena *a = kube_arena_create(sizeof(*feed));
+    struct arena *a = xarena_create(sizeof(*feed));
     const char *prefix = storage_key(storage, a, resource, "", "");
-    feed = kube_alloc(a, sizeof(*feed));
+    feed = xarena_alloc(a, sizeof(*feed));
     *feed = (struct feed){.tick.fire = on_tick,
                           .storage = storage,
                           .resource = kube_resource_ref(resource),

@@ -59,7 +59,7 @@ static struct kube_status *visit_batch(struct walk *walk, const struct store_kv 
 {
     struct storage_scan *scan = walk->scan;
     arena_reset(walk->scratch);
-    struct stored *objects = kube_alloc(walk->scratch, n_kvs * sizeof(*objects));
+    struct stored *objects = xarena_alloc(walk->scratch, n_kvs * sizeof(*objects));
     const struct kube_status *failure =
         stored_from_values(walk->call->task, walk->scratch, scan->resource, kvs, n_kvs, objects);
     if (failure != NULL) {
@@ -152,7 +152,7 @@ struct kube_status *storage_scan(const struct storage_call *call, struct storage
                         .scan = scan,
                         .page_bytes = PAGE_BYTES,
                         .range.bytes_max = LOCAL_PAGE_BYTES,
-                        .scratch = kube_arena_create(STORAGE_SCRATCH_BYTES),
+                        .scratch = xarena_create(STORAGE_SCRATCH_BYTES),
                         .prefix_len = strlen(prefix)};
     bytes_add_str(&walk.next_key, prefix);
     if (scan->name != NULL) {

@@ -27,8 +27,8 @@ static void free_if_unused(struct feed_source *source)
 static struct kube_status *convert_batch(struct feed_source *source, struct task *task)
 {
     struct store_event *events = source->events;
-    struct store_kv *kvs = kube_calloc(source->batch, 2 * source->n_events, sizeof(*kvs));
-    struct stored *objects = kube_calloc(source->batch, 2 * source->n_events, sizeof(*objects));
+    struct store_kv *kvs = xarena_calloc(source->batch, 2 * source->n_events, sizeof(*kvs));
+    struct stored *objects = xarena_calloc(source->batch, 2 * source->n_events, sizeof(*objects));
     for (size_t i = 0; i < source->n_events; i++) {
         kvs[2 * i] = events[i].previous;
         kvs[2 * i + 1] = events[i].deleted ? (struct store_kv){0} : events[i].kv;
@@ -72,9 +72,9 @@ static void on_events(void *arg, const struct store_event *events, size_t n_even
         source->spec.events(source->spec.arg, events, n_events);
         return;
     }
-    struct arena *a = kube_arena_create(STORAGE_SCRATCH_BYTES);
+    struct arena *a = xarena_create(STORAGE_SCRATCH_BYTES);
     source->batch = a;
-    source->events = kube_calloc(a, n_events, sizeof(*events));
+    source->events = xarena_calloc(a, n_events, sizeof(*events));
     source->n_events = n_events;
     for (size_t i = 0; i < n_events; i++) {
         source->events[i] = (struct store_event){events[i].deleted, copy_kv(a, events[i].kv),

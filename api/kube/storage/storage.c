@@ -24,7 +24,7 @@ struct kube_storage *storage_create(const struct storage_config *config)
 {
     struct kube_storage *storage = xcalloc(1, sizeof(*storage));
     storage->config = *config;
-    storage->scratch = kube_arena_create(STORAGE_SCRATCH_BYTES);
+    storage->scratch = xarena_create(STORAGE_SCRATCH_BYTES);
     storage->prefix = clean_prefix(config->prefix != NULL ? config->prefix : "/registry");
     return storage;
 }

@@ -284,7 +284,7 @@ static bool on_item(void *arg, struct arena *scratch, const struct storage_item 
 
 static void load(struct kube_view *view, struct task *task)
 {
-    struct storage_call call = {view->storage, task, kube_arena_create(0)};
+    struct storage_call call = {view->storage, task, xarena_create(0)};
     struct storage_scan scan = {.resource = view->config.resource, .visit = on_item, .arg = view};
     view->load++;
     const struct kube_status *failure = storage_scan(&call, &scan);

@@ -96,8 +96,8 @@ const struct kube_table *kube_table_custom(struct arena *a, const struct val *co
     if (val_first(columns) == NULL) {
         return &default_custom_table;
     }
-    struct column *next = kube_calloc(a, columns->len + 2, sizeof(*next));
-    struct kube_table *table = kube_calloc(a, 1, sizeof(*table));
+    struct column *next = xarena_calloc(a, columns->len + 2, sizeof(*next));
+    struct kube_table *table = xarena_calloc(a, 1, sizeof(*table));
     table->columns = next;
     *next++ = (struct column)NAME_COLUMN;
     VAL_EACH (column, val_copy(a, columns)) {

@@ -39,7 +39,7 @@ enum err kube_clients_load(struct kube_clients *clients, struct err_ctx *ec)
     if (!is_set(clients->cert_file)) {
         return OK;
     }
-    struct arena *a = kube_arena_create(PEM_ARENA_BYTES);
+    struct arena *a = xarena_create(PEM_ARENA_BYTES);
     struct fetch_config config = {.insecure = true};
     struct fetch_client *client = NULL;
     enum err e = str_read_file(a, clients->cert_file, &config.cert_pem, ec);
@@ -89,7 +89,7 @@ enum err kube_clients_trusting(struct kube_clients *clients, struct slice bundle
         *out = cached->client;
         return OK;
     }
-    struct arena *a = kube_arena_create(PEM_ARENA_BYTES);
+    struct arena *a = xarena_create(PEM_ARENA_BYTES);
     enum err e = str_unbase64(a, bundle, BASE64_PADDED, &config.ca_pem)
                      ? fetch_client_create(clients->loop, &config, out, ec)
                      : err_set(ec, ERR_INVALID, "caBundle is not base64");

@@ -16,7 +16,7 @@ static const char *copy_optional(struct arena *a, const char *text)
 
 static struct kube_status *copy_status(struct arena *a, const struct kube_status *from)
 {
-    struct kube_status *to = kube_alloc(a, sizeof *to);
+    struct kube_status *to = xarena_alloc(a, sizeof *to);
     *to = *from;
     const char **texts[] = {&to->reason, &to->message, &to->name,          &to->group,
                             &to->kind,   &to->uid,     &to->continue_token};
@@ -34,7 +34,7 @@ static struct kube_status *copy_status(struct arena *a, const struct kube_status
 struct kube_status *write_in_scratch(struct write *w, write_step *step, bool keep_outcome)
 {
     struct kube_request request = *w->request;
-    request.arena = kube_arena_create(SCRATCH_FIRST_BYTES);
+    request.arena = xarena_create(SCRATCH_FIRST_BYTES);
     request.warnings = request.annotations = NULL;
     struct write inner = *w;
     inner.request = &request;

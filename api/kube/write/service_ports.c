@@ -109,7 +109,7 @@ static bool is_foreign(const struct port_plan *plan, int64_t port)
 static bool encode_bitmap(struct arena *a, const struct port_plan *plan, struct slice *out)
 {
     size_t len = (size_t)plan->size / 8 + 1;
-    uint8_t *data = kube_calloc(a, len, 1);
+    uint8_t *data = xarena_calloc(a, len, 1);
     size_t start = len;
     for (int64_t bit = 0; bit < plan->size; bit++) {
         bool foreign = is_foreign(plan, plan->first + bit);
@@ -135,7 +135,7 @@ static bool encode_bitmap(struct arena *a, const struct port_plan *plan, struct 
 static struct port_plan *new_plan(struct write *w)
 {
     const struct kube_settings *settings = &w->request->server->settings;
-    struct port_plan *plan = kube_calloc(w->arena, 1, sizeof *plan);
+    struct port_plan *plan = xarena_calloc(w->arena, 1, sizeof *plan);
     plan->first = settings->node_port_first;
     plan->size = settings->node_port_last - plan->first + 1;
     plan->range =

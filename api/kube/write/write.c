@@ -28,7 +28,7 @@ void kube_write_destroy(struct kube_write **write)
 /* The printable part of the User-Agent before its first slash. */
 static const char *manager_of_agent(struct arena *a, const char *agent)
 {
-    char *name = kube_alloc(a, MANAGER_BYTES_MAX + 1);
+    char *name = xarena_alloc(a, MANAGER_BYTES_MAX + 1);
     size_t len = 0;
     struct slice rest = slice_of(agent, strcspn(agent, "/"));
     while (rest.len > 0) {

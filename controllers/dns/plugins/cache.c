@@ -69,7 +69,7 @@ static struct slice key_of(const struct dns_query *q)
     const uint16_t head[] = {r->type, r->class,
                              (uint16_t)((r->flags & (DNS_CD | DNS_OPCODE)) | r->edns.dnssec)};
     struct slice name = slice_str(q->name);
-    uint8_t *key = kube_alloc(q->arena, sizeof(head) + name.len);
+    uint8_t *key = xarena_alloc(q->arena, sizeof(head) + name.len);
     memcpy(mempcpy(key, head, sizeof(head)), name.data, name.len);
     return slice_of(key, sizeof(head) + name.len);
 }
@@ -93,7 +93,7 @@ static struct dns_message *recall(struct cache *c, const struct dns_query *q, st
         if (e == NULL || age_ms >= (uint64_t)e->ttl_s * 1000 + stale_ms) {
             continue;
         }
-        struct dns_message *reply = kube_alloc(q->arena, sizeof(*reply));
+        struct dns_message *reply = xarena_alloc(q->arena, sizeof(*reply));
         const void *wire = arena_dup(q->arena, e->bytes + e->key_bytes, e->wire_bytes);
         ASSERT(dns_message_read(q->arena, slice_of(wire, e->wire_bytes), reply));
         uint32_t age_s = c->keeps_ttl ? 0 : (uint32_t)(age_ms / 1000);
@@ -223,7 +223,7 @@ static void *setup(struct dns_setup *s, const struct directive *d)
 {
     static const uint32_t default_max_s[SHELVES] = {3600, 1800};
     bool has_ttl = d->n_args > 0 && str_to_int(d->words[1], &(int64_t){0});
-    struct cache *c = kube_calloc(s->arena, 1, sizeof(*c));
+    struct cache *c = xarena_calloc(s->arena, 1, sizeof(*c));
     c->zones = dns_setup_zones(s, d, d->words + 1 + has_ttl);
     c->failure_ttl_s = TTL_MIN_DEFAULT_S;
     for (size_t i = 0; i < SHELVES; i++) {

@@ -208,7 +208,7 @@ static void read_option(struct dns_setup *s, const struct directive *d, struct f
 
 static void *setup(struct dns_setup *s, const struct directive *d)
 {
-    struct forward *f = kube_calloc(s->arena, 1, sizeof(*f));
+    struct forward *f = xarena_calloc(s->arena, 1, sizeof(*f));
     f->zones = dns_setup_zones(s, d, STRINGS(d->words[1]));
     f->policy = "random";
     f->fails_max = FAILS_DEFAULT;

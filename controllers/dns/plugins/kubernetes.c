@@ -30,7 +30,7 @@ static void add_soa(const struct answer *x, enum dns_section section)
     uint8_t wire[DNS_NAME_BYTES_MAX];
     size_t len = dns_name_encode(zone, wire);
     size_t data_bytes = strlen(server) + strlen(mailbox) + 2 * len + sizeof(numbers);
-    uint8_t *data = kube_alloc(x->q->arena, data_bytes);
+    uint8_t *data = xarena_alloc(x->q->arena, data_bytes);
     uint8_t *end = mempcpy(mempcpy(data, server, strlen(server)), wire, len);
     end = mempcpy(mempcpy(end, mailbox, strlen(mailbox)), wire, len);
     memcpy(end, numbers, sizeof(numbers));
@@ -213,7 +213,7 @@ static void read_option(struct dns_setup *s, const struct directive *d, struct c
 
 static void *setup(struct dns_setup *s, const struct directive *d)
 {
-    struct cluster_names *k = kube_alloc(s->arena, sizeof(*k));
+    struct cluster_names *k = xarena_alloc(s->arena, sizeof(*k));
     *k = (struct cluster_names){.zones = dns_setup_zones(s, d, d->words + 1),
                                 .ttl = TTL_DEFAULT_S,
                                 .address.wants_slices = true};

@@ -6,7 +6,7 @@
 
 static void *allocate(size_t size, void *arena)
 {
-    return kube_alloc(arena, size);
+    return xarena_alloc(arena, size);
 }
 
 static void keep(void *memory, void *arena)

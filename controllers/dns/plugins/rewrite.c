@@ -202,7 +202,7 @@ static struct directive flatten(struct arena *a, const struct directive *d)
     DIRECTIVE_EACH (line, d) {
         flat.n_args += line->n_args + 1;
     }
-    flat.words = kube_calloc(a, flat.n_args + 2, sizeof(*flat.words));
+    flat.words = xarena_calloc(a, flat.n_args + 2, sizeof(*flat.words));
     void *end = mempcpy(flat.words, d->words, (d->n_args + 1) * sizeof(*flat.words));
     DIRECTIVE_EACH (line, d) {
         end = mempcpy(end, line->words, (line->n_args + 1) * sizeof(*flat.words));
@@ -213,7 +213,7 @@ static struct directive flatten(struct arena *a, const struct directive *d)
 static void *setup(struct dns_setup *s, const struct directive *directive)
 {
     const struct directive d = flatten(s->arena, directive);
-    struct rewrite *w = kube_calloc(s->arena, 1, sizeof(*w));
+    struct rewrite *w = xarena_calloc(s->arena, 1, sizeof(*w));
     size_t i = 1;
     if (d.n_args > 0 && str_in(d.words[i], STRINGS("stop", "continue"))) {
         w->continues = str_eq(d.words[i++], "continue");

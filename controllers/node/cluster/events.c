@@ -80,7 +80,7 @@ static void record(struct kubelet *k, struct arena *a, const char *kind, struct 
 void pod_event(struct kubelet *k, const struct val *pod, const char *container, const char *type,
                const char *reason, const char *fmt, ...)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct event_note note = {
         .subject = meta_object_reference(a, pod), .type = type, .reason = reason};
     STR_FORMAT_ARGUMENTS(note.message, a, fmt);
@@ -97,7 +97,7 @@ void pod_event(struct kubelet *k, const struct val *pod, const char *container, 
 
 void node_event(struct kubelet *k, const char *type, const char *reason, const char *fmt, ...)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct event_note note = {.subject = val_new_map(a), .type = type, .reason = reason};
     STR_FORMAT_ARGUMENTS(note.message, a, fmt);
     val_set_str(a, note.subject, "name", k->settings->name);

@@ -8,7 +8,7 @@ static void repeat(struct task *task, void *arg)
     struct node_duty *duty = arg;
     uint64_t pause_ms = 0;
     while (task_sleep_unless(task, &duty->woken, pause_ms)) {
-        struct arena *a = kube_arena_create(0);
+        struct arena *a = xarena_create(0);
         duty->woken = false;
         pause_ms = duty->run(duty->arg, task, a);
         arena_destroy(&a);

@@ -214,7 +214,7 @@ static struct objects choose_victims(struct arena *a, const struct pod_host *hos
 {
     const struct val *demand = demand_of(a, pod);
     struct val *used = val_new_map(a);
-    struct objects victims = {.items = kube_calloc(a, others.n + 1, sizeof(void *))};
+    struct objects victims = {.items = xarena_calloc(a, others.n + 1, sizeof(void *))};
     size_t n_candidates = 0;
     for (size_t i = 0; i < others.n; i++) {
         if (can_preempt(pod, others.items[i])) {

@@ -162,7 +162,7 @@ void step_read_slots(struct step *s)
     s->sandbox = val_first(val_get(s->m->seen, "sandboxes"));
     s->sandbox_usable = val_str_is(s->sandbox, "state", "SANDBOX_READY") &&
                         (val_bool(s->pod, "spec.hostNetwork") || val_has(s->sandbox, "network.ip"));
-    s->slots = kube_calloc(s->a, s->memory->n_containers + 1, sizeof(*s->slots));
+    s->slots = xarena_calloc(s->a, s->memory->n_containers + 1, sizeof(*s->slots));
     POD_EACH_CONTAINER (container, s->pod) {
         struct slot *c = &s->slots[s->n_slots];
         c->memory = &s->memory->containers[s->n_slots++];

@@ -51,7 +51,7 @@ uint64_t step_time_after(const struct step *s, int64_t wall_us, uint64_t delay_m
 struct pod_action *step_act(struct step *s, enum pod_action_kind kind, const struct slot *c,
                             const char *id)
 {
-    struct pod_action *action = kube_alloc(s->a, sizeof(*action));
+    struct pod_action *action = xarena_alloc(s->a, sizeof(*action));
     *action = (struct pod_action){.kind = kind, .container = c != NULL ? c->name : "", .id = id};
     *s->tail = action;
     s->tail = &action->next;

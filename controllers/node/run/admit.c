@@ -7,7 +7,7 @@
 
 static struct objects others_than(const struct pod_record *r, struct arena *a)
 {
-    struct objects others = {.items = kube_calloc(a, r->pods->records.n, sizeof(void *))};
+    struct objects others = {.items = xarena_calloc(a, r->pods->records.n, sizeof(void *))};
     DICT_EACH (entry, &r->pods->records) {
         const struct pod_record *other = entry->value;
         if (other != r && other->admitted && !other->gone && other->machine.stage < POD_STOPPED) {
@@ -97,7 +97,7 @@ void pods_judge_resize(struct pod_record *r, const struct val *pod)
     if (pod == NULL || !r->admitted || r->machine.stage != POD_ACTIVE) {
         return;
     }
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct pod_host host = pods_host(r->pods, r);
     struct pod_verdict objection = pod_check_resize(a, &host, pod, others_than(r, a));
     pod_machine_resize(&r->machine, a, pod, objection);
@@ -121,7 +121,7 @@ static void on_timer(struct loop *loop, struct loop_timer *timer)
     }
     qsort(queue, n, sizeof(*queue), in_order_of_admission);
     for (size_t i = 0; i < n; i++) {
-        struct arena *a = kube_arena_create(0);
+        struct arena *a = xarena_create(0);
         if (can_be_judged(queue[i].value, a)) {
             judge(queue[i].value, a);
         }

@@ -49,8 +49,8 @@ void pod_job_start(struct pod_record *r, const struct pod_action *action)
 {
     static const char *const from_status[] = {"hostIP", "hostIPs",  "podIP",
                                               "podIPs", "qosClass", NULL};
-    struct arena *a = kube_arena_create(0);
-    struct pod_job *job = kube_alloc(a, sizeof(*job));
+    struct arena *a = xarena_create(0);
+    struct pod_job *job = xarena_alloc(a, sizeof(*job));
     *job = (struct pod_job){
         .k = r->pods->k,
         .record = r,

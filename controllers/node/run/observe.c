@@ -32,7 +32,7 @@ static const struct item_kind containers = {"containers",          &cri_list_con
 
 static const char *file_tail(struct arena *a, const char *path, size_t bytes_max)
 {
-    char *text = kube_calloc(a, bytes_max + 1, 1);
+    char *text = xarena_calloc(a, bytes_max + 1, 1);
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) {
         return "";
@@ -138,7 +138,7 @@ uint64_t pod_item_print(const struct val *item)
 
 static bool observe_once(struct pod_record *r, struct task *task)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     uint64_t look = ++r->n_looks;
     struct val *seen = val_new_map(a);
     bool complete =

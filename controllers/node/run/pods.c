@@ -27,7 +27,7 @@ static void on_runtime_lost(void *arg)
 void pods_start(struct kubelet *k)
 {
     struct node_pods *pods = k->pods = xcalloc(1, sizeof(*pods));
-    struct arena *a = pods->arena = kube_arena_create(0);
+    struct arena *a = pods->arena = xarena_create(0);
     pods->k = k;
     pods->host = (struct pod_host){
         .config = k->settings->config,
@@ -103,7 +103,7 @@ static struct pod_view view_of(const struct pod_record *r)
 struct pod_views pods_list(const struct kubelet *k, struct arena *a)
 {
     size_t n = k->pods != NULL ? k->pods->records.n : 0;
-    struct pod_views views = {kube_calloc(a, n + 1, sizeof(*views.items)), n};
+    struct pod_views views = {xarena_calloc(a, n + 1, sizeof(*views.items)), n};
     for (size_t i = 0; i < n; i++) {
         views.items[i] = view_of(k->pods->records.entries[i].value);
     }
@@ -161,7 +161,7 @@ void pods_evict(struct kubelet *k, const char *uid, const struct pod_eviction *e
 {
     struct pod_record *r = pod_record_find(k->pods, uid);
     if (r != NULL) {
-        struct arena *a = kube_arena_create(0);
+        struct arena *a = xarena_create(0);
         struct pod_verdict verdict = {eviction->reason, eviction->message};
         pod_machine_evict(&r->machine, a, verdict, eviction->grace_s, eviction->disruption);
         arena_destroy(&a);

@@ -79,7 +79,7 @@ static void on_step_timer(struct loop *loop, struct loop_timer *timer)
         (!r->admitted && r->machine.stage == POD_ACTIVE)) {
         return;
     }
-    struct arena *a = kube_arena_create(STEP_SCRATCH_BYTES);
+    struct arena *a = xarena_create(STEP_SCRATCH_BYTES);
     step(r, a);
     arena_destroy(&a);
     if (r->gone && r->machine.stage == POD_PURGED && r->n_users == 0) {

@@ -24,7 +24,7 @@ static void gather(struct dict *holdings, const struct val *items)
         }
         struct holding *holding = dict_get(holdings, slice_str(uid));
         if (holding == NULL) {
-            holding = kube_calloc(holdings->arena, 1, sizeof(*holding));
+            holding = xarena_calloc(holdings->arena, 1, sizeof(*holding));
             dict_put(holdings, slice_str(uid), holding);
         }
         holding->labels = val_get(item, "labels");

@@ -22,7 +22,7 @@ void pods_offer(struct node_pods *pods, const struct val *pod)
     if (pod_is_mirror(pod) || !pod_uid_is_plain(meta_uid(pod)) || (r != NULL && r->gone)) {
         return;
     }
-    struct arena *a = kube_arena_create(SCRATCH_BYTES);
+    struct arena *a = xarena_create(SCRATCH_BYTES);
     struct val *marked = val_clone(a, pod);
     meta_set_annotation(a, marked, POD_SOURCE_ANNOTATION, "api");
     if (r == NULL) {

@@ -193,8 +193,8 @@ static void on_request(void *arg, struct http_exchange *exchange,
         plain_port_text(exchange, 429, "Too many requests, please try again later.\n");
         return;
     }
-    struct arena *a = kube_arena_create(0);
-    struct node_visit *v = kube_alloc(a, sizeof(*v));
+    struct arena *a = xarena_create(0);
+    struct node_visit *v = xarena_alloc(a, sizeof(*v));
     struct slice path;
     *v = (struct node_visit){
         .server = door->server,

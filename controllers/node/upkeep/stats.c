@@ -188,7 +188,7 @@ static struct host_usage runtime_usage(const struct val *usage)
 static void ask_disk(struct survey *s, const char *path, struct val *answer, bool walks,
                      struct val *sum)
 {
-    struct disk_question *q = kube_alloc(s->arena, sizeof(*q));
+    struct disk_question *q = xarena_alloc(s->arena, sizeof(*q));
     *q = (struct disk_question){s->questions, path, answer, walks, sum};
     s->questions = q;
 }
@@ -261,7 +261,7 @@ static void add_volumes(struct survey *s, struct val *entry, const struct val *p
             val_set_str(a, volume, "pvcRef.name", val_str(state, "claim"));
             val_set_str(a, volume, "pvcRef.namespace", meta_namespace(pod));
             struct claim_probe *probe = claim_probe_begin(s->kubelet, val_str(state, "path"));
-            struct claim_question *q = kube_alloc(a, sizeof(*q));
+            struct claim_question *q = xarena_alloc(a, sizeof(*q));
             *q = (struct claim_question){s->claims, probe, val_get(entry, "volume"), volume};
             s->claims = q;
         }

@@ -76,7 +76,7 @@ static void forget(struct kubelet *k, struct slice uid)
 
 void node_volumes_start(struct kubelet *k)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     k->volumes = xcalloc(1, sizeof(*k->volumes));
     k->volumes->drivers = csi_drivers_start(k, a);
     csi_count_in_use(k, a);

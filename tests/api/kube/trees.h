@@ -22,7 +22,7 @@
 
 static inline int tree_set_up(void **state)
 {
-    *state = kube_arena_create(4096);
+    *state = xarena_create(4096);
     return 0;
 }
 

@@ -57,7 +57,7 @@ static inline struct dns_message *mock_exchange(struct dns_host *host, const str
     (void)tcp;
     (void)timeout_ms;
     struct mock_host *m = (struct mock_host *)host;
-    struct dns_message *reply = kube_alloc(q->arena, sizeof(*reply));
+    struct dns_message *reply = xarena_alloc(q->arena, sizeof(*reply));
     m->n_exchanges++;
     return peer->port != 1 && dns_message_read(q->arena, m->reply, reply) ? reply : NULL;
 }
@@ -82,7 +82,7 @@ static inline void mock_host_init(struct mock_host *m)
                  .cluster = mock_cluster,
                  .exchange = mock_exchange},
         .clock = {mock_now_ns, mock_now_ns, m},
-        .arena = kube_arena_create(0),
+        .arena = xarena_create(0),
     };
     dns_view_init(&m->view);
     for (size_t i = 0; i < DNS_TABLES; i++) {
@@ -119,7 +119,7 @@ static inline struct dns_message mock_send(struct mock_host *m, struct dns_confi
 
 static inline struct slice mock_wire(struct mock_host *m, const struct dns_message *message)
 {
-    uint8_t *wire = kube_alloc(m->arena, DNS_UDP_BYTES);
+    uint8_t *wire = xarena_alloc(m->arena, DNS_UDP_BYTES);
     return slice_of(wire, dns_message_write(message, wire, DNS_UDP_BYTES));
 }
 

@@ -83,7 +83,7 @@ static void answer(struct scene *s, int code, int revision)
 static int set_up(void **state)
 {
     struct scene *s = calloc(1, sizeof(*s));
-    s->arena = kube_arena_create(0);
+    s->arena = xarena_create(0);
     s->manager = manager_create((const struct controller *const[]){&keeper, NULL}, &s->settings, 1);
     manager_discover(s->manager, kube_resources, KUBE_RESOURCE_COUNT, "");
     s->owners = cache_table_of(manager_cache(s->manager), KUBE_RESOURCE(configmaps));

@@ -53,8 +53,8 @@ static const char *script(struct bench *b, size_t n_planned, uint64_t now_ms)
 static int set_up(void **state)
 {
     static const struct svc_settings settings = {.node_name = "here"};
-    struct arena *a = kube_arena_create(0);
-    struct bench *b = *state = kube_calloc(a, 1, sizeof(*b));
+    struct arena *a = xarena_create(0);
+    struct bench *b = *state = xarena_calloc(a, 1, sizeof(*b));
     b->arena = a;
     svc_model_init(&b->model, &settings, SVC_FAMILIES);
     for (unsigned n = 0; n < 200; n++) {

@@ -33,7 +33,7 @@ static bool repeat(struct world *w, const struct val *row, int64_t seed)
 
 static void choices_and_refusals_are_those_of_upstream(void **state)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const char *root = getenv("PINTLE_SOURCE_DIR");
     const char *recorded =
         str_printf(a, "%s/tests/controllers/scheduler/choices.jsonl", root != NULL ? root : ".");

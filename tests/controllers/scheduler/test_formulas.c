@@ -20,7 +20,7 @@ static void resources_give_these_scores(void **state)
         {{{0, 0, 2, 1}, {0, 1, 2, 1}, {0, 2, 2, 1}}, {50, 50, 65, 54}, "three resources"},
         {{{INT64_MAX, INT64_MAX, INT64_MAX, 100}}, {0, 100, 30, 75}, "nothing overflows"},
     };
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const char *error = NULL;
     const struct val *hill = kube_yaml_parse(
         a, slice_str("[{}, {utilization: 50, score: 10}, {utilization: 100, score: 3}]"), &error);

@@ -39,7 +39,7 @@ static void fill(const struct shape *shape)
 {
     const struct controller *const controllers[] = {&scheduler_controller, NULL};
     const struct controller_settings settings = {.instance = "test"};
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct manager *m = manager_create(controllers, &settings, 1);
     manager_discover(m, NULL, 0, "");
     load(m, a, KUBE_RESOURCE(nodes),

@@ -7,7 +7,7 @@ struct past *safety_past(struct sim *s, const char *key)
 {
     struct past *past = dict_get(&s->pasts, slice_str(key));
     if (past == NULL) {
-        past = kube_calloc(s->arena, 1, sizeof(*past));
+        past = xarena_calloc(s->arena, 1, sizeof(*past));
         dict_put(&s->pasts, slice_str(key), past);
     }
     return past;

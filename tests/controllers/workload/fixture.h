@@ -61,7 +61,7 @@ static inline const char *names(struct world *w, const char *plural)
 static inline const char *images(struct world *w)
 {
     struct objects pods = world_list(w, "pods", "");
-    const char **list = kube_calloc(world_arena(w), pods.n + 1, sizeof(*list));
+    const char **list = xarena_calloc(world_arena(w), pods.n + 1, sizeof(*list));
     for (size_t i = 0; i < pods.n; i++) {
         list[i] = val_str(val_first(val_at(pods.items[i], "spec.containers")), "image");
     }

@@ -124,7 +124,7 @@ static int compare_keys(const void *left, const void *right, void *run)
 struct cel_value cel_sort_by(struct cel_run *run, struct cel_value list, struct cel_value keys)
 {
     const struct cel_collection *k = cel_open(run, keys);
-    const struct cel_value **order = kube_calloc(run->arena, k->n + 1, sizeof *order);
+    const struct cel_value **order = xarena_calloc(run->arena, k->n + 1, sizeof *order);
     for (uint32_t i = 0; i < k->n; i++) {
         order[i] = &k->items[i];
         if (order[i]->kind != order[0]->kind) {

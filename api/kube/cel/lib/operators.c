@@ -81,7 +81,7 @@ static struct cel_value concatenate(const struct cel_call *call)
     if (call->args[0].kind != call->args[1].kind || !cel_reserve(call->run, x.len + y.len)) {
         return CEL_NO_OVERLOAD;
     }
-    uint8_t *both = kube_alloc(call->run->arena, x.len + y.len + 1);
+    uint8_t *both = xarena_alloc(call->run->arena, x.len + y.len + 1);
     memcpy(mempcpy(both, x.data, x.len), y.data, y.len);
     return (struct cel_value){.kind = call->args[0].kind, .text = slice_of(both, x.len + y.len)};
 }

@@ -40,7 +40,7 @@ static char *cut(char *text, char separator)
 
 static const char *unescape(struct arena *a, const char *text, bool in_query, struct slice *out)
 {
-    uint8_t *plain = kube_alloc(a, strlen(text) + 1);
+    uint8_t *plain = xarena_alloc(a, strlen(text) + 1);
     *out = slice_of(plain, 0);
     for (const char *p = text; *p != '\0'; p++) {
         if (*p != '%') {

@@ -99,7 +99,7 @@ static void gather(const struct check *c, enum bound bound, struct dict *resourc
         }
         struct bounds *b = dict_get(resources, val_key(amount->v));
         if (b == NULL) {
-            b = kube_calloc(c->arena, 1, sizeof(*b));
+            b = xarena_calloc(c->arena, 1, sizeof(*b));
             b->resource = amount->name;
             dict_put(resources, val_key(amount->v), b);
         }

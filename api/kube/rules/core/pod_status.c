@@ -107,7 +107,7 @@ static struct dict requests_by_container(struct arena *a, const struct val *pod)
 {
     struct dict all = {.arena = a};
     POD_EACH_CONTAINER (container, pod) {
-        struct dict *requests = kube_alloc(a, sizeof(*requests));
+        struct dict *requests = xarena_alloc(a, sizeof(*requests));
         *requests = dict_of_members(a, val_at(container, "resources.requests"));
         VAL_EACH (claim, val_at(container, "resources.claims")) {
             dict_add(requests, slice_str(str_printf(a, "claim:%s%s%s", val_str(claim, "name"),

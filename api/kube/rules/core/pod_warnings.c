@@ -205,7 +205,7 @@ static void visit_ports(const struct check *spec,
             if (!kube_change_can_warn(spec->change)) {
                 return;
             }
-            struct port_use *use = kube_alloc(spec->arena, sizeof(*use));
+            struct port_use *use = xarena_alloc(spec->arena, sizeof(*use));
             *use = (struct port_use){port->v, container->parent->name, container->index,
                                      port->index, NULL};
             visit(spec, use, &seen);

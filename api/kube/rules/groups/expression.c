@@ -96,7 +96,7 @@ void check_device_expression(const struct check *c)
         val_equal(c->v, c->old)) {
         return;
     }
-    struct arena *scratch = kube_arena_create(SCRATCH_BYTES);
+    struct arena *scratch = xarena_create(SCRATCH_BYTES);
     const struct cel_program *program = cel_device_compile(scratch, val_slice(c->v, ""));
     if (check_compiled(c, program) && cel_estimate(program, NULL) > CEL_COST_MAX) {
         cause_forbidden(c, "", "too complex, exceeds cost limit");

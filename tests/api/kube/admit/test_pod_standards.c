@@ -59,7 +59,7 @@ static void each_change_takes_effect_in_its_release(void **state)
          ""},
     };
     (void)state;
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const char *error = NULL;
         const struct val *pod =

@@ -31,7 +31,7 @@ static void token_files_give_a_user_or_name_the_line(void **state)
         {"a space before a quote is refused", "t,ann,1, \"a\"", "line 1: a quote"},
     };
     (void)state;
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     struct credential_digest digest = credential_digest(slice_str("t"));
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct dict users = {.arena = a};
@@ -72,7 +72,7 @@ static bool is_valid(struct arena *a, const char *text, const struct jws_keys *k
 static void a_token_is_valid_only_unchanged_and_with_its_key(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     EVP_PKEY *pairs[] = {EVP_RSA_gen(2048), EVP_EC_gen("P-256"), EVP_EC_gen("P-256"),
                          EVP_EC_gen("P-384"), EVP_EC_gen("P-521")};
     struct jws_keys signing = {0};

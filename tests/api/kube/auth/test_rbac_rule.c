@@ -74,7 +74,7 @@ static bool allows_more(const struct val *wanted, const struct val *held)
 static void rights_are_missing_exactly_when_a_request_shows_it(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(8192);
+    struct arena *a = xarena_create(8192);
     uint64_t seed = 1;
     size_t n_covered = 0;
     for (int round = 0; round < 600; round++) {
@@ -92,7 +92,7 @@ static void rights_are_missing_exactly_when_a_request_shows_it(void **state)
 static void a_path_pattern_covers_only_what_is_below_it(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(8192);
+    struct arena *a = xarena_create(8192);
     const char *error = NULL;
     const struct val *held =
         kube_yaml_parse(a, slice_str("[{verbs: [get], nonResourceURLs: [/logs/*]}]"), &error);
@@ -106,7 +106,7 @@ static void a_path_pattern_covers_only_what_is_below_it(void **state)
 static void a_rule_with_a_trillion_rights_is_refused_in_little_memory(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(8192);
+    struct arena *a = xarena_create(8192);
     struct val *wanted = val_new_list(a);
     struct val *rule = val_push(wanted, val_new_map(a));
     for (const char *const *key = STRINGS("verbs", "apiGroups", "resources", "resourceNames");

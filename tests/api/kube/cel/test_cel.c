@@ -179,7 +179,7 @@ static void devices_are_grouped_by_domain(void **state)
 
 static int set_up(void **state)
 {
-    *state = kube_arena_create(4096);
+    *state = xarena_create(4096);
     return 0;
 }
 

@@ -64,7 +64,7 @@ static void an_exponential_search_ends(void **state)
 
 int main(void)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(a_path_gives_a_value_or_a_message, a),
         cmocka_unit_test_prestate(an_exponential_search_ends, a),

@@ -36,7 +36,7 @@ static void compare_short_texts(struct arena *a, enum name_format format)
 static void scans_agree_with_their_expressions(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     static const enum name_format formats[] = {NAME_DNS_SUBDOMAIN,    NAME_DNS_SUBDOMAIN_UNDERSCORE,
                                                NAME_DNS_WILDCARD,     NAME_DNS_LABEL,
                                                NAME_DNS_1035_LABEL,   NAME_QUALIFIED,
@@ -52,7 +52,7 @@ static void scans_agree_with_their_expressions(void **state)
 static void lengths_and_hidden_bytes_count(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     assert_true(name_is_valid(NAME_QUALIFIED, str_printf(a, "%0253d/%063d", 0, 0)));
     assert_int_equal(name_check(NAME_QUALIFIED, slice_str(str_printf(a, "%0254d/%064d", 0, 0))).n,
                      2);

@@ -24,7 +24,7 @@ static struct val *tree(struct arena *a, const char *yaml)
 static void requests_are_the_peak(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     static const char *const rows[][3] = {
         {"containers add up", "spec: {containers: [{" CPU(1) "}, {" CPU(500m) "}]}", "1500m"},
         {"init containers take turns", "spec: {initContainers: [{" CPU(3) "}, {" CPU(2) "}]}", "3"},
@@ -51,7 +51,7 @@ static void requests_are_the_peak(void **state)
 static void terms_select_nodes(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     static const struct {
         const char *term;
         bool matches;
@@ -75,7 +75,7 @@ static void terms_select_nodes(void **state)
 static void tolerations_cover_taints(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const struct val *taint = tree(a, "key: k, value: v, effect: NoExecute");
     assert_true(toleration_matches(tree(a, "operator: Exists"), taint));
     assert_true(toleration_matches(tree(a, "key: k, value: v"), taint));
@@ -87,7 +87,7 @@ static void tolerations_cover_taints(void **state)
 static void references_are_found_everywhere(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const struct val *pod =
         tree(a, "metadata: {name: p}, spec: {imagePullSecrets: [{name: c}], ephemeralContainers: "
                 "[{envFrom: [{secretRef: {name: a}}]}], volumes: [{name: v, ephemeral: {}}, "

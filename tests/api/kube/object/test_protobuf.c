@@ -23,7 +23,7 @@ static struct slice read_file(struct arena *a, const char *path)
 {
     FILE *file = fopen(path, "rb");
     assert_non_null(file);
-    char *data = kube_calloc(a, FIXTURE_BYTES_MAX + 1, 1);
+    char *data = xarena_calloc(a, FIXTURE_BYTES_MAX + 1, 1);
     size_t len = fread(data, 1, FIXTURE_BYTES_MAX, file);
     assert_int_equal(fclose(file), 0);
     return slice_of(data, len);

@@ -18,7 +18,7 @@ static struct quantity parsed(const char *text)
 static void texts_become_canonical(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     static const char *const rows[][3] = {
         {"a fraction gets a smaller unit", "0.5", "500m"},
         {"thousands get a larger unit", "1000k", "1M"},
@@ -47,7 +47,7 @@ static void texts_become_canonical(void **state)
 static void refusals_name_the_fault(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     static const char *const rows[][2] = {
         {"", "quantities must"},      {"1GB", "quantities must"},
         {"1.2.3", "quantities must"}, {"1K", "unable to parse"},
@@ -70,7 +70,7 @@ static int64_t draw(uint64_t *seed)
 static void arithmetic_agrees_with_integers(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     uint64_t seed = 1;
     for (unsigned i = 0; i < 5000; i++) {
         int64_t x = draw(&seed);
@@ -88,7 +88,7 @@ static void arithmetic_agrees_with_integers(void **state)
 static void huge_amounts_do_not_wrap(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     assert_int_equal(quantity_milli(parsed("1e999999999")), INT64_MAX);
     assert_int_equal(quantity_value(parsed("-10E")), -INT64_MAX);
     assert_int_equal(quantity_cmp(parsed("1n"), parsed("1e999999999")), -1);

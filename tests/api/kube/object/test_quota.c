@@ -49,7 +49,7 @@ static void usage_is_reported_under_names_that_count(void **state)
          "c.deviceclass.resource.k8s.io/devices", "5"},
     };
     (void)state;
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const struct val *usage = quota_usage(a, rows[i].group, rows[i].plural,
                                               parse(a, rows[i].object), 60 * TIMESTAMP_SECOND);
@@ -85,7 +85,7 @@ static void scopes_select_objects(void **state)
          "spec: {volumeAttributesClassName: tin}"},
     };
     (void)state;
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const struct val *quota = parse(a, rows[i].quota);
         if (!quota_in_scope(quota, "", rows[i].plural, parse(a, rows[i].inside)) ||

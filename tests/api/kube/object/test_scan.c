@@ -40,7 +40,7 @@ static void a_value_ends_where_it_was_written_to_end(void **state)
     (void)state;
     uint64_t random = 1;
     for (unsigned round = 0; round < 5000; round++) {
-        struct arena *a = kube_arena_create(0);
+        struct arena *a = xarena_create(0);
         const char *json = kube_json_text(a, draw_value(a, &random, 4));
         const char *twice = str_join(a, STRINGS(json, json), ",");
         unsigned len = (unsigned)strlen(json);

@@ -75,7 +75,7 @@ static void a_bad_selector_matches_nothing(void **state)
 
 int main(void)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(text_is_matched_and_printed_in_order, a),
         cmocka_unit_test_prestate(an_object_matches_alike_compiled_or_not, a),

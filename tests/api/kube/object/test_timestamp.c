@@ -70,7 +70,7 @@ static void an_age_loses_precision_as_it_grows(void **state)
 
 int main(void)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(the_calendar_agrees_with_the_c_library, a),
         cmocka_unit_test_prestate(a_text_gives_utc_or_the_message_of_go, a),

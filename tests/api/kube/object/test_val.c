@@ -13,7 +13,7 @@
 
 static int set_up(void **state)
 {
-    *state = kube_arena_create(0);
+    *state = xarena_create(0);
     return 0;
 }
 

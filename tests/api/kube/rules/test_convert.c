@@ -73,7 +73,7 @@ static void a_malformed_annotation_is_ignored(void **state)
 
 int main(void)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(an_autoscaler_survives_the_older_version, a),
         cmocka_unit_test_prestate(a_malformed_annotation_is_ignored, a),

@@ -41,7 +41,7 @@ static struct kube_change write_pod(struct arena *a, const struct val *old, stru
 static void writes_have_these_outcomes(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     static const struct {
         const char *claim, *old, *spec, *outcome;
     } rows[] = {
@@ -82,7 +82,7 @@ static void writes_have_these_outcomes(void **state)
 static void only_latest_images_are_always_pulled(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     const char *const rows[][2] = {
         {"web", "Always"},
         {"Host:5000/a__b/c--d", "Always"},
@@ -119,7 +119,7 @@ static struct kube_change with_many_ports(struct arena *a, int number)
 static void causes_and_warnings_are_bounded(void **state)
 {
     (void)state;
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     assert_int_equal(with_many_ports(a, -1).causes.n, KUBE_CAUSES_MAX);
     assert_int_equal(val_count(with_many_ports(a, 80).warnings, ""), KUBE_WARNINGS_MAX);
     arena_destroy(&a);

@@ -86,8 +86,8 @@ static void run_scenario(struct task *task, void *arg)
 static void play(void (*scenario)(struct world *w), unsigned n_seeds)
 {
     for (unsigned seed = 1; seed <= n_seeds; seed++) {
-        struct arena *a = kube_arena_create(0);
-        struct world *w = kube_calloc(a, 1, sizeof(*w));
+        struct arena *a = xarena_create(0);
+        struct world *w = xarena_calloc(a, 1, sizeof(*w));
         struct storage_config config = {
             .store = &w->store, .loop = loop_create(0), .event_ttl_s = 3600};
         config.tasks = task_pool_create(config.loop);
@@ -296,7 +296,7 @@ static void view_pods_through_a_webhook(struct world *w)
 {
     struct kube_resource *v2 = arena_dup(w->call.arena, PODS, sizeof(*v2));
     v2->api_version = "v2";
-    v2->custom = kube_alloc(w->call.arena, sizeof(*v2->custom));
+    v2->custom = xarena_alloc(w->call.arena, sizeof(*v2->custom));
     *v2->custom = (struct kube_custom){.refs = 1, .calls_webhook = true, .convert = convert_slowly};
     write_beside_another_server(w, v2);
 }

@@ -46,7 +46,7 @@ static void the_version_is_spliced_in(void **state)
          "{'a':{'metadata':{}},'kind':'W','metadata':{'name':'a','resourceVersion':'7','uid':'u'}"
          "}"},
     };
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct bytes out = {0};
         struct stored object = {.json = expand(a, rows[i].json), .revision = 7};
@@ -85,7 +85,7 @@ static void foreign_values_are_read_or_explained(void **state)
         {"another kind is refused", KUBE_RESOURCE_secrets, POD "'metadata':{}}", "not a Secret"},
         {"a cut value is refused", KUBE_RESOURCE_pods, POD, "neither JSON nor protobuf"},
     };
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct store_kv kv = {
             .key = slice_str("/key"), .value = expand(a, rows[i].value), .mod_revision = 7};

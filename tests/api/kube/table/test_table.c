@@ -66,7 +66,7 @@ static void a_custom_cell_has_its_declared_type_or_is_null(void **state)
 
 int main(void)
 {
-    struct arena *a = kube_arena_create(4096);
+    struct arena *a = xarena_create(4096);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(an_empty_object_fills_every_column, a),
         cmocka_unit_test_prestate(a_pod_shows_its_latest_restart, a),

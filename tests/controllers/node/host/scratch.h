@@ -19,7 +19,7 @@
 static inline int scratch_open(void **state)
 {
     char path[] = "/tmp/pintle-node-XXXXXX";
-    *state = kube_arena_create(0);
+    *state = xarena_create(0);
     ASSERT(mkdtemp(path) != NULL);
     ASSERT(chdir(path) == 0);
     return 0;

@@ -45,7 +45,7 @@ struct pod_host sim_host(struct arena *a)
 
 static struct objects others_than(struct simulation *sim, const struct sim_pod *p)
 {
-    struct objects others = {.items = kube_calloc(sim->a, SIM_PODS_MAX, sizeof(void *))};
+    struct objects others = {.items = xarena_calloc(sim->a, SIM_PODS_MAX, sizeof(void *))};
     for (const struct sim_pod *other = sim->pods; other < sim->pods + sim->n_pods; other++) {
         if (other != p && other->machine.pod != NULL && other->machine.stage == POD_ACTIVE) {
             others.items[others.n++] = other->machine.pod;
@@ -118,7 +118,7 @@ static void store_status(struct simulation *sim, struct sim_pod *p, struct arena
 
 static void step(struct simulation *sim, struct sim_pod *p)
 {
-    struct arena *a = kube_arena_create(1u << 16);
+    struct arena *a = xarena_create(1u << 16);
     if (val_has(p->script, "evicted") && p->started->len > 0) {
         struct pod_verdict why = {"Evicted", val_str(p->script, "evicted.message")};
         pod_machine_evict(&p->machine, a, why, 1, val_bool(p->script, "evicted.disruption"));
@@ -134,7 +134,7 @@ static void step(struct simulation *sim, struct sim_pod *p)
             val_push(p->events, val_new_str(sim->a, action->reason));
             continue;
         }
-        struct sim_call *call = kube_alloc(sim->a, sizeof(*call));
+        struct sim_call *call = xarena_alloc(sim->a, sizeof(*call));
         *call = (struct sim_call){p->calls, *action,
                                   sim->host.now_ms + sim_duration_ms(sim, p, action)};
         call->action.container = str_copy(sim->a, action->container);
@@ -314,7 +314,7 @@ static void play(struct simulation *sim, struct val *line)
 
 unsigned sim_play(const char *path, unsigned fault_at, enum sim_fault fault)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     struct simulation sim = {.a = a,
                              .host = sim_host(a),
                              .objects = val_new_list(a),

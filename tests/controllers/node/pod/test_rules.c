@@ -10,7 +10,7 @@
 
 static int begin(void **state)
 {
-    *state = kube_arena_create(0);
+    *state = xarena_create(0);
     return 0;
 }
 

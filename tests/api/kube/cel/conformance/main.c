@@ -37,7 +37,7 @@ static struct val *tagged(struct cel_run *run, struct cel_value v)
 
 int main(void)
 {
-    struct arena *a = kube_arena_create(0);
+    struct arena *a = xarena_create(0);
     char *line = NULL;
     size_t capacity = 0;
     while (getline(&line, &capacity, stdin) > 0) {
