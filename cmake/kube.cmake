@@ -27,7 +27,9 @@ pintle_library(kube_table     DIR api/kube/table     DEPS pintle_kube_object)
 
 pintle_library(kube_storage   DIR api/kube/storage   DEPS pintle_kube_object pintle_kube_rules pintle_store pintle_task)
 
-pintle_library(kube_request   DIR api/kube/request   DEPS pintle_kube_object pintle_kube_storage pintle_kube_table pintle_http pintle_task ${WSLAY_LIBRARY})
+pintle_library(kube_identity  DIR api/kube/identity  DEPS pintle_kube_object pintle_http PkgConfig::CRYPTO)
+
+pintle_library(kube_request   DIR api/kube/request   DEPS pintle_kube_identity pintle_kube_object pintle_kube_storage pintle_kube_table pintle_http pintle_task ${WSLAY_LIBRARY})
 
 pintle_library(kube_jws       DIR api/kube/jws       DEPS pintle_kube_object PkgConfig::CRYPTO)
 
@@ -79,7 +81,7 @@ pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins DEPS pintle
 
 pintle_library(node_pod       DIR controllers/node/pod DEPS pintle_frame pintle_kube_rules)
 
-pintle_library(node           DIR controllers/node   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_node_pod pintle_kube_auth pintle_kube_client pintle_client pintle_kube_patch)
+pintle_library(node           DIR controllers/node   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_node_pod pintle_kube_identity pintle_kube_client pintle_client pintle_kube_patch)
 
 pintle_library(kube_commands  DIR tools/kube         DEPS pintle_cli pintle_node pintle_controllers pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
 add_executable(pintle-kube tools/kube/main.c)

@@ -1,6 +1,6 @@
 /* fuzz_kube_auth_token_file.c - a token file is read or explained, and has no empty token. */
-#include "api/kube/auth/cache.h"
 #include "api/kube/auth/token_file.h"
+#include "api/kube/identity/cache.h"
 #include "base/assert.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "api/kube/auth/cache.h"
+#include "api/kube/identity/cache.h"
 #include "api/kube/object/yaml.h"
 #include "base/hash.h"
 #include "controllers/frame/action.h"

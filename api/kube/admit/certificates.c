@@ -5,8 +5,8 @@
  */
 #include "api/kube/admit/plugin.h"
 #include "api/kube/auth/authz.h"
-#include "api/kube/auth/certificate.h"
-#include "api/kube/auth/identity.h"
+#include "api/kube/identity/certificate.h"
+#include "api/kube/identity/identity.h"
 
 #define CLIENT_SIGNER "kubernetes.io/kube-apiserver-client"
 

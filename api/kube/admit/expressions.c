@@ -2,7 +2,7 @@
 #include "api/kube/admit/expressions.h"
 
 #include "api/kube/auth/authz.h"
-#include "api/kube/auth/identity.h"
+#include "api/kube/identity/identity.h"
 
 #define CONDITIONS_BUDGET 2500000u /* as upstream */
 #define SCRATCH_BYTES 16384u

@@ -1,8 +1,8 @@
 /* node_restriction.c - NodeRestriction: a kubelet writes only what belongs to its own node. */
 #include "api/kube/admit/plugin.h"
 #include "api/kube/auth/authz.h"
-#include "api/kube/auth/certificate.h"
-#include "api/kube/auth/identity.h"
+#include "api/kube/identity/certificate.h"
+#include "api/kube/identity/identity.h"
 #include "api/kube/object/pod.h"
 #include "base/dict.h"
 

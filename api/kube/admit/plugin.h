@@ -9,7 +9,7 @@
 
 #include "api/kube/admit/admit.h"
 #include "api/kube/auth/lookup.h"
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/words.h"
 
 #define ADMIT_WRITES (ADMIT_CREATE | ADMIT_UPDATE | ADMIT_DELETE)
 #define ADMIT_ALL (ADMIT_WRITES | ADMIT_CONNECT)

@@ -9,7 +9,7 @@
 
 #include <inttypes.h>
 
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/words.h"
 #include "api/kube/object/pod.h"
 #include "base/assert.h"
 #include "base/dict.h"

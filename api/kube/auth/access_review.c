@@ -1,8 +1,8 @@
 /* access_review.c - the reviews of authorization.k8s.io: may a user do this, and what may it do. */
 #include "api/kube/auth/authz_internal.h"
-#include "api/kube/auth/identity.h"
 #include "api/kube/auth/rbac_rule.h"
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/identity.h"
+#include "api/kube/identity/words.h"
 #include "api/kube/object/json.h"
 
 static bool is_about_self(const struct kube_request *r)

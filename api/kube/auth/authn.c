@@ -5,11 +5,11 @@
 #include <strings.h>
 
 #include "api/kube/auth/authn_internal.h"
-#include "api/kube/auth/certificate.h"
 #include "api/kube/auth/headers.h"
-#include "api/kube/auth/identity.h"
 #include "api/kube/auth/token_file.h"
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/certificate.h"
+#include "api/kube/identity/identity.h"
+#include "api/kube/identity/words.h"
 #include "base/mem.h"
 
 #define TOKEN_CACHE_MS 2000u /* a revoked token works for at most this long */
@@ -175,14 +175,16 @@ static const struct val *user_of_certificate(struct kube_request *r, bool *wrong
         r, &(struct identity_headers){STRINGS("x-remote-user"), STRINGS("x-remote-uid"),
                                       STRINGS("x-remote-group"), STRINGS("x-remote-extra-")});
     if (val_has(stated, "username")) {
-        const struct val *proxy = client_authority_identify(authn->proxies, r, wrong);
+        const struct val *proxy =
+            client_authority_user(authn->proxies, r->arena, r->exchange, r->server->clock, wrong);
         if (proxy != NULL && (!has_any(config->proxy_names) ||
                               str_in(val_str(proxy, "username"), config->proxy_names))) {
             kube_user_mark_authenticated(r->arena, stated);
             return stated;
         }
     }
-    const struct val *owner = client_authority_identify(authn->clients, r, wrong);
+    const struct val *owner =
+        client_authority_user(authn->clients, r->arena, r->exchange, r->server->clock, wrong);
     return *val_str(owner, "username") != '\0' ? owner : NULL;
 }
 

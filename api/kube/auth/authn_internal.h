@@ -8,7 +8,7 @@
 #define API_KUBE_AUTH_AUTHN_INTERNAL_H
 
 #include "api/kube/auth/authn.h"
-#include "api/kube/auth/cache.h"
+#include "api/kube/identity/cache.h"
 #include "api/kube/jws/jws.h"
 
 struct kube_authn {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "api/kube/auth/authz_internal.h"
-#include "api/kube/auth/identity.h"
+#include "api/kube/identity/identity.h"
 #include "base/mem.h"
 
 static const char *const mode_names[AUTHZ_N_MODES] = {"AlwaysAllow", "AlwaysDeny", "Node", "RBAC"};

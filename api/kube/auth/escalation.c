@@ -3,10 +3,10 @@
  * The verbs `escalate` on a role and `bind` on the role of a binding lift this rule.
  */
 #include "api/kube/auth/authz_internal.h"
-#include "api/kube/auth/identity.h"
 #include "api/kube/auth/lookup.h"
 #include "api/kube/auth/rbac_rule.h"
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/identity.h"
+#include "api/kube/identity/words.h"
 
 static struct val *without_collector_fields(struct arena *a, const struct val *object)
 {

@@ -4,7 +4,7 @@
  * bodies, so the NodeRestriction admission plugin narrows the writes that are allowed here.
  */
 #include "api/kube/auth/authz_internal.h"
-#include "api/kube/auth/identity.h"
+#include "api/kube/identity/identity.h"
 #include "api/kube/object/selector.h"
 
 enum condition {

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "api/kube/auth/lookup.h"
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/words.h"
 #include "api/kube/object/pod.h"
 #include "base/dict.h"
 #include "base/mem.h"

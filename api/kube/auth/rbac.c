@@ -7,10 +7,10 @@
 
 #include <stdlib.h>
 
-#include "api/kube/auth/identity.h"
 #include "api/kube/auth/lookup.h"
 #include "api/kube/auth/rbac_rule.h"
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/identity.h"
+#include "api/kube/identity/words.h"
 #include "api/kube/object/names.h"
 #include "base/dict.h"
 #include "base/mem.h"

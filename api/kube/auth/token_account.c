@@ -7,9 +7,9 @@
 #include <inttypes.h>
 
 #include "api/kube/auth/authn_internal.h"
-#include "api/kube/auth/identity.h"
 #include "api/kube/auth/lookup.h"
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/identity.h"
+#include "api/kube/identity/words.h"
 #include "api/kube/object/timestamp.h"
 
 #define LEEWAY_S 60 /* for clocks that differ, and for pods that are shutting down */

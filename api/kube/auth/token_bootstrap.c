@@ -3,8 +3,8 @@
  * Each one is described by the Secret kube-system/bootstrap-token-ID.
  */
 #include "api/kube/auth/authn_internal.h"
-#include "api/kube/auth/identity.h"
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/identity.h"
+#include "api/kube/identity/words.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/schema/resource.h"
 

@@ -1,9 +1,9 @@
 /* token_file.c - the static tokens of --token-auth-file, as CSV by RFC 4180. */
 #include "api/kube/auth/token_file.h"
 
-#include "api/kube/auth/cache.h"
-#include "api/kube/auth/identity.h"
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/cache.h"
+#include "api/kube/identity/identity.h"
+#include "api/kube/identity/words.h"
 
 enum { TOKEN, USER, UID, GROUPS };
 

@@ -2,8 +2,8 @@
 #include <inttypes.h>
 
 #include "api/kube/auth/authn_internal.h"
-#include "api/kube/auth/identity.h"
 #include "api/kube/auth/lookup.h"
+#include "api/kube/identity/identity.h"
 #include "api/kube/object/timestamp.h"
 
 #define GROUP "authentication.k8s.io"

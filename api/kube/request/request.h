@@ -12,9 +12,9 @@
 #define API_KUBE_REQUEST_REQUEST_H
 
 #include "api/http/exchange.h"
+#include "api/kube/identity/user.h"
 #include "api/kube/object/status.h"
 #include "api/kube/request/server.h"
-#include "api/kube/request/user.h"
 
 #define KUBE_BODY_BYTES_MAX ((size_t)3 << 20) /* over: 413 */
 #define KUBE_WARNINGS_MAX 256u                /* further warnings are dropped */

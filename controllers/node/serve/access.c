@@ -4,7 +4,7 @@
  */
 #include <strings.h>
 
-#include "api/kube/auth/certificate.h"
+#include "api/kube/identity/certificate.h"
 #include "api/kube/object/json.h"
 #include "controllers/node/cluster/objects.h"
 #include "controllers/node/serve/visit.h"

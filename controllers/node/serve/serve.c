@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "api/http/query.h"
-#include "api/kube/auth/certificate.h"
+#include "api/kube/identity/certificate.h"
 #include "api/kube/object/json.h"
 #include "base/mem.h"
 #include "controllers/client/plain_port.h"

@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_NODE_SERVE_VISIT_H
 #define CONTROLLERS_NODE_SERVE_VISIT_H
 
-#include "api/kube/auth/cache.h"
+#include "api/kube/identity/cache.h"
 #include "controllers/node/host/facts.h"
 #include "controllers/node/run/pods.h"
 #include "controllers/node/serve/serve.h"

@@ -8,9 +8,9 @@
 
 #include <openssl/pem.h>
 
-#include "api/kube/auth/cache.h"
 #include "api/kube/auth/token_file.h"
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/cache.h"
+#include "api/kube/identity/words.h"
 #include "api/kube/jws/jws.h"
 #include "base/assert.h"
 

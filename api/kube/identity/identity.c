@@ -1,7 +1,7 @@
 /* identity.c - the user names and groups that have a meaning. */
-#include "api/kube/auth/identity.h"
+#include "api/kube/identity/identity.h"
 
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/words.h"
 #include "api/kube/object/names.h"
 
 const char *kube_user_node(const struct kube_user *user)

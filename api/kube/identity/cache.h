@@ -1,12 +1,12 @@
 /* cache.h - results of checking credentials, for a short time.
  *
  * What        A bounded table from the SHA-256 of a credential to a tree. `{0}` is empty.
- * Callers     the authenticators.
+ * Callers     the API server's authenticators; the kubelet's port.
  * Thread      the server's loop.
  * Invariants  Only digests are compared, so the time of a lookup tells nothing about a secret.
  */
-#ifndef API_KUBE_AUTH_CACHE_H
-#define API_KUBE_AUTH_CACHE_H
+#ifndef API_KUBE_IDENTITY_CACHE_H
+#define API_KUBE_IDENTITY_CACHE_H
 
 #include "api/kube/object/val.h"
 

@@ -4,10 +4,10 @@
  * Callers     api/kube/auth and api/kube/admit.
  * Thread      any.
  */
-#ifndef API_KUBE_AUTH_IDENTITY_H
-#define API_KUBE_AUTH_IDENTITY_H
+#ifndef API_KUBE_IDENTITY_IDENTITY_H
+#define API_KUBE_IDENTITY_IDENTITY_H
 
-#include "api/kube/request/user.h"
+#include "api/kube/identity/user.h"
 
 #define KUBE_ANONYMOUS "system:anonymous"
 #define KUBE_ACCOUNT_PREFIX "system:serviceaccount:"

@@ -1,5 +1,5 @@
 /* user.c - the server's own identity, and identities as objects. */
-#include "api/kube/request/user.h"
+#include "api/kube/identity/user.h"
 
 struct kube_user kube_user_server(struct arena *a)
 {

@@ -5,8 +5,8 @@
  * Thread      the server's loop.
  * Lifetime    Its strings and trees live at least as long as the request.
  */
-#ifndef API_KUBE_REQUEST_USER_H
-#define API_KUBE_REQUEST_USER_H
+#ifndef API_KUBE_IDENTITY_USER_H
+#define API_KUBE_IDENTITY_USER_H
 
 #include "api/kube/object/val.h"
 

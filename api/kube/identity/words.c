@@ -1,5 +1,5 @@
 /* words.c - lists of strings, and how refusals print them. */
-#include "api/kube/auth/words.h"
+#include "api/kube/identity/words.h"
 
 #include "base/dict.h"
 

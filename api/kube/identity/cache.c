@@ -1,5 +1,5 @@
 /* cache.c - results of checking credentials, for a short time. */
-#include "api/kube/auth/cache.h"
+#include "api/kube/identity/cache.h"
 
 #include <openssl/sha.h>
 #include <stdlib.h>

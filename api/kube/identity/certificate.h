@@ -2,15 +2,17 @@
  *
  * What        Verifies a client's chain against one file of authorities. The common name is the
  *             user and the organizations are its groups.
- * Callers     authn.c; admission plugins for signing requests.
+ * Callers     the API server's authentication and admission; the kubelet's port.
  * Thread      the server's loop.
  * Invariants  The handshake proves only that the client has the key of its certificate. Trust is
  *             decided here, so a certificate that expires also stops working on open connections.
  */
-#ifndef API_KUBE_AUTH_CERTIFICATE_H
-#define API_KUBE_AUTH_CERTIFICATE_H
+#ifndef API_KUBE_IDENTITY_CERTIFICATE_H
+#define API_KUBE_IDENTITY_CERTIFICATE_H
 
-#include "api/kube/request/request.h"
+#include "api/http/identity.h"
+#include "api/kube/object/val.h"
+#include "base/clock.h"
 
 #define AUTHORITY_RELOAD_MS 5000u /* the file is read again after this time */
 
@@ -20,11 +22,8 @@ struct client_authority; /* opaque */
 MUST_CHECK enum err client_authority_open(const char *path, struct client_authority **out,
                                           struct err_ctx *ec);
 void client_authority_close(struct client_authority **authority);
-/* UserInfo in the request's arena; NULL without an authority or a trusted certificate.
+/* UserInfo in `a`; NULL without an authority or a trusted certificate.
  * Sets *presented when it has seen a certificate, trusted or not. */
-const struct val *client_authority_identify(struct client_authority *authority,
-                                            struct kube_request *r, bool *presented);
-/* The same outside the API server. */
 struct val *client_authority_user(struct client_authority *authority, struct arena *a,
                                   const struct http_exchange *exchange, const struct clock *clock,
                                   bool *presented);

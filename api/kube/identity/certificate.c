@@ -1,13 +1,12 @@
 /* certificate.c - users named by X.509 subjects. */
-#include "api/kube/auth/certificate.h"
+#include "api/kube/identity/certificate.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 
-#include "api/http/identity.h"
-#include "api/kube/auth/identity.h"
+#include "api/kube/identity/identity.h"
 #include "base/mem.h"
 
 #define UID_ATTRIBUTE "1.3.6.1.4.1.57683.2" /* Kubernetes' attribute for a user's uid */
@@ -116,12 +115,6 @@ struct val *client_authority_user(struct client_authority *authority, struct are
         kube_user_mark_authenticated(a, info);
     }
     return info;
-}
-
-const struct val *client_authority_identify(struct client_authority *authority,
-                                            struct kube_request *r, bool *presented)
-{
-    return client_authority_user(authority, r->arena, r->exchange, r->server->clock, presented);
 }
 
 struct val *certificate_request_subject(struct arena *a, const struct val *request)

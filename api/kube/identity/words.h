@@ -4,8 +4,8 @@
  * Callers     api/kube/auth and api/kube/admit.
  * Thread      the arena's owner.
  */
-#ifndef API_KUBE_AUTH_WORDS_H
-#define API_KUBE_AUTH_WORDS_H
+#ifndef API_KUBE_IDENTITY_WORDS_H
+#define API_KUBE_IDENTITY_WORDS_H
 
 #include "api/kube/object/val.h"
 
