@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "controllers/all.h"
-#include "controllers/cluster/records.h"
+#include "controllers/frame/records.h"
 
 #define OWNERS "metadata.ownerReferences"
 #define ORPHAN "orphan"

@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "controllers/all.h"
-#include "controllers/cluster/records.h"
+#include "controllers/frame/records.h"
 
 #define BLOCKS_MAX (UINT64_C(1) << 20)   /* of a pool; further blocks are never handed out */
 #define RETRY_US (10 * TIMESTAMP_SECOND) /* while a pool is exhausted */

@@ -9,8 +9,8 @@
 #ifndef CONTROLLERS_CLUSTER_NODE_LIFECYCLE_H
 #define CONTROLLERS_CLUSTER_NODE_LIFECYCLE_H
 
-#include "controllers/cluster/records.h"
 #include "controllers/frame/controller.h"
+#include "controllers/frame/records.h"
 
 struct node_health {
     bool registered;     /* it has been synced */

@@ -6,7 +6,7 @@
 #include "api/kube/object/pod.h"
 #include "controllers/all.h"
 #include "controllers/cluster/node_pods.h"
-#include "controllers/cluster/records.h"
+#include "controllers/frame/records.h"
 
 #define ENDED_KEY "/ended"
 #define ENDED_BATCH_US (20 * TIMESTAMP_SECOND) /* pods that end in this time share one count */

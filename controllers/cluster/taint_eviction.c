@@ -6,7 +6,7 @@
 #include "api/kube/object/pod.h"
 #include "controllers/all.h"
 #include "controllers/cluster/node_pods.h"
-#include "controllers/cluster/records.h"
+#include "controllers/frame/records.h"
 
 #define FOREVER_S INT64_C(10000000000) /* 300 years; it still fits a time in microseconds */
 #define EVENT_REASON "TaintManagerEviction"

@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_NETWORK_BACKENDS_H
 #define CONTROLLERS_NETWORK_BACKENDS_H
 
-#include "controllers/cluster/selection.h"
+#include "controllers/frame/selection.h"
 
 #define ENDPOINTS_TRIGGER_ANNOTATION "endpoints.kubernetes.io/last-change-trigger-time"
 #define ENDPOINTS_LEADER_ANNOTATION "control-plane.alpha.kubernetes.io/leader"

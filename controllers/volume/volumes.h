@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_VOLUME_VOLUMES_H
 #define CONTROLLERS_VOLUME_VOLUMES_H
 
-#include "controllers/cluster/links.h"
+#include "controllers/frame/links.h"
 
 #define CLAIMS KUBE_RESOURCE(persistentvolumeclaims)
 #define VOLUMES KUBE_RESOURCE(persistentvolumes)

@@ -12,7 +12,7 @@
 
 #include "api/kube/object/selector.h"
 #include "controllers/all.h"
-#include "controllers/cluster/records.h"
+#include "controllers/frame/records.h"
 
 #define AUTOSCALERS KUBE_RESOURCE(horizontalpodautoscalers)
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "controllers/all.h"
-#include "controllers/cluster/records.h"
+#include "controllers/frame/records.h"
 #include "controllers/workload/adoption.h"
 #include "controllers/workload/daemon_set_pod.h"
 #include "controllers/workload/pods.h"

@@ -9,7 +9,7 @@
 #include "api/kube/object/selector.h"
 #include "base/mem.h"
 #include "controllers/all.h"
-#include "controllers/cluster/selection.h"
+#include "controllers/frame/selection.h"
 
 #define BUDGETS KUBE_RESOURCE(poddisruptionbudgets)
 #define DELETION_WAIT_US (120 * TIMESTAMP_SECOND) /* then an announced disruption is void */

@@ -6,7 +6,7 @@
 #include "controllers/workload/job.h"
 
 #include "controllers/all.h"
-#include "controllers/cluster/records.h"
+#include "controllers/frame/records.h"
 #include "controllers/workload/adoption.h"
 
 #define POD_KEY_PREFIX "pods/" /* before the name, in the key of an abandoned pod */

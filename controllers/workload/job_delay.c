@@ -3,7 +3,7 @@
  * The streak of failures is kept in memory, because counted pods may be deleted.
  * A restarted controller begins with the shortest pause again.
  */
-#include "controllers/cluster/records.h"
+#include "controllers/frame/records.h"
 #include "controllers/workload/job.h"
 
 #define DELAY_FIRST_S INT64_C(10)

@@ -1,5 +1,5 @@
 /* records.c - a block holds the struct and then its key. */
-#include "controllers/cluster/records.h"
+#include "controllers/frame/records.h"
 
 #include <stdlib.h>
 

@@ -4,11 +4,11 @@
  * Callers     controllers, which keep it up to date in their `changed` functions.
  * Thread      the manager's.
  */
-#ifndef CONTROLLERS_CLUSTER_LINKS_H
-#define CONTROLLERS_CLUSTER_LINKS_H
+#ifndef CONTROLLERS_FRAME_LINKS_H
+#define CONTROLLERS_FRAME_LINKS_H
 
-#include "controllers/cluster/records.h"
 #include "controllers/frame/controller.h"
+#include "controllers/frame/records.h"
 
 /* Both do nothing when the key or the object is NULL. */
 void links_add(struct sync *s, struct dict *links, const char *key, const struct val *object);

@@ -4,8 +4,8 @@
  * Callers     controllers.
  * Thread      the manager's.
  */
-#ifndef CONTROLLERS_CLUSTER_RECORDS_H
-#define CONTROLLERS_CLUSTER_RECORDS_H
+#ifndef CONTROLLERS_FRAME_RECORDS_H
+#define CONTROLLERS_FRAME_RECORDS_H
 
 #include "base/dict.h"
 #include "controllers/frame/settings.h"

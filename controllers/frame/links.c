@@ -1,5 +1,5 @@
 /* links.c - records of records: each key has a set of "namespace/name". */
-#include "controllers/cluster/links.h"
+#include "controllers/frame/links.h"
 
 void links_add(struct sync *s, struct dict *links, const char *key, const struct val *object)
 {

@@ -5,10 +5,10 @@
  * Callers     the controllers of endpoints and of disruption budgets.
  * Thread      the manager's.
  */
-#ifndef CONTROLLERS_CLUSTER_SELECTION_H
-#define CONTROLLERS_CLUSTER_SELECTION_H
+#ifndef CONTROLLERS_FRAME_SELECTION_H
+#define CONTROLLERS_FRAME_SELECTION_H
 
-#include "controllers/cluster/links.h"
+#include "controllers/frame/links.h"
 
 struct selection {
     const struct kube_resource *resource; /* of the holders; set by the first one */

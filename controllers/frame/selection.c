@@ -1,5 +1,5 @@
 /* selection.c - match pods against the selectors that are filed under one of their labels. */
-#include "controllers/cluster/selection.h"
+#include "controllers/frame/selection.h"
 
 #include "api/kube/object/selector.h"
 
