@@ -68,7 +68,12 @@ pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintl
 
 pintle_library(frame          DIR controllers/frame  DEPS pintle_kube_object pintle_http)
 
-pintle_library(controllers    DIR controllers        SUBDIRS workload cluster network volume access DEPS pintle_frame pintle_kube_cel pintle_kube_jws PkgConfig::CRYPTO m)
+pintle_library(manager_workload DIR controllers/manager/workload DEPS pintle_frame pintle_kube_cel pintle_kube_jws m)
+pintle_library(manager_cluster DIR controllers/manager/cluster DEPS pintle_frame pintle_kube_cel pintle_kube_jws)
+pintle_library(manager_network DIR controllers/manager/network DEPS pintle_frame pintle_kube_cel pintle_kube_jws)
+pintle_library(manager_volume DIR controllers/manager/volume DEPS pintle_frame pintle_kube_cel pintle_kube_jws)
+pintle_library(manager_access DIR controllers/manager/access DEPS pintle_frame pintle_kube_cel pintle_kube_jws PkgConfig::CRYPTO)
+pintle_library(manager DIR controllers/manager DEPS pintle_manager_workload pintle_manager_cluster pintle_manager_network pintle_manager_volume pintle_manager_access)
 
 pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_frame pintle_kube_cel)
 
@@ -83,7 +88,7 @@ pintle_library(node_pod       DIR controllers/node/pod DEPS pintle_frame pintle_
 
 pintle_library(node           DIR controllers/node   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_node_pod pintle_kube_identity pintle_kube_client pintle_client pintle_kube_patch)
 
-pintle_library(kube_commands  DIR tools/kube         DEPS pintle_cli pintle_node pintle_controllers pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
+pintle_library(kube_commands  DIR tools/kube         DEPS pintle_cli pintle_node pintle_manager pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
 add_executable(pintle-kube tools/kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)

@@ -11,14 +11,15 @@ endforeach()
 target_sources(api_fetch_test_fetch PRIVATE api/http/tls_certs.c)
 pintle_fuzz(fetch DEPS pintle_fetch)
 pintle_program(cel-evaluate DIR tests/api/kube/cel/conformance DEPS pintle_kube_cel)
-pintle_fuzz(controllers_csr DEPS pintle_controllers)
+pintle_fuzz(controllers_csr DEPS pintle_manager)
 
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
 pintle_tests(DIR controllers/proxy DEPS pintle_kube_proxy)
 pintle_tests(DIR controllers/dns DEPS pintle_kube_dns)
 pintle_library(world DIR tests/controllers
-  DEPS pintle_controllers pintle_scheduler pintle_kube_rules pintle_kube_patch)
-foreach(folder world workload cluster network volume access scheduler)
+  DEPS pintle_manager pintle_scheduler pintle_kube_rules pintle_kube_patch)
+foreach(folder world scheduler manager/workload manager/cluster manager/network manager/volume
+    manager/access)
   pintle_tests(DIR controllers/${folder} DEPS pintle_world)
 endforeach()
 

@@ -21,7 +21,7 @@
 #ifndef TESTS_CONTROLLERS_WORLD_H
 #define TESTS_CONTROLLERS_WORLD_H
 
-#include "controllers/all.h"
+#include "controllers/manager/all.h"
 
 #define WORLD_START_S INT64_C(1767225600) /* Thursday 2026-01-01T00:00:00Z */
 

@@ -1,5 +1,5 @@
 /* fuzz_controllers_csr.c - a request that passes as a kubelet's names a node and nothing else. */
-#include "controllers/access/csr.h"
+#include "controllers/manager/access/csr.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "api/kube/jws/jws.h"
-#include "controllers/access/csr.h"
+#include "controllers/manager/access/csr.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/controller_manager.h"
 

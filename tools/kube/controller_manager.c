@@ -1,7 +1,7 @@
 /* controller_manager.c - choose the controllers, and the command that runs them. */
 #include "tools/kube/controller_manager.h"
 
-#include "controllers/all.h"
+#include "controllers/manager/all.h"
 #include "tools/cli/flags.h"
 
 static bool is_named(const struct controller *controller, const char *item)

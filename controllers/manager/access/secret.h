@@ -1,0 +1,26 @@
+/* secret.h - read the Secrets that hold tokens.
+ *
+ * What        Their types, their data and the account that they belong to. All accept NULL.
+ * Callers     the controllers of this folder.
+ * Thread      the arena's owner.
+ */
+#ifndef CONTROLLERS_MANAGER_ACCESS_SECRET_H
+#define CONTROLLERS_MANAGER_ACCESS_SECRET_H
+
+#include "controllers/frame/meta.h"
+
+#define SECRET_ACCOUNT_UID "kubernetes.io/service-account.uid"
+
+/* A member of `data`, decoded; "" when it is absent. */
+const char *secret_text(struct arena *a, const struct val *secret, const char *key);
+
+bool secret_is_bootstrap_token(const struct val *secret);
+/* When a bootstrap token ends; INT64_MAX for never. A malformed time lies in the past. */
+int64_t secret_expires_us(struct arena *a, const struct val *secret);
+
+/* The name of the service account whose token this is; NULL for any other Secret. */
+const char *secret_account_name(const struct val *secret);
+/* Whether the account of that name exists and is not a later one than the token's. */
+bool secret_belongs_to(const struct val *secret, const struct val *account);
+
+#endif

@@ -1,0 +1,301 @@
+/* namespace.c - empty a deleted namespace, and then let it go.
+ *
+ * Two rounds take turns. A survey lists every resource at the server and reads the namespace.
+ * A sweep deletes what the survey found. The cache only says when to look.
+ * Pods go first, so that none outlives its network policies.
+ */
+#include <inttypes.h>
+
+#include "base/dict.h"
+#include "controllers/manager/all.h"
+
+#define NOTICE_US (5 * TIMESTAMP_SECOND) /* for every API server to start refusing new objects */
+#define SOON_US (TIMESTAMP_SECOND / 5)   /* until the survey after a change */
+#define POLL_US (15 * TIMESTAMP_SECOND)  /* until the survey without one */
+#define PAGE_QUERY "?limit=500"
+#define AS_METADATA                                                                                \
+    "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
+
+struct findings {
+    struct val *errors, *remaining; /* lists of phrases */
+    struct dict finalizers;         /* int64_t: the objects that each one holds */
+    bool deleted_more;
+};
+
+enum obstacle { DISCOVERY, PARSING, DELETION, CONTENT, FINALIZERS, N_OBSTACLES };
+
+static const struct {
+    const char *type, *reason, *clear_reason, *clear_message;
+} conditions[N_OBSTACLES] = {
+    [DISCOVERY] = {"NamespaceDeletionDiscoveryFailure", "DiscoveryFailed", "ResourcesDiscovered",
+                   "All resources successfully discovered"},
+    [PARSING] = {"NamespaceDeletionGroupVersionParsingFailure", "GroupVersionParsingFailed",
+                 "ParsedGroupVersions", "All legacy kube types successfully parsed"},
+    [DELETION] = {"NamespaceDeletionContentFailure", "ContentDeletionFailed", "ContentDeleted",
+                  "All content successfully deleted, may be waiting on finalization"},
+    [CONTENT] = {"NamespaceContentRemaining", "SomeResourcesRemain", "ContentRemoved",
+                 "All content successfully removed"},
+    [FINALIZERS] = {"NamespaceFinalizersRemaining", "SomeFinalizersRemain",
+                    "ContentHasNoFinalizers", "All content-preserving finalizers finished"},
+};
+
+static const struct kube_resource *next_content(const struct sync *s, size_t *cursor)
+{
+    const unsigned verbs = KUBE_VERB_LIST | KUBE_VERB_DELETE;
+    const struct kube_resource *resource = NULL;
+    do {
+        resource = cached_next_resource(s->cache, cursor);
+    } while (resource != NULL && !(resource->namespaced && (resource->verbs & verbs) == verbs));
+    return resource;
+}
+
+static const struct action *answer_about(const struct sync *s, const struct kube_resource *resource)
+{
+    const struct action *action = s->previous;
+    while (action != NULL && !(action->resource == resource && str_eq(action->method, "GET"))) {
+        action = action->next;
+    }
+    return action;
+}
+
+/* The namespace is read last: if it is still the deleted one, all that was listed is its own.
+ * That request carries the errors of the last sweep to the next one. */
+static void survey(struct sync *s, bool pods_only)
+{
+    size_t cursor = 0;
+    for (const struct kube_resource *r; (r = next_content(s, &cursor)) != NULL;) {
+        if (!pods_only || r == KUBE_RESOURCE(pods)) {
+            struct action *list = act_call(s, "GET", r, s->name, "", "", NULL);
+            list->path = str_printf(s->arena, "%s" PAGE_QUERY, list->path);
+            list->accept = AS_METADATA;
+            list->with_previous = true;
+        }
+    }
+    struct val *errors = val_new_list(s->arena);
+    for (const struct action *action = s->previous; action != NULL; action = action->next) {
+        if (str_eq(action->method, "DELETE") && action_failed(action)) {
+            val_push(errors, val_new_str(s->arena, action->error));
+        }
+    }
+    struct action *get = act_call(s, "GET", KUBE_RESOURCE(namespaces), "", s->name, "", NULL);
+    get->despite_failure = true;
+    get->memo = errors;
+}
+
+static bool survey_is_complete(const struct sync *s)
+{
+    size_t cursor = 0;
+    for (const struct kube_resource *r; (r = next_content(s, &cursor)) != NULL;) {
+        if (answer_about(s, r) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void in_background(struct sync *s, struct action *deletion)
+{
+    val_set_str(s->arena, deletion->body, "propagationPolicy", "Background");
+    deletion->with_previous = true;
+}
+
+static void count_finalizers(struct dict *counts, const struct val *object)
+{
+    VAL_EACH (finalizer, val_at(object, "metadata.finalizers")) {
+        int64_t *count = dict_get(counts, val_slice(finalizer, ""));
+        if (count == NULL) {
+            count = xarena_calloc(counts->arena, 1, sizeof(*count));
+            dict_put(counts, val_slice(finalizer, ""), count);
+        }
+        ++*count;
+    }
+}
+
+static void sweep_resource(struct sync *s, const struct action *list, struct findings *found)
+{
+    struct arena *a = s->arena;
+    const struct kube_resource *resource = list->resource;
+    if (list->code == 404 || list->code == 405) { /* discovery was out of date, or wrong */
+        return;
+    }
+    if (!action_succeeded(list) || list->reply == NULL) {
+        val_push(found->errors, val_new_str(a, list->error));
+        return;
+    }
+    bool all_at_once = (resource->verbs & KUBE_VERB_DELETECOLLECTION) != 0;
+    bool has_more = val_str(list->reply, "metadata.continue")[0] != '\0';
+    VAL_EACH (object, val_get(list->reply, "items")) {
+        count_finalizers(&found->finalizers, object);
+        if (!meta_is_deleting(object) && meta_name(object)[0] != '\0') {
+            has_more = found->deleted_more = true;
+            if (!all_at_once && str_eq(meta_namespace(object), s->name)) {
+                in_background(s, act_delete(s, resource, object));
+            }
+        }
+    }
+    if (has_more && all_at_once) {
+        in_background(s, act_call(s, "DELETE", resource, s->name, "", "", val_new_map(a)));
+    }
+    uint64_t n = val_count(list->reply, "items") +
+                 (uint64_t)val_int(list->reply, "metadata.remainingItemCount");
+    if (n > 0 || has_more) {
+        const char *phrase = str_printf(a, "%s.%s has %" PRIu64 " resource instances",
+                                        resource->plural, resource->group, n);
+        val_push(found->remaining, val_new_str(a, phrase));
+    }
+}
+
+/* NULL without phrases. */
+static const char *sentence(struct arena *a, const char *start, struct val *phrases)
+{
+    if (phrases->len == 0) {
+        return NULL;
+    }
+    val_sort_strings(phrases);
+    struct bytes text = {0};
+    VAL_EACH (phrase, phrases) {
+        bytes_printf(&text, "%s%s", phrase == phrases->first ? start : ", ", phrase->string);
+    }
+    return str_take_bytes(a, &text);
+}
+
+static const char *discovery_message(struct sync *s)
+{
+    struct arena *a = s->arena;
+    struct val *phrases = val_new_list(a);
+    for (const char **name = str_split(a, cached_discovery_failures(s->cache), ','); *name != NULL;
+         name++) {
+        val_push(phrases, val_new_str(a, str_printf(a, "%s: stale GroupVersion discovery: %s",
+                                                    *name, *name)));
+    }
+    const char *start = str_printf(a,
+                                   "Discovery failed for some groups, %u failing: unable to "
+                                   "retrieve the complete list of server APIs: ",
+                                   phrases->len);
+    return sentence(a, start, phrases);
+}
+
+/* Returns whether the status changes. As upstream, it names no content while pods are ending. */
+static bool report(struct sync *s, const struct val *namespace, const struct findings *found,
+                   bool has_pods)
+{
+    struct arena *a = s->arena;
+    const char *failed =
+        str_printf(a, "Failed to delete all resource types, %u remaining: ", found->errors->len);
+    const char *messages[N_OBSTACLES] = {
+        [DISCOVERY] = discovery_message(s), [DELETION] = sentence(a, failed, found->errors)};
+    if (!has_pods) {
+        struct val *held = val_new_list(a);
+        DICT_EACH (entry, &found->finalizers) {
+            const char *phrase = str_printf(a, "%s in %" PRId64 " resource instances",
+                                            str_of_slice(a, entry->key), *(int64_t *)entry->value);
+            val_push(held, val_new_str(a, phrase));
+        }
+        messages[CONTENT] = sentence(a, "Some resources are remaining: ", found->remaining);
+        messages[FINALIZERS] =
+            sentence(a, "Some content in the namespace has finalizers remaining: ", held);
+    }
+    struct val *changed = val_clone(a, namespace);
+    val_set_str(a, changed, "status.phase", "Terminating");
+    for (size_t i = 0; i < N_OBSTACLES; i++) {
+        bool clear = messages[i] == NULL;
+        meta_set_condition(a, changed, s->now_us, conditions[i].type, clear ? "False" : "True",
+                           clear ? conditions[i].clear_reason : conditions[i].reason,
+                           clear ? conditions[i].clear_message : messages[i]);
+    }
+    struct action *update = act_update(s, KUBE_RESOURCE(namespaces), "status", namespace, changed);
+    if (update != NULL) {
+        update->despite_failure = true;
+    }
+    return update != NULL;
+}
+
+static void finalize(struct sync *s, const struct val *namespace)
+{
+    struct val *changed = val_clone(s->arena, namespace);
+    struct val *finalizers = val_at(changed, "spec.finalizers");
+    VAL_EACH (finalizer, finalizers) {
+        if (val_str_is(finalizer, "", "kubernetes")) {
+            val_detach(finalizers, finalizer);
+        }
+    }
+    act_update(s, KUBE_RESOURCE(namespaces), "finalize", namespace, changed);
+}
+
+static void sweep(struct sync *s, const struct val *namespace, const struct val *errors)
+{
+    const struct action *pods = answer_about(s, KUBE_RESOURCE(pods));
+    bool has_pods = pods != NULL && (action_failed(pods) || val_count(pods->reply, "items") > 0);
+    if (!has_pods && !survey_is_complete(s)) {
+        survey(s, false);
+        return;
+    }
+    struct findings found = {.errors = val_copy(s->arena, errors),
+                             .remaining = val_new_list(s->arena),
+                             .finalizers = {.arena = s->arena}};
+    for (const struct action *list = s->previous; list->next != NULL; list = list->next) {
+        if (!has_pods || list == pods) {
+            sweep_resource(s, list, &found);
+        }
+    }
+    if (found.deleted_more && found.errors->len == 0) {
+        sync_enqueue_at(s, s->key, s->now_us + SOON_US);
+    } else if (report(s, namespace, &found, has_pods) || found.errors->len > 0 ||
+               found.remaining->len > 0 || cached_discovery_failures(s->cache)[0] != '\0') {
+        sync_enqueue_at(s, s->key, s->now_us + POLL_US);
+    } else {
+        finalize(s, namespace);
+    }
+}
+
+static void sync_namespace(struct sync *s)
+{
+    const struct val *namespace = sync_object(s, KUBE_RESOURCE(namespaces));
+    if (!meta_is_deleting(namespace) || val_count(namespace, "spec.finalizers") == 0) {
+        return;
+    }
+    int64_t start_us = timestamp_at(namespace, "metadata.deletionTimestamp") + NOTICE_US;
+    const struct action *live = answer_about(s, KUBE_RESOURCE(namespaces));
+    if (s->now_us < start_us) {
+        sync_enqueue_at(s, s->key, start_us);
+    } else if (live == NULL || action_failed(live)) {
+        survey(s, cached_count(s->cache, KUBE_RESOURCE(pods), s->name) > 0);
+    } else if (meta_is_deleting(live->reply) &&
+               str_eq(meta_uid(live->reply), meta_uid(namespace))) {
+        sweep(s, namespace, live->memo);
+    } else {
+        sync_enqueue_at(s, s->key, s->now_us + POLL_US);
+    }
+}
+
+/* A change during a survey would use up its turn in the sweep, so it has a key of its own. */
+static void on_content(struct sync *s, const struct val *before, const struct val *after)
+{
+    const char *name = meta_namespace(after != NULL ? after : before);
+    const char *path = "metadata.finalizers";
+    if ((after == NULL || !val_equal(val_at(before, path), val_at(after, path))) &&
+        meta_is_deleting(cached_get(s->cache, KUBE_RESOURCE(namespaces), "", name))) {
+        sync_enqueue_at(s, str_printf(s->arena, "changed/%s", name), s->now_us + SOON_US);
+    }
+}
+
+static void sync_key(struct sync *s)
+{
+    if (s->namespace[0] != '\0') {
+        sync_enqueue(s, s->name);
+    } else {
+        sync_namespace(s);
+    }
+}
+
+static const struct controller_watch watches[] = {{KUBE_RESOURCE(namespaces), sync_enqueue_object},
+                                                  {0}};
+
+const struct controller namespace_controller = {
+    .name = "namespace-controller",
+    .alias = "namespace",
+    .account = "namespace-controller",
+    .watches = watches,
+    .changed_anywhere = on_content,
+    .sync = sync_key,
+};

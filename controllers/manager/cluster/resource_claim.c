@@ -1,0 +1,280 @@
+/* resource_claim.c - make ResourceClaims from templates, and free them when their pods end.
+ *
+ * A key is "namespace/name" for a pod, and "namespace/claim:name" for a claim.
+ */
+#include "api/kube/object/pod.h"
+#include "controllers/manager/all.h"
+
+#define CLAIMS KUBE_RESOURCE(resourceclaims)
+#define CLAIM_KEY "claim:"
+#define ENTRY_ANNOTATION "resource.kubernetes.io/pod-claim-name"
+#define FINALIZER "resource.kubernetes.io/delete-protection"
+#define FAILURE "FailedResourceClaimCreation"
+#define NAME_PREFIX_MAX 57u               /* leaves room for the random part within 63 characters */
+#define RECHECK_US (5 * TIMESTAMP_SECOND) /* for a consumer that the cache does not show yet */
+
+static bool will_not_run(const struct val *pod)
+{
+    return pod_has_ended(pod) || (meta_is_deleting(pod) && !val_has(pod, "spec.nodeName"));
+}
+
+/* What holds the resourceClaimName for an entry of spec.resourceClaims; NULL when nothing does. */
+static const struct val *source_of(const struct val *pod, const struct val *entry)
+{
+    return val_has(entry, "resourceClaimName")
+               ? entry
+               : val_find(val_at(pod, "status.resourceClaimStatuses"), "name",
+                          val_str(entry, "name"));
+}
+
+static const char *name_prefix(struct arena *a, const char *pod, const char *entry)
+{
+    const char *whole = str_printf(a, "%s-%s-", pod, entry);
+    size_t len = strlen(whole);
+    if (len <= NAME_PREFIX_MAX) {
+        return whole;
+    }
+    return str_printf(a, "%.*s-%.*s", (int)(strlen(pod) * NAME_PREFIX_MAX / len), pod,
+                      (int)(strlen(entry) * NAME_PREFIX_MAX / len), entry);
+}
+
+static void create_claim(struct sync *s, const struct val *pod, const struct val *entry)
+{
+    struct arena *a = s->arena;
+    const char *name = val_str(entry, "name");
+    const char *from = val_str(entry, "resourceClaimTemplateName");
+    const struct val *template =
+        cached_get(s->cache, KUBE_RESOURCE(resourceclaimtemplates), s->namespace, from);
+    if (template == NULL) {
+        act_event(s, pod, "Warning", FAILURE,
+                  "PodResourceClaim %s: resource claim template \"%s\": "
+                  "resourceclaimtemplate.resource.k8s.io \"%s\" not found",
+                  name, from, from);
+        return;
+    }
+    struct val *claim = val_new_map(a);
+    val_carry(a, claim, val_get(template, "spec"), "metadata.labels");
+    val_carry(a, claim, val_get(template, "spec"), "metadata.annotations");
+    val_carry(a, claim, val_get(template, "spec"), "spec");
+    val_set_str(a, claim, "metadata.namespace", s->namespace);
+    val_set_str(a, claim, "metadata.generateName", name_prefix(a, s->name, name));
+    meta_set_annotation(a, claim, ENTRY_ANNOTATION, name);
+    struct val *owners = val_ensure(a, claim, "metadata.ownerReferences", VAL_LIST);
+    val_remove(val_push(owners, meta_controller_reference(a, pod)), "blockOwnerDeletion");
+    act_on_failure(s, act_create(s, CLAIMS, claim), pod, FAILURE,
+                   "PodResourceClaim %s: create ResourceClaim : ", name);
+}
+
+static const struct val *find_generated(struct sync *s, const struct val *pod,
+                                        const struct val *entry)
+{
+    struct objects owned = cached_owned_by(s->cache, s->arena, CLAIMS, meta_uid(pod));
+    objects_sort_by_age(owned);
+    for (size_t i = 0; i < owned.n; i++) {
+        const char *name = meta_annotation(owned.items[i], ENTRY_ANNOTATION);
+        if (name != NULL && val_str_is(entry, "name", name) &&
+            meta_is_controlled_by(owned.items[i], pod) &&
+            str_eq(meta_namespace(owned.items[i]), s->namespace)) {
+            return owned.items[i];
+        }
+    }
+    return NULL;
+}
+
+/* A pod that was created with a node's name has not passed the scheduler. */
+static void reserve(struct sync *s, const struct val *pod, const struct val *claim)
+{
+    if (!val_has(pod, "spec.nodeName") || !val_has(claim, "status.allocation") ||
+        val_find(val_at(claim, "status.reservedFor"), "uid", meta_uid(pod)) != NULL) {
+        return;
+    }
+    struct arena *a = s->arena;
+    struct val *changed = val_clone(a, claim);
+    struct val *consumer =
+        val_push(val_ensure(a, changed, "status.reservedFor", VAL_LIST), val_new_map(a));
+    val_set_str(a, consumer, "resource", "pods");
+    val_set_str(a, consumer, "name", meta_name(pod));
+    val_set_str(a, consumer, "uid", meta_uid(pod));
+    act_update(s, CLAIMS, "status", claim, changed);
+}
+
+static void sync_pod(struct sync *s, const struct val *pod)
+{
+    struct arena *a = s->arena;
+    struct val *patch = val_new_map(a);
+    VAL_EACH (entry, val_at(pod, "spec.resourceClaims")) {
+        const struct val *source = source_of(pod, entry);
+        const char *name = val_str(source, "resourceClaimName");
+        const struct val *claim = cached_get(s->cache, CLAIMS, s->namespace, name);
+        if (source == entry || (source != NULL && name[0] == '\0') ||
+            meta_is_controlled_by(claim, pod)) {
+            reserve(s, pod, claim);
+            continue;
+        }
+        claim = find_generated(s, pod, entry);
+        if (claim == NULL) {
+            create_claim(s, pod, entry);
+            continue;
+        }
+        struct val *status = val_push(
+            val_ensure(a, patch, "status.resourceClaimStatuses", VAL_LIST), val_new_map(a));
+        val_carry(a, status, entry, "name");
+        val_set_str(a, status, "resourceClaimName", meta_name(claim));
+    }
+    if (patch->len > 0) {
+        act_patch(s, KUBE_RESOURCE(pods), "status", pod, ACTION_STRATEGIC_PATCH, patch);
+    }
+}
+
+/* The cache may lag, so only the server can say that a pod is gone. */
+static bool has_left(struct sync *s, const struct val *consumer)
+{
+    const char *name = val_str(consumer, "name");
+    const char *uid = val_str(consumer, "uid");
+    if (val_has(consumer, "apiGroup") || !val_str_is(consumer, "resource", "pods")) {
+        return false;
+    }
+    const struct val *pod = cached_get(s->cache, KUBE_RESOURCE(pods), s->namespace, name);
+    if (str_eq(meta_uid(pod), uid)) {
+        return will_not_run(pod);
+    }
+    for (const struct action *asked = s->previous; asked != NULL; asked = asked->next) {
+        if (asked->memo != NULL && str_eq(asked->memo, uid) &&
+            (asked->code == 404 || action_succeeded(asked))) {
+            sync_enqueue_at(s, s->key, s->now_us + RECHECK_US);
+            return asked->code == 404 || !str_eq(meta_uid(asked->reply), uid);
+        }
+    }
+    act_call(s, "GET", KUBE_RESOURCE(pods), s->namespace, name, "", NULL)->memo =
+        str_copy(s->arena, uid);
+    return false;
+}
+
+static void remove_finalizer(struct sync *s, const struct val *claim)
+{
+    struct val *changed = val_clone(s->arena, claim);
+    struct val *finalizers = val_at(changed, "metadata.finalizers");
+    val_detach(finalizers, val_find(finalizers, "", FINALIZER));
+    act_update(s, CLAIMS, "", claim, changed);
+}
+
+/* One write a sync: the reservations and the allocation, then the finalizer, then the claim. */
+static void sync_claim(struct sync *s, const struct val *claim)
+{
+    struct val *changed = val_clone(s->arena, claim);
+    struct val *consumers = val_at(changed, "status.reservedFor");
+    bool was_used = val_first(consumers) != NULL;
+    VAL_EACH (consumer, consumers) {
+        if (has_left(s, consumer)) {
+            val_detach(consumers, consumer);
+        }
+    }
+    bool is_unused = val_first(consumers) == NULL;
+    bool is_protected = meta_has_finalizer(claim, FINALIZER);
+    if (is_unused && is_protected && (was_used || meta_is_deleting(claim))) {
+        val_remove(changed, "status");
+    }
+    struct action *update = act_update(s, CLAIMS, "status", claim, changed);
+    if (update != NULL || !is_unused) {
+        if (update != NULL) {
+            update->wants_result = true;
+        }
+        return;
+    }
+    /* At other times a finalizer without an allocation means that the scheduler is at work. */
+    bool was_freed = s->previous != NULL || meta_is_deleting(claim);
+    const struct val *owner = cached_get(s->cache, KUBE_RESOURCE(pods), s->namespace,
+                                         val_str(meta_controller(claim), "name"));
+    if (is_protected && was_freed && !val_has(claim, "status.allocation")) {
+        remove_finalizer(s, claim);
+    } else if (owner != NULL && meta_is_controlled_by(claim, owner) && will_not_run(owner) &&
+               !meta_is_deleting(claim)) {
+        act_delete(s, CLAIMS, claim);
+    }
+}
+
+static void sync_key(struct sync *s)
+{
+    if (str_starts(s->name, CLAIM_KEY)) {
+        const struct val *claim =
+            cached_get(s->cache, CLAIMS, s->namespace, s->name + strlen(CLAIM_KEY));
+        if (claim != NULL) {
+            sync_claim(s, claim);
+        }
+        return;
+    }
+    const struct val *pod = sync_object(s, KUBE_RESOURCE(pods));
+    if (pod != NULL && !meta_is_deleting(pod) && !pod_has_ended(pod)) {
+        sync_pod(s, pod);
+    }
+}
+
+static void enqueue_claim(struct sync *s, const char *namespace, const char *name)
+{
+    sync_enqueue_name(s, namespace, str_printf(s->arena, CLAIM_KEY "%s", name));
+}
+
+static void on_pod(struct sync *s, const struct val *before, const struct val *after)
+{
+    const struct val *pod = after != NULL ? after : before;
+    bool is_over = after == NULL || will_not_run(pod);
+    VAL_EACH (entry, val_at(pod, "spec.resourceClaims")) {
+        if (is_over) {
+            enqueue_claim(s, meta_namespace(pod),
+                          val_str(source_of(pod, entry), "resourceClaimName"));
+        } else {
+            sync_enqueue_object(s, NULL, pod);
+        }
+    }
+    const char *extended = val_str(pod, "status.extendedResourceClaimStatus.resourceClaimName");
+    if (is_over && extended[0] != '\0') {
+        enqueue_claim(s, meta_namespace(pod), extended);
+    }
+}
+
+static void enqueue_users(struct sync *s, const struct val *object, const char *field)
+{
+    struct objects pods =
+        cached_list(s->cache, s->arena, KUBE_RESOURCE(pods), meta_namespace(object));
+    for (size_t i = 0; i < pods.n; i++) {
+        if (val_find(val_at(pods.items[i], "spec.resourceClaims"), field, meta_name(object)) !=
+            NULL) {
+            sync_enqueue_object(s, NULL, pods.items[i]);
+        }
+    }
+}
+
+static void on_claim(struct sync *s, const struct val *before, const struct val *after)
+{
+    sync_enqueue_owner(s, before, after);
+    if (after != NULL) {
+        enqueue_claim(s, meta_namespace(after), meta_name(after));
+    }
+    if (!val_has(before, "status.allocation") && val_has(after, "status.allocation") &&
+        meta_annotation(after, ENTRY_ANNOTATION) == NULL) {
+        enqueue_users(s, after, "resourceClaimName");
+    }
+}
+
+static void on_template(struct sync *s, const struct val *before, const struct val *after)
+{
+    if (before == NULL) {
+        enqueue_users(s, after, "resourceClaimTemplateName");
+    }
+}
+
+static const struct controller_watch watches[] = {
+    {KUBE_RESOURCE(pods), on_pod},
+    {CLAIMS, on_claim},
+    {KUBE_RESOURCE(resourceclaimtemplates), on_template},
+    {0},
+};
+
+const struct controller resource_claim_controller = {
+    .name = "resourceclaim-controller",
+    .alias = "resource-claim-controller",
+    .account = "resource-claim-controller",
+    .component = "resource_claim",
+    .watches = watches,
+    .sync = sync_key,
+};

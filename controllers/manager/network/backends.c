@@ -1,0 +1,160 @@
+/* backends.c - follow the pods of each Service, and resolve their addresses and ports. */
+#include "controllers/manager/network/backends.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/pod.h"
+#include "base/mem.h"
+
+void *backends_create(const struct controller_settings *settings)
+{
+    (void)settings;
+    return xcalloc(1, sizeof(struct backends));
+}
+
+void backends_destroy(void *state)
+{
+    struct backends *backends = state;
+    selection_deinit(&backends->selection);
+    records_clear(&backends->triggers);
+    links_clear(&backends->slices);
+    records_clear(&backends->balanced);
+    free(backends);
+}
+
+void backends_on_service(struct sync *s, const struct val *before, const struct val *after)
+{
+    struct backends *backends = s->state;
+    selection_note_holder(s, &backends->selection, before, after);
+    if (after == NULL) {
+        records_remove(&backends->triggers, meta_key(s->arena, before));
+    }
+}
+
+void backends_on_pod(struct sync *s, const struct val *before, const struct val *after)
+{
+    static const char *const paths[] = {
+        "metadata.uid",  "metadata.labels", "metadata.deletionTimestamp",
+        "spec.nodeName", "status.podIPs",   "status.phase"};
+    struct backends *backends = s->state;
+    bool matters = pod_is_ready(before) != pod_is_ready(after);
+    for (size_t i = 0; i < ARRAY_LEN(paths) && !matters; i++) {
+        matters = !val_equal(val_at(before, paths[i]), val_at(after, paths[i]));
+    }
+    if (matters) {
+        selection_note_pod(s, &backends->selection, before, after);
+    }
+}
+
+bool backends_are_selected(const struct val *service)
+{
+    return val_count(service, "spec.selector") > 0 &&
+           !val_str_is(service, "spec.type", "ExternalName");
+}
+
+struct val *backends_new_object(struct arena *a, const struct val *service)
+{
+    struct val *object = val_new_map(a);
+    val_carry(a, object, service, "metadata.namespace");
+    val_carry(a, object, service, "metadata.labels");
+    meta_set_label(a, object, "service.kubernetes.io/headless",
+                   val_str_is(service, "spec.clusterIP", "None") ? "" : NULL);
+    return object;
+}
+
+const char *backends_trigger_time(struct sync *s, const struct val *service, struct objects pods)
+{
+    struct backends *backends = s->state;
+    int64_t *latest_us = records_ensure(&backends->triggers, s->key, sizeof(*latest_us));
+    const int64_t known_us = *latest_us;
+    int64_t earliest_us = INT64_MAX;
+    for (size_t i = 0; i < pods.n; i++) {
+        int64_t time_us =
+            timestamp_at(meta_condition(pods.items[i], "Ready"), "lastTransitionTime");
+        earliest_us = time_us > known_us && time_us < earliest_us ? time_us : earliest_us;
+        *latest_us = time_us > *latest_us ? time_us : *latest_us;
+    }
+    if (known_us == 0) {
+        earliest_us = meta_created_us(service);
+        *latest_us = earliest_us > *latest_us ? earliest_us : *latest_us;
+    }
+    return earliest_us != INT64_MAX ? timestamp_text(s->arena, earliest_us, TIMESTAMP_SECONDS)
+                                    : NULL;
+}
+
+const char *backend_address(struct arena *a, const struct val *pod, const char *family)
+{
+    VAL_EACH (entry, val_at(pod, "status.podIPs")) {
+        struct ip ip;
+        if (ip_parse(val_slice(entry, "ip"), &ip) && str_eq(ip_family(&ip), family)) {
+            return pod_has_ended(pod) ? NULL : ip_text(a, &ip);
+        }
+    }
+    return NULL;
+}
+
+struct val *backend_identity(struct arena *a, const struct val *service, const struct val *pod)
+{
+    struct val *identity = val_new_map(a);
+    if (val_str_is(pod, "spec.subdomain", meta_name(service))) {
+        val_add_nonempty(a, identity, "hostname", val_str(pod, "spec.hostname"));
+    }
+    val_add_nonempty(a, identity, "nodeName", val_str(pod, "spec.nodeName"));
+    struct val *target = val_add(identity, "targetRef", meta_object_reference(a, pod));
+    val_remove(target, "apiVersion");
+    val_remove(target, "resourceVersion");
+    return identity;
+}
+
+static int64_t named_port(const struct val *containers, bool sidecars_only,
+                          const struct val *wanted)
+{
+    VAL_EACH (container, containers) {
+        const struct val *port =
+            val_find(val_at(container, "ports"), "name", val_str(wanted, "targetPort"));
+        if (val_str_is(port, "protocol", val_str(wanted, "protocol")) &&
+            (!sidecars_only || pod_is_sidecar(container))) {
+            return val_int(port, "containerPort");
+        }
+    }
+    return 0;
+}
+
+static int64_t target_port(const struct val *pod, const struct val *wanted)
+{
+    if (!val_is(val_at(wanted, "targetPort"), VAL_STRING)) {
+        return val_int(wanted, "targetPort");
+    }
+    int64_t number = named_port(val_at(pod, "spec.containers"), false, wanted);
+    return number != 0 ? number : named_port(val_at(pod, "spec.initContainers"), true, wanted);
+}
+
+struct val *backend_ports(struct arena *a, const struct val *service, const struct val *pod)
+{
+    struct val *ports = val_new_list(a);
+    VAL_EACH (wanted, val_at(service, "spec.ports")) {
+        int64_t number = target_port(pod, wanted);
+        if (number != 0) {
+            struct val *port = val_push(ports, val_clone(a, wanted));
+            val_remove(port, "targetPort");
+            val_remove(port, "nodePort");
+            val_set_int(a, port, "port", number);
+        }
+    }
+    return ports;
+}
+
+const char *backend_ports_key(struct arena *a, const struct val *ports)
+{
+    struct val *texts = val_new_list(a);
+    VAL_EACH (port, ports) {
+        const char *text =
+            str_printf(a, "%s %" PRId64 " %s %s", val_str(port, "name"), val_int(port, "port"),
+                       val_str(port, "protocol"), val_str(port, "appProtocol"));
+        val_push(texts, val_new_str(a, text));
+    }
+    val_sort_strings(texts);
+    return kube_json_text(a, texts);
+}

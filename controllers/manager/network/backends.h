@@ -1,0 +1,45 @@
+/* backends.h - the pods behind a Service, with their addresses and ports.
+ *
+ * What        The state and the facts that Endpoints and EndpointSlices are both made from.
+ * Callers     endpoints.c, endpoint_slice.c.
+ * Thread      the manager's.
+ */
+#ifndef CONTROLLERS_MANAGER_NETWORK_BACKENDS_H
+#define CONTROLLERS_MANAGER_NETWORK_BACKENDS_H
+
+#include "controllers/frame/selection.h"
+
+#define ENDPOINTS_TRIGGER_ANNOTATION "endpoints.kubernetes.io/last-change-trigger-time"
+#define ENDPOINTS_LEADER_ANNOTATION "control-plane.alpha.kubernetes.io/leader"
+#define ENDPOINTS_REPAIR_US TIMESTAMP_SECOND /* until an edit by another writer is undone */
+
+struct backends {
+    struct selection selection;
+    struct dict triggers; /* records: the time of each Service's latest known change */
+    struct dict slices;   /* EndpointSlices only: links from a Service's key */
+    struct dict balanced; /* likewise: records of the Services with automatic hints */
+};
+
+/* The parts of a controller whose state is a struct backends and whose keys are Services. */
+void *backends_create(const struct controller_settings *settings);
+void backends_destroy(void *state);
+controller_changed_fn backends_on_service;
+controller_changed_fn backends_on_pod;
+
+/* Whether the endpoints of the Service come from its selector. */
+bool backends_are_selected(const struct val *service);
+/* A new object with the namespace and labels that the endpoints of the Service have. */
+struct val *backends_new_object(struct arena *a, const struct val *service);
+/* The time of the earliest change since the last call, or NULL. Proxies measure their lag by it. */
+const char *backends_trigger_time(struct sync *s, const struct val *service, struct objects pods);
+
+/* NULL when the pod has no address of the family, or has ended. */
+const char *backend_address(struct arena *a, const struct val *pod, const char *family);
+/* A new map with targetRef, nodeName and hostname. */
+struct val *backend_identity(struct arena *a, const struct val *service, const struct val *pod);
+/* The Service's ports with the pod's numbers. A named port that the pod lacks is left out. */
+struct val *backend_ports(struct arena *a, const struct val *service, const struct val *pod);
+/* A text that is equal for equal sets of ports. */
+const char *backend_ports_key(struct arena *a, const struct val *ports);
+
+#endif

@@ -1,0 +1,146 @@
+/* endpoint_slice.c - keep EndpointSlices for each Service with a selector.
+ *
+ * A key is a Service. The garbage collector removes the slices of a deleted one.
+ */
+#include "api/kube/object/pod.h"
+#include "controllers/manager/all.h"
+#include "controllers/manager/network/hints.h"
+#include "controllers/manager/network/slices.h"
+
+#define MANAGER "endpointslice-controller.k8s.io"
+
+enum hint_state { HINTS_UNREPORTED, HINTS_ON, HINTS_OFF };
+
+static struct val *endpoint_of(struct sync *s, const struct val *service, const struct val *pod,
+                               const char *family)
+{
+    struct arena *a = s->arena;
+    const bool publish_all = val_bool(service, "spec.publishNotReadyAddresses");
+    const char *address = backend_address(a, pod, family);
+    const struct val *node =
+        cached_get(s->cache, KUBE_RESOURCE(nodes), "", val_str(pod, "spec.nodeName"));
+    if (address == NULL || (node == NULL && !publish_all)) {
+        return NULL;
+    }
+    const bool serving = pod_is_ready(pod);
+    const bool terminating = meta_is_deleting(pod);
+    struct val *endpoint = backend_identity(a, service, pod);
+    val_push(val_add(endpoint, "addresses", val_new_list(a)), val_new_str(a, address));
+    val_set_bool(a, endpoint, "conditions.ready", publish_all || (serving && !terminating));
+    val_set_bool(a, endpoint, "conditions.serving", serving);
+    val_set_bool(a, endpoint, "conditions.terminating", terminating);
+    val_add_nonempty(a, endpoint, "zone", hints_zone_of(node));
+    if (!hints_are_automatic(service)) {
+        hints_set_preferred(a, service, endpoint);
+    }
+    return endpoint;
+}
+
+static void report_hints(struct sync *s, const struct val *service, const char *family,
+                         const char *obstacle)
+{
+    struct backends *backends = s->state;
+    enum hint_state *by_family =
+        records_ensure(&backends->balanced, s->key, 2 * sizeof(*by_family));
+    enum hint_state *state = &by_family[str_eq(family, "IPv6")];
+    if (obstacle != NULL && *state != HINTS_OFF) {
+        act_event(s, service, "Warning", "TopologyAwareHintsDisabled", "%s, addressType: %s",
+                  obstacle, family);
+    } else if (obstacle == NULL && *state != HINTS_ON) {
+        act_event(s, service, "Normal", "TopologyAwareHintsEnabled",
+                  "Topology Aware Hints has been enabled, addressType: %s", family);
+    }
+    *state = obstacle != NULL ? HINTS_OFF : HINTS_ON;
+}
+
+static void plan_family(struct sync *s, struct slice_plan *plan, struct objects pods,
+                        const char *family)
+{
+    const struct val *service = plan->owner;
+    struct val **ready = xarena_calloc(s->arena, pods.n, sizeof(*ready));
+    size_t n_ready = 0;
+    bool empty = true;
+    for (size_t i = 0; i < pods.n; i++) {
+        struct val *endpoint = endpoint_of(s, service, pods.items[i], family);
+        if (endpoint != NULL) {
+            slices_want(plan, family, backend_ports(s->arena, service, pods.items[i]), endpoint);
+            empty = false;
+        }
+        if (val_bool(endpoint, "conditions.ready")) {
+            ready[n_ready++] = endpoint;
+        }
+    }
+    if (empty) {
+        slices_want(plan, family, NULL, NULL);
+    }
+    if (hints_are_automatic(service)) {
+        report_hints(s, service, family, hints_balance(s, ready, n_ready));
+    }
+}
+
+static void sync_service(struct sync *s)
+{
+    struct backends *backends = s->state;
+    const struct val *service = sync_object(s, KUBE_RESOURCE(services));
+    if (!hints_are_automatic(service)) {
+        records_remove(&backends->balanced, s->key);
+    }
+    if (!backends_are_selected(service)) {
+        return;
+    }
+    struct objects pods = selection_pods(s, &backends->selection);
+    struct slice_plan plan = {
+        .owner = service,
+        .manager = MANAGER,
+        .model = backends_new_object(s->arena, service),
+        .trigger_time = backends_trigger_time(s, service, pods),
+        .endpoints_max = s->settings->slice_endpoints_max,
+        .groups.arena = s->arena,
+    };
+    VAL_EACH (family, val_at(service, "spec.ipFamilies")) {
+        plan_family(s, &plan, pods, val_str(family, ""));
+    }
+    slices_apply(s, &plan, &backends->slices);
+}
+
+static void on_slice(struct sync *s, const struct val *before, const struct val *after)
+{
+    struct backends *backends = s->state;
+    slices_note(s, &backends->slices, MANAGER, before, after);
+}
+
+static void on_node(struct sync *s, const struct val *before, const struct val *after)
+{
+    struct backends *backends = s->state;
+    if (before == NULL || after == NULL || !str_eq(hints_zone_of(before), hints_zone_of(after))) {
+        struct objects pods = cached_on_node(s->cache, s->arena, KUBE_RESOURCE(pods),
+                                             meta_name(after != NULL ? after : before));
+        for (size_t i = 0; i < pods.n; i++) {
+            selection_note_pod(s, &backends->selection, NULL, pods.items[i]);
+        }
+    }
+    if (backends->balanced.n > 0 && hints_depend_on(before, after)) {
+        DICT_EACH (service, &backends->balanced) {
+            sync_enqueue(s, str_of_slice(s->arena, service->key));
+        }
+    }
+}
+
+static const struct controller_watch watches[] = {
+    {KUBE_RESOURCE(services), backends_on_service},
+    {KUBE_RESOURCE(pods), backends_on_pod},
+    {KUBE_RESOURCE(endpointslices), on_slice},
+    {KUBE_RESOURCE(nodes), on_node},
+    {0},
+};
+
+const struct controller endpoint_slice_controller = {
+    .name = "endpointslice-controller",
+    .alias = "endpointslice",
+    .account = "endpointslice-controller",
+    .component = "endpoint-slice-controller",
+    .watches = watches,
+    .sync = sync_service,
+    .create = backends_create,
+    .destroy = backends_destroy,
+};

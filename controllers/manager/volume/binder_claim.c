@@ -1,0 +1,297 @@
+/* binder_claim.c - find a volume for a claim, or ask a provisioner for one.
+ *
+ * A binding takes four writes, one in each sync: the volume's claimRef, its phase, the claim's
+ * volumeName, and its status. A new leader can go on after any of them.
+ */
+#include "api/kube/object/quantity.h"
+#include "api/kube/object/selector.h"
+#include "controllers/manager/volume/binder.h"
+
+#define COMPLETED_ANNOTATION "pv.kubernetes.io/bind-completed"
+#define ATTRIBUTES_CLASS "spec.volumeAttributesClassName"
+
+static struct quantity capacity_of(const struct val *volume)
+{
+    return quantity_of(val_at(volume, "spec.capacity.storage"));
+}
+
+/* NULL when the volume can serve the claim. */
+static const char *mismatch(const struct val *volume, const struct val *claim, bool any_class)
+{
+    if (meta_is_deleting(volume)) {
+        return "the volume is marked for deletion";
+    }
+    if (quantity_cmp(capacity_of(volume),
+                     quantity_of(val_at(claim, "spec.resources.requests.storage"))) < 0) {
+        return "requested PV is too small";
+    }
+    if (!any_class && !str_eq(volume_class_name(volume), volume_class_name(claim))) {
+        return "storageClassName does not match";
+    }
+    if (!str_eq(val_str(volume, ATTRIBUTES_CLASS), val_str(claim, ATTRIBUTES_CLASS))) {
+        return "volumeAttributesClassName does not match";
+    }
+    if (!str_eq(val_str(volume, "spec.volumeMode"), val_str(claim, "spec.volumeMode"))) {
+        return "incompatible volumeMode";
+    }
+    VAL_EACH (mode, val_at(claim, "spec.accessModes")) {
+        if (!val_contains(val_at(volume, "spec.accessModes"), val_str(mode, ""))) {
+            return "incompatible accessMode";
+        }
+    }
+    return NULL;
+}
+
+static const struct val *find_reserved(struct sync *s, const struct val *claim)
+{
+    const struct binder *binder = s->state;
+    struct objects volumes = links_find(s, &binder->volumes, s->key, VOLUMES);
+    for (size_t i = 0; i < volumes.n; i++) {
+        if (volume_is_for(volumes.items[i], claim) &&
+            mismatch(volumes.items[i], claim, true) == NULL) {
+            return volumes.items[i];
+        }
+    }
+    return NULL;
+}
+
+/* Fewer access modes count before a smaller size. */
+static bool wastes_less(const struct val *x, const struct val *y)
+{
+    size_t modes_x = val_count(x, "spec.accessModes");
+    size_t modes_y = val_count(y, "spec.accessModes");
+    return modes_x != modes_y ? modes_x < modes_y
+                              : quantity_cmp(capacity_of(x), capacity_of(y)) < 0;
+}
+
+/* The offer keeps claims that are synced at the same time from all choosing one volume. */
+static const struct val *take_free(struct sync *s, const struct val *claim)
+{
+    struct binder *binder = s->state;
+    if (s->previous != NULL && s->previous->resource == VOLUMES) {
+        records_remove(&binder->offers, s->previous->name);
+    }
+    const struct val *selector = val_at(claim, "spec.selector");
+    struct objects volumes = links_find(s, &binder->volumes, binder_pool(s->arena, claim), VOLUMES);
+    const struct val *best = NULL;
+    for (size_t i = 0; i < volumes.n; i++) {
+        const struct val *volume = volumes.items[i];
+        const int64_t *until_us = records_find(&binder->offers, meta_name(volume));
+        bool is_free = (until_us == NULL || *until_us <= s->now_us) &&
+                       !val_has(volume, "spec.claimRef") &&
+                       val_str_is(volume, "status.phase", "Available");
+        if (is_free && mismatch(volume, claim, false) == NULL &&
+            (selector == NULL || selector_object_matches(selector, meta_labels(volume))) &&
+            (best == NULL || wastes_less(volume, best))) {
+            best = volume;
+        }
+    }
+    if (best != NULL) {
+        int64_t *until_us = records_ensure(&binder->offers, meta_name(best), sizeof(*until_us));
+        *until_us = s->now_us + BINDER_RETRY_US;
+    }
+    return best;
+}
+
+/* `volume` is NULL unless the phase is Bound. After the binding, size and attributes class are
+ * the resizer's to report. */
+static struct action *set_status(struct sync *s, const struct val *claim, const char *phase,
+                                 const struct val *volume)
+{
+    struct arena *a = s->arena;
+    struct val *next = val_clone(a, claim);
+    struct val *status = val_ensure(a, next, "status", VAL_MAP);
+    val_carry(a, status, val_at(volume, "spec"), "accessModes");
+    if (volume == NULL || !val_str_is(status, "phase", phase)) {
+        val_carry(a, status, val_at(volume, "spec"), "capacity");
+        const char *size =
+            meta_annotation(volume, "volume.alpha.kubernetes.io/pre-resize-capacity");
+        struct quantity parsed;
+        if (size != NULL && quantity_parse(slice_str(size), &parsed) == NULL) {
+            val_set_str(a, status, "capacity.storage", size);
+        }
+    }
+    if (volume == NULL || val_str_is(status, "phase", "Pending")) {
+        val_set(a, status, "currentVolumeAttributesClassName",
+                val_clone(a, val_at(volume, ATTRIBUTES_CLASS)));
+    }
+    val_set_str(a, status, "phase", phase);
+    return act_update(s, CLAIMS, "status", claim, next);
+}
+
+static void bind_next_step(struct sync *s, const struct val *claim, const struct val *volume)
+{
+    struct arena *a = s->arena;
+    if (!val_str_is(volume, "spec.claimRef.uid", meta_uid(claim))) {
+        struct val *next = val_clone(a, volume);
+        val_set(a, next, "spec.claimRef", meta_object_reference(a, claim));
+        if (!val_has(volume, "spec.claimRef")) {
+            meta_set_annotation(a, next, BINDER_CHOSEN_ANNOTATION, "yes");
+        }
+        act_update(s, VOLUMES, "", volume, next);
+    } else if (binder_set_phase(s, volume, "Bound", "") == NULL) {
+        struct val *next = val_clone(a, claim);
+        if (!val_has(claim, "spec.volumeName")) {
+            val_set_str(a, next, "spec.volumeName", meta_name(volume));
+            meta_set_annotation(a, next, BINDER_CHOSEN_ANNOTATION, "yes");
+        }
+        meta_set_annotation(a, next, COMPLETED_ANNOTATION, "yes");
+        if (act_update(s, CLAIMS, "", claim, next) == NULL) {
+            set_status(s, claim, "Bound", volume);
+        }
+    }
+}
+
+static bool is_default(const struct val *class)
+{
+    const struct val *annotations = val_at(class, "metadata.annotations");
+    return val_str_is(val_get(annotations, "storageclass.kubernetes.io/is-default-class"), "",
+                      "true") ||
+           val_str_is(val_get(annotations, "storageclass.beta.kubernetes.io/is-default-class"), "",
+                      "true");
+}
+
+/* A claim that was made while there was no default class gets the newest one. */
+static bool assign_default_class(struct sync *s, const struct val *claim)
+{
+    if (val_has(claim, "spec.storageClassName") ||
+        meta_annotation(claim, "volume.beta.kubernetes.io/storage-class") != NULL) {
+        return false;
+    }
+    struct objects classes = cached_list(s->cache, s->arena, KUBE_RESOURCE(storageclasses), "");
+    objects_sort_by_name(classes);
+    const struct val *newest = NULL;
+    for (size_t i = 0; i < classes.n; i++) {
+        if (is_default(classes.items[i]) &&
+            meta_created_us(classes.items[i]) > meta_created_us(newest)) {
+            newest = classes.items[i];
+        }
+    }
+    if (newest != NULL) {
+        struct val *next = val_clone(s->arena, claim);
+        val_set_str(s->arena, next, "spec.storageClassName", meta_name(newest));
+        act_update(s, CLAIMS, "", claim, next);
+    }
+    return newest != NULL;
+}
+
+static void provision(struct sync *s, const struct val *claim, const struct val *class)
+{
+    const char *driver = volume_migrated_driver(val_str(class, "provisioner"));
+    driver = driver != NULL ? driver : val_str(class, "provisioner");
+    if (class == NULL) {
+        act_event(s, claim, "Warning", "ProvisioningFailed",
+                  "storageclass.storage.k8s.io \"%s\" not found", volume_class_name(claim));
+        return;
+    }
+    if (str_starts(driver, "kubernetes.io/")) {
+        act_event(s, claim, "Warning", "ProvisioningFailed", "no volume plugin matched name: %s",
+                  driver);
+        return;
+    }
+    struct val *next = val_clone(s->arena, claim);
+    meta_set_annotation(s->arena, next, "volume.beta.kubernetes.io/storage-provisioner", driver);
+    meta_set_annotation(s->arena, next, "volume.kubernetes.io/storage-provisioner", driver);
+    if (act_update(s, CLAIMS, "", claim, next) == NULL) {
+        act_event(s, claim, "Normal", "ExternalProvisioning",
+                  "Waiting for a volume to be created either by the external provisioner '%s' or "
+                  "manually by the system administrator. If volume creation is delayed, please "
+                  "verify that the provisioner is running and correctly registered.",
+                  driver);
+    }
+}
+
+static void report_wait_for_pod(struct sync *s, const struct val *claim)
+{
+    const char *pods = binder_user_names(s, s->key, true);
+    if (pods[0] == '\0') {
+        act_event(s, claim, "Normal", "WaitForFirstConsumer",
+                  "waiting for first consumer to be created before binding");
+    } else {
+        act_event(s, claim, "Normal", "WaitForPodScheduled", "waiting for %s %s to be scheduled",
+                  strchr(pods, ',') != NULL ? "pods" : "pod", pods);
+    }
+}
+
+static void seek_any_volume(struct sync *s, const struct val *claim)
+{
+    const struct val *class =
+        cached_get(s->cache, KUBE_RESOURCE(storageclasses), "", volume_class_name(claim));
+    const bool scheduler_chooses = val_str_is(class, "volumeBindingMode", "WaitForFirstConsumer");
+    const struct val *volume = find_reserved(s, claim);
+    if (volume == NULL && !scheduler_chooses) {
+        volume = take_free(s, claim);
+    }
+    if (volume != NULL) {
+        bind_next_step(s, claim, volume);
+    } else if (scheduler_chooses &&
+               meta_annotation(claim, "volume.kubernetes.io/selected-node") == NULL) {
+        report_wait_for_pod(s, claim);
+        set_status(s, claim, "Pending", NULL);
+    } else if (volume_class_name(claim)[0] != '\0') {
+        if (!s->settings->never_provisions) {
+            provision(s, claim, class);
+        }
+    } else if (!assign_default_class(s, claim)) {
+        act_event(s, claim, "Normal", "FailedBinding",
+                  "no persistent volumes available for this claim and no storage class is set");
+        set_status(s, claim, "Pending", NULL);
+    }
+}
+
+static void seek_named_volume(struct sync *s, const struct val *claim)
+{
+    const struct val *volume = volume_of_claim(s, claim);
+    const bool is_free = volume != NULL && !val_has(volume, "spec.claimRef");
+    const char *fault = is_free ? mismatch(volume, claim, false) : NULL;
+    if ((is_free && fault == NULL) || volume_is_for(volume, claim)) {
+        bind_next_step(s, claim, volume);
+        return;
+    }
+    if (fault != NULL) {
+        act_event(s, claim, "Warning", "VolumeMismatch",
+                  "Cannot bind to requested volume \"%s\": %s", meta_name(volume), fault);
+    } else if (volume != NULL) {
+        act_event(s, claim, "Warning", "FailedBinding",
+                  "volume \"%s\" already bound to a different claim.", meta_name(volume));
+    }
+    set_status(s, claim, "Pending", NULL);
+}
+
+static void lose(struct sync *s, const struct val *claim, const char *reason, const char *message)
+{
+    act_on_success(s, set_status(s, claim, "Lost", NULL), claim, reason, "%s", message)->type =
+        "Warning";
+}
+
+static void check_binding(struct sync *s, const struct val *claim)
+{
+    const struct val *volume = volume_of_claim(s, claim);
+    if (!val_has(claim, "spec.volumeName")) {
+        lose(s, claim, "ClaimLost",
+             "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!");
+    } else if (volume == NULL) {
+        lose(s, claim, "ClaimLost",
+             "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
+    } else if (!val_has(volume, "spec.claimRef") ||
+               val_str_is(volume, "spec.claimRef.uid", meta_uid(claim))) {
+        bind_next_step(s, claim, volume);
+    } else {
+        lose(s, claim, "ClaimMisbound",
+             "Two claims are bound to the same volume, this one is bound incorrectly");
+    }
+}
+
+void binder_sync_claim(struct sync *s, const struct val *claim)
+{
+    if (meta_annotation(claim, COMPLETED_ANNOTATION) != NULL) {
+        check_binding(s, claim);
+        return;
+    }
+    sync_enqueue_at(s, s->key, s->now_us + BINDER_RETRY_US);
+    if (val_has(claim, "spec.volumeName")) {
+        seek_named_volume(s, claim);
+    } else {
+        seek_any_volume(s, claim);
+    }
+}

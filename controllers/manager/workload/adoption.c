@@ -1,0 +1,151 @@
+/* adoption.c - adopt and release objects by patching their owner references. */
+#include "controllers/manager/workload/adoption.h"
+
+#include "api/kube/object/selector.h"
+
+static bool selects(const struct kube_resource *resource, const struct val *owner,
+                    const struct val *child)
+{
+    const struct val *selector = val_at(owner, "spec.selector");
+    return resource == KUBE_RESOURCE(replicationcontrollers)
+               ? selector_map_matches(selector, meta_labels(child))
+               : selector_object_matches(selector, meta_labels(child));
+}
+
+static bool belongs(const struct adoption *adoption, const struct val *child)
+{
+    return selects(adoption->owner_resource, adoption->owner, child) &&
+           (adoption->fits == NULL || adoption->fits(adoption->owner, child));
+}
+
+static bool may_move(const struct adoption *adoption, const struct val *child)
+{
+    return !meta_is_deleting(adoption->owner) &&
+           (adoption->matters == NULL || adoption->matters(child));
+}
+
+static void send_reference(struct sync *s, const struct adoption *adoption, const struct val *child,
+                           struct val *patch, struct val *reference)
+{
+    val_push(val_ensure(s->arena, patch, "metadata.ownerReferences", VAL_LIST), reference);
+    act_patch(s, adoption->child_resource, "", child, ACTION_STRATEGIC_PATCH, patch)
+        ->with_previous = true;
+}
+
+static void release(struct sync *s, const struct adoption *adoption, const struct val *child)
+{
+    struct arena *a = s->arena;
+    struct val *patch = adoption->finalizer != NULL
+                            ? adoption_finalizer_removal(a, adoption->finalizer)
+                            : val_new_map(a);
+    struct val *reference = val_new_map(a);
+    val_set_str(a, reference, "$patch", "delete");
+    val_set_str(a, reference, "uid", meta_uid(adoption->owner));
+    send_reference(s, adoption, child, patch, reference);
+}
+
+static void adopt(struct sync *s, const struct adoption *adoption, struct objects orphans)
+{
+    struct arena *a = s->arena;
+    const struct action *live = workload_last_read(s, adoption->owner_resource, s->name);
+    if (live == NULL) {
+        act_call(s, "GET", adoption->owner_resource, s->namespace, s->name, "", NULL);
+        return;
+    }
+    if (!str_eq(meta_uid(live->reply), meta_uid(adoption->owner)) ||
+        meta_is_deleting(live->reply)) {
+        return;
+    }
+    for (size_t i = 0; i < orphans.n; i++) {
+        struct val *patch = val_new_map(a);
+        if (adoption->finalizer != NULL) {
+            val_push(val_ensure(a, patch, "metadata.finalizers", VAL_LIST),
+                     val_new_str(a, adoption->finalizer));
+        }
+        send_reference(s, adoption, orphans.items[i], patch,
+                       meta_controller_reference(a, adoption->owner));
+    }
+}
+
+bool adoption_claim(struct sync *s, const struct adoption *adoption, struct objects *out)
+{
+    bool settled = true;
+    struct objects children = adoption_children(s, adoption->child_resource, adoption->owner);
+    *out = (struct objects){.items = children.items};
+    for (size_t i = 0; i < children.n; i++) {
+        if (belongs(adoption, children.items[i])) {
+            out->items[out->n++] = children.items[i];
+        } else if (may_move(adoption, children.items[i])) {
+            release(s, adoption, children.items[i]);
+            settled = false;
+        }
+    }
+    struct objects orphans =
+        cached_orphans(s->cache, s->arena, adoption->child_resource, s->namespace);
+    struct objects wanted = {.items = orphans.items};
+    for (size_t i = 0; i < orphans.n; i++) {
+        const struct val *orphan = orphans.items[i];
+        if (belongs(adoption, orphan) && !meta_is_deleting(orphan) && may_move(adoption, orphan)) {
+            wanted.items[wanted.n++] = orphan;
+        }
+    }
+    if (wanted.n > 0) {
+        adopt(s, adoption, wanted);
+    }
+    return settled && wanted.n == 0;
+}
+
+struct objects adoption_children(const struct sync *s, const struct kube_resource *resource,
+                                 const struct val *owner)
+{
+    const char *uid = meta_uid(owner);
+    const char *namespace = meta_namespace(owner);
+    struct objects owned = cached_owned_by(s->cache, s->arena, resource, uid);
+    struct objects children = objects_with_room(s->arena, owned.n);
+    for (size_t i = 0; i < owned.n; i++) {
+        if (val_str_is(meta_controller(owned.items[i]), "uid", uid) &&
+            str_eq(meta_namespace(owned.items[i]), namespace)) {
+            children.items[children.n++] = owned.items[i];
+        }
+    }
+    return children;
+}
+
+const struct val *adoption_owner(const struct sync *s, const struct kube_resource *resource,
+                                 const struct val *child)
+{
+    const char *name = val_str(meta_controller(child), "name");
+    const struct val *owner = cached_get(s->cache, resource, meta_namespace(child), name);
+    return meta_is_controlled_by(child, owner) ? owner : NULL;
+}
+
+static bool is_orphan(const struct val *child)
+{
+    return child != NULL && meta_controller(child) == NULL;
+}
+
+void adoption_enqueue(struct sync *s, const struct kube_resource *owners, const struct val *before,
+                      const struct val *after)
+{
+    sync_enqueue_owner(s, before, after);
+    /* An orphan that goes counts too, because an owner may be waiting to adopt it. */
+    const struct val *orphan = after != NULL ? after : before;
+    if (!is_orphan(orphan) || (after != NULL && is_orphan(before) &&
+                               val_equal(meta_labels(before), meta_labels(after)))) {
+        return;
+    }
+    struct objects all = cached_list(s->cache, s->arena, owners, meta_namespace(orphan));
+    for (size_t i = 0; i < all.n; i++) {
+        if (selects(owners, all.items[i], orphan)) {
+            sync_enqueue_object(s, NULL, all.items[i]);
+        }
+    }
+}
+
+struct val *adoption_finalizer_removal(struct arena *a, const char *finalizer)
+{
+    struct val *patch = val_new_map(a);
+    val_push(val_ensure(a, patch, "metadata.$deleteFromPrimitiveList/finalizers", VAL_LIST),
+             val_new_str(a, finalizer));
+    return patch;
+}

@@ -1,0 +1,94 @@
+/* common.c - counts, deadlines and lists. */
+#include "controllers/manager/workload/common.h"
+
+int64_t seconds_after(int64_t time_us, int64_t seconds)
+{
+    int64_t result = 0;
+    bool overflows = __builtin_mul_overflow(seconds, TIMESTAMP_SECOND, &result) ||
+                     __builtin_add_overflow(time_us, result, &result);
+    return overflows ? TIME_NEVER : result;
+}
+
+int64_t number_or(const char *text, int64_t fallback)
+{
+    int64_t number = 0;
+    return text != NULL && str_to_int(text, &number) ? number : fallback;
+}
+
+const char *number_text(struct arena *a, int64_t number)
+{
+    return str_printf(a, "%" PRId64, number);
+}
+
+int64_t amount_of(struct arena *a, const struct val *amount, int64_t total, enum rounding rounding)
+{
+    const char *text = val_str(amount, "");
+    if (!str_ends(text, "%")) {
+        return val_int(amount, "");
+    }
+    int64_t percent = number_or(str_of_slice(a, slice_of(text, strlen(text) - 1)), 0);
+    int64_t hundredths = smaller_of(percent, INT32_MAX) * total;
+    return smaller_of((hundredths + (rounding == ROUND_UP ? 99 : 0)) / 100, INT32_MAX);
+}
+
+struct objects objects_with_room(struct arena *a, size_t capacity)
+{
+    return (struct objects){.items = xarena_calloc(a, capacity + 1, sizeof(const struct val *))};
+}
+
+struct objects objects_where(struct arena *a, struct objects all, bool (*test)(const struct val *))
+{
+    struct objects passed = objects_with_room(a, all.n);
+    for (size_t i = 0; i < all.n; i++) {
+        if (test(all.items[i])) {
+            passed.items[passed.n++] = all.items[i];
+        }
+    }
+    return passed;
+}
+
+struct val *workload_new_child(struct arena *a, const struct val *owner)
+{
+    struct val *child = val_new_map(a);
+    val_carry(a, child, owner, "metadata.namespace");
+    val_push(val_ensure(a, child, "metadata.ownerReferences", VAL_LIST),
+             meta_controller_reference(a, owner));
+    return child;
+}
+
+void workload_report(struct sync *s, const struct kube_resource *resource,
+                     const struct val *current, struct val *changed)
+{
+    val_set_int(s->arena, changed, "status.observedGeneration",
+                val_int(current, "metadata.generation"));
+    struct action *update = act_update(s, resource, "status", current, changed);
+    if (update != NULL) {
+        update->despite_failure = true;
+    }
+}
+
+const struct action *workload_last_failure(const struct sync *s, const char *method,
+                                           const struct kube_resource *resource)
+{
+    for (const struct action *action = s->previous; action != NULL; action = action->next) {
+        const struct val *causes = val_at(action->reply, "details.causes");
+        if (action_failed(action) && action->resource == resource &&
+            str_eq(action->method, method) &&
+            val_find(causes, "reason", "NamespaceTerminating") == NULL) {
+            return action;
+        }
+    }
+    return NULL;
+}
+
+const struct action *workload_last_read(const struct sync *s, const struct kube_resource *resource,
+                                        const char *name)
+{
+    for (const struct action *action = s->previous; action != NULL; action = action->next) {
+        if (action->resource == resource && str_eq(action->method, "GET") &&
+            str_eq(action->name, name) && (action_succeeded(action) || action->code == 404)) {
+            return action;
+        }
+    }
+    return NULL;
+}

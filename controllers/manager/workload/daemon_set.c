@@ -1,0 +1,353 @@
+/* daemon_set.c - keep one pod of a DaemonSet on each node that it fits.
+ *
+ * A sync first corrects the number of pods on each node. The rolling update takes a step only when
+ * there is nothing to correct.
+ */
+#include <stdlib.h>
+
+#include "controllers/frame/records.h"
+#include "controllers/manager/all.h"
+#include "controllers/manager/workload/adoption.h"
+#include "controllers/manager/workload/daemon_set_pod.h"
+#include "controllers/manager/workload/pods.h"
+#include "controllers/manager/workload/revisions.h"
+
+#define GENERATION_ANNOTATION "deprecated.daemonset.template.generation"
+#define GENERATION_LABEL "pod-template-generation"
+#define CREATIONS_PER_SYNC_MAX 250
+#define FAILURE_DELAY_MAX_S INT64_C(900)
+#define FAILURE_MEMORY_S (2 * FAILURE_DELAY_MAX_S)
+
+/* Slows the replacement of pods that a kubelet keeps rejecting. Its key extends the set's key, and
+ * is queued to forget it. */
+struct failure_record {
+    int64_t last_us, delay_s;
+};
+
+struct site {
+    const struct val *node; /* NULL: it is gone */
+    enum daemon_fit fit;
+    const struct val *first;              /* the pod that the status counts; it may be leaving */
+    const struct val *updated, *outdated; /* the active pods that stay */
+};
+
+struct daemons {
+    struct sync *sync;
+    const struct val *set;
+    struct revisions history;
+    struct val *model;
+    struct dict sites; /* by node name */
+    int64_t n_wanted;
+    bool surges;
+    struct objects to_delete, to_fill; /* pods; nodes */
+};
+
+static bool is_updated(const struct daemons *d, const struct val *pod)
+{
+    const char *generation = meta_annotation(d->set, GENERATION_ANNOTATION);
+    return revisions_is_up_to_date(&d->history, pod) ||
+           (generation != NULL && val_str_is(meta_labels(pod), GENERATION_LABEL, generation));
+}
+
+static bool is_available(const struct daemons *d, const struct val *pod)
+{
+    return pod != NULL && pods_check_available(d->sync, d->set, pod);
+}
+
+static void plan_deletion(struct daemons *d, const struct val *pod)
+{
+    d->to_delete.items[d->to_delete.n++] = pod;
+}
+
+static void plan_creation(struct daemons *d, const struct site *site)
+{
+    d->to_fill.items[d->to_fill.n++] = site->node;
+}
+
+static struct site *site_named(struct daemons *d, const char *node)
+{
+    struct site *site = dict_get(&d->sites, slice_str(node));
+    if (site == NULL) {
+        site = xarena_calloc(d->sync->arena, 1, sizeof(*site));
+        dict_put(&d->sites, slice_str(node), site);
+    }
+    return site;
+}
+
+static void forget_failure(struct sync *s)
+{
+    const struct failure_record *record = records_find(s->state, s->key);
+    int64_t due_us = record != NULL ? seconds_after(record->last_us, FAILURE_MEMORY_S) : TIME_NEVER;
+    if (due_us <= s->now_us) {
+        records_remove(s->state, s->key);
+    } else {
+        sync_enqueue_at(s, s->key, due_us);
+    }
+}
+
+static void remove_ended(struct daemons *d, const struct val *pod, const char *node)
+{
+    struct sync *s = d->sync;
+    if (val_str_is(pod, "status.phase", "Succeeded")) {
+        act_event(s, d->set, "Normal", "SucceededDaemonPod",
+                  "Found succeeded daemon pod %s/%s on node %s, will try to delete it",
+                  s->namespace, meta_name(pod), node);
+        plan_deletion(d, pod);
+        return;
+    }
+    const char *key = str_printf(s->arena, "%s/%s/%" PRId64 "/%s", s->key, meta_uid(d->set),
+                                 val_int(d->set, "metadata.generation"), node);
+    struct failure_record *record = records_ensure(s->state, key, sizeof(*record));
+    int64_t due_us = seconds_after(record->last_us, record->delay_s);
+    if (due_us > s->now_us) {
+        sync_enqueue_at(s, s->key, due_us);
+        return;
+    }
+    record->last_us = s->now_us;
+    record->delay_s = smaller_of(larger_of(2 * record->delay_s, 1), FAILURE_DELAY_MAX_S);
+    sync_enqueue_at(s, key, seconds_after(s->now_us, FAILURE_MEMORY_S));
+    act_event(s, d->set, "Warning", "FailedDaemonPod",
+              "Found failed daemon pod %s/%s on node %s, will try to kill it", s->namespace,
+              meta_name(pod), node);
+    plan_deletion(d, pod);
+}
+
+/* Give a pod its place on its node, or plan its deletion. Earlier pods take precedence. */
+static void place_pod(struct daemons *d, const struct val *pod)
+{
+    const char *node = daemon_pod_node(pod);
+    if (node[0] == '\0' || (meta_is_deleting(pod) && pod_has_ended(pod))) {
+        return;
+    }
+    struct site *site = site_named(d, node);
+    site->first = site->first != NULL ? site->first : pod;
+    /* The pod garbage collector removes the pods that are bound to a deleted node. */
+    if (meta_is_deleting(pod) || (site->node == NULL && val_has(pod, "spec.nodeName"))) {
+        return;
+    }
+    const struct val **place = is_updated(d, pod) ? &site->updated : &site->outdated;
+    bool is_taken = d->surges ? *place != NULL : site->updated != NULL || site->outdated != NULL;
+    if (site->fit != DAEMON_UNWANTED && pod_has_ended(pod)) {
+        remove_ended(d, pod, node);
+    } else if (site->fit == DAEMON_UNWANTED || is_taken) {
+        plan_deletion(d, pod);
+    } else {
+        *place = pod;
+    }
+}
+
+static int bound_and_old_first(const void *left, const void *right)
+{
+    const struct val *x = *(const struct val *const *)left;
+    const struct val *y = *(const struct val *const *)right;
+    int order = order_of(val_has(y, "spec.nodeName"), val_has(x, "spec.nodeName"));
+    order = order != 0 ? order : order_of(meta_created_us(x), meta_created_us(y));
+    return order != 0 ? order : strcmp(meta_name(x), meta_name(y));
+}
+
+/* Only pods that share a node need sorting, and there are usually none. */
+static void place_pods(struct daemons *d, struct objects pods)
+{
+    struct dict seen = {.arena = d->sync->arena};
+    struct dict shared = {.arena = d->sync->arena};
+    for (size_t i = 0; i < pods.n; i++) {
+        struct slice node = slice_str(daemon_pod_node(pods.items[i]));
+        if (!dict_add(&seen, node)) {
+            dict_add(&shared, node);
+        }
+    }
+    struct objects rivals = objects_with_room(d->sync->arena, pods.n);
+    for (size_t i = 0; i < pods.n; i++) {
+        if (dict_get(&shared, slice_str(daemon_pod_node(pods.items[i]))) != NULL) {
+            rivals.items[rivals.n++] = pods.items[i];
+        } else {
+            place_pod(d, pods.items[i]);
+        }
+    }
+    qsort(rivals.items, rivals.n, sizeof(*rivals.items), bound_and_old_first);
+    for (size_t i = 0; i < rivals.n; i++) {
+        place_pod(d, rivals.items[i]);
+    }
+}
+
+static void correct_sites(struct daemons *d, struct objects pods)
+{
+    struct arena *a = d->sync->arena;
+    struct objects nodes = cached_list(d->sync->cache, a, KUBE_RESOURCE(nodes), "");
+    d->to_delete = objects_with_room(a, pods.n);
+    d->to_fill = objects_with_room(a, nodes.n);
+    for (size_t i = 0; i < nodes.n; i++) {
+        struct site *site = site_named(d, meta_name(nodes.items[i]));
+        site->node = nodes.items[i];
+        site->fit = daemon_pod_fit(d->model, site->node);
+        d->n_wanted += site->fit == DAEMON_WANTED;
+    }
+    place_pods(d, pods);
+    DICT_EACH (entry, &d->sites) {
+        const struct site *site = entry->value;
+        bool is_vacant =
+            d->surges ? site->updated == NULL && site->outdated == NULL : site->first == NULL;
+        if (is_vacant && site->fit == DAEMON_WANTED) {
+            plan_creation(d, site);
+        } else if (site->updated != NULL && site->outdated != NULL &&
+                   (!pod_is_ready(site->outdated) || is_available(d, site->updated))) {
+            plan_deletion(d, site->outdated);
+        }
+    }
+}
+
+static int64_t update_bound(const struct daemons *d, const char *name, int64_t total)
+{
+    const struct val *bounds = val_at(d->set, "spec.updateStrategy.rollingUpdate");
+    return amount_of(d->sync->arena, val_at(bounds, name), total, ROUND_UP);
+}
+
+/* In both kinds of update an old pod that is not available is replaced at once. */
+static void roll_by_deleting(struct daemons *d)
+{
+    int64_t budget = larger_of(update_bound(d, "maxUnavailable", d->n_wanted), 1);
+    DICT_EACH (entry, &d->sites) {
+        const struct site *site = entry->value;
+        bool counts = site->fit == DAEMON_WANTED || (site->node != NULL && site->first != NULL);
+        budget -= counts && !is_available(d, site->updated) && !is_available(d, site->outdated);
+    }
+    DICT_EACH (entry, &d->sites) {
+        const struct site *site = entry->value;
+        if (site->outdated != NULL && (!is_available(d, site->outdated) || budget-- > 0)) {
+            plan_deletion(d, site->outdated);
+        }
+    }
+}
+
+static void roll_by_surging(struct daemons *d)
+{
+    int64_t budget = update_bound(d, "maxSurge", d->n_wanted);
+    int64_t n_spare = -d->n_wanted;
+    DICT_EACH (entry, &d->sites) {
+        const struct site *site = entry->value;
+        budget -= site->updated != NULL && site->outdated != NULL;
+        n_spare += is_available(d, site->updated) || is_available(d, site->outdated);
+    }
+    DICT_EACH (entry, &d->sites) {
+        const struct site *site = entry->value;
+        if (site->outdated == NULL || site->updated != NULL) {
+            continue;
+        }
+        bool serves = is_available(d, site->outdated);
+        if (site->fit == DAEMON_WANTED && (!serves || budget-- > 0)) {
+            plan_creation(d, site);
+        } else if (site->fit != DAEMON_WANTED && serves && n_spare-- > 0) {
+            plan_deletion(d, site->outdated);
+        }
+    }
+}
+
+static void report(const struct daemons *d)
+{
+    int64_t n_scheduled = 0;
+    int64_t n_misplaced = 0;
+    int64_t n_ready = 0;
+    int64_t n_available = 0;
+    int64_t n_updated = 0;
+    DICT_EACH (entry, &d->sites) {
+        const struct site *site = entry->value;
+        if (site->first != NULL && site->fit == DAEMON_WANTED) {
+            n_scheduled++;
+            n_ready += pod_is_ready(site->first);
+            n_available += is_available(d, site->first);
+            n_updated += is_updated(d, site->first);
+        } else if (site->first != NULL && site->node != NULL) {
+            n_misplaced++;
+        }
+    }
+    struct arena *a = d->sync->arena;
+    struct val *changed = val_clone(a, d->set);
+    struct val *status = val_ensure(a, changed, "status", VAL_MAP);
+    val_set_int(a, status, "desiredNumberScheduled", d->n_wanted);
+    val_set_int(a, status, "currentNumberScheduled", n_scheduled);
+    val_set_int(a, status, "updatedNumberScheduled", n_updated);
+    val_set_int(a, status, "numberMisscheduled", n_misplaced);
+    val_set_int(a, status, "numberReady", n_ready);
+    val_set_int(a, status, "numberAvailable", n_available);
+    val_set_int(a, status, "numberUnavailable", d->n_wanted - n_available);
+    workload_report(d->sync, KUBE_RESOURCE(daemonsets), d->set, changed);
+}
+
+static void sync_set(struct sync *s)
+{
+    struct arena *a = s->arena;
+    const struct val *set = sync_object(s, KUBE_RESOURCE(daemonsets));
+    if (set == NULL) {
+        forget_failure(s);
+        return;
+    }
+    struct daemons d = {.sync = s, .set = set, .sites = {.arena = a}};
+    struct adoption adoption = {KUBE_RESOURCE(daemonsets), KUBE_RESOURCE(pods), .owner = set};
+    struct objects pods;
+    if (meta_is_deleting(set) || !adoption_claim(s, &adoption, &pods) ||
+        !revisions_load(s, KUBE_RESOURCE(daemonsets), set, &d.history)) {
+        return;
+    }
+    d.model = daemon_pod_model(a, set);
+    meta_set_label(a, d.model, REVISIONS_POD_LABEL, d.history.latest);
+    meta_set_label(a, d.model, GENERATION_LABEL, meta_annotation(set, GENERATION_ANNOTATION));
+    bool rolls = val_str_is(set, "spec.updateStrategy.type", "RollingUpdate");
+    d.surges = rolls && update_bound(&d, "maxSurge", 1) > 0;
+
+    correct_sites(&d, pods);
+    if (rolls && d.to_delete.n + d.to_fill.n == 0) {
+        (d.surges ? roll_by_surging : roll_by_deleting)(&d);
+    }
+    pods_delete(s, set, d.to_delete);
+    for (int64_t i = 0; i < smaller_of((int64_t)d.to_fill.n, CREATIONS_PER_SYNC_MAX); i++) {
+        pods_create(s, set, daemon_pod_for(a, d.model, meta_name(d.to_fill.items[i])), i);
+    }
+    report(&d);
+    revisions_trim(s, &d.history, pods);
+}
+
+static void on_child(struct sync *s, const struct val *before, const struct val *after)
+{
+    adoption_enqueue(s, KUBE_RESOURCE(daemonsets), before, after);
+}
+
+static void on_node(struct sync *s, const struct val *before, const struct val *after)
+{
+    if (before == NULL || after == NULL) {
+        sync_enqueue_all(s, KUBE_RESOURCE(daemonsets), "");
+        return;
+    }
+    if (val_equal(meta_labels(before), meta_labels(after)) &&
+        val_equal(val_at(before, "spec.taints"), val_at(after, "spec.taints"))) {
+        return;
+    }
+    struct objects sets = cached_list(s->cache, s->arena, KUBE_RESOURCE(daemonsets), "");
+    for (size_t i = 0; i < sets.n; i++) {
+        const struct val *model = daemon_pod_model(s->arena, sets.items[i]);
+        enum daemon_fit fit = daemon_pod_fit(model, after);
+        /* As upstream, a healthy set leaves its status alone when only new pods are kept away. */
+        bool is_healthy = val_int(sets.items[i], "status.numberUnavailable") == 0 &&
+                          val_int(sets.items[i], "status.numberMisscheduled") == 0;
+        if (fit != daemon_pod_fit(model, before) && (fit != DAEMON_MAY_STAY || !is_healthy)) {
+            sync_enqueue_object(s, NULL, sets.items[i]);
+        }
+    }
+}
+
+static const struct controller_watch watches[] = {
+    {KUBE_RESOURCE(daemonsets), sync_enqueue_object},
+    {KUBE_RESOURCE(pods), on_child},
+    {KUBE_RESOURCE(controllerrevisions), on_child},
+    {KUBE_RESOURCE(nodes), on_node},
+    {0},
+};
+
+const struct controller daemon_set_controller = {
+    .name = "daemonset-controller",
+    .alias = "daemonset",
+    .account = "daemon-set-controller",
+    .watches = watches,
+    .sync = sync_set,
+    .create = records_create,
+    .destroy = records_destroy,
+};

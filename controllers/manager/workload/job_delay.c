@@ -1,0 +1,86 @@
+/* job_delay.c - the growing pause between a Job's failed pod and the next one.
+ *
+ * The streak of failures is kept in memory, because counted pods may be deleted.
+ * A restarted controller begins with the shortest pause again.
+ */
+#include "controllers/frame/records.h"
+#include "controllers/manager/workload/job.h"
+
+#define DELAY_FIRST_S INT64_C(10)
+#define DELAY_MAX_S 600
+#define DOUBLINGS_MAX 6 /* enough to pass DELAY_MAX_S */
+
+struct streak {
+    int64_t n_failures, last_failure_us;
+};
+
+struct streak_record {
+    struct streak saved;
+    struct streak pending; /* the last sync's; its pods are new again if its status was lost */
+};
+
+/* TIMESTAMP_ZERO unless all regular containers have ended. */
+static int64_t containers_end_us(const struct val *pod)
+{
+    int64_t latest_us = TIMESTAMP_ZERO;
+    VAL_EACH (container, val_at(pod, "status.containerStatuses")) {
+        int64_t end_us = timestamp_at(container, "state.terminated.finishedAt");
+        if (end_us <= 0) {
+            return TIMESTAMP_ZERO;
+        }
+        latest_us = larger_of(latest_us, end_us);
+    }
+    VAL_EACH (container, val_at(pod, "status.initContainerStatuses")) {
+        latest_us = larger_of(latest_us, timestamp_at(container, "state.terminated.finishedAt"));
+    }
+    return latest_us;
+}
+
+int64_t job_pod_end_us(const struct val *pod)
+{
+    int64_t end_us = containers_end_us(pod);
+    if (end_us == TIMESTAMP_ZERO && meta_condition_is(pod, "Ready", "False")) {
+        end_us = timestamp_at(meta_condition(pod, "Ready"), "lastTransitionTime");
+    }
+    if (end_us == TIMESTAMP_ZERO && meta_is_deleting(pod)) {
+        int64_t grace_s = val_int(pod, "metadata.deletionGracePeriodSeconds");
+        end_us =
+            seconds_after(timestamp_at(pod, "metadata.deletionTimestamp"), -larger_of(grace_s, 0));
+    }
+    return end_us != TIMESTAMP_ZERO && end_us != TIME_NEVER ? end_us : meta_created_us(pod);
+}
+
+int64_t job_retry_us(int64_t last_failure_us, int64_t n_failures)
+{
+    if (n_failures <= 0) {
+        return 0;
+    }
+    int64_t delay_s = DELAY_FIRST_S << smaller_of(n_failures - 1, DOUBLINGS_MAX);
+    return seconds_after(last_failure_us, smaller_of(delay_s, DELAY_MAX_S));
+}
+
+int64_t job_note_results(const struct job_run *run)
+{
+    if (run->limits_each_index) {
+        return 0;
+    }
+    struct streak_record *record =
+        records_ensure(run->sync->state, meta_uid(run->job), sizeof(*record));
+    if (workload_last_failure(run->sync, "PUT", KUBE_RESOURCE(jobs)) == NULL) {
+        record->saved = record->pending;
+    }
+    struct streak streak = run->new_successes.n > 0 ? (struct streak){0} : record->saved;
+    int64_t last_success_us = TIMESTAMP_ZERO;
+    for (size_t i = 0; i < run->new_successes.n; i++) {
+        last_success_us = larger_of(last_success_us, job_pod_end_us(run->new_successes.items[i]));
+    }
+    for (size_t i = 0; i < run->new_failures.n; i++) {
+        int64_t end_us = job_pod_end_us(run->new_failures.items[i]);
+        if (end_us > last_success_us) {
+            streak.n_failures++;
+            streak.last_failure_us = larger_of(streak.last_failure_us, end_us);
+        }
+    }
+    record->pending = streak;
+    return job_retry_us(streak.last_failure_us, streak.n_failures);
+}

@@ -1,0 +1,304 @@
+/* stateful_set.c - keep one pod for each ordinal of a StatefulSet.
+ *
+ * A sync fills the range of ordinals from below, removes the pods outside it from above, and then
+ * replaces outdated pods from above. With OrderedReady each step waits for the one before it.
+ */
+#include <stdlib.h>
+
+#include "controllers/manager/all.h"
+#include "controllers/manager/workload/adoption.h"
+#include "controllers/manager/workload/pods.h"
+#include "controllers/manager/workload/revisions.h"
+#include "controllers/manager/workload/stateful_set_claims.h"
+
+#define NAME_LABEL "statefulset.kubernetes.io/pod-name"
+#define INDEX_LABEL "apps.kubernetes.io/pod-index"
+
+struct members {
+    struct sync *sync;
+    const struct val *set;
+    struct revisions history;
+    const char *current; /* the revision from before the update */
+    const struct val *current_template;
+    int64_t first, end;             /* the range of ordinals */
+    int64_t first_updated;          /* a new pod below this ordinal gets the current revision */
+    struct objects inside, outside; /* of the range, by ordinal */
+    bool is_ordered;
+    int64_t n_created, n_deleted;
+};
+
+/* Negative unless the name ends with a hyphen and a number without leading zeros. */
+static int64_t ordinal_of(const struct val *pod)
+{
+    const char *hyphen = strrchr(meta_name(pod), '-');
+    return hyphen != NULL && (hyphen[1] != '0' || hyphen[2] == '\0') ? number_or(hyphen + 1, -1)
+                                                                     : -1;
+}
+
+static bool has_member_name(const struct val *set, const struct val *pod)
+{
+    const char *name = meta_name(pod);
+    return ordinal_of(pod) >= 0 && str_starts(name, meta_name(set)) &&
+           strrchr(name, '-') == name + strlen(meta_name(set));
+}
+
+static int by_ordinal(const void *x, const void *y)
+{
+    return order_of(ordinal_of(*(const struct val *const *)x),
+                    ordinal_of(*(const struct val *const *)y));
+}
+
+static bool is_serving(const struct val *pod)
+{
+    return val_str_is(pod, "status.phase", "Running") && pod_is_ready(pod);
+}
+
+static bool is_healthy(const struct members *m, const struct val *pod)
+{
+    return is_serving(pod) && !meta_is_deleting(pod) && pods_check_available(m->sync, m->set, pod);
+}
+
+static void announce(const struct members *m, struct action *action, const char *verb,
+                     const struct val *pod)
+{
+    struct sync *s = m->sync;
+    act_on_success(s, action, m->set, str_printf(s->arena, "Successful%s", verb),
+                   "%s Pod %s in StatefulSet %s successful", verb, meta_name(pod), s->name);
+    act_on_failure(s, action, m->set, str_printf(s->arena, "Failed%s", verb),
+                   "%s Pod %s in StatefulSet %s failed error: ", verb, meta_name(pod), s->name);
+}
+
+static void label_member(struct arena *a, struct val *pod)
+{
+    meta_set_label(a, pod, NAME_LABEL, meta_name(pod));
+    meta_set_label(a, pod, INDEX_LABEL, number_text(a, ordinal_of(pod)));
+}
+
+static void create_member(struct members *m, int64_t ordinal)
+{
+    struct sync *s = m->sync;
+    struct arena *a = s->arena;
+    bool updated = ordinal >= m->first_updated;
+    struct val *pod = pods_from_template(
+        a, m->set, updated ? val_at(m->set, "spec.template") : m->current_template);
+    val_set_str(a, pod, "metadata.name", str_printf(a, "%s-%" PRId64, s->name, ordinal));
+    if (stateful_claims_are_leaving(s, m->set, pod)) {
+        return;
+    }
+    label_member(a, pod);
+    meta_set_label(a, pod, REVISIONS_POD_LABEL, updated ? m->history.latest : m->current);
+    val_set_str(a, pod, "spec.hostname", meta_name(pod));
+    val_set_str(a, pod, "spec.subdomain", val_str(m->set, "spec.serviceName"));
+    stateful_claims_mount(a, m->set, pod);
+    bool follows_claims = stateful_claims_create(s, m->set, pod);
+    struct action *create = act_create(s, KUBE_RESOURCE(pods), pod);
+    create->with_previous = pods_joins_batch(m->n_created++) && !follows_claims;
+    announce(m, create, "Create", pod);
+}
+
+static void delete_member(struct members *m, const struct val *pod, bool with_previous)
+{
+    if (!meta_is_deleting(pod) && m->n_deleted < PODS_PER_SYNC_MAX) {
+        struct action *removal = act_delete(m->sync, KUBE_RESOURCE(pods), pod);
+        removal->with_previous = with_previous;
+        announce(m, removal, "Delete", pod);
+        m->n_deleted++;
+    }
+}
+
+static void repair_member(struct members *m, const struct val *pod)
+{
+    struct sync *s = m->sync;
+    stateful_claims_set_owner(s, m->set, pod, false);
+    if (pod_has_ended(pod)) {
+        delete_member(m, pod, false);
+        return;
+    }
+    if (val_str_is(pod, "status.phase", "Pending")) {
+        stateful_claims_create(s, m->set, pod);
+    }
+    if (!val_str_is(val_get(meta_labels(pod), NAME_LABEL), "", meta_name(pod))) {
+        struct val *changed = val_clone(s->arena, pod);
+        label_member(s->arena, changed);
+        announce(m, act_update(s, KUBE_RESOURCE(pods), "", pod, changed), "Update", pod);
+    }
+}
+
+/* This and the next step return whether the sync may go on. */
+static bool fill_range(struct members *m)
+{
+    size_t next = 0;
+    for (int64_t ordinal = m->first; ordinal < m->end; ordinal++) {
+        const struct val *pod = NULL;
+        if (next < m->inside.n && ordinal_of(m->inside.items[next]) == ordinal) {
+            pod = m->inside.items[next++];
+            repair_member(m, pod);
+        } else {
+            create_member(m, ordinal);
+        }
+        if ((m->is_ordered && !is_healthy(m, pod)) || m->n_created == PODS_PER_SYNC_MAX) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool remove_outside(struct members *m)
+{
+    size_t n_unhealthy = 0;
+    for (size_t i = 0; i < m->outside.n; i++) {
+        stateful_claims_set_owner(m->sync, m->set, m->outside.items[i], true);
+        n_unhealthy += !is_healthy(m, m->outside.items[i]);
+    }
+    int64_t n_deleted_before = m->n_deleted;
+    for (size_t i = m->outside.n; i > 0; i--) {
+        const struct val *pod = m->outside.items[i - 1];
+        if (!m->is_ordered || is_healthy(m, pod) || n_unhealthy == 1) {
+            delete_member(m, pod, m->n_deleted > n_deleted_before);
+        }
+        if (m->is_ordered) {
+            return false;
+        }
+    }
+    return m->n_created + m->n_deleted == 0;
+}
+
+static void replace_outdated(struct members *m)
+{
+    int64_t lowest = m->first + val_int(m->set, "spec.updateStrategy.rollingUpdate.partition");
+    int64_t ordinal = m->end - 1;
+    for (size_t i = m->inside.n; i > 0 && ordinal >= lowest; i--, ordinal--) {
+        const struct val *pod = m->inside.items[i - 1];
+        if (ordinal_of(pod) != ordinal) {
+            return;
+        }
+        if (!revisions_is_up_to_date(&m->history, pod)) {
+            delete_member(m, pod, false);
+            return;
+        }
+        if (!is_healthy(m, pod)) {
+            return;
+        }
+    }
+}
+
+static bool rolls(const struct val *set)
+{
+    return val_str_is(set, "spec.updateStrategy.type", "RollingUpdate");
+}
+
+static struct val *with_status(const struct members *m, struct objects pods)
+{
+    struct arena *a = m->sync->arena;
+    int64_t n_ready = 0;
+    int64_t n_available = 0;
+    int64_t n_current = 0;
+    int64_t n_updated = 0;
+    for (size_t i = 0; i < pods.n; i++) {
+        const struct val *pod = pods.items[i];
+        if (is_serving(pod)) {
+            n_ready++;
+            n_available += pods_check_available(m->sync, m->set, pod);
+        }
+        if (!meta_is_deleting(pod)) {
+            n_current += str_eq(revisions_label_of(pod), m->current);
+            n_updated += revisions_is_up_to_date(&m->history, pod);
+        }
+    }
+    int64_t n = (int64_t)pods.n;
+    bool done = rolls(m->set) && n == m->end - m->first && n_ready == n && n_updated == n;
+    struct val *set = val_clone(a, m->set);
+    struct val *status = val_ensure(a, set, "status", VAL_MAP);
+    val_set_int(a, status, "replicas", n);
+    val_set_int(a, status, "readyReplicas", n_ready);
+    val_set_int(a, status, "availableReplicas", n_available);
+    val_set_int(a, status, "currentReplicas", done ? n_updated : n_current);
+    val_set_int(a, status, "updatedReplicas", n_updated);
+    val_set_str(a, status, "currentRevision", done ? m->history.latest : m->current);
+    val_set_str(a, status, "updateRevision", m->history.latest);
+    val_set_int(a, status, "collisionCount", val_int(status, "collisionCount"));
+    return set;
+}
+
+static void survey(struct members *m, struct objects pods)
+{
+    struct arena *a = m->sync->arena;
+    m->first = val_int(m->set, "spec.ordinals.start");
+    m->end = m->first + val_int(m->set, "spec.replicas");
+    m->is_ordered = !val_str_is(m->set, "spec.podManagementPolicy", "Parallel");
+    m->current = val_str(m->set, "status.currentRevision");
+    m->current_template = revisions_template(a, &m->history, m->current);
+    if (m->current_template == NULL) {
+        m->current = m->history.latest;
+        m->current_template = val_at(m->set, "spec.template");
+    }
+    m->inside = objects_with_room(a, pods.n);
+    m->outside = objects_with_room(a, pods.n);
+    qsort(pods.items, pods.n, sizeof(*pods.items), by_ordinal);
+    for (size_t i = 0; i < pods.n; i++) {
+        int64_t ordinal = ordinal_of(pods.items[i]);
+        struct objects *list = ordinal >= m->first && ordinal < m->end ? &m->inside : &m->outside;
+        list->items[list->n++] = pods.items[i];
+    }
+}
+
+static void sync_set(struct sync *s)
+{
+    const struct kube_resource *resource = KUBE_RESOURCE(statefulsets);
+    const struct val *set = sync_object(s, resource);
+    struct members m = {.sync = s, .set = set};
+    struct adoption adoption = {resource, KUBE_RESOURCE(pods), set, .fits = has_member_name};
+    struct objects pods;
+    if (set == NULL || !adoption_claim(s, &adoption, &pods) ||
+        !revisions_load(s, resource, set, &m.history)) {
+        return;
+    }
+    survey(&m, pods);
+    struct val *changed = with_status(&m, pods);
+    if (rolls(set)) {
+        m.first_updated = m.first + val_int_or(set, "spec.updateStrategy.rollingUpdate.partition",
+                                               val_int(changed, "status.currentReplicas"));
+    }
+    if (!meta_is_deleting(set) && fill_range(&m) && remove_outside(&m) && rolls(set)) {
+        replace_outdated(&m);
+    }
+    workload_report(s, resource, set, changed);
+    revisions_trim(s, &m.history, pods);
+}
+
+static void on_child(struct sync *s, const struct val *before, const struct val *after)
+{
+    adoption_enqueue(s, KUBE_RESOURCE(statefulsets), before, after);
+}
+
+/* A pod may wait for this claim to go. The set's name is one of the runs of words before the
+ * ordinal. */
+static void on_claim(struct sync *s, const struct val *before, const struct val *after)
+{
+    if (before == NULL || (after != NULL && val_equal(val_at(before, "metadata.ownerReferences"),
+                                                      val_at(after, "metadata.ownerReferences")))) {
+        return;
+    }
+    const char *last = strrchr(meta_name(before), '-');
+    for (const char *hyphen = strchr(meta_name(before), '-'); hyphen != NULL && hyphen != last;
+         hyphen = strchr(hyphen + 1, '-')) {
+        struct slice name = slice_of(hyphen + 1, (size_t)(last - hyphen - 1));
+        sync_enqueue_name(s, meta_namespace(before), str_of_slice(s->arena, name));
+    }
+}
+
+static const struct controller_watch watches[] = {
+    {KUBE_RESOURCE(statefulsets), sync_enqueue_object},
+    {KUBE_RESOURCE(pods), on_child},
+    {KUBE_RESOURCE(controllerrevisions), on_child},
+    {KUBE_RESOURCE(persistentvolumeclaims), on_claim},
+    {0},
+};
+
+const struct controller stateful_set_controller = {
+    .name = "statefulset-controller",
+    .alias = "statefulset",
+    .account = "statefulset-controller",
+    .watches = watches,
+    .sync = sync_set,
+};

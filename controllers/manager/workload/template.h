@@ -1,0 +1,24 @@
+/* template.h - the identity of a pod template.
+ *
+ * What        The hash that names a new ReplicaSet or ControllerRevision, and the comparison that
+ *             finds an existing ReplicaSet.
+ * Callers     controllers/manager/workload.
+ * Thread      the arena's owner.
+ * Invariants  The hash looks like upstream's but has another value. Nothing is looked up by it.
+ */
+#ifndef CONTROLLERS_MANAGER_WORKLOAD_TEMPLATE_H
+#define CONTROLLERS_MANAGER_WORKLOAD_TEMPLATE_H
+
+#include "api/kube/object/val.h"
+
+#define TEMPLATE_HASH_LABEL "pod-template-hash"
+
+/* The hash of a workload's spec.template and status.collisionCount. */
+const char *template_hash(struct arena *a, const struct val *workload);
+/* Change that hash, because the name made from it is taken. */
+void template_count_collision(struct arena *a, struct val *workload);
+/* Whether two cached workloads have the same spec.template.
+ * TEMPLATE_HASH_LABEL and the notation of quantities do not count. */
+bool template_is_shared(struct arena *a, const struct val *x, const struct val *y);
+
+#endif

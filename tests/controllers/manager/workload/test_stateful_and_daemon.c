@@ -1,0 +1,127 @@
+/* test_stateful_and_daemon.c - StatefulSets, DaemonSets and their revisions in simulated time. */
+#include "tests/controllers/manager/workload/fixture.h"
+
+static void each_ordinal_waits_until_the_last_is_available(void **state)
+{
+    struct world *w = *state;
+    put_workload(w, "StatefulSet", "replicas: 2000000000, minReadySeconds: 300");
+    world_advance(w, 300);
+    assert_string_equal(names(w, "pods"), "w-0");
+    world_advance(w, 1);
+    assert_string_equal(names(w, "pods"), "w-0 w-1");
+}
+
+static void a_pod_below_the_partition_returns_with_the_old_template(void **state)
+{
+    struct world *w = *state;
+    const char *set = put_workload(w, "StatefulSet",
+                                   "replicas: 3, revisionHistoryLimit: 0,"
+                                   " updateStrategy: {rollingUpdate: {partition: 2}}");
+    world_advance(w, 10);
+    set_image(w, set, "v2");
+    world_advance(w, 10);
+    world_delete(w, "pods", "");
+    world_advance(w, 10);
+    assert_string_equal(images(w), "v1 v1 v2");
+    world_patch(w, set, "{spec: {updateStrategy: {rollingUpdate: null}}}");
+    expect_extremes(w, 3, 2);
+    assert_string_equal(images(w), "v2 v2 v2");
+    assert_string_equal(world_column(w, "controllerrevisions", "", "revision"), "2");
+}
+
+static void a_new_pod_waits_for_the_end_of_its_old_claim(void **state)
+{
+    struct world *w = *state;
+    const char *set =
+        put_workload(w, "StatefulSet",
+                     "replicas: 2, persistentVolumeClaimRetentionPolicy: {whenScaled: Delete},"
+                     " volumeClaimTemplates: [{metadata: {name: my-data}, spec: {"
+                     " accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]");
+    world_advance(w, 10);
+    for (int replicas = 1; replicas <= 2; replicas++) {
+        world_patch(w, set, "{spec: {replicas: %d}}", replicas);
+        world_advance(w, 10);
+        assert_string_equal(names(w, "pods"), "w-0");
+    }
+    assert_null(meta_controller(world_get(w, "persistentvolumeclaims/my-data-w-0")));
+    world_patch(w, "persistentvolumeclaims/my-data-w-1", "{metadata: {finalizers: null}}");
+    world_delete(w, "persistentvolumeclaims/my-data-w-1", "");
+    world_advance(w, 1);
+    assert_string_equal(names(w, "pods"), "w-0 w-1");
+}
+
+static void a_revision_with_another_hash_is_taken_over(void **state)
+{
+    struct world *w = *state;
+    world_put(w, "{kind: ControllerRevision, metadata: {name: w-x, labels: {app: w}}, revision: 7,"
+                 " data: {spec: {template: {$patch: replace,"
+                 " metadata: {creationTimestamp: null, labels: {app: w}}, spec: {containers: [{"
+                 " name: c, image: v1, imagePullPolicy: Always, resources: {},"
+                 " terminationMessagePath: /dev/termination-log, terminationMessagePolicy: File}],"
+                 " dnsPolicy: ClusterFirst, restartPolicy: Always, securityContext: {},"
+                 " schedulerName: default-scheduler, terminationGracePeriodSeconds: 30}}}}}\n---\n"
+                 "{kind: Pod, metadata: {name: w-0,"
+                 " labels: {app: w, controller-revision-hash: w-x}}}");
+    const char *set = put_workload(w, "StatefulSet", "replicas: 1");
+    world_advance(w, 10);
+    assert_string_equal(names(w, "controllerrevisions"), "w-x");
+    assert_int_equal(status_of(w, set, "updatedReplicas"), 1);
+    assert_int_equal(world_count(w, "DELETE", "pods"), 0);
+}
+
+static void a_daemon_update_reaches_its_bounds_and_keeps_them(void **state)
+{
+    struct world *w = *state;
+    const char *set = put_workload(w, "DaemonSet", "minReadySeconds: 2");
+    world_advance(w, 5);
+    set_image(w, set, "v2");
+    expect_extremes(w, 3, 2);
+    assert_string_equal(images(w), "v2 v2 v2");
+    world_patch(w, set,
+                "{spec: {updateStrategy: {rollingUpdate: {maxSurge: 34%%, maxUnavailable: 0}}}}");
+    set_image(w, set, "v1");
+    expect_extremes(w, 5, 3);
+    assert_string_equal(images(w), "v1 v1 v1");
+    assert_int_equal(world_list(w, "controllerrevisions", "").n, 2);
+}
+
+/* Fail the only pod, and count the seconds until its deletion. */
+static int seconds_until_replaced(struct world *w)
+{
+    size_t n_before = world_count(w, "DELETE", "pods");
+    const char *path = world_path(w, world_list(w, "pods", "").items[0]);
+    world_patch(w, str_printf(world_arena(w), "%s:status", path), "{status: {phase: Failed}}");
+    world_advance(w, 0);
+    int seconds = 0;
+    for (; seconds < 1000 && world_count(w, "DELETE", "pods") == n_before; seconds++) {
+        world_advance(w, 1);
+    }
+    return seconds;
+}
+
+static void failed_daemons_return_ever_later_until_forgotten(void **state)
+{
+    static const int delays_s[] = {0, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 900, 900};
+    struct world *w = *state;
+    world_patch(w, put_workload(w, "DaemonSet", ""), "{spec: {template: {spec: {nodeName: n1}}}}");
+    world_advance(w, 5);
+    for (size_t i = 0; i < ARRAY_LEN(delays_s); i++) {
+        assert_int_equal(seconds_until_replaced(w), delays_s[i]);
+    }
+    world_advance(w, 1801);
+    assert_int_equal(seconds_until_replaced(w), 0);
+    assert_int_equal(seconds_until_replaced(w), 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WORLD_TEST(each_ordinal_waits_until_the_last_is_available),
+        WORLD_TEST(a_pod_below_the_partition_returns_with_the_old_template),
+        WORLD_TEST(a_new_pod_waits_for_the_end_of_its_old_claim),
+        WORLD_TEST(a_revision_with_another_hash_is_taken_over),
+        WORLD_TEST(a_daemon_update_reaches_its_bounds_and_keeps_them),
+        WORLD_TEST(failed_daemons_return_ever_later_until_forgotten),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
