@@ -84,11 +84,11 @@ pintle_library(kube_proxy     DIR controllers/proxy  DEPS pintle_kube_client Pkg
 
 pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins DEPS pintle_kube_client)
 
-pintle_library(node_pod       DIR controllers/node/pod DEPS pintle_frame pintle_kube_rules)
+pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_frame pintle_kube_rules)
 
-pintle_library(node           DIR controllers/node   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_node_pod pintle_kube_identity pintle_kube_client pintle_client pintle_kube_patch)
+pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_kubelet_pod pintle_kube_identity pintle_kube_client pintle_client pintle_kube_patch)
 
-pintle_library(kube_commands  DIR tools/kube         DEPS pintle_cli pintle_node pintle_manager pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
+pintle_library(kube_commands  DIR tools/kube         DEPS pintle_cli pintle_kubelet pintle_manager pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
 add_executable(pintle-kube tools/kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)

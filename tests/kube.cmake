@@ -25,15 +25,15 @@ endforeach()
 
 add_subdirectory(controllers/sim)
 pintle_fuzz(informer DEPS pintle_kube_client)
-pintle_tests(DIR controllers/node/host DEPS pintle_node)
-pintle_fuzz(node_config DEPS pintle_node)
-pintle_fuzz(node_log DEPS pintle_node)
+pintle_tests(DIR controllers/kubelet/host DEPS pintle_kubelet)
+pintle_fuzz(node_config DEPS pintle_kubelet)
+pintle_fuzz(node_log DEPS pintle_kubelet)
 
-pintle_tests(DIR controllers/node/pod DEPS pintle_node)
-set_tests_properties(controllers/node/pod/test_scenarios PROPERTIES
+pintle_tests(DIR controllers/kubelet/pod DEPS pintle_kubelet)
+set_tests_properties(controllers/kubelet/pod/test_scenarios PROPERTIES
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-pintle_fuzz(node_pod DEPS pintle_node_pod)
-pintle_fuzz(node_rpc DEPS pintle_node)
+pintle_fuzz(node_pod DEPS pintle_kubelet_pod)
+pintle_fuzz(node_rpc DEPS pintle_kubelet)
 
 # tests/fuzz/fuzz_kube_FOLDER_NAME.c links api/kube/FOLDER.
 file(GLOB harnesses CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/fuzz fuzz/fuzz_kube_*.c)

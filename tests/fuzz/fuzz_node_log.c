@@ -1,5 +1,5 @@
 /* A container's log: the output is the same however the file is cut into pieces. */
-#include "controllers/node/serve/log_reader.h"
+#include "controllers/kubelet/serve/log_reader.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,8 +1,8 @@
 /* fuzz_node_pod.c - any text as a manifest, an image, credentials, resolv.conf and variables. */
-#include "controllers/node/pod/config.h"
-#include "controllers/node/pod/environment.h"
-#include "controllers/node/pod/image.h"
-#include "controllers/node/pod/manifest.h"
+#include "controllers/kubelet/pod/config.h"
+#include "controllers/kubelet/pod/environment.h"
+#include "controllers/kubelet/pod/image.h"
+#include "controllers/kubelet/pod/manifest.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,8 +7,8 @@
 
 #include "base/process.h"
 #include "controllers/client/plain_port.h"
-#include "controllers/node/host/facts.h"
-#include "controllers/node/host/files.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/kubelet_certificates.h"
 #include "tools/kube/listener.h"

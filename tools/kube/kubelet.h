@@ -1,15 +1,15 @@
 /* kubelet.h - the command `kubelet`.
  *
  * What        kubelet_flags.c turns flags and files into settings. kubelet.c opens the ports and
- *             runs controllers/node.
+ *             runs controllers/kubelet.
  * Callers     main.c, and the command `node`.
  * Thread      main. These functions end the program with a message when they fail.
  */
 #ifndef TOOLS_KUBE_KUBELET_H
 #define TOOLS_KUBE_KUBELET_H
 
-#include "controllers/node/host/config.h"
-#include "controllers/node/serve/serve.h"
+#include "controllers/kubelet/host/config.h"
+#include "controllers/kubelet/serve/serve.h"
 #include "tools/kube/program.h"
 
 extern const struct kube_command kubelet_command;

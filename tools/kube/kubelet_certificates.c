@@ -15,10 +15,10 @@
 #include "base/hash.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
-#include "controllers/node/cluster/objects.h"
-#include "controllers/node/host/duty.h"
-#include "controllers/node/host/facts.h"
-#include "controllers/node/host/files.h"
+#include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/host/duty.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/host/files.h"
 #include "tools/kube/pki.h"
 
 #define ASK_FIRST_MS 100u

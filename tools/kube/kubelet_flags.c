@@ -6,7 +6,7 @@
 
 #include "api/kube/object/names.h"
 #include "api/kube/request/server.h"
-#include "controllers/node/host/files.h"
+#include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/kubelet.h"
 

@@ -8,11 +8,11 @@
 #include <unistd.h>
 
 #include "controllers/dns/dns.h"
-#include "controllers/node/cluster/objects.h"
-#include "controllers/node/cluster/pod_network.h"
-#include "controllers/node/host/files.h"
-#include "controllers/node/run/pods.h"
-#include "controllers/node/volume/volumes.h"
+#include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/cluster/pod_network.h"
+#include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/run/pods.h"
+#include "controllers/kubelet/volume/volumes.h"
 #include "controllers/proxy/proxy.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/kubelet.h"

@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "base/ip.h"
-#include "controllers/node/cluster/pod_network.h"
-#include "controllers/node/host/address.h"
-#include "controllers/node/host/duty.h"
+#include "controllers/kubelet/cluster/pod_network.h"
+#include "controllers/kubelet/host/address.h"
+#include "controllers/kubelet/host/duty.h"
 #include "tools/cli/flags.h"
 #include "tools/kube/node.h"
 

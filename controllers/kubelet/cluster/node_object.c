@@ -1,0 +1,243 @@
+/* node_object.c - labels, addresses, resources and conditions. */
+#include "controllers/kubelet/cluster/node_object.h"
+
+#include "api/kube/object/pod.h"
+#include "controllers/frame/meta.h"
+
+#define IMAGE_NAMES_MAX 5u
+
+static const struct {
+    const char *type;
+    struct {
+        const char *event, *message; /* the reason has "Kubelet" in place of "Node" */
+    } when[2];                       /* false, true */
+} conditions[] = {
+    [PRESSURE_MEMORY] = {"MemoryPressure",
+                         {{"NodeHasSufficientMemory", "kubelet has sufficient memory available"},
+                          {"NodeHasInsufficientMemory",
+                           "kubelet has insufficient memory available"}}},
+    [PRESSURE_DISK] = {"DiskPressure",
+                       {{"NodeHasNoDiskPressure", "kubelet has no disk pressure"},
+                        {"NodeHasDiskPressure", "kubelet has disk pressure"}}},
+    [PRESSURE_PID] = {"PIDPressure",
+                      {{"NodeHasSufficientPID", "kubelet has sufficient PID available"},
+                       {"NodeHasInsufficientPID", "kubelet has insufficient PID available"}}},
+    [NODE_CONDITION_READY] = {"Ready",
+                              {{"NodeNotReady", NULL},
+                               {"NodeReady", "kubelet is posting ready status"}}},
+};
+
+/* Without ExtendWebSocketsToKubelet the API server translates WebSockets for the runtime. */
+static const char *const declared_features[] = {
+    "InPlacePodLevelResourcesVerticalScaling",
+    "InPlacePodVerticalScalingInitContainers",
+    "RestartAllContainersOnContainerExits",
+};
+
+static struct val *metadata(struct arena *a, const struct node_config *settings,
+                            const struct node_facts *facts, bool is_new)
+{
+    struct val *patch = val_new_map(a);
+    meta_set_label(a, patch, "kubernetes.io/hostname", settings->name);
+    meta_set_label(a, patch, "kubernetes.io/os", "linux");
+    meta_set_label(a, patch, "kubernetes.io/arch", val_str(facts->info, "architecture"));
+    meta_set_label(a, patch, "beta.kubernetes.io/os", "linux");
+    meta_set_label(a, patch, "beta.kubernetes.io/arch", val_str(facts->info, "architecture"));
+    VAL_EACH (label, settings->labels) {
+        if (is_new || meta_label(patch, label->key) != NULL) {
+            meta_set_label(a, patch, label->key, label->string);
+        }
+    }
+    meta_set_annotation(a, patch, "volumes.kubernetes.io/controller-managed-attach-detach", "true");
+    if (settings->external_cloud && settings->node_ips != NULL) {
+        meta_set_annotation(a, patch, "alpha.kubernetes.io/provided-node-ip",
+                            str_join(a, settings->node_ips, ","));
+    }
+    return patch;
+}
+
+struct val *node_object_adoption(struct arena *a, const struct node_config *settings,
+                                 const struct node_facts *facts)
+{
+    return metadata(a, settings, facts, false);
+}
+
+struct val *node_object_initial(struct arena *a, const struct node_config *settings,
+                                const struct node_facts *facts)
+{
+    struct val *node = metadata(a, settings, facts, true);
+    struct val *spec = val_ensure(a, node, "spec", VAL_MAP);
+    val_set_str(a, node, "kind", "Node");
+    val_set_str(a, node, "apiVersion", "v1");
+    val_set_str(a, node, "metadata.name", settings->name);
+    val_carry(a, spec, settings->config, "providerID");
+    val_set(a, spec, "taints", val_clone(a, val_at(settings->config, "registerWithTaints")));
+    if (settings->external_cloud) {
+        struct val *taint = val_push(val_ensure(a, spec, "taints", VAL_LIST), val_new_map(a));
+        val_set_str(a, taint, "key", "node.cloudprovider.kubernetes.io/uninitialized");
+        val_set_str(a, taint, "value", "true");
+        val_set_str(a, taint, "effect", "NoSchedule");
+    }
+    return node;
+}
+
+static struct val *append(struct arena *a, struct val *status, const char *list)
+{
+    return val_push(val_ensure(a, status, list, VAL_LIST), val_new_map(a));
+}
+
+static void add_address(struct arena *a, struct val *status, const char *type, const char *text)
+{
+    struct val *address = append(a, status, "addresses");
+    val_set_str(a, address, "type", type);
+    val_set_str(a, address, "address", text);
+}
+
+static void add_conditions(struct arena *a, struct val *status, const struct node_facts *facts,
+                           const char *fault)
+{
+    for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {
+        bool holds = i < N_PRESSURES ? facts->pressure[i] : fault == NULL;
+        const char *message = conditions[i].when[holds].message;
+        struct val *condition = append(a, status, "conditions");
+        val_set_str(a, condition, "type", conditions[i].type);
+        val_set_str(a, condition, "status", holds ? "True" : "False");
+        val_set_str(a, condition, "reason",
+                    str_printf(a, "Kubelet%s", node_condition_event(i, holds) + strlen("Node")));
+        val_set_str(a, condition, "message", message != NULL ? message : fault);
+    }
+}
+
+static void add_features(struct arena *a, struct val *status, const struct val *runtime)
+{
+    VAL_EACH (offered, val_get(runtime, "runtime_handlers")) {
+        struct val *handler = append(a, status, "runtimeHandlers");
+        val_set_str(a, handler, "name", val_str(offered, "name"));
+        val_set_bool(a, handler, "features.recursiveReadOnlyMounts",
+                     val_bool(offered, "features.recursive_read_only_mounts"));
+        val_set_bool(a, handler, "features.userNamespaces", false); /* the kubelet maps no users */
+    }
+    if (val_has(runtime, "features")) {
+        val_set_bool(a, status, "features.supplementalGroupsPolicy",
+                     val_bool(runtime, "features.supplemental_groups_policy"));
+    }
+    for (size_t i = 0; i < ARRAY_LEN(declared_features); i++) {
+        val_push(val_ensure(a, status, "declaredFeatures", VAL_LIST),
+                 val_new_str(a, declared_features[i]));
+    }
+}
+
+static int by_name(const struct val *x, const struct val *y)
+{
+    return strcmp(val_str(x, "name"), val_str(y, "name"));
+}
+
+struct val *node_object_status(struct arena *a, const struct node_config *settings,
+                               const struct node_facts *facts, const struct node_state *state)
+{
+    struct val *status = val_new_map(a);
+    val_add(status, "capacity", val_clone(a, facts->capacity));
+    struct val *allocatable = val_add(status, "allocatable", val_clone(a, facts->allocatable));
+    quantities_fill(a, allocatable, val_copy(a, val_at(facts->node, "status.capacity")));
+    add_conditions(a, status, facts, state->fault);
+    if (!settings->external_cloud || val_count(facts->node, "status.addresses") == 0) {
+        for (const char *const *ip = facts->ips; *ip != NULL; ip++) {
+            add_address(a, status, "InternalIP", *ip);
+        }
+        add_address(a, status, "Hostname", settings->name);
+    }
+    val_set_int(a, status, "daemonEndpoints.kubeletEndpoint.Port",
+                val_int(settings->config, "port"));
+    val_add(status, "nodeInfo", val_clone(a, facts->info));
+    val_set_str(a, status, "nodeInfo.containerRuntimeVersion", state->runtime);
+    val_set(a, status, "images", val_copy(a, state->images));
+    val_set(a, status, "volumesInUse", val_copy(a, state->volumes_in_use));
+    add_features(a, status, facts->runtime_status);
+    val_sort(val_get(status, "runtimeHandlers"), by_name);
+    return status;
+}
+
+bool node_object_contradicts(struct arena *a, const struct val *node, const struct val *status)
+{
+    VAL_EACH (condition, val_get(status, "conditions")) {
+        if (!meta_condition_is(node, val_str(condition, "type"), val_str(condition, "status"))) {
+            return true;
+        }
+    }
+    return !quantities_equal(a, val_at(node, "status.allocatable"), val_get(status, "allocatable"));
+}
+
+void node_object_stamp(struct arena *a, struct val *status, const struct val *node, int64_t now_us)
+{
+    VAL_EACH (condition, val_get(status, "conditions")) {
+        const struct val *old = meta_condition(node, val_str(condition, "type"));
+        timestamp_set(a, condition, "lastHeartbeatTime", now_us, TIMESTAMP_SECONDS);
+        timestamp_set(a, condition, "lastTransitionTime", now_us, TIMESTAMP_SECONDS);
+        if (val_str_is(old, "status", val_str(condition, "status")) &&
+            val_has(old, "lastTransitionTime")) {
+            val_set_str(a, condition, "lastTransitionTime", val_str(old, "lastTransitionTime"));
+        }
+    }
+}
+
+struct val *node_object_patch(struct arena *a, const struct val *status, const struct val *node)
+{
+    struct val *patch = val_new_map(a);
+    struct val *changes = val_add(patch, "status", val_clone(a, status));
+    struct val *allocatable = val_get(changes, "allocatable");
+    VAL_EACH (old, val_at(node, "status.allocatable")) {
+        if (val_get(allocatable, old->key) == NULL) {
+            val_put(a, allocatable, old->key, val_new(a, VAL_NULL));
+        }
+    }
+    if (val_has(changes, "addresses")) {
+        val_set_str(a, append(a, changes, "addresses"), "$patch", "replace");
+    }
+    return patch;
+}
+
+static int largest_first(const struct val *x, const struct val *y)
+{
+    int64_t x_bytes = val_int(x, "size");
+    int64_t y_bytes = val_int(y, "size");
+    return x_bytes == y_bytes ? strcmp(val_str(x, "id"), val_str(y, "id"))
+                              : (x_bytes < y_bytes) - (x_bytes > y_bytes);
+}
+
+struct val *node_object_images(struct arena *a, const struct val *images, int64_t n_max)
+{
+    struct val *sorted = val_clone(a, images);
+    struct val *shown = val_new_list(a);
+    val_sort(sorted, largest_first);
+    for (struct val *image = val_first(sorted); image != NULL && shown->len != n_max;
+         image = image->next) {
+        struct val *entry = val_push(shown, val_new_map(a));
+        struct val *names = val_add(entry, "names", val_new_list(a));
+        val_set_int(a, entry, "sizeBytes", val_int(image, "size"));
+        for (const char *const *list = STRINGS("repo_digests", "repo_tags"); *list != NULL;
+             list++) {
+            VAL_EACH (name, val_get(image, *list)) {
+                if (names->len < IMAGE_NAMES_MAX) {
+                    val_push(names, val_clone(a, name));
+                }
+            }
+        }
+    }
+    return shown;
+}
+
+const char *node_condition_event(size_t index, bool holds)
+{
+    return conditions[index].when[holds].event;
+}
+
+void node_object_own(struct arena *a, const struct val *node, struct val *object)
+{
+    val_set_str(a, object, "metadata.name", meta_name(node));
+    val_unset(object, "metadata.ownerReferences");
+    struct val *owner = append(a, object, "metadata.ownerReferences");
+    val_set_str(a, owner, "apiVersion", "v1");
+    val_set_str(a, owner, "kind", "Node");
+    val_set_str(a, owner, "name", meta_name(node));
+    val_set_str(a, owner, "uid", meta_uid(node));
+}

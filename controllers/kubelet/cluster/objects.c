@@ -1,0 +1,208 @@
+/* objects.c - one watch for each object, because a node may read only what its pods refer to. */
+#include "controllers/kubelet/cluster/objects.h"
+
+#include <stdlib.h>
+
+#include "api/kube/object/json.h"
+#include "base/dict.h"
+#include "base/mem.h"
+#include "controllers/frame/action.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/cluster/follow.h"
+#include "controllers/kubelet/run/pods.h"
+
+#define LOAD_WAIT_MS 5000u /* then the caller gets a failure, and is woken by the first list */
+
+static const struct node_reply standalone = {.fault = "this kubelet has no API server"};
+
+struct watched {
+    struct kubelet *kubelet;
+    char *key;                 /* owned: "plural/namespace/name" */
+    struct follower *follower; /* owned */
+    struct dict users;         /* owned: the UIDs of pods */
+    bool was_missed;           /* a caller gave up before the first list */
+};
+
+struct waiter {
+    const struct watched *object;
+    struct task *task;
+    bool done;
+    LIST_ENTRY(waiter) link;
+};
+
+struct node_objects {
+    struct dict watched; /* owned */
+    LIST_HEAD(waiters, waiter) waiters;
+};
+
+static void wake_users(const struct watched *w)
+{
+    DICT_EACH (user, &w->users) {
+        pods_wake(w->kubelet, user->value);
+    }
+}
+
+static void on_change(void *arg, const struct val *before, const struct val *after)
+{
+    (void)before;
+    (void)after;
+    const struct watched *w = arg;
+    if (follower_is_loaded(w->follower)) {
+        wake_users(w);
+    }
+}
+
+static void on_listed(void *arg)
+{
+    struct watched *w = arg;
+    struct waiter *waiter = NULL;
+    LIST_FOREACH (waiter, &w->kubelet->objects->waiters, link) {
+        if (waiter->object == w) {
+            waiter->done = true;
+            task_wake(waiter->task);
+        }
+    }
+    if (w->was_missed) {
+        w->was_missed = false;
+        wake_users(w);
+    }
+}
+
+static void forget(struct node_objects *objects, struct watched *w)
+{
+    dict_remove(&objects->watched, slice_str(w->key));
+    DICT_EACH (user, &w->users) {
+        free(user->value);
+    }
+    dict_deinit(&w->users);
+    follower_stop(&w->follower);
+    free(w->key);
+    free(w);
+}
+
+void node_objects_start(struct kubelet *k)
+{
+    k->objects = xcalloc(1, sizeof(*k->objects));
+}
+
+void node_objects_destroy(struct kubelet *k)
+{
+    while (k->objects->watched.n > 0) {
+        forget(k->objects, k->objects->watched.entries[0].value);
+    }
+    dict_deinit(&k->objects->watched);
+    free(k->objects);
+    k->objects = NULL;
+}
+
+static struct watched *watch(struct kubelet *k, const char *key, struct follower_config what,
+                             const char *uid)
+{
+    struct watched *w = dict_get(&k->objects->watched, slice_str(key));
+    if (w == NULL) {
+        what.arg = w = xalloc(sizeof(*w));
+        *w = (struct watched){.kubelet = k, .key = xstrdup(key)};
+        w->follower = follower_start(k->client, &what);
+        dict_put(&k->objects->watched, slice_str(w->key), w);
+    }
+    if (dict_get(&w->users, slice_str(uid)) == NULL) {
+        char *user = xstrdup(uid);
+        dict_put(&w->users, slice_str(user), user);
+    }
+    return w;
+}
+
+struct node_reply node_object_get(struct kubelet *k, struct task *task, struct arena *a,
+                                  const struct val *pod, const struct kube_resource *resource,
+                                  const char *name)
+{
+    if (k->client == NULL) {
+        return standalone;
+    }
+    const struct follower_config what = {
+        .resource = resource,
+        .namespace = meta_namespace(pod),
+        .fields = str_printf(a, "metadata.name=%s", name),
+        .changed = on_change,
+        .listed = on_listed,
+    };
+    const char *key = str_printf(a, "%s/%s/%s", resource->plural, what.namespace, name);
+    const char *kind = str_lower(a, resource->kind);
+    struct watched *w = watch(k, key, what, meta_uid(pod));
+    if (!follower_is_loaded(w->follower)) {
+        struct waiter waiter = {.object = w, .task = task};
+        LIST_INSERT_HEAD(&k->objects->waiters, &waiter, link);
+        task_sleep_unless(task, &waiter.done, LOAD_WAIT_MS);
+        LIST_REMOVE(&waiter, link);
+        w = dict_get(&k->objects->watched, slice_str(key));
+    }
+    if (w == NULL) {
+        return (struct node_reply){.fault = "the pod has ended"};
+    }
+    if (!follower_is_loaded(w->follower)) {
+        w->was_missed = true;
+        return (struct node_reply){
+            .fault = str_printf(a, "failed to sync %s cache: timed out waiting for the condition",
+                                kind)};
+    }
+    const struct val *object = follower_get(w->follower, what.namespace, name);
+    if (object == NULL) {
+        return (struct node_reply){
+            .code = 404, .fault = str_printf(a, "%s %s not found", kind, str_quote(a, name))};
+    }
+    return (struct node_reply){.code = 200, .object = val_copy(a, object)};
+}
+
+void node_objects_release(struct kubelet *k, const char *uid)
+{
+    for (size_t i = k->objects->watched.n; i > 0; i--) { /* a removal moves the last entry */
+        struct watched *w = k->objects->watched.entries[i - 1].value;
+        free(dict_remove(&w->users, slice_str(uid)));
+        if (w->users.n == 0) {
+            forget(k->objects, w);
+        }
+    }
+}
+
+struct node_reply node_call_as(struct kube_client *client, struct task *task, struct arena *a,
+                               const char *method, const char *path, const struct val *body)
+{
+    if (client == NULL) {
+        return standalone;
+    }
+    const struct kube_call call = {
+        .method = method,
+        .path = path,
+        .content_type = str_eq(method, "PATCH") ? ACTION_STRATEGIC_PATCH : NULL,
+        .body = slice_str(body != NULL ? kube_json_text(a, body) : ""),
+        .timeout_ms = NODE_CALL_TIMEOUT_MS,
+    };
+    struct val *answer = NULL;
+    int code = kube_client_wait(client, task, &call, a, &answer);
+    return code / 100 == 2 ? (struct node_reply){.code = code, .object = answer}
+                           : (struct node_reply){.code = code, .fault = val_str(answer, "message")};
+}
+
+struct node_reply node_call(struct kubelet *k, struct task *task, struct arena *a,
+                            const char *method, const char *path, const struct val *body)
+{
+    return node_call_as(k->client, task, a, method, path, body);
+}
+
+struct node_reply node_read(struct kubelet *k, struct task *task, struct arena *a,
+                            const struct kube_resource *resource, const char *namespace,
+                            const char *name)
+{
+    return node_call(k, task, a, "GET", kube_path_of(a, resource, namespace, name), NULL);
+}
+
+struct node_reply node_write(struct kubelet *k, struct task *task, struct arena *a,
+                             const struct kube_resource *resource, struct val *object)
+{
+    bool exists = val_has(object, "metadata.resourceVersion");
+    val_set_str(a, object, "kind", resource->kind);
+    val_set_str(a, object, "apiVersion", resource->api_version);
+    const char *path =
+        kube_path_of(a, resource, meta_namespace(object), exists ? meta_name(object) : "");
+    return node_call(k, task, a, exists ? "PUT" : "POST", path, object);
+}

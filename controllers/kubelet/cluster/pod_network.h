@@ -1,0 +1,37 @@
+/* pod_network.h - a plain network for pods, for clusters without a network add-on.
+ *
+ * What        Each pod has a routed link (CNI's ptp) and an address of its Node's range.
+ *             The ranges of other nodes are routed to their addresses, so the hosts have to share
+ *             a network segment. Traffic that leaves the cluster's ranges is masqueraded.
+ * Callers     the command `node`.
+ * Thread      the loop's.
+ * Invariants  Stopping leaves the network as it is.
+ */
+#ifndef CONTROLLERS_KUBELET_CLUSTER_POD_NETWORK_H
+#define CONTROLLERS_KUBELET_CLUSTER_POD_NETWORK_H
+
+#include "controllers/client/client.h"
+
+#define POD_NETWORK_RANGE "10.244.0.0/16"
+#define POD_NETWORK_DNS                                                                            \
+    "169.254.20.10" /* each host's own name server, as with NodeLocal DNSCache */
+
+/* What it points to is borrowed until pod_network_destroy. */
+struct pod_network_config {
+    struct kube_client *client; /* may list all nodes */
+    struct task_pool *tasks;
+    const char *node_name;
+    const char *const *ranges; /* valid CIDRs of all pods, one for each IP family */
+    const char *cni_dir; /* NULL: an add-on connects the pods, and only DNS gets its address */
+};
+
+struct pod_network; /* opaque */
+
+struct pod_network *pod_network_start(const struct pod_network_config *config);
+/* After the pool's tasks have returned. */
+void pod_network_destroy(struct pod_network **network);
+/* Remove configuration, addresses, routes and rules, as far as they exist. */
+void pod_network_remove(const struct pod_network_config *config, struct task *task,
+                        struct arena *a);
+
+#endif

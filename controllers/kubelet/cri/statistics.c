@@ -1,0 +1,132 @@
+/* statistics.c - the messages of CRI for statistics. */
+#include "controllers/kubelet/cri/types.h"
+
+static const struct rpc_field container_stats_filter[] = {
+    RPC_ONE(1, "id", STRING),
+    RPC_ONE(2, "pod_sandbox_id", STRING),
+    RPC_ONE(3, "label_selector", STRING_MAP),
+    {0},
+};
+
+static const struct rpc_field list_container_stats_request[] = {
+    RPC_NESTED(1, "filter", container_stats_filter), {0}};
+
+static const struct rpc_field container_attributes[] = {
+    RPC_ONE(1, "id", STRING),
+    RPC_NESTED(2, "metadata", cri_type_container_metadata),
+    RPC_ONE(3, "labels", STRING_MAP),
+    {0},
+};
+
+static const struct rpc_field uint64_value[] = {RPC_ONE(1, "value", INT), {0}};
+
+static const struct rpc_field cpu_usage[] = {
+    RPC_ONE(1, "timestamp", INT),
+    RPC_NESTED(2, "usage_core_nano_seconds", uint64_value),
+    RPC_NESTED(3, "usage_nano_cores", uint64_value),
+    {0},
+};
+
+static const struct rpc_field memory_usage[] = {
+    RPC_ONE(1, "timestamp", INT),
+    RPC_NESTED(2, "working_set_bytes", uint64_value),
+    RPC_NESTED(3, "available_bytes", uint64_value),
+    RPC_NESTED(4, "usage_bytes", uint64_value),
+    RPC_NESTED(5, "rss_bytes", uint64_value),
+    RPC_NESTED(6, "page_faults", uint64_value),
+    RPC_NESTED(7, "major_page_faults", uint64_value),
+    {0},
+};
+
+static const struct rpc_field filesystem_identifier[] = {RPC_ONE(1, "mountpoint", STRING), {0}};
+
+const struct rpc_field cri_type_filesystem_usage[] = {
+    RPC_ONE(1, "timestamp", INT),
+    RPC_NESTED(2, "fs_id", filesystem_identifier),
+    RPC_NESTED(3, "used_bytes", uint64_value),
+    RPC_NESTED(4, "inodes_used", uint64_value),
+    {0},
+};
+
+static const struct rpc_field swap_usage[] = {
+    RPC_ONE(1, "timestamp", INT),
+    RPC_NESTED(2, "swap_available_bytes", uint64_value),
+    RPC_NESTED(3, "swap_usage_bytes", uint64_value),
+    {0},
+};
+
+static const struct rpc_field container_stats[] = {
+    RPC_NESTED(1, "attributes", container_attributes),
+    RPC_NESTED(2, "cpu", cpu_usage),
+    RPC_NESTED(3, "memory", memory_usage),
+    RPC_NESTED(4, "writable_layer", cri_type_filesystem_usage),
+    RPC_NESTED(5, "swap", swap_usage),
+    {0},
+};
+
+static const struct rpc_field list_container_stats_reply[] = {RPC_LIST(1, "stats", container_stats),
+                                                              {0}};
+
+const struct rpc_method cri_list_container_stats = {CRI_RUNTIME_SERVICE "ListContainerStats",
+                                                    list_container_stats_request,
+                                                    list_container_stats_reply};
+
+static const struct rpc_field pod_sandbox_stats_filter[] = {
+    RPC_ONE(1, "id", STRING),
+    RPC_ONE(2, "label_selector", STRING_MAP),
+    {0},
+};
+
+static const struct rpc_field list_pod_sandbox_stats_request[] = {
+    RPC_NESTED(1, "filter", pod_sandbox_stats_filter), {0}};
+
+static const struct rpc_field pod_sandbox_attributes[] = {
+    RPC_ONE(1, "id", STRING),
+    RPC_NESTED(2, "metadata", cri_type_pod_sandbox_metadata),
+    RPC_ONE(3, "labels", STRING_MAP),
+    {0},
+};
+
+static const struct rpc_field network_interface_usage[] = {
+    RPC_ONE(1, "name", STRING),
+    RPC_NESTED(2, "rx_bytes", uint64_value),
+    RPC_NESTED(3, "rx_errors", uint64_value),
+    RPC_NESTED(4, "tx_bytes", uint64_value),
+    RPC_NESTED(5, "tx_errors", uint64_value),
+    {0},
+};
+
+static const struct rpc_field network_usage[] = {
+    RPC_ONE(1, "timestamp", INT),
+    RPC_NESTED(2, "default_interface", network_interface_usage),
+    RPC_LIST(3, "interfaces", network_interface_usage),
+    {0},
+};
+
+static const struct rpc_field process_usage[] = {
+    RPC_ONE(1, "timestamp", INT),
+    RPC_NESTED(2, "process_count", uint64_value),
+    {0},
+};
+
+static const struct rpc_field sandbox_linux_stats[] = {
+    RPC_NESTED(1, "cpu", cpu_usage),
+    RPC_NESTED(2, "memory", memory_usage),
+    RPC_NESTED(3, "network", network_usage),
+    RPC_NESTED(4, "process", process_usage),
+    RPC_LIST(5, "containers", container_stats),
+    {0},
+};
+
+static const struct rpc_field pod_sandbox_stats[] = {
+    RPC_NESTED(1, "attributes", pod_sandbox_attributes),
+    RPC_NESTED(2, "linux", sandbox_linux_stats),
+    {0},
+};
+
+static const struct rpc_field list_pod_sandbox_stats_reply[] = {
+    RPC_LIST(1, "stats", pod_sandbox_stats), {0}};
+
+const struct rpc_method cri_list_pod_sandbox_stats = {CRI_RUNTIME_SERVICE "ListPodSandboxStats",
+                                                      list_pod_sandbox_stats_request,
+                                                      list_pod_sandbox_stats_reply};

@@ -1,0 +1,117 @@
+/* cgroup_limits.c - see the kernel's cgroup-v1 and cgroup-v2 guides, and systemd.slice(5). */
+#include "controllers/kubelet/host/cgroup_limits.h"
+
+#include <inttypes.h>
+
+#include "api/kube/object/pod.h"
+#include "api/kube/object/quantity.h"
+#include "controllers/kubelet/pod/resources.h"
+
+static bool is_limited(const struct val *holder, const char *resource)
+{
+    return quantity_sign(quantities_get(val_at(holder, "resources.limits"), resource)) > 0;
+}
+
+static struct quantity pod_limit(struct arena *a, const struct val *pod, const char *resource)
+{
+    bool each = true;
+    for (const char *const *list = STRINGS("spec.initContainers", "spec.containers"); *list != NULL;
+         list++) {
+        VAL_EACH (container, val_at(pod, *list)) {
+            each = each && is_limited(container, resource);
+        }
+    }
+    bool limited = each || is_limited(val_get(pod, "spec"), resource);
+    return quantities_get(limited ? pod_limits(a, pod, 0) : NULL, resource);
+}
+
+struct cgroup_limits cgroup_limits_of_pod(struct arena *a, const struct val *pod,
+                                          int64_t cpu_period_us)
+{
+    return (struct cgroup_limits){
+        .cpu_request_milli = quantity_milli(quantities_get(pod_requests(a, pod, 0), "cpu")),
+        .cpu_quota_us = cpu_quota_of(quantity_milli(pod_limit(a, pod, "cpu")), cpu_period_us),
+        .cpu_period_us = cpu_period_us,
+        .memory_bytes = quantity_value(pod_limit(a, pod, "memory")),
+    };
+}
+
+static const char *number_or(struct arena *a, int64_t number, const char *unlimited)
+{
+    return number > 0 ? str_printf(a, "%" PRId64, number) : unlimited;
+}
+
+/* v2 maps the shares 2 to 262144 onto the weights 1 to 10000. */
+static const char *weight(struct arena *a, const struct cgroup_limits *limits, bool v2)
+{
+    int64_t shares = cpu_shares_of(limits->cpu_request_milli);
+    return number_or(a, v2 ? 1 + (shares - 2) * 9999 / 262142 : shares, "");
+}
+
+struct val *cgroup_files(struct arena *a, const struct cgroup_limits *limits, bool v2)
+{
+    struct val *files = val_new_map(a);
+    const char *unlimited = v2 ? "max" : "-1";
+    const char *quota = number_or(a, limits->cpu_quota_us, unlimited);
+    const char *period = number_or(a, limits->cpu_period_us, NULL);
+    val_add_nonempty(a, files, v2 ? "cpu.weight" : "cpu.shares", weight(a, limits, v2));
+    if (period != NULL && v2) {
+        val_add_nonempty(a, files, "cpu.max", str_printf(a, "%s %s", quota, period));
+    } else if (period != NULL) {
+        val_add_nonempty(a, files, "cpu.cfs_period_us", period);
+        val_add_nonempty(a, files, "cpu.cfs_quota_us", quota);
+    }
+    val_add_nonempty(a, files, v2 ? "memory.max" : "memory.limit_in_bytes",
+                     number_or(a, limits->memory_bytes, unlimited));
+    val_add_nonempty(a, files, "pids.max", number_or(a, limits->n_processes, NULL));
+    return files;
+}
+
+const char *cgroup_properties(struct arena *a, const struct cgroup_limits *limits, bool v2)
+{
+    struct bytes words = {0};
+    bytes_printf(&words, "%s=%s %s=%s TasksMax=%s CPUQuota=", v2 ? "CPUWeight" : "CPUShares",
+                 weight(a, limits, v2), v2 ? "MemoryMax" : "MemoryLimit",
+                 number_or(a, limits->memory_bytes, "infinity"),
+                 number_or(a, limits->n_processes, "infinity"));
+    if (limits->cpu_quota_us > 0) { /* systemd keeps whole percents */
+        int64_t percent = (limits->cpu_quota_us - 1) / (limits->cpu_period_us / 100) + 1;
+        bytes_printf(&words, "%" PRId64 "%% CPUQuotaPeriodSec=%" PRId64 "us", percent,
+                     limits->cpu_period_us);
+    }
+    return str_take_bytes(a, &words);
+}
+
+static char *with_replaced(struct arena *a, const char *text, char from, char to)
+{
+    char *copy = str_copy(a, text);
+    for (char *at = strchr(copy, from); at != NULL; at = strchr(at, from)) {
+        *at = to;
+    }
+    return copy;
+}
+
+const char *cgroup_slice_path(struct arena *a, const char *path)
+{
+    struct bytes slices = {0};
+    const char *prefix = "";
+    for (const char **part = str_split(a, path, '/'); *part != NULL; part++) {
+        if ((*part)[0] != '\0') {
+            const char *name = with_replaced(a, *part, '-', '_');
+            bytes_printf(&slices, "/%s%s.slice", prefix, name);
+            prefix = str_printf(a, "%s%s-", prefix, name);
+        }
+    }
+    return str_take_bytes(a, &slices);
+}
+
+const char *cgroup_pod_uid(struct arena *a, const char *name)
+{
+    const char *dash = strrchr(name, '-');
+    if (str_ends(name, ".slice") && dash != NULL) {
+        char *last = with_replaced(a, dash + 1, '_', '-');
+        last[strlen(last) - strlen(".slice")] = '\0';
+        name = last;
+    }
+    return str_starts(name, "pod") ? name + strlen("pod") : NULL;
+}

@@ -1,0 +1,301 @@
+/* cgroups.c - make, measure and remove control groups.
+ *
+ * Limits are always written to the groups' files. With the systemd driver, systemd first gets the
+ * same limits for the slice, so that it does not undo them.
+ */
+#include "controllers/kubelet/host/cgroups.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "api/kube/object/pod.h"
+#include "base/dict.h"
+#include "base/mem.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/host/cgroup_limits.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/kubelet.h"
+
+static const char *const classes[] = {"", "/burstable", "/besteffort"};
+/* The runtime adds the groups of other v1 controllers. */
+static const char *const controllers[] = {"cpu", "cpuacct", "memory", "pids"};
+
+struct applied {
+    char *uid; /* owned */
+    struct cgroup_limits limits;
+    bool burstable;
+};
+
+struct node_cgroups {
+    bool systemd;
+    struct dict pods;        /* owned: struct applied by UID */
+    int64_t burstable_milli; /* as last written */
+};
+
+static const char *group_of(const struct kubelet *k, struct arena *a, const char *below_kubepods)
+{
+    const char *root = val_str(k->settings->config, "cgroupRoot");
+    root += root[0] == '/';
+    const char *slash = root[0] == '\0' || str_ends(root, "/") ? "" : "/";
+    const char *path = str_printf(a, "/%s%skubepods%s", root, slash, below_kubepods);
+    return k->cgroups->systemd ? cgroup_slice_path(a, path) : path;
+}
+
+/* `file` begins with its controller's name. */
+static const char *directory_of(const struct kubelet *k, struct arena *a, const char *group,
+                                const char *file)
+{
+    int controller_len = k->facts->cgroup_v2 ? 0 : (int)strcspn(file, ".");
+    return str_printf(a, "%s/%.*s%s", k->facts->cgroup_mount, controller_len, file, group);
+}
+
+static const char *path_of(const struct kubelet *k, struct arena *a, const char *group,
+                           const char *file)
+{
+    return host_join(a, directory_of(k, a, group, file), file);
+}
+
+static const char *systemctl(struct task *task, struct arena *a, const char *verb,
+                             const char *group, const char *rest)
+{
+    const char *line = str_printf(a, "systemctl --quiet %s %s %s", verb, basename(group), rest);
+    return host_run(task, a, str_split(a, str_trim(a, line), ' '));
+}
+
+/* On v2 a group has the controllers that all groups above it pass down. */
+static const char *pass_controllers_down(const struct kubelet *k, struct arena *a,
+                                         const char *group)
+{
+    const char *fault = NULL;
+    for (const char *end = group; fault == NULL && end != NULL; end = strchr(end + 1, '/')) {
+        const char *above = str_of_slice(a, slice_of(group, (size_t)(end - group)));
+        fault = host_write(a, path_of(k, a, above, "cgroup.subtree_control"),
+                           slice_str("+cpu +memory +pids"), 0644);
+    }
+    return fault;
+}
+
+static const char *apply(struct kubelet *k, struct task *task, struct arena *a, const char *group,
+                         struct cgroup_limits limits)
+{
+    bool v2 = k->facts->cgroup_v2;
+    const char *fault = NULL;
+    if (k->cgroups->systemd) {
+        fault =
+            systemctl(task, a, "set-property --runtime", group, cgroup_properties(a, &limits, v2));
+        fault = fault != NULL ? fault : systemctl(task, a, "start", group, "");
+    }
+    for (size_t i = 0; fault == NULL && i < ARRAY_LEN(controllers); i++) {
+        fault = host_make_dirs(a, directory_of(k, a, group, controllers[i]), 0755);
+    }
+    if (fault == NULL && v2) {
+        fault = pass_controllers_down(k, a, group);
+    }
+    VAL_EACH (file, cgroup_files(a, &limits, v2)) {
+        fault = fault != NULL
+                    ? fault
+                    : host_write(a, path_of(k, a, group, file->key), slice_str(file->string), 0644);
+    }
+    return fault;
+}
+
+static struct cgroup_limits limits_of_all_pods(const struct kubelet *k, struct arena *a)
+{
+    const struct val *config = k->settings->config;
+    const struct val *capacity = k->facts->capacity;
+    if (!val_contains(val_get(config, "enforceNodeAllocatable"), "pods")) {
+        config = NULL; /* nothing is held back */
+    }
+    struct quantity pids = quantity_of_int(
+        host_number_in(host_read(a, "/proc/sys/kernel/pid_max"), ""), QUANTITY_DECIMAL);
+    return (struct cgroup_limits){
+        .cpu_request_milli =
+            quantity_milli(node_unreserved(config, "cpu", quantities_get(capacity, "cpu"))),
+        .memory_bytes =
+            quantity_value(node_unreserved(config, "memory", quantities_get(capacity, "memory"))),
+        .n_processes = quantity_value(node_unreserved(config, "pid", pids)),
+    };
+}
+
+const char *cgroups_start(struct kubelet *k, struct task *task, struct arena *a, const char *driver)
+{
+    k->cgroups = xcalloc(1, sizeof(*k->cgroups));
+    k->cgroups->systemd = str_eq(driver, "systemd");
+    const char *all = cgroups_of_all_pods(k, a);
+    if (access(path_of(k, a, "", k->facts->cgroup_v2 ? "cgroup.procs" : "memory.stat"), F_OK) !=
+        0) {
+        return str_printf(a, "no control groups are mounted at %s", k->facts->cgroup_mount);
+    }
+    const char *fault = apply(k, task, a, all, limits_of_all_pods(k, a));
+    for (size_t i = 1; fault == NULL && i < ARRAY_LEN(classes); i++) {
+        fault = apply(k, task, a, group_of(k, a, classes[i]), (struct cgroup_limits){0});
+    }
+    const char *swap = k->facts->cgroup_v2 ? "memory.swap.max" : "memory.memsw.limit_in_bytes";
+    k->facts->swap_accounting = access(path_of(k, a, all, swap), F_OK) == 0;
+    return fault;
+}
+
+static void forget(struct node_cgroups *c, struct slice uid)
+{
+    struct applied *pod = dict_remove(&c->pods, uid);
+    if (pod != NULL) {
+        free(pod->uid);
+        free(pod);
+    }
+}
+
+void cgroups_destroy(struct kubelet *k)
+{
+    if (k->cgroups == NULL) {
+        return;
+    }
+    while (k->cgroups->pods.n > 0) {
+        forget(k->cgroups, k->cgroups->pods.entries[0].key);
+    }
+    dict_deinit(&k->cgroups->pods);
+    free(k->cgroups);
+    k->cgroups = NULL;
+}
+
+const char *cgroups_of_all_pods(const struct kubelet *k, struct arena *a)
+{
+    return group_of(k, a, "");
+}
+
+const char *cgroups_pod_parent(const struct kubelet *k, struct arena *a, const struct val *pod)
+{
+    const char *class = pod_qos_class(pod);
+    class = str_eq(class, "Guaranteed") ? "" : host_join(a, "", str_lower(a, class));
+    return group_of(k, a, str_printf(a, "%s/pod%s", class, meta_uid(pod)));
+}
+
+/* The burstable group weighs as much as its pods together. */
+static const char *weigh_burstable(struct kubelet *k, struct task *task, struct arena *a)
+{
+    struct cgroup_limits sum = {0};
+    DICT_EACH (entry, &k->cgroups->pods) {
+        const struct applied *pod = entry->value;
+        sum.cpu_request_milli += pod->burstable ? pod->limits.cpu_request_milli : 0;
+    }
+    if (sum.cpu_request_milli == k->cgroups->burstable_milli) {
+        return NULL;
+    }
+    k->cgroups->burstable_milli = sum.cpu_request_milli;
+    return apply(k, task, a, group_of(k, a, "/burstable"), sum);
+}
+
+const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena *a,
+                              const struct val *pod)
+{
+    int64_t period_us = (int64_t)setting_ms(k->settings, "cpuCFSQuotaPeriod") * 1000;
+    struct cgroup_limits limits = cgroup_limits_of_pod(a, pod, period_us);
+    limits.n_processes = val_int(k->settings->config, "podPidsLimit");
+    if (!val_bool(k->settings->config, "cpuCFSQuota")) {
+        limits.cpu_quota_us = 0;
+    }
+    const char *uid = str_copy(a, meta_uid(pod));
+    bool burstable = str_eq(pod_qos_class(pod), "Burstable");
+    struct applied *known = dict_get(&k->cgroups->pods, slice_str(uid));
+    if (known != NULL && memcmp(&known->limits, &limits, sizeof(limits)) == 0) {
+        return NULL;
+    }
+    const char *fault = apply(k, task, a, cgroups_pod_parent(k, a, pod), limits);
+    forget(k->cgroups, slice_str(uid));
+    if (fault != NULL) {
+        return fault;
+    }
+    known = xalloc(sizeof(*known));
+    *known = (struct applied){.uid = xstrdup(uid), .limits = limits, .burstable = burstable};
+    dict_put(&k->cgroups->pods, slice_str(known->uid), known);
+    return weigh_burstable(k, task, a);
+}
+
+/* Killed processes take a moment to leave, so the first try may fail. */
+static const char *remove_group(struct arena *a, const char *directory)
+{
+    if (rmdir(directory) == 0 || errno == ENOENT || errno == ENOTDIR) {
+        return NULL;
+    }
+    const char *members = host_read(a, host_join(a, directory, "cgroup.procs"));
+    for (const char **line = str_split(a, members, '\n'); *line != NULL; line++) {
+        int64_t pid = 0;
+        if (str_to_int(*line, &pid) && pid > 1) {
+            (void)kill((pid_t)pid, SIGKILL); /* it may have ended */
+        }
+    }
+    VAL_EACH (name, host_list(a, directory)) {
+        (void)remove_group(a, host_join(a, directory, name->string)); /* its parent reports it */
+    }
+    return rmdir(directory) == 0 ? NULL : host_fault(a, "remove", directory);
+}
+
+static const char *remove_everywhere(struct kubelet *k, struct task *task, struct arena *a,
+                                     const char *group)
+{
+    const char *fault = NULL;
+    if (k->cgroups->systemd) {
+        fault = systemctl(task, a, "revert --no-reload", group, "");
+        fault = fault != NULL ? fault : systemctl(task, a, "stop", group, "");
+    }
+    /* A pod's group is found by its memory directory, so that one goes last. */
+    VAL_EACH (hierarchy, k->facts->cgroup_v2 ? NULL : host_list(a, k->facts->cgroup_mount)) {
+        if (fault == NULL && !str_eq(hierarchy->string, "memory")) {
+            fault = remove_group(a, directory_of(k, a, group, hierarchy->string));
+        }
+    }
+    return fault != NULL ? fault : remove_group(a, directory_of(k, a, group, "memory"));
+}
+
+const char *cgroups_pod_remove(struct kubelet *k, struct task *task, struct arena *a,
+                               const char *uid)
+{
+    const char *fault = NULL;
+    forget(k->cgroups, slice_str(uid));
+    for (size_t i = 0; fault == NULL && i < ARRAY_LEN(classes); i++) {
+        const char *group = group_of(k, a, str_printf(a, "%s/pod%s", classes[i], uid));
+        if (strchr(uid, '/') == NULL && access(directory_of(k, a, group, "memory"), F_OK) == 0) {
+            fault = remove_everywhere(k, task, a, group);
+        }
+    }
+    return fault != NULL ? fault : weigh_burstable(k, task, a);
+}
+
+struct val *cgroups_pod_uids(const struct kubelet *k, struct arena *a)
+{
+    struct val *uids = val_new_list(a);
+    for (size_t i = 0; i < ARRAY_LEN(classes); i++) {
+        VAL_EACH (name, host_list(a, directory_of(k, a, group_of(k, a, classes[i]), "memory"))) {
+            const char *uid = cgroup_pod_uid(a, name->string);
+            if (uid != NULL) {
+                val_push(uids, val_new_str(a, uid));
+            }
+        }
+    }
+    return uids;
+}
+
+struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, const char *group)
+{
+    bool v2 = k->facts->cgroup_v2;
+    const char *cpu = host_read(a, path_of(k, a, group, v2 ? "cpu.stat" : "cpuacct.usage"));
+    const char *used =
+        host_read(a, path_of(k, a, group, v2 ? "memory.current" : "memory.usage_in_bytes"));
+    const char *memory = host_read(a, path_of(k, a, group, "memory.stat"));
+    struct cgroup_usage usage = {
+        .cpu_ns = v2 ? host_number_in(cpu, "usage_usec ") * 1000 : host_number_in(cpu, ""),
+        .memory_bytes = host_number_in(used, ""),
+        .rss_bytes = host_number_in(memory, v2 ? "anon " : "total_rss "),
+        .n_faults = host_number_in(memory, v2 ? "pgfault " : "total_pgfault "),
+        .n_major_faults = host_number_in(memory, v2 ? "pgmajfault " : "total_pgmajfault "),
+        .n_processes = host_number_in(host_read(a, path_of(k, a, group, "pids.current")), ""),
+    };
+    if (used[0] == '\0') { /* the top of v2 has no memory.current */
+        usage.memory_bytes = usage.rss_bytes + host_number_in(memory, "file ");
+    }
+    int64_t inactive = host_number_in(memory, v2 ? "inactive_file " : "total_inactive_file ");
+    usage.working_set_bytes = usage.memory_bytes > inactive ? usage.memory_bytes - inactive : 0;
+    return usage;
+}

@@ -1,0 +1,42 @@
+/* cgroups.h - the control groups above the containers.
+ *
+ * What        kubepods, its two QoS groups and one group for each pod, on cgroup v1 and v2, as
+ *             directories (cgroupfs) or as slices (systemd). The runtime makes the containers'.
+ * Callers     kubelet.c, the pod workers, statistics.
+ * Thread      the loop's. A function that returns a fault returns NULL on success.
+ */
+#ifndef CONTROLLERS_KUBELET_HOST_CGROUPS_H
+#define CONTROLLERS_KUBELET_HOST_CGROUPS_H
+
+#include "api/kube/object/val.h"
+#include "api/task/task.h"
+
+struct kubelet;
+
+/* Make the three upper groups. `driver` is "cgroupfs" or "systemd". */
+const char *cgroups_start(struct kubelet *k, struct task *task, struct arena *a,
+                          const char *driver);
+void cgroups_destroy(struct kubelet *k);
+
+/* The sandbox's cgroup_parent. */
+const char *cgroups_pod_parent(const struct kubelet *k, struct arena *a, const struct val *pod);
+/* Make the pod's group, or set its limits to those of `pod`, as a resize needs. */
+const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena *a,
+                              const struct val *pod);
+/* Remove the pod's group, if it has one. Processes that are left in it are killed. */
+const char *cgroups_pod_remove(struct kubelet *k, struct task *task, struct arena *a,
+                               const char *uid);
+/* The UIDs of the pods that have a group. */
+struct val *cgroups_pod_uids(const struct kubelet *k, struct arena *a);
+
+struct cgroup_usage {
+    int64_t cpu_ns;
+    int64_t memory_bytes, working_set_bytes, rss_bytes;
+    int64_t n_faults, n_major_faults;
+    int64_t n_processes;
+};
+/* `group` is "/" for the machine, cgroups_of_all_pods or a cgroups_pod_parent. */
+struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, const char *group);
+const char *cgroups_of_all_pods(const struct kubelet *k, struct arena *a);
+
+#endif

@@ -1,0 +1,405 @@
+/* config.c - the fields of kubelet.config.k8s.io/v1beta1, their flags and their defaults. */
+#include "controllers/kubelet/host/config.h"
+
+#include "api/kube/object/quantity.h"
+#include "api/kube/object/yaml.h"
+#include "base/ip.h"
+#include "base/log.h"
+#include "controllers/kubelet/upkeep/thresholds.h"
+
+#define API_VERSION "kubelet.config.k8s.io/v1beta1"
+#define NS_PER_MS 1000000
+#define FIELD(path, flag, kind, preset)                                                            \
+    {                                                                                              \
+        path, flag, SETTING_##kind, preset, false                                                  \
+    }
+#define FIXED(path, flag, kind, preset)                                                            \
+    {                                                                                              \
+        path, flag, SETTING_##kind, preset, true                                                   \
+    }
+
+const struct setting node_config_fields[] = {
+    FIXED("kind", NULL, TEXT, "KubeletConfiguration"),
+    FIXED("apiVersion", NULL, TEXT, API_VERSION),
+
+    FIELD("enableServer", "enable-server", SWITCH, "true"),
+    FIELD("address", "address", TEXT, "0.0.0.0"),
+    FIELD("port", "port", COUNT, "10250"),
+    FIELD("readOnlyPort", "read-only-port", NUMBER, NULL),
+    FIELD("healthzBindAddress", "healthz-bind-address", TEXT, "127.0.0.1"),
+    FIELD("healthzPort", "healthz-port", NUMBER, "10248"),
+    FIELD("enableDebuggingHandlers", "enable-debugging-handlers", SWITCH, "true"),
+    FIELD("enableSystemLogHandler", NULL, SWITCH, "true"),
+    FIELD("tlsCertFile", "tls-cert-file", TEXT, NULL),
+    FIELD("tlsPrivateKeyFile", "tls-private-key-file", TEXT, NULL),
+    FIELD("tlsCipherSuites", "tls-cipher-suites", LIST, NULL),
+    FIELD("tlsMinVersion", "tls-min-version", TEXT, NULL),
+    FIELD("rotateCertificates", "rotate-certificates", SWITCH, NULL),
+    FIELD("serverTLSBootstrap", "rotate-server-certificates", SWITCH, NULL),
+    FIELD("authentication.x509.clientCAFile", "client-ca-file", TEXT, NULL),
+    FIELD("authentication.anonymous.enabled", "anonymous-auth", SWITCH, "false"),
+    FIELD("authentication.webhook.enabled", "authentication-token-webhook", SWITCH, "true"),
+    FIELD("authentication.webhook.cacheTTL", "authentication-token-webhook-cache-ttl", DURATION,
+          "2m0s"),
+    FIELD("authorization.mode", "authorization-mode", TEXT, "Webhook"),
+    FIELD("authorization.webhook.cacheAuthorizedTTL", "authorization-webhook-cache-authorized-ttl",
+          DURATION, "5m0s"),
+    FIELD("authorization.webhook.cacheUnauthorizedTTL",
+          "authorization-webhook-cache-unauthorized-ttl", DURATION, "30s"),
+
+    FIELD("registerNode", "register-node", SWITCH, "true"),
+    FIELD("registerWithTaints", "register-with-taints", TAINTS, NULL),
+    FIELD("providerID", "provider-id", TEXT, NULL),
+    FIELD("podCIDR", "pod-cidr", TEXT, NULL),
+    FIELD("nodeStatusUpdateFrequency", "node-status-update-frequency", DURATION, "10s"),
+    FIELD("nodeStatusReportFrequency", NULL, DURATION, "5m0s"),
+    FIELD("nodeStatusMaxImages", "node-status-max-images", NUMBER, "50"),
+    FIELD("nodeLeaseDurationSeconds", NULL, COUNT, "40"),
+
+    FIELD("containerRuntimeEndpoint", "container-runtime-endpoint", TEXT,
+          "unix:///run/containerd/containerd.sock"),
+    FIELD("imageServiceEndpoint", "image-service-endpoint", TEXT, NULL),
+    FIELD("runtimeRequestTimeout", "runtime-request-timeout", DURATION, "2m0s"),
+    FIELD("staticPodPath", "pod-manifest-path", TEXT, NULL),
+    FIELD("fileCheckFrequency", "file-check-frequency", DURATION, "20s"),
+    FIELD("clusterDNS", "cluster-dns", LIST, NULL),
+    FIELD("clusterDomain", "cluster-domain", TEXT, NULL),
+    FIELD("resolvConf", "resolv-conf", TEXT, "/etc/resolv.conf"),
+    FIELD("allowedUnsafeSysctls", "allowed-unsafe-sysctls", LIST, NULL),
+    FIELD("seccompDefault", "seccomp-default", SWITCH, "false"),
+    FIELD("crashLoopBackOff.maxContainerRestartPeriod", NULL, DURATION, "5m0s"),
+    FIELD("serializeImagePulls", "serialize-image-pulls", SWITCH, "true"),
+    FIELD("maxParallelImagePulls", NULL, NUMBER, NULL),
+    FIELD("imagePullCredentialsVerificationPolicy", NULL, TEXT, "NeverVerifyPreloadedImages"),
+    FIELD("preloadedImagesVerificationAllowlist", NULL, LIST, NULL),
+
+    FIELD("maxPods", "max-pods", COUNT, "110"),
+    FIELD("podsPerCore", "pods-per-core", NUMBER, NULL),
+    FIELD("podPidsLimit", "pod-max-pids", NUMBER, "-1"),
+    FIELD("kubeReserved", "kube-reserved", MAP, NULL),
+    FIELD("systemReserved", "system-reserved", MAP, NULL),
+    FIELD("enforceNodeAllocatable", "enforce-node-allocatable", LIST, "pods"),
+    FIELD("cgroupDriver", "cgroup-driver", TEXT, "cgroupfs"),
+    FIELD("cgroupRoot", "cgroup-root", TEXT, NULL),
+    FIELD("cpuCFSQuota", "cpu-cfs-quota", SWITCH, "true"),
+    FIELD("cpuCFSQuotaPeriod", "cpu-cfs-quota-period", DURATION, "100ms"),
+    FIELD("singleProcessOOMKill", NULL, SWITCH, NULL),
+    FIELD("oomScoreAdj", "oom-score-adj", NUMBER, "-999"),
+    FIELD("failSwapOn", "fail-swap-on", SWITCH, "true"),
+    FIELD("failCgroupV1", "fail-cgroupv1", SWITCH, "true"),
+
+    FIELD("evictionHard", "eviction-hard", MAP,
+          "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,"
+          "imagefs.available<15%,imagefs.inodesFree<5%"),
+    FIELD("mergeDefaultEvictionSettings", NULL, SWITCH, "false"),
+    FIELD("evictionSoft", "eviction-soft", MAP, NULL),
+    FIELD("evictionSoftGracePeriod", "eviction-soft-grace-period", MAP, NULL),
+    FIELD("evictionMinimumReclaim", "eviction-minimum-reclaim", MAP, NULL),
+    FIELD("evictionMaxPodGracePeriod", "eviction-max-pod-grace-period", NUMBER, NULL),
+    FIELD("evictionPressureTransitionPeriod", "eviction-pressure-transition-period", DURATION,
+          "5m0s"),
+    FIELD("localStorageCapacityIsolation", "local-storage-capacity-isolation", SWITCH, "true"),
+    FIELD("imageGCHighThresholdPercent", "image-gc-high-threshold", NUMBER, "85"),
+    FIELD("imageGCLowThresholdPercent", "image-gc-low-threshold", NUMBER, "80"),
+    FIELD("imageMinimumGCAge", "minimum-image-ttl-duration", DURATION, "2m0s"),
+    FIELD("imageMaximumGCAge", NULL, DURATION, "0s"),
+    FIELD("podLogsDir", NULL, TEXT, "/var/log/pods"),
+    FIELD("containerLogMaxSize", "container-log-max-size", TEXT, "10Mi"),
+    FIELD("containerLogMaxFiles", "container-log-max-files", NUMBER, "5"),
+    FIELD("containerLogMonitorInterval", NULL, DURATION, "10s"),
+
+    FIXED("cgroupsPerQOS", "cgroups-per-qos", SWITCH, "true"),
+    FIXED("cpuManagerPolicy", "cpu-manager-policy", TEXT, "none"),
+    FIXED("memoryManagerPolicy", "memory-manager-policy", TEXT, "None"),
+    FIXED("topologyManagerPolicy", "topology-manager-policy", TEXT, "none"),
+    FIXED("reservedSystemCPUs", "reserved-cpus", TEXT, NULL),
+    FIXED("memorySwap.swapBehavior", NULL, TEXT, "NoSwap"),
+    FIXED("enableControllerAttachDetach", "enable-controller-attach-detach", SWITCH, "true"),
+    FIXED("staticPodURL", "manifest-url", TEXT, NULL),
+    FIXED("runOnce", "runonce", SWITCH, "false"),
+    FIXED("tlsCurvePreferences", NULL, LIST, NULL),
+    {0},
+};
+
+/* Upstream's fields that have nothing to tune here. */
+static const char without_effect[] =
+    "configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers contentType "
+    "cpuManagerPolicyOptions cpuManagerReconcilePeriod enableContentionProfiling "
+    "enableDebugFlagsHandler enableProfilingHandler enableSystemLogQuery eventBurst "
+    "eventRecordQPS featureGates hairpinMode httpCheckFrequency iptablesDropBit "
+    "iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeReservedCgroup "
+    "kubeletCgroups logging makeIPTablesUtilChains maxOpenFiles memoryReservationPolicy "
+    "memoryThrottlingFactor protectKernelDefaults qosReserved registryBurst registryPullQPS "
+    "reservedMemory showHiddenMetricsForVersion shutdownGracePeriod "
+    "shutdownGracePeriodByPodPriority shutdownGracePeriodCriticalPods staticPodURLHeader "
+    "streamingConnectionIdleTimeout syncFrequency systemCgroups systemReservedCgroup "
+    "topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces volumePluginDir "
+    "volumeStatsAggPeriod";
+
+static const struct {
+    enum val_type type, element;
+    const char *description;
+} shapes[] = {
+    [SETTING_TEXT] = {VAL_STRING, VAL_NULL, "a string"},
+    [SETTING_SWITCH] = {VAL_BOOL, VAL_NULL, "true or false"},
+    [SETTING_NUMBER] = {VAL_INT, VAL_NULL, "a whole number"},
+    [SETTING_COUNT] = {VAL_INT, VAL_NULL, "a whole number"},
+    [SETTING_DURATION] = {VAL_STRING, VAL_NULL, "a duration such as 10s"},
+    [SETTING_LIST] = {VAL_LIST, VAL_STRING, "a list of strings"},
+    [SETTING_MAP] = {VAL_MAP, VAL_STRING, "a map of strings"},
+    [SETTING_TAINTS] = {VAL_LIST, VAL_MAP, "a list of taints such as key=value:NoSchedule"},
+};
+
+static const struct {
+    const char *path;
+    int64_t min, max;
+} ranges[] = {
+    {"port", 1, UINT16_MAX},
+    {"readOnlyPort", 0, UINT16_MAX},
+    {"healthzPort", 0, UINT16_MAX},
+    {"maxPods", 1, INT32_MAX},
+    {"podsPerCore", 0, INT32_MAX},
+    {"nodeLeaseDurationSeconds", 1, INT32_MAX},
+    {"oomScoreAdj", -1000, 1000},
+    {"imageGCHighThresholdPercent", 0, 100},
+    {"imageGCLowThresholdPercent", 0, 100},
+    {"containerLogMaxFiles", 2, INT32_MAX},
+};
+
+static const char *const choices[][2] = {
+    {"authorization.mode", "Webhook,AlwaysAllow"},
+    {"cgroupDriver", "cgroupfs,systemd"},
+    {"tlsMinVersion", "VersionTLS12,VersionTLS13"},
+    {"imagePullCredentialsVerificationPolicy",
+     "NeverVerify,NeverVerifyPreloadedImages,NeverVerifyAllowlistedImages,AlwaysVerify"},
+};
+
+/* Negative for a text that is no duration. */
+static int64_t duration_ms(const char *text)
+{
+    int64_t ns = 0;
+    return go_duration_parse(text, &ns) == OK && ns >= 0 ? ns / NS_PER_MS : -1;
+}
+
+uint64_t setting_ms(const struct node_config *settings, const char *path)
+{
+    int64_t ms = duration_ms(val_str(settings->config, path));
+    ASSERT(ms >= 0);
+    return (uint64_t)ms;
+}
+
+static void merge(struct arena *a, struct val *into, const struct val *from)
+{
+    VAL_EACH (member, from) {
+        struct val *old = val_get(into, member->key);
+        if (val_is(old, VAL_MAP) && member->type == VAL_MAP) {
+            merge(a, old, member);
+        } else {
+            val_put(a, into, member->key, member->type != VAL_NULL ? val_clone(a, member) : NULL);
+        }
+    }
+}
+
+const char *node_config_merge(struct arena *a, struct val *config, struct slice text)
+{
+    const char *fault = NULL;
+    const struct val *file = kube_yaml_parse(a, text, &fault);
+    if (file == NULL) {
+        return fault;
+    }
+    if (!val_str_is(file, "kind", "KubeletConfiguration") ||
+        !val_str_is(file, "apiVersion", API_VERSION)) {
+        return "expected kind KubeletConfiguration and apiVersion " API_VERSION;
+    }
+    merge(a, config, file);
+    return NULL;
+}
+
+/* Add one item of a flag: "item", "key=value", "signal<amount" or "key=value:effect". */
+static bool add_item(struct arena *a, struct val *all, enum setting_kind kind, char *item)
+{
+    if (kind == SETTING_LIST) {
+        val_push(all, val_new_str(a, item));
+        return true;
+    }
+    char *head = strsep(&item, kind == SETTING_MAP ? "=<" : ":");
+    if (item == NULL) {
+        return false;
+    }
+    if (kind == SETTING_MAP) {
+        val_put(a, all, head, val_new_str(a, item));
+        return true;
+    }
+    struct val *taint = val_push(all, val_new_map(a));
+    val_set_str(a, taint, "key", strsep(&head, "="));
+    val_add_nonempty(a, taint, "value", head);
+    val_set_str(a, taint, "effect", item);
+    return str_in(item, STRINGS("NoSchedule", "PreferNoSchedule", "NoExecute"));
+}
+
+/* NULL for a malformed text. */
+static struct val *value_of(struct arena *a, enum setting_kind kind, const char *text)
+{
+    enum val_type type = shapes[kind].type;
+    int64_t number = 0;
+    if (type == VAL_STRING) {
+        return val_new_str(a, text);
+    }
+    if (type == VAL_BOOL) {
+        return val_new_bool(a, str_eq(text, "true"));
+    }
+    if (type == VAL_INT) {
+        return str_to_int(text, &number) ? val_new_int(a, number) : NULL;
+    }
+    struct val *all = val_new(a, type);
+    for (const char **item = str_split(a, text, ','); *item != NULL; item++) {
+        if ((*item)[0] != '\0' && !add_item(a, all, kind, str_trim(a, *item))) {
+            return NULL;
+        }
+    }
+    return all;
+}
+
+const char *node_config_set(struct arena *a, struct val *config, const struct setting *field,
+                            const char *text)
+{
+    return val_set(a, config, field->path, value_of(a, field->kind, text)) != NULL
+               ? NULL
+               : str_printf(a, "--%s must be %s", field->flag, shapes[field->kind].description);
+}
+
+static const char *check_names(struct arena *a, const struct val *map, const char *prefix,
+                               struct val *unused)
+{
+    VAL_EACH (member, map) {
+        const char *path = str_printf(a, "%s%s", prefix, member->key);
+        const char *below = str_printf(a, "%s.", path);
+        const struct setting *field = node_config_fields;
+        while (field->path != NULL && !str_eq(field->path, path) &&
+               !str_starts(field->path, below)) {
+            field++;
+        }
+        const char *fault = NULL;
+        if (field->path == NULL && str_in(path, str_split(a, without_effect, ' '))) {
+            val_push(unused, val_new_str(a, path));
+        } else if (field->path == NULL || strchr(member->key, '.') != NULL) {
+            fault = str_printf(a, "unknown field %s", str_quote(a, path));
+        } else if (!str_eq(field->path, path) && member->type != VAL_NULL) {
+            fault = member->type == VAL_MAP ? check_names(a, member, below, unused)
+                                            : str_printf(a, "%s must be a map", path);
+        }
+        if (fault != NULL) {
+            return fault;
+        }
+    }
+    return NULL;
+}
+
+static bool has_shape(const struct val *value, enum setting_kind kind)
+{
+    VAL_EACH (element, value) {
+        if (element->type != shapes[kind].element) {
+            return false;
+        }
+    }
+    return value->type == shapes[kind].type &&
+           (kind != SETTING_DURATION || duration_ms(value->string) >= 0);
+}
+
+/* kubeadm writes zero values for what it leaves to the kubelet. An empty resolvConf is meant. */
+static bool is_unset(const struct val *value, const struct setting *field)
+{
+    return value == NULL || (field->kind == SETTING_COUNT && value->integer == 0) ||
+           (field->kind == SETTING_DURATION && duration_ms(value->string) == 0) ||
+           (field->kind == SETTING_TEXT && value->len == 0 && !str_eq(field->path, "resolvConf"));
+}
+
+static const char *complete_field(struct arena *a, struct val *config, const struct setting *field)
+{
+    struct val *value = val_at(config, field->path);
+    struct val *preset = field->preset != NULL ? value_of(a, field->kind, field->preset) : NULL;
+    if (value != NULL && !has_shape(value, field->kind)) {
+        return str_printf(a, "%s must be %s", field->path, shapes[field->kind].description);
+    }
+    if (is_unset(value, field)) {
+        val_set(a, config, field->path, preset);
+    } else if (field->fixed && !val_equivalent(value, preset)) {
+        return str_printf(a, "%s: only the default is implemented", field->path);
+    } else if (field->kind == SETTING_MAP && val_bool(config, "mergeDefaultEvictionSettings")) {
+        quantities_fill(a, value, preset);
+    }
+    return NULL;
+}
+
+static const char *check_scalars(struct arena *a, const struct val *config)
+{
+    for (size_t i = 0; i < ARRAY_LEN(ranges); i++) {
+        int64_t number = val_int(config, ranges[i].path);
+        if (number < ranges[i].min || number > ranges[i].max) {
+            return str_printf(a, "%s must be between %d and %d", ranges[i].path, (int)ranges[i].min,
+                              (int)ranges[i].max);
+        }
+    }
+    for (size_t i = 0; i < ARRAY_LEN(choices); i++) {
+        const char *text = val_str(config, choices[i][0]);
+        if (text[0] != '\0' && !str_in(text, str_split(a, choices[i][1], ','))) {
+            return str_printf(a, "%s must be one of %s", choices[i][0], choices[i][1]);
+        }
+    }
+    if (val_int(config, "imageGCLowThresholdPercent") >=
+        val_int(config, "imageGCHighThresholdPercent")) {
+        return "imageGCLowThresholdPercent must be less than imageGCHighThresholdPercent";
+    }
+    if (val_has(config, "tlsCertFile") != val_has(config, "tlsPrivateKeyFile")) {
+        return "give both tlsCertFile and tlsPrivateKeyFile, or neither";
+    }
+    struct ip ip;
+    if (!ip_parse(val_slice(config, "address"), &ip) ||
+        !ip_parse(val_slice(config, "healthzBindAddress"), &ip)) {
+        return "address and healthzBindAddress must be IP addresses";
+    }
+    struct quantity size;
+    return quantity_parse(val_slice(config, "containerLogMaxSize"), &size) != NULL
+               ? "containerLogMaxSize must be a quantity such as 10Mi"
+               : NULL;
+}
+
+static const char *check_collections(struct arena *a, const struct val *config)
+{
+    VAL_EACH (server, val_get(config, "clusterDNS")) {
+        struct ip ip;
+        if (!ip_parse(slice_str(server->string), &ip)) {
+            return str_printf(a, "clusterDNS: %s is no IP address", str_quote(a, server->string));
+        }
+    }
+    VAL_EACH (level, val_get(config, "enforceNodeAllocatable")) {
+        if (!str_in(level->string, STRINGS("pods", "none"))) {
+            return "enforceNodeAllocatable: only pods and none are implemented";
+        }
+    }
+    for (const char *const *key = STRINGS("kubeReserved", "systemReserved"); *key != NULL; key++) {
+        VAL_EACH (amount, val_get(config, *key)) {
+            struct quantity q;
+            if (!str_in(amount->key, STRINGS("cpu", "memory", "ephemeral-storage", "pid")) ||
+                quantity_parse(slice_str(amount->string), &q) != NULL || quantity_sign(q) < 0) {
+                return str_printf(a, "%s: cannot reserve %s of %s", *key,
+                                  str_quote(a, amount->string), str_quote(a, amount->key));
+            }
+        }
+    }
+    struct thresholds thresholds;
+    return thresholds_parse(a, config, &thresholds);
+}
+
+const char *node_config_complete(struct arena *a, struct val *config, struct val *unused)
+{
+    if (!val_has(config, "serializeImagePulls") && val_int(config, "maxParallelImagePulls") > 1) {
+        val_set_bool(a, config, "serializeImagePulls", false);
+    }
+    const char *fault = check_names(a, config, "", unused);
+    for (size_t i = 0; fault == NULL && node_config_fields[i].path != NULL; i++) {
+        fault = complete_field(a, config, &node_config_fields[i]);
+    }
+    fault = fault != NULL ? fault : check_scalars(a, config);
+    return fault != NULL ? fault : check_collections(a, config);
+}

@@ -1,0 +1,58 @@
+/* config.h - the settings of a kubelet.
+ *
+ * What        A KubeletConfiguration with its defaults and flags applied, and the few settings
+ *             that only flags can give. config.c lists every field.
+ * Callers     tools/kube fills it; everything in controllers/kubelet reads it.
+ * Thread      immutable once the kubelet runs.
+ */
+#ifndef CONTROLLERS_KUBELET_HOST_CONFIG_H
+#define CONTROLLERS_KUBELET_HOST_CONFIG_H
+
+#include "api/kube/object/val.h"
+
+struct node_config {
+    struct val *config;          /* val_int(config, "maxPods"), val_str(config, "podLogsDir") */
+    const char *name;            /* of the Node */
+    const char *version;         /* of this program, as the Node reports it */
+    const char *root_dir;        /* absolute: /var/lib/kubelet */
+    const char *const *node_ips; /* --node-ip; may be NULL */
+    const struct val *labels;    /* --node-labels; may be NULL */
+    bool external_cloud;         /* --cloud-provider=external */
+    const char *cluster;         /* a label for new sandboxes; may be NULL */
+    bool refuses_foreign_pods;   /* do not start beside a sandbox without that label */
+};
+
+enum setting_kind {
+    SETTING_TEXT,
+    SETTING_SWITCH,
+    SETTING_NUMBER,
+    SETTING_COUNT,    /* a number for which 0 stands for the default */
+    SETTING_DURATION, /* "0s" stands for the default */
+    SETTING_LIST,     /* of strings */
+    SETTING_MAP,      /* of strings */
+    SETTING_TAINTS,
+};
+
+struct setting {
+    const char *path; /* in a KubeletConfiguration */
+    const char *flag; /* may be NULL */
+    enum setting_kind kind;
+    const char *preset; /* as the flag would spell it; may be NULL */
+    bool fixed;         /* any other value than the preset is refused */
+};
+
+extern const struct setting node_config_fields[]; /* the last row has no path */
+
+/* The duration at `path`. */
+uint64_t setting_ms(const struct node_config *settings, const char *path);
+
+/* These three return NULL, or what is wrong. `config` begins as an empty map. */
+/* Merge the text of a KubeletConfiguration file into `config`. */
+const char *node_config_merge(struct arena *a, struct val *config, struct slice text);
+/* Set a field from the text of its flag. */
+const char *node_config_set(struct arena *a, struct val *config, const struct setting *field,
+                            const char *text);
+/* Add the defaults and check all values. Fields that have no effect are named in the list. */
+const char *node_config_complete(struct arena *a, struct val *config, struct val *unused);
+
+#endif

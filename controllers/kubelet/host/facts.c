@@ -1,0 +1,166 @@
+/* facts.c - the machine, from /proc, /sys and /etc. */
+#include "controllers/kubelet/host/facts.h"
+
+#include <linux/magic.h>
+#include <sys/statfs.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "api/kube/object/pod.h"
+#include "api/kube/object/quantity.h"
+#include "api/kube/object/timestamp.h"
+#include "base/ip.h"
+#include "controllers/kubelet/host/address.h"
+#include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/upkeep/thresholds.h"
+
+#define HUGE_PAGES "/sys/kernel/mm/hugepages"
+#define CGROUPS "/sys/fs/cgroup"
+#define KIB 1024
+
+static const char *const architectures[][2] = {
+    {"x86_64", "amd64"}, {"aarch64", "arm64"}, {"armv7l", "arm"}, {"i686", "386"}};
+static const char *const identifiers[][2] = {
+    {"machineID", "/etc/machine-id"},
+    {"systemUUID", "/sys/class/dmi/id/product_uuid"},
+    {"bootID", "/proc/sys/kernel/random/boot_id"},
+};
+
+static const char *os_image(struct arena *a)
+{
+    const char *at = strstr(host_read(a, "/etc/os-release"), "PRETTY_NAME=");
+    if (at == NULL) {
+        return "Linux";
+    }
+    at = strchr(at, '=') + 1;
+    at += *at == '"';
+    return str_of_slice(a, slice_of(at, strcspn(at, "\"\n")));
+}
+
+static struct val *node_info(struct arena *a, const struct node_config *settings)
+{
+    struct val *info = val_new_map(a);
+    for (size_t i = 0; i < ARRAY_LEN(identifiers); i++) {
+        val_set_str(a, info, identifiers[i][0], str_trim(a, host_read(a, identifiers[i][1])));
+    }
+    struct utsname kernel;
+    ASSERT(uname(&kernel) == 0);
+    val_set_str(a, info, "kernelVersion", kernel.release);
+    val_set_str(a, info, "osImage", os_image(a));
+    val_set_str(a, info, "kubeletVersion", settings->version);
+    val_set_str(a, info, "operatingSystem", "linux");
+    val_set_str(a, info, "architecture", kernel.machine);
+    for (size_t i = 0; i < ARRAY_LEN(architectures); i++) {
+        if (str_eq(kernel.machine, architectures[i][0])) {
+            val_set_str(a, info, "architecture", architectures[i][1]);
+        }
+    }
+    return info;
+}
+
+static struct quantity bytes(int64_t n)
+{
+    return quantity_of_int(n, QUANTITY_BINARY);
+}
+
+static struct val *capacity(struct arena *a, const struct node_config *settings,
+                            const struct node_facts *facts)
+{
+    struct val *all = val_new_map(a);
+    int64_t n_pods = val_int(settings->config, "maxPods");
+    int64_t by_cores = val_int(settings->config, "podsPerCore") * facts->n_cpus;
+    n_pods = by_cores > 0 && by_cores < n_pods ? by_cores : n_pods;
+    quantities_put(a, all, "cpu", quantity_of_int(facts->n_cpus, QUANTITY_DECIMAL));
+    quantities_put(a, all, "memory", bytes(facts->memory_bytes));
+    quantities_put(a, all, "pods", quantity_of_int(n_pods, QUANTITY_DECIMAL));
+    struct statfs disk;
+    if (val_bool(settings->config, "localStorageCapacityIsolation") &&
+        statfs(settings->root_dir, &disk) == 0) {
+        quantities_put(a, all, "ephemeral-storage", bytes((int64_t)disk.f_blocks * disk.f_frsize));
+    }
+    VAL_EACH (name, host_list(a, HUGE_PAGES)) {
+        int64_t page = host_number_in(name->string, "hugepages-") * KIB;
+        const char *count =
+            host_read(a, str_printf(a, HUGE_PAGES "/%s/nr_hugepages", name->string));
+        quantities_put(a, all, str_printf(a, "hugepages-%s", quantity_text(a, bytes(page))),
+                       bytes(page * host_number_in(count, "")));
+    }
+    val_sort_keys(all);
+    return all;
+}
+
+struct quantity node_unreserved(const struct val *config, const char *resource,
+                                struct quantity capacity)
+{
+    capacity = quantity_sub(capacity, quantities_get(val_get(config, "kubeReserved"), resource));
+    return quantity_sub(capacity, quantities_get(val_get(config, "systemReserved"), resource));
+}
+
+static const char *find_allocatable(struct arena *a, const struct val *config,
+                                    struct node_facts *facts)
+{
+    struct thresholds t = thresholds_of(config);
+    int64_t huge_bytes = 0;
+    VAL_EACH (amount, facts->capacity) {
+        huge_bytes += resource_is_huge_pages(amount->key) ? quantity_value(quantity_of(amount)) : 0;
+    }
+    facts->allocatable = val_new_map(a);
+    VAL_EACH (amount, facts->capacity) {
+        struct quantity left = node_unreserved(config, amount->key, quantity_of(amount));
+        int64_t whole = quantity_value(quantity_of(amount));
+        if (str_eq(amount->key, "memory")) {
+            left =
+                quantity_sub(left, bytes(huge_bytes + thresholds_hard(&t, SIGNAL_MEMORY, whole)));
+        } else if (str_eq(amount->key, "ephemeral-storage")) {
+            left = quantity_sub(left, bytes(thresholds_hard(&t, SIGNAL_NODE_BYTES, whole)));
+        }
+        if (quantity_sign(left) < 0) {
+            return str_printf(a, "reservations and evictionHard need more %s than the node's %s",
+                              amount->key, amount->string);
+        }
+        quantities_put(a, facts->allocatable, amount->key, left);
+    }
+    return NULL;
+}
+
+static const char *find_ips(struct arena *a, const struct node_config *settings,
+                            struct node_facts *facts)
+{
+    static const char *const any[] = {"0.0.0.0", NULL};
+    const char *const *given = settings->node_ips != NULL ? settings->node_ips : any;
+    for (size_t i = 0; given[i] != NULL; i++) {
+        struct ip ip;
+        if (!ip_parse(slice_str(given[i]), &ip) || i > 1 ||
+            (i == 1 && str_eq(ip_family(&ip), ip_family_of(given[0])))) {
+            return "--node-ip takes one IP address, or one of each family";
+        }
+        facts->ips[i] = ip_is_unspecified(&ip) ? host_address(a, str_eq(ip_family(&ip), "IPv6"))
+                                               : ip_text(a, &ip);
+    }
+    return NULL;
+}
+
+const char *node_facts_read(struct arena *a, const struct node_config *settings,
+                            struct node_facts *facts)
+{
+    const char *memory = host_read(a, "/proc/meminfo");
+    struct statfs cgroups;
+    facts->memory_bytes = host_number_in(memory, "MemTotal:") * KIB;
+    facts->n_cpus = sysconf(_SC_NPROCESSORS_ONLN);
+    facts->boot_time_us = host_number_in(host_read(a, "/proc/stat"), "btime ") * TIMESTAMP_SECOND;
+    facts->cgroup_mount = CGROUPS;
+    facts->cgroup_v2 = statfs(CGROUPS, &cgroups) == 0 && cgroups.f_type == CGROUP2_SUPER_MAGIC;
+    facts->info = node_info(a, settings);
+    facts->capacity = capacity(a, settings, facts);
+    if (!host_is_mount("/proc")) {
+        return "a node needs Linux 5.8 or later";
+    }
+    if (!facts->cgroup_v2 && val_bool(settings->config, "failCgroupV1")) {
+        return "this machine has cgroup v1: switch to v2, or set failCgroupV1 to false";
+    }
+    if (host_number_in(memory, "SwapTotal:") > 0 && val_bool(settings->config, "failSwapOn")) {
+        return "this machine has swap: turn it off, or set failSwapOn to false";
+    }
+    const char *fault = find_ips(a, settings, facts);
+    return fault != NULL ? fault : find_allocatable(a, settings->config, facts);
+}

@@ -1,0 +1,46 @@
+/* facts.h - what the kubelet knows about its machine and its Node.
+ *
+ * What        Plain values. facts.c reads the machine once; the fields below say what changes.
+ * Callers     everything in controllers/kubelet.
+ * Thread      the loop's.
+ */
+#ifndef CONTROLLERS_KUBELET_HOST_FACTS_H
+#define CONTROLLERS_KUBELET_HOST_FACTS_H
+
+#include "api/kube/object/quantity.h"
+#include "controllers/kubelet/host/config.h"
+
+enum node_pressure { PRESSURE_MEMORY, PRESSURE_DISK, PRESSURE_PID, N_PRESSURES };
+
+struct node_facts {
+    const char *ips[3]; /* one or two, then NULL */
+    int64_t memory_bytes;
+    int64_t n_cpus;
+    int64_t boot_time_us;
+    struct val *capacity, *allocatable; /* resource lists, with hugepages-* for each page size */
+    struct val *info;                   /* status.nodeInfo */
+    const char *cgroup_mount;
+    bool cgroup_v2;
+    bool swap_accounting; /* the memory controller can limit swap; set by cgroups_start */
+
+    /* The Node as the API server has it, or as it would be registered. Never NULL.
+     * It is valid until the task suspends. */
+    const struct val *node;
+    bool node_is_known; /* `node` came from the API server */
+
+    /* From the runtime's Version and Status. */
+    char runtime_name[32];            /* "containerd"; set before any pod is looked at */
+    const struct val *runtime_status; /* the last StatusResponse; valid until the task suspends */
+    char network_fault[ERR_TEXT_MAX]; /* "" when pods can get a network */
+
+    bool pressure[N_PRESSURES]; /* set by eviction */
+};
+
+/* Fill the fields of the first group. Returns NULL, or why this machine cannot be a node. */
+const char *node_facts_read(struct arena *a, const struct node_config *settings,
+                            struct node_facts *facts);
+/* `capacity` less kubeReserved and systemReserved. */
+struct quantity node_unreserved(const struct val *config, const char *resource,
+                                struct quantity capacity);
+
+#endif

@@ -1,0 +1,164 @@
+/* kubelet.c - start and stop the parts in their order. */
+#include "controllers/kubelet/kubelet.h"
+
+#include <stdio.h>
+
+#include "api/kube/object/json.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/cluster/events.h"
+#include "controllers/kubelet/cluster/node_object.h"
+#include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/cluster/report.h"
+#include "controllers/kubelet/host/cgroups.h"
+#include "controllers/kubelet/host/duty.h"
+#include "controllers/kubelet/run/pods.h"
+#include "controllers/kubelet/upkeep/upkeep.h"
+#include "controllers/kubelet/volume/volumes.h"
+
+#define RUNTIME_RETRY_FIRST_MS 50u
+#define RUNTIME_RETRY_MAX_MS 2000u
+
+const char *kubelet_init(struct kubelet *k, struct arena *a)
+{
+    k->facts = xarena_calloc(a, 1, sizeof(*k->facts));
+    const char *fault = node_facts_read(a, k->settings, k->facts);
+    if (fault != NULL) {
+        return fault;
+    }
+    struct val *node = node_object_initial(a, k->settings, k->facts);
+    val_set(a, node, "status.capacity", val_clone(a, k->facts->capacity));
+    val_set(a, node, "status.allocatable", val_clone(a, k->facts->allocatable));
+    k->facts->node = node;
+
+    uint64_t timeout_ms = setting_ms(k->settings, "runtimeRequestTimeout");
+    const char *runtime = val_str(k->settings->config, "containerRuntimeEndpoint");
+    const char *images = val_str(k->settings->config, "imageServiceEndpoint");
+    k->runtime = rpc_channel_create(k->loop, runtime, timeout_ms);
+    k->images = rpc_channel_create(k->loop, images[0] != '\0' ? images : runtime, timeout_ms);
+    node_events_start(k);
+    node_objects_start(k);
+    return NULL;
+}
+
+static bool await_runtime(struct kubelet *k, struct task *task, const bool *stopping)
+{
+    for (uint64_t pause_ms = 0; !*stopping;) {
+        struct arena *a = xarena_create(0);
+        struct rpc_result version = rpc_call_with(k->runtime, task, a, &cri_version, NULL,
+                                                  (struct rpc_options){.cancel = stopping});
+        (void)snprintf(k->facts->runtime_name, sizeof(k->facts->runtime_name), "%s",
+                       val_str(version.reply, "runtime_name"));
+        if (version.code != 0 && pause_ms < RUNTIME_RETRY_MAX_MS) {
+            log_warn(k->log, "waiting for the container runtime", F_STR("error", version.error));
+        }
+        arena_destroy(&a);
+        if (version.code == 0) {
+            return true;
+        }
+        task_await_for(task, stopping,
+                       node_back_off(&pause_ms, RUNTIME_RETRY_FIRST_MS, RUNTIME_RETRY_MAX_MS));
+    }
+    return false;
+}
+
+/* The runtime's own driver counts. containerd 1 names it only in its verbose status.
+ * Returns NULL when the runtime does not answer. */
+static const char *cgroup_driver(struct kubelet *k, struct task *task, struct arena *a)
+{
+    const struct val *reply = rpc_call(k->runtime, task, a, &cri_runtime_config, NULL).reply;
+    if (val_has(reply, "linux")) {
+        return str_lower(a, val_str(reply, "linux.cgroup_driver"));
+    }
+    struct val *request = val_new_map(a);
+    val_set_bool(a, request, "verbose", true);
+    reply = rpc_call(k->runtime, task, a, &cri_status, request).reply;
+    if (reply == NULL) {
+        return NULL;
+    }
+    const struct val *config =
+        val_get(kube_json_parse(a, val_slice(reply, "info.config"), NULL), "containerd");
+    const struct val *runtime =
+        val_get(val_get(config, "runtimes"), val_str(config, "defaultRuntimeName"));
+    if (val_bool(runtime, "options.SystemdCgroup")) {
+        return "systemd";
+    }
+    return val_str_is(runtime, "runtimeType", "io.containerd.runc.v2")
+               ? "cgroupfs"
+               : val_str(k->settings->config, "cgroupDriver");
+}
+
+/* A kubelet removes every pod that its own sources lack. */
+static const char *check_for_foreign_pods(struct kubelet *k, struct task *task, struct arena *a)
+{
+    struct rpc_result listed = rpc_call(k->runtime, task, a, &cri_list_pod_sandbox, NULL);
+    if (listed.code != 0) {
+        return str_printf(a, "cannot list the runtime's pods: %s", listed.error);
+    }
+    const char *cluster = k->settings->cluster;
+    VAL_EACH (sandbox, val_get(listed.reply, "items")) {
+        const struct val *labels = val_get(sandbox, "labels");
+        if (val_get(labels, CRI_LABEL_POD_UID) != NULL &&
+            (cluster == NULL || !val_str_is(val_get(labels, CRI_LABEL_CLUSTER), "", cluster))) {
+            return str_printf(a,
+                              "the runtime has the pod %s, which no node of this --data-dir made; "
+                              "--take-over-pods removes all pods that this cluster does not have",
+                              str_quote(a, meta_key(a, sandbox)));
+        }
+    }
+    return NULL;
+}
+
+const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
+                          const bool *stopping)
+{
+    const char *driver = NULL;
+    while (driver == NULL) {
+        if (!await_runtime(k, task, stopping)) {
+            return NULL;
+        }
+        driver = cgroup_driver(k, task, a);
+        if (driver == NULL) {
+            log_msg(k->log, LOG_WARN, "waiting for the container runtime's status");
+            task_await_for(task, stopping, RUNTIME_RETRY_MAX_MS);
+        }
+    }
+    const char *fault =
+        k->settings->refuses_foreign_pods ? check_for_foreign_pods(k, task, a) : NULL;
+    fault = fault != NULL ? fault : cgroups_start(k, task, a, driver);
+    if (fault != NULL) {
+        return fault;
+    }
+    node_event(k, "Normal", "Starting", "Starting kubelet.");
+    node_event(k, "Normal", "NodeAllocatableEnforced",
+               "Updated Node Allocatable limit across pods");
+    node_volumes_start(k);
+    node_report_start(k, task, a);
+    node_upkeep_start(k);
+    pods_start(k);
+    return NULL;
+}
+
+void kubelet_stop(struct kubelet *k)
+{
+    if (k->pods != NULL) {
+        pods_stop(k);
+        node_volumes_stop(k);
+    }
+    rpc_channel_stop(k->runtime);
+    rpc_channel_stop(k->images);
+}
+
+void kubelet_deinit(struct kubelet *k)
+{
+    if (k->pods != NULL) {
+        pods_destroy(k);
+        node_upkeep_destroy(k);
+        node_report_destroy(k);
+        node_volumes_destroy(k);
+    }
+    cgroups_destroy(k);
+    node_objects_destroy(k);
+    node_events_destroy(k);
+    rpc_channel_destroy(&k->runtime);
+    rpc_channel_destroy(&k->images);
+}

@@ -1,0 +1,127 @@
+/* manifest.c - reads a manifest with the API server's defaults and validation.
+ *
+ * A UID is 32 hex digits, as upstream's is: a hash of the pod, and a hash of that hash. */
+#include "controllers/kubelet/pod/manifest.h"
+
+#include <inttypes.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/normalize.h"
+#include "api/kube/object/pod.h"
+#include "api/kube/object/yaml.h"
+#include "api/kube/rules/rules.h"
+#include "base/hash.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/pod/host.h"
+
+#define HALF_DIGITS ((size_t)16)
+#define UID_BYTES_MAX 128u
+#define UID_LETTERS "0123456789-abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
+static const char *complete_uid(struct arena *a, const char *half)
+{
+    return str_printf(a, "%.16s%016" PRIx64, half, hash64(half, HALF_DIGITS));
+}
+
+static void bind_to_node(struct arena *a, struct val *pod, const char *node)
+{
+    VAL_EACH (field, val_get(pod, "metadata")) {
+        if (!str_in(field->key, STRINGS("name", "namespace", "labels", "annotations"))) {
+            val_detach(val_get(pod, "metadata"), field);
+        }
+    }
+    val_remove(pod, "status");
+    val_set_str(a, pod, "metadata.name", str_printf(a, "%s-%s", meta_name(pod), node));
+    if (meta_namespace(pod)[0] == '\0') {
+        val_set_str(a, pod, "metadata.namespace", "default");
+    }
+    val_set_str(a, pod, "spec.nodeName", node);
+    /* Before the defaults, so that a release with a new default restarts no pod. */
+    pod_set_static_uid(a, pod, complete_uid(a, str_printf(a, "%016" PRIx64, val_hash(pod))));
+    meta_set_annotation(a, pod, POD_SOURCE_ANNOTATION, "file");
+    struct val *toleration =
+        val_push(val_ensure(a, pod, "spec.tolerations", VAL_LIST), val_new_map(a));
+    val_set_str(a, toleration, "operator", "Exists");
+    val_set_str(a, toleration, "effect", "NoExecute");
+}
+
+static bool refers_to_api(struct arena *a, const struct val *pod)
+{
+    bool refers = val_has(pod, "spec.serviceAccountName") || val_has(pod, "spec.resourceClaims") ||
+                  pod_secret_names(a, pod)->len > 0 || pod_config_map_names(a, pod)->len > 0 ||
+                  pod_claim_names(a, pod)->len > 0;
+    VAL_EACH (volume, val_at(pod, "spec.volumes")) {
+        refers |= val_has(volume, "csi");
+        VAL_EACH (source, val_at(volume, "projected.sources")) {
+            refers |= !val_has(source, "downwardAPI");
+        }
+    }
+    return refers;
+}
+
+const char *pod_from_manifest(struct arena *a, struct slice text, const char *node,
+                              struct val **pod)
+{
+    const char *fault = NULL;
+    text = str_to_utf8(a, text);
+    struct val *v = kube_json_parse(a, text, NULL);
+    v = v != NULL ? v : kube_yaml_parse(a, text, &fault);
+    if (!val_str_is(v, "kind", "Pod") || !val_str_is(v, "apiVersion", "v1")) {
+        return v == NULL ? fault : "it is not a Pod of apiVersion v1";
+    }
+    fault = kube_normalize(a, v, KUBE_TYPE(core_v1_Pod), NULL);
+    if (fault != NULL) {
+        return fault;
+    }
+    bind_to_node(a, v, node);
+    kube_apply_defaults(a, KUBE_TYPE(core_v1_Pod), v);
+    struct kube_change change = {
+        .arena = a, .resource = KUBE_RESOURCE(pods), .object = v, .allow_privileged = true};
+    const struct kube_status *invalid = kube_validate(&change);
+    if (invalid != NULL) {
+        return invalid->message;
+    }
+    if (refers_to_api(a, v)) {
+        return "static pods may not reference API objects";
+    }
+    *pod = v;
+    return NULL;
+}
+
+void pod_set_static_uid(struct arena *a, struct val *pod, const char *uid)
+{
+    val_set_str(a, pod, "metadata.uid", uid);
+    meta_set_annotation(a, pod, POD_HASH_ANNOTATION, uid);
+}
+
+bool pod_uid_is_static(const char *uid)
+{
+    return strlen(uid) == 2 * HALF_DIGITS && strspn(uid, "0123456789abcdef") == strlen(uid);
+}
+
+bool pod_uid_is_own(struct arena *a, const char *uid)
+{
+    return pod_uid_is_static(uid) && str_eq(uid, complete_uid(a, uid));
+}
+
+bool pod_uid_is_plain(const char *uid)
+{
+    size_t len = strspn(uid, UID_LETTERS);
+    return len > 0 && len <= UID_BYTES_MAX && uid[len] == '\0';
+}
+
+struct val *pod_mirror_of(struct arena *a, const struct val *pod, const struct val *node)
+{
+    struct val *mirror = val_copy(a, pod);
+    val_remove(mirror, "status");
+    val_unset(mirror, "metadata.uid");
+    meta_set_annotation(a, mirror, POD_MIRROR_ANNOTATION, meta_uid(pod));
+    struct val *owner =
+        val_push(val_ensure(a, mirror, "metadata.ownerReferences", VAL_LIST), val_new_map(a));
+    val_set_str(a, owner, "apiVersion", "v1");
+    val_set_str(a, owner, "kind", "Node");
+    val_set_str(a, owner, "name", meta_name(node));
+    val_set_str(a, owner, "uid", meta_uid(node));
+    val_set_bool(a, owner, "controller", true);
+    return mirror;
+}

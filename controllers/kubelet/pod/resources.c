@@ -1,0 +1,237 @@
+/* resources.c - shares, quotas, memory limits and scores for the OOM killer. */
+#include "controllers/kubelet/pod/resources.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "api/kube/object/pod.h"
+#include "api/kube/object/quantity.h"
+
+#define SHARES_MIN 2
+#define SHARES_MAX 262144
+#define QUOTA_MIN_US 1000
+#define MILLI_MAX INT64_C(1000000000) /* a million CPUs; keeps the products in range */
+#define SYSTEM_PRIORITY 2000000000
+#define SCORE_PROTECTED (-997)
+#define SCORE_FIRST_VICTIM 1000
+
+int64_t cpu_shares_of(int64_t milli)
+{
+    return MAX(SHARES_MIN, MIN(SHARES_MAX, MIN(milli, MILLI_MAX) * 1024 / 1000));
+}
+
+int64_t cpu_quota_of(int64_t milli, int64_t period_us)
+{
+    return milli <= 0 ? 0 : MAX(QUOTA_MIN_US, MIN(milli, MILLI_MAX) * period_us / 1000);
+}
+
+bool pod_is_static(const struct val *pod)
+{
+    const char *source = val_get_str(val_at(pod, "metadata.annotations"), POD_SOURCE_ANNOTATION);
+    return source != NULL && !str_eq(source, "api");
+}
+
+bool pod_is_critical(const struct val *pod)
+{
+    return pod_is_static(pod) || val_int(pod, "spec.priority") >= SYSTEM_PRIORITY;
+}
+
+static struct val *find_in(const struct val *parent, const char *const *lists, const char *name)
+{
+    struct val *found = NULL;
+    for (; *lists != NULL && found == NULL; lists++) {
+        found = val_find(val_get(parent, *lists), "name", name);
+    }
+    return found;
+}
+
+struct val *pod_container_named(const struct val *pod, const char *name)
+{
+    return find_in(val_get(pod, "spec"), pod_container_lists, name);
+}
+
+struct val *pod_status_of_container(const struct val *status, const char *name)
+{
+    return find_in(
+        status, STRINGS("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"),
+        name);
+}
+
+static int64_t memory_request(const struct val *owner)
+{
+    return quantity_value(quantity_of(val_at(owner, "resources.requests.memory")));
+}
+
+/* Each container's part of the memory that the pod requests beyond its containers. */
+static int64_t spare_memory(struct arena *a, const struct val *pod)
+{
+    int64_t taken =
+        quantity_value(quantities_get(pod_requests(a, pod, POD_CONTAINERS_ONLY), "memory"));
+    size_t n = val_count(pod, "spec.containers") + val_count(pod, "spec.initContainers");
+    return MAX(0, memory_request(val_get(pod, "spec")) - taken) / (int64_t)MAX(n, 1);
+}
+
+static int64_t oom_score(struct arena *a, const struct pod_host *host, const struct val *pod,
+                         const struct val *container)
+{
+    const char *class = pod_qos_class(pod);
+    if (str_eq(class, "Guaranteed") ||
+        (pod_is_critical(pod) &&
+         val_str_is(pod, "spec.priorityClassName", "system-node-critical"))) {
+        return SCORE_PROTECTED;
+    }
+    if (str_eq(class, "BestEffort")) {
+        return SCORE_FIRST_VICTIM;
+    }
+    int64_t request = memory_request(container);
+    if (pod_is_sidecar(
+            val_find(val_at(pod, "spec.initContainers"), "name", val_str(container, "name")))) {
+        int64_t smallest = INT64_MAX;
+        VAL_EACH (other, val_at(pod, "spec.containers")) {
+            smallest = MIN(smallest, memory_request(other));
+        }
+        request = MAX(request, smallest); /* a sidecar is never the first victim of its pod */
+    }
+    request = MIN(request + spare_memory(a, pod), host->memory_bytes);
+    int64_t score = SCORE_FIRST_VICTIM - SCORE_FIRST_VICTIM * request / host->memory_bytes;
+    return MAX(SCORE_FIRST_VICTIM + SCORE_PROTECTED, MIN(SCORE_FIRST_VICTIM - 1, score));
+}
+
+static struct val *linux_resources(struct arena *a, const struct pod_host *host,
+                                   const struct val *requests, const struct val *limits)
+{
+    struct val *out = val_new_map(a);
+    const struct val *weight = val_get(val_has(requests, "cpu") ? requests : limits, "cpu");
+    val_set_int(a, out, "cpu_shares", cpu_shares_of(quantity_milli(quantity_of(weight))));
+    if (val_bool_or(host->config, "cpuCFSQuota", true)) {
+        int64_t milli = quantity_milli(quantities_get(limits, "cpu"));
+        val_set_int(a, out, "cpu_period", host->cpu_period_us);
+        val_set_int(a, out, "cpu_quota", cpu_quota_of(milli, host->cpu_period_us));
+    }
+    val_set_int(a, out, "memory_limit_in_bytes", quantity_value(quantities_get(limits, "memory")));
+    return out;
+}
+
+/* "hugepages-2Mi" is "2MB" to the kernel. */
+static const char *page_size_name(struct arena *a, const char *resource)
+{
+    const char *units = "KMGT";
+    int64_t size = quantity_value(quantity_of(val_new_str(a, strchr(resource, '-') + 1))) / 1024;
+    for (; size >= 1024 && units[1] != '\0'; units++) {
+        size /= 1024;
+    }
+    return str_printf(a, "%" PRId64 "%cB", size, *units);
+}
+
+struct val *pod_container_resources(struct arena *a, const struct pod_host *host,
+                                    const struct val *pod, const struct val *container)
+{
+    struct val *limits = val_new_map(a);
+    quantities_fill(a, limits, val_at(container, "resources.limits"));
+    quantities_fill(a, limits, val_at(pod, "spec.resources.limits"));
+    struct val *out = linux_resources(a, host, val_at(container, "resources.requests"), limits);
+    val_set_int(a, out, "oom_score_adj", oom_score(a, host, pod, container));
+    VAL_EACH (resource, host->allocatable) {
+        if (resource_is_huge_pages(resource->key)) {
+            struct val *page =
+                val_push(val_ensure(a, out, "hugepage_limits", VAL_LIST), val_new_map(a));
+            val_set_str(a, page, "page_size", page_size_name(a, resource->key));
+            val_set_int(a, page, "limit", quantity_value(quantities_get(limits, resource->key)));
+        }
+    }
+    struct val *unified = val_ensure(a, out, "unified", VAL_MAP);
+    if (host->cgroup_v2 && !val_bool(host->config, "singleProcessOOMKill")) {
+        val_add_nonempty(a, unified, "memory.oom.group", "1");
+    }
+    if (host->swap_accounting && host->cgroup_v2) {
+        val_add_nonempty(a, unified, "memory.swap.max", "0");
+    }
+    if (host->swap_accounting) { /* memory and swap together */
+        val_set_int(a, out, "memory_swap_limit_in_bytes", val_int(out, "memory_limit_in_bytes"));
+    }
+    return out;
+}
+
+void pod_sandbox_resources(struct arena *a, const struct pod_host *host, const struct val *pod,
+                           struct val *message)
+{
+    const struct val *overhead = val_at(pod, "spec.overhead");
+    val_set(a, message, "overhead",
+            overhead != NULL ? linux_resources(a, host, overhead, overhead) : val_new_map(a));
+    val_set(a, message, "resources",
+            linux_resources(a, host, pod_requests(a, pod, POD_WITHOUT_OVERHEAD),
+                            pod_limits(a, pod, POD_WITHOUT_OVERHEAD)));
+}
+
+static bool amount_differs(const struct val *x, const struct val *y, const char *name)
+{
+    return quantity_cmp(quantities_get(x, name), quantities_get(y, name)) != 0;
+}
+
+bool pod_resource_differs(const struct val *x, const struct val *y, const char *name)
+{
+    return amount_differs(val_get(x, "requests"), val_get(y, "requests"), name) ||
+           amount_differs(val_get(x, "limits"), val_get(y, "limits"), name);
+}
+
+/* `x` and `y` are containers or pod specs. */
+static bool owner_differs(const struct val *x, const struct val *y)
+{
+    return pod_resource_differs(val_get(x, "resources"), val_get(y, "resources"), "cpu") ||
+           pod_resource_differs(val_get(x, "resources"), val_get(y, "resources"), "memory");
+}
+
+bool pod_size_differs(const struct val *x, const struct val *y)
+{
+    POD_EACH_CONTAINER (container, x) {
+        if (owner_differs(container, pod_container_named(y, val_str(container, "name")))) {
+            return true;
+        }
+    }
+    return owner_differs(val_get(x, "spec"), val_get(y, "spec"));
+}
+
+void pod_size_copy(struct arena *a, struct val *pod, const struct val *from)
+{
+    val_carry(a, pod, from, "spec.resources");
+    POD_EACH_CONTAINER (container, pod) {
+        val_carry(a, container, pod_container_named(from, val_str(container, "name")), "resources");
+    }
+}
+
+void pod_size_recall(struct arena *a, struct val *pod)
+{
+    static const char *const paths[] = {"resources.requests.cpu", "resources.requests.memory",
+                                        "resources.limits.cpu", "resources.limits.memory", NULL};
+    POD_EACH_CONTAINER (container, pod) {
+        const struct val *status =
+            pod_status_of_container(val_get(pod, "status"), val_str(container, "name"));
+        for (const char *const *path = paths; *path != NULL; path++) {
+            if (val_has(status, "resources") && val_has(container, *path)) {
+                val_carry(a, container, status, *path);
+            }
+        }
+    }
+}
+
+static void widen(struct arena *a, struct val *owner, const struct val *other, bool guaranteed)
+{
+    VAL_EACH (limit, val_at(owner, "resources.limits")) {
+        const struct val *theirs = val_get(val_at(other, "resources.limits"), limit->key);
+        if (quantity_cmp(quantity_of(theirs), quantity_of(limit)) > 0) {
+            val_assign(limit, val_copy(a, theirs));
+        }
+    }
+    if (guaranteed) {
+        val_set(a, owner, "resources.requests", val_clone(a, val_at(owner, "resources.limits")));
+    }
+}
+
+void pod_size_widen(struct arena *a, struct val *pod, const struct val *other)
+{
+    bool guaranteed = str_eq(pod_qos_class(pod), "Guaranteed");
+    widen(a, val_get(pod, "spec"), val_get(other, "spec"), guaranteed);
+    POD_EACH_CONTAINER (container, pod) {
+        widen(a, container, pod_container_named(other, val_str(container, "name")), guaranteed);
+    }
+}

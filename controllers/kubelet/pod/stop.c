@@ -1,0 +1,170 @@
+/* stop.c - stops containers within their grace periods, ends pods, and removes what is dead.
+ *
+ *     none ──► in hook ──► due ──its turn, or no time left──► sent ──less time, failure──► due */
+#include "controllers/kubelet/pod/step.h"
+
+#define GRACE_DEFAULT_S 30
+#define SIGNAL_GRACE_MIN_S 2 /* a container gets this even when its hook took all the time */
+
+int64_t step_grace_s(const struct step *s)
+{
+    int64_t own_s = val_int_or(s->pod, "spec.terminationGracePeriodSeconds", GRACE_DEFAULT_S);
+    return MIN(s->memory->grace_max_s,
+               val_int_or(s->pod, "metadata.deletionGracePeriodSeconds", own_s));
+}
+
+void step_stop(struct step *s, struct slot *c, int64_t grace_s, const char *why)
+{
+    struct run_memory *run = &c->memory->run;
+    grace_s = MAX(1, MIN(grace_s, INT32_MAX));
+    uint64_t kill_at_ms = s->host->now_ms + (uint64_t)grace_s * 1000;
+    if (run->stop != STOP_NONE) {
+        run->stop = run->stop == STOP_SENT && kill_at_ms < run->kill_at_ms ? STOP_DUE : run->stop;
+        run->kill_at_ms = MIN(run->kill_at_ms, kill_at_ms);
+        return;
+    }
+    step_event(s, c, "Normal", "Killing", "%s",
+               why != NULL ? why : str_printf(s->a, "Stopping container %s", c->name));
+    run->kill_at_ms = kill_at_ms;
+    run->stop = STOP_DUE;
+    if (val_has(c->spec, "lifecycle.preStop") && !s->memory->restarting_all) {
+        struct pod_action *hook = step_act(s, POD_PRE_STOP, c, val_str(c->latest, "id"));
+        hook->object = val_at(c->spec, "lifecycle.preStop");
+        hook->number = grace_s;
+        run->stop = STOP_IN_HOOK;
+    }
+}
+
+/* In a pod that ends, a sidecar outlives the containers that were started after it. */
+static bool is_its_turn(const struct step *s, const struct slot *c)
+{
+    if (c->role != ROLE_SIDECAR || s->m->stage == POD_ACTIVE) {
+        return true;
+    }
+    EACH_SLOT (other, s) {
+        if (other > c && other->running && other->role != ROLE_EPHEMERAL) {
+            return false;
+        }
+    }
+    return s->memory->starting == 0;
+}
+
+void step_advance_stops(struct step *s)
+{
+    EACH_SLOT (c, s) {
+        struct run_memory *run = &c->memory->run;
+        if (!c->running || run->stop == STOP_NONE || run->stop == STOP_SENT) {
+            continue;
+        }
+        bool due = (run->stop == STOP_DUE && is_its_turn(s, c)) || step_is_due(s, run->kill_at_ms);
+        if (due && step_is_due(s, run->stop_retry.at_ms)) {
+            int64_t left_s = ((int64_t)run->kill_at_ms - (int64_t)s->host->now_ms + 999) / 1000;
+            step_act(s, POD_STOP_CONTAINER, c, val_str(c->latest, "id"))->number =
+                s->memory->restarting_all ? 0 : MAX(SIGNAL_GRACE_MIN_S, left_s);
+            run->stop = STOP_SENT;
+        }
+    }
+}
+
+/* Returns true when no container and no exclusive action is running. */
+static bool stop_containers(struct step *s)
+{
+    bool quiet = !s->memory->busy;
+    EACH_SLOT (c, s) {
+        if (c->running) {
+            step_stop(s, c, step_grace_s(s), NULL);
+            quiet = false;
+        }
+    }
+    return quiet;
+}
+
+bool step_stop_everything(struct step *s)
+{
+    if (!stop_containers(s)) {
+        return false;
+    }
+    VAL_EACH (sandbox, val_get(s->m->seen, "sandboxes")) {
+        /* A sandbox that has died by itself still holds its address. */
+        bool live = sandbox == s->sandbox || val_str_is(sandbox, "state", "SANDBOX_READY");
+        if (live && s->memory->stopped_sandbox != step_key(val_str(sandbox, "id"))) {
+            step_try(s, POD_STOP_SANDBOX, NULL, val_str(sandbox, "id"));
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Remove the oldest entry of an observed list. Returns true when the list is empty. */
+static bool remove_all(struct step *s, enum pod_action_kind kind, const char *list)
+{
+    size_t n = val_count(s->m->seen, list);
+    if (n > 0) {
+        step_try(s, kind, NULL, val_str(val_index(val_get(s->m->seen, list), n - 1), "id"));
+    }
+    return n == 0;
+}
+
+void step_restart_all(struct step *s)
+{
+    if (stop_containers(s) && remove_all(s, POD_REMOVE_CONTAINER, "containers")) {
+        bool marked = true; /* the next step reads the marks from the status */
+        EACH_SLOT (c, s) {
+            marked &= c->ended == NULL || c->role == ROLE_EPHEMERAL ||
+                      val_str_is(c->ended, "reason", RESTARTING_ALL);
+        }
+        s->memory->restarting_all = !marked;
+        s->plan.wake_ms = s->host->now_ms;
+    }
+}
+
+/* The last two runs stay, for their logs. */
+static bool is_needed(const struct step *s, const struct val *run)
+{
+    EACH_SLOT (c, s) {
+        if (run == c->latest || run == c->previous || (run == c->unstarted && !c->running)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void step_collect_garbage(struct step *s)
+{
+    const struct val *runs = val_get(s->m->seen, "containers");
+    VAL_EACH (run, runs) {
+        if (!is_needed(s, run)) {
+            step_try(s, POD_REMOVE_CONTAINER, NULL, val_str(run, "id"));
+        }
+    }
+    VAL_EACH (sandbox, val_get(s->m->seen, "sandboxes")) {
+        const char *id = val_str(sandbox, "id");
+        if (sandbox != s->sandbox && val_str_is(sandbox, "state", "SANDBOX_READY")) {
+            step_try(s, POD_STOP_SANDBOX, NULL, id);
+        } else if (sandbox != s->sandbox && val_find(runs, "pod_sandbox_id", id) == NULL) {
+            step_try(s, POD_REMOVE_SANDBOX, NULL, id);
+        }
+    }
+}
+
+void step_end(struct step *s)
+{
+    struct pod_memory *memory = s->memory;
+    if (!step_stop_everything(s)) {
+        if (s->m->stage == POD_ENDING && memory->volumes_ready && !memory->volumes_fresh &&
+            !memory->discarded) {
+            /* Tokens have to outlast a long grace period. */
+            memory->volumes_fresh = step_try(s, POD_SET_UP_VOLUMES, NULL, "") != NULL;
+        }
+        return;
+    }
+    s->m->stage = MAX(s->m->stage, POD_STOPPED);
+    if (s->m->stage == POD_STOPPED) {
+        step_try(s, POD_RELEASE, NULL, "");
+    } else if (!memory->discarded) {
+        step_collect_garbage(s);
+    } else if (remove_all(s, POD_REMOVE_CONTAINER, "containers") &&
+               remove_all(s, POD_REMOVE_SANDBOX, "sandboxes") && s->m->stage == POD_RELEASED) {
+        step_try(s, POD_PURGE, NULL, "");
+    }
+}

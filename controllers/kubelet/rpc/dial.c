@@ -1,0 +1,127 @@
+/* dial.c - connect, and wait for the socket in the loop. */
+#include "controllers/kubelet/rpc/dial.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/un.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "api/fetch/url.h"
+#include "api/srv/resolve.h"
+#include "base/mem.h"
+#include "base/text.h"
+
+struct wait {
+    struct task *task;
+    struct resolved *found;
+    bool done;
+};
+
+static void finish(struct wait *wait)
+{
+    wait->done = true;
+    task_wake(wait->task);
+}
+
+static void on_writable(uv_poll_t *poll, int status, int events)
+{
+    (void)status; /* SO_ERROR has it */
+    (void)events;
+    finish(poll->data);
+}
+
+static void on_resolved(void *arg, const struct resolved *result)
+{
+    struct wait *wait = arg;
+    *wait->found = *result;
+    finish(wait);
+}
+
+static void free_handle(uv_handle_t *handle)
+{
+    free(handle);
+}
+
+/* Returns an errno. */
+static int await_connection(struct task *task, int fd, uint64_t timeout_ms)
+{
+    struct wait wait = {.task = task};
+    uv_poll_t *poll = xcalloc(1, sizeof(*poll));
+    int fault = -uv_poll_init(loop_uv(task_loop(task)), poll, fd);
+    if (fault != 0) {
+        free(poll);
+        return fault;
+    }
+    poll->data = &wait;
+    uv_poll_start(poll, UV_WRITABLE, on_writable);
+    task_sleep_unless(task, &wait.done, timeout_ms);
+    uv_close((uv_handle_t *)poll, free_handle);
+    socklen_t len = sizeof(fault);
+    return wait.done && getsockopt(fd, SOL_SOCKET, SO_ERROR, &fault, &len) == 0 ? fault : ETIMEDOUT;
+}
+
+/* Returns the socket, or a negative errno. */
+static int connect_to(struct task *task, const struct sockaddr *address, socklen_t len,
+                      uint64_t timeout_ms)
+{
+    int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return -errno;
+    }
+    int fault = connect(fd, address, len) == 0 ? 0 : errno;
+    fault = fault == EINPROGRESS ? await_connection(task, fd, timeout_ms) : fault;
+    if (fault != 0) {
+        close(fd);
+        return -fault;
+    }
+    return fd;
+}
+
+static int dial_path(struct task *task, const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    if (strlen(path) >= sizeof(address.sun_path)) {
+        return -ENAMETOOLONG;
+    }
+    memcpy(address.sun_path, path, strlen(path) + 1);
+    return connect_to(task, (struct sockaddr *)&address, sizeof(address), 0);
+}
+
+static int dial_host(struct task *task, const char *target, uint64_t timeout_ms)
+{
+    struct fetch_address address;
+    if (!fetch_address_parse(slice_str(target), 0, &address)) {
+        return -EINVAL;
+    }
+    struct resolved found = {0};
+    struct wait wait = {.task = task, .found = &found};
+    struct lookup *lookup =
+        resolve_host(loop_uv(task_loop(task)), address.host, address.port, on_resolved, &wait);
+    task_sleep_unless(task, &wait.done, timeout_ms);
+    if (!wait.done) {
+        resolve_cancel(&lookup);
+        return -ETIMEDOUT;
+    }
+    int fd = UV_EAI_NONAME;
+    for (size_t i = 0; i < found.n && fd < 0 && fd != -ETIMEDOUT; i++) {
+        fd = connect_to(task, &found.addresses[i].any, found.addresses[i].len, timeout_ms);
+    }
+    return fd;
+}
+
+int rpc_dial(struct task *task, struct arena *a, const char *target, uint64_t timeout_ms,
+             const char **error)
+{
+    target += str_starts(target, "unix://") ? strlen("unix://") : 0;
+    bool is_path = target[0] == '/';
+    int fd = is_path ? dial_path(task, target) : dial_host(task, target, timeout_ms);
+    if (fd >= 0) {
+        return fd;
+    }
+    char text[128];
+    const char *cause = str_printf(a, "connect: %s", uv_strerror_r(fd, text, sizeof(text)));
+    *error = str_printf(a, "dial %s %s: %s", is_path ? "unix" : "tcp", target,
+                        fd == -ETIMEDOUT ? "i/o timeout" : cause);
+    return -1;
+}

@@ -1,0 +1,18 @@
+/* dial.h - connects a socket from a task.
+ *
+ * What        A non-blocking stream socket to a path or to a host.
+ * Callers     rpc.c, TCP probes.
+ * Thread      the loop's.
+ */
+#ifndef CONTROLLERS_KUBELET_RPC_DIAL_H
+#define CONTROLLERS_KUBELET_RPC_DIAL_H
+
+#include "api/task/task.h"
+#include "base/arena.h"
+
+/* `target` is "unix:///path", "/path" or "host:port". A path never suspends the task.
+ * Returns the socket, or -1 with *error in Go's words: "dial tcp 10.0.0.1:80: i/o timeout". */
+int rpc_dial(struct task *task, struct arena *a, const char *target, uint64_t timeout_ms,
+             const char **error);
+
+#endif

@@ -1,0 +1,250 @@
+/* rpc.c - drives api/client from the loop. Each call is a stream, so that it can be canceled. */
+#include "controllers/kubelet/rpc/rpc.h"
+
+#include <stdlib.h>
+#include <sys/queue.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "api/client/client.h"
+#include "base/mem.h"
+#include "controllers/kubelet/rpc/dial.h"
+
+/* Lives on the calling task's stack. */
+struct call {
+    LIST_ENTRY(call) link;
+    struct task *task;
+    struct arena *a;
+    const struct rpc_method *method;
+    struct client_stream *stream; /* NULL once the call has ended */
+    struct rpc_result result;
+    bool done;
+};
+
+struct rpc_channel {
+    struct loop *loop;
+    char *target; /* owned */
+    uint64_t timeout_ms;
+    struct client *client; /* owned; NULL without a connection */
+    uv_poll_t *poll;       /* owned; exists with `client` */
+    int polled_events;
+    struct loop_timer soon; /* to send what tasks have queued */
+    LIST_HEAD(, call) calls;
+    void (*lost)(void *arg);
+    void *lost_arg;
+    bool stopped;
+};
+
+static const char *const code_names[] = {
+    "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+    "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+    "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+    "DataLoss", "Unauthenticated"};
+
+static struct rpc_result failure(struct arena *a, uint32_t code, const char *description)
+{
+    bool named = code < sizeof(code_names) / sizeof(code_names[0]);
+    return (struct rpc_result){
+        .code = code,
+        .error = str_printf(a, "rpc error: code = %s desc = %s",
+                            named ? code_names[code] : "Unknown", description),
+        .description = str_copy(a, description),
+    };
+}
+
+static void end_call(struct call *call, uint32_t code, const char *description)
+{
+    if (code != 0) {
+        call->result = failure(call->a, code, description);
+    } else if (call->result.reply == NULL) {
+        call->result = failure(call->a, RPC_INTERNAL, "the reply is missing or malformed");
+    }
+    client_stream_close(&call->stream);
+    LIST_REMOVE(call, link);
+    call->done = true;
+    task_wake(call->task);
+}
+
+static void on_news(void *arg)
+{
+    struct call *call = arg;
+    struct slice message;
+    while (client_stream_front(call->stream, &message)) {
+        bool first = call->result.reply == NULL;
+        call->result.reply = first ? rpc_decode(call->a, call->method->reply, message) : NULL;
+        if (call->result.reply == NULL) {
+            end_call(call, 0, "");
+            return;
+        }
+        client_stream_drop(call->stream);
+    }
+    const struct client_status *status = client_stream_status(call->stream);
+    if (status != NULL) {
+        end_call(call, status->code, status->text);
+    }
+}
+
+static void free_handle(uv_handle_t *handle)
+{
+    free(handle);
+}
+
+static void disconnect(struct rpc_channel *channel)
+{
+    while (!LIST_EMPTY(&channel->calls)) {
+        end_call(LIST_FIRST(&channel->calls), RPC_UNAVAILABLE, "the connection was closed");
+    }
+    if (channel->client != NULL) {
+        loop_timer_clear(channel->loop, &channel->soon);
+        uv_close((uv_handle_t *)channel->poll, free_handle);
+        channel->poll = NULL;
+        channel->polled_events = 0;
+        client_close(&channel->client);
+    }
+}
+
+static void drive_soon(struct rpc_channel *channel)
+{
+    loop_timer_set(channel->loop, &channel->soon, loop_now_ms(channel->loop));
+}
+
+static void on_socket(uv_poll_t *poll, int status, int events);
+
+static void drive(struct rpc_channel *channel, bool broken)
+{
+    bool again = false;
+    if (client_drive(channel->client, &again) != OK || broken ||
+        (!client_usable(channel->client) && LIST_EMPTY(&channel->calls))) {
+        disconnect(channel);
+        if (channel->lost != NULL) {
+            channel->lost(channel->lost_arg);
+        }
+        return;
+    }
+    int events = UV_READABLE | (client_wants_write(channel->client) ? UV_WRITABLE : 0);
+    if (events != channel->polled_events) {
+        channel->polled_events = events;
+        uv_poll_start(channel->poll, events, on_socket);
+    }
+    if (again) {
+        drive_soon(channel);
+    }
+}
+
+static void on_socket(uv_poll_t *poll, int status, int events)
+{
+    (void)events;
+    drive(poll->data, status != 0);
+}
+
+static void on_soon(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    drive(CONTAINER_OF(timer, struct rpc_channel, soon), false);
+}
+
+/* Returns NULL, or the fault. */
+static const char *connect_channel(struct rpc_channel *channel, struct task *task, struct arena *a,
+                                   uint64_t timeout_ms)
+{
+    const char *error = NULL;
+    int fd = rpc_dial(task, a, channel->target, timeout_ms, &error);
+    if (fd < 0) {
+        return str_printf(a, "connection error: %s", error);
+    }
+    if (channel->client != NULL || channel->stopped) { /* while this task was suspended */
+        close(fd);
+        return NULL;
+    }
+    const char *authority = strchr(channel->target, '/') != NULL ? "localhost" : channel->target;
+    uv_poll_t *poll = xcalloc(1, sizeof(*poll));
+    if (client_adopt(fd, authority, &channel->client) != OK ||
+        uv_poll_init(loop_uv(channel->loop), poll, fd) != 0) {
+        client_close(&channel->client);
+        free(poll);
+        return "cannot start an HTTP/2 session";
+    }
+    poll->data = channel;
+    channel->poll = poll;
+    client_cork(channel->client);
+    client_hold_max(channel->client, RPC_HELD_BYTES_MAX);
+    return NULL;
+}
+
+static void begin_call(struct rpc_channel *channel, struct call *call, const struct val *request)
+{
+    struct bytes message = {0};
+    rpc_encode(&message, call->method->request, request);
+    LIST_INSERT_HEAD(&channel->calls, call, link);
+    if (client_stream_open(channel->client, call->method->path, &call->stream) == OK &&
+        client_stream_send(call->stream, bytes_slice(&message)) == OK &&
+        client_stream_half_close(call->stream) == OK) {
+        client_stream_on_news(call->stream, on_news, call);
+    } else {
+        end_call(call, RPC_UNAVAILABLE, "the connection is closing");
+    }
+    bytes_deinit(&message);
+    drive_soon(channel);
+}
+
+struct rpc_channel *rpc_channel_create(struct loop *loop, const char *target, uint64_t timeout_ms)
+{
+    struct rpc_channel *channel = xcalloc(1, sizeof(*channel));
+    channel->loop = loop;
+    channel->target = xstrdup(target);
+    channel->timeout_ms = timeout_ms;
+    channel->soon.fire = on_soon;
+    return channel;
+}
+
+void rpc_channel_stop(struct rpc_channel *channel)
+{
+    channel->stopped = true;
+    disconnect(channel);
+}
+
+void rpc_channel_destroy(struct rpc_channel **channel)
+{
+    if (*channel != NULL) {
+        disconnect(*channel);
+        free((*channel)->target);
+        free(*channel);
+        *channel = NULL;
+    }
+}
+
+void rpc_channel_on_loss(struct rpc_channel *channel, void (*lost)(void *arg), void *arg)
+{
+    channel->lost = lost;
+    channel->lost_arg = arg;
+}
+
+struct rpc_result rpc_call(struct rpc_channel *channel, struct task *task, struct arena *a,
+                           const struct rpc_method *method, const struct val *request)
+{
+    return rpc_call_with(channel, task, a, method, request, (struct rpc_options){0});
+}
+
+struct rpc_result rpc_call_with(struct rpc_channel *channel, struct task *task, struct arena *a,
+                                const struct rpc_method *method, const struct val *request,
+                                struct rpc_options options)
+{
+    uint64_t timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : channel->timeout_ms;
+    const char *fault = NULL;
+    if (channel->client == NULL && !channel->stopped) {
+        fault = connect_channel(channel, task, a, timeout_ms);
+    }
+    if (channel->client == NULL) {
+        return failure(a, RPC_UNAVAILABLE, fault != NULL ? fault : "the program is stopping");
+    }
+    struct call call = {.task = task, .a = a, .method = method};
+    const bool *cancel = options.cancel != NULL ? options.cancel : &call.done;
+    begin_call(channel, &call, request);
+    task_await_either(task, &call.done, cancel, timeout_ms);
+    if (!call.done) {
+        end_call(&call, *cancel ? RPC_CANCELED : RPC_DEADLINE_EXCEEDED,
+                 *cancel ? "context canceled" : "context deadline exceeded");
+        drive_soon(channel);
+    }
+    return call.result;
+}

@@ -1,0 +1,62 @@
+/* rpc.h - unary gRPC calls from tasks.
+ *
+ * What        A channel to one server without TLS. It connects when a call needs it, and again
+ *             after a failure. Any number of tasks may call at once.
+ * Callers     controllers/kubelet: the container runtime, CSI drivers, gRPC probes.
+ * Thread      the loop's.
+ */
+#ifndef CONTROLLERS_KUBELET_RPC_RPC_H
+#define CONTROLLERS_KUBELET_RPC_RPC_H
+
+#include "api/task/task.h"
+#include "controllers/kubelet/rpc/message.h"
+
+#define RPC_HELD_BYTES_MAX ((size_t)64 << 20) /* of unread replies; over: the last call fails */
+#define RPC_NO_TIMEOUT UINT64_MAX
+
+/* The status codes that callers tell apart. */
+#define RPC_CANCELED 1u
+#define RPC_UNKNOWN 2u
+#define RPC_DEADLINE_EXCEEDED 4u
+#define RPC_NOT_FOUND 5u
+#define RPC_UNIMPLEMENTED 12u
+#define RPC_INTERNAL 13u
+#define RPC_UNAVAILABLE 14u
+
+struct rpc_channel; /* opaque */
+
+struct rpc_method {
+    const char *path;                        /* "/package.Service/Method" */
+    const struct rpc_field *request, *reply; /* NULL: no fields */
+};
+
+struct rpc_options {
+    uint64_t timeout_ms; /* 0: the channel's */
+    const bool *cancel;  /* may be NULL; set it and wake the task to end the call */
+};
+
+/* In the caller's arena. */
+struct rpc_result {
+    struct val *reply;       /* NULL after a failure */
+    uint32_t code;           /* 0 after a success */
+    const char *error;       /* NULL, or "rpc error: code = NotFound desc = ..." */
+    const char *description; /* NULL, or the text behind "desc = " */
+};
+
+/* `target` is "unix:///path", "/path" or "IP:port". `timeout_ms` is the default of its calls. */
+struct rpc_channel *rpc_channel_create(struct loop *loop, const char *target, uint64_t timeout_ms);
+/* Shutdown: fail the running calls and all later ones. Call it while the loop still runs. */
+void rpc_channel_stop(struct rpc_channel *channel);
+/* No call may be running. Unless the channel was stopped, the loop has to run. */
+void rpc_channel_destroy(struct rpc_channel **channel);
+/* Call `lost` whenever a connection has broken. */
+void rpc_channel_on_loss(struct rpc_channel *channel, void (*lost)(void *arg), void *arg);
+
+/* Suspend the task until the call has ended. `request` may be NULL. */
+struct rpc_result rpc_call(struct rpc_channel *channel, struct task *task, struct arena *a,
+                           const struct rpc_method *method, const struct val *request);
+struct rpc_result rpc_call_with(struct rpc_channel *channel, struct task *task, struct arena *a,
+                                const struct rpc_method *method, const struct val *request,
+                                struct rpc_options options);
+
+#endif

@@ -1,0 +1,198 @@
+/* inputs.c - what a new container gets from outside its pod object: variables and mounts. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <linux/openat2.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "controllers/kubelet/pod/environment.h"
+#include "controllers/kubelet/run/job.h"
+#include "controllers/kubelet/volume/volumes.h"
+
+#define ENV_FILE_BYTES_MAX (1 << 20)
+
+static struct variable_source get_object(void *arg, bool secret, const char *name)
+{
+    struct pod_job *job = arg;
+    struct node_reply reply =
+        node_object_get(job->k, job->task, job->a, job->pod,
+                        secret ? KUBE_RESOURCE(secrets) : KUBE_RESOURCE(configmaps), name);
+    return (struct variable_source){reply.object, reply.fault, reply.code == 404};
+}
+
+/* `fd` only names the file, so a device or a pipe is never opened. */
+static struct variable_source read_env_file(struct arena *a, int fd, const char *path)
+{
+    struct stat about;
+    struct slice text;
+    struct err_ctx ec = {0};
+    if (fstat(fd, &about) != 0 || !S_ISREG(about.st_mode) || about.st_size > ENV_FILE_BYTES_MAX ||
+        str_read_file(a, str_printf(a, "/proc/self/fd/%d", fd), &text, &ec) != OK) {
+        return (struct variable_source){
+            .fault = str_printf(a, "%s is not a text file of at most 1 MiB", path)};
+    }
+    return (struct variable_source){.content = val_new_slice(a, text)};
+}
+
+/* A container wrote the file, so its links must not lead out of the volume. */
+static struct variable_source get_file(void *arg, const char *volume, const char *path)
+{
+    struct pod_job *job = arg;
+    struct volume_use use = {.volume = volume, .container = job->action.container, .sub_path = ""};
+    struct volume_place place = {0};
+    struct variable_source source = {
+        .fault = node_volumes_place(job->k, job->task, job->a, job->pod, &use, &place)};
+    if (source.fault != NULL) {
+        return source;
+    }
+    struct open_how how = {.flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
+    int root = open(place.host_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int fd = root >= 0 ? (int)syscall(SYS_openat2, root, path, &how, sizeof(how)) : -1;
+    if (fd >= 0) {
+        source = read_env_file(job->a, fd, path);
+        close(fd);
+    } else {
+        source.absent = errno == ENOENT;
+        source.fault = host_fault(job->a, "open", path);
+    }
+    if (root >= 0) {
+        close(root);
+    }
+    return source;
+}
+
+const char *pod_job_variables(struct pod_job *job, struct val *variables)
+{
+    const struct follower *services = job->k->pods->services;
+    struct objects near = follower_list(services, job->a, meta_namespace(job->pod));
+    struct environment_inputs in = {
+        .services = pod_service_variables(job->a, job->pod, near,
+                                          follower_get(services, "default", "kubernetes")),
+        .allocatable = val_copy(job->a, job->k->facts->allocatable),
+        .object = get_object,
+        .file = get_file,
+        .arg = job,
+    };
+    return pod_environment(job->a, job->pod, job->container, &in, variables);
+}
+
+static struct val *add_entry(struct arena *a, struct val *request, const char *list,
+                             const char *path)
+{
+    struct val *entry = val_push(val_ensure(a, request, list, VAL_LIST), val_new_map(a));
+    val_set_str(a, entry, "container_path", path[0] == '/' ? path : str_printf(a, "/%s", path));
+    return entry;
+}
+
+static const char *mount_image(struct pod_job *job, const struct val *source,
+                               const struct val *request, struct val *out)
+{
+    const struct val *image = NULL;
+    const char *fault =
+        pod_job_image(job, val_str(source, "reference"), val_str(source, "pullPolicy"),
+                      val_get(request, "sandbox_config"), &image);
+    val_set_str(job->a, out, "image.image", val_str(image, "id"));
+    val_set_str(job->a, out, "image.user_specified_image", val_str(source, "reference"));
+    val_set_bool(job->a, out, "readonly", true);
+    return fault;
+}
+
+static bool has_selinux(void)
+{
+    return access("/sys/fs/selinux/enforce", F_OK) == 0;
+}
+
+static const char *mount_volume(struct pod_job *job, const struct val *mount,
+                                const struct volume_use *use, struct val *request)
+{
+    struct arena *a = job->a;
+    struct val *out = add_entry(a, request, "config.mounts", val_str(mount, "mountPath"));
+    const struct val *image =
+        val_at(val_find(val_at(job->pod, "spec.volumes"), "name", use->volume), "image");
+    if (image != NULL) {
+        val_set_str(a, out, "image_sub_path", use->sub_path);
+        return mount_image(job, image, request, out);
+    }
+    struct pod_host host = pods_host(job->k->pods, job->record);
+    if (val_str_is(mount, "recursiveReadOnly", "Enabled") && !host.recursive_read_only) {
+        return str_printf(a,
+                          "volume \"%s\" requested recursive read-only mode, "
+                          "but it is not supported by the runtime",
+                          use->volume);
+    }
+    val_set_bool(a, out, "recursive_read_only", pod_mount_is_recursive(&host, mount));
+    if (val_str_is(mount, "mountPropagation", "HostToContainer")) {
+        val_set_str(a, out, "propagation", "PROPAGATION_HOST_TO_CONTAINER");
+    } else if (val_str_is(mount, "mountPropagation", "Bidirectional")) {
+        val_set_str(a, out, "propagation", "PROPAGATION_BIDIRECTIONAL");
+    }
+    struct volume_place place = {0};
+    const char *fault = node_volumes_place(job->k, job->task, a, job->pod, use, &place);
+    val_add_nonempty(a, out, "host_path", place.host_path);
+    val_set_bool(a, out, "readonly", place.read_only || val_bool(mount, "readOnly"));
+    val_set_bool(a, out, "selinux_relabel", place.relabel && has_selinux());
+    return fault;
+}
+
+static const char *add_device(struct pod_job *job, const struct val *device, struct val *request)
+{
+    struct volume_use use = {
+        .volume = val_str(device, "name"), .container = job->action.container, .sub_path = ""};
+    struct volume_place place = {0};
+    const char *fault = node_volumes_place(job->k, job->task, job->a, job->pod, &use, &place);
+    struct val *out = add_entry(job->a, request, "config.devices", val_str(device, "devicePath"));
+    val_add_nonempty(job->a, out, "host_path", place.host_path);
+    val_set_str(job->a, out, "permissions", place.read_only ? "r" : "mrw");
+    return fault;
+}
+
+static void mount_file(struct arena *a, struct val *request, const char *inside,
+                       const char *outside)
+{
+    struct val *out = add_entry(a, request, "config.mounts", inside);
+    val_set_str(a, out, "host_path", outside);
+    val_set_bool(a, out, "selinux_relabel", has_selinux());
+}
+
+/* /etc/hosts and the file for the termination message. */
+static const char *mount_own_files(struct pod_job *job, struct val *request)
+{
+    struct arena *a = job->a;
+    const char *root = node_pod_dir(job->k, a, job->record->uid);
+    const char *directory = str_printf(a, "%s/containers/%s", root, job->action.container);
+    const char *fault = host_make_dirs(a, directory, 0750);
+    if (fault == NULL &&
+        val_find(val_at(request, "config.mounts"), "container_path", "/etc/hosts") == NULL) {
+        const char *path = host_join(a, root, "etc-hosts");
+        const char *text =
+            pod_hosts_file(a, &job->k->pods->host, job->pod, host_read(a, "/etc/hosts"));
+        if (!str_eq(text, host_read(a, path))) { /* other containers may be reading it */
+            fault = host_write(a, path, slice_str(text), 0644);
+        }
+        mount_file(a, request, "/etc/hosts", path);
+    }
+    if (fault == NULL && val_has(job->container, "terminationMessagePath")) {
+        const char *path = str_printf(a, "%s/%08" PRIx64, directory, (uint64_t)job->action.number);
+        fault = host_write(a, path, slice_str(""), 0666);
+        mount_file(a, request, val_str(job->container, "terminationMessagePath"), path);
+    }
+    return fault;
+}
+
+const char *pod_job_mounts(struct pod_job *job, const struct val *variables, struct val *request)
+{
+    const char *fault = NULL;
+    struct volume_use use = {.container = job->action.container};
+    VAL_EACH (mount, val_get(job->container, "volumeMounts")) {
+        use.volume = val_str(mount, "name");
+        fault = fault != NULL ? fault : pod_sub_path(job->a, mount, variables, &use.sub_path);
+        fault = fault != NULL ? fault : mount_volume(job, mount, &use, request);
+        use.index++;
+    }
+    VAL_EACH (device, val_get(job->container, "volumeDevices")) {
+        fault = fault != NULL ? fault : add_device(job, device, request);
+    }
+    return fault != NULL ? fault : mount_own_files(job, request);
+}

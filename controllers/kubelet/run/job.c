@@ -1,0 +1,105 @@
+/* job.c - runs an action, looks at the runtime again, and reports to the machine. */
+#include "controllers/kubelet/run/job.h"
+
+static const struct {
+    const char *name;
+    const char *(*run)(struct pod_job *job);
+    bool changes_runtime;
+} kinds[POD_EVENT] = {
+    [POD_SIZE_CGROUP] = {"size cgroup", pod_job_size_cgroup, false},
+    [POD_SET_UP_VOLUMES] = {"set up volumes", pod_job_set_up_volumes, false},
+    [POD_RUN_SANDBOX] = {"run sandbox", pod_job_run_sandbox, true},
+    [POD_START_CONTAINER] = {"start container", pod_job_start_container, true},
+    [POD_RESIZE_CONTAINER] = {"resize container", pod_job_resize_container, false},
+    [POD_STOP_SANDBOX] = {"stop sandbox", pod_job_stop_sandbox, true},
+    [POD_REMOVE_CONTAINER] = {"remove container", pod_job_remove_container, true},
+    [POD_REMOVE_SANDBOX] = {"remove sandbox", pod_job_remove_sandbox, true},
+    [POD_RELEASE] = {"release volumes and cgroup", pod_job_release, false},
+    [POD_PURGE] = {"remove directories", pod_job_purge, false},
+    [POD_PRE_STOP] = {"run preStop hook", pod_job_pre_stop, false},
+    [POD_STOP_CONTAINER] = {"stop container", pod_job_stop_container, true},
+    [POD_PROBE] = {"probe", pod_job_probe, false},
+};
+
+static void run(struct task *task, void *arg)
+{
+    struct pod_job *job = arg;
+    struct pod_record *r = job->record;
+    enum pod_action_kind kind = job->action.kind;
+    job->outcome.fault = kinds[kind].run(job);
+    if (job->outcome.fault != NULL && kind != POD_PROBE && !job->canceled) {
+        log_warn(job->k->log, "an action for a pod failed",
+                 F_STR("pod", meta_key(job->a, job->pod)), F_STR("action", kinds[kind].name),
+                 F_STR("error", job->outcome.fault));
+    }
+    if (kinds[kind].changes_runtime) {
+        pod_observe(r, task);
+        pods_trim_when_quiet(r->pods);
+    }
+    struct pod_host host = pods_host(r->pods, r);
+    pod_machine_done(&r->machine, &host, &job->action, job->outcome);
+    LIST_REMOVE(job, link);
+    r->n_users--;
+    pod_record_wake(r);
+    struct arena *a = job->a;
+    arena_destroy(&a);
+}
+
+void pod_job_start(struct pod_record *r, const struct pod_action *action)
+{
+    static const char *const from_status[] = {"hostIP", "hostIPs",  "podIP",
+                                              "podIPs", "qosClass", NULL};
+    struct arena *a = xarena_create(0);
+    struct pod_job *job = xarena_alloc(a, sizeof(*job));
+    *job = (struct pod_job){
+        .k = r->pods->k,
+        .record = r,
+        .a = a,
+        .action = {.kind = action->kind,
+                   .container = str_copy(a, action->container),
+                   .id = str_copy(a, action->id),
+                   .number = action->number,
+                   .object = val_copy(a, action->object)},
+        .pod = val_copy(a, r->machine.pod),
+        .seen = val_copy(a, r->machine.seen),
+    };
+    for (const char *const *field = from_status; *field != NULL; field++) {
+        val_carry(a, val_ensure(a, job->pod, "status", VAL_MAP), r->machine.status, *field);
+    }
+    job->container = pod_container_named(job->pod, action->container);
+    LIST_INSERT_HEAD(&r->jobs, job, link);
+    r->n_users++;
+    job->task = task_start(job->k->tasks, run, job);
+}
+
+void pod_jobs_cancel(struct pod_record *r)
+{
+    struct pod_job *job = NULL;
+    LIST_FOREACH (job, &r->jobs, link) {
+        enum pod_action_kind kind = job->action.kind;
+        if (r->pods->stopping || (kind == POD_START_CONTAINER && r->machine.stage >= POD_ENDING) ||
+            (kind > POD_PURGE && r->machine.stage >= POD_STOPPED)) {
+            job->canceled = true;
+            task_wake(job->task);
+        }
+    }
+}
+
+struct val *pod_job_request(struct pod_job *job, const char *path, const char *value)
+{
+    struct val *request = val_new_map(job->a);
+    val_set_str(job->a, request, path, value);
+    return request;
+}
+
+struct rpc_result pod_job_call(struct pod_job *job, const struct rpc_method *method,
+                               const struct val *request, int64_t timeout_s)
+{
+    struct rpc_options options = {.timeout_ms =
+                                      setting_ms(job->k->settings, "runtimeRequestTimeout") +
+                                      (uint64_t)timeout_s * 1000};
+    struct rpc_result result =
+        rpc_call_with(job->k->runtime, job->task, job->a, method, request, options);
+    job->outcome.undecided = result.code == RPC_UNAVAILABLE;
+    return result;
+}

@@ -1,0 +1,95 @@
+/* job.h - one action of a pod's state machine while it runs.
+ *
+ * What        A task with copies of all that the action needs.
+ * Callers     this folder.
+ * Thread      the loop's. A function that returns a fault returns NULL on success.
+ */
+#ifndef CONTROLLERS_KUBELET_RUN_JOB_H
+#define CONTROLLERS_KUBELET_RUN_JOB_H
+
+#include "controllers/kubelet/run/record.h"
+
+#define CONTAINER_LINKS_DIR "/var/log/containers" /* where log collectors look */
+
+struct pod_job {
+    LIST_ENTRY(pod_job) link;
+    struct kubelet *k;
+    struct pod_record *record;
+    struct task *task;
+    struct arena *a; /* owned; the job lives in it */
+    struct pod_action action;
+    struct val *pod;             /* with its addresses in the status */
+    const struct val *container; /* may be NULL */
+    const struct val *seen;
+    bool canceled; /* the result is no longer needed: stop waiting for a pull, a hook or a probe */
+    struct pod_outcome outcome;
+};
+
+/* job.c */
+void pod_job_start(struct pod_record *r, const struct pod_action *action);
+/* Cancel the jobs that the pod's stage, or the kubelet's end, has made needless. */
+void pod_jobs_cancel(struct pod_record *r);
+/* A request with one string. */
+struct val *pod_job_request(struct pod_job *job, const char *path, const char *value);
+/* Call the runtime service. `timeout_s` is added to the usual time limit. */
+struct rpc_result pod_job_call(struct pod_job *job, const struct rpc_method *method,
+                               const struct val *request, int64_t timeout_s);
+/* An event about the job's container, or else its pod. */
+#define POD_JOB_EVENT(job, ...)                                                                    \
+    pod_event((job)->k, (job)->pod, (job)->container != NULL ? (job)->action.container : NULL,     \
+              __VA_ARGS__)
+
+/* sandbox.c */
+const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt, struct val *config);
+const char *pod_job_size_cgroup(struct pod_job *job);
+const char *pod_job_set_up_volumes(struct pod_job *job);
+const char *pod_job_run_sandbox(struct pod_job *job);
+const char *pod_job_stop_sandbox(struct pod_job *job);
+const char *pod_job_remove_sandbox(struct pod_job *job);
+const char *pod_job_release(struct pod_job *job);
+const char *pod_job_purge(struct pod_job *job);
+
+/* container.c */
+const char *pod_job_start_container(struct pod_job *job);
+const char *pod_job_resize_container(struct pod_job *job);
+const char *pod_job_stop_container(struct pod_job *job);
+const char *pod_job_remove_container(struct pod_job *job);
+
+/* inputs.c */
+const char *pod_job_variables(struct pod_job *job, struct val *variables);
+/* Add mounts and devices to a CreateContainerRequest. */
+const char *pod_job_mounts(struct pod_job *job, const struct val *variables, struct val *request);
+
+/* pull.c */
+/* Set *image to CRI's Image, after a pull if the policy asks for it. A failure sets the reason. */
+const char *pod_job_image(struct pod_job *job, const char *name, const char *policy,
+                          const struct val *sandbox_config, const struct val **image);
+
+/* pull_access.c */
+/* CRI's AuthConfigs for the image, each as "auth" in a map, with "secret" if from a Secret. */
+struct val *pod_job_credentials(struct pod_job *job, const char *name);
+/* Whether the pod may use an image that is on the node without asking its registry. */
+bool pod_job_may_use(struct pod_job *job, const struct val *image, const struct val *credentials);
+/* Before a pull with a Secret: keep what it brings from counting as preloaded. Sets *intent to a
+ * file to remove once the pull has failed or is noted, unless an interrupted pull has left one. */
+const char *pod_job_note_intent(struct pod_job *job, const char *name, const char **intent);
+/* Remember that this credential, or none, has pulled the image. */
+const char *pod_job_note_pull(struct pod_job *job, const struct val *image,
+                              const struct val *credential);
+
+/* handlers.c */
+const char *pod_job_probe(struct pod_job *job);
+/* A timeout of 0 is none. */
+const char *pod_job_hook(struct pod_job *job, const char *id, const struct val *hook,
+                         int64_t timeout_s);
+const char *pod_job_pre_stop(struct pod_job *job);
+
+/* http_get.c */
+struct pod_http_answer {
+    int status;
+    const char *fault; /* there was no answer */
+};
+struct pod_http_answer pod_job_http_get(struct pod_job *job, const struct val *get,
+                                        const char *address, int64_t timeout_s);
+
+#endif

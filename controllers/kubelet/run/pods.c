@@ -1,0 +1,170 @@
+/* pods.c - start and end of the pods' shell, and what other parts may see of it. */
+#include <unistd.h>
+
+#include "controllers/kubelet/run/job.h"
+
+#define RELIST_AGE_MAX_MS 180000u /* over: the node is not Ready */
+
+/* A CPU's temperature tells about the work of other pods. */
+static struct val *thermal_paths(struct arena *a)
+{
+    struct val *paths = val_new_list(a);
+    VAL_EACH (cpu, host_list(a, "/sys/devices/system/cpu")) {
+        const char *path =
+            str_printf(a, "/sys/devices/system/cpu/%s/thermal_throttle", cpu->string);
+        if (access(path, F_OK) == 0) {
+            val_push(paths, val_new_str(a, path));
+        }
+    }
+    return paths;
+}
+
+static void on_runtime_lost(void *arg)
+{
+    node_duty_wake(arg);
+}
+
+void pods_start(struct kubelet *k)
+{
+    struct node_pods *pods = k->pods = xcalloc(1, sizeof(*pods));
+    struct arena *a = pods->arena = xarena_create(0);
+    pods->k = k;
+    pods->host = (struct pod_host){
+        .config = k->settings->config,
+        .back_off_max_ms = setting_ms(k->settings, "crashLoopBackOff.maxContainerRestartPeriod"),
+        .cpu_period_us = (int64_t)setting_ms(k->settings, "cpuCFSQuotaPeriod") * 1000,
+        .root_dir = k->settings->root_dir,
+        .ips = k->facts->ips,
+        .memory_bytes = k->facts->memory_bytes,
+        .cgroup_v2 = k->facts->cgroup_v2,
+        .swap_accounting = k->facts->swap_accounting,
+        .apparmor = host_read(a, "/sys/module/apparmor/parameters/enabled")[0] == 'Y',
+        .masked_paths = thermal_paths(a),
+        .runtime_name = k->facts->runtime_name,
+        .network_fault = k->facts->network_fault,
+    };
+    pods->started_ms = pods->relisted_ms = loop_now_ms(k->loop);
+    TAILQ_INIT(&pods->pull_queue);
+    node_duty_start(&pods->manifest_reader, k->tasks, pods_read_manifests, pods);
+    node_duty_start(&pods->relister, k->tasks, pods_relist, pods);
+    rpc_channel_on_loss(k->runtime, on_runtime_lost, &pods->relister);
+    if (k->client != NULL) {
+        pods_follow_api(pods);
+        node_duty_start(&pods->mirror_keeper, k->tasks, pods_keep_mirrors, pods);
+        for (size_t i = 0; i < STATUS_WRITERS; i++) {
+            node_duty_start(&pods->writers[i], k->tasks, pods_write_status, pods);
+        }
+    }
+}
+
+void pods_stop(struct kubelet *k)
+{
+    k->pods->stopping = true;
+    DICT_EACH (entry, &k->pods->records) {
+        pod_jobs_cancel(entry->value);
+    }
+}
+
+void pods_destroy(struct kubelet *k)
+{
+    struct node_pods *pods = k->pods;
+    follower_stop(&pods->bound);
+    follower_stop(&pods->services);
+    while (pods->records.n > 0) {
+        pod_record_free(pods->records.entries[0].value);
+    }
+    dict_deinit(&pods->records);
+    pods_unwatch_manifests(pods);
+    loop_timer_clear(k->loop, &pods->admission_timer);
+    loop_timer_clear(k->loop, &pods->trim_timer);
+
+    fetch_client_destroy(&pods->http);
+    arena_destroy(&pods->arena);
+    free(pods->held);
+    free(pods);
+    k->pods = NULL;
+}
+
+static struct pod_view view_of(const struct pod_record *r)
+{
+    const struct pod_machine *m = &r->machine;
+    return (struct pod_view){
+        .object = m->pod,
+        .status = m->status,
+        .sandboxes = val_get(m->seen, "sandboxes"),
+        .containers = val_get(m->seen, "containers"),
+        .mirror_uid = r->file != NULL ? meta_uid(pods_stored(r->pods, m->pod)) : "",
+        .active = r->admitted && m->stage < POD_STOPPED,
+        .ending = m->stage != POD_ACTIVE,
+        .critical = pod_is_critical(m->pod),
+    };
+}
+
+struct pod_views pods_list(const struct kubelet *k, struct arena *a)
+{
+    size_t n = k->pods != NULL ? k->pods->records.n : 0;
+    struct pod_views views = {xarena_calloc(a, n + 1, sizeof(*views.items)), n};
+    for (size_t i = 0; i < n; i++) {
+        views.items[i] = view_of(k->pods->records.entries[i].value);
+    }
+    return views;
+}
+
+bool pods_find(const struct kubelet *k, const char *namespace, const char *name,
+               struct pod_view *out)
+{
+    for (size_t i = 0; k->pods != NULL && i < k->pods->records.n; i++) {
+        const struct pod_record *r = k->pods->records.entries[i].value;
+        if (!r->gone && str_eq(meta_name(r->machine.pod), name) &&
+            str_eq(meta_namespace(r->machine.pod), namespace)) {
+            *out = view_of(r);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool pods_find_uid(const struct kubelet *k, const char *uid, struct pod_view *out)
+{
+    const struct pod_record *r = pod_record_find(k->pods, uid);
+    if (r != NULL) {
+        *out = view_of(r);
+    }
+    return r != NULL;
+}
+
+bool pods_are_known(const struct kubelet *k)
+{
+    return k->pods != NULL && k->pods->all_known;
+}
+
+const char *pods_fault(const struct kubelet *k, struct arena *a)
+{
+    uint64_t age_ms = k->pods != NULL ? loop_now_ms(k->loop) - k->pods->relisted_ms : 0;
+    if (age_ms <= RELIST_AGE_MAX_MS) {
+        return NULL;
+    }
+    return str_printf(a, "PLEG is not healthy: pleg was last seen active %s ago; threshold is 3m0s",
+                      timestamp_duration(a, (int64_t)age_ms * 1000));
+}
+
+void pods_wake(struct kubelet *k, const char *uid)
+{
+    struct pod_record *r = pod_record_find(k->pods, uid);
+    if (r != NULL) {
+        pod_machine_refresh(&r->machine);
+        pod_record_wake(r);
+    }
+}
+
+void pods_evict(struct kubelet *k, const char *uid, const struct pod_eviction *eviction)
+{
+    struct pod_record *r = pod_record_find(k->pods, uid);
+    if (r != NULL) {
+        struct arena *a = xarena_create(0);
+        struct pod_verdict verdict = {eviction->reason, eviction->message};
+        pod_machine_evict(&r->machine, a, verdict, eviction->grace_s, eviction->disruption);
+        arena_destroy(&a);
+        pod_record_wake(r);
+    }
+}

@@ -1,0 +1,63 @@
+/* pods.h - the pods of this node.
+ *
+ * What        Follows the API server and the manifest folder, and runs each pod's state machine
+ *             against the container runtime.
+ * Callers     kubelet.c, and the parts that look at pods.
+ * Thread      the loop's.
+ * Lifetime    A view and its trees are valid until the caller suspends or returns to the loop.
+ */
+#ifndef CONTROLLERS_KUBELET_RUN_PODS_H
+#define CONTROLLERS_KUBELET_RUN_PODS_H
+
+#include "controllers/kubelet/kubelet.h"
+
+struct pod_view {
+    /* The Pod with the resources that this node has granted. Its own "status" may be old.
+     * A static pod has its own UID, not that of its mirror pod. */
+    const struct val *object;
+    const struct val *status; /* the newest PodStatus; NULL at first */
+    /* CRI's PodSandboxStatus and ContainerStatus messages, newest first. NULL at first. */
+    const struct val *sandboxes, *containers;
+    const char *mirror_uid; /* "" unless it is a static pod with a mirror pod */
+    bool active;            /* admitted, and containers run or may still run */
+    bool ending;            /* deleted, evicted or finished */
+    bool critical;          /* static, or of a system priority */
+};
+
+struct pod_views {
+    struct pod_view *items;
+    size_t n;
+};
+
+/* Why the node ends a pod. The pod becomes Failed. Texts are copied. */
+struct pod_eviction {
+    const char *reason; /* "Evicted", "Terminated" */
+    const char *message;
+    int64_t grace_s; /* an upper bound for the pod's own period; negative: none */
+    bool disruption; /* add the condition DisruptionTarget */
+};
+
+/* Set k->pods. Call it once the runtime has answered and the other parts exist. Until then the
+ * functions below see no pods. */
+void pods_start(struct kubelet *k);
+/* Start nothing more, and make the running tasks return. */
+void pods_stop(struct kubelet *k);
+void pods_destroy(struct kubelet *k);
+
+struct pod_views pods_list(const struct kubelet *k, struct arena *a);
+bool pods_find(const struct kubelet *k, const char *namespace, const char *name,
+               struct pod_view *out);
+bool pods_find_uid(const struct kubelet *k, const char *uid, struct pod_view *out);
+/* A static pod whose manifest is unusable since the start. It is not found, and has to stay. */
+bool pods_is_held(const struct kubelet *k, const char *uid);
+/* Every source and the runtime have been read: only pods that are found or held have containers. */
+bool pods_are_known(const struct kubelet *k);
+/* NULL, or why the node cannot be Ready. */
+const char *pods_fault(const struct kubelet *k, struct arena *a);
+
+/* Something that the pod uses has changed: refresh its volumes and retry what has failed. */
+void pods_wake(struct kubelet *k, const char *uid);
+/* Returns at once. The pod has stopped when it is no longer `active`. */
+void pods_evict(struct kubelet *k, const char *uid, const struct pod_eviction *eviction);
+
+#endif

@@ -1,0 +1,203 @@
+/* pull.c - makes an image available, as its pull policy says. Pulls wait their turn in a queue. */
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "controllers/kubelet/pod/image.h"
+#include "controllers/kubelet/run/job.h"
+
+struct pull_waiter {
+    TAILQ_ENTRY(pull_waiter) link;
+    struct task *task;
+    bool its_turn;
+};
+
+struct pull {
+    struct pod_job *job;
+    const char *name;
+    struct val *request; /* only its ImageSpec */
+    const struct val *sandbox_config;
+    struct val *credentials;
+    const struct val *image; /* NULL while the pod has none that it may use */
+};
+
+static const char *refuse(struct pod_job *job, const char *reason, const char *event,
+                          const char *text)
+{
+    job->outcome.reason = reason;
+    if (!job->canceled) {
+        POD_JOB_EVENT(job, "Warning", event, "%s", text);
+    }
+    return text;
+}
+
+static struct rpc_result call(struct pod_job *job, const struct rpc_method *method,
+                              const struct val *request)
+{
+    struct rpc_options options = {method == &cri_pull_image ? RPC_NO_TIMEOUT : 0,
+                                  method == &cri_pull_image ? &job->canceled : NULL};
+    struct rpc_result result =
+        rpc_call_with(job->k->images, job->task, job->a, method, request, options);
+    job->outcome.undecided = result.code == RPC_UNAVAILABLE;
+    return result;
+}
+
+static const char *look_up(struct pull *p)
+{
+    struct pod_job *job = p->job;
+    struct rpc_result result = call(job, &cri_image_status, p->request);
+    if (result.code != 0) {
+        return refuse(
+            job, "ImageInspectError", "InspectFailed",
+            str_printf(job->a, "Failed to inspect image \"%s\": %s", p->name, result.error));
+    }
+    const struct val *image = val_get(result.reply, "image");
+    if (image != NULL && pod_job_may_use(job, image, p->credentials)) {
+        p->image = image;
+        POD_JOB_EVENT(
+            job, "Normal", "Pulled",
+            "Container image \"%s\" already present on machine and can be accessed by the pod",
+            p->name);
+    }
+    return NULL;
+}
+
+/* Returns false when the job was canceled first. */
+static bool await_turn(struct pod_job *job)
+{
+    struct node_pods *pods = job->k->pods;
+    int64_t n_max = val_bool(pods->host.config, "serializeImagePulls")
+                        ? 1
+                        : val_int(pods->host.config, "maxParallelImagePulls");
+    if (n_max <= 0 || pods->n_pulls < (size_t)n_max) {
+        pods->n_pulls++;
+        return true;
+    }
+    struct pull_waiter waiter = {.task = job->task};
+    TAILQ_INSERT_TAIL(&pods->pull_queue, &waiter, link);
+    task_await_either(job->task, &waiter.its_turn, &job->canceled, UINT64_MAX);
+    if (!waiter.its_turn) {
+        TAILQ_REMOVE(&pods->pull_queue, &waiter, link);
+    }
+    return waiter.its_turn;
+}
+
+static void pass_turn(struct node_pods *pods)
+{
+    struct pull_waiter *next = TAILQ_FIRST(&pods->pull_queue);
+    if (next == NULL) {
+        pods->n_pulls--;
+        return;
+    }
+    TAILQ_REMOVE(&pods->pull_queue, next, link);
+    next->its_turn = true;
+    task_wake(next->task);
+}
+
+/* `credential` may be NULL. */
+static const char *pull_with(struct pull *p, const struct val *credential)
+{
+    struct pod_job *job = p->job;
+    struct val *request = val_clone(job->a, p->request);
+    val_add(request, "sandbox_config", val_clone(job->a, p->sandbox_config));
+    val_carry(job->a, request, credential, "auth");
+    const char *intent = NULL;
+    const char *fault =
+        val_has(credential, "secret") ? pod_job_note_intent(job, p->name, &intent) : NULL;
+    if (fault != NULL) {
+        return fault;
+    }
+    struct rpc_result result = call(job, &cri_pull_image, request);
+    /* These are the runtime's own answers. After a broken call the image may still arrive. */
+    bool refused = result.code == RPC_UNKNOWN || result.code == RPC_NOT_FOUND;
+    if (result.code == 0) {
+        result = call(job, &cri_image_status,
+                      pod_job_request(job, "image.image", val_str(result.reply, "image_ref")));
+    }
+    p->image = val_get(result.reply, "image");
+    if (p->image == NULL) {
+        fault = result.code != 0 ? result.error : "the image was removed after its pull";
+    } else {
+        fault = pod_job_note_pull(job, p->image, credential);
+    }
+    if (intent != NULL && (fault == NULL || refused)) {
+        (void)unlink(intent); /* one that stays only costs a visit to the registry */
+    }
+    return fault;
+}
+
+static const char *time_since(const struct pod_job *job, uint64_t since_ms)
+{
+    char text[32];
+    go_duration_format((int64_t)(loop_now_ms(job->k->loop) - since_ms) * 1000000, text,
+                       sizeof(text));
+    return str_copy(job->a, text);
+}
+
+static const char *pull_now(struct pull *p, uint64_t queued_ms)
+{
+    struct pod_job *job = p->job;
+    uint64_t begun_ms = loop_now_ms(job->k->loop);
+    const struct val *credential = val_first(p->credentials);
+    const char *fault = pull_with(p, credential);
+    while (fault != NULL && credential != NULL && credential->next != NULL && !job->canceled) {
+        credential = credential->next;
+        fault = pull_with(p, credential);
+    }
+    if (fault != NULL) {
+        refuse(job, POD_PULL_ERROR, "Failed",
+               str_printf(job->a, "Failed to pull image \"%s\": %s", p->name, fault));
+        return fault;
+    }
+    POD_JOB_EVENT(job, "Normal", "Pulled",
+                  "Successfully pulled image \"%s\" in %s (%s including waiting). "
+                  "Image size: %" PRId64 " bytes.",
+                  p->name, time_since(job, begun_ms), time_since(job, queued_ms),
+                  val_int(p->image, "size"));
+    return NULL;
+}
+
+static const char *obtain(struct pull *p, const char *policy)
+{
+    struct pod_job *job = p->job;
+    bool always = str_eq(policy, "Always");
+    const char *fault = always ? NULL : look_up(p);
+    if (fault != NULL || p->image != NULL) {
+        return fault;
+    }
+    if (str_eq(policy, "Never")) {
+        return refuse(job, "ErrImageNeverPull", "ErrImageNeverPull",
+                      str_printf(job->a,
+                                 "Container image \"%s\" is not present with pull policy of Never",
+                                 p->name));
+    }
+    uint64_t queued_ms = loop_now_ms(job->k->loop);
+    POD_JOB_EVENT(job, "Normal", "Pulling", "Pulling image \"%s\"", p->name);
+    if (!await_turn(job)) {
+        return "the pod is ending";
+    }
+    fault = always ? NULL : look_up(p); /* an earlier pull in the queue may have brought it */
+    fault = fault != NULL || p->image != NULL ? fault : pull_now(p, queued_ms);
+    pass_turn(job->k->pods);
+    return fault;
+}
+
+const char *pod_job_image(struct pod_job *job, const char *name, const char *policy,
+                          const struct val *sandbox_config, const struct val **image)
+{
+    const char *reference = NULL;
+    const char *fault = pod_image_reference(job->a, name, &reference);
+    if (fault != NULL) {
+        return refuse(job, "InvalidImageName", "InspectFailed", fault);
+    }
+    struct pull p = {
+        .job = job,
+        .name = name,
+        .request = pod_job_request(job, "image.image", reference),
+        .sandbox_config = sandbox_config,
+        .credentials = pod_job_credentials(job, name),
+    };
+    val_carry(job->a, val_get(p.request, "image"), sandbox_config, "annotations");
+    fault = obtain(&p, policy);
+    *image = p.image;
+    return fault;
+}

@@ -1,0 +1,240 @@
+/* pull_access.c - credentials for registries, and the pods that may use a private image.
+ *
+ * ROOT/image_access/HASH-OF-ID holds an empty file for each credential and Secret that has pulled
+ * the image, or one for all pods. An image without such a directory came by other means.
+ *
+ * The ID is known only after the pull. Until then a file in ROOT/image_pulls, the intent, lists the
+ * images that were there before. Any other image of that name may be the private one. */
+#include <openssl/sha.h>
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "base/vfs.h"
+#include "controllers/kubelet/pod/image.h"
+#include "controllers/kubelet/run/job.h"
+
+#define ALL_PODS "all"
+#define INTENTS "image_pulls"
+
+struct intent_file {
+    struct arena *arena;
+    const char *path, *text, *fault;
+};
+
+static const char *sha256_text(struct arena *a, const char *text)
+{
+    uint8_t sum[SHA256_DIGEST_LENGTH];
+    SHA256((const uint8_t *)text, strlen(text), sum);
+    struct bytes out = {0};
+    for (size_t i = 0; i < sizeof(sum); i++) {
+        bytes_printf(&out, "%02x", sum[i]);
+    }
+    return str_take_bytes(a, &out);
+}
+
+/* `secret` is NULL for the node's own file. */
+static bool add_credentials(struct arena *a, struct val *list, const char *name, struct slice text,
+                            const struct val *secret)
+{
+    struct val *found = val_new_list(a);
+    bool valid = pod_image_credentials(a, name, text, found);
+    VAL_EACH (auth, found) {
+        struct val *credential = val_push(list, val_new_map(a));
+        val_add(credential, "auth", val_clone(a, auth));
+        val_add_nonempty(a, credential, "secret", meta_uid(secret));
+    }
+    return valid;
+}
+
+struct val *pod_job_credentials(struct pod_job *job, const char *name)
+{
+    struct arena *a = job->a;
+    struct val *list = val_new_list(a);
+    struct slice text;
+    VAL_EACH (reference, val_at(job->pod, "spec.imagePullSecrets")) {
+        if (!val_has(reference, "name")) {
+            continue;
+        }
+        const struct val *secret =
+            node_object_get(job->k, job->task, a, job->pod, KUBE_RESOURCE(secrets),
+                            val_str(reference, "name"))
+                .object;
+        const char *key = val_str_is(secret, "type", "kubernetes.io/dockercfg")
+                              ? ".dockercfg"
+                              : ".dockerconfigjson";
+        if (!str_starts(val_str(secret, "type"), "kubernetes.io/docker") ||
+            !str_unbase64(a, val_slice(val_get(val_get(secret, "data"), key), ""), BASE64_PADDED,
+                          &text) ||
+            !add_credentials(a, list, name, text, secret)) {
+            pod_event(job->k, job->pod, NULL, "Warning", "FailedToRetrieveImagePullSecret",
+                      "Unable to retrieve some image pull secrets (%s); "
+                      "attempting to pull the image may not succeed.",
+                      val_str(reference, "name"));
+        }
+    }
+    const char *path = host_join(a, job->k->settings->root_dir, "config.json");
+    struct err_ctx ec = {0};
+    if (access(path, F_OK) == 0 &&
+        (str_read_file(a, path, &text, &ec) != OK || !add_credentials(a, list, name, text, NULL))) {
+        log_warn(job->k->log, "the registry credentials are not a readable JSON object",
+                 F_STR("path", path));
+    }
+    return list;
+}
+
+static const char *directory_of(const struct pod_job *job, const struct val *image)
+{
+    return str_printf(job->a, "%s/image_access/%s", job->k->settings->root_dir,
+                      sha256_text(job->a, val_str(image, "id")));
+}
+
+static const char *proof_of(struct arena *a, const char *directory, const struct val *part)
+{
+    return host_join(a, directory, sha256_text(a, kube_json_text(a, part)));
+}
+
+/* Upstream's kubelet keeps its own records. NULL when it has none for the image. */
+static const struct val *upstream_record(const struct pod_job *job, const struct val *image)
+{
+    const char *path =
+        str_printf(job->a, "%s/image_manager/pulled/sha256-%s", job->k->settings->root_dir,
+                   sha256_text(job->a, val_str(image, "id")));
+    return kube_json_parse(job->a, slice_str(host_read(job->a, path)), NULL);
+}
+
+static bool upstream_allows(const struct val *record, const struct val *credentials)
+{
+    bool allowed = false;
+    VAL_EACH (entry, val_get(record, "credentialMapping")) {
+        allowed |= val_bool(entry, "nodePodsAccessible");
+        VAL_EACH (secret, val_get(entry, "kubernetesSecrets")) {
+            allowed |= val_find(credentials, "secret", val_str(secret, "uid")) != NULL;
+        }
+    }
+    return allowed;
+}
+
+static bool is_allowlisted(const struct pod_job *job, const struct val *image)
+{
+    VAL_EACH (tag, val_get(image, "repo_tags")) {
+        const char *name = pod_image_repository(job->a, tag->string);
+        VAL_EACH (entry,
+                  val_get(job->k->settings->config, "preloadedImagesVerificationAllowlist")) {
+            const char *pattern = val_str(entry, "");
+            if (str_ends(pattern, "/*") ? strncmp(name, pattern, strlen(pattern) - 1) == 0
+                                        : str_eq(name, pod_image_repository(job->a, pattern))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Only the name's last part counts, because runtimes rewrite the rest. */
+static const char *intent_prefix(struct arena *a, const char *name)
+{
+    return sha256_text(a, basename(pod_image_repository(a, name)));
+}
+
+static bool is_named_by(struct arena *a, const char *intent, const struct val *names)
+{
+    VAL_EACH (name, names) {
+        if (str_starts(intent, intent_prefix(a, name->string))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_intent(const struct pod_job *job, const struct val *image)
+{
+    struct arena *a = job->a;
+    const char *directory = host_join(a, job->k->settings->root_dir, INTENTS);
+    VAL_EACH (file, host_list(a, directory)) {
+        const char *path = host_join(a, directory, file->string);
+        if (!str_ends(path, ".tmp") &&
+            (is_named_by(a, file->string, val_get(image, "repo_tags")) ||
+             is_named_by(a, file->string, val_get(image, "repo_digests"))) &&
+            strstr(host_read(a, path), val_str(image, "id")) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool pod_job_may_use(struct pod_job *job, const struct val *image, const struct val *credentials)
+{
+    const char *policy =
+        val_str(job->k->settings->config, "imagePullCredentialsVerificationPolicy");
+    const char *directory = directory_of(job, image);
+    if (str_eq(policy, "NeverVerify") ||
+        access(host_join(job->a, directory, ALL_PODS), F_OK) == 0) {
+        return true;
+    }
+    VAL_EACH (credential, credentials) {
+        VAL_EACH (part, credential) {
+            if (access(proof_of(job->a, directory, part), F_OK) == 0) {
+                return true;
+            }
+        }
+    }
+    const struct val *record = upstream_record(job, image);
+    if (record != NULL || access(directory, F_OK) == 0) {
+        return upstream_allows(record, credentials);
+    }
+    if (has_intent(job, image)) {
+        return false;
+    }
+    return str_eq(policy, "NeverVerifyPreloadedImages") ||
+           (str_eq(policy, "NeverVerifyAllowlistedImages") && is_allowlisted(job, image));
+}
+
+static void write_intent(void *arg)
+{
+    struct intent_file *file = arg;
+    struct err_ctx ec = {0};
+    if (vfs_write_file(vfs_real(), file->path, slice_str(file->text), &ec) != OK) {
+        file->fault = str_copy(file->arena, ec.text);
+    }
+}
+
+const char *pod_job_note_intent(struct pod_job *job, const char *name, const char **intent)
+{
+    struct arena *a = job->a;
+    const char *directory = host_join(a, job->k->settings->root_dir, INTENTS);
+    const char *path = str_printf(a, "%s/%s-%s-%s", directory, intent_prefix(a, name),
+                                  job->record->uid, job->action.container);
+    if (access(path, F_OK) == 0) {
+        return NULL;
+    }
+    struct rpc_result listed = rpc_call(job->k->images, job->task, a, &cri_list_images, NULL);
+    job->outcome.undecided = listed.code == RPC_UNAVAILABLE;
+    const char *fault = listed.code != 0 ? listed.error : host_make_dirs(a, directory, 0700);
+    if (fault != NULL) {
+        return fault;
+    }
+    struct bytes ids = {0};
+    VAL_EACH (image, val_get(listed.reply, "images")) {
+        bytes_printf(&ids, "%s\n", val_str(image, "id"));
+    }
+    struct intent_file file = {.arena = a, .path = path, .text = str_take_bytes(a, &ids)};
+    host_offload(job->task, write_intent, &file);
+    *intent = path;
+    return file.fault;
+}
+
+const char *pod_job_note_pull(struct pod_job *job, const struct val *image,
+                              const struct val *credential)
+{
+    struct arena *a = job->a;
+    const char *directory = directory_of(job, image);
+    const char *fault = host_make_dirs(a, directory, 0700);
+    if (fault == NULL && !val_has(credential, "secret")) {
+        return host_write(a, host_join(a, directory, ALL_PODS), slice_str(""), 0600);
+    }
+    VAL_EACH (part, credential) {
+        fault = fault != NULL ? fault
+                              : host_write(a, proof_of(a, directory, part), slice_str(""), 0600);
+    }
+    return fault;
+}

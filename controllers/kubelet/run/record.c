@@ -1,0 +1,129 @@
+/* record.c - steps a pod's machine, and starts what it asks for. */
+#include "controllers/kubelet/run/job.h"
+
+#define STEP_SCRATCH_BYTES 32768u
+
+struct pod_host pods_host(const struct node_pods *pods, const struct pod_record *r)
+{
+    const struct node_facts *facts = pods->k->facts;
+    const struct val *sandbox = r != NULL ? val_first(val_get(r->machine.seen, "sandboxes")) : NULL;
+    struct pod_host host = pods->host;
+    host.now_ms = loop_now_ms(pods->k->loop);
+    host.wall_us = kubelet_now_us();
+    host.node = facts->node;
+    host.allocatable = facts->allocatable;
+    host.memory_pressure = facts->pressure[PRESSURE_MEMORY];
+    host.disk_pressure = facts->pressure[PRESSURE_DISK];
+    host.pid_pressure = facts->pressure[PRESSURE_PID];
+    host.strict_groups = val_bool(facts->runtime_status, "features.supplemental_groups_policy");
+    VAL_EACH (handler, val_get(facts->runtime_status, "runtime_handlers")) {
+        if (str_eq(val_str(handler, "name"), val_str(sandbox, "runtime_handler"))) {
+            host.recursive_read_only = val_bool(handler, "features.recursive_read_only_mounts");
+        }
+    }
+    return host;
+}
+
+struct pod_record *pod_record_find(const struct node_pods *pods, const char *uid)
+{
+    return pods != NULL ? dict_get(&pods->records, slice_str(uid)) : NULL;
+}
+
+/* A source may have brought the same UID back while the old pod was ending. */
+static void retire(struct pod_record *r)
+{
+    struct node_pods *pods = r->pods;
+    const struct val *returned = pods_stored(pods, r->machine.pod);
+    if (pod_uid_is_static(r->uid)) {
+        node_duty_wake(&pods->manifest_reader);
+    }
+    pod_record_free(r);
+    if (returned != NULL) {
+        pods_offer(pods, returned);
+    }
+}
+
+static void step(struct pod_record *r, struct arena *a)
+{
+    struct kubelet *k = r->pods->k;
+    struct pod_machine *m = &r->machine;
+    struct pod_host host = pods_host(r->pods, r);
+    bool held_resources = m->stage < POD_STOPPED;
+    struct pod_plan plan = pod_machine_step(m, a, &host);
+    pod_jobs_cancel(r);
+    for (const struct pod_action *action = plan.actions; action != NULL; action = action->next) {
+        if (action->kind == POD_EVENT) {
+            pod_event(k, m->pod, action->container[0] != '\0' ? action->container : NULL,
+                      action->type, action->reason, "%s", action->message);
+        } else {
+            pod_job_start(r, action);
+        }
+    }
+    if (plan.wake_ms != POD_NEVER) {
+        loop_timer_set(k->loop, &r->step_timer, plan.wake_ms);
+    }
+    r->stepped = true;
+    if (plan.status_changed || m->stage >= POD_RELEASED) {
+        pod_status_touch(r);
+    }
+    if (held_resources && m->stage >= POD_STOPPED) {
+        pods_admit_soon(r->pods);
+    }
+}
+
+static void on_step_timer(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    struct pod_record *r = CONTAINER_OF(timer, struct pod_record, step_timer);
+    if (r->pods->stopping || r->machine.seen == NULL ||
+        (!r->admitted && r->machine.stage == POD_ACTIVE)) {
+        return;
+    }
+    struct arena *a = xarena_create(STEP_SCRATCH_BYTES);
+    step(r, a);
+    arena_destroy(&a);
+    if (r->gone && r->machine.stage == POD_PURGED && r->n_users == 0) {
+        retire(r);
+    }
+}
+
+struct pod_record *pod_record_add(struct node_pods *pods, struct arena *a, struct val *pod)
+{
+    struct pod_record *r = xcalloc(1, sizeof(*r));
+    r->pods = pods;
+    r->uid = xstrdup(meta_uid(pod));
+    r->arrival = pods->n_arrivals++;
+    r->step_timer.fire = on_step_timer;
+    meta_set_annotation(a, pod, POD_SEEN_ANNOTATION,
+                        timestamp_text(a, kubelet_now_us(), TIMESTAMP_MICROS));
+    pod_machine_init(&r->machine, a, pod);
+    dict_put(&pods->records, slice_str(r->uid), r);
+    pod_observe_after(r, 0);
+    pods_admit_soon(pods);
+    return r;
+}
+
+void pod_record_free(struct pod_record *r)
+{
+    dict_remove(&r->pods->records, slice_str(r->uid));
+    loop_timer_clear(r->pods->k->loop, &r->step_timer);
+    loop_timer_clear(r->pods->k->loop, &r->look_timer);
+    pod_exits_close(r);
+    pod_status_forget_reply(r);
+    pod_machine_deinit(&r->machine);
+    free(r->file);
+    free(r->uid);
+    free(r);
+}
+
+void pod_record_wake(struct pod_record *r)
+{
+    loop_timer_set(r->pods->k->loop, &r->step_timer, loop_now_ms(r->pods->k->loop));
+}
+
+void pod_record_drop(struct pod_record *r)
+{
+    r->gone = true;
+    pod_machine_discard(&r->machine);
+    pod_record_wake(r);
+}

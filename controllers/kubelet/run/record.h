@@ -1,0 +1,153 @@
+/* record.h - the shell's state: one record for each pod, and what all pods share.
+ *
+ * What        A record holds a state machine and the work in progress for it. An idle pod has no
+ *             task: each action runs in a task of its own, and its end leads to the next step.
+ * Callers     this folder.
+ * Thread      the loop's.
+ * Lifetime    A record is freed only in its own step, and never while `n_users` is above 0.
+ */
+#ifndef CONTROLLERS_KUBELET_RUN_RECORD_H
+#define CONTROLLERS_KUBELET_RUN_RECORD_H
+
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/queue.h>
+
+#include "api/kube/object/pod.h"
+#include "base/dict.h"
+#include "base/mem.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/cluster/events.h"
+#include "controllers/kubelet/cluster/follow.h"
+#include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/host/duty.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/pod/config.h"
+#include "controllers/kubelet/pod/machine.h"
+#include "controllers/kubelet/pod/manifest.h"
+#include "controllers/kubelet/pod/resources.h"
+#include "controllers/kubelet/run/pods.h"
+
+#define STATUS_WRITERS 3u /* requests at a time; each takes a connection */
+
+/* The way of a pod's status to the API server. */
+struct status_sync {
+    bool dirty, writing, deleted, discarded;
+    uint64_t retry_at_ms, pause_ms;
+    struct val *reply; /* owned: the pod after the last write, until the watch has caught up */
+    uint64_t sent_digest, reply_digest; /* they differ if the server drops a field */
+};
+
+struct pod_record {
+    struct node_pods *pods;
+    char *uid;        /* owned */
+    char *file;       /* owned: the manifest of a static pod */
+    uint64_t content; /* the hash of that manifest */
+    struct pod_machine machine;
+    uint64_t arrival; /* its place in the order of admission */
+    bool admitted;
+    uint64_t second_look_ms; /* when a refused pod is judged for good */
+    bool wants_resize;
+    bool gone; /* its source no longer has it */
+    bool stepped;
+    struct loop_timer step_timer;
+    unsigned n_users; /* tasks */
+    LIST_HEAD(, pod_job) jobs;
+
+    uint64_t n_looks, stored_look; /* observations are numbered as they begin */
+    uint64_t fingerprint;          /* of the IDs and states in machine.seen */
+    bool looking, look_again;
+    struct loop_timer look_timer;
+    uint64_t look_pause_ms;
+    LIST_HEAD(, exit_watch) watches;
+
+    struct status_sync sync;
+};
+
+struct node_pods {
+    struct kubelet *k;
+    struct arena *arena;  /* owned: for `host` */
+    struct pod_host host; /* the fields that never change */
+    struct dict records;  /* owned, by UID */
+    uint64_t n_arrivals;
+    bool stopping;
+    struct loop_timer admission_timer, trim_timer;
+
+    struct follower *bound, *services; /* owned; NULL without an API server */
+    bool api_was_asked;                /* the first list has ended or failed */
+    struct node_duty writers[STATUS_WRITERS];
+    size_t write_cursor;
+
+    struct node_duty relister;
+    uint64_t started_ms, relisted_ms;
+    bool static_known, all_known; /* every such pod in the runtime has a record */
+
+    struct node_duty manifest_reader, mirror_keeper;
+    struct uv_fs_event_s *manifest_watch; /* owned; may be NULL */
+    bool manifests_read;
+    struct val *held; /* owned: the sandboxes of the pods that held.c keeps */
+    uint64_t mirror_pause_ms;
+
+    struct fetch_client *http; /* owned: for probes and hooks; made at its first use */
+    size_t n_pulls;
+    TAILQ_HEAD(, pull_waiter) pull_queue;
+};
+
+/* record.c */
+/* Valid until the caller suspends. `r` may be NULL. */
+struct pod_host pods_host(const struct node_pods *pods, const struct pod_record *r);
+struct pod_record *pod_record_find(const struct node_pods *pods, const char *uid);
+struct pod_record *pod_record_add(struct node_pods *pods, struct arena *a, struct val *pod);
+void pod_record_free(struct pod_record *r);
+/* Step its machine soon. */
+void pod_record_wake(struct pod_record *r);
+/* Its source no longer has the pod. */
+void pod_record_drop(struct pod_record *r);
+
+/* source.c */
+void pods_follow_api(struct node_pods *pods);
+/* Take a pod of the API server in. */
+void pods_offer(struct node_pods *pods, const struct val *pod);
+/* The pod or its mirror pod in the API server; NULL when there is none. */
+const struct val *pods_stored(const struct node_pods *pods, const struct val *pod);
+
+/* admit.c */
+void pods_admit_soon(struct node_pods *pods);
+/* Grant or defer the resources that `pod` asks for, if the record is admitted. */
+void pods_judge_resize(struct pod_record *r, const struct val *pod);
+
+/* observe.c */
+/* Read the pod's part of the runtime into its machine. It retries until the kubelet stops. */
+void pod_observe(struct pod_record *r, struct task *task);
+void pod_observe_after(struct pod_record *r, uint64_t delay_ms);
+/* What a sandbox or a container adds to the fingerprint. */
+uint64_t pod_item_print(const struct val *item);
+
+/* exits.c */
+/* Watch exactly the processes of machine.seen. */
+void pod_exits_update(struct pod_record *r, struct arena *a);
+void pod_exits_close(struct pod_record *r);
+
+/* writer.c */
+void pod_status_touch(struct pod_record *r);
+void pod_status_forget_reply(struct pod_record *r);
+
+/* trim.c */
+void pods_trim_when_quiet(struct node_pods *pods);
+
+/* held.c */
+/* Write down which file a static pod comes from. */
+void pod_note_manifest(const struct pod_record *r, struct arena *a);
+/* Hold those of `sandboxes` that may come from a file in `unusable`, unless `names` has their pod.
+ * All others are released. `sandboxes` lives in `a`. */
+void pods_hold(struct node_pods *pods, struct arena *a, const struct val *sandboxes,
+               const struct dict *unusable, const struct dict *names);
+
+/* manifests.c */
+void pods_unwatch_manifests(struct node_pods *pods);
+
+/* The duties. Their argument is the struct node_pods. */
+duty_fn pods_write_status, pods_relist, pods_read_manifests, pods_keep_mirrors;
+
+#endif

@@ -1,0 +1,121 @@
+/* relist.c - compares the whole runtime with the records, to find what nothing else has reported.
+ *
+ * Containers without a pod get a record that is already gone, so the usual steps remove them. */
+#include <errno.h>
+#include <unistd.h>
+
+#include "controllers/kubelet/run/job.h"
+
+#define RELIST_MS 20000u
+#define EAGER_MS 1000u /* after a failure or a start, when earlier calls may still take effect */
+#define EAGER_SPAN_MS 10000u
+
+struct holding {
+    uint64_t fingerprint;
+    const struct val *labels;
+};
+
+static void gather(struct dict *holdings, const struct val *items)
+{
+    VAL_EACH (item, items) {
+        const char *uid = val_get_str(val_get(item, "labels"), CRI_LABEL_POD_UID);
+        if (uid == NULL || !pod_uid_is_plain(uid)) {
+            continue; /* no kubelet made it */
+        }
+        struct holding *holding = dict_get(holdings, slice_str(uid));
+        if (holding == NULL) {
+            holding = xarena_calloc(holdings->arena, 1, sizeof(*holding));
+            dict_put(holdings, slice_str(uid), holding);
+        }
+        holding->labels = val_get(item, "labels");
+        holding->fingerprint += pod_item_print(item);
+    }
+}
+
+/* A label that is fit to be a part of a file's name. */
+static const char *name_in(const struct val *labels, const char *key)
+{
+    const char *name = val_str(val_get(labels, key), "");
+    return strchr(name, '/') == NULL ? name : "";
+}
+
+static void adopt_orphan(struct node_pods *pods, struct arena *a, const struct val *labels,
+                         const struct val *containers)
+{
+    struct val *pod = val_new_map(a);
+    val_set_str(a, pod, "apiVersion", "v1");
+    val_set_str(a, pod, "kind", "Pod");
+    val_set_str(a, pod, "metadata.uid", name_in(labels, CRI_LABEL_POD_UID));
+    val_set_str(a, pod, "metadata.name", name_in(labels, CRI_LABEL_POD_NAME));
+    val_set_str(a, pod, "metadata.namespace", name_in(labels, CRI_LABEL_POD_NAMESPACE));
+    val_set_int(a, pod, "spec.terminationGracePeriodSeconds", 1);
+    struct val *list = val_ensure(a, pod, "spec.containers", VAL_LIST);
+    VAL_EACH (item, containers) {
+        const char *name = val_str(item, "metadata.name");
+        if (str_eq(name_in(val_get(item, "labels"), CRI_LABEL_POD_UID), meta_uid(pod)) &&
+            val_find(list, "name", name) == NULL) {
+            val_set_str(a, val_push(list, val_new_map(a)), "name", name);
+        }
+    }
+    log_info(pods->k->log, "removing the containers of a pod that is gone",
+             F_STR("pod", pod_title(a, pod)));
+    pod_record_drop(pod_record_add(pods, a, pod));
+}
+
+/* Logs of pods that went while no kubelet ran. */
+static void remove_stale_logs(struct node_pods *pods, struct task *task, struct arena *a)
+{
+    const char *root = val_str(pods->host.config, "podLogsDir");
+    VAL_EACH (name, host_list(a, root)) {
+        const char *mark = strrchr(name->string, '_'); /* NAMESPACE_NAME_UID */
+        if (mark != strchr(name->string, '_') && pod_record_find(pods, mark + 1) == NULL &&
+            !pods_is_held(pods->k, mark + 1)) {
+            (void)host_remove_tree_aside(task, a, host_join(a, root, name->string));
+        }
+    }
+    VAL_EACH (name, host_list(a, CONTAINER_LINKS_DIR)) {
+        const char *link = host_join(a, CONTAINER_LINKS_DIR, name->string);
+        if (access(link, F_OK) != 0 && errno == ENOENT) {
+            (void)unlink(link);
+        }
+    }
+}
+
+uint64_t pods_relist(void *arg, struct task *task, struct arena *a)
+{
+    struct node_pods *pods = arg;
+    struct kubelet *k = pods->k;
+    pods_trim_when_quiet(pods);
+    struct rpc_result sandboxes = rpc_call(k->runtime, task, a, &cri_list_pod_sandbox, NULL);
+    struct rpc_result containers = rpc_call(k->runtime, task, a, &cri_list_containers, NULL);
+    if (sandboxes.code != 0 || containers.code != 0 || pods->stopping) {
+        return EAGER_MS;
+    }
+    struct dict holdings = {.arena = a};
+    gather(&holdings, val_get(sandboxes.reply, "items"));
+    gather(&holdings, val_get(containers.reply, "containers"));
+    DICT_EACH (entry, &pods->records) {
+        struct pod_record *r = entry->value;
+        const struct holding *holding = dict_get(&holdings, entry->key);
+        if (r->fingerprint != (holding != NULL ? holding->fingerprint : 0)) {
+            pod_observe_after(r, 0);
+        }
+    }
+    bool knew_all = pods->all_known;
+    pods->relisted_ms = loop_now_ms(k->loop);
+    pods->static_known = pods->manifests_read;
+    pods->all_known =
+        pods->manifests_read && (k->client == NULL || follower_is_loaded(pods->bound));
+    DICT_EACH (entry, &holdings) {
+        const struct holding *holding = entry->value;
+        const char *uid = str_of_slice(a, entry->key);
+        if (pod_record_find(pods, uid) == NULL && !pods_is_held(k, uid) &&
+            (pod_uid_is_static(uid) ? pods->static_known : pods->all_known)) {
+            adopt_orphan(pods, a, holding->labels, val_get(containers.reply, "containers"));
+        }
+    }
+    if (pods->all_known && !knew_all) {
+        remove_stale_logs(pods, task, a);
+    }
+    return pods->relisted_ms - pods->started_ms < EAGER_SPAN_MS ? EAGER_MS : RELIST_MS;
+}

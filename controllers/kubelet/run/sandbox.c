@@ -1,0 +1,146 @@
+/* sandbox.c - the actions on a pod as a whole: cgroup, volumes, sandbox and directories. */
+#include <inttypes.h>
+
+#include "controllers/kubelet/host/cgroups.h"
+#include "controllers/kubelet/run/job.h"
+#include "controllers/kubelet/volume/volumes.h"
+
+#define SANDBOX_EXTRA_S 120 /* the network plugin and the pause image may take long */
+
+const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt, struct val *config)
+{
+    struct arena *a = job->a;
+    struct pod_host host = pods_host(job->k->pods, job->record);
+    struct sandbox_inputs in = {.attempt = attempt,
+                                .cgroup_parent = cgroups_pod_parent(job->k, a, job->pod),
+                                .warnings = val_new_map(a)};
+    const char *path = val_str(host.config, "resolvConf");
+    if (path[0] != '\0') {
+        struct slice text;
+        struct err_ctx ec = {0};
+        if (str_read_file(a, path, &text, &ec) != OK) {
+            return str_copy(a, ec.text);
+        }
+        in.resolv_conf = str_of_slice(a, text);
+    }
+    const char *fault = pod_sandbox_config(a, &host, job->pod, &in, config);
+    if (job->k->settings->cluster != NULL) {
+        val_put(a, val_ensure(a, config, "labels", VAL_MAP), CRI_LABEL_CLUSTER,
+                val_new_str(a, job->k->settings->cluster));
+    }
+    VAL_EACH (warning, job->action.kind == POD_RUN_SANDBOX ? in.warnings : NULL) {
+        POD_JOB_EVENT(job, "Warning", warning->key, "%s", warning->string);
+    }
+    return fault;
+}
+
+/* A limit below the usage would call the OOM killer. */
+static const char *check_pod_memory(struct pod_job *job, const struct val *pod)
+{
+    const struct val *limit = val_at(pod, "spec.resources.limits.memory");
+    const struct val *present = val_at(job->record->machine.status, "resources.limits.memory");
+    if (limit == NULL || val_equal(limit, present)) {
+        return NULL;
+    }
+    int64_t bytes = quantity_value(quantity_of(limit));
+    int64_t used =
+        cgroups_usage(job->k, job->a, cgroups_pod_parent(job->k, job->a, pod)).working_set_bytes;
+    if (used <= bytes) {
+        return NULL;
+    }
+    return str_printf(job->a,
+                      "cannot decrease memory limits: attempting to set pod memory limit "
+                      "(%" PRId64 ") below current usage (%" PRId64 ")",
+                      bytes, used);
+}
+
+const char *pod_job_size_cgroup(struct pod_job *job)
+{
+    const struct val *pod = job->action.object;
+    const char *fault = check_pod_memory(job, pod);
+    fault = fault != NULL ? fault : cgroups_pod_apply(job->k, job->task, job->a, pod);
+    const struct val *sandbox = val_first(val_get(job->seen, "sandboxes"));
+    if (fault != NULL) {
+        POD_JOB_EVENT(job, "Warning", "FailedCreatePodContainer",
+                      "unable to ensure pod container exists: %s", fault);
+    } else if (val_str_is(sandbox, "state", "SANDBOX_READY")) {
+        struct pod_host host = pods_host(job->k->pods, job->record);
+        struct val *request = pod_job_request(job, "pod_sandbox_id", val_str(sandbox, "id"));
+        pod_sandbox_resources(job->a, &host, pod, request);
+        (void)pod_job_call(job, &cri_update_pod_sandbox_resources, request, 0); /* only a notice */
+    }
+    return fault;
+}
+
+const char *pod_job_set_up_volumes(struct pod_job *job)
+{
+    return node_volumes_set_up(job->k, job->task, job->a, job->pod);
+}
+
+static const char *run_sandbox(struct pod_job *job)
+{
+    struct arena *a = job->a;
+    struct val *request = val_new_map(a);
+    const char *class = val_str(job->pod, "spec.runtimeClassName");
+    if (class[0] != '\0') {
+        struct node_reply reply =
+            node_read(job->k, job->task, a, KUBE_RESOURCE(runtimeclasses), "", class);
+        if (reply.object == NULL) {
+            return reply.fault;
+        }
+        val_set_str(a, request, "runtime_handler", val_str(reply.object, "handler"));
+    }
+    struct val *config = val_add(request, "config", val_new_map(a));
+    const char *fault = pod_job_sandbox_config(job, job->action.number, config);
+    fault = fault != NULL ? fault : host_make_dirs(a, val_str(config, "log_directory"), 0755);
+    return fault != NULL ? fault
+                         : pod_job_call(job, &cri_run_pod_sandbox, request, SANDBOX_EXTRA_S).error;
+}
+
+const char *pod_job_run_sandbox(struct pod_job *job)
+{
+    const char *fault = run_sandbox(job);
+    if (fault != NULL && !job->canceled) {
+        POD_JOB_EVENT(job, "Warning", "FailedCreatePodSandBox", "Failed to create pod sandbox: %s",
+                      fault);
+    }
+    return fault;
+}
+
+static const char *call_on_sandbox(struct pod_job *job, const struct rpc_method *method)
+{
+    struct rpc_result result =
+        pod_job_call(job, method, pod_job_request(job, "pod_sandbox_id", job->action.id), 0);
+    return result.code == RPC_NOT_FOUND ? NULL : result.error;
+}
+
+const char *pod_job_stop_sandbox(struct pod_job *job)
+{
+    const char *fault = call_on_sandbox(job, &cri_stop_pod_sandbox);
+    if (fault != NULL && !job->canceled) {
+        POD_JOB_EVENT(job, "Warning", "FailedKillPod", "error killing pod: %s", fault);
+    }
+    return fault;
+}
+
+const char *pod_job_remove_sandbox(struct pod_job *job)
+{
+    return call_on_sandbox(job, &cri_remove_pod_sandbox);
+}
+
+const char *pod_job_release(struct pod_job *job)
+{
+    const char *fault = cgroups_pod_remove(job->k, job->task, job->a, job->record->uid);
+    return fault != NULL
+               ? fault
+               : node_volumes_tear_down(job->k, job->task, job->a, job->record->uid, false);
+}
+
+const char *pod_job_purge(struct pod_job *job)
+{
+    const char *logs = pod_log_directory(job->a, job->k->settings->config, job->pod);
+    const char *fault = host_remove_tree_aside(job->task, job->a, logs);
+    return fault != NULL
+               ? fault
+               : node_volumes_tear_down(job->k, job->task, job->a, job->record->uid, true);
+}

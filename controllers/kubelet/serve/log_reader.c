@@ -1,0 +1,117 @@
+/* log_reader.c - gather a line's three words, then copy or skip up to its end. */
+#include "controllers/kubelet/serve/log_reader.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "api/kube/object/timestamp.h"
+#include "controllers/kubelet/host/files.h"
+
+#define HEAD_WORDS 3u
+#define FRACTION_DIGITS 9u
+
+/* Runtimes drop a fraction's final zeros. Clients get columns of one width. */
+static void add_timestamp(struct bytes *out, const char *time)
+{
+    const char *seconds_end = strchr(time, ':') + strlen(":00:00");
+    const char *fraction = seconds_end + (*seconds_end == '.');
+    size_t n = strspn(fraction, "0123456789");
+    char digits[] = "000000000";
+    memcpy(digits, fraction, n < FRACTION_DIGITS ? n : FRACTION_DIGITS);
+    bytes_printf(out, "%.*s.%s%s ", (int)(seconds_end - time), time, digits, fraction + n);
+}
+
+static void begin_text(struct log_reader *r, struct bytes *out)
+{
+    const char *time = r->head;
+    const char *stream = time + strlen(time) + 1;
+    const char *tag = stream + strlen(stream) + 1;
+    int64_t time_us = 0;
+    r->place = LOG_SKIPPING;
+    if (timestamp_parse(slice_str(time), TIMESTAMP_SECONDS, &time_us) && time_us >= r->since_us &&
+        str_in(stream, STRINGS("stdout", "stderr"))) {
+        if (r->timestamps && !r->partial) {
+            add_timestamp(out, time);
+        }
+        r->partial = str_eq(tag, "P") || str_starts(tag, "P:");
+        r->place = LOG_IN_TEXT;
+    }
+}
+
+/* `part` has no line end. */
+static void feed_part(struct log_reader *r, struct slice part, struct bytes *out)
+{
+    size_t i = 0;
+    while (r->place == LOG_IN_HEAD && i < part.len) {
+        char c = (char)part.data[i++];
+        r->head[r->head_len++] = (char)(c == ' ' ? '\0' : c);
+        r->n_words += c == ' ';
+        if (r->n_words == HEAD_WORDS) {
+            begin_text(r, out);
+        } else if (r->head_len == LOG_HEAD_BYTES_MAX) {
+            r->place = LOG_SKIPPING;
+        }
+    }
+    if (r->place == LOG_IN_TEXT) {
+        bytes_add(out, part.data + i, part.len - i);
+    }
+}
+
+void log_reader_feed(struct log_reader *r, struct slice piece, struct bytes *out)
+{
+    while (piece.len > 0) {
+        const uint8_t *end = memchr(piece.data, '\n', piece.len);
+        size_t len = end != NULL ? (size_t)(end - piece.data) : piece.len;
+        feed_part(r, slice_of(piece.data, len), out);
+        if (end == NULL) {
+            return;
+        }
+        if (r->place == LOG_IN_TEXT && !r->partial) {
+            bytes_add_str(out, "\n");
+        }
+        r->place = LOG_IN_HEAD;
+        r->head_len = r->n_words = 0;
+        piece = slice_of(end + 1, piece.len - len - 1);
+    }
+}
+
+off_t log_tail_offset(int fd, uint64_t n_lines)
+{
+    char piece[LOG_PIECE_BYTES];
+    uint64_t n_ends = 0;
+    for (off_t at = lseek(fd, 0, SEEK_END); at > 0;) {
+        size_t len = at < (off_t)sizeof(piece) ? (size_t)at : sizeof(piece);
+        at -= (off_t)len;
+        if (pread(fd, piece, len, at) != (ssize_t)len) {
+            break;
+        }
+        for (const char *end; (end = memrchr(piece, '\n', len)) != NULL;) {
+            len = (size_t)(end - piece);
+            if (n_ends++ == n_lines) {
+                return at + (off_t)len + 1;
+            }
+        }
+    }
+    return 0;
+}
+
+const char *container_log_tail(struct arena *a, const char *path, size_t n_lines, size_t bytes_max)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return "";
+    }
+    struct log_reader reader = {0};
+    struct bytes text = {0};
+    char piece[LOG_PIECE_BYTES];
+    off_t at = log_tail_offset(fd, n_lines);
+    for (ssize_t n; (n = pread(fd, piece, sizeof(piece), at)) > 0; at += n) {
+        log_reader_feed(&reader, slice_of(piece, (size_t)n), &text);
+        if (text.len > bytes_max) {
+            memmove(text.data, text.data + text.len - bytes_max, bytes_max);
+            text.len = bytes_max;
+        }
+    }
+    host_close(fd);
+    return str_take_bytes(a, &text);
+}

@@ -1,0 +1,36 @@
+/* log_reader.h - a container's output, from the log that its runtime writes.
+ *
+ * What        Each line of a log is "TIME STREAM TAG TEXT". With the tag P the text goes on in the
+ *             next line. A malformed line is skipped. Lines of any length need no memory.
+ * Callers     logs.c; the pod workers, for termination messages.
+ * Thread      its owner's.
+ */
+#ifndef CONTROLLERS_KUBELET_SERVE_LOG_READER_H
+#define CONTROLLERS_KUBELET_SERVE_LOG_READER_H
+
+#include <sys/types.h>
+
+#include "base/text.h"
+
+#define LOG_HEAD_BYTES_MAX 96u /* before the text; over: the line is malformed */
+#define LOG_PIECE_BYTES 32768u /* read at once */
+
+struct log_reader {
+    bool timestamps;
+    int64_t since_us; /* earlier lines are left out */
+
+    /* Private; zero at first. */
+    enum { LOG_IN_HEAD, LOG_IN_TEXT, LOG_SKIPPING } place;
+    char head[LOG_HEAD_BYTES_MAX + 1];
+    size_t head_len, n_words;
+    bool partial; /* the line being copied, or else the last one */
+};
+
+/* Append the output that the next bytes of a log stand for. */
+void log_reader_feed(struct log_reader *r, struct slice piece, struct bytes *out);
+/* Where the last `n_lines` complete lines of a file begin. */
+off_t log_tail_offset(int fd, uint64_t n_lines);
+/* The last `bytes_max` of the output in a log's last lines; "" when it cannot be read. */
+const char *container_log_tail(struct arena *a, const char *path, size_t n_lines, size_t bytes_max);
+
+#endif

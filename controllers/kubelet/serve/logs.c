@@ -1,0 +1,262 @@
+/* logs.c - /containerLogs and /logs. A file is read only as fast as its client takes it. */
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/http/query.h"
+#include "api/kube/object/pod.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/host/duty.h"
+#include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/serve/log_reader.h"
+#include "controllers/kubelet/serve/visit.h"
+
+#define SYSTEM_LOGS "/var/log"
+#define QUEUE_BYTES_MAX ((size_t)256 << 10)
+#define LOOK_FIRST_MS 10u /* between two looks at a followed log that is quiet */
+#define LOOK_MAX_MS 250u
+
+struct reading {
+    struct node_visit *visit;
+    int fd;
+    off_t at;
+    int64_t bytes_left;
+    struct log_reader *reader; /* NULL: the file as it is */
+    const char *path, *pod_uid, *container_id;
+};
+
+/* Send up to the file's present end. Returns false when nothing more is to be sent. */
+static bool send_rest(struct reading *r)
+{
+    struct node_visit *v = r->visit;
+    char piece[LOG_PIECE_BYTES];
+    struct bytes text = {0};
+    bool goes_on = true;
+    off_t end = lseek(r->fd, 0, SEEK_END);
+    for (ssize_t n; goes_on && r->at < end && (n = pread(r->fd, piece, sizeof(piece), r->at)) > 0;
+         r->at += n) {
+        struct slice out = slice_of(piece, (size_t)n);
+        if (r->reader != NULL) {
+            bytes_reset(&text);
+            log_reader_feed(r->reader, out, &text);
+            out = bytes_slice(&text);
+        }
+        out.len = (int64_t)out.len < r->bytes_left ? out.len : (size_t)r->bytes_left;
+        r->bytes_left -= (int64_t)out.len;
+        http_stream_send(v->exchange, out);
+        task_yield(v->task);
+        goes_on = r->bytes_left > 0 && !http_exchange_gone(v->exchange);
+        while (goes_on && http_stream_queued(v->exchange) > QUEUE_BYTES_MAX) {
+            goes_on = visit_pause(v, UINT64_MAX);
+        }
+    }
+    bytes_deinit(&text);
+    return goes_on;
+}
+
+static bool still_runs(const struct reading *r)
+{
+    struct pod_view pod;
+    return pods_find_uid(r->visit->kubelet, r->pod_uid, &pod) &&
+           val_str_is(val_find(pod.containers, "id", r->container_id), "state",
+                      "CONTAINER_RUNNING");
+}
+
+/* The file that has taken the log's name is held open, because it may be rotated in turn.
+ * Returns whether the runtime has begun to write there. */
+static bool has_moved_on(const struct reading *r, int *next)
+{
+    struct stat named;
+    struct stat opened;
+    if (*next < 0 && stat(r->path, &named) == 0 && fstat(r->fd, &opened) == 0 &&
+        named.st_ino != opened.st_ino) {
+        *next = open(r->path, O_RDONLY | O_CLOEXEC);
+    }
+    return *next >= 0 && fstat(*next, &named) == 0 && (named.st_size > 0 || named.st_nlink == 0);
+}
+
+/* Both questions come before the reading, so that no last line is missed. */
+static void follow(struct reading *r)
+{
+    int next = -1;
+    uint64_t pause_ms = 0;
+    for (bool goes_on = true; goes_on;) {
+        bool runs = still_runs(r);
+        bool moved_on = has_moved_on(r, &next);
+        off_t before = r->at;
+        goes_on = send_rest(r);
+        pause_ms = r->at != before ? 0 : pause_ms;
+        if (moved_on) {
+            host_close(r->fd);
+            r->fd = next;
+            r->at = 0;
+            next = -1;
+        } else {
+            goes_on = goes_on && runs &&
+                      visit_pause(r->visit, node_back_off(&pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS));
+        }
+    }
+    host_close(next);
+}
+
+/* Closes the file. */
+static void stream(struct reading *r, bool follows)
+{
+    struct http_exchange *x = r->visit->exchange;
+    http_stream_begin(x, 200, "text/plain; charset=utf-8", "X-Content-Type-Options: nosniff\r\n");
+    http_stream_on_written(x, visit_stir, r->visit);
+    if (follows) {
+        follow(r);
+    } else {
+        send_rest(r);
+    }
+    http_stream_end(x);
+    host_close(r->fd);
+}
+
+static bool is_on(const struct node_visit *v, const char *option)
+{
+    return !str_in(str_lower(v->arena, val_str(v->query, option)), STRINGS("", "0", "false"));
+}
+
+/* An absent option leaves *out as it is. */
+static bool take_number(const struct node_visit *v, const char *option, int64_t min, int64_t *out)
+{
+    return !val_has(v->query, option) ||
+           (str_to_int(val_str(v->query, option), out) && *out >= min);
+}
+
+static bool take_options(struct reading *r, int64_t *n_tail_lines)
+{
+    const struct node_visit *v = r->visit;
+    int64_t age_s = INT64_MAX;
+    if (!take_number(v, "tailLines", 0, n_tail_lines) ||
+        !take_number(v, "limitBytes", 1, &r->bytes_left) ||
+        !take_number(v, "sinceSeconds", 1, &age_s)) {
+        return false;
+    }
+    int64_t now_us = kubelet_now_us();
+    r->reader->timestamps = is_on(v, "timestamps");
+    r->reader->since_us = age_s < now_us / TIMESTAMP_SECOND ? now_us - age_s * TIMESTAMP_SECOND : 0;
+    return !val_has(v->query, "sinceTime") ||
+           timestamp_parse(val_slice(v->query, "sinceTime"), TIMESTAMP_SECONDS,
+                           &r->reader->since_us);
+}
+
+static const char *why_no_log(struct arena *a, const struct val *status)
+{
+    const char *reason = val_str(status, "state.waiting.reason");
+    if (!val_has(status, "state.waiting")) {
+        return status == NULL ? "is not available" : "is terminated";
+    }
+    if (str_eq(reason, "ErrImagePull")) {
+        reason = "image can't be pulled";
+    } else if (str_eq(reason, "ImagePullBackOff")) {
+        reason = "trying and failing to pull image";
+    }
+    return str_printf(a, "is waiting to start: %s", reason);
+}
+
+/* The "runtime://ID" of the run that is asked for; "" after an answer. */
+static const char *choose_run(struct node_visit *v, const struct pod_view *pod, const char *name)
+{
+    static const char *const lists[] = {"containerStatuses", "initContainerStatuses",
+                                        "ephemeralContainerStatuses"};
+    const struct val *status = NULL;
+    for (size_t i = 0; status == NULL && i < ARRAY_LEN(lists); i++) {
+        status = val_find(val_get(pod->status, lists[i]), "name", name);
+    }
+    bool declared = false;
+    POD_EACH_CONTAINER (container, pod->object) {
+        declared = declared || val_str_is(container, "name", name);
+    }
+    bool previous = is_on(v, "previous");
+    bool has_run =
+        val_has(status, "state.running") || !val_str_is(status, "state.terminated.containerID", "");
+    const char *id =
+        val_str(status, has_run && !previous ? "containerID" : "lastState.terminated.containerID");
+    if (!declared) {
+        visit_reply(v, 404, "container %s not found in pod \"%s\"", str_quote(v->arena, name),
+                    v->parts[1]);
+        return "";
+    }
+    if (id[0] == '\0') {
+        visit_reply(v, 400, "%scontainer \"%s\" in pod \"%s\" %s",
+                    previous ? "previous terminated " : "", name, v->parts[1],
+                    previous ? "not found" : why_no_log(v->arena, status));
+    }
+    return id;
+}
+
+void visit_container_logs(struct node_visit *v)
+{
+    struct arena *a = v->arena;
+    struct reading r = {.visit = v, .bytes_left = INT64_MAX, .reader = &(struct log_reader){0}};
+    int64_t n_tail_lines = -1;
+    if (!take_options(&r, &n_tail_lines)) {
+        visit_reply(v, 400, "tailLines, limitBytes, sinceSeconds or sinceTime is invalid");
+        return;
+    }
+    struct pod_view pod;
+    const char *id =
+        visit_find_pod(v, 1, &pod) ? choose_run(v, &pod, v->parts[v->n_parts - 1]) : "";
+    if (id[0] == '\0') {
+        return;
+    }
+    r.container_id = str_copy(a, basename(id));
+    r.pod_uid = str_copy(a, meta_uid(pod.object));
+    r.path = str_copy(a, val_str(val_find(pod.containers, "id", r.container_id), "log_path"));
+    r.fd = open(r.path, O_RDONLY | O_CLOEXEC);
+    if (r.fd < 0) {
+        visit_reply(v, 200, "unable to retrieve container logs for %s", id);
+        return;
+    }
+    r.at = n_tail_lines >= 0 ? log_tail_offset(r.fd, (uint64_t)n_tail_lines) : 0;
+    stream(&r, is_on(v, "follow"));
+}
+
+/* Names are shown percent-encoded too, so none of them is markup. */
+static void list_directory(struct node_visit *v, const char *path)
+{
+    struct arena *a = v->arena;
+    struct bytes page = {0};
+    bytes_add_str(
+        &page, "<!doctype html>\n<meta name=\"viewport\" content=\"width=device-width\">\n<pre>\n");
+    VAL_EACH (name, host_list(a, path)) {
+        struct bytes encoded = {0};
+        struct stat status;
+        bool is_directory =
+            lstat(host_join(a, path, name->string), &status) == 0 && S_ISDIR(status.st_mode);
+        http_escape(&encoded, slice_str(name->string), HTTP_URL_QUERY);
+        const char *link = str_join(a, str_split(a, str_take_bytes(a, &encoded), '+'), "%20");
+        link = is_directory ? host_join(a, link, "") : link;
+        bytes_printf(&page, "<a href=\"%s\">%s</a>\n", link, link);
+    }
+    bytes_add_str(&page, "</pre>\n");
+    http_respond(v->exchange, 200, "text/html; charset=utf-8", NULL, bytes_slice(&page));
+    bytes_deinit(&page);
+}
+
+void visit_system_logs(struct node_visit *v)
+{
+    if (!val_bool(v->kubelet->settings->config, "enableSystemLogHandler")) {
+        visit_reply(v, 405, "logs endpoint is disabled.\n");
+        return;
+    }
+    int root = open(SYSTEM_LOGS, O_PATH | O_CLOEXEC);
+    int found = host_open_below(root, host_join(v->arena, ".", str_join(v->arena, v->parts, "/")),
+                                O_PATH, 0);
+    const char *path = str_printf(v->arena, "/proc/self/fd/%d", found);
+    struct stat status;
+    mode_t mode = found >= 0 && fstat(found, &status) == 0 ? status.st_mode : 0;
+    int fd = S_ISREG(mode) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd >= 0) {
+        stream(&(struct reading){.visit = v, .fd = fd, .bytes_left = INT64_MAX}, false);
+    } else if (S_ISDIR(mode)) {
+        list_directory(v, path);
+    } else {
+        visit_reply(v, 404, "404 page not found\n");
+    }
+    host_close(found);
+    host_close(root);
+}

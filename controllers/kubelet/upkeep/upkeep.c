@@ -1,0 +1,68 @@
+/* upkeep.c - start the duties, and remove the directories and cgroups of pods that are gone. */
+#include "controllers/kubelet/upkeep/upkeep.h"
+
+#include <malloc.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "controllers/kubelet/host/cgroups.h"
+#include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/run/pods.h"
+#include "controllers/kubelet/volume/volumes.h"
+
+#define SWEEP_PERIOD_MS 30000u
+#define SWEEP_RETRY_MS 2000u
+
+static bool is_orphan(const struct kubelet *k, const char *uid)
+{
+    struct pod_view pod;
+    return pods_are_known(k) && !pods_find_uid(k, uid, &pod) && !pods_is_held(k, uid);
+}
+
+static void report(const struct kubelet *k, const char *uid, const char *fault)
+{
+    if (fault != NULL) {
+        log_warn(k->log, "cannot clean up after a pod", F_STR("uid", uid), F_STR("error", fault));
+    }
+}
+
+static uint64_t sweep(void *arg, struct task *task, struct arena *a)
+{
+    struct kubelet *k = arg;
+    if (!pods_are_known(k)) {
+        return SWEEP_RETRY_MS;
+    }
+    VAL_EACH (uid, cgroups_pod_uids(k, a)) {
+        if (is_orphan(k, uid->string)) {
+            report(k, uid->string, cgroups_pod_remove(k, task, a, uid->string));
+        }
+    }
+    VAL_EACH (uid, host_list(a, node_pod_dir(k, a, ""))) {
+        if (is_orphan(k, uid->string)) {
+            report(k, uid->string, node_volumes_tear_down(k, task, a, uid->string, true));
+        }
+    }
+    malloc_trim(0); /* the memory of a burst of pods goes back to the system */
+    return SWEEP_PERIOD_MS;
+}
+
+void node_upkeep_start(struct kubelet *k)
+{
+    static duty_fn *const duties[UPKEEP_DUTIES] = {upkeep_pressure, upkeep_storage_limits,
+                                                   upkeep_images, upkeep_logs, sweep};
+    k->upkeep = xcalloc(1, sizeof(*k->upkeep));
+    k->upkeep->thresholds = thresholds_of(k->settings->config);
+    for (size_t i = 0; i < UPKEEP_DUTIES; i++) {
+        node_duty_start(&k->upkeep->duties[i], k->tasks, duties[i], k);
+    }
+}
+
+void node_upkeep_destroy(struct kubelet *k)
+{
+    free(k->upkeep->image_times);
+    free(k->upkeep->cpu_samples);
+    free(k->upkeep->image_directory);
+    dict_deinit(&k->upkeep->claim_probes);
+    free(k->upkeep);
+    k->upkeep = NULL;
+}

@@ -1,0 +1,44 @@
+/* upkeep.h - the duties that keep a node usable.
+ *
+ * What        Eviction, removal of unused images, rotation of logs, removal of what pods left.
+ * Callers     kubelet.c starts them. The rest is for this folder.
+ * Thread      the loop's.
+ */
+#ifndef CONTROLLERS_KUBELET_UPKEEP_UPKEEP_H
+#define CONTROLLERS_KUBELET_UPKEEP_UPKEEP_H
+
+#include <sys/statvfs.h>
+
+#include "base/dict.h"
+#include "controllers/kubelet/host/duty.h"
+#include "controllers/kubelet/kubelet.h"
+#include "controllers/kubelet/upkeep/thresholds.h"
+
+#define UPKEEP_DUTIES 5u
+
+struct node_upkeep {
+    struct node_duty duties[UPKEEP_DUTIES];
+    struct thresholds thresholds;
+    struct val *image_times;  /* owned: by image id, when it was "found" and last "used" */
+    struct val *cpu_samples;  /* owned: by group or container, for rates */
+    char *image_directory;    /* owned; NULL until the runtime has named it */
+    struct dict claim_probes; /* by path: those that are running */
+};
+
+void node_upkeep_start(struct kubelet *k);
+void node_upkeep_destroy(struct kubelet *k);
+
+/* The argument of a duty is the kubelet. */
+duty_fn upkeep_pressure, upkeep_storage_limits; /* eviction.c */
+duty_fn upkeep_images;                          /* images.c */
+duty_fn upkeep_logs;                            /* log_rotation.c */
+
+/* Remove unused images, the longest unused first, until `bytes` are free. Returns their size. */
+int64_t upkeep_free_images(struct kubelet *k, struct task *task, struct arena *a, int64_t bytes);
+
+/* Measure the file system of a persistent volume. Each begin needs one end, which waits for a
+ * limited time and returns false without an answer. */
+struct claim_probe *claim_probe_begin(struct kubelet *k, const char *path);
+bool claim_probe_end(struct claim_probe *probe, struct task *task, struct statvfs *out);
+
+#endif

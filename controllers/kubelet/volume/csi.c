@@ -1,0 +1,482 @@
+/* csi.c - the life of a CSI volume on this node.
+ *
+ *   note ──► reported in use ──► attached ──► staged ──► published ──► unpublished ──► unstaged
+ *
+ * The note is upstream's vol_data.json in the volume's directory. It is written before the first
+ * call and removed after the last one, so a restart knows what to undo and what is in use.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "controllers/frame/action.h"
+#include "controllers/kubelet/cluster/events.h"
+#include "controllers/kubelet/cluster/report.h"
+#include "controllers/kubelet/volume/csi_calls.h"
+#include "controllers/kubelet/volume/csi_drivers.h"
+#include "controllers/kubelet/volume/internal.h"
+
+#define NOTE "vol_data.json"
+#define PLUGIN_DIR "/plugins/kubernetes.io/csi"
+#define BUSY_PAUSE_MS 50u
+#define REVISIT_US (60 * TIMESTAMP_SECOND) /* for expansion and for requiresRepublish */
+
+/* The second column is for drivers that know SINGLE_NODE_MULTI_WRITER. */
+static const char *const access_modes[][3] = {
+    {"ReadWriteOnce", "SINGLE_NODE_MULTI_WRITER", "SINGLE_NODE_WRITER"},
+    {"ReadWriteOncePod", "SINGLE_NODE_SINGLE_WRITER", "SINGLE_NODE_WRITER"},
+    {"ReadOnlyMany", "MULTI_NODE_READER_ONLY", "MULTI_NODE_READER_ONLY"},
+    {"ReadWriteMany", "MULTI_NODE_MULTI_WRITER", "MULTI_NODE_MULTI_WRITER"},
+};
+
+static const char *const pod_facts[][2] = {
+    {"csi.storage.k8s.io/pod.name", "metadata.name"},
+    {"csi.storage.k8s.io/pod.namespace", "metadata.namespace"},
+    {"csi.storage.k8s.io/pod.uid", "metadata.uid"},
+    {"csi.storage.k8s.io/serviceAccount.name", "spec.serviceAccountName"},
+};
+
+/* Work on one volume. No other task calls the driver about it meanwhile. */
+struct session {
+    struct kubelet *kubelet;
+    struct task *task;
+    struct arena *arena;
+    const char *directory;
+    const struct val *note;
+
+    const struct val *driver; /* its record */
+    const struct val *policy; /* the CSIDriver's spec; may be NULL */
+    struct val *fields;       /* of all requests */
+};
+
+/* --- notes --- */
+
+static const char *digest(struct arena *a, const char *text)
+{
+    uint8_t sum[SHA256_DIGEST_LENGTH];
+    struct bytes hex = {0};
+    SHA256((const uint8_t *)text, strlen(text), sum);
+    for (size_t i = 0; i < sizeof(sum); i++) {
+        bytes_printf(&hex, "%02x", sum[i]);
+    }
+    return str_take_bytes(a, &hex);
+}
+
+static const char *unique_name(struct arena *a, const struct val *note)
+{
+    return str_printf(a, "kubernetes.io/csi/%s^%s", val_str(note, "driverName"),
+                      val_str(note, "volumeHandle"));
+}
+
+static bool is_persistent(const struct val *note)
+{
+    return val_has(note, "volumeHandle") && !val_str_is(note, "volumeLifecycleMode", "Ephemeral");
+}
+
+static const struct val *read_note(struct arena *a, const char *directory)
+{
+    const struct val *note =
+        kube_json_parse(a, host_read_bytes(a, host_join(a, directory, NOTE)), NULL);
+    return val_has(note, "volumeHandle") ? note : NULL;
+}
+
+static struct val *note_for(const struct volume_job *job)
+{
+    struct arena *a = job->arena;
+    const char *name = strrchr(job->path, '/') + 1;
+    const char *driver = val_str(job->source, "driver");
+    const char *node = job->kubelet->settings->name;
+    const char *handle = val_str(job->source, "volumeHandle");
+    if (job->pv == NULL) {
+        handle =
+            str_printf(a, "csi-%s", digest(a, str_printf(a, "%s%s", meta_uid(job->pod), name)));
+    }
+    struct val *note = val_new_map(a);
+    val_set_str(a, note, "specVolID", name);
+    val_set_str(a, note, "driverName", driver);
+    val_set_str(a, note, "volumeHandle", handle);
+    val_set_str(a, note, "nodeName", node);
+    val_set_str(a, note, "attachmentID",
+                str_printf(a, "csi-%s", digest(a, str_printf(a, "%s%s%s", handle, driver, node))));
+    val_set_str(a, note, "volumeLifecycleMode", job->pv != NULL ? "Persistent" : "Ephemeral");
+    val_add_nonempty(a, note, "blockDeviceOf", job->block ? meta_uid(job->pod) : NULL);
+    return note;
+}
+
+static const struct val *list_folder(struct arena *a, const char *path, const char **unreadable)
+{
+    errno = 0;
+    const struct val *names = host_list(a, path);
+    if (names->len == 0 && errno != 0 && errno != ENOENT && errno != ENOTDIR) {
+        *unreadable = path;
+    }
+    return names;
+}
+
+/* The unique names of the persistent volumes that have a note, except that in one directory.
+ * Sets *unreadable to a path if some may be missing. */
+static struct val *noted_volumes(const struct kubelet *k, struct arena *a, const char *except,
+                                 const char **unreadable)
+{
+    struct val *names = val_new_list(a);
+    VAL_EACH (uid, list_folder(a, node_pod_dir(k, a, ""), unreadable)) {
+        const char *folder = host_join(a, node_pod_dir(k, a, uid->string), "volumes/" CSI_FOLDER);
+        VAL_EACH (volume, list_folder(a, folder, unreadable)) {
+            const char *directory = host_join(a, folder, volume->string);
+            if (str_eq(directory, except)) {
+                continue;
+            }
+            const struct val *note = read_note(a, directory);
+            if (note == NULL && list_folder(a, directory, unreadable)->len > 0) {
+                *unreadable = host_join(a, directory, NOTE);
+            }
+            if (is_persistent(note) && !val_contains(names, unique_name(a, note))) {
+                val_push(names, val_new_str(a, unique_name(a, note)));
+            }
+        }
+    }
+    return names;
+}
+
+void csi_count_in_use(struct kubelet *k, struct arena *a)
+{
+    const char *unreadable = NULL;
+    struct val *names = noted_volumes(k, a, "", &unreadable);
+    VAL_EACH (name, unreadable != NULL ? k->volumes->in_use : NULL) { /* or it may be detached */
+        if (!val_contains(names, name->string)) {
+            val_push(names, val_copy(a, name));
+        }
+    }
+    val_sort_strings(names);
+    free(k->volumes->in_use);
+    k->volumes->in_use = val_freeze(names);
+    node_report_wake(k);
+}
+
+static const char *write_note(const struct session *s)
+{
+    struct arena *a = s->arena;
+    if (read_note(a, s->directory) != NULL) {
+        return NULL;
+    }
+    const char *fault = host_make_dirs(a, s->directory, 0750);
+    fault = fault != NULL ? fault
+                          : host_write(a, host_join(a, s->directory, NOTE),
+                                       slice_str(kube_json_text(a, s->note)), 0644);
+    csi_count_in_use(s->kubelet, a);
+    return fault;
+}
+
+/* --- sessions --- */
+
+static bool driver_can(const struct session *s, const char *ability)
+{
+    return val_find(val_get(s->driver, "capabilities"), "rpc.type", ability) != NULL;
+}
+
+static const char *session_begin(struct session *s)
+{
+    struct arena *a = s->arena;
+    const char *driver = val_str(s->note, "driverName");
+    s->driver = csi_driver_named(s->kubelet->volumes->drivers, a, driver);
+    if (s->driver == NULL) {
+        return str_printf(a, "driver name %s not found in the list of registered CSI drivers",
+                          driver);
+    }
+    const char *root = s->kubelet->settings->root_dir;
+    const char *handle = val_str(s->note, "volumeHandle");
+    const char *target = host_join(a, s->directory, "mount");
+    const char *staging =
+        str_printf(a, "%s" PLUGIN_DIR "/%s/%s/globalmount", root, driver, digest(a, handle));
+    if (val_has(s->note, "blockDeviceOf")) {
+        const char *name = val_str(s->note, "specVolID");
+        staging = str_printf(a, "%s" PLUGIN_DIR "/volumeDevices/staging/%s", root, name);
+        target = str_printf(a, "%s" PLUGIN_DIR "/volumeDevices/publish/%s/%s", root, name,
+                            val_str(s->note, "blockDeviceOf"));
+    }
+    s->fields = val_new_map(a);
+    val_set_str(a, s->fields, "volume_id", handle);
+    val_set_str(a, s->fields, "target_path", target);
+    if (is_persistent(s->note) && driver_can(s, "STAGE_UNSTAGE_VOLUME")) {
+        val_set_str(a, s->fields, "staging_target_path", staging);
+    }
+    for (struct slice name = slice_str(unique_name(a, s->note));
+         !dict_add(&s->kubelet->volumes->busy, name);) {
+        if (!task_sleep(s->task, BUSY_PAUSE_MS)) {
+            return "the kubelet is stopping";
+        }
+    }
+    return NULL;
+}
+
+static void session_end(const struct session *s)
+{
+    dict_remove(&s->kubelet->volumes->busy, slice_str(unique_name(s->arena, s->note)));
+}
+
+static struct rpc_result call(const struct session *s, const struct rpc_method *method)
+{
+    return csi_call(s->kubelet->volumes->drivers, s->task, s->arena, val_str(s->driver, "endpoint"),
+                    method, s->fields);
+}
+
+/* --- setting up --- */
+
+static const char *load_secret(const struct session *s, const struct volume_job *job,
+                               const char *field)
+{
+    const struct val *reference = val_at(job->source, field);
+    const char *namespace =
+        job->pv != NULL ? val_str(reference, "namespace") : meta_namespace(job->pod);
+    struct node_reply reply = {0};
+    if (reference != NULL) {
+        reply = node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(secrets), namespace,
+                          val_str(reference, "name"));
+    }
+    val_set(s->arena, s->fields, "secrets", volume_data_of(s->arena, reply.object));
+    return reply.fault;
+}
+
+static const char *read_policy(struct session *s)
+{
+    struct node_reply reply = node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(csidrivers),
+                                        "", val_str(s->note, "driverName"));
+    const char *mode = val_str(s->note, "volumeLifecycleMode");
+    s->policy = val_get(reply.object, "spec");
+    if (reply.fault != NULL) {
+        return reply.code == 404 && is_persistent(s->note) ? NULL : reply.fault;
+    }
+    return val_contains(val_get(s->policy, "volumeLifecycleModes"), mode)
+               ? NULL
+               : str_printf(s->arena, "volume mode \"%s\" not supported by the driver", mode);
+}
+
+/* Once the Node shows the volume in use, the controller does not detach it. */
+static const char *check_attachment(const struct session *s, struct volume_job *job)
+{
+    if (job->pv == NULL || !val_bool_or(s->policy, "attachRequired", true)) {
+        return NULL;
+    }
+    const char *name = unique_name(s->arena, s->note);
+    const struct val *status = val_get(s->kubelet->facts->node, "status");
+    struct node_reply reply = {0};
+    if (val_contains(val_get(status, "volumesInUse"), name) &&
+        val_find(val_get(status, "volumesAttached"), "name", name) != NULL) {
+        reply = node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(volumeattachments), "",
+                          val_str(s->note, "attachmentID"));
+    }
+    job->waiting = !val_bool(reply.object, "status.attached") || meta_is_deleting(reply.object);
+    val_set(s->arena, s->fields, "publish_context",
+            val_clone(s->arena, val_at(reply.object, "status.attachmentMetadata")));
+    return reply.fault == NULL && job->waiting ? "the volume is not attached to this node yet"
+                                               : reply.fault;
+}
+
+static void describe_use(const struct session *s, const struct volume_job *job)
+{
+    struct arena *a = s->arena;
+    struct val *capability = val_ensure(a, s->fields, "volume_capability", VAL_MAP);
+    for (size_t i = 0; i < ARRAY_LEN(access_modes); i++) {
+        if (i == 0 ||
+            val_str_is(val_first(val_at(job->pv, "spec.accessModes")), "", access_modes[i][0])) {
+            val_set_str(a, capability, "access_mode.mode",
+                        access_modes[i][driver_can(s, "SINGLE_NODE_MULTI_WRITER") ? 1 : 2]);
+        }
+    }
+    struct val *access = val_add(capability, job->block ? "block" : "mount", val_new_map(a));
+    if (!job->block) {
+        val_add_nonempty(a, access, "fs_type", val_str(job->source, "fsType"));
+        val_set(a, access, "mount_flags", val_clone(a, val_at(job->pv, "spec.mountOptions")));
+    }
+    if (!job->block && job->group >= 0 && driver_can(s, "VOLUME_MOUNT_GROUP")) {
+        val_set_str(a, access, "volume_mount_group", str_printf(a, "%" PRId64, job->group));
+    }
+    val_set_bool(a, s->fields, "readonly", job->read_only);
+    val_set(a, s->fields, "volume_context", val_clone(a, val_at(job->source, "volumeAttributes")));
+}
+
+static const char *stage(const struct session *s, const struct volume_job *job)
+{
+    if (!val_has(s->fields, "staging_target_path")) {
+        return NULL;
+    }
+    const char *fault = host_make_dirs(s->arena, val_str(s->fields, "staging_target_path"), 0750);
+    fault = fault != NULL ? fault : load_secret(s, job, "nodeStageSecretRef");
+    return fault != NULL ? fault : call(s, &csi_stage).error;
+}
+
+static const char *publish(const struct session *s, struct volume_job *job)
+{
+    struct arena *a = s->arena;
+    struct val *context = val_ensure(a, s->fields, "volume_context", VAL_MAP);
+    if (val_bool(s->policy, "podInfoOnMount")) {
+        for (size_t i = 0; i < ARRAY_LEN(pod_facts); i++) {
+            val_put(a, context, pod_facts[i][0],
+                    val_new_str(a, val_str(job->pod, pod_facts[i][1])));
+        }
+        val_put(a, context, "csi.storage.k8s.io/ephemeral",
+                val_new_str(a, job->pv == NULL ? "true" : "false"));
+    }
+    const char *fault = load_secret(s, job, "nodePublishSecretRef");
+    struct val *tokens = val_new_map(a);
+    VAL_EACH (wish, val_get(s->policy, "tokenRequests")) {
+        const struct val *token = NULL;
+        fault = fault != NULL ? fault : volume_token(job, wish, &token);
+        val_put(a, tokens, val_str(wish, "audience"), val_clone(a, token));
+    }
+    if (tokens->len > 0) {
+        val_put(a,
+                val_bool(s->policy, "serviceAccountTokenInSecrets") ? val_get(s->fields, "secrets")
+                                                                    : context,
+                "csi.storage.k8s.io/serviceAccount.tokens",
+                val_new_str(a, kube_json_text(a, tokens)));
+    }
+    fault = fault != NULL ? fault : host_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
+    return fault != NULL ? fault : call(s, &csi_publish).error;
+}
+
+static bool kubelet_applies_group(const struct session *s, const struct volume_job *job)
+{
+    const char *policy = val_str(s->policy, "fsGroupPolicy");
+    const struct val *modes = val_at(job->pv, "spec.accessModes");
+    bool exclusive = job->pv == NULL || val_contains(modes, "ReadWriteOnce") ||
+                     val_contains(modes, "ReadWriteOncePod");
+    return !job->block && !driver_can(s, "VOLUME_MOUNT_GROUP") && !str_eq(policy, "None") &&
+           (str_eq(policy, "File") || (exclusive && !val_str_is(job->source, "fsType", "")));
+}
+
+static const char *report_size(const struct session *s, const struct volume_job *job)
+{
+    struct arena *a = s->arena;
+    struct val *patch = val_new_map(a);
+    val_carry(a, patch, job->claim, "metadata.resourceVersion");
+    val_set_str(a, patch, "status.capacity.storage", val_str(job->pv, "spec.capacity.storage"));
+    val_set(a, patch, "status.allocatedResourceStatuses", val_new(a, VAL_NULL));
+    VAL_EACH (condition, val_at(job->claim, "status.conditions")) {
+        if (str_in(val_str(condition, "type"),
+                   STRINGS("Resizing", "FileSystemResizePending", "NodeResizeError"))) {
+            struct val *removal =
+                val_push(val_ensure(a, patch, "status.conditions", VAL_LIST), val_new_map(a));
+            val_carry(a, removal, condition, "type");
+            val_set_str(a, removal, "$patch", "delete");
+        }
+    }
+    const char *claim = kube_path_of(a, KUBE_RESOURCE(persistentvolumeclaims),
+                                     meta_namespace(job->claim), meta_name(job->claim));
+    return node_call(s->kubelet, s->task, a, "PATCH", host_join(a, claim, "status"), patch).fault;
+}
+
+/* A failure leaves the volume usable at its old size. */
+static void expand(const struct session *s, const struct volume_job *job)
+{
+    struct quantity size = quantity_of(val_at(job->pv, "spec.capacity.storage"));
+    if (quantity_cmp(size, quantity_of(val_at(job->claim, "status.capacity.storage"))) <= 0) {
+        return;
+    }
+    val_set_str(s->arena, s->fields, "volume_path", job->path);
+    val_set_int(s->arena, s->fields, "capacity_range.required_bytes", quantity_value(size));
+    const char *fault = load_secret(s, job, "nodeExpandSecretRef");
+    fault = fault != NULL ? fault : call(s, &csi_expand).error;
+    fault = fault != NULL ? fault : report_size(s, job);
+    if (fault != NULL) {
+        pod_event(s->kubelet, job->pod, NULL, "Warning", "VolumeResizeFailed",
+                  "NodeExpandVolume failed for volume \"%s\" : %s", meta_name(job->pv), fault);
+    } else {
+        pod_event(s->kubelet, job->pod, NULL, "Normal", "FileSystemResizeSuccessful",
+                  "MountVolume.NodeExpandVolume succeeded for volume \"%s\"", meta_name(job->pv));
+    }
+}
+
+const char *volume_csi(struct volume_job *job)
+{
+    struct session s = {job->kubelet, job->task, job->arena, job->path, .note = note_for(job)};
+    const char *fault = session_begin(&s);
+    if (fault != NULL) {
+        job->waiting = true;
+        return fault;
+    }
+    job->path = val_str(s.fields, "target_path");
+    describe_use(&s, job);
+    fault = read_policy(&s);
+    bool is_new = !val_has(job->state, "path");
+    bool republishes = val_bool(s.policy, "requiresRepublish");
+    bool expands = job->pv != NULL && !job->read_only && driver_can(&s, "EXPAND_VOLUME");
+    if (fault == NULL && (is_new || republishes)) {
+        fault = write_note(&s);
+        fault = fault != NULL ? fault : check_attachment(&s, job);
+        fault = fault != NULL || !is_new ? fault : stage(&s, job);
+        fault = fault != NULL ? fault : publish(&s, job);
+        fault = fault != NULL || !kubelet_applies_group(&s, job) ? fault : volume_share(job);
+    }
+    if (fault == NULL && expands) {
+        expand(&s, job);
+    }
+    job->renew_at_us = republishes || expands ? kubelet_now_us() + REVISIT_US : INT64_MAX;
+    session_end(&s);
+    return fault;
+}
+
+/* --- tearing down --- */
+
+/* The path that the driver has released must be empty. What is in it is not the kubelet's. */
+static const char *release(const struct session *s, const struct rpc_method *method,
+                           const char *path)
+{
+    struct rpc_result result = call(s, method);
+    if (result.error != NULL && result.code != RPC_NOT_FOUND) {
+        return result.error;
+    }
+    if (remove(path) != 0 && errno != ENOENT) {
+        return host_fault(s->arena, "remove", path);
+    }
+    (void)rmdir(dirname(str_copy(s->arena, path))); /* unless it is still in use */
+    return NULL;
+}
+
+static const char *unstage_if_unused(const struct session *s)
+{
+    struct arena *a = s->arena;
+    const char *unreadable = NULL;
+    const struct val *others = noted_volumes(s->kubelet, a, s->directory, &unreadable);
+    if (val_contains(others, unique_name(a, s->note))) {
+        return NULL;
+    }
+    if (unreadable != NULL) {
+        return str_printf(a, "the volume stays staged, because %s cannot be read", unreadable);
+    }
+    return release(s, &csi_unstage, val_str(s->fields, "staging_target_path"));
+}
+
+static const char *remove_note(struct kubelet *k, struct arena *a, const char *directory)
+{
+    (void)unlink(host_join(a, directory, NOTE)); /* rmdir reports what is left */
+    (void)rmdir(host_join(a, directory, "mount"));
+    csi_count_in_use(k, a);
+    return rmdir(directory) == 0 ? NULL : host_fault(a, "remove", directory);
+}
+
+const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a, const char *path)
+{
+    struct session s = {k, task, a, path, .note = read_note(a, path)};
+    if (s.note == NULL) {
+        return host_is_mount(host_join(a, path, "mount"))
+                   ? str_printf(a, "%s is mounted, and its " NOTE " cannot be read", path)
+                   : remove_note(k, a, path);
+    }
+    const char *fault = session_begin(&s);
+    if (fault != NULL) {
+        return fault;
+    }
+    fault = release(&s, &csi_unpublish, val_str(s.fields, "target_path"));
+    if (fault == NULL && val_has(s.fields, "staging_target_path")) {
+        fault = unstage_if_unused(&s);
+    }
+    fault = fault != NULL ? fault : remove_note(k, a, path);
+    session_end(&s);
+    return fault;
+}

@@ -1,0 +1,143 @@
+/* csi_calls.c - the fields that the kubelet uses. */
+#include "controllers/kubelet/volume/csi_calls.h"
+
+#define REGISTRATION "/pluginregistration.Registration/"
+#define NODE "/csi.v1.Node/"
+
+static const char *const abilities[] = {
+    "UNKNOWN",          "STAGE_UNSTAGE_VOLUME",     "GET_VOLUME_STATS",   "EXPAND_VOLUME",
+    "VOLUME_CONDITION", "SINGLE_NODE_MULTI_WRITER", "VOLUME_MOUNT_GROUP", NULL,
+};
+
+static const char *const modes[] = {
+    "UNKNOWN",
+    "SINGLE_NODE_WRITER",
+    "SINGLE_NODE_READER_ONLY",
+    "MULTI_NODE_READER_ONLY",
+    "MULTI_NODE_SINGLE_WRITER",
+    "MULTI_NODE_MULTI_WRITER",
+    "SINGLE_NODE_SINGLE_WRITER",
+    "SINGLE_NODE_MULTI_WRITER",
+    NULL,
+};
+
+static const struct rpc_field plugin_info[] = {
+    RPC_ONE(1, "type", STRING),
+    RPC_ONE(2, "name", STRING),
+    RPC_ONE(3, "endpoint", STRING),
+    RPC_MANY(4, "supported_versions", STRING),
+    {0},
+};
+
+static const struct rpc_field registration[] = {
+    RPC_ONE(1, "plugin_registered", BOOL),
+    RPC_ONE(2, "error", STRING),
+    {0},
+};
+
+static const struct rpc_field topology[] = {
+    RPC_ONE(1, "segments", STRING_MAP),
+    {0},
+};
+
+static const struct rpc_field node_info[] = {
+    RPC_ONE(1, "node_id", STRING),
+    RPC_ONE(2, "max_volumes_per_node", INT),
+    RPC_NESTED(3, "accessible_topology", topology),
+    {0},
+};
+
+static const struct rpc_field ability[] = {
+    RPC_CHOICE(1, "type", abilities),
+    {0},
+};
+
+static const struct rpc_field node_capability[] = {
+    RPC_NESTED(1, "rpc", ability),
+    {0},
+};
+
+static const struct rpc_field node_capabilities[] = {
+    RPC_LIST(1, "capabilities", node_capability),
+    {0},
+};
+
+static const struct rpc_field mount_volume[] = {
+    RPC_ONE(1, "fs_type", STRING),
+    RPC_MANY(2, "mount_flags", STRING),
+    RPC_ONE(3, "volume_mount_group", STRING),
+    {0},
+};
+
+static const struct rpc_field access_mode[] = {
+    RPC_CHOICE(1, "mode", modes),
+    {0},
+};
+
+static const struct rpc_field capability[] = {
+    RPC_NESTED(1, "block", NULL),
+    RPC_NESTED(2, "mount", mount_volume),
+    RPC_NESTED(3, "access_mode", access_mode),
+    {0},
+};
+
+static const struct rpc_field stage[] = {
+    RPC_ONE(1, "volume_id", STRING),
+    RPC_ONE(2, "publish_context", STRING_MAP),
+    RPC_ONE(3, "staging_target_path", STRING),
+    RPC_NESTED(4, "volume_capability", capability),
+    RPC_ONE(5, "secrets", STRING_MAP),
+    RPC_ONE(6, "volume_context", STRING_MAP),
+    {0},
+};
+
+static const struct rpc_field publish[] = {
+    RPC_ONE(1, "volume_id", STRING),
+    RPC_ONE(2, "publish_context", STRING_MAP),
+    RPC_ONE(3, "staging_target_path", STRING),
+    RPC_ONE(4, "target_path", STRING),
+    RPC_NESTED(5, "volume_capability", capability),
+    RPC_ONE(6, "readonly", BOOL),
+    RPC_ONE(7, "secrets", STRING_MAP),
+    RPC_ONE(8, "volume_context", STRING_MAP),
+    {0},
+};
+
+static const struct rpc_field capacity_range[] = {
+    RPC_ONE(1, "required_bytes", INT),
+    {0},
+};
+
+static const struct rpc_field expand[] = {
+    RPC_ONE(1, "volume_id", STRING),
+    RPC_ONE(2, "volume_path", STRING),
+    RPC_NESTED(3, "capacity_range", capacity_range),
+    RPC_ONE(4, "staging_target_path", STRING),
+    RPC_NESTED(5, "volume_capability", capability),
+    RPC_ONE(6, "secrets", STRING_MAP),
+    {0},
+};
+
+static const struct rpc_field unpublish[] = {
+    RPC_ONE(1, "volume_id", STRING),
+    RPC_ONE(2, "target_path", STRING),
+    {0},
+};
+
+static const struct rpc_field unstage[] = {
+    RPC_ONE(1, "volume_id", STRING),
+    RPC_ONE(2, "staging_target_path", STRING),
+    {0},
+};
+
+const struct rpc_method plugin_get_info = {REGISTRATION "GetInfo", NULL, plugin_info};
+const struct rpc_method plugin_notify = {REGISTRATION "NotifyRegistrationStatus", registration,
+                                         NULL};
+const struct rpc_method csi_get_info = {NODE "NodeGetInfo", NULL, node_info};
+const struct rpc_method csi_get_capabilities = {NODE "NodeGetCapabilities", NULL,
+                                                node_capabilities};
+const struct rpc_method csi_stage = {NODE "NodeStageVolume", stage, NULL};
+const struct rpc_method csi_publish = {NODE "NodePublishVolume", publish, NULL};
+const struct rpc_method csi_expand = {NODE "NodeExpandVolume", expand, NULL};
+const struct rpc_method csi_unpublish = {NODE "NodeUnpublishVolume", unpublish, NULL};
+const struct rpc_method csi_unstage = {NODE "NodeUnstageVolume", unstage, NULL};

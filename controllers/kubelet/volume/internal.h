@@ -1,0 +1,73 @@
+/* internal.h - the kinds of volumes, and what they share.
+ *
+ * What        volumes.c finds a volume's kind and hands it a job.
+ * Callers     controllers/kubelet/volume.
+ * Thread      the loop's, in a task. A function that returns a fault returns NULL on success.
+ */
+#ifndef CONTROLLERS_KUBELET_VOLUME_INTERNAL_H
+#define CONTROLLERS_KUBELET_VOLUME_INTERNAL_H
+
+#include "base/dict.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/kubelet.h"
+#include "controllers/kubelet/volume/volumes.h"
+
+#define CSI_FOLDER "kubernetes.io~csi"
+
+struct node_volumes {
+    struct dict pods;            /* owned: volumes.c's records by UID */
+    struct csi_drivers *drivers; /* owned */
+    struct dict busy;            /* the CSI volumes that a task is working on */
+    struct val *in_use;          /* owned */
+    bool stopped;                /* failures from now on are caused by the shutdown */
+    bool lacks_noswap;           /* the kernel's tmpfs */
+    unsigned n_token_requests;   /* that await their answer */
+};
+
+struct volume_job {
+    struct kubelet *kubelet;
+    struct task *task;
+    struct arena *arena;
+    const struct val *pod;
+    const struct val *claim, *pv; /* NULL unless the volume is a claim's */
+    const struct val *source;     /* the member of the volume or of pv.spec that names the kind */
+    int64_t group;                /* fsGroup; negative: none */
+    bool block;                   /* a raw device is wanted */
+
+    /* A kind may change these. */
+    const char *path; /* at first ROOT/pods/UID/volumes/FOLDER/NAME */
+    bool read_only;
+    bool waiting;        /* the fault is one that is expected for a while */
+    int64_t renew_at_us; /* when to run the job again; INT64_MAX: never */
+    struct val *state;   /* a map that is kept for the volume's next job */
+};
+
+/* Set a volume up. Doing it again does no harm. */
+typedef const char *volume_set_up_fn(struct volume_job *job);
+volume_set_up_fn volume_empty_dir, volume_host_path, volume_local, volume_nfs; /* plain.c */
+volume_set_up_fn volume_projection;                                            /* projection.c */
+volume_set_up_fn volume_csi;                                                   /* csi.c */
+
+/* volumes.c: let the pods whose volumes have failed try again now. */
+void volumes_retry_all(struct kubelet *k);
+
+/* plain.c: make job->path as the EmptyDirVolumeSource says. */
+const char *volume_make_directory(struct volume_job *job, const char *medium, int64_t bytes_max);
+/* plain.c: apply fsGroup to a persistent volume. */
+const char *volume_share(struct volume_job *job);
+
+/* projection.c: the decoded entries of a ConfigMap or Secret. */
+struct val *volume_data_of(struct arena *a, const struct val *object);
+
+/* token.c: the status of a TokenRequest for `audience` and `expirationSeconds` in `wish`. */
+const char *volume_token(struct volume_job *job, const struct val *wish, const struct val **out);
+
+/* csi.c: undo volume_csi for the volume whose job had this path. */
+const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a, const char *path);
+/* csi.c: set node_volumes.in_use from the disk. */
+void csi_count_in_use(struct kubelet *k, struct arena *a);
+
+#endif

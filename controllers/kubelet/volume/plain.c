@@ -1,0 +1,249 @@
+/* plain.c - volumes that are a directory or a mount: emptyDir, hostPath, local and NFS. */
+#include <errno.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/kube/object/pod.h"
+#include "controllers/kubelet/cluster/events.h"
+#include "controllers/kubelet/host/cgroup_limits.h"
+#include "controllers/kubelet/volume/internal.h"
+
+#define SHARED_BITS (S_ISGID | 0770u) /* of a top directory that fsGroup has been applied to */
+
+static const struct {
+    const char *type, *noun;
+    mode_t format;
+} host_path_types[] = {
+    {"Directory", "directory", S_IFDIR},      {"File", "file", S_IFREG},
+    {"Socket", "socket file", S_IFSOCK},      {"CharDevice", "character device", S_IFCHR},
+    {"BlockDevice", "block device", S_IFBLK},
+};
+
+/* Work on a file system that may hang, for host_offload. */
+struct errand {
+    const struct volume_job *job;
+    bool is_device;
+    const char *fault;
+};
+
+static int64_t lower_limit(int64_t x, int64_t y)
+{
+    return y > 0 && y < x ? y : x;
+}
+
+static int64_t huge_page_bytes(const struct volume_job *job, const char *medium)
+{
+    int64_t found = 0;
+    VAL_EACH (request, pod_requests(job->arena, job->pod, 0)) {
+        struct quantity size = {0};
+        if (resource_is_huge_pages(request->key) &&
+            quantity_parse(slice_str(strchr(request->key, '-') + 1), &size) == NULL &&
+            (str_eq(medium, "HugePages") || strcasecmp(medium, request->key) == 0)) {
+            found = quantity_value(size);
+        }
+    }
+    return found;
+}
+
+/* Linux before 6.4 refuses noswap, and prints each refusal on the console. */
+static bool mount_tmpfs(const struct volume_job *job, int64_t bytes)
+{
+    struct node_volumes *all = job->kubelet->volumes;
+    const char *options = str_printf(job->arena, "noswap,mode=0,size=%" PRId64, bytes);
+    if (!all->lacks_noswap && mount("tmpfs", job->path, "tmpfs", 0, options) == 0) {
+        return true;
+    }
+    bool refused = all->lacks_noswap || errno == EINVAL;
+    if (!refused || mount("tmpfs", job->path, "tmpfs", 0, strchr(options, ',') + 1) != 0) {
+        return false;
+    }
+    all->lacks_noswap = true;
+    return true;
+}
+
+static const char *mount_memory(struct volume_job *job, const char *medium, int64_t bytes_max)
+{
+    struct arena *a = job->arena;
+    if (str_eq(medium, "Memory")) {
+        int64_t size = quantity_value(quantities_get(job->kubelet->facts->allocatable, "memory"));
+        size = lower_limit(lower_limit(size, bytes_max),
+                           cgroup_limits_of_pod(a, job->pod, 0).memory_bytes);
+        return mount_tmpfs(job, size) ? NULL : host_fault(a, "mount", job->path);
+    }
+    int64_t page_bytes = huge_page_bytes(job, medium);
+    if (page_bytes == 0) {
+        return str_printf(a, "the medium %s is unknown, or the pod requests no such pages",
+                          str_quote(a, medium));
+    }
+    const char *options = str_printf(a, "mode=0,pagesize=%" PRId64, page_bytes);
+    return mount("nodev", job->path, "hugetlbfs", 0, options) == 0
+               ? NULL
+               : host_fault(a, "mount", job->path);
+}
+
+/* The mode 0 marks an unfinished directory. A finished one keeps what the pod has made of it. */
+const char *volume_make_directory(struct volume_job *job, const char *medium, int64_t bytes_max)
+{
+    struct arena *a = job->arena;
+    const char *fault = host_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
+    fault = fault != NULL ? fault : host_make_dirs(a, job->path, 0);
+    if (fault == NULL && medium[0] != '\0' && !host_is_mount(job->path)) {
+        fault = mount_memory(job, medium, bytes_max);
+    }
+    struct stat status;
+    if (fault != NULL || (stat(job->path, &status) == 0 && (status.st_mode & ACCESSPERMS) != 0)) {
+        return fault;
+    }
+    mode_t mode =
+        ACCESSPERMS | (job->group >= 0 ? S_ISGID : 0u) | (str_eq(medium, "Memory") ? S_ISVTX : 0u);
+    bool ready = chown(job->path, (uid_t)-1, (gid_t)job->group) == 0 && chmod(job->path, mode) == 0;
+    return ready ? NULL : host_fault(a, "set the mode of", job->path);
+}
+
+const char *volume_empty_dir(struct volume_job *job)
+{
+    int64_t bytes_max = quantity_value(quantity_of(val_get(job->source, "sizeLimit")));
+    return volume_make_directory(job, val_str(job->source, "medium"), bytes_max);
+}
+
+static void check_host_path(void *arg)
+{
+    struct errand *errand = arg;
+    const struct volume_job *job = errand->job;
+    struct arena *a = job->arena;
+    const char *type = val_str(job->source, "type");
+    const char *fault = NULL;
+    if (str_ends(type, "OrCreate") && access(job->path, F_OK) != 0 && errno == ENOENT) {
+        fault = str_starts(type, "File") ? host_write(a, job->path, (struct slice){0}, 0644)
+                                         : host_make_dirs(a, job->path, 0755);
+    }
+    for (size_t i = 0; fault == NULL && i < ARRAY_LEN(host_path_types); i++) {
+        struct stat status;
+        if (str_starts(type, host_path_types[i].type) &&
+            (stat(job->path, &status) != 0 ||
+             (status.st_mode & S_IFMT) != host_path_types[i].format)) {
+            fault = str_printf(a, "hostPath type check failed: %s is not a %s", job->path,
+                               host_path_types[i].noun);
+        }
+    }
+    errand->fault = fault;
+}
+
+const char *volume_host_path(struct volume_job *job)
+{
+    struct errand errand = {.job = job};
+    job->path = val_str(job->source, "path");
+    host_offload(job->task, check_host_path, &errand);
+    return errand.fault;
+}
+
+/* mount(8) knows the options and the helpers of each file system. */
+static const char *mount_once(struct volume_job *job, const char *type, const char *what)
+{
+    struct arena *a = job->arena;
+    if (host_is_mount(job->path)) {
+        return NULL;
+    }
+    const char *options = str_eq(type, "none") ? "bind" : "defaults";
+    VAL_EACH (option, val_at(job->pv, "spec.mountOptions")) {
+        options = str_printf(a, "%s,%s", options, val_str(option, ""));
+    }
+    options = job->read_only ? str_printf(a, "%s,ro", options) : options;
+    const char *fault = host_make_dirs(a, job->path, 0750);
+    return fault != NULL
+               ? fault
+               : host_run(job->task, a,
+                          STRINGS("mount", "-t", type, "-o", options, "--", what, job->path));
+}
+
+/* Whether a pod that has started a container has this persistent volume mounted. */
+static bool is_in_use(const struct volume_job *job)
+{
+    struct arena *a = job->arena;
+    const char *within_pod = job->path + strlen(node_pod_dir(job->kubelet, a, meta_uid(job->pod)));
+    VAL_EACH (uid, host_list(a, node_pod_dir(job->kubelet, a, ""))) {
+        const char *pod_dir = node_pod_dir(job->kubelet, a, uid->string);
+        if (host_is_mount(host_join(a, pod_dir, within_pod)) &&
+            access(host_join(a, pod_dir, "containers"), F_OK) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void check_local_path(void *arg)
+{
+    struct errand *errand = arg;
+    const char *path = val_str(errand->job->source, "path");
+    struct stat status;
+    if (stat(path, &status) != 0) {
+        errand->fault = host_fault(errand->job->arena, "stat", path);
+    } else {
+        errand->is_device = S_ISBLK(status.st_mode);
+    }
+}
+
+const char *volume_local(struct volume_job *job)
+{
+    const char *path = val_str(job->source, "path");
+    struct errand errand = {.job = job};
+    host_offload(job->task, check_local_path, &errand);
+    if (errand.fault != NULL) {
+        return errand.fault;
+    }
+    if (job->block) {
+        job->path = path;
+        return errand.is_device ? NULL : str_printf(job->arena, "%s is not a block device", path);
+    }
+    bool in_use = is_in_use(job); /* then a new group could lock its user out */
+    const char *fault = mount_once(job, errand.is_device ? "auto" : "none", path);
+    return fault != NULL || in_use ? fault : volume_share(job);
+}
+
+const char *volume_nfs(struct volume_job *job)
+{
+    const char *server = val_str(job->source, "server");
+    if (server[0] == '-') {
+        return "the server's name must not begin with '-'"; /* mount.nfs would see an option */
+    }
+    if (strchr(server, ':') != NULL && server[0] != '[') {
+        server = str_printf(job->arena, "[%s]", server);
+    }
+    return mount_once(job, "nfs",
+                      str_printf(job->arena, "%s:%s", server, val_str(job->source, "path")));
+}
+
+static void share(void *arg)
+{
+    struct errand *s = arg;
+    const struct volume_job *job = s->job;
+    struct stat top;
+    if (!val_str_is(job->pod, "spec.securityContext.fsGroupChangePolicy", "OnRootMismatch") ||
+        stat(job->path, &top) != 0 || top.st_gid != job->group ||
+        (top.st_mode & SHARED_BITS) != SHARED_BITS) {
+        s->fault = host_share_tree(job->arena, job->path, (gid_t)job->group, false);
+    }
+}
+
+/* A marker keeps a restarted kubelet from changing modes under a running database. It counts
+ * until the next boot, after which a driver may hand out a new volume. */
+const char *volume_share(struct volume_job *job)
+{
+    struct arena *a = job->arena;
+    const char *marker = str_printf(
+        a, "%s/shared-%s", node_pod_dir(job->kubelet, a, meta_uid(job->pod)), job->state->key);
+    const char *boot = str_printf(a, "%s\n", val_str(job->kubelet->facts->info, "bootID"));
+    if (job->group < 0 || job->read_only || str_eq(host_read(a, marker), boot)) {
+        return NULL;
+    }
+    struct errand s = {.job = job};
+    host_offload(job->task, share, &s);
+    if (s.fault != NULL) { /* many file servers refuse root, and the pod may have access anyway */
+        pod_event(job->kubelet, job->pod, NULL, "Warning", "VolumePermissionChangeFailed", "%s",
+                  s.fault);
+    }
+    return host_write(a, marker, slice_str(boot), 0600);
+}

@@ -1,0 +1,155 @@
+/* projection.c - volumes with files from the API: configMap, secret, downwardAPI, projected. */
+#include "api/kube/object/pod.h"
+#include "controllers/kubelet/pod/downward.h"
+#include "controllers/kubelet/volume/internal.h"
+#include "controllers/kubelet/volume/snapshot.h"
+
+static struct val *add_file(const struct volume_job *job, struct val *files, const char *path,
+                            struct slice data, const struct val *item)
+{
+    struct arena *a = job->arena;
+    struct val *file = val_push(files, val_new_map(a));
+    val_set_str(a, file, "path", path);
+    val_add(file, "data", val_new_slice(a, data));
+    val_set_int(a, file, "mode",
+                val_int_or(item, "mode", val_int_or(job->source, "defaultMode", 0644)));
+    return file;
+}
+
+struct val *volume_data_of(struct arena *a, const struct val *object)
+{
+    bool is_secret = val_str_is(object, "kind", "Secret");
+    struct val *data = is_secret || !val_has(object, "data")
+                           ? val_new_map(a)
+                           : val_clone(a, val_get(object, "data"));
+    VAL_EACH (entry, val_get(object, is_secret ? "data" : "binaryData")) {
+        struct slice bytes;
+        if (str_unbase64(a, val_slice(entry, ""), BASE64_PADDED, &bytes)) {
+            val_add(data, entry->key, val_new_slice(a, bytes));
+        }
+    }
+    return data;
+}
+
+static const char *add_object(struct volume_job *job, struct val *files, const struct val *source)
+{
+    struct arena *a = job->arena;
+    bool is_secret = str_eq(source->key, "secret");
+    bool optional = val_bool(source, "optional");
+    const char *name = val_str(source, val_has(source, "secretName") ? "secretName" : "name");
+    struct node_reply reply =
+        node_object_get(job->kubelet, job->task, a, job->pod,
+                        is_secret ? KUBE_RESOURCE(secrets) : KUBE_RESOURCE(configmaps), name);
+    if (reply.fault != NULL) {
+        return optional && reply.code == 404 ? NULL : reply.fault;
+    }
+    const struct val *data = volume_data_of(a, reply.object);
+    VAL_EACH (entry, val_count(source, "items") == 0 ? data : NULL) {
+        add_file(job, files, entry->key, val_slice(entry, ""), NULL);
+    }
+    struct dict by_key = dict_of_members(a, data);
+    VAL_EACH (item, val_get(source, "items")) {
+        const struct val *entry = dict_get(&by_key, val_slice(item, "key"));
+        if (entry != NULL) {
+            add_file(job, files, val_str(item, "path"), val_slice(entry, ""), item);
+        } else if (!optional) {
+            return str_printf(a, "%s key: %s",
+                              is_secret ? "references non-existent secret"
+                                        : "configmap references non-existent config",
+                              val_str(item, "key"));
+        }
+    }
+    return NULL;
+}
+
+static const char *add_downward(struct volume_job *job, struct val *files, const struct val *source)
+{
+    struct arena *a = job->arena;
+    VAL_EACH (item, val_get(source, "items")) {
+        const char *text =
+            val_has(item, "fieldRef")
+                ? downward_field(a, job->pod, val_str(item, "fieldRef.fieldPath"))
+                : downward_resource(a, job->pod, "", val_get(item, "resourceFieldRef"),
+                                    job->kubelet->facts->allocatable);
+        if (text == NULL) {
+            return str_printf(a, "%s refers to an unknown field, container or resource",
+                              val_str(item, "path"));
+        }
+        add_file(job, files, val_str(item, "path"), slice_str(text), item);
+    }
+    return NULL;
+}
+
+/* The runAsUser of all containers but ephemeral ones; negative unless they share one. */
+static int64_t common_user(const struct val *pod)
+{
+    int64_t fallback = val_int_or(pod, "spec.securityContext.runAsUser", -1);
+    int64_t user = val_int_or(val_first(val_at(pod, "spec.containers")),
+                              "securityContext.runAsUser", fallback);
+    for (const char *const *list = STRINGS("spec.initContainers", "spec.containers"); *list != NULL;
+         list++) {
+        VAL_EACH (container, val_at(pod, *list)) {
+            if (val_int_or(container, "securityContext.runAsUser", fallback) != user) {
+                return -1;
+            }
+        }
+    }
+    return user;
+}
+
+static const char *add_token(struct volume_job *job, struct val *files, const struct val *source)
+{
+    const struct val *status = NULL;
+    const char *fault = volume_token(job, source, &status);
+    struct val *file =
+        add_file(job, files, val_str(source, "path"), val_slice(status, "token"), NULL);
+    int64_t user = common_user(job->pod);
+    if (user >= 0) {
+        val_set_int(job->arena, file, "owner", user);
+    }
+    if (user >= 0 || job->group >= 0) {
+        val_set_int(job->arena, file, "mode", 0600);
+    }
+    return fault;
+}
+
+static const char *add_source(struct volume_job *job, struct val *files, const struct val *source)
+{
+    if (str_in(source->key, STRINGS("configMap", "secret"))) {
+        return add_object(job, files, source);
+    }
+    if (str_eq(source->key, "downwardAPI")) {
+        return add_downward(job, files, source);
+    }
+    if (str_eq(source->key, "serviceAccountToken")) {
+        return add_token(job, files, source);
+    }
+    if (!str_eq(source->key, "projected")) {
+        return str_printf(job->arena, "the projection %s is not implemented", source->key);
+    }
+    const char *fault = NULL;
+    VAL_EACH (projection, val_get(source, "sources")) {
+        VAL_EACH (part, projection) {
+            fault = fault != NULL ? fault : add_source(job, files, part);
+        }
+    }
+    return fault;
+}
+
+const char *volume_projection(struct volume_job *job)
+{
+    struct arena *a = job->arena;
+    struct val *files = val_new_list(a);
+    const char *fault = add_source(job, files, job->source);
+    struct val *hash = val_new_int(a, (int64_t)val_hash(files));
+    job->read_only = true;
+    if (fault != NULL || val_equal(hash, val_get(job->state, "hash"))) {
+        return fault;
+    }
+    fault = volume_make_directory(job, str_eq(job->source->key, "configMap") ? "" : "Memory", 0);
+    fault = fault != NULL
+                ? fault
+                : volume_snapshot_write(a, job->path, files, job->group, kubelet_now_us());
+    val_put(a, job->state, "hash", fault == NULL ? hash : NULL);
+    return fault;
+}

@@ -1,0 +1,62 @@
+/* volumes.h - the volumes of a pod.
+ *
+ * What        Directories and mounts below ROOT/pods/UID, laid out as upstream's kubelet does.
+ * Callers     the pod workers.
+ * Thread      the loop's, in a task. For one pod only one call runs at a time, and `pod` stays
+ *             valid throughout. A function that returns a fault returns NULL on success.
+ * Invariants  Removal never enters a mount. A subPath never leads out of its volume.
+ */
+#ifndef CONTROLLERS_KUBELET_VOLUME_VOLUMES_H
+#define CONTROLLERS_KUBELET_VOLUME_VOLUMES_H
+
+#include "api/kube/object/val.h"
+#include "api/task/task.h"
+
+struct kubelet;
+
+void node_volumes_start(struct kubelet *k);
+/* End the calls to CSI drivers. */
+void node_volumes_stop(struct kubelet *k);
+void node_volumes_destroy(struct kubelet *k);
+/* The Node has changed, so a volume may have been attached. */
+void node_volumes_see_node(struct kubelet *k, const struct val *before, const struct val *after);
+
+/* ROOT/pods/UID. */
+const char *node_pod_dir(const struct kubelet *k, struct arena *a, const char *uid);
+
+/* Make the pod's directory, and set up or refresh each volume that a container uses. Call it before
+ * the sandbox, for a pod found running, after each change of the pod and on pods_wake.
+ * A failure records FailedMount and schedules pods_wake. Image volumes are skipped. */
+const char *node_volumes_set_up(struct kubelet *k, struct task *task, struct arena *a,
+                                const struct val *pod);
+
+struct volume_use {
+    const char *volume;    /* its name */
+    const char *container; /* its name */
+    size_t index;          /* in volumeMounts */
+    const char *sub_path;  /* subPath, or subPathExpr expanded; may be "" */
+};
+struct volume_place {
+    const char *host_path; /* for volumeDevices: of the device */
+    bool read_only;        /* the volume demands it */
+    bool relabel;          /* for SELinux */
+};
+/* Where the runtime finds one of a container's volumeMounts or volumeDevices. */
+const char *node_volumes_place(struct kubelet *k, struct task *task, struct arena *a,
+                               const struct val *pod, const struct volume_use *use,
+                               struct volume_place *out);
+
+/* Unmount and remove the volumes of a pod whose containers have ended for good. It needs only the
+ * disk, so it also serves for unknown pods. With `whole` the pod's directory goes too. */
+const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct arena *a,
+                                   const char *uid, bool whole);
+
+/* The Node's status.volumesInUse. */
+struct val *node_volumes_in_use(const struct kubelet *k, struct arena *a);
+/* A map of the volumes that are set up. Each has "path", and perhaps "claim" and "own". */
+struct val *node_volumes_of(const struct kubelet *k, struct arena *a, const char *uid);
+/* A map from name to path of the volumes whose content belongs to the pod. It is read from the
+ * disk, so it includes those that a restarted kubelet has not set up again. */
+struct val *node_volumes_on_disk(const struct kubelet *k, struct arena *a, const char *uid);
+
+#endif

@@ -1,0 +1,75 @@
+/* test_cgroups.c - cgroup v2 on a folder of plain files, and systemd's names. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "controllers/kubelet/host/cgroup_limits.h"
+#include "controllers/kubelet/host/cgroups.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/kubelet.h"
+#include "tests/controllers/kubelet/host/scratch.h"
+
+static const char pod[] = "{metadata: {uid: a-b}, spec: {containers: ["
+                          "{resources: {requests: {cpu: '1'}, limits: {cpu: '1', memory: 1Mi}}},"
+                          "{resources: {limits: {cpu: 255m}}}]}}";
+
+static void v2_groups_are_limited_and_measured(void **state)
+{
+    static const char *const files[][2] = {
+        {"cgroup.subtree_control", "+cpu +memory +pids"},
+        {"kubepods/memory.max", "3000"},
+        {"kubepods/besteffort/cpu.weight", "1"},
+        {"kubepods/burstable/cpu.weight", "39"},
+        {"kubepods/burstable/cgroup.subtree_control", "+cpu +memory +pids"},
+        {"kubepods/burstable/poda-b/cpu.max", "125500 100000"},
+        {"kubepods/burstable/poda-b/memory.max", "max"},
+        {"kubepods/burstable/poda-b/pids.max", "50"},
+    };
+    struct arena *a = *state;
+    struct node_config settings = {.config =
+                                       yaml(a, "{podPidsLimit: 50, kubeReserved: {memory: 1k}}")};
+    struct node_facts facts = {
+        .cgroup_mount = ".", .cgroup_v2 = true, .capacity = yaml(a, "memory: 4k")};
+    struct kubelet k = {.settings = &settings, .facts = &facts};
+    assert_null(node_config_complete(a, settings.config, val_new_list(a)));
+    put_file(a, "cgroup.procs", "");
+    assert_null(cgroups_start(&k, NULL, a, "cgroupfs"));
+    assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, pod)));
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+        assert_string_equal(host_read(a, files[i][0]), files[i][1]);
+    }
+    assert_string_equal(kube_json_text(a, cgroups_pod_uids(&k, a)), "[\"a-b\"]");
+
+    put_file(a, "memory.stat", "inactive_anon 7\ninactive_file 20\nanon 100\nfile 50\n");
+    put_file(a, "cpu.stat", "usage_usec 5\n");
+    assert_int_equal(cgroups_usage(&k, a, "/").working_set_bytes, 130);
+    assert_int_equal(cgroups_usage(&k, a, "/").cpu_ns, 5000);
+    cgroups_destroy(&k);
+}
+
+static void slices_carry_their_parents_names(void **state)
+{
+    struct arena *a = *state;
+    struct cgroup_limits limits = cgroup_limits_of_pod(a, yaml(a, pod), 100000);
+    assert_string_equal(cgroup_slice_path(a, "/kubepods/poda-b"),
+                        "/kubepods.slice/kubepods-poda_b.slice");
+    assert_string_equal(cgroup_pod_uid(a, "kubepods-poda_b.slice"), "a-b");
+    assert_null(cgroup_pod_uid(a, "kubepods-burstable.slice"));
+    assert_string_equal(cgroup_properties(a, &limits, true),
+                        "CPUWeight=39 MemoryMax=infinity TasksMax=infinity "
+                        "CPUQuota=126% CPUQuotaPeriodSec=100000us");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(v2_groups_are_limited_and_measured, scratch_open,
+                                        scratch_close),
+        cmocka_unit_test_setup_teardown(slices_carry_their_parents_names, scratch_open,
+                                        scratch_close),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

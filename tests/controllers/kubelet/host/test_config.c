@@ -1,0 +1,138 @@
+/* test_config.c - KubeletConfiguration and the thresholds of eviction. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "controllers/kubelet/upkeep/thresholds.h"
+#include "tests/controllers/kubelet/host/scratch.h"
+
+static const char *load(struct arena *a, const char *fields, struct val **config)
+{
+    const char *text = str_printf(a,
+                                  "\xef\xbb\xbf{apiVersion: kubelet.config.k8s.io/v1beta1,\r\n"
+                                  "kind: KubeletConfiguration, %s}",
+                                  fields);
+    *config = val_new_map(a);
+    const char *fault = node_config_merge(a, *config, slice_str(text));
+    return fault != NULL ? fault : node_config_complete(a, *config, val_new_list(a));
+}
+
+static void fields_get_their_defaults(void **state)
+{
+    static const char *const rows[][3] = {
+        {"authentication: {x509: null}", "authentication.anonymous.enabled", "false"},
+        {"fileCheckFrequency: 0s, logging: {}, memorySwap: {}", "fileCheckFrequency", "\"20s\""},
+        {"port: 0", "port", "10250"},
+        {"healthzPort: 0", "healthzPort", "0"},
+        {"resolvConf: ''", "resolvConf", "\"\""},
+        {"evictionHard: {}", "evictionHard", "{}"},
+        {"evictionHard: {}, mergeDefaultEvictionSettings: true", "evictionHard", "100Mi"},
+        {"maxParallelImagePulls: 4", "serializeImagePulls", "false"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct val *config = NULL;
+        assert_null(load(*state, rows[i][0], &config));
+        const char *value = kube_json_text(*state, val_at(config, rows[i][1]));
+        assert_true(value[0] == '{' ? strstr(value, rows[i][2]) != NULL
+                                    : str_eq(value, rows[i][2]));
+    }
+}
+
+static void mistakes_are_named(void **state)
+{
+    static const char *const rows[][2] = {
+        {"authentication: {anonymus: {}}", "unknown field \"authentication.anonymus\""},
+        {"authorization.mode: Webhook", "unknown field"},
+        {"authorization: Webhook", "authorization must be a map"},
+        {"authorization: {mode: RBAC}", "one of Webhook,AlwaysAllow"},
+        {"enableServer: 'false'", "true or false"},
+        {"port: 65536", "between 1 and 65535"},
+        {"fileCheckFrequency: -1s", "a duration"},
+        {"clusterDNS: [dns]", "no IP address"},
+        {"cpuManagerPolicy: static", "only the default"},
+        {"kubeReserved: {memory: much}", "cannot reserve"},
+        {"evictionHard: {memory.free: 1Gi}", "unknown signal"},
+        {"evictionHard: {memory.available: nan%}", "a percentage"},
+        {"evictionSoft: {memory.available: 1Gi}", "needs a duration"},
+        {"kind: Pod", "expected kind"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct val *config = NULL;
+        const char *fault = load(*state, rows[i][0], &config);
+        if (fault == NULL || strstr(fault, rows[i][1]) == NULL) {
+            fail_msg("%s: %s", rows[i][0], fault != NULL ? fault : "accepted");
+        }
+    }
+}
+
+static void every_signal_goes_from_pressure_to_relief(void **state)
+{
+    static const struct {
+        const char *claim;
+        uint64_t at_s;
+        int64_t available;
+        bool pressure;
+        const char *action;
+    } rows[] = {
+        {"the limit itself is enough", 0, 500, false, ""},
+        {"a soft limit waits", 10, 499, true, ""},
+        {"the condition lingers", 20, 500, true, ""},
+        {"the grace period begins again", 50, 499, true, ""},
+        {"it ends", 80, 499, true, "soft"},
+        {"the minimum is reclaimed", 90, 549, true, "soft"},
+        {"and no more", 100, 550, true, ""},
+        {"the condition ends", 390, 500, false, ""},
+        {"a hard limit does not wait", 400, 99, true, "hard"},
+    };
+    for (size_t signal = 0; signal < N_SIGNALS; signal++) {
+        const char *name = eviction_signals[signal].name;
+        struct val *config = NULL;
+        assert_null(load(*state,
+                         str_printf(*state,
+                                    "evictionHard: {%s: '100'}, evictionSoft: {%s: 50%%}, "
+                                    "evictionSoftGracePeriod: {%s: 30s}, "
+                                    "evictionMinimumReclaim: {%s: '50'}",
+                                    name, name, name, name),
+                         &config));
+        struct thresholds t = thresholds_of(config);
+        for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+            struct signal_level levels[N_SIGNALS] = {0};
+            bool pressure[N_PRESSURES];
+            levels[signal] = (struct signal_level){rows[i].available, 1000};
+            const struct threshold *met =
+                thresholds_step(&t, levels, rows[i].at_s * 1000, pressure);
+            const char *action = met != NULL && met->hard ? "hard" : "soft";
+            if (pressure[eviction_signals[signal].pressure] != rows[i].pressure ||
+                !str_eq(met != NULL ? action : "", rows[i].action)) {
+                fail_msg("%s: %s", name, rows[i].claim);
+            }
+        }
+    }
+}
+
+static void excess_counts_before_priority(void **state)
+{
+    (void)state;
+    static const struct eviction_candidate order[] = {
+        {NULL, 0, 9}, {NULL, 0, 1}, {NULL, 5, 99}, {NULL, -1, -9}, {NULL, 0, 0}};
+    for (size_t i = 0; i < ARRAY_LEN(order); i++) {
+        for (size_t j = 0; j < ARRAY_LEN(order); j++) {
+            assert_int_equal(eviction_precedes(order[i], order[j]), i < j);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(fields_get_their_defaults, scratch_open, scratch_close),
+        cmocka_unit_test_setup_teardown(mistakes_are_named, scratch_open, scratch_close),
+        cmocka_unit_test_setup_teardown(every_signal_goes_from_pressure_to_relief, scratch_open,
+                                        scratch_close),
+        cmocka_unit_test_setup_teardown(excess_counts_before_priority, scratch_open, scratch_close),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

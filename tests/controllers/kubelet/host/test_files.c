@@ -1,0 +1,143 @@
+/* test_files.c - snapshots, sub-paths, trees and logs on a real disk. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "controllers/kubelet/serve/log_reader.h"
+#include "controllers/kubelet/volume/snapshot.h"
+#include "controllers/kubelet/volume/sub_path.h"
+#include "tests/controllers/kubelet/host/scratch.h"
+
+static const char *snapshot(struct arena *a, const char *content)
+{
+    struct val *files = val_new_list(a);
+    VAL_EACH (entry, yaml(a, content)) {
+        struct val *file = val_push(files, yaml(a, "mode: 0666"));
+        val_set_str(a, file, "path", entry->key);
+        val_set_str(a, file, "data", entry->string);
+    }
+    return volume_snapshot_write(a, ".", files, -1, 0);
+}
+
+static const char *listing(struct arena *a)
+{
+    return kube_json_text(a, host_list(a, "."));
+}
+
+static void a_snapshot_changes_wholly_or_not_at_all(void **state)
+{
+    struct arena *a = *state;
+    assert_null(snapshot(a, "{a: one, ./d//b: old, d/b: two}"));
+    const char *before = listing(a);
+    assert_null(snapshot(a, "{a: one, d/b: two}"));
+    for (const char *const *bad =
+             STRINGS("../a: x", "/a: x", "d/../a: x", "./..data: x", ".: x", "{a: x, a/b: x}");
+         *bad != NULL; bad++) {
+        assert_non_null(snapshot(a, *bad));
+    }
+    assert_string_equal(listing(a), before);
+    assert_string_equal(host_read(a, "d/b"), "two");
+
+    put_file(a, "..left_by_a_crash/a", "");
+    put_file(a, "mount-point", "");
+    assert_null(snapshot(a, "a: one"));
+    assert_true(str_ends(listing(a), "\",\"..data\",\"a\",\"mount-point\"]"));
+    assert_int_equal(host_list(a, ".")->len, 4);
+}
+
+static void a_sub_path_stays_in_its_volume(void **state)
+{
+    static const struct {
+        const char *path;
+        int error;
+    } rows[] = {
+        {"file", 0},
+        {".", 0},
+        {"new/./deep//er/", 0},
+        {"inside/more", 0},
+        {"up", EXDEV},
+        {"up/made", EXDEV},
+        {"absolute/made", EXDEV},
+        {"new/../file", EXDEV},
+        {"dangling", ENOTDIR},
+        {"file/below", ENOTDIR},
+        {"loop", ELOOP},
+    };
+    struct arena *a = *state;
+    char here[PATH_MAX];
+    put_file(a, "v/file", "");
+    assert_non_null(getcwd(here, sizeof(here)));
+    assert_false(chmod("v", 0777) || symlink("new", "v/inside") || symlink("..", "v/up") ||
+                 symlink(here, "v/absolute") || symlink("none", "v/dangling") ||
+                 symlink("loop", "v/loop"));
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        int fd = sub_path_open(a, "v", rows[i].path);
+        assert_int_equal(fd < 0 ? errno : 0, rows[i].error);
+        host_close(fd);
+    }
+    struct stat made;
+    assert_int_equal(stat("v/new/more", &made), 0);
+    assert_int_equal(made.st_mode, S_IFDIR | 0777);
+    assert_string_equal(listing(a), "[\"v\"]");
+}
+
+static void a_walk_follows_no_link_and_removes_any_depth(void **state)
+{
+    struct arena *a = *state;
+    put_file(a, "other/file", "kept");
+    put_file(a, "tree/file", "");
+    assert_false(symlink("../other", "tree/folder") || symlink("../other/file", "tree/link"));
+    assert_int_equal(host_tree_usage("tree").inodes, 4);
+    assert_null(host_share_tree(a, "tree", getgid(), false));
+    const char *deep = "tree";
+    for (int i = 0; i < 600; i++) {
+        deep = host_join(a, deep, "d");
+    }
+    put_file(a, deep, "");
+    assert_null(host_remove_tree(a, "tree"));
+    assert_string_equal(listing(a), "[\"other\"]");
+    struct stat other;
+    assert_int_equal(stat("other/file", &other), 0);
+    assert_int_equal(other.st_mode, S_IFREG | 0644);
+}
+
+static void a_log_gives_back_what_was_written(void **state)
+{
+    static const char log[] = "2026-01-01T00:00:00Z stdout F early\n"
+                              "2026-01-01T02:00:01.5+02:00 stdout P one \n"
+                              "no line of a log\n"
+                              "2026-01-01T00:00:02Z stdout F line\n"
+                              "2026-01-01T00:00:03Z stderr F \n";
+    struct arena *a = *state;
+    struct log_reader reader = {.timestamps = true, .since_us = INT64_C(1767225601000000)};
+    struct bytes out = {0};
+    log_reader_feed(&reader, slice_str(log), &out);
+    assert_string_equal(str_take_bytes(a, &out), "2026-01-01T02:00:01.500000000+02:00 one line\n"
+                                                 "2026-01-01T00:00:03.000000000Z \n");
+    put_file(a, "0.log", log);
+    assert_string_equal(container_log_tail(a, "0.log", 0, 99), "");
+    assert_string_equal(container_log_tail(a, "0.log", 2, 99), "line\n\n");
+    assert_string_equal(container_log_tail(a, "0.log", 80, 12), "y\none line\n\n");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_snapshot_changes_wholly_or_not_at_all, scratch_open,
+                                        scratch_close),
+        cmocka_unit_test_setup_teardown(a_sub_path_stays_in_its_volume, scratch_open,
+                                        scratch_close),
+        cmocka_unit_test_setup_teardown(a_walk_follows_no_link_and_removes_any_depth, scratch_open,
+                                        scratch_close),
+        cmocka_unit_test_setup_teardown(a_log_gives_back_what_was_written, scratch_open,
+                                        scratch_close),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,189 @@
+/* test_rules.c - the rules around the state machine that no scenario shows. */
+#include "controllers/kubelet/pod/admission.h"
+#include "controllers/kubelet/pod/environment.h"
+#include "controllers/kubelet/pod/image.h"
+#include "controllers/kubelet/pod/manifest.h"
+#include "tests/controllers/kubelet/pod/simulation.h"
+
+#define MANIFEST                                                                                   \
+    "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec:\n  containers: [{name: a, image: b}]\n"
+
+static int begin(void **state)
+{
+    *state = xarena_create(0);
+    return 0;
+}
+
+static int end(void **state)
+{
+    struct arena *a = *state;
+    arena_destroy(&a);
+    return 0;
+}
+
+static void credentials_go_only_to_their_registry(void **state)
+{
+    static const struct {
+        const char *key, *image;
+        bool applies;
+    } rows[] = {
+        {"https://index.docker.io/v1/", "nginx", true},
+        {"docker.io", "team/app:1", true},
+        {"docker.io", "r.example/app", false},
+        {"r.example", "r.example/a/b@sha256:0", true},
+        {"r.example", "r.example.org/a", false},
+        {"r.example", "r.example:5000/a", false},
+        {"*.example", "r.example/a", true},
+        {"*.example", "x.r.example/a", false},
+        {"r.example/team", "r.example/team/a", true},
+        {"r.example/team", "r.example/teams/a", false},
+        {"[::1]:5000", "[::1]:5000/a", true},
+        {"[::1]:5000", "[::2]:5000/a", false},
+    };
+    struct arena *a = *state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct val *list = val_new_list(a);
+        const char *file =
+            str_printf(a, "\xef\xbb\xbf{\"auths\":{\"%s\":{\"auth\":\"dTpwOnE=\"}}}", rows[i].key);
+        assert_true(pod_image_credentials(a, rows[i].image, slice_str(file), list));
+        assert_string_equal(val_str(list->first, "password"), rows[i].applies ? "p:q" : "");
+    }
+}
+
+static void only_an_image_without_a_version_gets_latest(void **state)
+{
+    static const char *const rows[][2] = {
+        {"r.example:5000/a", "r.example:5000/a:latest"},
+        {"a/b_c--d:V1.0", "a/b_c--d:V1.0"},
+        {"a//b", ""},
+        {"a\n", ""},
+        {"a@sha256:12", ""},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *reference = "";
+        pod_image_reference(*state, rows[i][0], &reference);
+        assert_string_equal(reference, rows[i][1]);
+    }
+}
+
+static void variables_that_double_are_refused(void **state)
+{
+    struct arena *a = *state;
+    struct val *container = sim_json(a, "{'env':[{'name':'A','value':'x'}]}");
+    for (int i = 0; i < 64; i++) {
+        val_push(val_get(container, "env"), sim_json(a, "{'name':'A','value':'$(A)$(A)'}"));
+    }
+    assert_string_equal(
+        pod_environment(a, NULL, container, &(struct environment_inputs){0}, val_new_map(a)),
+        POD_EXPANSION_FAULT);
+}
+
+static void a_sub_path_stays_in_its_volume(void **state)
+{
+    static const char *const refused[] = {"$(UP)/x", "x/$(UP)", "$(ROOT)", "$(UNKNOWN)",
+                                          "$(EMPTY)"};
+    struct arena *a = *state;
+    const struct val *variables = sim_json(a, "{'UP':'..','ROOT':'/x','EMPTY':''}");
+    const char *path = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
+        assert_non_null(pod_sub_path(
+            a, sim_json(a, str_printf(a, "{'subPathExpr':'%s'}", refused[i])), variables, &path));
+    }
+    assert_null(pod_sub_path(a, sim_json(a, "{'subPathExpr':'a$(UP)$$(UP)$('}"), variables, &path));
+    assert_string_equal(path, "a..$(UP)$(");
+}
+
+static void env_files_have_quoted_values(void **state)
+{
+    const char *value = NULL;
+    assert_null(pod_env_file_value(*state, "# c\r\n\r\nA='x\nK=y' # c\n K='$v'\r\n", "K", &value));
+    assert_string_equal(value, "$v");
+    assert_non_null(pod_env_file_value(*state, "K=v", "K", &value));
+    assert_non_null(pod_env_file_value(*state, "K='v", "K", &value));
+}
+
+static void run_as_non_root_needs_a_numeric_user(void **state)
+{
+    static const char *const images[] = {"{'uid':{'value':7}}", "{}", "{'uid':{}}",
+                                         "{'username':'web'}", "{'uid':{'value':4294967296}}"};
+    const struct val *pod = sim_json(*state, "{'spec':{'securityContext':{'runAsNonRoot':true}}}");
+    for (size_t i = 0; i < ARRAY_LEN(images); i++) {
+        assert_int_equal(pod_check_non_root(*state, pod, NULL, sim_json(*state, images[i])) == NULL,
+                         i == 0);
+    }
+}
+
+static void the_resolver_file_is_cut_to_its_limits(void **state)
+{
+    struct arena *a = *state;
+    struct pod_host host = sim_host(a);
+    struct sandbox_inputs in = {
+        .resolv_conf = "search old\r\nsearch a. b . # c\r\n\r\noptions ndots:1 rotate ndots:2\n"
+                       "nameserver ::1\nnameserver ::2\nnameserver ::3\nnameserver ::4",
+        .warnings = val_new_map(a)};
+    assert_true(
+        val_equal(pod_dns_config(a, &host, sim_json(a, "{'spec':{'dnsPolicy':'Default'}}"), &in),
+                  sim_json(a, "{'servers':['::1','::2','::3'],'searches':['a','b'],"
+                              "'options':['ndots:2','rotate']}")));
+    assert_true(val_has(in.warnings, "DNSConfigForming"));
+}
+
+static const struct val *sized(struct arena *a, int priority, const char *cpu)
+{
+    return sim_json(a, str_printf(a,
+                                  "{'spec':{'priority':%d,"
+                                  "'containers':[{'resources':{'requests':{'cpu':'%s'}}}]}}",
+                                  priority, cpu));
+}
+
+static void only_a_critical_pod_preempts_and_no_more_than_it_needs(void **state)
+{
+    struct arena *a = *state;
+    struct pod_host host = sim_host(a);
+    const struct val *pods[] = {sized(a, 9, "500m"), sized(a, 1, "500m"), sized(a, 0, "0"),
+                                sized(a, 2000000000, "1")};
+    struct objects others = {pods, ARRAY_LEN(pods)};
+    struct objects victims;
+    assert_string_equal(pod_check_fit(a, &host, sized(a, 10, "500m"), others, &victims).reason,
+                        "OutOfcpu");
+    assert_string_equal(pod_check_fit(a, &host, sized(a, 2000000000, "2"), others, &victims).reason,
+                        "OutOfcpu");
+    assert_null(pod_check_fit(a, &host, sized(a, 2000000000, "500m"), others, &victims).reason);
+    assert_int_equal(victims.n, 1);
+    assert_ptr_equal(victims.items[0], pods[1]);
+}
+
+static const char *uid_of(struct arena *a, const char *text)
+{
+    struct val *pod = NULL;
+    pod_from_manifest(a, slice_str(text), "node-1", &pod);
+    return meta_uid(pod);
+}
+
+static void a_manifests_uid_follows_its_content_alone(void **state)
+{
+    const char *uid = uid_of(*state, MANIFEST);
+    /* Another UID would restart static pods at an upgrade. */
+    assert_string_equal(uid, "d9192c02c68ab51dcf9f8191193f2cc4");
+    assert_true(pod_uid_is_own(*state, uid));
+    assert_string_equal(uid, uid_of(*state, "\xef\xbb\xbf# a comment\r\n\r\n" MANIFEST));
+    assert_string_not_equal(uid, uid_of(*state, MANIFEST "  hostPID: true\n"));
+    assert_string_equal("", uid_of(*state, MANIFEST "  serviceAccountName: a\n"));
+    assert_string_equal("", uid_of(*state, MANIFEST "  restartPolicy: Sometimes\n"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(credentials_go_only_to_their_registry),
+        cmocka_unit_test(only_an_image_without_a_version_gets_latest),
+        cmocka_unit_test(variables_that_double_are_refused),
+        cmocka_unit_test(a_sub_path_stays_in_its_volume),
+        cmocka_unit_test(env_files_have_quoted_values),
+        cmocka_unit_test(run_as_non_root_needs_a_numeric_user),
+        cmocka_unit_test(the_resolver_file_is_cut_to_its_limits),
+        cmocka_unit_test(only_a_critical_pod_preempts_and_no_more_than_it_needs),
+        cmocka_unit_test(a_manifests_uid_follows_its_content_alone),
+    };
+    return cmocka_run_group_tests(tests, begin, end);
+}
