@@ -33,7 +33,7 @@ target_sources(fuzz_jwt PRIVATE ${auth_sources})
 pintle_tests(DIR bench       DEPS pintle_base)
 target_sources(bench_test_histogram PRIVATE ${PROJECT_SOURCE_DIR}/bench/histogram.c)
 
-pintle_tests(DIR tools/migrate DEPS pintle_migrate)
+pintle_tests(DIR tools/lib/migrate DEPS pintle_migrate)
 pintle_fuzz(etcd_wal     DEPS pintle_migrate)
 pintle_fuzz(etcd_snap    DEPS pintle_migrate)
 pintle_tests(DIR tools/cli DEPS pintle_cli)

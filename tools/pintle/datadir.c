@@ -7,10 +7,10 @@
 #include "base/assert.h"
 #include "base/file_system.h"
 #include "base/mem.h"
-#include "tools/migrate/files.h"
-#include "tools/migrate/guard.h"
+#include "tools/lib/migrate/files.h"
+#include "tools/lib/migrate/guard.h"
 #include "tools/pintle/dirs.h"
-#include "tools/migrate/layout.h"
+#include "tools/lib/migrate/layout.h"
 #include "tools/pintle/takeover.h"
 #include "wal/repair.h"
 

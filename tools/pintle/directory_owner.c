@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "engine/engine_internal.h"
-#include "tools/migrate/etcd_member.h"
-#include "tools/migrate/layout.h"
+#include "tools/lib/migrate/etcd_member.h"
+#include "tools/lib/migrate/layout.h"
 #include "wal/read.h"
 #include "wal/repair.h"
 

@@ -11,7 +11,7 @@
 
 #include "engine/check.h"
 #include "raft/member/space.h"
-#include "tools/migrate/files.h"
+#include "tools/lib/migrate/files.h"
 #include "tools/pintle/heal_internal.h"
 
 static struct file_path full_path(const struct heal *h, const char *name)

@@ -1,5 +1,5 @@
 /* serve.c - the way up: services, listeners, member, threads. See server.h. */
-#include "tools/migrate/migrate.h"
+#include "tools/lib/migrate/migrate.h"
 #include "tools/pintle/server.h"
 
 #include <inttypes.h>
@@ -15,8 +15,8 @@
 #include "base/mem.h"
 #include "base/process.h"
 #include "engine/auth_password.h"
-#include "tools/backup/backup.h"
-#include "tools/migrate/layout.h"
+#include "tools/lib/backup/backup.h"
+#include "tools/lib/migrate/layout.h"
 #include "tools/pintle/claim_watch.h"
 #include "tools/pintle/sd_notify.h"
 #include "wal/repair.h"

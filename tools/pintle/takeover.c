@@ -2,8 +2,8 @@
 #include "tools/pintle/takeover.h"
 
 #include "engine/engine_internal.h"
-#include "tools/migrate/layout.h"
-#include "tools/migrate/migrate.h"
+#include "tools/lib/migrate/layout.h"
+#include "tools/lib/migrate/migrate.h"
 #include "tools/pintle/cluster.h"
 #include "wal/wal.h"
 

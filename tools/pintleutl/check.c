@@ -3,12 +3,12 @@
 
 #include "engine/check.h"
 #include "engine/engine_internal.h"
-#include "tools/backup/archive.h"
-#include "tools/backup/folder.h"
-#include "tools/backup/label.h"
-#include "tools/migrate/guard.h"
-#include "tools/migrate/layout.h"
-#include "tools/migrate/own_member.h"
+#include "tools/lib/backup/archive.h"
+#include "tools/lib/backup/folder.h"
+#include "tools/lib/backup/label.h"
+#include "tools/lib/migrate/guard.h"
+#include "tools/lib/migrate/layout.h"
+#include "tools/lib/migrate/own_member.h"
 #include "tools/pintleutl/utl.h"
 #include "wal/read.h"
 

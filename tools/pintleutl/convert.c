@@ -1,6 +1,6 @@
-/* convert.c - `import` and `export`: their flags and exit codes. tools/migrate does the work. */
-#include "tools/migrate/layout.h"
-#include "tools/migrate/migrate.h"
+/* convert.c - `import` and `export`: their flags and exit codes. tools/lib/migrate does the work. */
+#include "tools/lib/migrate/layout.h"
+#include "tools/lib/migrate/migrate.h"
 #include "tools/pintleutl/utl.h"
 
 const struct flag import_flags[] = {

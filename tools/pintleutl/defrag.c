@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "tools/cli/text.h"
-#include "tools/migrate/layout.h"
+#include "tools/lib/migrate/layout.h"
 #include "tools/pintleutl/store.h"
 #include "tools/pintleutl/utl.h"
 

@@ -3,10 +3,10 @@
 
 #include "engine/engine_internal.h"
 #include "tools/cli/text.h"
-#include "tools/migrate/fields.h"
-#include "tools/migrate/files.h"
-#include "tools/migrate/layout.h"
-#include "tools/migrate/store_file.h"
+#include "tools/lib/migrate/fields.h"
+#include "tools/lib/migrate/files.h"
+#include "tools/lib/migrate/layout.h"
+#include "tools/lib/migrate/store_file.h"
 #include "tools/pintleutl/utl.h"
 
 const struct flag dump_store_flags[] = {

@@ -13,9 +13,9 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "tools/backup/archive.h"
-#include "tools/backup/catalog.h"
-#include "tools/migrate/replay.h"
+#include "tools/lib/backup/archive.h"
+#include "tools/lib/backup/catalog.h"
+#include "tools/lib/migrate/replay.h"
 #include "wal/dir.h"
 
 #define LATEST INT64_MAX

@@ -7,7 +7,7 @@
 #define TOOLS_PINTLEUTL_STORE_H
 
 #include "engine/backend.h"
-#include "tools/migrate/files.h"
+#include "tools/lib/migrate/files.h"
 #include "tools/pintleutl/utl.h"
 
 /* The folder of our store that `path` means: a data directory, the folder itself, or the file in

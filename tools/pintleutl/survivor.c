@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "engine/engine_internal.h"
-#include "tools/migrate/layout.h"
-#include "tools/migrate/migrate.h"
-#include "tools/migrate/replay.h"
+#include "tools/lib/migrate/layout.h"
+#include "tools/lib/migrate/migrate.h"
+#include "tools/lib/migrate/replay.h"
 
 static enum err describe(struct survivor *s, struct engine *engine, struct err_ctx *ec)
 {

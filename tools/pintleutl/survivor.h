@@ -8,7 +8,7 @@
 #ifndef TOOLS_PINTLEUTL_SURVIVOR_H
 #define TOOLS_PINTLEUTL_SURVIVOR_H
 
-#include "tools/migrate/own_member.h"
+#include "tools/lib/migrate/own_member.h"
 
 /* Of a log's last entry. The higher term is fresher, then the higher index (Raft, 5.4.1). */
 struct log_end {

@@ -1,0 +1,41 @@
+/* backup.h - scheduled snapshots, and the archive of the log between them.
+ *
+ * What        A thread writes a snapshot whenever one is due. With an archive, it also appends the
+ *             applied entries to that snapshot's log once a second.
+ * Callers     tools/pintle/serve.c. All but backup_create accept NULL, which is "no schedule".
+ * Thread      main, except backup_applied.
+ * Invariants  The member never waits for a backup, and a failed backup never stops it. Entries that
+ *             cannot be archived leave a gap, and an extra snapshot then begins a new log.
+ * Manual      docs/backup.md
+ */
+#ifndef TOOLS_LIB_BACKUP_BACKUP_H
+#define TOOLS_LIB_BACKUP_BACKUP_H
+
+#include "raft/member/member.h"
+#include "tools/lib/backup/folder.h"
+
+struct backup; /* opaque */
+
+/* Everything is borrowed until backup_destroy. */
+struct backup_config {
+    const char *schedule; /* a duration or a cron expression; "": none */
+    struct backup_folder folder;
+    const char *store_dir; /* of the member; may be NULL */
+    bool archives_log;
+    struct logger *log;
+    struct metrics *metrics;
+};
+
+/* *out is NULL without a schedule. ERR_INVALID names the flag that is wrong. */
+MUST_CHECK enum err backup_create(const struct backup_config *config, struct backup **out,
+                                  struct err_ctx *ec);
+/* Once the member serves. */
+void backup_start(struct backup *b, struct member *member);
+/* Member loop, for each entry. */
+void backup_applied(struct backup *b, const struct raft_entry *entry);
+/* After member_stop: give up a snapshot under way, and archive the last entries. */
+void backup_stop(struct backup *b);
+/* After member_close. */
+void backup_destroy(struct backup **b);
+
+#endif

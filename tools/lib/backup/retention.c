@@ -1,0 +1,277 @@
+/* retention.c - see retention.h.
+ *
+ * A history's name is not enough to tell whose a backup is. A cluster with etcd members has none,
+ * and a store that is reset to an earlier image of its disk keeps its name. So a member notes its
+ * series beside its store, and begins a new one when the folder shows that the store went back.
+ */
+#include "tools/lib/backup/retention.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/random.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "engine/history_name.h"
+#include "tools/lib/backup/archive.h"
+
+#define SERIES_FILE "BACKUP-SERIES"
+#define SERIES_TEXT_BYTES 18u
+
+/* --- the series --- */
+
+static uint64_t noted_series(const struct retention *r)
+{
+    struct bytes text = {0};
+    bool found = r->store_dir != NULL &&
+                 vfs_read_file(vfs_real(), files_join(r->store_dir, SERIES_FILE).text,
+                               SERIES_TEXT_BYTES, &text, NULL) == OK;
+    bytes_add(&text, "", 1);
+    uint64_t series = found ? strtoull((const char *)text.data, NULL, 16) : 0;
+    bytes_deinit(&text);
+    return series;
+}
+
+static void note_series(const struct retention *r)
+{
+    char text[SERIES_TEXT_BYTES];
+    (void)snprintf(text, sizeof(text), "%016" PRIx64 "\n", r->series);
+    struct err_ctx ec = {{0}};
+    if (r->store_dir != NULL &&
+        vfs_write_file(vfs_real(), files_join(r->store_dir, SERIES_FILE).text, slice_str(text),
+                       &ec) != OK) {
+        log_warn(r->log, "failed to note the series of backups", F_STR("error", ec.text));
+    }
+}
+
+static bool is_ahead(const struct retention *r, const struct backup_label *label)
+{
+    return label->index > r->start_index || label->revision > r->start_revision;
+}
+
+/* The name of a founding or a restore is there before the first backup, so only a history that was
+ * named late can have backups without a name. */
+static bool fits_history(const struct retention *r, const struct backup_label *label)
+{
+    struct history own = engine_history_name(r->engine);
+    return label->history == own.name ||
+           (label->history == 0 && own.origin == HISTORY_ORIGIN_UNKNOWN);
+}
+
+/* A member that lost its directory and rejoined goes on with the last series of its history. */
+static void choose_series(struct retention *r)
+{
+    const struct catalog *c = &r->catalog;
+    uint64_t noted = noted_series(r);
+    r->series = noted;
+    for (size_t i = c->n; r->series == 0 && i-- > 0;) {
+        const struct backup_label *label = &c->entries[i].label;
+        r->series = label->history != 0 && fits_history(r, label) ? label->series : 0;
+    }
+    for (size_t i = 0; i < c->n; i++) {
+        const struct backup_label *label = &c->entries[i].label;
+        if (label->series == r->series && (is_ahead(r, label) || !fits_history(r, label))) {
+            r->series = 0;
+        }
+    }
+    while (r->series == 0) {
+        ASSERT(getrandom(&r->series, sizeof(r->series), 0) == sizeof(r->series));
+    }
+    if (r->series != noted) {
+        note_series(r);
+    }
+}
+
+/* --- judging --- */
+
+static bool is_sound(struct retention *r, struct catalog_entry *entry)
+{
+    struct err_ctx ec = {{0}};
+    bool was_unread = entry->health == BACKUP_UNREAD;
+    bool sound = catalog_check(&r->catalog, entry, &ec);
+    if (was_unread && entry->health == BACKUP_DAMAGED && entry->file.st_size > 0) {
+        log_warn(r->log, "a backup is damaged and does not count towards the retention",
+                 F_STR("path", backup_file(entry->stem, ARCHIVE_SNAPSHOT).text),
+                 F_STR("error", ec.text));
+    }
+    return sound;
+}
+
+static bool is_own(struct retention *r, struct catalog_entry *entry)
+{
+    const struct backup_label *label = &entry->label;
+    if (label->series == 0 && !is_sound(r, entry)) {
+        return false;
+    }
+    if (!fits_history(r, label)) {
+        return false;
+    }
+    if (label->series == r->series) { /* unless a clone of this member is ahead of it */
+        return label->index <= engine_applied_index(r->engine) &&
+               label->revision <= engine_revision(r->engine);
+    }
+    return catalog_is_ancestor(&r->catalog, entry, r->engine);
+}
+
+static void warn_of_others(struct retention *r)
+{
+    size_t n_others = 0;
+    const struct catalog_entry *latest = NULL;
+    for (size_t i = 0; i < r->catalog.n; i++) {
+        struct catalog_entry *entry = &r->catalog.entries[i];
+        if (!is_own(r, entry) && entry->label.revision > 0) {
+            n_others++;
+            latest =
+                latest == NULL || entry->label.revision >= latest->label.revision ? entry : latest;
+        }
+    }
+    if (latest == NULL || r->has_warned) {
+        return;
+    }
+    r->has_warned = true;
+    const char *what =
+        latest->label.revision > r->start_revision
+            ? "the backup directory holds later revisions than the store; if this is not a "
+              "restore, check that the data volume is mounted; these backups are kept"
+        : fits_history(r, &latest->label)
+            ? "the backup directory holds backups that may be of another history; they are kept "
+              "until you remove them"
+            : "the backup directory holds backups of another history; they are kept until you "
+              "remove them";
+    log_warn(r->log, what, F_UINT("backups", n_others),
+             F_STR("latest", backup_file(latest->stem, ARCHIVE_SNAPSHOT).text),
+             F_INT("backup-revision", latest->label.revision),
+             F_HEX("backup-history", latest->label.history),
+             F_INT("store-revision", r->start_revision),
+             F_HEX("store-history", engine_history_name(r->engine).name));
+}
+
+/* A folder that cannot be listed looks empty, so nothing is removed from it. */
+static void refresh(struct retention *r)
+{
+    if (catalog_refresh(&r->catalog, r->folder->member, NULL) == OK && r->catalog.n > 0) {
+        uint64_t last = r->catalog.entries[r->catalog.n - 1].label.sequence;
+        r->sequence = last > r->sequence ? last : r->sequence;
+    }
+}
+
+/* Afterwards, is_own reads no file and the order is final. */
+static void judge(struct retention *r)
+{
+    warn_of_others(r);
+    catalog_sort(&r->catalog);
+}
+
+/* --- removing --- */
+
+static uint64_t bytes_of(const struct catalog_entry *entry)
+{
+    struct stat log;
+    bool has_log = stat(backup_file(entry->stem, ARCHIVE_LOG).text, &log) == 0;
+    return (uint64_t)entry->file.st_size + (has_log ? (uint64_t)log.st_size : 0);
+}
+
+static void remove_backup(const struct catalog_entry *entry)
+{
+    files_remove(backup_file(entry->stem, ARCHIVE_LOG).text);
+    files_remove(backup_file(entry->stem, ARCHIVE_SNAPSHOT).text);
+}
+
+void retention_open(struct retention *r, struct packed_pace pace)
+{
+    r->catalog = (struct catalog){.path = r->folder->path, .pace = pace};
+    refresh(r);
+    choose_series(r);
+    judge(r);
+}
+
+struct backup_label retention_next_label(struct retention *r)
+{
+    refresh(r);
+    struct history history = engine_history_name(r->engine);
+    return (struct backup_label){.series = r->series,
+                                 .sequence = ++r->sequence,
+                                 .history = history.name,
+                                 .index = engine_applied_index(r->engine),
+                                 .revision = engine_revision(r->engine),
+                                 .named_late = history.origin == HISTORY_ORIGIN_UNKNOWN};
+}
+
+void retention_prune(struct retention *r, const char *stem)
+{
+    backup_drop_unfinished(r->folder);
+    uint64_t limit = r->folder->retention;
+    if (limit == 0) {
+        return;
+    }
+    refresh(r);
+    judge(r);
+    uint64_t n_scheduled = 0;
+    uint64_t n_extra = 0;
+    for (size_t i = r->catalog.n; i-- > 0;) {
+        struct catalog_entry *entry = &r->catalog.entries[i];
+        bool is_new = strcmp(entry->stem, stem) == 0;
+        bool extra = entry->name.is_extra;
+        entry->health = is_new ? BACKUP_SOUND : entry->health;
+        if (!is_own(r, entry)) {
+            continue;
+        }
+        if (!is_new && (n_scheduled >= limit || (extra && n_extra >= limit))) {
+            remove_backup(entry);
+        } else if (is_sound(r, entry)) {
+            n_scheduled += !extra;
+            n_extra += extra;
+        }
+    }
+}
+
+/* Marks all own backups behind the newest sound ones, except the last sound scheduled one. */
+static uint64_t mark_spare(struct retention *r, bool *is_spare)
+{
+    uint64_t bytes = 0;
+    size_t n_sound = 0;
+    bool has_scheduled = false;
+    for (size_t i = r->catalog.n; i-- > 0;) {
+        struct catalog_entry *entry = &r->catalog.entries[i];
+        if (!is_own(r, entry)) {
+            continue;
+        }
+        bool is_needed = n_sound < RETENTION_SOUND_MIN || (!has_scheduled && !entry->name.is_extra);
+        if (!is_needed) {
+            is_spare[i] = true;
+            bytes += bytes_of(entry);
+        } else if (is_sound(r, entry)) {
+            n_sound++;
+            has_scheduled = has_scheduled || !entry->name.is_extra;
+        }
+    }
+    return bytes;
+}
+
+bool retention_make_room(struct retention *r, uint64_t bytes)
+{
+    if (r->folder->retention == 0) {
+        return false;
+    }
+    refresh(r);
+    judge(r);
+    bool *is_spare = xcalloc(r->catalog.n + 1, sizeof(*is_spare));
+    bool is_enough = mark_spare(r, is_spare) >= bytes;
+    uint64_t freed = 0;
+    for (size_t i = 0; is_enough && freed < bytes && i < r->catalog.n; i++) {
+        const struct catalog_entry *entry = &r->catalog.entries[i];
+        if (is_spare[i]) {
+            freed += bytes_of(entry);
+            remove_backup(entry);
+            log_warn(r->log, "removed a backup early to make room for the next",
+                     F_STR("path", backup_file(entry->stem, ARCHIVE_SNAPSHOT).text));
+        }
+    }
+    free(is_spare);
+    return is_enough;
+}
+
+void retention_close(struct retention *r)
+{
+    catalog_deinit(&r->catalog);
+}

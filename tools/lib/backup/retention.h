@@ -1,0 +1,44 @@
+/* retention.h - which backups in the folder are this store's, and which of those may go.
+ *
+ * What        A backup is the store's own if its label names the store's series and history, or if
+ *             the store is shown to descend from it. All others are kept, and reported once.
+ * Callers     backup.c.
+ * Thread      the backup's.
+ * Invariants  Only own backups are removed, and only sound ones count as kept. Backups outside the
+ *             schedule are counted apart, so that restarts cannot push the scheduled ones out.
+ */
+#ifndef TOOLS_LIB_BACKUP_RETENTION_H
+#define TOOLS_LIB_BACKUP_RETENTION_H
+
+#include "base/log.h"
+#include "tools/lib/backup/catalog.h"
+
+#define RETENTION_SOUND_MIN 2u /* backups that stay however short the disk is */
+
+/* Set the first group in a zeroed struct. Everything in it is borrowed. */
+struct retention {
+    const struct backup_folder *folder;
+    const char *store_dir; /* where the series is noted; NULL: nowhere */
+    struct logger *log;
+    struct engine *engine;
+    uint64_t start_index; /* where the store stood when the member began to serve */
+    int64_t start_revision;
+
+    struct catalog catalog;
+    uint64_t series, sequence;
+    bool has_warned;
+};
+
+/* Look at the folder, choose the series, and warn of backups that are not the store's. */
+void retention_open(struct retention *r, struct packed_pace pace);
+/* The label of the next backup, with the store's present position. */
+struct backup_label retention_next_label(struct retention *r);
+/* The backup `stem` was just written. Remove those beyond the retention. */
+void retention_prune(struct retention *r, const char *stem);
+/* Remove the oldest backups until `bytes` are freed. If that would leave fewer than
+ * RETENTION_SOUND_MIN, or if all are to be kept, remove none and return false. */
+bool retention_make_room(struct retention *r, uint64_t bytes);
+/* Accepts a zeroed struct. */
+void retention_close(struct retention *r);
+
+#endif

@@ -1,0 +1,26 @@
+/* guard.h - files that stop etcd from starting an empty cluster over Pintle's data.
+ *
+ * What        member/snap/db links to our store, which etcd refuses before it writes anything.
+ *             A file ending in .wal keeps etcd from replacing the log directory if that link is
+ *             gone. etcd logs the names of files that it does not know, so the names say what to do.
+ * Callers     tools/pintle/datadir.c; restore and import.
+ * Thread      any, with the data directory locked.
+ * Format      docs/data-format.md
+ */
+#ifndef TOOLS_LIB_MIGRATE_GUARD_H
+#define TOOLS_LIB_MIGRATE_GUARD_H
+
+#include "base/err.h"
+#include "base/log.h"
+
+/* Whether `db` in `snap_dir` is etcd's. Then guard_store must not be called. */
+bool guard_finds_etcd_store(const char *snap_dir);
+/* Make `db` in `snap_dir` a link to the store. A script may have left a copy of our store under
+ * that name: it becomes the store if there is no other. */
+MUST_CHECK enum err guard_store(const char *snap_dir, struct logger *log, struct err_ctx *ec);
+/* Put the guard into the log directory, unless it is there. */
+MUST_CHECK enum err guard_log(const char *wal_dir, struct err_ctx *ec);
+/* Put the notice into the data directory, unless it is there. */
+MUST_CHECK enum err guard_notice(const char *data_dir, struct err_ctx *ec);
+
+#endif

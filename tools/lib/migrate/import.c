@@ -1,0 +1,158 @@
+/* import.c - etcd's data directory becomes ours, in place; see migrate.h. */
+#include "base/assert.h"
+#include "tools/lib/migrate/etcd_member.h"
+#include "tools/lib/migrate/guard.h"
+#include "tools/lib/migrate/layout.h"
+#include "tools/lib/migrate/migrate.h"
+#include "wal/note.h"
+
+#define BATCH_ENTRIES 1024u
+#define BATCH_BYTES (8u << 20)
+
+/* Append a batch of entries from *next on. */
+static enum err copy_entries(struct etcd_wal *from, uint64_t *next, struct wal *to,
+                             struct err_ctx *ec)
+{
+    struct wal_entry entries[BATCH_ENTRIES];
+    struct wal_batch batch = {.entries = entries};
+    size_t n_bytes = 0;
+    enum err e = OK;
+    while (e == OK && *next <= etcd_wal_last(from) && batch.n_entries < BATCH_ENTRIES &&
+           n_bytes < BATCH_BYTES) {
+        const struct etcd_wal_entry *entry = etcd_wal_at(from, *next);
+        struct slice data = {0};
+        e = etcd_wal_data(from, entry, &data, ec);
+        entries[batch.n_entries++] =
+            (struct wal_entry){(*next)++, entry->term, entry->type, buf_copy(data)};
+        n_bytes += data.len;
+    }
+    e = e == OK ? wal_append(to, &batch, NULL, ec) : e;
+    for (size_t i = 0; i < batch.n_entries; i++) {
+        buf_unref(&entries[i].data);
+    }
+    return e;
+}
+
+/* etcd writes term and commit index behind the entries, so a crash may leave them older. */
+static struct wal_hard_state settled_state(const struct etcd_member *etcd)
+{
+    struct wal_hard_state state = etcd->log.state;
+    const struct etcd_wal_entry *last = etcd_wal_at(&etcd->log, etcd_wal_last(&etcd->log));
+    uint64_t term = last != NULL ? last->term : etcd->applied_term;
+    if (state.term < term) {
+        state.term = term;
+        state.vote = 0;
+    }
+    state.commit = state.commit < etcd->applied ? etcd->applied : state.commit;
+    return state;
+}
+
+static enum err write_log(struct etcd_member *etcd, const char *dir, struct err_ctx *ec)
+{
+    struct wal_config config = {
+        .vfs = vfs_real(), .dir = dir, .segment_bytes = WAL_SEGMENT_BYTES_DEFAULT};
+    struct wal *log = NULL;
+    uint64_t next = etcd->applied + 1;
+    enum err e = wal_create(&config, etcd->log.id, next, &log, ec);
+    while (e == OK && next <= etcd_wal_last(&etcd->log)) {
+        e = copy_entries(&etcd->log, &next, log, ec);
+    }
+    struct wal_batch batch = {.has_hard_state = true, .hard_state = settled_state(etcd)};
+    e = e == OK ? wal_append(log, &batch, NULL, ec) : e;
+    wal_close(&log);
+    /* etcd keeps no name, so named members must not take this one for a stranger. */
+    const uint64_t mixed[WAL_NOTE_HISTORY_NUMBERS] = {0, 0, true};
+    return e == OK ? wal_note_write(vfs_real(), dir, WAL_NOTE_HISTORY, mixed, ARRAY_LEN(mixed), ec)
+                   : e;
+}
+
+static enum err convert(const struct migration *m, struct etcd_member *etcd, struct err_ctx *ec)
+{
+    if (etcd->has_v2_keys && !m->drop_v2_keys) {
+        return err_set(ec, ERR_UNSUPPORTED,
+                       "it holds keys of the v2 API, which Pintle does not serve; to leave them "
+                       "behind, run `pintleutl import --drop-v2-keys`");
+    }
+    log_info(m->log, "importing the data directory of etcd", F_STR("data-dir", m->data_dir),
+             F_HEX("cluster-id", etcd->log.id.cluster_id),
+             F_HEX("local-member-id", etcd->log.id.member_id),
+             F_UINT("consistent-index", etcd->applied),
+             F_UINT("last-index", etcd_wal_last(&etcd->log)), F_BOOL("torn-write", etcd->log.torn));
+    struct member_swap swap;
+    enum err e = swap_open(&swap, m->data_dir, m->wal_dir, ec);
+    e = e == OK ? swap_begin(&swap, ec) : e;
+    e = e == OK ? store_file_write_lmdb(&etcd->store, swap.next.snap.text, 0, ec) : e;
+    e = e == OK ? guard_store(swap.next.snap.text, m->log, ec) : e;
+    e = e == OK ? write_log(etcd, swap.next.wal.text, ec) : e;
+    e = e == OK ? swap_commit(&swap, LAYOUT_KEPT_ETCD, ec) : e;
+    if (e == OK) {
+        log_info(m->log, "imported the data directory of etcd; pintleutl export converts it back",
+                 F_STR("original-store", swap.kept.snap.text),
+                 F_STR("original-log", swap.kept.wal.text));
+    }
+    swap_close(&swap);
+    return e;
+}
+
+/* OK: there is a whole member of etcd and nothing else. ERR_END: there is nothing of etcd. */
+static enum err find_etcd(const struct member_dirs *dirs, struct err_ctx *ec)
+{
+    bool ours = false;
+    bool has_log = wal_exists(vfs_real(), dirs->wal.text, &ours, NULL) == ERR_FOREIGN;
+    bool has_store = guard_finds_etcd_store(dirs->snap.text);
+    if (!has_log && !has_store) {
+        return ERR_END;
+    }
+    if (files_exist(files_join(dirs->snap.text, LAYOUT_STORE).text)) {
+        return err_set(ec, ERR_FOREIGN,
+                       "it holds files of both etcd and Pintle (" LAYOUT_SNAP "/" LAYOUT_STORE ")");
+    }
+    if (!has_log) {
+        return err_set(ec, ERR_FOREIGN,
+                       "it holds the store of an etcd server but no log (is --wal-dir missing?)");
+    }
+    return has_store ? OK
+                     : err_set(ec, ERR_FOREIGN, "it holds the log of an etcd server but no db");
+}
+
+static enum err explain(const struct migration *m, enum err e, struct err_ctx *ec)
+{
+    struct err_ctx cause = *ec;
+    const char *advice = "";
+    if (e == ERR_CORRUPT || e == ERR_FOREIGN || e == ERR_NOT_FOUND) {
+        advice = "; run `pintleutl snapshot restore` on a saved snapshot, or on the store file "
+                 "in " LAYOUT_SNAP " with --skip-hash-check";
+    } else if (e == ERR_NO_DISK) {
+        advice = "; the import needs room for a second copy of the store";
+    }
+    return err_set(ec, e, "cannot take over %s: %s%s", m->data_dir, cause.text, advice);
+}
+
+enum err migrate_import(const struct migration *m, struct err_ctx *ec)
+{
+    enum err e = OK;
+    if (swap_is_pending(m->data_dir)) {
+        struct member_swap swap;
+        e = swap_open(&swap, m->data_dir, m->wal_dir, ec);
+        swap_close(&swap);
+    }
+    struct member_dirs dirs;
+    member_dirs_init(&dirs, m->data_dir, m->wal_dir);
+    e = e == OK ? find_etcd(&dirs, ec) : e;
+    if (e == ERR_END) {
+        return OK;
+    }
+    if (e == OK) {
+        struct etcd_member etcd;
+        e = etcd_member_open(&dirs, &etcd, ec);
+        e = e == OK ? convert(m, &etcd, ec) : e;
+        etcd_member_close(&etcd);
+    }
+    return e == OK ? OK : explain(m, e, ec);
+}
+
+bool migrate_keeps_original(const char *data_dir)
+{
+    return files_exist(files_join(data_dir, LAYOUT_KEPT_ETCD).text) ||
+           files_exist(files_join(data_dir, LAYOUT_SNAP "/" LAYOUT_KEPT_ETCD).text);
+}

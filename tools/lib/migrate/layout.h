@@ -1,0 +1,29 @@
+/* layout.h - names in a data directory that both the server and pintleutl know.
+ *
+ * What        A restore builds the member beside its place and renames it when all is durable.
+ *             A server does not start beside an unfinished one.
+ * Callers     tools/lib/migrate, tools/pintle, tools/pintleutl.
+ * Thread      any.
+ */
+#ifndef TOOLS_LIB_MIGRATE_LAYOUT_H
+#define TOOLS_LIB_MIGRATE_LAYOUT_H
+
+#define LAYOUT_LOCK "LOCK" /* held while a process works in the directory */
+#define LAYOUT_MEMBER "member"
+#define LAYOUT_BACKUPS "backups"       /* the default of --snapshot-dir */
+#define LAYOUT_LOST_FOUND "lost+found" /* at the root of a fresh volume */
+#define LAYOUT_RESTORING "member.restoring"
+#define LAYOUT_SNAP LAYOUT_MEMBER "/snap"
+#define LAYOUT_WAL LAYOUT_MEMBER "/wal"
+#define LAYOUT_STORE "store.mdb"   /* in LAYOUT_SNAP */
+#define LAYOUT_ETCD_STORE "db"     /* in LAYOUT_SNAP: etcd's store, or a link to ours */
+#define LAYOUT_DIVERGED "DIVERGED" /* in LAYOUT_SNAP, until a majority confirms the store again */
+/* What a conversion in place replaced. */
+#define LAYOUT_KEPT_ETCD LAYOUT_MEMBER ".etcd"
+#define LAYOUT_KEPT_PINTLE LAYOUT_MEMBER ".pintle"
+#define LAYOUT_KEPT_STORE LAYOUT_MEMBER ".snapshot"
+/* etcd logs these two names before it stops (tools/lib/migrate/guard.h). */
+#define LAYOUT_NOTICE "PINTLE-DATA--to-go-back-to-etcd-run--pintleutl-export"
+#define LAYOUT_LOG_GUARD LAYOUT_NOTICE ".wal"
+
+#endif
