@@ -88,13 +88,13 @@ pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_frame pint
 
 pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_kubelet_pod pintle_kube_identity pintle_kube_client pintle_client pintle_kube_patch)
 
-pintle_library(kube_commands  DIR tools/kube         DEPS pintle_cli pintle_kubelet pintle_manager pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
-add_executable(pintle-kube tools/kube/main.c)
+pintle_library(kube_commands  DIR tools/pintle-kube         DEPS pintle_cli pintle_kubelet pintle_manager pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
+add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)
 
 # Each library and each relocation costs memory on every node: docs/decisions/0027-node-program.md.
-pintle_program(pintle-node    DIR tools/node         DEPS pintle_kube_commands)
+pintle_program(pintle-node    DIR tools/pintle-node         DEPS pintle_kube_commands)
 target_link_options(pintle-node PRIVATE LINKER:--as-needed,--gc-sections)
 include(CheckCSourceRuns)
 block() # Packed relocations need a linker and a C library that agree on them.

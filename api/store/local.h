@@ -2,7 +2,7 @@
  *
  * What        Reads come straight from the engine, writes go into the member's log, and watches
  *             are watchers of the loop's hub. If etcd's own authentication is on, it acts as root.
- * Callers     tools/kube.
+ * Callers     tools/pintle-kube.
  * Thread      the port's loop.
  */
 #ifndef API_STORE_LOCAL_H

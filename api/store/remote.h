@@ -2,7 +2,7 @@
  *
  * What        One connection at a time carries all calls and watches. When it fails or its member
  *             has no leader, the next endpoint takes over. Calls wait while there is no connection.
- * Callers     tools/kube.
+ * Callers     tools/pintle-kube.
  * Thread      the loop's. Connecting happens on libuv's workers.
  */
 #ifndef API_STORE_REMOTE_H

@@ -1,7 +1,7 @@
 /* client.h - the controllers' way to an API server.
  *
  * What        Requests with credentials, over HTTPS to any server or as calls within this process.
- * Callers     controllers/client, tools/kube.
+ * Callers     controllers/client, tools/pintle-kube.
  * Thread      the loop's.
  */
 #ifndef CONTROLLERS_CLIENT_CLIENT_H

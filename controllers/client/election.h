@@ -7,7 +7,7 @@
  *             Servers with a store member inside follow the store's own election instead, which is
  *             much quicker: the store's leader takes the leases from any other such server. The
  *             leases then only keep separate controller managers and schedulers out.
- * Callers     tools/kube.
+ * Callers     tools/pintle-kube.
  * Thread      the loop's, in a task.
  */
 #ifndef CONTROLLERS_CLIENT_ELECTION_H

@@ -2,7 +2,7 @@
  *
  * What        Certificates and tokens, inline or as files. Credential plugins, proxies and
  *             impersonation are refused.
- * Callers     tools/kube.
+ * Callers     tools/pintle-kube.
  * Thread      any.
  */
 #ifndef CONTROLLERS_CLIENT_KUBECONFIG_H

@@ -1,7 +1,7 @@
 /* runner.h - the shell around a manager.
  *
  * What        discovery ──► informers ──► manager ──► sender ──► API server
- * Callers     tools/kube, for as long as the program is the leader.
+ * Callers     tools/pintle-kube, for as long as the program is the leader.
  * Thread      the loop's.
  * Invariants  A runner starts from fresh, consistent lists, so it sees its predecessor's writes.
  */

@@ -1,7 +1,7 @@
 /* dns.h - the cluster's name server.
  *
  * What        Serves what a Corefile describes: UDP and TCP ports, health checks and metrics.
- * Callers     tools/kube.
+ * Callers     tools/pintle-kube.
  * Thread      the loop's.
  * Invariants  A Corefile that cannot be loaded never replaces one that is being served.
  */

@@ -1,7 +1,7 @@
 /* settings.h - what the flags of the programs tell the controllers.
  *
  * What        Plain values. A file is given by its content, because controllers read none.
- * Callers     tools/kube fills it; controllers read it.
+ * Callers     tools/pintle-kube fills it; controllers read it.
  * Thread      immutable.
  */
 #ifndef CONTROLLERS_FRAME_SETTINGS_H

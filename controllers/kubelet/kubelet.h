@@ -1,7 +1,7 @@
 /* kubelet.h - the parts of one node agent.
  *
  * What        Every part gets this struct and finds the others through it. See README.md.
- * Callers     everything in controllers/kubelet except the pure pod/, and tools/kube.
+ * Callers     everything in controllers/kubelet except the pure pod/, and tools/pintle-kube.
  * Thread      the loop's.
  * Lifetime    Shutdown stops the parts, the channels and the task pool, waits until every task has
  *             returned, and then destroys the parts. Containers keep running.

@@ -2,7 +2,7 @@
  *
  * What        One list. Each X(name) is a `const struct controller name_controller` in the folder
  *             of its group.
- * Callers     tools/kube, tests.
+ * Callers     tools/pintle-kube, tests.
  * Thread      immutable.
  */
 #ifndef CONTROLLERS_MANAGER_ALL_H

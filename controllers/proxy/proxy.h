@@ -2,7 +2,7 @@
  *
  * What        Services, EndpointSlices ──► model ──► ruleset ──► one nft transaction
  *             It also clears stale UDP flows, answers health checks and repairs its rules.
- * Callers     tools/kube.
+ * Callers     tools/pintle-kube.
  * Thread      the loop's.
  * Invariants  Nothing is programmed before the first lists are complete.
  *             The rules outlive the process, so traffic flows while it restarts.

@@ -1,7 +1,7 @@
 /* settings.h - the choices of the administrator that shape the rules.
  *
  * What        Only `node_name` is required. Lists end with NULL, and may be NULL.
- * Callers     tools/kube fills it; the model reads it.
+ * Callers     tools/pintle-kube fills it; the model reads it.
  * Thread      any.
  */
 #ifndef CONTROLLERS_PROXY_SETTINGS_H

@@ -1,7 +1,7 @@
 /* scheduler.h - the controller that chooses a node for each pod.
  *
  * What        kube-scheduler's default plugins, and the reader of its configuration file.
- * Callers     tools/kube, tests.
+ * Callers     tools/pintle-kube, tests.
  * Thread      the manager's.
  */
 #ifndef CONTROLLERS_SCHEDULER_SCHEDULER_H

@@ -2,7 +2,7 @@
  *
  * What        Reads etcd's flags, serves until a signal or the member's removal, and cleans up.
  *             A guest can run beside the etcd services, with direct access to the member.
- * Callers     tools/pintle/main.c, tools/kube, tests.
+ * Callers     tools/pintle/main.c, tools/pintle-kube, tests.
  * Thread      main, which runs the first I/O loop. The guest's functions run on that loop.
  */
 #ifndef TOOLS_PINTLE_RUN_H

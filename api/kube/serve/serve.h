@@ -5,7 +5,7 @@
  *               URL ─► authenticate ─► impersonate ─► take a seat ─► authorize ─► handler
  *                                                                                   │
  *                                                        audit log, metrics ◄───────┘
- * Callers     tools/kube.
+ * Callers     tools/pintle-kube.
  * Thread      one loop; everything here runs on it.
  */
 #ifndef API_KUBE_SERVE_SERVE_H

@@ -1,7 +1,7 @@
 /* address.h - this host's own IP address.
  *
  * What        Chosen from the interface of the default route. No name server is asked.
- * Callers     facts.c, tools/kube.
+ * Callers     facts.c, tools/pintle-kube.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_KUBELET_HOST_ADDRESS_H

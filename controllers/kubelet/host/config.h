@@ -2,7 +2,7 @@
  *
  * What        A KubeletConfiguration with its defaults and flags applied, and the few settings
  *             that only flags can give. config.c lists every field.
- * Callers     tools/kube fills it; everything in controllers/kubelet reads it.
+ * Callers     tools/pintle-kube fills it; everything in controllers/kubelet reads it.
  * Thread      immutable once the kubelet runs.
  */
 #ifndef CONTROLLERS_KUBELET_HOST_CONFIG_H

@@ -1,7 +1,7 @@
 /* serve.h - the node's own HTTP API.
  *
  * What        Logs, streams, pods, statistics and health, behind authentication and authorization.
- * Callers     tools/kube, which owns the ports.
+ * Callers     tools/pintle-kube, which owns the ports.
  * Thread      the loop's. Each request has a task.
  */
 #ifndef CONTROLLERS_KUBELET_SERVE_SERVE_H

@@ -2,7 +2,7 @@
  *
  * What        The rules of the four built-in signers (csr.c) and X.509 issuing (csr_issue.c).
  *             Serial numbers and signatures use OpenSSL's random numbers, not the manager's seed.
- * Callers     the certificate controllers; tools/kube checks the authorities at start.
+ * Callers     the certificate controllers; tools/pintle-kube checks the authorities at start.
  * Thread      the arena's owner.
  * Invariants  A certificate takes only the subject, the key and the alternative names from its
  *             request. It is never an authority, and never outlives its issuer.

@@ -1,0 +1,33 @@
+/* apiserver.h - the API server as a part of a program.
+ *
+ * What        kube-apiserver's flags, and the start and stop of a server that they describe.
+ * Callers     the commands `apiserver` and `server`, in the main task.
+ * Thread      main.
+ */
+#ifndef TOOLS_PINTLE_KUBE_APISERVER_H
+#define TOOLS_PINTLE_KUBE_APISERVER_H
+
+#include "api/kube/serve/serve.h"
+#include "tools/pintle-kube/listener.h"
+
+extern const struct kube_command apiserver_command;
+/* All but the listener's flags and those that lead to a remote store. */
+extern const struct option_group apiserver_options;
+
+struct apiserver {
+    struct kube_serve *serve;
+    struct kube_listener *listener;
+};
+
+/* These end the program with a message when a flag or a file is wrong. */
+struct kube_settings apiserver_settings(struct program *p);
+struct kube_serve_config apiserver_config(struct program *p, struct store *store);
+/* The names and addresses under which clients reach the server. */
+const char *const *apiserver_hosts(struct program *p, const struct kube_settings *settings);
+/* Returns when the server is ready, or when the program is stopping. */
+struct apiserver apiserver_start(struct program *p, struct store *store);
+
+/* Shut down gracefully, and wait for all tasks. The store can be destroyed afterwards. */
+void apiserver_stop(struct program *p, struct apiserver *server);
+
+#endif

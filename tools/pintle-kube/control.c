@@ -1,0 +1,99 @@
+/* control.c - connect, elect, run. */
+#include "tools/pintle-kube/control.h"
+
+#include <inttypes.h>
+#include <sys/random.h>
+#include <sys/utsname.h>
+
+#include "tools/cli/flags.h"
+
+#define CLOSE_GRACE_MS 1000u
+
+static const struct flag election_flags[] = {
+    {"leader-elect", 0, FLAG_BOOL, "true", "act only while holding a Lease"},
+    {"leader-elect-lease-duration", 0, FLAG_DURATION, "15s",
+     "others take a silent lease after this"},
+    {"leader-elect-renew-deadline", 0, FLAG_DURATION, "10s",
+     "stop after so long without a renewal"},
+    {"leader-elect-retry-period", 0, FLAG_DURATION, "2s", "time between attempts"},
+    {"leader-elect-resource-namespace", 0, FLAG_STRING, "kube-system", "namespace of the Lease"},
+    {0},
+};
+
+const struct option_group election_options = {.flags = election_flags,
+                                              .ignored = "leader-elect-resource-lock"};
+
+static const struct flag control_flags[] = {
+    {"kubeconfig", 0, FLAG_STRING, NULL, "the API server and the credentials for it"},
+    {"master", 0, FLAG_STRING, NULL, "URL that replaces the kubeconfig's"},
+    {"leader-elect-resource-name", 0, FLAG_STRING, NULL, "the Lease; by default upstream's"},
+    {"cert-dir", 0, FLAG_STRING, NULL, "home of a self-signed certificate; by default temporary"},
+    {"authorization-always-allow-paths", 0, FLAG_STRINGS, "/healthz,/readyz,/livez", "open paths"},
+    {0},
+};
+
+/* Tokens are reviewed through --kubeconfig, and client certificates give no access. */
+const struct option_group control_options = {
+    .flags = control_flags,
+    .ignored = "authentication-kubeconfig authentication-token-webhook-cache-ttl "
+               "authorization-kubeconfig authorization-webhook-cache-authorized-ttl "
+               "authorization-webhook-cache-unauthorized-ttl client-ca-file kube-api-burst "
+               "kube-api-content-type kube-api-qps requestheader-allowed-names "
+               "requestheader-client-ca-file requestheader-extra-headers-prefix "
+               "requestheader-group-headers requestheader-uid-headers "
+               "requestheader-username-headers",
+    .ignored_switches = "authentication-skip-lookup authentication-tolerate-lookup-failure",
+};
+
+struct controller_settings *control_settings(struct program *p)
+{
+    struct utsname host = {0};
+    (void)uname(&host); /* fails only for a bad address */
+    struct controller_settings *settings = xarena_calloc(p->arena, 1, sizeof(*settings));
+    settings->instance = str_copy(p->arena, host.nodename);
+    return settings;
+}
+
+void control_lead(struct program *p, struct election_config election,
+                  const struct runner_config *work)
+{
+    if (!option_on(p->flags, "leader-elect")) {
+        struct runner *runner = runner_start(work);
+        task_await(p->task, &p->stopping);
+        runner_stop(&runner);
+        return;
+    }
+    uint64_t unique = 0;
+    ASSERT(getrandom(&unique, sizeof(unique), 0) == sizeof(unique));
+    election.identity = str_printf(p->arena, "%s_%016" PRIx64, work->settings->instance, unique);
+    election.namespace = flag_text(p->flags, "leader-elect-resource-namespace");
+    election.lease_ms = option_duration_ms(p->flags, "leader-elect-lease-duration");
+    election.renew_deadline_ms = option_duration_ms(p->flags, "leader-elect-renew-deadline");
+    election.retry_ms = option_duration_ms(p->flags, "leader-elect-retry-period");
+    if (election.retry_ms == 0 || election.renew_deadline_ms <= election.retry_ms ||
+        election.lease_ms <= election.renew_deadline_ms) {
+        options_fail("leader election needs 0 < retry period < renew deadline < lease duration");
+    }
+    election_run(p->task, &election, work, &p->stopping);
+}
+
+void control_run(struct program *p, const char *name, struct runner_config work)
+{
+    struct err_ctx ec = {{0}};
+    struct kubeconfig config;
+    struct kube_client client = {.loop = p->loop, .log = p->log, .agent = name};
+    options_require(kubeconfig_load(p->arena, option_text(p->flags, "kubeconfig"),
+                                    option_text(p->flags, "master"), &config, &ec),
+                    &ec);
+    options_require(kube_client_connect(&client, &config, &ec), &ec);
+    struct kube_listener *listener = control_port_open(p, name, &client);
+    work.client = &client;
+    work.metrics = p->metrics;
+    const char *lease = option_text(p->flags, "leader-elect-resource-name");
+    control_lead(p, (struct election_config){.leases = {lease != NULL ? lease : name}}, &work);
+    if (listener != NULL) {
+        kube_listener_close(listener, CLOSE_GRACE_MS);
+    }
+    program_drain_tasks(p);
+    kube_client_deinit(&client);
+}

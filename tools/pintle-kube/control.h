@@ -1,0 +1,30 @@
+/* control.h - what the commands that run controllers share.
+ *
+ * What        The connection to the API server, leader election, and the port for health checks.
+ * Callers     the commands `controller-manager`, `scheduler` and `server`, in the main task.
+ * Thread      main.
+ */
+#ifndef TOOLS_PINTLE_KUBE_CONTROL_H
+#define TOOLS_PINTLE_KUBE_CONTROL_H
+
+#include "controllers/client/election.h"
+#include "tools/pintle-kube/listener.h"
+
+extern const struct option_group election_options; /* --leader-elect and its timing */
+extern const struct option_group control_options;  /* --kubeconfig and the like */
+
+/* Settings with only `instance` set. */
+struct controller_settings *control_settings(struct program *p);
+/* Run the controllers until the program stops. `election` names the leases; flags set the rest. */
+void control_lead(struct program *p, struct election_config election,
+                  const struct runner_config *work);
+/* The whole of a command that works against a remote server. `name` is upstream's program's.
+ * Of `work`, the client and the metrics are set here. */
+void control_run(struct program *p, const char *name, struct runner_config work);
+
+/* control_port.c: /healthz, /livez, /readyz, and /metrics for users that the API server allows.
+ * NULL with --secure-port=0. */
+struct kube_listener *control_port_open(struct program *p, const char *name,
+                                        struct kube_client *client);
+
+#endif

@@ -1,0 +1,103 @@
+/* controller_manager.c - choose the controllers, and the command that runs them. */
+#include "tools/pintle-kube/controller_manager.h"
+
+#include "controllers/manager/all.h"
+#include "tools/cli/flags.h"
+
+static bool is_named(const struct controller *controller, const char *item)
+{
+    return str_in(item + (item[0] == '-'), STRINGS(controller->name, controller->alias));
+}
+
+static bool is_selected(const struct controller *controller, const char *const *items)
+{
+    for (const char *const *item = items; item != NULL && *item != NULL; item++) {
+        if (is_named(controller, *item)) {
+            return (*item)[0] != '-';
+        }
+    }
+    return str_in("*", items) && !controller->off_by_default;
+}
+
+/* Turning off an unknown controller is only logged: manifests do that for cloud controllers. */
+static void check_item(struct program *p, const char *item)
+{
+    struct bytes known = {0};
+    bool found = str_eq(item, "*");
+    for (const struct controller *const *c = all_controllers; *c != NULL; c++) {
+        found = found || is_named(*c, item);
+        bytes_printf(&known, "\n  %s", (*c)->name);
+    }
+    const char *names = str_take_bytes(p->arena, &known);
+    if (!found && item[0] != '-') {
+        options_fail("\"%s\" is not in the list of known controllers:%s", item, names);
+    }
+    if (!found) {
+        log_warn(p->log, "--controllers turns off an unknown controller", F_STR("name", item + 1));
+    }
+}
+
+const struct controller *const *controller_manager_select(struct program *p,
+                                                          const struct controller *extra)
+{
+    const char *const *items = option_list(p->flags, "controllers");
+    for (const char *const *item = items; item != NULL && *item != NULL; item++) {
+        check_item(p, *item);
+    }
+    size_t n_all = 0;
+    while (all_controllers[n_all] != NULL) {
+        n_all++;
+    }
+    const struct controller **selected = xarena_calloc(p->arena, n_all + 2, sizeof(*selected));
+    size_t n = 0;
+    for (size_t i = 0; i < n_all; i++) {
+        if (is_selected(all_controllers[i], items)) {
+            selected[n++] = all_controllers[i];
+        }
+    }
+    selected[n] = extra;
+    return selected;
+}
+
+static struct slice authority_of_kubeconfig(struct program *p)
+{
+    struct kubeconfig config;
+    struct err_ctx ec = {{0}};
+    options_require(kubeconfig_load(p->arena, option_text(p->flags, "kubeconfig"),
+                                    option_text(p->flags, "master"), &config, &ec),
+                    &ec);
+    return config.tls.ca_pem;
+}
+
+static void run(struct program *p)
+{
+    struct controller_settings *settings = control_settings(p);
+    controller_manager_configure(p, settings);
+    if (settings->access.root_ca.len == 0) {
+        settings->access.root_ca = authority_of_kubeconfig(p);
+    }
+    struct runner_config work = {
+        .controllers = controller_manager_select(p, NULL),
+        .settings = settings,
+        .use_accounts = option_on(p->flags, "use-service-account-credentials"),
+    };
+    control_run(p, "kube-controller-manager", work);
+}
+
+static const struct flag own_flags[] = {
+    {"secure-port", 0, FLAG_INT, "10257", "port for health checks and metrics; 0 for none"},
+    {"use-service-account-credentials", 0, FLAG_BOOL, NULL, "give each controller its own account"},
+    {0},
+};
+
+static const struct option_group own_options = {.flags = own_flags};
+static const struct option_group *const groups[] = {&own_options,      &controller_options,
+                                                    &control_options,  &election_options,
+                                                    &listener_options, NULL};
+
+const struct kube_command controller_manager_command = {
+    .name = "controller-manager",
+    .summary = "Run the controllers against any API server, as kube-controller-manager does.",
+    .options = groups,
+    .run = run,
+};

@@ -1,0 +1,156 @@
+/* kubelet.c - the process around a kubelet: its limits, its ports and its way to the API server. */
+#include "tools/pintle-kube/kubelet.h"
+
+#include <fcntl.h>
+#include <malloc.h>
+#include <sys/file.h>
+
+#include "base/process.h"
+#include "controllers/client/plain_port.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/host/files.h"
+#include "tools/cli/flags.h"
+#include "tools/pintle-kube/kubelet_certificates.h"
+#include "tools/pintle-kube/listener.h"
+
+#define CLOSE_GRACE_MS 200u
+
+static void prepare_process(struct program *p, const struct node_config *settings)
+{
+    int root =
+        open(settings->root_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC); /* open until the end */
+    if (root < 0 || flock(root, LOCK_EX | LOCK_NB) != 0) {
+        options_fail("--root-dir %s is in use by another kubelet", settings->root_dir);
+    }
+    process_connections_max();
+    mallopt(M_ARENA_MAX, 1); /* short-lived threads need no heaps of their own */
+    const char *score = str_printf(p->arena, "%d", (int)val_int(settings->config, "oomScoreAdj"));
+    const char *fault = host_write(p->arena, "/proc/self/oom_score_adj", slice_str(score), 0644);
+    if (fault != NULL) {
+        log_warn(p->log, "cannot apply oomScoreAdj", F_STR("error", fault));
+    }
+}
+
+static void open_secure_port(struct program *p, struct kubelet_run *run)
+{
+    const struct kubelet *k = &run->kubelet;
+    const struct val *config = k->settings->config;
+    const char **suites =
+        xarena_calloc(p->arena, val_count(config, "tlsCipherSuites") + 1, sizeof(*suites));
+    size_t n = 0;
+    VAL_EACH (suite, val_get(config, "tlsCipherSuites")) {
+        suites[n++] = suite->string;
+    }
+    struct listener_config port = {
+        .name = "kubelet",
+        .hosts = STRINGS(k->settings->name, k->facts->ips[0], k->facts->ips[1]),
+        .address = val_str(config, "address"),
+        .port = (int)val_int(config, "port"),
+        .cert_file = val_get_str(config, "tlsCertFile"),
+        .key_file = val_get_str(config, "tlsPrivateKeyFile"),
+        .min_version = val_str(config, "tlsMinVersion"),
+        .suites = n > 0 ? suites : NULL,
+    };
+    if (str_eq(port.address, "0.0.0.0") &&
+        (k->facts->ips[1] != NULL || strchr(k->facts->ips[0], ':') != NULL)) {
+        port.address = "::";
+    }
+    if (val_bool(config, "serverTLSBootstrap") && k->client != NULL) {
+        port.cert_file = port.key_file = kubelet_serving_certificate(p, k);
+    }
+    if (!p->stopping) {
+        run->listener =
+            kube_listener_open_as(p, &port, node_server_handler(run->server, NODE_PORT_SECURE));
+    }
+}
+
+static void open_plain_port(struct program *p, struct kubelet_run *run, enum node_port which,
+                            const char *host_field, const char *port_field)
+{
+    const char *host = val_str(run->kubelet.settings->config, host_field);
+    int port = (int)val_int(run->kubelet.settings->config, port_field);
+    const char *address =
+        str_printf(p->arena, strchr(host, ':') != NULL ? "[%s]:%d" : "%s:%d", host, port);
+    struct err_ctx ec = {{0}};
+    if (port != 0) {
+        options_require(plain_port_open(p->loop, STRINGS(address),
+                                        node_server_handler(run->server, which), &run->plain[which],
+                                        &ec),
+                        &ec);
+    }
+}
+
+struct kubelet_run *kubelet_run_start(struct program *p, const struct node_config *settings,
+                                      struct kube_client *client)
+{
+    struct kubelet_run *run = xarena_calloc(p->arena, 1, sizeof(*run));
+    struct kubelet *k = &run->kubelet;
+    struct err_ctx ec = {{0}};
+    *k = (struct kubelet){.loop = p->loop,
+                          .tasks = p->tasks,
+                          .log = p->log,
+                          .metrics = p->metrics,
+                          .client = client,
+                          .settings = settings};
+    prepare_process(p, settings);
+    options_check(kubelet_init(k, p->arena));
+    options_require(node_server_create(k, &run->server, &ec), &ec);
+    /* A kubelet that already runs on this host has the port, so this one ends before it acts. */
+    open_plain_port(p, run, NODE_PORT_HEALTH, "healthzBindAddress", "healthzPort");
+    struct arena *scratch = xarena_create(0);
+    options_check(kubelet_start(k, p->task, scratch, &p->stopping));
+    arena_destroy(&scratch);
+    if (!p->stopping) {
+        open_plain_port(p, run, NODE_PORT_READ_ONLY, "address", "readOnlyPort");
+    }
+    if (!p->stopping && val_bool(settings->config, "enableServer")) {
+        open_secure_port(p, run);
+    }
+    return run;
+}
+
+void kubelet_run_stop(struct program *p, struct kubelet_run *run)
+{
+    kubelet_stop(&run->kubelet);
+    task_pool_stop(p->tasks);
+    if (run->listener != NULL) {
+        kube_listener_close(run->listener, CLOSE_GRACE_MS);
+    }
+    for (size_t i = 0; i < N_NODE_PORTS; i++) {
+        plain_port_close(p->task, &run->plain[i]);
+    }
+    program_drain_tasks(p);
+    node_server_destroy(&run->server);
+    kubelet_deinit(&run->kubelet);
+}
+
+static void run_kubelet(struct program *p)
+{
+    const struct node_config *settings = kubelet_settings(p, val_new_map(p->arena));
+    struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "kubelet"};
+    bool standalone = option_text(p->flags, "kubeconfig") == NULL;
+    if (!standalone) {
+        kubelet_connect(p, settings, &client);
+    } else if (option_text(p->flags, "bootstrap-kubeconfig") != NULL) {
+        options_fail("--bootstrap-kubeconfig needs --kubeconfig");
+    }
+    struct kubelet_run *run = kubelet_run_start(p, settings, standalone ? NULL : &client);
+    task_await(p->task, &p->stopping);
+    kubelet_run_stop(p, run);
+    kube_client_deinit(&client);
+}
+
+static const struct flag flags[] = {
+    {"kubeconfig", 0, FLAG_STRING, NULL, "the API server; without one, only static pods run"},
+    {"bootstrap-kubeconfig", 0, FLAG_STRING, NULL, "credentials to request a certificate with"},
+    {0},
+};
+static const struct option_group own_options = {.flags = flags};
+static const struct option_group *const groups[] = {&own_options, &kubelet_options, NULL};
+
+const struct kube_command kubelet_command = {
+    .name = "kubelet",
+    .summary = "Run the pods of one node.",
+    .options = groups,
+    .run = run_kubelet,
+};

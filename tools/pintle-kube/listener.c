@@ -1,0 +1,157 @@
+/* listener.c - TLS settings and the listening socket. */
+#include "tools/pintle-kube/listener.h"
+
+#include <stdlib.h>
+
+#include "api/http/server.h"
+#include "api/kube/request/request.h"
+#include "base/ip.h"
+#include "base/process.h"
+#include "tools/cli/flags.h"
+#include "tools/pintle-kube/pki.h"
+
+#define HEAD_BYTES_MAX (1u << 20) /* of URL and headers, as upstream */
+#define STREAMS_DEFAULT 1000u
+
+static const struct flag flags[] = {
+    {"bind-address", 0, FLAG_STRING, "0.0.0.0", "IP address to listen on"},
+    {"tls-cert-file", 0, FLAG_STRING, NULL, "serving certificate; read again when it changes"},
+    {"tls-private-key-file", 0, FLAG_STRING, NULL, "key of the serving certificate"},
+    {"tls-min-version", 0, FLAG_STRING, NULL, "VersionTLS12 (the default) or VersionTLS13"},
+    {"tls-cipher-suites", 0, FLAG_STRINGS, NULL, "suites of TLS 1.2, by Go's names"},
+    {"disable-http2-serving", 0, FLAG_BOOL, NULL, "serve only HTTP/1.1"},
+    {"http2-max-streams-per-connection", 0, FLAG_INT, NULL, "0 stands for 1000"},
+    {0},
+};
+
+const struct option_group listener_options = {
+    .flags = flags,
+    .ignored_switches = "permit-address-sharing permit-port-sharing",
+    .refused = "tls-sni-cert-key tls-curve-preferences",
+};
+
+struct kube_listener {
+    struct program *program;
+    struct tls *tls;          /* owned */
+    struct http_server *http; /* owned */
+    bool closed;
+};
+
+static void find_certificate(struct program *p, const char *name, const char *const *hosts,
+                             struct tls_config *config)
+{
+    if (config->cert_file != NULL && config->key_file != NULL) {
+        return;
+    }
+    const char *directory = option_text(p->flags, "cert-dir");
+    if (config->cert_file != NULL || config->key_file != NULL || directory == NULL) {
+        options_fail("give both --tls-cert-file and --tls-private-key-file, or only --cert-dir");
+    }
+    struct pki_certificate own = {.stem = str_printf(p->arena, "%s/%s", directory, name),
+                                  .common_name = name,
+                                  .hosts = hosts,
+                                  .usage = "serverAuth"};
+    struct err_ctx ec = {{0}};
+    options_require(err_wrap(&ec, pki_ensure_certificate(p->arena, &own, &ec), "--cert-dir"), &ec);
+    config->cert_file = str_printf(p->arena, "%s.crt", own.stem);
+    config->key_file = str_printf(p->arena, "%s.key", own.stem);
+}
+
+static struct tls *open_tls(struct program *p, const struct listener_config *port)
+{
+    struct err_ctx ec = {{0}};
+    const char *version = port->min_version;
+    if (!str_in(version, STRINGS("", "VersionTLS12", "VersionTLS13"))) {
+        options_fail("--tls-min-version must be VersionTLS12 or VersionTLS13");
+    }
+    char *ciphers = NULL;
+    if (port->suites != NULL) {
+        options_require(tls_ciphers(port->suites, &ciphers, &ec), &ec);
+    }
+    struct tls_config config = {
+        .cert_file = port->cert_file,
+        .key_file = port->key_file,
+        .ask_client = true,
+        .min = str_eq(version, "VersionTLS13") ? TLS_1_3 : TLS_1_2,
+        .ciphers = ciphers,
+        .log = p->log,
+        .rejected = "TLS handshake error",
+    };
+    find_certificate(p, port->name, port->hosts, &config);
+    struct tls *tls = NULL;
+    options_require(tls_create(&config, &tls, &ec), &ec);
+    free(ciphers);
+    return tls;
+}
+
+static void destroy(void *arg)
+{
+    struct kube_listener *listener = arg;
+    http_server_destroy(&listener->http);
+    tls_destroy(&listener->tls);
+}
+
+struct kube_listener *kube_listener_open(struct program *p, const char *name,
+                                         const char *const *hosts, struct http_handler handler)
+{
+    const char *address = flag_text(p->flags, "bind-address");
+    struct ip ip;
+    if (!ip_parse(slice_str(address), &ip)) {
+        options_fail("--bind-address: \"%s\" is no IP address", address);
+    }
+    const struct listener_config port = {
+        .name = name,
+        .hosts = hosts,
+        .address = address,
+        .port = (int)option_number(p->flags, "secure-port", 1, UINT16_MAX),
+        .cert_file = option_text(p->flags, "tls-cert-file"),
+        .key_file = option_text(p->flags, "tls-private-key-file"),
+        .min_version = flag_text(p->flags, "tls-min-version"),
+        .suites = option_list(p->flags, "tls-cipher-suites"),
+        .without_http2 = option_on(p->flags, "disable-http2-serving"),
+        .streams_max =
+            (uint32_t)option_number(p->flags, "http2-max-streams-per-connection", 0, INT32_MAX),
+    };
+    return kube_listener_open_as(p, &port, handler);
+}
+
+struct kube_listener *kube_listener_open_as(struct program *p, const struct listener_config *port,
+                                            struct http_handler handler)
+{
+    struct kube_listener *listener = xarena_calloc(p->arena, 1, sizeof(*listener));
+    listener->program = p;
+    listener->tls = open_tls(p, port);
+    listener->http = http_server_create(&(struct http_config){
+        .http = handler,
+        .prefer_h2 = !port->without_http2,
+        .any_method = true,
+        .head_bytes_max = HEAD_BYTES_MAX,
+        .body_bytes_max = KUBE_BODY_BYTES_MAX,
+        .streams_max = port->streams_max > 0 ? port->streams_max : STREAMS_DEFAULT,
+        .connections_max = process_connections_max(),
+        .log = p->log,
+    });
+    program_defer(p, destroy, listener);
+    http_server_secure(listener->http, listener->tls, false);
+    struct err_ctx ec = {{0}};
+    options_require(http_server_bind(listener->http, port->address,
+                                     str_printf(p->arena, "%d", port->port), &ec),
+                    &ec);
+    http_server_serve(listener->http, &p->loop, 1);
+    log_info(p->log, "Serving securely", F_STR("address", port->address),
+             F_INT("port", port->port));
+    return listener;
+}
+
+static void on_closed(void *arg)
+{
+    struct kube_listener *listener = arg;
+    listener->closed = true;
+    task_wake(listener->program->task);
+}
+
+void kube_listener_close(struct kube_listener *listener, uint64_t grace_ms)
+{
+    http_server_shutdown(listener->http, grace_ms, on_closed, listener);
+    task_await(listener->program->task, &listener->closed);
+}

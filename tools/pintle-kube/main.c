@@ -1,0 +1,27 @@
+/* main.c - pintle-kube: every command. */
+#include "tools/pintle-kube/apiserver.h"
+#include "tools/pintle-kube/controller_manager.h"
+#include "tools/pintle-kube/dispatch.h"
+#include "tools/pintle-kube/dns.h"
+#include "tools/pintle-kube/kubelet.h"
+#include "tools/pintle-kube/node.h"
+#include "tools/pintle-kube/proxy.h"
+#include "tools/pintle-kube/scheduler.h"
+#include "tools/pintle-kube/server.h"
+
+static const struct kube_command *const commands[] = {
+    &server_command,
+    &node_command,
+    &apiserver_command,
+    &controller_manager_command,
+    &scheduler_command,
+    &kubelet_command,
+    &service_proxy_command,
+    &dns_command,
+    NULL,
+};
+
+int main(int argc, char **argv)
+{
+    return dispatch_command("pintle-kube", commands, argc, argv);
+}

@@ -1,0 +1,257 @@
+/* node.c - everything that a node needs, set up from the server's data directory. */
+#include "tools/pintle-kube/node.h"
+
+#include <openssl/pem.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "controllers/dns/dns.h"
+#include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/cluster/pod_network.h"
+#include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/run/pods.h"
+#include "controllers/kubelet/volume/volumes.h"
+#include "controllers/proxy/proxy.h"
+#include "tools/cli/flags.h"
+#include "tools/pintle-kube/kubelet.h"
+#include "tools/pintle-kube/pki.h"
+#include "tools/pintle-kube/server.h"
+
+#define RESOLVED_FILE "/run/systemd/resolve/resolv.conf" /* has the servers behind the local stub */
+#define LOOK_MS 100u
+#define CLEANUP_MS 120000u
+
+static const struct flag flags[] = {
+    {"data-dir", 0, FLAG_STRING, "pintle-kube-data", "the server's; it is only read"},
+    {"cluster-cidr", 0, FLAG_STRINGS, POD_NETWORK_RANGE, "addresses of all pods, as the server's"},
+    {"cni-conf-dir", 0, FLAG_STRING, "/etc/cni/net.d", "empty: an add-on connects the pods"},
+    {"corefile", 0, FLAG_STRING, NULL, "replaces the built-in configuration of DNS"},
+    {"cleanup", 0, FLAG_BOOL, NULL, "remove all pods and the network from this host, and exit"},
+    {"take-over-pods", 0, FLAG_BOOL, NULL, "go on even if that removes another cluster's pods"},
+    {"end-with", 0, FLAG_INT, NULL, "stop when this parent process ends"},
+    {0},
+};
+
+static struct val *default_config(struct program *p)
+{
+    struct arena *a = p->arena;
+    struct val *config = val_new_map(a);
+    char *here = get_current_dir_name();
+    const char *ca = plane_path(p, "authority/ca.crt");
+    val_set_str(a, config, "authentication.x509.clientCAFile",
+                ca[0] == '/' || here == NULL ? ca : host_join(a, here, ca));
+    free(here);
+    val_push(val_ensure(a, config, "clusterDNS", VAL_LIST), val_new_str(a, POD_NETWORK_DNS));
+    val_set_str(a, config, "clusterDomain", "cluster.local");
+    val_set_bool(a, config, "failSwapOn", false);
+    val_set_bool(a, config, "failCgroupV1", false);
+    if (access(RESOLVED_FILE, R_OK) == 0) {
+        val_set_str(a, config, "resolvConf", RESOLVED_FILE);
+    }
+    return config;
+}
+
+static const char *corefile(struct arena *a, const struct val *config)
+{
+    const char *servers = val_str(config, "resolvConf");
+    bool forwards = strstr(str_printf(a, "\n%s", host_read(a, servers)), "\nnameserver") != NULL;
+    return str_printf(a,
+                      ".:53 {\n"
+                      "    bind " POD_NETWORK_DNS "\n"
+                      "    errors\n"
+                      "    kubernetes %s in-addr.arpa ip6.arpa {\n"
+                      "        pods insecure\n"
+                      "        fallthrough in-addr.arpa ip6.arpa\n"
+                      "    }\n"
+                      "    cache 30\n"
+                      "    loadbalance\n"
+                      "    %s\n"
+                      "}\n",
+                      val_str(config, "clusterDomain"),
+                      forwards ? str_printf(a, "forward . \"%s\"", servers) : "");
+}
+
+/* The kubelet gets only a node's rights. Its certificate is issued at each start. */
+static void connect_clients(struct program *p, const char *node, struct kube_client *admin,
+                            struct kube_client *kubelet)
+{
+    struct arena *a = p->arena;
+    struct kubeconfig config;
+    struct err_ctx ec = {{0}};
+    options_require(kubeconfig_load(a, plane_path(p, "admin.kubeconfig"), NULL, &config, &ec), &ec);
+    options_require(kube_client_connect(admin, &config, &ec), &ec);
+    const struct pki_certificate wanted = {
+        .stem = host_join(a, option_text(p->flags, "cert-dir"), "node"),
+        .issuer_stem = plane_path(p, "authority/ca"),
+        .common_name = str_printf(a, "system:node:%s", node),
+        .organization = "system:nodes",
+        .usage = "clientAuth",
+    };
+    const char *certificate = str_printf(a, "%s.crt", wanted.stem);
+    (void)unlink(certificate); /* absent at the first start */
+    options_require(pki_ensure_certificate(a, &wanted, &ec), &ec);
+    config.token = config.token_file = NULL;
+    config.tls.cert_pem = host_read_bytes(a, certificate);
+    config.tls.key_pem = host_read_bytes(a, str_printf(a, "%s.key", wanted.stem));
+    options_require(kube_client_connect(kubelet, &config, &ec), &ec);
+}
+
+static void warn_of_loopback_api(struct program *p, struct kube_client *admin)
+{
+    const struct val *api = node_call_as(admin, p->task, p->arena, "GET", "/api", NULL).object;
+    if (str_starts(val_str(val_first(val_get(api, "serverAddressByClientCIDRs")), "serverAddress"),
+                   "127.")) {
+        log_msg(p->log, LOG_WARN,
+                "pods cannot reach the API: start the server with --expect-nodes");
+    }
+}
+
+static void serve(struct program *p, const struct node_config *settings,
+                  struct pod_network_config network_config)
+{
+    struct kube_client admin = {.loop = p->loop, .log = p->log, .agent = "pintle-node"};
+    struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "kubelet"};
+    connect_clients(p, settings->name, &admin, &client);
+    network_config.client = &admin;
+    const struct service_proxy_config proxy_config = {
+        .client = &admin,
+        .tasks = p->tasks,
+        .metrics = p->metrics,
+        .settings = {.node_name = settings->name, .pod_ranges = network_config.ranges},
+    };
+    const char *file = option_text(p->flags, "corefile");
+    const struct dns_server_config dns_config = {
+        .tasks = p->tasks,
+        .log = p->log,
+        .metrics = p->metrics,
+        .client = &admin,
+        .corefile_path = file,
+        .corefile_text = file == NULL ? corefile(p->arena, settings->config) : NULL,
+    };
+    struct service_proxy *proxy = NULL;
+    struct dns_server *dns = NULL;
+    struct err_ctx ec = {{0}};
+    struct kubelet_run *kubelet = kubelet_run_start(p, settings, &client);
+    struct pod_network *network = pod_network_start(&network_config);
+    options_require(service_proxy_start(p->task, &proxy_config, &proxy, &ec), &ec);
+    options_require(dns_server_start(p->task, &dns_config, &dns, &ec), &ec);
+    warn_of_loopback_api(p, &admin);
+
+    task_await(p->task, &p->stopping);
+    dns_server_stop(p->task, &dns);
+    service_proxy_stop(p->task, &proxy);
+    kubelet_run_stop(p, kubelet);
+    pod_network_destroy(&network);
+    kube_client_deinit(&client);
+    kube_client_deinit(&admin);
+}
+
+static bool is_empty(const struct kubelet *k)
+{
+    struct arena *a = xarena_create(0);
+    bool empty = pods_are_known(k) && pods_list(k, a).n == 0 &&
+                 host_list(a, node_pod_dir(k, a, ""))->len == 0;
+    arena_destroy(&a);
+    return empty;
+}
+
+static void give_up(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    (void)timer;
+    options_fail("the pods were not removed within %u seconds", CLEANUP_MS / 1000u);
+}
+
+/* A kubelet without any source of pods removes all that it finds. */
+static void clean_up(struct program *p, struct node_config *settings,
+                     const struct pod_network_config *network)
+{
+    struct loop_timer deadline = {.fire = give_up};
+    loop_timer_set(p->loop, &deadline, loop_now_ms(p->loop) + CLEANUP_MS);
+    val_remove(settings->config, "staticPodPath");
+    val_remove(settings->config, "authentication");
+    val_set_bool(p->arena, settings->config, "enableServer", false);
+    struct kubelet_run *run = kubelet_run_start(p, settings, NULL);
+    while (!p->stopping && !is_empty(&run->kubelet)) {
+        task_await_for(p->task, &p->stopping, LOOK_MS);
+    }
+    loop_timer_clear(p->loop, &deadline);
+    options_check(p->stopping ? "interrupted" : NULL);
+    struct err_ctx ec = {{0}};
+    pod_network_remove(network, p->task, p->arena);
+    options_require(service_proxy_cleanup(p->task, &ec), &ec);
+    kubelet_run_stop(p, run);
+}
+
+static const char *const *pod_ranges(struct program *p)
+{
+    const char *const *ranges = option_list(p->flags, "cluster-cidr");
+    struct err_ctx ec = {{0}};
+    options_check(ranges == NULL ? "--cluster-cidr must not be empty" : NULL);
+    options_require(
+        svc_settings_check(&(struct svc_settings){.node_name = "any", .pod_ranges = ranges}, &ec),
+        &ec);
+    return ranges;
+}
+
+/* The hash of the authority's public key, which outlasts a move and a renewal. NULL without one. */
+static const char *cluster_identity(struct program *p)
+{
+    BIO *file = BIO_new_mem_buf(host_read(p->arena, plane_path(p, "authority/ca.crt")), -1);
+    X509 *authority = PEM_read_bio_X509(file, NULL, NULL, NULL);
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    bool known = authority != NULL && X509_pubkey_digest(authority, EVP_sha256(), sum, &len) == 1;
+    X509_free(authority);
+    BIO_free(file);
+    struct bytes hex = {0};
+    for (unsigned i = 0; known && i < len; i++) {
+        bytes_printf(&hex, "%02x", sum[i]);
+    }
+    return known ? str_take_bytes(p->arena, &hex) : NULL;
+}
+
+static void run_node(struct program *p)
+{
+    int64_t parent = option_number(p->flags, "end-with", 0, INT32_MAX);
+    if (parent != 0 && (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent)) {
+        options_fail("--end-with: process %d is not the parent", (int)parent);
+    }
+    options_check(geteuid() != 0 ? "a node has to run as root" : NULL);
+    struct node_config *settings = kubelet_settings(p, default_config(p));
+    const struct pod_network_config network = {
+        .tasks = p->tasks,
+        .node_name = settings->name,
+        .ranges = pod_ranges(p),
+        .cni_dir = option_text(p->flags, "cni-conf-dir"),
+    };
+    settings->refuses_foreign_pods = !option_on(p->flags, "take-over-pods");
+    if (option_on(p->flags, "cleanup")) {
+        settings->cluster = cluster_identity(p);
+        clean_up(p, settings, &network);
+        return;
+    }
+    const char *kubeconfig = plane_path(p, "admin.kubeconfig");
+    if (access(kubeconfig, F_OK) != 0) {
+        log_info(p->log, "waiting for the server's first start", F_STR("path", kubeconfig));
+    }
+    while (access(kubeconfig, F_OK) != 0) {
+        if (task_await_for(p->task, &p->stopping, LOOK_MS)) {
+            return;
+        }
+    }
+    settings->cluster = cluster_identity(p);
+    serve(p, settings, network);
+}
+
+static const struct option_group own_options = {.flags = flags};
+static const struct option_group *const groups[] = {&own_options, &kubelet_options, NULL};
+
+const struct kube_command node_command = {
+    .name = "node",
+    .summary = "Run kubelet, proxy, DNS and pod network beside a server.",
+    .options = groups,
+    .run = run_node,
+};

@@ -1,0 +1,24 @@
+/* node.h - the command `node`: this host as a node of the `server` that runs on it.
+ *
+ * What        node.c runs kubelet, service proxy, DNS and pod network in one process.
+ *             server_node.c runs that process for `server --node`.
+ *             See docs/decisions/0025-node-process.md.
+ * Callers     main.c, server.c.
+ * Thread      main.
+ */
+#ifndef TOOLS_PINTLE_KUBE_NODE_H
+#define TOOLS_PINTLE_KUBE_NODE_H
+
+#include "tools/pintle-kube/program.h"
+
+extern const struct kube_command node_command;
+extern const struct option_group server_node_options;
+
+/* With --node or --expect-nodes: make the API reachable for pods, and give each Node a range. */
+void server_node_set_defaults(struct program *p);
+/* With --node: keep the node's process running until server_node_stop. Else it returns NULL. */
+struct server_node *server_node_start(struct program *p);
+/* In the main task. Accepts NULL. */
+void server_node_stop(struct server_node *node);
+
+#endif

@@ -1,0 +1,226 @@
+/* options.c - the three classes of flags, on top of tools/cli. */
+#include "tools/pintle-kube/options.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "api/kube/request/server.h"
+#include "tools/cli/usage.h"
+
+#define HELP_COLUMNS 100u
+
+/* The class of a flag that does not work is the address of its help text. */
+static const char ignored[] = "Accepted without effect";
+static const char refused[] = "Not implemented, and refused when set";
+
+static const struct flag common_flags[] = {
+    {"v", 'v', FLAG_INT, NULL, "log verbosity; 4 or more logs every request"},
+    {"logging-format", 0, FLAG_STRING, "text", "text or json"},
+    {"version", 0, FLAG_BOOL, NULL, "print the version and exit"},
+    {"feature-gates", 0, FLAG_STRINGS, NULL, "gates keep their defaults; a setting is only logged"},
+    {0},
+};
+
+static const struct option_group common_options = {
+    .flags = common_flags,
+    .ignored = "allow-metric-labels allow-metric-labels-manifest disabled-metrics "
+               "log-flush-frequency log-json-info-buffer-size log-text-info-buffer-size "
+               "min-compatibility-version show-hidden-metrics-for-version vmodule",
+    .ignored_switches =
+        "contention-profiling log-json-split-stream log-text-split-stream profiling",
+    .refused = "emulated-version",
+};
+
+/* Other threads may be running, so no exit handlers are. */
+static _Noreturn void end_program(int status)
+{
+    _exit(fflush(NULL) == 0 ? status : 1);
+}
+
+void options_fail(const char *fmt, ...)
+{
+    const char *text = NULL;
+    STR_FORMAT_ARGUMENTS(text, xarena_create(0), fmt);
+    (void)fprintf(stderr, "Error: %s\n", text);
+    end_program(1);
+}
+
+void options_require(enum err e, const struct err_ctx *ec)
+{
+    if (e != OK) {
+        options_fail("%s", ec->text[0] != '\0' ? ec->text : err_text(e));
+    }
+}
+
+void options_check(const char *fault)
+{
+    if (fault != NULL) {
+        options_fail("%s", fault);
+    }
+}
+
+static void add_flag(struct flag_set *set, struct flag row)
+{
+    size_t index = 0;
+    if (!flags_find(set, row.name, &index)) {
+        struct flag *table = xarena_calloc(set->arena, 2, sizeof(*table));
+        table[0] = row;
+        flags_add(set, table);
+    }
+}
+
+static void add_names(struct flag_set *set, const char *names, enum flag_kind kind,
+                      const char *class)
+{
+    const char **name = str_split(set->arena, names != NULL ? names : "", ' ');
+    for (; *name != NULL; name++) {
+        add_flag(set, (struct flag){.name = *name, .kind = kind, .text = class});
+    }
+}
+
+static void add_working(struct flag_set *set, const struct option_group *group)
+{
+    for (const struct flag *row = group->flags; row != NULL && row->name != NULL; row++) {
+        add_flag(set, *row);
+    }
+    if (group->make_flags != NULL) {
+        add_working(set, &(struct option_group){.flags = group->make_flags(set->arena)});
+    }
+}
+
+static void add_others(struct flag_set *set, const struct option_group *group)
+{
+    add_names(set, group->ignored, FLAG_STRING, ignored);
+    add_names(set, group->ignored_switches, FLAG_BOOL, ignored);
+    add_names(set, group->refused, FLAG_STRING, refused);
+}
+
+static void print_class(const struct flag_set *set, const char *class)
+{
+    printf("\n%s:", class);
+    size_t column = HELP_COLUMNS;
+    for (size_t i = 0; i < set->n; i++) {
+        if (set->flags[i]->text != class) {
+            continue;
+        }
+        if (column + strlen(" --") + strlen(set->flags[i]->name) > HELP_COLUMNS) {
+            column = (size_t)printf("\n ");
+        }
+        column += (size_t)printf(" --%s", set->flags[i]->name);
+    }
+    printf("\n");
+}
+
+static _Noreturn void print_help(struct flag_set *set, const char *program, const char *command,
+                                 const char *summary)
+{
+    usage_sort(set->flags, set->n);
+    const struct flag *working[FLAGS_MAX];
+    size_t n = 0;
+    for (size_t i = 0; i < set->n; i++) {
+        if (set->flags[i]->text != ignored && set->flags[i]->text != refused) {
+            working[n++] = set->flags[i];
+        }
+    }
+    printf("%s\n\nUsage:\n  %s %s [flags]\n\nFlags:\n", summary, program, command);
+    usage_flags(working, n, command, stdout);
+    print_class(set, ignored);
+    print_class(set, refused);
+    end_program(0);
+}
+
+static void refuse_unusable(const struct flag_set *set, const char *command)
+{
+    for (size_t i = 0; i < set->n_args; i++) {
+        if (set->args[i][0] != '\0') { /* scripts pass unset variables as empty words */
+            options_fail("\"%s\" does not take any arguments, got \"%s\"", command, set->args[i]);
+        }
+    }
+    for (size_t i = 0; i < set->n; i++) {
+        if (set->flags[i]->text == refused && set->values[i].text[0] != '\0') {
+            options_fail("--%s is not implemented", set->flags[i]->name);
+        }
+    }
+}
+
+struct flag_set *options_parse(struct arena *a, const char *program, const char *command,
+                               const char *summary, const struct option_group *const *groups,
+                               char **words)
+{
+    struct flag_set *set = xarena_alloc(a, sizeof(*set));
+    flags_init(set, a);
+    for (size_t i = 0; groups[i] != NULL; i++) {
+        add_working(set, groups[i]);
+    }
+    add_working(set, &common_options);
+    for (size_t i = 0; groups[i] != NULL; i++) {
+        add_others(set, groups[i]);
+    }
+    add_others(set, &common_options);
+    size_t n_words = 0;
+    while (words[n_words] != NULL) {
+        n_words++;
+    }
+    struct err_ctx ec = {{0}};
+    enum err e = flags_parse(set, (const char *const *)words, n_words, &ec);
+    if (e == ERR_END) {
+        print_help(set, program, command, summary);
+    }
+    options_require(e, &ec);
+    if (flag_yes(set, "version")) {
+        printf("Kubernetes %s\n", KUBE_BUILD_VERSION);
+        end_program(0);
+    }
+    refuse_unusable(set, command);
+    return set;
+}
+
+bool option_given(const struct flag_set *flags, const char *name)
+{
+    return flag(flags, name)->given;
+}
+
+void option_default(struct flag_set *flags, const char *name, const char *value)
+{
+    const struct flag_value *current = flag(flags, name);
+    if (!current->given) {
+        struct err_ctx ec = {{0}};
+        options_require(flags_set(flags, (size_t)(current - flags->values), value, &ec), &ec);
+    }
+}
+
+bool option_on(const struct flag_set *flags, const char *name)
+{
+    return flag_yes(flags, name);
+}
+
+const char *option_text(const struct flag_set *flags, const char *name)
+{
+    const char *text = flag_text(flags, name);
+    return text[0] != '\0' ? text : NULL;
+}
+
+const char *const *option_list(const struct flag_set *flags, const char *name)
+{
+    const struct flag_value *value = flag(flags, name);
+    return value->n_list > 0 ? value->list : NULL;
+}
+
+int64_t option_number(const struct flag_set *flags, const char *name, int64_t min, int64_t max)
+{
+    int64_t number = flag_number(flags, name);
+    if (number < min || number > max) {
+        options_fail("--%s must be between %" PRId64 " and %" PRId64, name, min, max);
+    }
+    return number;
+}
+
+uint64_t option_duration_ms(const struct flag_set *flags, const char *name)
+{
+    int64_t duration_ns = flag_number(flags, name);
+    if (duration_ns < 0) {
+        options_fail("--%s must not be negative", name);
+    }
+    return (uint64_t)duration_ns / 1000000u;
+}

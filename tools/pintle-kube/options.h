@@ -1,0 +1,49 @@
+/* options.h - command lines with upstream's flags.
+ *
+ * What        A flag of an upstream program is in one of three classes here: it works, it has
+ *             nothing to tune and is ignored, or it asks for something missing and is refused.
+ * Callers     the commands of pintle-kube.
+ * Thread      main.
+ */
+#ifndef TOOLS_PINTLE_KUBE_OPTIONS_H
+#define TOOLS_PINTLE_KUBE_OPTIONS_H
+
+#include "base/text.h"
+
+struct flag;     /* tools/cli/flags.h */
+struct flag_set; /* likewise */
+
+/* The flags of one component. Any member may be NULL. Names are separated by spaces.
+ * Of two flags with one name in a command, a working one counts, and then the earlier one. */
+struct option_group {
+    const struct flag *flags;                          /* they work; the last one has no name */
+    const struct flag *(*make_flags)(struct arena *a); /* more of them, from another table */
+    const char *ignored;                               /* they take a value */
+    const char *ignored_switches;                      /* they need no value */
+    const char *refused;                               /* any value but "" ends the program */
+};
+
+/* Parse the words behind the command's name. This function ends the program after --help,
+ * --version and any mistake. `groups` ends with NULL. */
+struct flag_set *options_parse(struct arena *a, const char *program, const char *command,
+                               const char *summary, const struct option_group *const *groups,
+                               char **words);
+
+/* Print "Error: ..." and end the program with status 1. */
+_Noreturn void options_fail(const char *fmt, ...) PRINTF_LIKE(1, 2);
+/* options_fail, unless `e` is OK. */
+void options_require(enum err e, const struct err_ctx *ec);
+/* options_fail, unless `fault` is NULL. */
+void options_check(const char *fault);
+
+bool option_given(const struct flag_set *flags, const char *name);
+/* Set a flag, unless the command line did. `value` is borrowed as long as the flags. */
+void option_default(struct flag_set *flags, const char *name, const char *value);
+bool option_on(const struct flag_set *flags, const char *name);
+const char *option_text(const struct flag_set *flags, const char *name); /* NULL when empty */
+const char *const *option_list(const struct flag_set *flags, const char *name); /* likewise */
+/* These two end the program when the value is out of range. */
+int64_t option_number(const struct flag_set *flags, const char *name, int64_t min, int64_t max);
+uint64_t option_duration_ms(const struct flag_set *flags, const char *name);
+
+#endif

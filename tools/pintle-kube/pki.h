@@ -1,0 +1,42 @@
+/* pki.h - keys and certificates that a program makes for itself.
+ *
+ * What        ECDSA P-256 keys and their certificates as STEM.key and STEM.crt. Files that exist
+ *             are kept, so an operator can supply any of them.
+ * Callers     listener.c, and `pintle-kube server` on its first start.
+ * Thread      main.
+ * Invariants  A file appears whole or not at all. Keys are readable only by their owner.
+ */
+#ifndef TOOLS_PINTLE_KUBE_PKI_H
+#define TOOLS_PINTLE_KUBE_PKI_H
+
+#include <sys/types.h>
+
+#include "base/text.h"
+
+#define PKI_VALID_DAYS 3650
+
+struct pki_certificate {
+    const char *stem;
+    const char *issuer_stem; /* NULL: it signs itself and is an authority */
+    const char *common_name;
+    const char *organization; /* may be NULL */
+    const char *const *hosts; /* DNS names and IP addresses; may be NULL */
+    const char *usage;        /* "serverAuth", "clientAuth", both with a comma, or NULL */
+};
+
+/* All three create missing directories. Errors: ERR_IO, ERR_PERM, ERR_INVALID. */
+MUST_CHECK enum err pki_write_file(struct arena *a, const char *path, struct slice content,
+                                   mode_t mode, struct err_ctx *ec);
+MUST_CHECK enum err pki_ensure_key(struct arena *a, const char *stem, struct err_ctx *ec);
+MUST_CHECK enum err pki_ensure_certificate(struct arena *a, const struct pki_certificate *wanted,
+                                           struct err_ctx *ec);
+
+/* The PEM text of a signing request for STEM.key; empty on failure. */
+struct slice pki_signing_request(struct arena *a, const struct pki_certificate *wanted);
+struct pki_validity {
+    int64_t from_s, until_s; /* since 1970 */
+};
+/* Of the first certificate in `pem`. Both are 0 unless its key is there too. */
+struct pki_validity pki_validity_of(struct slice pem);
+
+#endif

@@ -1,0 +1,134 @@
+/* program.c - the loop, the signals and the main task. */
+#include "tools/pintle-kube/program.h"
+
+#include <signal.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "api/kube/request/server.h"
+#include "base/process.h"
+
+#define VERBOSITY_DEBUG 4
+
+static const int stop_signals[] = {SIGTERM, SIGINT};
+
+struct program_cleanup {
+    struct program_cleanup *next;
+    void (*run)(void *arg);
+    void *arg;
+};
+
+struct launch {
+    struct program program;
+    const struct kube_command *command;
+    uv_signal_t signals[ARRAY_LEN(stop_signals)];
+};
+
+static struct logger *open_log(const struct flag_set *flags)
+{
+    const char *format = option_text(flags, "logging-format");
+    if (format == NULL || !str_in(format, STRINGS("text", "json"))) {
+        options_fail("--logging-format must be text or json");
+    }
+    bool debug = option_number(flags, "v", 0, INT32_MAX) >= VERBOSITY_DEBUG;
+    return log_create(STDERR_FILENO, debug ? LOG_DEBUG : LOG_INFO,
+                      str_eq(format, "json") ? LOG_JSON : LOG_CONSOLE, clock_real());
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+    struct program *p = handle->data;
+    log_info(p->log, "shutting down", F_STR("signal", strsignal(number)));
+    program_stop(p);
+}
+
+static void run_main_task(struct task *task, void *arg)
+{
+    struct launch *launch = arg;
+    struct program *p = &launch->program;
+    for (size_t i = 0; i < ARRAY_LEN(stop_signals); i++) {
+        ASSERT(uv_signal_init(loop_uv(p->loop), &launch->signals[i]) == 0);
+        launch->signals[i].data = p;
+        ASSERT(uv_signal_start_oneshot(&launch->signals[i], on_signal, stop_signals[i]) == 0);
+    }
+    launch->command->run(p);
+    for (size_t i = 0; i < ARRAY_LEN(stop_signals); i++) {
+        uv_close((uv_handle_t *)&launch->signals[i], NULL);
+    }
+    task_yield(task);
+    loop_stop(p->loop);
+}
+
+static void run_own_loop(struct launch *launch)
+{
+    struct program *p = &launch->program;
+    p->loop = loop_create(0);
+    p->tasks = task_pool_create(p->loop);
+    p->task = task_start(p->tasks, run_main_task, launch);
+    loop_run(p->loop);
+
+    task_pool_destroy(&p->tasks);
+    loop_destroy(&p->loop);
+}
+
+int program_run(const char *name, const struct kube_command *command, char **words)
+{
+    struct launch launch = {.command = command};
+    struct program *p = &launch.program;
+    p->arena = xarena_create(0);
+    for (char **word = words; command->single_dash && *word != NULL; word++) {
+        if ((*word)[0] == '-' && (*word)[1] != '-' && strcspn(*word, "=") > strlen("-p")) {
+            *word = str_printf(p->arena, "-%s", *word);
+        }
+    }
+    p->flags =
+        options_parse(p->arena, name, command->name, command->summary, command->options, words);
+    p->log = open_log(p->flags);
+    log_info(p->log, "starting", F_STR("command", command->name),
+             F_STR("version", KUBE_BUILD_VERSION));
+    if (option_list(p->flags, "feature-gates") != NULL) {
+        log_warn(p->log, "feature gates keep their defaults",
+                 F_STRS("ignored", option_list(p->flags, "feature-gates")));
+    }
+    (void)signal(SIGPIPE, SIG_IGN);
+    p->metrics = metrics_create();
+    process_metrics_register(p->metrics);
+    if (command->host != NULL) {
+        command->host(p);
+    } else {
+        run_own_loop(&launch);
+    }
+    for (struct program_cleanup *c = p->cleanups; c != NULL; c = c->next) {
+        c->run(c->arg);
+    }
+    metrics_destroy(&p->metrics);
+    log_destroy(&p->log);
+    arena_destroy(&p->arena);
+    return p->exit_status;
+}
+
+void program_stop(struct program *program)
+{
+    program->stopping = true;
+    task_wake(program->task);
+}
+
+void program_drain_tasks(struct program *program)
+{
+    const bool never = false;
+    uint64_t end_ms = loop_now_ms(program->loop) + PROGRAM_DRAIN_MS;
+    task_pool_stop(program->tasks);
+    while (task_pool_count(program->tasks) > 1) {
+        if (loop_now_ms(program->loop) > end_ms) {
+            options_fail("%zu requests did not end in time", task_pool_count(program->tasks) - 1);
+        }
+        task_await_for(program->task, &never, 1);
+    }
+}
+
+void program_defer(struct program *program, void (*run)(void *arg), void *arg)
+{
+    struct program_cleanup *cleanup = xarena_alloc(program->arena, sizeof(*cleanup));
+    *cleanup = (struct program_cleanup){.next = program->cleanups, .run = run, .arg = arg};
+    program->cleanups = cleanup;
+}

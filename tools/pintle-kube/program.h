@@ -1,0 +1,50 @@
+/* program.h - what every command of pintle-kube runs in.
+ *
+ * What        Flags, log, metrics, one loop, and a main task in which a command reads top down:
+ *             start the components, wait for a signal, stop them.
+ * Callers     dispatch.c and the commands.
+ * Thread      main.
+ */
+#ifndef TOOLS_PINTLE_KUBE_PROGRAM_H
+#define TOOLS_PINTLE_KUBE_PROGRAM_H
+
+#include "api/task/task.h"
+#include "base/log.h"
+#include "base/metrics.h"
+#include "tools/pintle-kube/options.h"
+
+#define PROGRAM_DRAIN_MS 60000u /* for tasks to return at shutdown; over: exit with status 1 */
+
+struct program {
+    struct arena *arena; /* lives as long as the program */
+    struct flag_set *flags;
+    struct logger *log;
+    struct metrics *metrics;
+    struct loop *loop;
+    struct task_pool *tasks;
+    struct task *task; /* the main task */
+    bool stopping;     /* set by SIGTERM, SIGINT and program_stop; a second signal kills */
+    int exit_status;
+    struct program_cleanup *cleanups; /* private */
+};
+
+struct kube_command {
+    const char *name;
+    const char *summary;
+    const struct option_group *const *options; /* ends with NULL */
+    void (*run)(struct program *program);      /* in the main task */
+    /* In place of `run`: provide the loop, the tasks and the signals, and return at the end. */
+    void (*host)(struct program *program);
+    bool single_dash; /* -name stands for --name, as with Go's package flag */
+};
+
+/* Parse `words`, run the command, and return the exit status. `name` is the program's. */
+int program_run(const char *name, const struct kube_command *command, char **words);
+/* Set `stopping` and wake the main task. */
+void program_stop(struct program *program);
+/* In the main task: stop the pool and wait until all other tasks have returned. */
+void program_drain_tasks(struct program *program);
+/* Call `run` after the loop has been destroyed. The last one deferred runs first. */
+void program_defer(struct program *program, void (*run)(void *arg), void *arg);
+
+#endif

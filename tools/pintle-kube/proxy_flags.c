@@ -1,0 +1,165 @@
+/* proxy_flags.c - kube-proxy's flags, and the fields of its file that mean the same. */
+#include "api/kube/object/json.h"
+#include "api/kube/object/yaml.h"
+#include "tools/cli/flags.h"
+#include "tools/pintle-kube/proxy.h"
+
+#define API_VERSION KUBE_PROXY_GROUP "/v1alpha1"
+#define KIND "KubeProxyConfiguration"
+
+static const struct flag flags[] = {
+    {"config", 0, FLAG_STRING, NULL, "a " KIND " file; a change ends the program"},
+    {"write-config-to", 0, FLAG_STRING, NULL, "write the configuration to this file and exit"},
+    {"cleanup", 0, FLAG_BOOL, NULL, "remove the rules and exit"},
+    {"init-only", 0, FLAG_BOOL, NULL, "set the kernel's parameters and exit"},
+    {"kubeconfig", 0, FLAG_STRING, NULL, "the API server and the credentials for it"},
+    {"master", 0, FLAG_STRING, NULL, "URL that replaces the kubeconfig's"},
+    {"hostname-override", 0, FLAG_STRING, NULL, "name of the Node; by default the host's"},
+    {"bind-address", 0, FLAG_STRING, "0.0.0.0", "replaces the Node's primary address"},
+    {"proxy-mode", 0, FLAG_STRING, NULL, "chooses defaults; the rules are always nftables"},
+    {"cluster-cidr", 0, FLAG_STRING, NULL, "the pods' range, or one for each family"},
+    {"detect-local-mode", 0, FLAG_STRING, "ClusterCIDR",
+     "or NodeCIDR, BridgeInterface, InterfaceNamePrefix"},
+    {"pod-bridge-interface", 0, FLAG_STRING, NULL, "for the mode BridgeInterface"},
+    {"pod-interface-name-prefix", 0, FLAG_STRING, NULL, "for the mode InterfaceNamePrefix"},
+    {"nodeport-addresses", 0, FLAG_STRINGS, NULL, "ranges that serve node ports, or primary"},
+    {"masquerade-all", 0, FLAG_BOOL, NULL, "masquerade all traffic to cluster IPs"},
+    {"iptables-masquerade-bit", 0, FLAG_INT, "14", "the bit of the packet mark"},
+    {"iptables-sync-period", 0, FLAG_DURATION, "30s", "longest pause after a failure"},
+    {"healthz-bind-address", 0, FLAG_STRING, "0.0.0.0:10256", "empty for none"},
+    {"metrics-bind-address", 0, FLAG_STRING, "127.0.0.1:10249", "empty for none"},
+    {"bind-address-hard-fail", 0, FLAG_BOOL, NULL, "exit when one of these is taken"},
+    {"oom-score-adj", 0, FLAG_INT, "-999", "of this process"},
+    {"conntrack-max-per-core", 0, FLAG_INT, "32768", "flows; 0 keeps the kernel's limit"},
+    {"conntrack-min", 0, FLAG_INT, "131072", "flows, however few cores there are"},
+    {"conntrack-tcp-be-liberal", 0, FLAG_BOOL, NULL, "accept packets outside the window"},
+    {"conntrack-tcp-timeout-established", 0, FLAG_DURATION, "24h", "0 keeps the kernel's"},
+    {"conntrack-tcp-timeout-close-wait", 0, FLAG_DURATION, "1h", "0 keeps the kernel's"},
+    {"conntrack-udp-timeout", 0, FLAG_DURATION, NULL, "0 keeps the kernel's"},
+    {"conntrack-udp-timeout-stream", 0, FLAG_DURATION, NULL, "0 keeps the kernel's"},
+    {0},
+};
+
+const struct option_group service_proxy_options = {
+    .flags = flags,
+    .ignored = "boot-id-file config-sync-period iptables-min-sync-period ipvs-exclude-cidrs "
+               "ipvs-min-sync-period ipvs-scheduler ipvs-sync-period ipvs-tcp-timeout "
+               "ipvs-tcpfin-timeout ipvs-udp-timeout kube-api-burst kube-api-content-type "
+               "kube-api-qps machine-id-file",
+    .ignored_switches = "iptables-localhost-nodeports ipvs-strict-arp",
+};
+
+/* A path that begins with a dot is in the section of the mode. */
+static const struct {
+    const char *path, *flag;
+} fields[] = {
+    {"mode", "proxy-mode"},
+    {"bindAddress", "bind-address"},
+    {"bindAddressHardFail", "bind-address-hard-fail"},
+    {"clientConnection.kubeconfig", "kubeconfig"},
+    {"clusterCIDR", "cluster-cidr"},
+    {"conntrack.maxPerCore", "conntrack-max-per-core"},
+    {"conntrack.min", "conntrack-min"},
+    {"conntrack.tcpBeLiberal", "conntrack-tcp-be-liberal"},
+    {"conntrack.tcpCloseWaitTimeout", "conntrack-tcp-timeout-close-wait"},
+    {"conntrack.tcpEstablishedTimeout", "conntrack-tcp-timeout-established"},
+    {"conntrack.udpStreamTimeout", "conntrack-udp-timeout-stream"},
+    {"conntrack.udpTimeout", "conntrack-udp-timeout"},
+    {"detectLocal.bridgeInterface", "pod-bridge-interface"},
+    {"detectLocal.interfaceNamePrefix", "pod-interface-name-prefix"},
+    {"detectLocalMode", "detect-local-mode"},
+    {"healthzBindAddress", "healthz-bind-address"},
+    {"hostnameOverride", "hostname-override"},
+    {"metricsBindAddress", "metrics-bind-address"},
+    {"nodePortAddresses", "nodeport-addresses"},
+    {"oomScoreAdj", "oom-score-adj"},
+    {".masqueradeAll", "masquerade-all"},
+    {".masqueradeBit", "iptables-masquerade-bit"},
+    {".syncPeriod", "iptables-sync-period"},
+};
+
+static const char *path_of(struct program *p, size_t field)
+{
+    const char *path = fields[field].path;
+    bool nftables = str_eq(flag_text(p->flags, "proxy-mode"), "nftables");
+    return path[0] == '.' ? str_printf(p->arena, "%s%s", nftables ? "nftables" : "iptables", path)
+                          : path;
+}
+
+/* A value as a command line spells it. */
+static const char *text_of(struct arena *a, const struct val *value)
+{
+    if (value == NULL || value->type == VAL_STRING) {
+        return val_str(value, "");
+    }
+    if (value->type != VAL_LIST) {
+        return kube_json_text(a, value);
+    }
+    struct bytes text = {0};
+    VAL_EACH (item, value) {
+        bytes_printf(&text, "%s%s", text_of(a, item), item->next != NULL ? "," : "");
+    }
+    return str_take_bytes(a, &text);
+}
+
+void service_proxy_read_config(struct program *p, struct slice text)
+{
+    const char *file = flag_text(p->flags, "config");
+    const char *error = NULL;
+    const struct val *document = kube_yaml_parse(p->arena, text, &error);
+    if (!val_str_is(document, "kind", KIND) || !val_str_is(document, "apiVersion", API_VERSION)) {
+        options_fail("%s: %s", file, error != NULL ? error : "expected a " KIND " of " API_VERSION);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+        const char *value = text_of(p->arena, val_at(document, path_of(p, i)));
+        struct err_ctx ec = {{0}};
+        size_t index = 0;
+        ASSERT(flags_find(p->flags, fields[i].flag, &index));
+        if (value[0] != '\0' && !option_given(p->flags, fields[i].flag) &&
+            flags_set(p->flags, index, value, &ec) != OK) {
+            options_fail("%s: %s: %s", file, path_of(p, i), ec.text);
+        }
+    }
+    VAL_EACH (gate, val_at(document, "featureGates")) {
+        option_default(p->flags, "feature-gates",
+                       str_printf(p->arena, "%s=%s", gate->key, text_of(p->arena, gate)));
+    }
+}
+
+static struct val *value_of(struct arena *a, enum flag_kind kind, const struct flag_value *value)
+{
+    char duration[32];
+    struct val *list = val_new_list(a);
+    switch (kind) {
+    case FLAG_BOOL:
+        return val_new_bool(a, value->yes);
+    case FLAG_INT:
+    case FLAG_INT64:
+    case FLAG_UINT:
+        return val_new_int(a, value->number);
+    case FLAG_STRING:
+        return val_new_str(a, value->text);
+    case FLAG_DURATION:
+        go_duration_format(value->number, duration, sizeof(duration));
+        return val_new_str(a, duration);
+    case FLAG_STRINGS:
+        for (size_t i = 0; i < value->n_list; i++) {
+            val_push(list, val_new_str(a, value->list[i]));
+        }
+    }
+    return list;
+}
+
+struct val *service_proxy_write_config(struct program *p)
+{
+    struct val *document = val_new_map(p->arena);
+    val_set_str(p->arena, document, "apiVersion", API_VERSION);
+    val_set_str(p->arena, document, "kind", KIND);
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+        size_t index = 0;
+        ASSERT(flags_find(p->flags, fields[i].flag, &index));
+        val_set(p->arena, document, path_of(p, i),
+                value_of(p->arena, p->flags->flags[index]->kind, &p->flags->values[index]));
+    }
+    return document;
+}

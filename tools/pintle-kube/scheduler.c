@@ -1,0 +1,80 @@
+/* scheduler.c - the command that runs the scheduler alone. */
+#include "tools/pintle-kube/scheduler.h"
+
+#include "api/kube/object/yaml.h"
+#include "tools/cli/flags.h"
+
+/* Fields of the file that a flag of the command line overrides. */
+static const struct {
+    const char *path, *flag;
+} file_flags[] = {
+    {"clientConnection.kubeconfig", "kubeconfig"},
+    {"leaderElection.leaseDuration", "leader-elect-lease-duration"},
+    {"leaderElection.renewDeadline", "leader-elect-renew-deadline"},
+    {"leaderElection.retryPeriod", "leader-elect-retry-period"},
+    {"leaderElection.resourceName", "leader-elect-resource-name"},
+    {"leaderElection.resourceNamespace", "leader-elect-resource-namespace"},
+};
+
+const struct val *scheduler_configure(struct program *p, const char *flag,
+                                      struct controller_settings *settings)
+{
+    const char *path = option_text(p->flags, flag);
+    if (path == NULL) {
+        return NULL;
+    }
+    struct err_ctx ec = {{0}};
+    struct slice text = {0};
+    options_require(str_read_file(p->arena, path, &text, &ec), &ec);
+    const char *error = NULL;
+    struct val *duplicates = val_new_list(p->arena);
+    const struct val *document = kube_yaml_parse_strict(p->arena, text, duplicates, &error);
+    if (duplicates->len > 0) {
+        error = val_str(val_first(duplicates), "");
+    } else if (document != NULL) {
+        settings->scheduler = scheduler_config_read(p->arena, document, &error);
+    }
+    if (error != NULL) {
+        options_fail("%s: %s", path, error);
+    }
+    return document;
+}
+
+static void run(struct program *p)
+{
+    static const struct controller *const controllers[] = {&scheduler_controller, NULL};
+    struct controller_settings *settings = control_settings(p);
+    const struct val *document = scheduler_configure(p, "config", settings);
+    for (size_t i = 0; i < ARRAY_LEN(file_flags); i++) {
+        const char *value = val_str(document, file_flags[i].path);
+        if (!str_in(value, STRINGS("", "0s"))) {
+            option_default(p->flags, file_flags[i].flag, value);
+        }
+    }
+    if (!val_bool_or(document, "leaderElection.leaderElect", true)) {
+        option_default(p->flags, "leader-elect", "false");
+    }
+    control_run(p, "kube-scheduler",
+                (struct runner_config){.controllers = controllers, .settings = settings});
+}
+
+static const struct flag own_flags[] = {
+    {"config", 0, FLAG_STRING, NULL, "a KubeSchedulerConfiguration file"},
+    {"secure-port", 0, FLAG_INT, "10259", "port for health checks and metrics; 0 for none"},
+    {0},
+};
+
+static const struct option_group own_options = {
+    .flags = own_flags,
+    .ignored = "pod-max-in-unschedulable-pods-duration",
+    .refused = "write-config-to policy-config-file policy-configmap",
+};
+static const struct option_group *const groups[] = {&own_options, &control_options,
+                                                    &election_options, &listener_options, NULL};
+
+const struct kube_command scheduler_command = {
+    .name = "scheduler",
+    .summary = "Assign pods to nodes through any API server, as kube-scheduler does.",
+    .options = groups,
+    .run = run,
+};

@@ -1,0 +1,145 @@
+/* server_node.c - the node as a child of the server. It is started again when it ends. */
+#include <limits.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/ip.h"
+#include "controllers/kubelet/cluster/pod_network.h"
+#include "controllers/kubelet/host/address.h"
+#include "controllers/kubelet/host/duty.h"
+#include "tools/cli/flags.h"
+#include "tools/pintle-kube/node.h"
+
+#define LOOK_MS 2000u
+#define STOP_LOOK_MS 10u
+#define STOP_WAIT_MS 15000u /* then the node's process is killed; its pods go on */
+
+static const struct flag flags[] = {
+    {"node", 0, FLAG_BOOL, NULL, "also run pods on this host; needs root and containerd"},
+    {"node-flag", 0, FLAG_STRINGS, NULL, "any flag of `node`, as in --node-flag=--max-pods=200"},
+    {"expect-nodes", 0, FLAG_BOOL, NULL, "listen on all addresses and give each node a pod range"},
+    {0},
+};
+const struct option_group server_node_options = {.flags = flags};
+
+struct server_node {
+    struct program *program;
+    struct node_duty duty;
+    char self[PATH_MAX];
+    const char **words;
+    pid_t pid; /* 0: not running */
+};
+
+void server_node_set_defaults(struct program *p)
+{
+    if (!option_on(p->flags, "node") && !option_on(p->flags, "expect-nodes")) {
+        return;
+    }
+    options_check(option_on(p->flags, "node") && geteuid() != 0 ? "--node needs root" : NULL);
+    option_default(p->flags, "allocate-node-cidrs", "true");
+    option_default(p->flags, "cluster-cidr", POD_NETWORK_RANGE);
+    if (option_text(p->flags, "advertise-address") != NULL ||
+        option_given(p->flags, "bind-address")) {
+        return;
+    }
+    option_default(p->flags, "bind-address", "0.0.0.0");
+    /* A host without a network still is its pods' gateway. */
+    struct cidr pods;
+    if (str_starts(host_address(p->arena, false), "127.") &&
+        cidr_parse(slice_str(flag_text(p->flags, "cluster-cidr")), &pods)) {
+        struct ip gateway = cidr_address(&pods, 1);
+        option_default(p->flags, "advertise-address", ip_text(p->arena, &gateway));
+    }
+}
+
+/* The child gets none of the store's files, and none of its blocked signals. */
+static void spawn(struct server_node *node)
+{
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    sigemptyset(&none);
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    int error = posix_spawn(&node->pid, node->self, &files, &attributes, (char *const *)node->words,
+                            environ);
+    posix_spawnattr_destroy(&attributes);
+    posix_spawn_file_actions_destroy(&files);
+    if (error != 0) {
+        node->pid = 0;
+        log_error(node->program->log, "cannot start the node", F_STR("error", strerror(error)));
+    }
+}
+
+static bool is_running(struct server_node *node)
+{
+    int status = 0;
+    if (node->pid != 0 && waitpid(node->pid, &status, WNOHANG) != 0) {
+        node->pid = 0;
+    }
+    if (status != 0) {
+        log_error(node->program->log, "the node's process has failed",
+                  F_INT("wait-status", status));
+    }
+    return node->pid != 0;
+}
+
+static uint64_t supervise(void *arg, struct task *task, struct arena *a)
+{
+    (void)task;
+    (void)a;
+    struct server_node *node = arg;
+    if (!node->program->stopping && !is_running(node)) {
+        spawn(node);
+    }
+    return LOOK_MS;
+}
+
+struct server_node *server_node_start(struct program *p)
+{
+    if (!option_on(p->flags, "node")) {
+        return NULL;
+    }
+    struct arena *a = p->arena;
+    struct server_node *node = xarena_calloc(a, 1, sizeof(*node));
+    node->program = p;
+    options_check(readlink("/proc/self/exe", node->self, PATH_MAX - 1) < 0 ? "--node needs /proc"
+                                                                           : NULL);
+    const char *const fixed[] = {
+        "pintle-kube",
+        "node",
+        str_printf(a, "--end-with=%d", getpid()),
+        str_printf(a, "--data-dir=%s", flag_text(p->flags, "data-dir")),
+        str_printf(a, "--cluster-cidr=%s", flag_text(p->flags, "cluster-cidr")),
+        str_printf(a, "--logging-format=%s", flag_text(p->flags, "logging-format")),
+    };
+    const struct flag_value *more = flag(p->flags, "node-flag");
+    node->words = xarena_calloc(a, ARRAY_LEN(fixed) + more->n_list + 1, sizeof(*node->words));
+    const char **end = mempcpy(node->words, fixed, sizeof(fixed));
+    for (size_t i = 0; i < more->n_list; i++) {
+        if (i > 0 && more->list[i][0] != '-') { /* the list was split at a comma within a value */
+            end[-1] = str_printf(a, "%s,%s", end[-1], more->list[i]);
+        } else {
+            *end++ = more->list[i];
+        }
+    }
+    node_duty_start(&node->duty, p->tasks, supervise, node);
+    return node;
+}
+
+void server_node_stop(struct server_node *node)
+{
+    const bool never = false;
+    for (unsigned ms = 0; node != NULL && ms <= STOP_WAIT_MS && is_running(node);
+         ms += STOP_LOOK_MS) {
+        if (ms == 0 || ms == STOP_WAIT_MS) {
+            (void)kill(node->pid, ms == 0 ? SIGTERM : SIGKILL); /* it is our child */
+        }
+        task_await_for(node->program->task, &never, STOP_LOOK_MS);
+    }
+}

@@ -1,0 +1,13 @@
+/* main.c - pintle-node: the commands of a worker, without the store and its libraries. */
+#include "tools/pintle-kube/dispatch.h"
+#include "tools/pintle-kube/dns.h"
+#include "tools/pintle-kube/kubelet.h"
+#include "tools/pintle-kube/proxy.h"
+
+static const struct kube_command *const commands[] = {&kubelet_command, &service_proxy_command,
+                                                      &dns_command, NULL};
+
+int main(int argc, char **argv)
+{
+    return dispatch_command("pintle-node", commands, argc, argv);
+}
