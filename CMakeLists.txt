@@ -48,39 +48,57 @@ pintle_library(engine         DIR engine       DEPS pintle_base pintle_proto Pkg
 pintle_library(raft_member    DIR raft/member  DEPS pintle_base pintle_proto pintle_wal pintle_raft_core pintle_engine)
 pintle_library(tls            DIR api/tls      DEPS pintle_base PkgConfig::OPENSSL)
 pintle_library(srv            DIR api/srv      DEPS pintle_base PkgConfig::UV PkgConfig::CARES resolv)
-pintle_library(http           DIR api/http     DEPS pintle_base pintle_srv pintle_tls PkgConfig::UV PkgConfig::NGHTTP2 PkgConfig::OPENSSL ${HTTP_PARSER_LIBRARY})
+pintle_library(http           DIR api/http
+  DEPS pintle_base pintle_tls pintle_srv PkgConfig::UV PkgConfig::NGHTTP2 PkgConfig::OPENSSL
+       ${HTTP_PARSER_LIBRARY})
 pintle_library(task           DIR api/task     DEPS pintle_base pintle_http)
-pintle_library(fetch          DIR api/fetch    DEPS pintle_base pintle_srv pintle_http pintle_task)
-pintle_library(grpc           DIR api/grpc     DEPS pintle_base pintle_http pintle_proto PkgConfig::ZLIB)
-pintle_library(peer           DIR api/peer     DEPS pintle_base pintle_srv pintle_tls pintle_http pintle_raft_peer pintle_raft_member PkgConfig::CURL)
-pintle_library(client         DIR api/client   DEPS pintle_base pintle_srv pintle_tls PkgConfig::NGHTTP2)
-pintle_library(store          DIR api/store    DEPS pintle_base pintle_proto pintle_http pintle_client pintle_raft_member)
-pintle_library(gateway        DIR api/gateway  DEPS pintle_base pintle_proto pintle_grpc PkgConfig::CRYPTO ${WSLAY_LIBRARY})
-pintle_library(proxy          DIR api/proxy    DEPS pintle_base pintle_grpc pintle_gateway pintle_client)
-pintle_library(etcd           DIR api/etcd     DEPS pintle_base pintle_proto pintle_grpc pintle_gateway pintle_peer pintle_store pintle_raft_member pintle_engine PkgConfig::CRYPTO)
+pintle_library(fetch          DIR api/fetch    DEPS pintle_base pintle_tls pintle_srv pintle_http pintle_task)
+pintle_library(grpc           DIR api/grpc     DEPS pintle_base pintle_proto pintle_http PkgConfig::ZLIB)
+pintle_library(peer           DIR api/peer
+  DEPS pintle_base pintle_raft_peer pintle_engine pintle_raft_member pintle_tls pintle_srv pintle_http
+       PkgConfig::CURL)
+pintle_library(client         DIR api/client   DEPS pintle_base pintle_tls pintle_srv PkgConfig::NGHTTP2)
+pintle_library(store          DIR api/store
+  DEPS pintle_base pintle_engine pintle_raft_member pintle_http pintle_client)
+pintle_library(gateway        DIR api/gateway
+  DEPS pintle_base pintle_proto pintle_http pintle_grpc PkgConfig::CRYPTO ${WSLAY_LIBRARY})
+pintle_library(proxy          DIR api/proxy    DEPS pintle_base pintle_http pintle_grpc pintle_client pintle_gateway)
+pintle_library(etcd           DIR api/etcd
+  DEPS pintle_base pintle_proto pintle_engine pintle_raft_member pintle_http pintle_grpc pintle_peer
+       pintle_store pintle_gateway PkgConfig::CRYPTO)
 if(TARGET pintle_etcd)
   add_custom_command(TARGET pintle_etcd PRE_LINK VERBATIM
     COMMAND ${CMAKE_COMMAND} -DSOURCE_DIR=${PROJECT_SOURCE_DIR} -P ${PROJECT_SOURCE_DIR}/cmake/methods.cmake)
 endif()
 
 pintle_library(cli            DIR tools/cli    DEPS pintle_base)
-pintle_library(migrate        DIR tools/lib/migrate DEPS pintle_wal pintle_engine pintle_peer PkgConfig::CRYPTO PkgConfig::ZSTD)
-pintle_library(backup         DIR tools/lib/backup DEPS pintle_migrate)
+pintle_library(migrate        DIR tools/lib/migrate
+  DEPS pintle_wal pintle_raft_core pintle_engine pintle_raft_member pintle_peer PkgConfig::CRYPTO
+       PkgConfig::ZSTD)
+pintle_library(backup         DIR tools/lib/backup DEPS pintle_wal pintle_engine pintle_raft_member pintle_migrate)
 # What the server and a restore say and do alike.
-pintle_library(member_settings DIR tools/pintle FILES advertised cluster dirs url urls DEPS pintle_srv pintle_raft_member PkgConfig::CRYPTO)
-pintle_library(server         DIR tools/pintle DEPS pintle_member_settings pintle_backup pintle_migrate pintle_fetch pintle_etcd pintle_peer pintle_client pintle_proxy pintle_srv PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
+pintle_library(member_settings DIR tools/pintle FILES advertised cluster dirs url urls
+  DEPS pintle_raft_member pintle_srv PkgConfig::CRYPTO)
+pintle_library(server         DIR tools/pintle
+  DEPS pintle_proto pintle_wal pintle_raft_peer pintle_engine pintle_raft_member pintle_srv pintle_http
+       pintle_fetch pintle_peer pintle_client pintle_store pintle_proxy pintle_etcd pintle_migrate
+       pintle_backup pintle_member_settings PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
 add_executable(pintle tools/pintle/main.c)
 pintle_settings(pintle)
 target_link_libraries(pintle PRIVATE pintle_server)
 if(NOT CMAKE_C_FLAGS MATCHES "-fsanitize") # a sanitizer brings its own allocator
   target_link_libraries(pintle PRIVATE PkgConfig::JEMALLOC)
 endif()
-pintle_program(pintlectl      DIR tools/pintlectl DEPS pintle_utl pintle_cli pintle_client pintle_proto pintle_srv PkgConfig::CURL m)
-pintle_library(utl            DIR tools/pintleutl DEPS pintle_member_settings pintle_backup pintle_migrate pintle_srv pintle_cli pintle_wal pintle_engine PkgConfig::CRYPTO)
+pintle_program(pintlectl      DIR tools/pintlectl
+  DEPS pintle_proto pintle_srv pintle_client pintle_cli pintle_migrate pintle_member_settings pintle_utl
+       PkgConfig::CURL m)
+pintle_library(utl            DIR tools/pintleutl
+  DEPS pintle_proto pintle_wal pintle_engine pintle_raft_member pintle_cli pintle_migrate pintle_backup
+       pintle_member_settings PkgConfig::CRYPTO)
 add_executable(pintleutl tools/pintleutl/main.c)
 pintle_settings(pintleutl)
 target_link_libraries(pintleutl PRIVATE pintle_utl)
-pintle_program(pintle-bench   DIR bench        DEPS pintle_client pintle_proto PkgConfig::OPENSSL)
+pintle_program(pintle-bench   DIR bench        DEPS pintle_proto pintle_client PkgConfig::OPENSSL)
 
 include(cmake/kube.cmake)
 include(cmake/install.cmake)

@@ -1,4 +1,4 @@
-# The Kubernetes layer, lowest folder first. A DEPS line lists what the folder may use.
+# The Kubernetes layer, lowest folder first. A folder includes only from base and from its DEPS.
 
 pintle_library(kube_schema    DIR api/kube/schema    DEPS pintle_base)
 # The schema tables become C when the build is configured, so ids.h exists before any compiler or
@@ -13,43 +13,64 @@ execute_process(COMMAND ${PINTLE_PYTHON} ${schema_in}/generate.py ${schema_out}
 target_sources(pintle_kube_schema PRIVATE ${schema_out}/tables.c)
 target_include_directories(pintle_kube_schema PUBLIC ${PROJECT_BINARY_DIR}/kube)
 
-pintle_library(kube_object    DIR api/kube/object    DEPS pintle_base pintle_kube_schema PkgConfig::YAML PkgConfig::PCRE2 m)
+pintle_library(kube_object    DIR api/kube/object
+  DEPS pintle_base pintle_kube_schema PkgConfig::YAML PkgConfig::PCRE2 m)
 
-pintle_library(kube_cel       DIR api/kube/cel       SUBDIRS lib DEPS pintle_kube_object)
+pintle_library(kube_cel       DIR api/kube/cel       SUBDIRS lib DEPS pintle_kube_schema pintle_kube_object)
 
-pintle_library(kube_rules     DIR api/kube/rules     SUBDIRS core groups DEPS pintle_kube_object pintle_kube_cel PkgConfig::CRYPTO)
+pintle_library(kube_rules     DIR api/kube/rules     SUBDIRS core groups
+  DEPS pintle_kube_schema pintle_kube_object pintle_kube_cel PkgConfig::CRYPTO)
 
-pintle_library(kube_patch     DIR api/kube/patch     DEPS pintle_kube_object)
+pintle_library(kube_patch     DIR api/kube/patch     DEPS pintle_kube_schema pintle_kube_object)
 
-pintle_library(kube_fields    DIR api/kube/fields    DEPS pintle_kube_object pintle_kube_patch)
+pintle_library(kube_fields    DIR api/kube/fields    DEPS pintle_kube_schema pintle_kube_object pintle_kube_patch)
 
 pintle_library(kube_table     DIR api/kube/table     DEPS pintle_kube_object)
 
-pintle_library(kube_storage   DIR api/kube/storage   DEPS pintle_kube_object pintle_kube_rules pintle_store pintle_task)
+pintle_library(kube_storage   DIR api/kube/storage
+  DEPS pintle_task pintle_store pintle_kube_schema pintle_kube_object pintle_kube_rules)
 
-pintle_library(kube_identity  DIR api/kube/identity  DEPS pintle_kube_object pintle_http PkgConfig::CRYPTO)
+pintle_library(kube_identity  DIR api/kube/identity  DEPS pintle_http pintle_kube_object PkgConfig::CRYPTO)
 
-pintle_library(kube_request   DIR api/kube/request   DEPS pintle_kube_identity pintle_kube_object pintle_kube_storage pintle_kube_table pintle_http pintle_task ${WSLAY_LIBRARY})
+pintle_library(kube_request   DIR api/kube/request
+  DEPS pintle_http pintle_task pintle_kube_schema pintle_kube_object pintle_kube_rules pintle_kube_table
+       pintle_kube_storage pintle_kube_identity ${WSLAY_LIBRARY})
 
 pintle_library(kube_jws       DIR api/kube/jws       DEPS pintle_kube_object PkgConfig::CRYPTO)
 
-pintle_library(kube_auth      DIR api/kube/auth      DEPS pintle_kube_jws pintle_kube_request pintle_fetch PkgConfig::CRYPTO)
+pintle_library(kube_auth      DIR api/kube/auth
+  DEPS pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_identity pintle_kube_request
+       pintle_kube_jws PkgConfig::CRYPTO)
 
-pintle_library(kube_webhook   DIR api/kube/webhook   DEPS pintle_kube_request pintle_fetch)
+pintle_library(kube_webhook   DIR api/kube/webhook
+  DEPS pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request)
 
-pintle_library(kube_admit     DIR api/kube/admit     DEPS pintle_kube_request pintle_kube_auth pintle_kube_patch pintle_kube_cel pintle_kube_fields pintle_kube_webhook)
+pintle_library(kube_admit     DIR api/kube/admit
+  DEPS pintle_kube_schema pintle_kube_object pintle_kube_cel pintle_kube_rules pintle_kube_patch
+       pintle_kube_fields pintle_kube_identity pintle_kube_request pintle_kube_auth pintle_kube_webhook)
 
-pintle_library(kube_read      DIR api/kube/read      DEPS pintle_kube_request)
+pintle_library(kube_read      DIR api/kube/read
+  DEPS pintle_http pintle_kube_schema pintle_kube_object pintle_kube_table pintle_kube_storage
+       pintle_kube_request)
 
-pintle_library(kube_write     DIR api/kube/write     DEPS pintle_kube_request pintle_kube_admit pintle_kube_patch pintle_kube_fields pintle_kube_read)
+pintle_library(kube_write     DIR api/kube/write
+  DEPS pintle_kube_schema pintle_kube_object pintle_kube_rules pintle_kube_patch pintle_kube_fields
+       pintle_kube_storage pintle_kube_request pintle_kube_auth pintle_kube_admit pintle_kube_read)
 
-pintle_library(kube_connect   DIR api/kube/connect   DEPS pintle_kube_request pintle_kube_admit pintle_fetch)
+pintle_library(kube_connect   DIR api/kube/connect
+  DEPS pintle_http pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
+       pintle_kube_auth pintle_kube_webhook pintle_kube_admit)
 
-pintle_library(kube_discovery DIR api/kube/discovery DEPS pintle_kube_request PkgConfig::CRYPTO)
+pintle_library(kube_discovery DIR api/kube/discovery
+  DEPS pintle_kube_schema pintle_kube_object pintle_kube_request PkgConfig::CRYPTO)
 
-pintle_library(kube_custom    DIR api/kube/custom    DEPS pintle_kube_write pintle_kube_webhook)
+pintle_library(kube_custom    DIR api/kube/custom
+  DEPS pintle_kube_object pintle_kube_cel pintle_kube_rules pintle_kube_storage pintle_kube_request
+       pintle_kube_webhook pintle_kube_read pintle_kube_write)
 
-pintle_library(kube_upkeep    DIR api/kube/upkeep    DEPS pintle_kube_write)
+pintle_library(kube_upkeep    DIR api/kube/upkeep
+  DEPS pintle_store pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
+       pintle_kube_auth pintle_kube_write)
 # Each objects/NAME.yaml becomes the array NAME_yaml, also when the build is configured.
 file(GLOB bootstrap_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/api/kube/upkeep/objects/*.yaml)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${bootstrap_files})
@@ -62,33 +83,42 @@ foreach(path ${bootstrap_files})
 endforeach()
 file(CONFIGURE OUTPUT kube/api/kube/upkeep/objects.inc CONTENT "@bootstrap_arrays@" @ONLY)
 
-pintle_library(kube_aggregate DIR api/kube/aggregate DEPS pintle_kube_connect pintle_kube_discovery pintle_kube_write)
+pintle_library(kube_aggregate DIR api/kube/aggregate
+  DEPS pintle_http pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
+       pintle_kube_webhook pintle_kube_write pintle_kube_connect pintle_kube_discovery)
 
-pintle_library(kube_serve     DIR api/kube/serve     DEPS pintle_kube_read pintle_kube_write pintle_kube_connect pintle_kube_discovery pintle_kube_upkeep pintle_kube_aggregate pintle_kube_custom)
+pintle_library(kube_serve     DIR api/kube/serve
+  DEPS pintle_http pintle_store pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
+       pintle_kube_auth pintle_kube_webhook pintle_kube_admit pintle_kube_read pintle_kube_write
+       pintle_kube_connect pintle_kube_discovery pintle_kube_custom pintle_kube_upkeep pintle_kube_aggregate)
 
-pintle_library(frame          DIR controllers/frame  DEPS pintle_kube_object pintle_http)
+pintle_library(frame          DIR controllers/frame  DEPS pintle_http pintle_kube_schema pintle_kube_object)
 
-pintle_library(manager_workload DIR controllers/manager/workload DEPS pintle_frame pintle_kube_cel pintle_kube_jws m)
-pintle_library(manager_cluster DIR controllers/manager/cluster DEPS pintle_frame pintle_kube_cel pintle_kube_jws)
-pintle_library(manager_network DIR controllers/manager/network DEPS pintle_frame pintle_kube_cel pintle_kube_jws)
-pintle_library(manager_volume DIR controllers/manager/volume DEPS pintle_frame pintle_kube_cel pintle_kube_jws)
-pintle_library(manager_access DIR controllers/manager/access DEPS pintle_frame pintle_kube_cel pintle_kube_jws PkgConfig::CRYPTO)
-pintle_library(manager DIR controllers/manager DEPS pintle_manager_workload pintle_manager_cluster pintle_manager_network pintle_manager_volume pintle_manager_access)
+pintle_library(manager        DIR controllers/manager SUBDIRS workload cluster network volume access
+  DEPS pintle_http pintle_kube_object pintle_kube_cel pintle_kube_jws pintle_frame PkgConfig::CRYPTO m)
 
-pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_frame pintle_kube_cel)
+pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_kube_object pintle_kube_cel pintle_frame)
 
-pintle_library(kube_client    DIR controllers/client DEPS pintle_frame pintle_fetch)
+pintle_library(kube_client    DIR controllers/client
+  DEPS pintle_http pintle_task pintle_fetch pintle_kube_schema pintle_kube_object pintle_frame)
 
 pkg_check_modules(MNL REQUIRED IMPORTED_TARGET libmnl)
-pintle_library(kube_proxy     DIR controllers/proxy  DEPS pintle_kube_client PkgConfig::MNL)
+pintle_library(kube_proxy     DIR controllers/proxy
+  DEPS pintle_task pintle_kube_object pintle_frame pintle_kube_client PkgConfig::MNL)
 
-pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins DEPS pintle_kube_client)
+pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins
+  DEPS pintle_task pintle_kube_object pintle_frame pintle_kube_client)
 
-pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_frame pintle_kube_rules)
+pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_kube_object pintle_kube_rules pintle_frame)
 
-pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host cluster volume serve upkeep DEPS pintle_kubelet_pod pintle_kube_identity pintle_kube_client pintle_client pintle_kube_patch)
+pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host cluster volume serve upkeep
+  DEPS pintle_srv pintle_http pintle_task pintle_fetch pintle_client pintle_kube_schema pintle_kube_object
+       pintle_kube_identity pintle_frame pintle_kube_client pintle_kubelet_pod)
 
-pintle_library(kube_commands  DIR tools/pintle-kube         DEPS pintle_cli pintle_kubelet pintle_manager pintle_kube_proxy pintle_kube_dns pintle_scheduler pintle_kube_client pintle_kube_serve pintle_server)
+pintle_library(kube_commands  DIR tools/pintle-kube
+  DEPS pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object
+       pintle_kube_identity pintle_kube_request pintle_kube_jws pintle_kube_serve pintle_frame pintle_manager
+       pintle_scheduler pintle_kube_client pintle_kube_proxy pintle_kube_dns pintle_kubelet)
 add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)

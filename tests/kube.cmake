@@ -29,7 +29,7 @@ pintle_tests(DIR controllers/kubelet/host DEPS pintle_kubelet)
 pintle_fuzz(node_config DEPS pintle_kubelet)
 pintle_fuzz(node_log DEPS pintle_kubelet)
 
-pintle_tests(DIR controllers/kubelet/pod DEPS pintle_kubelet)
+pintle_tests(DIR controllers/kubelet/pod DEPS pintle_kubelet pintle_kube_patch)
 set_tests_properties(controllers/kubelet/pod/test_scenarios PROPERTIES
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 pintle_fuzz(node_pod DEPS pintle_kubelet_pod)
