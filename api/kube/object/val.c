@@ -1,6 +1,7 @@
 /* val.c - reading and making trees. */
 #include "api/kube/object/val.h"
 
+#include "api/kube/object/val_check.h"
 #include "base/mem.h"
 
 struct val *val_get_slice(const struct val *map, struct slice key)
@@ -27,7 +28,7 @@ const char *val_get_str(const struct val *map, const char *key)
     return val_is(v, VAL_STRING) ? v->string : NULL;
 }
 
-struct val *val_at(const struct val *v, const char *path)
+struct val *val_probe(const struct val *v, const char *path)
 {
     while (v != NULL && *path != '\0') {
         const char *end = strchrnul(path, '.');
@@ -35,6 +36,12 @@ struct val *val_at(const struct val *v, const char *path)
         path = *end == '.' ? end + 1 : end;
     }
     return val_is(v, VAL_NULL) ? NULL : (struct val *)v;
+}
+
+struct val *val_at(const struct val *v, const char *path)
+{
+    val_check_path(v, path);
+    return val_probe(v, path);
 }
 
 struct val *val_index(const struct val *list, size_t index)

@@ -29,6 +29,7 @@ struct val {
     uint32_t key_len;
     uint32_t len; /* STRING: bytes; LIST, MAP: children */
     enum val_type type;
+    uint32_t origin; /* of a decoded map, for val_check.h; it fills what would be padding */
     union {
         bool boolean;
         int64_t integer;
@@ -69,6 +70,9 @@ struct val *val_get_slice(const struct val *map, struct slice key);
 const char *val_get_str(const struct val *map, const char *key);
 /* The value at `path`; NULL when it is absent or a JSON null. */
 struct val *val_at(const struct val *v, const char *path);
+/* The same for code that sees several kinds, of which only some have the path. The debug build
+ * ends the process when any other reader asks for a field that the type lacks: val_check.h. */
+struct val *val_probe(const struct val *v, const char *path);
 struct val *val_index(const struct val *list, size_t index);
 
 bool val_has(const struct val *v, const char *path);

@@ -1,6 +1,8 @@
 /* val_edit.c - changing and sorting trees. */
 #include "api/kube/object/val.h"
 
+#include "api/kube/object/val_check.h"
+
 struct val *val_insert(struct val *parent, struct val *previous, struct val *child)
 {
     ASSERT(parent->type >= VAL_LIST);
@@ -234,6 +236,7 @@ void val_keep(struct val *v, const char *const *paths)
     if (!val_is(v, VAL_MAP)) {
         return;
     }
+    val_note_kept(v, paths);
     struct val *next = v->first;
     v->first = v->last = NULL;
     v->len = 0;
