@@ -82,15 +82,37 @@ def read_types() -> dict[str, Type]:
     return dict(sorted(types.items()))
 
 
-def read_descriptions() -> dict[tuple[str, str], str]:
-    """By type and field; the type's own description has the field ""."""
-    found = {}
-    for (name, *words), lines in entries(HERE / "descriptions.txt"):
-        found[name, ""] = " ".join(words)
-        for line in lines:
-            field, text = line.split(maxsplit=1)
-            found[name, field] = text
-    return found
+class Descriptions:
+    """What `kubectl explain` prints."""
+
+    def __init__(self) -> None:
+        self.texts: dict[tuple[str, str], str] = {}  # by type and field; "" is the type itself
+        for path in (HERE / "descriptions").glob("*.txt"):
+            for (name, *words), lines in entries(path):
+                self.texts[f"{path.stem}.{name}", ""] = " ".join(words)
+                for field, text in (line.split(maxsplit=1) for line in lines):
+                    self.texts[f"{path.stem}.{name}", field] = text
+
+    def of_type(self, name: str) -> str | None:
+        short = name.rpartition(".")[2]
+        if text := self.texts.get((name, "")):
+            return text
+        if short.endswith("List"):
+            return f"A list of {short.removesuffix('List')} objects."
+        if short.endswith("Condition"):
+            return f"One statement about the state of its {short.removesuffix('Condition')}."
+        return None
+
+    def of_field(self, owners: list[str], field: str) -> str | None:
+        """`owners` are the type, and the embedded types that the field comes from."""
+        for owner in list(owners):
+            group = owner.rpartition(".")[0]
+            if like := self.texts.get((owner, "(like)")):
+                owners = [*owners, like if "." in like else f"{group}.{like}"]
+        shared = [owner.rpartition(".")[0] + ".*" for owner in owners]
+        shared += [f"common.*{end}" for end in ("Condition", "List", "") if owners[0].endswith(end)]
+        found = (self.texts.get((owner, field)) for owner in owners + shared)
+        return next(filter(None, found), None)
 
 
 def quote(text: str | None) -> str | None:
@@ -128,13 +150,15 @@ class Tables:
 
     def __init__(self) -> None:
         self.types = read_types()
-        self.descriptions = read_descriptions()
+        self.descriptions = Descriptions()
         self.arrays: dict[tuple[str, str], str] = {}
         self.resources: dict[str, str] = {}
         self.stored: dict[str, str] = {}
-        for name, field in self.descriptions:
-            if name != "*" and field not in ["", *(f.name for f in self.flat(self.types[name]))]:
-                sys.exit(f"descriptions.txt: {name} has no field {field}")
+        for name, field in self.descriptions.texts:
+            if "*" in name or field in ("", "(like)"):
+                continue
+            if field not in (f.name for f in self.flat(self.types[name])):
+                sys.exit(f"descriptions: {name} has no field {field}")
         for head, lines in entries(HERE / "resources.txt"):
             self.add_resource(head, lines)
 
@@ -174,13 +198,13 @@ class Tables:
     def field(self, owner: Type, field: Field) -> str:
         marks = field.marks
         patch = marks.get("patch", "").split(",")
-        general = self.descriptions.get(("*", field.name))
+        embedded = [f"{field.package}.{name}" for name in field.embedded_in.split(".") if name]
         return initializer(
             name=quote(field.name), name_len=len(field.name),
             type=self.type_pointer(field.type.lstrip("*"), field.package, marks),
             default_json=quote(marks.get("default")), merge_key=quote(marks.get("merge-key")),
             enum_values=field.values and self.strings(field.values),
-            description=quote(self.descriptions.get((owner.name, field.name), general)),
+            description=quote(self.descriptions.of_field([owner.name, *embedded], field.name)),
             embedded_in=quote(field.embedded_in or None),
             wire="{" + ", ".join(map(str, field.wire)) + "}", pointer=field.type.startswith("*"),
             always="always" in marks, keep_empty="keep-empty" in marks,
@@ -190,7 +214,7 @@ class Tables:
     def type(self, named: Type) -> str:
         common = {"id": f"KUBE_TYPE_{symbol(named.name)}", "name": quote(named.name),
                   "api_version": quote(named.api_version),
-                  "description": quote(self.descriptions.get((named.name, "")))}
+                  "description": quote(self.descriptions.of_type(named.name))}
         fields = list(self.flat(named))
         if "wrapper" in named.marks:
             element = fields[0].type.removeprefix("list<").rstrip(">")
