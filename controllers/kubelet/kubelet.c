@@ -3,8 +3,6 @@
 
 #include <stdio.h>
 
-#include "api/kube/object/json.h"
-#include "controllers/frame/meta.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/node_object.h"
 #include "controllers/kubelet/cluster/objects.h"
@@ -71,20 +69,13 @@ static const char *cgroup_driver(struct kubelet *k, struct task *task, struct ar
     }
     struct val *request = val_new_map(a);
     val_set_bool(a, request, "verbose", true);
-    reply = rpc_call(k->runtime, task, a, &cri_status, request).reply;
-    if (reply == NULL) {
+    const struct cri_runtime *runtime =
+        cri_runtime_of(a, rpc_call(k->runtime, task, a, &cri_status, request).reply);
+    if (runtime == NULL) {
         return NULL;
     }
-    const struct val *config =
-        val_get(kube_json_parse(a, val_slice(reply, "info.config"), NULL), "containerd");
-    const struct val *runtime =
-        val_get(val_get(config, "runtimes"), val_str(config, "defaultRuntimeName"));
-    if (val_bool(runtime, "options.SystemdCgroup")) {
-        return "systemd";
-    }
-    return val_str_is(runtime, "runtimeType", "io.containerd.runc.v2")
-               ? "cgroupfs"
-               : val_str(k->settings->config, "cgroupDriver");
+    return runtime->cgroup_driver[0] != '\0' ? runtime->cgroup_driver
+                                             : val_str(k->settings->config, "cgroupDriver");
 }
 
 /* A kubelet removes every pod that its own sources lack. */
@@ -95,14 +86,13 @@ static const char *check_for_foreign_pods(struct kubelet *k, struct task *task, 
         return str_printf(a, "cannot list the runtime's pods: %s", listed.error);
     }
     const char *cluster = k->settings->cluster;
-    VAL_EACH (sandbox, val_get(listed.reply, "items")) {
-        const struct val *labels = val_get(sandbox, "labels");
-        if (val_get(labels, CRI_LABEL_POD_UID) != NULL &&
-            (cluster == NULL || !val_str_is(val_get(labels, CRI_LABEL_CLUSTER), "", cluster))) {
+    LINKED_EACH (sandbox, cri_items_of(a, listed.reply)) {
+        if (sandbox->labels.pod_uid[0] != '\0' &&
+            (cluster == NULL || !str_eq(sandbox->labels.cluster, cluster))) {
             return str_printf(a,
                               "the runtime has the pod %s, which no node of this --data-dir made; "
                               "--take-over-pods removes all pods that this cluster does not have",
-                              str_quote(a, meta_key(a, sandbox)));
+                              str_quote(a, cri_pod_key(a, sandbox)));
         }
     }
     return NULL;

@@ -108,18 +108,16 @@ static void add_conditions(struct arena *a, struct val *status, const struct nod
     }
 }
 
-static void add_features(struct arena *a, struct val *status, const struct val *runtime)
+static void add_features(struct arena *a, struct val *status, const struct cri_runtime *runtime)
 {
-    VAL_EACH (offered, val_get(runtime, "runtime_handlers")) {
+    LINKED_EACH (offered, runtime != NULL ? runtime->handlers : NULL) {
         struct val *handler = append(a, status, "runtimeHandlers");
-        val_set_str(a, handler, "name", val_str(offered, "name"));
-        val_set_bool(a, handler, "features.recursiveReadOnlyMounts",
-                     val_bool(offered, "features.recursive_read_only_mounts"));
+        val_set_str(a, handler, "name", offered->name);
+        val_set_bool(a, handler, "features.recursiveReadOnlyMounts", offered->recursive_read_only);
         val_set_bool(a, handler, "features.userNamespaces", false); /* the kubelet maps no users */
     }
-    if (val_has(runtime, "features")) {
-        val_set_bool(a, status, "features.supplementalGroupsPolicy",
-                     val_bool(runtime, "features.supplemental_groups_policy"));
+    if (runtime != NULL && runtime->has_features) {
+        val_set_bool(a, status, "features.supplementalGroupsPolicy", runtime->strict_groups);
     }
     for (size_t i = 0; i < ARRAY_LEN(declared_features); i++) {
         val_push(val_ensure(a, status, "declaredFeatures", VAL_LIST),
@@ -152,7 +150,7 @@ struct val *node_object_status(struct arena *a, const struct node_config *settin
     val_set_str(a, status, "nodeInfo.containerRuntimeVersion", state->runtime);
     val_set(a, status, "images", val_copy(a, state->images));
     val_set(a, status, "volumesInUse", val_copy(a, state->volumes_in_use));
-    add_features(a, status, facts->runtime_status);
+    add_features(a, status, facts->runtime);
     val_sort(val_get(status, "runtimeHandlers"), by_name);
     return status;
 }
@@ -198,30 +196,33 @@ struct val *node_object_patch(struct arena *a, const struct val *status, const s
 
 static int largest_first(const struct val *x, const struct val *y)
 {
-    int64_t x_bytes = val_int(x, "size");
-    int64_t y_bytes = val_int(y, "size");
-    return x_bytes == y_bytes ? strcmp(val_str(x, "id"), val_str(y, "id"))
+    int64_t x_bytes = val_int(x, "sizeBytes");
+    int64_t y_bytes = val_int(y, "sizeBytes");
+    return x_bytes == y_bytes ? strcmp(val_str(val_first(val_get(x, "names")), ""),
+                                       val_str(val_first(val_get(y, "names")), ""))
                               : (x_bytes < y_bytes) - (x_bytes > y_bytes);
 }
 
-struct val *node_object_images(struct arena *a, const struct val *images, int64_t n_max)
+static void add_names(struct arena *a, struct val *list, const char *const *names)
 {
-    struct val *sorted = val_clone(a, images);
+    for (; *names != NULL && list->len < IMAGE_NAMES_MAX; names++) {
+        val_push(list, val_new_str(a, *names));
+    }
+}
+
+struct val *node_object_images(struct arena *a, const struct cri_image *images, int64_t n_max)
+{
     struct val *shown = val_new_list(a);
-    val_sort(sorted, largest_first);
-    for (struct val *image = val_first(sorted); image != NULL && shown->len != n_max;
-         image = image->next) {
+    LINKED_EACH (image, images) {
         struct val *entry = val_push(shown, val_new_map(a));
-        struct val *names = val_add(entry, "names", val_new_list(a));
-        val_set_int(a, entry, "sizeBytes", val_int(image, "size"));
-        for (const char *const *list = STRINGS("repo_digests", "repo_tags"); *list != NULL;
-             list++) {
-            VAL_EACH (name, val_get(image, *list)) {
-                if (names->len < IMAGE_NAMES_MAX) {
-                    val_push(names, val_clone(a, name));
-                }
-            }
-        }
+        add_names(a, val_add(entry, "names", val_new_list(a)), image->digests);
+        add_names(a, val_get(entry, "names"), image->tags);
+        val_set_int(a, entry, "sizeBytes", image->size_bytes);
+    }
+    val_sort(shown, largest_first);
+    struct val *last = n_max > 0 ? val_index(shown, (size_t)n_max - 1) : NULL;
+    while (n_max >= 0 && shown->len > n_max) {
+        val_detach_after(shown, last);
     }
     return shown;
 }

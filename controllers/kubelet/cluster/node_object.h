@@ -7,6 +7,7 @@
 #ifndef CONTROLLERS_KUBELET_CLUSTER_NODE_OBJECT_H
 #define CONTROLLERS_KUBELET_CLUSTER_NODE_OBJECT_H
 
+#include "controllers/kubelet/cri/reports.h"
 #include "controllers/kubelet/host/facts.h"
 
 #define NODE_CONDITION_READY N_PRESSURES /* its index; the pressures come first */
@@ -33,7 +34,7 @@ void node_object_stamp(struct arena *a, struct val *status, const struct val *no
 /* The strategic merge patch that gives `node` this status. */
 struct val *node_object_patch(struct arena *a, const struct val *status, const struct val *node);
 /* status.images from the runtime's list. A negative `n_max` is no limit. */
-struct val *node_object_images(struct arena *a, const struct val *images, int64_t n_max);
+struct val *node_object_images(struct arena *a, const struct cri_image *images, int64_t n_max);
 /* The reason of the event for a condition that has become true or false. */
 const char *node_condition_event(size_t index, bool holds);
 /* Give `object` the Node's name, and make the Node its only owner. */

@@ -27,7 +27,9 @@ struct node_report {
     struct val *node;          /* owned: facts->node */
 
     struct node_duty runtime_duty;
-    struct val *runtime_status, *version, *images; /* owned */
+    struct arena *runtime_arena; /* owned: for facts->runtime */
+    char *version;               /* owned */
+    struct val *images;          /* owned */
     uint64_t runtime_ready_until_ms, inventory_at_ms, runtime_pause_ms;
     uint64_t ranges_hash; /* of the pod ranges that the runtime was told */
 
@@ -73,8 +75,9 @@ static void take_inventory(struct kubelet *k, struct task *task, struct arena *a
     const struct val *list = rpc_call(k->images, task, a, &cri_list_images, NULL).reply;
     if (version != NULL && list != NULL) {
         int64_t n_max = val_int(k->settings->config, "nodeStatusMaxImages");
-        keep(&r->version, version);
-        keep(&r->images, node_object_images(a, val_get(list, "images"), n_max));
+        free(r->version);
+        r->version = xstrdup(val_str(version, "runtime_version"));
+        keep(&r->images, node_object_images(a, cri_images_of(a, list), n_max));
         r->inventory_at_ms = loop_now_ms(k->loop) + INVENTORY_PERIOD_MS;
     }
 }
@@ -88,21 +91,18 @@ static uint64_t watch_runtime(void *arg, struct task *task, struct arena *a)
     if (reply == NULL) {
         return node_back_off(&r->runtime_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     }
-    k->facts->runtime_status = keep(&r->runtime_status, reply);
-    const struct val *conditions = val_at(reply, "status.conditions");
-    const struct val *network = val_find(conditions, "type", "NetworkReady");
-    if (val_bool(val_find(conditions, "type", "RuntimeReady"), "status")) {
+    arena_reset(r->runtime_arena);
+    k->facts->runtime = cri_runtime_of(r->runtime_arena, reply);
+    if (k->facts->runtime->ready) {
         r->runtime_ready_until_ms = loop_now_ms(k->loop) + RUNTIME_SILENCE_MS;
     }
     if (loop_now_ms(k->loop) >= r->inventory_at_ms) {
         take_inventory(k, task, a);
     }
     node_report_wake(k);
-    if (!val_bool(network, "status")) {
-        (void)snprintf(
-            k->facts->network_fault, sizeof(k->facts->network_fault),
-            "container runtime network not ready: NetworkReady=false reason:%s message:%s",
-            val_str(network, "reason"), val_str(network, "message"));
+    if (k->facts->runtime->network_fault != NULL) {
+        (void)snprintf(k->facts->network_fault, sizeof(k->facts->network_fault), "%s",
+                       k->facts->runtime->network_fault);
         return node_back_off(&r->runtime_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     }
     k->facts->network_fault[0] = '\0';
@@ -124,8 +124,7 @@ static struct val *current_status(const struct kubelet *k, struct arena *a)
 {
     const struct node_state state = {
         .fault = why_not_ready(k, a),
-        .runtime = str_printf(a, "%s://%s", k->facts->runtime_name,
-                              val_str(k->report->version, "runtime_version")),
+        .runtime = str_printf(a, "%s://%s", k->facts->runtime_name, k->report->version),
         .images = k->report->images,
         .volumes_in_use = node_volumes_in_use(k, a),
     };
@@ -263,6 +262,8 @@ static uint64_t renew_lease(void *arg, struct task *task, struct arena *a)
 void node_report_start(struct kubelet *k, struct task *task, struct arena *a)
 {
     struct node_report *r = k->report = xcalloc(1, sizeof(*r));
+    r->runtime_arena = xarena_create(0);
+    r->version = xstrdup("");
     r->registered = !val_bool(k->settings->config, "registerNode");
     r->announced[NODE_CONDITION_READY] = node_condition_event(NODE_CONDITION_READY, false);
     watch_runtime(k, task, a);
@@ -286,7 +287,7 @@ void node_report_destroy(struct kubelet *k)
     if (r != NULL) {
         follower_stop(&r->follower);
         free(r->node);
-        free(r->runtime_status);
+        arena_destroy(&r->runtime_arena);
         free(r->version);
         free(r->images);
         free(r->lease);

@@ -8,6 +8,7 @@
 #ifndef CONTROLLERS_KUBELET_CRI_CRI_H
 #define CONTROLLERS_KUBELET_CRI_CRI_H
 
+#include "controllers/kubelet/cri/reports.h"
 #include "controllers/kubelet/rpc/rpc.h"
 
 /* Labels that tie sandboxes and containers to their pod. */
@@ -34,7 +35,7 @@ extern const struct rpc_method cri_create_container, cri_start_container, cri_st
 extern const struct rpc_method cri_exec_sync, cri_exec, cri_attach, cri_port_forward;
 
 /* Statistics. */
-extern const struct rpc_method cri_list_container_stats, cri_list_pod_sandbox_stats;
+extern const struct rpc_method cri_list_container_stats;
 
 /* The image service. */
 extern const struct rpc_method cri_list_images, cri_image_status, cri_pull_image, cri_remove_image,

@@ -29,9 +29,9 @@ struct node_facts {
     bool node_is_known; /* `node` came from the API server */
 
     /* From the runtime's Version and Status. */
-    char runtime_name[32];            /* "containerd"; set before any pod is looked at */
-    const struct val *runtime_status; /* the last StatusResponse; valid until the task suspends */
-    char network_fault[ERR_TEXT_MAX]; /* "" when pods can get a network */
+    char runtime_name[32];             /* "containerd"; set before any pod is looked at */
+    const struct cri_runtime *runtime; /* NULL at first; valid until the task suspends */
+    char network_fault[ERR_TEXT_MAX];  /* "" when pods can get a network */
 
     bool pressure[N_PRESSURES]; /* set by eviction */
 };

@@ -88,12 +88,11 @@ static void add_occasional(const struct step *s, struct val *list)
 {
     const struct pod_memory *memory = s->memory;
     if (memory->disruption && s->m->stage >= POD_STOPPED) {
-        struct pod_verdict why = {"TerminationByKubelet", val_str(memory->verdict, "message")};
+        struct pod_verdict why = {"TerminationByKubelet", memory->verdict.message};
         add(s, list, "DisruptionTarget", true, why);
     }
-    if (memory->resize_pending != NULL && s->m->stage == POD_ACTIVE) {
-        struct pod_verdict why = {val_str(memory->resize_pending, "reason"),
-                                  val_str(memory->resize_pending, "message")};
+    if (memory->resize_pending.reason != NULL && s->m->stage == POD_ACTIVE) {
+        struct pod_verdict why = {memory->resize_pending.reason, memory->resize_pending.message};
         add(s, list, "PodResizePending", true, why);
     }
     if (memory->resize != RESIZE_NONE && s->m->stage == POD_ACTIVE) {

@@ -146,7 +146,7 @@ const char *pod_container_config(struct arena *a, const struct pod_host *host,
     const char *name = val_str(container, "name");
     val_set_str(a, config, "metadata.name", name);
     val_set_int(a, config, "metadata.attempt", in->attempt);
-    val_set_str(a, config, "image.image", val_str(in->image, "id"));
+    val_set_str(a, config, "image.image", in->image->id);
     val_set_str(a, config, "image.user_specified_image", val_str(container, "image"));
     val_add(config, "command", command);
     val_add(config, "args", args);

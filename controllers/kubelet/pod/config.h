@@ -27,7 +27,7 @@ struct sandbox_inputs {
 
 struct container_inputs {
     int64_t attempt;
-    const struct val *image;     /* CRI's Image */
+    const struct cri_image *image;
     const struct val *variables; /* see environment.h */
     const char *target_id;       /* of the container whose processes it shares; may be NULL */
 };
@@ -56,7 +56,7 @@ struct val *pod_container_security(struct arena *a, const struct pod_host *host,
                                    const struct container_inputs *in);
 /* The fault if the container has runAsNonRoot and could run as root. */
 const char *pod_check_non_root(struct arena *a, const struct val *pod, const struct val *container,
-                               const struct val *image);
+                               const struct cri_image *image);
 /* The container's AppArmorProfile, or NULL. */
 const struct val *pod_apparmor_profile(struct arena *a, const struct val *pod,
                                        const struct val *container);

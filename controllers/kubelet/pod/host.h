@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_KUBELET_POD_HOST_H
 #define CONTROLLERS_KUBELET_POD_HOST_H
 
-#include "api/kube/object/val.h"
+#include "controllers/kubelet/pod/observed.h"
 
 #define POD_SOURCE_ANNOTATION "kubernetes.io/config.source" /* "api" or "file" */
 #define POD_SEEN_ANNOTATION "kubernetes.io/config.seen"

@@ -22,14 +22,6 @@ static void keep_pod(struct pod_machine *m, struct arena *a, struct val *pod)
     step_keep(&m->pod, pod);
 }
 
-static struct val *verdict_tree(struct arena *a, struct pod_verdict verdict)
-{
-    struct val *tree = val_new_map(a);
-    val_add_nonempty(a, tree, "reason", verdict.reason);
-    val_add_nonempty(a, tree, "message", verdict.message);
-    return verdict.reason != NULL ? tree : NULL;
-}
-
 void pod_machine_init(struct pod_machine *m, struct arena *a, const struct val *pod)
 {
     *m = (struct pod_machine){.memory = xcalloc(1, sizeof(*m->memory))};
@@ -45,19 +37,18 @@ void pod_machine_deinit(struct pod_machine *m)
 {
     struct pod_memory *memory = m->memory;
     for (size_t i = 0; i < memory->n_containers; i++) {
-        free(memory->containers[i].applied);
-        free(memory->containers[i].reason);
-        free(memory->containers[i].message);
+        step_keep_size(&memory->containers[i].applied, (struct container_size){0});
+        step_keep_verdict(&memory->containers[i].failure, (struct pod_verdict){0});
     }
     free(memory->containers);
     free(memory->widened);
     free(memory->resize_fault);
-    free(memory->resize_pending);
-    free(memory->verdict);
+    step_keep_size(&memory->resizing, (struct container_size){0});
+    step_keep_verdict(&memory->resize_pending, (struct pod_verdict){0});
+    step_keep_verdict(&memory->verdict, (struct pod_verdict){0});
     free(memory);
     free(m->pod);
     free(m->status);
-    free(m->seen);
     *m = (struct pod_machine){0};
 }
 
@@ -78,7 +69,7 @@ void pod_machine_want(struct pod_machine *m, struct arena *a, const struct val *
     if (pod_size_differs(pod, m->pod)) {
         pod_size_copy(a, granted, m->pod);
     } else {
-        step_keep(&m->memory->resize_pending, NULL);
+        step_keep_verdict(&m->memory->resize_pending, (struct pod_verdict){0});
     }
     keep_pod(m, a, granted);
 }
@@ -87,11 +78,11 @@ void pod_machine_resize(struct pod_machine *m, struct arena *a, const struct val
                         struct pod_verdict objection)
 {
     struct pod_memory *memory = m->memory;
-    if (objection.reason == NULL ||
-        !val_str_is(memory->resize_pending, "reason", objection.reason)) {
+    if (objection.reason == NULL || memory->resize_pending.reason == NULL ||
+        !str_eq(memory->resize_pending.reason, objection.reason)) {
         memory->resize_pending_told = false;
     }
-    step_keep(&memory->resize_pending, verdict_tree(a, objection));
+    step_keep_verdict(&memory->resize_pending, objection);
     if (objection.reason != NULL) {
         return;
     }
@@ -108,9 +99,9 @@ void pod_machine_resize(struct pod_machine *m, struct arena *a, const struct val
     pod_machine_refresh(m);
 }
 
-void pod_machine_see(struct pod_machine *m, const struct val *seen)
+void pod_machine_see(struct pod_machine *m, struct cri_pod seen)
 {
-    step_keep(&m->seen, seen);
+    m->seen = seen;
 }
 
 void pod_machine_refresh(struct pod_machine *m)
@@ -128,14 +119,14 @@ void pod_machine_refresh(struct pod_machine *m)
 void pod_machine_reject(struct pod_machine *m, struct arena *a, struct pod_verdict verdict)
 {
     verdict.message = str_printf(a, "Pod was rejected: %s", verdict.message);
-    pod_machine_evict(m, a, verdict, -1, false);
+    pod_machine_evict(m, verdict, -1, false);
 }
 
-void pod_machine_evict(struct pod_machine *m, struct arena *a, struct pod_verdict verdict,
-                       int64_t grace_s, bool disruption)
+void pod_machine_evict(struct pod_machine *m, struct pod_verdict verdict, int64_t grace_s,
+                       bool disruption)
 {
-    if (m->stage < POD_STOPPED && m->memory->verdict == NULL) {
-        step_keep(&m->memory->verdict, verdict_tree(a, verdict));
+    if (m->stage < POD_STOPPED && m->memory->verdict.reason == NULL) {
+        step_keep_verdict(&m->memory->verdict, verdict);
         m->memory->disruption = disruption;
         m->stage = POD_ENDING;
     }
@@ -204,7 +195,7 @@ void pod_machine_done(struct pod_machine *m, const struct pod_host *host,
         return;
     }
     if (action->kind == POD_RESIZE_CONTAINER && outcome.fault == NULL) {
-        step_keep(&c->applied, action->object);
+        step_keep_size(&c->applied, m->memory->resizing);
     } else if (action->kind == POD_PROBE) {
         step_probe_done(&c->run, host->now_ms, action, outcome);
     } else if (action->kind == POD_PRE_STOP && c->run.stop == STOP_IN_HOOK) {
@@ -235,7 +226,7 @@ static void check_deadline(struct step *s)
     if (deadline_s > 0 && !finished_before(s, start_us + deadline_s * TIMESTAMP_SECOND) &&
         step_is_due(s, step_time_after(s, start_us, (uint64_t)deadline_s * 1000))) {
         step_event(s, NULL, "Normal", late.reason, "%s", late.message);
-        pod_machine_evict(s->m, s->a, late, -1, false);
+        pod_machine_evict(s->m, late, -1, false);
     }
 }
 

@@ -74,11 +74,9 @@ struct pod_verdict {
 /* Callers only read the fields. The trees are owned, and any function below may replace them. */
 struct pod_machine {
     enum pod_stage stage;
-    struct val *pod;    /* with the granted resources, and of its status only the conditions */
-    struct val *status; /* at first that of the pod as it came; may then be NULL */
-    /* NULL before the first observation. "sandboxes" and "containers" hold CRI's statuses, newest
-     * first. A container also has "pod_sandbox_id", and its termination message in "message". */
-    struct val *seen;
+    struct val *pod;     /* with the granted resources, and of its status only the conditions */
+    struct val *status;  /* at first that of the pod as it came; may then be NULL */
+    struct cri_pod seen; /* the last observation */
     struct pod_memory *memory; /* private */
 };
 
@@ -90,14 +88,15 @@ void pod_machine_want(struct pod_machine *m, struct arena *a, const struct val *
 /* Grant the resources of `pod`, or report them as "Deferred" or "Infeasible". */
 void pod_machine_resize(struct pod_machine *m, struct arena *a, const struct val *pod,
                         struct pod_verdict objection);
-void pod_machine_see(struct pod_machine *m, const struct val *seen);
+/* The items are borrowed until the next observation. */
+void pod_machine_see(struct pod_machine *m, struct cri_pod seen);
 /* Set the volumes up again, and retry the containers whose configuration was incomplete. */
 void pod_machine_refresh(struct pod_machine *m);
 /* Fail a pod that has not been admitted. */
 void pod_machine_reject(struct pod_machine *m, struct arena *a, struct pod_verdict verdict);
 /* End the pod as Failed. `grace_s` bounds its grace period unless it is negative. */
-void pod_machine_evict(struct pod_machine *m, struct arena *a, struct pod_verdict verdict,
-                       int64_t grace_s, bool disruption);
+void pod_machine_evict(struct pod_machine *m, struct pod_verdict verdict, int64_t grace_s,
+                       bool disruption);
 /* End the pod, and remove its dead containers and its logs too. */
 void pod_machine_discard(struct pod_machine *m);
 

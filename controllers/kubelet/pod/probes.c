@@ -35,7 +35,7 @@ void step_begin_probes(const struct step *s, struct slot *c)
         const struct val *spec = val_get(c->spec, kinds[kind].field);
         struct probe_memory *probe = &run->probes[kind];
         uint64_t delay_ms = (uint64_t)val_int(spec, "initialDelaySeconds") * 1000;
-        probe->due_ms = step_time_after(s, val_int(c->latest, "started_at") / 1000, delay_ms);
+        probe->due_ms = step_time_after(s, c->latest->started_us, delay_ms);
         if (adopted) { /* spreads the probes of a restarted kubelet */
             probe->due_ms += run->key % period_ms(spec);
         } else if (kind != POD_READINESS_PROBE) {
@@ -65,7 +65,7 @@ static void advance(struct step *s, struct slot *c, enum pod_probe_kind kind)
     if (kind != POD_READINESS_PROBE && probe->verdict == PROBE_FAILED) {
         kill_unhealthy(s, c, kind);
     } else if (spec != NULL && !probe->running && step_is_due(s, probe->due_ms)) {
-        struct pod_action *action = step_act(s, POD_PROBE, c, val_str(c->latest, "id"));
+        struct pod_action *action = step_act(s, POD_PROBE, c, c->latest->id);
         action->object = spec;
         action->number = kind;
         probe->running = true;
@@ -76,8 +76,7 @@ static void advance(struct step *s, struct slot *c, enum pod_probe_kind kind)
 void step_probe(struct step *s, struct slot *c)
 {
     const struct run_memory *run = &c->memory->run;
-    bool up = val_str_is(c->latest, "state", "CONTAINER_RUNNING") &&
-              !step_start_failed_with(c->memory, POD_HOOK_ERROR);
+    bool up = cri_is(c->latest, CRI_RUNNING) && !step_start_failed_with(c->memory, POD_HOOK_ERROR);
     c->started = up && run->probes[POD_STARTUP_PROBE].verdict == PROBE_PASSED;
     if (c->role == ROLE_INIT) {
         c->ready = c->ended != NULL && val_int(c->ended, "exitCode") == 0 && !run->must_restart;

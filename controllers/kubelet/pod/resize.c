@@ -2,13 +2,12 @@
 #include "api/kube/object/json.h"
 #include "controllers/kubelet/pod/step.h"
 
-struct val *step_size_of(const struct step *s, const struct val *container)
+struct container_size step_size_of(const struct step *s, const struct val *container)
 {
-    struct val *size = val_new_map(s->a);
-    val_carry(s->a, size, container, "resources");
+    struct container_size size = {val_at(container, "resources"), val_new_map(s->a)};
     VAL_EACH (limit, val_at(s->pod, "spec.resources.limits")) {
-        if (val_get(val_at(container, "resources.limits"), limit->key) == NULL) {
-            val_put(s->a, val_ensure(s->a, size, "pod.limits", VAL_MAP), limit->key,
+        if (val_get(val_get(size.own, "limits"), limit->key) == NULL) {
+            val_put(s->a, val_ensure(s->a, size.inherited, "limits", VAL_MAP), limit->key,
                     val_clone(s->a, limit));
         }
     }
@@ -34,13 +33,13 @@ static const char *summary(const struct step *s)
 static bool resize_container(struct step *s, struct slot *c)
 {
     static const char *const resizable[] = {"cpu", "memory", NULL};
-    const struct val *has = c->memory->applied;
-    const struct val *wants = step_size_of(s, c->spec);
+    struct container_size has = c->memory->applied;
+    struct container_size wants = step_size_of(s, c->spec);
     bool differs = false;
     bool restart = false;
     for (const char *const *name = resizable; *name != NULL; name++) {
-        if (pod_resource_differs(val_get(has, "resources"), val_get(wants, "resources"), *name) ||
-            pod_resource_differs(val_get(has, "pod"), val_get(wants, "pod"), *name)) {
+        if (pod_resource_differs(has.own, wants.own, *name) ||
+            pod_resource_differs(has.inherited, wants.inherited, *name)) {
             const struct val *policy =
                 val_find(val_get(c->spec, "resizePolicy"), "resourceName", *name);
             differs = true;
@@ -51,11 +50,9 @@ static bool resize_container(struct step *s, struct slot *c)
         c->memory->run.must_restart = true;
         step_stop(s, c, step_grace_s(s),
                   str_printf(s->a, "Container %s resize requires restart", c->name));
-    } else if (differs && s->memory->cgroup_fresh) {
-        struct pod_action *action = step_try(s, POD_RESIZE_CONTAINER, c, val_str(c->latest, "id"));
-        if (action != NULL) {
-            action->object = wants;
-        }
+    } else if (differs && s->memory->cgroup_fresh &&
+               step_try(s, POD_RESIZE_CONTAINER, c, c->latest->id) != NULL) {
+        step_keep_size(&s->memory->resizing, wants);
     }
     return !differs;
 }
@@ -63,10 +60,10 @@ static bool resize_container(struct step *s, struct slot *c)
 void step_resize(struct step *s)
 {
     struct pod_memory *memory = s->memory;
-    if (memory->resize_pending != NULL && !memory->resize_pending_told) {
-        const char *reason = val_str(memory->resize_pending, "reason");
+    if (memory->resize_pending.reason != NULL && !memory->resize_pending_told) {
+        const char *reason = memory->resize_pending.reason;
         step_event(s, NULL, "Warning", str_printf(s->a, "Resize%s", reason), "Pod resize %s: %s",
-                   reason, val_str(memory->resize_pending, "message"));
+                   reason, memory->resize_pending.message);
         memory->resize_pending_told = true;
     }
     if (memory->resize == RESIZE_GRANTED) {

@@ -85,17 +85,15 @@ bool step_is_finished(const struct step *s)
 
 static void forget_failure(struct container_memory *c)
 {
-    step_keep_text(&c->reason, NULL);
-    step_keep_text(&c->message, NULL);
+    step_keep_verdict(&c->failure, (struct pod_verdict){0});
     c->start_retry = (struct retry){0};
 }
 
 static void note_end(const struct step *s, const struct slot *c)
 {
     struct container_memory *memory = c->memory;
-    int64_t started_us = val_int(c->latest, "started_at") / 1000;
-    int64_t ended_us =
-        c->latest != NULL ? val_int(c->latest, "finished_at") / 1000 : s->host->wall_us;
+    int64_t started_us = c->latest != NULL ? c->latest->started_us : 0;
+    int64_t ended_us = c->latest != NULL ? c->latest->finished_us : s->host->wall_us;
     bool lasted = started_us > 0 && ended_us - started_us > BACK_OFF_FORGET_US;
     uint64_t next_ms =
         MIN(s->host->back_off_max_ms, MAX(BACK_OFF_FIRST_MS, 2 * memory->back_off_ms));
@@ -139,15 +137,16 @@ static void show_pull_back_off(struct step *s, const struct slot *c)
     const char *text = str_printf(s->a, "Back-off pulling image \"%s\"", val_str(c->spec, "image"));
     step_event(s, c, "Normal", "BackOff", "%s", text);
     step_event(s, c, "Warning", "Failed", "Error: ImagePullBackOff");
-    step_keep_text(&memory->reason, "ImagePullBackOff");
-    step_keep_text(&memory->message,
-                   str_printf(s->a, "%s: " POD_PULL_ERROR ": %s", text, memory->message));
+    text = str_printf(s->a, "%s: " POD_PULL_ERROR ": %s", text, memory->failure.message);
+    step_keep_verdict(&memory->failure, (struct pod_verdict){"ImagePullBackOff", text});
 }
 
 bool step_may_start(struct step *s, struct slot *c)
 {
     struct container_memory *memory = c->memory;
-    uint64_t definition = step_key(val_str(c->spec, "image")) ^ val_hash(step_size_of(s, c->spec));
+    struct container_size size = step_size_of(s, c->spec);
+    uint64_t definition =
+        step_key(val_str(c->spec, "image")) ^ val_hash(size.own) ^ 3 * val_hash(size.inherited);
     if (memory->definition != definition && s->memory->starting != (size_t)(c - s->slots) + 1) {
         memory->definition = definition;
         memory->has_crashed = false;
@@ -155,7 +154,7 @@ bool step_may_start(struct step *s, struct slot *c)
         forget_failure(memory);
     }
     show_pull_back_off(s, c);
-    c->waiting = (struct pod_verdict){memory->reason, memory->message};
+    c->waiting = (struct pod_verdict){memory->failure.reason, memory->failure.message};
     bool crashed = c->ended != NULL && step_will_restart(s, c);
     return (!crashed || crash_back_off_is_over(s, c)) && step_is_due(s, memory->start_retry.at_ms);
 }
@@ -169,6 +168,6 @@ void step_start_done(struct container_memory *c, uint64_t now_ms, struct pod_out
     bool pull = !outcome.undecided && str_eq(outcome.reason, POD_PULL_ERROR);
     step_retry_later(&c->start_retry, now_ms, pull ? BACK_OFF_FIRST_MS : RETRY_FIRST_MS,
                      pull ? PULL_BACK_OFF_MAX_MS : RETRY_MAX_MS);
-    step_keep_text(&c->reason, outcome.undecided ? NULL : outcome.reason);
-    step_keep_text(&c->message, outcome.fault);
+    step_keep_verdict(&c->failure, (struct pod_verdict){outcome.undecided ? NULL : outcome.reason,
+                                                        outcome.fault});
 }

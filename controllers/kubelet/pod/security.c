@@ -113,11 +113,10 @@ struct val *pod_container_security(struct arena *a, const struct pod_host *host,
 {
     const struct val *own = val_get(container, "securityContext");
     struct val *out = common_context(a, pod, container);
-    if (!val_has(out, "run_as_user") && !val_has(in->image, "uid") &&
-        val_has(in->image, "username")) {
-        val_set_str(a, out, "run_as_username", val_str(in->image, "username"));
+    if (!val_has(out, "run_as_user") && in->image->user_name[0] != '\0') {
+        val_set_str(a, out, "run_as_username", in->image->user_name);
     } else if (!val_has(out, "run_as_user")) {
-        val_set_int(a, out, "run_as_user.value", val_int(in->image, "uid.value"));
+        val_set_int(a, out, "run_as_user.value", in->image->uid);
     }
     if (in->target_id != NULL && val_str_is(out, "namespace_options.pid", "CONTAINER")) {
         val_set_str(a, out, "namespace_options.pid", "TARGET");
@@ -148,10 +147,10 @@ struct val *pod_container_security(struct arena *a, const struct pod_host *host,
 }
 
 const char *pod_check_non_root(struct arena *a, const struct val *pod, const struct val *container,
-                               const struct val *image)
+                               const struct cri_image *image)
 {
     const struct val *user = effective(pod, container, "runAsUser");
-    int64_t uid = user != NULL ? val_int(user, "") : val_int(image, "uid.value");
+    int64_t uid = user != NULL ? val_int(user, "") : image->uid;
     /* A larger number could wrap around to 0 in the runtime. */
     if (!val_bool(effective(pod, container, "runAsNonRoot"), "") || (uid > 0 && uid <= INT32_MAX)) {
         return NULL;
@@ -161,11 +160,11 @@ const char *pod_check_non_root(struct arena *a, const struct val *pod, const str
         fault = "container's runAsUser breaks non-root policy";
     } else if (uid != 0) {
         fault = "container has runAsNonRoot and image has an invalid user id";
-    } else if (!val_has(image, "uid") && val_has(image, "username")) {
+    } else if (image->user_name[0] != '\0') {
         fault = str_printf(a,
                            "container has runAsNonRoot and image has non-numeric user (%s), "
                            "cannot verify user is non-root",
-                           val_str(image, "username"));
+                           image->user_name);
     }
     return str_printf(a, "%s (pod: \"%s\", container: %s)", fault, pod_title(a, pod),
                       val_str(container, "name"));

@@ -6,53 +6,50 @@
 
 #define EXIT_KILLED 137
 
-static const char *full_id(const struct step *s, const struct val *run)
+static const char *full_id(const struct step *s, const struct cri_item *run)
 {
-    return str_printf(s->a, "%s://%s", s->host->runtime_name, val_str(run, "id"));
+    return str_printf(s->a, "%s://%s", s->host->runtime_name, run->id);
 }
 
 /* A start is canceled when the kubelet dies during the call. The container is not at fault. */
-static bool never_ran(const struct val *run)
+static bool never_ran(const struct cri_item *run)
 {
-    return val_str_is(run, "state", "CONTAINER_CREATED") ||
-           (val_str_is(run, "reason", "StartError") &&
-            strstr(val_str(run, "message"), "context canceled") != NULL);
+    return run->state == CRI_CREATED ||
+           (str_eq(run->reason, "StartError") && strstr(run->message, "context canceled") != NULL);
 }
 
 static void find_runs(const struct step *s, struct slot *c)
 {
     bool starting = s->memory->starting == (size_t)(c - s->slots) + 1;
-    VAL_EACH (run, val_get(s->m->seen, "containers")) {
-        int64_t attempt = val_int(run, "metadata.attempt");
-        if (!val_str_is(run, "metadata.name", c->name) ||
-            (starting && attempt >= s->memory->starting_attempt)) {
+    LINKED_EACH (run, s->m->seen.containers) {
+        if (!str_eq(run->name, c->name) ||
+            (starting && run->attempt >= s->memory->starting_attempt)) {
             continue; /* a run counts once its postStart hook has returned */
         }
         if (never_ran(run)) {
             c->unstarted = run;
-        } else if (c->latest == NULL && (attempt >= val_int(c->old, "restartCount") ||
-                                         val_str_is(run, "state", "CONTAINER_RUNNING") ||
-                                         val_str_is(c->old, "containerID", full_id(s, run)))) {
+        } else if (c->latest == NULL &&
+                   (run->attempt >= val_int(c->old, "restartCount") || run->state == CRI_RUNNING ||
+                    val_str_is(c->old, "containerID", full_id(s, run)))) {
             c->latest = run;
-        } else if (c->previous == NULL && val_str_is(run, "state", "CONTAINER_EXITED")) {
+        } else if (c->previous == NULL && run->state == CRI_EXITED) {
             c->previous = run;
         }
     }
 }
 
-static struct val *state_of(const struct step *s, const struct val *run)
+static struct val *state_of(const struct step *s, const struct cri_item *run)
 {
     struct arena *a = s->a;
-    bool exited = val_str_is(run, "state", "CONTAINER_EXITED");
+    bool exited = run->state == CRI_EXITED;
     struct val *state = val_new_map(a);
     struct val *detail = val_add(state, exited ? "terminated" : "running", val_new_map(a));
-    timestamp_set(a, detail, "startedAt", val_int(run, "started_at") / 1000, TIMESTAMP_SECONDS);
+    timestamp_set(a, detail, "startedAt", run->started_us, TIMESTAMP_SECONDS);
     if (exited) {
-        timestamp_set(a, detail, "finishedAt", val_int(run, "finished_at") / 1000,
-                      TIMESTAMP_SECONDS);
-        val_set_int(a, detail, "exitCode", val_int(run, "exit_code"));
-        val_add_nonempty(a, detail, "reason", val_str(run, "reason"));
-        val_add_nonempty(a, detail, "message", val_str(run, "message"));
+        timestamp_set(a, detail, "finishedAt", run->finished_us, TIMESTAMP_SECONDS);
+        val_set_int(a, detail, "exitCode", run->exit_code);
+        val_add_nonempty(a, detail, "reason", run->reason);
+        val_add_nonempty(a, detail, "message", run->message);
         val_add_nonempty(a, detail, "containerID", full_id(s, run));
     }
     return state;
@@ -70,9 +67,8 @@ struct val *step_lost_state(struct arena *a)
 
 bool step_is_outdated(const struct step *s, const struct slot *c)
 {
-    const char *hash = val_get_str(val_get(c->latest, "annotations"), POD_CONTAINER_HASH);
-    return hash != NULL && c->role != ROLE_EPHEMERAL &&
-           !str_eq(hash, pod_container_hash(s->a, c->spec));
+    return c->latest->hash[0] != '\0' && c->role != ROLE_EPHEMERAL &&
+           !str_eq(c->latest->hash, pod_container_hash(s->a, c->spec));
 }
 
 /* The last status, with the state of the newest run in place of "waiting". */
@@ -92,8 +88,8 @@ static void describe_latest(const struct step *s, struct slot *c)
     struct val *status = c->status;
     const char *id = full_id(s, c->latest);
     bool same = val_str_is(status, "containerID", id);
-    c->running = !val_str_is(c->latest, "state", "CONTAINER_EXITED");
-    c->current = val_str_is(c->latest, "pod_sandbox_id", val_str(s->sandbox, "id"));
+    c->running = c->latest->state != CRI_EXITED;
+    c->current = str_eq(c->latest->sandbox_id, cri_id(s->sandbox));
     if (c->previous != NULL) {
         val_set(a, status, "lastState", state_of(s, c->previous));
     } else if (!same && val_has(status, "state.terminated")) {
@@ -103,22 +99,20 @@ static void describe_latest(const struct step *s, struct slot *c)
         val_set(a, status, "state", state_of(s, c->latest));
     }
     val_set_str(a, status, "containerID", id);
-    val_set_str(a, status, "image", val_str(c->latest, "image.image"));
-    val_set_str(a, status, "imageID", val_str(c->latest, "image_ref"));
+    val_set_str(a, status, "image", c->latest->image);
+    val_set_str(a, status, "imageID", c->latest->image_ref);
     val_set_int(a, status, "restartCount",
-                MAX(val_int(status, "restartCount"), val_int(c->latest, "metadata.attempt")));
-    const struct val *user = val_at(c->latest, "user.linux");
-    if (user != NULL) {
-        val_set_int(a, status, "user.linux.uid", val_int(user, "uid"));
-        val_set_int(a, status, "user.linux.gid", val_int(user, "gid"));
-        val_set(a, status, "user.linux.supplementalGroups",
-                val_clone(a, val_get(user, "supplemental_groups")));
+                MAX(val_int(status, "restartCount"), c->latest->attempt));
+    if (c->latest->has_user) {
+        val_set_int(a, status, "user.linux.uid", c->latest->user);
+        val_set_int(a, status, "user.linux.gid", c->latest->group);
+        val_set(a, status, "user.linux.supplementalGroups", val_clone(a, c->latest->groups));
     }
-    if (c->memory->applied == NULL) {
+    if (c->memory->applied.inherited == NULL) {
         bool reported = same && val_has(status, "resources");
-        step_keep(&c->memory->applied, step_size_of(s, reported ? status : c->spec));
+        step_keep_size(&c->memory->applied, step_size_of(s, reported ? status : c->spec));
     }
-    uint64_t key = step_key(val_str(c->latest, "id"));
+    uint64_t key = step_key(c->latest->id);
     if (c->memory->run.key != key) {
         c->memory->run = (struct run_memory){.key = key};
         /* An earlier kubelet may have stopped it in order to replace it. */
@@ -145,8 +139,9 @@ static void describe_forgotten(const struct step *s, struct slot *c)
         val_set(a, c->status, "state", step_lost_state(a));
         val_set(a, c->status, "state.terminated.startedAt", val_clone(a, since));
     }
-    c->current = timestamp_at(c->status, "state.terminated.startedAt") + TIMESTAMP_SECOND >
-                 val_int(s->sandbox, "created_at") / 1000;
+    c->current = s->sandbox != NULL &&
+                 timestamp_at(c->status, "state.terminated.startedAt") + TIMESTAMP_SECOND >
+                     s->sandbox->created_ns / 1000;
 }
 
 static enum container_role role_of(const char *list, const struct val *container)
@@ -159,9 +154,9 @@ static enum container_role role_of(const char *list, const struct val *container
 
 void step_read_slots(struct step *s)
 {
-    s->sandbox = val_first(val_get(s->m->seen, "sandboxes"));
-    s->sandbox_usable = val_str_is(s->sandbox, "state", "SANDBOX_READY") &&
-                        (val_bool(s->pod, "spec.hostNetwork") || val_has(s->sandbox, "network.ip"));
+    s->sandbox = s->m->seen.sandboxes;
+    s->sandbox_usable = cri_is(s->sandbox, CRI_RUNNING) &&
+                        (val_bool(s->pod, "spec.hostNetwork") || s->sandbox->ips[0] != NULL);
     s->slots = xarena_calloc(s->a, s->memory->n_containers + 1, sizeof(*s->slots));
     POD_EACH_CONTAINER (container, s->pod) {
         struct slot *c = &s->slots[s->n_slots];

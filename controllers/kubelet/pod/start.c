@@ -11,7 +11,7 @@ static void check_running(struct step *s, struct slot *c)
     }
     if (step_start_failed_with(c->memory, POD_HOOK_ERROR)) {
         step_stop(s, c, step_grace_s(s), "FailedPostStartHook");
-    } else if (!c->current || !val_str_is(c->latest, "state", "CONTAINER_RUNNING")) {
+    } else if (!c->current || c->latest->state != CRI_RUNNING) {
         step_stop(s, c, step_grace_s(s), NULL);
     } else if (step_is_outdated(s, c)) {
         c->memory->run.must_restart = true;
@@ -49,7 +49,7 @@ static void run_sandbox(struct step *s)
     }
     struct pod_action *run = step_try(s, POD_RUN_SANDBOX, NULL, "");
     if (run != NULL && s->sandbox != NULL) {
-        run->number = val_int(s->sandbox, "metadata.attempt") + 1;
+        run->number = s->sandbox->attempt + 1;
         step_event(s, NULL, "Normal", "SandboxChanged",
                    "Pod sandbox changed, it will be killed and re-created.");
     }
@@ -61,11 +61,10 @@ static void start(struct step *s, struct slot *c)
         return;
     }
     int64_t attempt = val_int(c->status, "restartCount") + (c->ended != NULL);
-    const char *id = val_str(c->unstarted, "id");
-    bool reusable = val_str_is(c->unstarted, "state", "CONTAINER_CREATED") &&
-                    val_str_is(c->unstarted, "pod_sandbox_id", val_str(s->sandbox, "id")) &&
-                    val_int(c->unstarted, "metadata.attempt") == attempt &&
-                    c->memory->start_retry.pause_ms < RETRY_MAX_MS;
+    const char *id = cri_id(c->unstarted);
+    bool reusable =
+        cri_is(c->unstarted, CRI_CREATED) && str_eq(c->unstarted->sandbox_id, cri_id(s->sandbox)) &&
+        c->unstarted->attempt == attempt && c->memory->start_retry.pause_ms < RETRY_MAX_MS;
     if (c->unstarted != NULL && !reusable) {
         step_try(s, POD_REMOVE_CONTAINER, c, id);
         return;
@@ -75,7 +74,7 @@ static void start(struct step *s, struct slot *c)
         action->number = attempt;
         s->memory->starting = (size_t)(c - s->slots) + 1;
         s->memory->starting_attempt = attempt;
-        step_keep(&c->memory->applied, step_size_of(s, c->spec));
+        step_keep_size(&c->memory->applied, step_size_of(s, c->spec));
     }
 }
 

@@ -31,7 +31,7 @@ static const char *final_phase(const struct step *s)
     if (had_ended(s)) {
         return val_str(s->m->status, "phase");
     }
-    bool failed = s->memory->verdict != NULL;
+    bool failed = s->memory->verdict.reason != NULL;
     EACH_SLOT (c, s) {
         failed |= c->role == ROLE_MAIN && (c->ended == NULL || val_int(c->ended, "exitCode") != 0);
     }
@@ -107,7 +107,8 @@ static struct val *container_status(const struct step *s, const struct slot *c)
     }
     val_set(a, c->status, "volumeMounts", mount_statuses(s, c));
     if (c->latest != NULL) {
-        val_carry(a, c->status, c->running ? c->memory->applied : c->spec, "resources");
+        val_set(a, c->status, "resources",
+                val_clone(a, c->running ? c->memory->applied.own : val_at(c->spec, "resources")));
         val_ensure(a, c->status, "resources", VAL_MAP);
         val_set(a, c->status, "allocatedResources",
                 val_clone(a, val_at(c->spec, "resources.requests")));
@@ -136,9 +137,10 @@ static void set_addresses(const struct step *s, struct val *status)
     if (val_bool(s->pod, "spec.hostNetwork")) {
         ips = val_get(status, "hostIPs");
     } else if (s->sandbox_usable) {
-        struct val *network = val_clone(a, val_get(s->sandbox, "network"));
-        struct val *all = val_ensure(a, network, "additional_ips", VAL_LIST);
-        val_carry(a, val_insert(all, NULL, val_new_map(a)), network, "ip");
+        struct val *all = val_new_list(a);
+        for (const char *const *ip = s->sandbox->ips; *ip != NULL; ip++) {
+            val_set_str(a, val_push(all, val_new_map(a)), "ip", *ip);
+        }
         ips = all;
     }
     VAL_EACH (ip, ips) { /* the node's first family comes first */
@@ -167,7 +169,7 @@ static void set_details(const struct step *s, struct val *status)
     val_sort(val_get(status, status_lists[ROLE_MAIN]), by_name);
     val_sort(val_get(status, status_lists[ROLE_EPHEMERAL]), by_name);
     bool decided =
-        settled || (had_ended(s) && !meta_is_deleting(s->pod)) || s->memory->verdict != NULL;
+        settled || (had_ended(s) && !meta_is_deleting(s->pod)) || s->memory->verdict.reason != NULL;
     val_set(a, status, "conditions", step_conditions(s, decided ? final_phase(s) : live_phase(s)));
     set_addresses(s, status);
     val_set(a, status, "allocatedResources", pod_requests(a, s->pod, 0));
@@ -189,9 +191,12 @@ void step_report(struct step *s)
     struct val *status = val_new_map(a);
     bool ended = s->m->stage >= POD_STOPPED || had_ended(s);
     val_set_str(a, status, "phase", ended ? final_phase(s) : live_phase(s));
-    if (ended) {
-        val_carry(a, status, had_ended(s) ? old : s->memory->verdict, "reason");
-        val_carry(a, status, had_ended(s) ? old : s->memory->verdict, "message");
+    if (had_ended(s)) {
+        val_carry(a, status, old, "reason");
+        val_carry(a, status, old, "message");
+    } else if (ended) {
+        val_add_nonempty(a, status, "reason", s->memory->verdict.reason);
+        val_add_nonempty(a, status, "message", s->memory->verdict.message);
     }
     val_set_int(a, status, "observedGeneration", val_int(s->pod, "metadata.generation"));
     val_carry(a, status, old, "startTime");

@@ -23,9 +23,21 @@ void step_keep_text(char **owned, const char *text)
     *owned = copy;
 }
 
+void step_keep_verdict(struct kept_verdict *owned, struct pod_verdict verdict)
+{
+    step_keep_text(&owned->reason, verdict.reason);
+    step_keep_text(&owned->message, verdict.reason != NULL ? verdict.message : NULL);
+}
+
+void step_keep_size(struct container_size *owned, struct container_size size)
+{
+    step_keep(&owned->own, size.own);
+    step_keep(&owned->inherited, size.inherited);
+}
+
 bool step_start_failed_with(const struct container_memory *c, const char *reason)
 {
-    return c->reason != NULL && str_eq(c->reason, reason);
+    return c->failure.reason != NULL && str_eq(c->failure.reason, reason);
 }
 
 void step_retry_later(struct retry *retry, uint64_t now_ms, uint64_t first_ms, uint64_t max_ms)

@@ -46,14 +46,25 @@ struct run_memory {
     bool back_off_told;
 };
 
+/* A copy of a verdict. */
+struct kept_verdict {
+    char *reason, *message; /* owned; both NULL: there is none */
+};
+
+/* What decides the cgroup of a container. */
+struct container_size {
+    struct val *own;       /* its ResourceRequirements; may be NULL */
+    struct val *inherited; /* the same, with the pod's limits that it lacks */
+};
+
 struct container_memory {
     struct run_memory run;
     uint64_t definition;  /* the hash of image and resources: a change ends all back-off */
     uint64_t back_off_ms; /* the pause after the last crash */
     bool has_crashed;
-    struct val *applied; /* owned: the size of the newest run, as step_size_of gives it */
-    /* The last start, if it failed. */
-    char *reason, *message; /* owned */
+    struct container_size
+        applied; /* owned: of the newest run; `inherited` is NULL until it is known */
+    struct kept_verdict failure; /* of the last start */
     struct retry start_retry;
 };
 
@@ -77,11 +88,12 @@ struct pod_memory {
     enum { RESIZE_NONE, RESIZE_GRANTED, RESIZE_CONTAINERS, RESIZE_CGROUP } resize;
     struct val *widened; /* owned: the pod with room for the old and the new size */
     int64_t resize_generation;
-    char *resize_fault;         /* owned */
-    struct val *resize_pending; /* owned: reason and message */
+    char *resize_fault;             /* owned */
+    struct container_size resizing; /* owned: what POD_RESIZE_CONTAINER is applying */
+    struct kept_verdict resize_pending;
     bool resize_pending_told;
 
-    struct val *verdict; /* owned: reason and message */
+    struct kept_verdict verdict;
     bool disruption, discarded, status_is_final;
     int64_t grace_max_s;
 };
@@ -94,11 +106,11 @@ struct slot {
     const struct val *spec;
     enum container_role role;
     struct container_memory *memory;
-    const struct val *old;               /* its ContainerStatus of the last step */
-    const struct val *latest, *previous; /* its runs in the runtime; may be NULL */
-    const struct val *unstarted;         /* a container that was created and has never run */
-    struct val *status;                  /* the ContainerStatus of its newest run */
-    const struct val *ended;             /* that run's state.terminated, or NULL */
+    const struct val *old;                    /* its ContainerStatus of the last step */
+    const struct cri_item *latest, *previous; /* its runs in the runtime; may be NULL */
+    const struct cri_item *unstarted;         /* a container that was created and has never run */
+    struct val *status;                       /* the ContainerStatus of its newest run */
+    const struct val *ended;                  /* that run's state.terminated, or NULL */
     bool running;
     bool current; /* that run belongs to the usable sandbox */
     bool started, ready;
@@ -111,7 +123,7 @@ struct step {
     struct pod_machine *m;
     struct pod_memory *memory;
     const struct val *pod;
-    const struct val *sandbox; /* the newest one; may be NULL */
+    const struct cri_item *sandbox; /* the newest one; may be NULL */
     bool sandbox_usable;
     struct slot *slots;
     size_t n_slots;
@@ -126,6 +138,8 @@ uint64_t step_key(const char *id);
 /* Replace an owned tree or text by a copy. The new value may be NULL. */
 void step_keep(struct val **owned, const struct val *v);
 void step_keep_text(char **owned, const char *text);
+void step_keep_verdict(struct kept_verdict *owned, struct pod_verdict verdict);
+void step_keep_size(struct container_size *owned, struct container_size size);
 bool step_start_failed_with(const struct container_memory *c, const char *reason);
 void step_retry_later(struct retry *retry, uint64_t now_ms, uint64_t first_ms, uint64_t max_ms);
 /* Whether the time has come. If not, the machine will be woken then. */
@@ -183,8 +197,8 @@ void step_probe_done(struct run_memory *run, uint64_t now_ms, const struct pod_a
                      struct pod_outcome outcome);
 
 /* resize.c */
-/* "resources" of a container or of its status, and "pod", the limits that it inherits. */
-struct val *step_size_of(const struct step *s, const struct val *container);
+/* `container` is one of the spec, or its status. */
+struct container_size step_size_of(const struct step *s, const struct val *container);
 void step_resize(struct step *s);
 
 /* status.c and conditions.c */

@@ -28,7 +28,7 @@ void step_stop(struct step *s, struct slot *c, int64_t grace_s, const char *why)
     run->kill_at_ms = kill_at_ms;
     run->stop = STOP_DUE;
     if (val_has(c->spec, "lifecycle.preStop") && !s->memory->restarting_all) {
-        struct pod_action *hook = step_act(s, POD_PRE_STOP, c, val_str(c->latest, "id"));
+        struct pod_action *hook = step_act(s, POD_PRE_STOP, c, c->latest->id);
         hook->object = val_at(c->spec, "lifecycle.preStop");
         hook->number = grace_s;
         run->stop = STOP_IN_HOOK;
@@ -59,7 +59,7 @@ void step_advance_stops(struct step *s)
         bool due = (run->stop == STOP_DUE && is_its_turn(s, c)) || step_is_due(s, run->kill_at_ms);
         if (due && step_is_due(s, run->stop_retry.at_ms)) {
             int64_t left_s = ((int64_t)run->kill_at_ms - (int64_t)s->host->now_ms + 999) / 1000;
-            step_act(s, POD_STOP_CONTAINER, c, val_str(c->latest, "id"))->number =
+            step_act(s, POD_STOP_CONTAINER, c, c->latest->id)->number =
                 s->memory->restarting_all ? 0 : MAX(SIGNAL_GRACE_MIN_S, left_s);
             run->stop = STOP_SENT;
         }
@@ -84,30 +84,31 @@ bool step_stop_everything(struct step *s)
     if (!stop_containers(s)) {
         return false;
     }
-    VAL_EACH (sandbox, val_get(s->m->seen, "sandboxes")) {
+    LINKED_EACH (sandbox, s->m->seen.sandboxes) {
         /* A sandbox that has died by itself still holds its address. */
-        bool live = sandbox == s->sandbox || val_str_is(sandbox, "state", "SANDBOX_READY");
-        if (live && s->memory->stopped_sandbox != step_key(val_str(sandbox, "id"))) {
-            step_try(s, POD_STOP_SANDBOX, NULL, val_str(sandbox, "id"));
+        bool live = sandbox == s->sandbox || sandbox->state == CRI_RUNNING;
+        if (live && s->memory->stopped_sandbox != step_key(sandbox->id)) {
+            step_try(s, POD_STOP_SANDBOX, NULL, sandbox->id);
             return false;
         }
     }
     return true;
 }
 
-/* Remove the oldest entry of an observed list. Returns true when the list is empty. */
-static bool remove_all(struct step *s, enum pod_action_kind kind, const char *list)
+/* Remove the oldest item of an observed list. Returns true when the list is empty. */
+static bool remove_all(struct step *s, enum pod_action_kind kind, const struct cri_item *items)
 {
-    size_t n = val_count(s->m->seen, list);
-    if (n > 0) {
-        step_try(s, kind, NULL, val_str(val_index(val_get(s->m->seen, list), n - 1), "id"));
+    LINKED_EACH (item, items) {
+        if (item->next == NULL) {
+            step_try(s, kind, NULL, item->id);
+        }
     }
-    return n == 0;
+    return items == NULL;
 }
 
 void step_restart_all(struct step *s)
 {
-    if (stop_containers(s) && remove_all(s, POD_REMOVE_CONTAINER, "containers")) {
+    if (stop_containers(s) && remove_all(s, POD_REMOVE_CONTAINER, s->m->seen.containers)) {
         bool marked = true; /* the next step reads the marks from the status */
         EACH_SLOT (c, s) {
             marked &= c->ended == NULL || c->role == ROLE_EPHEMERAL ||
@@ -119,7 +120,7 @@ void step_restart_all(struct step *s)
 }
 
 /* The last two runs stay, for their logs. */
-static bool is_needed(const struct step *s, const struct val *run)
+static bool is_needed(const struct step *s, const struct cri_item *run)
 {
     EACH_SLOT (c, s) {
         if (run == c->latest || run == c->previous || (run == c->unstarted && !c->running)) {
@@ -129,20 +130,28 @@ static bool is_needed(const struct step *s, const struct val *run)
     return false;
 }
 
-void step_collect_garbage(struct step *s)
+static bool is_empty(const struct step *s, const struct cri_item *sandbox)
 {
-    const struct val *runs = val_get(s->m->seen, "containers");
-    VAL_EACH (run, runs) {
-        if (!is_needed(s, run)) {
-            step_try(s, POD_REMOVE_CONTAINER, NULL, val_str(run, "id"));
+    LINKED_EACH (run, s->m->seen.containers) {
+        if (str_eq(run->sandbox_id, sandbox->id)) {
+            return false;
         }
     }
-    VAL_EACH (sandbox, val_get(s->m->seen, "sandboxes")) {
-        const char *id = val_str(sandbox, "id");
-        if (sandbox != s->sandbox && val_str_is(sandbox, "state", "SANDBOX_READY")) {
-            step_try(s, POD_STOP_SANDBOX, NULL, id);
-        } else if (sandbox != s->sandbox && val_find(runs, "pod_sandbox_id", id) == NULL) {
-            step_try(s, POD_REMOVE_SANDBOX, NULL, id);
+    return true;
+}
+
+void step_collect_garbage(struct step *s)
+{
+    LINKED_EACH (run, s->m->seen.containers) {
+        if (!is_needed(s, run)) {
+            step_try(s, POD_REMOVE_CONTAINER, NULL, run->id);
+        }
+    }
+    LINKED_EACH (sandbox, s->m->seen.sandboxes) {
+        if (sandbox != s->sandbox && sandbox->state == CRI_RUNNING) {
+            step_try(s, POD_STOP_SANDBOX, NULL, sandbox->id);
+        } else if (sandbox != s->sandbox && is_empty(s, sandbox)) {
+            step_try(s, POD_REMOVE_SANDBOX, NULL, sandbox->id);
         }
     }
 }
@@ -163,8 +172,9 @@ void step_end(struct step *s)
         step_try(s, POD_RELEASE, NULL, "");
     } else if (!memory->discarded) {
         step_collect_garbage(s);
-    } else if (remove_all(s, POD_REMOVE_CONTAINER, "containers") &&
-               remove_all(s, POD_REMOVE_SANDBOX, "sandboxes") && s->m->stage == POD_RELEASED) {
+    } else if (remove_all(s, POD_REMOVE_CONTAINER, s->m->seen.containers) &&
+               remove_all(s, POD_REMOVE_SANDBOX, s->m->seen.sandboxes) &&
+               s->m->stage == POD_RELEASED) {
         step_try(s, POD_PURGE, NULL, "");
     }
 }

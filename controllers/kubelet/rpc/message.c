@@ -7,32 +7,43 @@
 #define MAP_KEY 1u
 #define MAP_VALUE 2u
 
+static const struct rpc_field no_fields[] = {{0}};
+
 struct decoder {
     struct arena *a;
     size_t n_values;
 };
 
-static uint64_t number_of(const struct rpc_field *field, const struct val *v)
+static const char *encode_number(struct bytes *out, const struct rpc_field *field,
+                                 const struct val *v)
 {
-    if (field->kind != RPC_ENUM) {
-        return field->kind == RPC_BOOL ? (uint64_t)val_bool(v, "") : (uint64_t)val_int(v, "");
-    }
-    for (uint64_t i = 0;; i++) {
-        ASSERT(field->names[i] != NULL);
-        if (val_str_is(v, "", field->names[i])) {
-            return i;
+    uint64_t number =
+        field->kind == RPC_BOOL ? (uint64_t)val_bool(v, "") : (uint64_t)val_int(v, "");
+    if (field->kind == RPC_ENUM) {
+        for (number = 0;
+             field->names[number] != NULL && !val_str_is(v, "", field->names[number]);) {
+            number++;
+        }
+        if (field->names[number] == NULL) {
+            return val_str(v, "");
         }
     }
+    uint8_t text[2 * WIRE_VARINT_MAX];
+    uint8_t *end = wire_put_varint(wire_put_tag(text, field->number, WIRE_VARINT), number);
+    bytes_add(out, text, (size_t)(end - text));
+    return NULL;
 }
 
 /* Zero values are written too, because they count in lists and in optional fields. */
-static void encode_value(struct bytes *out, const struct rpc_field *field, const struct val *v)
+static const char *encode_value(struct bytes *out, const struct rpc_field *field,
+                                const struct val *v)
 {
+    const char *unknown = NULL;
     if (field->kind == RPC_STRING) {
         wire_add_message(out, field->number, val_slice(v, ""));
     } else if (field->kind == RPC_MESSAGE) {
         size_t mark = kube_protobuf_begin(out, field->number);
-        rpc_encode(out, field->message, v);
+        unknown = rpc_encode(out, field->message, v);
         kube_protobuf_end(out, mark);
     } else if (field->kind == RPC_STRING_MAP) {
         size_t mark = kube_protobuf_begin(out, field->number);
@@ -40,30 +51,31 @@ static void encode_value(struct bytes *out, const struct rpc_field *field, const
         wire_add_bytes(out, MAP_VALUE, val_slice(v, ""));
         kube_protobuf_end(out, mark);
     } else {
-        uint8_t text[2 * WIRE_VARINT_MAX];
-        uint8_t *end = wire_put_tag(text, field->number, WIRE_VARINT);
-        end = wire_put_varint(end, number_of(field, v));
-        bytes_add(out, text, (size_t)(end - text));
+        unknown = encode_number(out, field, v);
     }
+    return unknown;
 }
 
-void rpc_encode(struct bytes *out, const struct rpc_field *type, const struct val *message)
+const char *rpc_encode(struct bytes *out, const struct rpc_field *type, const struct val *message)
 {
+    const char *unknown = NULL;
     VAL_EACH (member, message) {
-        const struct rpc_field *field = type;
-        ASSERT(field != NULL);
+        const struct rpc_field *field = type != NULL ? type : no_fields;
         while (field->number != 0 && !str_eq(field->name, member->key)) {
             field++;
         }
-        ASSERT(field->number != 0);
+        if (field->number == 0) {
+            return member->key;
+        }
         if (field->repeated || field->kind == RPC_STRING_MAP) {
             VAL_EACH (element, member) {
-                encode_value(out, field, element);
+                unknown = unknown != NULL ? unknown : encode_value(out, field, element);
             }
         } else {
-            encode_value(out, field, member);
+            unknown = unknown != NULL ? unknown : encode_value(out, field, member);
         }
     }
+    return unknown;
 }
 
 static struct val *decode_message(struct decoder *d, const struct rpc_field *type,
@@ -152,7 +164,6 @@ static bool decode_field(struct decoder *d, struct val *message, const struct rp
 static struct val *decode_message(struct decoder *d, const struct rpc_field *type,
                                   struct slice data)
 {
-    static const struct rpc_field no_fields[] = {{0}};
     type = type != NULL ? type : no_fields;
     struct val *message = val_new_map(d->a);
     struct wire_field wire;

@@ -34,8 +34,10 @@ struct rpc_field {
 #define RPC_CHOICE(number, name, names) {number, name, RPC_ENUM, false, NULL, names}
 /* clang-format on */
 
-/* Append a message, which may be NULL. A member or an enum name that `type` lacks is a bug. */
-void rpc_encode(struct bytes *out, const struct rpc_field *type, const struct val *message);
+/* Append a message, which may be NULL. Returns NULL, or the first member or enum name that `type`
+ * lacks, which is a bug of the caller. */
+MUST_CHECK const char *rpc_encode(struct bytes *out, const struct rpc_field *type,
+                                  const struct val *message);
 /* Fields that `type` lacks are skipped. Returns NULL for malformed data. */
 struct val *rpc_decode(struct arena *a, const struct rpc_field *type, struct slice data);
 

@@ -174,11 +174,17 @@ static const char *connect_channel(struct rpc_channel *channel, struct task *tas
 static void begin_call(struct rpc_channel *channel, struct call *call, const struct val *request)
 {
     struct bytes message = {0};
-    rpc_encode(&message, call->method->request, request);
+    const char *unknown = rpc_encode(&message, call->method->request, request);
+#ifdef __SANITIZE_ADDRESS__ /* the tests' build: they notice even if the caller ignores a failure */
+    ASSERT(unknown == NULL);
+#endif
     LIST_INSERT_HEAD(&channel->calls, call, link);
-    if (client_stream_open(channel->client, call->method->path, &call->stream) == OK &&
-        client_stream_send(call->stream, bytes_slice(&message)) == OK &&
-        client_stream_half_close(call->stream) == OK) {
+    if (unknown != NULL) {
+        end_call(call, RPC_INTERNAL,
+                 str_printf(call->a, "%s does not take \"%s\"", call->method->path, unknown));
+    } else if (client_stream_open(channel->client, call->method->path, &call->stream) == OK &&
+               client_stream_send(call->stream, bytes_slice(&message)) == OK &&
+               client_stream_half_close(call->stream) == OK) {
         client_stream_on_news(call->stream, on_news, call);
     } else {
         end_call(call, RPC_UNAVAILABLE, "the connection is closing");

@@ -27,7 +27,7 @@ static bool can_be_judged(const struct pod_record *r, struct arena *a)
 {
     const struct node_pods *pods = r->pods;
     if (r->file == NULL) {
-        return pods->k->facts->node_is_known && pods->k->facts->runtime_status != NULL &&
+        return pods->k->facts->node_is_known && pods->k->facts->runtime != NULL &&
                follower_is_loaded(pods->bound) && follower_is_loaded(pods->services);
     }
     const char *key = meta_key(a, r->machine.pod);

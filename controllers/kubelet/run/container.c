@@ -19,7 +19,8 @@ static const char *log_link(const struct pod_job *job, const char *name, const c
                       stem);
 }
 
-static const char *configure(struct pod_job *job, const struct val *image, struct val *request)
+static const char *configure(struct pod_job *job, const struct cri_image *image,
+                             struct val *request)
 {
     struct arena *a = job->a;
     struct val *variables = val_new_map(a);
@@ -27,9 +28,8 @@ static const char *configure(struct pod_job *job, const struct val *image, struc
         .attempt = job->action.number, .image = image, .variables = variables};
     const char *target = val_get_str(job->container, "targetContainerName");
     if (target != NULL) {
-        in.target_id =
-            val_get_str(val_find(val_get(job->seen, "containers"), "metadata.name", target), "id");
-        if (in.target_id == NULL) {
+        in.target_id = cri_id(cri_named(job->seen.containers, target));
+        if (in.target_id[0] == '\0') {
             return str_printf(a, "unable to find target container %s", target);
         }
     }
@@ -45,12 +45,12 @@ static const char *configure(struct pod_job *job, const struct val *image, struc
 
 static const char *create(struct pod_job *job, const char **id)
 {
-    const struct val *sandbox = val_first(val_get(job->seen, "sandboxes"));
-    struct val *request = pod_job_request(job, "pod_sandbox_id", val_str(sandbox, "id"));
+    const struct cri_item *sandbox = job->seen.sandboxes;
+    struct val *request = pod_job_request(job, "pod_sandbox_id", sandbox->id);
     struct val *around = val_add(request, "sandbox_config", val_new_map(job->a));
-    const struct val *image = NULL;
+    const struct cri_image *image = NULL;
     job->outcome.reason = POD_CONFIG_ERROR;
-    const char *fault = pod_job_sandbox_config(job, val_int(sandbox, "metadata.attempt"), around);
+    const char *fault = pod_job_sandbox_config(job, sandbox->attempt, around);
     fault = fault != NULL
                 ? fault
                 : pod_job_image(job, val_str(job->container, "image"),
@@ -112,8 +112,8 @@ static const char *check_memory(struct pod_job *job, int64_t limit)
 {
     struct rpc_result stats = pod_job_call(job, &cri_list_container_stats,
                                            pod_job_request(job, "filter.id", job->action.id), 0);
-    int64_t used =
-        val_int(val_first(val_get(stats.reply, "stats")), "memory.working_set_bytes.value");
+    const struct cri_stats *own = cri_stats_of(job->a, stats.reply);
+    int64_t used = own != NULL ? own->usage.working_set_bytes : 0;
     if (used <= limit) {
         return stats.error;
     }
@@ -147,11 +147,11 @@ const char *pod_job_stop_container(struct pod_job *job)
 }
 
 /* Failures do not count: whatever is left goes with the pod's directories. */
-static void remove_files(struct pod_job *job, const struct val *run)
+static void remove_files(struct pod_job *job, const struct cri_item *run)
 {
     struct arena *a = job->a;
-    const char *name = val_str(run, "metadata.name");
-    const char *stem = str_printf(a, "%" PRId64 ".log", val_int(run, "metadata.attempt"));
+    const char *name = run->name;
+    const char *stem = str_printf(a, "%" PRId64 ".log", run->attempt);
     if (pod_container_named(job->pod, name) == NULL || strchr(name, '/') != NULL) {
         return;
     }
@@ -162,14 +162,14 @@ static void remove_files(struct pod_job *job, const struct val *run)
         }
     }
     const char *messages = host_join(a, node_pod_dir(job->k, a, job->record->uid), "containers/");
-    if (str_starts(val_str(run, "message_path"), messages)) {
-        (void)unlink(val_str(run, "message_path"));
+    if (str_starts(run->message_path, messages)) {
+        (void)unlink(run->message_path);
     }
 }
 
 const char *pod_job_remove_container(struct pod_job *job)
 {
-    remove_files(job, val_find(val_get(job->seen, "containers"), "id", job->action.id));
+    remove_files(job, cri_with_id(job->seen.containers, job->action.id));
     struct rpc_result result = pod_job_call(
         job, &cri_remove_container, pod_job_request(job, "container_id", job->action.id), 0);
     return result.code == RPC_NOT_FOUND ? NULL : result.error;

@@ -32,16 +32,17 @@ static void on_process_end(uv_poll_t *poll, int status, int events)
     pod_observe_after(watch->record, LOOK_FIRST_MS);
 }
 
-static struct exit_watch *add_watch(struct pod_record *r, struct arena *a, const struct val *item)
+static struct exit_watch *add_watch(struct pod_record *r, struct arena *a,
+                                    const struct cri_item *item)
 {
     struct exit_watch *watch = xcalloc(1, sizeof(*watch));
-    int64_t pid = val_int(item, "pid");
+    int64_t pid = item->pid;
     watch->record = r;
     watch->print = pod_item_print(item);
     watch->fd = pid > 0 ? (int)syscall(SYS_pidfd_open, (pid_t)pid, 0) : -1;
     /* The number may have been reused, or come from another PID namespace. */
     const char *groups = host_read(a, str_printf(a, "/proc/%" PRId64 "/cgroup", pid));
-    watch->armed = watch->fd >= 0 && strstr(groups, val_str(item, "id")) != NULL &&
+    watch->armed = watch->fd >= 0 && strstr(groups, item->id) != NULL &&
                    uv_poll_init(loop_uv(r->pods->k->loop), &watch->poll, watch->fd) == 0;
     if (watch->armed) {
         watch->poll.data = watch;
@@ -80,7 +81,8 @@ static void sweep(struct pod_record *r)
     }
 }
 
-static struct exit_watch *watch_for(struct pod_record *r, struct arena *a, const struct val *item)
+static struct exit_watch *watch_for(struct pod_record *r, struct arena *a,
+                                    const struct cri_item *item)
 {
     struct exit_watch *watch = NULL;
     LIST_FOREACH (watch, &r->watches, link) {
@@ -91,18 +93,22 @@ static struct exit_watch *watch_for(struct pod_record *r, struct arena *a, const
     return add_watch(r, a, item);
 }
 
-void pod_exits_update(struct pod_record *r, struct arena *a)
+/* Returns whether one of them runs without being watched. */
+static bool watch_all(struct pod_record *r, struct arena *a, const struct cri_item *items)
 {
     bool blind = false;
-    VAL_EACH (list, r->machine.seen) {
-        VAL_EACH (item, list) {
-            if (str_in(val_str(item, "state"), STRINGS("CONTAINER_RUNNING", "SANDBOX_READY"))) {
-                struct exit_watch *watch = watch_for(r, a, item);
-                watch->needed = true;
-                blind |= !watch->armed;
-            }
-        }
+    for (items = cri_running(items); items != NULL; items = cri_running(items->next)) {
+        struct exit_watch *watch = watch_for(r, a, items);
+        watch->needed = true;
+        blind |= !watch->armed;
     }
+    return blind;
+}
+
+void pod_exits_update(struct pod_record *r, struct arena *a)
+{
+    bool blind = watch_all(r, a, r->machine.seen.sandboxes);
+    blind |= watch_all(r, a, r->machine.seen.containers);
     sweep(r);
     if (blind) {
         pod_observe_after(r, node_back_off(&r->look_pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS));

@@ -18,31 +18,43 @@ void pod_note_manifest(const struct pod_record *r, struct arena *a)
     }
 }
 
-void pods_hold(struct node_pods *pods, struct arena *a, const struct val *sandboxes,
+void pods_hold(struct node_pods *pods, struct arena *a, const struct cri_item *sandboxes,
                const struct dict *unusable, const struct dict *names)
 {
-    struct val *held = val_new_list(a);
-    VAL_EACH (sandbox, unusable->n > 0 ? sandboxes : NULL) {
-        const char *uid = meta_uid(sandbox);
-        if (!pod_uid_is_static(uid) || dict_get(names, slice_str(meta_key(a, sandbox))) != NULL) {
+    struct arena *arena = xarena_create(0);
+    struct cri_item *held = NULL;
+    LINKED_EACH (sandbox, unusable->n > 0 ? sandboxes : NULL) {
+        const char *key = cri_pod_key(a, sandbox);
+        if (!pod_uid_is_static(sandbox->uid) || dict_get(names, slice_str(key)) != NULL) {
             continue;
         }
-        struct slice file = host_read_bytes(a, host_join(a, node_pod_dir(pods->k, a, uid), NOTE));
+        struct slice file =
+            host_read_bytes(a, host_join(a, node_pod_dir(pods->k, a, sandbox->uid), NOTE));
         if (file.len == 0 || dict_get(unusable, file) != NULL) {
             log_warn(pods->k->log, "keeping a static pod until its manifest is repaired or removed",
-                     F_STR("pod", meta_key(a, sandbox)));
-            val_push(held, val_clone(a, sandbox));
+                     F_STR("pod", key));
+            struct cri_item *copy = cri_item_copy(arena, sandbox);
+            copy->next = held;
+            held = copy;
         }
     }
-    if (pods->held != NULL && pods->held->len != held->len) {
-        node_duty_wake(&pods->relister);
-        pods->static_known = pods->all_known = false; /* until the released pods have records */
+    LINKED_EACH (old, pods->held) {
+        if (cri_with_id(held, old->id) == NULL) {
+            node_duty_wake(&pods->relister);
+            pods->static_known = pods->all_known = false; /* until the released pod has a record */
+        }
     }
-    free(pods->held);
-    pods->held = val_freeze(held);
+    arena_destroy(&pods->held_arena);
+    pods->held_arena = arena;
+    pods->held = held;
 }
 
 bool pods_is_held(const struct kubelet *k, const char *uid)
 {
-    return k->pods != NULL && val_find(k->pods->held, "metadata.uid", uid) != NULL;
+    LINKED_EACH (sandbox, k->pods != NULL ? k->pods->held : NULL) {
+        if (str_eq(sandbox->uid, uid)) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -89,11 +89,11 @@ static struct val *add_entry(struct arena *a, struct val *request, const char *l
 static const char *mount_image(struct pod_job *job, const struct val *source,
                                const struct val *request, struct val *out)
 {
-    const struct val *image = NULL;
+    const struct cri_image *image = NULL;
     const char *fault =
         pod_job_image(job, val_str(source, "reference"), val_str(source, "pullPolicy"),
                       val_get(request, "sandbox_config"), &image);
-    val_set_str(job->a, out, "image.image", val_str(image, "id"));
+    val_set_str(job->a, out, "image.image", image != NULL ? image->id : "");
     val_set_str(job->a, out, "image.user_specified_image", val_str(source, "reference"));
     val_set_bool(job->a, out, "readonly", true);
     return fault;

@@ -61,7 +61,8 @@ void pod_job_start(struct pod_record *r, const struct pod_action *action)
                    .number = action->number,
                    .object = val_copy(a, action->object)},
         .pod = val_copy(a, r->machine.pod),
-        .seen = val_copy(a, r->machine.seen),
+        .seen = {cri_items_copy(a, r->machine.seen.sandboxes),
+                 cri_items_copy(a, r->machine.seen.containers)},
     };
     for (const char *const *field = from_status; *field != NULL; field++) {
         val_carry(a, val_ensure(a, job->pod, "status", VAL_MAP), r->machine.status, *field);

@@ -20,7 +20,7 @@ struct pod_job {
     struct pod_action action;
     struct val *pod;             /* with its addresses in the status */
     const struct val *container; /* may be NULL */
-    const struct val *seen;
+    struct cri_pod seen;
     bool canceled; /* the result is no longer needed: stop waiting for a pull, a hook or a probe */
     struct pod_outcome outcome;
 };
@@ -61,21 +61,27 @@ const char *pod_job_variables(struct pod_job *job, struct val *variables);
 const char *pod_job_mounts(struct pod_job *job, const struct val *variables, struct val *request);
 
 /* pull.c */
-/* Set *image to CRI's Image, after a pull if the policy asks for it. A failure sets the reason. */
+/* Set *image, after a pull if the policy asks for it. A failure sets the reason. */
 const char *pod_job_image(struct pod_job *job, const char *name, const char *policy,
-                          const struct val *sandbox_config, const struct val **image);
+                          const struct val *sandbox_config, const struct cri_image **image);
 
 /* pull_access.c */
-/* CRI's AuthConfigs for the image, each as "auth" in a map, with "secret" if from a Secret. */
-struct val *pod_job_credentials(struct pod_job *job, const char *name);
+struct pull_credential {
+    struct pull_credential *next;
+    const struct val *auth; /* CRI's AuthConfig */
+    const char *secret_uid; /* "": it is the node's own */
+};
+/* Those that apply to the image, in the order in which they are tried. */
+struct pull_credential *pod_job_credentials(struct pod_job *job, const char *name);
 /* Whether the pod may use an image that is on the node without asking its registry. */
-bool pod_job_may_use(struct pod_job *job, const struct val *image, const struct val *credentials);
+bool pod_job_may_use(struct pod_job *job, const struct cri_image *image,
+                     const struct pull_credential *credentials);
 /* Before a pull with a Secret: keep what it brings from counting as preloaded. Sets *intent to a
  * file to remove once the pull has failed or is noted, unless an interrupted pull has left one. */
 const char *pod_job_note_intent(struct pod_job *job, const char *name, const char **intent);
 /* Remember that this credential, or none, has pulled the image. */
-const char *pod_job_note_pull(struct pod_job *job, const struct val *image,
-                              const struct val *credential);
+const char *pod_job_note_pull(struct pod_job *job, const struct cri_image *image,
+                              const struct pull_credential *credential);
 
 /* handlers.c */
 const char *pod_job_probe(struct pod_job *job);

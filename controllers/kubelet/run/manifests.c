@@ -16,8 +16,8 @@
 struct reading {
     struct node_pods *pods;
     struct arena *a;
-    const struct val *sandboxes; /* all that the runtime has at first, later the held ones */
-    struct dict kept;            /* the UIDs that stay */
+    const struct cri_item *sandboxes; /* all that the runtime has at first, later the held ones */
+    struct dict kept;                 /* the UIDs that stay */
     struct dict names;
     struct dict unusable; /* names of files */
 };
@@ -57,12 +57,11 @@ static bool watch(struct node_pods *pods, const char *path)
 static void inherit_uid(const struct reading *in, struct val *pod, const struct stat *file)
 {
     int64_t changed_ns = file->st_ctim.tv_sec * INT64_C(1000000000) + file->st_ctim.tv_nsec;
-    VAL_EACH (sandbox, in->sandboxes) {
-        if (str_eq(meta_key(in->a, sandbox), meta_key(in->a, pod)) &&
-            val_str_is(sandbox, "state", "SANDBOX_READY") && pod_uid_is_static(meta_uid(sandbox)) &&
-            !pod_uid_is_own(in->a, meta_uid(sandbox)) &&
-            val_int(sandbox, "created_at") > changed_ns) {
-            pod_set_static_uid(in->a, pod, meta_uid(sandbox));
+    LINKED_EACH (sandbox, in->sandboxes) {
+        if (str_eq(cri_pod_key(in->a, sandbox), meta_key(in->a, pod)) &&
+            sandbox->state == CRI_RUNNING && pod_uid_is_static(sandbox->uid) &&
+            !pod_uid_is_own(in->a, sandbox->uid) && sandbox->created_ns > changed_ns) {
+            pod_set_static_uid(in->a, pod, sandbox->uid);
         }
     }
 }
@@ -176,14 +175,14 @@ uint64_t pods_read_manifests(void *arg, struct task *task, struct arena *a)
     }
     if (pods->manifests_read) {
         task_sleep(task, SETTLE_MS);
-        in.sandboxes = val_copy(a, pods->held);
+        in.sandboxes = cri_items_copy(a, pods->held);
     } else {
         task_sleep_unless(task, &pods->api_was_asked, k->client != NULL ? API_WAIT_MS : 0);
         struct rpc_result listed = rpc_call(k->runtime, task, a, &cri_list_pod_sandbox, NULL);
         if (listed.code != 0) {
             return RETRY_MS;
         }
-        in.sandboxes = val_get(listed.reply, "items");
+        in.sandboxes = cri_items_of(a, listed.reply);
         node_duty_wake(&pods->relister);
     }
     bool watched = watch(pods, path);

@@ -5,8 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "api/kube/object/json.h"
-#include "api/kube/object/scan.h"
+#include "base/hash.h"
 #include "controllers/kubelet/run/record.h"
 #include "controllers/kubelet/serve/log_reader.h"
 
@@ -16,19 +15,17 @@
 #define POD_MESSAGES_BYTES_MAX 12288u
 #define LOG_LINES_MAX 80u /* of a message that comes from the log */
 #define LOG_BYTES_MAX 2048u
+#define SEEN_FIRST_BYTES 1536u /* a sandbox and a container fit */
 
 struct item_kind {
-    const char *name; /* in machine.seen */
     const struct rpc_method *list, *status;
-    const char *items_field, *id_field, *live_state;
+    const char *id_field;
 };
 
-static const struct item_kind sandboxes = {
-    "sandboxes", &cri_list_pod_sandbox, &cri_pod_sandbox_status,
-    "items",     "pod_sandbox_id",      "SANDBOX_READY"};
-static const struct item_kind containers = {"containers",          &cri_list_containers,
-                                            &cri_container_status, "containers",
-                                            "container_id",        "CONTAINER_RUNNING"};
+static const struct item_kind sandboxes = {&cri_list_pod_sandbox, &cri_pod_sandbox_status,
+                                           "pod_sandbox_id"};
+static const struct item_kind containers = {&cri_list_containers, &cri_container_status,
+                                            "container_id"};
 
 static const char *file_tail(struct arena *a, const char *path, size_t bytes_max)
 {
@@ -44,113 +41,108 @@ static const char *file_tail(struct arena *a, const char *path, size_t bytes_max
     return read ? text : "";
 }
 
-static void add_termination_message(struct arena *a, const struct val *pod, struct val *status)
+static void add_termination_message(struct arena *a, const struct val *pod, struct cri_item *run)
 {
-    const struct val *container = pod_container_named(pod, val_str(status, "metadata.name"));
-    VAL_EACH (mount, val_get(status, "mounts")) { /* the kubelet's own mount is the last */
-        if (val_str_is(mount, "container_path", val_str(container, "terminationMessagePath"))) {
-            val_set_str(a, status, "message_path", val_str(mount, "host_path"));
-        }
+    const char *text = file_tail(a, run->message_path, MESSAGE_BYTES_MAX);
+    if (text[0] == '\0' && run->exit_code != 0 &&
+        val_str_is(pod_container_named(pod, run->name), "terminationMessagePolicy",
+                   "FallbackToLogsOnError")) {
+        text = container_log_tail(a, run->log_path, LOG_LINES_MAX, LOG_BYTES_MAX);
     }
-    const char *text = file_tail(a, val_str(status, "message_path"), MESSAGE_BYTES_MAX);
-    if (text[0] == '\0' && val_int(status, "exit_code") != 0 &&
-        val_str_is(container, "terminationMessagePolicy", "FallbackToLogsOnError")) {
-        text = container_log_tail(a, val_str(status, "log_path"), LOG_LINES_MAX, LOG_BYTES_MAX);
-    }
-    const char *own = val_str(status, "message");
+    const char *own = run->message;
     struct slice message = slice_str(
         str_printf(a, "%s%s%s", own, own[0] != '\0' && text[0] != '\0' ? ": " : "", text));
     size_t n = val_count(pod, "spec.containers") + val_count(pod, "spec.initContainers");
     message.len = MIN(message.len, POD_MESSAGES_BYTES_MAX / MAX(n, 1));
-    val_set(a, status, "message", val_new_slice(a, message));
+    run->message = str_of_slice(a, message);
 }
 
-/* The status of a reply with what the kubelet adds, and without what it never reads again. */
-static struct val *digest(const struct pod_record *r, struct arena *a, const struct val *item,
-                          struct val *reply)
+/* Ask for the status of a listed item. *out stays NULL if that is gone. */
+static bool read_status(struct pod_record *r, struct task *task, struct arena *a,
+                        const struct item_kind *kind, const struct cri_item *listed,
+                        struct cri_item **out)
 {
-    struct val *status = val_remove(reply, "status");
-    val_carry(a, status, item, "pod_sandbox_id");
-    val_set(a, status, "pid",
-            kube_json_parse(a, kube_scan_path(val_slice(reply, "info.info"), "pid"), NULL));
-    if (val_str_is(status, "state", "CONTAINER_EXITED")) {
-        add_termination_message(a, r->machine.pod, status);
+    struct val *request = val_new_map(a);
+    val_set_str(a, request, kind->id_field, listed->id);
+    val_set_bool(a, request, "verbose", listed->state == CRI_RUNNING); /* the PID */
+    struct rpc_result result = rpc_call(r->pods->k->runtime, task, a, kind->status, request);
+    if (result.code != 0) { /* the details need a living shim */
+        val_remove(request, "verbose");
+        result = rpc_call(r->pods->k->runtime, task, a, kind->status, request);
     }
-    VAL_EACH (annotation, val_get(status, "annotations")) {
-        if (!str_eq(annotation->key, POD_CONTAINER_HASH)) {
-            val_detach(val_get(status, "annotations"), annotation);
-        }
+    const struct val *container = pod_container_named(r->machine.pod, listed->name);
+    *out = cri_item_of(a, result.reply, val_str(container, "terminationMessagePath"));
+    if (*out == NULL) {
+        return result.code == RPC_NOT_FOUND;
     }
-    val_remove(status, "mounts");
-    val_remove(status, "resources");
-    val_remove(status, "linux");
-    return status;
+    (*out)->sandbox_id = listed->sandbox_id;
+    if (kind == &containers && (*out)->state == CRI_EXITED) {
+        add_termination_message(a, r->machine.pod, *out);
+    }
+    return true;
 }
 
 /* The attempt comes first because the clock may have been set back. */
-static int newest_first(const struct val *x, const struct val *y)
+static bool is_newer(const struct cri_item *x, const struct cri_item *y)
 {
-    const char *path = val_int(x, "metadata.attempt") != val_int(y, "metadata.attempt")
-                           ? "metadata.attempt"
-                           : "created_at";
-    return (val_int(x, path) < val_int(y, path)) - (val_int(x, path) > val_int(y, path));
+    return x->attempt != y->attempt ? x->attempt > y->attempt : x->created_ns > y->created_ns;
 }
 
+/* `*known` may be replaced whenever the task suspends. */
 static bool read_items(struct pod_record *r, struct task *task, struct arena *a,
-                       const struct item_kind *kind, struct val *seen)
+                       const struct item_kind *kind, const struct cri_item *const *known,
+                       struct cri_item **out)
 {
-    struct rpc_channel *runtime = r->pods->k->runtime;
     struct val *filter = val_new_map(a);
     val_add_nonempty(a, val_ensure(a, filter, "filter.label_selector", VAL_MAP), CRI_LABEL_POD_UID,
                      r->uid);
-    struct rpc_result listed = rpc_call(runtime, task, a, kind->list, filter);
-    struct val *out = val_add(seen, kind->name, val_new_list(a));
-    VAL_EACH (item, val_get(listed.reply, kind->items_field)) {
-        const struct val *known =
-            val_find(val_get(r->machine.seen, kind->name), "id", val_str(item, "id"));
-        if (known != NULL && val_str_is(known, "state", val_str(item, "state"))) {
-            val_push(out, val_copy(a, known));
-            continue;
-        }
-        struct val *request = val_new_map(a);
-        val_set_str(a, request, kind->id_field, val_str(item, "id"));
-        val_set_bool(a, request, "verbose",
-                     val_str_is(item, "state", kind->live_state)); /* the PID */
-        struct rpc_result result = rpc_call(runtime, task, a, kind->status, request);
-        if (result.code != 0) { /* the details need a living shim */
-            val_remove(request, "verbose");
-            result = rpc_call(runtime, task, a, kind->status, request);
-        }
-        if (val_has(result.reply, "status")) {
-            val_push(out, digest(r, a, item, result.reply));
-        } else if (result.code != RPC_NOT_FOUND) {
+    struct rpc_result listing = rpc_call(r->pods->k->runtime, task, a, kind->list, filter);
+    LINKED_EACH (listed, cri_items_of(a, listing.reply)) {
+        const struct cri_item *old = cri_with_id(*known, listed->id);
+        struct cri_item *item = cri_is(old, listed->state) ? cri_item_copy(a, old) : NULL;
+        if (item == NULL && !read_status(r, task, a, kind, listed, &item)) {
             return false;
         }
+        if (item != NULL) {
+            struct cri_item **place = out;
+            while (*place != NULL && !is_newer(item, *place)) {
+                place = &(*place)->next;
+            }
+            item->next = *place;
+            *place = item;
+        }
     }
-    val_sort(out, newest_first);
-    return listed.code == 0;
+    return listing.code == 0;
 }
 
-uint64_t pod_item_print(const struct val *item)
+uint64_t pod_item_print(const struct cri_item *item)
 {
-    return val_hash(val_get(item, "id")) * (val_hash(val_get(item, "state")) | 1);
+    return hash64(item->id, strlen(item->id)) * (2 * (uint64_t)item->state + 1);
+}
+
+static const struct cri_item *keep(struct pod_record *r, const struct cri_item *items)
+{
+    LINKED_EACH (item, items) {
+        r->fingerprint += pod_item_print(item);
+    }
+    return cri_items_copy(r->seen_arena, items);
 }
 
 static bool observe_once(struct pod_record *r, struct task *task)
 {
     struct arena *a = xarena_create(0);
     uint64_t look = ++r->n_looks;
-    struct val *seen = val_new_map(a);
-    bool complete =
-        read_items(r, task, a, &sandboxes, seen) && read_items(r, task, a, &containers, seen);
+    struct cri_item *boxes = NULL;
+    struct cri_item *runs = NULL;
+    bool complete = read_items(r, task, a, &sandboxes, &r->machine.seen.sandboxes, &boxes) &&
+                    read_items(r, task, a, &containers, &r->machine.seen.containers, &runs);
     if (complete && look > r->stored_look) {
         r->stored_look = look;
         r->fingerprint = 0;
-        VAL_EACH (list, seen) {
-            VAL_EACH (item, list) {
-                r->fingerprint += pod_item_print(item);
-            }
-        }
+        arena_destroy(&r->seen_arena);
+        r->seen_arena = xarena_create(SEEN_FIRST_BYTES);
+        struct cri_pod seen = {.sandboxes = keep(r, boxes)};
+        seen.containers = keep(r, runs);
         pod_machine_see(&r->machine, seen);
         pod_exits_update(r, a);
         pod_record_wake(r);

@@ -80,7 +80,7 @@ void pods_destroy(struct kubelet *k)
 
     fetch_client_destroy(&pods->http);
     arena_destroy(&pods->arena);
-    free(pods->held);
+    arena_destroy(&pods->held_arena);
     free(pods);
     k->pods = NULL;
 }
@@ -91,8 +91,7 @@ static struct pod_view view_of(const struct pod_record *r)
     return (struct pod_view){
         .object = m->pod,
         .status = m->status,
-        .sandboxes = val_get(m->seen, "sandboxes"),
-        .containers = val_get(m->seen, "containers"),
+        .seen = m->seen,
         .mirror_uid = r->file != NULL ? meta_uid(pods_stored(r->pods, m->pod)) : "",
         .active = r->admitted && m->stage < POD_STOPPED,
         .ending = m->stage != POD_ACTIVE,
@@ -161,10 +160,8 @@ void pods_evict(struct kubelet *k, const char *uid, const struct pod_eviction *e
 {
     struct pod_record *r = pod_record_find(k->pods, uid);
     if (r != NULL) {
-        struct arena *a = xarena_create(0);
         struct pod_verdict verdict = {eviction->reason, eviction->message};
-        pod_machine_evict(&r->machine, a, verdict, eviction->grace_s, eviction->disruption);
-        arena_destroy(&a);
+        pod_machine_evict(&r->machine, verdict, eviction->grace_s, eviction->disruption);
         pod_record_wake(r);
     }
 }

@@ -16,12 +16,11 @@ struct pod_view {
      * A static pod has its own UID, not that of its mirror pod. */
     const struct val *object;
     const struct val *status; /* the newest PodStatus; NULL at first */
-    /* CRI's PodSandboxStatus and ContainerStatus messages, newest first. NULL at first. */
-    const struct val *sandboxes, *containers;
-    const char *mirror_uid; /* "" unless it is a static pod with a mirror pod */
-    bool active;            /* admitted, and containers run or may still run */
-    bool ending;            /* deleted, evicted or finished */
-    bool critical;          /* static, or of a system priority */
+    struct cri_pod seen;      /* empty at first */
+    const char *mirror_uid;   /* "" unless it is a static pod with a mirror pod */
+    bool active;              /* admitted, and containers run or may still run */
+    bool ending;              /* deleted, evicted or finished */
+    bool critical;            /* static, or of a system priority */
 };
 
 struct pod_views {

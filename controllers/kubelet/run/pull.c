@@ -16,8 +16,8 @@ struct pull {
     const char *name;
     struct val *request; /* only its ImageSpec */
     const struct val *sandbox_config;
-    struct val *credentials;
-    const struct val *image; /* NULL while the pod has none that it may use */
+    const struct pull_credential *credentials;
+    const struct cri_image *image; /* NULL while the pod has none that it may use */
 };
 
 static const char *refuse(struct pod_job *job, const char *reason, const char *event,
@@ -50,7 +50,7 @@ static const char *look_up(struct pull *p)
             job, "ImageInspectError", "InspectFailed",
             str_printf(job->a, "Failed to inspect image \"%s\": %s", p->name, result.error));
     }
-    const struct val *image = val_get(result.reply, "image");
+    const struct cri_image *image = cri_image_of(job->a, result.reply);
     if (image != NULL && pod_job_may_use(job, image, p->credentials)) {
         p->image = image;
         POD_JOB_EVENT(
@@ -94,15 +94,17 @@ static void pass_turn(struct node_pods *pods)
 }
 
 /* `credential` may be NULL. */
-static const char *pull_with(struct pull *p, const struct val *credential)
+static const char *pull_with(struct pull *p, const struct pull_credential *credential)
 {
     struct pod_job *job = p->job;
     struct val *request = val_clone(job->a, p->request);
     val_add(request, "sandbox_config", val_clone(job->a, p->sandbox_config));
-    val_carry(job->a, request, credential, "auth");
+    val_set(job->a, request, "auth",
+            credential != NULL ? val_clone(job->a, credential->auth) : NULL);
     const char *intent = NULL;
-    const char *fault =
-        val_has(credential, "secret") ? pod_job_note_intent(job, p->name, &intent) : NULL;
+    const char *fault = credential != NULL && credential->secret_uid[0] != '\0'
+                            ? pod_job_note_intent(job, p->name, &intent)
+                            : NULL;
     if (fault != NULL) {
         return fault;
     }
@@ -113,7 +115,7 @@ static const char *pull_with(struct pull *p, const struct val *credential)
         result = call(job, &cri_image_status,
                       pod_job_request(job, "image.image", val_str(result.reply, "image_ref")));
     }
-    p->image = val_get(result.reply, "image");
+    p->image = cri_image_of(job->a, result.reply);
     if (p->image == NULL) {
         fault = result.code != 0 ? result.error : "the image was removed after its pull";
     } else {
@@ -137,7 +139,7 @@ static const char *pull_now(struct pull *p, uint64_t queued_ms)
 {
     struct pod_job *job = p->job;
     uint64_t begun_ms = loop_now_ms(job->k->loop);
-    const struct val *credential = val_first(p->credentials);
+    const struct pull_credential *credential = p->credentials;
     const char *fault = pull_with(p, credential);
     while (fault != NULL && credential != NULL && credential->next != NULL && !job->canceled) {
         credential = credential->next;
@@ -152,7 +154,7 @@ static const char *pull_now(struct pull *p, uint64_t queued_ms)
                   "Successfully pulled image \"%s\" in %s (%s including waiting). "
                   "Image size: %" PRId64 " bytes.",
                   p->name, time_since(job, begun_ms), time_since(job, queued_ms),
-                  val_int(p->image, "size"));
+                  p->image->size_bytes);
     return NULL;
 }
 
@@ -182,7 +184,7 @@ static const char *obtain(struct pull *p, const char *policy)
 }
 
 const char *pod_job_image(struct pod_job *job, const char *name, const char *policy,
-                          const struct val *sandbox_config, const struct val **image)
+                          const struct val *sandbox_config, const struct cri_image **image)
 {
     const char *reference = NULL;
     const char *fault = pod_image_reference(job->a, name, &reference);

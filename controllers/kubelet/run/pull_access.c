@@ -33,23 +33,26 @@ static const char *sha256_text(struct arena *a, const char *text)
 }
 
 /* `secret` is NULL for the node's own file. */
-static bool add_credentials(struct arena *a, struct val *list, const char *name, struct slice text,
-                            const struct val *secret)
+static bool add_credentials(struct arena *a, struct pull_credential **tail, const char *name,
+                            struct slice text, const struct val *secret)
 {
     struct val *found = val_new_list(a);
     bool valid = pod_image_credentials(a, name, text, found);
+    while (*tail != NULL) {
+        tail = &(*tail)->next;
+    }
     VAL_EACH (auth, found) {
-        struct val *credential = val_push(list, val_new_map(a));
-        val_add(credential, "auth", val_clone(a, auth));
-        val_add_nonempty(a, credential, "secret", meta_uid(secret));
+        LINKED_APPEND(credential, a, tail);
+        credential->auth = auth;
+        credential->secret_uid = meta_uid(secret);
     }
     return valid;
 }
 
-struct val *pod_job_credentials(struct pod_job *job, const char *name)
+struct pull_credential *pod_job_credentials(struct pod_job *job, const char *name)
 {
     struct arena *a = job->a;
-    struct val *list = val_new_list(a);
+    struct pull_credential *list = NULL;
     struct slice text;
     VAL_EACH (reference, val_at(job->pod, "spec.imagePullSecrets")) {
         if (!val_has(reference, "name")) {
@@ -65,7 +68,7 @@ struct val *pod_job_credentials(struct pod_job *job, const char *name)
         if (!str_starts(val_str(secret, "type"), "kubernetes.io/docker") ||
             !str_unbase64(a, val_slice(val_get(val_get(secret, "data"), key), ""), BASE64_PADDED,
                           &text) ||
-            !add_credentials(a, list, name, text, secret)) {
+            !add_credentials(a, &list, name, text, secret)) {
             pod_event(job->k, job->pod, NULL, "Warning", "FailedToRetrieveImagePullSecret",
                       "Unable to retrieve some image pull secrets (%s); "
                       "attempting to pull the image may not succeed.",
@@ -74,18 +77,18 @@ struct val *pod_job_credentials(struct pod_job *job, const char *name)
     }
     const char *path = host_join(a, job->k->settings->root_dir, "config.json");
     struct err_ctx ec = {0};
-    if (access(path, F_OK) == 0 &&
-        (str_read_file(a, path, &text, &ec) != OK || !add_credentials(a, list, name, text, NULL))) {
+    if (access(path, F_OK) == 0 && (str_read_file(a, path, &text, &ec) != OK ||
+                                    !add_credentials(a, &list, name, text, NULL))) {
         log_warn(job->k->log, "the registry credentials are not a readable JSON object",
                  F_STR("path", path));
     }
     return list;
 }
 
-static const char *directory_of(const struct pod_job *job, const struct val *image)
+static const char *directory_of(const struct pod_job *job, const struct cri_image *image)
 {
     return str_printf(job->a, "%s/image_access/%s", job->k->settings->root_dir,
-                      sha256_text(job->a, val_str(image, "id")));
+                      sha256_text(job->a, image->id));
 }
 
 static const char *proof_of(struct arena *a, const char *directory, const struct val *part)
@@ -94,30 +97,31 @@ static const char *proof_of(struct arena *a, const char *directory, const struct
 }
 
 /* Upstream's kubelet keeps its own records. NULL when it has none for the image. */
-static const struct val *upstream_record(const struct pod_job *job, const struct val *image)
+static const struct val *upstream_record(const struct pod_job *job, const struct cri_image *image)
 {
-    const char *path =
-        str_printf(job->a, "%s/image_manager/pulled/sha256-%s", job->k->settings->root_dir,
-                   sha256_text(job->a, val_str(image, "id")));
+    const char *path = str_printf(job->a, "%s/image_manager/pulled/sha256-%s",
+                                  job->k->settings->root_dir, sha256_text(job->a, image->id));
     return kube_json_parse(job->a, slice_str(host_read(job->a, path)), NULL);
 }
 
-static bool upstream_allows(const struct val *record, const struct val *credentials)
+static bool upstream_allows(const struct val *record, const struct pull_credential *credentials)
 {
     bool allowed = false;
     VAL_EACH (entry, val_get(record, "credentialMapping")) {
         allowed |= val_bool(entry, "nodePodsAccessible");
-        VAL_EACH (secret, val_get(entry, "kubernetesSecrets")) {
-            allowed |= val_find(credentials, "secret", val_str(secret, "uid")) != NULL;
+        LINKED_EACH (credential, credentials) {
+            allowed |= credential->secret_uid[0] != '\0' &&
+                       val_find(val_get(entry, "kubernetesSecrets"), "uid",
+                                credential->secret_uid) != NULL;
         }
     }
     return allowed;
 }
 
-static bool is_allowlisted(const struct pod_job *job, const struct val *image)
+static bool is_allowlisted(const struct pod_job *job, const struct cri_image *image)
 {
-    VAL_EACH (tag, val_get(image, "repo_tags")) {
-        const char *name = pod_image_repository(job->a, tag->string);
+    for (const char *const *tag = image->tags; *tag != NULL; tag++) {
+        const char *name = pod_image_repository(job->a, *tag);
         VAL_EACH (entry,
                   val_get(job->k->settings->config, "preloadedImagesVerificationAllowlist")) {
             const char *pattern = val_str(entry, "");
@@ -136,33 +140,34 @@ static const char *intent_prefix(struct arena *a, const char *name)
     return sha256_text(a, basename(pod_image_repository(a, name)));
 }
 
-static bool is_named_by(struct arena *a, const char *intent, const struct val *names)
+static bool is_named_by(struct arena *a, const char *intent, const char *const *names)
 {
-    VAL_EACH (name, names) {
-        if (str_starts(intent, intent_prefix(a, name->string))) {
+    for (; *names != NULL; names++) {
+        if (str_starts(intent, intent_prefix(a, *names))) {
             return true;
         }
     }
     return false;
 }
 
-static bool has_intent(const struct pod_job *job, const struct val *image)
+static bool has_intent(const struct pod_job *job, const struct cri_image *image)
 {
     struct arena *a = job->a;
     const char *directory = host_join(a, job->k->settings->root_dir, INTENTS);
     VAL_EACH (file, host_list(a, directory)) {
         const char *path = host_join(a, directory, file->string);
         if (!str_ends(path, ".tmp") &&
-            (is_named_by(a, file->string, val_get(image, "repo_tags")) ||
-             is_named_by(a, file->string, val_get(image, "repo_digests"))) &&
-            strstr(host_read(a, path), val_str(image, "id")) == NULL) {
+            (is_named_by(a, file->string, image->tags) ||
+             is_named_by(a, file->string, image->digests)) &&
+            strstr(host_read(a, path), image->id) == NULL) {
             return true;
         }
     }
     return false;
 }
 
-bool pod_job_may_use(struct pod_job *job, const struct val *image, const struct val *credentials)
+bool pod_job_may_use(struct pod_job *job, const struct cri_image *image,
+                     const struct pull_credential *credentials)
 {
     const char *policy =
         val_str(job->k->settings->config, "imagePullCredentialsVerificationPolicy");
@@ -171,11 +176,11 @@ bool pod_job_may_use(struct pod_job *job, const struct val *image, const struct 
         access(host_join(job->a, directory, ALL_PODS), F_OK) == 0) {
         return true;
     }
-    VAL_EACH (credential, credentials) {
-        VAL_EACH (part, credential) {
-            if (access(proof_of(job->a, directory, part), F_OK) == 0) {
-                return true;
-            }
+    LINKED_EACH (credential, credentials) {
+        if (access(proof_of(job->a, directory, credential->auth), F_OK) == 0 ||
+            access(proof_of(job->a, directory, val_new_str(job->a, credential->secret_uid)),
+                   F_OK) == 0) {
+            return true;
         }
     }
     const struct val *record = upstream_record(job, image);
@@ -214,8 +219,8 @@ const char *pod_job_note_intent(struct pod_job *job, const char *name, const cha
         return fault;
     }
     struct bytes ids = {0};
-    VAL_EACH (image, val_get(listed.reply, "images")) {
-        bytes_printf(&ids, "%s\n", val_str(image, "id"));
+    LINKED_EACH (image, cri_images_of(a, listed.reply)) {
+        bytes_printf(&ids, "%s\n", image->id);
     }
     struct intent_file file = {.arena = a, .path = path, .text = str_take_bytes(a, &ids)};
     host_offload(job->task, write_intent, &file);
@@ -223,18 +228,20 @@ const char *pod_job_note_intent(struct pod_job *job, const char *name, const cha
     return file.fault;
 }
 
-const char *pod_job_note_pull(struct pod_job *job, const struct val *image,
-                              const struct val *credential)
+const char *pod_job_note_pull(struct pod_job *job, const struct cri_image *image,
+                              const struct pull_credential *credential)
 {
     struct arena *a = job->a;
     const char *directory = directory_of(job, image);
     const char *fault = host_make_dirs(a, directory, 0700);
-    if (fault == NULL && !val_has(credential, "secret")) {
+    if (fault == NULL && (credential == NULL || credential->secret_uid[0] == '\0')) {
         return host_write(a, host_join(a, directory, ALL_PODS), slice_str(""), 0600);
     }
-    VAL_EACH (part, credential) {
-        fault = fault != NULL ? fault
-                              : host_write(a, proof_of(a, directory, part), slice_str(""), 0600);
-    }
-    return fault;
+    fault = fault != NULL
+                ? fault
+                : host_write(a, proof_of(a, directory, credential->auth), slice_str(""), 0600);
+    return fault != NULL
+               ? fault
+               : host_write(a, proof_of(a, directory, val_new_str(a, credential->secret_uid)),
+                            slice_str(""), 0600);
 }

@@ -6,7 +6,7 @@
 struct pod_host pods_host(const struct node_pods *pods, const struct pod_record *r)
 {
     const struct node_facts *facts = pods->k->facts;
-    const struct val *sandbox = r != NULL ? val_first(val_get(r->machine.seen, "sandboxes")) : NULL;
+    const struct cri_item *sandbox = r != NULL ? r->machine.seen.sandboxes : NULL;
     struct pod_host host = pods->host;
     host.now_ms = loop_now_ms(pods->k->loop);
     host.wall_us = kubelet_now_us();
@@ -15,10 +15,10 @@ struct pod_host pods_host(const struct node_pods *pods, const struct pod_record 
     host.memory_pressure = facts->pressure[PRESSURE_MEMORY];
     host.disk_pressure = facts->pressure[PRESSURE_DISK];
     host.pid_pressure = facts->pressure[PRESSURE_PID];
-    host.strict_groups = val_bool(facts->runtime_status, "features.supplemental_groups_policy");
-    VAL_EACH (handler, val_get(facts->runtime_status, "runtime_handlers")) {
-        if (str_eq(val_str(handler, "name"), val_str(sandbox, "runtime_handler"))) {
-            host.recursive_read_only = val_bool(handler, "features.recursive_read_only_mounts");
+    host.strict_groups = facts->runtime != NULL && facts->runtime->strict_groups;
+    LINKED_EACH (handler, facts->runtime != NULL ? facts->runtime->handlers : NULL) {
+        if (str_eq(handler->name, sandbox != NULL ? sandbox->runtime_handler : "")) {
+            host.recursive_read_only = handler->recursive_read_only;
         }
     }
     return host;
@@ -75,7 +75,7 @@ static void on_step_timer(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
     struct pod_record *r = CONTAINER_OF(timer, struct pod_record, step_timer);
-    if (r->pods->stopping || r->machine.seen == NULL ||
+    if (r->pods->stopping || r->seen_arena == NULL ||
         (!r->admitted && r->machine.stage == POD_ACTIVE)) {
         return;
     }
@@ -111,6 +111,7 @@ void pod_record_free(struct pod_record *r)
     pod_exits_close(r);
     pod_status_forget_reply(r);
     pod_machine_deinit(&r->machine);
+    arena_destroy(&r->seen_arena);
     free(r->file);
     free(r->uid);
     free(r);

@@ -56,6 +56,7 @@ struct pod_record {
     LIST_HEAD(, pod_job) jobs;
 
     uint64_t n_looks, stored_look; /* observations are numbered as they begin */
+    struct arena *seen_arena;      /* owned: for machine.seen; NULL before the first */
     uint64_t fingerprint;          /* of the IDs and states in machine.seen */
     bool looking, look_again;
     struct loop_timer look_timer;
@@ -86,7 +87,8 @@ struct node_pods {
     struct node_duty manifest_reader, mirror_keeper;
     struct uv_fs_event_s *manifest_watch; /* owned; may be NULL */
     bool manifests_read;
-    struct val *held; /* owned: the sandboxes of the pods that held.c keeps */
+    const struct cri_item *held; /* the sandboxes of the pods that held.c keeps */
+    struct arena *held_arena;    /* owned */
     uint64_t mirror_pause_ms;
 
     struct fetch_client *http; /* owned: for probes and hooks; made at its first use */
@@ -122,7 +124,7 @@ void pods_judge_resize(struct pod_record *r, const struct val *pod);
 void pod_observe(struct pod_record *r, struct task *task);
 void pod_observe_after(struct pod_record *r, uint64_t delay_ms);
 /* What a sandbox or a container adds to the fingerprint. */
-uint64_t pod_item_print(const struct val *item);
+uint64_t pod_item_print(const struct cri_item *item);
 
 /* exits.c */
 /* Watch exactly the processes of machine.seen. */
@@ -141,7 +143,7 @@ void pods_trim_when_quiet(struct node_pods *pods);
 void pod_note_manifest(const struct pod_record *r, struct arena *a);
 /* Hold those of `sandboxes` that may come from a file in `unusable`, unless `names` has their pod.
  * All others are released. `sandboxes` lives in `a`. */
-void pods_hold(struct node_pods *pods, struct arena *a, const struct val *sandboxes,
+void pods_hold(struct node_pods *pods, struct arena *a, const struct cri_item *sandboxes,
                const struct dict *unusable, const struct dict *names);
 
 /* manifests.c */

@@ -12,14 +12,14 @@
 
 struct holding {
     uint64_t fingerprint;
-    const struct val *labels;
+    const struct cri_item *item; /* any of the pod's, for its labels */
 };
 
-static void gather(struct dict *holdings, const struct val *items)
+static void gather(struct dict *holdings, const struct cri_item *items)
 {
-    VAL_EACH (item, items) {
-        const char *uid = val_get_str(val_get(item, "labels"), CRI_LABEL_POD_UID);
-        if (uid == NULL || !pod_uid_is_plain(uid)) {
+    LINKED_EACH (item, items) {
+        const char *uid = item->labels.pod_uid;
+        if (!pod_uid_is_plain(uid)) {
             continue; /* no kubelet made it */
         }
         struct holding *holding = dict_get(holdings, slice_str(uid));
@@ -27,34 +27,32 @@ static void gather(struct dict *holdings, const struct val *items)
             holding = xarena_calloc(holdings->arena, 1, sizeof(*holding));
             dict_put(holdings, slice_str(uid), holding);
         }
-        holding->labels = val_get(item, "labels");
+        holding->item = item;
         holding->fingerprint += pod_item_print(item);
     }
 }
 
 /* A label that is fit to be a part of a file's name. */
-static const char *name_in(const struct val *labels, const char *key)
+static const char *as_name(const char *label)
 {
-    const char *name = val_str(val_get(labels, key), "");
-    return strchr(name, '/') == NULL ? name : "";
+    return strchr(label, '/') == NULL ? label : "";
 }
 
-static void adopt_orphan(struct node_pods *pods, struct arena *a, const struct val *labels,
-                         const struct val *containers)
+static void adopt_orphan(struct node_pods *pods, struct arena *a, const struct cri_item *item,
+                         const struct cri_item *containers)
 {
     struct val *pod = val_new_map(a);
     val_set_str(a, pod, "apiVersion", "v1");
     val_set_str(a, pod, "kind", "Pod");
-    val_set_str(a, pod, "metadata.uid", name_in(labels, CRI_LABEL_POD_UID));
-    val_set_str(a, pod, "metadata.name", name_in(labels, CRI_LABEL_POD_NAME));
-    val_set_str(a, pod, "metadata.namespace", name_in(labels, CRI_LABEL_POD_NAMESPACE));
+    val_set_str(a, pod, "metadata.uid", item->labels.pod_uid);
+    val_set_str(a, pod, "metadata.name", as_name(item->labels.pod_name));
+    val_set_str(a, pod, "metadata.namespace", as_name(item->labels.pod_namespace));
     val_set_int(a, pod, "spec.terminationGracePeriodSeconds", 1);
     struct val *list = val_ensure(a, pod, "spec.containers", VAL_LIST);
-    VAL_EACH (item, containers) {
-        const char *name = val_str(item, "metadata.name");
-        if (str_eq(name_in(val_get(item, "labels"), CRI_LABEL_POD_UID), meta_uid(pod)) &&
-            val_find(list, "name", name) == NULL) {
-            val_set_str(a, val_push(list, val_new_map(a)), "name", name);
+    LINKED_EACH (run, containers) {
+        if (str_eq(run->labels.pod_uid, meta_uid(pod)) &&
+            val_find(list, "name", run->name) == NULL) {
+            val_set_str(a, val_push(list, val_new_map(a)), "name", run->name);
         }
     }
     log_info(pods->k->log, "removing the containers of a pod that is gone",
@@ -92,8 +90,9 @@ uint64_t pods_relist(void *arg, struct task *task, struct arena *a)
         return EAGER_MS;
     }
     struct dict holdings = {.arena = a};
-    gather(&holdings, val_get(sandboxes.reply, "items"));
-    gather(&holdings, val_get(containers.reply, "containers"));
+    const struct cri_item *runs = cri_items_of(a, containers.reply);
+    gather(&holdings, cri_items_of(a, sandboxes.reply));
+    gather(&holdings, runs);
     DICT_EACH (entry, &pods->records) {
         struct pod_record *r = entry->value;
         const struct holding *holding = dict_get(&holdings, entry->key);
@@ -111,7 +110,7 @@ uint64_t pods_relist(void *arg, struct task *task, struct arena *a)
         const char *uid = str_of_slice(a, entry->key);
         if (pod_record_find(pods, uid) == NULL && !pods_is_held(k, uid) &&
             (pod_uid_is_static(uid) ? pods->static_known : pods->all_known)) {
-            adopt_orphan(pods, a, holding->labels, val_get(containers.reply, "containers"));
+            adopt_orphan(pods, a, holding->item, runs);
         }
     }
     if (pods->all_known && !knew_all) {

@@ -59,13 +59,13 @@ const char *pod_job_size_cgroup(struct pod_job *job)
     const struct val *pod = job->action.object;
     const char *fault = check_pod_memory(job, pod);
     fault = fault != NULL ? fault : cgroups_pod_apply(job->k, job->task, job->a, pod);
-    const struct val *sandbox = val_first(val_get(job->seen, "sandboxes"));
+    const struct cri_item *sandbox = job->seen.sandboxes;
     if (fault != NULL) {
         POD_JOB_EVENT(job, "Warning", "FailedCreatePodContainer",
                       "unable to ensure pod container exists: %s", fault);
-    } else if (val_str_is(sandbox, "state", "SANDBOX_READY")) {
+    } else if (cri_is(sandbox, CRI_RUNNING)) {
         struct pod_host host = pods_host(job->k->pods, job->record);
-        struct val *request = pod_job_request(job, "pod_sandbox_id", val_str(sandbox, "id"));
+        struct val *request = pod_job_request(job, "pod_sandbox_id", sandbox->id);
         pod_sandbox_resources(job->a, &host, pod, request);
         (void)pod_job_call(job, &cri_update_pod_sandbox_resources, request, 0); /* only a notice */
     }

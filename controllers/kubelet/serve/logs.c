@@ -58,8 +58,7 @@ static bool still_runs(const struct reading *r)
 {
     struct pod_view pod;
     return pods_find_uid(r->visit->kubelet, r->pod_uid, &pod) &&
-           val_str_is(val_find(pod.containers, "id", r->container_id), "state",
-                      "CONTAINER_RUNNING");
+           cri_is(cri_with_id(pod.seen.containers, r->container_id), CRI_RUNNING);
 }
 
 /* The file that has taken the log's name is held open, because it may be rotated in turn.
@@ -205,7 +204,8 @@ void visit_container_logs(struct node_visit *v)
     }
     r.container_id = str_copy(a, basename(id));
     r.pod_uid = str_copy(a, meta_uid(pod.object));
-    r.path = str_copy(a, val_str(val_find(pod.containers, "id", r.container_id), "log_path"));
+    const struct cri_item *run = cri_with_id(pod.seen.containers, r.container_id);
+    r.path = run != NULL ? str_copy(a, run->log_path) : "";
     r.fd = open(r.path, O_RDONLY | O_CLOEXEC);
     if (r.fd < 0) {
         visit_reply(v, 200, "unable to retrieve container logs for %s", id);

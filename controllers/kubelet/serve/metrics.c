@@ -1,4 +1,4 @@
-/* metrics.c - the summary, as JSON and in Prometheus' text format. */
+/* metrics.c - the statistics in Prometheus' text format. */
 #include <inttypes.h>
 
 #include "api/kube/object/json.h"
@@ -7,51 +7,56 @@
 #include "controllers/kubelet/serve/visit.h"
 #include "controllers/kubelet/upkeep/stats.h"
 
-#define CPU "cpu.usageCoreNanoSeconds"
-#define WORKING_SET "memory.workingSetBytes"
 #define PROBES "prober_"
 
-enum level { OF_NODE, OF_POD, OF_CONTAINER, OF_CLAIM };
+/* A family's level, and the place of its int64_t in that level's struct. */
+#define NODE(field) OF_NODE, offsetof(struct node_stats, field)
+#define POD(field) OF_POD, offsetof(struct pod_stats, field)
+#define LINK(field) OF_LINK, offsetof(struct link_stats, field)
+#define CONTAINER(field) OF_CONTAINER, offsetof(struct container_stats, field)
+#define CLAIM(field) OF_CLAIM, offsetof(struct disk_stats, field)
+
+enum level { OF_NODE, OF_POD, OF_LINK, OF_CONTAINER, OF_CLAIM };
 
 struct family {
     const char *name; /* a counter's ends with _total */
     enum level level;
-    const char *path; /* in the summary's entry */
+    size_t offset;
     const char *help;
 };
 
 static const struct family resource_families[] = {
-    {"container_cpu_usage_seconds_total", OF_CONTAINER, CPU, "CPU time used"},
-    {"container_memory_working_set_bytes", OF_CONTAINER, WORKING_SET, "Working set"},
-    {"container_start_time_seconds", OF_CONTAINER, "startTime", "Start, since 1970"},
-    {"node_cpu_usage_seconds_total", OF_NODE, CPU, "CPU time used"},
-    {"node_memory_working_set_bytes", OF_NODE, WORKING_SET, "Working set"},
-    {"pod_cpu_usage_seconds_total", OF_POD, CPU, "CPU time used"},
-    {"pod_memory_working_set_bytes", OF_POD, WORKING_SET, "Working set"},
+    {"container_cpu_usage_seconds_total", CONTAINER(load.usage.cpu_ns), "CPU time used"},
+    {"container_memory_working_set_bytes", CONTAINER(load.usage.working_set_bytes), "Working set"},
+    {"container_start_time_seconds", CONTAINER(load.start_us), "Start, since 1970"},
+    {"node_cpu_usage_seconds_total", NODE(load.usage.cpu_ns), "CPU time used"},
+    {"node_memory_working_set_bytes", NODE(load.usage.working_set_bytes), "Working set"},
+    {"pod_cpu_usage_seconds_total", POD(load.usage.cpu_ns), "CPU time used"},
+    {"pod_memory_working_set_bytes", POD(load.usage.working_set_bytes), "Working set"},
     {0},
 };
 
 static const struct family cadvisor_families[] = {
-    {"container_cpu_usage_seconds_total", OF_CONTAINER, CPU, "CPU time used"},
-    {"container_fs_usage_bytes", OF_CONTAINER, "rootfs.usedBytes", "Size of the writable layer"},
-    {"container_memory_rss", OF_CONTAINER, "memory.rssBytes", "Anonymous memory"},
-    {"container_memory_usage_bytes", OF_CONTAINER, "memory.usageBytes", "Memory with caches"},
-    {"container_memory_working_set_bytes", OF_CONTAINER, WORKING_SET, "Working set"},
-    {"container_network_receive_bytes_total", OF_POD, "network.rxBytes", "Bytes received"},
-    {"container_network_receive_errors_total", OF_POD, "network.rxErrors", "Receive errors"},
-    {"container_network_transmit_bytes_total", OF_POD, "network.txBytes", "Bytes sent"},
-    {"container_network_transmit_errors_total", OF_POD, "network.txErrors", "Send errors"},
-    {"container_start_time_seconds", OF_CONTAINER, "startTime", "Start, since 1970"},
+    {"container_cpu_usage_seconds_total", CONTAINER(load.usage.cpu_ns), "CPU time used"},
+    {"container_fs_usage_bytes", CONTAINER(layer.used.bytes), "Size of the writable layer"},
+    {"container_memory_rss", CONTAINER(load.usage.rss_bytes), "Anonymous memory"},
+    {"container_memory_usage_bytes", CONTAINER(load.usage.memory_bytes), "Memory with caches"},
+    {"container_memory_working_set_bytes", CONTAINER(load.usage.working_set_bytes), "Working set"},
+    {"container_network_receive_bytes_total", LINK(rx_bytes), "Bytes received"},
+    {"container_network_receive_errors_total", LINK(rx_errors), "Receive errors"},
+    {"container_network_transmit_bytes_total", LINK(tx_bytes), "Bytes sent"},
+    {"container_network_transmit_errors_total", LINK(tx_errors), "Send errors"},
+    {"container_start_time_seconds", CONTAINER(load.start_us), "Start, since 1970"},
     {0},
 };
 
 static const struct family claim_families[] = {
-    {"kubelet_volume_stats_available_bytes", OF_CLAIM, "availableBytes", "Free bytes"},
-    {"kubelet_volume_stats_capacity_bytes", OF_CLAIM, "capacityBytes", "Size"},
-    {"kubelet_volume_stats_inodes", OF_CLAIM, "inodes", "All inodes"},
-    {"kubelet_volume_stats_inodes_free", OF_CLAIM, "inodesFree", "Free inodes"},
-    {"kubelet_volume_stats_inodes_used", OF_CLAIM, "inodesUsed", "Used inodes"},
-    {"kubelet_volume_stats_used_bytes", OF_CLAIM, "usedBytes", "Used bytes"},
+    {"kubelet_volume_stats_available_bytes", CLAIM(free.bytes), "Free bytes"},
+    {"kubelet_volume_stats_capacity_bytes", CLAIM(size.bytes), "Size"},
+    {"kubelet_volume_stats_inodes", CLAIM(size.inodes), "All inodes"},
+    {"kubelet_volume_stats_inodes_free", CLAIM(free.inodes), "Free inodes"},
+    {"kubelet_volume_stats_inodes_used", CLAIM(used.inodes), "Used inodes"},
+    {"kubelet_volume_stats_used_bytes", CLAIM(used.bytes), "Used bytes"},
     {0},
 };
 
@@ -60,6 +65,7 @@ struct page {
     struct bytes text;
     struct dict series; /* two pods may share a claim, or a name for a moment */
     bool with_images;
+    int64_t time_us; /* of the survey */
 };
 
 static void add_head(struct page *p, const char *name, const char *help)
@@ -75,76 +81,81 @@ static void add_gauge(struct page *p, const char *name, const char *help, const 
     bytes_printf(&p->text, "%s%s %" PRId64 "\n", name, labels, value);
 }
 
-/* metrics-server expects the labels in this order. */
-static const char *labels_of(const struct page *p, enum level level, const struct val *pod,
-                             const struct val *entry)
+/* metrics-server expects the labels in this order. `container` and `claim` may be NULL. */
+static const char *labels_of(const struct page *p, const struct pod_stats *pod,
+                             const struct container_stats *container, const char *claim)
 {
     struct bytes labels = {0};
-    struct pod_view view;
-    if (level == OF_CONTAINER) {
-        metrics_label(&labels, "container", val_str(entry, "name"));
+    if (container != NULL) {
+        metrics_label(&labels, "container", container->name);
     }
-    if (level == OF_CONTAINER && p->with_images &&
-        pods_find_uid(p->visit->kubelet, val_str(pod, "podRef.uid"), &view)) {
-        const struct val *container =
-            val_find(view.containers, "metadata.name", val_str(entry, "name"));
-        metrics_label(&labels, "image", val_str(container, "image.image"));
-        metrics_label(&labels, "name", val_str(container, "id"));
+    if (container != NULL && p->with_images) {
+        metrics_label(&labels, "image", container->image);
+        metrics_label(&labels, "name", container->id);
     }
-    metrics_label(&labels, "namespace", val_str(pod, "podRef.namespace"));
-    if (level == OF_CLAIM) {
-        metrics_label(&labels, "persistentvolumeclaim", val_str(entry, "pvcRef.name"));
-    } else {
-        metrics_label(&labels, "pod", val_str(pod, "podRef.name"));
-    }
+    metrics_label(&labels, "namespace", pod->namespace);
+    metrics_label(&labels, claim != NULL ? "persistentvolumeclaim" : "pod",
+                  claim != NULL ? claim : pod->name);
     return str_printf(p->visit->arena, "{%s}", str_take_bytes(p->visit->arena, &labels));
 }
 
-static void add_sample(struct page *p, const struct family *f, const struct val *pod,
-                       const struct val *entry)
+/* `row` is the struct of the family's level. */
+static void add_sample(struct page *p, const struct family *f, const char *labels, const void *row)
 {
-    const char *series = str_printf(p->visit->arena, "%s%s", f->name,
-                                    pod != NULL ? labels_of(p, f->level, pod, entry) : "");
-    if (!val_has(entry, f->path) || !dict_add(&p->series, slice_str(series))) {
+    const char *series = str_printf(p->visit->arena, "%s%s", f->name, labels);
+    if (!dict_add(&p->series, slice_str(series))) {
         return;
     }
-    if (str_eq(f->path, "startTime")) {
-        bytes_printf(&p->text, "%s %" PRId64 "\n", series,
-                     timestamp_at(entry, f->path) / TIMESTAMP_SECOND);
+    int64_t value = 0;
+    memcpy(&value, (const char *)row + f->offset, sizeof(value));
+    if (str_ends(f->name, "_time_seconds")) {
+        bytes_printf(&p->text, "%s %" PRId64 "\n", series, value / TIMESTAMP_SECOND);
         return;
     }
     bytes_printf(&p->text, "%s ", series);
     kube_json_write_double(&p->text,
-                           (double)val_int(entry, f->path) / (str_eq(f->path, CPU) ? 1e9 : 1));
-    if (val_has(entry, "cpu.time")) {
-        bytes_printf(&p->text, " %" PRId64, timestamp_at(entry, "cpu.time") / 1000);
+                           (double)value / (str_ends(f->name, "_seconds_total") ? 1e9 : 1));
+    if (f->level != OF_CLAIM) {
+        bytes_printf(&p->text, " %" PRId64, p->time_us / 1000);
     }
     bytes_add_str(&p->text, "\n");
 }
 
-/* Returns the summary, or NULL. */
-static const struct val *add_families(struct page *p, const struct family *families, unsigned parts)
+static void add_pod(struct page *p, const struct family *f, const struct pod_stats *pod)
 {
-    struct node_visit *v = p->visit;
-    const struct val *summary = node_stats_summary(v->kubelet, v->task, v->arena, parts, NULL);
-    p->series.arena = v->arena;
-    for (const struct family *f = families; f->name != NULL; f++) {
-        add_head(p, f->name, f->help);
-        if (f->level == OF_NODE) {
-            add_sample(p, f, NULL, val_get(summary, "node"));
-            continue;
-        }
-        VAL_EACH (pod, val_get(summary, "pods")) {
-            if (f->level == OF_POD) {
-                add_sample(p, f, pod, pod);
-                continue;
-            }
-            VAL_EACH (entry, val_get(pod, f->level == OF_CLAIM ? "volume" : "containers")) {
-                add_sample(p, f, pod, entry);
-            }
+    if (f->level == OF_POD) {
+        add_sample(p, f, labels_of(p, pod, NULL, NULL), pod);
+    } else if (f->level == OF_LINK && pod->network.main != NULL) {
+        add_sample(p, f, labels_of(p, pod, NULL, NULL), pod->network.main);
+    }
+    LINKED_EACH (container, f->level == OF_CONTAINER ? pod->containers : NULL) {
+        add_sample(p, f, labels_of(p, pod, container, NULL), container);
+    }
+    LINKED_EACH (volume, f->level == OF_CLAIM ? pod->volumes : NULL) {
+        if (volume->disk.has_size) {
+            add_sample(p, f, labels_of(p, pod, NULL, volume->claim), &volume->disk);
         }
     }
-    return summary;
+}
+
+/* Returns the statistics, or NULL. */
+static const struct node_stats *add_families(struct page *p, const struct family *families,
+                                             unsigned parts)
+{
+    struct node_visit *v = p->visit;
+    const struct node_stats *node = node_stats_take(v->kubelet, v->task, v->arena, parts, NULL);
+    p->series.arena = v->arena;
+    p->time_us = node != NULL ? node->time_us : 0;
+    for (const struct family *f = families; f->name != NULL; f++) {
+        add_head(p, f->name, f->help);
+        if (node != NULL && f->level == OF_NODE) {
+            add_sample(p, f, "", node);
+        }
+        LINKED_EACH (pod, node != NULL ? node->pods : NULL) {
+            add_pod(p, f, pod);
+        }
+    }
+    return node;
 }
 
 /* The registry's families about probes have a page of their own. */
@@ -195,9 +206,9 @@ void visit_metrics(struct node_visit *v)
     int64_t n_pods = 0;
     int64_t n_containers = 0;
     for (size_t i = 0; i < pods.n; i++) {
-        n_pods += val_find(pods.items[i].sandboxes, "state", "SANDBOX_READY") != NULL;
-        VAL_EACH (container, pods.items[i].containers) {
-            n_containers += val_str_is(container, "state", "CONTAINER_RUNNING");
+        n_pods += cri_running(pods.items[i].seen.sandboxes) != NULL;
+        LINKED_EACH (container, pods.items[i].seen.containers) {
+            n_containers += container->state == CRI_RUNNING;
         }
     }
     add_gauge(&p, "kubelet_node_name", "Always 1",
@@ -214,17 +225,4 @@ void visit_probe_metrics(struct node_visit *v)
     struct page p = {.visit = v};
     add_registry(&p, true);
     send_page(&p);
-}
-
-void visit_summary(struct node_visit *v)
-{
-    bool brief = val_str_is(v->query, "only_cpu_and_memory", "true");
-    unsigned parts = STATS_CONTAINERS | (brief ? 0u : STATS_NETWORK | STATS_DISK | STATS_CLAIMS);
-    const struct val *summary = node_stats_summary(v->kubelet, v->task, v->arena, parts, NULL);
-    if (summary == NULL) {
-        visit_reply(v, 500, "Internal Error: the container runtime gave no statistics\n");
-        return;
-    }
-    http_respond(v->exchange, 200, "application/json", NULL,
-                 slice_str(kube_json_text(v->arena, summary)));
 }

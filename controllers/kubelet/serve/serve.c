@@ -78,12 +78,12 @@ static struct val *as_running(struct arena *a, const struct pod_view *view)
     val_carry(a, pod, view->object, "metadata.name");
     val_carry(a, pod, view->object, "metadata.namespace");
     val_carry(a, pod, view->object, "metadata.uid");
-    VAL_EACH (seen, view->containers) {
-        if (val_str_is(seen, "state", "CONTAINER_RUNNING")) {
+    LINKED_EACH (run, view->seen.containers) {
+        if (run->state == CRI_RUNNING) {
             struct val *container =
                 val_push(val_ensure(a, pod, "spec.containers", VAL_LIST), val_new_map(a));
-            val_set_str(a, container, "name", val_str(seen, "metadata.name"));
-            val_set_str(a, container, "image", val_str(seen, "image.image"));
+            val_set_str(a, container, "name", run->name);
+            val_set_str(a, container, "image", run->image);
         }
     }
     return val_has(pod, "spec") ? pod : NULL;

@@ -118,13 +118,13 @@ static struct val *container_request(struct node_visit *v, struct pod_view *pod)
         return NULL;
     }
     const char *name = v->parts[v->n_parts - 1];
-    const struct val *container = val_find(pod->containers, "metadata.name", name);
-    if (!val_str_is(container, "state", "CONTAINER_RUNNING")) {
+    const struct cri_item *container = cri_named(pod->seen.containers, name);
+    if (!cri_is(container, CRI_RUNNING)) {
         visit_reply(v, 500, "container not found (%s)", str_quote(v->arena, name));
         return NULL;
     }
     struct val *request = val_new_map(v->arena);
-    val_set_str(v->arena, request, "container_id", val_str(container, "id"));
+    val_set_str(v->arena, request, "container_id", container->id);
     return request;
 }
 
@@ -182,7 +182,7 @@ void visit_port_forward(struct node_visit *v)
         return;
     }
     struct val *request = val_new_map(a);
-    val_set_str(a, request, "pod_sandbox_id", val_str(val_first(pod.sandboxes), "id"));
+    val_set_str(a, request, "pod_sandbox_id", cri_id(pod.seen.sandboxes));
     VAL_EACH (param, v->query) {
         for (const char **text = str_split(a, str_eq(param->key, "port") ? param->string : "", ',');
              *text != NULL; text++) {

@@ -15,9 +15,8 @@ struct claim_probe {
     char *path; /* owned */
     uint64_t deadline_ms;
     unsigned n_users;
-    bool done; /* until then the thread owns the fields below */
-    bool measured;
-    struct statvfs fs;
+    bool done; /* until then the thread owns `disk` */
+    struct disk_stats disk;
 };
 
 static void release(struct claim_probe *probe)
@@ -31,7 +30,7 @@ static void release(struct claim_probe *probe)
 static void measure(void *arg)
 {
     struct claim_probe *probe = arg;
-    probe->measured = statvfs(probe->path, &probe->fs) == 0;
+    probe->disk = node_stats_of_disk(probe->path);
 }
 
 static void run_probe(struct task *task, void *arg)
@@ -59,15 +58,12 @@ struct claim_probe *claim_probe_begin(struct kubelet *k, const char *path)
     return probe;
 }
 
-bool claim_probe_end(struct claim_probe *probe, struct task *task, struct statvfs *out)
+struct disk_stats claim_probe_end(struct claim_probe *probe, struct task *task)
 {
     while (!probe->done && loop_now_ms(task_loop(task)) < probe->deadline_ms) {
         task_await_for(task, &probe->done, LOOK_MS);
     }
-    bool measured = probe->done && probe->measured;
-    if (measured) {
-        *out = probe->fs;
-    }
+    struct disk_stats disk = probe->done ? probe->disk : (struct disk_stats){0};
     release(probe);
-    return measured;
+    return disk;
 }

@@ -27,9 +27,9 @@ static bool is_evictable(const struct pod_view *pod)
     return pod->active && !pod->critical;
 }
 
-static bool find_pod(const struct kubelet *k, const struct val *stats, struct pod_view *pod)
+static bool find_pod(const struct kubelet *k, const struct pod_stats *stats, struct pod_view *pod)
 {
-    return pods_find_uid(k, val_str(stats, "podRef.uid"), pod) && is_evictable(pod);
+    return stats != NULL && pods_find_uid(k, stats->uid, pod) && is_evictable(pod);
 }
 
 static void evict(struct kubelet *k, const struct pod_view *pod, struct pod_eviction eviction)
@@ -39,9 +39,16 @@ static void evict(struct kubelet *k, const struct pod_view *pod, struct pod_evic
     pods_evict(k, val_str(pod->object, "metadata.uid"), &eviction);
 }
 
-static int64_t container_storage(const struct val *stats)
+/* What a container uses of STORAGE or of memory; 0 unless it runs. */
+static int64_t container_usage(const struct pod_stats *pod, const char *name, const char *resource)
 {
-    return val_int(stats, "rootfs.usedBytes") + val_int(stats, "logs.usedBytes");
+    LINKED_EACH (c, pod->containers) {
+        if (str_eq(c->name, name)) {
+            return str_eq(resource, STORAGE) ? c->layer.used.bytes + c->logs.used.bytes
+                                             : c->load.usage.working_set_bytes;
+        }
+    }
+    return 0;
 }
 
 /* --- pressure --- */
@@ -59,32 +66,31 @@ static bool is_about_images(enum eviction_signal signal)
     return signal == SIGNAL_IMAGE_BYTES || signal == SIGNAL_IMAGE_INODES;
 }
 
-static int64_t usage_of(const struct kubelet *k, const struct val *stats,
+static int64_t usage_of(const struct kubelet *k, const struct pod_stats *stats,
                         enum eviction_signal signal)
 {
     if (eviction_signals[signal].pressure != PRESSURE_DISK) {
-        return val_int(stats, signal == SIGNAL_PIDS ? "process_stats.process_count"
-                                                    : "memory.workingSetBytes");
+        const struct cgroup_usage *usage = &stats->load.usage;
+        return signal == SIGNAL_PIDS ? usage->n_processes : usage->working_set_bytes;
     }
-    const char *field =
-        str_eq(eviction_signals[signal].resource, STORAGE) ? "usedBytes" : "inodesUsed";
-    int64_t all = val_int(val_get(stats, STORAGE), field);
+    bool in_bytes = str_eq(eviction_signals[signal].resource, STORAGE);
+    int64_t all = in_bytes ? stats->storage.used.bytes : stats->storage.used.inodes;
     if (!images_are_apart(k)) {
         return all;
     }
     int64_t layers = 0;
-    VAL_EACH (container, val_get(stats, "containers")) {
-        layers += val_int(val_get(container, "rootfs"), field);
+    LINKED_EACH (container, stats->containers) {
+        layers += in_bytes ? container->layer.used.bytes : container->layer.used.inodes;
     }
     return is_about_images(signal) ? layers : all - layers;
 }
 
 /* The statistics of the pod that goes first, or NULL. */
-static const struct val *choose(const struct kubelet *k, struct arena *a, const struct val *summary,
-                                enum eviction_signal signal)
+static const struct pod_stats *choose(const struct kubelet *k, struct arena *a,
+                                      const struct node_stats *node, enum eviction_signal signal)
 {
     struct eviction_candidate first = {0};
-    VAL_EACH (stats, val_get(summary, "pods")) {
+    LINKED_EACH (stats, node->pods) {
         struct pod_view pod;
         if (find_pod(k, stats, &pod)) {
             struct quantity request =
@@ -100,7 +106,7 @@ static const struct val *choose(const struct kubelet *k, struct arena *a, const 
     return first.pod;
 }
 
-static const char *explain(struct arena *a, const struct val *pod, const struct val *stats,
+static const char *explain(struct arena *a, const struct val *pod, const struct pod_stats *stats,
                            const struct threshold *met, struct signal_level level)
 {
     const char *resource = eviction_signals[met->signal].resource;
@@ -110,9 +116,7 @@ static const char *explain(struct arena *a, const struct val *pod, const struct 
                  bytes_text(a, level.available));
     POD_EACH_CONTAINER (container, str_in(resource, STRINGS("memory", STORAGE)) ? pod : NULL) {
         const char *name = val_str(container, "name");
-        const struct val *own = val_find(val_get(stats, "containers"), "name", name);
-        int64_t used = str_eq(resource, STORAGE) ? container_storage(own)
-                                                 : val_int(own, "memory.workingSetBytes");
+        int64_t used = container_usage(stats, name, resource);
         struct quantity request = quantities_get(val_at(container, "resources.requests"), resource);
         if (used > quantity_value(request)) {
             bytes_printf(&text,
@@ -144,8 +148,8 @@ static void await_cleanup(struct kubelet *k, struct task *task, struct arena *a,
     const char *scratch = host_join(a, node_pod_dir(k, a, uid), "volumes/kubernetes.io~empty-dir");
     struct pod_view pod;
     for (int64_t i = -CLEANUP_WAIT_S; i < grace_s && task_sleep(task, 1000); i++) {
-        if (!pods_find_uid(k, uid, &pod) || (!pod.active && val_count(pod.containers, "") == 0 &&
-                                             host_list(a, scratch)->len == 0)) {
+        if (!pods_find_uid(k, uid, &pod) ||
+            (!pod.active && pod.seen.containers == NULL && host_list(a, scratch)->len == 0)) {
             return;
         }
     }
@@ -167,12 +171,12 @@ uint64_t upkeep_pressure(void *arg, struct task *task, struct arena *a)
     if (on_disk && (is_about_images(signal) || !images_are_apart(k))) {
         upkeep_free_images(k, task, a, INT64_MAX);
     }
-    const struct val *summary = node_stats_summary(
-        k, task, a, STATS_CONTAINERS | (on_disk ? STATS_DISK : 0u), is_evictable);
-    if (summary == NULL) { /* a starved runtime may give no statistics; the cgroups still do */
-        summary = node_stats_summary(k, task, a, on_disk ? STATS_DISK : 0u, is_evictable);
+    const struct node_stats *node =
+        node_stats_take(k, task, a, STATS_CONTAINERS | (on_disk ? STATS_DISK : 0u), is_evictable);
+    if (node == NULL) { /* a starved runtime may give no statistics; the cgroups still do */
+        node = node_stats_take(k, task, a, on_disk ? STATS_DISK : 0u, is_evictable);
     }
-    const struct val *stats = choose(k, a, summary, signal);
+    const struct pod_stats *stats = choose(k, a, node, signal);
     struct pod_view pod;
     if (measure(k, a, levels) != met || !find_pod(k, stats, &pod)) {
         return pause_ms;
@@ -182,7 +186,7 @@ uint64_t upkeep_pressure(void *arg, struct task *task, struct arena *a)
           (struct pod_eviction){.message = explain(a, pod.object, stats, met, levels[signal]),
                                 .grace_s = grace_s != 0 ? grace_s : 1,
                                 .disruption = true});
-    await_cleanup(k, task, a, val_str(stats, "podRef.uid"), grace_s > 0 ? grace_s : 0);
+    await_cleanup(k, task, a, stats->uid, grace_s > 0 ? grace_s : 0);
     return 0;
 }
 
@@ -207,19 +211,19 @@ static bool exceeds(int64_t used, const struct val *limit)
 }
 
 /* NULL for a pod within its limits. */
-static const char *broken_limit(struct arena *a, const struct val *pod, const struct val *stats)
+static const char *broken_limit(struct arena *a, const struct val *pod,
+                                const struct pod_stats *stats)
 {
-    VAL_EACH (volume, val_at(pod, "spec.volumes")) {
-        const char *name = val_str(volume, "name");
-        const struct val *limit = val_at(volume, "emptyDir.sizeLimit");
-        if (exceeds(val_int(val_find(val_get(stats, "volume"), "name", name), "usedBytes"),
-                    limit)) {
-            return str_printf(a, "Usage of EmptyDir volume \"%s\" exceeds the limit \"%s\". ", name,
-                              val_str(limit, ""));
+    LINKED_EACH (volume, stats->volumes) {
+        const struct val *limit = val_at(
+            val_find(val_at(pod, "spec.volumes"), "name", volume->name), "emptyDir.sizeLimit");
+        if (exceeds(volume->disk.used.bytes, limit)) {
+            return str_printf(a, "Usage of EmptyDir volume \"%s\" exceeds the limit \"%s\". ",
+                              volume->name, val_str(limit, ""));
         }
     }
     const struct val *total = val_get(pod_limits(a, pod, 0), STORAGE);
-    if (exceeds(val_int(stats, STORAGE ".usedBytes"), total)) {
+    if (exceeds(stats->storage.used.bytes, total)) {
         return str_printf(
             a, "Pod ephemeral local storage usage exceeds the total limit of containers %s. ",
             val_str(total, ""));
@@ -227,8 +231,7 @@ static const char *broken_limit(struct arena *a, const struct val *pod, const st
     POD_EACH_CONTAINER (container, pod) {
         const char *name = val_str(container, "name");
         const struct val *limit = val_at(container, "resources.limits." STORAGE);
-        if (exceeds(container_storage(val_find(val_get(stats, "containers"), "name", name)),
-                    limit)) {
+        if (exceeds(container_usage(stats, name, STORAGE), limit)) {
             return str_printf(a, "Container %s exceeded its local ephemeral storage limit \"%s\". ",
                               name, val_str(limit, ""));
         }
@@ -247,10 +250,10 @@ uint64_t upkeep_storage_limits(void *arg, struct task *task, struct arena *a)
     for (size_t i = 0; i < pods.n; i++) {
         needed = needed || has_storage_limit(&pods.items[i]);
     }
-    const struct val *summary =
-        needed ? node_stats_summary(k, task, a, STATS_CONTAINERS | STATS_DISK, has_storage_limit)
+    const struct node_stats *node =
+        needed ? node_stats_take(k, task, a, STATS_CONTAINERS | STATS_DISK, has_storage_limit)
                : NULL;
-    VAL_EACH (stats, val_get(summary, "pods")) {
+    LINKED_EACH (stats, node != NULL ? node->pods : NULL) {
         struct pod_view pod;
         const char *message = find_pod(k, stats, &pod) ? broken_limit(a, pod.object, stats) : NULL;
         if (message != NULL) {

@@ -88,12 +88,12 @@ uint64_t upkeep_logs(void *arg, struct task *task, struct arena *a)
     struct val *due = val_new_map(a);
     struct pod_views pods = pods_list(k, a);
     for (size_t i = 0; bytes_max >= 0 && i < pods.n; i++) {
-        VAL_EACH (container, pods.items[i].containers) {
-            const char *log = val_str(container, "log_path");
+        LINKED_EACH (container, pods.items[i].seen.containers) {
+            const char *log = container->log_path;
             struct stat status;
-            if (val_str_is(container, "state", "CONTAINER_RUNNING") && log[0] == '/' &&
+            if (container->state == CRI_RUNNING && log[0] == '/' &&
                 (stat(log, &status) != 0 || status.st_size >= bytes_max)) {
-                val_put(a, due, val_str(container, "id"), val_new_str(a, log));
+                val_put(a, due, container->id, val_new_str(a, log));
             }
         }
     }

@@ -17,19 +17,24 @@
 #define RATE_SPAN_MIN_US (5 * TIMESTAMP_SECOND) /* a younger sample is kept, with its rate */
 #define SAMPLE_LIFE_US (600 * TIMESTAMP_SECOND)
 
-/* One FsStats that is still to be filled. */
+struct cpu_sample {
+    int64_t at_us, cpu_ns, nano_cores;
+    char key[]; /* a cgroup, or a container's ID */
+};
+
+/* One disk_stats that is still to be filled. */
 struct disk_question {
     struct disk_question *next;
     const char *path;
-    struct val *answer;
-    bool walks;      /* count the tree, not the whole file system */
-    struct val *sum; /* the pod's ephemeral storage; NULL: it does not count */
+    struct disk_stats *answer; /* may be NULL */
+    bool walks;                /* count the tree, not the whole file system */
+    struct disk_stats *sum;    /* the pod's ephemeral storage; NULL: it does not count */
 };
 
 struct claim_question {
     struct claim_question *next;
     struct claim_probe *probe;
-    struct val *volumes, *answer; /* a pod's list, and the claim's element of it */
+    struct disk_stats *answer;
 };
 
 struct survey {
@@ -37,21 +42,16 @@ struct survey {
     struct arena *arena;
     unsigned parts;
     int64_t now_us;
-    struct dict containers; /* the runtime's ContainerStats by id */
-    struct val *samples;
+    struct dict containers; /* struct cri_stats by ID */
     struct disk_question *questions;
     struct claim_question *claims;
 };
 
 static void disk_levels(const char *path, struct signal_level *bytes, struct signal_level *inodes)
 {
-    struct statvfs fs;
-    if (path == NULL || statvfs(path, &fs) != 0) {
-        fs = (struct statvfs){0};
-    }
-    *bytes = (struct signal_level){(int64_t)(fs.f_bavail * fs.f_frsize),
-                                   (int64_t)(fs.f_blocks * fs.f_frsize)};
-    *inodes = (struct signal_level){(int64_t)fs.f_ffree, (int64_t)fs.f_files};
+    struct disk_stats disk = node_stats_of_disk(path);
+    *bytes = (struct signal_level){disk.free.bytes, disk.size.bytes};
+    *inodes = (struct signal_level){disk.free.inodes, disk.size.inodes};
 }
 
 static struct signal_level pid_level(struct arena *a)
@@ -88,67 +88,53 @@ void node_stats_levels(const struct kubelet *k, struct arena *a,
     levels[SIGNAL_PIDS] = pid_level(a);
 }
 
-const struct val *node_stats_find_images(struct kubelet *k, struct task *task, struct arena *a)
+struct cri_disk node_stats_find_images(struct kubelet *k, struct task *task, struct arena *a)
 {
-    const struct val *reply = rpc_call(k->images, task, a, &cri_image_fs_info, NULL).reply;
-    const struct val *usage = val_first(val_get(reply, "image_filesystems"));
-    if (usage != NULL && k->upkeep->image_directory == NULL) {
-        k->upkeep->image_directory = xstrdup(val_str(usage, "fs_id.mountpoint"));
+    struct cri_disk disk =
+        cri_image_disk_of(a, rpc_call(k->images, task, a, &cri_image_fs_info, NULL).reply);
+    if (disk.mount_point[0] != '\0' && k->upkeep->image_directory == NULL) {
+        k->upkeep->image_directory = xstrdup(disk.mount_point);
     }
-    return usage;
+    return disk;
 }
 
-/* A new map under `key`, with the time of the survey. */
-static struct val *section(const struct survey *s, struct val *entry, const char *key)
+static struct load_stats load_of(const struct survey *s, const char *key, int64_t start_us,
+                                 struct cgroup_usage usage, int64_t memory_limit_bytes)
 {
-    struct val *map = val_ensure(s->arena, entry, key, VAL_MAP);
-    timestamp_set(s->arena, map, "time", s->now_us, TIMESTAMP_MICROS);
-    return map;
+    struct dict *samples = &s->kubelet->upkeep->cpu_samples;
+    struct cpu_sample *last = dict_get(samples, slice_str(key));
+    bool is_new = last == NULL;
+    if (is_new) {
+        last = xcalloc(1, sizeof(*last) + strlen(key) + 1);
+        last->at_us = start_us;
+        dict_put(samples, slice_of(memcpy(last->key, key, strlen(key)), strlen(key)), last);
+    }
+    int64_t span_us = s->now_us - last->at_us;
+    int64_t used_ns = usage.cpu_ns - last->cpu_ns;
+    if (is_new || span_us >= RATE_SPAN_MIN_US) {
+        last->at_us = s->now_us;
+        last->cpu_ns = usage.cpu_ns;
+        last->nano_cores =
+            span_us > 0 && used_ns > 0 ? (int64_t)((double)used_ns * 1e6 / (double)span_us) : 0;
+    }
+    return (struct load_stats){start_us, usage, last->nano_cores, memory_limit_bytes};
 }
 
-static int64_t cpu_rate(struct survey *s, const char *key, int64_t cpu_ns, int64_t start_us)
+static void forget_old_samples(struct dict *samples, int64_t now_us)
 {
-    const struct val *old = val_get(s->samples, key);
-    int64_t span_us = s->now_us - val_int_or(old, "at", start_us);
-    int64_t used_ns = cpu_ns - val_int(old, "ns");
-    if (old != NULL && span_us < RATE_SPAN_MIN_US) {
-        return val_int(old, "rate");
+    for (size_t i = samples->n; i > 0; i--) { /* a removal moves the last entry */
+        const struct cpu_sample *sample = samples->entries[i - 1].value;
+        if (llabs(now_us - sample->at_us) >= SAMPLE_LIFE_US) {
+            free(dict_remove(samples, slice_str(sample->key)));
+        }
     }
-    int64_t rate =
-        span_us > 0 && used_ns > 0 ? (int64_t)((double)used_ns * 1e6 / (double)span_us) : 0;
-    struct val *sample = val_put(s->arena, s->samples, key, val_new_map(s->arena));
-    val_set_int(s->arena, sample, "at", s->now_us);
-    val_set_int(s->arena, sample, "ns", cpu_ns);
-    val_set_int(s->arena, sample, "rate", rate);
-    return rate;
-}
-
-static void add_usage(struct survey *s, struct val *entry, const char *key, int64_t start_us,
-                      struct cgroup_usage usage, int64_t memory_limit)
-{
-    struct arena *a = s->arena;
-    timestamp_set(a, entry, "startTime", start_us, TIMESTAMP_SECONDS);
-    struct val *cpu = section(s, entry, "cpu");
-    val_set_int(a, cpu, "usageNanoCores", cpu_rate(s, key, usage.cpu_ns, start_us));
-    val_set_int(a, cpu, "usageCoreNanoSeconds", usage.cpu_ns);
-    struct val *memory = section(s, entry, "memory");
-    if (memory_limit > usage.working_set_bytes) {
-        val_set_int(a, memory, "availableBytes", memory_limit - usage.working_set_bytes);
-    }
-    val_set_int(a, memory, "usageBytes", usage.memory_bytes);
-    val_set_int(a, memory, "workingSetBytes", usage.working_set_bytes);
-    val_set_int(a, memory, "rssBytes", usage.rss_bytes);
-    val_set_int(a, memory, "pageFaults", usage.n_faults);
-    val_set_int(a, memory, "majorPageFaults", usage.n_major_faults);
 }
 
 /* `process` is a name in /proc. */
-static void add_network(const struct survey *s, struct val *entry, const char *process)
+static struct network_stats network_of(struct arena *a, const char *process)
 {
-    static const char *const columns[] = {
-        "rxBytes", [2] = "rxErrors", [8] = "txBytes", [10] = "txErrors"};
-    struct arena *a = s->arena;
-    struct val *network = section(s, entry, "network");
+    struct network_stats network = {.measured = true};
+    struct link_stats **tail = &network.links;
     const char *table = host_read(a, str_printf(a, "/proc/%s/net/dev", process));
     for (const char **line = str_split(a, table, '\n'); *line != NULL; line++) {
         char *numbers = str_trim(a, *line);
@@ -156,113 +142,88 @@ static void add_network(const struct survey *s, struct val *entry, const char *p
         if (numbers == NULL || str_eq(name, "lo") || str_starts(name, "veth")) {
             continue;
         }
-        struct val *interface =
-            val_push(val_ensure(a, network, "interfaces", VAL_LIST), val_new_map(a));
-        val_set_str(a, interface, "name", name);
+        int64_t columns[11];
         for (size_t i = 0; i < ARRAY_LEN(columns); i++) {
-            int64_t number = strtoll(numbers, &numbers, 10);
-            if (columns[i] != NULL) {
-                val_set_int(a, interface, columns[i], number);
-            }
+            columns[i] = strtoll(numbers, &numbers, 10);
         }
-        VAL_EACH (member, str_eq(name, "eth0") ? interface : NULL) {
-            val_carry(a, network, interface, member->key);
-        }
+        LINKED_APPEND(link, a, tail);
+        *link = (struct link_stats){NULL, name, columns[0], columns[2], columns[8], columns[10]};
+        network.main = str_eq(name, "eth0") ? link : network.main;
     }
+    return network;
 }
 
 /* --- the disk --- */
 
-static void add_used(struct arena *a, struct val *fs, struct host_usage usage)
+static void add_used(struct disk_stats *disk, struct host_usage usage)
 {
-    val_set_int(a, fs, "usedBytes", val_int(fs, "usedBytes") + usage.bytes);
-    val_set_int(a, fs, "inodesUsed", val_int(fs, "inodesUsed") + usage.inodes);
+    disk->has_used = true;
+    disk->used.bytes += usage.bytes;
+    disk->used.inodes += usage.inodes;
 }
 
-static struct host_usage runtime_usage(const struct val *usage)
-{
-    return (struct host_usage){val_int(usage, "used_bytes.value"),
-                               val_int(usage, "inodes_used.value")};
-}
-
-static void ask_disk(struct survey *s, const char *path, struct val *answer, bool walks,
-                     struct val *sum)
+static void ask_disk(struct survey *s, const char *path, struct disk_stats *answer, bool walks,
+                     struct disk_stats *sum)
 {
     struct disk_question *q = xarena_alloc(s->arena, sizeof(*q));
     *q = (struct disk_question){s->questions, path, answer, walks, sum};
     s->questions = q;
 }
 
-/* Returns the usage of the whole file system. */
-static struct host_usage describe_disk(struct arena *a, struct val *answer,
-                                       const struct statvfs *fs)
+struct disk_stats node_stats_of_disk(const char *path)
 {
-    val_set_int(a, answer, "availableBytes", (int64_t)(fs->f_bavail * fs->f_frsize));
-    val_set_int(a, answer, "capacityBytes", (int64_t)(fs->f_blocks * fs->f_frsize));
-    val_set_int(a, answer, "inodesFree", (int64_t)fs->f_ffree);
-    val_set_int(a, answer, "inodes", (int64_t)fs->f_files);
-    return (struct host_usage){(int64_t)((fs->f_blocks - fs->f_bfree) * fs->f_frsize),
-                               (int64_t)(fs->f_files - fs->f_ffree)};
-}
-
-static void answer_claim_questions(const struct survey *s, struct task *task)
-{
-    for (const struct claim_question *q = s->claims; q != NULL; q = q->next) {
-        struct statvfs fs;
-        if (claim_probe_end(q->probe, task, &fs)) {
-            add_used(s->arena, q->answer, describe_disk(s->arena, q->answer, &fs));
-        } else {
-            val_detach(q->volumes, q->answer);
-        }
+    struct statvfs fs;
+    if (path == NULL || statvfs(path, &fs) != 0) {
+        return (struct disk_stats){0};
     }
+    return (struct disk_stats){
+        .has_size = true,
+        .has_used = true,
+        .size = {(int64_t)(fs.f_blocks * fs.f_frsize), (int64_t)fs.f_files},
+        .free = {(int64_t)(fs.f_bavail * fs.f_frsize), (int64_t)fs.f_ffree},
+        .used = {(int64_t)((fs.f_blocks - fs.f_bfree) * fs.f_frsize),
+                 (int64_t)(fs.f_files - fs.f_ffree)},
+    };
 }
 
 static void answer_disk_questions(void *arg)
 {
     const struct survey *s = arg;
-    struct arena *a = s->arena;
-    for (const struct disk_question *q = s->questions; q != NULL; q = q->next) {
-        struct statvfs fs;
-        if (statvfs(q->path, &fs) != 0) {
+    LINKED_EACH (q, s->questions) {
+        struct disk_stats disk = node_stats_of_disk(q->path);
+        if (!disk.has_size) {
             continue;
         }
-        struct host_usage used = describe_disk(a, q->answer, &fs);
-        used = q->walks ? host_tree_usage(q->path) : used;
-        if (!val_has(q->answer, "usedBytes")) {
-            add_used(a, q->answer, used);
+        struct host_usage used = q->walks ? host_tree_usage(q->path) : disk.used;
+        if (q->answer != NULL) {
+            disk.used = q->answer->has_used ? q->answer->used : used;
+            *q->answer = disk;
         }
         if (q->sum != NULL && !host_is_mount(q->path)) { /* a mount is in memory */
-            add_used(a, q->sum, used);
+            add_used(q->sum, used);
         }
     }
 }
 
-static struct val *add_volume(struct survey *s, struct val *entry, const char *name)
+static void describe_volumes(struct survey *s, struct pod_stats *pod)
 {
     struct arena *a = s->arena;
-    struct val *volume = val_push(val_ensure(a, entry, "volume", VAL_LIST), val_new_map(a));
-    timestamp_set(a, volume, "time", s->now_us, TIMESTAMP_MICROS);
-    val_set_str(a, volume, "name", name);
-    return volume;
-}
-
-static void add_volumes(struct survey *s, struct val *entry, const struct val *pod, struct val *sum)
-{
-    struct arena *a = s->arena;
-    const char *uid = meta_uid(pod);
+    struct volume_stats **tail = &pod->volumes;
     if ((s->parts & STATS_DISK) != 0) {
-        VAL_EACH (path, node_volumes_on_disk(s->kubelet, a, uid)) {
-            ask_disk(s, path->string, add_volume(s, entry, path->key), true, sum);
+        VAL_EACH (path, node_volumes_on_disk(s->kubelet, a, pod->uid)) {
+            LINKED_APPEND(volume, a, tail);
+            volume->name = path->key;
+            ask_disk(s, path->string, &volume->disk, true, &pod->storage);
         }
     }
-    VAL_EACH (state, (s->parts & STATS_CLAIMS) != 0 ? node_volumes_of(s->kubelet, a, uid) : NULL) {
-        if (val_has(state, "claim")) {
-            struct val *volume = add_volume(s, entry, state->key);
-            val_set_str(a, volume, "pvcRef.name", val_str(state, "claim"));
-            val_set_str(a, volume, "pvcRef.namespace", meta_namespace(pod));
-            struct claim_probe *probe = claim_probe_begin(s->kubelet, val_str(state, "path"));
+    LINKED_EACH (state, node_volumes_of(s->kubelet, pod->uid)) {
+        if ((s->parts & STATS_CLAIMS) != 0 && state->path != NULL && state->claim != NULL) {
+            LINKED_APPEND(volume, a, tail);
+            volume->name = str_copy(a, state->name);
+            volume->claim = str_copy(a, state->claim);
             struct claim_question *q = xarena_alloc(a, sizeof(*q));
-            *q = (struct claim_question){s->claims, probe, val_get(entry, "volume"), volume};
+            *q = (struct claim_question){s->claims, claim_probe_begin(s->kubelet, state->path),
+                                         &volume->disk};
             s->claims = q;
         }
     }
@@ -270,139 +231,110 @@ static void add_volumes(struct survey *s, struct val *entry, const struct val *p
 
 /* --- pods and node --- */
 
-static struct val *describe_container(struct survey *s, const struct val *pod,
-                                      const struct val *container, const struct val *stats,
-                                      struct val *sum)
+static void describe_containers(struct survey *s, const struct pod_view *view,
+                                struct pod_stats *pod)
 {
     struct arena *a = s->arena;
-    const struct cgroup_usage usage = {
-        .cpu_ns = val_int(stats, "cpu.usage_core_nano_seconds.value"),
-        .memory_bytes = val_int(stats, "memory.usage_bytes.value"),
-        .working_set_bytes = val_int(stats, "memory.working_set_bytes.value"),
-        .rss_bytes = val_int(stats, "memory.rss_bytes.value"),
-        .n_faults = val_int(stats, "memory.page_faults.value"),
-        .n_major_faults = val_int(stats, "memory.major_page_faults.value"),
-    };
-    struct val *entry = val_new_map(a);
-    const char *name = val_str(container, "metadata.name");
-    const struct val *limit = val_at(pod_container_named(pod, name), "resources.limits.memory");
-    val_set_str(a, entry, "name", name);
-    add_usage(s, entry, val_str(container, "id"), val_int(container, "started_at") / 1000, usage,
-              quantity_value(quantity_of(limit)));
-    const struct val *layer = val_get(stats, "writable_layer");
-    struct val *rootfs = section(s, entry, "rootfs");
-    add_used(a, rootfs, runtime_usage(layer));
-    if (sum != NULL) {
-        const char *log = val_str(container, "log_path");
-        add_used(a, sum, runtime_usage(layer));
-        ask_disk(s, val_str(layer, "fs_id.mountpoint"), rootfs, false, NULL);
-        ask_disk(s, str_of_slice(a, slice_of(log, (size_t)(basename(log) - log))),
-                 section(s, entry, "logs"), true, sum);
-    }
-    return entry;
-}
-
-static struct val *describe_pod(struct survey *s, const struct pod_view *pod)
-{
-    struct arena *a = s->arena;
-    struct val *entry = val_new_map(a);
-    val_set_str(a, entry, "podRef.name", meta_name(pod->object));
-    val_set_str(a, entry, "podRef.namespace", meta_namespace(pod->object));
-    val_set_str(a, entry, "podRef.uid", meta_uid(pod->object));
-    const char *group = cgroups_pod_parent(s->kubelet, a, pod->object);
-    struct cgroup_usage usage = cgroups_usage(s->kubelet, a, group);
-    add_usage(s, entry, group, timestamp_at(pod->status, "startTime"), usage,
-              cgroup_limits_of_pod(a, pod->object, 0).memory_bytes);
-    val_set_int(a, entry, "process_stats.process_count", usage.n_processes);
-    struct val *sum = NULL;
-    if ((s->parts & STATS_DISK) != 0) {
-        const char *directory = node_pod_dir(s->kubelet, a, meta_uid(pod->object));
-        sum = section(s, entry, "ephemeral-storage");
-        add_used(a, sum, host_tree_usage(host_join(a, directory, "etc-hosts")));
-        ask_disk(s, directory, sum, false, NULL);
-        ask_disk(s, host_join(a, directory, "containers"), val_new_map(a), true,
-                 sum); /* termination logs */
-    }
-    struct val *containers = val_add(entry, "containers", val_new_list(a));
-    VAL_EACH (container, pod->containers) {
-        const struct val *stats = dict_get(&s->containers, val_slice(container, "id"));
-        if (stats != NULL && val_str_is(container, "state", "CONTAINER_RUNNING")) {
-            val_push(containers, describe_container(s, pod->object, container, stats, sum));
+    struct container_stats **tail = &pod->containers;
+    LINKED_EACH (run, view->seen.containers) {
+        const struct cri_stats *stats = dict_get(&s->containers, slice_str(run->id));
+        if (stats == NULL || run->state != CRI_RUNNING) {
+            continue;
+        }
+        const struct val *limit =
+            val_at(pod_container_named(view->object, run->name), "resources.limits.memory");
+        LINKED_APPEND(container, a, tail);
+        container->name = str_copy(a, run->name);
+        container->id = stats->id;
+        container->image = str_copy(a, run->image);
+        container->load =
+            load_of(s, run->id, run->started_us, stats->usage, quantity_value(quantity_of(limit)));
+        add_used(&container->layer, stats->layer.used);
+        if ((s->parts & STATS_DISK) != 0) {
+            const char *log = run->log_path;
+            add_used(&pod->storage, stats->layer.used);
+            ask_disk(s, stats->layer.mount_point, &container->layer, false, NULL);
+            ask_disk(s, str_of_slice(a, slice_of(log, (size_t)(basename(log) - log))),
+                     &container->logs, true, &pod->storage);
         }
     }
-    int pid = (int)val_int(val_find(pod->sandboxes, "state", "SANDBOX_READY"), "pid");
-    if ((s->parts & STATS_NETWORK) != 0 && pid > 0) {
-        add_network(s, entry, str_printf(a, "%d", pid));
-    }
-    add_volumes(s, entry, pod->object, sum);
-    return entry;
 }
 
-static struct val *describe_node(struct survey *s, const struct val *image_usage)
+static void describe_pod(struct survey *s, const struct pod_view *view, struct pod_stats *pod)
+{
+    struct arena *a = s->arena;
+    pod->name = str_copy(a, meta_name(view->object));
+    pod->namespace = str_copy(a, meta_namespace(view->object));
+    pod->uid = str_copy(a, meta_uid(view->object));
+    const char *group = cgroups_pod_parent(s->kubelet, a, view->object);
+    pod->load = load_of(s, group, timestamp_at(view->status, "startTime"),
+                        cgroups_usage(s->kubelet, a, group),
+                        cgroup_limits_of_pod(a, view->object, 0).memory_bytes);
+    if ((s->parts & STATS_DISK) != 0) {
+        const char *directory = node_pod_dir(s->kubelet, a, pod->uid);
+        const char *messages = host_join(a, directory, "containers");
+        add_used(&pod->storage, host_tree_usage(host_join(a, directory, "etc-hosts")));
+        ask_disk(s, directory, &pod->storage, false, NULL);
+        ask_disk(s, messages, NULL, true, &pod->storage);
+    }
+    describe_containers(s, view, pod);
+    const struct cri_item *sandbox = cri_running(view->seen.sandboxes);
+    if ((s->parts & STATS_NETWORK) != 0 && sandbox != NULL && sandbox->pid > 0) {
+        pod->network = network_of(a, str_printf(a, "%d", (int)sandbox->pid));
+    }
+    describe_volumes(s, pod);
+}
+
+static void describe_node(struct survey *s, struct node_stats *node)
 {
     struct kubelet *k = s->kubelet;
     struct arena *a = s->arena;
-    struct val *node = val_new_map(a);
-    val_set_str(a, node, "nodeName", k->settings->name);
-    struct val *pods = val_push(val_add(node, "systemContainers", val_new_list(a)), val_new_map(a));
-    val_set_str(a, pods, "name", "pods");
-    add_usage(s, pods, "pods", k->facts->boot_time_us,
-              cgroups_usage(k, a, cgroups_of_all_pods(k, a)), memory_for_pods(k));
-    add_usage(s, node, "/", k->facts->boot_time_us, cgroups_usage(k, a, "/"),
-              k->facts->memory_bytes);
+    int64_t boot_us = k->facts->boot_time_us;
+    node->all_pods = load_of(s, "pods", boot_us, cgroups_usage(k, a, cgroups_of_all_pods(k, a)),
+                             memory_for_pods(k));
+    node->load = load_of(s, "/", boot_us, cgroups_usage(k, a, "/"), k->facts->memory_bytes);
+    node->pids = pid_level(a);
     if ((s->parts & STATS_NETWORK) != 0) {
-        add_network(s, node, "self");
+        node->network = network_of(a, "self");
     }
-    if ((s->parts & STATS_DISK) != 0) {
-        ask_disk(s, k->settings->root_dir, section(s, node, "fs"), false, NULL);
-        for (const char *const *path = STRINGS("runtime.imageFs", "runtime.containerFs");
-             *path != NULL; path++) {
-            struct val *fs = section(s, node, *path);
-            add_used(a, fs, runtime_usage(image_usage));
-            ask_disk(s, val_str(image_usage, "fs_id.mountpoint"), fs, false, NULL);
-        }
-    }
-    struct signal_level pids = pid_level(a);
-    struct val *limit = section(s, node, "rlimit");
-    val_set_int(a, limit, "maxpid", pids.capacity);
-    val_set_int(a, limit, "curproc", pids.capacity - pids.available);
-    return node;
 }
 
-struct val *node_stats_summary(struct kubelet *k, struct task *task, struct arena *a,
-                               unsigned parts, bool (*wanted)(const struct pod_view *pod))
+struct node_stats *node_stats_take(struct kubelet *k, struct task *task, struct arena *a,
+                                   unsigned parts, bool (*wanted)(const struct pod_view *pod))
 {
-    const struct val *image_usage =
-        (parts & STATS_DISK) != 0 ? node_stats_find_images(k, task, a) : NULL;
-    struct survey s = {.kubelet = k, .arena = a, .parts = parts, .samples = val_new_map(a)};
+    struct node_stats *node = xarena_calloc(a, 1, sizeof(*node));
+    struct survey s = {.kubelet = k, .arena = a, .parts = parts, .containers.arena = a};
+    if ((parts & STATS_DISK) != 0) {
+        struct cri_disk images = node_stats_find_images(k, task, a);
+        add_used(&node->images, images.used);
+        ask_disk(&s, images.mount_point, &node->images, false, NULL);
+        ask_disk(&s, k->settings->root_dir, &node->root, false, NULL);
+    }
     if ((parts & STATS_CONTAINERS) != 0) {
-        const struct val *reply =
-            rpc_call(k->runtime, task, a, &cri_list_container_stats, NULL).reply;
-        if (reply == NULL) {
+        struct rpc_result listed = rpc_call(k->runtime, task, a, &cri_list_container_stats, NULL);
+        if (listed.reply == NULL) {
             return NULL;
         }
-        s.containers = dict_of_elements(a, val_get(reply, "stats"), "attributes.id");
-    }
-    s.now_us = kubelet_now_us();
-    VAL_EACH (sample, k->upkeep->cpu_samples) {
-        if (llabs(s.now_us - val_int(sample, "at")) < SAMPLE_LIFE_US) {
-            val_add(s.samples, str_copy(a, sample->key), val_copy(a, sample));
+        LINKED_EACH (stats, cri_stats_of(a, listed.reply)) {
+            dict_put_new(&s.containers, slice_str(stats->id), stats);
         }
     }
-    struct val *summary = val_new_map(a);
-    val_add(summary, "node", describe_node(&s, image_usage));
-    struct val *entries = val_add(summary, "pods", val_new_list(a));
+    node->time_us = s.now_us = kubelet_now_us();
+    forget_old_samples(&k->upkeep->cpu_samples, s.now_us);
+    describe_node(&s, node);
+    struct pod_stats **tail = &node->pods;
     struct pod_views pods = pods_list(k, a);
     for (size_t i = 0; i < pods.n; i++) {
         if (pods.items[i].active && (wanted == NULL || wanted(&pods.items[i]))) {
-            val_push(entries, describe_pod(&s, &pods.items[i]));
+            LINKED_APPEND(pod, a, tail);
+            describe_pod(&s, &pods.items[i], pod);
         }
     }
-    free(k->upkeep->cpu_samples);
-    k->upkeep->cpu_samples = val_freeze(s.samples);
     if (s.questions != NULL) {
         host_offload(task, answer_disk_questions, &s);
     }
-    answer_claim_questions(&s, task);
-    return summary;
+    LINKED_EACH (q, s.claims) {
+        *q->answer = claim_probe_end(q->probe, task);
+    }
+    return node;
 }

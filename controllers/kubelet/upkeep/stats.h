@@ -1,8 +1,7 @@
 /* stats.h - what the node and its pods use.
  *
- * What        The Summary of stats/v1alpha1, measured when it is asked for. Node and pods come from
- *             their cgroups, containers from the runtime. A CPU rate covers the time since the
- *             previous summary.
+ * What        Measured when it is asked for. Node and pods come from their cgroups, containers from
+ *             the runtime. A CPU rate covers the time since the previous survey.
  * Callers     eviction, the node's API.
  * Thread      the loop's, in a task.
  */
@@ -16,17 +15,76 @@ enum stats_part {
     STATS_CONTAINERS = 1,
     STATS_NETWORK = 2,
     STATS_DISK = 4,   /* walks logs and the pods' own volumes */
-    STATS_CLAIMS = 8, /* persistent volumes, except those that do not answer */
+    STATS_CLAIMS = 8, /* persistent volumes; one that does not answer has no size */
+};
+
+struct load_stats {
+    int64_t start_us;
+    struct cgroup_usage usage;
+    int64_t nano_cores;
+    int64_t memory_limit_bytes; /* 0: none */
+};
+
+struct disk_stats {
+    bool has_size, has_used;
+    struct host_usage size, free; /* of the whole file system */
+    struct host_usage used;
+};
+
+struct link_stats {
+    struct link_stats *next;
+    const char *name;
+    int64_t rx_bytes, rx_errors, tx_bytes, tx_errors;
+};
+
+struct network_stats {
+    bool measured;
+    struct link_stats *links, *main; /* the main one is eth0; may be NULL */
+};
+
+struct container_stats {
+    struct container_stats *next;
+    const char *name, *id, *image;
+    struct load_stats load;
+    struct disk_stats layer, logs;
+};
+
+struct volume_stats {
+    struct volume_stats *next;
+    const char *name;
+    const char *claim; /* NULL: the volume belongs to the pod */
+    struct disk_stats disk;
+};
+
+struct pod_stats {
+    struct pod_stats *next;
+    const char *name, *namespace, *uid;
+    struct load_stats load;
+    struct network_stats network;
+    struct disk_stats storage;          /* ephemeral: layers, logs and its own volumes */
+    struct container_stats *containers; /* the running ones */
+    struct volume_stats *volumes;
+};
+
+struct node_stats {
+    int64_t time_us;
+    struct load_stats load, all_pods;
+    struct network_stats network;
+    struct disk_stats root, images;
+    struct signal_level pids;
+    struct pod_stats *pods;
 };
 
 /* `parts` are stats_part bits. `wanted` picks among the active pods; NULL takes all.
  * Returns NULL when the runtime does not answer. */
-struct val *node_stats_summary(struct kubelet *k, struct task *task, struct arena *a,
-                               unsigned parts, bool (*wanted)(const struct pod_view *pod));
+struct node_stats *node_stats_take(struct kubelet *k, struct task *task, struct arena *a,
+                                   unsigned parts, bool (*wanted)(const struct pod_view *pod));
 /* The signals of eviction. Cheap, and it does not suspend. */
 void node_stats_levels(const struct kubelet *k, struct arena *a,
                        struct signal_level levels[N_SIGNALS]);
-/* Ask the runtime where it keeps images. Returns its FilesystemUsage, or NULL. */
-const struct val *node_stats_find_images(struct kubelet *k, struct task *task, struct arena *a);
+/* The file system of a path, which may be NULL. It blocks, and may run on any thread. */
+struct disk_stats node_stats_of_disk(const char *path);
+/* Ask the runtime where it keeps images. */
+struct cri_disk node_stats_find_images(struct kubelet *k, struct task *task, struct arena *a);
 
 #endif

@@ -7,20 +7,18 @@
 #ifndef CONTROLLERS_KUBELET_UPKEEP_UPKEEP_H
 #define CONTROLLERS_KUBELET_UPKEEP_UPKEEP_H
 
-#include <sys/statvfs.h>
-
 #include "base/dict.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/kubelet.h"
-#include "controllers/kubelet/upkeep/thresholds.h"
+#include "controllers/kubelet/upkeep/stats.h"
 
 #define UPKEEP_DUTIES 5u
 
 struct node_upkeep {
     struct node_duty duties[UPKEEP_DUTIES];
     struct thresholds thresholds;
-    struct val *image_times;  /* owned: by image id, when it was "found" and last "used" */
-    struct val *cpu_samples;  /* owned: by group or container, for rates */
+    struct dict image_uses;   /* by ID; its arena is owned, and NULL before the first look */
+    struct dict cpu_samples;  /* owned: by group or container, for rates */
     char *image_directory;    /* owned; NULL until the runtime has named it */
     struct dict claim_probes; /* by path: those that are running */
 };
@@ -37,8 +35,8 @@ duty_fn upkeep_logs;                            /* log_rotation.c */
 int64_t upkeep_free_images(struct kubelet *k, struct task *task, struct arena *a, int64_t bytes);
 
 /* Measure the file system of a persistent volume. Each begin needs one end, which waits for a
- * limited time and returns false without an answer. */
+ * limited time and gives zeros without an answer. */
 struct claim_probe *claim_probe_begin(struct kubelet *k, const char *path);
-bool claim_probe_end(struct claim_probe *probe, struct task *task, struct statvfs *out);
+struct disk_stats claim_probe_end(struct claim_probe *probe, struct task *task);
 
 #endif

@@ -41,15 +41,23 @@ static const char *const pod_facts[][2] = {
     {"csi.storage.k8s.io/serviceAccount.name", "spec.serviceAccountName"},
 };
 
+/* What has to be known to undo a volume. */
+struct note {
+    const char *name; /* of the PersistentVolume, or of the pod's volume */
+    const char *driver, *handle;
+    bool persistent;
+    const char *block_pod; /* the UID of a raw device's pod; NULL for a file system */
+};
+
 /* Work on one volume. No other task calls the driver about it meanwhile. */
 struct session {
     struct kubelet *kubelet;
     struct task *task;
     struct arena *arena;
     const char *directory;
-    const struct val *note;
+    const struct note *note;
 
-    const struct val *driver; /* its record */
+    const struct csi_driver *driver;
     const struct val *policy; /* the CSIDriver's spec; may be NULL */
     struct val *fields;       /* of all requests */
 };
@@ -67,44 +75,65 @@ static const char *digest(struct arena *a, const char *text)
     return str_take_bytes(a, &hex);
 }
 
-static const char *unique_name(struct arena *a, const struct val *note)
+static const char *unique_name(struct arena *a, const struct note *note)
 {
-    return str_printf(a, "kubernetes.io/csi/%s^%s", val_str(note, "driverName"),
-                      val_str(note, "volumeHandle"));
+    return str_printf(a, "kubernetes.io/csi/%s^%s", note->driver, note->handle);
 }
 
-static bool is_persistent(const struct val *note)
+static const char *lifecycle_mode(const struct note *note)
 {
-    return val_has(note, "volumeHandle") && !val_str_is(note, "volumeLifecycleMode", "Ephemeral");
+    return note->persistent ? "Persistent" : "Ephemeral";
 }
 
-static const struct val *read_note(struct arena *a, const char *directory)
+static const char *attachment_name(const struct session *s)
 {
-    const struct val *note =
+    const char *text = str_printf(s->arena, "%s%s%s", s->note->handle, s->note->driver,
+                                  s->kubelet->settings->name);
+    return str_printf(s->arena, "csi-%s", digest(s->arena, text));
+}
+
+static const struct note *read_note(struct arena *a, const char *directory)
+{
+    const struct val *file =
         kube_json_parse(a, host_read_bytes(a, host_join(a, directory, NOTE)), NULL);
-    return val_has(note, "volumeHandle") ? note : NULL;
+    const struct note note = {
+        .name = val_str(file, "specVolID"),
+        .driver = val_str(file, "driverName"),
+        .handle = val_str(file, "volumeHandle"),
+        .persistent = !val_str_is(file, "volumeLifecycleMode", "Ephemeral"),
+        .block_pod = val_get_str(file, "blockDeviceOf"),
+    };
+    return val_has(file, "volumeHandle") ? arena_dup(a, &note, sizeof(note)) : NULL;
 }
 
-static struct val *note_for(const struct volume_job *job)
+static const char *note_text(const struct session *s)
+{
+    struct arena *a = s->arena;
+    struct val *file = val_new_map(a);
+    val_set_str(a, file, "specVolID", s->note->name);
+    val_set_str(a, file, "driverName", s->note->driver);
+    val_set_str(a, file, "volumeHandle", s->note->handle);
+    val_set_str(a, file, "nodeName", s->kubelet->settings->name);
+    val_set_str(a, file, "attachmentID", attachment_name(s));
+    val_set_str(a, file, "volumeLifecycleMode", lifecycle_mode(s->note));
+    val_add_nonempty(a, file, "blockDeviceOf", s->note->block_pod);
+    return kube_json_text(a, file);
+}
+
+static struct note note_for(const struct volume_job *job)
 {
     struct arena *a = job->arena;
-    const char *name = strrchr(job->path, '/') + 1;
-    const char *driver = val_str(job->source, "driver");
-    const char *node = job->kubelet->settings->name;
-    const char *handle = val_str(job->source, "volumeHandle");
-    if (job->pv == NULL) {
-        handle =
-            str_printf(a, "csi-%s", digest(a, str_printf(a, "%s%s", meta_uid(job->pod), name)));
+    struct note note = {
+        .name = strrchr(job->path, '/') + 1,
+        .driver = val_str(job->source, "driver"),
+        .handle = val_str(job->source, "volumeHandle"),
+        .persistent = job->pv != NULL,
+        .block_pod = job->block ? meta_uid(job->pod) : NULL,
+    };
+    if (!note.persistent) {
+        note.handle = str_printf(a, "csi-%s",
+                                 digest(a, str_printf(a, "%s%s", meta_uid(job->pod), note.name)));
     }
-    struct val *note = val_new_map(a);
-    val_set_str(a, note, "specVolID", name);
-    val_set_str(a, note, "driverName", driver);
-    val_set_str(a, note, "volumeHandle", handle);
-    val_set_str(a, note, "nodeName", node);
-    val_set_str(a, note, "attachmentID",
-                str_printf(a, "csi-%s", digest(a, str_printf(a, "%s%s%s", handle, driver, node))));
-    val_set_str(a, note, "volumeLifecycleMode", job->pv != NULL ? "Persistent" : "Ephemeral");
-    val_add_nonempty(a, note, "blockDeviceOf", job->block ? meta_uid(job->pod) : NULL);
     return note;
 }
 
@@ -131,11 +160,11 @@ static struct val *noted_volumes(const struct kubelet *k, struct arena *a, const
             if (str_eq(directory, except)) {
                 continue;
             }
-            const struct val *note = read_note(a, directory);
+            const struct note *note = read_note(a, directory);
             if (note == NULL && list_folder(a, directory, unreadable)->len > 0) {
                 *unreadable = host_join(a, directory, NOTE);
             }
-            if (is_persistent(note) && !val_contains(names, unique_name(a, note))) {
+            if (note != NULL && note->persistent && !val_contains(names, unique_name(a, note))) {
                 val_push(names, val_new_str(a, unique_name(a, note)));
             }
         }
@@ -165,44 +194,44 @@ static const char *write_note(const struct session *s)
         return NULL;
     }
     const char *fault = host_make_dirs(a, s->directory, 0750);
-    fault = fault != NULL ? fault
-                          : host_write(a, host_join(a, s->directory, NOTE),
-                                       slice_str(kube_json_text(a, s->note)), 0644);
+    fault = fault != NULL
+                ? fault
+                : host_write(a, host_join(a, s->directory, NOTE), slice_str(note_text(s)), 0644);
     csi_count_in_use(s->kubelet, a);
     return fault;
 }
 
 /* --- sessions --- */
 
-static bool driver_can(const struct session *s, const char *ability)
+static bool driver_can(const struct session *s, enum csi_ability ability)
 {
-    return val_find(val_get(s->driver, "capabilities"), "rpc.type", ability) != NULL;
+    return (s->driver->abilities & 1u << ability) != 0;
 }
 
 static const char *session_begin(struct session *s)
 {
     struct arena *a = s->arena;
-    const char *driver = val_str(s->note, "driverName");
+    const char *driver = s->note->driver;
     s->driver = csi_driver_named(s->kubelet->volumes->drivers, a, driver);
     if (s->driver == NULL) {
         return str_printf(a, "driver name %s not found in the list of registered CSI drivers",
                           driver);
     }
     const char *root = s->kubelet->settings->root_dir;
-    const char *handle = val_str(s->note, "volumeHandle");
+    const char *handle = s->note->handle;
     const char *target = host_join(a, s->directory, "mount");
     const char *staging =
         str_printf(a, "%s" PLUGIN_DIR "/%s/%s/globalmount", root, driver, digest(a, handle));
-    if (val_has(s->note, "blockDeviceOf")) {
-        const char *name = val_str(s->note, "specVolID");
+    if (s->note->block_pod != NULL) {
+        const char *name = s->note->name;
         staging = str_printf(a, "%s" PLUGIN_DIR "/volumeDevices/staging/%s", root, name);
         target = str_printf(a, "%s" PLUGIN_DIR "/volumeDevices/publish/%s/%s", root, name,
-                            val_str(s->note, "blockDeviceOf"));
+                            s->note->block_pod);
     }
     s->fields = val_new_map(a);
     val_set_str(a, s->fields, "volume_id", handle);
     val_set_str(a, s->fields, "target_path", target);
-    if (is_persistent(s->note) && driver_can(s, "STAGE_UNSTAGE_VOLUME")) {
+    if (s->note->persistent && driver_can(s, CSI_STAGES)) {
         val_set_str(a, s->fields, "staging_target_path", staging);
     }
     for (struct slice name = slice_str(unique_name(a, s->note));
@@ -221,8 +250,8 @@ static void session_end(const struct session *s)
 
 static struct rpc_result call(const struct session *s, const struct rpc_method *method)
 {
-    return csi_call(s->kubelet->volumes->drivers, s->task, s->arena, val_str(s->driver, "endpoint"),
-                    method, s->fields);
+    return csi_call(s->kubelet->volumes->drivers, s->task, s->arena, s->driver->endpoint, method,
+                    s->fields);
 }
 
 /* --- setting up --- */
@@ -244,12 +273,12 @@ static const char *load_secret(const struct session *s, const struct volume_job 
 
 static const char *read_policy(struct session *s)
 {
-    struct node_reply reply = node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(csidrivers),
-                                        "", val_str(s->note, "driverName"));
-    const char *mode = val_str(s->note, "volumeLifecycleMode");
+    struct node_reply reply =
+        node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(csidrivers), "", s->note->driver);
+    const char *mode = lifecycle_mode(s->note);
     s->policy = val_get(reply.object, "spec");
     if (reply.fault != NULL) {
-        return reply.code == 404 && is_persistent(s->note) ? NULL : reply.fault;
+        return reply.code == 404 && s->note->persistent ? NULL : reply.fault;
     }
     return val_contains(val_get(s->policy, "volumeLifecycleModes"), mode)
                ? NULL
@@ -268,7 +297,7 @@ static const char *check_attachment(const struct session *s, struct volume_job *
     if (val_contains(val_get(status, "volumesInUse"), name) &&
         val_find(val_get(status, "volumesAttached"), "name", name) != NULL) {
         reply = node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(volumeattachments), "",
-                          val_str(s->note, "attachmentID"));
+                          attachment_name(s));
     }
     job->waiting = !val_bool(reply.object, "status.attached") || meta_is_deleting(reply.object);
     val_set(s->arena, s->fields, "publish_context",
@@ -285,7 +314,7 @@ static void describe_use(const struct session *s, const struct volume_job *job)
         if (i == 0 ||
             val_str_is(val_first(val_at(job->pv, "spec.accessModes")), "", access_modes[i][0])) {
             val_set_str(a, capability, "access_mode.mode",
-                        access_modes[i][driver_can(s, "SINGLE_NODE_MULTI_WRITER") ? 1 : 2]);
+                        access_modes[i][driver_can(s, CSI_MULTI_WRITER) ? 1 : 2]);
         }
     }
     struct val *access = val_add(capability, job->block ? "block" : "mount", val_new_map(a));
@@ -293,7 +322,7 @@ static void describe_use(const struct session *s, const struct volume_job *job)
         val_add_nonempty(a, access, "fs_type", val_str(job->source, "fsType"));
         val_set(a, access, "mount_flags", val_clone(a, val_at(job->pv, "spec.mountOptions")));
     }
-    if (!job->block && job->group >= 0 && driver_can(s, "VOLUME_MOUNT_GROUP")) {
+    if (!job->block && job->group >= 0 && driver_can(s, CSI_MOUNT_GROUP)) {
         val_set_str(a, access, "volume_mount_group", str_printf(a, "%" PRId64, job->group));
     }
     val_set_bool(a, s->fields, "readonly", job->read_only);
@@ -346,7 +375,7 @@ static bool kubelet_applies_group(const struct session *s, const struct volume_j
     const struct val *modes = val_at(job->pv, "spec.accessModes");
     bool exclusive = job->pv == NULL || val_contains(modes, "ReadWriteOnce") ||
                      val_contains(modes, "ReadWriteOncePod");
-    return !job->block && !driver_can(s, "VOLUME_MOUNT_GROUP") && !str_eq(policy, "None") &&
+    return !job->block && !driver_can(s, CSI_MOUNT_GROUP) && !str_eq(policy, "None") &&
            (str_eq(policy, "File") || (exclusive && !val_str_is(job->source, "fsType", "")));
 }
 
@@ -394,7 +423,8 @@ static void expand(const struct session *s, const struct volume_job *job)
 
 const char *volume_csi(struct volume_job *job)
 {
-    struct session s = {job->kubelet, job->task, job->arena, job->path, .note = note_for(job)};
+    const struct note note = note_for(job);
+    struct session s = {job->kubelet, job->task, job->arena, job->path, .note = &note};
     const char *fault = session_begin(&s);
     if (fault != NULL) {
         job->waiting = true;
@@ -403,9 +433,9 @@ const char *volume_csi(struct volume_job *job)
     job->path = val_str(s.fields, "target_path");
     describe_use(&s, job);
     fault = read_policy(&s);
-    bool is_new = !val_has(job->state, "path");
+    bool is_new = job->state->path == NULL;
     bool republishes = val_bool(s.policy, "requiresRepublish");
-    bool expands = job->pv != NULL && !job->read_only && driver_can(&s, "EXPAND_VOLUME");
+    bool expands = job->pv != NULL && !job->read_only && driver_can(&s, CSI_EXPANDS);
     if (fault == NULL && (is_new || republishes)) {
         fault = write_note(&s);
         fault = fault != NULL ? fault : check_attachment(&s, job);

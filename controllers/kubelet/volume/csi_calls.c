@@ -4,11 +4,6 @@
 #define REGISTRATION "/pluginregistration.Registration/"
 #define NODE "/csi.v1.Node/"
 
-static const char *const abilities[] = {
-    "UNKNOWN",          "STAGE_UNSTAGE_VOLUME",     "GET_VOLUME_STATS",   "EXPAND_VOLUME",
-    "VOLUME_CONDITION", "SINGLE_NODE_MULTI_WRITER", "VOLUME_MOUNT_GROUP", NULL,
-};
-
 static const char *const modes[] = {
     "UNKNOWN",
     "SINGLE_NODE_WRITER",
@@ -48,7 +43,7 @@ static const struct rpc_field node_info[] = {
 };
 
 static const struct rpc_field ability[] = {
-    RPC_CHOICE(1, "type", abilities),
+    RPC_ONE(1, "type", INT),
     {0},
 };
 
@@ -129,6 +124,16 @@ static const struct rpc_field unstage[] = {
     RPC_ONE(2, "staging_target_path", STRING),
     {0},
 };
+
+unsigned csi_abilities_of(const struct val *reply)
+{
+    unsigned bits = 0;
+    VAL_EACH (entry, val_get(reply, "capabilities")) {
+        int64_t type = val_int(entry, "rpc.type");
+        bits |= type > 0 && type <= CSI_MOUNT_GROUP ? 1u << type : 0;
+    }
+    return bits;
+}
 
 const struct rpc_method plugin_get_info = {REGISTRATION "GetInfo", NULL, plugin_info};
 const struct rpc_method plugin_notify = {REGISTRATION "NotifyRegistrationStatus", registration,

@@ -9,6 +9,18 @@
 
 #include "controllers/kubelet/rpc/rpc.h"
 
+/* The values of NodeServiceCapability.RPC.Type. */
+enum csi_ability {
+    CSI_STAGES = 1,
+    CSI_HAS_STATS = 2,
+    CSI_EXPANDS = 3,
+    CSI_MULTI_WRITER = 5,
+    CSI_MOUNT_GROUP = 6,
+};
+
+/* The reply of csi_get_capabilities, with one bit for each enum csi_ability. */
+unsigned csi_abilities_of(const struct val *reply);
+
 extern const struct rpc_method plugin_get_info, plugin_notify;
 extern const struct rpc_method csi_get_info, csi_get_capabilities;
 extern const struct rpc_method csi_stage, csi_publish, csi_expand, csi_unpublish, csi_unstage;

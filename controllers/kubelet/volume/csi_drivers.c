@@ -24,9 +24,15 @@ struct call {
     LIST_ENTRY(call) link;
 };
 
+struct records {
+    struct csi_driver *items; /* oldest first */
+    size_t n;
+};
+
 struct csi_drivers {
     struct kubelet *kubelet;
-    struct val *records; /* owned: by socket path, oldest first */
+    struct records records;
+    struct arena *arena; /* owned: for `records` */
     bool published, stopped;
     struct node_duty duty;
     uint64_t pause_ms;
@@ -54,20 +60,35 @@ struct rpc_result csi_call(struct csi_drivers *drivers, struct task *task, struc
     return result;
 }
 
-/* During an upgrade two sockets may have one name. The newer one counts. */
-static const struct val *record_named(const struct val *records, const char *name)
+static struct csi_driver copy_of(struct arena *a, struct csi_driver record)
 {
-    const struct val *found = NULL;
-    VAL_EACH (record, records) {
-        found = val_str_is(record, "name", name) && val_has(record, "node") ? record : found;
-    }
-    return found;
+    record.socket = str_copy(a, record.socket);
+    record.name = str_copy(a, record.name);
+    record.endpoint = str_copy(a, record.endpoint);
+    record.node = val_copy(a, record.node);
+    return record;
 }
 
-const struct val *csi_driver_named(const struct csi_drivers *drivers, struct arena *a,
-                                   const char *name)
+/* During an upgrade two sockets may have one name. The newer one counts. */
+static const struct csi_driver *record_named(struct records records, const char *name)
 {
-    return val_copy(a, record_named(drivers->records, name));
+    for (size_t i = records.n; i > 0; i--) {
+        if (str_eq(records.items[i - 1].name, name) && records.items[i - 1].node != NULL) {
+            return &records.items[i - 1];
+        }
+    }
+    return NULL;
+}
+
+const struct csi_driver *csi_driver_named(const struct csi_drivers *drivers, struct arena *a,
+                                          const char *name)
+{
+    const struct csi_driver *record = record_named(drivers->records, name);
+    if (record == NULL) {
+        return NULL;
+    }
+    struct csi_driver copy = copy_of(a, *record);
+    return arena_dup(a, &copy, sizeof(copy));
 }
 
 static bool speaks_csi_1(const struct val *info)
@@ -81,49 +102,52 @@ static bool speaks_csi_1(const struct val *info)
 }
 
 static const char *ask_driver(struct csi_drivers *d, struct task *task, struct arena *a,
-                              struct val *record)
+                              struct csi_driver *record)
 {
-    const char *endpoint = val_str(record, "endpoint");
+    const char *endpoint = record->endpoint;
     if (endpoint[0] != '/' && !str_starts(endpoint, "unix://")) {
         return "the endpoint is no path of a socket";
     }
     struct rpc_result result = csi_call(d, task, a, endpoint, &csi_get_capabilities, NULL);
-    val_carry(a, record, result.reply, "capabilities");
+    record->abilities = csi_abilities_of(result.reply);
     if (result.error == NULL) {
         result = csi_call(d, task, a, endpoint, &csi_get_info, NULL);
     }
     if (result.error == NULL && val_str_is(result.reply, "node_id", "")) {
         return "the driver gives no node_id";
     }
-    val_set(a, record, "node", result.reply);
+    record->node = result.reply;
     return result.error;
 }
 
-/* The record of a socket; NULL when it is worth another try. A refused plugin has no "node". */
-static struct val *greet(struct csi_drivers *d, struct task *task, struct arena *a,
-                         const char *socket)
+/* Fill the record of a socket. Returns false when it is worth another try. */
+static bool greet(struct csi_drivers *d, struct task *task, struct arena *a,
+                  struct csi_driver *record)
 {
-    struct val *record = csi_call(d, task, a, socket, &plugin_get_info, NULL).reply;
-    if (record == NULL) {
-        return NULL;
+    const char *socket = record->socket;
+    const struct val *info = csi_call(d, task, a, socket, &plugin_get_info, NULL).reply;
+    if (info == NULL) {
+        return false;
     }
-    if (val_str_is(record, "endpoint", "")) {
-        val_set_str(a, record, "endpoint", socket);
-    }
-    const char *fault = speaks_csi_1(record) ? ask_driver(d, task, a, record)
-                                             : "only plugins for CSI 1 are implemented";
+    record->name = val_str(info, "name");
+    record->endpoint = val_str_is(info, "endpoint", "") ? socket : val_str(info, "endpoint");
+    const char *fault = speaks_csi_1(info) ? ask_driver(d, task, a, record)
+                                           : "only plugins for CSI 1 are implemented";
     struct val *verdict = val_new_map(a);
     val_set_bool(a, verdict, "plugin_registered", fault == NULL);
     val_add_nonempty(a, verdict, "error", fault);
     bool told = csi_call(d, task, a, socket, &plugin_notify, verdict).error == NULL;
     LOG_AT(d->kubelet->log, fault == NULL ? LOG_INFO : LOG_WARN, "a plugin asked to be registered",
-           F_STR("name", val_str(record, "name")), F_STR("result", fault == NULL ? "ok" : fault));
-    return told && (fault == NULL || !speaks_csi_1(record)) ? record : NULL;
+           F_STR("name", record->name), F_STR("result", fault == NULL ? "ok" : fault));
+    return told && (fault == NULL || !speaks_csi_1(info));
 }
 
-static int oldest_first(const struct val *x, const struct val *y)
+static int oldest_first(const void *left, const void *right)
 {
-    return (val_int(x, "made") > val_int(y, "made")) - (val_int(x, "made") < val_int(y, "made"));
+    const struct csi_driver *x = left;
+    const struct csi_driver *y = right;
+    return x->made_us != y->made_us ? (x->made_us > y->made_us ? 1 : -1)
+                                    : strcmp(x->socket, y->socket);
 }
 
 static const char *registry(const struct kubelet *k, struct arena *a)
@@ -131,41 +155,74 @@ static const char *registry(const struct kubelet *k, struct arena *a)
     return host_join(a, k->settings->root_dir, "plugins_registry");
 }
 
-/* Returns whether every socket has a record. */
-static bool read_registry(struct csi_drivers *d, struct task *task, struct arena *a,
-                          struct val *records)
+static bool recall(struct records known, struct csi_driver *record)
 {
+    for (size_t i = 0; i < known.n; i++) {
+        if (oldest_first(&known.items[i], record) == 0) {
+            *record = known.items[i];
+            return true;
+        }
+    }
+    return false;
+}
+
+static void replace_records(struct csi_drivers *d, struct records found)
+{
+    struct arena *arena = xarena_create(0);
+    d->records = (struct records){xarena_calloc(arena, found.n + 1, sizeof(*found.items)), found.n};
+    for (size_t i = 0; i < found.n; i++) {
+        d->records.items[i] = copy_of(arena, found.items[i]);
+    }
+    qsort(d->records.items, found.n, sizeof(*found.items), oldest_first);
+    arena_destroy(&d->arena);
+    d->arena = arena;
+    d->published = false;
+    volumes_retry_all(d->kubelet);
+}
+
+/* Returns whether every socket has a record. */
+static bool read_registry(struct csi_drivers *d, struct task *task, struct arena *a)
+{
+    const struct val *names = host_list(a, registry(d->kubelet, a));
+    struct records found = {.items = xarena_calloc(a, names->len + 1, sizeof(*found.items))};
     bool complete = true;
-    VAL_EACH (name, host_list(a, registry(d->kubelet, a))) {
+    bool changed = d->arena == NULL;
+    VAL_EACH (name, names) {
         const char *path = host_join(a, registry(d->kubelet, a), name->string);
         struct stat status;
         if (name->string[0] == '.' || stat(path, &status) != 0 || !S_ISSOCK(status.st_mode)) {
             continue;
         }
-        int64_t made_us = status.st_mtim.tv_sec * TIMESTAMP_SECOND + status.st_mtim.tv_nsec / 1000;
-        struct val *record = val_copy(a, val_get(d->records, path));
-        record = val_int(record, "made") == made_us ? record : greet(d, task, a, path);
-        if (record != NULL) {
-            val_set_int(a, val_add(records, path, record), "made", made_us);
+        struct csi_driver record = {.socket = path,
+                                    .made_us = status.st_mtim.tv_sec * TIMESTAMP_SECOND +
+                                               status.st_mtim.tv_nsec / 1000};
+        bool known = recall(d->records, &record);
+        if (known || greet(d, task, a, &record)) {
+            found.items[found.n++] = record;
+            changed |= !known;
+        } else {
+            complete = false;
         }
-        complete = complete && record != NULL;
     }
-    val_sort(records, oldest_first);
+    if (changed || found.n != d->records.n) {
+        replace_records(d, found);
+    }
     return complete;
 }
 
 /* The CSINode's entry for a driver. Its topology goes into the patch of the Node. */
-static struct val *describe(struct arena *a, const struct val *record, struct val *node_patch)
+static struct val *describe(struct arena *a, const struct csi_driver *record,
+                            struct val *node_patch)
 {
     struct val *entry = val_new_map(a);
-    val_carry(a, entry, record, "name");
-    val_set_str(a, entry, "nodeID", val_str(record, "node.node_id"));
-    VAL_EACH (segment, val_at(record, "node.accessible_topology.segments")) {
+    val_set_str(a, entry, "name", record->name);
+    val_set_str(a, entry, "nodeID", val_str(record->node, "node_id"));
+    VAL_EACH (segment, val_at(record->node, "accessible_topology.segments")) {
         val_push(val_ensure(a, entry, "topologyKeys", VAL_LIST), val_new_str(a, segment->key));
         meta_set_label(a, node_patch, segment->key, segment->string);
     }
     val_sort_strings(val_get(entry, "topologyKeys"));
-    int64_t n_max = val_int(record, "node.max_volumes_per_node");
+    int64_t n_max = val_int(record->node, "max_volumes_per_node");
     if (n_max > 0) {
         val_set_int(a, entry, "allocatable.count", n_max < INT32_MAX ? n_max : INT32_MAX);
     }
@@ -196,10 +253,11 @@ static const char *publish(struct csi_drivers *d, struct task *task, struct aren
     struct val *patch = val_new_map(a);
     struct val *ids = val_new_map(a);
     struct val *entries = val_new_list(a);
-    VAL_EACH (record, d->records) {
-        if (record == record_named(d->records, val_str(record, "name"))) {
+    for (size_t i = 0; i < d->records.n; i++) {
+        const struct csi_driver *record = &d->records.items[i];
+        if (record == record_named(d->records, record->name)) {
             val_push(entries, describe(a, record, patch));
-            val_add_nonempty(a, ids, val_str(record, "name"), val_str(record, "node.node_id"));
+            val_add_nonempty(a, ids, record->name, val_str(record->node, "node_id"));
         }
     }
     const char *fault = NULL;
@@ -216,14 +274,7 @@ static const char *publish(struct csi_drivers *d, struct task *task, struct aren
 static uint64_t reconcile(void *arg, struct task *task, struct arena *a)
 {
     struct csi_drivers *d = arg;
-    struct val *records = val_new_map(a);
-    bool complete = read_registry(d, task, a, records);
-    if (!val_equal(records, d->records)) {
-        free(d->records);
-        d->records = val_freeze(records);
-        d->published = false;
-        volumes_retry_all(d->kubelet);
-    }
+    bool complete = read_registry(d, task, a);
     if (!d->published && !d->stopped && d->kubelet->facts->node_is_known) {
         d->published = true;
         const char *fault = publish(d, task, a);
@@ -275,7 +326,7 @@ static void on_closed(uv_handle_t *watch)
 
 void csi_drivers_destroy(struct csi_drivers **drivers)
 {
-    free((*drivers)->records);
+    arena_destroy(&(*drivers)->arena);
     uv_close((uv_handle_t *)&(*drivers)->watch, on_closed);
     *drivers = NULL;
 }

@@ -42,7 +42,7 @@ struct volume_job {
     bool read_only;
     bool waiting;        /* the fault is one that is expected for a while */
     int64_t renew_at_us; /* when to run the job again; INT64_MAX: never */
-    struct val *state;   /* a map that is kept for the volume's next job */
+    struct volume_state *state;
 };
 
 /* Set a volume up. Doing it again does no harm. */
@@ -64,6 +64,7 @@ struct val *volume_data_of(struct arena *a, const struct val *object);
 
 /* token.c: the status of a TokenRequest for `audience` and `expirationSeconds` in `wish`. */
 const char *volume_token(struct volume_job *job, const struct val *wish, const struct val **out);
+void volume_tokens_free(struct volume_token *tokens);
 
 /* csi.c: undo volume_csi for the volume whose job had this path. */
 const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a, const char *path);

@@ -234,7 +234,7 @@ const char *volume_share(struct volume_job *job)
 {
     struct arena *a = job->arena;
     const char *marker = str_printf(
-        a, "%s/shared-%s", node_pod_dir(job->kubelet, a, meta_uid(job->pod)), job->state->key);
+        a, "%s/shared-%s", node_pod_dir(job->kubelet, a, meta_uid(job->pod)), job->state->name);
     const char *boot = str_printf(a, "%s\n", val_str(job->kubelet->facts->info, "bootID"));
     if (job->group < 0 || job->read_only || str_eq(host_read(a, marker), boot)) {
         return NULL;

@@ -1,18 +1,20 @@
 /* projection.c - volumes with files from the API: configMap, secret, downwardAPI, projected. */
 #include "api/kube/object/pod.h"
+#include "base/hash.h"
 #include "controllers/kubelet/pod/downward.h"
 #include "controllers/kubelet/volume/internal.h"
 #include "controllers/kubelet/volume/snapshot.h"
 
-static struct val *add_file(const struct volume_job *job, struct val *files, const char *path,
-                            struct slice data, const struct val *item)
+struct files {
+    struct snapshot_file *first, **tail;
+};
+
+static struct snapshot_file *add_file(const struct volume_job *job, struct files *files,
+                                      const char *path, struct slice data, const struct val *item)
 {
-    struct arena *a = job->arena;
-    struct val *file = val_push(files, val_new_map(a));
-    val_set_str(a, file, "path", path);
-    val_add(file, "data", val_new_slice(a, data));
-    val_set_int(a, file, "mode",
-                val_int_or(item, "mode", val_int_or(job->source, "defaultMode", 0644)));
+    int64_t mode = val_int_or(item, "mode", val_int_or(job->source, "defaultMode", 0644));
+    LINKED_APPEND(file, job->arena, files->tail);
+    *file = (struct snapshot_file){.path = path, .data = data, .mode = mode, .owner = -1};
     return file;
 }
 
@@ -31,7 +33,7 @@ struct val *volume_data_of(struct arena *a, const struct val *object)
     return data;
 }
 
-static const char *add_object(struct volume_job *job, struct val *files, const struct val *source)
+static const char *add_object(struct volume_job *job, struct files *files, const struct val *source)
 {
     struct arena *a = job->arena;
     bool is_secret = str_eq(source->key, "secret");
@@ -62,7 +64,8 @@ static const char *add_object(struct volume_job *job, struct val *files, const s
     return NULL;
 }
 
-static const char *add_downward(struct volume_job *job, struct val *files, const struct val *source)
+static const char *add_downward(struct volume_job *job, struct files *files,
+                                const struct val *source)
 {
     struct arena *a = job->arena;
     VAL_EACH (item, val_get(source, "items")) {
@@ -97,23 +100,20 @@ static int64_t common_user(const struct val *pod)
     return user;
 }
 
-static const char *add_token(struct volume_job *job, struct val *files, const struct val *source)
+static const char *add_token(struct volume_job *job, struct files *files, const struct val *source)
 {
     const struct val *status = NULL;
     const char *fault = volume_token(job, source, &status);
-    struct val *file =
+    struct snapshot_file *file =
         add_file(job, files, val_str(source, "path"), val_slice(status, "token"), NULL);
-    int64_t user = common_user(job->pod);
-    if (user >= 0) {
-        val_set_int(job->arena, file, "owner", user);
-    }
-    if (user >= 0 || job->group >= 0) {
-        val_set_int(job->arena, file, "mode", 0600);
+    file->owner = common_user(job->pod);
+    if (file->owner >= 0 || job->group >= 0) {
+        file->mode = 0600;
     }
     return fault;
 }
 
-static const char *add_source(struct volume_job *job, struct val *files, const struct val *source)
+static const char *add_source(struct volume_job *job, struct files *files, const struct val *source)
 {
     if (str_in(source->key, STRINGS("configMap", "secret"))) {
         return add_object(job, files, source);
@@ -136,20 +136,31 @@ static const char *add_source(struct volume_job *job, struct val *files, const s
     return fault;
 }
 
+/* Modes and owners cannot change while a pod lives. */
+static uint64_t hash_of(const struct snapshot_file *files)
+{
+    uint64_t parts[3] = {1};
+    LINKED_EACH (file, files) {
+        parts[1] = hash64(file->path, strlen(file->path));
+        parts[2] = hash64(file->data.data, file->data.len);
+        parts[0] = hash64(parts, sizeof(parts));
+    }
+    return parts[0];
+}
+
 const char *volume_projection(struct volume_job *job)
 {
-    struct arena *a = job->arena;
-    struct val *files = val_new_list(a);
-    const char *fault = add_source(job, files, job->source);
-    struct val *hash = val_new_int(a, (int64_t)val_hash(files));
+    struct files files = {.tail = &files.first};
+    const char *fault = add_source(job, &files, job->source);
+    uint64_t hash = hash_of(files.first);
     job->read_only = true;
-    if (fault != NULL || val_equal(hash, val_get(job->state, "hash"))) {
+    if (fault != NULL || hash == job->state->content_hash) {
         return fault;
     }
     fault = volume_make_directory(job, str_eq(job->source->key, "configMap") ? "" : "Memory", 0);
-    fault = fault != NULL
-                ? fault
-                : volume_snapshot_write(a, job->path, files, job->group, kubelet_now_us());
-    val_put(a, job->state, "hash", fault == NULL ? hash : NULL);
+    fault = fault != NULL ? fault
+                          : volume_snapshot_write(job->arena, job->path, files.first, job->group,
+                                                  kubelet_now_us());
+    job->state->content_hash = fault == NULL ? hash : 0;
     return fault;
 }

@@ -40,10 +40,10 @@ static size_t count_files(struct arena *a, const char *directory)
 
 static bool is_current(struct arena *a, const char *data, const struct dict *files)
 {
-    DICT_EACH (file, files) {
-        const char *path = host_join(a, data, (const char *)file->key.data);
-        if (access(path, F_OK) != 0 ||
-            !slice_eq(host_read_bytes(a, path), val_slice(file->value, "data"))) {
+    DICT_EACH (entry, files) {
+        const struct snapshot_file *file = entry->value;
+        const char *path = host_join(a, data, (const char *)entry->key.data);
+        if (access(path, F_OK) != 0 || !slice_eq(host_read_bytes(a, path), file->data)) {
             return false;
         }
     }
@@ -52,16 +52,16 @@ static bool is_current(struct arena *a, const char *data, const struct dict *fil
 
 static const char *fill(struct arena *a, const char *directory, const struct dict *files)
 {
-    DICT_EACH (file, files) {
-        const char *path = host_join(a, directory, (const char *)file->key.data);
-        mode_t mode = (mode_t)val_int(file->value, "mode") & ACCESSPERMS;
+    DICT_EACH (entry, files) {
+        const struct snapshot_file *file = entry->value;
+        const char *path = host_join(a, directory, (const char *)entry->key.data);
+        mode_t mode = (mode_t)file->mode & ACCESSPERMS;
         const char *fault = host_make_dirs(a, dirname(str_copy(a, path)), 0755);
-        fault = fault != NULL ? fault : host_write(a, path, val_slice(file->value, "data"), mode);
+        fault = fault != NULL ? fault : host_write(a, path, file->data, mode);
         if (fault != NULL) {
             return fault;
         }
-        if (val_has(file->value, "owner") &&
-            lchown(path, (uid_t)val_int(file->value, "owner"), (gid_t)-1) != 0) {
+        if (file->owner >= 0 && lchown(path, (uid_t)file->owner, (gid_t)-1) != 0) {
             return host_fault(a, "chown", path);
         }
     }
@@ -118,14 +118,14 @@ static const char *tidy(struct arena *a, const char *directory)
     return fault;
 }
 
-const char *volume_snapshot_write(struct arena *a, const char *directory, const struct val *files,
-                                  int64_t group, int64_t now_us)
+const char *volume_snapshot_write(struct arena *a, const char *directory,
+                                  const struct snapshot_file *files, int64_t group, int64_t now_us)
 {
     struct dict by_path = {.arena = a};
-    VAL_EACH (file, files) {
-        const char *path = clean_path(a, val_str(file, "path"));
+    LINKED_EACH (file, files) {
+        const char *path = clean_path(a, file->path);
         if (path == NULL) {
-            return str_printf(a, "invalid path %s", str_quote(a, val_str(file, "path")));
+            return str_printf(a, "invalid path %s", str_quote(a, file->path));
         }
         dict_put(&by_path, slice_str(path), file);
     }

@@ -9,12 +9,19 @@
 #ifndef CONTROLLERS_KUBELET_VOLUME_SNAPSHOT_H
 #define CONTROLLERS_KUBELET_VOLUME_SNAPSHOT_H
 
-#include "api/kube/object/val.h"
+#include "base/linked.h"
 
-/* Each of the list `files` has "path", "data", "mode" and perhaps "owner". Of equal paths the last
- * counts. `group` is fsGroup, or negative. Files that are already there are not written again.
- * Returns NULL, or the fault. */
-const char *volume_snapshot_write(struct arena *a, const char *directory, const struct val *files,
-                                  int64_t group, int64_t now_us);
+struct snapshot_file {
+    struct snapshot_file *next;
+    const char *path;
+    struct slice data;
+    int64_t mode;
+    int64_t owner; /* negative: the kubelet */
+};
+
+/* Of equal paths the last counts. `group` is fsGroup, or negative. Files that are already there are
+ * not written again. Returns NULL, or the fault. */
+const char *volume_snapshot_write(struct arena *a, const char *directory,
+                                  const struct snapshot_file *files, int64_t group, int64_t now_us);
 
 #endif

@@ -2,7 +2,10 @@
  *
  * A token is kept in its volume's state, and renewed after four fifths of its life or after a day.
  */
-#include "api/kube/object/json.h"
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "base/mem.h"
 #include "controllers/frame/action.h"
 #include "controllers/kubelet/volume/internal.h"
 
@@ -11,6 +14,13 @@
 #define REQUESTS_AT_ONCE 4u /* other requests wait up to WAIT_MAX_MS */
 #define WAIT_STEP_MS 10u
 #define WAIT_MAX_MS 2000u
+
+struct volume_token {
+    struct volume_token *next;
+    struct val *wish;   /* owned */
+    struct val *status; /* owned: of the TokenRequest; NULL before the first */
+    int64_t renew_at_us;
+};
 
 /* A burst of pods shares a few connections. Each new one costs a handshake and memory. */
 static struct node_reply post_in_turn(const struct volume_job *job, const char *path,
@@ -47,27 +57,41 @@ static struct node_reply request_token(const struct volume_job *job, const struc
 
 const char *volume_token(struct volume_job *job, const struct val *wish, const struct val **out)
 {
-    struct arena *a = job->arena;
-    struct val *tokens = val_ensure(a, job->state, "tokens", VAL_MAP);
-    const char *key = kube_json_text(a, wish);
-    struct val *token = val_get(tokens, key);
+    struct volume_token **place = &job->state->tokens;
+    while (*place != NULL && !val_equal((*place)->wish, wish)) {
+        place = &(*place)->next;
+    }
+    if (*place == NULL) {
+        *place = xcalloc(1, sizeof(**place));
+        (*place)->wish = val_freeze(wish);
+    }
+    struct volume_token *token = *place;
     int64_t now_us = kubelet_now_us();
-    if (val_int(token, "renewAt") <= now_us) {
+    if (token->renew_at_us <= now_us) {
         struct node_reply reply = request_token(job, wish);
         int64_t age_us = RETRY_US;
         if (reply.fault == NULL) {
-            token = val_put(a, tokens, key, val_new_map(a));
-            val_carry(a, token, reply.object, "status");
-            int64_t life_us = timestamp_at(token, "status.expirationTimestamp") - now_us;
+            free(token->status);
+            token->status = val_freeze(val_ensure(job->arena, reply.object, "status", VAL_MAP));
+            int64_t life_us = timestamp_at(token->status, "expirationTimestamp") - now_us;
             age_us = life_us > 2 * RETRY_US ? life_us / 5 * 4 : RETRY_US;
-        } else if (timestamp_at(token, "status.expirationTimestamp") <= now_us) {
-            return str_printf(a, "failed to fetch token: %s", reply.fault);
+        } else if (timestamp_at(token->status, "expirationTimestamp") <= now_us) {
+            return str_printf(job->arena, "failed to fetch token: %s", reply.fault);
         }
-        val_set_int(a, token, "renewAt", now_us + (age_us < AGE_MAX_US ? age_us : AGE_MAX_US));
+        token->renew_at_us = now_us + MIN(age_us, AGE_MAX_US);
     }
-    if (val_int(token, "renewAt") < job->renew_at_us) {
-        job->renew_at_us = val_int(token, "renewAt");
-    }
-    *out = val_get(token, "status");
+    job->renew_at_us = MIN(job->renew_at_us, token->renew_at_us);
+    *out = val_copy(job->arena, token->status);
     return NULL;
+}
+
+void volume_tokens_free(struct volume_token *tokens)
+{
+    while (tokens != NULL) {
+        struct volume_token *token = tokens;
+        tokens = token->next;
+        free(token->wish);
+        free(token->status);
+        free(token);
+    }
 }

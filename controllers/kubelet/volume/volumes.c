@@ -23,8 +23,8 @@
 
 struct pod_volumes {
     struct kubelet *kubelet;
-    char *uid;          /* owned */
-    struct val *states; /* owned: by volume; one that is set up has "path" */
+    char *uid;                   /* owned */
+    struct volume_state *states; /* owned */
     struct loop_timer timer;
     uint64_t pause_ms; /* 0 unless the last try failed */
 };
@@ -63,12 +63,39 @@ static struct pod_volumes *record_of(struct kubelet *k, const char *uid)
     return record;
 }
 
+static struct volume_state *state_of(struct pod_volumes *record, const char *name)
+{
+    struct volume_state **place = &record->states;
+    while (*place != NULL && !str_eq((*place)->name, name)) {
+        place = &(*place)->next;
+    }
+    if (*place == NULL) {
+        *place = xcalloc(1, sizeof(**place));
+        (*place)->name = xstrdup(name);
+    }
+    return *place;
+}
+
+static void keep_text(char **owned, const char *text)
+{
+    free(*owned);
+    *owned = xstrdup(text);
+}
+
 static void forget(struct kubelet *k, struct slice uid)
 {
     struct pod_volumes *record = dict_remove(&k->volumes->pods, uid);
     if (record != NULL) {
         loop_timer_clear(k->loop, &record->timer);
-        free(record->states);
+        while (record->states != NULL) {
+            struct volume_state *state = record->states;
+            record->states = state->next;
+            volume_tokens_free(state->tokens);
+            free(state->name);
+            free(state->path);
+            free(state->claim);
+            free(state);
+        }
         free(record->uid);
         free(record);
     }
@@ -182,7 +209,7 @@ static const char *follow_claim(struct volume_job *job, const struct val *volume
     job->pv = pv.object;
     job->read_only = val_bool(volume, "persistentVolumeClaim.readOnly");
     job->block = val_str_is(pv.object, "spec.volumeMode", "Block");
-    val_set_str(a, job->state, "claim", name);
+    keep_text(&job->state->claim, name);
     return NULL;
 }
 
@@ -211,29 +238,24 @@ static const char *run_job(struct volume_job *job, const struct val *volume)
     job->read_only = job->read_only || val_bool(job->source, "readOnly");
     fault = kind->set_up(job);
     if (fault == NULL) {
-        val_set_str(a, job->state, "path", job->path);
-        val_set_bool(a, job->state, "readOnly", job->read_only);
-        val_set_bool(a, job->state, "own", kind->own);
-        val_set_int(a, job->state, "dueAt",
-                    kind->set_up == volume_projection ? 0 : job->renew_at_us);
+        keep_text(&job->state->path, job->path);
+        job->state->read_only = job->read_only;
+        job->state->relabel = kind->own;
+        job->state->due_us = kind->set_up == volume_projection ? 0 : job->renew_at_us;
     }
     return fault;
 }
 
 /* Skips a volume that is unused, or that is set up and not due. */
-static const char *set_up_one(struct volume_job *job, struct val *states, const struct val *volume)
+static const char *set_up_one(struct volume_job *job, const struct val *volume)
 {
     const char *name = val_str(volume, "name");
     if (val_has(volume, "image") ||
         !(is_used(job->pod, "volumeMounts", name) || is_used(job->pod, "volumeDevices", name))) {
         return NULL;
     }
-    job->state = val_get(states, name);
-    if (job->state == NULL) {
-        job->state = val_put(job->arena, states, name, val_new_map(job->arena));
-    }
-    if (val_int(job->state, "dueAt") > kubelet_now_us()) {
-        job->renew_at_us = val_int(job->state, "dueAt");
+    if (job->state->due_us > kubelet_now_us()) {
+        job->renew_at_us = job->state->due_us;
         return NULL;
     }
     const char *fault = run_job(job, volume);
@@ -265,7 +287,6 @@ const char *node_volumes_set_up(struct kubelet *k, struct task *task, struct are
         return "the pod's UID is no file name";
     }
     struct pod_volumes *record = record_of(k, meta_uid(pod));
-    struct val *states = record->states != NULL ? val_copy(a, record->states) : val_new_map(a);
     const char *obstacle = host_make_dirs(a, node_pod_dir(k, a, record->uid), 0750);
     bool failed = obstacle != NULL;
     int64_t renew_at_us = INT64_MAX;
@@ -277,20 +298,19 @@ const char *node_volumes_set_up(struct kubelet *k, struct task *task, struct are
             .pod = pod,
             .group = val_int_or(pod, "spec.securityContext.fsGroup", -1),
             .renew_at_us = INT64_MAX,
+            .state = state_of(record, val_str(volume, "name")),
         };
-        const char *fault = set_up_one(&job, states, volume);
+        const char *fault = set_up_one(&job, volume);
         if (fault != NULL && !k->volumes->stopped &&
             (!job.waiting || record->pause_ms >= PATIENCE_MS)) {
             pod_event(k, pod, NULL, "Warning", "FailedMount", "%s", fault);
         }
-        if (obstacle == NULL && !val_has(job.state, "path")) { /* else its old content serves */
+        if (obstacle == NULL && job.state->path == NULL) { /* else its old content serves */
             obstacle = fault;
         }
         failed = failed || fault != NULL;
         renew_at_us = job.renew_at_us < renew_at_us ? job.renew_at_us : renew_at_us;
     }
-    free(record->states);
-    record->states = val_freeze(states);
     schedule(record, failed, renew_at_us);
     return obstacle;
 }
@@ -299,16 +319,15 @@ const char *node_volumes_place(struct kubelet *k, struct task *task, struct aren
                                const struct val *pod, const struct volume_use *use,
                                struct volume_place *out)
 {
-    const struct val *state = val_get(node_volumes_of(k, a, meta_uid(pod)), use->volume);
-    if (state == NULL || !is_file_name(use->container)) {
+    const struct volume_state *state = node_volumes_of(k, meta_uid(pod));
+    while (state != NULL && !str_eq(state->name, use->volume)) {
+        state = state->next;
+    }
+    if (state == NULL || state->path == NULL || !is_file_name(use->container)) {
         return str_printf(a, "cannot find volume \"%s\" to mount into container \"%s\"",
                           use->volume, use->container);
     }
-    *out = (struct volume_place){
-        .host_path = val_str(state, "path"),
-        .read_only = val_bool(state, "readOnly"),
-        .relabel = val_bool(state, "own"),
-    };
+    *out = (struct volume_place){str_copy(a, state->path), state->read_only, state->relabel};
     if (use->sub_path[0] == '\0') {
         return NULL;
     }
@@ -376,16 +395,10 @@ struct val *node_volumes_in_use(const struct kubelet *k, struct arena *a)
     return val_copy(a, k->volumes->in_use);
 }
 
-struct val *node_volumes_of(const struct kubelet *k, struct arena *a, const char *uid)
+const struct volume_state *node_volumes_of(const struct kubelet *k, const char *uid)
 {
     const struct pod_volumes *record = dict_get(&k->volumes->pods, slice_str(uid));
-    struct val *ready = val_new_map(a);
-    VAL_EACH (state, record != NULL ? record->states : NULL) {
-        if (val_has(state, "path")) {
-            val_put(a, ready, state->key, val_copy(a, state));
-        }
-    }
-    return ready;
+    return record != NULL ? record->states : NULL;
 }
 
 struct val *node_volumes_on_disk(const struct kubelet *k, struct arena *a, const char *uid)

@@ -14,6 +14,18 @@
 
 struct kubelet;
 
+/* What is remembered of one volume of a pod. All of it is owned. */
+struct volume_state {
+    struct volume_state *next;
+    char *name;
+    char *path;  /* NULL until it is set up */
+    char *claim; /* its name; NULL for other volumes */
+    bool read_only, relabel;
+    int64_t due_us;              /* until then setting it up again is needless */
+    uint64_t content_hash;       /* of a projection's files on the disk; 0: unknown */
+    struct volume_token *tokens; /* see token.c */
+};
+
 void node_volumes_start(struct kubelet *k);
 /* End the calls to CSI drivers. */
 void node_volumes_stop(struct kubelet *k);
@@ -53,8 +65,8 @@ const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct 
 
 /* The Node's status.volumesInUse. */
 struct val *node_volumes_in_use(const struct kubelet *k, struct arena *a);
-/* A map of the volumes that are set up. Each has "path", and perhaps "claim" and "own". */
-struct val *node_volumes_of(const struct kubelet *k, struct arena *a, const char *uid);
+/* A pod's volumes. Valid until the task suspends. */
+const struct volume_state *node_volumes_of(const struct kubelet *k, const char *uid);
 /* A map from name to path of the volumes whose content belongs to the pod. It is read from the
  * disk, so it includes those that a restarted kubelet has not set up again. */
 struct val *node_volumes_on_disk(const struct kubelet *k, struct arena *a, const char *uid);

@@ -17,11 +17,11 @@
 
 static const char *snapshot(struct arena *a, const char *content)
 {
-    struct val *files = val_new_list(a);
+    struct snapshot_file *files = NULL;
+    struct snapshot_file **tail = &files;
     VAL_EACH (entry, yaml(a, content)) {
-        struct val *file = val_push(files, yaml(a, "mode: 0666"));
-        val_set_str(a, file, "path", entry->key);
-        val_set_str(a, file, "data", entry->string);
+        LINKED_APPEND(file, a, tail);
+        *file = (struct snapshot_file){NULL, entry->key, val_slice(entry, ""), 0666, -1};
     }
     return volume_snapshot_write(a, ".", files, -1, 0);
 }

@@ -68,7 +68,7 @@ static struct val *received(struct arena *a, const struct rpc_method *method,
     struct val *request = val_new_map(a);
     val_sort(val_get(val_add(request, "config", val_clone(a, config)), "envs"), by_key);
     struct bytes wire = {0};
-    rpc_encode(&wire, method->request, request);
+    assert_null(rpc_encode(&wire, method->request, request));
     request = rpc_decode(a, method->request, bytes_slice(&wire));
     bytes_deinit(&wire);
     drop_zero_scalars(request);
@@ -179,6 +179,7 @@ static const char *configure(struct simulation *sim, const struct sim_pod *p,
     struct val *variables = val_new_map(a);
     struct container_inputs in = {
         .attempt = action->number,
+        .image = &(struct cri_image){.id = "", .user_name = ""},
         .variables = variables,
         .target_id = val_get_str(val_get(context, "namespace_options"), "target_id")};
     const char *fault = pod_environment(a, pod, container, &sources, variables);

@@ -116,18 +116,26 @@ static void store_status(struct simulation *sim, struct sim_pod *p, struct arena
     val_push(p->history, val_copy(sim->a, val_get(next, "status")));
 }
 
+static const struct cri_item *observe(struct arena *a, const struct sim_pod *p, const char *list)
+{
+    struct val *reply = val_new_map(a);
+    val_add(reply, "items", val_clone(a, val_get(p->runtime, list)));
+    return cri_items_of(a, reply);
+}
+
 static void step(struct simulation *sim, struct sim_pod *p)
 {
     struct arena *a = xarena_create(1u << 16);
     if (val_has(p->script, "evicted") && p->started->len > 0) {
         struct pod_verdict why = {"Evicted", val_str(p->script, "evicted.message")};
-        pod_machine_evict(&p->machine, a, why, 1, val_bool(p->script, "evicted.disruption"));
+        pod_machine_evict(&p->machine, why, 1, val_bool(p->script, "evicted.disruption"));
     }
     p->gone |= meta_is_deleting(p->stored) && p->machine.stage >= POD_RELEASED;
     if (p->gone) {
         pod_machine_discard(&p->machine);
     }
-    pod_machine_see(&p->machine, p->runtime);
+    pod_machine_see(&p->machine,
+                    (struct cri_pod){observe(a, p, "sandboxes"), observe(a, p, "containers")});
     struct pod_plan plan = pod_machine_step(&p->machine, a, &sim->host);
     for (const struct pod_action *action = plan.actions; action != NULL; action = action->next) {
         if (action->kind == POD_EVENT) {

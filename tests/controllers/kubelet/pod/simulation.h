@@ -19,6 +19,7 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/pod.h"
 #include "controllers/frame/meta.h"
+#include "controllers/kubelet/cri/cri.h"
 #include "controllers/kubelet/pod/config.h"
 #include "controllers/kubelet/pod/machine.h"
 #include "controllers/kubelet/pod/resources.h"
@@ -35,7 +36,7 @@ struct sim_call {
 struct sim_pod {
     const struct val *script;   /* its "create" step */
     struct val *stored;         /* in the API server */
-    struct val *runtime;        /* as pod_machine.seen */
+    struct val *runtime;        /* CRI's statuses of "sandboxes" and "containers", newest first */
     struct val *history;        /* every stored status that no step has matched yet */
     struct val *events;         /* their reasons */
     struct val *started;        /* "name/attempt" of every run */

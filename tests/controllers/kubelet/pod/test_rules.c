@@ -108,8 +108,9 @@ static void run_as_non_root_needs_a_numeric_user(void **state)
                                          "{'username':'web'}", "{'uid':{'value':4294967296}}"};
     const struct val *pod = sim_json(*state, "{'spec':{'securityContext':{'runAsNonRoot':true}}}");
     for (size_t i = 0; i < ARRAY_LEN(images); i++) {
-        assert_int_equal(pod_check_non_root(*state, pod, NULL, sim_json(*state, images[i])) == NULL,
-                         i == 0);
+        const char *reply = str_printf(*state, "{'image':%s}", images[i]);
+        const struct cri_image *image = cri_image_of(*state, sim_json(*state, reply));
+        assert_int_equal(pod_check_non_root(*state, pod, NULL, image) == NULL, i == 0);
     }
 }
 
