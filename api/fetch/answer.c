@@ -1,108 +1,198 @@
-/* answer.c - answers through libhttp-parser, which is paused at the end of the message. */
+/* answer.c - answers by the rules of Go's client, which takes more than the parser libraries do.
+ *
+ *     STATUS ──► FIELDS ──► SIZED_BODY, OPEN_BODY, or CHUNKS ──► TRAILERS
+ *        ▲──1xx────┘
+ */
 #include "api/fetch/answer.h"
 
+#include <ctype.h>
+#include <strings.h>
+
 #include "api/fetch/fetch.h"
+#include "base/text.h"
 
 #define INTERIM_MAX 5u /* answers with status 1xx; over: malformed */
+#define DIGITS "0123456789"
 
-enum verdict { STOP = -1, GO_ON, SKIP_BODY, SWITCH_PROTOCOL }; /* the parser's numbers */
-
-static int add_to_head(struct fetch_answer *answer, bool is_value, const char *at, size_t len)
+static struct slice trim(const char *text)
 {
-    if (answer->status != 0) {
-        return GO_ON; /* trailers */
+    struct slice s = slice_str(text + strspn(text, " \t"));
+    while (s.len > 0 && isblank(s.data[s.len - 1])) {
+        s.len--;
     }
-    if (is_value != answer->in_value) {
-        bytes_add(&answer->fields, "", 1);
-        answer->in_value = is_value;
+    return s;
+}
+
+/* These functions return what is malformed, or NULL. */
+static const char *take_status(struct fetch_answer *answer, const char *line)
+{
+    if (!str_starts(line, "HTTP/") || strspn(line + 5, DIGITS) != 1 || line[6] != '.' ||
+        strspn(line + 7, DIGITS) != 1 || line[8] != ' ') {
+        return "version";
     }
-    bytes_add(&answer->fields, at, len);
-    bool sound = memchr(at, '\0', len) == NULL && (is_value || memchr(at, ' ', len) == NULL);
-    return sound && answer->fields.len <= FETCH_HEAD_BYTES_MAX ? GO_ON : STOP;
+    const char *code = line + 8 + strspn(line + 8, " ");
+    if (strspn(code, DIGITS) != 3 || code[0] == '0' || (code[3] != ' ' && code[3] != '\0')) {
+        return "status code";
+    }
+    answer->version = (line[5] - '0') * 10 + line[7] - '0';
+    answer->code = (code[0] - '0') * 100 + (code[1] - '0') * 10 + code[2] - '0';
+    answer->part = ANSWER_FIELDS;
+    return NULL;
 }
 
-static int on_name(http_parser *parser, const char *at, size_t len)
+static const char *take_field(struct fetch_answer *answer, const char *line)
 {
-    return add_to_head(parser->data, false, at, len);
+    for (const char *c = line; *c != '\0'; c++) {
+        if (iscntrl((uint8_t)*c) && *c != '\t') {
+            return "character in a field";
+        }
+    }
+    struct bytes *fields = &answer->fields;
+    size_t n = 0;
+    while (isalnum((uint8_t)line[n]) || (line[n] != '\0' && strchr("!#$%&'*+-.^_`|~ ", line[n]))) {
+        n++;
+    }
+    if (isblank((uint8_t)line[0]) && fields->len > 0) { /* it continues the last value */
+        struct slice more = trim(line);
+        fields->len--;
+        bytes_add(fields, " ", more.len > 0 && fields->data[fields->len - 1] != '\0');
+        bytes_add(fields, more.data, more.len);
+        bytes_add(fields, "", 1);
+    } else if (n > 0 && line[0] != ' ' && line[n] == ':') {
+        http_fields_add(fields, slice_of(line, n), trim(line + n + 1));
+    } else {
+        return "field name";
+    }
+    return NULL;
 }
 
-static int on_value(http_parser *parser, const char *at, size_t len)
+/* Finds out how the body ends. A name with a blank means nothing, and must not be passed on. */
+static const char *read_fields(struct fetch_answer *answer, struct bytes *kept)
 {
-    return add_to_head(parser->data, true, at, len);
+    const char *length = NULL;
+    bool chunked = false, closes = answer->version<10, stays = answer->version> 10;
+    struct slice rest = bytes_slice(&answer->fields);
+    for (struct http_field field; http_fields_next(&rest, &field);) {
+        if (strcasecmp(field.name, "content-length") == 0) {
+            if (!isdigit((uint8_t)field.value[0]) || !str_to_int(field.value, &answer->left) ||
+                (length != NULL && !str_eq(length, field.value))) {
+                return "Content-Length";
+            }
+            length = field.value;
+        } else if (strcasecmp(field.name, "transfer-encoding") == 0 && answer->version > 10) {
+            if (chunked || strcasecmp(field.value, "chunked") != 0) {
+                return "Transfer-Encoding";
+            }
+            chunked = true;
+        } else if (strcasecmp(field.name, "connection") == 0) {
+            closes = closes || http_list_has(field.value, "close");
+            stays = stays || http_list_has(field.value, "keep-alive");
+        }
+        if (strchr(field.name, ' ') == NULL) {
+            http_fields_add(kept, slice_str(field.name), slice_str(field.value));
+        }
+    }
+    answer->part = chunked ? ANSWER_CHUNKS : length != NULL ? ANSWER_SIZED_BODY : ANSWER_OPEN_BODY;
+    answer->stays_open = stays && !closes && !(chunked && length != NULL);
+    return NULL;
 }
 
-static int on_head(http_parser *parser)
+static const char *end_head(struct fetch_answer *answer)
 {
-    struct fetch_answer *answer = parser->data;
-    int status = parser->status_code;
-    if (status < HTTP_STATUS_OK && status != HTTP_STATUS_SWITCHING_PROTOCOLS) {
+    struct bytes kept = {0};
+    const char *fault = read_fields(answer, &kept);
+    bytes_deinit(&answer->fields);
+    answer->fields = kept;
+    if (fault != NULL) {
+        return fault;
+    }
+    if (answer->code == HTTP_STATUS_SWITCHING_PROTOCOLS) {
+        answer->part = ANSWER_OPEN_BODY;
+    } else if (answer->code < 200) {
         bytes_reset(&answer->fields);
-        answer->in_value = false;
-        answer->n_interim++;
-        return status < HTTP_STATUS_CONTINUE || answer->n_interim > INTERIM_MAX ? STOP : SKIP_BODY;
+        answer->part = ANSWER_STATUS;
+        return ++answer->n_interim > INTERIM_MAX ? "number of interim answers" : NULL;
+    } else {
+        answer->complete = answer->to_head || answer->code == 204 || answer->code == 304 ||
+                           (answer->part == ANSWER_SIZED_BODY && answer->left == 0);
     }
-    if (answer->fields.len > 0) {
-        bytes_add(&answer->fields, "", 1);
-    }
-    answer->status = status;
-    if (status == HTTP_STATUS_SWITCHING_PROTOCOLS) {
-        return SWITCH_PROTOCOL;
-    }
-    bool empty = status == HTTP_STATUS_NO_CONTENT || status == HTTP_STATUS_NOT_MODIFIED;
-    return empty || answer->to_head ? SKIP_BODY : GO_ON;
+    answer->status = answer->code;
+    h1_syntax_begin_body(&answer->chunks, true);
+    return NULL;
 }
 
-static int on_body(http_parser *parser, const char *at, size_t len)
+static const char *end_line(struct fetch_answer *answer)
 {
-    struct fetch_answer *answer = parser->data;
-    bytes_add(&answer->body, at, len);
-    return GO_ON;
-}
-
-static int on_complete(http_parser *parser)
-{
-    struct fetch_answer *answer = parser->data;
-    if (answer->status >= HTTP_STATUS_OK) {
-        answer->complete = true;
-        answer->reusable = http_should_keep_alive(parser) != 0;
-        http_parser_pause(parser, 1);
+    char *line = (char *)answer->line.data;
+    size_t len = answer->line.len - 1;
+    len -= len > 0 && line[len - 1] == '\r';
+    line[len] = '\0';
+    bytes_reset(&answer->line);
+    if (answer->part == ANSWER_STATUS) {
+        return take_status(answer, line);
     }
-    return GO_ON;
+    if (answer->part == ANSWER_TRAILERS) {
+        answer->complete = len == 0;
+        return NULL;
+    }
+    return len == 0 ? end_head(answer) : strlen(line) < len ? "NUL" : take_field(answer, line);
 }
 
-static const http_parser_settings callbacks = {
-    .on_header_field = on_name,
-    .on_header_value = on_value,
-    .on_headers_complete = on_head,
-    .on_body = on_body,
-    .on_message_complete = on_complete,
-};
+/* Takes a line, a piece of the body or a byte of its framing, and sets *n to its length. */
+static const char *take(struct fetch_answer *answer, const uint8_t *in, size_t *n)
+{
+    switch (answer->part) {
+    case ANSWER_STATUS:
+    case ANSWER_FIELDS:
+    case ANSWER_TRAILERS: {
+        const uint8_t *end = memchr(in, '\n', *n);
+        *n = end != NULL ? (size_t)(end - in) + 1 : *n;
+        bytes_add(&answer->line, in, *n);
+        answer->head_bytes += *n;
+        return end != NULL ? end_line(answer) : NULL;
+    }
+    case ANSWER_CHUNKS: {
+        uint64_t data = answer->chunks.part == H1_PART_CHUNK_DATA ? answer->chunks.chunk_left : 0;
+        *n = h1_syntax_scan(&answer->chunks, slice_of(in, data == 0 ? 1 : data < *n ? data : *n));
+        answer->part = answer->chunks.part == H1_PART_TRAILERS ? ANSWER_TRAILERS : ANSWER_CHUNKS;
+        if (data == 0) {
+            return *n == 0 ? "chunk" : NULL;
+        }
+        break;
+    }
+    case ANSWER_SIZED_BODY:
+        *n = (uint64_t)answer->left < *n ? (size_t)answer->left : *n;
+        answer->left -= (int64_t)*n;
+        answer->complete = answer->left == 0;
+        break;
+    case ANSWER_OPEN_BODY:
+        break;
+    }
+    bytes_add(&answer->body, in, *n);
+    return NULL;
+}
 
 enum err fetch_answer_feed(struct fetch_answer *answer, struct slice in, struct err_ctx *ec)
 {
-    if (answer->status == HTTP_STATUS_SWITCHING_PROTOCOLS) {
-        bytes_add(&answer->body, in.data, in.len);
-        answer->complete = in.len == 0;
-        return OK;
+    if (in.len == 0) {
+        answer->complete = answer->part == ANSWER_OPEN_BODY;
+        return answer->complete ? OK
+                                : err_set(ec, ERR_IO, answer->begun ? "unexpected EOF" : "EOF");
     }
-    if (!answer->begun) {
-        http_parser_init(&answer->parser, HTTP_RESPONSE);
-        answer->parser.data = answer;
-        answer->begun = in.len > 0;
+    answer->begun = true;
+    size_t max = answer->head_bytes_max != 0 ? answer->head_bytes_max : FETCH_HEAD_BYTES_DEFAULT;
+    while (in.len > 0 && !answer->complete) {
+        size_t n = in.len;
+        const char *fault = take(answer, in.data, &n);
+        if (answer->head_bytes > max) {
+            return err_set(ec, ERR_LIMIT, "response headers exceeded %zu bytes", max);
+        }
+        if (fault != NULL) {
+            return err_set(ec, ERR_IO, "malformed HTTP response: invalid %s", fault);
+        }
+        in = slice_of(in.data + n, in.len - n);
     }
-    size_t n = http_parser_execute(&answer->parser, &callbacks, (const char *)in.data, in.len);
-    enum http_errno fault = HTTP_PARSER_ERRNO(&answer->parser);
-    if (answer->complete) {
-        answer->reusable = answer->reusable && n == in.len;
-    } else if (in.len == 0) {
-        return err_set(ec, ERR_IO, answer->begun ? "unexpected EOF" : "EOF");
-    } else if (fault != HPE_OK && answer->fields.len > FETCH_HEAD_BYTES_MAX) {
-        return err_set(ec, ERR_LIMIT, "response headers exceeded %zu bytes", FETCH_HEAD_BYTES_MAX);
-    } else if (fault != HPE_OK) {
-        return err_set(ec, ERR_IO, "malformed HTTP response: %s", http_errno_description(fault));
-    } else if (answer->status == HTTP_STATUS_SWITCHING_PROTOCOLS) {
-        bytes_add(&answer->body, in.data + n, in.len - n);
-    }
+    answer->reusable = answer->complete && answer->stays_open && in.len == 0;
     return OK;
 }
 
@@ -110,4 +200,5 @@ void fetch_answer_deinit(struct fetch_answer *answer)
 {
     bytes_deinit(&answer->fields);
     bytes_deinit(&answer->body);
+    bytes_deinit(&answer->line);
 }

@@ -8,23 +8,40 @@
 #ifndef API_FETCH_ANSWER_H
 #define API_FETCH_ANSWER_H
 
-#include <http_parser.h>
-
+#include "api/http/h1_syntax.h"
 #include "base/err.h"
 #include "base/slice.h"
 
+#define HTTP_STATUS_SWITCHING_PROTOCOLS 101
+
+enum answer_part {
+    ANSWER_STATUS,
+    ANSWER_FIELDS,
+    ANSWER_SIZED_BODY,
+    ANSWER_OPEN_BODY, /* it ends with the connection */
+    ANSWER_CHUNKS,
+    ANSWER_TRAILERS,
+};
+
 /* Zero-initialise. */
 struct fetch_answer {
-    bool to_head; /* the request's method was HEAD */
-    int status;   /* 0 until the head is complete */
+    bool to_head;          /* the request's method was HEAD */
+    size_t head_bytes_max; /* 0: FETCH_HEAD_BYTES_DEFAULT */
+    int status;            /* 0 until the head is complete */
     struct bytes fields;
     struct bytes body; /* the owner may take it at any time */
     bool begun;        /* a byte has come */
     bool complete;
     bool reusable; /* the connection may carry another request */
 
-    http_parser parser; /* private, as is the rest */
-    bool in_value;
+    enum answer_part part; /* private, as is the rest */
+    struct bytes line;
+    size_t head_bytes; /* with interim answers and trailers */
+    int version;       /* 11 for HTTP/1.1 */
+    int code;
+    bool stays_open;
+    int64_t left; /* of a sized body */
+    struct h1_syntax chunks;
     unsigned n_interim;
 };
 

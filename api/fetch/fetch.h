@@ -16,7 +16,7 @@
 #include "base/arena.h"
 
 #define FETCH_BODY_BYTES_DEFAULT ((size_t)16 << 20) /* of a gathered answer; over: ERR_LIMIT */
-#define FETCH_HEAD_BYTES_MAX ((size_t)64 << 10)     /* of an answer's fields; over: ERR_LIMIT */
+#define FETCH_HEAD_BYTES_DEFAULT ((size_t)64 << 10) /* of an answer's head; over: ERR_LIMIT */
 #define FETCH_WINDOW_BYTES ((size_t)256 << 10)      /* read ahead of a paused stream */
 #define FETCH_CONNECT_MS 30000u                     /* name, TCP and TLS; over: ERR_DEADLINE */
 #define FETCH_IDLE_MS 90000u                        /* then an unused connection is closed */
@@ -45,6 +45,7 @@ struct fetch_request {
     uint64_t timeout_ms;      /* for the whole call; 0: none */
     uint64_t head_timeout_ms; /* until the answer's head has come; 0: none */
     size_t body_bytes_max;    /* of a gathered answer; 0: FETCH_BODY_BYTES_DEFAULT */
+    size_t head_bytes_max;    /* of a remote answer; 0: FETCH_HEAD_BYTES_DEFAULT */
     /* It may be sent again if a kept connection turns out to be closed, as GET and HEAD are. */
     bool repeatable;
     /* Asked about each resolved address; may be NULL. A refusal ends the call with ERR_PERM. */

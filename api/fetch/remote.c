@@ -232,6 +232,7 @@ static void start(struct fetch_call *call, const struct fetch_request *request)
     }
     write_request(&call->out, request, &url);
     call->answer.to_head = strcmp(request->method, "HEAD") == 0;
+    call->answer.head_bytes_max = request->head_bytes_max;
     remote->repeatable = request->repeatable || only_reads(request->method);
     remote->connection = take_connection(client, &target);
     remote->connection->call = remote;

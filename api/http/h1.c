@@ -1,4 +1,4 @@
-/* h1.c - HTTP/1.x requests over libhttp-parser, one at a time per connection.
+/* h1.c - HTTP/1.x requests over h1_parser.h, one at a time per connection.
  *
  *     IDLE ──first byte──► HEAD ──► BODY ──► WAIT (the handler has it) ──answer sent──► IDLE
  *       └──────────── a fault: canned answer, then DONE ◄───────────────────────┘
@@ -11,13 +11,13 @@
  * kept as NUL-terminated strings: target, then name and value of each field. Canned answers and
  * checks are those of Go's net/http.
  */
-#include <http_parser.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "api/http/carrier.h"
 #include "api/http/conn.h"
+#include "api/http/h1_parser.h"
 #include "api/http/h1_syntax.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -27,7 +27,7 @@ enum piece { PIECE_TARGET, PIECE_NAME, PIECE_VALUE };
 
 struct h1 {
     struct conn *conn;
-    http_parser parser;
+    llhttp_t parser;
     struct h1_syntax syntax;
     enum h1_state state;
     enum piece piece;
@@ -43,6 +43,7 @@ struct h1 {
     bool in_method;  /* any_method: the parser has not seen this request yet */
     char method[H1_METHOD_BYTES_MAX + 1]; /* any_method */
     unsigned n_headers;
+    size_t framing_bytes; /* since the last byte of a body; this bounds padding and trailers */
     int fault;         /* status to refuse with, set inside the parser's callbacks; 0: none */
     struct bytes head; /* strings, see above */
     size_t fields_at;  /* behind the target */
@@ -79,8 +80,6 @@ static void refuse(struct h1 *h, int status)
         return;
     }
     const char *text = http_reason_phrase(status);
-    /* Go names two of them by their older names. */
-    text = status == 413 ? "Request Entity Too Large" : text;
     bytes_printf(&h->out,
                  "HTTP/1.1 %d %s\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: "
                  "close\r\n\r\n%d %s",
@@ -237,17 +236,17 @@ static int add_head(struct h1 *h, enum piece piece, const char *at, size_t len)
     return 0;
 }
 
-static int on_url(http_parser *p, const char *at, size_t len)
+static int on_url(llhttp_t *p, const char *at, size_t len)
 {
     return add_head(p->data, PIECE_TARGET, at, len);
 }
 
-static int on_name(http_parser *p, const char *at, size_t len)
+static int on_name(llhttp_t *p, const char *at, size_t len)
 {
     return add_head(p->data, PIECE_NAME, at, len);
 }
 
-static int on_value(http_parser *p, const char *at, size_t len)
+static int on_value(llhttp_t *p, const char *at, size_t len)
 {
     return add_head(p->data, PIECE_VALUE, at, len);
 }
@@ -290,7 +289,7 @@ static struct http_request request_of(const struct h1 *h)
     bool any_method = h->conn->hub->cfg->any_method;
     bool upgrade = h->parser.upgrade != 0 && h->parser.method != HTTP_CONNECT;
     struct http_request r = {
-        .method = any_method ? h->method : http_method_str((enum http_method)h->parser.method),
+        .method = any_method ? h->method : llhttp_method_name(h->parser.method),
         .path = h->path,
         .query = h->query,
         .body = bytes_slice(&h->body),
@@ -338,7 +337,7 @@ static void wait_for_answer(struct h1 *h)
     conn_timer_in(h->conn, 0);
 }
 
-static int on_head_complete(http_parser *p)
+static int on_head_complete(llhttp_t *p)
 {
     struct h1 *h = p->data;
     bytes_add(&h->head, "", 1);
@@ -368,7 +367,7 @@ static int on_head_complete(http_parser *p)
     }
     h->state = H1_BODY;
     h->body_step = CONN_BODY_STEP_BYTES;
-    h->keep_alive = http_should_keep_alive(p) != 0 && !h->conn->hub->draining;
+    h->keep_alive = llhttp_should_keep_alive(p) != 0 && !h->conn->hub->draining;
     conn_timer_in(h->conn, CONN_STALL_MS);
     if (h->streamed) {
         dispatch(h);
@@ -381,9 +380,10 @@ static int on_head_complete(http_parser *p)
     return 0;
 }
 
-static int on_body(http_parser *p, const char *at, size_t len)
+static int on_body(llhttp_t *p, const char *at, size_t len)
 {
     struct h1 *h = p->data;
+    h->framing_bytes = 0;
     if (h->streamed) {
         struct http_exchange *x = h->exchange;
         if (x != NULL && x->body_piece != NULL) {
@@ -405,11 +405,10 @@ static int on_body(http_parser *p, const char *at, size_t len)
     return 0;
 }
 
-static int on_complete(http_parser *p)
+static int on_complete(llhttp_t *p)
 {
     struct h1 *h = p->data;
     h->complete = true;
-    http_parser_pause(p, 1);
     if (h->streamed && h->state == H1_BODY) {
         wait_for_answer(h);
         conn_reading(h->conn, true);
@@ -417,10 +416,10 @@ static int on_complete(http_parser *p)
             exchange_notify(h->exchange->body_end);
         }
     }
-    return 0;
+    return h1_parser_pause(p);
 }
 
-static const http_parser_settings callbacks = {
+static const llhttp_settings_t callbacks = {
     .on_url = on_url,
     .on_header_field = on_name,
     .on_header_value = on_value,
@@ -442,11 +441,12 @@ static void next_request(struct h1 *h)
     h->in_method = h->conn->hub->cfg->any_method;
     memset(h->method, 0, sizeof(h->method));
     h->n_headers = 0;
+    h->framing_bytes = 0;
     h->fault = 0;
     bytes_deinit(&h->head);
     bytes_deinit(&h->body);
     h->syntax = (struct h1_syntax){0};
-    http_parser_init(&h->parser, HTTP_REQUEST);
+    h1_parser_init(&h->parser, &callbacks);
     h->parser.data = h;
 }
 
@@ -455,10 +455,7 @@ static int status_of_fault(const struct h1 *h)
     if (h->fault != 0) {
         return h->fault;
     }
-    enum http_errno e = HTTP_PARSER_ERRNO(&h->parser);
-    if (e == HPE_HEADER_OVERFLOW) {
-        return 431;
-    }
+    unsigned e = llhttp_get_errno(&h->parser);
     if (e == HPE_INVALID_METHOD) {
         return 405; /* a word of capital letters, but no method that anything here serves */
     }
@@ -473,7 +470,7 @@ static size_t read_method(struct h1 *h, struct slice in)
     for (size_t i = 0; i < in.len; i++) {
         if (len > 0 && in.data[i] == ' ') {
             h->in_method = false;
-            (void)http_parser_execute(&h->parser, &callbacks, "POST", strlen("POST"));
+            (void)h1_parser_feed(&h->parser, &callbacks, slice_str("POST"));
             return i;
         }
         if (len < H1_METHOD_BYTES_MAX && nghttp2_check_method(in.data + i, 1) != 0) {
@@ -498,21 +495,21 @@ static size_t parse(struct h1 *h, struct slice in)
     if (h->in_method) {
         return n;
     }
-    if (h->state == H1_HEAD && h->conn->hub->cfg->head_bytes_max != 0) {
-        h->parser.nread = 0; /* its own limit is one for the whole process; add_head has ours */
-    }
     while (n < in.len && h->state != H1_DONE) {
         size_t sound = h1_syntax_scan(&h->syntax, slice_of(in.data + n, in.len - n));
         if (sound == 0) {
             refuse(h, 400);
             break;
         }
-        n += http_parser_execute(&h->parser, &callbacks, (const char *)in.data + n, sound);
+        h->framing_bytes += sound;
+        n += h1_parser_feed(&h->parser, &callbacks, slice_of(in.data + n, sound));
         if (h->complete) {
             return n;
         }
-        if (HTTP_PARSER_ERRNO(&h->parser) != HPE_OK) {
+        if (llhttp_get_errno(&h->parser) != HPE_OK) {
             refuse(h, status_of_fault(h));
+        } else if (h->framing_bytes > 2 * (size_t)hub_head_bytes_max(h->conn->hub)) {
+            refuse(h, 431);
         }
     }
     return in.len;

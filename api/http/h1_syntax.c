@@ -2,7 +2,8 @@
 #include "api/http/h1_syntax.h"
 
 #include <ctype.h>
-#include <http_parser.h>
+
+#include "base/assert.h"
 
 #define PROTOCOL "HTTP/"
 #define CHUNK_SIZE_DIGITS_MAX 16u
@@ -30,7 +31,8 @@ static bool end_line(struct h1_syntax *s)
     case H1_PART_CHUNK_SIZE:
     case H1_PART_CHUNK_PADDING:
     case H1_PART_CHUNK_EXTENSION:
-        return s->after_cr && enter(s, s->chunk_left > 0 ? H1_PART_CHUNK_DATA : H1_PART_TRAILERS);
+        return s->after_cr && (s->part != H1_PART_CHUNK_SIZE || s->column > 0) &&
+               enter(s, s->chunk_left > 0 ? H1_PART_CHUNK_DATA : H1_PART_TRAILERS);
     case H1_PART_CHUNK_DATA:
         return s->after_cr && enter(s, H1_PART_CHUNK_SIZE);
     case H1_PART_TARGET:
@@ -43,7 +45,7 @@ static bool end_line(struct h1_syntax *s)
 
 static bool take_chunk_size(struct h1_syntax *s, uint8_t c)
 {
-    if (c == ';' || c == ' ') {
+    if ((c == ';' || isblank(c)) && (s->part != H1_PART_CHUNK_SIZE || s->column > 0)) {
         return enter(s, c == ';' ? H1_PART_CHUNK_EXTENSION : H1_PART_CHUNK_PADDING);
     }
     if (s->part != H1_PART_CHUNK_SIZE || !isxdigit(c) || s->column == CHUNK_SIZE_DIGITS_MAX) {
@@ -125,6 +127,29 @@ void h1_syntax_begin_body(struct h1_syntax *s, bool chunked)
 
 const char *http_reason_phrase(int status)
 {
-    const char *phrase = http_status_str((enum http_status)status);
-    return phrase[0] == '<' ? "Unknown" : phrase;
+    /* clang-format off */
+    static const char *const known[] = {
+        "100 Continue", "101 Switching Protocols", "200 OK", "201 Created", "202 Accepted",
+        "203 Non-Authoritative Information", "204 No Content", "205 Reset Content",
+        "206 Partial Content", "207 Multi-Status", "300 Multiple Choices",
+        "301 Moved Permanently", "302 Found", "303 See Other", "304 Not Modified",
+        "307 Temporary Redirect", "308 Permanent Redirect", "400 Bad Request", "401 Unauthorized",
+        "402 Payment Required", "403 Forbidden", "404 Not Found", "405 Method Not Allowed",
+        "406 Not Acceptable", "407 Proxy Authentication Required", "408 Request Timeout",
+        "409 Conflict", "410 Gone", "411 Length Required", "412 Precondition Failed",
+        "413 Request Entity Too Large", "414 Request URI Too Long", "415 Unsupported Media Type",
+        "416 Requested Range Not Satisfiable", "417 Expectation Failed",
+        "421 Misdirected Request", "422 Unprocessable Entity", "423 Locked",
+        "426 Upgrade Required", "428 Precondition Required", "429 Too Many Requests",
+        "431 Request Header Fields Too Large", "500 Internal Server Error", "501 Not Implemented",
+        "502 Bad Gateway", "503 Service Unavailable", "504 Gateway Timeout",
+        "505 HTTP Version Not Supported", "507 Insufficient Storage",
+    };
+    /* clang-format on */
+    for (size_t i = 0; i < ARRAY_LEN(known); i++) {
+        if ((known[i][0] - '0') * 100 + (known[i][1] - '0') * 10 + known[i][2] - '0' == status) {
+            return known[i] + strlen("200 ");
+        }
+    }
+    return "Unknown";
 }

@@ -1,9 +1,9 @@
-/* h1_syntax.h - the rules of HTTP/1.1 that Debian's libhttp-parser does not check.
+/* h1_syntax.h - the rules of HTTP/1.1 that do not depend on the parser library.
  *
  * What        A scanner that sees each byte of a request before the parser does. It checks the
  *             protocol name, line ends, folded fields and the framing of chunks, so that a reverse
  *             proxy and this server cannot disagree on where a request ends (RFC 9112).
- * Callers     api/http/h1.c; api/gateway for the reason phrases.
+ * Callers     api/http/h1.c; api/fetch for chunks; api/gateway for the reason phrases.
  * Thread      A scanner belongs to its connection.
  */
 #ifndef API_HTTP_H1_SYNTAX_H

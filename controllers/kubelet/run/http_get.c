@@ -124,6 +124,7 @@ struct pod_http_answer pod_job_http_get(struct pod_job *job, const struct val *g
     struct fetch_request request = {
         .url = str_printf(a, "%s://%s%s%s", val_str_is(get, "scheme", "HTTPS") ? "https" : "http",
                           address, path[0] == '/' ? "" : "/", path),
+        .head_bytes_max = (size_t)10 << 20, /* as in Go's client */
     };
     set_headers(job, get, &request);
     uint64_t end_ms =

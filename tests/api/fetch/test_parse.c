@@ -51,6 +51,9 @@ static enum err feed_in_steps(struct fetch_answer *answer, const char *text, siz
     return e;
 }
 
+#define OK_HEAD "HTTP/1.1 200 OK\r\n"
+#define CHUNKED "Transfer-Encoding: chunked\r\n"
+
 static void test_answers(void **state)
 {
     (void)state;
@@ -74,6 +77,27 @@ static void test_answers(void **state)
          false},
         {"a status below 100", "HTTP/1.1 0 OK\r\n\r\n", NULL, false},
         {"another protocol", "SSH-2.0\r\n", NULL, false},
+        {"LF alone ends lines of the head", "HTTP/1.1  200\nContent-Length: 2 \n\nhi", "hi", true},
+        {"close", OK_HEAD "Connection: x, Close\r\nContent-Length: 0\r\n\r\n", "", false},
+        {"HTTP/1.0 may be kept",
+         "HTTP/1.0 200 OK\r\nConnection: keep-alive\r\nContent-Length: 0\r\n\r\n", "", true},
+        {"HTTP/1.0 has no chunks", "HTTP/1.0 200 OK\r\n" CHUNKED "\r\nhi", "hi", false},
+        {"equal lengths", OK_HEAD "Content-Length: 2\r\ncontent-length: 2\r\n\r\nhi", "hi", true},
+        {"unequal lengths", OK_HEAD "Content-Length: 2\r\nContent-Length: 1\r\n\r\nhi", NULL,
+         false},
+        {"a length with a sign", OK_HEAD "Content-Length: +2\r\n\r\nhi", NULL, false},
+        {"a length of 64 bits", OK_HEAD "Content-Length: 9223372036854775808\r\n\r\n", NULL, false},
+        {"chunks win over a length",
+         OK_HEAD "Content-Length: 1\r\n" CHUNKED "\r\n2\t\r\nhi\r\n0\r\n\r\n", "hi", false},
+        {"a name with a blank means nothing", OK_HEAD "Content-Length : 1\r\n\r\nhi", "hi", false},
+        {"another coding", OK_HEAD "Transfer-Encoding: gzip\r\n\r\nhi", NULL, false},
+        {"two codings", OK_HEAD CHUNKED CHUNKED "\r\n0\r\n\r\n", NULL, false},
+        {"a field without a colon", OK_HEAD "A\r\n\r\n", NULL, false},
+        {"the first field is not folded", OK_HEAD " A: b\r\n\r\n", NULL, false},
+        {"a CR in a value", OK_HEAD "A: b\rC: d\r\n\r\n", NULL, false},
+        {"a chunk that is too long", OK_HEAD CHUNKED "\r\n1\r\naxx0\r\n\r\n", NULL, false},
+        {"LF alone after a size", OK_HEAD CHUNKED "\r\n1\na\r\n0\r\n\r\n", NULL, false},
+        {"an empty size", OK_HEAD CHUNKED "\r\n\r\n\r\n", NULL, false},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         for (size_t step = 1; step <= strlen(rows[i].text); step++) {
@@ -88,11 +112,39 @@ static void test_answers(void **state)
     }
 }
 
+static void test_fields_are_unfolded_and_trimmed(void **state)
+{
+    (void)state;
+    static const char fields[] = "A\0b c\0Empty\0\0Late\0d";
+    const char *text = OK_HEAD "A:  b \r\n\t c\r\nServer : x\r\nEmpty:\r\nLate:\r\n d\r\n\r\n";
+    struct fetch_answer answer = {0};
+    assert_int_equal(feed_in_steps(&answer, text, 1), OK);
+    assert_true(slice_eq(bytes_slice(&answer.fields), slice_of(fields, sizeof(fields))));
+    fetch_answer_deinit(&answer);
+}
+
+static void test_the_caller_sets_the_limit_of_the_head(void **state)
+{
+    (void)state;
+    struct bytes text = {0};
+    bytes_printf(&text, OK_HEAD "A: %0200000d\r\n\r\n", 0);
+    const size_t limits[] = {0, text.len - 1, text.len};
+    for (size_t i = 0; i < ARRAY_LEN(limits); i++) {
+        struct fetch_answer answer = {.head_bytes_max = limits[i]};
+        assert_int_equal(fetch_answer_feed(&answer, bytes_slice(&text), NULL),
+                         limits[i] == text.len ? OK : ERR_LIMIT);
+        fetch_answer_deinit(&answer);
+    }
+    bytes_deinit(&text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_urls),
         cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_fields_are_unfolded_and_trimmed),
+        cmocka_unit_test(test_the_caller_sets_the_limit_of_the_head),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -283,6 +283,33 @@ static void test_chunked_body_over_the_bound(void **state)
     assert_true(s->at.mc.shut);
 }
 
+static void test_endless_trailers(void **state)
+{
+    struct site *s = *state;
+    feed(s, "POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n");
+    for (unsigned i = 0; i < H1_HEAD_BYTES_MAX && !s->at.mc.shut; i++) {
+        feed(s, "a: b\r\n");
+    }
+    assert_true(strncmp(take(s), "HTTP/1.1 431 ", 13) == 0);
+}
+
+static void test_both_parser_libraries_take_what_go_takes(void **state)
+{
+    struct site *s = *state;
+    static const char *const cases[][2] = {
+        {"GET /lf HTTP/1.1\nHost: h\n\n", "GET /lf ? h=h o= a= t= b=0"},
+        {"GET /\xc3\xa9?\xc3\xbc HTTP/1.1\r\nHost: h\r\n\r\n", "GET /\xc3\xa9 ?\xc3\xbc h=h o= a= t= b=0"},
+        {"GET /?a={\"b\"|^`} HTTP/1.1\r\nHost: h\r\n\r\n", "GET / ?a={\"b\"|^`} h=h o= a= t= b=0"},
+        {"GET / HTTP/1.2\r\nOrigin:\r\nHost: h\r\nAuthorization: \xff\r\n\r\n", "GET / ? h=h o= a=\xff t= b=0"},
+        {"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: Chunked\r\n\r\n1 \r\na\r\n0\r\n\r\n", "PUT / ? h=h o= a= t= b=1"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        feed(s, cases[i][0]);
+        assert_string_equal(s->seen, cases[i][1]);
+        assert_true(strncmp(take(s), "HTTP/1.1 200 ", 13) == 0);
+    }
+}
+
 static void test_many_headers(void **state)
 {
     struct site *s = *state;
@@ -566,6 +593,8 @@ int main(void)
         SITE_TEST(test_faults_are_refused_and_end_the_connection),
         SITE_TEST(test_chunked_body_over_the_bound),
         SITE_TEST(test_many_headers),
+        SITE_TEST(test_endless_trailers),
+        SITE_TEST(test_both_parser_libraries_take_what_go_takes),
         SITE_TEST(test_client_that_left_is_told_of),
         SITE_TEST(test_half_closed_client_is_still_answered),
         SITE_TEST(test_streamed_answer),

@@ -41,6 +41,8 @@ static void test_the_scanner_stops_at_the_first_wrong_byte(void **state)
         {"the head ends with CRLF", "GET / HTTP/1.1\r\n\r", "X"},
         {"fields are not folded", "GET / HTTP/1.1\r\nA:\r\n", " b\r\n"},
         {"a size ends with CRLF", HEAD "1\r", "Xa\r\n"},
+        {"a size is not empty", HEAD "\r", "\n\r\n"},
+        {"a size comes before its extension", HEAD, ";a\r\n"},
         {"a size is one number", HEAD "1 ", "2\r\n"},
         {"a size has 64 bits", HEAD "1000000000000000", "0\r\n"},
         {"an extension has no LF", HEAD "5;a", "\nzz\r\n"},
