@@ -10,6 +10,7 @@ set(THREADS_PREFER_PTHREAD_FLAG ON)
 
 option(PINTLE_FUZZ "build the libFuzzer harnesses (needs clang)" OFF)
 
+include(cmake/flags.cmake)
 include(cmake/pintle.cmake)
 
 find_package(Threads REQUIRED)
@@ -30,7 +31,13 @@ pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(LIBCRYPT REQUIRED IMPORTED_TARGET libcrypt)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
-find_library(HTTP_PARSER_LIBRARY http_parser REQUIRED)
+pkg_check_modules(LLHTTP QUIET IMPORTED_TARGET libllhttp>=9.1)
+if(LLHTTP_FOUND)
+  set(HTTP_PARSER_LIBRARY PkgConfig::LLHTTP)
+  set_source_files_properties(api/http/h1.c PROPERTIES COMPILE_DEFINITIONS PINTLE_LLHTTP)
+else()
+  find_library(HTTP_PARSER_LIBRARY http_parser REQUIRED)
+endif()
 find_library(WSLAY_LIBRARY wslay REQUIRED)
 find_program(PROTOC_C protoc-c REQUIRED)
 
@@ -101,6 +108,16 @@ target_link_libraries(pintleutl PRIVATE pintle_utl)
 pintle_program(pintle-bench   DIR bench        DEPS pintle_proto pintle_client PkgConfig::OPENSSL)
 
 include(cmake/kube.cmake)
+
+set(commit_source ${PROJECT_BINARY_DIR}/generated/commit.c)
+add_custom_target(commit BYPRODUCTS ${commit_source} VERBATIM
+  COMMAND ${CMAKE_COMMAND} -DSOURCE_DIR=${PROJECT_SOURCE_DIR} -DOUTPUT=${commit_source}
+          -P ${PROJECT_SOURCE_DIR}/cmake/commit.cmake)
+add_library(pintle_commit STATIC ${commit_source})
+foreach(user pintle_server pintle_kube_commands pintlectl pintleutl pintle-bench)
+  target_link_libraries(${user} PRIVATE pintle_commit)
+endforeach()
+
 include(cmake/install.cmake)
 
 enable_testing()

@@ -6,9 +6,10 @@ add_custom_target(programs DEPENDS pintle pintlectl pintleutl pintle-bench pintl
 function(pintle_install_program name component)
   set(made ${PROJECT_BINARY_DIR}/install/${name})
   install(TARGETS ${name} DESTINATION bin COMPONENT ${component})
+  list(JOIN CMAKE_CROSSCOMPILING_EMULATOR " " emulator)
   install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND \"${PINTLE_PYTHON}\"
                   \"${PROJECT_SOURCE_DIR}/tools/install/describe.py\" \"$<TARGET_FILE:${name}>\"
-                  ${PROJECT_VERSION} \"${made}\")" COMPONENT ${component})
+                  ${PROJECT_VERSION} \"${made}\" ${emulator})" COMPONENT ${component})
   install(DIRECTORY ${made}/ DESTINATION share COMPONENT ${component})
   # xxHash is compiled in, and its licence asks for the notice.
   install(FILES /usr/share/doc/libxxhash-dev/copyright DESTINATION share/doc/pintle/xxhash

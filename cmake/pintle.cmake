@@ -1,8 +1,5 @@
 # Helpers of this build: one call makes one folder a target that links just what it may know.
 
-set(PINTLE_WARNINGS -Wall -Wextra -Wconversion -Wshadow -Wvla -Wswitch-enum -Wstrict-prototypes
-    -Wmissing-prototypes -Wformat=2 -Werror)
-
 function(pintle_settings target)
   target_include_directories(${target} PUBLIC ${PROJECT_SOURCE_DIR})
   target_compile_definitions(${target} PUBLIC _GNU_SOURCE PINTLE_VERSION="${PROJECT_VERSION}")
@@ -88,6 +85,9 @@ endfunction()
 
 # A test under tests/runner/run_one.py, which judges its skips and its processes' crashes.
 function(pintle_add_test name timeout_s)
+  if(ARGV2 MATCHES "TARGET_FILE")
+    list(PREPEND ARGN ${CMAKE_CROSSCOMPILING_EMULATOR})
+  endif()
   add_test(NAME ${name}
     COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/runner/run_one.py ${name} ${ARGN})
   set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout_s} SKIP_RETURN_CODE 77

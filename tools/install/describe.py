@@ -1,6 +1,6 @@
 """Writes a program's manual page and shell completions from its --help.
 
-describe.py PROGRAM VERSION SHARE_DIRECTORY
+describe.py PROGRAM VERSION SHARE_DIRECTORY [EMULATOR...]
 """
 import gzip
 import re
@@ -9,6 +9,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+EMULATOR = sys.argv[4:]  # runs a program that was cross-built
 SUMMARIES = {
     "pintle": "etcd-compatible distributed key-value store",
     "pintlectl": "command-line client for Pintle and etcd",
@@ -34,7 +35,7 @@ TERM = re.compile(r" {2,6}(\S.*?)(?: {2,}(\S.*))?")
 
 def output(program: Path, words: list[str]) -> str:
     # No environment: the builder's ETCD_* variables must not become documented defaults.
-    return subprocess.check_output([program, *words], stderr=subprocess.STDOUT,
+    return subprocess.check_output([*EMULATOR, program, *words], stderr=subprocess.STDOUT,
                                    env={"LC_ALL": "C"}, encoding="utf-8")
 
 
@@ -100,6 +101,6 @@ def main(program: str, version: str, share: str) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 4:
+    if len(sys.argv) < 4:
         sys.exit(__doc__)
-    main(*sys.argv[1:])
+    main(*sys.argv[1:4])

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "api/kube/request/server.h"
+#include "base/version.h"
 
 static const struct kube_command *find_command(const struct kube_command *const *commands,
                                                const char *name)
@@ -53,6 +54,7 @@ int dispatch_command(const char *program, const struct kube_command *const *comm
     }
     if (str_in(word, STRINGS("version", "--version"))) {
         printf("Kubernetes %s\n", KUBE_BUILD_VERSION);
+        version_print();
         return 0;
     }
     if (str_in(word, STRINGS("help", "--help", "-h"))) {

@@ -7,6 +7,7 @@
 
 #include "api/kube/request/server.h"
 #include "base/process.h"
+#include "base/version.h"
 
 #define VERBOSITY_DEBUG 4
 
@@ -85,7 +86,7 @@ int program_run(const char *name, const struct kube_command *command, char **wor
         options_parse(p->arena, name, command->name, command->summary, command->options, words);
     p->log = open_log(p->flags);
     log_info(p->log, "starting", F_STR("command", command->name),
-             F_STR("version", KUBE_BUILD_VERSION));
+             F_STR("version", KUBE_BUILD_VERSION), F_STR("git-sha", pintle_commit));
     if (option_list(p->flags, "feature-gates") != NULL) {
         log_warn(p->log, "feature gates keep their defaults",
                  F_STRS("ignored", option_list(p->flags, "feature-gates")));

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/etcd/server.h"
+#include "base/version.h"
 #include "tools/pintle/flag_table.h"
 
 void help_usage(void)
@@ -58,5 +59,5 @@ void help_version(void)
 #else
     static const char arch[] = "other";
 #endif
-    printf("etcd Version: %s\nGit SHA: Not provided (pintle %s)\nGo Version: none (C)\nGo OS/Arch: linux/%s\n", ETCD_VERSION, PINTLE_VERSION, arch);
+    printf("etcd Version: %s\nGit SHA: %s (pintle %s)\nGo Version: none (C)\nGo OS/Arch: linux/%s\n", ETCD_VERSION, pintle_commit, PINTLE_VERSION, arch);
 }

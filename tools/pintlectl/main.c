@@ -8,6 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/version.h"
 #include "tools/cli/completion.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/advice.h"
@@ -145,6 +146,9 @@ static int run(struct ctl *ctl, const char **words, size_t n)
 
 int main(int argc, char **argv)
 {
+    if (version_answer(argc, argv)) {
+        return 0;
+    }
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
     struct ctl ctl = {.program = slash != NULL ? slash + 1 : argc > 0 ? argv[0] : "pintlectl"};
     ctl.arena = arena_create(ARENA_FIRST, ARENA_MAX);

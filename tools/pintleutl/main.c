@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "tools/cli/completion.h"
 #include "tools/cli/text.h"
 #include "tools/pintleutl/utl.h"
@@ -167,6 +168,9 @@ static int run(struct utl *u, struct arena *arena, const char **words, size_t n)
 
 int main(int argc, char **argv)
 {
+    if (version_answer(argc, argv)) {
+        return 0;
+    }
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
     struct utl u = {.program = slash != NULL ? slash + 1 : argc > 0 ? argv[0] : "pintleutl"};
     struct arena *arena = arena_create(ARENA_FIRST, ARENA_MAX);

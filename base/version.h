@@ -1,0 +1,32 @@
+/* version.h - the release and the commit that a program was built from.
+ *
+ * What        PINTLE_VERSION is the release. The commit is in the generated library pintle_commit,
+ *             so that a new commit recompiles one file.
+ * Callers     the programs.   Thread  any.
+ */
+#ifndef BASE_VERSION_H
+#define BASE_VERSION_H
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+
+extern const char pintle_commit[]; /* as `git describe` names it, or "unknown" */
+
+static inline void version_print(void)
+{
+    (void)printf("Pintle %s (%s)\n", PINTLE_VERSION, pintle_commit);
+}
+
+/* Answers `PROGRAM --version`, except under the name of one of etcd's tools, which refuse it. */
+static inline bool version_answer(int argc, char **argv)
+{
+    if (argc != 2 || strcmp(argv[1], "--version") != 0 ||
+        strncmp(basename(argv[0]), "etcd", strlen("etcd")) == 0) {
+        return false;
+    }
+    version_print();
+    return true;
+}
+
+#endif

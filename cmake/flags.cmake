@@ -1,0 +1,26 @@
+# Optimisation, hardening and warnings, for every way of configuring the build.
+
+option(PINTLE_WERROR "make warnings errors, as the presets for development do" ON)
+
+set(PINTLE_WARNINGS -Wall -Wextra -Wconversion -Wshadow -Wvla -Wswitch-enum -Wstrict-prototypes
+    -Wmissing-prototypes -Wformat=2)
+if(PINTLE_WERROR)
+  list(APPEND PINTLE_WARNINGS -Werror)
+endif()
+
+if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_C_FLAGS MATCHES "(^| )-O")
+  string(PREPEND CMAKE_C_FLAGS "-O2 -g -fno-omit-frame-pointer ")
+endif()
+
+add_link_options(LINKER:-z,relro,-z,now,-z,noexecstack)
+
+# _FORTIFY_SOURCE needs optimisation, and a sanitizer makes finer checks of its own.
+string(TOUPPER "${CMAKE_BUILD_TYPE}" build_type)
+set(all_flags "${CMAKE_C_FLAGS} ${CMAKE_C_FLAGS_${build_type}}")
+if(all_flags MATCHES "(^| )-O[^0]" AND NOT all_flags MATCHES "-fsanitize")
+  add_compile_options(-fPIE -fstack-protector-strong -fstack-clash-protection)
+  add_link_options(-pie)
+  if(NOT all_flags MATCHES "_FORTIFY_SOURCE")
+    add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+  endif()
+endif()

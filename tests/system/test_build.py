@@ -1,0 +1,108 @@
+"""What each way of building gives: the version, the hardening, and errors for warnings."""
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from harness import BINARY_DIR, ROOT, Server
+
+PROGRAMS = ("pintle", "pintlectl", "pintleutl", "pintle-bench", "pintle-kube", "pintle-node")
+HARDENING = {"-fPIE", "-fstack-protector-strong", "-fstack-clash-protection", "-D_FORTIFY_SOURCE=2"}
+
+
+def run(*command, **options):
+    return subprocess.check_output(command, text=True, **options)
+
+
+def commit_in(source):
+    return Path(source).read_text().split('"')[1]
+
+
+class Programs(unittest.TestCase):
+    commit = commit_in(f"{BINARY_DIR}/generated/commit.c")
+
+    def test_each_names_its_release_and_commit(self):
+        for program in PROGRAMS:
+            said = run(f"{BINARY_DIR}/bin/{program}", "--version")
+            self.assertIn(self.commit, said, program)
+            self.assertRegex(said, r"[Pp]intle \d+\.\d+\.\d+", program)
+
+    def test_a_component_prints_only_the_line_that_kubeadm_parses(self):
+        said = run("kubelet", "--version", executable=f"{BINARY_DIR}/bin/pintle-node")
+        self.assertRegex(said, r"\AKubernetes v1\.\d+\.\d+\+pintle\.[\d.]+\n\Z")
+
+    def test_the_server_logs_its_commit(self):
+        server = Server().start()
+        self.addCleanup(server.close)
+        self.assertIn(f'"git-sha":"{self.commit}"', server.log_text())
+
+    def test_the_table_of_library_calls_is_read_only(self):
+        for program in PROGRAMS:
+            headers = run("readelf", "--dynamic", "--segments", f"{BINARY_DIR}/bin/{program}")
+            self.assertIn("BIND_NOW", headers, program)
+            self.assertIn("GNU_RELRO", headers, program)
+
+
+class Scripts(unittest.TestCase):
+    def setUp(self):
+        self.work = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def flags(self, *options):
+        """Those of a small project that includes cmake/flags.cmake."""
+        (self.work / "a.c").write_text("int a;\n")
+        (self.work / "CMakeLists.txt").write_text(f"""cmake_minimum_required(VERSION 3.25)
+            project(a C)
+            include("{ROOT}/cmake/flags.cmake")
+            add_library(a a.c)
+            target_compile_options(a PRIVATE ${{PINTLE_WARNINGS}})""")
+        shutil.copy(f"{ROOT}/CMakePresets.json", self.work)
+        run("cmake", "--fresh", "-G", "Ninja", "-B", "build", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON",
+            *options, cwd=self.work, env={"PATH": os.environ["PATH"]})
+        entry, = json.loads((self.work / "build/compile_commands.json").read_text())
+        return set(entry["command"].split())
+
+    def test_a_plain_build_is_optimised_and_hardened(self):
+        self.assertLessEqual({"-O2", *HARDENING}, self.flags())
+
+    def test_a_packager_keeps_the_own_flags(self):
+        flags = self.flags("-DCMAKE_BUILD_TYPE=None", "-DCMAKE_C_FLAGS=-Os -D_FORTIFY_SOURCE=3")
+        self.assertEqual(flags & {"-O2", *HARDENING}, HARDENING - {"-D_FORTIFY_SOURCE=2"})
+
+    def test_a_preset_makes_warnings_errors(self):
+        self.assertLessEqual({"-Werror", *HARDENING}, self.flags("--preset", "release"))
+
+    def test_the_commit_of_a_clone_and_of_an_archive(self):
+        def commit_of(tree):
+            run("cmake", f"-DSOURCE_DIR={tree}", f"-DOUTPUT={output}", "-P",
+                tree / "cmake/commit.cmake")
+            return commit_in(output)
+
+        def git(*words):
+            return run("git", "-c", "user.name=a", "-c", "user.email=a@example.com", *words,
+                       cwd=clone, env={"PATH": os.environ["PATH"]}).strip()
+
+        clone, output = self.work / "clone", self.work / "commit.c"
+        (clone / "cmake").mkdir(parents=True)
+        for name in "cmake/commit.cmake", ".gitattributes":
+            shutil.copy(f"{ROOT}/{name}", clone / name)
+        self.assertEqual(commit_of(clone), "unknown")
+        git("init", "-q")
+        git("add", ".")
+        git("commit", "-qm", "first")
+        head = git("rev-parse", "--short", "HEAD")
+        self.assertEqual(commit_of(clone), head)
+        os.utime(output, (0, 0))
+        git("archive", "--prefix=archive/", "-o", "archive.tar", "HEAD")
+        run("tar", "xf", "archive.tar", cwd=clone)
+        git("tag", "v9")
+        self.assertEqual(commit_of(clone / "archive"), head)
+        self.assertEqual(output.stat().st_mtime, 0, "the same commit compiles nothing")
+        (clone / ".gitattributes").write_text("")
+        self.assertEqual(commit_of(clone), "v9-dirty")
+
+
+if __name__ == "__main__":
+    unittest.main()
