@@ -42,6 +42,18 @@ enum plugin {
     (PLUGIN(VOLUME_CONFLICTS) | PLUGIN(VOLUME_LIMITS) | PLUGIN(VOLUME_BINDING) |                   \
      PLUGIN(VOLUME_ZONE))
 
+enum basic_resource { BASIC_CPU, BASIC_MEMORY, BASIC_STORAGE, N_BASIC };
+
+/* The resources that one score looks at. */
+struct scored_resources {
+    size_t n;
+    struct scored_resource {
+        const char *name;
+        enum basic_resource basic; /* N_BASIC for any other */
+        int64_t weight;
+    } items[SCORED_RESOURCES_MAX];
+};
+
 struct profile {
     const char *name;
     unsigned gates, filters, post_filters; /* sets of plugins */
@@ -49,7 +61,7 @@ struct profile {
     int64_t nodes_percent;                 /* 0: it depends on the size of the cluster */
 
     struct fit_strategy strategy;
-    const struct val *fit_resources, *balance_resources; /* weights by resource name */
+    struct scored_resources fit_resources, balance_resources;
     const struct val *ignored_resources, *ignored_groups;
     const struct val *added_affinity;
     const struct val *default_spread;
@@ -65,6 +77,9 @@ struct scheduler_config {
     size_t n_profiles;
     int64_t backoff_first_us, backoff_max_us;
 };
+
+/* In fit.c. Returns N_BASIC for any other name. */
+enum basic_resource basic_resource_named(const char *name);
 
 /* Shared by config.c and config_args.c. */
 struct config_reader {

@@ -27,21 +27,29 @@ static const char built_in_spread[] =
     "[{topologyKey: " LABEL_HOSTNAME ", maxSkew: 3, whenUnsatisfiable: ScheduleAnyway},"
     " {topologyKey: " LABEL_ZONE ", maxSkew: 5, whenUnsatisfiable: ScheduleAnyway}]";
 
-static struct val *read_resources(struct config_reader *r, const struct val *list,
-                                  int64_t weight_max)
+static void add_resource(struct scored_resources *resources, const char *name, int64_t weight)
 {
-    struct val *weights = val_new_map(r->arena);
+    resources->items[resources->n++] =
+        (struct scored_resource){name, basic_resource_named(name), weight};
+}
+
+static struct scored_resources read_resources(struct config_reader *r, const struct val *list,
+                                              int64_t weight_max)
+{
+    struct scored_resources resources = {0};
     VAL_EACH (resource, list) {
         int64_t weight = scheduler_config_number(r, resource, "weight", 1, 0, weight_max);
-        val_add(weights, val_str(resource, "name"), val_new_int(r->arena, MAX(weight, 1)));
+        if (resources.n == SCORED_RESOURCES_MAX) {
+            scheduler_config_fail(r, "a score can use at most %u resources", SCORED_RESOURCES_MAX);
+            break;
+        }
+        add_resource(&resources, val_str(resource, "name"), MAX(weight, 1));
     }
-    if (weights->len > SCORED_RESOURCES_MAX) {
-        scheduler_config_fail(r, "a score can use at most %u resources", SCORED_RESOURCES_MAX);
-    } else if (weights->len == 0) {
-        val_set_int(r->arena, weights, "cpu", 1);
-        val_set_int(r->arena, weights, "memory", 1);
+    if (resources.n == 0) {
+        add_resource(&resources, "cpu", 1);
+        add_resource(&resources, "memory", 1);
     }
-    return weights;
+    return resources;
 }
 
 static void read_fit(struct config_reader *r, const struct val *args, struct profile *profile)

@@ -129,13 +129,14 @@ static struct sched_node *search(struct cycle *c)
     uint32_t n_nodes = sched->layout.n;
     size_t wanted = score_sample_size(n_nodes, c->profile->nodes_percent);
     struct sample sample = {.slots = xarena_alloc(c->arena, wanted * sizeof(*sample.slots))};
-    VAL_EACH (name, c->plan->named_nodes) {
-        const struct sched_node *node = dict_get(&sched->nodes, val_slice(name, ""));
+    const struct dict *named = c->plan->named_nodes;
+    for (size_t i = 0; named != NULL && i < named->n; i++) {
+        const struct sched_node *node = dict_get(&sched->nodes, named->entries[i].key);
         if (sample.n < wanted && exists_and_fits(c, node)) {
             sample.slots[sample.n++] = node->slot;
         }
     }
-    for (size_t i = 0; c->plan->named_nodes == NULL && i < n_nodes && sample.n < wanted; i++) {
+    for (size_t i = 0; named == NULL && i < n_nodes && sample.n < wanted; i++) {
         uint32_t slot = sched->next_slot < n_nodes ? (uint32_t)sched->next_slot : 0;
         sched->next_slot = slot + 1;
         if (cycle_filter(c, slot) == FITS) {
@@ -170,13 +171,13 @@ static const char *explain(struct cycle *c, const char *obstacle)
 {
     const struct layout *layout = &c->sched->layout;
     enum verdict *verdicts = xarena_calloc(c->arena, layout->n, sizeof(*verdicts));
-    struct dict named = dict_of_elements(c->arena, c->plan->named_nodes, "");
+    const struct dict *named = c->plan->named_nodes;
     struct dict reasons = {.arena = c->arena};
     c->reasons = &reasons;
     for (uint32_t slot = 0; slot < layout->n; slot++) {
         if (obstacle != NULL) {
             verdicts[slot] = UNSUITED;
-        } else if (named.n > 0 && dict_get(&named, slice_str(layout->nodes[slot]->name)) == NULL) {
+        } else if (named != NULL && dict_get(named, slice_str(layout->nodes[slot]->name)) == NULL) {
             verdicts[slot] =
                 cycle_refuse(c, UNSUITED, "node(s) didn't satisfy plugin(s) [NodeAffinity]");
             c->pod->refused_by |= PLUGIN(NODE_AFFINITY);
@@ -196,8 +197,8 @@ static const char *prepare(struct cycle *c)
     bool has_affinity = affinity_can_refuse(plan->affinity) || c->sched->n_nominated > 0;
     c->filters = REMEMBERED_FILTERS | (plan->hard_spread != NULL ? PLUGIN(SPREAD) : 0) |
                  (has_affinity ? PLUGIN(POD_AFFINITY) : 0) |
-                 (val_count(plan->pod, "features") > 0 ? PLUGIN(FEATURES) : 0);
-    bool contradicts = plan->named_nodes != NULL && plan->named_nodes->len == 0;
+                 (plan->needs.features != 0 ? PLUGIN(FEATURES) : 0);
+    bool contradicts = plan->named_nodes != NULL && plan->named_nodes->n == 0;
     const char *obstacle = contradicts ? "pod affinity terms conflict" : volumes_prepare(c);
     if (obstacle != NULL) {
         c->pod->refused_by = contradicts ? PLUGIN(NODE_AFFINITY) : PLUGIN(VOLUME_BINDING);

@@ -26,13 +26,26 @@ struct plan_row {
     int32_t taints, preference;
 };
 
+/* What a kubelet must declare before it can run a pod. */
+enum node_feature { FEATURE_RESTART_ALL, FEATURE_HOST_NETWORK_WITH_USERS, N_FEATURES };
+
+/* What the filters and scores read from a pod's containers and volumes. */
+struct pod_needs {
+    struct objects ports; /* ContainerPorts with a hostPort */
+    const char **images;  /* with tags; ends with NULL */
+    size_t n_containers;
+    unsigned features; /* a bit for each node_feature */
+};
+
 struct plan {
     struct arena *arena;
     const struct profile *profile;
-    const struct val *pod; /* the fields that its pods have in common */
-    uint64_t hash;
-    struct plan_row *rows;         /* by slot */
-    const struct val *named_nodes; /* the only possible ones; NULL: all */
+    struct slice signature;
+    const struct val *pod;      /* a Pod with only the fields that its pods have in common */
+    const struct val *siblings; /* see spread_owner_selector */
+    struct pod_needs needs;
+    struct plan_row *rows;          /* by slot */
+    const struct dict *named_nodes; /* the set of the only possible ones; NULL: all */
     struct spread *hard_spread, *soft_spread;
     struct affinity *affinity;
 
@@ -96,17 +109,18 @@ void plans_drop(struct scheduler *sched);
 filter_fn filter_cordon, filter_taints, filter_node_affinity, filter_ports, filter_features;
 /* Whether the tolerations cover each NoSchedule and NoExecute taint. */
 bool sched_tolerates(const struct val *tolerations, const struct val *taints);
-/* New lists. The last is NULL unless the pod's affinity limits it to nodes with certain names. */
-struct val *sched_host_ports(struct arena *a, const struct val *pod);
-struct val *sched_needed_features(struct arena *a, const struct val *pod);
-struct val *sched_image_names(struct arena *a, const struct val *pod);
-struct val *sched_named_nodes(struct arena *a, const struct val *pod);
+/* The ports are borrowed from the pod. */
+struct pod_needs sched_needs(struct arena *a, const struct val *pod);
+/* NULL unless the pod's affinity limits it to certain names, which are borrowed from the pod. */
+struct dict *sched_named_nodes(struct arena *a, const struct val *pod);
 /* Set `taints`, `preference` and `images`. */
 void sched_rate_node(struct cycle *c, const struct sched_node *node, struct plan_row *row);
 
 /* --- fit.c --- */
 
 struct demand fit_demand(struct arena *a, const struct val *pod);
+void demand_deinit(struct demand *demand);
+bool demand_equal(const struct demand *x, const struct demand *y);
 void fit_read_capacity(struct sched_node *node);
 filter_fn filter_fit;
 /* Set `fit` and `balance`. */

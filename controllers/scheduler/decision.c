@@ -12,8 +12,7 @@ struct decision *sched_decision(struct sched_pod *pod)
     if (pod->decision == NULL) {
         struct arena *a = xarena_create(DECISION_BYTES);
         pod->decision = xarena_alloc(a, sizeof(*pod->decision));
-        *pod->decision =
-            (struct decision){.arena = a, .volumes = val_new_map(a), .victims = val_new_list(a)};
+        *pod->decision = (struct decision){.arena = a, .volumes.arena = a, .victims.arena = a};
     }
     return pod->decision;
 }
@@ -164,12 +163,12 @@ static void report(struct sync *s, struct sched_pod *pod)
     struct val *patch = condition_patch(s, pod->object, "PodScheduled", "False", decision->reason,
                                         decision->message);
     struct action *status = send_status(s, pod, patch, pod->nominated);
-    if (status != NULL && decision->victims->len > 0) {
+    if (status != NULL && decision->victims.n > 0) {
         status->harmless_code = 0;
     }
     send_writes(s, decision);
-    VAL_EACH (uid, decision->victims) {
-        struct sched_pod *victim = dict_get(&sched->pods, val_slice(uid, ""));
+    DICT_EACH (uid, &decision->victims) {
+        struct sched_pod *victim = dict_get(&sched->pods, uid->key);
         if (victim != NULL && victim->node != NULL && victim->node == pod->nominated &&
             !victim->deleting) {
             evict(s, pod, victim);

@@ -1,4 +1,7 @@
 /* fit.c - requests against what a node has left. */
+#include <stdlib.h>
+
+#include "base/mem.h"
 #include "controllers/scheduler/cycle.h"
 
 static const struct {
@@ -10,9 +13,9 @@ static const struct {
     [BASIC_STORAGE] = {"ephemeral-storage", "Insufficient ephemeral-storage", NULL},
 };
 
-static size_t basic_index(const char *name)
+enum basic_resource basic_resource_named(const char *name)
 {
-    size_t i = 0;
+    enum basic_resource i = BASIC_CPU;
     while (i < N_BASIC && !str_eq(name, basics[i].name)) {
         i++;
     }
@@ -66,14 +69,48 @@ struct demand fit_demand(struct arena *a, const struct val *pod)
         val_unset(plain, "spec.resources");
         read_basics(padded_requests(a, plain, NULL), demand.arriving);
     }
-    struct val *others = val_new_map(a);
+    struct other_request **end = &demand.others;
     VAL_EACH (request, requests) {
-        if (basic_index(request->key) == N_BASIC) {
-            val_add(others, request->key, val_new_int(a, quantity_value(quantity_of(request))));
+        if (basic_resource_named(request->key) == N_BASIC) {
+            *end = xcalloc(1, sizeof(**end) + request->key_len + 1);
+            (*end)->amount = quantity_value(quantity_of(request));
+            memcpy((*end)->name, request->key, request->key_len);
+            end = &(*end)->next;
         }
     }
-    demand.others = others->len > 0 ? val_freeze(others) : NULL;
     return demand;
+}
+
+void demand_deinit(struct demand *demand)
+{
+    while (demand->others != NULL) {
+        struct other_request *first = demand->others;
+        demand->others = first->next;
+        free(first);
+    }
+}
+
+bool demand_equal(const struct demand *x, const struct demand *y)
+{
+    const struct other_request *left = x->others;
+    const struct other_request *right = y->others;
+    while (left != NULL && right != NULL && left->amount == right->amount &&
+           str_eq(left->name, right->name)) {
+        left = left->next;
+        right = right->next;
+    }
+    return left == right && memcmp(x->exact, y->exact, sizeof(x->exact)) == 0 &&
+           memcmp(x->padded, y->padded, sizeof(x->padded)) == 0;
+}
+
+static int64_t other_amount(const struct demand *demand, const char *name)
+{
+    for (const struct other_request *r = demand->others; r != NULL; r = r->next) {
+        if (str_eq(r->name, name)) {
+            return r->amount;
+        }
+    }
+    return 0;
 }
 
 static int64_t capacity_of(const struct sched_node *node, const char *name)
@@ -98,15 +135,15 @@ static struct usage basic_usage(const struct demand *demand, const struct sched_
 }
 
 /* Few pods ask for other resources, so the node keeps no sums of them. */
-static struct usage other_usage(const struct val *request, const struct sched_node *node)
+static struct usage other_usage(const char *name, int64_t wanted, const struct sched_node *node)
 {
-    if (request == NULL || request->integer == 0) {
+    if (wanted == 0) {
         return (struct usage){0};
     }
-    struct usage usage = {.wanted = request->integer, .capacity = capacity_of(node, request->key)};
+    struct usage usage = {.wanted = wanted, .capacity = capacity_of(node, name)};
     DICT_EACH (entry, &node->pods) {
         const struct sched_pod *other = entry->value;
-        usage.used += val_int(val_get(other->demand.others, request->key), "");
+        usage.used += other_amount(&other->demand, name);
     }
     return usage;
 }
@@ -138,34 +175,34 @@ enum verdict filter_fit(struct cycle *c, const struct sched_node *node)
             worst = cycle_refuse(c, MAX(worst, verdict), basics[i].shortage);
         }
     }
-    VAL_EACH (request, c->pod->demand.others) {
-        enum verdict verdict = judge(other_usage(request, node));
-        if (verdict != FITS && !is_ignored(c->profile, request->key)) {
+    for (const struct other_request *r = c->pod->demand.others; r != NULL; r = r->next) {
+        enum verdict verdict = judge(other_usage(r->name, r->amount, node));
+        if (verdict != FITS && !is_ignored(c->profile, r->name)) {
             worst = cycle_refuse(c, MAX(worst, verdict),
-                                 str_printf(c->arena, "Insufficient %s", request->key));
+                                 str_printf(c->arena, "Insufficient %s", r->name));
         }
     }
     return worst;
 }
 
 static size_t list_usages(const struct demand *demand, const struct sched_node *node,
-                          const struct val *resources, bool padded, struct usage *usages)
+                          const struct scored_resources *resources, bool padded,
+                          struct usage *usages)
 {
-    size_t n = 0;
-    VAL_EACH (resource, resources) {
-        size_t i = basic_index(resource->key);
-        usages[n] = i < N_BASIC ? basic_usage(demand, node, i, padded)
-                                : other_usage(val_get(demand->others, resource->key), node);
-        usages[n++].weight = resource->integer;
+    for (size_t i = 0; i < resources->n; i++) {
+        const struct scored_resource *r = &resources->items[i];
+        usages[i] = r->basic < N_BASIC ? basic_usage(demand, node, r->basic, padded)
+                                       : other_usage(r->name, other_amount(demand, r->name), node);
+        usages[i].weight = r->weight;
     }
-    return n;
+    return resources->n;
 }
 
 void fit_score(struct cycle *c, const struct sched_node *node, struct plan_row *row)
 {
     struct usage usages[SCORED_RESOURCES_MAX];
-    size_t n = list_usages(&c->pod->demand, node, c->profile->fit_resources, true, usages);
+    size_t n = list_usages(&c->pod->demand, node, &c->profile->fit_resources, true, usages);
     row->fit = (uint8_t)score_fit(c->profile->strategy, usages, n);
-    n = list_usages(&c->pod->demand, node, c->profile->balance_resources, false, usages);
+    n = list_usages(&c->pod->demand, node, &c->profile->balance_resources, false, usages);
     row->balance = (uint8_t)score_balance(usages, n);
 }

@@ -6,6 +6,11 @@
 #define ANY_ADDRESS "0.0.0.0"
 #define IMAGE_BYTES_CAP 0x1p40 /* keeps sums of reported sizes from overflowing */
 
+static const char *const feature_names[N_FEATURES] = {
+    [FEATURE_RESTART_ALL] = "RestartAllContainersOnContainerExits",
+    [FEATURE_HOST_NETWORK_WITH_USERS] = "UserNamespacesHostNetworkSupport",
+};
+
 static const struct val *tolerations_of(const struct cycle *c)
 {
     return val_at(c->plan->pod, "spec.tolerations");
@@ -54,12 +59,15 @@ enum verdict filter_node_affinity(struct cycle *c, const struct sched_node *node
 }
 
 /* Validation allows only metadata.name in matchFields, with one value. */
-struct val *sched_named_nodes(struct arena *a, const struct val *pod)
+struct dict *sched_named_nodes(struct arena *a, const struct val *pod)
 {
     const struct val *terms =
         val_at(pod, "spec.affinity.nodeAffinity." REQUIRED_TERMS ".nodeSelectorTerms");
-    struct val *names = val_first(terms) != NULL ? val_new_list(a) : NULL;
-    struct dict seen = {.arena = a};
+    if (val_first(terms) == NULL) {
+        return NULL;
+    }
+    struct dict *names = xarena_alloc(a, sizeof(*names));
+    *names = (struct dict){.arena = a};
     VAL_EACH (term, terms) {
         const struct val *name = NULL;
         bool possible = true;
@@ -73,30 +81,34 @@ struct val *sched_named_nodes(struct arena *a, const struct val *pod)
         if (name == NULL) {
             return NULL;
         }
-        if (possible && dict_add(&seen, val_slice(name, ""))) {
-            val_push(names, val_clone(a, name));
+        if (possible) {
+            dict_add(names, val_slice(name, ""));
         }
     }
     return names;
 }
 
-static void add_host_ports(struct arena *a, struct val *ports, const struct val *container)
+static void add_host_ports(struct objects *ports, const struct val *container)
 {
     VAL_EACH (port, val_get(container, "ports")) {
         if (val_int(port, "hostPort") > 0) {
-            val_push(ports, val_clone(a, port));
+            ports->items[ports->n++] = port;
         }
     }
 }
 
-struct val *sched_host_ports(struct arena *a, const struct val *pod)
+static struct objects host_ports(struct arena *a, const struct val *pod)
 {
-    struct val *ports = val_new_list(a);
+    size_t n_ports = 0;
+    POD_EACH_CONTAINER (container, pod) {
+        n_ports += val_count(container, "ports");
+    }
+    struct objects ports = {.items = xarena_calloc(a, n_ports + 1, sizeof(*ports.items))};
     VAL_EACH (container, val_at(pod, "spec.initContainers")) {
-        add_host_ports(a, ports, pod_is_sidecar(container) ? container : NULL);
+        add_host_ports(&ports, pod_is_sidecar(container) ? container : NULL);
     }
     VAL_EACH (container, val_at(pod, "spec.containers")) {
-        add_host_ports(a, ports, container);
+        add_host_ports(&ports, container);
     }
     return ports;
 }
@@ -115,18 +127,20 @@ static const char *address_of(const struct val *port)
 enum verdict filter_ports(struct cycle *c, const struct sched_node *node)
 {
     struct arena *a = c->arena;
-    const struct val *wanted = val_get(c->plan->pod, "ports");
-    if (wanted->len == 0) {
+    struct objects wanted = c->plan->needs.ports;
+    if (wanted.n == 0) {
         return FITS;
     }
     struct dict taken = {.arena = a}; /* each port with its address, and again without one */
     DICT_EACH (entry, &node->pods) {
-        VAL_EACH (port, sched_host_ports(a, ((const struct sched_pod *)entry->value)->object)) {
-            dict_add(&taken, port_key(a, port, address_of(port)));
-            dict_add(&taken, port_key(a, port, ""));
+        struct objects ports = host_ports(a, ((const struct sched_pod *)entry->value)->object);
+        for (size_t i = 0; i < ports.n; i++) {
+            dict_add(&taken, port_key(a, ports.items[i], address_of(ports.items[i])));
+            dict_add(&taken, port_key(a, ports.items[i], ""));
         }
     }
-    VAL_EACH (port, taken.n > 0 ? wanted : NULL) {
+    for (size_t i = 0; i < wanted.n && taken.n > 0; i++) {
+        const struct val *port = wanted.items[i];
         const char *address = str_eq(address_of(port), ANY_ADDRESS) ? "" : address_of(port);
         if (dict_get(&taken, port_key(a, port, address)) != NULL ||
             dict_get(&taken, port_key(a, port, ANY_ADDRESS)) != NULL) {
@@ -137,50 +151,58 @@ enum verdict filter_ports(struct cycle *c, const struct sched_node *node)
     return FITS;
 }
 
-struct val *sched_needed_features(struct arena *a, const struct val *pod)
+static unsigned needed_features(const struct val *pod)
 {
-    struct val *features = val_new_list(a);
+    unsigned features = 0;
     POD_EACH_CONTAINER (container, pod) {
-        if (features->len == 0 && val_find(val_get(container, "restartPolicyRules"), "action",
-                                           "RestartAllContainers") != NULL) {
-            val_push(features, val_new_str(a, "RestartAllContainersOnContainerExits"));
+        if (val_find(val_get(container, "restartPolicyRules"), "action", "RestartAllContainers") !=
+            NULL) {
+            features |= 1u << FEATURE_RESTART_ALL;
         }
     }
     if (val_bool(pod, "spec.hostNetwork") && !val_bool_or(pod, "spec.hostUsers", true)) {
-        val_push(features, val_new_str(a, "UserNamespacesHostNetworkSupport"));
+        features |= 1u << FEATURE_HOST_NETWORK_WITH_USERS;
     }
     return features;
 }
 
 enum verdict filter_features(struct cycle *c, const struct sched_node *node)
 {
-    VAL_EACH (feature, val_get(c->plan->pod, "features")) {
-        if (!val_contains(val_at(node->object, "status.declaredFeatures"), feature->string)) {
+    for (size_t i = 0; i < N_FEATURES; i++) {
+        if ((c->plan->needs.features & 1u << i) != 0 &&
+            !val_contains(val_at(node->object, "status.declaredFeatures"), feature_names[i])) {
             return cycle_refuse(c, UNSUITED, "node(s) didn't match Pod's required features");
         }
     }
     return FITS;
 }
 
-static struct val *tagged_image(struct arena *a, const char *name)
+static const char *tagged_image(struct arena *a, const char *name)
 {
     const char *slash = strrchr(name, '/');
     bool has_tag = strchr(slash != NULL ? slash : name, ':') != NULL;
-    return val_new_str(a, has_tag ? name : str_printf(a, "%s:latest", name));
+    return has_tag ? str_copy(a, name) : str_printf(a, "%s:latest", name);
 }
 
-struct val *sched_image_names(struct arena *a, const struct val *pod)
+struct pod_needs sched_needs(struct arena *a, const struct val *pod)
 {
-    struct val *names = val_new_list(a);
+    struct pod_needs needs = {
+        .ports = host_ports(a, pod),
+        .n_containers = val_count(pod, "spec.containers") + val_count(pod, "spec.initContainers"),
+        .features = needed_features(pod),
+    };
+    size_t n_images_max = needs.n_containers + val_count(pod, "spec.ephemeralContainers") +
+                          val_count(pod, "spec.volumes");
+    const char **next = needs.images = xarena_calloc(a, n_images_max + 1, sizeof(*needs.images));
     POD_EACH_CONTAINER (container, pod) {
-        val_push(names, tagged_image(a, val_str(container, "image")));
+        *next++ = tagged_image(a, val_str(container, "image"));
     }
     VAL_EACH (volume, val_at(pod, "spec.volumes")) {
         if (val_has(volume, "image")) {
-            val_push(names, tagged_image(a, val_str(volume, "image.reference")));
+            *next++ = tagged_image(a, val_str(volume, "image.reference"));
         }
     }
-    return names;
+    return needs;
 }
 
 /* An image that few nodes have counts little, or all its pods would pile up on those nodes. */
@@ -220,8 +242,8 @@ void sched_rate_node(struct cycle *c, const struct sched_node *node, struct plan
     row->preference = preference_for(val_at(pod, "spec.affinity.nodeAffinity"), node) +
                       preference_for(c->profile->added_affinity, node);
     int64_t bytes = 0;
-    VAL_EACH (name, val_get(pod, "images")) {
-        bytes += image_bytes(c, node, name->string);
+    for (const char **name = c->plan->needs.images; *name != NULL; name++) {
+        bytes += image_bytes(c, node, *name);
     }
-    row->images = bytes > 0 ? (uint8_t)score_images(bytes, (size_t)val_int(pod, "containers")) : 0;
+    row->images = bytes > 0 ? (uint8_t)score_images(bytes, c->plan->needs.n_containers) : 0;
 }

@@ -1,6 +1,7 @@
 /* plan.c - find the plan that a pod shares with the other pods of its template. */
 #include <stdlib.h>
 
+#include "api/kube/object/json.h"
 #include "controllers/scheduler/cycle.h"
 
 #define PLAN_BYTES 8192u
@@ -9,34 +10,63 @@ static const char *const spec_fields[] = {
     "schedulerName", "priority",    "preemptionPolicy",          "nodeSelector",
     "affinity",      "tolerations", "topologySpreadConstraints", NULL};
 
-/* All that a plan may depend on, shaped like a pod. Volumes and devices are left to the cycle. */
-static struct val *signature_of(struct cycle *c)
+static void sign_text(struct bytes *signature, const char *text)
 {
-    struct arena *a = c->arena;
+    bytes_add(signature, text, strlen(text) + 1);
+}
+
+static void sign_tree(struct bytes *signature, const struct val *tree)
+{
+    if (tree != NULL) {
+        kube_json_write(signature, tree);
+    }
+    sign_text(signature, "");
+}
+
+/* All that a plan may depend on. Volumes and devices are left to the cycle. */
+static struct slice signature_of(struct cycle *c, const struct val *siblings)
+{
     const struct sched_pod *pod = c->pod;
-    struct val *signature = val_new_map(a);
-    struct val *spec = val_add(signature, "spec", val_new_map(a));
+    struct pod_needs needs = sched_needs(c->arena, pod->object);
+    struct bytes signature = {0};
+    const size_t numbers[] = {needs.ports.n, needs.n_containers, needs.features};
+    bytes_add(&signature, numbers, sizeof(numbers));
+    bytes_add(&signature, pod->demand.exact, sizeof(pod->demand.exact));
+    bytes_add(&signature, pod->demand.arriving, sizeof(pod->demand.arriving));
+    for (const struct other_request *r = pod->demand.others; r != NULL; r = r->next) {
+        sign_text(&signature, r->name);
+        bytes_add(&signature, &r->amount, sizeof(r->amount));
+    }
+    sign_text(&signature, "");
+    sign_text(&signature, pod->namespace);
+    sign_tree(&signature, pod->labels);
+    sign_tree(&signature, siblings);
+    const struct val *spec = val_get(pod->object, "spec");
+    for (const char *const *field = spec_fields; *field != NULL; field++) {
+        sign_tree(&signature, val_get(spec, *field));
+    }
+    for (size_t i = 0; i < needs.ports.n; i++) {
+        sign_tree(&signature, needs.ports.items[i]);
+    }
+    for (const char **image = needs.images; *image != NULL; image++) {
+        sign_text(&signature, *image);
+    }
+    size_t len = signature.len;
+    return slice_of(str_take_bytes(c->arena, &signature), len);
+}
+
+static struct val *common_fields(struct arena *a, const struct sched_pod *pod)
+{
+    struct val *common = val_new_map(a);
+    struct val *spec = val_add(common, "spec", val_new_map(a));
     VAL_EACH (field, val_get(pod->object, "spec")) {
         if (str_in(field->key, spec_fields)) {
-            val_add(spec, field->key, val_clone(a, field));
+            val_push(spec, val_copy(a, field));
         }
     }
-    val_set_str(a, signature, "metadata.namespace", pod->namespace);
-    val_set(a, signature, "metadata.labels", val_clone(a, pod->labels));
-    val_add(signature, "ports", sched_host_ports(a, pod->object));
-    val_add(signature, "images", sched_image_names(a, pod->object));
-    val_add(signature, "features", sched_needed_features(a, pod->object));
-    val_set_int(a, signature, "containers",
-                (int64_t)(val_count(pod->object, "spec.containers") +
-                          val_count(pod->object, "spec.initContainers")));
-    val_put(a, signature, "siblings", spread_owner_selector(c));
-    val_put(a, signature, "otherDemand", val_clone(a, pod->demand.others));
-    struct val *demand = val_add(signature, "demand", val_new_list(a));
-    for (size_t i = 0; i < N_BASIC; i++) {
-        val_push(demand, val_new_int(a, pod->demand.exact[i]));
-        val_push(demand, val_new_int(a, pod->demand.arriving[i]));
-    }
-    return signature;
+    val_set_str(a, common, "metadata.namespace", pod->namespace);
+    val_set(a, common, "metadata.labels", val_copy(a, pod->labels));
+    return common;
 }
 
 void plan_count(struct sync *s, struct plan *plan, const struct sched_node *node,
@@ -51,22 +81,27 @@ void plan_count(struct sync *s, struct plan *plan, const struct sched_node *node
     }
 }
 
-static struct plan *create(struct cycle *c, const struct val *signature, uint64_t hash)
+static struct plan *create(struct cycle *c, struct slice signature, const struct val *siblings)
 {
     struct arena *a = xarena_create(PLAN_BYTES);
     struct plan *plan = xarena_alloc(a, sizeof(*plan));
     *plan = (struct plan){
         .arena = a,
         .profile = c->profile,
-        .pod = val_copy(a, signature),
-        .hash = hash,
+        .signature = slice_of(str_of_slice(a, signature), signature.len),
+        .pod = common_fields(a, c->pod),
+        .siblings = val_copy(a, siblings),
+        .needs = sched_needs(a, c->pod->object),
         .rows = xarena_calloc(a, c->sched->layout.n, sizeof(*plan->rows)),
     };
+    for (size_t i = 0; i < plan->needs.ports.n; i++) {
+        plan->needs.ports.items[i] = val_copy(a, plan->needs.ports.items[i]);
+    }
     if ((c->profile->filters & PLUGIN(NODE_AFFINITY)) != 0) {
         plan->named_nodes = sched_named_nodes(a, plan->pod);
     }
     plan->hard_spread = spread_create(c, plan, "DoNotSchedule");
-    if (val_count(plan->named_nodes, "") != 1) {
+    if (plan->named_nodes == NULL || plan->named_nodes->n != 1) {
         plan->soft_spread = spread_create(c, plan, "ScheduleAnyway");
     }
     plan->affinity = affinity_create(c->sync, plan);
@@ -91,11 +126,10 @@ static void drop_last(struct scheduler *sched)
 struct plan *plan_for(struct cycle *c)
 {
     struct scheduler *sched = c->sched;
-    const struct val *signature = signature_of(c);
-    uint64_t hash = val_hash(signature);
+    const struct val *siblings = spread_owner_selector(c);
+    struct slice signature = signature_of(c, siblings);
     size_t i = 0;
-    while (i < sched->n_plans &&
-           (sched->plans[i]->hash != hash || !val_equal(sched->plans[i]->pod, signature))) {
+    while (i < sched->n_plans && !slice_eq(sched->plans[i]->signature, signature)) {
         i++;
     }
     if (i == PLANS_MAX) {
@@ -103,7 +137,7 @@ struct plan *plan_for(struct cycle *c)
         i--;
     }
     if (i == sched->n_plans) {
-        sched->plans[i] = create(c, signature, hash);
+        sched->plans[i] = create(c, signature, siblings);
         sched->n_plans++;
     }
     struct plan *plan = sched->plans[i];

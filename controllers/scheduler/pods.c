@@ -62,7 +62,7 @@ void sched_nominate(struct sync *s, struct sched_pod *pod, struct sched_node *no
 void sched_pod_free(struct scheduler *sched, struct sched_pod *pod)
 {
     sched_decision_drop(sched, pod);
-    free(pod->demand.others);
+    demand_deinit(&pod->demand);
     free(pod);
 }
 
@@ -88,25 +88,19 @@ static void point_at(struct sched_pod *pod, const struct val *object)
     pod->priority = val_int(object, "spec.priority");
 }
 
-static bool same_demand(const struct demand *x, const struct demand *y)
-{
-    return memcmp(x->exact, y->exact, sizeof(x->exact)) == 0 &&
-           memcmp(x->padded, y->padded, sizeof(x->padded)) == 0 && val_equal(x->others, y->others);
-}
-
 static void refresh(struct sync *s, struct sched_pod *pod, const struct val *object)
 {
     /* A pod in its first generation has never been resized. */
     bool is_known = pod->object != NULL && val_int(object, "metadata.generation") == 1;
     struct demand demand = is_known ? pod->demand : fit_demand(s->arena, object);
-    bool resized = !same_demand(&demand, &pod->demand);
+    bool resized = !is_known && !demand_equal(&demand, &pod->demand);
     bool differs = resized || pod->deleting != meta_is_deleting(object) ||
                    !val_equal(pod->labels, meta_labels(object));
     if (differs) {
         count(s, pod, -1);
     }
     if (!is_known) {
-        free(pod->demand.others);
+        demand_deinit(&pod->demand);
         pod->demand = demand;
     }
     point_at(pod, object);

@@ -200,7 +200,8 @@ const char *cycle_preempt(struct cycle *c, const enum verdict *verdicts)
     struct decision *decision = sched_decision(c->pod);
     for (size_t i = 0; i < best.n; i++) {
         if (!best.victims[i].spared) {
-            val_push(decision->victims, val_new_str(decision->arena, best.victims[i].pod->uid));
+            dict_add(&decision->victims,
+                     slice_str(str_copy(decision->arena, best.victims[i].pod->uid)));
         }
     }
     /* Lesser pods lose their promise of this node. That wakes them, and they report it. */

@@ -82,8 +82,7 @@ static struct constraint read_constraint(struct cycle *c, struct plan *plan,
         val_put(a, labels, val_str(key, ""),
                 val_copy(a, val_get(c->pod->labels, val_str(key, ""))));
     }
-    const struct val *selector =
-        is_default ? val_get(plan->pod, "siblings") : val_at(source, "labelSelector");
+    const struct val *selector = is_default ? plan->siblings : val_at(source, "labelSelector");
     struct constraint k = {
         .selector = is_default && selector == NULL ? val_new_map(a) : selector,
         .labels = labels,

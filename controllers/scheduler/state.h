@@ -34,13 +34,18 @@
     (PLUGIN(FIT) | PLUGIN(PORTS) | PLUGIN(VOLUME_CONFLICTS) | PLUGIN(VOLUME_LIMITS) |              \
      PLUGIN(SPREAD) | PLUGIN(POD_AFFINITY))
 
-enum basic_resource { BASIC_CPU, BASIC_MEMORY, BASIC_STORAGE, N_BASIC };
+/* A request for a resource that is not basic, such as a GPU. */
+struct other_request {
+    struct other_request *next; /* owned */
+    int64_t amount;
+    char name[];
+};
 
 struct demand {
     int64_t exact[N_BASIC];    /* CPU in thousandths */
     int64_t padded[N_BASIC];   /* for scores: a container without a request counts a little */
     int64_t arriving[N_BASIC]; /* the same without spec.resources, as upstream scores a new pod */
-    struct val *others; /* owned, frozen: integers by resource name; NULL when there are none */
+    struct other_request *others; /* owned */
 };
 
 struct sched_node {
@@ -65,8 +70,8 @@ struct sched_write {
 struct decision {
     struct arena *arena;
     struct sched_write *writes;
-    struct val *volumes;          /* names of the chosen volumes by claim */
-    struct val *victims;          /* UIDs */
+    struct dict volumes;          /* by claim name: the chosen volume's name, or "" for a new one */
+    struct dict victims;          /* a set of UIDs */
     const char *reason, *message; /* of a refusal */
 };
 

@@ -266,8 +266,8 @@ enum verdict filter_volume_binding(struct cycle *c, const struct sched_node *nod
 static void reserve_claim(struct cycle *c, const struct pod_claim *k, const struct sched_node *node)
 {
     struct arena *a = sched_decision(c->pod)->arena;
-    val_put(a, c->pod->decision->volumes, meta_name(k->claim),
-            val_new_str(a, meta_name(k->choice)));
+    dict_put(&c->pod->decision->volumes, slice_str(str_copy(a, meta_name(k->claim))),
+             str_copy(a, meta_name(k->choice)));
     if (val_has(k->choice, "spec.claimRef.uid") ||
         meta_annotation(k->claim, SELECTED_NODE) != NULL) {
         return;
@@ -303,19 +303,18 @@ void volumes_reserve(struct cycle *c, const struct sched_node *node)
     }
 }
 
-/* `choice` has the claim's name as its key, and the volume's name or "" as its value. */
-static bool claim_is_ready(struct sync *s, const struct sched_pod *pod, const struct val *choice,
-                           const char **error)
+static bool claim_is_ready(struct sync *s, const struct sched_pod *pod, const char *claim_name,
+                           const char *chosen_volume, const char **error)
 {
     const struct val *claim =
         sched_assumed(s->state, cached_get(s->cache, KUBE_RESOURCE(persistentvolumeclaims),
-                                           pod->namespace, choice->key));
-    const char *name = is_bound(claim) ? val_str(claim, "spec.volumeName") : choice->string;
+                                           pod->namespace, claim_name));
+    const char *name = is_bound(claim) ? val_str(claim, "spec.volumeName") : chosen_volume;
     const struct val *volume =
         sched_assumed(s->state, cached_get(s->cache, KUBE_RESOURCE(persistentvolumes), "", name));
     const char *selected = meta_annotation(claim, SELECTED_NODE);
     if (claim == NULL) {
-        *error = str_printf(s->arena, "persistentvolumeclaim \"%s\" not found", choice->key);
+        *error = str_printf(s->arena, "persistentvolumeclaim \"%s\" not found", claim_name);
     } else if (!is_reachable(volume, pod->node)) {
         *error = str_printf(s->arena, "pv \"%s\" node affinity doesn't match node \"%s\"", name,
                             pod->node->name);
@@ -324,7 +323,7 @@ static bool claim_is_ready(struct sync *s, const struct sched_pod *pod, const st
     } else if (name[0] != '\0' && !is_marked_for(volume, claim)) {
         *error = str_printf(s->arena, "ClaimRef got reset for pv \"%s\"", name);
     } else if (name[0] == '\0' && (selected == NULL || !str_eq(selected, pod->node->name))) {
-        *error = str_printf(s->arena, "provisioning failed for PVC \"%s\"", choice->key);
+        *error = str_printf(s->arena, "provisioning failed for PVC \"%s\"", claim_name);
     }
     return false;
 }
@@ -336,8 +335,9 @@ bool volumes_are_ready(struct sync *s, const struct sched_pod *pod, const char *
         return false;
     }
     bool ready = true;
-    VAL_EACH (choice, pod->decision->volumes) {
-        ready = claim_is_ready(s, pod, choice, error) && ready;
+    DICT_EACH (choice, &pod->decision->volumes) {
+        ready =
+            claim_is_ready(s, pod, (const char *)choice->key.data, choice->value, error) && ready;
     }
     return ready;
 }
