@@ -192,12 +192,17 @@ const char **str_split(struct arena *a, const char *s, char separator)
 
 char *str_join(struct arena *a, const char *const *list, const char *separator)
 {
-    struct bytes out = {0};
+    size_t len = 0;
     for (size_t i = 0; list != NULL && list[i] != NULL; i++) {
-        bytes_add_str(&out, i > 0 ? separator : "");
-        bytes_add_str(&out, list[i]);
+        len += (i > 0 ? strlen(separator) : 0) + strlen(list[i]);
     }
-    return str_take_bytes(a, &out);
+    char *joined = xarena_alloc(a, len + 1);
+    char *end = joined;
+    *end = '\0';
+    for (size_t i = 0; list != NULL && list[i] != NULL; i++) {
+        end = stpcpy(stpcpy(end, i > 0 ? separator : ""), list[i]);
+    }
+    return joined;
 }
 
 char *str_base64(struct arena *a, struct slice data, enum base64_alphabet alphabet)

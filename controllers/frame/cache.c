@@ -1,21 +1,23 @@
 /* cache.c - objects by "namespace/name", and buckets of them for each index.
  *
- * The key of a bucket is the letter of its index, a slash and the indexed value.
+ * The key of a bucket is the letter of its index and the indexed values, joined by slashes.
  */
 #include "controllers/frame/cache_table.h"
 
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "controllers/frame/cache_layouts.h"
 #include "controllers/frame/meta.h"
 
 #define BY_NAMESPACE "n"
 #define BY_OWNER "o"
 #define BY_NODE "h"
+#define BY_LABEL "l"
 #define WITHOUT_CONTROLLER "w"
 
 struct entry {
-    struct val *object; /* owned, frozen */
+    struct val *object; /* owned; in the cache's pool */
     uint64_t list;      /* the table's n_lists when the object was last seen */
     char key[];
 };
@@ -30,12 +32,30 @@ struct custom_table {
     struct kube_resource resource;
 };
 
-static void *find(const struct dict *dict, const char *first, const char *second)
+static size_t key_len(const char *const *parts)
+{
+    size_t len = strlen(*parts);
+    while (*++parts != NULL) {
+        len += 1 + strlen(*parts);
+    }
+    return len;
+}
+
+static void write_key(char *key, const char *const *parts)
+{
+    key = stpcpy(key, *parts);
+    while (*++parts != NULL) {
+        *key = '/';
+        key = stpcpy(key + 1, *parts);
+    }
+}
+
+static void *find(const struct dict *dict, const char *const *parts)
 {
     char small[384];
-    size_t len = strlen(first) + 1 + strlen(second);
+    size_t len = key_len(parts);
     char *key = len < sizeof(small) ? small : xalloc(len + 1);
-    stpcpy(stpcpy(stpcpy(key, first), "/"), second);
+    write_key(key, parts);
     void *found = dict_get(dict, slice_of(key, len));
     if (key != small) {
         free(key);
@@ -44,28 +64,26 @@ static void *find(const struct dict *dict, const char *first, const char *second
 }
 
 /* Insert a zeroed struct that has its key behind `head_bytes`. */
-static void *insert(struct dict *dict, size_t head_bytes, const char *first, const char *second)
+static void *insert(struct dict *dict, size_t head_bytes, const char *const *parts)
 {
-    char *item = xcalloc(1, head_bytes + strlen(first) + strlen(second) + sizeof("/"));
-    stpcpy(stpcpy(stpcpy(item + head_bytes, first), "/"), second);
+    char *item = xcalloc(1, head_bytes + key_len(parts) + 1);
+    write_key(item + head_bytes, parts);
     dict_put(dict, slice_str(item + head_bytes), item);
     return item;
 }
 
-static void join_bucket(struct cache_table *t, struct entry *e, const char *index,
-                        const char *value)
+static void join_bucket(struct cache_table *t, struct entry *e, const char *const *key)
 {
-    struct bucket *bucket = find(&t->buckets, index, value);
+    struct bucket *bucket = find(&t->buckets, key);
     if (bucket == NULL) {
-        bucket = insert(&t->buckets, offsetof(struct bucket, key), index, value);
+        bucket = insert(&t->buckets, offsetof(struct bucket, key), key);
     }
     dict_put(&bucket->entries, slice_str(e->key), e);
 }
 
-static void leave_bucket(struct cache_table *t, struct entry *e, const char *index,
-                         const char *value)
+static void leave_bucket(struct cache_table *t, struct entry *e, const char *const *key)
 {
-    struct bucket *bucket = find(&t->buckets, index, value);
+    struct bucket *bucket = find(&t->buckets, key);
     if (bucket != NULL && dict_remove(&bucket->entries, slice_str(e->key)) != NULL &&
         bucket->entries.n == 0) {
         dict_remove(&t->buckets, slice_str(bucket->key));
@@ -74,24 +92,41 @@ static void leave_bucket(struct cache_table *t, struct entry *e, const char *ind
     }
 }
 
+static const char *node_of(const struct val *object)
+{
+    return val_str(val_probe(object, "spec.nodeName"), "");
+}
+
 static void each_bucket(struct cache_table *t, struct entry *e,
-                        void (*visit)(struct cache_table *, struct entry *, const char *,
-                                      const char *))
+                        void (*visit)(struct cache_table *, struct entry *, const char *const *))
 {
     const char *namespace = meta_namespace(e->object);
     if (namespace[0] != '\0') {
-        visit(t, e, BY_NAMESPACE, namespace);
+        visit(t, e, STRINGS(BY_NAMESPACE, namespace));
         if (t->detail == CACHE_OBJECTS && meta_controller(e->object) == NULL) {
-            visit(t, e, WITHOUT_CONTROLLER, namespace);
+            visit(t, e, STRINGS(WITHOUT_CONTROLLER, namespace));
         }
     }
     VAL_EACH (owner, val_at(e->object, "metadata.ownerReferences")) {
-        visit(t, e, BY_OWNER, val_str(owner, "uid"));
+        visit(t, e, STRINGS(BY_OWNER, val_str(owner, "uid")));
     }
-    const char *node = val_str(e->object, "spec.nodeName");
+    const char *node = node_of(e->object);
     if (node[0] != '\0') {
-        visit(t, e, BY_NODE, node);
+        visit(t, e, STRINGS(BY_NODE, node));
     }
+    if (t->cache->is_cluster_wide && t->resource == KUBE_RESOURCE(pods)) {
+        VAL_EACH (label, meta_labels(e->object)) {
+            visit(t, e, STRINGS(BY_LABEL, namespace, label->key, val_str(label, "")));
+        }
+    }
+}
+
+static bool has_same_buckets(const struct val *x, const struct val *y)
+{
+    return val_equal(meta_labels(x), meta_labels(y)) &&
+           val_equal(val_at(x, "metadata.ownerReferences"),
+                     val_at(y, "metadata.ownerReferences")) &&
+           str_eq(node_of(x), node_of(y));
 }
 
 static void remove_entry(struct cache_table *t, struct entry *e)
@@ -100,20 +135,20 @@ static void remove_entry(struct cache_table *t, struct entry *e)
     dict_remove(&t->entries, slice_str(e->key));
     t->n_changes++;
     t->cache->changed(t->cache->arg, t->resource, e->object, NULL);
-    free(e->object);
+    val_pool_release(&t->cache->pool, e->object);
     free(e);
 }
 
 void cache_list_put(struct cache_table *table, const struct val *object)
 {
-    struct entry *e = find(&table->entries, meta_namespace(object), meta_name(object));
+    struct entry *e = find(&table->entries, STRINGS(meta_namespace(object), meta_name(object)));
     if (e != NULL && !str_eq(meta_uid(e->object), meta_uid(object))) {
         remove_entry(table, e); /* the deletion was missed */
         e = NULL;
     }
     if (e == NULL) {
-        e = insert(&table->entries, offsetof(struct entry, key), meta_namespace(object),
-                   meta_name(object));
+        e = insert(&table->entries, offsetof(struct entry, key),
+                   STRINGS(meta_namespace(object), meta_name(object)));
     }
     e->list = table->n_lists;
     struct val *before = e->object;
@@ -121,12 +156,19 @@ void cache_list_put(struct cache_table *table, const struct val *object)
                                     val_at(object, "metadata.resourceVersion"))) {
         return;
     }
-    each_bucket(table, e, leave_bucket);
-    e->object = val_freeze(object);
-    each_bucket(table, e, join_bucket);
+    struct kube_cache *cache = table->cache;
+    bool moves = before == NULL || !has_same_buckets(before, object);
+    if (moves) {
+        each_bucket(table, e, leave_bucket);
+    }
+    e->object = val_pool_freeze(&cache->pool, object,
+                                cache->is_cluster_wide ? cache_layout_of(table->resource) : NULL);
+    if (moves) {
+        each_bucket(table, e, join_bucket);
+    }
     table->n_changes++;
-    table->cache->changed(table->cache->arg, table->resource, before, e->object);
-    free(before);
+    cache->changed(cache->arg, table->resource, before, e->object);
+    val_pool_release(&cache->pool, before);
 }
 
 void cache_list_begin(struct cache_table *table)
@@ -158,7 +200,7 @@ void cache_observe(struct cache_table *table, const char *type, const struct val
     }
     table->revision = revision;
     if (str_eq(type, "DELETED")) {
-        struct entry *e = find(&table->entries, meta_namespace(object), meta_name(object));
+        struct entry *e = find(&table->entries, STRINGS(meta_namespace(object), meta_name(object)));
         if (e != NULL) {
             remove_entry(table, e);
         }
@@ -237,7 +279,7 @@ void kube_cache_deinit(struct kube_cache *cache)
             free(bucket->value);
         }
         DICT_EACH (entry, &table->entries) {
-            free(((struct entry *)entry->value)->object);
+            val_pool_release(&cache->pool, ((struct entry *)entry->value)->object);
             free(entry->value);
         }
         dict_deinit(&table->buckets);
@@ -252,21 +294,33 @@ const struct val *cached_get(const struct kube_cache *cache, const struct kube_r
                              const char *namespace, const char *name)
 {
     const struct entry *e = find(&cache_table_of(cache, resource)->entries,
-                                 resource->namespaced ? namespace : "", name);
+                                 STRINGS(resource->namespaced ? namespace : "", name));
     return e != NULL ? e->object : NULL;
+}
+
+static const struct dict *bucket_of(const struct cache_table *table, const char *const *key)
+{
+    static const struct dict none = {0};
+    const struct bucket *bucket = find(&table->buckets, key);
+    return bucket != NULL ? &bucket->entries : &none;
 }
 
 static const struct dict *indexed(const struct kube_cache *cache,
                                   const struct kube_resource *resource, const char *index,
                                   const char *value)
 {
-    static const struct dict none = {0};
     const struct cache_table *table = cache_table_of(cache, resource);
-    if (value[0] == '\0' && str_eq(index, BY_NAMESPACE)) {
-        return &table->entries;
-    }
-    const struct bucket *bucket = find(&table->buckets, index, value);
-    return bucket != NULL ? &bucket->entries : &none;
+    return value[0] == '\0' && str_eq(index, BY_NAMESPACE)
+               ? &table->entries
+               : bucket_of(table, STRINGS(index, value));
+}
+
+static const struct dict *pods_labeled(const struct kube_cache *cache, const char *namespace,
+                                       const char *key, const char *value)
+{
+    ASSERT(cache->is_cluster_wide);
+    return bucket_of(cache_table_of(cache, KUBE_RESOURCE(pods)),
+                     STRINGS(BY_LABEL, namespace, key, value));
 }
 
 static struct objects objects_in(struct arena *a, const struct dict *entries)
@@ -300,6 +354,24 @@ struct objects cached_orphans(const struct kube_cache *cache, struct arena *a,
                               const struct kube_resource *resource, const char *namespace)
 {
     return objects_in(a, indexed(cache, resource, WITHOUT_CONTROLLER, namespace));
+}
+
+size_t cached_count_orphans(const struct kube_cache *cache, const struct kube_resource *resource,
+                            const char *namespace)
+{
+    return indexed(cache, resource, WITHOUT_CONTROLLER, namespace)->n;
+}
+
+struct objects cached_pods_labeled(const struct kube_cache *cache, struct arena *a,
+                                   const char *namespace, const char *key, const char *value)
+{
+    return objects_in(a, pods_labeled(cache, namespace, key, value));
+}
+
+size_t cached_count_pods_labeled(const struct kube_cache *cache, const char *namespace,
+                                 const char *key, const char *value)
+{
+    return pods_labeled(cache, namespace, key, value)->n;
 }
 
 struct objects cached_on_node(const struct kube_cache *cache, struct arena *a,

@@ -6,7 +6,8 @@
  * Thread      the manager's.
  * Lifetime    A tree is valid until a `changed` callback has seen it as `before`.
  * Invariants  Each resource lags behind the server by itself. The order of a list depends only on
- *             the history of changes.
+ *             the history of changes. In a manager's cache, objects share parts, and the members of
+ *             a map may be in another order than the server's.
  */
 #ifndef CONTROLLERS_FRAME_CACHE_H
 #define CONTROLLERS_FRAME_CACHE_H
@@ -36,6 +37,13 @@ struct objects cached_owned_by(const struct kube_cache *cache, struct arena *a,
 /* Objects of a namespace that have no controller. */
 struct objects cached_orphans(const struct kube_cache *cache, struct arena *a,
                               const struct kube_resource *resource, const char *namespace);
+size_t cached_count_orphans(const struct kube_cache *cache, const struct kube_resource *resource,
+                            const char *namespace);
+/* The pods of a namespace that have a label. Only a manager's cache has this index. */
+struct objects cached_pods_labeled(const struct kube_cache *cache, struct arena *a,
+                                   const char *namespace, const char *key, const char *value);
+size_t cached_count_pods_labeled(const struct kube_cache *cache, const char *namespace,
+                                 const char *key, const char *value);
 /* Objects by spec.nodeName, which must not be "". */
 struct objects cached_on_node(const struct kube_cache *cache, struct arena *a,
                               const struct kube_resource *resource, const char *node);

@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_FRAME_CACHE_TABLE_H
 #define CONTROLLERS_FRAME_CACHE_TABLE_H
 
-#include "base/dict.h"
+#include "api/kube/object/val_pool.h"
 #include "controllers/frame/cache.h"
 
 /* Paths for val_keep, with those that the cache itself needs. */
@@ -43,7 +43,10 @@ struct kube_cache {
     void *arg;
     struct dict tables;       /* by "apiVersion/plural/kind/scope"; a table is never removed */
     char *discovery_failures; /* owned; NULL before the first discovery */
-    struct arena *arena;      /* private */
+    /* Set before the first object: objects share memory, and pods are indexed by label. */
+    bool is_cluster_wide;
+    struct val_pool pool;                              /* private */
+    struct arena *arena;                               /* private */
     struct cache_table *built_in[KUBE_RESOURCE_COUNT]; /* private */
 };
 

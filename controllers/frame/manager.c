@@ -60,6 +60,7 @@ struct manager *manager_create(const struct controller *const *controllers,
     STAILQ_INIT(&m->unsent);
     TAILQ_INIT(&m->settling);
     kube_cache_init(&m->cache);
+    m->cache.is_cluster_wide = true;
     m->cache.changed = on_changed;
     m->cache.arg = m;
     size_t n = 0;

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "base/mem.h"
+
 const char *meta_name(const struct val *object)
 {
     return val_str(object, "metadata.name");
@@ -57,7 +59,7 @@ bool meta_has_finalizer(const struct val *object, const char *finalizer)
 const char *meta_key(struct arena *a, const struct val *object)
 {
     const char *namespace = meta_namespace(object);
-    return str_printf(a, "%s%s%s", namespace, namespace[0] != '\0' ? "/" : "", meta_name(object));
+    return str_join(a, STRINGS(namespace, meta_name(object)), namespace[0] != '\0' ? "/" : "");
 }
 
 const struct val *meta_controller(const struct val *object)
@@ -164,30 +166,44 @@ void meta_remove_condition(struct val *object, const char *type)
     val_detach(val_at(object, "status.conditions"), meta_condition(object, type));
 }
 
-static int by_name(const void *x, const void *y)
+/* Finding a field costs more than comparing it, so a sort finds each only once. */
+struct sort_item {
+    const char *created, *name;
+    const struct val *object;
+};
+
+static int compare_items(const void *left, const void *right)
 {
-    return strcmp(meta_name(*(const struct val *const *)x),
-                  meta_name(*(const struct val *const *)y));
+    const struct sort_item *x = left;
+    const struct sort_item *y = right;
+    int order = strcmp(x->created, y->created); /* canonical times sort as text */
+    return order != 0 ? order : strcmp(x->name, y->name);
 }
 
-static int by_age(const void *x, const void *y)
+static void sort_objects(struct objects objects, bool by_age)
 {
-    /* Canonical times sort as text. */
-    int order = strcmp(val_str(*(const struct val *const *)x, "metadata.creationTimestamp"),
-                       val_str(*(const struct val *const *)y, "metadata.creationTimestamp"));
-    return order != 0 ? order : by_name(x, y);
+    if (objects.n < 2) {
+        return;
+    }
+    struct sort_item *items = xcalloc(objects.n, sizeof(*items));
+    for (size_t i = 0; i < objects.n; i++) {
+        const struct val *object = objects.items[i];
+        items[i] = (struct sort_item){by_age ? val_str(object, "metadata.creationTimestamp") : "",
+                                      meta_name(object), object};
+    }
+    qsort(items, objects.n, sizeof(*items), compare_items);
+    for (size_t i = 0; i < objects.n; i++) {
+        objects.items[i] = items[i].object;
+    }
+    free(items);
 }
 
 void objects_sort_by_name(struct objects objects)
 {
-    if (objects.n > 1) {
-        qsort(objects.items, objects.n, sizeof(*objects.items), by_name);
-    }
+    sort_objects(objects, false);
 }
 
 void objects_sort_by_age(struct objects objects)
 {
-    if (objects.n > 1) {
-        qsort(objects.items, objects.n, sizeof(*objects.items), by_age);
-    }
+    sort_objects(objects, true);
 }

@@ -1,88 +1,116 @@
-/* selection.c - match pods against the selectors that are filed under one of their labels. */
+/* selection.c - holders are filed under one of their anchors, and the cache has pods by label. */
 #include "controllers/frame/selection.h"
 
 #include "api/kube/object/selector.h"
+#include "controllers/frame/anchor.h"
 
-static bool selects(const struct val *holder, const struct val *pod)
+static bool selects(const struct selection *selection, const struct val *selector,
+                    const struct val *pod)
 {
-    const struct val *selector = val_at(holder, "spec.selector");
-    if (val_str_is(holder, "kind", "Service")) {
+    if (selection->resource == KUBE_RESOURCE(services)) {
         return val_first(selector) != NULL && selector_map_matches(selector, meta_labels(pod));
     }
     return selector_object_matches(selector, meta_labels(pod));
 }
 
-/* A selector that requires no exact label is filed under its namespace. */
-static const char *label_key(struct arena *a, const struct val *object, const struct val *label)
+/* NULL when the holder selects nothing. */
+static const struct anchor *anchors_of_holder(struct arena *a, const struct selection *selection,
+                                              const struct val *holder)
 {
-    const char *namespace = meta_namespace(object);
-    return label != NULL ? str_printf(a, "%s/%s=%s", namespace, label->key, val_str(label, ""))
-                         : namespace;
+    const struct val *selector = val_at(holder, "spec.selector");
+    if (selection->resource == KUBE_RESOURCE(services)) {
+        return val_first(selector) != NULL ? anchors_of(a, NULL, selector) : NULL;
+    }
+    return selector != NULL ? anchors_of(a, selector, NULL) : NULL;
 }
 
-static const char *holder_key(struct arena *a, const struct val *holder)
+static void file_under(struct arena *a, struct selection *selection, const struct val *holder,
+                       struct anchor anchor, bool present)
 {
-    const char *path =
-        val_str_is(holder, "kind", "Service") ? "spec.selector" : "spec.selector.matchLabels";
-    const struct val *least = val_first(val_at(holder, path));
-    VAL_EACH (label, val_at(holder, path)) {
-        least = strcmp(label->key, least->key) < 0 ? label : least;
+    for (const char **topic = anchor_topics(a, meta_namespace(holder), anchor); *topic != NULL;
+         topic++) {
+        object_index_set(&selection->holders, slice_str(*topic), holder, present);
     }
-    return val_has(holder, "spec.selector") ? label_key(a, holder, least) : NULL;
+}
+
+/* Many selectors have a label in common, such as the name of a release. */
+static struct anchor least_crowded(struct arena *a, const struct selection *selection,
+                                   const char *namespace, const struct anchor *anchors)
+{
+    struct anchor best = anchors[0];
+    size_t fewest = SIZE_MAX;
+    for (; anchors->key != NULL; anchors++) {
+        size_t n_holders = 0;
+        for (const char **topic = anchor_topics(a, namespace, *anchors); *topic != NULL; topic++) {
+            n_holders += object_index_get(&selection->holders, slice_str(*topic)).n;
+        }
+        if (n_holders < fewest) {
+            fewest = n_holders;
+            best = *anchors;
+        }
+    }
+    return best;
 }
 
 void selection_deinit(struct selection *selection)
 {
-    links_clear(&selection->holders);
-    links_clear(&selection->pods);
+    object_index_deinit(&selection->holders);
+}
+
+void selection_file_holder(struct sync *s, struct selection *selection, const struct val *before,
+                           const struct val *after)
+{
+    struct arena *a = s->arena;
+    selection->resource = s->resource;
+    const struct anchor *anchors = anchors_of_holder(a, selection, before);
+    for (size_t i = 0; anchors != NULL && (i == 0 || anchors[i - 1].key != NULL); i++) {
+        file_under(a, selection, before, anchors[i], false);
+    }
+    anchors = anchors_of_holder(a, selection, after);
+    if (anchors != NULL) {
+        file_under(a, selection, after, least_crowded(a, selection, meta_namespace(after), anchors),
+                   true);
+    }
+}
+
+struct objects selection_holders(struct sync *s, const struct selection *selection,
+                                 const struct val *pod)
+{
+    struct objects found = {0};
+    if (pod == NULL || selection->holders.buckets.n == 0) {
+        return found;
+    }
+    const char **topics = anchor_topics_of_labels(s->arena, meta_namespace(pod), meta_labels(pod));
+    size_t n_max = 0;
+    for (const char **topic = topics; *topic != NULL; topic++) {
+        n_max += object_index_get(&selection->holders, slice_str(*topic)).n;
+    }
+    found.items = xarena_alloc(s->arena, (n_max + 1) * sizeof(*found.items));
+    for (const char **topic = topics; n_max > 0 && *topic != NULL; topic++) {
+        struct objects filed = object_index_get(&selection->holders, slice_str(*topic));
+        for (size_t i = 0; i < filed.n; i++) {
+            if (selects(selection, val_at(filed.items[i], "spec.selector"), pod)) {
+                found.items[found.n++] = filed.items[i];
+            }
+        }
+    }
+    return found;
 }
 
 void selection_note_holder(struct sync *s, struct selection *selection, const struct val *before,
                            const struct val *after)
 {
-    const char *key = meta_key(s->arena, after != NULL ? after : before);
-    sync_enqueue(s, key);
-    if (val_equal(val_at(before, "spec.selector"), val_at(after, "spec.selector"))) {
-        return;
-    }
-    selection->resource = s->resource;
-    links_remove(s, &selection->holders, holder_key(s->arena, before), before);
-    links_remove_key(&selection->pods, key);
-    if (after == NULL) {
-        return;
-    }
-    links_add(s, &selection->holders, holder_key(s->arena, after), after);
-    struct objects pods =
-        cached_list(s->cache, s->arena, KUBE_RESOURCE(pods), meta_namespace(after));
-    for (size_t i = 0; i < pods.n; i++) {
-        if (selects(after, pods.items[i])) {
-            links_add(s, &selection->pods, key, pods.items[i]);
-        }
-    }
+    sync_enqueue_object(s, before, after);
+    selection_file_holder(s, selection, before, after);
 }
 
-static void note_label(struct sync *s, struct selection *selection, const struct val *pod,
-                       const struct val *label, bool present)
+static void enqueue_holders(struct sync *s, const struct selection *selection,
+                            const struct val *pod)
 {
-    struct objects holders =
-        links_find(s, &selection->holders, label_key(s->arena, pod, label), selection->resource);
+    struct objects holders = selection_holders(s, selection, pod);
+    objects_sort_by_name(holders);
     for (size_t i = 0; i < holders.n; i++) {
-        if (selects(holders.items[i], pod)) {
-            const char *key = meta_key(s->arena, holders.items[i]);
-            (present ? links_add : links_remove)(s, &selection->pods, key, pod);
-            sync_enqueue(s, key);
-        }
-    }
-}
-
-static void note_labels(struct sync *s, struct selection *selection, const struct val *pod,
-                        bool present)
-{
-    if (pod != NULL && selection->holders.n > 0) {
-        note_label(s, selection, pod, NULL, present);
-        VAL_EACH (label, meta_labels(pod)) {
-            note_label(s, selection, pod, label, present);
-        }
+        sync_enqueue_object(s, NULL, holders.items[i]);
     }
 }
 
@@ -90,12 +118,28 @@ void selection_note_pod(struct sync *s, struct selection *selection, const struc
                         const struct val *after)
 {
     if (after == NULL || !val_equal(meta_labels(before), meta_labels(after))) {
-        note_labels(s, selection, before, false);
+        enqueue_holders(s, selection, before);
     }
-    note_labels(s, selection, after, true);
+    enqueue_holders(s, selection, after);
 }
 
 struct objects selection_pods(struct sync *s, const struct selection *selection)
 {
-    return links_find(s, &selection->pods, s->key, KUBE_RESOURCE(pods));
+    const struct val *holder =
+        selection->resource != NULL ? sync_object(s, selection->resource) : NULL;
+    const struct anchor *anchors = anchors_of_holder(s->arena, selection, holder);
+    if (anchors == NULL) {
+        return (struct objects){0};
+    }
+    const struct val *selector = val_at(holder, "spec.selector");
+    struct objects pods = anchor_pods(s->cache, s->arena, s->namespace,
+                                      anchor_rarest(s->cache, s->namespace, anchors));
+    struct objects selected = {.items = pods.items};
+    for (size_t i = 0; i < pods.n; i++) {
+        if (selects(selection, selector, pods.items[i])) {
+            selected.items[selected.n++] = pods.items[i];
+        }
+    }
+    objects_sort_by_name(selected);
+    return selected;
 }

@@ -1,23 +1,30 @@
 /* selection.h - which pods each Service or disruption budget selects.
  *
- * What        An index in both directions. A `holder` is an object with a spec.selector.
- *             Only a new selector costs a pass over the pods of its namespace.
- * Callers     the controllers of endpoints and of disruption budgets.
+ * What        Lookups in both directions that cost as much as their result. A `holder` is an
+ *             object with a spec.selector. One selection has holders of one resource.
+ * Callers     the controllers of endpoints and of disruption budgets, and the scheduler.
  * Thread      the manager's.
  */
 #ifndef CONTROLLERS_FRAME_SELECTION_H
 #define CONTROLLERS_FRAME_SELECTION_H
 
-#include "controllers/frame/links.h"
+#include "controllers/frame/controller.h"
+#include "controllers/frame/object_index.h"
 
 struct selection {
     const struct kube_resource *resource; /* of the holders; set by the first one */
-    struct dict holders;                  /* links from one label that the selector requires */
-    struct dict pods;                     /* links from a holder's key */
+    struct object_index holders;          /* by the topics of one anchor */
 };
 
 void selection_deinit(struct selection *selection);
-/* For `changed` functions. Both queue the holders that the change affects. */
+/* For the holders' `changed` function. */
+void selection_file_holder(struct sync *s, struct selection *selection, const struct val *before,
+                           const struct val *after);
+/* The holders that select the pod. */
+struct objects selection_holders(struct sync *s, const struct selection *selection,
+                                 const struct val *pod);
+
+/* For `changed` functions of a controller whose keys are holders. Both queue the holders that the change affects. */
 void selection_note_holder(struct sync *s, struct selection *selection, const struct val *before,
                            const struct val *after);
 void selection_note_pod(struct sync *s, struct selection *selection, const struct val *before,

@@ -7,6 +7,7 @@
 #ifndef CONTROLLERS_MANAGER_NETWORK_BACKENDS_H
 #define CONTROLLERS_MANAGER_NETWORK_BACKENDS_H
 
+#include "controllers/frame/links.h"
 #include "controllers/frame/selection.h"
 
 #define ENDPOINTS_TRIGGER_ANNOTATION "endpoints.kubernetes.io/last-change-trigger-time"

@@ -2,6 +2,7 @@
 #include "controllers/manager/workload/adoption.h"
 
 #include "api/kube/object/selector.h"
+#include "controllers/frame/anchor.h"
 
 static bool selects(const struct kube_resource *resource, const struct val *owner,
                     const struct val *child)
@@ -67,6 +68,22 @@ static void adopt(struct sync *s, const struct adoption *adoption, struct object
     }
 }
 
+/* At least the orphans that the owner selects. It reads the shorter of two indexes. */
+static struct objects candidates(struct sync *s, const struct adoption *adoption, size_t n_children)
+{
+    const struct kube_resource *resource = adoption->child_resource;
+    if (resource != KUBE_RESOURCE(pods) ||
+        cached_count_orphans(s->cache, resource, s->namespace) <= n_children) {
+        return cached_orphans(s->cache, s->arena, resource, s->namespace);
+    }
+    const struct val *selector = val_at(adoption->owner, "spec.selector");
+    const struct anchor *anchors = adoption->owner_resource == KUBE_RESOURCE(replicationcontrollers)
+                                       ? anchors_of(s->arena, NULL, selector)
+                                       : anchors_of(s->arena, selector, NULL);
+    return anchor_pods(s->cache, s->arena, s->namespace,
+                       anchor_rarest(s->cache, s->namespace, anchors));
+}
+
 bool adoption_claim(struct sync *s, const struct adoption *adoption, struct objects *out)
 {
     bool settled = true;
@@ -80,12 +97,12 @@ bool adoption_claim(struct sync *s, const struct adoption *adoption, struct obje
             settled = false;
         }
     }
-    struct objects orphans =
-        cached_orphans(s->cache, s->arena, adoption->child_resource, s->namespace);
+    struct objects orphans = candidates(s, adoption, children.n);
     struct objects wanted = {.items = orphans.items};
     for (size_t i = 0; i < orphans.n; i++) {
         const struct val *orphan = orphans.items[i];
-        if (belongs(adoption, orphan) && !meta_is_deleting(orphan) && may_move(adoption, orphan)) {
+        if (meta_controller(orphan) == NULL && belongs(adoption, orphan) &&
+            !meta_is_deleting(orphan) && may_move(adoption, orphan)) {
             wanted.items[wanted.n++] = orphan;
         }
     }
