@@ -71,13 +71,18 @@ static struct tally *tally_for(struct scheduler *sched, struct dict *tallies,
     return tally;
 }
 
+static const struct val *term_of(const struct val *item)
+{
+    return val_has(item, "weight") ? val_get(item, "podAffinityTerm") : item;
+}
+
 /* Add `amount` for each matching term, times its weight if it has one. Returns the total. */
 static int64_t add_matches(const struct pairing *p, struct dict *tallies, const struct val *terms,
                            int64_t amount)
 {
     int64_t total = 0;
     VAL_EACH (item, terms) {
-        const struct val *term = val_has(item, "weight") ? val_get(item, "podAffinityTerm") : item;
+        const struct val *term = term_of(item);
         if (term_matches(p, term)) {
             struct tally *tally = tally_for(p->sync->state, tallies, term);
             uint32_t domain = tally->topology->domain_of[p->slot];
@@ -133,6 +138,25 @@ void affinity_count(struct sync *s, struct affinity *affinity, const struct sche
         add_matches(&p, &own->points, val_get(pod->attraction, PREFERRED_TERMS), sign);
         add_matches(&p, &own->points, val_get(pod->repulsion, PREFERRED_TERMS), -sign);
     }
+}
+
+static void add_wishes(struct arena *a, const struct val *terms, struct wish **wishes)
+{
+    VAL_EACH (item, terms) {
+        const struct val *term = term_of(item);
+        if (val_has(term, "labelSelector")) {
+            wish_add(a, wishes, val_get(term, "labelSelector"), NULL)->crosses_namespaces =
+                val_count(term, "namespaces") > 0 || val_has(term, "namespaceSelector");
+        }
+    }
+}
+
+void affinity_wishes(struct arena *a, const struct sched_pod *pod, struct wish **wishes)
+{
+    add_wishes(a, val_get(pod->attraction, REQUIRED_TERMS), wishes);
+    add_wishes(a, val_get(pod->attraction, PREFERRED_TERMS), wishes);
+    add_wishes(a, val_get(pod->repulsion, REQUIRED_TERMS), wishes);
+    add_wishes(a, val_get(pod->repulsion, PREFERRED_TERMS), wishes);
 }
 
 bool affinity_can_refuse(const struct affinity *affinity)

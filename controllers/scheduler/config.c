@@ -277,3 +277,15 @@ const struct scheduler_config *scheduler_config_read(struct arena *a, const stru
     *error = r.error;
     return r.error == NULL ? config : NULL;
 }
+
+const struct scheduler_config *scheduler_config_measure(struct arena *a,
+                                                        const struct scheduler_config *config,
+                                                        struct metrics *metrics,
+                                                        const struct clock *clock)
+{
+    struct scheduler_config *copy = xarena_alloc(a, sizeof(*copy));
+    *copy = *config;
+    copy->metrics = metrics;
+    copy->clock = clock;
+    return copy;
+}

@@ -76,6 +76,8 @@ struct scheduler_config {
     struct profile *profiles;
     size_t n_profiles;
     int64_t backoff_first_us, backoff_max_us;
+    struct metrics *metrics;   /* NULL: nothing is measured */
+    const struct clock *clock; /* only for the metrics */
 };
 
 /* In fit.c. Returns N_BASIC for any other name. */

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "controllers/scheduler/devices.h"
+#include "controllers/scheduler/measure.h"
 #include "controllers/scheduler/volumes.h"
 
 /* These look only at the plan, the node and the node's pods, so a row can keep their result. */
@@ -67,7 +68,7 @@ const char *cycle_summary(struct cycle *c, const struct dict *reasons)
 
 void cycle_suppose(struct cycle *c, struct sched_node *node, const struct sched_pod *pod, int sign)
 {
-    sched_node_count(node, pod, sign);
+    sched_node_count(c->sched, node, pod, sign);
     plan_count(c->sync, c->plan, node, pod, sign);
     volumes_count(c, pod, sign);
 }
@@ -99,6 +100,7 @@ static void suppose_nominated(struct cycle *c, struct sched_node *node, int sign
 enum verdict cycle_filter(struct cycle *c, uint32_t slot)
 {
     struct sched_node *node = c->sched->layout.nodes[slot];
+    c->effort++;
     if (c->sched->n_nominated > 0 && node->nominated.n > 0) {
         suppose_nominated(c, node, 1);
         enum verdict verdict = run_filters(c, slot, PLUGINS_ALL);
@@ -107,7 +109,7 @@ enum verdict cycle_filter(struct cycle *c, uint32_t slot)
             return verdict;
         }
     }
-    struct plan_row *row = &c->plan->rows[slot];
+    struct plan_row *row = plan_row(c, slot);
     if (!row->filtered || c->reasons != NULL) {
         row->verdict = (uint8_t)run_filters(c, slot, REMEMBERED_FILTERS);
         row->filtered = true;
@@ -129,6 +131,7 @@ static struct sched_node *search(struct cycle *c)
     uint32_t n_nodes = sched->layout.n;
     size_t wanted = score_sample_size(n_nodes, c->profile->nodes_percent);
     struct sample sample = {.slots = xarena_alloc(c->arena, wanted * sizeof(*sample.slots))};
+    sched->next_slot = c->resume_slot != 0 ? c->resume_slot : sched->next_slot;
     const struct dict *named = c->plan->named_nodes;
     for (size_t i = 0; named != NULL && i < named->n; i++) {
         const struct sched_node *node = dict_get(&sched->nodes, named->entries[i].key);
@@ -143,6 +146,7 @@ static struct sched_node *search(struct cycle *c)
             sample.slots[sample.n++] = slot;
         }
     }
+    devices_end_search(c);
     return sample.n > 0 ? cycle_best_node(c, sample) : NULL;
 }
 
@@ -195,7 +199,11 @@ static const char *prepare(struct cycle *c)
 {
     const struct plan *plan = c->plan;
     bool has_affinity = affinity_can_refuse(plan->affinity) || c->sched->n_nominated > 0;
-    c->filters = REMEMBERED_FILTERS | (plan->hard_spread != NULL ? PLUGIN(SPREAD) : 0) |
+    bool selects_nodes = plan->selects_nodes || c->profile->added_affinity != NULL;
+    c->filters = PLUGIN(CORDON) | PLUGIN(TAINTS) | PLUGIN(FIT) |
+                 (selects_nodes ? PLUGIN(NODE_AFFINITY) : 0) |
+                 (plan->needs.ports.n > 0 ? PLUGIN(PORTS) : 0) |
+                 (plan->hard_spread != NULL ? PLUGIN(SPREAD) : 0) |
                  (has_affinity ? PLUGIN(POD_AFFINITY) : 0) |
                  (plan->needs.features != 0 ? PLUGIN(FEATURES) : 0);
     bool contradicts = plan->named_nodes != NULL && plan->named_nodes->n == 0;
@@ -268,21 +276,27 @@ static unsigned closed_gates(struct cycle *c)
     return closed & c->profile->gates;
 }
 
-void cycle_run(struct sync *s, struct sched_pod *pod)
+size_t cycle_run(struct sync *s, struct sched_pod *pod)
 {
     struct scheduler *sched = s->state;
     struct cycle c = {
         .sync = s, .sched = sched, .arena = sched->scratch, .pod = pod, .profile = pod->profile};
+    c.resume_slot = pod->resume_slot;
+    pod->resume_slot = 0;
     pod->edited = false;
     pod->tried_at_us = s->now_us;
     pod->tried_at_change = sched->n_changes;
     pod->refused_by = closed_gates(&c);
     if (pod->refused_by != 0) {
         sched_park(s, pod, false);
-        return;
+        return 0;
     }
-    pod->n_attempts++;
+    if (pod->n_attempts++ == 0) {
+        pod->first_tried_at_us = s->now_us;
+    }
+    uint64_t start_ns = sched_measure_now_ns(sched);
     const char *message = decide(&c);
+    sched_measure_cycle(sched, pod, start_ns, message == NULL);
     pod->tried_at_change = sched->n_changes; /* its own nomination is no reason to try again */
     if (message != NULL) {
         struct decision *decision = sched_decision(pod);
@@ -290,4 +304,5 @@ void cycle_run(struct sync *s, struct sched_pod *pod)
         decision->message = str_copy(decision->arena, message);
     }
     sched_move(s, pod, message != NULL ? STAGE_REFUSED : STAGE_ASSUMED);
+    return c.effort;
 }

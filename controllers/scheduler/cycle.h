@@ -2,7 +2,7 @@
  *
  * What        Filters and scores. Pods that look the same to them share a *plan*, which remembers
  *             results for each node and counts related pods for each zone or host. Placing a pod
- *             updates the counts and voids one row of each plan, so a cycle mostly reads arrays.
+ *             updates only the plans that it concerns, so a cycle mostly reads arrays.
  * Callers     controllers/scheduler.
  * Thread      the manager's.
  * Invariants  Plans exist only while the layout is up to date.
@@ -10,6 +10,7 @@
 #ifndef CONTROLLERS_SCHEDULER_CYCLE_H
 #define CONTROLLERS_SCHEDULER_CYCLE_H
 
+#include "controllers/frame/anchor.h"
 #include "controllers/scheduler/state.h"
 
 enum verdict {
@@ -19,11 +20,19 @@ enum verdict {
 };
 
 struct plan_row {
-    bool filtered, scored; /* the node's pods are unchanged since `verdict` and since `fit` */
+    uint64_t version; /* the node's, when `filtered` and `scored` were last right */
+    int32_t taints, preference;
+    bool filtered, scored; /* `verdict` is set; `fit` and `balance` are set */
     bool rated;            /* the scores that do not depend on pods are set */
     uint8_t verdict;       /* of the filters up to PLUGIN_FIT */
     uint8_t fit, balance, images;
-    int32_t taints, preference;
+};
+
+/* A selector for other pods, reduced to what an index needs. */
+struct wish {
+    struct wish *next;
+    const struct anchor *anchors;
+    bool crosses_namespaces;
 };
 
 /* What a kubelet must declare before it can run a pod. */
@@ -41,11 +50,21 @@ struct plan {
     struct arena *arena;
     const struct profile *profile;
     struct slice signature;
-    const struct val *pod;      /* a Pod with only the fields that its pods have in common */
-    const struct val *siblings; /* see spread_owner_selector */
+    TAILQ_ENTRY(plan) by_use;
+    int64_t used_at_us;
+    size_t bytes;                          /* its part of scheduler.plans_bytes */
+    uint64_t visit;                        /* see scheduler.n_visits */
+    struct dict wish_topics, trait_topics; /* under which it is filed */
+
+    const struct val *pod;            /* a Pod with only the fields that its pods have in common */
+    const struct val *siblings;       /* see spread_owner_selector */
+    const struct val *service_labels; /* what the Services of its pods select, all in one map */
+    const struct val *tolerations, *node_affinity;
+    bool selects_nodes;
     struct pod_needs needs;
-    struct plan_row *rows;          /* by slot */
-    const struct dict *named_nodes; /* the set of the only possible ones; NULL: all */
+    const struct sched_image **images; /* those of `needs` that some node has; ends with NULL */
+    struct plan_row *rows;             /* by slot */
+    const struct dict *named_nodes;    /* the set of the only possible ones; NULL: all */
     struct spread *hard_spread, *soft_spread;
     struct affinity *affinity;
 
@@ -66,6 +85,8 @@ struct cycle {
     struct pod_volumes *volumes;
     struct pod_devices *devices;
     struct dict *reasons; /* when set, refusals are counted here */
+    uint32_t resume_slot; /* taken from the pod */
+    size_t effort;        /* nodes that were filtered, and steps of the search for devices */
     const char *error;    /* the cycle cannot decide */
 };
 
@@ -81,7 +102,8 @@ typedef bool scorer_fn(struct cycle *c, struct sample sample);
 
 /* --- cycle.c --- */
 
-void cycle_run(struct sync *s, struct sched_pod *pod);
+/* Returns the effort. */
+size_t cycle_run(struct sync *s, struct sched_pod *pod);
 /* Run all filters, also against the pods that are nominated for the node. */
 enum verdict cycle_filter(struct cycle *c, uint32_t slot);
 /* Count a reason, and return the verdict. */
@@ -103,6 +125,29 @@ struct plan *plan_for(struct cycle *c);
 void plan_count(struct sync *s, struct plan *plan, const struct sched_node *node,
                 const struct sched_pod *pod, int sign);
 void plans_drop(struct scheduler *sched);
+
+/* The row of a node, without what has gone stale. */
+static inline struct plan_row *plan_row(const struct cycle *c, uint32_t slot)
+{
+    struct plan_row *row = &c->plan->rows[slot];
+    if (row->version != c->sched->layout.versions[slot]) {
+        row->version = c->sched->layout.versions[slot];
+        row->filtered = row->scored = false;
+    }
+    return row;
+}
+
+/* --- relations.c --- */
+
+/* Prepend the wish for pods that match a LabelSelector and a map of labels. */
+struct wish *wish_add(struct arena *a, struct wish **wishes, const struct val *selector,
+                      const struct val *labels);
+/* File the cycle's new plan, and count the placed pods that concern it. */
+void relations_add_plan(struct cycle *c, struct plan *plan);
+void relations_remove_plan(struct scheduler *sched, struct plan *plan);
+/* A pod has come to its node (1), or is about to leave it (-1). */
+void relations_count_pod(struct sync *s, struct sched_pod *pod, int sign);
+void relations_deinit(struct scheduler *sched);
 
 /* --- node_rules.c --- */
 
@@ -130,10 +175,13 @@ void fit_score(struct cycle *c, const struct sched_node *node, struct plan_row *
 
 /* The LabelSelector of the pod's controller, if that spreads its pods by default. */
 struct val *spread_owner_selector(struct cycle *c);
+/* For plan.service_labels. */
+struct val *spread_service_labels(struct cycle *c);
 /* NULL when the pod has no constraint with this `whenUnsatisfiable`. */
 struct spread *spread_create(struct cycle *c, struct plan *plan, const char *when);
 void spread_count(struct spread *spread, const struct sched_node *node, const struct sched_pod *pod,
                   int sign);
+void spread_wishes(struct arena *a, struct spread *spread, struct wish **wishes);
 filter_fn filter_spread;
 scorer_fn spread_score;
 
@@ -142,6 +190,7 @@ scorer_fn spread_score;
 struct affinity *affinity_create(struct sync *s, const struct plan *plan);
 void affinity_count(struct sync *s, struct affinity *affinity, const struct sched_node *node,
                     const struct sched_pod *pod, int sign);
+void affinity_wishes(struct arena *a, const struct sched_pod *pod, struct wish **wishes);
 bool affinity_can_refuse(const struct affinity *affinity);
 filter_fn filter_pod_affinity;
 scorer_fn affinity_score;

@@ -1,10 +1,12 @@
 /* decision.c - write what a cycle decided: claims and the binding, or victims and the refusal. */
 #include "base/hash.h"
 #include "controllers/scheduler/devices.h"
+#include "controllers/scheduler/measure.h"
 #include "controllers/scheduler/volumes.h"
 
 #define DECISION_BYTES 1024u
-#define EVENT_BYTES_MAX 1024                    /* the API's limit; a longer message is cut */
+#define RESUMED_ATTEMPTS_MAX 10u /* then a search that was cut short waits like any other */
+#define EVENT_BYTES_MAX 1024     /* the API's limit; a longer message is cut */
 #define EVENT_REPEAT_US (60 * TIMESTAMP_SECOND) /* an unchanged refusal is not told sooner */
 
 struct decision *sched_decision(struct sched_pod *pod)
@@ -111,6 +113,7 @@ static struct action *send_status(struct sync *s, const struct sched_pod *pod, s
 
 static void give_up(struct sync *s, struct sched_pod *pod, const char *message)
 {
+    sched_measure_failure(s, pod);
     sched_place(s, pod, NULL);
     sched_decision_drop(s->state, pod);
     struct decision *decision = sched_decision(pod);
@@ -215,6 +218,7 @@ static void bind_when_prepared(struct sync *s, struct sched_pod *pod)
     const char *error = NULL;
     bool has_volumes = volumes_are_ready(s, pod, &error);
     if (has_volumes && devices_are_ready(s, pod, &error)) {
+        sched_measure_volumes(s, pod);
         bind_pod(s, pod);
         return;
     }
@@ -234,6 +238,11 @@ static void bind_when_prepared(struct sync *s, struct sched_pod *pod)
     }
 }
 
+static bool resumes_search(const struct sched_pod *pod)
+{
+    return pod->resume_slot != 0 && pod->n_attempts < RESUMED_ATTEMPTS_MAX;
+}
+
 void sched_carry_out(struct sync *s, struct sched_pod *pod)
 {
     const struct action *failed = s->previous;
@@ -246,7 +255,7 @@ void sched_carry_out(struct sync *s, struct sched_pod *pod)
         break;
     case STAGE_REPORTING:
         sched_decision_drop(s->state, pod);
-        sched_park(s, pod, failed != NULL || pod->refused_by == 0);
+        sched_park(s, pod, failed != NULL || pod->refused_by == 0 || resumes_search(pod));
         break;
     case STAGE_ASSUMED:
         (pod->decision != NULL ? prepare : bind_pod)(s, pod);

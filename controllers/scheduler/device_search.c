@@ -1,4 +1,8 @@
-/* device_search.c - a depth-first search for devices that fill all requests on one node. */
+/* device_search.c - a depth-first search for devices that fill all requests on one node.
+ *
+ * Equal requests are *twins*. Any solution stays one when twins trade their devices, so the search
+ * tries only the order in which their first devices ascend.
+ */
 #include "api/kube/cel/device.h"
 #include "controllers/scheduler/devices.h"
 
@@ -164,8 +168,7 @@ static bool can_pick(struct cycle *c, const struct device_request *request,
 {
     struct pod_devices *devices = c->devices;
     const struct val *takes = would_take(c, request, option, device);
-    if (takes == NULL || devices->n_picks == POD_DEVICES_MAX ||
-        ++devices->n_steps > DEVICE_STEPS_MAX) {
+    if (takes == NULL || devices->n_picks == POD_DEVICES_MAX || --devices->n_steps_left < 0) {
         return false;
     }
     struct device_pick *pick = &devices->picks[devices->n_picks];
@@ -176,22 +179,46 @@ static bool can_pick(struct cycle *c, const struct device_request *request,
     return is_free && is_allowed(devices, pick);
 }
 
-static bool fill_requests(struct cycle *c, const struct device_request *request);
+static int64_t count_of(const struct device_option *option)
+{
+    return val_int_or(option->spec, "count", 1);
+}
+
+/* Whether the devices from `first` on may be enough for `n_wanted` more picks. When the request
+ * has not picked any yet, they must also be enough for its twins. */
+static bool may_suffice(struct cycle *c, const struct device_request *request,
+                        struct device_option *option, struct device *first, int64_t n_wanted)
+{
+    bool with_twins = request->n_twins > 0 && n_wanted == count_of(option);
+    int64_t n_requests = with_twins ? 1 + request->n_twins : 1;
+    int64_t n_missing = n_wanted * n_requests;
+    for (struct device *device = first; device != NULL && n_missing > 0; device = device->next) {
+        if (can_pick(c, request, option, device)) {
+            n_missing -= val_bool(device->spec, "allowMultipleAllocations") ? n_requests : 1;
+        }
+    }
+    return n_missing <= 0;
+}
+
+static bool fill_requests(struct cycle *c, const struct device_request *request,
+                          struct device *first);
 
 /* Pick `n_wanted` of the devices from `first` on, and go on to the further requests. */
 static bool fill_option(struct cycle *c, const struct device_request *request,
                         struct device_option *option, struct device *first, int64_t n_wanted)
 {
-    if (n_wanted == 0) {
-        return fill_requests(c, request->next);
-    }
     struct pod_devices *devices = c->devices;
-    int64_t n_left = 0;
-    for (struct device *device = first; device != NULL && n_left < n_wanted;
-         device = device->next) {
-        n_left += can_pick(c, request, option, device);
+    if (n_wanted == 0) {
+        return fill_requests(
+            c, request->next,
+            request->n_twins > 0
+                ? devices->picks[devices->n_picks - (size_t)count_of(option)].device
+                : devices->offered);
     }
-    for (struct device *device = first; device != NULL && n_left == n_wanted;
+    if (!may_suffice(c, request, option, first, n_wanted)) {
+        return false;
+    }
+    for (struct device *device = first; device != NULL && devices->n_steps_left >= 0;
          device = device->next) {
         if (can_pick(c, request, option, device)) {
             const struct device_pick *pick = &devices->picks[devices->n_picks++];
@@ -207,12 +234,17 @@ static bool fill_option(struct cycle *c, const struct device_request *request,
     return false;
 }
 
+static bool wants_all(const struct device_option *option)
+{
+    return val_str_is(option->spec, "allocationMode", "All");
+}
+
 /* 0 when the option cannot be filled. */
 static int64_t count_wanted(struct cycle *c, const struct device_request *request,
                             struct device_option *option)
 {
-    if (!val_str_is(option->spec, "allocationMode", "All")) {
-        return val_int_or(option->spec, "count", 1);
+    if (!wants_all(option)) {
+        return count_of(option);
     }
     int64_t n = 0;
     for (const struct device *device = c->devices->offered; device != NULL; device = device->next) {
@@ -221,25 +253,74 @@ static int64_t count_wanted(struct cycle *c, const struct device_request *reques
     return c->devices->lacks_slices ? 0 : n;
 }
 
-static bool fill_requests(struct cycle *c, const struct device_request *request)
+static bool fill_requests(struct cycle *c, const struct device_request *request,
+                          struct device *first)
 {
     if (request == NULL) {
         return true;
     }
     for (struct device_option *option = request->options; option != NULL; option = option->next) {
         int64_t n = count_wanted(c, request, option);
-        if (n > 0 && n <= CLAIM_DEVICES_MAX &&
-            fill_option(c, request, option, c->devices->offered, n)) {
+        if (n > 0 && n <= CLAIM_DEVICES_MAX && fill_option(c, request, option, first, n)) {
             return true;
         }
     }
     return false;
 }
 
-bool devices_search(struct cycle *c, const struct sched_node *node)
+static bool is_plain(const struct device_request *request)
 {
+    return request->options != NULL && request->options->next == NULL &&
+           !wants_all(request->options);
+}
+
+static bool are_twins(const struct device_request *x, const struct device_request *y)
+{
+    if (y == NULL || x->claim != y->claim || !is_plain(x) || !is_plain(y) ||
+        !val_equal(x->options->spec, y->options->spec)) {
+        return false;
+    }
+    const struct device_pick left = {.request = x, .option = x->options};
+    const struct device_pick right = {.request = y, .option = y->options};
+    VAL_EACH (constraint, val_at(x->claim, "spec.devices.constraints")) {
+        if (device_pick_is_named(&left, constraint) != device_pick_is_named(&right, constraint)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void devices_find_twins(struct device_request *requests)
+{
+    struct device_request *eldest = requests;
+    for (struct device_request *request = requests; request != NULL; request = request->next) {
+        if (!are_twins(request, request->next)) {
+            eldest = request->next;
+            continue;
+        }
+        for (struct device_request *twin = eldest; twin != request->next; twin = twin->next) {
+            twin->n_twins++;
+        }
+    }
+}
+
+enum device_outcome devices_search(struct cycle *c, const struct sched_node *node)
+{
+    struct pod_devices *devices = c->devices;
     devices_offer(c, node);
-    c->devices->n_steps = 0;
-    c->devices->n_picks = 0;
-    return fill_requests(c, c->devices->requests);
+    int n_steps_max = DEVICE_STEPS_OF_NODE + devices->n_spare_steps;
+    devices->n_steps_left = n_steps_max;
+    devices->n_picks = 0;
+    bool found = fill_requests(c, devices->requests, devices->offered);
+    int n_steps_left = MAX(devices->n_steps_left, 0);
+    c->effort += (size_t)(n_steps_max - n_steps_left);
+    if (n_steps_left == 0 && devices->n_spare_steps > 0) {
+        devices->glutton = node;
+    }
+    devices->starves_others |= devices->n_steps_left < 0 && devices->glutton != node;
+    devices->n_spare_steps = MIN(devices->n_spare_steps, n_steps_left);
+    if (found) {
+        return DEVICES_FOUND;
+    }
+    return devices->n_steps_left < 0 ? DEVICES_ABANDONED : DEVICES_LACKING;
 }

@@ -118,9 +118,12 @@ const char *devices_prepare(struct cycle *c)
         return obstacle;
     }
     devices->points = xarena_calloc(c->arena, c->sched->layout.n, sizeof(*devices->points));
+    devices->outcomes = xarena_calloc(c->arena, c->sched->layout.n, sizeof(*devices->outcomes));
+    devices->n_spare_steps = DEVICE_STEPS_OF_CYCLE;
     c->devices = devices;
     c->filters |= PLUGIN(DEVICES);
     if (devices->requests != NULL) {
+        devices_find_twins(devices->requests);
         devices_index_pools(c);
     }
     return NULL;
@@ -165,20 +168,29 @@ static bool is_usable_on(struct cycle *c, const struct val *claim, const struct 
            (selector == NULL || node_selector_matches(selector, node->object));
 }
 
+/* The result does not depend on other pods, so each node is searched once in a cycle. */
+static enum device_outcome outcome_on(struct cycle *c, const struct sched_node *node)
+{
+    struct pod_devices *devices = c->devices;
+    if (devices->outcomes[node->slot] == DEVICES_UNTRIED) {
+        devices->outcomes[node->slot] = devices_search(c, node);
+        for (size_t i = 0; i < devices->n_picks; i++) {
+            if (i == 0 || devices->picks[i].option != devices->picks[i - 1].option) {
+                devices->points[node->slot] += devices->picks[i].option->points;
+            }
+        }
+    }
+    return devices->outcomes[node->slot];
+}
+
 enum verdict filter_devices(struct cycle *c, const struct sched_node *node)
 {
     struct pod_devices *devices = c->devices;
-    if (devices->requests != NULL && !devices_search(c, node)) {
+    enum device_outcome outcome = devices->requests != NULL ? outcome_on(c, node) : DEVICES_FOUND;
+    if (outcome != DEVICES_FOUND) {
         return cycle_refuse(c, UNSUITED,
-                            devices->n_steps > DEVICE_STEPS_MAX
-                                ? "timed out trying to allocate devices"
-                                : "cannot allocate all claims");
-    }
-    devices->points[node->slot] = 0;
-    for (size_t i = 0; i < devices->n_picks; i++) {
-        if (i == 0 || devices->picks[i].option != devices->picks[i - 1].option) {
-            devices->points[node->slot] += devices->picks[i].option->points;
-        }
+                            outcome == DEVICES_ABANDONED ? "timed out trying to allocate devices"
+                                                         : "cannot allocate all claims");
     }
     bool usable = true;
     DICT_EACH (entry, &devices->claims) {
@@ -203,6 +215,15 @@ bool devices_score(struct cycle *c, struct sample sample)
     }
     score_scale_to_highest(sample.scores, sample.n);
     return true;
+}
+
+/* The pod's next attempt starts behind the node that used up the reserve, so that others get it in
+ * turn. That attempt needs no change in the cluster. */
+void devices_end_search(struct cycle *c)
+{
+    if (c->devices != NULL && c->devices->starves_others) {
+        c->pod->resume_slot = c->devices->glutton->slot + 1;
+    }
 }
 
 const char *devices_release(struct cycle *c)
@@ -252,7 +273,10 @@ void devices_reserve(struct cycle *c, const struct sched_node *node)
     if (c->devices == NULL) {
         return;
     }
-    (void)filter_devices(c, node); /* it passed before; this sets the picks */
+    if (c->devices->requests != NULL) {
+        c->devices->n_spare_steps = DEVICE_STEPS_OF_CYCLE;
+        (void)devices_search(c, node); /* it passed before; this sets the picks */
+    }
     DICT_EACH (entry, &c->devices->claims) {
         reserve_claim(c, entry->value, node);
     }

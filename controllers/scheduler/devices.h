@@ -12,7 +12,12 @@
 
 #define CLAIM_DEVICES_MAX 32u /* the API's limit for one allocation */
 #define POD_DEVICES_MAX 128u  /* allocated at once; it bounds the recursion. Over: no node fits. */
-#define DEVICE_STEPS_MAX 100000 /* of the search on one node; over: the node does not fit */
+/* Each node has some steps of its own. Further ones come from a reserve that all nodes of a cycle
+ * share. A node for which both run out does not fit. */
+#define DEVICE_STEPS_OF_NODE 128
+#define DEVICE_STEPS_OF_CYCLE 100000
+
+enum device_outcome { DEVICES_UNTRIED, DEVICES_FOUND, DEVICES_LACKING, DEVICES_ABANDONED };
 
 struct device {
     const struct val *spec;
@@ -39,6 +44,7 @@ struct device_request {
     const struct val *claim;
     const char *name;
     struct device_option *options;
+    int64_t n_twins; /* the requests right behind it that could trade their devices with it */
 };
 
 struct device_pick {
@@ -49,18 +55,22 @@ struct device_pick {
 };
 
 struct pod_devices {
-    struct dict claims;              /* by name */
-    struct device_request *requests; /* of the claims without an allocation */
-    const struct val *misplaced;     /* a claim in the way whose allocation no other pod uses */
-    struct dict pools;               /* by driver/name */
-    struct objects roaming;          /* slices that name no node */
-    struct dict programs;            /* compiled selectors by their text */
-    int64_t *points;                 /* by slot */
+    struct dict claims;               /* by name */
+    struct device_request *requests;  /* of the claims without an allocation */
+    const struct val *misplaced;      /* a claim in the way whose allocation no other pod uses */
+    struct dict pools;                /* by driver/name */
+    struct objects roaming;           /* slices that name no node */
+    struct dict programs;             /* compiled selectors by their text */
+    int64_t *points;                  /* by slot */
+    enum device_outcome *outcomes;    /* by slot */
+    int n_spare_steps;                /* what is left of the reserve */
+    const struct sched_node *glutton; /* the node that used it up, or NULL */
+    bool starves_others;              /* the search on a later node was abandoned */
 
     /* The search on the node at hand. */
     struct device *offered;
     bool lacks_slices;
-    int n_steps;
+    int n_steps_left; /* negative once the search is abandoned */
     struct device_pick picks[POD_DEVICES_MAX];
     size_t n_picks;
 };
@@ -73,6 +83,8 @@ bool devices_are_claimed(struct cycle *c);
 const char *devices_prepare(struct cycle *c);
 filter_fn filter_devices;
 scorer_fn devices_score;
+/* After the pass over the nodes. */
+void devices_end_search(struct cycle *c);
 /* When no node fits: give up an allocation that is in the way. Returns a remark. */
 const char *devices_release(struct cycle *c);
 /* Add the writes that allocate and reserve the claims to the pod's decision. */
@@ -90,8 +102,10 @@ bool device_use(struct device *device, const struct val *takes, int sign);
 
 /* --- device_search.c, device_allocation.c --- */
 
-/* Set `picks`, or return false. */
-bool devices_search(struct cycle *c, const struct sched_node *node);
+/* Set `n_twins` of all requests. */
+void devices_find_twins(struct device_request *requests);
+/* DEVICES_FOUND sets `picks`. */
+enum device_outcome devices_search(struct cycle *c, const struct sched_node *node);
 /* Whether a constraint's or configuration's list of requests covers the pick. */
 bool device_pick_is_named(const struct device_pick *pick, const struct val *entry);
 /* The claim's status.allocation, from `picks`. */

@@ -11,20 +11,15 @@ static const char *const feature_names[N_FEATURES] = {
     [FEATURE_HOST_NETWORK_WITH_USERS] = "UserNamespacesHostNetworkSupport",
 };
 
-static const struct val *tolerations_of(const struct cycle *c)
-{
-    return val_at(c->plan->pod, "spec.tolerations");
-}
-
 enum verdict filter_cordon(struct cycle *c, const struct sched_node *node)
 {
-    if (!val_bool(node->object, "spec.unschedulable")) {
+    if (!node->is_cordoned) {
         return FITS;
     }
     struct val *taint = val_new_map(c->arena);
     val_set_str(c->arena, taint, "key", "node.kubernetes.io/unschedulable");
     val_set_str(c->arena, taint, "effect", "NoSchedule");
-    return tolerations_find(tolerations_of(c), taint) != NULL
+    return tolerations_find(c->plan->tolerations, taint) != NULL
                ? FITS
                : cycle_refuse(c, UNSUITED, "node(s) were unschedulable");
 }
@@ -42,7 +37,7 @@ bool sched_tolerates(const struct val *tolerations, const struct val *taints)
 
 enum verdict filter_taints(struct cycle *c, const struct sched_node *node)
 {
-    return sched_tolerates(tolerations_of(c), val_at(node->object, "spec.taints"))
+    return sched_tolerates(c->plan->tolerations, node->taints)
                ? FITS
                : cycle_refuse(c, UNSUITED, "node(s) had untolerated taint(s)");
 }
@@ -206,14 +201,11 @@ struct pod_needs sched_needs(struct arena *a, const struct val *pod)
 }
 
 /* An image that few nodes have counts little, or all its pods would pile up on those nodes. */
-static int64_t image_bytes(const struct cycle *c, const struct sched_node *node, const char *name)
+static int64_t image_bytes(const struct cycle *c, const struct sched_node *node,
+                           const struct sched_image *image)
 {
-    const struct sched_image *image = dict_get(&c->sched->images, slice_str(name));
-    if (image == NULL || image->bytes <= 0) {
-        return 0;
-    }
-    VAL_EACH (listed, val_at(node->object, "status.images")) {
-        if (val_contains(val_get(listed, "names"), name)) {
+    for (size_t i = 0; image->bytes > 0 && i < node->n_images; i++) {
+        if (node->images[i] == image) {
             double share = (double)image->n_nodes / c->sched->layout.n;
             return (int64_t)MIN((double)image->bytes * share, IMAGE_BYTES_CAP);
         }
@@ -224,7 +216,7 @@ static int64_t image_bytes(const struct cycle *c, const struct sched_node *node,
 static int32_t preference_for(const struct val *affinity, const struct sched_node *node)
 {
     int32_t sum = 0;
-    VAL_EACH (term, val_get(affinity, PREFERRED_TERMS)) {
+    VAL_EACH (term, affinity != NULL ? val_get(affinity, PREFERRED_TERMS) : NULL) {
         if (node_term_matches(val_get(term, "preference"), node->object)) {
             sum += (int32_t)val_int(term, "weight");
         }
@@ -234,16 +226,15 @@ static int32_t preference_for(const struct val *affinity, const struct sched_nod
 
 void sched_rate_node(struct cycle *c, const struct sched_node *node, struct plan_row *row)
 {
-    const struct val *pod = c->plan->pod;
-    VAL_EACH (taint, val_at(node->object, "spec.taints")) {
+    VAL_EACH (taint, node->taints) {
         row->taints += val_str_is(taint, "effect", "PreferNoSchedule") &&
-                       tolerations_find(tolerations_of(c), taint) == NULL;
+                       tolerations_find(c->plan->tolerations, taint) == NULL;
     }
-    row->preference = preference_for(val_at(pod, "spec.affinity.nodeAffinity"), node) +
+    row->preference = preference_for(c->plan->node_affinity, node) +
                       preference_for(c->profile->added_affinity, node);
     int64_t bytes = 0;
-    for (const char **name = c->plan->needs.images; *name != NULL; name++) {
-        bytes += image_bytes(c, node, *name);
+    for (const struct sched_image **image = c->plan->images; *image != NULL; image++) {
+        bytes += image_bytes(c, node, *image);
     }
     row->images = bytes > 0 ? (uint8_t)score_images(bytes, c->plan->needs.n_containers) : 0;
 }

@@ -35,14 +35,25 @@ void sched_node_release(struct scheduler *sched, struct sched_node *node)
 {
     if (node->object == NULL && node->pods.n == 0 && node->nominated.n == 0) {
         dict_remove(&sched->nodes, slice_str(node->name));
-        dict_deinit(&node->pods);
-        dict_deinit(&node->nominated);
-        free(node);
+        sched_node_free(node);
     }
 }
 
-void sched_node_count(struct sched_node *node, const struct sched_pod *pod, int sign)
+void sched_node_free(struct sched_node *node)
 {
+    dict_deinit(&node->pods);
+    dict_deinit(&node->nominated);
+    free(node->images);
+    free(node);
+}
+
+void sched_node_count(struct scheduler *sched, struct sched_node *node, const struct sched_pod *pod,
+                      int sign)
+{
+    if (sched->layout.arena != NULL && node->object != NULL) {
+        sched->layout.versions[node->slot]++;
+    }
+    sched->lowest_priority = MIN(sched->lowest_priority, pod->priority);
     for (size_t i = 0; i < N_BASIC; i++) {
         node->exact[i] += (quantity_digits)sign * pod->demand.exact[i];
         node->padded[i] += (quantity_digits)sign * pod->demand.padded[i];
@@ -54,9 +65,24 @@ void sched_node_count(struct sched_node *node, const struct sched_pod *pod, int 
     }
 }
 
-static void count_images(struct scheduler *sched, const struct val *node, int sign)
+static void forget_images(struct scheduler *sched, struct sched_node *node)
 {
-    VAL_EACH (listed, val_at(node, "status.images")) {
+    for (; node->n_images > 0; node->n_images--) {
+        struct sched_image *image = node->images[node->n_images - 1];
+        if (--image->n_nodes == 0) {
+            free(dict_remove(&sched->images, slice_str(image->name)));
+        }
+    }
+}
+
+static void read_images(struct scheduler *sched, struct sched_node *node)
+{
+    size_t n_names = 0;
+    VAL_EACH (listed, val_at(node->object, "status.images")) {
+        n_names += val_count(listed, "names");
+    }
+    node->images = xrealloc(node->images, (n_names + 1) * sizeof(*node->images));
+    VAL_EACH (listed, val_at(node->object, "status.images")) {
         VAL_EACH (item, val_get(listed, "names")) {
             const char *name = val_str(item, "");
             struct sched_image *image = dict_get(&sched->images, slice_str(name));
@@ -66,10 +92,8 @@ static void count_images(struct scheduler *sched, const struct val *node, int si
                 image->bytes = val_int(listed, "sizeBytes");
                 dict_put(&sched->images, slice_str(image->name), image);
             }
-            image->n_nodes += sign;
-            if (image->n_nodes == 0) {
-                free(dict_remove(&sched->images, slice_str(name)));
-            }
+            image->n_nodes++;
+            node->images[node->n_images++] = image;
         }
     }
 }
@@ -85,6 +109,8 @@ void sched_node_changed(struct sync *s, const struct val *before, const struct v
     struct scheduler *sched = s->state;
     struct sched_node *node = sched_node_named(sched, meta_name(after != NULL ? after : before));
     node->object = after;
+    node->is_cordoned = val_bool(after, "spec.unschedulable");
+    node->taints = val_at(after, "spec.taints");
     bool differs = before == NULL || after == NULL;
     if (differs || !val_equal(meta_labels(before), meta_labels(after))) {
         drop_layout(sched);
@@ -99,8 +125,8 @@ void sched_node_changed(struct sync *s, const struct val *before, const struct v
     }
     if (differs) {
         plans_drop(sched);
-        count_images(sched, before, -1);
-        count_images(sched, after, 1);
+        forget_images(sched, node);
+        read_images(sched, node);
         fit_read_capacity(node);
         sched_wake(s, after != NULL ? helps : PLUGIN(SPREAD) | PLUGIN(POD_AFFINITY));
     }
@@ -164,6 +190,7 @@ void sched_layout_ensure(struct scheduler *sched)
             layout->nodes[layout->n++] = node;
         }
     }
+    layout->versions = xarena_calloc(a, layout->n + 1, sizeof(*layout->versions));
     interleave_zones(layout);
 }
 

@@ -5,10 +5,18 @@
 #include "controllers/scheduler/cycle.h"
 
 #define PLAN_BYTES 8192u
+/* The least recently used plans go. Making one again costs a walk over the pods that concern it. */
+#define PLANS_BYTES_MAX ((size_t)16 << 20)
+#define PLAN_IDLE_MAX_US (5 * TIMESTAMP_SECOND)
 
 static const char *const spec_fields[] = {
     "schedulerName", "priority",    "preemptionPolicy",          "nodeSelector",
     "affinity",      "tolerations", "topologySpreadConstraints", NULL};
+
+/* What other objects add to a pod's default spread. */
+struct kin {
+    const struct val *siblings, *service_labels;
+};
 
 static void sign_text(struct bytes *signature, const char *text)
 {
@@ -24,7 +32,7 @@ static void sign_tree(struct bytes *signature, const struct val *tree)
 }
 
 /* All that a plan may depend on. Volumes and devices are left to the cycle. */
-static struct slice signature_of(struct cycle *c, const struct val *siblings)
+static struct slice signature_of(struct cycle *c, struct kin kin)
 {
     const struct sched_pod *pod = c->pod;
     struct pod_needs needs = sched_needs(c->arena, pod->object);
@@ -40,7 +48,8 @@ static struct slice signature_of(struct cycle *c, const struct val *siblings)
     sign_text(&signature, "");
     sign_text(&signature, pod->namespace);
     sign_tree(&signature, pod->labels);
-    sign_tree(&signature, siblings);
+    sign_tree(&signature, kin.siblings);
+    sign_tree(&signature, kin.service_labels);
     const struct val *spec = val_get(pod->object, "spec");
     for (const char *const *field = spec_fields; *field != NULL; field++) {
         sign_tree(&signature, val_get(spec, *field));
@@ -73,15 +82,35 @@ void plan_count(struct sync *s, struct plan *plan, const struct sched_node *node
                 const struct sched_pod *pod, int sign)
 {
     if (node != NULL && node->object != NULL) {
-        plan->rows[node->slot].filtered = false;
-        plan->rows[node->slot].scored = false;
         spread_count(plan->hard_spread, node, pod, sign);
         spread_count(plan->soft_spread, node, pod, sign);
         affinity_count(s, plan->affinity, node, pod, sign);
     }
 }
 
-static struct plan *create(struct cycle *c, struct slice signature, const struct val *siblings)
+static void read_needs(struct cycle *c, struct plan *plan)
+{
+    struct arena *a = plan->arena;
+    plan->tolerations = val_at(plan->pod, "spec.tolerations");
+    plan->node_affinity = val_at(plan->pod, "spec.affinity.nodeAffinity");
+    plan->selects_nodes = plan->node_affinity != NULL || val_has(plan->pod, "spec.nodeSelector");
+    plan->needs = sched_needs(a, c->pod->object);
+    for (size_t i = 0; i < plan->needs.ports.n; i++) {
+        plan->needs.ports.items[i] = val_copy(a, plan->needs.ports.items[i]);
+    }
+    size_t n_names = 0;
+    while (plan->needs.images[n_names] != NULL) {
+        n_names++;
+    }
+    const struct sched_image **next = plan->images =
+        xarena_calloc(a, n_names + 1, sizeof(*plan->images));
+    for (size_t i = 0; i < n_names; i++) {
+        *next = dict_get(&c->sched->images, slice_str(plan->needs.images[i]));
+        next += *next != NULL;
+    }
+}
+
+static struct plan *create(struct cycle *c, struct slice signature, struct kin kin)
 {
     struct arena *a = xarena_create(PLAN_BYTES);
     struct plan *plan = xarena_alloc(a, sizeof(*plan));
@@ -90,13 +119,11 @@ static struct plan *create(struct cycle *c, struct slice signature, const struct
         .profile = c->profile,
         .signature = slice_of(str_of_slice(a, signature), signature.len),
         .pod = common_fields(a, c->pod),
-        .siblings = val_copy(a, siblings),
-        .needs = sched_needs(a, c->pod->object),
+        .siblings = val_copy(a, kin.siblings),
+        .service_labels = val_copy(a, kin.service_labels),
         .rows = xarena_calloc(a, c->sched->layout.n, sizeof(*plan->rows)),
     };
-    for (size_t i = 0; i < plan->needs.ports.n; i++) {
-        plan->needs.ports.items[i] = val_copy(a, plan->needs.ports.items[i]);
-    }
+    read_needs(c, plan);
     if ((c->profile->filters & PLUGIN(NODE_AFFINITY)) != 0) {
         plan->named_nodes = sched_named_nodes(a, plan->pod);
     }
@@ -105,20 +132,19 @@ static struct plan *create(struct cycle *c, struct slice signature, const struct
         plan->soft_spread = spread_create(c, plan, "ScheduleAnyway");
     }
     plan->affinity = affinity_create(c->sync, plan);
-    bool minds_others = plan->hard_spread != NULL || plan->soft_spread != NULL ||
-                        c->pod->attraction != NULL || c->pod->repulsion != NULL;
-    const struct dict *others = minds_others ? &c->sched->pods : &c->sched->with_affinity;
-    DICT_EACH (entry, others) {
-        const struct sched_pod *other = entry->value;
-        plan_count(c->sync, plan, other->node, other, 1);
-    }
+    relations_add_plan(c, plan);
+    dict_put(&c->sched->plans, plan->signature, plan);
     return plan;
 }
 
-static void drop_last(struct scheduler *sched)
+static void drop_oldest(struct scheduler *sched)
 {
-    struct plan *plan = sched->plans[--sched->n_plans];
+    struct plan *plan = TAILQ_FIRST(&sched->plans_by_use);
     struct arena *a = plan->arena;
+    relations_remove_plan(sched, plan);
+    dict_remove(&sched->plans, plan->signature);
+    TAILQ_REMOVE(&sched->plans_by_use, plan, by_use);
+    sched->plans_bytes -= plan->bytes;
     free(plan->refusal);
     arena_destroy(&a);
 }
@@ -126,29 +152,31 @@ static void drop_last(struct scheduler *sched)
 struct plan *plan_for(struct cycle *c)
 {
     struct scheduler *sched = c->sched;
-    const struct val *siblings = spread_owner_selector(c);
-    struct slice signature = signature_of(c, siblings);
-    size_t i = 0;
-    while (i < sched->n_plans && !slice_eq(sched->plans[i]->signature, signature)) {
-        i++;
+    struct kin kin = {spread_owner_selector(c), spread_service_labels(c)};
+    struct slice signature = signature_of(c, kin);
+    struct plan *plan = dict_get(&sched->plans, signature);
+    if (plan != NULL) {
+        TAILQ_REMOVE(&sched->plans_by_use, plan, by_use);
+    } else {
+        plan = create(c, signature, kin);
     }
-    if (i == PLANS_MAX) {
-        drop_last(sched);
-        i--;
+    TAILQ_INSERT_TAIL(&sched->plans_by_use, plan, by_use);
+    plan->used_at_us = c->sync->now_us;
+    sched->plans_bytes -= plan->bytes;
+    plan->bytes = PLAN_BYTES + arena_used(plan->arena);
+    sched->plans_bytes += plan->bytes;
+    const struct plan *oldest;
+    while ((oldest = TAILQ_FIRST(&sched->plans_by_use)) != plan &&
+           (sched->plans_bytes > PLANS_BYTES_MAX ||
+            oldest->used_at_us < plan->used_at_us - PLAN_IDLE_MAX_US)) {
+        drop_oldest(sched);
     }
-    if (i == sched->n_plans) {
-        sched->plans[i] = create(c, signature, siblings);
-        sched->n_plans++;
-    }
-    struct plan *plan = sched->plans[i];
-    memmove(sched->plans + 1, sched->plans, i * sizeof(*sched->plans));
-    sched->plans[0] = plan;
     return plan;
 }
 
 void plans_drop(struct scheduler *sched)
 {
-    while (sched->n_plans > 0) {
-        drop_last(sched);
+    while (!TAILQ_EMPTY(&sched->plans_by_use)) {
+        drop_oldest(sched);
     }
 }

@@ -2,23 +2,18 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "controllers/frame/records.h"
 #include "controllers/scheduler/cycle.h"
+#include "controllers/scheduler/measure.h"
 
-static void count(struct sync *s, const struct sched_pod *pod, int sign)
+static void count(struct sync *s, struct sched_pod *pod, int sign)
 {
     struct scheduler *sched = s->state;
     if (pod->node == NULL) {
         return;
     }
-    sched_node_count(pod->node, pod, sign);
-    if (sign < 0) {
-        dict_remove(&sched->with_affinity, slice_str(pod->uid));
-    } else if (pod->attraction != NULL || pod->repulsion != NULL) {
-        dict_put(&sched->with_affinity, slice_str(pod->uid), pod);
-    }
-    for (size_t i = 0; i < sched->n_plans; i++) {
-        plan_count(s, sched->plans[i], pod->node, pod, sign);
-    }
+    sched_node_count(sched, pod->node, pod, sign);
+    relations_count_pod(s, pod, sign);
     sched_wake(s, PLUGIN(SPREAD) | PLUGIN(POD_AFFINITY));
 }
 
@@ -73,6 +68,10 @@ static void forget(struct sync *s, struct sched_pod *pod)
     sched_place(s, pod, NULL);
     sched_nominate(s, pod, NULL);
     dict_remove(&sched->pods, slice_str(pod->uid));
+    size_t *n_pods = records_find(&sched->namespaces, pod->namespace);
+    if (--*n_pods == 0) {
+        records_remove(&sched->namespaces, pod->namespace);
+    }
     sched_pod_free(sched, pod);
 }
 
@@ -94,8 +93,10 @@ static void refresh(struct sync *s, struct sched_pod *pod, const struct val *obj
     bool is_known = pod->object != NULL && val_int(object, "metadata.generation") == 1;
     struct demand demand = is_known ? pod->demand : fit_demand(s->arena, object);
     bool resized = !is_known && !demand_equal(&demand, &pod->demand);
-    bool differs = resized || pod->deleting != meta_is_deleting(object) ||
-                   !val_equal(pod->labels, meta_labels(object));
+    bool differs =
+        resized || pod->deleting != meta_is_deleting(object) ||
+        !val_equal(pod->labels, meta_labels(object)) ||
+        !val_equal(val_at(pod->object, "spec.affinity"), val_at(object, "spec.affinity"));
     if (differs) {
         count(s, pod, -1);
     }
@@ -165,9 +166,13 @@ void sched_pod_changed(struct sync *s, const struct val *before, const struct va
         pod->stage = STAGE_BOUND;
         pod->profile = profile;
         dict_put(&sched->pods, slice_str(pod->uid), pod);
+        ++*(size_t *)records_ensure(&sched->namespaces, meta_namespace(after), sizeof(size_t));
     }
     refresh(s, pod, after);
     if (!waits) {
+        if (pod->stage == STAGE_BINDING) {
+            sched_measure_binding(s, pod);
+        }
         sched_move(s, pod, STAGE_BOUND);
         sched_place(s, pod, sched_node_named(sched, node));
         sched_decision_drop(sched, pod);

@@ -37,6 +37,9 @@ static int most_important_first(const void *left, const void *right)
 static struct candidate lesser_pods(struct cycle *c, struct sched_node *node)
 {
     struct candidate k = {.node = node};
+    if (c->pod->priority <= c->sched->lowest_priority) {
+        return k;
+    }
     DICT_EACH (entry, &node->pods) {
         const struct sched_pod *pod = entry->value;
         if (pod->priority >= c->pod->priority) {
@@ -73,6 +76,20 @@ static void charge_budget(struct candidate *k, const struct val *budget)
     }
 }
 
+static void charge_budgets(struct cycle *c, struct candidate *k)
+{
+    struct dict namespaces = {.arena = c->arena};
+    for (const struct victim *v = k->victims; v < k->victims + k->n; v++) {
+        if (dict_add(&namespaces, slice_str(v->pod->namespace))) {
+            struct objects budgets = cached_list(
+                c->sync->cache, c->arena, KUBE_RESOURCE(poddisruptionbudgets), v->pod->namespace);
+            for (size_t i = 0; i < budgets.n; i++) {
+                charge_budget(k, budgets.items[i]);
+            }
+        }
+    }
+}
+
 static void spare_where_possible(struct cycle *c, struct candidate *k, bool breaks_budget)
 {
     for (struct victim *v = k->victims; v < k->victims + k->n; v++) {
@@ -97,7 +114,7 @@ static void add_harm(int64_t harm[N_HARMS], const struct victim *v)
 }
 
 /* Take all lesser pods away, then put back as many as leave room. */
-static bool choose_victims(struct cycle *c, struct candidate *k, struct objects budgets)
+static bool choose_victims(struct cycle *c, struct candidate *k)
 {
     if (k->n == 0) {
         cycle_refuse(c, UNSUITED, "No preemption victims found for incoming pod");
@@ -109,9 +126,7 @@ static bool choose_victims(struct cycle *c, struct candidate *k, struct objects 
     bool helps = cycle_filter(c, k->node->slot) == FITS;
     if (helps) {
         c->reasons = NULL; /* they are only told when no node helps */
-        for (size_t i = 0; i < budgets.n; i++) {
-            charge_budget(k, budgets.items[i]);
-        }
+        charge_budgets(c, k);
         spare_where_possible(c, k, true);
         spare_where_possible(c, k, false);
     }
@@ -137,8 +152,6 @@ static bool harms_less(const struct candidate *x, const struct candidate *y)
 static struct candidate least_harmful(struct cycle *c, const enum verdict *verdicts)
 {
     const struct layout *layout = &c->sched->layout;
-    struct objects budgets =
-        cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(poddisruptionbudgets), "");
     int64_t n_crowded = 0;
     for (uint32_t slot = 0; slot < layout->n; slot++) {
         n_crowded += verdicts[slot] == CROWDED;
@@ -154,7 +167,7 @@ static struct candidate least_harmful(struct cycle *c, const enum verdict *verdi
             continue;
         }
         struct candidate k = lesser_pods(c, node);
-        if (choose_victims(c, &k, budgets)) {
+        if (choose_victims(c, &k)) {
             best = best.node == NULL || harms_less(&k, &best) ? k : best;
             if (--wanted <= 0 && best.harm[HARM_BUDGETS] == 0) {
                 break;

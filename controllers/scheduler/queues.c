@@ -4,7 +4,7 @@
  * plugins refused. Reviews pause in proportion to their work, so a busy cluster with many
  * unschedulable pods does not retry all of them on every change.
  */
-#include "controllers/scheduler/state.h"
+#include "controllers/scheduler/measure.h"
 
 #define WAIT_MAX_US (300 * TIMESTAMP_SECOND) /* then a pod is tried without a reason */
 #define REVIEW_PAUSE_US_PER_POD 500
@@ -60,6 +60,7 @@ void sched_move(struct sync *s, struct sched_pod *pod, enum pod_stage stage)
     case STAGE_BOUND:
         break;
     }
+    sched_measure_queues(sched);
 }
 
 static bool may_fit_now(const struct scheduler *sched, const struct sched_pod *pod)

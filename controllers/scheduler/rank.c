@@ -21,8 +21,7 @@ static bool taints_score(struct cycle *c, struct sample sample)
 
 static bool preference_score(struct cycle *c, struct sample sample)
 {
-    if (c->profile->added_affinity == NULL &&
-        !val_has(c->plan->pod, "spec.affinity.nodeAffinity")) {
+    if (c->profile->added_affinity == NULL && c->plan->node_affinity == NULL) {
         return false;
     }
     for (size_t i = 0; i < sample.n; i++) {
@@ -42,7 +41,7 @@ static scorer_fn *const relative_scorers[N_PLUGINS] = {
 static int64_t absolute_score(struct cycle *c, uint32_t slot)
 {
     const int64_t *weights = c->profile->weights;
-    struct plan_row *row = &c->plan->rows[slot];
+    struct plan_row *row = plan_row(c, slot);
     if (!row->rated) {
         sched_rate_node(c, c->sched->layout.nodes[slot], row);
         row->rated = true;

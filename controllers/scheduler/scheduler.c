@@ -6,9 +6,12 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "controllers/frame/records.h"
 #include "controllers/scheduler/cycle.h"
+#include "controllers/scheduler/measure.h"
 
-#define CYCLES_PER_SYNC 32u /* then the pods' keys get their turn */
+#define CYCLES_PER_SYNC 32u    /* then the pods' keys get their turn */
+#define EFFORT_PER_SYNC 20000u /* likewise; about 10 ms */
 #define SCRATCH_BYTES 65536u
 
 static void sync_key(struct sync *s)
@@ -21,12 +24,13 @@ static void sync_key(struct sync *s)
         }
         return;
     }
-    for (unsigned i = 0; i < CYCLES_PER_SYNC; i++) {
+    size_t effort = 0;
+    for (unsigned i = 0; i < CYCLES_PER_SYNC && effort < EFFORT_PER_SYNC; i++) {
         struct sched_pod *pod = sched_next_pod(s);
         if (pod == NULL) {
             return;
         }
-        cycle_run(s, pod);
+        effort += cycle_run(s, pod);
         arena_reset(sched->scratch);
     }
     sync_enqueue(s, CYCLES_KEY);
@@ -42,9 +46,8 @@ static void on_namespace(struct sync *s, const struct val *before, const struct 
 
 static void on_service(struct sync *s, const struct val *before, const struct val *after)
 {
-    if (!val_equal(val_at(before, "spec.selector"), val_at(after, "spec.selector"))) {
-        plans_drop(s->state);
-    }
+    struct scheduler *sched = s->state;
+    selection_file_holder(s, &sched->services, before, after);
 }
 
 /* Storage and devices. */
@@ -71,6 +74,9 @@ static void *create(const struct controller_settings *settings)
     sched->config = settings->scheduler != NULL ? settings->scheduler
                                                 : scheduler_config_read(sched->arena, NULL, &error);
     ASSERT(error == NULL);
+    sched->lowest_priority = INT64_MAX;
+    sched->metrics = sched_measure_create(sched->arena, sched->config);
+    TAILQ_INIT(&sched->plans_by_use);
     return sched;
 }
 
@@ -85,10 +91,7 @@ static void destroy(void *state)
         sched_pod_free(sched, entry->value);
     }
     DICT_EACH (entry, &sched->nodes) {
-        struct sched_node *node = entry->value;
-        dict_deinit(&node->pods);
-        dict_deinit(&node->nominated);
-        free(node);
+        sched_node_free(entry->value);
     }
     DICT_EACH (entry, &sched->images) {
         free(entry->value);
@@ -96,7 +99,10 @@ static void destroy(void *state)
     dict_deinit(&sched->pods);
     dict_deinit(&sched->nodes);
     dict_deinit(&sched->images);
-    dict_deinit(&sched->with_affinity);
+    dict_deinit(&sched->plans);
+    relations_deinit(sched);
+    records_clear(&sched->namespaces);
+    selection_deinit(&sched->services);
     dict_deinit(&sched->preparing);
     dict_deinit(&sched->assumed);
     arena_destroy(&sched->layout.arena);

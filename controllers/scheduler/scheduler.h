@@ -7,6 +7,8 @@
 #ifndef CONTROLLERS_SCHEDULER_SCHEDULER_H
 #define CONTROLLERS_SCHEDULER_SCHEDULER_H
 
+#include "base/clock.h"
+#include "base/metrics.h"
 #include "controllers/frame/controller.h"
 
 extern const struct controller scheduler_controller;
@@ -15,5 +17,10 @@ extern const struct controller scheduler_controller;
  * The result borrows from `document`. On failure it returns NULL, and *error names the field. */
 const struct scheduler_config *scheduler_config_read(struct arena *a, const struct val *document,
                                                      const char **error);
+/* A copy with which the scheduler reports to `metrics`. All arguments are borrowed for its life. */
+const struct scheduler_config *scheduler_config_measure(struct arena *a,
+                                                        const struct scheduler_config *config,
+                                                        struct metrics *metrics,
+                                                        const struct clock *clock);
 
 #endif

@@ -19,7 +19,7 @@ struct constraint {
 };
 
 struct spread {
-    const struct val *pod;
+    const struct plan *plan;
     const char *namespace;
     bool needs_all_labels;
     size_t n;
@@ -54,15 +54,16 @@ struct val *spread_owner_selector(struct cycle *c)
     return NULL;
 }
 
-static struct val *labels_of_services(struct cycle *c, struct arena *a)
+struct val *spread_service_labels(struct cycle *c)
 {
-    struct val *labels = val_new_map(a);
-    struct objects services =
-        cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(services), c->pod->namespace);
+    struct val *labels = val_new_map(c->arena);
+    if (val_count(c->pod->object, "spec.topologySpreadConstraints") > 0) {
+        return labels;
+    }
+    struct objects services = selection_holders(c->sync, &c->sched->services, c->pod->object);
     for (size_t i = 0; i < services.n; i++) {
-        const struct val *selector = val_at(services.items[i], "spec.selector");
-        VAL_EACH (label, selector_map_matches(selector, c->pod->labels) ? selector : NULL) {
-            val_put(a, labels, label->key, val_copy(a, label));
+        VAL_EACH (label, val_at(services.items[i], "spec.selector")) {
+            val_put(c->arena, labels, label->key, val_clone(c->arena, label));
         }
     }
     return labels;
@@ -77,7 +78,7 @@ static struct constraint read_constraint(struct cycle *c, struct plan *plan,
                                          const struct val *source, bool is_default)
 {
     struct arena *a = plan->arena;
-    struct val *labels = is_default ? labels_of_services(c, a) : val_new_map(a);
+    struct val *labels = val_clone(a, plan->service_labels);
     VAL_EACH (key, val_get(source, "matchLabelKeys")) {
         val_put(a, labels, val_str(key, ""),
                 val_copy(a, val_get(c->pod->labels, val_str(key, ""))));
@@ -114,10 +115,11 @@ static bool lacks_label(struct spread *spread, uint32_t slot)
 static bool includes(struct spread *spread, const struct constraint *k,
                      const struct sched_node *node)
 {
+    const struct plan *plan = spread->plan;
     return !lacks_label(spread, node->slot) &&
-           (!k->honors_affinity || pod_selects_node(spread->pod, node->object)) &&
-           (!k->honors_taints || sched_tolerates(val_at(spread->pod, "spec.tolerations"),
-                                                 val_at(node->object, "spec.taints")));
+           (!k->honors_affinity || !plan->selects_nodes ||
+            pod_selects_node(plan->pod, node->object)) &&
+           (!k->honors_taints || sched_tolerates(plan->tolerations, node->taints));
 }
 
 struct spread *spread_create(struct cycle *c, struct plan *plan, const char *when)
@@ -128,7 +130,7 @@ struct spread *spread_create(struct cycle *c, struct plan *plan, const char *whe
     sources = is_default ? c->profile->default_spread : sources;
     struct spread *spread = xarena_calloc(
         plan->arena, 1, sizeof(*spread) + val_count(sources, "") * sizeof(struct constraint));
-    spread->pod = plan->pod;
+    spread->plan = plan;
     spread->namespace = meta_namespace(plan->pod);
     spread->needs_all_labels = !is_default || !c->profile->spread_is_built_in;
     VAL_EACH (source, sources) {
@@ -158,6 +160,16 @@ void spread_count(struct spread *spread, const struct sched_node *node, const st
             (k->by_node || includes(spread, k, node))) {
             k->counts[k->by_node ? node->slot : k->topology->domain_of[node->slot]] += sign;
             k->lowest = UNKNOWN;
+        }
+    }
+}
+
+void spread_wishes(struct arena *a, struct spread *spread, struct wish **wishes)
+{
+    for (size_t i = 0; spread != NULL && i < spread->n; i++) {
+        const struct constraint *k = &spread->constraints[i];
+        if (!k->counts_nothing) {
+            wish_add(a, wishes, k->selector, k->labels);
         }
     }
 }

@@ -15,15 +15,16 @@
 #define CONTROLLERS_SCHEDULER_STATE_H
 
 #include <sys/param.h>
+#include <sys/queue.h>
 
 #include "api/kube/object/pod.h"
 #include "api/kube/object/selector.h"
 #include "base/dict.h"
 #include "base/heap.h"
+#include "controllers/frame/selection.h"
 #include "controllers/scheduler/config.h"
 
 #define CYCLES_KEY "cycles" /* all other keys are UIDs of pods */
-#define PLANS_MAX 64u       /* full: the least recently used plan goes */
 #define LABEL_HOSTNAME "kubernetes.io/hostname"
 #define LABEL_ZONE "topology.kubernetes.io/zone"
 #define REQUIRED_TERMS "requiredDuringSchedulingIgnoredDuringExecution"
@@ -48,9 +49,19 @@ struct demand {
     struct other_request *others; /* owned */
 };
 
+struct sched_image {
+    int64_t bytes, n_nodes;
+    char name[];
+};
+
+/* It repeats what a cycle reads from every node, because the object is slow to reach. */
 struct sched_node {
     const struct val *object; /* NULL: only pods name this node */
     uint32_t slot;            /* its index in the layout */
+    bool is_cordoned;
+    const struct val *taints;
+    struct sched_image **images; /* the array is owned */
+    size_t n_images;
     int64_t pods_max, capacity[N_BASIC];
     quantity_digits exact[N_BASIC], padded[N_BASIC]; /* sums over `pods` */
     struct dict pods, nominated;                     /* struct sched_pod by UID */
@@ -103,11 +114,14 @@ struct sched_pod {
     struct decision *decision; /* owned; may be NULL */
     unsigned refused_by;       /* a set of plugins */
     unsigned n_attempts;
-    bool edited;              /* since the last attempt */
+    uint32_t resume_slot; /* not 0: the last search was cut short, and the next one starts here */
+    bool edited;          /* since the last attempt */
     uint64_t tried_at_change; /* scheduler.n_changes at the last attempt */
     int64_t tried_at_us;
     uint64_t told_hash; /* of the last event's message */
     int64_t told_at_us;
+    int64_t first_tried_at_us;
+    uint64_t visit; /* see scheduler.n_visits */
     char uid[];
 };
 
@@ -121,13 +135,9 @@ struct topology {
 struct layout {
     struct arena *arena; /* NULL: it is out of date */
     struct sched_node **nodes;
+    uint64_t *versions; /* by slot: counts the pods that came to the node or left it */
     uint32_t n;
     struct dict topologies; /* by label */
-};
-
-struct sched_image {
-    int64_t bytes, n_nodes;
-    char name[];
 };
 
 struct scheduler {
@@ -135,14 +145,22 @@ struct scheduler {
     const struct scheduler_config *config;
     struct dict nodes, images; /* owned, by name */
     struct dict pods;          /* owned, by UID */
-    struct dict with_affinity; /* placed pods with terms about other pods */
-    struct dict preparing;     /* pods in STAGE_PREPARING */
-    struct dict assumed;       /* objects by UID, as writes under way will leave them */
+    struct dict namespaces;    /* records: the number of `pods` in each */
+    struct selection services;
+    struct dict preparing; /* pods in STAGE_PREPARING */
+    struct dict assumed;   /* objects by UID, as writes under way will leave them */
     size_t n_nominated;
     struct layout layout;
     size_t next_slot;
-    struct plan *plans[PLANS_MAX]; /* owned */
-    size_t n_plans;
+    int64_t lowest_priority;       /* no placed pod has a lower one */
+    struct sched_metrics *metrics; /* NULL: nothing is measured */
+
+    struct dict plans;               /* owned, by signature */
+    TAILQ_HEAD(, plan) plans_by_use; /* the least recently used one first */
+    size_t plans_bytes;
+    /* Sets by topic; see relations.c. */
+    struct dict plans_by_wish, plans_by_trait, pods_by_wish;
+    uint64_t n_visits; /* numbers the walks over such sets, so that each meets a member once */
 
     struct heap queues[N_QUEUES];
     int64_t n_arrivals;
@@ -159,8 +177,10 @@ controller_changed_fn sched_node_changed;
 /* Find or add a node, and free one that neither exists nor has pods. */
 struct sched_node *sched_node_named(struct scheduler *sched, const char *name);
 void sched_node_release(struct scheduler *sched, struct sched_node *node);
+void sched_node_free(struct sched_node *node);
 /* Add the pod to the node (sign 1) or take it away (-1). */
-void sched_node_count(struct sched_node *node, const struct sched_pod *pod, int sign);
+void sched_node_count(struct scheduler *sched, struct sched_node *node, const struct sched_pod *pod,
+                      int sign);
 void sched_layout_ensure(struct scheduler *sched);
 const struct topology *sched_topology(struct layout *layout, const char *label);
 

@@ -121,9 +121,15 @@ void volumes_prepare_rules(struct cycle *c)
             dict_add(&volumes->exclusive, slice_str(meta_name(claim)));
         }
     }
-    for (size_t i = 0; volumes->exclusive.n > 0 && i < c->sched->pods.n; i++) {
-        const struct sched_pod *other = c->sched->pods.entries[i].value;
-        if (other->node != NULL) {
+    if (volumes->exclusive.n == 0) {
+        return;
+    }
+    struct objects pods =
+        cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(pods), c->pod->namespace);
+    for (size_t i = 0; i < pods.n; i++) {
+        const struct sched_pod *other =
+            dict_get(&c->sched->pods, slice_str(meta_uid(pods.items[i])));
+        if (other != NULL && other->node != NULL) {
             volumes_count(c, other, 1);
         }
     }

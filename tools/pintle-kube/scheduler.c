@@ -16,13 +16,8 @@ static const struct {
     {"leaderElection.resourceNamespace", "leader-elect-resource-namespace"},
 };
 
-const struct val *scheduler_configure(struct program *p, const char *flag,
-                                      struct controller_settings *settings)
+static const struct val *read_document(struct program *p, const char *path)
 {
-    const char *path = option_text(p->flags, flag);
-    if (path == NULL) {
-        return NULL;
-    }
     struct err_ctx ec = {{0}};
     struct slice text = {0};
     options_require(str_read_file(p->arena, path, &text, &ec), &ec);
@@ -31,12 +26,24 @@ const struct val *scheduler_configure(struct program *p, const char *flag,
     const struct val *document = kube_yaml_parse_strict(p->arena, text, duplicates, &error);
     if (duplicates->len > 0) {
         error = val_str(val_first(duplicates), "");
-    } else if (document != NULL) {
-        settings->scheduler = scheduler_config_read(p->arena, document, &error);
     }
     if (error != NULL) {
         options_fail("%s: %s", path, error);
     }
+    return document;
+}
+
+const struct val *scheduler_configure(struct program *p, const char *flag,
+                                      struct controller_settings *settings)
+{
+    const char *path = option_text(p->flags, flag);
+    const struct val *document = path != NULL ? read_document(p, path) : NULL;
+    const char *error = NULL;
+    const struct scheduler_config *config = scheduler_config_read(p->arena, document, &error);
+    if (config == NULL) {
+        options_fail("%s: %s", path != NULL ? path : flag, error);
+    }
+    settings->scheduler = scheduler_config_measure(p->arena, config, p->metrics, clock_real());
     return document;
 }
 

@@ -64,6 +64,20 @@ static void three_pods_get_these_devices(void **state)
          "requests: [{name: r, firstAvailable: [{name: two, deviceClassName: any, count: 2}, "
          "{name: one, deviceClassName: any}]}]",
          "ab;c;"},
+        {"equal requests go back together", NUMBERED,
+         "requests: [{name: r, exactly: &e {deviceClassName: any}}, {name: s, exactly: *e}], "
+         "constraints: [{matchAttribute: d.example/bus}]",
+         "bc;"},
+        {"a constraint tells equal requests apart",
+         "{name: a}, {name: b, attributes: {bus: {int: 2}}}",
+         "requests: [{name: r, exactly: &e {deviceClassName: any}}, {name: s, exactly: *e}], "
+         "constraints: [{requests: [r], matchAttribute: d.example/bus}]",
+         "ba;"},
+        {"equal requests share a device",
+         "{name: a, allowMultipleAllocations: true, capacity: {m: {value: 2}}}",
+         "requests: [{name: r, exactly: &e {deviceClassName: any, capacity: {requests: {m: 1}}}}, "
+         "{name: s, exactly: *e}]",
+         "aa;"},
         {"a taint repels", TAINTED, ONE(""), "b;"},
         {"a taint can be tolerated", TAINTED, ONE("tolerations: [{operator: Exists}]"), "a;b;"},
         {"partitions share counters", PART("a", "3") "," PART("b", "2") "," PART("c", "1"), ONE(""),
@@ -90,18 +104,53 @@ static void three_pods_get_these_devices(void **state)
     }
 }
 
+static void publish_numbered(struct world *w, const char *node, int n)
+{
+    struct bytes devices = {0};
+    for (int i = 0; i < n; i++) {
+        bytes_printf(&devices, "{name: d%d, attributes: {bus: {int: %d}}},", i, i % 2);
+    }
+    publish(w, node, str_take_bytes(world_arena(w), &devices));
+}
+
+#define UNEQUAL_HALVES                                                                             \
+    "requests: [{name: a, exactly: {deviceClassName: any, count: 15}}, {name: b, exactly: "        \
+    "{deviceClassName: any, count: 16}}]"
+
 static void a_hopeless_search_ends(void **state)
 {
     struct world *w = *state;
-    struct bytes devices = {0};
-    for (int i = 0; i < 31; i++) {
-        bytes_printf(&devices, "{name: d%d},", i);
-    }
-    publish(w, "n1", str_take_bytes(world_arena(w), &devices));
-    ask_for(w, "requests: [{name: a, exactly: &half {deviceClassName: any, count: 16}}, {name: b, "
-               "exactly: *half}]");
+    publish_numbered(w, "n1", 30);
+    ask_for(w, UNEQUAL_HALVES);
     scene_pod(w, "p", 1, SHARED);
     expect_outcome(w, "p", "1 timed out trying to allocate devices");
+}
+
+static void a_hopeless_node_does_not_hide_another_for_good(void **state)
+{
+    struct world *w = *state;
+    publish_numbered(w, "n1", 30);
+    publish_numbered(w, "n2", 31);
+    ask_for(w, UNEQUAL_HALVES);
+    scene_pod(w, "p", 1, SHARED);
+    world_advance(w, 20);
+    expect_outcome(w, "p", "n2");
+}
+
+static void equal_requests_are_tried_in_one_order(void **state)
+{
+    struct world *w = *state;
+    struct bytes requests = {0};
+    for (int i = 0; i < 9; i++) {
+        bytes_printf(&requests, "{name: r%d, exactly: {deviceClassName: any}},", i);
+    }
+    publish_numbered(w, "n1", 16);
+    publish_numbered(w, "n2", 16);
+    ask_for(w, str_printf(world_arena(w),
+                          "requests: [%s], constraints: [{matchAttribute: d.example/bus}]",
+                          str_take_bytes(world_arena(w), &requests)));
+    scene_pod(w, "p", 1, SHARED);
+    expect_outcome(w, "p", "2 cannot allocate all claims");
 }
 
 static void a_failing_selector_is_an_error(void **state)
@@ -176,6 +225,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SCENE_TEST(three_pods_get_these_devices),
         SCENE_TEST(a_hopeless_search_ends),
+        SCENE_TEST(a_hopeless_node_does_not_hide_another_for_good),
+        SCENE_TEST(equal_requests_are_tried_in_one_order),
         SCENE_TEST(a_failing_selector_is_an_error),
         SCENE_TEST(a_shared_claim_is_freed_after_its_last_pod),
         SCENE_TEST(a_generated_claim_goes_when_its_pod_ends),

@@ -140,9 +140,41 @@ static void a_failed_eviction_is_repeated(void **state)
     expect_outcome(w, "vip", "n1");
 }
 
+static void attempts_are_measured(void **state)
+{
+    struct world *w = *state;
+    struct arena *a = world_arena(w);
+    struct metrics *metrics = metrics_create();
+    const char *error = NULL;
+    world_options(w)->settings.scheduler =
+        scheduler_config_measure(a, scheduler_config_read(a, NULL, &error), metrics, clock_real());
+    scene_pod(w, "never", 9, "");
+    scene_pod(w, "late", 1, "nodeSelector: {disk: ssd}");
+    world_advance(w, 30);
+    world_patch(w, "nodes/n2", "{metadata: {labels: {disk: ssd}}}");
+    expect_outcome(w, "late", "n2");
+    struct bytes page = {0};
+    metrics_render(metrics, &page);
+    const char *text = str_take_bytes(a, &page);
+    metrics_destroy(&metrics);
+    static const char *const lines[] = {
+        "scheduler_pending_pods{queue=\"unschedulable\"} 1\n",
+        "scheduler_scheduling_algorithm_duration_seconds_count 3\n",
+        "attempt_duration_seconds_count{profile=\"default-scheduler\",result=\"scheduled\"} 1\n",
+        "attempts_total{profile=\"default-scheduler\",result=\"unschedulable\"} 2\n",
+        "scheduler_pod_scheduling_sli_duration_seconds_sum{attempts=\"2\"} 30\n",
+    };
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+        if (strstr(text, lines[i]) == NULL) {
+            fail_msg("no line %s", lines[i]);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        SCENE_TEST(attempts_are_measured),
         SCENE_TEST(higher_priority_goes_first),
         SCENE_TEST(a_waiting_pod_is_quiet_until_a_change_helps),
         SCENE_TEST(a_pod_that_ends_makes_room),

@@ -1,0 +1,169 @@
+/* relations.c - which placed pods concern which plans.
+ *
+ * A pod concerns a plan if a selector of one may match the other. Both have *traits*, the topics of
+ * their own labels, and *wishes*, the topics of their selectors' anchors. The cache has the pods by
+ * trait, and the other three indexes are kept here. They may yield too much, but never too little.
+ */
+#include "controllers/frame/records.h"
+#include "controllers/scheduler/cycle.h"
+
+#define ANY_NAMESPACE "*"
+
+struct wish *wish_add(struct arena *a, struct wish **wishes, const struct val *selector,
+                      const struct val *labels)
+{
+    struct wish *wish = xarena_alloc(a, sizeof(*wish));
+    *wish = (struct wish){.next = *wishes, .anchors = anchors_of(a, selector, labels)};
+    return *wishes = wish;
+}
+
+static void add_topics(struct dict *set, const char **topics)
+{
+    for (; *topics != NULL; topics++) {
+        dict_add(set, slice_str(*topics));
+    }
+}
+
+static struct dict traits_of(struct arena *a, const char *namespace, const struct val *labels)
+{
+    struct dict topics = {.arena = a};
+    add_topics(&topics, anchor_topics_of_labels(a, namespace, labels));
+    add_topics(&topics, anchor_topics_of_labels(a, ANY_NAMESPACE, labels));
+    return topics;
+}
+
+/* `name` must be unique, and valid as long as the member is filed. */
+static void file_under(struct dict *index, const struct dict *topics, struct slice name,
+                       const void *member, int sign)
+{
+    DICT_EACH (topic, topics) {
+        const char *key = (const char *)topic->key.data;
+        struct dict *members = records_ensure(index, key, sizeof(*members));
+        if (sign > 0) {
+            dict_put(members, name, member);
+        } else if (dict_remove(members, name) != NULL && members->n == 0) {
+            dict_deinit(members);
+            records_remove(index, key);
+        }
+    }
+}
+
+static void file_plan(struct scheduler *sched, const struct plan *plan, int sign)
+{
+    struct slice name =
+        slice_of(&plan->arena, sizeof(struct arena *)); /* shorter than its signature */
+    file_under(&sched->plans_by_wish, &plan->wish_topics, name, plan, sign);
+    file_under(&sched->plans_by_trait, &plan->trait_topics, name, plan, sign);
+}
+
+static void count_once(struct cycle *c, struct plan *plan, struct sched_pod *pod)
+{
+    if (pod != NULL && pod->visit != c->sched->n_visits) {
+        pod->visit = c->sched->n_visits;
+        plan_count(c->sync, plan, pod->node, pod, 1);
+    }
+}
+
+static void count_anchored(struct cycle *c, struct plan *plan, const char *namespace,
+                           struct anchor anchor)
+{
+    struct objects pods = anchor_pods(c->sync->cache, c->arena, namespace, anchor);
+    for (size_t i = 0; i < pods.n; i++) {
+        count_once(c, plan, dict_get(&c->sched->pods, slice_str(meta_uid(pods.items[i]))));
+    }
+}
+
+static void grant(struct cycle *c, struct plan *plan, const struct wish *wish)
+{
+    const char *home = meta_namespace(plan->pod);
+    struct anchor anchor = anchor_rarest(c->sync->cache, home, wish->anchors);
+    uint32_t n_before = plan->wish_topics.n;
+    add_topics(&plan->wish_topics,
+               anchor_topics(plan->arena, wish->crosses_namespaces ? ANY_NAMESPACE : home, anchor));
+    if (plan->wish_topics.n == n_before) {
+        return;
+    }
+    if (!wish->crosses_namespaces) {
+        count_anchored(c, plan, home, anchor);
+        return;
+    }
+    DICT_EACH (namespace, &c->sched->namespaces) {
+        count_anchored(c, plan, (const char *)namespace->key.data, anchor);
+    }
+}
+
+void relations_add_plan(struct cycle *c, struct plan *plan)
+{
+    struct wish *wishes = NULL;
+    spread_wishes(c->arena, plan->hard_spread, &wishes);
+    spread_wishes(c->arena, plan->soft_spread, &wishes);
+    affinity_wishes(c->arena, c->pod, &wishes);
+    plan->wish_topics = (struct dict){.arena = plan->arena};
+    plan->trait_topics = traits_of(plan->arena, meta_namespace(plan->pod), meta_labels(plan->pod));
+    c->sched->n_visits++;
+    for (; wishes != NULL; wishes = wishes->next) {
+        grant(c, plan, wishes);
+    }
+    DICT_EACH (topic, &plan->trait_topics) {
+        const struct dict *pods = dict_get(&c->sched->pods_by_wish, topic->key);
+        for (size_t i = 0; pods != NULL && i < pods->n; i++) {
+            count_once(c, plan, pods->entries[i].value);
+        }
+    }
+    file_plan(c->sched, plan, 1);
+}
+
+void relations_remove_plan(struct scheduler *sched, struct plan *plan)
+{
+    file_plan(sched, plan, -1);
+}
+
+static void count_in_plans(struct sync *s, const struct dict *index, const struct dict *topics,
+                           const struct sched_pod *pod, int sign)
+{
+    const struct scheduler *sched = s->state;
+    DICT_EACH (topic, topics) {
+        const struct dict *plans = dict_get(index, topic->key);
+        for (size_t i = 0; plans != NULL && i < plans->n; i++) {
+            struct plan *plan = plans->entries[i].value;
+            if (plan->visit != sched->n_visits) {
+                plan->visit = sched->n_visits;
+                plan_count(s, plan, pod->node, pod, sign);
+            }
+        }
+    }
+}
+
+void relations_count_pod(struct sync *s, struct sched_pod *pod, int sign)
+{
+    struct scheduler *sched = s->state;
+    struct arena *a = s->arena;
+    struct wish *wishes = NULL;
+    struct dict topics = {.arena = a};
+    affinity_wishes(a, pod, &wishes);
+    for (; wishes != NULL; wishes = wishes->next) {
+        /* The first anchor, because the pod must find the same topics when it leaves. */
+        add_topics(&topics,
+                   anchor_topics(a, wishes->crosses_namespaces ? ANY_NAMESPACE : pod->namespace,
+                                 wishes->anchors[0]));
+    }
+    file_under(&sched->pods_by_wish, &topics, slice_str(pod->uid), pod, sign);
+    sched->n_visits++;
+    count_in_plans(s, &sched->plans_by_trait, &topics, pod, sign);
+    if (sched->plans_by_wish.n > 0) {
+        topics = traits_of(a, pod->namespace, pod->labels);
+        count_in_plans(s, &sched->plans_by_wish, &topics, pod, sign);
+    }
+}
+
+void relations_deinit(struct scheduler *sched)
+{
+    struct dict *const indexes[] = {&sched->plans_by_wish, &sched->plans_by_trait,
+                                    &sched->pods_by_wish};
+    for (size_t i = 0; i < ARRAY_LEN(indexes); i++) {
+        DICT_EACH (entry, indexes[i]) {
+            dict_deinit(entry->value);
+        }
+        records_clear(indexes[i]);
+    }
+}
