@@ -87,6 +87,7 @@ class Plane:
         self.dir = Path(self.scratch.name).resolve()
         self.port: int = free_port()
         self.url = f"https://127.0.0.1:{self.port}"
+        free_port()  # ports descend, and `server` takes the one above the store's for its peers
         self.store_port: int = free_port()
         self.token = secrets.token_hex()
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

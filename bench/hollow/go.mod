@@ -1,0 +1,3 @@
+module pintle/bench/hollow
+
+go 1.26

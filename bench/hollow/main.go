@@ -1,0 +1,102 @@
+// Hollow nodes for bench/large. They talk to the control plane as kubelets do, and run nothing.
+//
+//	hollow URL CA-FILE TOKEN-PREFIX
+//
+// Each line of standard input is a command, and is answered by a line of JSON with the counters.
+//
+//	join N   start N more nodes
+//	look     do nothing
+//	take     add the latencies and the last failure, and forget them
+package main
+
+import (
+	"bufio"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"log"
+	"os"
+	"slices"
+	"sync"
+)
+
+const joinsAtOnce = 16
+
+type counters struct {
+	Watching int `json:"watching"` // watches that are open
+	Started  int `json:"started"`  // pods
+	Stopped  int `json:"stopped"`  // pods
+	Lost     int `json:"lost"`     // times that a node saw itself as not ready
+	Failed   int `json:"failed"`   // requests
+
+	Failure string  `json:"failure"`
+	P99     float64 `json:"p99"` // of lease renewals, in seconds
+	Worst   float64 `json:"worst"`
+}
+
+type fleet struct {
+	url, tokenPrefix string
+	tls              *tls.Config
+
+	lock     sync.Mutex
+	counters counters
+	renewals []float64
+}
+
+func (f *fleet) note(change func(*counters)) {
+	f.lock.Lock()
+	defer f.lock.Unlock()
+	change(&f.counters)
+}
+
+func (f *fleet) report(take bool) (now counters) {
+	f.note(func(c *counters) {
+		now = *c
+		if !take {
+			return
+		}
+		if n := len(f.renewals); n > 0 {
+			slices.Sort(f.renewals)
+			now.P99, now.Worst = f.renewals[n*99/100], f.renewals[n-1]
+		}
+		f.renewals, c.Failure = nil, ""
+	})
+	return now
+}
+
+func (f *fleet) join(first, n int) {
+	seats := make(chan struct{}, joinsAtOnce)
+	for number := first; number < first+n; number++ {
+		seats <- struct{}{}
+		go func() {
+			newNode(f, number).start()
+			<-seats
+		}()
+	}
+}
+
+func main() {
+	if len(os.Args) != 4 {
+		log.Fatal("usage: hollow URL CA-FILE TOKEN-PREFIX")
+	}
+	pem, err := os.ReadFile(os.Args[2])
+	if err != nil {
+		log.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(pem)
+	f := &fleet{url: os.Args[1], tokenPrefix: os.Args[3],
+		tls: &tls.Config{RootCAs: roots, CurvePreferences: []tls.CurveID{tls.X25519}}}
+	nodes := 0
+	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
+		var n int
+		if _, err := fmt.Sscanf(input.Text(), "join %d", &n); err == nil {
+			go f.join(nodes, n)
+			nodes += n
+		}
+		if err := json.NewEncoder(os.Stdout).Encode(f.report(input.Text() == "take")); err != nil {
+			log.Fatal(err)
+		}
+	}
+}

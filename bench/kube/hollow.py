@@ -1,0 +1,79 @@
+"""A control plane with hollow nodes, each with a connection and an identity of its own."""
+import argparse
+import json
+import subprocess
+from dataclasses import dataclass
+
+from kube.planes import ROOT, SERVER, Failure, Plane, output_of
+
+# All that `pintle-kube server` is told. The rest, such as the key for tokens, is its default.
+SERVER_FLAGS = ("--secure-port", "--bind-address", "--tls-", "--token-auth-file")
+
+
+@dataclass
+class Counters:
+    """See bench/hollow/main.go."""
+    watching: int
+    started: int
+    stopped: int
+    lost: int
+    failed: int
+    failure: str
+    p99: float
+    worst: float
+
+
+class HollowPlane(Plane):
+    def __init__(self, subject: str, arguments: argparse.Namespace):
+        super().__init__(subject, arguments, arguments.flag if subject == SERVER else ())
+
+    def make_keys(self) -> None:
+        super().make_keys()
+        with open(self.dir / "tokens.csv", "a", encoding="ascii") as file:
+            for name in (f"hollow-{i}" for i in range(self.arguments.nodes)):
+                file.write(f"{self.token[:8]}{name},system:node:{name},{name},system:nodes\n")
+
+    def apiserver_flags(self) -> list[str]:
+        flags = super().apiserver_flags()
+        if self.subject == SERVER:
+            return [flag for flag in flags if flag.startswith(SERVER_FLAGS)]
+        return flags
+
+    def start_apiserver(self, server_flags: object = ()) -> None:
+        """Starts the controllers and the scheduler too."""
+        super().start_apiserver(())
+        if self.subject != SERVER:
+            common = [f"--kubeconfig={self.write_kubeconfig()}", "--secure-port=0",
+                      "--leader-elect=false", "--kube-api-qps=2000", "--kube-api-burst=4000"]
+            self.run([*self.program("scheduler"), *common])
+            self.run([*self.program("controller-manager"), *common,
+                      f"--root-ca-file={self.dir}/api.crt",
+                      f"--flex-volume-plugin-dir={self.dir}/plugins"])
+
+    def crash_and_restart(self) -> None:
+        self.stop_apiserver()
+        while self.processes:
+            self.processes[-1].kill()
+            self.processes.pop().wait()
+        if self.subject != SERVER:
+            self.start_store()
+        self.start_apiserver()
+
+
+class HollowNodes:
+    """The program in bench/hollow. It ends with the plane."""
+
+    def __init__(self, plane: Plane):
+        program = plane.dir / "hollow"
+        output_of(["go", "build", "-C", ROOT / "bench/hollow", "-buildvcs=false", "-o", program])
+        self.process = subprocess.Popen(
+            [str(program), plane.url, str(plane.dir / "api.crt"), plane.token[:8]],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+        plane.helpers.append(self.process)
+
+    def ask(self, command: str = "look") -> Counters:
+        assert self.process.stdin and self.process.stdout
+        self.process.stdin.write(f"{command}\n".encode())
+        if not (answer := self.process.stdout.readline()):
+            raise Failure("the hollow nodes have ended")
+        return Counters(**json.loads(answer))
