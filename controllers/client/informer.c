@@ -1,4 +1,12 @@
-/* informer.c - list and watch, as JSON. Objects are parsed one at a time. */
+/* informer.c - list and watch, as JSON. Objects are parsed one at a time.
+ *
+ *   BEFORE_LIST ──► LISTING ──last page──► WATCHING ──it ends──► BEFORE_WATCH
+ *      ▲  ▲            │                     │  ▲                     │
+ *      │  └──failure───┘                     │  └─────────────────────┘
+ *      └────refused, expired or malformed────┘
+ *
+ * The two BEFORE states are pauses without a request.
+ */
 #include "controllers/client/informer.h"
 
 #include <inttypes.h>
@@ -18,23 +26,40 @@
 #define SCRATCH_BYTES 65536u
 #define AS_METADATA(kind) "application/json;as=" kind ";g=meta.k8s.io;v=v1,application/json"
 
+enum state { BEFORE_LIST, LISTING, BEFORE_WATCH, WATCHING, N_STATES };
+
+static const bool legal[N_STATES][N_STATES] = {
+    [BEFORE_LIST] = {[LISTING] = true},
+    [LISTING] = {[WATCHING] = true, [BEFORE_LIST] = true},
+    [BEFORE_WATCH] = {[WATCHING] = true},
+    [WATCHING] = {[BEFORE_WATCH] = true, [BEFORE_LIST] = true},
+};
+
 struct informer {
     struct kube_client *client;
     struct cache_table *table;
     void (*prepare)(void *arg);
     void *arg;
+    enum state state;
     struct fetch_call *call; /* NULL during a pause */
     struct loop_timer pause;
     uint64_t pause_ms;
     uint64_t watch_started_ms;
-    bool must_list;
     struct bytes partial; /* the beginning of an event */
 };
 
 static void on_page(void *arg, const struct fetch_result *result);
 
-static void retry(struct informer *i, const char *fault)
+static void move(struct informer *i, enum state to)
 {
+    ASSERT(legal[i->state][to]);
+    i->state = to;
+}
+
+/* `pause` is BEFORE_LIST or BEFORE_WATCH. */
+static void retry(struct informer *i, enum state pause, const char *fault)
+{
+    move(i, pause);
     if (fault != NULL) {
         log_warn(i->client->log, "cannot follow a resource",
                  F_STR("resource", i->table->resource->plural), F_STR("error", fault));
@@ -98,11 +123,12 @@ static void on_watch_data(void *arg, struct slice piece)
     struct informer *i = arg;
     struct arena *a = xarena_create(SCRATCH_BYTES);
     i->prepare(i->arg);
-    while (!i->must_list && piece.len > 0) {
+    bool is_sound = true;
+    while (is_sound && piece.len > 0) {
         const uint8_t *end = memchr(piece.data, '\n', piece.len);
         if (end == NULL) {
             bytes_add(&i->partial, piece.data, piece.len);
-            i->must_list = i->partial.len > INFORMER_EVENT_BYTES_MAX;
+            is_sound = i->partial.len <= INFORMER_EVENT_BYTES_MAX;
             break;
         }
         struct slice line = slice_of(piece.data, (size_t)(end - piece.data));
@@ -111,12 +137,12 @@ static void on_watch_data(void *arg, struct slice piece)
             bytes_add(&i->partial, line.data, line.len);
             line = bytes_slice(&i->partial);
         }
-        i->must_list = !take_event(i, a, line);
+        is_sound = take_event(i, a, line);
         bytes_deinit(&i->partial);
     }
     arena_destroy(&a);
-    if (i->must_list) {
-        retry(i, NULL); /* mostly an expired revision; the list reports a lasting fault */
+    if (!is_sound) { /* mostly an expired revision; the list reports a lasting fault */
+        retry(i, BEFORE_LIST, NULL);
     }
 }
 
@@ -128,8 +154,7 @@ static void on_watch_end(void *arg, const struct fetch_result *result)
         i->pause_ms = 0;
     }
     /* A server that was away may have been restored from a backup, with older revisions. */
-    i->must_list = result->status != 200;
-    retry(i, NULL);
+    retry(i, result->status == 200 ? BEFORE_WATCH : BEFORE_LIST, NULL);
 }
 
 static const char *with_selectors(const struct informer *i, struct arena *a, const char *target)
@@ -161,7 +186,7 @@ static void start_watch(struct informer *i, struct arena *a)
         .timeout_ms = WATCH_S * 1100u,
     };
     call.path = with_selectors(i, a, call.path);
-    i->must_list = false;
+    move(i, WATCHING);
     i->watch_started_ms = loop_now_ms(i->client->loop);
     i->call = kube_client_start(i->client, &call, &callbacks, i);
 }
@@ -220,7 +245,7 @@ static void on_page(void *arg, const struct fetch_result *result)
     const char *fault = kube_client_fault(a, result);
     fault = fault != NULL ? fault : take_page(i, a, result->body);
     if (fault != NULL) {
-        retry(i, i->table->failing || result->status == 404 ? NULL : fault);
+        retry(i, BEFORE_LIST, i->table->failing || result->status == 404 ? NULL : fault);
         i->table->failing = true;
     }
     arena_destroy(&a);
@@ -231,7 +256,8 @@ static void resume(struct loop *loop, struct loop_timer *timer)
     (void)loop;
     struct informer *i = CONTAINER_OF(timer, struct informer, pause);
     struct arena *a = xarena_create(0);
-    if (i->must_list) {
+    if (i->state == BEFORE_LIST) {
+        move(i, LISTING);
         cache_list_begin(i->table);
         start_page(i, a, "");
     } else {
@@ -245,7 +271,7 @@ struct informer *informer_start(struct kube_client *client, struct cache_table *
 {
     struct informer *i = xalloc(sizeof(*i));
     *i = (struct informer){
-        .client = client, .table = table, .prepare = prepare, .arg = arg, .must_list = true};
+        .client = client, .table = table, .prepare = prepare, .arg = arg, .state = BEFORE_LIST};
     i->pause.fire = resume;
     resume(client->loop, &i->pause);
     return i;

@@ -1,9 +1,8 @@
 /* informer.h - keeps one table of the cache up to date.
  *
- * What        list in pages ──► watch ──ends──► watch again from the table's revision
- *                  ▲              │
- *                  └── expired ───┘        After a failure it pauses, longer each time.
- * Callers     runner.c.
+ * What        Lists in pages, then watches from the table's revision, and lists again when that has
+ *             expired. After a failure it pauses, longer each time.
+ * Callers     runner.c, the kubelet, the service proxy and the name server.
  * Thread      the loop's.
  */
 #ifndef CONTROLLERS_CLIENT_INFORMER_H
