@@ -76,6 +76,8 @@ MUST_CHECK enum err fetch_client_create(struct loop *loop, const struct fetch_co
                                         struct fetch_client **out, struct err_ctx *ec);
 /* A client whose requests go to `handler`, on the same loop. It makes no tunnels. */
 struct fetch_client *fetch_client_create_local(struct loop *loop, struct http_handler handler);
+/* Close the unused connections, for example because they may be dead. Accepts NULL. */
+void fetch_client_close_idle(struct fetch_client *client);
 /* Close the unused connections. Running calls go on to their end. */
 void fetch_client_destroy(struct fetch_client **client);
 

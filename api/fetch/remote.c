@@ -249,14 +249,19 @@ static void stop(struct fetch_call *call)
 
 /* --- the client --- */
 
-static void close_client(struct fetch_client *client)
+static void close_idle(struct remote_client *remote)
 {
-    struct remote_client *remote = (struct remote_client *)client;
-    remote->closed = true;
     for (struct connection *c = TAILQ_FIRST(&remote->idle), *next; c != NULL; c = next) {
         next = TAILQ_NEXT(c, in_idle);
         close_connection(c);
     }
+}
+
+static void close_client(struct fetch_client *client)
+{
+    struct remote_client *remote = (struct remote_client *)client;
+    remote->closed = true;
+    close_idle(remote);
 }
 
 static void free_client(struct fetch_client *client)
@@ -275,6 +280,13 @@ static const struct fetch_transport transport = {
     .close = close_client,
     .free = free_client,
 };
+
+void fetch_client_close_idle(struct fetch_client *client)
+{
+    if (client != NULL && client->transport == &transport) {
+        close_idle((struct remote_client *)client);
+    }
+}
 
 static enum err configure_tls(SSL_CTX *tls, const struct fetch_config *config, struct err_ctx *ec)
 {

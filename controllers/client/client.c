@@ -1,10 +1,12 @@
 /* client.c - add the server's address and the credentials to a call. */
 #include "controllers/client/client.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "api/kube/object/json.h"
 #include "base/mem.h"
+#include "controllers/frame/records.h"
 
 #define TOKEN_FILE_AGE_MS 60000u /* the kubelet replaces a pod's token long before it expires */
 #define SCRATCH_BYTES 2048u
@@ -46,6 +48,7 @@ void kube_client_deinit(struct kube_client *client)
     fetch_client_destroy(&client->own);
     fetch_client_destroy(&client->bare);
     free(client->token);
+    records_clear(&client->series);
 }
 
 static const char *or_else(const char *text, const char *fallback)
@@ -79,6 +82,7 @@ static struct fetch_request request_of(struct kube_client *client, const struct 
         .headers = str_take_bytes(a, &lines),
         .body = call->body,
         .timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : KUBE_CLIENT_TIMEOUT_MS,
+        .head_timeout_ms = call->head_timeout_ms,
         .body_bytes_max = KUBE_CLIENT_REPLY_BYTES_MAX,
     };
 }
@@ -100,6 +104,61 @@ struct fetch_call *kube_client_start(struct kube_client *client, const struct ku
     return started;
 }
 
+struct series {
+    struct counter *requests;
+    struct histogram *durations;
+};
+
+static void create_series(const struct kube_client *client, const char *method, const char *code,
+                          struct series *series)
+{
+    static const double bounds[] = {0.005, 0.025, 0.1, 0.25, 0.5, 1, 2, 4, 8, 15, 30, 60};
+    const char *scheme_end = strstr(client->config.server, "://");
+    const char *host = scheme_end != NULL ? scheme_end + strlen("://") : "localhost";
+    struct bytes labels = {0};
+    struct arena *a = xarena_create(0);
+    metrics_label(&labels, "host", host);
+    const char *of_host = str_take_bytes(a, &labels);
+    series->requests = metrics_counter(
+        client->metrics, "rest_client_requests_total", "Requests to the API server.",
+        str_printf(a, "code=\"%s\",%s,method=\"%s\"", code, of_host, method));
+    series->durations = metrics_histogram_of(
+        client->metrics, "rest_client_request_duration_seconds",
+        "Time until the API server's answer, without watches.",
+        str_printf(a, "%s,verb=\"%s\"", of_host, method), bounds, ARRAY_LEN(bounds));
+    arena_destroy(&a);
+}
+
+static const struct series *series_of(struct kube_client *client, const char *method, int status)
+{
+    char key[32];
+    (void)snprintf(key, sizeof(key), "%.16s %d", method, status);
+    struct series *series = records_ensure(&client->series, key, sizeof(*series));
+    if (series->requests == NULL) {
+        create_series(client, method, status != 0 ? strchr(key, ' ') + 1 : "<error>", series);
+    }
+    return series;
+}
+
+void kube_client_count(struct kube_client *client, const char *method, int status)
+{
+    if (client->metrics != NULL) {
+        counter_add(series_of(client, method, status)->requests, 1);
+    }
+}
+
+void kube_client_measure(struct kube_client *client, const char *method,
+                         const struct fetch_result *result, uint64_t started_ms)
+{
+    if (client->metrics != NULL) {
+        const struct series *series =
+            series_of(client, or_else(method, "GET"), result->err == OK ? result->status : 0);
+        counter_add(series->requests, 1);
+        histogram_observe(series->durations,
+                          (double)(loop_now_ms(client->loop) - started_ms) / 1000);
+    }
+}
+
 const char *kube_client_fault(struct arena *a, const struct fetch_result *result)
 {
     if (result->err != OK) {
@@ -116,7 +175,9 @@ int kube_client_wait(struct kube_client *client, struct task *task, const struct
                      struct arena *a, struct val **reply)
 {
     struct fetch_request request = request_of(client, call, a);
+    uint64_t started_ms = loop_now_ms(client->loop);
     struct fetch_result result = fetch_wait(task, transport_for(client, call), &request, a);
+    kube_client_measure(client, call->method, &result, started_ms);
     const char *fault = kube_client_fault(a, &result);
     *reply = fault == NULL ? kube_json_parse(a, result.body, NULL) : NULL;
     if (val_is(*reply, VAL_MAP)) {

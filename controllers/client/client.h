@@ -9,6 +9,7 @@
 
 #include "api/fetch/fetch.h"
 #include "base/log.h"
+#include "base/metrics.h"
 #include "controllers/client/kubeconfig.h"
 
 #define KUBE_CLIENT_TIMEOUT_MS 70000u /* of a call that sets none: beyond the server's own limit */
@@ -17,12 +18,14 @@
 struct kube_client {
     struct loop *loop;
     struct logger *log;
-    const char *agent; /* the server takes it for the field manager */
+    struct metrics *metrics; /* optional: for rest_client_* */
+    const char *agent;       /* the server takes it for the field manager */
     struct kubeconfig config;
     struct fetch_client *own;  /* owned */
     struct fetch_client *bare; /* owned: without the client certificate; NULL in this process */
     char *token;               /* owned; may be NULL */
     uint64_t token_read_at_ms;
+    struct dict series; /* private: the metrics of each method and status */
 };
 
 /* Only `path` is required. */
@@ -34,7 +37,7 @@ struct kube_call {
     const char *token; /* instead of the client's own credentials */
     const char *user;  /* to impersonate */
     const char *agent;
-    uint64_t timeout_ms;
+    uint64_t timeout_ms, head_timeout_ms;
 };
 
 /* The caller zeroes the client and sets `loop`, `log` and `agent` first. `config` is borrowed. */
@@ -49,6 +52,10 @@ struct fetch_call *kube_client_start(struct kube_client *client, const struct ku
  * *reply is its JSON; a failure always has a "message". */
 int kube_client_wait(struct kube_client *client, struct task *task, const struct kube_call *call,
                      struct arena *a, struct val **reply);
+/* For the metrics: count an ended call, or also its duration. A status of 0 is no answer. */
+void kube_client_count(struct kube_client *client, const char *method, int status);
+void kube_client_measure(struct kube_client *client, const char *method,
+                         const struct fetch_result *result, uint64_t started_ms);
 /* NULL for a success, else the reason. */
 const char *kube_client_fault(struct arena *a, const struct fetch_result *result);
 

@@ -6,6 +6,10 @@
  *      └────refused, expired or malformed────┘
  *
  * The two BEFORE states are pauses without a request.
+ *
+ * A connection can die without a sign, as behind a load balancer, so a watch has to say something
+ * within INFORMER_SILENCE_MS. Pintle's server sends bookmarks often enough. Upstream's does not, and
+ * is asked for watches that end sooner. The bookmarks of each watch decide the length of the next.
  */
 #include "controllers/client/informer.h"
 
@@ -20,7 +24,10 @@
 #include "controllers/frame/meta.h"
 
 #define PAGE_ITEMS "500"
-#define WATCH_S 300u /* a connection that died silently is noticed soon after this time */
+#define LONG_WATCH_S 300u
+#define SHORT_WATCH_S 36u
+#define LONG_WATCH_BOOKMARKS 2u /* every server sends one before the end */
+#define WATCH_HEAD_MS 30000u
 #define PAUSE_FIRST_MS 20u
 #define PAUSE_MAX_MS 5000u
 #define SCRATCH_BYTES 65536u
@@ -42,13 +49,19 @@ struct informer {
     void *arg;
     enum state state;
     struct fetch_call *call; /* NULL during a pause */
-    struct loop_timer pause;
+    struct loop_timer timer; /* the end of a pause, or of the patience with a silent watch */
     uint64_t pause_ms;
-    uint64_t watch_started_ms;
+    uint64_t started_ms;  /* of the call */
+    unsigned n_bookmarks; /* of the latest watch */
     struct bytes partial; /* the beginning of an event */
 };
 
 static void on_page(void *arg, const struct fetch_result *result);
+
+static void set_timer(struct informer *i, uint64_t delay_ms)
+{
+    loop_timer_set(i->client->loop, &i->timer, loop_now_ms(i->client->loop) + delay_ms);
+}
 
 static void move(struct informer *i, enum state to)
 {
@@ -66,7 +79,7 @@ static void retry(struct informer *i, enum state pause, const char *fault)
     }
     fetch_cancel(&i->call);
     bytes_deinit(&i->partial);
-    loop_timer_set(i->client->loop, &i->pause, loop_now_ms(i->client->loop) + i->pause_ms);
+    set_timer(i, i->pause_ms);
     i->pause_ms = i->pause_ms * 2 + PAUSE_FIRST_MS;
     i->pause_ms = i->pause_ms < PAUSE_MAX_MS ? i->pause_ms : PAUSE_MAX_MS;
 }
@@ -112,6 +125,7 @@ static bool take_event(struct informer *i, struct arena *a, struct slice line)
     bool is_change =
         str_in(type, STRINGS("MODIFIED", "ADDED", "DELETED")) && meta_name(object)[0] != '\0';
     if (is_change || (str_eq(type, "BOOKMARK") && meta_revision(object) != 0)) {
+        i->n_bookmarks += !is_change;
         cache_observe(i->table, type, object);
         return true;
     }
@@ -123,6 +137,7 @@ static void on_watch_data(void *arg, struct slice piece)
     struct informer *i = arg;
     struct arena *a = xarena_create(SCRATCH_BYTES);
     i->prepare(i->arg);
+    set_timer(i, INFORMER_SILENCE_MS);
     bool is_sound = true;
     while (is_sound && piece.len > 0) {
         const uint8_t *end = memchr(piece.data, '\n', piece.len);
@@ -150,7 +165,8 @@ static void on_watch_end(void *arg, const struct fetch_result *result)
 {
     struct informer *i = arg;
     i->call = NULL;
-    if (loop_now_ms(i->client->loop) - i->watch_started_ms > PAUSE_MAX_MS) {
+    kube_client_count(i->client, "GET", result->status);
+    if (loop_now_ms(i->client->loop) - i->started_ms > PAUSE_MAX_MS) {
         i->pause_ms = 0;
     }
     /* A server that was away may have been restored from a backup, with older revisions. */
@@ -178,16 +194,20 @@ static const char *collection(const struct cache_table *table, struct arena *a)
 static void start_watch(struct informer *i, struct arena *a)
 {
     static const struct fetch_callbacks callbacks = {.data = on_watch_data, .done = on_watch_end};
+    unsigned watch_s = i->n_bookmarks >= LONG_WATCH_BOOKMARKS ? LONG_WATCH_S : SHORT_WATCH_S;
     struct kube_call call = {
         .path = str_printf(
             a, "%s?watch=true&allowWatchBookmarks=true&timeoutSeconds=%u&resourceVersion=%" PRId64,
-            collection(i->table, a), WATCH_S, i->table->revision),
+            collection(i->table, a), watch_s, i->table->revision),
         .accept = i->table->detail == CACHE_METADATA ? AS_METADATA("PartialObjectMetadata") : NULL,
-        .timeout_ms = WATCH_S * 1100u,
+        .timeout_ms = watch_s * UINT64_C(1000) + INFORMER_SILENCE_MS,
+        .head_timeout_ms = WATCH_HEAD_MS,
     };
     call.path = with_selectors(i, a, call.path);
     move(i, WATCHING);
-    i->watch_started_ms = loop_now_ms(i->client->loop);
+    i->n_bookmarks = 0;
+    i->started_ms = loop_now_ms(i->client->loop);
+    set_timer(i, INFORMER_SILENCE_MS);
     i->call = kube_client_start(i->client, &call, &callbacks, i);
 }
 
@@ -204,6 +224,7 @@ static void start_page(struct informer *i, struct arena *a, const char *token)
         .accept =
             i->table->detail == CACHE_METADATA ? AS_METADATA("PartialObjectMetadataList") : NULL,
     };
+    i->started_ms = loop_now_ms(i->client->loop);
     i->call = kube_client_start(i->client, &call, &callbacks, i);
 }
 
@@ -242,6 +263,7 @@ static void on_page(void *arg, const struct fetch_result *result)
     struct arena *a = xarena_create(SCRATCH_BYTES);
     i->call = NULL;
     i->prepare(i->arg);
+    kube_client_measure(i->client, "GET", result, i->started_ms);
     const char *fault = kube_client_fault(a, result);
     fault = fault != NULL ? fault : take_page(i, a, result->body);
     if (fault != NULL) {
@@ -251,17 +273,29 @@ static void on_page(void *arg, const struct fetch_result *result)
     arena_destroy(&a);
 }
 
-static void resume(struct loop *loop, struct loop_timer *timer)
+/* The idle connections may lead to the same dead server. */
+static void give_up_watch(struct informer *i)
+{
+    fetch_client_close_idle(i->client->own);
+    fetch_client_close_idle(i->client->bare);
+    i->n_bookmarks = 0;
+    i->pause_ms = 0;
+    retry(i, BEFORE_WATCH, "the watch is silent; connecting again");
+}
+
+static void on_timer(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
-    struct informer *i = CONTAINER_OF(timer, struct informer, pause);
+    struct informer *i = CONTAINER_OF(timer, struct informer, timer);
     struct arena *a = xarena_create(0);
-    if (i->state == BEFORE_LIST) {
+    if (i->state == WATCHING) {
+        give_up_watch(i);
+    } else if (i->state == BEFORE_WATCH) {
+        start_watch(i, a);
+    } else {
         move(i, LISTING);
         cache_list_begin(i->table);
         start_page(i, a, "");
-    } else {
-        start_watch(i, a);
     }
     arena_destroy(&a);
 }
@@ -272,8 +306,8 @@ struct informer *informer_start(struct kube_client *client, struct cache_table *
     struct informer *i = xalloc(sizeof(*i));
     *i = (struct informer){
         .client = client, .table = table, .prepare = prepare, .arg = arg, .state = BEFORE_LIST};
-    i->pause.fire = resume;
-    resume(client->loop, &i->pause);
+    i->timer.fire = on_timer;
+    on_timer(client->loop, &i->timer);
     return i;
 }
 
@@ -283,7 +317,7 @@ void informer_stop(struct informer **informer)
     *informer = NULL;
     if (i != NULL) {
         fetch_cancel(&i->call);
-        loop_timer_clear(i->client->loop, &i->pause);
+        loop_timer_clear(i->client->loop, &i->timer);
         bytes_deinit(&i->partial);
         free(i);
     }

@@ -1,7 +1,7 @@
 /* informer.h - keeps one table of the cache up to date.
  *
  * What        Lists in pages, then watches from the table's revision, and lists again when that has
- *             expired. After a failure it pauses, longer each time.
+ *             expired. After a failure it pauses, longer each time. A silent watch is replaced.
  * Callers     runner.c, the kubelet, the service proxy and the name server.
  * Thread      the loop's.
  */
@@ -12,6 +12,7 @@
 #include "controllers/frame/cache_table.h"
 
 #define INFORMER_EVENT_BYTES_MAX ((size_t)32 << 20) /* of one event; over: list again */
+#define INFORMER_SILENCE_MS 43000u /* of a watch; less than a node's grace period */
 
 struct informer; /* opaque */
 

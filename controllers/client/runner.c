@@ -6,6 +6,7 @@
 #include "api/kube/object/json.h"
 #include "base/mem.h"
 #include "controllers/client/informer.h"
+#include "controllers/client/monitor.h"
 #include "controllers/client/sender.h"
 #include "controllers/client/served.h"
 #include "controllers/frame/manager.h"
@@ -14,20 +15,14 @@
 #define SLEEP_MAX_MS 10000     /* the wall clock can jump */
 #define DISCOVERY_SOON_MS 100u /* after a change or a failure; it doubles from there */
 #define DISCOVERY_PERIOD_MS 30000u
-#define METRICS_PERIOD_MS 1000u
 #define FIRST_LISTS_MAX 4u /* of built-in resources at once; each costs the server a handshake */
-
-struct worker_metrics {
-    struct gauge *depth;
-    struct counter *adds, *retries;
-    struct controller_figures published;
-};
 
 struct runner {
     struct runner_config config;
     struct loop *loop;
     struct manager *manager;
     struct sender *sender;
+    struct monitor *monitor;
     struct informer **informers; /* by the index of their table; NULL where there is none */
     size_t n_informers;
     bool informers_wait; /* for their turn to start */
@@ -41,9 +36,6 @@ struct runner {
     struct val *documents; /* those that have come in this round */
     uint64_t discovery_pause_ms;
     uint64_t extension_changes; /* of definitions and API services, as last seen */
-
-    struct worker_metrics *metrics; /* by the index of the controller */
-    struct loop_timer metrics_timer;
 };
 
 static int64_t wall_us(void)
@@ -158,37 +150,6 @@ static void notice_extensions(struct runner *r)
     }
 }
 
-static void create_metrics(struct runner *r)
-{
-    struct metrics *m = r->config.metrics;
-    struct controller_figures figures;
-    for (size_t i = 0; manager_figures(r->manager, i, &figures); i++) {
-        char *labels = xasprintf("name=\"%s\"", figures.name);
-        r->metrics = xrealloc(r->metrics, (i + 1) * sizeof(*r->metrics));
-        r->metrics[i] = (struct worker_metrics){
-            .depth =
-                metrics_gauge(m, "workqueue_depth", "Keys that are queued or in work.", labels),
-            .adds = metrics_counter(m, "workqueue_adds_total", "Syncs of keys.", labels),
-            .retries = metrics_counter(m, "workqueue_retries_total", "Failed syncs.", labels),
-        };
-        free(labels);
-    }
-}
-
-static void publish_metrics(struct loop *loop, struct loop_timer *timer)
-{
-    (void)loop;
-    struct runner *r = CONTAINER_OF(timer, struct runner, metrics_timer);
-    struct controller_figures now;
-    for (size_t i = 0; manager_figures(r->manager, i, &now); i++) {
-        struct worker_metrics *m = &r->metrics[i];
-        gauge_set(m->depth, (double)now.n_keys);
-        counter_add(m->adds, now.n_syncs - m->published.n_syncs);
-        counter_add(m->retries, now.n_retries - m->published.n_retries);
-        m->published = now;
-    }
-}
-
 static void on_turn(struct loop *loop, void *arg)
 {
     struct runner *r = arg;
@@ -201,18 +162,14 @@ static void on_turn(struct loop *loop, void *arg)
     do {
         r->has_news = manager_step(r->manager);
     } while (r->has_news && clock_now_ns(clock_real()) < end_ns);
-    while (sender_has_room(r->sender)) {
-        struct action *action = manager_next_action(r->manager);
-        if (action == NULL) {
-            break;
-        }
+    for (struct action *action; (action = manager_next_action(r->manager)) != NULL;) {
         sender_send(r->sender, action);
     }
     if (r->informers_wait) {
         update_informers(r);
     }
     notice_extensions(r);
-    set_no_later(r, &r->metrics_timer, METRICS_PERIOD_MS);
+    monitor_note_turn(r->monitor);
     int64_t sleep_ms = (manager_wake_at_us(r->manager) - now_us) / 1000 + 1;
     if (r->has_news) {
         loop_again(loop);
@@ -234,9 +191,9 @@ struct runner *runner_start(const struct runner_config *config)
         .discovery_timer.fire = discover,
         .discovery_arena = xarena_create(0),
         .discovery_pause_ms = DISCOVERY_SOON_MS,
-        .metrics_timer.fire = publish_metrics,
     };
-    create_metrics(r);
+    config->client->metrics = config->metrics;
+    r->monitor = monitor_create(r->manager, config->client);
     loop_hook_add(r->loop, &r->hook);
     discover(r->loop, &r->discovery_timer);
     return r;
@@ -252,7 +209,7 @@ void runner_stop(struct runner **runner)
     loop_hook_remove(r->loop, &r->hook);
     loop_timer_clear(r->loop, &r->alarm);
     loop_timer_clear(r->loop, &r->discovery_timer);
-    loop_timer_clear(r->loop, &r->metrics_timer);
+    monitor_destroy(&r->monitor);
     fetch_cancel(&r->discovery_call);
     for (size_t i = 0; i < r->n_informers; i++) {
         informer_stop(&r->informers[i]);
@@ -261,6 +218,5 @@ void runner_stop(struct runner **runner)
     manager_destroy(&r->manager);
     arena_destroy(&r->discovery_arena);
     free(r->informers);
-    free(r->metrics);
     free(r);
 }

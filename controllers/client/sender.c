@@ -9,9 +9,10 @@
 #include <stdlib.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/scan.h"
 #include "base/dict.h"
 #include "base/mem.h"
-#include "controllers/frame/controller.h"
+#include "controllers/frame/manager.h"
 
 #define ACCOUNTS "/api/v1/namespaces/kube-system/serviceaccounts"
 #define TOKEN_REQUEST "{\"spec\":{\"expirationSeconds\":3600}}"
@@ -29,6 +30,7 @@ struct slot {
     struct account *account; /* NULL: the client's own credentials */
     bool tried_to_create;
     struct fetch_call *call;
+    uint64_t started_ms;
     struct slot *next_free;
 };
 
@@ -40,7 +42,7 @@ struct sender {
     struct dict accounts;  /* owned */
     struct arena *scratch; /* owned: for one callback */
     struct slot *first_free;
-    struct slot slots[SENDER_LOCAL_MAX];
+    struct slot slots[MANAGER_REQUESTS_MAX + MANAGER_EVENTS_MAX];
 };
 
 static void request_token(struct slot *slot);
@@ -49,6 +51,26 @@ static void free_slot(struct sender *s, struct slot *slot)
 {
     *slot = (struct slot){.sender = s, .next_free = s->first_free};
     s->first_free = slot;
+}
+
+/* Without sampling, because an operator looks for one object among many. */
+static void log_success(const struct sender *s, const struct action *action, struct slice reply)
+{
+    enum log_level level = action->news != NULL ? LOG_INFO : LOG_DEBUG;
+    if (s->client->log == NULL || !log_enabled(s->client->log, level)) {
+        return;
+    }
+    struct log_field fields[4] = {F_STR("controller", action->controller->name),
+                                  F_STR("method", action->method), F_STR("path", action->path)};
+    size_t n = 3;
+    if (action->detail != NULL) {
+        fields[n++] = (struct log_field)F_STR("detail", action->detail);
+    } else if (action->work != NULL && action->name[0] == '\0' && str_eq(action->method, "POST")) {
+        struct slice name = kube_scan_text(s->scratch, kube_scan_path(reply, "metadata.name"));
+        fields[n++] = (struct log_field)F_STR("name", str_of_slice(s->scratch, name));
+    }
+    log_write(s->client->log, level, __FILE__, __LINE__,
+              action->news != NULL ? action->news : "action done", fields, n);
 }
 
 static void complete(struct slot *slot, int code, struct slice reply, const char *fault)
@@ -61,6 +83,8 @@ static void complete(struct slot *slot, int code, struct slice reply, const char
         LOG_AT(s->client->log, usual ? LOG_DEBUG : LOG_WARN, "action failed",
                F_STR("controller", action->controller->name), F_STR("method", action->method),
                F_STR("path", action->path), F_STR("error", fault));
+    } else {
+        log_success(s, action, reply);
     }
     free_slot(s, slot);
     s->done(s->arg, action, code, reply);
@@ -70,6 +94,7 @@ static void complete(struct slot *slot, int code, struct slice reply, const char
 static void on_answer(void *arg, const struct fetch_result *result)
 {
     struct slot *slot = arg;
+    kube_client_measure(slot->sender->client, slot->action->method, result, slot->started_ms);
     if (result->status == 401 && slot->account != NULL) {
         slot->account->renew_at_ms = 0;
     }
@@ -84,6 +109,7 @@ static void on_answer(void *arg, const struct fetch_result *result)
 static void start(struct slot *slot, const struct kube_call *call,
                   const struct fetch_callbacks *callbacks)
 {
+    slot->started_ms = loop_now_ms(slot->sender->client->loop);
     slot->call = kube_client_start(slot->sender->client, call, callbacks, slot);
     arena_reset(slot->sender->scratch);
 }
@@ -102,6 +128,7 @@ static void send_action(struct slot *slot)
 {
     static const struct fetch_callbacks callbacks = {.done = on_answer};
     const struct action *action = slot->action;
+    bool impersonates = slot->sender->impersonates && !action->as_watcher;
     struct kube_call call = {
         .method = action->method,
         .path = action->path,
@@ -109,7 +136,7 @@ static void send_action(struct slot *slot)
         .content_type = action->content_type,
         .body = action->json,
         .token = slot->account != NULL ? slot->account->token : NULL,
-        .user = slot->sender->impersonates ? user_of(slot->sender, action->controller) : NULL,
+        .user = impersonates ? user_of(slot->sender, action->controller) : NULL,
         .agent = action->controller->agent,
     };
     start(slot, &call, &callbacks);
@@ -179,7 +206,6 @@ struct sender *sender_create(struct kube_client *client, bool use_accounts,
                                           struct slice reply),
                              void *arg)
 {
-    _Static_assert(SENDER_REMOTE_MAX <= SENDER_LOCAL_MAX, "the slots suffice for both");
     struct sender *s = xalloc(sizeof(*s));
     bool remote = client->bare != NULL;
     *s = (struct sender){.client = client,
@@ -188,7 +214,7 @@ struct sender *sender_create(struct kube_client *client, bool use_accounts,
                          .done = done,
                          .arg = arg};
     s->scratch = xarena_create(0);
-    for (size_t i = 0; i < (remote ? SENDER_REMOTE_MAX : SENDER_LOCAL_MAX); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(s->slots); i++) {
         free_slot(s, &s->slots[i]);
     }
     return s;
@@ -213,17 +239,13 @@ void sender_destroy(struct sender **sender)
     free(s);
 }
 
-bool sender_has_room(const struct sender *sender)
-{
-    return sender->first_free != NULL;
-}
-
 void sender_send(struct sender *sender, struct action *action)
 {
     struct slot *slot = sender->first_free;
+    ASSERT(slot != NULL);
     sender->first_free = slot->next_free;
     slot->action = action;
-    slot->account = account_for(sender, action->controller->account);
+    slot->account = account_for(sender, action->as_watcher ? NULL : action->controller->account);
     if (slot->account != NULL && loop_now_ms(sender->client->loop) >= slot->account->renew_at_ms) {
         request_token(slot);
     } else {

@@ -1,7 +1,8 @@
 /* sender.h - sends the actions of a manager.
  *
- * What        A bounded number of requests at once. With `use_accounts`, each controller acts as its
- *             service account in kube-system, which is created when it is missing.
+ * What        As many requests at once as a manager hands out; each is logged. With `use_accounts`,
+ *             each controller acts as its service account in kube-system, which is created when it
+ *             is missing.
  * Callers     runner.c.
  * Thread      the loop's.
  */
@@ -10,9 +11,6 @@
 
 #include "controllers/client/client.h"
 #include "controllers/frame/action.h"
-
-#define SENDER_REMOTE_MAX 32u /* actions under way, each on its own connection; others wait */
-#define SENDER_LOCAL_MAX 64u  /* the same within this process */
 
 struct sender; /* opaque */
 
@@ -23,7 +21,6 @@ struct sender *sender_create(struct kube_client *client, bool use_accounts,
                              void *arg);
 /* Cancels what is under way, without calling `done`. */
 void sender_destroy(struct sender **sender);
-bool sender_has_room(const struct sender *sender);
 void sender_send(struct sender *sender, struct action *action);
 
 #endif

@@ -63,6 +63,7 @@ struct action *act_call(struct sync *s, const char *method, const struct kube_re
     action->name = str_copy(s->arena, name);
     action->subresource = subresource;
     action->harmless_code = name[0] != '\0' ? 404 : 0;
+    action->news = str_eq(method, "DELETE") ? "deleted" : NULL;
     return action;
 }
 

@@ -1,6 +1,7 @@
 /* action.h - the requests that a sync returns, and the events that it records.
  *
- * What        Actions run in their order, and a failure skips the rest. Bodies are encoded when the
+ * What        Actions run in their order. Each depends on those before it, and is skipped when one
+ *             of them fails, unless the options below say otherwise. Bodies are encoded when the
  *             sync returns, so they may borrow from the cache and may be changed until then.
  * Callers     controllers.
  * Thread      the manager's.
@@ -46,9 +47,14 @@ struct action {
     /* Options for the controller to set. */
     bool with_previous;   /* send it together with the action before it */
     bool despite_failure; /* send it even if an earlier action failed */
-    int harmless_code;    /* no failure; 404 for changes and reads of a named object */
-    bool wants_result;    /* sync the key again at once, with sync.previous */
-    const void *memo;     /* for that sync; in this sync's arena, and not pointing into the cache */
+    bool blocks_nothing;  /* later ones go on if it is refused, but not if the cache was stale */
+    const struct action *needs; /* an earlier one that has to succeed in any case; may be NULL */
+    bool as_watcher;    /* a list with the rights of the program's watches, not the controller's */
+    const char *news;   /* logged by default when it succeeds; deletions have one. NULL: routine */
+    const char *detail; /* optional, for the log; like `memo` */
+    int harmless_code;  /* no failure; 404 for changes and reads of a named object */
+    bool wants_result;  /* sync the key again at once, with sync.previous */
+    const void *memo;   /* for that sync; in this sync's arena, and not pointing into the cache */
 
     /* The result. */
     int code;
@@ -74,6 +80,26 @@ static inline bool action_failed(const struct action *action)
 {
     return !action_succeeded(action) && action->code != ACTION_SKIPPED &&
            action->code != action->harmless_code;
+}
+
+/* The action depends on no other, and none depends on it. Accepts NULL; returns its argument. */
+static inline struct action *action_set_apart(struct action *action)
+{
+    if (action != NULL) {
+        action->despite_failure = action->blocks_nothing = true;
+    }
+    return action;
+}
+
+/* Set `news` and `detail`. Accepts NULL; returns its argument. */
+static inline struct action *action_announce(struct action *action, const char *news,
+                                             const char *detail)
+{
+    if (action != NULL) {
+        action->news = news;
+        action->detail = detail;
+    }
+    return action;
 }
 
 /* The URL path of an object, or of a collection when `name` is "". */

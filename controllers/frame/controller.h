@@ -11,6 +11,7 @@
  * Invariants  No sync runs before the controller's resources are loaded. A key is not synced again
  *             until its actions have ended and the cache shows what they wrote.
  *             After a failed action the key is synced again, with a growing delay.
+ *             A key that keeps writing is slowed, unless sync_pursue shows that it gets somewhere.
  */
 #ifndef CONTROLLERS_FRAME_CONTROLLER_H
 #define CONTROLLERS_FRAME_CONTROLLER_H
@@ -29,14 +30,20 @@ struct sync {
 
     const char *key;
     const char *namespace, *name; /* the key around its first slash; without one, "" and the key */
-    /* The key's last actions with their results, if one failed or had `wants_result`; else NULL. */
+    /* The key's last actions with their results, if one failed or had `wants_result`; else NULL.
+     * Unless one has `wants_result` or a `memo`, only the first and the failed ones are there. */
     const struct action *previous;
 
     const struct kube_resource *resource; /* in `changed`: that of the object */
 
-    struct action *first, *last; /* private */
-    struct event_note *notes;    /* private */
-    struct worker *worker;       /* private */
+    /* Private. */
+    struct action *first, *last;
+    struct event_note *notes;
+    struct worker *worker;
+    struct work *work;
+    const struct action *weighed; /* the last one that the next two count */
+    size_t bytes;
+    int64_t n_creations;
 };
 
 /* `before` is NULL for a new object and `after` for a deleted one. Otherwise both have one UID.
@@ -56,6 +63,7 @@ struct controller {
     const char *component; /* the source of its events; NULL: its name */
     const char *agent;     /* its name as a field manager; NULL: the program's */
     bool off_by_default;
+    int64_t retry_max_us; /* 0: MANAGER_RETRY_MAX_US */
 
     /* Ends with an empty row. The first resource is the one that sync_enqueue_owner looks for. */
     const struct controller_watch *watches;
@@ -63,6 +71,8 @@ struct controller {
     controller_changed_fn *changed_anywhere;
     const char *first_key; /* optional: synced once at the start */
     void (*sync)(struct sync *s);
+    /* Optional: the namespace whose share the key uses, if that is not sync.namespace. */
+    const char *(*namespace_of)(const struct sync *s);
 
     /* Optional: whether the settings call for this controller. */
     bool (*is_needed)(const struct controller_settings *settings);
@@ -84,6 +94,17 @@ controller_changed_fn sync_enqueue_owner;
 
 /* The cached object that the key names, or NULL. */
 const struct val *sync_object(const struct sync *s, const struct kube_resource *resource);
+/* State the key's goal: that of `object` in its present generation, which takes about `size`
+ * dependents. `n_done` counts those that have become ready or have finished; each rise is progress.
+ * It must not be something that the controller can raise by itself. */
+void sync_pursue(struct sync *s, const struct val *object, int64_t size, int64_t n_done);
+/* Whether the sync may build more actions. Ask in each turn of a loop whose length a user decides.
+ * After a "no" the key is synced again for the rest. */
+bool sync_has_room(struct sync *s);
+/* The same before a creation. A slowed key also gets a "no" until it is its turn. */
+bool sync_may_create(struct sync *s);
+/* The name of a served resource that cannot be listed at present, or NULL. */
+const char *sync_unlisted_resource(const struct sync *s, bool only_namespaced);
 /* The next number from the manager's seed. */
 uint64_t sync_random(struct sync *s);
 

@@ -38,6 +38,9 @@ static void add_worker(struct manager *m, const struct controller *controller)
     struct worker *worker = &m->workers[m->n_workers++];
     worker->manager = m;
     worker->controller = controller;
+    TAILQ_INIT(&worker->busy);
+    TAILQ_INIT(&worker->sendable);
+    TAILQ_INIT(&worker->debtors);
     worker->state = controller->create != NULL ? controller->create(m->settings) : NULL;
     EACH_WATCH (watch, controller) {
         cache_table_of(&m->cache, watch->resource)->detail = CACHE_OBJECTS;
@@ -57,7 +60,6 @@ struct manager *manager_create(const struct controller *const *controllers,
     m->look_again_us = NEVER;
     m->scratch = xarena_create(SCRATCH_BYTES);
     m->recorder = recorder_create(settings->instance);
-    STAILQ_INIT(&m->unsent);
     TAILQ_INIT(&m->settling);
     kube_cache_init(&m->cache);
     m->cache.is_cluster_wide = true;
@@ -85,9 +87,12 @@ void manager_destroy(struct manager **manager)
     }
     EACH_WORKER (worker, m) {
         DICT_EACH (entry, &worker->keys) {
-            arena_destroy(&((struct work *)entry->value)->arena);
-            free(entry->value);
+            work_free(entry->value);
         }
+        DICT_EACH (entry, &worker->lanes) {
+            lane_free(entry->value);
+        }
+        dict_deinit(&worker->lanes);
         dict_deinit(&worker->keys);
         heap_deinit(&worker->queue);
         if (worker->controller->destroy != NULL) {
@@ -150,26 +155,41 @@ void manager_discover(struct manager *m, const struct kube_resource *resources, 
     m->cache.discovery_failures = xstrdup(failures);
 }
 
-static bool is_awaited(const struct cache_table *table)
-{
-    return table->served && table->detail != CACHE_NOTHING && !table->loaded;
-}
-
 /* One broken custom resource must not hold back the controllers that watch everything. */
-static bool can_start(const struct manager *m, const struct controller *controller)
+static bool awaits(const struct controller *controller, const struct cache_table *table)
 {
+    if (!table->served || table->detail == CACHE_NOTHING || table->loaded) {
+        return false;
+    }
     EACH_WATCH (watch, controller) {
-        if (is_awaited(cache_table_of(&m->cache, watch->resource))) {
-            return false;
+        if (watch->resource == table->resource) {
+            return true;
         }
     }
+    return controller->changed_anywhere != NULL && !table->failing;
+}
+
+static bool can_start(const struct manager *m, const struct controller *controller)
+{
     DICT_EACH (row, &m->cache.tables) {
-        const struct cache_table *table = row->value;
-        if (controller->changed_anywhere != NULL && is_awaited(table) && !table->failing) {
+        if (awaits(controller, row->value)) {
             return false;
         }
     }
     return m->cache.discovery_failures != NULL;
+}
+
+const char *manager_awaited(const struct manager *m, size_t index, struct arena *a)
+{
+    const struct worker *worker = &m->workers[index];
+    struct bytes names = {0};
+    DICT_EACH (row, &m->cache.tables) {
+        const struct cache_table *table = row->value;
+        if (!worker->started && awaits(worker->controller, table)) {
+            bytes_printf(&names, "%s%s", names.len > 0 ? "," : "", table->resource->plural);
+        }
+    }
+    return str_take_bytes(a, &names);
 }
 
 static int64_t next_due_us(const struct worker *worker)
@@ -182,6 +202,7 @@ static int64_t next_due_us(const struct worker *worker)
 bool manager_step(struct manager *m)
 {
     round_settle(m);
+    pace_review(m);
     bool synced = false;
     EACH_WORKER (worker, m) {
         worker->started = worker->started || can_start(m, worker->controller);
@@ -196,7 +217,9 @@ bool manager_step(struct manager *m)
 int64_t manager_wake_at_us(const struct manager *m)
 {
     int64_t at_us = TAILQ_EMPTY(&m->settling) ? NEVER : TAILQ_FIRST(&m->settling)->settle_by_us;
+    int64_t send_at_us = lane_wake_at_us(m);
     at_us = m->look_again_us < at_us ? m->look_again_us : at_us;
+    at_us = send_at_us < at_us ? send_at_us : at_us;
     EACH_WORKER (worker, m) {
         int64_t due_us = next_due_us(worker);
         at_us = due_us < at_us ? due_us : at_us;
@@ -204,12 +227,47 @@ int64_t manager_wake_at_us(const struct manager *m)
     return at_us;
 }
 
+/* The children of a node that is not due are not due either. */
+static size_t count_due(const struct heap *heap, size_t position, int64_t now_us)
+{
+    if (position > heap->n || heap->nodes[position]->rank > now_us) {
+        return 0;
+    }
+    return 1 + count_due(heap, 2 * position, now_us) + count_due(heap, 2 * position + 1, now_us);
+}
+
 bool manager_figures(const struct manager *m, size_t index, struct controller_figures *out)
 {
     if (index >= m->n_workers) {
         return false;
     }
-    const struct worker *w = &m->workers[index];
-    *out = (struct controller_figures){w->controller->name, w->keys.n, w->n_syncs, w->n_retries};
+    const struct worker *worker = &m->workers[index];
+    *out = (struct controller_figures){.name = worker->controller->name,
+                                       .n_syncs = worker->n_syncs,
+                                       .n_retries = worker->n_retries,
+                                       .n_due = count_due(&worker->queue, 1, m->now_us)};
+    DICT_EACH (entry, &worker->lanes) {
+        out->n_due += ((const struct lane *)entry->value)->parked.n;
+    }
+    const struct work *work = NULL;
+    TAILQ_FOREACH(work, &worker->busy, busy_link)
+    {
+        int64_t age_us = m->now_us - work->began_us;
+        out->busy_us += age_us;
+        out->busy_max_us = age_us > out->busy_max_us ? age_us : out->busy_max_us;
+    }
+    TAILQ_FOREACH(work, &worker->debtors, pace.link)
+    {
+        if (pace_is_slowed(work)) {
+            out->n_slowed++;
+            out->slowed_key = work->key;
+        }
+    }
     return true;
+}
+
+void manager_on_round(struct manager *m, manager_round_fn *on_round, void *arg)
+{
+    m->on_round = on_round;
+    m->on_round_arg = arg;
 }

@@ -16,7 +16,21 @@
 #include "controllers/frame/cache_table.h"
 #include "controllers/frame/controller.h"
 
-#define MANAGER_BUSY_KEYS_MAX 256u /* of one controller, with actions under way; others wait */
+/* Over these, work waits for its turn. lane.c says how they are shared. */
+#define MANAGER_REQUESTS_MAX 128u                 /* without an answer, apart from events */
+#define MANAGER_EVENTS_MAX 32u                    /* likewise, of events */
+#define MANAGER_EVENTS_MIN 2u                     /* the same while other requests wait */
+#define MANAGER_BUSY_KEYS_MAX 512u                /* of one controller, with actions under way */
+#define MANAGER_LANE_BYTES_MAX ((size_t)32 << 20) /* that such keys of one namespace hold */
+#define MANAGER_SYNC_BYTES_MAX ((size_t)4 << 20)  /* of one sync's actions; see sync_has_room */
+
+/* The pace of one key, in steps. pace.c explains them. */
+#define MANAGER_PACE_STEP_US (TIMESTAMP_SECOND / 10)
+#define MANAGER_PACE_BURST 100    /* its allowance */
+#define MANAGER_PACE_PER_WANTED 4 /* more of it for each dependent of its goal */
+#define MANAGER_PACE_PER_DONE 8   /* what a ready or finished dependent pays off */
+#define MANAGER_PACE_CREATION_US (TIMESTAMP_SECOND / 5) /* for all slowed keys of a controller */
+
 #define MANAGER_RETRY_FIRST_US INT64_C(5000) /* doubles with each failure of a key */
 #define MANAGER_RETRY_MAX_US (300 * TIMESTAMP_SECOND)
 #define MANAGER_SETTLE_MAX_US (300 * TIMESTAMP_SECOND) /* for the cache to show a write */
@@ -41,16 +55,26 @@ bool manager_step(struct manager *m);
 /* When manager_step has work again, unless something else happens first; INT64_MAX for never. */
 int64_t manager_wake_at_us(const struct manager *m);
 
-/* The next request to send, or NULL. Events come last. */
+/* The next request that may be sent, or NULL. Events come last. */
 struct action *manager_next_action(struct manager *m);
 /* `reply` is the answer's JSON, or for ACTION_UNANSWERED the reason. The action is void afterwards. */
 void manager_complete(struct manager *m, struct action *action, int code, struct slice reply);
 
 struct controller_figures {
     const char *name;
-    uint64_t n_keys, n_syncs, n_retries;
+    uint64_t n_syncs, n_retries;
+    size_t n_due;                 /* keys that wait for their sync */
+    int64_t busy_us, busy_max_us; /* the ages of the rounds under way: their sum and the greatest */
+    size_t n_slowed;
+    const char *slowed_key; /* one of them, or NULL; valid until the next step */
 };
 /* Returns false when there is no controller with this index. */
 bool manager_figures(const struct manager *m, size_t index, struct controller_figures *out);
+/* The lists that this controller needs before it starts, separated by commas; else "". */
+const char *manager_awaited(const struct manager *m, size_t index, struct arena *a);
+
+/* Told after each round how long the key had been due, and how long the round took. */
+typedef void manager_round_fn(void *arg, size_t index, int64_t waited_us, int64_t took_us);
+void manager_on_round(struct manager *m, manager_round_fn *on_round, void *arg);
 
 #endif

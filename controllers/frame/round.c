@@ -14,30 +14,87 @@ static bool may_be_unseen(const struct kube_cache *cache, const struct action *a
            action->revision <= cache_table_of(cache, action->resource)->listed_revision;
 }
 
+/* A copy of all that a later sync may read of an action without a memo. */
+static struct action *copy_result(struct arena *a, const struct action *action)
+{
+    struct action *copy = xarena_alloc(a, sizeof(*copy));
+    *copy = (struct action){
+        .method = action->method,
+        .resource = action->resource,
+        .namespace = str_copy(a, action->namespace),
+        .name = str_copy(a, action->name),
+        .uid = str_copy(a, action->uid),
+        .subresource = str_copy(a, action->subresource),
+        .path = str_copy(a, action->path),
+        .harmless_code = action->harmless_code,
+        .code = action->code,
+        .error = str_copy(a, action->error),
+        .reply = val_copy(a, action->reply),
+    };
+    return copy;
+}
+
+/* A key can fail for hours, and its sync's arena holds every object that the sync has built. */
+static void keep_only_errors(struct work *work)
+{
+    struct arena *a = xarena_create(0);
+    struct action *first = copy_result(a, work->actions);
+    struct action *last = first;
+    for (const struct action *action = work->actions->next; action != NULL; action = action->next) {
+        if (action_failed(action)) {
+            last->next = copy_result(a, action);
+            last = last->next;
+        }
+    }
+    arena_destroy(&work->arena);
+    work->arena = a;
+    work->actions = first;
+}
+
+static void retry_later(struct work *work)
+{
+    struct worker *worker = work->worker;
+    int64_t max_us = worker->controller->retry_max_us;
+    max_us = max_us != 0 ? max_us : MANAGER_RETRY_MAX_US;
+    int64_t delay_us = MANAGER_RETRY_FIRST_US << work->n_failures;
+    work_schedule(work, worker->manager->now_us + (delay_us < max_us ? delay_us : max_us));
+    work->n_failures += work->n_failures < RETRY_DOUBLINGS_MAX;
+    worker->n_retries++;
+}
+
 static void finish(struct work *work)
 {
-    const struct manager *m = work->worker->manager;
+    struct worker *worker = work->worker;
+    const struct manager *m = worker->manager;
     bool wants_result = false;
+    bool has_memo = false;
     for (const struct action *action = work->actions; action != NULL; action = action->next) {
         wants_result = wants_result || action->wants_result;
+        has_memo = has_memo || action->memo != NULL;
         if (may_be_unseen(&m->cache, action)) {
             work_schedule(work, m->now_us);
         }
     }
+    pace_charge(work);
     if (work->failed) {
-        int64_t delay_us = MANAGER_RETRY_FIRST_US << work->n_failures;
-        work_schedule(
-            work, m->now_us + (delay_us < MANAGER_RETRY_MAX_US ? delay_us : MANAGER_RETRY_MAX_US));
-        work->n_failures += work->n_failures < RETRY_DOUBLINGS_MAX;
-        work->worker->n_retries++;
-    } else if (wants_result) {
+        retry_later(work);
+    } else if (wants_result || work->was_cut) {
         work_schedule(work, m->now_us);
-    } else {
+    }
+    if (!wants_result && !work->failed) {
         work->n_failures = 0;
         work->actions = NULL;
         arena_destroy(&work->arena);
+    } else if (!wants_result && !has_memo) {
+        keep_only_errors(work);
     }
-    work_release(work);
+    if (m->on_round != NULL) {
+        m->on_round(m->on_round_arg, (size_t)(worker - m->workers), work->waited_us,
+                    m->now_us - work->began_us);
+    }
+    lane_leave(work);
+    work_move(work, work->due.rank != NEVER ? &worker->queue : NULL);
+    work_forget(work);
 }
 
 /* Whether the server has said that the cached object is out of date. A sync on that object would
@@ -91,19 +148,34 @@ void round_settle(struct manager *m)
     m->may_have_settled = false;
 }
 
+static bool is_pending(const struct action *action)
+{
+    return action != NULL && action->code == ACTION_SKIPPED;
+}
+
+static bool may_send(const struct work *work, const struct action *action)
+{
+    const struct action *needed = action->needs;
+    return (!work->blocked || action->despite_failure) &&
+           (needed == NULL || (!is_pending(needed) && !action_failed(needed)));
+}
+
 /* Send the next group of actions, or begin to settle. */
 static void advance(struct work *work)
 {
     struct manager *m = work->worker->manager;
-    while (work->cursor != NULL && (work->n_unanswered == 0 || work->cursor->with_previous)) {
+    while (work->cursor != NULL &&
+           (work->n_unanswered == 0 ||
+            (work->cursor->with_previous && !is_pending(work->cursor->needs)))) {
         struct action *action = work->cursor;
         work->cursor = action->next;
-        if (!work->failed || action->despite_failure) {
-            STAILQ_INSERT_TAIL(&m->unsent, action, link);
+        if (may_send(work, action)) {
+            lane_send(action);
             work->n_unanswered++;
         }
     }
     if (work->n_unanswered == 0) {
+        arena_destroy(&work->bodies);
         work->cursor = work->actions;
         work->settle_by_us = m->now_us + MANAGER_SETTLE_MAX_US;
         TAILQ_INSERT_TAIL(&m->settling, work, link);
@@ -111,50 +183,73 @@ static void advance(struct work *work)
     }
 }
 
-void round_begin(struct work *work)
+/* Neighbours with one body, such as the pods of a ReplicaSet, share its JSON. */
+static void encode_bodies(struct work *work)
 {
-    struct worker *worker = work->worker;
-    heap_remove(&worker->queue, &work->due);
-    work->due.rank = NEVER;
-    work->busy = true;
-    worker->n_busy++;
-    worker->n_syncs++;
+    work->bodies = xarena_create(0);
+    const struct val *body = NULL;
+    struct slice json = slice_str("");
+    for (struct action *action = work->actions; action != NULL; action = action->next) {
+        if (action->body != body) {
+            body = action->body;
+            json = slice_str(body != NULL ? kube_json_text(work->bodies, body) : "");
+        }
+        action->json = json;
+        action->body = NULL;
+        action->controller = work->worker->controller;
+        action->work = work;
+    }
+    work->bytes = arena_used(work->arena) + arena_used(work->bodies);
+    work->lane->bytes += work->bytes;
+}
 
-    struct sync s = sync_for(worker, xarena_create(SYNC_ARENA_BYTES));
+static struct sync sync_of(struct work *work)
+{
+    struct sync s = sync_for(work->worker, xarena_create(SYNC_ARENA_BYTES));
     const char *slash = strchr(work->key, '/');
+    s.work = work;
     s.key = work->key;
     s.namespace =
         slash != NULL ? str_of_slice(s.arena, slice_of(s.key, (size_t)(slash - s.key))) : "";
     s.name = slash != NULL ? slash + 1 : s.key;
     s.previous = work->actions;
-    worker->controller->sync(&s);
+    return s;
+}
 
-    recorder_add(worker->manager->recorder, worker->controller, s.notes, s.now_us);
-    for (struct action *action = s.first; action != NULL; action = action->next) {
-        action->json = slice_str(action->body != NULL ? kube_json_text(s.arena, action->body) : "");
-        action->body = NULL;
-        action->controller = worker->controller;
-        action->work = work;
+void round_begin(struct work *work)
+{
+    struct worker *worker = work->worker;
+    const struct controller *controller = worker->controller;
+    int64_t held_us = work->pace.held_until_us - worker->manager->now_us;
+    if (held_us > 0 && held_us <= MANAGER_PACE_STEP_US) { /* more: the clock has jumped back */
+        work->due.rank = work->pace.held_until_us;
+        work_move(work, &worker->queue);
+        return;
     }
+    struct sync s = sync_of(work);
+    if (!lane_enter(work, controller->namespace_of != NULL ? controller->namespace_of(&s)
+                                                           : s.namespace)) {
+        arena_destroy(&s.arena);
+        return;
+    }
+    work->began_us = s.now_us;
+    work->waited_us = s.now_us - work->due.rank;
+    work->due.rank = NEVER;
+    work->failed = work->blocked = work->was_cut = false;
+    work->bytes = 0;
+    worker->n_syncs++;
+    controller->sync(&s);
+
+    recorder_add(worker->manager->recorder, controller, s.notes, s.now_us);
     arena_destroy(&work->arena);
     work->arena = s.arena;
     work->actions = work->cursor = s.first;
-    work->failed = false;
     if (s.first != NULL) {
+        encode_bodies(work);
         advance(work);
     } else {
         finish(work);
     }
-}
-
-struct action *manager_next_action(struct manager *m)
-{
-    struct action *action = STAILQ_FIRST(&m->unsent);
-    if (action == NULL) {
-        return recorder_next(m->recorder);
-    }
-    STAILQ_REMOVE_HEAD(&m->unsent, link);
-    return action;
 }
 
 static const char *scan_text(struct arena *a, struct slice json, const char *path)
@@ -194,13 +289,18 @@ void manager_complete(struct manager *m, struct action *action, int code, struct
 {
     struct work *work = action->work;
     action->code = code;
+    lane_note_answer(m, action);
     if (work == NULL) {
         recorder_complete(m->recorder, action);
         return;
     }
     read_result(work->arena, action, reply);
     recorder_add(m->recorder, action->controller, notes_of(work->arena, action, reply), m->now_us);
-    work->failed = work->failed || action_failed(action);
+    if (action_failed(action)) {
+        work->failed = true;
+        work->blocked = work->blocked || !action->blocks_nothing ||
+                        val_str_is(action->reply, "reason", "Conflict");
+    }
     if (--work->n_unanswered == 0) {
         advance(work);
     }

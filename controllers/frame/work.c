@@ -28,20 +28,33 @@ void work_schedule(struct work *work, int64_t time_us)
     work->due.rank = time_us;
     work->due.tie = m->n_enqueued++;
     if (!work->busy) {
-        heap_place(&work->worker->queue, &work->due);
+        work_move(work, work->heap != NULL ? work->heap : &work->worker->queue);
     }
 }
 
-void work_release(struct work *work)
+void work_move(struct work *work, struct heap *heap)
 {
-    work->busy = false;
-    work->worker->n_busy--;
-    if (work->due.rank != NEVER) {
-        heap_place(&work->worker->queue, &work->due);
-        return;
+    if (work->heap != NULL && work->heap != heap) {
+        heap_remove(work->heap, &work->due);
     }
-    dict_remove(&work->worker->keys, slice_str(work->key));
+    work->heap = heap;
+    if (heap != NULL) {
+        heap_place(heap, &work->due);
+    }
+}
+
+void work_forget(struct work *work)
+{
+    if (!work->busy && work->heap == NULL && !work->pace.is_listed) {
+        dict_remove(&work->worker->keys, slice_str(work->key));
+        work_free(work);
+    }
+}
+
+void work_free(struct work *work)
+{
     arena_destroy(&work->arena);
+    arena_destroy(&work->bodies);
     free(work);
 }
 
@@ -104,6 +117,18 @@ void sync_enqueue_owner(struct sync *s, const struct val *before, const struct v
 const struct val *sync_object(const struct sync *s, const struct kube_resource *resource)
 {
     return cached_get(s->cache, resource, s->namespace, s->name);
+}
+
+const char *sync_unlisted_resource(const struct sync *s, bool only_namespaced)
+{
+    DICT_EACH (row, &s->cache->tables) {
+        const struct cache_table *table = row->value;
+        if (table->served && table->detail != CACHE_NOTHING && (!table->loaded || table->failing) &&
+            (table->resource->namespaced || !only_namespaced)) {
+            return table->resource->plural;
+        }
+    }
+    return NULL;
 }
 
 uint64_t sync_random(struct sync *s)

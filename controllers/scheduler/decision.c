@@ -139,6 +139,7 @@ static void evict(struct sync *s, const struct sched_pod *pod, struct sched_pod 
         act_patch(s, KUBE_RESOURCE(pods), "status", victim->object, ACTION_STRATEGIC_PATCH, patch);
     }
     struct action *deletion = act_delete(s, KUBE_RESOURCE(pods), victim->object);
+    action_announce(deletion, "preempted a pod", story);
     struct event_note *note = act_on_success(s, deletion, victim->object, "Preempted", "%s", story);
     sign(note, pod, "Preempting")->related = meta_object_reference(s->arena, pod->object);
 }
@@ -166,6 +167,7 @@ static void report(struct sync *s, struct sched_pod *pod)
     struct val *patch = condition_patch(s, pod->object, "PodScheduled", "False", decision->reason,
                                         decision->message);
     struct action *status = send_status(s, pod, patch, pod->nominated);
+    action_announce(status, NULL, str_copy(s->arena, decision->message));
     if (status != NULL && decision->victims.n > 0) {
         status->harmless_code = 0;
     }
@@ -192,6 +194,7 @@ static void bind_pod(struct sync *s, struct sched_pod *pod)
     val_set_str(a, binding, "target.kind", "Node");
     val_set_str(a, binding, "target.name", pod->node->name);
     struct action *post = act_post(s, KUBE_RESOURCE(pods), "binding", pod->object, binding);
+    post->detail = val_str(binding, "target.name");
     sign(act_on_success(s, post, pod->object, "Scheduled", "Successfully assigned %s/%s to %s",
                         pod->namespace, meta_name(pod->object), pod->node->name),
          pod, "Binding");

@@ -36,6 +36,13 @@ static void sync_key(struct sync *s)
     sync_enqueue(s, CYCLES_KEY);
 }
 
+static const char *namespace_of(const struct sync *s)
+{
+    const struct scheduler *sched = s->state;
+    const struct sched_pod *pod = dict_get(&sched->pods, slice_str(s->key));
+    return pod != NULL ? pod->namespace : "";
+}
+
 static void on_namespace(struct sync *s, const struct val *before, const struct val *after)
 {
     if (!val_equal(meta_labels(before), meta_labels(after))) {
@@ -138,6 +145,7 @@ const struct controller scheduler_controller = {
     .agent = "kube-scheduler",
     .watches = watches,
     .sync = sync_key,
+    .namespace_of = namespace_of,
     .create = create,
     .destroy = destroy,
 };

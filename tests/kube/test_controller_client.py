@@ -3,6 +3,7 @@ import base64
 import json
 import pathlib
 import queue
+import re
 import signal
 import subprocess
 import unittest
@@ -167,6 +168,41 @@ class Watches(Case):
         text = Client(port).ok("GET", "/metrics")
         self.assertIn(b'leader_election_master_status{name="kube-controller-manager"} 1', text)
         self.assertIn(b'workqueue_adds_total{name="serviceaccount-controller"}', text)
+        for series in [rb'workqueue_queue_duration_seconds_count{name="serviceaccount-controller"}',
+                       rb'rest_client_requests_total{code="200",host="[^"]+",method="GET"}',
+                       rb'rest_client_request_duration_seconds_count{host="[^"]+",verb="GET"}']:
+            self.assertRegex(text, series + rb" [1-9]")
+
+
+class Operators(Case):
+    def test_deletions_are_logged_and_other_actions_at_level_4(self):
+        owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": "absent", "uid": "nothing"}
+        for level in ("0", "4"):
+            manager = self.start(ALONE, "--controllers=garbagecollector", f"--v={level}")
+            namespace = self.new_namespace()
+            self.assert_works(manager, namespace)
+            self.api.ok("POST", f"{NAMESPACES}/{namespace}/secrets",
+                        {"metadata": {"name": "payroll", "ownerReferences": [owner]}})
+            wait_for(lambda: f"{namespace}/secrets/payroll" in manager.log(), "the deletion")
+            manager.stop()
+            self.assertEqual(f"{namespace}/serviceaccounts" in manager.log(), level == "4")
+
+    def test_a_controller_of_upstream_that_is_missing_is_only_logged(self):
+        manager = self.start(ALONE, "--controllers=selinux-warning-controller")
+        self.assert_works(manager)
+        self.assertIn("selinux-warning-controller", manager.log())
+
+    def test_a_given_rate_holds_requests_back(self):
+        namespaces = [self.new_namespace() for _ in range(3)]
+        port = free_port()
+        manager = self.start(ALONE, "--kube-api-qps=0.001", "--kube-api-burst=1", "--v=4",
+                             f"--secure-port={port}")
+        wait_for(lambda: manager.check_alive() or "action done" in manager.log(), "one request")
+        waiting = re.compile(rb"workqueue_longest_running_processor_seconds\S+ (0\.\d|[1-9])")
+        self.new_namespace()
+        wait_for(lambda: waiting.search(Client(port).ok("GET", "/metrics")), "a waiting sync")
+        accounts = [self.api.call("GET", account_of(name))[0] for name in namespaces]
+        self.assertLessEqual(accounts.count(200), 1)
 
 
 class InsideTheServer(unittest.TestCase):

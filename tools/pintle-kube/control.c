@@ -2,12 +2,14 @@
 #include "tools/pintle-kube/control.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/random.h>
 #include <sys/utsname.h>
 
 #include "tools/cli/flags.h"
 
 #define CLOSE_GRACE_MS 1000u
+#define QPS_MIN 0.001
 
 static const struct flag election_flags[] = {
     {"leader-elect", 0, FLAG_BOOL, "true", "act only while holding a Lease"},
@@ -17,6 +19,8 @@ static const struct flag election_flags[] = {
      "stop after so long without a renewal"},
     {"leader-elect-retry-period", 0, FLAG_DURATION, "2s", "time between attempts"},
     {"leader-elect-resource-namespace", 0, FLAG_STRING, "kube-system", "namespace of the Lease"},
+    {"kube-api-qps", 0, FLAG_STRING, NULL, "requests a second of each controller; unlimited if 0"},
+    {"kube-api-burst", 0, FLAG_INT, "30", "requests that may go at once despite that rate"},
     {0},
 };
 
@@ -37,13 +41,27 @@ const struct option_group control_options = {
     .flags = control_flags,
     .ignored = "authentication-kubeconfig authentication-token-webhook-cache-ttl "
                "authorization-kubeconfig authorization-webhook-cache-authorized-ttl "
-               "authorization-webhook-cache-unauthorized-ttl client-ca-file kube-api-burst "
-               "kube-api-content-type kube-api-qps requestheader-allowed-names "
+               "authorization-webhook-cache-unauthorized-ttl client-ca-file "
+               "kube-api-content-type requestheader-allowed-names "
                "requestheader-client-ca-file requestheader-extra-headers-prefix "
                "requestheader-group-headers requestheader-uid-headers "
                "requestheader-username-headers",
     .ignored_switches = "authentication-skip-lookup authentication-tolerate-lookup-failure",
 };
+
+/* As in client-go, a negative rate is no limit. */
+void control_read_rate(struct program *p, struct controller_settings *settings)
+{
+    const char *text = option_text(p->flags, "kube-api-qps");
+    char *end = NULL;
+    double rate = text != NULL ? strtod(text, &end) : 0;
+    if (text != NULL && (*end != '\0' || !(rate <= 0 || rate >= QPS_MIN))) {
+        options_fail("--kube-api-qps: \"%s\" is not 0 or a number of at least %g", text, QPS_MIN);
+    }
+    int64_t burst = option_number(p->flags, "kube-api-burst", INT32_MIN, INT32_MAX);
+    settings->requests_per_s = rate > 0 ? rate : 0;
+    settings->requests_burst = burst > 1 ? burst : 1;
+}
 
 struct controller_settings *control_settings(struct program *p)
 {
@@ -51,6 +69,7 @@ struct controller_settings *control_settings(struct program *p)
     (void)uname(&host); /* fails only for a bad address */
     struct controller_settings *settings = xarena_calloc(p->arena, 1, sizeof(*settings));
     settings->instance = str_copy(p->arena, host.nodename);
+    control_read_rate(p, settings);
     return settings;
 }
 

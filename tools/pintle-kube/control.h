@@ -10,11 +10,13 @@
 #include "controllers/client/election.h"
 #include "tools/pintle-kube/listener.h"
 
-extern const struct option_group election_options; /* --leader-elect and its timing */
+extern const struct option_group election_options; /* --leader-elect and the like; request rates */
 extern const struct option_group control_options;  /* --kubeconfig and the like */
 
-/* Settings with only `instance` set. */
+/* Settings with only `instance` and the rate of requests set. */
 struct controller_settings *control_settings(struct program *p);
+/* Set that rate again, after a configuration file has given the flags other defaults. */
+void control_read_rate(struct program *p, struct controller_settings *settings);
 /* Run the controllers until the program stops. `election` names the leases; flags set the rest. */
 void control_lead(struct program *p, struct election_config election,
                   const struct runner_config *work);

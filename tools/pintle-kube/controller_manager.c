@@ -4,6 +4,26 @@
 #include "controllers/manager/all.h"
 #include "tools/cli/flags.h"
 
+/* Upstream knows these too. They belong to clouds, or to features that Pintle does not have. */
+static const char *const absent_controllers[] = {
+    "cloud-node-lifecycle",
+    "cloud-node-lifecycle-controller",
+    "device-taint-eviction-controller",
+    "kube-apiserver-serving-clustertrustbundle-publisher-controller",
+    "node-route-controller",
+    "podcertificaterequest-cleaner-controller",
+    "podgroup-protection-controller",
+    "resourcepoolstatusrequest-controller",
+    "route",
+    "selinux-warning-controller",
+    "service",
+    "service-lb-controller",
+    "storage-version-gc",
+    "storage-version-migrator-controller",
+    "storageversion-garbage-collector-controller",
+    NULL,
+};
+
 static bool is_named(const struct controller *controller, const char *item)
 {
     return str_in(item + (item[0] == '-'), STRINGS(controller->name, controller->alias));
@@ -22,6 +42,10 @@ static bool is_selected(const struct controller *controller, const char *const *
 /* Turning off an unknown controller is only logged: manifests do that for cloud controllers. */
 static void check_item(struct program *p, const char *item)
 {
+    if (str_in(item, absent_controllers)) {
+        log_warn(p->log, "--controllers names a controller that Pintle lacks", F_STR("name", item));
+        return;
+    }
     struct bytes known = {0};
     bool found = str_eq(item, "*");
     for (const struct controller *const *c = all_controllers; *c != NULL; c++) {

@@ -1,8 +1,13 @@
 /* scheduler.c - the command that runs the scheduler alone. */
 #include "tools/pintle-kube/scheduler.h"
 
+#include <inttypes.h>
+
+#include "api/kube/object/json.h"
 #include "api/kube/object/yaml.h"
 #include "tools/cli/flags.h"
+
+#define BURST_DEFAULT "100" /* upstream's */
 
 /* Fields of the file that a flag of the command line overrides. */
 static const struct {
@@ -47,6 +52,19 @@ const struct val *scheduler_configure(struct program *p, const char *flag,
     return document;
 }
 
+static void take_rate(struct program *p, const struct val *connection,
+                      struct controller_settings *settings)
+{
+    if (val_has(connection, "qps")) {
+        option_default(p->flags, "kube-api-qps",
+                       kube_json_text(p->arena, val_at(connection, "qps")));
+    }
+    int64_t burst = val_int(connection, "burst");
+    option_default(p->flags, "kube-api-burst",
+                   burst != 0 ? str_printf(p->arena, "%" PRId64, burst) : BURST_DEFAULT);
+    control_read_rate(p, settings);
+}
+
 static void run(struct program *p)
 {
     static const struct controller *const controllers[] = {&scheduler_controller, NULL};
@@ -58,6 +76,7 @@ static void run(struct program *p)
             option_default(p->flags, file_flags[i].flag, value);
         }
     }
+    take_rate(p, val_at(document, "clientConnection"), settings);
     if (!val_bool_or(document, "leaderElection.leaderElect", true)) {
         option_default(p->flags, "leader-elect", "false");
     }

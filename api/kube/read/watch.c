@@ -11,7 +11,7 @@
 #include "api/kube/read/read_internal.h"
 #include "base/mem.h"
 
-#define BOOKMARK_EVERY_MS 60000u
+#define BOOKMARK_EVERY_MS 30000u      /* informers take a longer silence for a dead connection */
 #define LAST_BOOKMARK_MS 2000u        /* before the timeout */
 #define BURST_BYTES ((size_t)1 << 20) /* of changes in one turn; then the watch falls behind */
 #define TIMEOUT_S_MAX ((int64_t)1 << 32)

@@ -133,6 +133,29 @@ static void a_failure_skips_the_rest_and_backs_off(void **state)
     }
 }
 
+/* The keeper has no goal, so the frame knows only that it keeps writing. */
+static void a_key_that_never_rests_is_slowed(void **state)
+{
+    struct scene *s = *state;
+    int n_rounds = 0;
+    for (struct action *action; (action = next(s)) != NULL; n_rounds++) {
+        manager_complete(s->manager, action, 201, slice_str("{}"));
+        answer(s, 201, 0);
+        see_owner(s, 10 + n_rounds, "");
+    }
+    assert_int_equal(n_rounds, MANAGER_PACE_BURST / 2);
+    assert_int_equal(manager_wake_at_us(s->manager), MANAGER_PACE_STEP_US);
+    manager_set_time(s->manager, MANAGER_PACE_STEP_US);
+    assert_non_null(next(s));
+}
+
+static void a_controller_names_the_lists_that_it_awaits(void **state)
+{
+    struct scene *s = *state;
+    s->pods->loaded = false;
+    assert_string_equal(manager_awaited(s->manager, 0, s->arena), "pods");
+}
+
 static void a_new_list_removes_what_it_lacks(void **state)
 {
     struct scene *s = *state;
@@ -200,6 +223,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_key_waits_until_the_cache_shows_its_writes, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_failure_skips_the_rest_and_backs_off, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_key_that_never_rests_is_slowed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_controller_names_the_lists_that_it_awaits, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_new_list_removes_what_it_lacks, set_up, tear_down),
         cmocka_unit_test_setup_teardown(repeated_events_are_counted_within_a_budget, set_up,
                                         tear_down),

@@ -1,0 +1,147 @@
+/* pace.c - bound what one sync builds, and slow a key that writes without getting anywhere.
+ *
+ * A key runs up a debt: one step for each object that it creates, or for a round of other writes.
+ * Time pays the debt off, and so do pods that become ready or finish. A new goal cancels it.
+ * A key whose debt has reached its allowance is synced at most once in a step, and the slowed keys of
+ * a controller share one rate of creations. Nothing is lost by this: a later sync sees all changes.
+ */
+#include "base/hash.h"
+#include "controllers/frame/internal.h"
+
+#define GOAL_SIZE_MAX INT64_C(1000000000) /* keeps the allowance within 64 bits */
+#define ACTION_BYTES 1024u                /* an action with its path and its events */
+#define REVIEW_US TIMESTAMP_SECOND
+
+static int64_t smaller(int64_t x, int64_t y)
+{
+    return x < y ? x : y;
+}
+
+static int64_t larger(int64_t x, int64_t y)
+{
+    return x > y ? x : y;
+}
+
+/* A clock that has jumped back cancels the debt, which would otherwise stand still. */
+int64_t debt_at(const struct debt *debt, int64_t now_us)
+{
+    return now_us < debt->at_us ? 0 : larger(debt->us - (now_us - debt->at_us), 0);
+}
+
+static int64_t allowance_us(const struct pace *pace)
+{
+    return (MANAGER_PACE_BURST + MANAGER_PACE_PER_WANTED * pace->size) * MANAGER_PACE_STEP_US;
+}
+
+static bool is_creation(const struct action *action)
+{
+    return str_eq(action->method, "POST") && action->name[0] == '\0';
+}
+
+void sync_pursue(struct sync *s, const struct val *object, int64_t size, int64_t n_done)
+{
+    struct pace *pace = &s->work->pace;
+    struct slice uid = slice_str(meta_uid(object));
+    uint64_t goal = hash64(uid.data, uid.len) + (uint64_t)val_int(object, "metadata.generation");
+    if (goal != pace->goal) {
+        pace->goal = goal;
+        pace->debt.us = pace->size = 0;
+    } else if (n_done > pace->n_done) {
+        int64_t n_new = smaller(n_done - pace->n_done, GOAL_SIZE_MAX);
+        pace->debt.us =
+            larger(pace->debt.us - n_new * MANAGER_PACE_PER_DONE * MANAGER_PACE_STEP_US, 0);
+    }
+    pace->size = larger(pace->size, smaller(size, GOAL_SIZE_MAX));
+    pace->n_done = n_done;
+}
+
+/* About what a tree and its JSON take together. */
+static size_t weight_of(const struct val *v)
+{
+    size_t bytes = sizeof(*v) + v->key_len + (v->type == VAL_STRING ? v->len : 0);
+    VAL_EACH (child, v) {
+        bytes += weight_of(child);
+    }
+    return bytes;
+}
+
+bool sync_has_room(struct sync *s)
+{
+    const struct action *action = s->weighed != NULL ? s->weighed->next : s->first;
+    for (; action != NULL; action = action->next) {
+        s->bytes += ACTION_BYTES + (action->body != NULL ? weight_of(action->body) : 0);
+        s->n_creations += is_creation(action);
+        s->weighed = action;
+    }
+    s->work->was_cut = s->bytes >= MANAGER_SYNC_BYTES_MAX;
+    return !s->work->was_cut;
+}
+
+bool sync_may_create(struct sync *s)
+{
+    if (!sync_has_room(s)) {
+        return false;
+    }
+    const struct pace *pace = &s->work->pace;
+    int64_t excess_us = debt_at(&pace->debt, s->now_us) + s->n_creations * MANAGER_PACE_STEP_US -
+                        allowance_us(pace);
+    if (excess_us >= 0) {
+        sync_enqueue_at(s, s->key, s->now_us + excess_us + MANAGER_PACE_STEP_US);
+    }
+    return excess_us < 0;
+}
+
+void pace_charge(struct work *work)
+{
+    bool wrote = false;
+    int64_t n_created = 0;
+    for (const struct action *action = work->actions; action != NULL; action = action->next) {
+        wrote = wrote || (action->code != ACTION_SKIPPED && !str_eq(action->method, "GET"));
+        n_created +=
+            is_creation(action) && (action_succeeded(action) || action->code == ACTION_UNANSWERED);
+    }
+    if (!wrote) {
+        return;
+    }
+    struct worker *worker = work->worker;
+    struct pace *pace = &work->pace;
+    int64_t now_us = worker->manager->now_us;
+    int64_t before_us = debt_at(&pace->debt, now_us);
+    int64_t debt_us = before_us + larger(n_created, 1) * MANAGER_PACE_STEP_US;
+    if (debt_us >= allowance_us(pace)) {
+        int64_t n_sharing = n_created > 0 ? larger((int64_t)worker->n_slowed, 1) : 0;
+        debt_us = larger(before_us, allowance_us(pace) + n_sharing * MANAGER_PACE_CREATION_US);
+        pace->held_until_us = now_us + MANAGER_PACE_STEP_US;
+    }
+    pace->debt = (struct debt){debt_us, now_us};
+    if (!pace->is_listed) {
+        pace->is_listed = true;
+        TAILQ_INSERT_TAIL(&worker->debtors, work, pace.link);
+    }
+}
+
+bool pace_is_slowed(const struct work *work)
+{
+    int64_t debt_us = debt_at(&work->pace.debt, work->worker->manager->now_us);
+    return debt_us + REVIEW_US >= allowance_us(&work->pace);
+}
+
+void pace_review(struct manager *m)
+{
+    if (m->now_us >= m->reviewed_us && m->now_us < m->reviewed_us + REVIEW_US) {
+        return;
+    }
+    m->reviewed_us = m->now_us;
+    for (struct worker *worker = m->workers; worker < m->workers + m->n_workers; worker++) {
+        worker->n_slowed = 0;
+        for (struct work *work = TAILQ_FIRST(&worker->debtors), *next; work != NULL; work = next) {
+            next = TAILQ_NEXT(work, pace.link);
+            worker->n_slowed += pace_is_slowed(work);
+            if (debt_at(&work->pace.debt, m->now_us) == 0) {
+                TAILQ_REMOVE(&worker->debtors, work, pace.link);
+                work->pace.is_listed = false;
+                work_forget(work);
+            }
+        }
+    }
+}
