@@ -35,6 +35,8 @@ struct model {
     void (*changed)(void *arg, const struct kube_resource *resource, const struct val *before,
                     const struct val *after);
     void *arg;
+    /* Optional: a mutating policy for new objects. */
+    void (*mutate)(struct arena *a, const struct kube_resource *resource, struct val *object);
 };
 
 struct call {

@@ -69,6 +69,9 @@ struct kube_status *model_admit(struct call *c, struct val *object)
                         str_printf(c->arena, "namespace %s is being terminated", c->namespace));
         return status;
     }
+    if (c->model->mutate != NULL) {
+        c->model->mutate(c->arena, c->resource, object);
+    }
     if (c->resource == KUBE_RESOURCE(pods)) {
         complete_pod(c, object);
     } else if (c->resource == KUBE_RESOURCE(services) &&

@@ -111,7 +111,7 @@ void world_run_until(struct world *w, int64_t end_us)
     const struct dict *pods = &w->model.tables[KUBE_RESOURCE_pods].objects;
     size_t n_turns = 0;
     size_t n_pods_max = pods->n;
-    for (int64_t next_us; (next_us = take_turn(w)) <= end_us;) {
+    for (int64_t next_us; !w->is_halted && (next_us = take_turn(w)) <= end_us;) {
         n_pods_max = pods->n > n_pods_max ? pods->n : n_pods_max;
         if (next_us > w->model.now_us) {
             w->model.now_us = next_us;

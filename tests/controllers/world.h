@@ -73,10 +73,21 @@ const char *world_event(struct world *w, const char *reason);
 /* Requests of controllers so far. `what` is "pods" or "pods:status". A method of "" matches any,
  * and a `what` of "" all but events. */
 size_t world_count(const struct world *w, const char *method, const char *what);
+/* The requests that are under way, and those that their syncs have planned to follow them. */
+size_t world_count_planned(const struct world *w);
 
 /* Answer the next `n` such requests of controllers with `code` and the message "injected".
  * With ACTION_UNANSWERED the request takes effect. A later call replaces this one. */
 void world_fail(struct world *w, const char *method, const char *what, int code, size_t n);
+/* A webhook or a policy in the way of some requests of controllers. */
+struct world_obstacle {
+    const char *method, *plural; /* a NULL method matches nothing */
+    const char *text;            /* optional: a part of the URL or of the body */
+    int code;                    /* of the refusal; 0: none */
+    int64_t delay_s;
+};
+/* It lasts until a later call replaces it. The strings are borrowed until then. */
+void world_obstruct(struct world *w, struct world_obstacle obstacle);
 /* Answer each request whose URL starts with `prefix`, such as those for metrics. */
 void world_answer(struct world *w, const char *prefix, int code, const char *yaml_fmt, ...)
     PRINTF_LIKE(4, 5);

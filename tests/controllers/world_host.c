@@ -40,12 +40,39 @@ size_t world_count(const struct world *w, const char *method, const char *what)
     return n;
 }
 
+size_t world_count_planned(const struct world *w)
+{
+    size_t n = 0;
+    const struct flight *flight = NULL;
+    TAILQ_FOREACH(flight, &w->hosts[0].flights, link)
+    {
+        for (const struct action *action = flight->action; action != NULL; action = action->next) {
+            n++;
+        }
+    }
+    return n;
+}
+
 void world_fail(struct world *w, const char *method, const char *what, int code, size_t n)
 {
     w->failing.method = str_copy(w->arena, method);
     w->failing.what = str_copy(w->arena, what);
     w->failing.code = code;
     w->failing.n = n;
+}
+
+void world_obstruct(struct world *w, struct world_obstacle obstacle)
+{
+    w->obstacle = obstacle;
+}
+
+static bool meets_obstacle(struct world *w, const struct action *action)
+{
+    const struct world_obstacle *o = &w->obstacle;
+    return o->method != NULL && str_eq(action->method, o->method) && action->resource != NULL &&
+           str_eq(action->resource->plural, o->plural) &&
+           (o->text == NULL || strstr(action->path, o->text) != NULL ||
+            strstr(str_of_slice(w->scratch, action->json), o->text) != NULL);
 }
 
 void world_answer(struct world *w, const char *prefix, int code, const char *yaml_fmt, ...)
@@ -121,6 +148,8 @@ static struct answer serve(struct world *w, const struct action *action)
     if (w->failing.n > 0 && request_matches(request, w->failing.method, w->failing.what)) {
         w->failing.n--;
         injected = w->failing.code;
+    } else if (w->obstacle.code != 0 && meets_obstacle(w, action)) {
+        injected = w->obstacle.code;
     } else if (rng_chance(rng, w->faults.refused)) {
         injected = rng_chance(rng, 500) ? 429 : 503;
     } else if (rng_chance(rng, w->faults.unanswered)) {
@@ -258,6 +287,8 @@ int64_t host_turn(struct world *w, struct host *host)
     for (struct action *action; (action = manager_next_action(host->manager)) != NULL;) {
         struct flight *flight = xalloc(sizeof(*flight));
         *flight = (struct flight){.action = action, .arrives_us = arrival_us(w)};
+        flight->arrives_us +=
+            meets_obstacle(w, action) ? w->obstacle.delay_s * TIMESTAMP_SECOND : 0;
         TAILQ_INSERT_TAIL(&host->flights, flight, link);
     }
     for (struct flight *flight = TAILQ_FIRST(&host->flights), *next; flight != NULL;

@@ -45,6 +45,8 @@ struct world {
     struct world_faults faults;
     bool discards_events; /* they are accepted unread, which saves time */
     bool traces;
+    bool is_halted; /* time stands still, and nothing runs */
+    struct world_obstacle obstacle;
 
     struct dict kubelets; /* by node */
     struct dict runs;     /* by the UID of a pod */

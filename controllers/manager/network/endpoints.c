@@ -172,7 +172,7 @@ static void sync_service(struct sync *s)
         publish(s, service, current);
     } else if (service == NULL && current != NULL &&
                meta_annotation(current, ENDPOINTS_LEADER_ANNOTATION) == NULL) {
-        act_delete(s, KUBE_RESOURCE(endpoints), current);
+        act_delete(s, KUBE_RESOURCE(endpoints), current)->news = NULL;
     }
 }
 

@@ -157,6 +157,9 @@ static void write_draft(struct sync *s, const struct slice_plan *plan, const str
                  meta_controller_reference(a, plan->owner));
         action = act_create(s, SLICES, slice);
     }
+    if (action != NULL) { /* a failure still keeps the spare slices, which may have to stand in */
+        action->despite_failure = true;
+    }
     act_on_failure(s, action, plan->owner, "FailedToUpdateEndpointSlices",
                    "Error updating Endpoint Slices for Service %s: ", s->key);
 }
@@ -186,7 +189,9 @@ void slices_apply(struct sync *s, struct slice_plan *plan, const struct dict *in
         }
     }
     for (size_t i = 0; i < spare.n; i++) {
-        act_delete_unchanged(s, SLICES, spare.items[i]);
+        struct action *removal = act_delete_unchanged(s, SLICES, spare.items[i]);
+        removal->blocks_nothing = true;
+        removal->news = NULL;
     }
 }
 

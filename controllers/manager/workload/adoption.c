@@ -57,7 +57,7 @@ static void adopt(struct sync *s, const struct adoption *adoption, struct object
         meta_is_deleting(live->reply)) {
         return;
     }
-    for (size_t i = 0; i < orphans.n; i++) {
+    for (size_t i = 0; i < orphans.n && sync_has_room(s); i++) {
         struct val *patch = val_new_map(a);
         if (adoption->finalizer != NULL) {
             val_push(val_ensure(a, patch, "metadata.finalizers", VAL_LIST),

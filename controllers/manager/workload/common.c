@@ -61,10 +61,7 @@ void workload_report(struct sync *s, const struct kube_resource *resource,
 {
     val_set_int(s->arena, changed, "status.observedGeneration",
                 val_int(current, "metadata.generation"));
-    struct action *update = act_update(s, resource, "status", current, changed);
-    if (update != NULL) {
-        update->despite_failure = true;
-    }
+    action_set_apart(act_update(s, resource, "status", current, changed));
 }
 
 const struct action *workload_last_failure(const struct sync *s, const char *method,

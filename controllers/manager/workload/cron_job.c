@@ -148,7 +148,7 @@ static void trim_history(struct sync *s, const struct val *cron_job, struct obje
     for (size_t i = jobs.n; i > 0; i--) {
         const struct val *job = jobs.items[i - 1];
         if (meta_condition_is(job, ending, "True") && room-- <= 0 && !meta_is_deleting(job)) {
-            delete_job(s, cron_job, job)->despite_failure = true;
+            action_set_apart(delete_job(s, cron_job, job))->news = NULL;
         }
     }
 }

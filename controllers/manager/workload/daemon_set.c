@@ -273,6 +273,19 @@ static void report(const struct daemons *d)
     workload_report(d->sync, KUBE_RESOURCE(daemonsets), d->set, changed);
 }
 
+/* After a refusal another node goes first, so a node whose pod is always refused blocks none. */
+static void create_pods(const struct daemons *d)
+{
+    struct sync *s = d->sync;
+    size_t n = d->to_fill.n;
+    bool was_refused = workload_last_failure(s, "POST", KUBE_RESOURCE(pods)) != NULL;
+    size_t first = was_refused && n > 0 ? sync_random(s) % n : 0;
+    for (size_t i = 0; i < n && i < CREATIONS_PER_SYNC_MAX && sync_may_create(s); i++) {
+        const char *node = meta_name(d->to_fill.items[(first + i) % n]);
+        pods_create(s, d->set, daemon_pod_for(s->arena, d->model, node), (int64_t)i);
+    }
+}
+
 static void sync_set(struct sync *s)
 {
     struct arena *a = s->arena;
@@ -295,13 +308,12 @@ static void sync_set(struct sync *s)
     d.surges = rolls && update_bound(&d, "maxSurge", 1) > 0;
 
     correct_sites(&d, pods);
+    sync_pursue(s, set, d.n_wanted, (int64_t)objects_where(a, pods, pod_is_ready).n);
     if (rolls && d.to_delete.n + d.to_fill.n == 0) {
         (d.surges ? roll_by_surging : roll_by_deleting)(&d);
     }
     pods_delete(s, set, d.to_delete);
-    for (int64_t i = 0; i < smaller_of((int64_t)d.to_fill.n, CREATIONS_PER_SYNC_MAX); i++) {
-        pods_create(s, set, daemon_pod_for(a, d.model, meta_name(d.to_fill.items[i])), i);
-    }
+    create_pods(&d);
     report(&d);
     revisions_trim(s, &d.history, pods);
 }

@@ -56,6 +56,13 @@ static struct rollout_set *add_set(struct rollout *r, const struct val *set)
     return &r->sets[r->n_sets++];
 }
 
+/* Not by revision: the target gets the highest one, so twins would take turns for ever. */
+static bool is_better_target(const struct val *set, const struct rollout_set *other)
+{
+    return other == NULL || (meta_created_us(set) == meta_created_us(other->current) &&
+                             strcmp(meta_name(set), meta_name(other->current)) < 0);
+}
+
 static struct rollout survey(struct sync *s, const struct val *deployment, struct objects sets)
 {
     struct arena *a = s->arena;
@@ -74,12 +81,16 @@ static struct rollout survey(struct sync *s, const struct val *deployment, struc
         r.unavailable_max = smaller_of(lack + r.surge_max > 0 ? lack : 1, r.replicas);
     }
     qsort(sets.items, sets.n, sizeof(*sets.items), by_age);
+    int64_t n_ready = 0;
     for (size_t i = 0; i < sets.n; i++) {
         struct rollout_set *set = add_set(&r, sets.items[i]);
-        if (r.target == NULL && template_is_shared(a, deployment, set->current)) {
+        if (is_better_target(set->current, r.target) &&
+            template_is_shared(a, deployment, set->current)) {
             r.target = set;
         }
+        n_ready += val_int(set->current, "status.readyReplicas");
     }
+    sync_pursue(s, deployment, r.replicas, n_ready);
     return r;
 }
 
@@ -244,7 +255,9 @@ static void trim_history(const struct rollout *r)
         const struct val *set = old.items[i];
         if (val_int(set, "spec.replicas") == 0 && val_int(set, "status.replicas") == 0 &&
             val_int(set, "status.observedGeneration") >= val_int(set, "metadata.generation")) {
-            act_delete_unchanged(r->sync, KUBE_RESOURCE(replicasets), set);
+            struct action *removal = act_delete_unchanged(r->sync, KUBE_RESOURCE(replicasets), set);
+            removal->blocks_nothing = true;
+            removal->news = NULL;
         }
     }
 }
@@ -252,10 +265,12 @@ static void trim_history(const struct rollout *r)
 static void write_drafts(const struct rollout *r)
 {
     ROLLOUT_EACH (set, r) {
-        if (set->draft != NULL) {
-            announce_scaling(
-                r, set,
-                act_update(r->sync, KUBE_RESOURCE(replicasets), "", set->current, set->draft));
+        struct action *update = set->draft != NULL ? act_update(r->sync, KUBE_RESOURCE(replicasets),
+                                                                "", set->current, set->draft)
+                                                   : NULL;
+        if (update != NULL) {
+            update->blocks_nothing = true; /* each size was planned from the present ones */
+            announce_scaling(r, set, update);
         }
     }
     write_status(r);
@@ -265,7 +280,9 @@ static void advance(struct rollout *r)
 {
     if (r->is_rolling || rollout_stop_old(r)) {
         if (r->target == NULL) {
-            create_target(r);
+            if (sync_may_create(r->sync)) {
+                create_target(r);
+            }
             return;
         }
         rollout_roll(r);

@@ -35,8 +35,10 @@ void job_untrack(struct sync *s, struct objects pods)
 {
     for (size_t i = 0; i < pods.n; i++) {
         struct val *patch = adoption_finalizer_removal(s->arena, JOB_FINALIZER);
-        act_patch(s, KUBE_RESOURCE(pods), "", pods.items[i], ACTION_STRATEGIC_PATCH, patch)
-            ->with_previous = i > 0;
+        struct action *removal =
+            act_patch(s, KUBE_RESOURCE(pods), "", pods.items[i], ACTION_STRATEGIC_PATCH, patch);
+        removal->with_previous = i > 0;
+        removal->blocks_nothing = true;
     }
 }
 
@@ -151,6 +153,8 @@ static void sync_job(struct sync *s)
         note_start(&run);
     }
     job_count(&run);
+    sync_pursue(s, job, val_int(job, "spec.parallelism"),
+                run.n_succeeded + index_set_count(run.failed_indexes));
     job_decide(&run);
     struct objects released = job_record(&run);
     if (run.outcome == JOB_OPEN && run.is_suspended && run.active.n == 0) {
@@ -254,6 +258,7 @@ const struct controller job_controller = {
     .name = "job-controller",
     .alias = "job",
     .account = "job-controller",
+    .retry_max_us = 60 * TIMESTAMP_SECOND,
     .watches = watches,
     .sync = sync_key,
     .create = records_create,

@@ -109,10 +109,29 @@ static void start_indexes(const struct job_run *run, int64_t n_missing)
                            : 0;
         if (retry_us > s->now_us) {
             sync_enqueue_at(s, s->key, retry_us);
+        } else if (!sync_may_create(s)) {
+            return;
         } else {
             pods_create(s, run->job, new_indexed_pod(run, index), n_created++);
         }
         index = index_set_next_free(taken, index + 1);
+    }
+}
+
+/* A pod would count as a failure if it were deleted with its finalizer. */
+static void stop_surplus(const struct job_run *run, struct objects surplus)
+{
+    struct sync *s = run->sync;
+    const struct action *before = s->last;
+    job_untrack(s, objects_where(s->arena, surplus, job_pod_is_tracked));
+    pods_delete(s, run->job, surplus);
+    struct dict patches = {.arena = s->arena};
+    for (struct action *a = before != NULL ? before->next : s->first; a != NULL; a = a->next) {
+        if (str_eq(a->method, "PATCH")) {
+            dict_put(&patches, slice_str(a->name), a);
+        } else {
+            a->needs = dict_get(&patches, slice_str(a->name));
+        }
     }
 }
 
@@ -122,9 +141,7 @@ void job_adjust_pods(const struct job_run *run, int64_t retry_us)
     int64_t n_wanted = count_wanted(run);
     struct objects surplus = find_surplus(run, n_wanted);
     if (surplus.n > 0) {
-        /* Without their finalizers they do not count as failures. */
-        job_untrack(s, objects_where(s->arena, surplus, job_pod_is_tracked));
-        pods_delete(s, run->job, surplus);
+        stop_surplus(run, surplus);
         return;
     }
     size_t n_present = run->active.n + (run->awaits_pod_end ? run->terminating.n : 0);
@@ -138,7 +155,7 @@ void job_adjust_pods(const struct job_run *run, int64_t retry_us)
         start_indexes(run, n_missing);
     } else {
         struct val *pod = new_pod(run);
-        for (int64_t i = 0; i < n_missing; i++) {
+        for (int64_t i = 0; i < n_missing && sync_may_create(s); i++) {
             pods_create(s, run->job, pod, i);
         }
     }

@@ -65,6 +65,8 @@ void pods_delete(struct sync *s, const struct val *owner, struct objects pods)
     for (size_t i = 0; i < pods.n && i < PODS_PER_SYNC_MAX; i++) {
         struct action *removal = act_delete(s, KUBE_RESOURCE(pods), pods.items[i]);
         removal->with_previous = i > 0;
+        removal->blocks_nothing = true;
+        removal->news = NULL;
         act_on_success(s, removal, owner, "SuccessfulDelete", "Deleted pod: %s",
                        meta_name(pods.items[i]));
         act_on_failure(s, removal, owner, "FailedDelete", "Error deleting: ");

@@ -27,7 +27,8 @@ struct val *pods_from_template(struct arena *a, const struct val *owner,
 /* Whether a sync's creation number `position`, from 0, joins the batch before it. Batches have
  * 1, 2, 4, ... pods, so a template that is always refused costs one request. */
 bool pods_joins_batch(int64_t position);
-/* These two record events about `owner`. The deletions are sent together, up to the limit. */
+/* These two record events about `owner`. The deletions are sent together, up to the limit,
+ * and a refused one blocks nothing. Ask sync_may_create before building a pod. */
 void pods_create(struct sync *s, const struct val *owner, struct val *pod, int64_t position);
 void pods_delete(struct sync *s, const struct val *owner, struct objects pods);
 

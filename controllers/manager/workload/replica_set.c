@@ -69,9 +69,12 @@ static void sync_replicas(struct sync *s, const struct kube_resource *resource)
     struct objects active = objects_where(a, pods, pods_is_active);
     int64_t n_missing =
         meta_is_deleting(set) ? 0 : val_int(set, "spec.replicas") - (int64_t)active.n;
+    sync_pursue(s, set, larger_of(val_int(set, "spec.replicas"), (int64_t)active.n),
+                (int64_t)objects_where(a, active, pod_is_ready).n);
     if (n_missing > 0) {
         struct val *pod = pods_from_template(a, set, val_at(set, "spec.template"));
-        for (int64_t i = 0; i < smaller_of(n_missing, PODS_PER_SYNC_MAX); i++) {
+        for (int64_t i = 0; i < smaller_of(n_missing, PODS_PER_SYNC_MAX) && sync_may_create(s);
+             i++) {
             pods_create(s, set, pod, i);
         }
     } else if (n_missing < 0) {

@@ -5,6 +5,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/normalize.h"
+#include "api/kube/rules/rules.h"
 #include "controllers/manager/workload/adoption.h"
 #include "controllers/manager/workload/template.h"
 
@@ -31,6 +32,23 @@ static struct val *template_of(struct arena *a, const struct val *revision)
     val_remove(template, "$patch");
     kube_drop_zeros(template, KUBE_TYPE(core_v1_PodTemplateSpec));
     return template;
+}
+
+static struct val *with_defaults(struct arena *a, const struct val *template)
+{
+    struct val *full = val_clone(a, template);
+    kube_apply_defaults(a, KUBE_TYPE(core_v1_PodTemplateSpec), full);
+    return full;
+}
+
+/* A server fills new defaults into a workload, but not into the revisions of earlier releases. */
+static bool holds_template(struct arena *a, const struct val *revision, const struct val *owner)
+{
+    const struct val *stored = template_of(a, revision);
+    const struct val *wanted = val_at(owner, "spec.template");
+    return val_equal(stored, wanted) ||
+           (stored != NULL && wanted != NULL &&
+            val_equal(with_defaults(a, stored), with_defaults(a, wanted)));
 }
 
 /* kubectl compares these bytes with its own, which have always-printed fields and sorted keys. */
@@ -92,7 +110,7 @@ bool revisions_load(struct sync *s, const struct kube_resource *resource, const 
     const struct val *highest = NULL;
     for (size_t i = 0; i < all.n; i++) {
         highest = all.items[i];
-        if (val_equal(template_of(a, highest), val_at(owner, "spec.template"))) {
+        if (holds_template(a, highest, owner)) {
             match = highest;
             out->latest = label_for(out, match);
             dict_add(&out->up_to_date, slice_str(out->latest));
@@ -155,6 +173,8 @@ void revisions_trim(struct sync *s, const struct revisions *history, struct obje
     /* Only a DaemonSet counts the revisions in use against its limit. */
     int64_t n_surplus = (is_of_daemons(history) ? n_old : (int64_t)unused.n) - limit;
     for (int64_t i = 0; i < smaller_of(n_surplus, (int64_t)unused.n); i++) {
-        act_delete_unchanged(s, KUBE_RESOURCE(controllerrevisions), unused.items[i]);
+        action_set_apart(
+            act_delete_unchanged(s, KUBE_RESOURCE(controllerrevisions), unused.items[i]))
+            ->news = NULL;
     }
 }

@@ -25,6 +25,7 @@ struct members {
     struct objects inside, outside; /* of the range, by ordinal */
     bool is_ordered;
     int64_t n_created, n_deleted;
+    struct dict claim_updates; /* by the name of a pod: the action that its deletion needs */
 };
 
 /* Negative unless the name ends with a hyphen and a number without leading zeros. */
@@ -74,32 +75,49 @@ static void label_member(struct arena *a, struct val *pod)
     meta_set_label(a, pod, INDEX_LABEL, number_text(a, ordinal_of(pod)));
 }
 
-static void create_member(struct members *m, int64_t ordinal)
+/* Returns false when this sync can create no more. */
+static bool create_member(struct members *m, int64_t ordinal)
 {
     struct sync *s = m->sync;
     struct arena *a = s->arena;
+    struct val *named = val_new_map(a); /* cheaper than the pod, which may not be needed */
+    val_set_str(a, named, "metadata.name", str_printf(a, "%s-%" PRId64, s->name, ordinal));
+    if (stateful_claims_are_leaving(s, m->set, named)) {
+        return true;
+    }
+    if (!sync_may_create(s)) {
+        return false;
+    }
     bool updated = ordinal >= m->first_updated;
     struct val *pod = pods_from_template(
         a, m->set, updated ? val_at(m->set, "spec.template") : m->current_template);
-    val_set_str(a, pod, "metadata.name", str_printf(a, "%s-%" PRId64, s->name, ordinal));
-    if (stateful_claims_are_leaving(s, m->set, pod)) {
-        return;
-    }
+    val_carry(a, pod, named, "metadata.name");
     label_member(a, pod);
     meta_set_label(a, pod, REVISIONS_POD_LABEL, updated ? m->history.latest : m->current);
     val_set_str(a, pod, "spec.hostname", meta_name(pod));
     val_set_str(a, pod, "spec.subdomain", val_str(m->set, "spec.serviceName"));
     stateful_claims_mount(a, m->set, pod);
-    bool follows_claims = stateful_claims_create(s, m->set, pod);
+    bool follows_claims = stateful_claims_create(s, m->set, pod) != NULL;
     struct action *create = act_create(s, KUBE_RESOURCE(pods), pod);
     create->with_previous = pods_joins_batch(m->n_created++) && !follows_claims;
     announce(m, create, "Create", pod);
+    return m->n_created < PODS_PER_SYNC_MAX;
+}
+
+static void set_claim_owners(struct members *m, const struct val *pod, bool is_scaled_away)
+{
+    const struct action *update = stateful_claims_set_owner(m->sync, m->set, pod, is_scaled_away);
+    if (update != NULL) {
+        dict_put(&m->claim_updates, slice_str(meta_name(pod)), update);
+    }
 }
 
 static void delete_member(struct members *m, const struct val *pod, bool with_previous)
 {
     if (!meta_is_deleting(pod) && m->n_deleted < PODS_PER_SYNC_MAX) {
-        struct action *removal = act_delete(m->sync, KUBE_RESOURCE(pods), pod);
+        struct action *removal = action_set_apart(act_delete(m->sync, KUBE_RESOURCE(pods), pod));
+        removal->needs = dict_get(&m->claim_updates, slice_str(meta_name(pod)));
+        removal->news = NULL;
         removal->with_previous = with_previous;
         announce(m, removal, "Delete", pod);
         m->n_deleted++;
@@ -109,18 +127,23 @@ static void delete_member(struct members *m, const struct val *pod, bool with_pr
 static void repair_member(struct members *m, const struct val *pod)
 {
     struct sync *s = m->sync;
-    stateful_claims_set_owner(s, m->set, pod, false);
+    set_claim_owners(m, pod, false);
     if (pod_has_ended(pod)) {
         delete_member(m, pod, false);
         return;
     }
     if (val_str_is(pod, "status.phase", "Pending")) {
-        stateful_claims_create(s, m->set, pod);
+        struct action *create = stateful_claims_create(s, m->set, pod);
+        for (const struct action *last = NULL; create != NULL; create = create->next) {
+            action_set_apart(create)->needs = last;
+            last = create;
+        }
     }
     if (!val_str_is(val_get(meta_labels(pod), NAME_LABEL), "", meta_name(pod))) {
         struct val *changed = val_clone(s->arena, pod);
         label_member(s->arena, changed);
-        announce(m, act_update(s, KUBE_RESOURCE(pods), "", pod, changed), "Update", pod);
+        announce(m, action_set_apart(act_update(s, KUBE_RESOURCE(pods), "", pod, changed)),
+                 "Update", pod);
     }
 }
 
@@ -133,10 +156,10 @@ static bool fill_range(struct members *m)
         if (next < m->inside.n && ordinal_of(m->inside.items[next]) == ordinal) {
             pod = m->inside.items[next++];
             repair_member(m, pod);
-        } else {
-            create_member(m, ordinal);
+        } else if (!create_member(m, ordinal)) {
+            return false;
         }
-        if ((m->is_ordered && !is_healthy(m, pod)) || m->n_created == PODS_PER_SYNC_MAX) {
+        if ((m->is_ordered && !is_healthy(m, pod)) || !sync_has_room(m->sync)) {
             return false;
         }
     }
@@ -147,7 +170,10 @@ static bool remove_outside(struct members *m)
 {
     size_t n_unhealthy = 0;
     for (size_t i = 0; i < m->outside.n; i++) {
-        stateful_claims_set_owner(m->sync, m->set, m->outside.items[i], true);
+        if (!sync_has_room(m->sync)) {
+            return false;
+        }
+        set_claim_owners(m, m->outside.items[i], true);
         n_unhealthy += !is_healthy(m, m->outside.items[i]);
     }
     int64_t n_deleted_before = m->n_deleted;
@@ -246,7 +272,7 @@ static void sync_set(struct sync *s)
 {
     const struct kube_resource *resource = KUBE_RESOURCE(statefulsets);
     const struct val *set = sync_object(s, resource);
-    struct members m = {.sync = s, .set = set};
+    struct members m = {.sync = s, .set = set, .claim_updates = {.arena = s->arena}};
     struct adoption adoption = {resource, KUBE_RESOURCE(pods), set, .fits = has_member_name};
     struct objects pods;
     if (set == NULL || !adoption_claim(s, &adoption, &pods) ||
@@ -255,6 +281,9 @@ static void sync_set(struct sync *s)
     }
     survey(&m, pods);
     struct val *changed = with_status(&m, pods);
+    int64_t n_pods = larger_of(m.end - m.first, (int64_t)pods.n);
+    sync_pursue(s, set, n_pods * (1 + (int64_t)val_count(set, "spec.volumeClaimTemplates")),
+                val_int(changed, "status.readyReplicas"));
     if (rolls(set)) {
         m.first_updated = m.first + val_int_or(set, "spec.updateStrategy.rollingUpdate.partition",
                                                val_int(changed, "status.currentReplicas"));

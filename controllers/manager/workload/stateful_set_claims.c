@@ -65,10 +65,10 @@ bool stateful_claims_are_leaving(struct sync *s, const struct val *set, const st
     return false;
 }
 
-bool stateful_claims_create(struct sync *s, const struct val *set, const struct val *pod)
+struct action *stateful_claims_create(struct sync *s, const struct val *set, const struct val *pod)
 {
     struct arena *a = s->arena;
-    bool created = false;
+    struct action *first = NULL;
     VAL_EACH (template, val_at(set, TEMPLATES)) {
         if (find_claim(s, template, pod) != NULL) {
             continue;
@@ -94,14 +94,14 @@ bool stateful_claims_create(struct sync *s, const struct val *set, const struct 
         act_on_failure(s, create, set, "FailedCreate",
                        "Create Pod %s in StatefulSet %s failed error: failed to create PVC %s: ",
                        meta_name(pod), s->name, name);
-        created = true;
+        first = first != NULL ? first : create;
     }
-    return created;
+    return first;
 }
 
 /* `owner` is the set, the pod or NULL. */
-static void set_owner(struct sync *s, const struct val *set, const struct val *pod,
-                      const struct val *claim, const struct val *owner)
+static struct action *set_owner(struct sync *s, const struct val *set, const struct val *pod,
+                                const struct val *claim, const struct val *owner)
 {
     struct arena *a = s->arena;
     const struct val *before = val_at(claim, "metadata.ownerReferences");
@@ -112,7 +112,7 @@ static void set_owner(struct sync *s, const struct val *set, const struct val *p
             val_push(after, val_clone(a, reference));
             has_other_controller = has_other_controller || val_bool(reference, "controller");
         } else if (!str_in(val_str(reference, "uid"), STRINGS(meta_uid(set), meta_uid(pod)))) {
-            return; /* the claim goes with an earlier owner */
+            return NULL; /* the claim goes with an earlier owner */
         }
     }
     if (owner != NULL && has_other_controller) {
@@ -123,24 +123,29 @@ static void set_owner(struct sync *s, const struct val *set, const struct val *p
     } else if (owner != NULL) {
         val_push(after, meta_controller_reference(a, owner));
     }
-    if (!val_equivalent(before, after)) {
-        struct val *changed = val_clone(a, claim);
-        val_set(a, changed, "metadata.ownerReferences", after);
-        act_update(s, CLAIMS, "", claim, changed);
+    if (val_equivalent(before, after)) {
+        return NULL;
     }
+    struct val *changed = val_clone(a, claim);
+    val_set(a, changed, "metadata.ownerReferences", after);
+    return action_set_apart(act_update(s, CLAIMS, "", claim, changed));
 }
 
-void stateful_claims_set_owner(struct sync *s, const struct val *set, const struct val *pod,
-                               bool is_scaled_away)
+const struct action *stateful_claims_set_owner(struct sync *s, const struct val *set,
+                                               const struct val *pod, bool is_scaled_away)
 {
     const struct val *owner = deletes_claims(set, "whenDeleted") ? set : NULL;
     if (is_scaled_away && deletes_claims(set, "whenScaled")) {
         owner = pod;
     }
+    const struct action *last = NULL;
     VAL_EACH (template, val_at(set, TEMPLATES)) {
         const struct val *claim = find_claim(s, template, pod);
-        if (claim != NULL) {
-            set_owner(s, set, pod, claim, owner);
+        struct action *update = claim != NULL ? set_owner(s, set, pod, claim, owner) : NULL;
+        if (update != NULL) {
+            update->needs = last;
+            last = update;
         }
     }
+    return last;
 }

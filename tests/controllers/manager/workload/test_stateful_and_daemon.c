@@ -50,6 +50,17 @@ static void a_new_pod_waits_for_the_end_of_its_old_claim(void **state)
     assert_string_equal(names(w, "pods"), "w-0 w-1");
 }
 
+static void a_revision_that_lacks_only_defaults_stays_in_use(void **state)
+{
+    struct world *w = *state;
+    world_put(w, "{kind: ControllerRevision, metadata: {name: w-x, labels: {app: w}}, revision: 1,"
+                 " data: {spec: {template: {$patch: replace, metadata: {labels: {app: w}},"
+                 " spec: {containers: [{name: c, image: v1}]}}}}}");
+    const char *set = put_workload(w, "StatefulSet", "replicas: 1");
+    world_advance(w, 10);
+    assert_string_equal(val_str(world_get(w, set), "status.updateRevision"), "w-x");
+}
+
 static void a_revision_with_another_hash_is_taken_over(void **state)
 {
     struct world *w = *state;
@@ -119,6 +130,7 @@ int main(void)
         WORLD_TEST(each_ordinal_waits_until_the_last_is_available),
         WORLD_TEST(a_pod_below_the_partition_returns_with_the_old_template),
         WORLD_TEST(a_new_pod_waits_for_the_end_of_its_old_claim),
+        WORLD_TEST(a_revision_that_lacks_only_defaults_stays_in_use),
         WORLD_TEST(a_revision_with_another_hash_is_taken_over),
         WORLD_TEST(a_daemon_update_reaches_its_bounds_and_keeps_them),
         WORLD_TEST(failed_daemons_return_ever_later_until_forgotten),
