@@ -10,10 +10,10 @@
 #include "api/kube/object/pod.h"
 #include "base/mem.h"
 #include "controllers/manager/all.h"
+#include "controllers/manager/volume/disk.h"
 #include "controllers/manager/volume/volumes.h"
 
 #define ATTACHMENTS KUBE_RESOURCE(volumeattachments)
-#define CSI_PREFIX "kubernetes.io/csi/"
 #define SOURCE "spec.source.persistentVolumeName"
 #define MANAGED_ANNOTATION "volumes.kubernetes.io/controller-managed-attach-detach"
 #define UNMOUNT_WAIT_US (360 * TIMESTAMP_SECOND) /* then an unhealthy node loses the volume */
@@ -22,7 +22,8 @@
 struct attacher {
     struct dict users;       /* links from a claim's key to pods */
     struct dict attachments; /* links from a volume's name */
-    struct dict creations;   /* records by a volume's name */
+    struct dict volumes;     /* links from a disk's name */
+    struct dict creations;   /* records by a disk's name */
     struct dict usages;      /* records by an attachment's name */
 };
 
@@ -44,20 +45,14 @@ struct node_volumes {
     struct val *attached; /* the next status.volumesAttached; `listed` points into it */
 };
 
-static const char *unique_name(struct arena *a, const struct val *volume)
-{
-    return str_printf(a, CSI_PREFIX "%s^%s", val_str(volume, "spec.csi.driver"),
-                      val_str(volume, "spec.csi.volumeHandle"));
-}
-
 /* Kubelets compute the same name. It is "" for a volume of another plugin. */
 static const char *attachment_name(struct sync *s, const char *unique)
 {
     const char *separator = strchr(unique, '^');
-    if (!str_starts(unique, CSI_PREFIX) || separator == NULL) {
+    if (!str_starts(unique, DISK_PREFIX) || separator == NULL) {
         return "";
     }
-    const char *driver = unique + strlen(CSI_PREFIX);
+    const char *driver = unique + strlen(DISK_PREFIX);
     struct slice text = slice_str(str_printf(s->arena, "%s%.*s%s", separator + 1,
                                              (int)(separator - driver), driver, s->name));
     uint8_t digest[SHA256_DIGEST_LENGTH];
@@ -99,11 +94,17 @@ static const struct val *attachable_volume(struct sync *s, const struct val *pod
 {
     const struct val *claim = volume_claim_of_pod(s, pod, entry);
     const struct val *volume = volume_of_claim(s, claim);
-    const struct val *driver =
-        cached_get(s->cache, KUBE_RESOURCE(csidrivers), "", val_str(volume, "spec.csi.driver"));
+    const char *name = disk_of(s->arena, volume).driver;
+    const char *old = disk_old_source(volume != NULL ? val_at(volume, "spec") : entry);
+    if (name[0] == '\0' && old != NULL && val_str_is(pod, "status.phase", "Pending")) {
+        act_event(s, pod, "Warning", "FailedAttachVolume",
+                  "Volume \"%s\" has the source %s, which this controller cannot attach. Use a "
+                  "PersistentVolume of a CSI driver",
+                  val_str(entry, "name"), old);
+    }
+    const struct val *driver = cached_get(s->cache, KUBE_RESOURCE(csidrivers), "", name);
     bool attachable = val_str_is(claim, "status.phase", "Bound") && volume_is_for(volume, claim) &&
-                      val_has(volume, "spec.csi") &&
-                      val_bool_or(driver, "spec.attachRequired", true);
+                      name[0] != '\0' && val_bool_or(driver, "spec.attachRequired", true);
     return attachable ? volume : NULL;
 }
 
@@ -115,7 +116,7 @@ static struct dict wanted_volumes(struct sync *s)
         VAL_EACH (entry, val_at(pods.items[i], "spec.volumes")) {
             const struct val *volume = attachable_volume(s, pods.items[i], entry);
             if (volume != NULL && needs_volumes(pods.items[i])) {
-                dict_put(&wanted, slice_str(attachment_name(s, unique_name(s->arena, volume))),
+                dict_put(&wanted, slice_str(attachment_name(s, disk_name(s->arena, volume))),
                          volume);
             }
         }
@@ -162,7 +163,14 @@ static void report_conflict(struct sync *s, const struct val *volume, const char
     tell_pods(s, volume, false, "Multi-Attach error", str_take_bytes(s->arena, &detail));
 }
 
-/* Returns false when the volume is for one node, and another has it or is about to get it. */
+/* All volumes that name the disk of this one. */
+static struct objects twins_of(struct sync *s, const struct val *volume)
+{
+    const struct attacher *attacher = s->state;
+    return links_find(s, &attacher->volumes, disk_name(s->arena, volume), VOLUMES);
+}
+
+/* Returns false when the volume is for one node, and another has its disk or is about to get it. */
 static bool reserve(struct sync *s, const struct val *volume)
 {
     struct attacher *attacher = s->state;
@@ -170,13 +178,17 @@ static bool reserve(struct sync *s, const struct val *volume)
     if (val_contains(modes, "ReadWriteMany") || val_contains(modes, "ReadOnlyMany")) {
         return true;
     }
-    struct objects others = links_find(s, &attacher->attachments, meta_name(volume), ATTACHMENTS);
-    if (others.n > 0) {
-        report_conflict(s, volume, val_str(others.items[0], "spec.nodeName"));
-        return false;
+    struct objects twins = twins_of(s, volume);
+    for (size_t i = 0; i < twins.n; i++) {
+        struct objects others =
+            links_find(s, &attacher->attachments, meta_name(twins.items[i]), ATTACHMENTS);
+        if (others.n > 0) {
+            report_conflict(s, volume, val_str(others.items[0], "spec.nodeName"));
+            return false;
+        }
     }
     struct creation *creation =
-        records_ensure(&attacher->creations, meta_name(volume), sizeof(*creation));
+        records_ensure(&attacher->creations, disk_name(s->arena, volume), sizeof(*creation));
     const uint64_t node_hash = val_hash(val_new_str(s->arena, s->name));
     if (creation->until_us > s->now_us && creation->node_hash != node_hash) {
         sync_enqueue_at(s, s->key, creation->until_us);
@@ -195,7 +207,7 @@ static void attach_missing(struct sync *s, const struct node_volumes *v)
         if (cached_get(s->cache, ATTACHMENTS, "", name) == NULL && reserve(s, volume)) {
             struct val *attachment = val_new_map(a);
             val_set_str(a, attachment, "metadata.name", name);
-            val_set_str(a, attachment, "spec.attacher", val_str(volume, "spec.csi.driver"));
+            val_set_str(a, attachment, "spec.attacher", disk_of(a, volume).driver);
             val_set_str(a, attachment, "spec.nodeName", s->name);
             val_set_str(a, attachment, SOURCE, meta_name(volume));
             act_create(s, ATTACHMENTS, attachment)->despite_failure = true;
@@ -220,11 +232,11 @@ static bool may_detach(struct sync *s, const struct val *node, struct usage *usa
     return s->now_us >= deadline_us;
 }
 
-/* Attachments that were made by hand, or for migrated volumes, are left alone. */
+/* Attachments that were made by hand, or for a pod's inline volume, are left alone. */
 static bool is_managed(struct sync *s, const struct val *attachment)
 {
     const struct val *volume = cached_get(s->cache, VOLUMES, "", val_str(attachment, SOURCE));
-    const char *expected = attachment_name(s, unique_name(s->arena, volume));
+    const char *expected = attachment_name(s, disk_name(s->arena, volume));
     const char *name = meta_name(attachment);
     if (volume == NULL) {
         return val_has(attachment, SOURCE) && str_starts(name, "csi-") &&
@@ -263,7 +275,7 @@ static bool review(struct sync *s, struct node_volumes *v, const struct val *att
         val_detach(v->attached, entry);
     } else if (entry == NULL) {
         val_set_str(s->arena, val_push(v->attached, val_new_map(s->arena)), "name",
-                    unique_name(s->arena, volume));
+                    disk_name(s->arena, volume));
         tell_pods(s, volume, true, "AttachVolume.Attach succeeded", "");
     }
     return false;
@@ -297,7 +309,11 @@ static void sync_node(struct sync *s)
         act_patch(s, KUBE_RESOURCE(nodes), "status", v.node, ACTION_MERGE_PATCH, patch);
     }
     for (size_t i = 0; i < n_unwanted; i++) {
-        act_delete(s, ATTACHMENTS, attachments.items[i]);
+        struct action *removal = act_delete(s, ATTACHMENTS, attachments.items[i]);
+        action_announce(
+            removal, "detaching a volume",
+            str_printf(s->arena, "%s from %s", val_str(attachments.items[i], SOURCE), s->name))
+            ->blocks_nothing = true;
     }
     if (v.node != NULL) {
         attach_missing(s, &v);
@@ -330,12 +346,22 @@ static void on_node(struct sync *s, const struct val *before, const struct val *
     }
 }
 
+static bool may_need_attachment(struct sync *s, const struct val *pod)
+{
+    VAL_EACH (entry, val_at(pod, "spec.volumes")) {
+        if (volume_claim_name(s->arena, pod, entry) != NULL || disk_old_source(entry) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void on_pod(struct sync *s, const struct val *before, const struct val *after)
 {
     struct attacher *attacher = s->state;
     const struct val *pod = after != NULL ? after : before;
     volume_note_pod(s, &attacher->users, before, after);
-    if (needs_volumes(before) != needs_volumes(after) && pod_claim_names(s->arena, pod)->len > 0) {
+    if (needs_volumes(before) != needs_volumes(after) && may_need_attachment(s, pod)) {
         enqueue_node_of(s, pod);
     }
 }
@@ -349,8 +375,14 @@ static void on_volume(struct sync *s, const struct val *before, const struct val
 {
     struct attacher *attacher = s->state;
     enqueue_users(s, volume_claim_key(s->arena, after != NULL ? after : before));
-    if (after == NULL) {
-        records_remove(&attacher->creations, meta_name(before));
+    if (disk_of(s->arena, before).driver[0] != '\0') {
+        links_remove(s, &attacher->volumes, disk_name(s->arena, before), before);
+        if (after == NULL && twins_of(s, before).n == 0) {
+            records_remove(&attacher->creations, disk_name(s->arena, before));
+        }
+    }
+    if (disk_of(s->arena, after).driver[0] != '\0') {
+        links_add(s, &attacher->volumes, disk_name(s->arena, after), after);
     }
 }
 
@@ -363,9 +395,13 @@ static void on_attachment(struct sync *s, const struct val *before, const struct
     if (before == NULL || after == NULL) {
         links_remove(s, &attacher->attachments, volume, before);
         links_add(s, &attacher->attachments, volume, after);
-        records_remove(&attacher->creations, volume);
         records_remove(&attacher->usages, meta_name(attachment));
-        enqueue_users(s, volume_claim_key(s->arena, cached_get(s->cache, VOLUMES, "", volume)));
+        const struct val *source = cached_get(s->cache, VOLUMES, "", volume);
+        records_remove(&attacher->creations, disk_name(s->arena, source));
+        struct objects twins = twins_of(s, source);
+        for (size_t i = 0; i < twins.n; i++) {
+            enqueue_users(s, volume_claim_key(s->arena, twins.items[i]));
+        }
     }
 }
 
@@ -388,6 +424,7 @@ static void destroy(void *state)
     struct attacher *attacher = state;
     links_clear(&attacher->users);
     links_clear(&attacher->attachments);
+    links_clear(&attacher->volumes);
     records_clear(&attacher->creations);
     records_clear(&attacher->usages);
     free(attacher);

@@ -16,7 +16,7 @@ static void ensure_claim(struct sync *s, const struct val *pod, const struct val
         val_set_str(a, claim, "metadata.namespace", s->namespace);
         val_push(val_ensure(a, claim, "metadata.ownerReferences", VAL_LIST),
                  meta_controller_reference(a, pod));
-        act_on_failure(s, act_create(s, CLAIMS, claim), pod, "FailedBinding",
+        act_on_failure(s, action_set_apart(act_create(s, CLAIMS, claim)), pod, "FailedBinding",
                        "ephemeral volume %s: create PVC %s: ", val_str(entry, "name"), name);
     } else if (!meta_is_controlled_by(existing, pod)) {
         act_event(s, pod, "Warning", "FailedBinding",

@@ -5,7 +5,8 @@
 
 #include <cmocka.h>
 
-#include "tests/controllers/world.h"
+#include "controllers/manager/volume/disk.h"
+#include "tests/controllers/world_internal.h"
 
 #define CLAIMS "persistentvolumeclaims"
 #define VOLUMES "persistentvolumes"
@@ -201,6 +202,59 @@ static void a_lost_node_loses_its_volume_after_six_minutes(void **state)
     world_destroy(&w);
 }
 
+static void a_disk_under_two_volumes_goes_to_one_node_at_a_time(void **state)
+{
+    (void)state;
+    struct world *w = world_with_volumes();
+    add_claim(w, "a");
+    add_volume(w, "new", 2, "csi: {driver: ebs.csi.aws.com, volumeHandle: vol-1}");
+    add_claim(w, "b");
+    add_volume(w, "old", 2, "awsElasticBlockStore: {volumeID: 'aws://zone/vol-1'}");
+    add_pod(w, "p", "n1");
+    world_put(w, "{kind: Pod, metadata: {name: q}, spec: {nodeName: n2, volumes: [{name: v, "
+                 "persistentVolumeClaim: {claimName: b}}]}}");
+    world_advance(w, 100);
+    assert_string_equal(world_column(w, "volumeattachments", "", "spec.nodeName"), "n1");
+    world_delete(w, "pods/p", "{gracePeriodSeconds: 0}");
+    world_advance(w, 1);
+    assert_string_equal(world_column(w, "volumeattachments", "", "spec.nodeName"), "n2");
+    assert_string_equal(world_column(w, "volumeattachments", "", "spec.attacher"),
+                        "ebs.csi.aws.com");
+    world_destroy(&w);
+}
+
+static void old_sources_have_the_names_that_kubelets_give_them(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *zone, *spec, *name;
+    } rows[] = {
+        {"", "awsElasticBlockStore: {volumeID: vol-1}", "ebs.csi.aws.com^vol-1"},
+        {"", "azureDisk: {diskURI: /subscriptions/s/d}", "disk.csi.azure.com^/subscriptions/s/d"},
+        {"", "cinder: {volumeID: c}", "cinder.csi.openstack.org^c"},
+        {"", "vsphereVolume: {volumePath: '[s] d.vmdk'}", "csi.vsphere.vmware.com^[s] d.vmdk"},
+        {"", "gcePersistentDisk: {pdName: d}",
+         "pd.csi.storage.gke.io^projects/UNSPECIFIED/zones/UNSPECIFIED/disks/d"},
+        {"us-east1-b", "gcePersistentDisk: {pdName: d}",
+         "pd.csi.storage.gke.io^projects/UNSPECIFIED/zones/us-east1-b/disks/d"},
+        {"us-east1-b__us-east1-c", "gcePersistentDisk: {pdName: d}",
+         "pd.csi.storage.gke.io^projects/UNSPECIFIED/regions/us-east1/disks/d"},
+    };
+    struct world *w = world_with_volumes();
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct val *volume = world_parse(
+            w, str_printf(w->arena,
+                          "{metadata: {labels: {topology.kubernetes.io/zone: '%s'}}, spec: {%s}}",
+                          rows[i].zone, rows[i].spec));
+        assert_string_equal(disk_name(w->arena, volume) + strlen(DISK_PREFIX), rows[i].name);
+    }
+    world_put(w, "{kind: Pod, metadata: {name: p}, spec: {nodeName: n1, volumes: [{name: v, "
+                 "cinder: {volumeID: c}}]}}");
+    world_advance(w, 1);
+    assert_non_null(strstr(world_event(w, "FailedAttachVolume"), "has the source cinder"));
+    world_destroy(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -211,6 +265,8 @@ int main(void)
         cmocka_unit_test(an_attributes_class_outlives_its_volumes),
         cmocka_unit_test(a_volume_stays_on_a_healthy_node_until_it_is_unmounted),
         cmocka_unit_test(a_lost_node_loses_its_volume_after_six_minutes),
+        cmocka_unit_test(a_disk_under_two_volumes_goes_to_one_node_at_a_time),
+        cmocka_unit_test(old_sources_have_the_names_that_kubelets_give_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
