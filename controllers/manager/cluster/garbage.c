@@ -1,11 +1,13 @@
 /* garbage.c - delete objects whose owners are gone, and carry out the policies of a deletion.
  *
  * A key is the UID of an object of any resource. Two rules keep a lagging cache harmless:
- *   - An owner is gone only when its deletion was seen, or when the server says so.
+ *   - An owner is gone only when its deletion was seen, or when the server says so in the version
+ *     that the reference names. Upstream keeps the dependents of retired versions, so they exist.
  *   - Each write is on condition of the resourceVersion that the decision rests on.
  */
 #include <stdlib.h>
 
+#include "api/kube/object/names.h"
 #include "base/mem.h"
 #include "controllers/frame/records.h"
 #include "controllers/manager/all.h"
@@ -103,14 +105,27 @@ static void release(struct sync *s, const struct item *owner, const char *finali
                  without(s->arena, val_at(owner->object, path), "", finalizer));
 }
 
+/* A dependent that kept its reference would be collected when its resource can be listed again. */
+static bool all_dependents_are_known(struct sync *s, const struct item *owner)
+{
+    const char *unlisted = sync_unlisted_resource(s, owner->resource->namespaced);
+    if (unlisted != NULL) {
+        act_event(s, owner->object, "Warning", "OrphaningDelayed",
+                  "The deletion waits until %s can be listed, which may depend on this object",
+                  unlisted);
+        sync_enqueue_at(s, s->key, s->now_us + RECHECK_US);
+    }
+    return unlisted == NULL;
+}
+
 static void orphan_dependents(struct sync *s, const struct item *owner)
 {
     const struct dependent *first = dependents_of(s, owner->object);
-    for (const struct dependent *d = first; d != NULL; d = d->next) {
+    for (const struct dependent *d = first; d != NULL && sync_has_room(s); d = d->next) {
         struct val *others = without(s->arena, val_at(d->object, OWNERS), "uid", s->key);
         replace_list(s, d->resource, d->object, OWNERS, others)->with_previous = true;
     }
-    if (first == NULL) {
+    if (first == NULL && all_dependents_are_known(s, owner)) {
         release(s, owner, ORPHAN);
     }
 }
@@ -163,8 +178,28 @@ static enum verdict read_answer(const struct action *answer, const char *uid)
 static const char *question_of(struct sync *s, const struct kube_resource *resource,
                                const struct val *reference)
 {
-    return str_printf(s->arena, "%s/%s/%s/%s", resource->group, resource->plural,
+    return str_printf(s->arena, "%s/%s/%s/%s", val_str(reference, "apiVersion"), resource->plural,
                       val_str(reference, "name"), val_str(reference, "uid"));
+}
+
+static bool has_valid_version(const char *api_version)
+{
+    const char *slash = strchr(api_version, '/');
+    return api_version[0] != '/' &&
+           name_is_valid(NAME_DNS_LABEL, slash != NULL ? slash + 1 : api_version);
+}
+
+static void ask_for_owner(struct sync *s, const struct kube_resource *resource,
+                          const char *api_version, const char *namespace,
+                          const struct val *reference)
+{
+    struct kube_resource in_version = *resource;
+    in_version.api_version = api_version;
+    struct action *get =
+        act_call(s, "GET", resource, namespace, val_str(reference, "name"), "", NULL);
+    get->path = kube_path_of(s->arena, &in_version, namespace, get->name);
+    get->with_previous = true;
+    get->memo = question_of(s, resource, reference);
 }
 
 /* Without `answers` the server is asked where needed. With them it is not asked again, so that
@@ -192,10 +227,13 @@ static enum verdict judge(struct sync *s, const struct item *item, const struct 
     if (str_eq(meta_uid(owner), uid) && !is_held_by(owner, FOREGROUND)) {
         return OWNER_ALIVE;
     }
+    const char *api_version =
+        str_eq(meta_uid(owner), uid) ? resource->api_version : val_str(reference, "apiVersion");
+    if (!has_valid_version(api_version)) {
+        return OWNER_UNKNOWN;
+    }
     if (answers->n == 0) {
-        struct action *get = act_call(s, "GET", resource, namespace, name, "", NULL);
-        get->with_previous = true;
-        get->memo = question_of(s, resource, reference);
+        ask_for_owner(s, resource, api_version, namespace, reference);
         return OWNER_UNKNOWN;
     }
     const struct action *answer = dict_get(answers, slice_str(question_of(s, resource, reference)));
@@ -362,6 +400,12 @@ static void on_change(struct sync *s, const struct val *before, const struct val
     }
 }
 
+static const char *namespace_of(const struct sync *s)
+{
+    const struct item *item = item_of(s, s->key);
+    return item != NULL ? meta_namespace(item->object) : "";
+}
+
 static bool is_needed(const struct controller_settings *settings)
 {
     return !settings->keeps_garbage;
@@ -387,6 +431,7 @@ const struct controller garbage_controller = {
     .account = "generic-garbage-collector",
     .changed_anywhere = on_change,
     .sync = sync_item,
+    .namespace_of = namespace_of,
     .is_needed = is_needed,
     .create = create,
     .destroy = destroy,

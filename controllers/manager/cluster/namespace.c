@@ -291,6 +291,11 @@ static void sync_key(struct sync *s)
 static const struct controller_watch watches[] = {{KUBE_RESOURCE(namespaces), sync_enqueue_object},
                                                   {0}};
 
+static const char *namespace_of(const struct sync *s)
+{
+    return s->key;
+}
+
 const struct controller namespace_controller = {
     .name = "namespace-controller",
     .alias = "namespace",
@@ -298,4 +303,5 @@ const struct controller namespace_controller = {
     .watches = watches,
     .changed_anywhere = on_content,
     .sync = sync_key,
+    .namespace_of = namespace_of,
 };

@@ -130,7 +130,8 @@ static void sync_node(struct sync *s)
                  val_new_str(s->arena, block_text(s->arena, &ipam->pools[i], held->blocks[i])));
     }
     val_set_str(s->arena, patch, "spec.podCIDR", val_str(val_first(ranges), ""));
-    act_patch(s, KUBE_RESOURCE(nodes), "", node, ACTION_MERGE_PATCH, patch);
+    action_announce(act_patch(s, KUBE_RESOURCE(nodes), "", node, ACTION_MERGE_PATCH, patch),
+                    "gave a node its pod range", val_str(patch, "spec.podCIDR"));
 }
 
 static void count_node(struct ipam *ipam, const struct val *node, int32_t delta)

@@ -1,17 +1,20 @@
 /* node_lifecycle.c - notice silent nodes, and turn the conditions of nodes into taints.
  *
  * A key is a node, a pod on an unready node, or ZONES_KEY. A node's key is due when its grace
- * period ends, so a heartbeat only moves a time.
+ * period ends, so a heartbeat only moves a time. A silent watch looks like a silent node, so the
+ * Lease is read from the server before a node is marked.
  */
 #include "controllers/manager/cluster/node_lifecycle.h"
 
 #include <stdlib.h>
 
+#include "api/http/query.h"
 #include "base/mem.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/cluster/node_pods.h"
 
 #define ZONES_KEY "/zones"
+#define LEASE_NAMESPACE "kube-node-lease"
 #define LATE_US (15 * TIMESTAMP_SECOND)
 #define TAINT_NOT_READY "node.kubernetes.io/not-ready"
 #define TAINT_UNREACHABLE "node.kubernetes.io/unreachable"
@@ -72,6 +75,16 @@ static void set_taint(struct sync *s, struct val *taints, const char *key, const
     }
 }
 
+static const char *taints_text(struct arena *a, const struct val *taints)
+{
+    struct bytes text = {0};
+    VAL_EACH (taint, taints) {
+        bytes_printf(&text, "%s%s:%s", text.len > 0 ? "," : "", val_str(taint, "key"),
+                     val_str(taint, "effect"));
+    }
+    return taints->len > 0 ? str_take_bytes(a, &text) : "none";
+}
+
 static void patch_taints_and_labels(struct sync *s, const struct val *node, bool evict)
 {
     struct val *patch = val_new_map(s->arena);
@@ -93,9 +106,12 @@ static void patch_taints_and_labels(struct sync *s, const struct val *node, bool
             meta_set_label(s->arena, patch, mirrored_labels[i][1], val_str(value, ""));
         }
     }
-    if (meta_labels(patch) != NULL || !val_equivalent(taints, val_at(node, "spec.taints"))) {
+    bool taints_change = !val_equivalent(taints, val_at(node, "spec.taints"));
+    if (meta_labels(patch) != NULL || taints_change) {
         val_carry(s->arena, patch, node, "metadata.resourceVersion");
-        act_patch(s, KUBE_RESOURCE(nodes), "", node, ACTION_MERGE_PATCH, patch);
+        action_announce(act_patch(s, KUBE_RESOURCE(nodes), "", node, ACTION_MERGE_PATCH, patch),
+                        taints_change ? "changed the taints of a node" : NULL,
+                        taints_text(s->arena, taints));
     }
 }
 
@@ -116,10 +132,41 @@ static void mark_unknown(struct sync *s, const struct val *node)
         }
     }
     struct action *update = act_update(s, KUBE_RESOURCE(nodes), "status", node, changed);
+    action_announce(update, "marked a silent node as unknown", NULL);
     if (meta_condition_is(node, "Ready", "True")) {
         act_on_success(s, update, node, "NodeNotReady", "Node %s status is now: NodeNotReady",
                        s->name);
     }
+}
+
+/* A list, because upstream's roles let the program list Leases, but let nobody here get one. */
+static void read_lease(struct sync *s)
+{
+    struct action *list = act_call(s, "GET", KUBE_RESOURCE(leases), LEASE_NAMESPACE, "", "", NULL);
+    struct bytes path = {0};
+    bytes_printf(&path, "%s?limit=1", list->path);
+    http_query_add(&path, "fieldSelector", str_printf(s->arena, "metadata.name=%s", s->name));
+    list->path = str_take_bytes(s->arena, &path);
+    list->as_watcher = true;
+}
+
+/* Returns whether the last round has read the Lease, with no heartbeat since it asked. A renewal that is news counts as a heartbeat. */
+static bool take_lease(const struct sync *s, struct node_health *health)
+{
+    const struct action *list = s->previous;
+    if (list == NULL || list->resource != KUBE_RESOURCE(leases) || !action_succeeded(list)) {
+        return false;
+    }
+    const struct val *live = val_find(val_get(list->reply, "items"), "metadata.name", s->name);
+    const struct val *cached =
+        cached_get(s->cache, KUBE_RESOURCE(leases), LEASE_NAMESPACE, s->name);
+    const struct val *renewal = val_at(live, "spec.renewTime");
+    if (renewal != NULL && !val_equal(renewal, val_at(cached, "spec.renewTime")) &&
+        val_hash(renewal) != health->read_renewal) {
+        health->read_renewal = val_hash(renewal);
+        health->heard_us = s->now_us;
+    }
+    return health->doubted_us == health->heard_us;
 }
 
 /* A sync far behind its time means that the clock has jumped or that this process was paused.
@@ -142,14 +189,21 @@ static void sync_node(struct sync *s, const struct val *node)
     const struct node_settings *settings = &s->settings->nodes;
     struct node_health *health = records_find(&state->nodes, s->name);
     if (!health->registered) {
-        *health = (struct node_health){true, s->now_us, INT64_MAX};
+        *health = (struct node_health){
+            .registered = true, .heard_us = s->now_us, .evict_at_us = INT64_MAX};
         act_event(s, node, "Normal", "RegisteredNode",
                   "Node %s event: Registered Node %s in Controller", s->name, s->name);
     }
     if (!meta_condition_is(node, "Ready", "Unknown")) {
+        bool has_asked = take_lease(s, health);
         int64_t silent_at_us = end_of_grace_us(s, node, health);
-        if (silent_at_us <= s->now_us) {
+        if (silent_at_us <= s->now_us && has_asked) {
             mark_unknown(s, node);
+            return;
+        }
+        if (silent_at_us <= s->now_us) {
+            health->doubted_us = health->heard_us;
+            read_lease(s);
             return;
         }
         sync_enqueue_at(s, s->key, silent_at_us);
@@ -220,7 +274,7 @@ static void on_lease(struct sync *s, const struct val *before, const struct val 
 {
     const struct node_lifecycle *state = s->state;
     struct node_health *health = records_find(&state->nodes, meta_name(after));
-    if (health != NULL && str_eq(meta_namespace(after), "kube-node-lease") &&
+    if (health != NULL && str_eq(meta_namespace(after), LEASE_NAMESPACE) &&
         !val_equal(val_at(before, "spec.renewTime"), val_at(after, "spec.renewTime"))) {
         health->heard_us = s->now_us;
     }

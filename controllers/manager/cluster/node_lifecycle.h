@@ -16,6 +16,8 @@ struct node_health {
     bool registered;     /* it has been synced */
     int64_t heard_us;    /* when this process last saw a heartbeat; the node's clock is not used */
     int64_t evict_at_us; /* its turn for a NoExecute taint; INT64_MAX while it has none */
+    int64_t doubted_us;  /* the heard_us for which the server was last asked */
+    uint64_t read_renewal; /* a hash of the renewTime that the server last gave when asked */
 };
 
 struct node_lifecycle {

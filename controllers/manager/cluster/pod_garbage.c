@@ -58,7 +58,7 @@ static void limit_ended(struct sync *s)
         objects_sort_by_age(ended);
     }
     for (int pass = 0; pass < 2; pass++) {
-        for (size_t i = 0; i < ended.n && surplus > 0; i++) {
+        for (size_t i = 0; i < ended.n && surplus > 0 && sync_has_room(s); i++) {
             if (val_str_is(ended.items[i], "status.reason", "Evicted") == (pass == 0)) {
                 delete_now(s, ended.items[i])->with_previous = true;
                 surplus--;

@@ -61,7 +61,7 @@ static void create_claim(struct sync *s, const struct val *pod, const struct val
     meta_set_annotation(a, claim, ENTRY_ANNOTATION, name);
     struct val *owners = val_ensure(a, claim, "metadata.ownerReferences", VAL_LIST);
     val_remove(val_push(owners, meta_controller_reference(a, pod)), "blockOwnerDeletion");
-    act_on_failure(s, act_create(s, CLAIMS, claim), pod, FAILURE,
+    act_on_failure(s, action_set_apart(act_create(s, CLAIMS, claim)), pod, FAILURE,
                    "PodResourceClaim %s: create ResourceClaim : ", name);
 }
 
@@ -95,7 +95,7 @@ static void reserve(struct sync *s, const struct val *pod, const struct val *cla
     val_set_str(a, consumer, "resource", "pods");
     val_set_str(a, consumer, "name", meta_name(pod));
     val_set_str(a, consumer, "uid", meta_uid(pod));
-    act_update(s, CLAIMS, "status", claim, changed);
+    action_set_apart(act_update(s, CLAIMS, "status", claim, changed));
 }
 
 static void sync_pod(struct sync *s, const struct val *pod)
@@ -113,7 +113,9 @@ static void sync_pod(struct sync *s, const struct val *pod)
         }
         claim = find_generated(s, pod, entry);
         if (claim == NULL) {
-            create_claim(s, pod, entry);
+            if (sync_has_room(s)) {
+                create_claim(s, pod, entry);
+            }
             continue;
         }
         struct val *status = val_push(
@@ -145,7 +147,7 @@ static bool has_left(struct sync *s, const struct val *consumer)
             return asked->code == 404 || !str_eq(meta_uid(asked->reply), uid);
         }
     }
-    act_call(s, "GET", KUBE_RESOURCE(pods), s->namespace, name, "", NULL)->memo =
+    action_set_apart(act_call(s, "GET", KUBE_RESOURCE(pods), s->namespace, name, "", NULL))->memo =
         str_copy(s->arena, uid);
     return false;
 }

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "tests/controllers/world.h"
+#include "tests/controllers/world_internal.h"
 
 #define WORLD_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
@@ -89,6 +89,35 @@ static void owners_that_cannot_be_looked_up_protect_their_dependents(void **stat
     assert_non_null(world_get(w, "nodes/wide"));
 }
 
+static void an_owner_of_a_retired_version_is_gone_only_if_that_was_seen(void **state)
+{
+    struct world *w = *state;
+    add(w, "Secret", "top", "");
+    add(w, "ConfigMap", "odd", "{apiVersion: 'v1?', kind: Secret, name: x, uid: x}");
+    add(w, "ConfigMap", "seen", "{apiVersion: v1beta3, kind: Secret, name: top, uid: top}");
+    add(w, "ConfigMap", "unseen", "{apiVersion: v1beta3, kind: Secret, name: x, uid: x}");
+    assert_string_equal(maps_left(w), "odd seen unseen");
+    world_delete(w, "secrets/top", "");
+    assert_string_equal(maps_left(w), "odd unseen");
+}
+
+static void orphaning_waits_for_a_resource_that_cannot_be_listed(void **state)
+{
+    struct world *w = *state;
+    add(w, "Secret", "top", "");
+    world_advance(w, 1);
+    world_hold(w, "configmaps", true);
+    cache_table_of(manager_cache(w->hosts[0].manager), KUBE_RESOURCE(configmaps))->failing = true;
+    w->hosts[0].watches[KUBE_RESOURCE_configmaps].expired = true;
+    add(w, "ConfigMap", "a", OWNER("Secret", "top"));
+    world_delete(w, "secrets/top", "{propagationPolicy: Orphan}");
+    world_advance(w, 60);
+    assert_non_null(strstr(world_event(w, "OrphaningDelayed"), "configmaps"));
+    world_hold(w, "configmaps", false);
+    assert_string_equal(maps_left(w), "a");
+    assert_null(world_get(w, "secrets/top"));
+}
+
 static void a_namesake_is_not_the_owner(void **state)
 {
     struct world *w = *state;
@@ -163,6 +192,8 @@ int main(void)
         WORLD_TEST(an_owner_that_only_the_cache_lacks_is_alive),
         WORLD_TEST(an_error_is_no_proof_that_an_owner_is_gone),
         WORLD_TEST(owners_that_cannot_be_looked_up_protect_their_dependents),
+        WORLD_TEST(an_owner_of_a_retired_version_is_gone_only_if_that_was_seen),
+        WORLD_TEST(orphaning_waits_for_a_resource_that_cannot_be_listed),
         WORLD_TEST(a_namesake_is_not_the_owner),
         WORLD_TEST(a_released_object_survives_a_lagging_cache),
         WORLD_TEST(one_living_owner_is_enough),

@@ -102,6 +102,30 @@ static void a_restart_changes_no_node(void **state)
     assert_int_equal(world_count(w, "", ""), n_requests);
 }
 
+static void a_silent_watch_of_leases_hides_only_a_silent_node(void **state)
+{
+    struct world *w = *state;
+    add_zone(w, "a", 2, 0);
+    world_advance(w, 20);
+    world_hold(w, "leases", true);
+    world_advance(w, 200);
+    assert_int_equal(world_count(w, "PUT", "nodes:status"), 0);
+    world_set_node_up(w, "a0", false);
+    world_advance(w, 100);
+    assert_true(meta_condition_is(world_get(w, "nodes/a0"), "Ready", "Unknown"));
+    assert_true(meta_condition_is(world_get(w, "nodes/a1"), "Ready", "True"));
+}
+
+static void a_taint_that_only_the_cache_has_evicts_nothing(void **state)
+{
+    struct world *w = *state;
+    lose_a_node(w);
+    world_hold(w, "nodes", true);
+    world_patch(w, "nodes/a0", "{spec: {taints: null}}");
+    world_advance(w, 600);
+    assert_false(meta_is_deleting(world_get(w, "pods/web")));
+}
+
 static void each_zone_has_its_own_rate(void **state)
 {
     struct world *w = *state;
@@ -211,6 +235,8 @@ int main(void)
         WORLD_TEST(pods_leave_a_lost_node_after_300_seconds),
         WORLD_TEST(a_node_that_returns_keeps_its_pods),
         WORLD_TEST(a_restart_changes_no_node),
+        WORLD_TEST(a_silent_watch_of_leases_hides_only_a_silent_node),
+        WORLD_TEST(a_taint_that_only_the_cache_has_evicts_nothing),
         WORLD_TEST(each_zone_has_its_own_rate),
         WORLD_TEST(nothing_is_evicted_while_all_nodes_are_lost),
         WORLD_TEST(a_jump_of_the_clock_is_not_silence),
