@@ -2,6 +2,8 @@
 #include "tests/controllers/sim/sim.h"
 
 #define LAG_MS_MAX 40000u
+#define SILENCE_S_MAX 200u
+#define STALL_S_MAX 30u /* a webhook's longest timeout */
 #define DELAY_US_MAX 3000000u
 #define ERRORS_IN_1000_MAX 400u
 
@@ -26,9 +28,15 @@ static void revive_nodes(struct sim *s)
     }
 }
 
+void faults_kill_node(struct sim *s, size_t index)
+{
+    world_set_node_up(s->world, node_name(s, index), false);
+    safety_past(s, node_name(s, index))->was_down = true;
+}
+
 static void kill_node(struct sim *s)
 {
-    world_set_node_up(s->world, node_name(s, sim_below(s, s->n_nodes)), false);
+    faults_kill_node(s, sim_below(s, s->n_nodes));
 }
 
 static void delete_node(struct sim *s)
@@ -39,7 +47,7 @@ static void delete_node(struct sim *s)
 static void cut_off_zone(struct sim *s)
 {
     for (size_t i = sim_below(s, 2); i < s->n_nodes; i += 2) {
-        world_set_node_up(s->world, node_name(s, i), false);
+        faults_kill_node(s, i);
     }
 }
 
@@ -59,6 +67,55 @@ static void delay_requests(struct sim *s)
 {
     s->world->faults.delayed = sim_below(s, 1000);
     s->world->faults.delay_us_max = 1 + sim_below(s, DELAY_US_MAX);
+}
+
+static struct world_obstacle any_obstacle(struct sim *s)
+{
+    const char **words = str_split(
+        s->arena,
+        SIM_ONE_OF(s, "POST pods", "POST pods", "PATCH pods", "PUT pods", "DELETE pods",
+                   "POST replicasets", "PUT replicasets", "PUT jobs", "POST controllerrevisions",
+                   "POST endpointslices", "PUT endpointslices", "PATCH nodes", "GET leases"),
+        ' ');
+    return (struct world_obstacle){words[0], words[1], .text = SIM_ONE_OF(s, "/", "/default/")};
+}
+
+static void refuse_one_kind(struct sim *s)
+{
+    struct world_obstacle obstacle = any_obstacle(s);
+    obstacle.code = 403;
+    world_obstruct(s->world, obstacle);
+}
+
+static void stall_one_kind(struct sim *s)
+{
+    struct world_obstacle obstacle = any_obstacle(s);
+    obstacle.delay_s = 1 + sim_below(s, STALL_S_MAX);
+    world_obstruct(s->world, obstacle);
+}
+
+/* The ReplicaSet and the taint undo each other's work. Once is enough, since it costs much. */
+static void pin_to_tainted_node(struct sim *s)
+{
+    if (s->had_pinned_pods) {
+        return;
+    }
+    s->had_pinned_pods = true;
+    safety_past(s, "repair")->was_down = true;
+    world_put(
+        s->world,
+        "{kind: Node, metadata: {name: repair}, spec: {taints: [{key: k, effect: NoExecute}]}}");
+    world_put(s->world,
+              "{kind: ReplicaSet, metadata: {name: " SIM_PINNED "}, spec: {replicas: 3,"
+              " selector: {matchLabels: {app: p}}, template: {metadata: {labels: {app: p}},"
+              " spec: {nodeName: repair, containers: [{name: c, image: v1}]}}}}");
+    world_run_until(s->world, s->world->model.now_us + SIM_PINNED_S * TIMESTAMP_SECOND);
+    world_delete(s->world, "replicasets/" SIM_PINNED, "{propagationPolicy: Background}");
+    world_delete(s->world, "nodes/repair", "");
+    struct objects pods = world_list(s->world, "pods", "app=p");
+    for (size_t i = 0; i < pods.n; i++) {
+        world_delete(s->world, world_path(s->world, pods.items[i]), "{gracePeriodSeconds: 0}");
+    }
 }
 
 static struct host *any_host(struct sim *s)
@@ -97,6 +154,14 @@ static void lag_events(struct sim *s)
 static void lose_events(struct sim *s)
 {
     hold_watches(s, any_host(s), true);
+}
+
+/* For longer than an informer would stand, so that no decision can rest on the informer's limit. */
+static void silence_watch(struct sim *s)
+{
+    size_t id = world_resource(SIM_ONE_OF(s, "leases", "leases", "nodes"))->id;
+    any_host(s)->watches[id].held_until_us =
+        s->world->model.now_us + sim_below(s, SILENCE_S_MAX) * TIMESTAMP_SECOND;
 }
 
 static void repeat_events(struct sim *s)
@@ -140,11 +205,12 @@ static const struct {
     const char *name;
     void (*strike)(struct sim *s);
 } faults[] = {
-    FAULT(revive_nodes),         FAULT(kill_node),       FAULT(delete_node),
-    FAULT(cut_off_zone),         FAULT(refuse_requests), FAULT(lose_requests_and_answers),
-    FAULT(delay_requests),       FAULT(lag_events),      FAULT(lose_events),
-    FAULT(repeat_events),        FAULT(restart_host),    FAULT(pause_host),
-    FAULT(toggle_second_leader),
+    FAULT(revive_nodes),         FAULT(kill_node),           FAULT(delete_node),
+    FAULT(cut_off_zone),         FAULT(refuse_requests),     FAULT(lose_requests_and_answers),
+    FAULT(delay_requests),       FAULT(lag_events),          FAULT(lose_events),
+    FAULT(repeat_events),        FAULT(restart_host),        FAULT(pause_host),
+    FAULT(toggle_second_leader), FAULT(refuse_one_kind),     FAULT(stall_one_kind),
+    FAULT(silence_watch),        FAULT(pin_to_tainted_node),
 };
 
 void faults_begin(struct sim *s)
@@ -170,6 +236,7 @@ void faults_end(struct sim *s)
 {
     world_trace(s->world, "the faults stop");
     s->world->faults = (struct world_faults){0};
+    world_obstruct(s->world, (struct world_obstacle){0});
     host_stop(&s->world->hosts[1]);
     revive_nodes(s);
 }

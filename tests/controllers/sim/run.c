@@ -20,7 +20,7 @@ void sim_require(struct sim *s, bool holds, const struct val *object, const char
     if (holds || s->failed) {
         return;
     }
-    s->failed = true;
+    s->failed = s->world->is_halted = true;
     const struct controller *actor = s->world->actor;
     printf("seed %" PRIu64 ": violated: %s (%s %s at %" PRId64 " s%s%s)\n", s->seed, claim,
            val_str(object, "kind"), meta_key(s->arena, object),
@@ -82,6 +82,7 @@ static size_t count_writes(const struct sim *s)
     return world_count(s->world, "", "") - world_count(s->world, "GET", "");
 }
 
+/* Whatever state the storm has left, the controllers come to rest in it. */
 static void await_quiet(struct sim *s)
 {
     bool is_quiet = false;
@@ -97,7 +98,7 @@ static void await_quiet(struct sim *s)
 static void lose_node_for_good(struct sim *s)
 {
     world_advance(s->world, HEARTBEAT_S + 1); /* every node reports first */
-    world_set_node_up(s->world, "n0", false);
+    faults_kill_node(s, 0);
     world_advance(s->world, EVICTION_S);
     SIM_EACH (pod, s, pods) {
         if (val_str_is(pod, "spec.nodeName", "n0") && !pod_has_ended(pod)) {

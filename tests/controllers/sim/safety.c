@@ -77,6 +77,10 @@ static void check_pod(struct sim *s, const struct val *before, const struct val 
     struct past *past = safety_past(s, meta_uid(owner));
     past->n_pods += before == NULL;
     past->n_succeeded += !pod_has_ended(before) && val_str_is(pod, "status.phase", "Succeeded");
+    if (str_eq(meta_name(owner), SIM_PINNED)) {
+        sim_require(s, past->n_pods <= SIM_PINNED_PODS_MAX * (s->had_two_leaders ? 2 : 1), owner,
+                    "pods that never run are replaced slowly");
+    }
     if (s->had_two_leaders || s->had_lost_answers) {
         return;
     }
@@ -133,6 +137,10 @@ static void check_stored(struct sim *s, const struct kube_resource *resource,
     } else if (resource == KUBE_RESOURCE(nodes)) {
         safety_past(s, meta_name(object))->was_being_emptied |=
             val_find(val_at(object, "spec.taints"), "effect", "NoExecute") != NULL;
+        sim_require(s,
+                    safety_past(s, meta_name(object))->was_down ||
+                        !meta_condition_is(object, "Ready", "Unknown"),
+                    object, "a node that sends heartbeats is not marked as unknown");
         sim_require(s, s->had_two_leaders || is_unique(s, resource, object, "spec.podCIDR"), object,
                     "an address range has one node");
     }

@@ -17,6 +17,9 @@
 
 #define SIM_NODES_MAX 5u
 #define SIM_BIG_PODS_ON_A_NODE 2u /* by their requests; small pods always fit beside them */
+#define SIM_PINNED "pinned"       /* a ReplicaSet whose pods are evicted at once */
+#define SIM_PINNED_S 20           /* its life */
+#define SIM_PINNED_PODS_MAX 250   /* that one leader makes in this time */
 
 /* One of the given strings, at random. */
 #define SIM_ONE_OF(s, ...) sim_choose(s, STRINGS(__VA_ARGS__))
@@ -29,8 +32,8 @@
 /* What the checks remember of an object's past. */
 struct past {
     int64_t replicas_max;
-    int64_t n_pods, n_succeeded; /* of a Job */
-    bool was_being_emptied;      /* of a node */
+    int64_t n_pods, n_succeeded;      /* of a Job; the first of any owner */
+    bool was_being_emptied, was_down; /* of a node */
 };
 
 struct sim {
@@ -42,6 +45,7 @@ struct sim {
     uint64_t fault_kinds;  /* a bit for each kind of fault that this seed uses */
     bool had_two_leaders;  /* they cannot know of each other's writes */
     bool had_lost_answers; /* a create may have been repeated */
+    bool had_pinned_pods;
     bool must_be_quiet;
     struct dict pasts; /* by UID, or by the name of a node */
     uint64_t digest;   /* of all changes */
@@ -73,6 +77,7 @@ void users_end(struct sim *s);
 /* faults.c */
 void faults_begin(struct sim *s);
 void faults_strike(struct sim *s);
+void faults_kill_node(struct sim *s, size_t index);
 void faults_end(struct sim *s);
 
 /* safety.c */

@@ -3,6 +3,7 @@
  * In the texts below `<a|b>` stands for one of its parts, and `$` for the object's name.
  * Names are few, so objects are often created again while their old dependents still exist.
  */
+#include "api/kube/object/json.h"
 #include "tests/controllers/sim/sim.h"
 
 #define FIRST_OBJECTS 4u
@@ -161,6 +162,26 @@ static void delete_product(struct sim *s)
     }
 }
 
+/* As a restore from manifests does: a second ReplicaSet with the same template and age. */
+static void create_twin(struct sim *s)
+{
+    struct arena *a = s->arena;
+    const char *path = any_path(s, "replicasets");
+    const struct val *set = path != NULL ? world_get(s->world, path) : NULL;
+    const struct val *namespace = sim_get(s, KUBE_RESOURCE(namespaces), "", meta_namespace(set));
+    const char *name = str_printf(a, "%s-%s", SIM_ONE_OF(s, "a", "z"), meta_name(set));
+    if (meta_controller(set) == NULL || namespace == NULL || meta_is_deleting(namespace) ||
+        sim_get(s, KUBE_RESOURCE(replicasets), meta_namespace(set), name) != NULL) {
+        return;
+    }
+    struct val *twin = val_clone(a, set);
+    val_keep(twin, STRINGS("kind", "metadata.namespace", "metadata.creationTimestamp",
+                           "metadata.labels", "metadata.ownerReferences", "spec"));
+    val_set_str(a, twin, "metadata.name", name);
+    val_set_int(a, twin, "spec.replicas", 0);
+    world_put(s->world, "%s", kube_json_text(a, twin));
+}
+
 static void toggle_namespace(struct sim *s)
 {
     if (world_try(s->world, "DELETE", "namespaces/team", "") == 404) {
@@ -181,9 +202,9 @@ void users_act(struct sim *s)
     static const struct {
         unsigned percent;
         void (*act)(struct sim *s);
-    } acts[] = {{40, edit_object},    {18, create_object},  {20, delete_object},
-                {12, delete_product}, {4, create_big_pods}, {4, create_storage},
-                {2, toggle_namespace}};
+    } acts[] = {{36, edit_object},   {4, create_twin},     {18, create_object},
+                {20, delete_object}, {12, delete_product}, {4, create_big_pods},
+                {4, create_storage}, {2, toggle_namespace}};
     size_t row = 0;
     for (unsigned lot = sim_below(s, 100); lot >= acts[row].percent; row++) {
         lot -= acts[row].percent;
