@@ -73,12 +73,10 @@ static struct val *project_pod(void *arg, struct arena *a, struct val *pod)
         add_edges(a, edges, pod, "serviceaccounts",
                   words_of(a, STRINGS(val_str(pod, "spec.serviceAccountName"))));
     }
-    val_unset(pod, "metadata.annotations");
-    val_unset(pod, "spec");
-    val_unset(pod, "status");
-    val_set_str(a, pod, "node", node);
-    val_add(pod, "edges", words_sort_unique(edges));
-    return pod;
+    struct val *kept = val_new_map(a);
+    val_set_str(a, kept, "node", node);
+    val_add(kept, "edges", words_sort_unique(edges));
+    return kept;
 }
 
 static void pod_changed(void *arg, const struct val *before, const struct val *after)

@@ -3,6 +3,10 @@
  *     BEHIND --reaches the feed's floor--> LIVE
  *     BEHIND, LIVE --is full and misses an event--> PARKED --feed_resume--> BEHIND
  *
+ * After a restart, every kubelet is behind. Readers of one name or node therefore read the history
+ * together, as a *convoy*, once a few private watches are open. They are QUEUED until a convoy
+ * starts at or before their position, and then RIDING, which stands in for BEHIND.
+ *
  * A LIVE reader is in one group: that of its name, its node, its namespace, or of all objects.
  * An event visits only the groups that it belongs to.
  */
@@ -21,13 +25,21 @@
 /* At each tick a feed asks for progress, or closes when it had no reader since the last tick. */
 #define FEED_TICK_MS 5000u
 
-enum reader_state { PARKED, BEHIND, LIVE, FAILED };
+enum reader_state { PARKED, BEHIND, QUEUED, RIDING, LIVE, FAILED };
 enum group_index { BY_NAME, BY_NODE, BY_NAMESPACE, N_INDEXES };
 
 struct group {
     LIST_HEAD(, feed_reader) readers;
     struct dict *index;
     char key[];
+};
+
+#define PRIVATE_WATCHES_BEFORE_CONVOY 4u
+
+struct convoy {
+    struct feed_source *watch; /* owned; NULL: there is none, and no reader is QUEUED or RIDING */
+    int64_t floor, position;   /* as those of a feed */
+    struct dict indexes[N_INDEXES];
 };
 
 struct feed {
@@ -43,6 +55,8 @@ struct feed {
     bool unused;
     LIST_HEAD(, feed_reader) readers;
     struct dict indexes[N_INDEXES]; /* of struct group; the namespace "" stands for all */
+    struct convoy convoy;
+    size_t n_private_watches;
 };
 
 struct feed_reader {
@@ -50,7 +64,7 @@ struct feed_reader {
     struct feed *feed;
     LIST_ENTRY(feed_reader) in_feed, in_group;
     enum reader_state state;
-    struct group *group;       /* LIVE */
+    struct group *group;       /* LIVE, RIDING */
     struct feed_source *watch; /* BEHIND; owned */
     int64_t position;          /* LIVE: as of joining; see feed_position */
     int64_t last_delivered;
@@ -64,12 +78,12 @@ static int64_t later(int64_t x, int64_t y)
     return x > y ? x : y;
 }
 
-static void join_group(struct feed_reader *reader)
+static void join_group_in(struct feed_reader *reader, struct dict indexes[N_INDEXES])
 {
     const struct feed_spec *spec = &reader->spec;
     const char *keys[N_INDEXES] = {spec->name, spec->node, spec->namespace};
     size_t by = spec->name != NULL ? BY_NAME : spec->node != NULL ? BY_NODE : BY_NAMESPACE;
-    struct dict *index = &reader->feed->indexes[by];
+    struct dict *index = &indexes[by];
     struct slice key = slice_str(keys[by]);
     struct group *group = dict_get(index, key);
     if (group == NULL) {
@@ -80,6 +94,11 @@ static void join_group(struct feed_reader *reader)
     }
     LIST_INSERT_HEAD(&group->readers, reader, in_group);
     reader->group = group;
+}
+
+static void join_group(struct feed_reader *reader)
+{
+    join_group_in(reader, reader->feed->indexes);
     reader->state = LIVE;
 }
 
@@ -87,6 +106,7 @@ static void park(struct feed_reader *reader)
 {
     reader->position = feed_position(reader);
     reader->state = PARKED;
+    reader->feed->n_private_watches -= reader->watch != NULL;
     feed_source_close(&reader->watch);
     struct group *group = reader->group;
     if (group == NULL) {
@@ -224,19 +244,19 @@ static struct slice node_of(struct arena *scratch, const struct stored *object)
     return kube_scan_text(scratch, kube_scan_path(object->json, "spec.nodeName"));
 }
 
-static void dispatch(const struct feed *feed, struct feed_event *event)
+static void dispatch(const struct dict indexes[N_INDEXES], struct feed_event *event)
 {
-    deliver_to_group(&feed->indexes[BY_NAMESPACE], slice_str(""), event);
+    deliver_to_group(&indexes[BY_NAMESPACE], slice_str(""), event);
     if (event->namespace.len > 0) {
-        deliver_to_group(&feed->indexes[BY_NAMESPACE], event->namespace, event);
+        deliver_to_group(&indexes[BY_NAMESPACE], event->namespace, event);
     }
-    deliver_to_group(&feed->indexes[BY_NAME], event->name, event);
-    if (feed->indexes[BY_NODE].n > 0) {
+    deliver_to_group(&indexes[BY_NAME], event->name, event);
+    if (indexes[BY_NODE].n > 0) {
         struct slice before = node_of(event->scratch, &event->before);
         struct slice after = node_of(event->scratch, &event->after);
-        deliver_to_group(&feed->indexes[BY_NODE], after, event);
+        deliver_to_group(&indexes[BY_NODE], after, event);
         if (!slice_eq(before, after)) {
-            deliver_to_group(&feed->indexes[BY_NODE], before, event);
+            deliver_to_group(&indexes[BY_NODE], before, event);
         }
     }
 }
@@ -249,7 +269,7 @@ static void on_shared_events(void *arg, const struct store_event *changes, size_
         struct kube_status *failure = decode(feed, feed->storage->scratch, &changes[i], &event);
         feed->floor = event.after.revision;
         if (failure == NULL) {
-            dispatch(feed, &event);
+            dispatch(feed->indexes, &event);
             continue;
         }
         struct feed_reader *reader;
@@ -291,6 +311,125 @@ static void on_shared_failure(void *arg, enum err err, int64_t compact_revision)
             attach(reader);
         }
     }
+}
+
+/* --- the convoy --- */
+
+static void start_convoy(struct feed *feed);
+
+static void board(struct feed_reader *reader)
+{
+    join_group_in(reader, reader->feed->convoy.indexes);
+    reader->state = RIDING;
+}
+
+/* Riders that have not reached the feed's floor go into the next convoy, with those that wait. */
+static void end_convoy(struct feed *feed)
+{
+    feed_source_close(&feed->convoy.watch);
+    struct feed_reader *reader;
+    LIST_FOREACH (reader, &feed->readers, in_feed) {
+        if (reader->state == RIDING) {
+            park(reader);
+            reader->state = QUEUED;
+        }
+    }
+    LIST_FOREACH (reader, &feed->readers, in_feed) {
+        if (reader->state == QUEUED && reader->position >= feed->floor) {
+            reader->state = PARKED;
+            attach(reader); /* it may raise the floor, and so start the next convoy */
+        }
+    }
+    if (feed->convoy.watch == NULL) {
+        start_convoy(feed);
+    }
+}
+
+static void on_convoy_progress(void *arg, int64_t revision)
+{
+    struct feed *feed = arg;
+    struct convoy *convoy = &feed->convoy;
+    convoy->floor = convoy->position = later(convoy->floor, revision);
+    if (convoy->position >= feed->floor) {
+        end_convoy(feed);
+    }
+}
+
+static void on_convoy_events(void *arg, const struct store_event *changes, size_t n_changes)
+{
+    struct feed *feed = arg;
+    for (size_t i = 0; i < n_changes; i++) {
+        struct feed_event event;
+        struct kube_status *failure = decode(feed, feed->storage->scratch, &changes[i], &event);
+        feed->convoy.floor = event.after.revision;
+        if (failure == NULL) {
+            dispatch(feed->convoy.indexes, &event);
+            continue;
+        }
+        struct feed_reader *reader;
+        LIST_FOREACH (reader, &feed->readers, in_feed) {
+            if (reader->state == RIDING && concerns(reader, &event)) {
+                fail(reader, failure);
+            }
+        }
+    }
+    on_convoy_progress(feed, feed->convoy.floor);
+}
+
+/* A compaction spares the riders that were ahead of both it and the convoy. */
+static void on_convoy_failure(void *arg, enum err err, int64_t compact_revision)
+{
+    struct feed *feed = arg;
+    int64_t doomed =
+        err == ERR_COMPACTED ? later(feed->convoy.position, compact_revision - 2) : INT64_MAX;
+    struct feed_reader *reader;
+    LIST_FOREACH (reader, &feed->readers, in_feed) {
+        if (reader->state == RIDING && feed_position(reader) <= doomed) {
+            fail_watch(reader, err, compact_revision);
+        }
+    }
+    end_convoy(feed);
+}
+
+static void start_convoy(struct feed *feed)
+{
+    struct convoy *convoy = &feed->convoy;
+    int64_t start = INT64_MAX;
+    struct feed_reader *reader;
+    LIST_FOREACH (reader, &feed->readers, in_feed) {
+        if (reader->state == QUEUED) {
+            start = reader->position < start ? reader->position : start;
+            board(reader);
+        }
+    }
+    if (start == INT64_MAX) {
+        return;
+    }
+    convoy->floor = convoy->position = start;
+    convoy->watch = watch_behind(feed, start,
+                                 (struct store_watch_spec){.events = on_convoy_events,
+                                                           .progress = on_convoy_progress,
+                                                           .failed = on_convoy_failure,
+                                                           .arg = feed});
+    feed_source_request_progress(convoy->watch, feed->floor);
+}
+
+/* Returns false when the reader is to catch up alone. */
+static bool join_convoy(struct feed_reader *reader)
+{
+    struct feed *feed = reader->feed;
+    bool is_crowded =
+        feed->convoy.watch != NULL || feed->n_private_watches >= PRIVATE_WATCHES_BEFORE_CONVOY;
+    if (!is_crowded || (reader->spec.name == NULL && reader->spec.node == NULL)) {
+        return false;
+    }
+    reader->state = QUEUED;
+    if (feed->convoy.watch == NULL) {
+        start_convoy(feed);
+    } else if (reader->position >= feed->convoy.floor) {
+        board(reader);
+    }
+    return true;
 }
 
 /* --- private watches --- */
@@ -348,6 +487,10 @@ static void attach(struct feed_reader *reader)
         join_group(reader);
         return;
     }
+    if (join_convoy(reader)) {
+        return;
+    }
+    feed->n_private_watches++;
     reader->state = BEHIND;
     reader->watch = watch_behind(feed, reader->position,
                                  (struct store_watch_spec){.events = on_private_events,
@@ -365,7 +508,9 @@ static void destroy_feed(struct feed *feed)
     LIST_REMOVE(feed, link);
     loop_timer_clear(feed->storage->config.loop, &feed->tick);
     feed_source_close(&feed->watch);
+    feed_source_close(&feed->convoy.watch);
     for (size_t i = 0; i < N_INDEXES; i++) {
+        dict_deinit(&feed->convoy.indexes[i]);
         dict_deinit(&feed->indexes[i]);
     }
     kube_resource_unref(&feed->resource);
@@ -389,6 +534,9 @@ static void on_tick(struct loop *loop, struct loop_timer *tick)
     feed->unused = LIST_EMPTY(&feed->readers);
     if (feed->watch != NULL) {
         feed_source_request_progress(feed->watch, feed->storage->revision_seen);
+    }
+    if (feed->convoy.watch != NULL) {
+        feed_source_request_progress(feed->convoy.watch, feed->floor);
     }
     set_tick(loop, feed);
 }
@@ -456,6 +604,9 @@ void feed_resume(struct feed_reader *reader)
 
 int64_t feed_position(const struct feed_reader *reader)
 {
+    if (reader->state == RIDING) {
+        return later(reader->position, reader->feed->convoy.position);
+    }
     return later(reader->position, reader->state == LIVE ? reader->feed->position : 0);
 }
 

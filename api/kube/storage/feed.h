@@ -32,7 +32,7 @@ struct feed_spec {
     const char *namespace, *name, *node;
     /* Return false to get no further revision until feed_resume. */
     bool (*event)(void *arg, struct feed_event *event);
-    /* Optional: answers feed_request_progress. */
+    /* Optional: answers feed_request_progress. Not for a reader with a name or a node. */
     void (*progress)(void *arg);
     /* Nothing more will come. 410 Expired: the history is compacted. */
     void (*failed)(void *arg, const struct kube_status *failure);

@@ -186,6 +186,15 @@ static void check_and_resume(struct follower *f)
     feed_resume(f->reader);
 }
 
+static size_t count_watches(const struct store *store)
+{
+    size_t n_watches = 0;
+    for (size_t i = 0; i < MODEL_WATCHES_MAX; i++) {
+        n_watches += store->watches[i].open;
+    }
+    return n_watches;
+}
+
 static void follow_at_random(struct world *w)
 {
     struct follower followers[N_READERS] = {0};
@@ -217,11 +226,7 @@ static void follow_at_random(struct world *w)
         check_and_resume(f);
     }
     task_sleep(w->call.task, (uint64_t)10 * TURN_MS);
-    size_t n_watches = 0;
-    for (size_t i = 0; i < MODEL_WATCHES_MAX; i++) {
-        n_watches += w->store.watches[i].open;
-    }
-    assert_true(n_watches <= 1);
+    assert_true(count_watches(&w->store) <= 1);
     for (size_t i = 0; i < N_READERS; i++) {
         feed_close(&followers[i].reader);
     }
@@ -231,6 +236,49 @@ static void readers_get_each_change_once_and_end_on_one_watch(void **state)
 {
     (void)state;
     play(follow_at_random, N_SEEDS);
+}
+
+static void open_for_a_node(struct world *w, struct follower *f)
+{
+    *f = (struct follower){
+        .world = w, .spec = {.resource = PODS, .event = on_event, .failed = on_failure, .arg = f}};
+    f->spec.revision = 1 + draw(w, (size_t)w->store.revision);
+    f->spec.node = draw_word(w);
+    f->reader = feed_open(w->call.storage, &f->spec);
+}
+
+static void come_back_in_a_crowd(struct world *w)
+{
+    struct follower crowd[3 * MODEL_WATCHES_MAX];
+    for (unsigned i = 0; i < 60; i++) {
+        write_pods(w, &w->call);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(crowd); i++) {
+        open_for_a_node(w, &crowd[i]);
+        assert_in_range(count_watches(&w->store), 1, 6);
+        write_pods(w, &w->call);
+        w->store.compacted = draw(w, 100) == 0 ? w->store.revision / 2 : w->store.compacted;
+        model_advance(&w->store, draw(w, 6), 1 + draw(w, 30));
+        check_and_resume(&crowd[draw(w, i + 1)]);
+    }
+    for (unsigned turn = 0, n_late = 1; n_late > 0; turn++) {
+        assert_true(turn < N_STEPS);
+        task_sleep(w->call.task, TURN_MS);
+        n_late = 0;
+        for (struct follower *f = crowd; f < crowd + ARRAY_LEN(crowd); f++) {
+            check_and_resume(f);
+            n_late += !f->failed && feed_position(f->reader) < w->store.revision;
+        }
+    }
+    for (size_t i = 0; i < ARRAY_LEN(crowd); i++) {
+        feed_close(&crowd[i].reader);
+    }
+}
+
+static void a_crowd_of_nodes_catches_up_on_few_watches(void **state)
+{
+    (void)state;
+    play(come_back_in_a_crowd, N_SEEDS / 2);
 }
 
 /* --- views --- */
@@ -410,6 +458,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(readers_get_each_change_once_and_end_on_one_watch),
+        cmocka_unit_test(a_crowd_of_nodes_catches_up_on_few_watches),
         cmocka_unit_test(a_view_is_current_after_each_write_despite_compactions),
         cmocka_unit_test(the_node_index_finds_what_a_scan_finds_also_in_the_past),
         cmocka_unit_test(events_share_a_lease_for_a_minute),
