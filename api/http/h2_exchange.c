@@ -79,8 +79,10 @@ static void await_client(struct web_stream *w)
 
 static void add_pair(struct bytes *pairs, const char *name, const char *value)
 {
+    /* Values that seldom recur would only fill the header table, by 16 kB for each connection. */
+    bool is_unique = strcmp(name, "date") == 0 || strcmp(name, "audit-id") == 0;
     const nghttp2_nv pair = {(uint8_t *)name, (uint8_t *)value, strlen(name), strlen(value),
-                             NGHTTP2_NV_FLAG_NONE};
+                             is_unique ? NGHTTP2_NV_FLAG_NO_INDEX : NGHTTP2_NV_FLAG_NONE};
     bytes_add(pairs, &pair, sizeof(pair));
 }
 
