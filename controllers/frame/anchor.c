@@ -23,9 +23,11 @@ struct anchor *anchors_of(struct arena *a, const struct val *selector, const str
     return anchors;
 }
 
-static size_t count_pods(const struct kube_cache *cache, const char *namespace,
-                         struct anchor anchor)
+size_t anchor_count(const struct kube_cache *cache, const char *namespace, struct anchor anchor)
 {
+    if (anchor.key == NULL) {
+        return cached_count(cache, KUBE_RESOURCE(pods), namespace);
+    }
     size_t n_pods = 0;
     const struct val *value = anchor.values;
     for (size_t i = 0; i < anchor.n_values; i++, value = value->next) {
@@ -43,7 +45,7 @@ struct anchor anchor_rarest(const struct kube_cache *cache, const char *namespac
     }
     size_t fewest = SIZE_MAX;
     for (; anchors->key != NULL; anchors++) {
-        size_t n_pods = count_pods(cache, namespace, *anchors);
+        size_t n_pods = anchor_count(cache, namespace, *anchors);
         if (n_pods < fewest) {
             fewest = n_pods;
             rarest = *anchors;

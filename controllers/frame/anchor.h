@@ -24,6 +24,7 @@ struct anchor *anchors_of(struct arena *a, const struct val *selector, const str
 /* Of these, the one that the fewest pods of the namespace have. */
 struct anchor anchor_rarest(const struct kube_cache *cache, const char *namespace,
                             const struct anchor *anchors);
+size_t anchor_count(const struct kube_cache *cache, const char *namespace, struct anchor anchor);
 /* The pods of the namespace that have the anchor. The caller applies the whole selector. */
 struct objects anchor_pods(const struct kube_cache *cache, struct arena *a, const char *namespace,
                            struct anchor anchor);

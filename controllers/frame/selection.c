@@ -3,6 +3,7 @@
 
 #include "api/kube/object/selector.h"
 #include "controllers/frame/anchor.h"
+#include "controllers/frame/batching.h"
 
 static bool selects(const struct selection *selection, const struct val *selector,
                     const struct val *pod)
@@ -110,7 +111,12 @@ static void enqueue_holders(struct sync *s, const struct selection *selection,
     struct objects holders = selection_holders(s, selection, pod);
     objects_sort_by_name(holders);
     for (size_t i = 0; i < holders.n; i++) {
-        sync_enqueue_object(s, NULL, holders.items[i]);
+        const struct val *holder = holders.items[i];
+        const char *namespace = meta_namespace(holder);
+        struct anchor anchor =
+            anchor_rarest(s->cache, namespace, anchors_of_holder(s->arena, selection, holder));
+        int64_t n_pods = (int64_t)anchor_count(s->cache, namespace, anchor);
+        sync_enqueue_at(s, meta_key(s->arena, holder), s->now_us + batching_delay_us(n_pods));
     }
 }
 
