@@ -10,7 +10,7 @@ from kube.planes import Failure
 
 # The replicas of one namespace's Deployments, in the proportions of Kubernetes' own load test.
 SIZES = [5] * 300 + [30] * 25 + [250] * 3
-NAMESPACE_PODS = sum(SIZES)
+QUICK_SIZES = [5] * 4 + [30]
 WATCHES_PER_NODE = 2
 POLL_S = 0.1
 
@@ -29,7 +29,9 @@ class Phases:
     def __init__(self, plane: HollowPlane, nodes: HollowNodes):
         self.plane, self.nodes = plane, nodes
         self.n_nodes: int = plane.arguments.nodes
-        self.teams = [f"team-{i}" for i in range(plane.arguments.pods // NAMESPACE_PODS)]
+        self.sizes = QUICK_SIZES if plane.arguments.quick else SIZES
+        self.team_pods = sum(self.sizes)
+        self.teams = [f"team-{i}" for i in range(plane.arguments.pods // self.team_pods)]
         self.deadline = 0.0
         self.failures: list[str] = []  # of the administrator's requests
 
@@ -58,7 +60,7 @@ class Phases:
 
     def for_each_app(self, job: Callable[[int], None]) -> None:
         with ThreadPoolExecutor(4) as pool:
-            list(pool.map(job, range(len(SIZES))))
+            list(pool.map(job, range(len(self.sizes))))
 
     def until_all_watch(self) -> None:
         self.until(lambda: self.nodes.ask().watching == WATCHES_PER_NODE * self.n_nodes)
@@ -72,7 +74,7 @@ class Phases:
         def add(i: int) -> None:
             name = f"app-{i}"
             self.write("POST", f"/apis/apps/v1/namespaces/{team}/deployments",
-                       workload(name, SIZES[i]))
+                       workload(name, self.sizes[i]))
             if i % 2 == 0:
                 self.write("POST", f"/api/v1/namespaces/{team}/services", {
                     "metadata": {"name": name},
@@ -86,8 +88,8 @@ class Phases:
         before = self.nodes.ask().started
         for n_earlier, team in enumerate(self.teams):
             self.fill(team)
-            self.until_started(before + n_earlier * NAMESPACE_PODS)
-        self.until_started(before + len(self.teams) * NAMESPACE_PODS)
+            self.until_started(before + n_earlier * self.team_pods)
+        self.until_started(before + len(self.teams) * self.team_pods)
 
     def rest(self) -> None:
         time.sleep(self.plane.arguments.rest_seconds)
@@ -115,8 +117,8 @@ class Phases:
         path = f"/apis/apps/v1/namespaces/{self.teams[0]}/deployments"
         patch = {"spec": {"template": {"metadata": {"labels": {"version": "2"}}}}}
         self.for_each_app(lambda i: self.write("PATCH", f"{path}/app-{i}", patch))
-        self.until_started(before.started + NAMESPACE_PODS)
-        self.until(lambda: self.nodes.ask().stopped >= before.stopped + NAMESPACE_PODS)
+        self.until_started(before.started + self.team_pods)
+        self.until(lambda: self.nodes.ask().stopped >= before.stopped + self.team_pods)
 
     def remove(self) -> None:
         self.write("DELETE", f"/api/v1/namespaces/{self.teams[-1]}")
