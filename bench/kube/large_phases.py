@@ -19,7 +19,7 @@ def workload(name: str, replicas: int | None = None, **pod_fields: object) -> di
     container = {"name": "app", "image": "example.com/app:1", "ports": [{"containerPort": 8080}],
                  "resources": {"requests": {"cpu": "100m", "memory": "128Mi"}}}
     labels = {"app": name}
-    pod = {"metadata": {"labels": labels}, "spec": {"containers": [container], **pod_fields}}
+    pod = {"metadata": {"labels": labels}, "spec": dict(pod_fields, containers=[container])}
     spec = {"selector": {"matchLabels": labels}, "template": pod}
     return {"metadata": {"name": name},
             "spec": spec if replicas is None else {**spec, "replicas": replicas}}
@@ -102,7 +102,7 @@ class Phases:
     def spread(self) -> None:
         """A pod on every fifth node, and as many in each zone."""
         before, replicas = self.nodes.ask().started, self.n_nodes // 5
-        peers = {"labelSelector": {"matchLabels": {"app": "apart"}}}
+        peers: dict[str, object] = {"labelSelector": {"matchLabels": {"app": "apart"}}}
         hosts = {**peers, "topologyKey": "kubernetes.io/hostname"}
         zones = {**peers, "topologyKey": "topology.kubernetes.io/zone", "maxSkew": 1,
                  "whenUnsatisfiable": "DoNotSchedule"}

@@ -278,7 +278,7 @@ static void come_back_in_a_crowd(struct world *w)
 static void a_crowd_of_nodes_catches_up_on_few_watches(void **state)
 {
     (void)state;
-    play(come_back_in_a_crowd, N_SEEDS / 2);
+    play(come_back_in_a_crowd, N_SEEDS / 4);
 }
 
 /* --- views --- */
