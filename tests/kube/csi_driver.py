@@ -7,7 +7,7 @@ import grpc
 from node_host import ROOT_DIR, run
 
 NAME = "folders.example.com"
-STAGES, EXPANDS = 1, 3
+STAGES, HAS_STATS, EXPANDS = 1, 2, 3
 
 
 def encode(*fields):
@@ -46,7 +46,9 @@ class Driver(grpc.GenericRpcHandler):
         "NodeGetInfo": encode(
             (1, "id-1"), (2, 7), (3, encode((1, encode((1, f"{NAME}/rack"), (2, "r1")))))),
         "NodeGetCapabilities": encode(
-            *((1, encode((1, encode((1, ability))))) for ability in (STAGES, EXPANDS))),
+            *((1, encode((1, encode((1, ability))))) for ability in (STAGES, HAS_STATS, EXPANDS))),
+        "NodeGetVolumeStats": encode((1, encode((1, 70), (2, 100), (3, 30), (4, 1))),
+                                     (1, encode((1, 7), (2, 10), (3, 3), (4, 2)))),
     }
 
     def __init__(self, folder):

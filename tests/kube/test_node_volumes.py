@@ -41,10 +41,11 @@ class Volumes(KubeletCase):
     def folder(self):
         return os.path.dirname(write(f"{tempfile.mkdtemp(dir='/var/lib')}/precious", "kept"))
 
-    def claim(self, name, **source):
+    def claim(self, name, annotations=None, **source):
         size, modes = {"storage": "1Gi"}, ["ReadWriteOnce"]
-        self.post("/api/v1/persistentvolumes", name,
-                  spec={"capacity": size, "accessModes": modes, **source})
+        self.api.ok("POST", "/api/v1/persistentvolumes", {
+            "metadata": {"name": name, "annotations": annotations},
+            "spec": {"capacity": size, "accessModes": modes, **source}})
         self.post(f"{DEFAULT}/persistentvolumeclaims", name,
                   spec={"volumeName": name, "accessModes": modes, "resources": {"requests": size}})
         return {"persistentVolumeClaim": {"claimName": name}}
@@ -87,6 +88,23 @@ class Volumes(KubeletCase):
                  == 'newonesecretx="y"', "the new files")
         self.delete("files")
         self.await_removal(uid)
+
+    def test_volumes_and_files_can_be_mounted_below_a_projection(self):
+        self.post(f"{DEFAULT}/configmaps", "outer", data={"own": "1", "covered": "0"})
+        self.post(f"{DEFAULT}/secrets", "inner", stringData={"key": "2"})
+        volumes = {"outer": {"configMap": {"name": "outer"}},
+                   "inner": {"secret": {"secretName": "inner"}}}
+        self.start(pod("nested", volumes=volumes, mounts=[
+            {"name": "inner", "mountPath": "/outer/a/tls/"},
+            {"name": "inner", "mountPath": "/outer/b/file", "subPath": "key"},
+            {"name": "inner", "mountPath": "/outer/covered", "subPath": "key"}]))
+        self.assertEqual(self.shell("nested", "cd /outer; cat own a/tls/key b/file covered"), "1222")
+
+    def test_a_pod_gets_the_group_in_its_volumes_annotation(self):
+        volume = self.local_claim("marked", self.folder(),
+                                  annotations={"pv.beta.kubernetes.io/gid": "4321"})
+        self.start(pod("member", volumes={"v": volume}))
+        self.assertIn("4321", self.shell("member", "id -G").split())
 
     def test_a_link_in_a_sub_path_cannot_leave_the_volume(self):
         volume = self.folder()
@@ -163,8 +181,11 @@ class Volumes(KubeletCase):
         self.create(pod("wrong", volumes={
             "file": {"hostPath": {"path": "/var/lib", "type": "File"}},
             "nfs": {"nfs": {"server": "::1", "path": "/x", "readOnly": True}},
+            "old": self.claim("old", {"volume.beta.kubernetes.io/mount-options": "hard,vers=3"},
+                              nfs={"server": "::1", "path": "/y"}),
             "flex": {"flexVolume": {"driver": "a/b"}}}))
-        for text in "is not a file", "-t nfs -o defaults,ro -- [::1]:/x", "is not implemented":
+        for text in ("is not a file", "-t nfs -o defaults,ro -- [::1]:/x", "is not implemented",
+                     "-o defaults,hard,vers=3 -- [::1]:/y"):
             self.await_event("wrong", text)
 
     @unittest.skipUnless(importlib.util.find_spec("grpc"), "no python3-grpcio")
@@ -205,6 +226,10 @@ class Volumes(KubeletCase):
         self.assertEqual(decode(driver.requests("NodeExpandVolume")[0][3][0]), {1: [2 << 30]})
         claim = self.api.ok("GET", f"{DEFAULT}/persistentvolumeclaims/csi")
         self.assertEqual(claim["status"]["capacity"], {"storage": "2Gi"})
+        wait_for(lambda: b'capacity_bytes{namespace="default",persistentvolumeclaim="csi"} 100\n'
+                 in self.node.ok("GET", "/metrics"), "the driver's own figure")
+        self.assertEqual(driver.requests("NodeGetVolumeStats")[0][2],
+                         driver.requests("NodePublishVolume")[0][4])
 
         second = self.start(pod("second", volumes={"v": volume, "own": {"csi": {"driver": NAME}}}))
         note = f"{ROOT_DIR}/pods/{second}/volumes/kubernetes.io~csi/csi/vol_data.json"

@@ -30,6 +30,32 @@ bool host_path_stays_below(const char *path)
            !str_ends(path, "/..") && strstr(path, "/../") == NULL;
 }
 
+/* Absolute, without empty parts, "." and "..", and with a final slash. */
+static const char *plain_directory(struct arena *a, const char *path)
+{
+    const char **parts = str_split(a, path, '/');
+    size_t n = 0;
+    for (const char **part = parts; *part != NULL; part++) {
+        if (str_eq(*part, "..")) {
+            n -= n > 0;
+        } else if (!str_in(*part, STRINGS("", "."))) {
+            parts[n++] = *part;
+        }
+    }
+    parts[n] = NULL;
+    return n > 0 ? str_printf(a, "/%s/", str_join(a, parts, "/")) : "/";
+}
+
+const char *host_path_below(struct arena *a, const char *outer, const char *inner)
+{
+    outer = plain_directory(a, outer);
+    inner = plain_directory(a, inner);
+    if (!str_starts(inner, outer) || str_eq(inner, outer)) {
+        return NULL;
+    }
+    return str_of_slice(a, slice_of(inner + strlen(outer), strlen(inner) - strlen(outer) - 1));
+}
+
 int host_open_below(int directory, const char *path, int flags, uint64_t resolve)
 {
     struct open_how how = {.flags = (unsigned)(flags | O_CLOEXEC),
@@ -141,6 +167,37 @@ bool host_is_mount(const char *path)
         return errno == ESTALE || errno == ENOTCONN || errno == EHOSTDOWN || errno == EIO;
     }
     return (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
+/* proc_pid_mountinfo(5): the fifth field is the mount point, with blanks and backslashes in octal.
+ * The last one has the file system's options. */
+bool host_mount_has_option(struct arena *a, const char *mounts, const char *path,
+                           const char *option)
+{
+    struct bytes text = {0};
+    for (; *path != '\0'; path++) {
+        bytes_printf(&text, strchr(" \t\n\\", *path) != NULL ? "\\%03o" : "%c", *path);
+    }
+    path = str_take_bytes(a, &text);
+    const char *options = "";
+    size_t longest = 0;
+    for (const char **line = str_split(a, mounts, '\n'); *line != NULL; line++) {
+        const char **field = str_split(a, *line, ' ');
+        for (int i = 0; i < 4 && *field != NULL; i++) {
+            field++;
+        }
+        if (*field != NULL && strlen(*field) >= longest &&
+            (str_eq(*field, path) || host_path_below(a, *field, path) != NULL)) {
+            longest = strlen(*field);
+            options = strrchr(*line, ' ') + 1;
+        }
+    }
+    return str_in(option, str_split(a, options, ','));
+}
+
+bool host_has_selinux(void)
+{
+    return access("/sys/fs/selinux/enforce", F_OK) == 0;
 }
 
 const char *host_unmount(struct arena *a, const char *path)

@@ -21,6 +21,8 @@ const char *host_fault(struct arena *a, const char *verb, const char *path);
 const char *host_join(struct arena *a, const char *directory, const char *name);
 /* Whether a path is relative and has no "..". */
 bool host_path_stays_below(const char *path);
+/* `inner` relative to `outer`, by their names alone; NULL unless it is below it. */
+const char *host_path_below(struct arena *a, const char *outer, const char *inner);
 /* openat2(2) of a path that cannot lead out of `directory`. `resolve` adds restrictions. */
 int host_open_below(int directory, const char *path, int flags, uint64_t resolve);
 /* Accepts a negative descriptor, and keeps errno. */
@@ -37,6 +39,10 @@ const char *host_make_dirs(struct arena *a, const char *path, mode_t mode);
 /* The sorted names in a directory; an empty list, with errno set, when it cannot be opened. */
 struct val *host_list(struct arena *a, const char *path);
 bool host_is_mount(const char *path);
+/* Whether the mount that holds a resolved path has an option, by the text of a mountinfo file. */
+bool host_mount_has_option(struct arena *a, const char *mounts, const char *path,
+                           const char *option);
+bool host_has_selinux(void);
 /* Undo all mounts at exactly this path. */
 const char *host_unmount(struct arena *a, const char *path);
 
@@ -44,6 +50,11 @@ const char *host_unmount(struct arena *a, const char *path);
 const char *host_remove_tree(struct arena *a, const char *path);
 struct host_usage {
     int64_t bytes, inodes;
+};
+struct disk_stats {
+    bool has_size, has_used;
+    struct host_usage size, free; /* of the whole file system */
+    struct host_usage used;
 };
 struct host_usage host_tree_usage(const char *path);
 /* Give a tree to a group, as fsGroup asks. */

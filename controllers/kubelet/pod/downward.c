@@ -21,6 +21,7 @@ static const char *map_text(struct arena *a, const struct val *map)
 
 const char *downward_field(struct arena *a, const struct val *pod, const char *path)
 {
+    path = str_eq(path, "spec.host") ? "spec.nodeName" : path; /* its old name */
     if (str_in(path, STRINGS("metadata.name", "metadata.namespace", "metadata.uid", "spec.nodeName",
                              "spec.serviceAccountName"))) {
         return val_str(pod, path);

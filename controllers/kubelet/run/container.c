@@ -38,6 +38,7 @@ static const char *configure(struct pod_job *job, const struct cri_image *image,
     struct val *config = val_add(request, "config", val_new_map(a));
     fault = fault != NULL ? fault
                           : pod_container_config(a, &host, job->pod, job->container, &in, config);
+    pod_job_add_groups(job, config);
     fault = fault != NULL ? fault : pod_job_mounts(job, variables, request);
     return fault != NULL ? fault
                          : host_make_dirs(a, log_directory(job, job->action.container), 0755);

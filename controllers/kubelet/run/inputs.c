@@ -99,13 +99,10 @@ static const char *mount_image(struct pod_job *job, const struct val *source,
     return fault;
 }
 
-static bool has_selinux(void)
-{
-    return access("/sys/fs/selinux/enforce", F_OK) == 0;
-}
-
+/* The entry of a projected volume is also added to `projected`. */
 static const char *mount_volume(struct pod_job *job, const struct val *mount,
-                                const struct volume_use *use, struct val *request)
+                                const struct volume_use *use, struct val *request,
+                                struct val *projected)
 {
     struct arena *a = job->a;
     struct val *out = add_entry(a, request, "config.mounts", val_str(mount, "mountPath"));
@@ -132,7 +129,10 @@ static const char *mount_volume(struct pod_job *job, const struct val *mount,
     const char *fault = node_volumes_place(job->k, job->task, a, job->pod, use, &place);
     val_add_nonempty(a, out, "host_path", place.host_path);
     val_set_bool(a, out, "readonly", place.read_only || val_bool(mount, "readOnly"));
-    val_set_bool(a, out, "selinux_relabel", place.relabel && has_selinux());
+    val_set_bool(a, out, "selinux_relabel", place.relabel && host_has_selinux());
+    if (place.projected) {
+        val_push(projected, val_clone(a, out));
+    }
     return fault;
 }
 
@@ -153,7 +153,7 @@ static void mount_file(struct arena *a, struct val *request, const char *inside,
 {
     struct val *out = add_entry(a, request, "config.mounts", inside);
     val_set_str(a, out, "host_path", outside);
-    val_set_bool(a, out, "selinux_relabel", has_selinux());
+    val_set_bool(a, out, "selinux_relabel", host_has_selinux());
 }
 
 /* /etc/hosts and the file for the termination message. */
@@ -181,18 +181,39 @@ static const char *mount_own_files(struct pod_job *job, struct val *request)
     return fault;
 }
 
+/* The runtime mounts a volume read-only before it comes to the mounts below it. */
+static const char *make_mount_points(struct pod_job *job, const struct val *outer,
+                                     const struct val *request)
+{
+    const char *fault = NULL;
+    VAL_EACH (inner, val_at(request, "config.mounts")) {
+        const char *path = host_path_below(job->a, val_str(outer, "container_path"),
+                                           val_str(inner, "container_path"));
+        if (fault == NULL && path != NULL) {
+            fault = node_volumes_nest(job->task, job->a, val_str(outer, "host_path"), path,
+                                      val_str(inner, "host_path"));
+        }
+    }
+    return fault;
+}
+
 const char *pod_job_mounts(struct pod_job *job, const struct val *variables, struct val *request)
 {
+    struct val *projected = val_new_list(job->a);
     const char *fault = NULL;
     struct volume_use use = {.container = job->action.container};
     VAL_EACH (mount, val_get(job->container, "volumeMounts")) {
         use.volume = val_str(mount, "name");
         fault = fault != NULL ? fault : pod_sub_path(job->a, mount, variables, &use.sub_path);
-        fault = fault != NULL ? fault : mount_volume(job, mount, &use, request);
+        fault = fault != NULL ? fault : mount_volume(job, mount, &use, request, projected);
         use.index++;
     }
     VAL_EACH (device, val_get(job->container, "volumeDevices")) {
         fault = fault != NULL ? fault : add_device(job, device, request);
     }
-    return fault != NULL ? fault : mount_own_files(job, request);
+    fault = fault != NULL ? fault : mount_own_files(job, request);
+    VAL_EACH (outer, projected) {
+        fault = fault != NULL ? fault : make_mount_points(job, outer, request);
+    }
+    return fault;
 }

@@ -40,6 +40,8 @@ struct rpc_result pod_job_call(struct pod_job *job, const struct rpc_method *met
               __VA_ARGS__)
 
 /* sandbox.c */
+/* Add the groups of the pod's volumes to the configuration of a sandbox or a container. */
+void pod_job_add_groups(struct pod_job *job, struct val *config);
 const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt, struct val *config);
 const char *pod_job_size_cgroup(struct pod_job *job);
 const char *pod_job_set_up_volumes(struct pod_job *job);

@@ -7,6 +7,13 @@
 
 #define SANDBOX_EXTRA_S 120 /* the network plugin and the pause image may take long */
 
+void pod_job_add_groups(struct pod_job *job, struct val *config)
+{
+    node_volumes_add_groups(
+        job->k, job->a, job->record->uid,
+        val_ensure(job->a, config, "linux.security_context.supplemental_groups", VAL_LIST));
+}
+
 const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt, struct val *config)
 {
     struct arena *a = job->a;
@@ -24,6 +31,7 @@ const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt, struct 
         in.resolv_conf = str_of_slice(a, text);
     }
     const char *fault = pod_sandbox_config(a, &host, job->pod, &in, config);
+    pod_job_add_groups(job, config);
     if (job->k->settings->cluster != NULL) {
         val_put(a, val_ensure(a, config, "labels", VAL_MAP), CRI_LABEL_CLUSTER,
                 val_new_str(a, job->k->settings->cluster));

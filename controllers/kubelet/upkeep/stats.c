@@ -217,12 +217,13 @@ static void describe_volumes(struct survey *s, struct pod_stats *pod)
         }
     }
     LINKED_EACH (state, node_volumes_of(s->kubelet, pod->uid)) {
-        if ((s->parts & STATS_CLAIMS) != 0 && state->path != NULL && state->claim != NULL) {
+        if ((s->parts & STATS_CLAIMS) != 0 && state->path != NULL && state->claim != NULL &&
+            (state->csi_directory != NULL || !state->block)) {
             LINKED_APPEND(volume, a, tail);
             volume->name = str_copy(a, state->name);
             volume->claim = str_copy(a, state->claim);
             struct claim_question *q = xarena_alloc(a, sizeof(*q));
-            *q = (struct claim_question){s->claims, claim_probe_begin(s->kubelet, state->path),
+            *q = (struct claim_question){s->claims, claim_probe_begin(s->kubelet, state),
                                          &volume->disk};
             s->claims = q;
         }

@@ -25,12 +25,6 @@ struct load_stats {
     int64_t memory_limit_bytes; /* 0: none */
 };
 
-struct disk_stats {
-    bool has_size, has_used;
-    struct host_usage size, free; /* of the whole file system */
-    struct host_usage used;
-};
-
 struct link_stats {
     struct link_stats *next;
     const char *name;

@@ -11,6 +11,7 @@
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/kubelet.h"
 #include "controllers/kubelet/upkeep/stats.h"
+#include "controllers/kubelet/volume/volumes.h"
 
 #define UPKEEP_DUTIES 5u
 
@@ -34,9 +35,9 @@ duty_fn upkeep_logs;                            /* log_rotation.c */
 /* Remove unused images, the longest unused first, until `bytes` are free. Returns their size. */
 int64_t upkeep_free_images(struct kubelet *k, struct task *task, struct arena *a, int64_t bytes);
 
-/* Measure the file system of a persistent volume. Each begin needs one end, which waits for a
+/* Measure a persistent volume, or ask its driver. Each begin needs one end, which waits for a
  * limited time and gives zeros without an answer. */
-struct claim_probe *claim_probe_begin(struct kubelet *k, const char *path);
+struct claim_probe *claim_probe_begin(struct kubelet *k, const struct volume_state *volume);
 struct disk_stats claim_probe_end(struct claim_probe *probe, struct task *task);
 
 #endif

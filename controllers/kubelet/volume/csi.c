@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <libgen.h>
+#include <limits.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -208,7 +209,8 @@ static bool driver_can(const struct session *s, enum csi_ability ability)
     return (s->driver->abilities & 1u << ability) != 0;
 }
 
-static const char *session_begin(struct session *s)
+/* Find the driver and the volume's paths. */
+static const char *session_locate(struct session *s)
 {
     struct arena *a = s->arena;
     const char *driver = s->note->driver;
@@ -234,7 +236,16 @@ static const char *session_begin(struct session *s)
     if (s->note->persistent && driver_can(s, CSI_STAGES)) {
         val_set_str(a, s->fields, "staging_target_path", staging);
     }
-    for (struct slice name = slice_str(unique_name(a, s->note));
+    return NULL;
+}
+
+static const char *session_begin(struct session *s)
+{
+    const char *fault = session_locate(s);
+    if (fault != NULL) {
+        return fault;
+    }
+    for (struct slice name = slice_str(unique_name(s->arena, s->note));
          !dict_add(&s->kubelet->volumes->busy, name);) {
         if (!task_sleep(s->task, BUSY_PAUSE_MS)) {
             return "the kubelet is stopping";
@@ -421,6 +432,15 @@ static void expand(const struct session *s, const struct volume_job *job)
     }
 }
 
+/* The path of a mount is not resolved itself, because its file system may hang. */
+static bool takes_labels(struct arena *a, const char *path)
+{
+    char parent[PATH_MAX];
+    return host_has_selinux() && realpath(dirname(str_copy(a, path)), parent) != NULL &&
+           host_mount_has_option(a, host_read(a, "/proc/self/mountinfo"),
+                                 host_join(a, parent, strrchr(path, '/') + 1), "seclabel");
+}
+
 const char *volume_csi(struct volume_job *job)
 {
     const struct note note = note_for(job);
@@ -446,9 +466,21 @@ const char *volume_csi(struct volume_job *job)
     if (fault == NULL && expands) {
         expand(&s, job);
     }
+    job->relabel = takes_labels(s.arena, job->path);
     job->renew_at_us = republishes || expands ? kubelet_now_us() + REVISIT_US : INT64_MAX;
     session_end(&s);
     return fault;
+}
+
+struct disk_stats node_volumes_ask_driver(struct kubelet *k, struct task *task, struct arena *a,
+                                          const char *csi_directory)
+{
+    struct session s = {k, task, a, csi_directory, .note = read_note(a, csi_directory)};
+    if (s.note == NULL || session_locate(&s) != NULL || !driver_can(&s, CSI_HAS_STATS)) {
+        return (struct disk_stats){0};
+    }
+    val_set_str(a, s.fields, "volume_path", val_str(s.fields, "target_path"));
+    return csi_stats_of(call(&s, &csi_get_stats).reply);
 }
 
 /* --- tearing down --- */

@@ -3,6 +3,8 @@
 
 #define REGISTRATION "/pluginregistration.Registration/"
 #define NODE "/csi.v1.Node/"
+#define UNIT_BYTES 1
+#define UNIT_INODES 2
 
 static const char *const modes[] = {
     "UNKNOWN",
@@ -125,6 +127,39 @@ static const struct rpc_field unstage[] = {
     {0},
 };
 
+static const struct rpc_field stats_request[] = {
+    RPC_ONE(1, "volume_id", STRING),
+    RPC_ONE(2, "volume_path", STRING),
+    RPC_ONE(3, "staging_target_path", STRING),
+    {0},
+};
+
+static const struct rpc_field usage[] = {
+    RPC_ONE(1, "available", INT),
+    RPC_ONE(2, "total", INT),
+    RPC_ONE(3, "used", INT),
+    RPC_ONE(4, "unit", INT),
+    {0},
+};
+
+static const struct rpc_field stats[] = {RPC_LIST(1, "usage", usage), {0}};
+
+struct disk_stats csi_stats_of(const struct val *reply)
+{
+    struct disk_stats disk = {0};
+    VAL_EACH (entry, val_get(reply, "usage")) {
+        int64_t unit = val_int(entry, "unit");
+        if (unit == UNIT_BYTES || unit == UNIT_INODES) {
+            disk.has_size = disk.has_used = true;
+            *(unit == UNIT_BYTES ? &disk.size.bytes : &disk.size.inodes) = val_int(entry, "total");
+            *(unit == UNIT_BYTES ? &disk.free.bytes : &disk.free.inodes) =
+                val_int(entry, "available");
+            *(unit == UNIT_BYTES ? &disk.used.bytes : &disk.used.inodes) = val_int(entry, "used");
+        }
+    }
+    return disk;
+}
+
 unsigned csi_abilities_of(const struct val *reply)
 {
     unsigned bits = 0;
@@ -141,6 +176,7 @@ const struct rpc_method plugin_notify = {REGISTRATION "NotifyRegistrationStatus"
 const struct rpc_method csi_get_info = {NODE "NodeGetInfo", NULL, node_info};
 const struct rpc_method csi_get_capabilities = {NODE "NodeGetCapabilities", NULL,
                                                 node_capabilities};
+const struct rpc_method csi_get_stats = {NODE "NodeGetVolumeStats", stats_request, stats};
 const struct rpc_method csi_stage = {NODE "NodeStageVolume", stage, NULL};
 const struct rpc_method csi_publish = {NODE "NodePublishVolume", publish, NULL};
 const struct rpc_method csi_expand = {NODE "NodeExpandVolume", expand, NULL};

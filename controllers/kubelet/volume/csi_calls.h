@@ -7,6 +7,7 @@
 #ifndef CONTROLLERS_KUBELET_VOLUME_CSI_CALLS_H
 #define CONTROLLERS_KUBELET_VOLUME_CSI_CALLS_H
 
+#include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/rpc/rpc.h"
 
 /* The values of NodeServiceCapability.RPC.Type. */
@@ -21,8 +22,11 @@ enum csi_ability {
 /* The reply of csi_get_capabilities, with one bit for each enum csi_ability. */
 unsigned csi_abilities_of(const struct val *reply);
 
+/* The reply of csi_get_stats, which may be NULL. */
+struct disk_stats csi_stats_of(const struct val *reply);
+
 extern const struct rpc_method plugin_get_info, plugin_notify;
-extern const struct rpc_method csi_get_info, csi_get_capabilities;
+extern const struct rpc_method csi_get_info, csi_get_capabilities, csi_get_stats;
 extern const struct rpc_method csi_stage, csi_publish, csi_expand, csi_unpublish, csi_unstage;
 
 #endif

@@ -40,6 +40,7 @@ struct volume_job {
     /* A kind may change these. */
     const char *path; /* at first ROOT/pods/UID/volumes/FOLDER/NAME */
     bool read_only;
+    bool relabel;        /* SELinux labels can and may be written to its files */
     bool waiting;        /* the fault is one that is expected for a while */
     int64_t renew_at_us; /* when to run the job again; INT64_MAX: never */
     struct volume_state *state;

@@ -11,6 +11,7 @@
 #include "controllers/kubelet/host/cgroup_limits.h"
 #include "controllers/kubelet/volume/internal.h"
 
+#define OPTIONS_ANNOTATION "volume.beta.kubernetes.io/mount-options" /* replaces the field */
 #define SHARED_BITS (S_ISGID | 0770u) /* of a top directory that fsGroup has been applied to */
 
 static const struct {
@@ -148,7 +149,11 @@ static const char *mount_once(struct volume_job *job, const char *type, const ch
         return NULL;
     }
     const char *options = str_eq(type, "none") ? "bind" : "defaults";
-    VAL_EACH (option, val_at(job->pv, "spec.mountOptions")) {
+    const char *annotated = meta_annotation(job->pv, OPTIONS_ANNOTATION);
+    if (annotated != NULL && annotated[0] != '\0') {
+        options = str_printf(a, "%s,%s", options, annotated);
+    }
+    VAL_EACH (option, annotated == NULL ? val_at(job->pv, "spec.mountOptions") : NULL) {
         options = str_printf(a, "%s,%s", options, val_str(option, ""));
     }
     options = job->read_only ? str_printf(a, "%s,ro", options) : options;
@@ -198,6 +203,7 @@ const char *volume_local(struct volume_job *job)
         job->path = path;
         return errand.is_device ? NULL : str_printf(job->arena, "%s is not a block device", path);
     }
+    job->relabel = true;
     bool in_use = is_in_use(job); /* then a new group could lock its user out */
     const char *fault = mount_once(job, errand.is_device ? "auto" : "none", path);
     return fault != NULL || in_use ? fault : volume_share(job);

@@ -101,6 +101,20 @@ void sub_path_bind(void *job)
     host_close(fd);
 }
 
+void sub_path_make_mount_point(void *job)
+{
+    struct sub_path *s = job;
+    struct arena *a = s->arena;
+    struct stat source;
+    bool is_file = stat(s->target, &source) == 0 && !S_ISDIR(source.st_mode);
+    int fd = sub_path_open(a, s->volume, is_file ? dirname(str_copy(a, s->path)) : s->path);
+    const char *name = strrchr(host_join(a, ".", s->path), '/') + 1;
+    bool made =
+        fd >= 0 && (!is_file || mknodat(fd, name, S_IFREG | 0644, 0) == 0 || errno == EEXIST);
+    s->fault = made ? NULL : host_fault(a, "make the mount point", s->path);
+    host_close(fd);
+}
+
 static const char *unbind(struct arena *a, const char *path, unsigned depth)
 {
     const char *fault = depth == TARGET_DEPTH ? host_unmount(a, path) : NULL;

@@ -21,6 +21,8 @@ struct sub_path {
 int sub_path_open(struct arena *a, const char *volume, const char *path);
 /* `job` is a struct sub_path. */
 void sub_path_bind(void *job);
+/* `job` is a struct sub_path. Make `path` in the volume, as a file or a directory like `target`. */
+void sub_path_make_mount_point(void *job);
 /* Unbind and remove all targets, which are DIRECTORY/VOLUME/CONTAINER/INDEX. */
 const char *sub_paths_release(struct arena *a, const char *directory);
 

@@ -15,6 +15,7 @@
 #include "controllers/kubelet/volume/internal.h"
 #include "controllers/kubelet/volume/sub_path.h"
 
+#define GROUP_ANNOTATION "pv.beta.kubernetes.io/gid"
 #define RETRY_FIRST_MS 500u
 #define RETRY_MAX_MS 120000u
 #define PATIENCE_MS 8000u /* of the pause, before an expected wait becomes an event */
@@ -72,6 +73,7 @@ static struct volume_state *state_of(struct pod_volumes *record, const char *nam
     if (*place == NULL) {
         *place = xcalloc(1, sizeof(**place));
         (*place)->name = xstrdup(name);
+        (*place)->group = -1;
     }
     return *place;
 }
@@ -94,6 +96,7 @@ static void forget(struct kubelet *k, struct slice uid)
             free(state->name);
             free(state->path);
             free(state->claim);
+            free(state->csi_directory);
             free(state);
         }
         free(record->uid);
@@ -210,6 +213,10 @@ static const char *follow_claim(struct volume_job *job, const struct val *volume
     job->read_only = val_bool(volume, "persistentVolumeClaim.readOnly");
     job->block = val_str_is(pv.object, "spec.volumeMode", "Block");
     keep_text(&job->state->claim, name);
+    const char *group = meta_annotation(pv.object, GROUP_ANNOTATION);
+    if (group == NULL || !str_to_int(group, &job->state->group) || job->state->group > UINT32_MAX) {
+        job->state->group = -1;
+    }
     return NULL;
 }
 
@@ -236,12 +243,17 @@ static const char *run_job(struct volume_job *job, const struct val *volume)
     job->path = str_printf(a, "%s/volumes/%s/%s", node_pod_dir(job->kubelet, a, meta_uid(job->pod)),
                            kind->folder, name);
     job->read_only = job->read_only || val_bool(job->source, "readOnly");
+    if (kind->set_up == volume_csi) {
+        keep_text(&job->state->csi_directory, job->path);
+    }
     fault = kind->set_up(job);
     if (fault == NULL) {
         keep_text(&job->state->path, job->path);
         job->state->read_only = job->read_only;
-        job->state->relabel = kind->own;
-        job->state->due_us = kind->set_up == volume_projection ? 0 : job->renew_at_us;
+        job->state->relabel = kind->own || (job->relabel && !job->read_only);
+        job->state->projected = kind->set_up == volume_projection;
+        job->state->block = job->block;
+        job->state->due_us = job->state->projected ? 0 : job->renew_at_us;
     }
     return fault;
 }
@@ -327,7 +339,8 @@ const char *node_volumes_place(struct kubelet *k, struct task *task, struct aren
         return str_printf(a, "cannot find volume \"%s\" to mount into container \"%s\"",
                           use->volume, use->container);
     }
-    *out = (struct volume_place){str_copy(a, state->path), state->read_only, state->relabel};
+    *out = (struct volume_place){str_copy(a, state->path), state->read_only, state->relabel,
+                                 state->projected};
     if (use->sub_path[0] == '\0') {
         return NULL;
     }
@@ -341,6 +354,28 @@ const char *node_volumes_place(struct kubelet *k, struct task *task, struct aren
                : str_printf(
                      a, "failed to prepare subPath for volumeMount \"%s\" of container \"%s\": %s",
                      use->volume, use->container, job.fault);
+}
+
+const char *node_volumes_nest(struct task *task, struct arena *a, const char *host_path,
+                              const char *path, const char *source)
+{
+    struct sub_path job = {.arena = a, .volume = host_path, .path = path, .target = source};
+    host_offload(task, sub_path_make_mount_point, &job);
+    return job.fault;
+}
+
+void node_volumes_add_groups(const struct kubelet *k, struct arena *a, const char *uid,
+                             struct val *groups)
+{
+    LINKED_EACH (state, node_volumes_of(k, uid)) {
+        bool is_new = state->group >= 0;
+        VAL_EACH (group, groups) {
+            is_new &= val_int(group, "") != state->group;
+        }
+        if (is_new) {
+            val_push(groups, val_new_int(a, state->group));
+        }
+    }
 }
 
 /* --- tearing down --- */

@@ -10,7 +10,7 @@
 #define CONTROLLERS_KUBELET_VOLUME_VOLUMES_H
 
 #include "api/kube/object/val.h"
-#include "api/task/task.h"
+#include "controllers/kubelet/host/files.h"
 
 struct kubelet;
 
@@ -18,9 +18,13 @@ struct kubelet;
 struct volume_state {
     struct volume_state *next;
     char *name;
-    char *path;  /* NULL until it is set up */
-    char *claim; /* its name; NULL for other volumes */
+    char *path;          /* NULL until it is set up */
+    char *claim;         /* its name; NULL for other volumes */
+    char *csi_directory; /* NULL unless a CSI driver has the volume */
     bool read_only, relabel;
+    bool projected; /* the kubelet writes its files */
+    bool block;
+    int64_t group;               /* that its users have to be in; negative: none */
     int64_t due_us;              /* until then setting it up again is needless */
     uint64_t content_hash;       /* of a projection's files on the disk; 0: unknown */
     struct volume_token *tokens; /* see token.c */
@@ -52,11 +56,19 @@ struct volume_place {
     const char *host_path; /* for volumeDevices: of the device */
     bool read_only;        /* the volume demands it */
     bool relabel;          /* for SELinux */
+    bool projected;        /* the runtime cannot make mount points in it */
 };
 /* Where the runtime finds one of a container's volumeMounts or volumeDevices. */
 const char *node_volumes_place(struct kubelet *k, struct task *task, struct arena *a,
                                const struct val *pod, const struct volume_use *use,
                                struct volume_place *out);
+
+/* Make the mount point for `source` at a relative `path` in a place that is projected. */
+MUST_CHECK const char *node_volumes_nest(struct task *task, struct arena *a, const char *host_path,
+                                         const char *path, const char *source);
+/* Add the groups that the pod's persistent volumes ask for to a list of numbers. */
+void node_volumes_add_groups(const struct kubelet *k, struct arena *a, const char *uid,
+                             struct val *groups);
 
 /* Unmount and remove the volumes of a pod whose containers have ended for good. It needs only the
  * disk, so it also serves for unknown pods. With `whole` the pod's directory goes too. */
@@ -67,6 +79,9 @@ const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct 
 struct val *node_volumes_in_use(const struct kubelet *k, struct arena *a);
 /* A pod's volumes. Valid until the task suspends. */
 const struct volume_state *node_volumes_of(const struct kubelet *k, const char *uid);
+/* What a CSI driver says about a volume's usage; zeros if it cannot tell. It may run beside others. */
+struct disk_stats node_volumes_ask_driver(struct kubelet *k, struct task *task, struct arena *a,
+                                          const char *csi_directory);
 /* A map from name to path of the volumes whose content belongs to the pod. It is read from the
  * disk, so it includes those that a restarted kubelet has not set up again. */
 struct val *node_volumes_on_disk(const struct kubelet *k, struct arena *a, const char *uid);

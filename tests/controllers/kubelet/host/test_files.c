@@ -52,6 +52,27 @@ static void a_snapshot_changes_wholly_or_not_at_all(void **state)
     assert_int_equal(host_list(a, ".")->len, 4);
 }
 
+static void a_path_is_below_another_by_whole_names(void **state)
+{
+    static const char *const rows[][3] = {
+        {"/etc/app/", "/etc//app/./tls/", "tls"}, {"/", "/a/b", "a/b"}, {"/a", "/b/../a/c", "c"},
+        {"/etc/app", "/etc/apple", "-"},          {"/a", "/a/", "-"},   {"/a", "/a/../../b", "-"}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *below = host_path_below(*state, rows[i][0], rows[i][1]);
+        assert_string_equal(below != NULL ? below : "-", rows[i][2]);
+    }
+}
+
+static void the_innermost_mount_decides_on_labels(void **state)
+{
+    const char *mounts = "1 0 8:1 / / rw - ext4 /dev/a rw,seclabel\n"
+                         "2 1 0:2 / /nfs rw shared:2 - nfs host:/ rw,vers=4\n"
+                         "3 2 8:2 / /nfs/a\\040b rw - xfs /dev/b rw,seclabel,noquota\n";
+    assert_true(host_mount_has_option(*state, mounts, "/nfs2", "seclabel"));
+    assert_false(host_mount_has_option(*state, mounts, "/nfs/a", "seclabel"));
+    assert_true(host_mount_has_option(*state, mounts, "/nfs/a b", "seclabel"));
+}
+
 static void a_sub_path_stays_in_its_volume(void **state)
 {
     static const struct {
@@ -131,6 +152,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_snapshot_changes_wholly_or_not_at_all, scratch_open,
+                                        scratch_close),
+        cmocka_unit_test_setup_teardown(a_path_is_below_another_by_whole_names, scratch_open,
+                                        scratch_close),
+        cmocka_unit_test_setup_teardown(the_innermost_mount_decides_on_labels, scratch_open,
                                         scratch_close),
         cmocka_unit_test_setup_teardown(a_sub_path_stays_in_its_volume, scratch_open,
                                         scratch_close),
