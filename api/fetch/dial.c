@@ -92,11 +92,13 @@ static enum err system_failure(const struct dial *d, const char *action, const c
 static enum err tls_failure(const struct dial *d, struct err_ctx *ec)
 {
     char reason[ERR_TEXT_MAX];
+    bool is_plain =
+        d->state == SHAKING && ERR_GET_REASON(ERR_peek_error()) == SSL_R_WRONG_VERSION_NUMBER;
     tls_reason(reason, sizeof(reason));
     ERR_clear_error();
     long fault = SSL_get_verify_result(d->ssl);
     if (fault == X509_V_OK || SSL_get_verify_mode(d->ssl) == SSL_VERIFY_NONE) {
-        return err_set(ec, ERR_IO, "%s", reason);
+        return err_set(ec, is_plain ? ERR_CORRUPT : ERR_IO, "%s", reason);
     }
     if (fault == X509_V_ERR_HOSTNAME_MISMATCH || fault == X509_V_ERR_IP_ADDRESS_MISMATCH) {
         (void)err_set(ec, ERR_IO, "certificate is not valid for %s", d->target.server_name);

@@ -3,6 +3,7 @@
 #include "controllers/kubelet/pod/environment.h"
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/pod/manifest.h"
+#include "controllers/kubelet/pod/probe_url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -17,6 +18,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     pod_image_reference(a, text, &result);
     pod_image_credentials(a, "r.example/a", slice_of(data, size), val_new_list(a));
     pod_env_file_value(a, text, "K", &result);
+    ASSERT(strpbrk(probe_url_target(a, text), " \r\n") == NULL);
+    ASSERT(strpbrk(probe_url_resolve(a, "http://h/a?b", text), " \r\n") == NULL);
     struct pod_host host = {.ips = STRINGS("::1")};
     pod_dns_config(a, &host, pod,
                    &(struct sandbox_inputs){.resolv_conf = text, .warnings = val_new_map(a)});

@@ -17,6 +17,7 @@ import signal
 import socket
 import struct
 import subprocess
+import socket
 import threading
 import time
 import unittest
@@ -91,11 +92,18 @@ class PodsCase(node_host.KubeletCase):
             def do_GET(self):
                 status, headers, body = answer(self)
                 self.send_response_only(status)
-                for key, value in {**headers, "Content-Length": len(body)}.items():
+                for key, value in {"Content-Length": len(body), **headers}.items():
                     self.send_header(key, value)
                 self.end_headers()
                 self.wfile.write(body if self.command == "GET" else b"")
             do_HEAD = do_GET
+
+            def handle(self):
+                if self.connection.recv(1, socket.MSG_PEEK) == b"\x16":  # a TLS handshake
+                    self.connection.recv(65536)
+                    self.wfile.write(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+                else:
+                    super().handle()
 
         server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
@@ -186,6 +194,34 @@ class Pods(PodsCase):
         probe = {"httpGet": get, "timeoutSeconds": 60, "periodSeconds": 600}
         self.start(pod("probed", container={"readinessProbe": probe}))
         self.assertEqual(asked, [("/a%20b/c", ["shop"]), ("/a%20b/next", ["shop"])])
+
+    def test_a_body_that_breaks_off_fails_neither_a_hook_nor_a_probe(self):
+        asked = []
+
+        def answer(request):
+            asked.append(request.path)
+            return 200, {"Content-Length": 3}, b"ok"
+
+        get = {"host": "127.0.0.1", "port": self.serve(answer)}
+        self.start(pod("short", container={
+            "lifecycle": {"postStart": {"httpGet": get}},
+            "livenessProbe": {"httpGet": {**get, "path": "/live"}, "periodSeconds": 1,
+                              "timeoutSeconds": 60, "failureThreshold": 1}}))
+        wait_for(lambda: asked.count("/live") >= 2)
+        self.assertEqual(asked.count("/"), 1)  # the hook runs at each start
+
+    def test_a_hook_that_names_https_reaches_a_plain_port_without_its_credentials(self):
+        asked = []
+
+        def answer(request):
+            asked.append((request.headers["Authorization"], request.headers["Other"]))
+            return 500, {}, b""
+
+        get = {"host": "127.0.0.1", "port": self.serve(answer), "scheme": "HTTPS", "httpHeaders": [
+            {"name": "authorization", "value": "secret"}, {"name": "Other", "value": "1"}]}
+        self.start(pod("plain", container={"lifecycle": {"postStart": {"httpGet": get}}}))
+        self.await_event("plain", "only without TLS")
+        self.assertEqual(asked, [(None, "1")])
 
     def test_a_private_image_is_only_for_pods_with_its_secret(self):
         registries = f"{os.environ['CNI_DIR']}/../registries"

@@ -62,6 +62,7 @@ const struct option_group kubelet_options = {
                "topology-manager-policy-options topology-manager-scope volume-plugin-dir "
                "volume-stats-agg-period sync-frequency",
     .ignored_switches = "enable-load-reader kernel-memcg-notification log-cadvisor-usage "
+                        "exit-on-lock-contention experimental-allocatable-ignore-eviction "
                         "make-iptables-util-chains protect-kernel-defaults",
     .refused = "experimental-mounter-path image-credential-provider-bin-dir "
                "image-credential-provider-config lock-file",
@@ -126,9 +127,12 @@ static void read_config(struct program *p, struct val *config)
             options_check(node_config_set(a, config, field, flag_as_text(p, field)));
         }
     }
-    struct val *unused = val_new_list(a);
-    options_check(node_config_complete(a, config, unused));
-    VAL_EACH (name, unused) {
+    struct config_remarks remarks;
+    options_check(node_config_complete(a, config, &remarks));
+    VAL_EACH (name, remarks.unknown) {
+        log_warn(p->log, "ignoring an unknown setting", F_STR("field", name->string));
+    }
+    VAL_EACH (name, remarks.unused) {
         log_info(p->log, "a setting has no effect", F_STR("field", name->string));
     }
 }

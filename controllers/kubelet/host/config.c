@@ -268,8 +268,9 @@ const char *node_config_set(struct arena *a, struct val *config, const struct se
                : str_printf(a, "--%s must be %s", field->flag, shapes[field->kind].description);
 }
 
-static const char *check_names(struct arena *a, const struct val *map, const char *prefix,
-                               struct val *unused)
+/* Unknown fields are removed. */
+static const char *check_names(struct arena *a, struct val *map, const char *prefix,
+                               struct config_remarks *remarks)
 {
     VAL_EACH (member, map) {
         const char *path = str_printf(a, "%s%s", prefix, member->key);
@@ -281,11 +282,12 @@ static const char *check_names(struct arena *a, const struct val *map, const cha
         }
         const char *fault = NULL;
         if (field->path == NULL && str_in(path, str_split(a, without_effect, ' '))) {
-            val_push(unused, val_new_str(a, path));
+            val_push(remarks->unused, val_new_str(a, path));
         } else if (field->path == NULL || strchr(member->key, '.') != NULL) {
-            fault = str_printf(a, "unknown field %s", str_quote(a, path));
+            val_push(remarks->unknown, val_new_str(a, path));
+            val_detach(map, member);
         } else if (!str_eq(field->path, path) && member->type != VAL_NULL) {
-            fault = member->type == VAL_MAP ? check_names(a, member, below, unused)
+            fault = member->type == VAL_MAP ? check_names(a, member, below, remarks)
                                             : str_printf(a, "%s must be a map", path);
         }
         if (fault != NULL) {
@@ -391,12 +393,18 @@ static const char *check_collections(struct arena *a, const struct val *config)
     return thresholds_parse(a, config, &thresholds);
 }
 
-const char *node_config_complete(struct arena *a, struct val *config, struct val *unused)
+const char *node_config_complete(struct arena *a, struct val *config,
+                                 struct config_remarks *remarks)
 {
+    *remarks = (struct config_remarks){val_new_list(a), val_new_list(a)};
+    if (str_in(val_str(config, "tlsMinVersion"), STRINGS("VersionTLS10", "VersionTLS11"))) {
+        val_push(remarks->unused, val_new_str(a, "tlsMinVersion")); /* 1.2 is the least */
+        val_remove(config, "tlsMinVersion");
+    }
     if (!val_has(config, "serializeImagePulls") && val_int(config, "maxParallelImagePulls") > 1) {
         val_set_bool(a, config, "serializeImagePulls", false);
     }
-    const char *fault = check_names(a, config, "", unused);
+    const char *fault = check_names(a, config, "", remarks);
     for (size_t i = 0; fault == NULL && node_config_fields[i].path != NULL; i++) {
         fault = complete_field(a, config, &node_config_fields[i]);
     }

@@ -43,6 +43,12 @@ struct setting {
 
 extern const struct setting node_config_fields[]; /* the last row has no path */
 
+/* Lists of the paths of fields that were passed over. */
+struct config_remarks {
+    struct val *unused;  /* upstream's, without effect here */
+    struct val *unknown; /* perhaps misspelt */
+};
+
 /* The duration at `path`. */
 uint64_t setting_ms(const struct node_config *settings, const char *path);
 
@@ -52,7 +58,8 @@ const char *node_config_merge(struct arena *a, struct val *config, struct slice 
 /* Set a field from the text of its flag. */
 const char *node_config_set(struct arena *a, struct val *config, const struct setting *field,
                             const char *text);
-/* Add the defaults and check all values. Fields that have no effect are named in the list. */
-const char *node_config_complete(struct arena *a, struct val *config, struct val *unused);
+/* Add the defaults and check all values. */
+const char *node_config_complete(struct arena *a, struct val *config,
+                                 struct config_remarks *remarks);
 
 #endif

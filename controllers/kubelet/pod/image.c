@@ -2,6 +2,7 @@
 #include "controllers/kubelet/pod/image.h"
 
 #include <fnmatch.h>
+#include <strings.h>
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/regex.h"
@@ -90,10 +91,21 @@ static bool applies(struct arena *a, struct location key, struct location image)
            str_starts(image.path, key.path);
 }
 
+/* As Go reads the field of a struct: in any case, and the last one counts. */
+static struct val *member(const struct val *map, const char *name)
+{
+    struct val *found = NULL;
+    VAL_EACH (candidate, val_is(map, VAL_MAP) ? map : NULL) {
+        found = strcasecmp(candidate->key, name) == 0 && candidate->type != VAL_NULL ? candidate
+                                                                                     : found;
+    }
+    return found;
+}
+
 static struct val *auth_config(struct arena *a, const struct val *entry)
 {
     struct val *auth = val_new_map(a);
-    const char *encoded = str_trim(a, val_str(entry, "auth"));
+    const char *encoded = str_trim(a, val_str(member(entry, "auth"), ""));
     const char *padded = str_printf(a, "%s%.*s", encoded, (int)(-strlen(encoded) % 4), "===");
     struct slice pair;
     bool decoded = str_unbase64(a, slice_str(encoded), BASE64_PADDED, &pair) ||
@@ -103,9 +115,11 @@ static struct val *auth_config(struct arena *a, const struct val *entry)
     if (colon != NULL) {
         *colon = '\0';
     }
-    val_add_nonempty(a, auth, "username", colon != NULL ? user : val_str(entry, "username"));
-    val_add_nonempty(a, auth, "password", colon != NULL ? colon + 1 : val_str(entry, "password"));
-    val_add_nonempty(a, auth, "identity_token", val_str(entry, "identitytoken"));
+    val_add_nonempty(a, auth, "username",
+                     colon != NULL ? user : val_str(member(entry, "username"), ""));
+    val_add_nonempty(a, auth, "password",
+                     colon != NULL ? colon + 1 : val_str(member(entry, "password"), ""));
+    val_add_nonempty(a, auth, "identity_token", val_str(member(entry, "identitytoken"), ""));
     return auth;
 }
 
@@ -117,7 +131,7 @@ static int longest_key_first(const struct val *x, const struct val *y)
 bool pod_image_credentials(struct arena *a, const char *image, struct slice text, struct val *list)
 {
     struct val *file = kube_json_parse(a, str_to_utf8(a, text), NULL);
-    struct val *entries = val_has(file, "auths") ? val_get(file, "auths") : file;
+    struct val *entries = member(file, "auths") != NULL ? member(file, "auths") : file;
     if (!val_is(entries, VAL_MAP)) {
         return false;
     }

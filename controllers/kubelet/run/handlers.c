@@ -1,5 +1,6 @@
 /* handlers.c - probes and lifecycle hooks. */
 #include <inttypes.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -119,6 +120,10 @@ static const char *probe_http(struct pod_job *job, const char *address, const st
                               int64_t timeout_s)
 {
     struct pod_http_answer answer = pod_job_http_get(job, get, address, timeout_s);
+    if (answer.body_fault != NULL) { /* as upstream, whatever the status */
+        job->outcome.undecided = true;
+        return answer.body_fault;
+    }
     if (answer.fault != NULL || answer.status / 100 == 2) {
         return answer.fault;
     }
@@ -167,6 +172,32 @@ const char *pod_job_probe(struct pod_job *job)
     return fault;
 }
 
+/* Any answer will do. Hooks once ignored their scheme, so manifests name HTTPS for plain ports. */
+static const char *hook_http(struct pod_job *job, const struct val *get, int64_t timeout_s)
+{
+    const char *address = address_of(job, get);
+    if (address == NULL) {
+        return no_address;
+    }
+    struct pod_http_answer answer = pod_job_http_get(job, get, address, timeout_s);
+    if (!answer.lacks_tls || !val_str_is(get, "scheme", "HTTPS")) {
+        return answer.fault;
+    }
+    struct val *plain = val_clone(job->a, get);
+    val_remove(plain, "scheme");
+    VAL_EACH (header, val_get(plain, "httpHeaders")) {
+        if (strcasecmp(val_str(header, "name"), "Authorization") == 0) {
+            val_detach(val_get(plain, "httpHeaders"), header);
+        }
+    }
+    if (pod_job_http_get(job, plain, address, timeout_s).fault != NULL) {
+        return answer.fault;
+    }
+    POD_JOB_EVENT(job, "Warning", "LifecycleHTTPFallback",
+                  "The hook names HTTPS, but %s answers only without TLS", address);
+    return NULL;
+}
+
 const char *pod_job_hook(struct pod_job *job, const char *id, const struct val *hook,
                          int64_t timeout_s)
 {
@@ -176,11 +207,8 @@ const char *pod_job_hook(struct pod_job *job, const char *id, const struct val *
                        (uint64_t)MIN(val_int(hook, "sleep.seconds"), INT32_MAX) * 1000);
         return NULL;
     }
-    if (val_has(hook, "httpGet")) { /* any answer will do */
-        const char *address = address_of(job, val_get(hook, "httpGet"));
-        return address != NULL
-                   ? pod_job_http_get(job, val_get(hook, "httpGet"), address, timeout_s).fault
-                   : no_address;
+    if (val_has(hook, "httpGet")) {
+        return hook_http(job, val_get(hook, "httpGet"), timeout_s);
     }
     if (!val_has(hook, "exec")) {
         return "a hook has to be exec, httpGet or sleep";

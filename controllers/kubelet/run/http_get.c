@@ -3,6 +3,7 @@
 
 #include "api/fetch/url.h"
 #include "api/http/fields.h"
+#include "controllers/kubelet/pod/probe_url.h"
 #include "controllers/kubelet/run/job.h"
 
 #define REDIRECTS_MAX 10u
@@ -28,7 +29,7 @@ static void on_data(void *arg, struct slice piece)
 {
     struct get *get = arg;
     get->body_bytes += piece.len;
-    if (get->body_bytes > BODY_BYTES_MAX) {
+    if (get->body_bytes >= BODY_BYTES_MAX) {
         fetch_cancel(&get->call);
         get->done = true;
         task_wake(get->job->task);
@@ -40,18 +41,9 @@ static void on_done(void *arg, const struct fetch_result *result)
     struct get *get = arg;
     get->call = NULL;
     get->answer.fault = result->err != OK ? str_copy(get->job->a, result->error) : NULL;
+    get->answer.lacks_tls = result->err == ERR_CORRUPT;
     get->done = true;
     task_wake(get->job->task);
-}
-
-/* Percent-encode what cannot stand in a request line, and drop a fragment. */
-static const char *escaped(struct arena *a, const char *text)
-{
-    struct bytes out = {0};
-    for (const uint8_t *at = (const uint8_t *)text; *at != '\0' && *at != '#'; at++) {
-        bytes_printf(&out, *at <= ' ' || *at > '~' ? "%%%02X" : "%c", *at);
-    }
-    return str_take_bytes(a, &out);
 }
 
 static void set_headers(const struct pod_job *job, const struct val *spec,
@@ -67,7 +59,7 @@ static void set_headers(const struct pod_job *job, const struct val *spec,
         bool removed = val_str(header, "value")[0] == '\0' &&
                        str_in(name, STRINGS("user-agent", "accept", "host"));
         if (!removed && str_eq(name, "host")) {
-            request->host = escaped(job->a, val_str(header, "value"));
+            request->host = probe_url_escape(job->a, val_str(header, "value"));
         } else if (!removed && !str_in(name, STRINGS("content-length", "transfer-encoding"))) {
             http_lines_add(&lines, val_str(header, "name"), val_str(header, "value"));
         }
@@ -83,28 +75,23 @@ static void set_headers(const struct pod_job *job, const struct val *spec,
     request->headers = str_take_bytes(job->a, &lines);
 }
 
-/* Where a redirect leads; NULL when that is another host. */
-static const char *follow(struct arena *a, const char *url, const char *location)
+/* Go on to where a redirect leads. Returns false for any other answer, and for another host. */
+static bool follow(struct arena *a, struct fetch_request *request, int status, const char *location)
 {
+    if (location[0] == '\0' ||
+        !((status >= 301 && status <= 303) || status == 307 || status == 308)) {
+        return false;
+    }
     struct fetch_url from;
     struct fetch_url to;
-    if (location[0] == '\0' || !fetch_url_parse(url, &from)) {
-        return NULL;
+    const char *next = probe_url_resolve(a, request->url, location);
+    if (!fetch_url_parse(request->url, &from) || !fetch_url_parse(next, &to) ||
+        strcasecmp(from.address.host, to.address.host) != 0) {
+        return false;
     }
-    size_t kept = 0;
-    if (str_starts(location, "//")) {
-        kept = strcspn(url, "/");
-    } else if (location[0] == '/') {
-        kept = strlen(url) - from.target.len;
-    } else if (location[strcspn(location, ":/?")] != ':') {
-        kept = strcspn(url, "?");
-        while (location[0] != '?' && url[kept - 1] != '/') {
-            kept--;
-        }
-    }
-    const char *next = str_printf(a, "%.*s%s", (int)kept, url, escaped(a, location));
-    return fetch_url_parse(next, &to) && strcasecmp(from.address.host, to.address.host) == 0 ? next
-                                                                                             : NULL;
+    request->url = next;
+    request->host = probe_url_has_scheme(location) ? NULL : request->host;
+    return true;
 }
 
 struct pod_http_answer pod_job_http_get(struct pod_job *job, const struct val *get,
@@ -120,30 +107,31 @@ struct pod_http_answer pod_job_http_get(struct pod_job *job, const struct val *g
                             &ec) != OK) {
         return (struct pod_http_answer){.fault = str_copy(a, ec.text)};
     }
-    const char *path = escaped(a, val_str(get, "path"));
     struct fetch_request request = {
-        .url = str_printf(a, "%s://%s%s%s", val_str_is(get, "scheme", "HTTPS") ? "https" : "http",
-                          address, path[0] == '/' ? "" : "/", path),
+        .url = str_printf(a, "%s://%s%s", val_str_is(get, "scheme", "HTTPS") ? "https" : "http",
+                          address, probe_url_target(a, val_str(get, "path"))),
         .head_bytes_max = (size_t)10 << 20, /* as in Go's client */
     };
     set_headers(job, get, &request);
     uint64_t end_ms =
         timeout_s > 0 ? loop_now_ms(job->k->loop) + (uint64_t)timeout_s * 1000 : UINT64_MAX;
-    const char *fault = "stopped after 10 redirects";
+    struct pod_http_answer failure = {.fault = "stopped after 10 redirects"};
     for (unsigned i = 0; i < REDIRECTS_MAX; i++) {
         struct get one = {.job = job, .location = ""};
         one.call = fetch_start(pods->http, &request, &callbacks, &one);
         task_await_either(job->task, &one.done, &job->canceled,
                           end_ms - MIN(end_ms, loop_now_ms(job->k->loop)));
         fetch_cancel(&one.call);
-        if (!one.done || one.answer.fault != NULL) {
-            fault = one.done ? one.answer.fault : "context deadline exceeded";
+        one.answer.fault = one.done ? one.answer.fault : "context deadline exceeded";
+        if (one.answer.status == 0) {
+            failure = one.answer;
             break;
         }
-        request.url = one.answer.status / 100 == 3 ? follow(a, request.url, one.location) : NULL;
-        if (request.url == NULL) {
-            return one.answer;
+        if (!follow(a, &request, one.answer.status, one.location)) {
+            return (struct pod_http_answer){.status = one.answer.status,
+                                            .body_fault = one.answer.fault};
         }
     }
-    return (struct pod_http_answer){.fault = str_printf(a, "Get \"%s\": %s", request.url, fault)};
+    failure.fault = str_printf(a, "Get \"%s\": %s", request.url, failure.fault);
+    return failure;
 }

@@ -76,6 +76,7 @@ struct pull_credential *pod_job_credentials(struct pod_job *job, const char *nam
         }
     }
     const char *path = host_join(a, job->k->settings->root_dir, "config.json");
+    path = access(path, F_OK) == 0 ? path : host_join(a, job->k->settings->root_dir, ".dockercfg");
     struct err_ctx ec = {0};
     if (access(path, F_OK) == 0 && (str_read_file(a, path, &text, &ec) != OK ||
                                     !add_credentials(a, &list, name, text, NULL))) {

@@ -6,6 +6,8 @@
 #include "api/kube/object/quantity.h"
 #include "base/log.h"
 
+#define POD_MEMORY_SIGNAL "allocatableMemory.available" /* replaces memory.available for all pods */
+
 const struct signal_facts eviction_signals[N_SIGNALS] = {
     [SIGNAL_MEMORY] = {"memory.available", "memory", PRESSURE_MEMORY},
     [SIGNAL_POD_MEMORY] = {"memory.available", "memory", PRESSURE_MEMORY},
@@ -41,7 +43,8 @@ static const char *check_amounts(struct arena *a, const struct val *config, cons
 {
     VAL_EACH (row, val_get(config, field)) {
         /* As upstream, the thresholds of containerfs always are those of its file system. */
-        bool known = str_in(row->key, STRINGS("containerfs.available", "containerfs.inodesFree"));
+        bool known = str_in(row->key, STRINGS("containerfs.available", "containerfs.inodesFree",
+                                              POD_MEMORY_SIGNAL));
         for (size_t i = 0; i < N_SIGNALS; i++) {
             known = known || str_eq(row->key, eviction_signals[i].name);
         }
@@ -59,9 +62,11 @@ static const char *check_amounts(struct arena *a, const struct val *config, cons
 static const char *add_row(struct arena *a, const struct val *config, struct threshold row,
                            struct thresholds *t)
 {
-    const char *name = eviction_signals[row.signal].name;
-    const char *limit =
-        val_get_str(val_get(config, row.hard ? "evictionHard" : "evictionSoft"), name);
+    const struct val *limits = val_get(config, row.hard ? "evictionHard" : "evictionSoft");
+    const char *name = row.signal == SIGNAL_POD_MEMORY && val_get(limits, POD_MEMORY_SIGNAL) != NULL
+                           ? POD_MEMORY_SIGNAL
+                           : eviction_signals[row.signal].name;
+    const char *limit = val_get_str(limits, name);
     const char *reclaim = val_get_str(val_get(config, "evictionMinimumReclaim"), name);
     const char *grace = val_get_str(val_get(config, "evictionSoftGracePeriod"), name);
     if (limit == NULL || str_in(limit, STRINGS("0%", "100%"))) {

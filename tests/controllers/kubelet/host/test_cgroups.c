@@ -34,7 +34,7 @@ static void v2_groups_are_limited_and_measured(void **state)
     struct node_facts facts = {
         .cgroup_mount = ".", .cgroup_v2 = true, .capacity = yaml(a, "memory: 4k")};
     struct kubelet k = {.settings = &settings, .facts = &facts};
-    assert_null(node_config_complete(a, settings.config, val_new_list(a)));
+    assert_null(node_config_complete(a, settings.config, &(struct config_remarks){0}));
     put_file(a, "cgroup.procs", "");
     assert_null(cgroups_start(&k, NULL, a, "cgroupfs"));
     assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, pod)));

@@ -17,7 +17,7 @@ static const char *load(struct arena *a, const char *fields, struct val **config
                                   fields);
     *config = val_new_map(a);
     const char *fault = node_config_merge(a, *config, slice_str(text));
-    return fault != NULL ? fault : node_config_complete(a, *config, val_new_list(a));
+    return fault != NULL ? fault : node_config_complete(a, *config, &(struct config_remarks){0});
 }
 
 static void fields_get_their_defaults(void **state)
@@ -26,6 +26,7 @@ static void fields_get_their_defaults(void **state)
         {"authentication: {x509: null}", "authentication.anonymous.enabled", "false"},
         {"fileCheckFrequency: 0s, logging: {}, memorySwap: {}", "fileCheckFrequency", "\"20s\""},
         {"port: 0", "port", "10250"},
+        {"tlsMinVersion: VersionTLS11", "tlsMinVersion", "null"},
         {"healthzPort: 0", "healthzPort", "0"},
         {"resolvConf: ''", "resolvConf", "\"\""},
         {"evictionHard: {}", "evictionHard", "{}"},
@@ -41,11 +42,35 @@ static void fields_get_their_defaults(void **state)
     }
 }
 
+static void unknown_fields_are_named_and_dropped(void **state)
+{
+    struct val *config = yaml(*state, "{authentication: {anonymus: {enabled: true}}, Port: 1,"
+                                      " authorization.mode: AlwaysAllow, eventBurst: 1}");
+    struct config_remarks remarks;
+    assert_null(node_config_complete(*state, config, &remarks));
+    val_sort_strings(remarks.unknown);
+    assert_true(val_equal(remarks.unknown,
+                          yaml(*state, "[Port, authentication.anonymus, authorization.mode]")));
+    assert_true(val_equal(remarks.unused, yaml(*state, "[eventBurst]")));
+    assert_string_equal(val_str(config, "authorization.mode"), "Webhook");
+    assert_null(val_get(config, "Port"));
+}
+
+static void all_pods_can_have_a_memory_threshold_of_their_own(void **state)
+{
+    struct val *config = NULL;
+    assert_null(load(*state,
+                     "evictionHard: {memory.available: '1', allocatableMemory.available: '2'}",
+                     &config));
+    struct thresholds t = thresholds_of(config);
+    assert_int_equal(thresholds_hard(&t, SIGNAL_MEMORY, 9), 1);
+    assert_int_equal(thresholds_hard(&t, SIGNAL_POD_MEMORY, 9), 2);
+}
+
 static void mistakes_are_named(void **state)
 {
     static const char *const rows[][2] = {
-        {"authentication: {anonymus: {}}", "unknown field \"authentication.anonymus\""},
-        {"authorization.mode: Webhook", "unknown field"},
+
         {"authorization: Webhook", "authorization must be a map"},
         {"authorization: {mode: RBAC}", "one of Webhook,AlwaysAllow"},
         {"enableServer: 'false'", "true or false"},
@@ -129,6 +154,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(fields_get_their_defaults, scratch_open, scratch_close),
+        cmocka_unit_test_setup_teardown(unknown_fields_are_named_and_dropped, scratch_open,
+                                        scratch_close),
+        cmocka_unit_test_setup_teardown(all_pods_can_have_a_memory_threshold_of_their_own,
+                                        scratch_open, scratch_close),
         cmocka_unit_test_setup_teardown(mistakes_are_named, scratch_open, scratch_close),
         cmocka_unit_test_setup_teardown(every_signal_goes_from_pressure_to_relief, scratch_open,
                                         scratch_close),

@@ -3,6 +3,7 @@
 #include "controllers/kubelet/pod/environment.h"
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/pod/manifest.h"
+#include "controllers/kubelet/pod/probe_url.h"
 #include "tests/controllers/kubelet/pod/simulation.h"
 
 #define MANIFEST                                                                                   \
@@ -47,6 +48,41 @@ static void credentials_go_only_to_their_registry(void **state)
             str_printf(a, "\xef\xbb\xbf{\"auths\":{\"%s\":{\"auth\":\"dTpwOnE=\"}}}", rows[i].key);
         assert_true(pod_image_credentials(a, rows[i].image, slice_str(file), list));
         assert_string_equal(val_str(list->first, "password"), rows[i].applies ? "p:q" : "");
+    }
+}
+
+static void the_fields_of_credentials_count_in_any_case(void **state)
+{
+    struct val *list = val_new_list(*state);
+    const char *file = "{\"Auths\":{\"r.example\":{\"Username\":\"u\",\"PASSWORD\":\"p\"}}}";
+    assert_true(pod_image_credentials(*state, "r.example/a", slice_str(file), list));
+    assert_true(val_equal(list, sim_json(*state, "[{'username':'u','password':'p'}]")));
+}
+
+static void a_probes_path_is_read_as_a_url(void **state)
+{
+    static const char *const rows[][2] = {{"", "/"},
+                                          {"live?a=b#c", "/live?a=b"},
+                                          {"/{a}|b?q={c}", "/%7Ba%7D%7Cb?q={c}"},
+                                          {"/a%2Fb", "/a%2Fb"},
+                                          {"/100%?x", "/100%25%3Fx"},
+                                          {"/a?100%", "/a?100%"},
+                                          {"http://shop:80/live", "/live"},
+                                          {"//live", "/"},
+                                          {"/a b\r\n", "/a%20b%0D%0A"}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        assert_string_equal(probe_url_target(*state, rows[i][0]), rows[i][1]);
+    }
+}
+
+static void a_redirect_is_resolved_against_its_request(void **state)
+{
+    static const char *const rows[][3] = {
+        {"http://h/a/b?c/d", "e", "http://h/a/e"}, {"http://h/a/b?c", "?e", "http://h/a/b?e"},
+        {"http://h/a/b", "/e", "http://h/e"},      {"https://h/a", "//i/e", "https://i/e"},
+        {"http://h/a", "https://i", "https://i"},  {"http://h", "e", "http://h/e"}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        assert_string_equal(probe_url_resolve(*state, rows[i][0], rows[i][1]), rows[i][2]);
     }
 }
 
@@ -177,6 +213,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(credentials_go_only_to_their_registry),
+        cmocka_unit_test(the_fields_of_credentials_count_in_any_case),
+        cmocka_unit_test(a_probes_path_is_read_as_a_url),
+        cmocka_unit_test(a_redirect_is_resolved_against_its_request),
         cmocka_unit_test(only_an_image_without_a_version_gets_latest),
         cmocka_unit_test(variables_that_double_are_refused),
         cmocka_unit_test(a_sub_path_stays_in_its_volume),
