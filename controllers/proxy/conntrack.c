@@ -63,6 +63,10 @@ static bool is_stale(const struct sweep *s, const struct nlmsghdr *flow)
     if (allowed == NULL && val_contains(s->own_addresses, asked.ip)) {
         allowed = ruleset_note(s->rules, family, str_printf(a, "/%u", asked.port));
     }
+    if (allowed != NULL &&
+        allowed[0] == '\0') { /* the destination is gone: only its own flows end */
+        return !str_eq(asked.ip, reached.ip) || asked.port != reached.port;
+    }
     return allowed != NULL &&
            strstr(allowed, str_printf(a, " %s/%u ", reached.ip, reached.port)) == NULL;
 }

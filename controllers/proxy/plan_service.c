@@ -240,12 +240,13 @@ static void claim_external(struct port_plan *port, int64_t node_port, bool local
 static const char *flow_note(struct arena *a, const struct val *endpoints)
 {
     struct bytes note = {0};
+    bytes_add_str(&note, " ");
     VAL_EACH (endpoint, endpoints) {
         if (val_bool(endpoint, "serving") || val_bool(endpoint, "ready")) {
-            bytes_printf(&note, "%s%s ", note.len == 0 ? " " : "", endpoint->key);
+            bytes_printf(&note, "%s ", endpoint->key);
         }
     }
-    return note.len > 0 ? str_take_bytes(a, &note) : NULL;
+    return str_take_bytes(a, &note);
 }
 
 /* Claim hairpins, and add the addresses that a health check counts to `ready`. */

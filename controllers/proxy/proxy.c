@@ -87,6 +87,9 @@ static void clear_flows(struct service_proxy *proxy)
         }
         svc_report_flows(proxy, family, n_deleted, clock_now_ns(clock_real()) - start_ns);
     }
+    if (!proxy->flows_stale) {
+        ruleset_forget_notes(proxy->model.rules);
+    }
 }
 
 static void sync_rules(struct service_proxy *proxy)

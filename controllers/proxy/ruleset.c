@@ -47,6 +47,7 @@ struct ruleset {
     struct dict entries, owners;
     struct dict changed; /* entries whose claims have changed */
     struct dict retired; /* entries that are empty in the kernel and wait for deletion */
+    struct dict dropped; /* notes without a claim */
 };
 
 /* The parts of a script: what a command refers to is created in an earlier part. */
@@ -84,6 +85,7 @@ static void forget(struct ruleset *rules, struct entry *e)
 {
     dict_remove(&rules->entries, slice_str(e->id));
     dict_remove(&rules->retired, slice_str(e->id));
+    dict_remove(&rules->dropped, slice_str(e->id));
     free(e->head);
     free(e);
 }
@@ -128,6 +130,13 @@ static void write_entry(struct ruleset *rules, struct script *s, struct entry *e
     uint64_t wanted = text != NULL ? hash64(text, strlen(text)) | 1 : 0;
     bool was_retired = dict_remove(&rules->retired, slice_str(e->id)) != NULL;
     bool in_kernel = s->full ? e->found : e->written != 0 || was_retired;
+    bool was_dropped = dict_remove(&rules->dropped, slice_str(e->id)) != NULL;
+    if (e->kind == RULESET_NOTE && text == NULL && (e->written != 0 || was_dropped)) {
+        dict_put(&rules->dropped, slice_str(e->id), e);
+        e->written = 0;
+        s->notes_changed = true;
+        return;
+    }
     if (s->full ? text != NULL || in_kernel : wanted != e->written) {
         if (e->kind == RULESET_NOTE) {
             s->notes_changed = true;
@@ -185,6 +194,7 @@ void ruleset_destroy(struct ruleset **rules)
     dict_deinit(&r->owners);
     dict_deinit(&r->changed);
     dict_deinit(&r->retired);
+    dict_deinit(&r->dropped);
     free(r);
 }
 
@@ -260,5 +270,18 @@ const char *ruleset_note(const struct ruleset *rules, const char *family, const 
     char id[ID_BYTES];
     const struct ruleset_item item = {.kind = RULESET_NOTE, .family = family, .name = name};
     const struct entry *e = dict_get(&rules->entries, id_of(&item, id));
-    return e != NULL && e->claims != NULL ? e->claims->text : NULL;
+    if (e != NULL && e->claims != NULL) {
+        return e->claims->text;
+    }
+    return e != NULL && dict_get(&rules->dropped, slice_str(e->id)) != NULL ? "" : NULL;
+}
+
+void ruleset_forget_notes(struct ruleset *rules)
+{
+    for (size_t i = rules->dropped.n; i-- > 0;) {
+        struct entry *e = rules->dropped.entries[i].value;
+        if (dict_get(&rules->changed, slice_str(e->id)) == NULL) {
+            forget(rules, e);
+        }
+    }
 }

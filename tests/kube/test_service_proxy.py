@@ -121,6 +121,28 @@ class ServiceProxy(unittest.TestCase):
             print(f"{KILLS} kills, {client.result()} new connections, none broken")
         self.assertEqual(reach(sticky, 60), chosen)
 
+    def test_no_udp_flow_outlives_its_rule(self):
+        sink, source = (self.enterContext(socket.socket(type=socket.SOCK_DGRAM)) for _ in "12")
+        sink.bind((PODS[0], 8080))
+        sink.setblocking(False)
+        ports = [{"name": "", "port": 8080, "protocol": "UDP"}]
+        address = self.add("stream", [], ports=[{"port": 80, "protocol": "UDP"}])
+        self.start()
+
+        def arrives():
+            with contextlib.suppress(OSError):  # a local datagram is delivered within the call
+                source.sendto(b"?", (address, 80))
+                return sink.recv(9)
+
+        def serve(pods):
+            self.api.ok("PUT", f"{SLICES}/stream", {**endpoint_slice("stream", pods), "ports": ports})
+
+        for end in lambda: serve([]), lambda: self.api.ok("DELETE", f"{SERVICES}/stream"):
+            serve(PODS[:1])
+            wait_for(arrives)
+            end()
+            wait_for(lambda: not any(arrives() for _ in range(5)), "the flow to end")
+
     def test_damaged_rules_are_restored(self):
         address = self.add("damaged", PODS[:1])
         nft("add table ip kube-proxy")
