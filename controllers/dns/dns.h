@@ -33,6 +33,8 @@ MUST_CHECK enum err dns_server_start(struct task *task, const struct dns_server_
                                      struct dns_server **out, struct err_ctx *ec);
 /* Load the Corefile again, soon. */
 void dns_server_reload(struct dns_server *server);
+/* The same with another corefile_text, which is borrowed. */
+void dns_server_replace(struct dns_server *server, const char *corefile_text);
 /* Serves on for the Corefile's `lameduck` first. Accepts NULL. */
 void dns_server_stop(struct task *task, struct dns_server **server);
 

@@ -78,7 +78,11 @@ static bool take_edns(const struct dns_record *record, struct dns_message *m)
     while (at + 4 <= record->data.len) {
         at += 4u + dns_get16(record->data.data + at + 2);
     }
-    if (at != record->data.len || m->edns.present) {
+    if (m->edns.present) {
+        return (m->flags & DNS_QR) !=
+               0; /* an error in a question; some servers send a second one */
+    }
+    if (at != record->data.len) {
         return false;
     }
     m->code |= (uint16_t)(record->ttl >> 24 << 4);
@@ -132,6 +136,9 @@ bool dns_message_read(struct arena *a, struct slice wire, struct dns_message *ou
     }
     for (size_t section = 0; section < DNS_SECTIONS; section++) {
         for (size_t n = dns_get16(header + 6 + 2 * section); n > 0; n--) {
+            if (section == DNS_ADDITIONAL && r.at == wire.len && (out->flags & DNS_QR) != 0) {
+                break; /* some servers copy the count from the question */
+            }
             if (!take_record(&r, out, section)) {
                 return (out->flags & DNS_TC) != 0; /* some servers cut within a record */
             }

@@ -173,6 +173,12 @@ void dns_server_reload(struct dns_server *server)
     }
 }
 
+void dns_server_replace(struct dns_server *server, const char *corefile_text)
+{
+    server->options.corefile_text = corefile_text;
+    dns_server_reload(server);
+}
+
 void dns_server_stop(struct task *task, struct dns_server **server)
 {
     const bool never = false;

@@ -17,7 +17,6 @@ import signal
 import socket
 import struct
 import subprocess
-import socket
 import threading
 import time
 import unittest

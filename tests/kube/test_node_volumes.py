@@ -98,7 +98,8 @@ class Volumes(KubeletCase):
             {"name": "inner", "mountPath": "/outer/a/tls/"},
             {"name": "inner", "mountPath": "/outer/b/file", "subPath": "key"},
             {"name": "inner", "mountPath": "/outer/covered", "subPath": "key"}]))
-        self.assertEqual(self.shell("nested", "cd /outer; cat own a/tls/key b/file covered"), "1222")
+        self.assertEqual(self.shell("nested", "cd /outer; cat own a/tls/key b/file covered"),
+                         "1222")
 
     def test_a_pod_gets_the_group_in_its_volumes_annotation(self):
         volume = self.local_claim("marked", self.folder(),

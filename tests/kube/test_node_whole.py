@@ -1,11 +1,25 @@
 """`server --node` and `node`: a whole Kubernetes on a host that has only containerd."""
+import contextlib
 import os
+import socket
 import subprocess
 import tempfile
+import threading
 import unittest
 
 from harness import PATIENCE_S, PINTLE_KUBE, Client, Process, wait_for
-from node_host import DEFAULT, ROOT_DIR, PodCase, enter, pod, run, write
+from node_host import DEFAULT, NODE, ROOT_DIR, PodCase, enter, pod, run, write
+
+
+def answer_every_name(udp):
+    """A name server that knows only the address 192.0.2.99. An empty datagram ends it."""
+    with contextlib.suppress(OSError):
+        while (packet := udp.recvfrom(512))[0]:
+            question, client = packet
+            name = question[12:question.index(0, 12) + 5]
+            # The count of additional records is wrong, as that of some home routers.
+            udp.sendto(question[:2] + bytes.fromhex("8180 0001 0001 0000 0001") + name
+                       + bytes.fromhex("c00c 0001 0001 0000001e 0004 c0000263"), client)
 
 
 class WholeCluster(PodCase):
@@ -106,6 +120,60 @@ class WholeCluster(PodCase):
         wait_for(lambda: server.log().count("the node is registered") == 2)
         self.await_answer("shop:8080", "Welcome to nginx")
         self.assertEqual(self.get("web")["status"]["containerStatuses"][0]["restartCount"], 0)
+        server.stop()
+        self.clean_up(server.log())
+
+    def link(self, name, address, mtu):
+        for line in [f"link add {name} mtu {mtu} type veth peer name {name}-end",
+                     f"link set {name} up", f"link set {name}-end up",
+                     f"address add {address}/24 dev {name}"]:
+            run("ip", *line.split())
+        self.addCleanup(run, "ip", "link", "delete", name)
+
+    def node_address(self):
+        found = self.api.call("GET", NODE)[1]
+        return found["kind"] == "Node" and found["status"]["addresses"][0]["address"]
+
+    def await_lookup(self, name, server, text):
+        wait_for(lambda: text in self.shell("web", f"timeout 5 nslookup -type=a {name} {server}"),
+                 f"{name} from {server}")
+
+    def test_a_host_with_two_links_a_late_network_and_other_name_servers(self):
+        self.link("uplink", "192.0.2.1", 1400)
+        self.link("second", "198.51.100.1", 1500)
+        run(*"ip route add default via 192.0.2.254".split())
+        other = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        other.bind(("0.0.0.0", 53))
+        threading.Thread(target=answer_every_name, args=(other,), daemon=True).start()
+        self.addCleanup(other.sendto, b"", ("127.0.0.1", 53))
+        resolv = write(f"{self.data}/resolv.conf", "")
+        flags = [*self.node_flags, f"--resolv-conf={resolv}", "--node-status-update-frequency=1s"]
+        server = self.server("--node", *(f"--node-flag={flag}" for flag in flags))
+        self.serve_and_visit()
+        self.assertEqual(self.shell("web", "cat /sys/class/net/eth0/mtu"), "1400\n")
+        self.api.ok("PATCH", f"{DEFAULT}/services/shop", {"spec": {
+            "type": "NodePort", "ports": [{"port": 8080, "targetPort": 80, "nodePort": 30080}]}})
+        self.await_answer("198.51.100.1:30080", "Welcome to nginx")
+        write(resolv, "nameserver 192.0.2.1\n")
+        self.await_lookup("outside.test.", "", "192.0.2.99")
+
+        port = {"containerPort": 53, "hostPort": 53, "protocol": "UDP"}
+        self.api.ok("POST", f"{DEFAULT}/pods",
+                    pod("blocker", hostNetwork=False, container={"ports": [port]}))
+        self.await_ready("blocker")
+        for name_server in "169.254.20.10", "kube-dns.kube-system.svc.cluster.local":
+            self.await_lookup("kubernetes.default.svc.cluster.local", name_server, "10.96.0.1\n")
+
+        for line in ["address flush dev uplink", "address add 192.0.2.7/24 dev uplink",
+                     "route add default via 192.0.2.254"]:
+            run("ip", *line.split())
+        wait_for(lambda: self.node_address() == "192.0.2.7", "the new address")
+        wait_for(lambda: self.get("web")["status"]["hostIP"] == "192.0.2.7")
+        server.stop()
+        server = self.program("server", "--node", "--advertise-address=198.51.100.1",
+                              "--bind-address=0.0.0.0", *(f"--node-flag={flag}" for flag in flags))
+        wait_for(lambda: server.log().count("the node is registered") == 2)
+        wait_for(lambda: self.node_address() == "198.51.100.1", "the advertised address")
         server.stop()
         self.clean_up(server.log())
 

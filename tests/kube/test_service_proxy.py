@@ -135,7 +135,8 @@ class ServiceProxy(unittest.TestCase):
                 return sink.recv(9)
 
         def serve(pods):
-            self.api.ok("PUT", f"{SLICES}/stream", {**endpoint_slice("stream", pods), "ports": ports})
+            self.api.ok("PUT", f"{SLICES}/stream",
+                        {**endpoint_slice("stream", pods), "ports": ports})
 
         for end in lambda: serve([]), lambda: self.api.ok("DELETE", f"{SERVICES}/stream"):
             serve(PODS[:1])

@@ -17,17 +17,26 @@
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/kubelet.h"
 #include "tools/pintle-kube/pki.h"
+#include "tools/pintle-kube/proxy.h"
 #include "tools/pintle-kube/server.h"
 
 #define RESOLVED_FILE "/run/systemd/resolve/resolv.conf" /* has the servers behind the local stub */
 #define LOOK_MS 100u
 #define CLEANUP_MS 120000u
+#define RESOLVER_LOOK_MS 2000u
+#define DNS_PORT 53
+#define DNS_SPARE_PORT 10053
 
 static const struct flag flags[] = {
     {"data-dir", 0, FLAG_STRING, "pintle-kube-data", "the server's; it is only read"},
     {"cluster-cidr", 0, FLAG_STRINGS, POD_NETWORK_RANGE, "addresses of all pods, as the server's"},
     {"cni-conf-dir", 0, FLAG_STRING, "/etc/cni/net.d", "empty: an add-on connects the pods"},
     {"corefile", 0, FLAG_STRING, NULL, "replaces the built-in configuration of DNS"},
+    {"dns-port", 0, FLAG_INT, NULL,
+     "of the pods' name server (default 53, or 10053 if that is taken)"},
+    {"nodeport-addresses", 0, FLAG_STRINGS, "0.0.0.0/0,::/0", "ranges with node ports, or primary"},
+    {"conntrack-max-per-core", 0, FLAG_INT, "32768", "flows; 0 keeps the kernel's limit"},
+    {"conntrack-min", 0, FLAG_INT, "131072", "flows, however few cores there are"},
     {"cleanup", 0, FLAG_BOOL, NULL, "remove all pods and the network from this host, and exit"},
     {"take-over-pods", 0, FLAG_BOOL, NULL, "go on even if that removes another cluster's pods"},
     {"end-with", 0, FLAG_INT, NULL, "stop when this parent process ends"},
@@ -53,12 +62,20 @@ static struct val *default_config(struct program *p)
     return config;
 }
 
-static const char *corefile(struct arena *a, const struct val *config)
+static bool has_name_servers(const struct val *config)
+{
+    struct arena *a = xarena_create(0);
+    const char *text = host_read(a, val_str(config, "resolvConf"));
+    bool found = strstr(str_printf(a, "\n%s", text), "\nnameserver") != NULL;
+    arena_destroy(&a);
+    return found;
+}
+
+static const char *corefile(struct arena *a, const struct val *config, bool forwards)
 {
     const char *servers = val_str(config, "resolvConf");
-    bool forwards = strstr(str_printf(a, "\n%s", host_read(a, servers)), "\nnameserver") != NULL;
     return str_printf(a,
-                      ".:53 {\n"
+                      ". {\n"
                       "    bind " POD_NETWORK_DNS "\n"
                       "    errors\n"
                       "    kubernetes %s in-addr.arpa ip6.arpa {\n"
@@ -108,6 +125,36 @@ static void warn_of_loopback_api(struct program *p, struct kube_client *admin)
     }
 }
 
+/* Sets config->port to the one that is served. */
+static struct dns_server *start_dns(struct program *p, struct dns_server_config *config)
+{
+    struct dns_server *dns = NULL;
+    struct err_ctx ec = {{0}};
+    uint16_t given = (uint16_t)option_number(p->flags, "dns-port", 0, UINT16_MAX);
+    config->port = given != 0 ? given : DNS_PORT;
+    enum err e = dns_server_start(p->task, config, &dns, &ec);
+    if (e != OK && given == 0 && config->corefile_path == NULL) {
+        log_warn(p->log, "the name server moves to its spare port", F_UINT("port", DNS_SPARE_PORT),
+                 F_STR("error", ec.text));
+        config->port = DNS_SPARE_PORT;
+        e = dns_server_start(p->task, config, &dns, &ec);
+    }
+    options_require(e, &ec);
+    return dns;
+}
+
+/* A host may boot before DHCP has answered. Once it forwards, the name server follows the file. */
+static void await_name_servers(struct program *p, const struct val *config, struct dns_server *dns)
+{
+    while (val_str(config, "resolvConf")[0] != '\0' &&
+           !task_await_for(p->task, &p->stopping, RESOLVER_LOOK_MS)) {
+        if (has_name_servers(config)) {
+            dns_server_replace(dns, corefile(p->arena, config, true));
+            return;
+        }
+    }
+}
+
 static void serve(struct program *p, const struct node_config *settings,
                   struct pod_network_config network_config)
 {
@@ -115,29 +162,40 @@ static void serve(struct program *p, const struct node_config *settings,
     struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "kubelet"};
     connect_clients(p, settings->name, &admin, &client);
     network_config.client = &admin;
+    const char *const *ranges = option_list(p->flags, "nodeport-addresses");
     const struct service_proxy_config proxy_config = {
         .client = &admin,
         .tasks = p->tasks,
         .metrics = p->metrics,
-        .settings = {.node_name = settings->name, .pod_ranges = network_config.ranges},
+        .settings = {.node_name = settings->name,
+                     .pod_ranges = network_config.ranges,
+                     .node_port_ranges = str_in("primary", ranges) ? NULL : ranges},
     };
     const char *file = option_text(p->flags, "corefile");
-    const struct dns_server_config dns_config = {
+    bool forwards = file != NULL || has_name_servers(settings->config);
+    struct dns_server_config dns_config = {
         .tasks = p->tasks,
         .log = p->log,
         .metrics = p->metrics,
         .client = &admin,
         .corefile_path = file,
-        .corefile_text = file == NULL ? corefile(p->arena, settings->config) : NULL,
+        .corefile_text = file == NULL ? corefile(p->arena, settings->config, forwards) : NULL,
     };
     struct service_proxy *proxy = NULL;
-    struct dns_server *dns = NULL;
     struct err_ctx ec = {{0}};
     struct kubelet_run *kubelet = kubelet_run_start(p, settings, &client);
+    struct dns_server *dns = start_dns(p, &dns_config);
+    network_config.dns_port = dns_config.port;
+    network_config.offers_dns =
+        val_contains(val_get(settings->config, "clusterDNS"), POD_NETWORK_DNS);
     struct pod_network *network = pod_network_start(&network_config);
     options_require(service_proxy_start(p->task, &proxy_config, &proxy, &ec), &ec);
-    options_require(dns_server_start(p->task, &dns_config, &dns, &ec), &ec);
+    service_proxy_allow_flows(p, option_number(p->flags, "conntrack-max-per-core", 0, INT32_MAX),
+                              option_number(p->flags, "conntrack-min", 0, INT32_MAX));
     warn_of_loopback_api(p, &admin);
+    if (!forwards) {
+        await_name_servers(p, settings->config, dns);
+    }
 
     task_await(p->task, &p->stopping);
     dns_server_stop(p->task, &dns);

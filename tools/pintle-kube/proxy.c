@@ -40,6 +40,17 @@ static void set_parameter(struct program *p, const char *path, int64_t value, bo
     }
 }
 
+void service_proxy_allow_flows(struct program *p, int64_t per_core, int64_t least)
+{
+    int64_t flows = per_core * sysconf(_SC_NPROCESSORS_ONLN);
+    if (flows > 0) {
+        flows = flows < FLOWS_MAX ? flows : FLOWS_MAX;
+        flows = flows > least ? flows : least;
+        set_parameter(p, CONNTRACK "max", flows, true);
+        set_parameter(p, CONNTRACK "buckets", flows / 4, true);
+    }
+}
+
 static void tune_kernel(struct program *p)
 {
     static const char *const timeouts[][2] = {
@@ -54,15 +65,8 @@ static void tune_kernel(struct program *p)
     }
     set_parameter(p, CONNTRACK "tcp_be_liberal", option_on(p->flags, "conntrack-tcp-be-liberal"),
                   false);
-    int64_t least = option_number(p->flags, "conntrack-min", 0, INT32_MAX);
-    int64_t flows = option_number(p->flags, "conntrack-max-per-core", 0, INT32_MAX) *
-                    sysconf(_SC_NPROCESSORS_ONLN);
-    if (flows > 0) {
-        flows = flows < FLOWS_MAX ? flows : FLOWS_MAX;
-        flows = flows > least ? flows : least;
-        set_parameter(p, CONNTRACK "max", flows, true);
-        set_parameter(p, CONNTRACK "buckets", flows / 4, true);
-    }
+    service_proxy_allow_flows(p, option_number(p->flags, "conntrack-max-per-core", 0, INT32_MAX),
+                              option_number(p->flags, "conntrack-min", 0, INT32_MAX));
     set_parameter(p, "/proc/self/oom_score_adj",
                   option_number(p->flags, "oom-score-adj", -1000, 1000), false);
 }

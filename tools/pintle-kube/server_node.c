@@ -100,6 +100,22 @@ static uint64_t supervise(void *arg, struct task *task, struct arena *a)
     return LOOK_MS;
 }
 
+/* The flag that gives the Node the advertised address, or NULL. That address may be a balancer's. */
+static const char *node_ip_flag(struct program *p)
+{
+    for (const char *const *given = option_list(p->flags, "node-flag");
+         given != NULL && *given != NULL; given++) {
+        if (str_starts(*given, "--node-ip")) {
+            return NULL;
+        }
+    }
+    const char *address = flag_text(p->flags, "advertise-address");
+    return option_given(p->flags, "advertise-address") &&
+                   host_interface_of(p->arena, address) != NULL
+               ? str_printf(p->arena, "--node-ip=%s", address)
+               : NULL;
+}
+
 struct server_node *server_node_start(struct program *p)
 {
     if (!option_on(p->flags, "node")) {
@@ -119,7 +135,7 @@ struct server_node *server_node_start(struct program *p)
         str_printf(a, "--logging-format=%s", flag_text(p->flags, "logging-format")),
     };
     const struct flag_value *more = flag(p->flags, "node-flag");
-    node->words = xarena_calloc(a, ARRAY_LEN(fixed) + more->n_list + 1, sizeof(*node->words));
+    node->words = xarena_calloc(a, ARRAY_LEN(fixed) + more->n_list + 2, sizeof(*node->words));
     const char **end = mempcpy(node->words, fixed, sizeof(fixed));
     for (size_t i = 0; i < more->n_list; i++) {
         if (i > 0 && more->list[i][0] != '-') { /* the list was split at a comma within a value */
@@ -128,6 +144,7 @@ struct server_node *server_node_start(struct program *p)
             *end++ = more->list[i];
         }
     }
+    *end = node_ip_flag(p);
     node_duty_start(&node->duty, p->tasks, supervise, node);
     return node;
 }

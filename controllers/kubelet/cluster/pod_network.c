@@ -9,8 +9,10 @@
 #include "base/mem.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
+#include "controllers/kubelet/cluster/dns_service.h"
 #include "controllers/kubelet/cluster/follow.h"
 #include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/files.h"
 
@@ -19,11 +21,13 @@
 #define ROUTE_PROTOCOL "112"    /* marks our routes; no routing daemon uses it */
 #define REPAIR_PERIOD_MS 60000u /* a restarted firewall or link loses rules and routes */
 #define RETRY_FIRST_MS 500u
+#define DNS_PRIORITY "-102" /* before the service proxy, and before the host ports of pods */
 #define ALLOCATOR_WAIT_MS 2000u
+#define MTU_DEFAULT 1500
 
 struct pod_network {
     struct pod_network_config config;
-    struct follower *nodes; /* owned */
+    struct follower *nodes, *dns_service; /* owned; may be NULL */
     struct node_duty duty;
     struct val *routes; /* owned: the gateway of each range that has been routed */
     uint64_t pause_ms;
@@ -52,12 +56,33 @@ static bool is_pod_range(const struct pod_network *n, const struct val *text, st
     return false;
 }
 
-static const char *masquerade(const struct pod_network *n, struct task *task, struct arena *a)
+static void lead_to_name_server(const struct pod_network *n, struct bytes *script,
+                                const char *address)
+{
+    bytes_printf(script,
+                 "; add rule " TABLE " names ip daddr %s meta l4proto { tcp, udp } th dport 53 "
+                 "dnat ip to " POD_NETWORK_DNS ":%u",
+                 address, n->config.dns_port);
+}
+
+static const char *write_rules(const struct pod_network *n, struct task *task, struct arena *a)
 {
     struct bytes script = {0};
-    bytes_add_str(&script, "add table " TABLE "; add chain " TABLE
-                           " out { type nat hook postrouting priority 110; }; flush table " TABLE);
-    for (const char *const *range = n->config.ranges; *range != NULL; range++) {
+    bytes_add_str(
+        &script,
+        "add table " TABLE "; add chain " TABLE " names"
+        "; add chain " TABLE " from-pods { type nat hook prerouting priority " DNS_PRIORITY "; }"
+        "; add chain " TABLE " from-host { type nat hook output priority " DNS_PRIORITY "; }"
+        "; add chain " TABLE " out { type nat hook postrouting priority 110; }; flush table " TABLE
+        "; add rule " TABLE " from-pods jump names; add rule " TABLE " from-host jump names");
+    lead_to_name_server(n, &script, POD_NETWORK_DNS);
+    const char *service = dns_service_address(
+        a, follower_get(n->dns_service, DNS_SERVICE_NAMESPACE, DNS_SERVICE_NAME));
+    if (service != NULL) {
+        lead_to_name_server(n, &script, service);
+    }
+    for (const char *const *range = n->config.ranges; n->config.cni_dir != NULL && *range != NULL;
+         range++) {
         const char *family = is_ipv6(*range) ? "ip6" : "ip";
         bytes_printf(&script, "; add rule " TABLE " out %s saddr %s %s daddr != %s masquerade",
                      family, *range, family, *range);
@@ -67,18 +92,18 @@ static const char *masquerade(const struct pod_network *n, struct task *task, st
 
 /* The runtime loads the folder again at each change. */
 static const char *write_cni_file(const struct pod_network *n, struct arena *a, const char *ranges,
-                                  const char *routes)
+                                  const char *routes, int mtu)
 {
     const char *path = host_join(a, n->config.cni_dir, CNI_FILE);
     const char *unfinished = str_printf(a, "%s.new", path);
     const char *text =
         str_printf(a,
                    "{\"cniVersion\": \"1.0.0\", \"name\": \"pintle\", \"plugins\": [\n"
-                   "  {\"type\": \"ptp\",\n"
+                   "  {\"type\": \"ptp\", \"mtu\": %d,\n"
                    "   \"ipam\": {\"type\": \"host-local\", \"dataDir\": \"/run/pintle-ipam\",\n"
                    "            \"ranges\": [%s], \"routes\": [%s]}},\n"
                    "  {\"type\": \"portmap\", \"capabilities\": {\"portMappings\": true}}]}\n",
-                   ranges, routes);
+                   mtu > 0 ? mtu : MTU_DEFAULT, ranges, routes);
     if (str_eq(host_read(a, path), text)) {
         return NULL;
     }
@@ -103,7 +128,8 @@ static const char *configure_runtime(const struct pod_network *n, struct arena *
         routes = str_printf(a, "%s{\"dst\": \"%s\"}%s", routes,
                             is_ipv6(text->string) ? "::/0" : "0.0.0.0/0", comma);
     }
-    return write_cni_file(n, a, ranges, routes);
+    const struct val *address = val_find(val_at(own, "status.addresses"), "type", "InternalIP");
+    return write_cni_file(n, a, ranges, routes, host_mtu(a, val_str(address, "address")));
 }
 
 /* An only node needs no allocator: it takes what the allocator would give first. */
@@ -177,16 +203,21 @@ static uint64_t reconcile(void *arg, struct task *task, struct arena *a)
     struct pod_network *n = arg;
     const char *fault =
         run_line(task, a, "ip address replace " POD_NETWORK_DNS " dev lo scope host");
+    fault = fault != NULL ? fault : write_rules(n, task, a);
     const struct val *own = follower_get(n->nodes, "", n->config.node_name);
     if (fault == NULL && val_count(own, "spec.podCIDRs") > 0) {
         fault = configure_runtime(n, a, own);
-        fault = fault != NULL ? fault : masquerade(n, task, a);
         fault = fault != NULL ? fault : route(n, task, a);
     } else if (fault == NULL && own != NULL) {
         if (n->pause_ms < ALLOCATOR_WAIT_MS) {
             return node_back_off(&n->pause_ms, RETRY_FIRST_MS, ALLOCATOR_WAIT_MS);
         }
         fault = claim_first_ranges(n, task, a);
+    }
+    if (follower_is_loaded(n->dns_service) &&
+        follower_get(n->dns_service, DNS_SERVICE_NAMESPACE, DNS_SERVICE_NAME) == NULL) {
+        const char *failure = dns_service_create(n->config.client, task, a);
+        fault = fault != NULL ? fault : failure;
     }
     if (fault != NULL) {
         log_warn(n->config.client->log, "cannot set up the pod network", F_STR("error", fault));
@@ -205,12 +236,31 @@ static void on_node_change(void *arg, const struct val *before, const struct val
     }
 }
 
+static void wake(void *arg)
+{
+    node_duty_wake(&((struct pod_network *)arg)->duty);
+}
+
+static void on_service_change(void *arg, const struct val *before, const struct val *after)
+{
+    (void)before;
+    (void)after;
+    wake(arg);
+}
+
 struct pod_network *pod_network_start(const struct pod_network_config *config)
 {
     struct pod_network *n = xcalloc(1, sizeof(*n));
     const struct follower_config nodes = {
         .resource = KUBE_RESOURCE(nodes), .changed = on_node_change, .arg = n};
+    const struct follower_config service = {.resource = KUBE_RESOURCE(services),
+                                            .namespace = DNS_SERVICE_NAMESPACE,
+                                            .fields = "metadata.name=" DNS_SERVICE_NAME,
+                                            .changed = on_service_change,
+                                            .listed = wake,
+                                            .arg = n};
     n->config = *config;
+    n->dns_service = config->offers_dns ? follower_start(config->client, &service) : NULL;
     n->nodes = config->cni_dir != NULL ? follower_start(config->client, &nodes) : NULL;
     node_duty_start(&n->duty, config->tasks, reconcile, n);
     return n;
@@ -219,6 +269,7 @@ struct pod_network *pod_network_start(const struct pod_network_config *config)
 void pod_network_destroy(struct pod_network **network)
 {
     follower_stop(&(*network)->nodes);
+    follower_stop(&(*network)->dns_service);
     free((*network)->routes);
     free(*network);
     *network = NULL;

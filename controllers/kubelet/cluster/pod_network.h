@@ -13,16 +13,17 @@
 #include "controllers/client/client.h"
 
 #define POD_NETWORK_RANGE "10.244.0.0/16"
-#define POD_NETWORK_DNS                                                                            \
-    "169.254.20.10" /* each host's own name server, as with NodeLocal DNSCache */
+#define POD_NETWORK_DNS "169.254.20.10" /* each host's name server, as with NodeLocal DNSCache */
 
 /* What it points to is borrowed until pod_network_destroy. */
 struct pod_network_config {
-    struct kube_client *client; /* may list all nodes */
+    struct kube_client *client; /* an administrator's */
     struct task_pool *tasks;
     const char *node_name;
     const char *const *ranges; /* valid CIDRs of all pods, one for each IP family */
     const char *cni_dir; /* NULL: an add-on connects the pods, and only DNS gets its address */
+    uint16_t dns_port;   /* where that server listens; questions to port 53 are led there */
+    bool offers_dns;     /* pods use that server, so it gets the Service kube-dns */
 };
 
 struct pod_network; /* opaque */

@@ -184,10 +184,24 @@ static const char *update_status(struct kubelet *k, struct task *task, struct ar
     return fault;
 }
 
+static void follow_address(struct kubelet *k, struct arena *a)
+{
+    if (!node_facts_follow_address(a, k->facts)) {
+        return;
+    }
+    log_info(k->log, "the node's address has changed",
+             F_STR("address", str_join(a, k->facts->ips, ",")));
+    struct pod_views pods = pods_list(k, a);
+    for (size_t i = 0; i < pods.n; i++) {
+        pods_wake(k, meta_uid(pods.items[i].object)); /* its status names the address */
+    }
+}
+
 static uint64_t report_status(void *arg, struct task *task, struct arena *a)
 {
     struct kubelet *k = arg;
     struct node_report *r = k->report;
+    follow_address(k, a);
     const char *fault = r->registered ? NULL : register_node(k, task, a);
     if (fault == NULL && k->facts->node_is_known) {
         fault = update_status(k, task, a);

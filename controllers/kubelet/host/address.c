@@ -3,21 +3,73 @@
 
 #include <ifaddrs.h>
 #include <net/if.h>
-#include <netdb.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
 
-#include "base/ip.h"
+#include "base/linked.h"
+#include "controllers/client/interfaces.h"
+#include "controllers/kubelet/host/files.h"
 
-/* The interface of the IPv4 default route, from proc_net(5); NULL without one. */
-static const char *default_interface(struct arena *a)
+#define NO_IPV6_DESTINATION "00000000000000000000000000000000 00 "
+
+struct address {
+    struct address *next;
+    const char *interface, *text;
+    bool ipv6;
+};
+
+/* Of the interfaces that are up, without loopback and link-local addresses. */
+static const struct address *addresses(struct arena *a)
 {
-    struct slice routes;
-    if (str_read_file(a, "/proc/net/route", &routes, NULL) != OK) {
+    struct address *first = NULL;
+    struct address **tail = &first;
+    struct ifaddrs *all = NULL;
+    if (getifaddrs(&all) != 0) {
         return NULL;
     }
-    for (const char **line = str_split(a, (const char *)routes.data, '\n'); *line != NULL; line++) {
+    for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
+        int family = i->ifa_addr != NULL ? i->ifa_addr->sa_family : AF_UNSPEC;
+        if ((family != AF_INET && family != AF_INET6) || (i->ifa_flags & IFF_UP) == 0) {
+            continue;
+        }
+        struct ip ip = ip_of_socket_address(i->ifa_addr);
+        if (!ip_is_loopback(&ip) && !ip_is_link_local(&ip)) {
+            LINKED_APPEND(address, a, tail);
+            *address = (struct address){NULL, str_copy(a, i->ifa_name), ip_text(a, &ip),
+                                        family == AF_INET6};
+        }
+    }
+    freeifaddrs(all);
+    return first;
+}
+
+/* The interface of the IPv4 default route, or else of the IPv6 one; NULL without either.
+ * See proc_net(5). */
+static const char *default_interface(struct arena *a)
+{
+    for (const char **line = str_split(a, host_read(a, "/proc/net/route"), '\n'); *line != NULL;
+         line++) {
         const char **cells = str_split(a, *line, '\t');
         if (cells[0] != NULL && cells[1] != NULL && str_eq(cells[1], "00000000")) {
             return cells[0];
+        }
+    }
+    for (const char **line = str_split(a, host_read(a, "/proc/net/ipv6_route"), '\n');
+         *line != NULL; line++) {
+        if (str_starts(*line, NO_IPV6_DESTINATION) &&
+            !str_ends(*line, " lo")) { /* lo: "unreachable" */
+            return strrchr(*line, ' ') + 1;
+        }
+    }
+    return NULL;
+}
+
+/* `interface` may be NULL for any. */
+static const char *first_address(struct arena *a, const char *interface, bool ipv6)
+{
+    LINKED_EACH (address, addresses(a)) {
+        if (address->ipv6 == ipv6 && (interface == NULL || str_eq(address->interface, interface))) {
+            return address->text;
         }
     }
     return NULL;
@@ -25,24 +77,51 @@ static const char *default_interface(struct arena *a)
 
 const char *host_address(struct arena *a, bool ipv6)
 {
+    const char *found = first_address(a, default_interface(a), ipv6);
+    found = found != NULL ? found : first_address(a, NULL, ipv6);
+    return found != NULL ? found : ipv6 ? "::1" : "127.0.0.1";
+}
+
+const char *host_address_after(struct arena *a, const char *address)
+{
     const char *interface = default_interface(a);
-    const char *found = ipv6 ? "::1" : "127.0.0.1";
-    struct ifaddrs *all = NULL;
-    if (getifaddrs(&all) != 0) {
-        return found;
+    const char *holder = host_interface_of(a, address);
+    if (interface == NULL || (holder != NULL && str_eq(holder, interface))) {
+        return address;
     }
-    for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
-        char text[NI_MAXHOST];
-        struct ip ip;
-        socklen_t len = ipv6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
-        if (i->ifa_addr != NULL && i->ifa_addr->sa_family == (ipv6 ? AF_INET6 : AF_INET) &&
-            (i->ifa_flags & IFF_UP) != 0 && (interface == NULL || str_eq(i->ifa_name, interface)) &&
-            getnameinfo(i->ifa_addr, len, text, sizeof(text), NULL, 0, NI_NUMERICHOST) == 0 &&
-            ip_parse(slice_str(text), &ip) && !ip_is_loopback(&ip) && !ip_is_link_local(&ip)) {
-            found = str_copy(a, text);
-            break;
+    const char *found = first_address(a, interface, strchr(address, ':') != NULL);
+    return found != NULL ? found : address;
+}
+
+const char *host_interface_of(struct arena *a, const char *address)
+{
+    struct ip ip;
+    const char *text = ip_parse(slice_str(address), &ip) ? ip_text(a, &ip) : "";
+    LINKED_EACH (own, addresses(a)) {
+        if (str_eq(own->text, text)) {
+            return own->interface;
         }
     }
-    freeifaddrs(all);
-    return found;
+    return NULL;
+}
+
+/* 0 for NULL, and for the loopback interface, whose MTU says nothing about a wire. */
+static int mtu_of(const char *interface)
+{
+    if (interface == NULL || str_eq(interface, "lo")) {
+        return 0;
+    }
+    struct ifreq request = {0};
+    (void)snprintf(request.ifr_name, sizeof(request.ifr_name), "%s", interface);
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    int mtu = fd >= 0 && ioctl(fd, SIOCGIFMTU, &request) == 0 ? request.ifr_mtu : 0;
+    host_close(fd);
+    return mtu;
+}
+
+int host_mtu(struct arena *a, const char *address)
+{
+    int outward = mtu_of(default_interface(a));
+    int own = mtu_of(host_interface_of(a, address));
+    return outward == 0 || (own > 0 && own < outward) ? own : outward;
 }

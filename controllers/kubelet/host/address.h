@@ -1,7 +1,7 @@
-/* address.h - this host's own IP address.
+/* address.h - this host's own IP address and link.
  *
  * What        Chosen from the interface of the default route. No name server is asked.
- * Callers     facts.c, tools/pintle-kube.
+ * Callers     facts.c, pod_network.c, tools/pintle-kube.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_KUBELET_HOST_ADDRESS_H
@@ -11,5 +11,12 @@
 
 /* An address under which other hosts reach this one, or else the loopback address. */
 const char *host_address(struct arena *a, bool ipv6);
+/* `address` while the default route's interface has it or no other, and while there is no such
+ * route. Else that interface's address of the same family. */
+const char *host_address_after(struct arena *a, const char *address);
+/* The name of the interface that has an address; NULL when there is none. */
+const char *host_interface_of(struct arena *a, const char *address);
+/* The smaller MTU of the default route's interface and of that of `address`; 0 without either. */
+int host_mtu(struct arena *a, const char *address);
 
 #endif

@@ -2,10 +2,12 @@
 #include "controllers/kubelet/host/facts.h"
 
 #include <linux/magic.h>
+#include <stdio.h>
 #include <sys/statfs.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "api/kube/object/json.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/timestamp.h"
@@ -17,6 +19,8 @@
 #define HUGE_PAGES "/sys/kernel/mm/hugepages"
 #define CGROUPS "/sys/fs/cgroup"
 #define KIB 1024
+/* Upstream's kubelet keeps it there, whatever its --root-dir. */
+#define DEVICE_CHECKPOINT "/var/lib/kubelet/device-plugins/kubelet_internal_checkpoint"
 
 static const char *const architectures[][2] = {
     {"x86_64", "amd64"}, {"aarch64", "arm64"}, {"armv7l", "arm"}, {"i686", "386"}};
@@ -85,6 +89,12 @@ static struct val *capacity(struct arena *a, const struct node_config *settings,
         quantities_put(a, all, str_printf(a, "hugepages-%s", quantity_text(a, bytes(page))),
                        bytes(page * host_number_in(count, "")));
     }
+    const struct val *devices = kube_json_parse(a, host_read_bytes(a, DEVICE_CHECKPOINT), NULL);
+    VAL_EACH (resource, val_get(val_get(devices, "Data"), "RegisteredDevices")) {
+        if (resource->key != NULL && resource_is_extended(resource->key)) {
+            quantities_put(a, all, resource->key, quantity_of_int(0, QUANTITY_DECIMAL));
+        }
+    }
     val_sort_keys(all);
     return all;
 }
@@ -123,6 +133,12 @@ static const char *find_allocatable(struct arena *a, const struct val *config,
     return NULL;
 }
 
+static void set_ip(struct node_facts *facts, size_t i, const char *text)
+{
+    (void)snprintf(facts->ip_texts[i], sizeof(facts->ip_texts[i]), "%s", text);
+    facts->ips[i] = facts->ip_texts[i];
+}
+
 static const char *find_ips(struct arena *a, const struct node_config *settings,
                             struct node_facts *facts)
 {
@@ -134,10 +150,24 @@ static const char *find_ips(struct arena *a, const struct node_config *settings,
             (i == 1 && str_eq(ip_family(&ip), ip_family_of(given[0])))) {
             return "--node-ip takes one IP address, or one of each family";
         }
-        facts->ips[i] = ip_is_unspecified(&ip) ? host_address(a, str_eq(ip_family(&ip), "IPv6"))
-                                               : ip_text(a, &ip);
+        facts->ip_follows_host[i] = ip_is_unspecified(&ip);
+        set_ip(facts, i, ip_is_unspecified(&ip) ? host_address(a, ip.len != 4) : ip_text(a, &ip));
     }
     return NULL;
+}
+
+bool node_facts_follow_address(struct arena *a, struct node_facts *facts)
+{
+    bool changed = false;
+    for (size_t i = 0; facts->ips[i] != NULL; i++) {
+        const char *now =
+            facts->ip_follows_host[i] ? host_address_after(a, facts->ips[i]) : facts->ips[i];
+        if (!str_eq(now, facts->ips[i])) {
+            set_ip(facts, i, now);
+            changed = true;
+        }
+    }
+    return changed;
 }
 
 const char *node_facts_read(struct arena *a, const struct node_config *settings,

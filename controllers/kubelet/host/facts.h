@@ -7,13 +7,17 @@
 #ifndef CONTROLLERS_KUBELET_HOST_FACTS_H
 #define CONTROLLERS_KUBELET_HOST_FACTS_H
 
+#include <netinet/in.h>
+
 #include "api/kube/object/quantity.h"
 #include "controllers/kubelet/host/config.h"
 
 enum node_pressure { PRESSURE_MEMORY, PRESSURE_DISK, PRESSURE_PID, N_PRESSURES };
 
 struct node_facts {
-    const char *ips[3]; /* one or two, then NULL */
+    const char *ips[3]; /* one or two, then NULL; they point into `ip_texts` */
+    char ip_texts[2][INET6_ADDRSTRLEN];
+    bool ip_follows_host[2]; /* --node-ip does not name it */
     int64_t memory_bytes;
     int64_t n_cpus;
     int64_t boot_time_us;
@@ -39,6 +43,8 @@ struct node_facts {
 /* Fill the fields of the first group. Returns NULL, or why this machine cannot be a node. */
 const char *node_facts_read(struct arena *a, const struct node_config *settings,
                             struct node_facts *facts);
+/* Look at the host's addresses again. Returns whether `ips` has changed. */
+bool node_facts_follow_address(struct arena *a, struct node_facts *facts);
 /* `capacity` less kubeReserved and systemReserved. */
 struct quantity node_unreserved(const struct val *config, const char *resource,
                                 struct quantity capacity);

@@ -244,6 +244,12 @@ struct pod_verdict pod_check_fit(struct arena *a, const struct pod_host *host,
                                  struct objects *victims)
 {
     *victims = (struct objects){0};
+    POD_EACH_CONTAINER (container, pod) {
+        const char *fault = pod_missing_device(a, host, container);
+        if (fault != NULL) {
+            return (struct pod_verdict){"UnexpectedAdmissionError", fault};
+        }
+    }
     struct pod_verdict pressure = check_pressure(a, host, pod);
     if (pressure.reason != NULL) {
         return pressure;

@@ -22,7 +22,7 @@ struct pod_host {
     const char *root_dir;
 
     const struct val *node;
-    const struct val *allocatable;
+    const struct val *allocatable; /* an extended resource in it is that of a device plugin */
     const char *const *ips;
     int64_t memory_bytes;
     bool cgroup_v2, swap_accounting, apparmor;
