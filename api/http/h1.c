@@ -483,6 +483,29 @@ static size_t read_method(struct h1 *h, struct slice in)
     return in.len;
 }
 
+/* Checks and parses the front of `in`, and returns its length. In the request line, llhttp refuses
+ * two things that Go takes: bytes above 127, and LF without CR. They are handled one at a time. */
+static size_t feed(struct h1 *h, struct slice in)
+{
+    const struct h1_syntax before = h->syntax;
+    size_t plain = before.part > H1_PART_VERSION ? in.len : 0;
+    while (plain < in.len && in.data[plain] < 0x80 && in.data[plain] != '\n') {
+        plain++;
+    }
+    in.len = h1_syntax_scan(&h->syntax, slice_of(in.data, plain > 0 ? plain : 1));
+    h->framing_bytes += in.len;
+    if (in.len == 0) {
+        h->fault = 400;
+    } else if (plain == 0 && before.part == H1_PART_TARGET && h->head.len > 0) {
+        (void)add_head(h, PIECE_TARGET, (const char *)in.data, 1);
+    } else if (plain == 0 && in.data[0] == '\n' && !before.after_cr) {
+        (void)h1_parser_feed(&h->parser, &callbacks, slice_str("\r\n"));
+    } else {
+        return h1_parser_feed(&h->parser, &callbacks, in);
+    }
+    return in.len;
+}
+
 /* Returns how much of `in` belongs to the current request. */
 static size_t parse(struct h1 *h, struct slice in)
 {
@@ -496,17 +519,11 @@ static size_t parse(struct h1 *h, struct slice in)
         return n;
     }
     while (n < in.len && h->state != H1_DONE) {
-        size_t sound = h1_syntax_scan(&h->syntax, slice_of(in.data + n, in.len - n));
-        if (sound == 0) {
-            refuse(h, 400);
-            break;
-        }
-        h->framing_bytes += sound;
-        n += h1_parser_feed(&h->parser, &callbacks, slice_of(in.data + n, sound));
+        n += feed(h, slice_of(in.data + n, in.len - n));
         if (h->complete) {
             return n;
         }
-        if (llhttp_get_errno(&h->parser) != HPE_OK) {
+        if (h->fault != 0 || llhttp_get_errno(&h->parser) != HPE_OK) {
             refuse(h, status_of_fault(h));
         } else if (h->framing_bytes > 2 * (size_t)hub_head_bytes_max(h->conn->hub)) {
             refuse(h, 431);

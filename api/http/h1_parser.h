@@ -15,6 +15,7 @@
 static inline void h1_parser_init(llhttp_t *p, const llhttp_settings_t *callbacks)
 {
     llhttp_init(p, HTTP_REQUEST, callbacks);
+    llhttp_set_lenient_version(p, 1); /* h1.c checks it */
     /* h1_syntax.h allows these only where Go's server does. */
     llhttp_set_lenient_optional_cr_before_lf(p, 1);
     llhttp_set_lenient_spaces_after_chunk_size(p, 1);

@@ -302,11 +302,12 @@ static void test_both_parser_libraries_take_what_go_takes(void **state)
         {"GET /?a={\"b\"|^`} HTTP/1.1\r\nHost: h\r\n\r\n", "GET / ?a={\"b\"|^`} h=h o= a= t= b=0"},
         {"GET / HTTP/1.2\r\nOrigin:\r\nHost: h\r\nAuthorization: \xff\r\n\r\n", "GET / ? h=h o= a=\xff t= b=0"},
         {"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: Chunked\r\n\r\n1 \r\na\r\n0\r\n\r\n", "PUT / ? h=h o= a= t= b=1"},
+        {"\nGET /lf HTTP/1.0\n\n", "GET /lf ? h= o= a= t= b=0"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         feed(s, cases[i][0]);
         assert_string_equal(s->seen, cases[i][1]);
-        assert_true(strncmp(take(s), "HTTP/1.1 200 ", 13) == 0);
+        assert_true(strncmp(take(s) + strlen("HTTP/1.x"), " 200 ", 5) == 0);
     }
 }
 
