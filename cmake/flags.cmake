@@ -1,6 +1,6 @@
 # Optimisation, hardening and warnings, for every way of configuring the build.
 
-option(PINTLE_WERROR "make warnings errors, as the presets for development do" ON)
+option(PINTLE_WERROR "make warnings errors, as the presets for development do" OFF)
 
 set(PINTLE_WARNINGS -Wall -Wextra -Wconversion -Wshadow -Wvla -Wswitch-enum -Wstrict-prototypes
     -Wmissing-prototypes -Wformat=2)

@@ -65,7 +65,9 @@ class Scripts(unittest.TestCase):
         return set(entry["command"].split())
 
     def test_a_plain_build_is_optimised_and_hardened(self):
-        self.assertLessEqual({"-O2", *HARDENING}, self.flags())
+        flags = self.flags()
+        self.assertLessEqual({"-O2", *HARDENING}, flags)
+        self.assertNotIn("-Werror", flags)
 
     def test_a_packager_keeps_the_own_flags(self):
         flags = self.flags("-DCMAKE_BUILD_TYPE=None", "-DCMAKE_C_FLAGS=-Os -D_FORTIFY_SOURCE=3")
