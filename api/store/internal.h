@@ -19,6 +19,7 @@ struct store_request {
     struct bytes message; /* etcd's request message */
     bool serializable;    /* of a range, and so is the next one */
     size_t bytes_max;
+    bool adds; /* of a transaction: one of its ops does */
     struct store_call *call;
     void *attempt; /* the back end's, while an attempt is under way */
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "api/store/internal.h"
+#include "api/store/warden.h"
 #include "base/arena.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -15,6 +16,8 @@
 #define SCRATCH_BYTES 16384u
 #define LEADER_CHECK_MS 1000u
 #define LEADERLESS_CHECKS_MAX 5u /* in a row; then watches fail */
+#define LAST_ATTEMPT_MS 100u     /* before its deadline, a write stops waiting for room */
+#define GRANT_COST 64            /* bytes that a lease takes */
 #define GRANT_ID 2u              /* field of LeaseGrantRequest */
 
 struct local {
@@ -24,12 +27,15 @@ struct local {
     struct arena *scratch; /* one decoded request */
     struct loop_timer leader_check;
     unsigned n_leaderless_checks;
+    struct warden *warden;   /* owned; may be NULL */
+    int64_t in_flight_bytes; /* the cost of the attempts under way */
 };
 
 /* The member holds it until it answers, which may be after the store has been destroyed. */
 struct attempt {
     struct member_op op;
     struct store_request *request; /* NULL: abandoned */
+    int64_t cost;
 };
 
 static struct local *local_of(struct store *store)
@@ -111,7 +117,10 @@ static void read_range(struct store_request *request)
 
 static void take_answer(struct store_request *request, const struct member_op *op)
 {
-    if (op->err != OK || op->result.over_quota) {
+    bool has_warden = local_of(request->store)->warden != NULL;
+    if (op->err == ERR_NO_SPACE && has_warden) {
+        store_request_retry(request); /* an alarm has stopped it */
+    } else if (op->err != OK || (op->result.over_quota && !has_warden)) {
         fail(request, op->err != OK ? op->err : ERR_NO_SPACE);
     } else if (request->method == STORE_RANGE) {
         read_range(request);
@@ -127,6 +136,7 @@ static void on_answer(struct member_op *op)
 {
     struct attempt *attempt = CONTAINER_OF(op, struct attempt, op);
     if (attempt->request != NULL) {
+        local_of(attempt->request->store)->in_flight_bytes -= attempt->cost;
         take_answer(attempt->request, op);
     }
     buf_unref(&op->result.body);
@@ -141,18 +151,30 @@ static struct member_op *new_op(struct store_request *request, enum member_op_ki
     return &attempt->op;
 }
 
-static void propose(struct store_request *request, uint32_t field)
+static void propose(struct store_request *request, uint32_t field, int64_t cost)
 {
     struct local *local = local_of(request->store);
-    const struct auth *auth = engine_auth(local->engine);
-    struct auth_identity user = {.user = ""};
-    if (auth_enabled(auth)) {
-        user = (struct auth_identity){.user = "root", .revision = auth_revision(auth)};
+    struct member_op *op = new_op(request, MEMBER_PROPOSE);
+    CONTAINER_OF(op, struct attempt, op)->cost = cost;
+    local->in_flight_bytes += cost;
+    store_port_propose_as_root(local->port, op, field, bytes_slice(&request->message));
+}
+
+/* False: the warden has ended the attempt. */
+static bool finds_room(struct store_request *request, int64_t cost)
+{
+    struct local *local = local_of(request->store);
+    enum warden_verdict verdict =
+        local->warden != NULL
+            ? warden_judge(local->warden, cost, local->in_flight_bytes, request->adds)
+            : WARDEN_ADMIT;
+    if (verdict == WARDEN_WAIT &&
+        loop_now_ms(local->port->loop) + LAST_ATTEMPT_MS < request->deadline_ms) {
+        store_request_retry(request);
+    } else if (verdict != WARDEN_ADMIT) {
+        fail(request, ERR_NO_SPACE);
     }
-    uint8_t head[2 * WIRE_VARINT_MAX];
-    uint8_t *end = wire_put_varint(wire_put_tag(head, field, WIRE_LEN), request->message.len);
-    store_port_propose(local->port, new_op(request, MEMBER_PROPOSE),
-                       slice_of(head, (size_t)(end - head)), bytes_slice(&request->message), &user);
+    return verdict == WARDEN_ADMIT;
 }
 
 static void attempt_txn(struct store_request *request)
@@ -160,22 +182,26 @@ static void attempt_txn(struct store_request *request)
     struct local *local = local_of(request->store);
     const Etcdserverpb__TxnRequest *txn = decode(request, &etcdserverpb__txn_request__descriptor);
     enum err e = engine_check_txn(txn, STORE_TXN_KEYS_MAX);
+    int64_t cost = engine_txn_cost(txn);
     if (e != OK) {
         fail(request, e);
-    } else if (engine_quota_fits(local->engine, engine_txn_cost(txn))) {
-        propose(request, STORE_ENTRY_TXN);
-    } else {
+    } else if (local->warden == NULL && !engine_quota_fits(local->engine, cost)) {
         store_port_raise_nospace(local->port, new_op(request, MEMBER_CALL));
+    } else if (finds_room(request, cost)) {
+        propose(request, STORE_ENTRY_TXN, cost);
     }
 }
 
 /* Each attempt names a new lease. */
 static void attempt_grant(struct store_request *request)
 {
+    if (!finds_room(request, GRANT_COST)) {
+        return;
+    }
     size_t len = request->message.len;
     uint64_t id = member_next_request_id(local_of(request->store)->port->member) & INT64_MAX;
     wire_add_uint(&request->message, GRANT_ID, id);
-    propose(request, STORE_ENTRY_LEASE_GRANT);
+    propose(request, STORE_ENTRY_LEASE_GRANT, GRANT_COST);
     request->message.len = len;
 }
 
@@ -194,13 +220,14 @@ static void attempt(struct store_request *request)
     } else if (request->method == STORE_GRANT) {
         attempt_grant(request);
     } else {
-        propose(request, STORE_ENTRY_COMPACTION);
+        propose(request, STORE_ENTRY_COMPACTION, 0);
     }
 }
 
 static void abandon(struct store_request *request)
 {
     struct attempt *abandoned = request->attempt;
+    local_of(request->store)->in_flight_bytes -= abandoned->cost;
     abandoned->request = NULL;
 }
 
@@ -285,6 +312,7 @@ static void destroy(struct store *store)
 {
     struct local *local = local_of(store);
     loop_timer_clear(store->loop, &local->leader_check);
+    warden_destroy(&local->warden);
     arena_destroy(&local->scratch);
     free(local);
 }
@@ -310,4 +338,14 @@ struct store *store_local_create(struct store_port *port)
     local->leader_check.fire = check_leader;
     check_leader(port->loop, &local->leader_check);
     return &local->store;
+}
+
+void store_local_keep_space(struct store *store, struct task_pool *tasks, struct logger *log)
+{
+    local_of(store)->warden = warden_create(store, local_of(store)->port, tasks, log);
+}
+
+const char *store_local_refusal(struct store *store)
+{
+    return warden_refusal(local_of(store)->warden);
 }

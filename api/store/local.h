@@ -10,8 +10,13 @@
 
 #include "api/store/port.h"
 #include "api/store/store.h"
+#include "api/task/task.h"
 
 /* `port` has a hub and is borrowed until store_destroy. Call it after task_pool_create. */
 struct store *store_local_create(struct store_port *port);
+/* Start a task that keeps the store within its quota (warden.h). It returns after task_pool_stop. */
+void store_local_keep_space(struct store *store, struct task_pool *tasks, struct logger *log);
+/* After that call: why writes are refused for lack of space; NULL when they are not. */
+const char *store_local_refusal(struct store *store);
 
 #endif

@@ -194,6 +194,19 @@ void store_port_propose(struct store_port *port, struct member_op *op, struct sl
     store_port_submit(port, op);
 }
 
+void store_port_propose_as_root(struct store_port *port, struct member_op *op, uint32_t field,
+                                struct slice request)
+{
+    const struct auth *auth = engine_auth(member_engine(port->member));
+    struct auth_identity user = {.user = ""};
+    if (auth_enabled(auth)) {
+        user = (struct auth_identity){.user = "root", .revision = auth_revision(auth)};
+    }
+    uint8_t head[2 * WIRE_VARINT_MAX];
+    uint8_t *end = wire_put_varint(wire_put_tag(head, field, WIRE_LEN), request.len);
+    store_port_propose(port, op, slice_of(head, (size_t)(end - head)), request, &user);
+}
+
 static bool raise_nospace(struct member *member, struct member_op *op)
 {
     member_raise_nospace(member);

@@ -46,6 +46,9 @@ void store_port_submit(struct store_port *port, struct member_op *op);
 /* Submit a log entry on behalf of `user`. `head` and `body` together are its request field. */
 void store_port_propose(struct store_port *port, struct member_op *op, struct slice head,
                         struct slice body, const struct auth_identity *user);
+/* The same for the encoded `request` of this field, as root if etcd's authentication is on. */
+void store_port_propose_as_root(struct store_port *port, struct member_op *op, uint32_t field,
+                                struct slice request);
 /* Submit an op that raises the NOSPACE alarm and ends with ERR_NO_SPACE. */
 void store_port_raise_nospace(struct store_port *port, struct member_op *op);
 /* Hand over now. For hooks that run after the port's own. */

@@ -200,6 +200,9 @@ void store_txn(struct store *store, const struct store_op *ops, size_t n_ops,
 {
     struct store_request *request = enqueue(store, STORE_TXN, call);
     request->n_ops = n_ops;
+    for (size_t i = 0; i < n_ops; i++) {
+        request->adds = request->adds || ops[i].adds;
+    }
     store_encode_txn(&request->message, ops, n_ops);
     store_call_deinit(call);
 }

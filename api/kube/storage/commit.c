@@ -47,6 +47,7 @@ static struct kube_status *make_op(const struct storage_call *call,
         .expected = change->revision,
         .action = store_actions[change->action],
         .value = change->json,
+        .adds = change->adds,
     };
     if (change->action != STORAGE_PUT || resource == NULL) {
         return NULL;
@@ -100,6 +101,11 @@ static struct kube_status *transact(const struct storage_call *call, struct stor
     *lease_lost = wait.result.err == ERR_LEASE_NOT_FOUND;
     store_call_deinit(&wait.result);
     return failure;
+}
+
+bool storage_lacked_space(const struct kube_status *failure)
+{
+    return failure != NULL && str_ends(failure->message, "database space exceeded");
 }
 
 struct kube_status *storage_commit(const struct storage_call *call, struct storage_change *changes,

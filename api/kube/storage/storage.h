@@ -127,8 +127,12 @@ struct storage_change {
     const char *namespace, *name;
     int64_t revision;  /* the one the key must have; 0: absent; or STORAGE_ANY_REVISION */
     struct slice json; /* PUT: from storage_encode; for a path the value itself */
+    bool adds;         /* PUT: a store that is nearly full may refuse it */
     bool conflict;     /* output: the key had another revision */
 };
+
+/* The store has refused a write for lack of space. Accepts NULL. */
+bool storage_lacked_space(const struct kube_status *failure);
 
 /* Apply all changes in one transaction, or none. *revision is that of the transaction.
  * The first change with `conflict` decides the failure: 409 AlreadyExists when it wanted an absent

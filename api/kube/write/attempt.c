@@ -122,6 +122,14 @@ void write_also(struct write *w, struct storage_change change)
     w->changes[w->n_changes++] = change;
 }
 
+/* Deleting takes writes too: marks, finalizers, statuses and the leases of the controllers. */
+static bool adds_data(const struct write *w, struct slice json)
+{
+    const size_t slack_bytes = 1024; /* for a condition or a field manager */
+    return w->current.revision == 0 || (json.len > w->current.json.len + slack_bytes &&
+                                        !val_has(w->object, "metadata.deletionTimestamp"));
+}
+
 static struct kube_status *commit(struct write *w, enum storage_action action, struct slice json)
 {
     w->outcome.object = (struct stored){.json = json, .revision = w->current.revision};
@@ -136,6 +144,7 @@ static struct kube_status *commit(struct write *w, enum storage_action action, s
                       .name = w->name,
                       .revision = w->current.revision,
                       .json = json,
+                      .adds = action == STORAGE_PUT && adds_data(w, json),
                   });
     int64_t *revision = &w->outcome.object.revision;
     struct kube_status *status =

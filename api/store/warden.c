@@ -1,0 +1,327 @@
+/* warden.c - when to reclaim space, and what may be written meanwhile.
+ *
+ *     0                                   3/4          9/10        quota
+ *     ├────────────────────────────────────┼─ reclaim ──┼─ reserve ──┤
+ *
+ * The quota counts the file, which only a rewrite makes shorter. A rewrite copies all live data, so
+ * the next one waits until half of the room that the last one left is used.
+ */
+#include "api/store/warden.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "base/wire.h"
+#include "raft/member/space.h"
+
+#define LOOK_MS 250u
+#define RESERVE_PARTS 10          /* one of so many parts of the quota */
+#define STEP_PARTS 50             /* less growth than one such part is not worth a rewrite */
+#define PAGE_FACTOR 2             /* a record may take twice its size in the file */
+#define REST_MS_MIN 2000u         /* between two rewrites that look for deletions */
+#define REST_FACTOR 10u           /* that rest is so much longer than the rewrite */
+#define ALARM_PATIENCE_MS 5000u   /* writes wait so long for an alarm to be cleared */
+#define FOREIGN_ALARM_MS 30000u   /* then the alarm's member is taken to be down */
+#define COMPACTION_WAIT_MS 60000u /* a slow reader holds a compaction back for ENGINE_PIN_MS_MAX */
+
+#define NOSPACE ETCDSERVERPB__ALARM_TYPE__NOSPACE
+
+enum { ENTRY_ALARM = 10, ALARM_ACTION = 1, ALARM_MEMBER = 2, ALARM_TYPE = 3 };
+
+struct warden {
+    struct store *store;
+    struct store_port *port;
+    struct engine *engine;
+    struct logger *log;
+    struct task *task; /* NULL after its end */
+    int64_t quota_bytes, limit_bytes, step_bytes;
+
+    /* Of the last rewrite. */
+    int64_t settled_bytes, settled_revision;
+    bool thorough; /* it left no history */
+    uint64_t rest_until_ms;
+
+    bool reclaiming;
+    bool pressed;            /* a write waits for room */
+    bool full;               /* writes that add data are refused */
+    uint64_t alarm_since_ms; /* 0: there is no alarm */
+};
+
+static uint64_t now_ms(const struct warden *w)
+{
+    return loop_now_ms(w->port->loop);
+}
+
+static int64_t file_bytes(const struct warden *w)
+{
+    return engine_backend_stats(w->engine).file_bytes;
+}
+
+static int64_t used_bytes(const struct warden *w)
+{
+    return file_bytes(w) + PAGE_FACTOR * (int64_t)engine_pending_bytes(w->engine);
+}
+
+/* --- waiting for the member --- */
+
+/* The member holds it until it answers, which may be after the task has ended. */
+struct errand {
+    struct member_op op;
+    struct task *task; /* NULL: abandoned */
+    bool done;
+};
+
+static void on_answer(struct member_op *op)
+{
+    struct errand *errand = CONTAINER_OF(op, struct errand, op);
+    buf_unref(&op->result.body);
+    errand->done = true;
+    if (errand->task != NULL) {
+        task_wake(errand->task);
+    } else {
+        free(errand);
+    }
+}
+
+static struct errand *new_errand(const struct warden *w)
+{
+    struct errand *errand = xalloc(sizeof(*errand));
+    *errand = (struct errand){.op.done = on_answer, .task = w->task};
+    return errand;
+}
+
+static bool await_errand(const struct warden *w, struct errand *errand, uint64_t timeout_ms)
+{
+    loop_again(w->port->loop); /* the port's hook has run in this turn */
+    task_sleep_unless(w->task, &errand->done, timeout_ms);
+    if (!errand->done) {
+        errand->task = NULL;
+        return false;
+    }
+    bool succeeded = errand->op.err == OK;
+    free(errand);
+    return succeeded;
+}
+
+static bool ask(const struct warden *w, enum member_op_kind kind, int64_t revision,
+                uint64_t timeout_ms)
+{
+    struct errand *errand = new_errand(w);
+    errand->op.kind = kind;
+    errand->op.revision = revision;
+    store_port_submit(w->port, &errand->op);
+    return await_errand(w, errand, timeout_ms);
+}
+
+struct compaction {
+    struct store_call call;
+    struct task *task;
+    bool done;
+};
+
+static void on_compacted(struct store_call *call)
+{
+    struct compaction *compaction = CONTAINER_OF(call, struct compaction, call);
+    compaction->done = true;
+    task_wake(compaction->task);
+}
+
+static bool compact(const struct warden *w, int64_t revision)
+{
+    struct compaction c = {.call = {.done = on_compacted, .timeout_ms = ALARM_PATIENCE_MS},
+                           .task = w->task};
+    if (revision > engine_compact_revision(w->engine)) {
+        store_compact(w->store, revision, &c.call);
+        task_await(w->task, &c.done);
+    }
+    bool accepted = c.call.err == OK || c.call.err == ERR_COMPACTED;
+    store_call_deinit(&c.call);
+    return accepted && ask(w, MEMBER_COMPACTED, revision, COMPACTION_WAIT_MS);
+}
+
+/* --- alarms --- */
+
+static bool notice_alarm(struct warden *w)
+{
+    if (!engine_alarm_active(w->engine, NOSPACE)) {
+        w->alarm_since_ms = 0;
+    } else if (w->alarm_since_ms == 0) {
+        w->alarm_since_ms = now_ms(w);
+    }
+    return w->alarm_since_ms != 0;
+}
+
+static bool alarm_is_older(const struct warden *w, uint64_t age_ms)
+{
+    return w->alarm_since_ms != 0 && now_ms(w) - w->alarm_since_ms >= age_ms;
+}
+
+static void clear_alarm(const struct warden *w, uint64_t id)
+{
+    struct bytes request = {0};
+    wire_add_uint(&request, ALARM_ACTION, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE);
+    wire_add_uint(&request, ALARM_MEMBER, id);
+    wire_add_uint(&request, ALARM_TYPE, NOSPACE);
+    struct errand *errand = new_errand(w);
+    store_port_propose_as_root(w->port, &errand->op, ENTRY_ALARM, bytes_slice(&request));
+    bytes_deinit(&request);
+    if (await_errand(w, errand, UINT64_MAX)) {
+        log_info(w->log, "cleared the store's NOSPACE alarm", F_HEX("member", id));
+    }
+}
+
+/* A member that is up and over its quota raises its alarm again at the next write. */
+static void clear_alarms(struct warden *w)
+{
+    if (!notice_alarm(w) || used_bytes(w) >= w->quota_bytes - w->step_bytes) {
+        return;
+    }
+    struct alarm alarms[ENGINE_ALARMS_MAX];
+    size_t n = engine_alarms(w->engine, alarms, ARRAY_LEN(alarms));
+    for (size_t i = 0; i < n; i++) {
+        uint64_t id = alarms[i].member_id;
+        if (alarms[i].type == NOSPACE && id != SPACE_ALARM_ID &&
+            (id == member_id(w->port->member) || alarm_is_older(w, FOREIGN_ALARM_MS))) {
+            clear_alarm(w, id);
+        }
+    }
+    (void)notice_alarm(w);
+}
+
+/* --- reclaiming --- */
+
+static void set_full(struct warden *w, bool full)
+{
+    if (full != w->full) {
+        LOG_AT(w->log, full ? LOG_ERROR : LOG_INFO,
+               full ? "the store is full; delete objects or raise --quota-backend-bytes"
+                    : "the store has room again",
+               F_INT("size-bytes", file_bytes(w)), F_INT("quota-bytes", w->quota_bytes));
+    }
+    w->full = full;
+}
+
+/* A deletion makes the file no larger, so any write may have been one. */
+static bool may_have_shrunk(const struct warden *w)
+{
+    return engine_revision(w->engine) != w->settled_revision && now_ms(w) >= w->rest_until_ms;
+}
+
+static bool is_due(const struct warden *w)
+{
+    int64_t used = used_bytes(w);
+    int64_t half_room = ((w->full ? w->quota_bytes : w->limit_bytes) - w->settled_bytes) / 2;
+    int64_t growth = half_room > w->step_bytes ? half_room : w->step_bytes;
+    return w->pressed || (used >= w->quota_bytes / 4 * 3 &&
+                          (used - w->settled_bytes >= growth || (w->full && may_have_shrunk(w))));
+}
+
+/* Unless writes wait, the newest quarter of the history stays for lists and watches under way. */
+static void reclaim(struct warden *w)
+{
+    uint64_t start_ms = now_ms(w);
+    bool thorough = w->pressed || w->full || notice_alarm(w);
+    int64_t before_bytes = file_bytes(w);
+    int64_t newest = engine_revision(w->engine);
+    int64_t revision =
+        thorough ? newest : newest - (newest - engine_compact_revision(w->engine)) / 4;
+    if (!compact(w, revision)) {
+        return;
+    }
+    (void)ask(w, MEMBER_DEFRAG, 0, UINT64_MAX); /* the member logs a failure */
+    uint64_t rest_ms = REST_FACTOR * (now_ms(w) - start_ms);
+    w->rest_until_ms = now_ms(w) + (rest_ms > REST_MS_MIN ? rest_ms : REST_MS_MIN);
+    w->settled_bytes = file_bytes(w);
+    w->settled_revision = newest;
+    w->thorough = thorough;
+    log_info(w->log, "compacted early, because the store is near its quota",
+             F_INT("revision", revision), F_INT("before-bytes", before_bytes),
+             F_INT("after-bytes", w->settled_bytes), F_INT("quota-bytes", w->quota_bytes));
+    if (thorough && w->settled_bytes >= w->limit_bytes - w->step_bytes) {
+        set_full(w, true);
+    }
+}
+
+static void run(struct task *task, void *arg)
+{
+    struct warden *w = arg;
+    do {
+        int64_t file = file_bytes(w);
+        w->settled_bytes = file < w->settled_bytes ? file : w->settled_bytes;
+        w->reclaiming = is_due(w);
+        if (w->reclaiming && engine_pending_bytes(w->engine) > (size_t)w->step_bytes) {
+            /* The true size may be smaller than the estimate. A write that still waits says so. */
+            (void)ask(w, MEMBER_FLUSH, 0, UINT64_MAX);
+            w->pressed = w->pressed && used_bytes(w) >= w->limit_bytes;
+        }
+        if (w->reclaiming && is_due(w)) {
+            reclaim(w);
+        }
+        w->reclaiming = w->pressed = false;
+        if (used_bytes(w) < w->limit_bytes - 2 * w->step_bytes) {
+            set_full(w, false);
+        }
+        clear_alarms(w);
+    } while (task_sleep_unless(task, &w->pressed, LOOK_MS));
+    w->task = NULL;
+}
+
+struct warden *warden_create(struct store *store, struct store_port *port, struct task_pool *tasks,
+                             struct logger *log)
+{
+    struct warden *w = xalloc(sizeof(*w));
+    struct engine *engine = member_engine(port->member);
+    int64_t quota_bytes = engine_quota_bytes(engine);
+    *w = (struct warden){.store = store,
+                         .port = port,
+                         .engine = engine,
+                         .log = log,
+                         .quota_bytes = quota_bytes,
+                         .limit_bytes = quota_bytes - quota_bytes / RESERVE_PARTS,
+                         .step_bytes = quota_bytes / STEP_PARTS};
+    w->task = task_start(tasks, run, w);
+    return w;
+}
+
+void warden_destroy(struct warden **warden)
+{
+    free(*warden);
+    *warden = NULL;
+}
+
+enum warden_verdict warden_judge(struct warden *w, int64_t cost, int64_t in_flight_bytes, bool adds)
+{
+    if (cost == 0) {
+        return WARDEN_ADMIT;
+    }
+    if (adds && w->full) {
+        return WARDEN_REFUSE;
+    }
+    if (notice_alarm(w)) {
+        return w->reclaiming || !alarm_is_older(w, ALARM_PATIENCE_MS) ? WARDEN_WAIT : WARDEN_REFUSE;
+    }
+    int64_t used = used_bytes(w);
+    int64_t room = (adds ? w->limit_bytes : w->quota_bytes) - used - cost;
+    if (room > 0) {
+        return room > PAGE_FACTOR * in_flight_bytes ? WARDEN_ADMIT : WARDEN_WAIT;
+    }
+    if (w->task != NULL && (w->reclaiming || !w->thorough ||
+                            used - w->settled_bytes > w->step_bytes || may_have_shrunk(w))) {
+        w->pressed = true;
+        task_wake(w->task);
+        return WARDEN_WAIT;
+    }
+    set_full(w, true);
+    return WARDEN_REFUSE;
+}
+
+const char *warden_refusal(const struct warden *w)
+{
+    if (w->full) {
+        return "the store has reached --quota-backend-bytes; objects can be deleted, but not added";
+    }
+    return alarm_is_older(w, ALARM_PATIENCE_MS)
+               ? "a member of the store has no space; see `pintlectl alarm list`"
+               : NULL;
+}
