@@ -1,7 +1,7 @@
 /* internal.h - what the files of api/fetch share.
  *
- * What        A transport (remote.c, local.c) stores what it receives in the call. call.c passes
- *             that to the callbacks from a timer, so no callback runs inside a transport.
+ * What        A transport (remote.c, local.c, bridge.c) stores what it receives in the call. call.c
+ *             passes that to the callbacks from a timer, so no callback runs inside a transport.
  * Callers     api/fetch.
  * Thread      the client's loop.
  */
@@ -10,6 +10,7 @@
 
 #include "api/fetch/answer.h"
 #include "api/fetch/fetch.h"
+#include "api/http/local.h"
 
 struct fetch_transport {
     size_t call_bytes; /* of its struct, which begins with a struct fetch_call */
@@ -54,5 +55,9 @@ void fetch_call_wake(struct fetch_call *call);
 void fetch_call_fail(struct fetch_call *call, enum err e, const char *text);
 /* Whether the body has to be taken before more of it is read. */
 bool fetch_call_is_full(const struct fetch_call *call);
+
+/* local.c: give a request to a handler of this loop. False for an invalid URL. */
+bool fetch_call_handler(struct http_local *exchange, struct loop *loop, struct http_handler handler,
+                        const struct fetch_request *request);
 
 #endif

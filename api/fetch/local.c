@@ -62,14 +62,12 @@ static void on_end(void *arg, bool complete)
 
 static const struct http_local_sink sink = {on_head, on_data, on_end, queued};
 
-static void start(struct fetch_call *call, const struct fetch_request *request)
+bool fetch_call_handler(struct http_local *exchange, struct loop *loop, struct http_handler handler,
+                        const struct fetch_request *request)
 {
-    struct local_call *local = (struct local_call *)call;
-    const struct local_client *client = (const struct local_client *)call->client;
     struct fetch_url url = {.target = slice_str(request->url)};
     if (request->url[0] != '/' && !fetch_url_parse(request->url, &url)) {
-        fetch_call_fail(call, ERR_INVALID, "invalid URL");
-        return;
+        return false;
     }
     char *path = xstrndup((const char *)url.target.data, url.target.len);
     char *query = strchrnul(path, '?');
@@ -85,10 +83,20 @@ static void start(struct fetch_call *call, const struct fetch_request *request)
         .body = request->body,
         .fields = bytes_slice(&fields),
     };
-    local->exchange = (struct http_local){.sink = &sink, .arg = local};
-    http_local_start(&local->exchange, call->client->loop, client->handler, r);
+    http_local_start(exchange, loop, handler, r);
     bytes_deinit(&fields);
     free(path);
+    return true;
+}
+
+static void start(struct fetch_call *call, const struct fetch_request *request)
+{
+    struct local_call *local = (struct local_call *)call;
+    const struct local_client *client = (const struct local_client *)call->client;
+    local->exchange = (struct http_local){.sink = &sink, .arg = local};
+    if (!fetch_call_handler(&local->exchange, call->client->loop, client->handler, request)) {
+        fetch_call_fail(call, ERR_INVALID, "invalid URL");
+    }
 }
 
 static void resume(struct fetch_call *call)

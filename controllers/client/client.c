@@ -39,8 +39,13 @@ enum err kube_client_connect(struct kube_client *client, const struct kubeconfig
 
 void kube_client_connect_local(struct kube_client *client, struct http_handler handler)
 {
+    kube_client_connect_through(client, fetch_client_create_local(client->loop, handler));
+}
+
+void kube_client_connect_through(struct kube_client *client, struct fetch_client *transport)
+{
     client->config.server = "";
-    client->own = fetch_client_create_local(client->loop, handler);
+    client->own = transport;
 }
 
 void kube_client_deinit(struct kube_client *client)

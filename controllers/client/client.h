@@ -44,6 +44,8 @@ struct kube_call {
 MUST_CHECK enum err kube_client_connect(struct kube_client *client, const struct kubeconfig *config,
                                         struct err_ctx *ec);
 void kube_client_connect_local(struct kube_client *client, struct http_handler handler);
+/* `transport` is taken, and leads to a handler in this process. */
+void kube_client_connect_through(struct kube_client *client, struct fetch_client *transport);
 void kube_client_deinit(struct kube_client *client);
 
 struct fetch_call *kube_client_start(struct kube_client *client, const struct kube_call *call,
