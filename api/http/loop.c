@@ -11,12 +11,14 @@
 
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/queue.h>
 #include <unistd.h>
 #include <uv.h>
 
+#include "api/http/watchdog.h"
 #include "api/http/work.h"
 #include "base/assert.h"
 #include "base/background.h"
@@ -31,6 +33,14 @@ struct job {
     uv_work_t *work; /* the caller's */
     uv_work_cb run;
     uv_after_work_cb done;
+};
+
+struct watchdog {
+    const char *name;
+    struct logger *log;
+    struct counter *slow_turns; /* NULL: the loop is not watched */
+    uint64_t culprit_ns;
+    char culprit[LOOP_BLAME_BYTES];
 };
 
 struct loop {
@@ -59,6 +69,7 @@ struct loop {
     bool posted;         /* by the loop itself, which rings no bell */
     bool stopped;        /* hooks do not run any more */
     uint64_t skipped_ms; /* loop_skip */
+    struct watchdog watchdog;
 };
 
 /* --- timer heap
@@ -168,6 +179,45 @@ static void arm_alarm(struct loop *l)
     (void)uv_timer_start(&l->alarm, on_alarm, delay, 0); /* fails only without a callback */
 }
 
+/* --- watchdog --- */
+
+void loop_watch(struct loop *l, const char *name, struct logger *log, struct metrics *metrics)
+{
+    char *labels = xasprintf("loop=\"%s\"", name);
+    l->watchdog = (struct watchdog){
+        .name = name,
+        .log = log,
+        .slow_turns = metrics_counter(metrics, "pintle_loop_slow_turns_total",
+                                      "Turns of an event loop that took over 100 ms.", labels),
+    };
+    free(labels);
+}
+
+void loop_blame(struct loop *l, const char *work, uint64_t took_ns)
+{
+    struct watchdog *w = &l->watchdog;
+    if (took_ns >= LOOP_BLAME_NS_MIN && took_ns > w->culprit_ns) {
+        w->culprit_ns = took_ns;
+        (void)snprintf(w->culprit, sizeof(w->culprit), "%s", work);
+    }
+}
+
+/* libuv reads the clock before the timers and after the poll, and this is called behind both. */
+static void check_turn(struct loop *l)
+{
+    struct watchdog *w = &l->watchdog;
+    uint64_t took_ms = w->slow_turns != NULL ? loop_turn_ms(l) : 0;
+    if (took_ms > LOOP_SLOW_TURN_MS) {
+        counter_add(w->slow_turns, 1);
+        log_warn(w->log, "a turn of the event loop was slow", F_STR("loop", w->name),
+                 F_NS("took", took_ms * 1000000u), F_STR("longest-work", w->culprit),
+                 F_NS("its-share", w->culprit_ns));
+        uv_update_time(&l->uv); /* so that the same time is not reported again */
+    }
+    w->culprit_ns = 0;
+    w->culprit[0] = '\0';
+}
+
 /* --- turns
  * ------------------------------------------------------------------------------------------ */
 
@@ -207,6 +257,7 @@ static void on_prepare(uv_prepare_t *h)
         run_hooks(l);
     }
     settle_turn(l); /* a callback since the last turn may have called loop_again */
+    check_turn(l);
     arm_alarm(l);
 }
 
@@ -230,6 +281,7 @@ static void on_check(uv_check_t *h)
     }
     run_hooks(l);
     settle_turn(l);
+    check_turn(l);
     arm_alarm(l);
 }
 

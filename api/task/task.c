@@ -10,6 +10,9 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
+#include "api/http/watchdog.h"
+#include "api/http/work.h"
+#include "api/task/long_work.h"
 #include "api/task/stack.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -27,6 +30,7 @@ struct task {
     void (*run)(struct task *task, void *arg);
     void *arg;
     struct loop_timer timer;
+    char description[LOOP_BLAME_BYTES];
 };
 
 struct task_pool {
@@ -35,6 +39,7 @@ struct task_pool {
     struct loop_timer trim;
     TAILQ_HEAD(task_list, task) tasks[N_STATES]; /* owned */
     size_t n_tasks[N_STATES];
+    uint64_t entered_ns; /* when the running task went on */
     bool in_hook;
     bool stopping;
 };
@@ -102,10 +107,14 @@ static void on_turn(struct loop *loop, void *arg)
     struct task_pool *pool = arg;
     pool->in_hook = true;
     make_all_ready(pool, YIELDED);
+    pool->entered_ns = pool->n_tasks[READY] > 0 ? uv_hrtime() : 0;
     for (unsigned i = 0; i < RUNS_PER_TURN_MAX && pool->n_tasks[READY] > 0; i++) {
         struct task *task = TAILQ_FIRST(&pool->tasks[READY]);
         move(task, RUNNING);
         task_stack_enter(task->stack);
+        uint64_t now_ns = uv_hrtime();
+        loop_blame(loop, task->description, now_ns - pool->entered_ns);
+        pool->entered_ns = now_ns;
     }
     pool->in_hook = false;
     if (pool->n_tasks[READY] + pool->n_tasks[YIELDED] > 0) {
@@ -184,6 +193,7 @@ struct task *task_start(struct task_pool *pool, void (*run)(struct task *task, v
     }
     task->run = run;
     task->arg = arg;
+    task_describe(task, "a background", "task");
     move(task, READY);
     return task;
 }
@@ -240,4 +250,52 @@ bool task_sleep(struct task *task, uint64_t duration_ms)
 void task_yield(struct task *task)
 {
     suspend(task, YIELDED);
+}
+
+void task_describe(struct task *task, const char *verb, const char *object)
+{
+    char *last = task->description + sizeof(task->description) - 1;
+    char *at = mempcpy(task->description, verb, strnlen(verb, sizeof(task->description) / 2));
+    *at++ = ' ';
+    at = mempcpy(at, object, strnlen(object, (size_t)(last - at)));
+    *at = '\0';
+}
+
+void task_share(struct task *task)
+{
+    if (uv_hrtime() - task->pool->entered_ns >= TASK_SLICE_MS * UINT64_C(1000000)) {
+        task_yield(task);
+    }
+}
+
+struct offload {
+    uv_work_t work;
+    struct task *task;
+    void (*run)(void *arg);
+    void *arg;
+    bool done, canceled;
+};
+
+static void run_offloaded(uv_work_t *work)
+{
+    struct offload *offload = CONTAINER_OF(work, struct offload, work);
+    offload->run(offload->arg);
+}
+
+static void on_offloaded(uv_work_t *work, int status)
+{
+    struct offload *offload = CONTAINER_OF(work, struct offload, work);
+    offload->done = true;
+    offload->canceled = status != 0;
+    task_wake(offload->task);
+}
+
+void task_offload(struct task *task, void (*run)(void *arg), void *arg)
+{
+    struct offload offload = {.task = task, .run = run, .arg = arg};
+    loop_queue_work(task->pool->loop, &offload.work, run_offloaded, on_offloaded);
+    task_await(task, &offload.done);
+    if (offload.canceled) {
+        run(arg);
+    }
 }

@@ -106,7 +106,12 @@ void admit_evaluator_init(struct admit_evaluator *e, struct kube_admission *ad,
     *e = (struct admit_evaluator){.scope = inputs.scope, .budget = CEL_BUDGET};
     struct cel_run *run = &e->run;
     *run = (struct cel_run){
-        .arena = xarena_create(SCRATCH_BYTES), .authorize = authorize, .context = ad->request};
+        .arena = xarena_create(SCRATCH_BYTES),
+        .authorize = authorize,
+        .context = ad->request,
+        .pause = kube_request_pause,
+        .pause_arg = ad->request,
+    };
     for (size_t i = 0; i < ARRAY_LEN(trees); i++) {
         e->values[i] = cel_import(run, trees[i], CEL_TYPE_OF(DYN));
     }

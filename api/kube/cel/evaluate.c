@@ -282,8 +282,22 @@ static struct cel_value evaluate_node(const struct cel_node *node, const struct 
     return node->value;
 }
 
+/* Many runs may be paused at once, so one that has grown large goes on to its end. */
+static void pause_if_due(struct cel_run *run)
+{
+    const uint64_t steps_between = 4096;
+    const size_t paused_bytes_max = (size_t)16 << 20;
+    if (run->steps - run->paused_at >= steps_between) {
+        run->paused_at = run->steps;
+        if (run->pause != NULL && arena_used(run->arena) <= paused_bytes_max) {
+            run->pause(run->pause_arg);
+        }
+    }
+}
+
 static struct cel_value evaluate(const struct cel_node *node, const struct frame *f)
 {
+    pause_if_due(f->run);
     if (is_stopped(f->run) || !cel_descend(f->run)) {
         return cel_error(CEL_TOO_COSTLY);
     }

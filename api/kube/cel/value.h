@@ -42,10 +42,14 @@ struct cel_run {
     /* Needed where `authorizer` is declared. It may suspend the task. */
     struct cel_decision (*authorize)(void *context, const struct cel_access *access);
     void *context;
+    /* Called now and then in a long run, and may suspend the task. It may be NULL. */
+    void (*pause)(void *arg);
+    void *pause_arg;
 
     uint64_t total_cost; /* of all evaluations, in upstream's units */
     uint64_t cost;       /* private: of the current evaluation */
     uint64_t steps;      /* private: the work really done */
+    uint64_t paused_at;  /* private: `steps` at the last pause */
     unsigned depth;      /* private */
     bool exhausted;      /* steps, memory or depth ran out: every further evaluation fails */
 };

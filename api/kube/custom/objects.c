@@ -97,7 +97,9 @@ static void validate(const struct check *root)
     check_scale_field(root, scale.selector, VAL_STRING);
     custom_check_embedded(root, status_only ? NULL : whole);
     custom_check_lists(root, whole);
-    custom_enforce(root, whole, &(struct cel_run){0});
+    custom_enforce(
+        root, whole,
+        &(struct cel_run){.pause = root->change->pause, .pause_arg = root->change->pause_arg});
 }
 
 static void warn(const struct check *c)

@@ -3,6 +3,8 @@
 
 #include <strings.h>
 
+#include "api/task/long_work.h"
+
 #define ARENA_FIRST_BYTES 6144u /* holds all of a get or a watch */
 
 struct kube_request *kube_request_create(struct kube_server *server, struct task *task)
@@ -43,6 +45,14 @@ void kube_request_release(struct kube_request **r)
     }
     struct arena *a = request->arena;
     arena_destroy(&a);
+}
+
+void kube_request_pause(void *request)
+{
+    struct kube_request *r = request;
+    if (r->task != NULL) {
+        task_share(r->task);
+    }
 }
 
 const char *kube_header(const struct kube_request *r, const char *name)

@@ -77,6 +77,9 @@ void kube_request_hold(struct kube_request *r);
 /* Drop a hold. The last one records the request in metrics and audit log, and frees it. */
 void kube_request_release(struct kube_request **r);
 
+/* Within a long computation: let the loop serve others, if the task has had its share of time. */
+void kube_request_pause(void *request);
+
 /* The first value of a header, whose name is given in lower case; "" when absent. */
 const char *kube_header(const struct kube_request *r, const char *name);
 /* The first value of a query parameter; NULL when absent. */

@@ -282,6 +282,8 @@ static struct kube_status *validate(struct write *w)
         .old = w->old,
         .user = kube_user_to_val(w->arena, &r->user),
         .now_s = kube_now_s(r->server),
+        .pause = kube_request_pause,
+        .pause_arg = r,
         .allow_privileged = r->server->settings.allow_privileged,
     };
     kube_prepare(&change);
