@@ -42,8 +42,10 @@ pintle_library(kube_request   DIR api/kube/request
 
 pintle_library(kube_jws       DIR api/kube/jws       DEPS pintle_kube_object PkgConfig::CRYPTO)
 
+pintle_library(kube_inspect   DIR api/kube/inspect   DEPS pintle_http pintle_kube_object pintle_kube_request)
+
 pintle_library(kube_auth      DIR api/kube/auth
-  DEPS pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_identity pintle_kube_request
+  DEPS pintle_task pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_identity pintle_kube_request
        pintle_kube_jws PkgConfig::CRYPTO)
 
 pintle_library(kube_webhook   DIR api/kube/webhook
@@ -73,7 +75,7 @@ pintle_library(kube_custom    DIR api/kube/custom
        pintle_kube_webhook pintle_kube_read pintle_kube_write)
 
 pintle_library(kube_upkeep    DIR api/kube/upkeep
-  DEPS pintle_store pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
+  DEPS pintle_task pintle_store pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
        pintle_kube_auth pintle_kube_write)
 # Each objects/NAME.yaml becomes the array NAME_yaml, also when the build is configured.
 file(GLOB bootstrap_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/api/kube/upkeep/objects/*.yaml)
@@ -94,7 +96,8 @@ pintle_library(kube_aggregate DIR api/kube/aggregate
 pintle_library(kube_serve     DIR api/kube/serve
   DEPS pintle_http pintle_store pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
        pintle_kube_auth pintle_kube_webhook pintle_kube_admit pintle_kube_read pintle_kube_write
-       pintle_kube_connect pintle_kube_discovery pintle_kube_custom pintle_kube_upkeep pintle_kube_aggregate)
+       pintle_kube_connect pintle_kube_discovery pintle_kube_custom pintle_kube_upkeep pintle_kube_aggregate
+       pintle_task pintle_kube_inspect)
 
 pintle_library(frame          DIR controllers/frame  DEPS pintle_http pintle_kube_schema pintle_kube_object)
 
@@ -123,7 +126,8 @@ pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host
 pintle_library(kube_commands  DIR tools/pintle-kube
   DEPS pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object
        pintle_kube_identity pintle_kube_request pintle_kube_jws pintle_kube_serve pintle_frame pintle_manager
-       pintle_scheduler pintle_kube_client pintle_kube_proxy pintle_kube_dns pintle_kubelet)
+       pintle_scheduler pintle_kube_client pintle_kube_proxy pintle_kube_dns pintle_kubelet
+       pintle_fetch pintle_raft_member pintle_kube_inspect)
 add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)

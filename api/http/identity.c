@@ -184,6 +184,7 @@ enum err http_exchange_identity(const struct http_exchange *x,
     if (verdict->fault != X509_V_OK) {
         return err_set(ec, ERR_PERM, "x509: %s", X509_verify_cert_error_string(verdict->fault));
     }
+    (*client)->identity.expires_s = verdict->until_s;
     *out = &(*client)->identity;
     return OK;
 }

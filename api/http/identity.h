@@ -18,6 +18,7 @@ struct http_identity {
     const char *const *organizations; /* NULL-terminated */
     char fingerprint[65];             /* SHA-256 of the certificate in lower-case hexadecimal */
     struct x509_st *certificate;      /* OpenSSL's X509, for further attributes */
+    int64_t expires_s;                /* since 1970: when the first of the verified chain does */
 };
 
 /* Errors: ERR_INVALID, `pem` holds no certificate. */

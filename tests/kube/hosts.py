@@ -2,7 +2,7 @@
 import shutil
 import subprocess
 
-from harness import PINTLE_KUBE, Client, free_port, wait_for
+from harness import PINTLE, PINTLE_KUBE, Client, free_port, wait_for
 
 
 class Host:
@@ -28,6 +28,16 @@ class Host:
 
     def store_client(self):
         return Client(self.store_port, token=None, certificate=f"{self.dir}/pki/store")
+
+    def pintlectl(self, *words):
+        """Returns the output of a command that has to succeed."""
+        done = subprocess.run(
+            [f"{PINTLE}ctl", f"--endpoints=https://127.0.0.1:{self.store_port}",
+             f"--cacert={self.dir}/authority/store-ca.crt", f"--cert={self.dir}/pki/store.crt",
+             f"--key={self.dir}/pki/store.key", "--dial-timeout=60s", "--command-timeout=60s", *words],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        assert done.returncode == 0, done.stdout
+        return done.stdout
 
     def leads_store(self):
         return b"\netcd_server_is_leader 1" in self.store_client().ok("GET", "/metrics")

@@ -1,5 +1,7 @@
 """`pintle-kube server`: its files and safe defaults. Also the store under the name `etcd`."""
+import base64
 import http.client
+import json
 import os
 import pathlib
 import shutil
@@ -13,6 +15,7 @@ from harness import PATIENCE_S, PINTLE, Client, Plane, free_port, wait_for
 from hosts import Host
 
 MAPS = "/api/v1/namespaces/default/configmaps"
+ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
 
 
 class Server(unittest.TestCase):
@@ -72,6 +75,65 @@ class Server(unittest.TestCase):
         os.truncate(store, 8192)
         wait_for(store.with_suffix(".mdb.damaged").exists, "the store to be set aside")
         self.assertEqual(host.await_ready().api.ok("GET", f"{MAPS}/kept"), made)
+
+    def test_the_certificate_keeps_the_address_of_the_service(self):
+        host = self.host.start("--api-only").await_ready()
+        host.process.stop()
+        host.start("--api-only", "--service-cluster-ip-range=10.43.0.0/16").await_ready()
+        context = ssl.create_default_context(cafile=f"{host.dir}/authority/ca.crt")
+        connection = socket.create_connection(("127.0.0.1", host.port))
+        context.wrap_socket(connection, server_hostname="10.96.0.1").close()
+
+    def test_tokens_are_signed_with_an_elliptic_key_unless_the_directory_has_another(self):
+        def algorithm():
+            api = self.host.start("--api-only").await_ready().api
+            api.call("POST", ACCOUNTS, {"metadata": {"name": "a"}})
+            token = api.ok("POST", f"{ACCOUNTS}/a/token", {})["status"]["token"]
+            Client(self.host.port, token).ok("GET", "/api")
+            self.host.process.stop()
+            return json.loads(base64.urlsafe_b64decode(token.split(".")[0] + "=="))["alg"]
+
+        self.assertEqual(algorithm(), "ES256")
+        subprocess.run(["openssl", "genrsa", "-out", f"{self.host.dir}/authority/sa.key"],
+                       check=True, capture_output=True)
+        self.assertEqual(algorithm(), "RS256")
+
+    def test_more_plugins_keep_node_restriction(self):
+        as_node = {"Impersonate-User": "system:node:one", "Impersonate-Group": "system:nodes"}
+        for flag, status in [("--enable-admission-plugins=AlwaysPullImages", 403),
+                             ("--disable-admission-plugins=NodeRestriction", 201)]:
+            api = self.host.start("--api-only", flag).await_ready().api
+            other = {"metadata": {"name": "two"}}
+            self.assertEqual(api.call("POST", "/api/v1/nodes", other, as_node)[0], status)
+            self.host.process.stop()
+
+    def test_a_store_beside_its_folder_is_refused(self):
+        os.makedirs(f"{self.host.dir}/member")
+        self.assert_refused([], f"--data-dir {self.host.dir}/store")
+
+    def test_one_host_grows_only_by_adding_members(self):
+        host = self.host.start("--api-only").await_ready()
+        made = host.api.ok("POST", MAPS, {"metadata": {"name": "kept"}})
+        host.process.stop()
+        own, other = f"https://127.0.0.2:{host.peer_port}", f"https://127.0.0.3:{free_port()}"
+        cluster = f"a={own},b={other}"
+        self.assert_refused([f"--initial-cluster={cluster}"], "that of a single host")
+
+        host.start("--api-only").await_ready()
+        member, = host.store_client().ok("POST", "/v3/cluster/member/list", {})["members"]
+        host.pintlectl("member", "update", f"{int(member['ID']):x}", f"--peer-urls={own}")
+        host.process.stop()
+        host.start("--api-only", f"--initial-cluster={cluster}").await_ready()
+        host.pintlectl("member", "add", "b", f"--peer-urls={other}")
+        second = Host(self.plane, "b", cluster)
+        shutil.copytree(f"{host.dir}/authority", f"{second.dir}/authority")
+        second.start("--api-only", "--initial-cluster-state=existing").await_ready()
+        self.assertEqual(second.api.ok("GET", f"{MAPS}/kept"), made)
+        health = host.pintlectl("endpoint", "health", "--cluster")
+        for address in (f"127.0.0.2:{host.store_port}", f"127.0.0.3:{second.store_port}"):
+            self.assertIn(f"{address} is healthy", health)
+        second.process.kill()
+        host.process.kill()
 
     def test_mistakes_are_named(self):
         own, other = (f"127.0.0.1:{free_port()}" for _ in range(2))

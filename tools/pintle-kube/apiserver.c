@@ -6,21 +6,26 @@
 
 #define READY_POLL_MS 2u
 
-struct apiserver apiserver_start(struct program *p, struct store *store)
+struct apiserver apiserver_create(const struct kube_serve_config *config)
 {
-    struct kube_serve_config config = apiserver_config(p, store);
     struct apiserver server = {0};
     struct err_ctx ec = {{0}};
-    options_require(kube_serve_create(&config, &server.serve, &ec), &ec);
-    server.listener = kube_listener_open(p, "apiserver", apiserver_hosts(p, &config.settings),
-                                         kube_serve_handler(server.serve));
+    options_require(kube_serve_create(config, &server.serve, &ec), &ec);
+    return server;
+}
+
+void apiserver_open(struct program *p, struct apiserver *server)
+{
+    const struct kube_settings settings = apiserver_settings(p);
+    const struct listener_config port =
+        kube_listener_config(p, "apiserver", apiserver_hosts(p, &settings), settings.secure_port);
+    server->listener = kube_listener_open_as(p, &port, kube_serve_handler(server->serve));
     while (!task_await_for(p->task, &p->stopping, READY_POLL_MS)) {
-        if (kube_serve_is_ready(server.serve)) {
+        if (kube_serve_is_ready(server->serve)) {
             log_msg(p->log, LOG_INFO, "API server is ready");
             break;
         }
     }
-    return server;
 }
 
 void apiserver_stop(struct program *p, struct apiserver *server)
@@ -59,7 +64,9 @@ static void run(struct program *p)
     struct store *store = NULL;
     struct err_ctx ec = {{0}};
     options_require(store_remote_create(p->loop, &config, &store, &ec), &ec);
-    struct apiserver server = apiserver_start(p, store);
+    const struct kube_serve_config settings = apiserver_config(p, store);
+    struct apiserver server = apiserver_create(&settings);
+    apiserver_open(p, &server);
     task_await(p->task, &p->stopping);
     apiserver_stop(p, &server);
     store_destroy(&store);

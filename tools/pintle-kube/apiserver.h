@@ -24,8 +24,9 @@ struct kube_settings apiserver_settings(struct program *p);
 struct kube_serve_config apiserver_config(struct program *p, struct store *store);
 /* The names and addresses under which clients reach the server. */
 const char *const *apiserver_hosts(struct program *p, const struct kube_settings *settings);
-/* Returns when the server is ready, or when the program is stopping. */
-struct apiserver apiserver_start(struct program *p, struct store *store);
+struct apiserver apiserver_create(const struct kube_serve_config *config);
+/* Open the port. Returns when the server is ready, or when the program is stopping. */
+void apiserver_open(struct program *p, struct apiserver *server);
 
 /* Shut down gracefully, and wait for all tasks. The store can be destroyed afterwards. */
 void apiserver_stop(struct program *p, struct apiserver *server);

@@ -154,6 +154,7 @@ struct kube_serve_config apiserver_config(struct program *p, struct store *store
         .store = store,
         .log = p->log,
         .metrics = p->metrics,
+        .flags = options_describe(p->arena, f),
         .settings = apiserver_settings(p),
         .prefix = option_text(f, "etcd-prefix") != NULL ? option_text(f, "etcd-prefix") : "/",
         .event_ttl_s = (int64_t)option_duration_ms(f, "event-ttl") / 1000,

@@ -7,8 +7,8 @@
 #include <sys/utsname.h>
 
 #include "tools/cli/flags.h"
+#include "tools/pintle-kube/control_port.h"
 
-#define CLOSE_GRACE_MS 1000u
 #define QPS_MIN 0.001
 
 static const struct flag election_flags[] = {
@@ -32,16 +32,18 @@ static const struct flag control_flags[] = {
     {"master", 0, FLAG_STRING, NULL, "URL that replaces the kubeconfig's"},
     {"leader-elect-resource-name", 0, FLAG_STRING, NULL, "the Lease; by default upstream's"},
     {"cert-dir", 0, FLAG_STRING, NULL, "home of a self-signed certificate; by default temporary"},
-    {"authorization-always-allow-paths", 0, FLAG_STRINGS, "/healthz,/readyz,/livez", "open paths"},
+    {"authorization-always-allow-paths", 0, FLAG_STRINGS, CONTROL_OPEN_PATHS, "open paths"},
+    {"client-ca-file", 0, FLAG_STRING, NULL,
+     "authorities of the certificates of this port's clients"},
     {0},
 };
 
-/* Tokens are reviewed through --kubeconfig, and client certificates give no access. */
+/* Tokens are reviewed through --kubeconfig. */
 const struct option_group control_options = {
     .flags = control_flags,
     .ignored = "authentication-kubeconfig authentication-token-webhook-cache-ttl "
                "authorization-kubeconfig authorization-webhook-cache-authorized-ttl "
-               "authorization-webhook-cache-unauthorized-ttl client-ca-file "
+               "authorization-webhook-cache-unauthorized-ttl "
                "kube-api-content-type requestheader-allowed-names "
                "requestheader-client-ca-file requestheader-extra-headers-prefix "
                "requestheader-group-headers requestheader-uid-headers "
@@ -96,7 +98,8 @@ void control_lead(struct program *p, struct election_config election,
     election_run(p->task, &election, work, &p->stopping);
 }
 
-void control_run(struct program *p, const char *name, struct runner_config work)
+void control_run(struct program *p, const char *name, struct runner_config work,
+                 const struct val *scheduler_file)
 {
     struct err_ctx ec = {{0}};
     struct kubeconfig config;
@@ -105,14 +108,19 @@ void control_run(struct program *p, const char *name, struct runner_config work)
                                     option_text(p->flags, "master"), &config, &ec),
                     &ec);
     options_require(kube_client_connect(&client, &config, &ec), &ec);
-    struct kube_listener *listener = control_port_open(p, name, &client);
+    const struct control_port_config port = {
+        .name = name,
+        .port = (int)option_number(p->flags, "secure-port", 0, UINT16_MAX),
+        .client = &client,
+        .controllers = work.controllers,
+        .scheduler_file = scheduler_file,
+    };
+    struct kube_listener *listener = control_port_open(p, &port);
     work.client = &client;
     work.metrics = p->metrics;
     const char *lease = option_text(p->flags, "leader-elect-resource-name");
     control_lead(p, (struct election_config){.leases = {lease != NULL ? lease : name}}, &work);
-    if (listener != NULL) {
-        kube_listener_close(listener, CLOSE_GRACE_MS);
-    }
+    control_port_close(listener);
     program_drain_tasks(p);
     kube_client_deinit(&client);
 }

@@ -2,13 +2,17 @@
  *
  * What        The connection to the API server, leader election, and the port for health checks.
  * Callers     the commands `controller-manager`, `scheduler` and `server`, in the main task.
- * Thread      main.
+ * Thread      that of the controllers.
  */
 #ifndef TOOLS_PINTLE_KUBE_CONTROL_H
 #define TOOLS_PINTLE_KUBE_CONTROL_H
 
 #include "controllers/client/election.h"
 #include "tools/pintle-kube/listener.h"
+
+#define CONTROLLER_MANAGER_NAME "kube-controller-manager"
+#define SCHEDULER_NAME "kube-scheduler"
+#define CONTROL_OPEN_PATHS "/healthz,/readyz,/livez"
 
 extern const struct option_group election_options; /* --leader-elect and the like; request rates */
 extern const struct option_group control_options;  /* --kubeconfig and the like */
@@ -21,12 +25,8 @@ void control_read_rate(struct program *p, struct controller_settings *settings);
 void control_lead(struct program *p, struct election_config election,
                   const struct runner_config *work);
 /* The whole of a command that works against a remote server. `name` is upstream's program's.
- * Of `work`, the client and the metrics are set here. */
-void control_run(struct program *p, const char *name, struct runner_config work);
-
-/* control_port.c: /healthz, /livez, /readyz, and /metrics for users that the API server allows.
- * NULL with --secure-port=0. */
-struct kube_listener *control_port_open(struct program *p, const char *name,
-                                        struct kube_client *client);
+ * Of `work`, the client and the metrics are set here. `scheduler_file` may be NULL. */
+void control_run(struct program *p, const char *name, struct runner_config work,
+                 const struct val *scheduler_file);
 
 #endif

@@ -105,7 +105,7 @@ static void run(struct program *p)
         .settings = settings,
         .use_accounts = option_on(p->flags, "use-service-account-credentials"),
     };
-    control_run(p, "kube-controller-manager", work);
+    control_run(p, CONTROLLER_MANAGER_NAME, work, NULL);
 }
 
 static const struct flag own_flags[] = {

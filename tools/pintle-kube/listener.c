@@ -37,19 +37,21 @@ struct kube_listener {
     bool closed;
 };
 
-static void find_certificate(struct program *p, const char *name, const char *const *hosts,
+static void find_certificate(struct program *p, const struct listener_config *port,
                              struct tls_config *config)
 {
     if (config->cert_file != NULL && config->key_file != NULL) {
         return;
     }
-    const char *directory = option_text(p->flags, "cert-dir");
+    const char *name = port->name;
+    const char *directory =
+        port->directory != NULL ? port->directory : option_text(p->flags, "cert-dir");
     if (config->cert_file != NULL || config->key_file != NULL || directory == NULL) {
         options_fail("give both --tls-cert-file and --tls-private-key-file, or only --cert-dir");
     }
     struct pki_certificate own = {.stem = str_printf(p->arena, "%s/%s", directory, name),
                                   .common_name = name,
-                                  .hosts = hosts,
+                                  .hosts = port->hosts,
                                   .usage = "serverAuth"};
     struct err_ctx ec = {{0}};
     options_require(err_wrap(&ec, pki_ensure_certificate(p->arena, &own, &ec), "--cert-dir"), &ec);
@@ -77,7 +79,7 @@ static struct tls *open_tls(struct program *p, const struct listener_config *por
         .log = p->log,
         .rejected = "TLS handshake error",
     };
-    find_certificate(p, port->name, port->hosts, &config);
+    find_certificate(p, port, &config);
     struct tls *tls = NULL;
     options_require(tls_create(&config, &tls, &ec), &ec);
     free(ciphers);
@@ -91,19 +93,19 @@ static void destroy(void *arg)
     tls_destroy(&listener->tls);
 }
 
-struct kube_listener *kube_listener_open(struct program *p, const char *name,
-                                         const char *const *hosts, struct http_handler handler)
+struct listener_config kube_listener_config(struct program *p, const char *name,
+                                            const char *const *hosts, int port)
 {
     const char *address = flag_text(p->flags, "bind-address");
     struct ip ip;
     if (!ip_parse(slice_str(address), &ip)) {
         options_fail("--bind-address: \"%s\" is no IP address", address);
     }
-    const struct listener_config port = {
+    return (struct listener_config){
         .name = name,
         .hosts = hosts,
         .address = address,
-        .port = (int)option_number(p->flags, "secure-port", 1, UINT16_MAX),
+        .port = port,
         .cert_file = option_text(p->flags, "tls-cert-file"),
         .key_file = option_text(p->flags, "tls-private-key-file"),
         .min_version = flag_text(p->flags, "tls-min-version"),
@@ -112,7 +114,6 @@ struct kube_listener *kube_listener_open(struct program *p, const char *name,
         .streams_max =
             (uint32_t)option_number(p->flags, "http2-max-streams-per-connection", 0, INT32_MAX),
     };
-    return kube_listener_open_as(p, &port, handler);
 }
 
 struct kube_listener *kube_listener_open_as(struct program *p, const struct listener_config *port,
@@ -134,9 +135,14 @@ struct kube_listener *kube_listener_open_as(struct program *p, const struct list
     program_defer(p, destroy, listener);
     http_server_secure(listener->http, listener->tls, false);
     struct err_ctx ec = {{0}};
-    options_require(http_server_bind(listener->http, port->address,
-                                     str_printf(p->arena, "%d", port->port), &ec),
-                    &ec);
+    enum err e = http_server_bind(listener->http, port->address,
+                                  str_printf(p->arena, "%d", port->port), &ec);
+    if (e != OK && port->optional) {
+        log_warn(p->log, "going on without a port for health checks and metrics",
+                 F_STR("component", port->name), F_STR("error", ec.text));
+        return NULL;
+    }
+    options_require(e, &ec);
     http_server_serve(listener->http, &p->loop, 1);
     log_info(p->log, "Serving securely", F_STR("address", port->address),
              F_INT("port", port->port));

@@ -2,7 +2,7 @@
  *
  * What        Upstream's secure-serving flags. Without --tls-cert-file it uses NAME.crt and
  *             NAME.key in --cert-dir, and makes a self-signed pair if there is none.
- * Callers     the commands, in the main task. They define --secure-port and --cert-dir.
+ * Callers     the commands, in the main task. They define --cert-dir.
  * Thread      main.
  */
 #ifndef TOOLS_PINTLE_KUBE_LISTENER_H
@@ -15,21 +15,24 @@ extern const struct option_group listener_options;
 
 struct kube_listener; /* opaque; it lives until the program ends */
 
-/* Start serving, or end the program with a message. `hosts` go into a self-signed certificate. */
-struct kube_listener *kube_listener_open(struct program *p, const char *name,
-                                         const char *const *hosts, struct http_handler handler);
-/* The same for a command that has other flags. */
 struct listener_config {
     const char *name;
     const char *const *hosts;
     const char *address;
     int port;
     const char *cert_file, *key_file; /* may be NULL */
+    const char *directory;            /* in place of --cert-dir; may be NULL */
     const char *min_version;
     const char *const *suites; /* may be NULL */
     bool without_http2;
     uint32_t streams_max; /* 0: the default */
+    bool optional;        /* a port that cannot be bound is only logged, and the result is NULL */
 };
+
+/* From the flags of listener_options. `hosts` go into a self-signed certificate. */
+struct listener_config kube_listener_config(struct program *p, const char *name,
+                                            const char *const *hosts, int port);
+/* Start serving, or end the program with a message. */
 struct kube_listener *kube_listener_open_as(struct program *p, const struct listener_config *port,
                                             struct http_handler handler);
 /* Accept no more requests, and wait up to `grace_ms` for the open ones. */

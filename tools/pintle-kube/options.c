@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "api/kube/object/json.h"
 #include "api/kube/request/server.h"
 #include "tools/cli/usage.h"
 
@@ -223,4 +224,61 @@ uint64_t option_duration_ms(const struct flag_set *flags, const char *name)
         options_fail("--%s must not be negative", name);
     }
     return (uint64_t)duration_ns / 1000000u;
+}
+
+struct val *option_value(struct arena *a, const struct flag_set *flags, const char *name)
+{
+    const struct flag_value *value = flag(flags, name);
+    char duration[32];
+    struct val *list = val_new_list(a);
+    switch (flags->flags[value - flags->values]->kind) {
+    case FLAG_BOOL:
+        return val_new_bool(a, value->yes);
+    case FLAG_INT:
+    case FLAG_INT64:
+    case FLAG_UINT:
+        return val_new_int(a, value->number);
+    case FLAG_DURATION:
+        go_duration_format(value->number, duration, sizeof(duration));
+        return val_new_str(a, duration);
+    case FLAG_STRINGS:
+        for (size_t i = 0; i < value->n_list; i++) {
+            val_push(list, val_new_str(a, value->list[i]));
+        }
+        return list;
+    case FLAG_STRING:
+        break;
+    }
+    return val_new_str(a, value->text);
+}
+
+const char *const *options_ignored(struct arena *a, const struct flag_set *flags)
+{
+    const char **names = xarena_calloc(a, flags->n + 1, sizeof(*names));
+    for (size_t i = 0, n = 0; i < flags->n; i++) {
+        if (flags->flags[i]->text == ignored && flags->values[i].given) {
+            names[n++] = flags->flags[i]->name;
+        }
+    }
+    return names;
+}
+
+const struct val *options_describe(struct arena *a, const struct flag_set *flags)
+{
+    struct val *described = val_new_map(a);
+    for (size_t i = 0; i < flags->n; i++) {
+        const struct flag *row = flags->flags[i];
+        if (row->text == ignored || row->text == refused) {
+            continue;
+        }
+        const struct val *value = option_value(a, flags, row->name);
+        const char *text = val_is(value, VAL_STRING) ? value->string : kube_json_text(a, value);
+        if (val_is(value, VAL_LIST)) {
+            text = str_printf(a, "[%s]", str_join(a, option_list(flags, row->name), ","));
+        }
+        val_add(described, row->name,
+                val_new_str(a, strstr(text, "password") != NULL ? "CLASSIFIED" : text));
+    }
+    val_sort_keys(described);
+    return described;
 }

@@ -12,6 +12,7 @@
 
 struct flag;     /* tools/cli/flags.h */
 struct flag_set; /* likewise */
+struct val;      /* api/kube/object/val.h */
 
 /* The flags of one component. Any member may be NULL. Names are separated by spaces.
  * Of two flags with one name in a command, a working one counts, and then the earlier one. */
@@ -45,5 +46,12 @@ const char *const *option_list(const struct flag_set *flags, const char *name); 
 /* These two end the program when the value is out of range. */
 int64_t option_number(const struct flag_set *flags, const char *name, int64_t min, int64_t max);
 uint64_t option_duration_ms(const struct flag_set *flags, const char *name);
+/* The value with its type: a boolean, a number, a string or a list. A duration is a string. */
+struct val *option_value(struct arena *a, const struct flag_set *flags, const char *name);
+
+/* The names of the ignored flags that were given, and NULL. */
+const char *const *options_ignored(struct arena *a, const struct flag_set *flags);
+/* The flags that work, as a sorted map of strings without passwords. */
+const struct val *options_describe(struct arena *a, const struct flag_set *flags);
 
 #endif

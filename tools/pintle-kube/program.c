@@ -5,11 +5,11 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "api/http/watchdog.h"
+#include "api/kube/inspect/inspect.h"
 #include "api/kube/request/server.h"
 #include "base/process.h"
 #include "base/version.h"
-
-#define VERBOSITY_DEBUG 4
 
 static const int stop_signals[] = {SIGTERM, SIGINT};
 
@@ -31,7 +31,7 @@ static struct logger *open_log(const struct flag_set *flags)
     if (format == NULL || !str_in(format, STRINGS("text", "json"))) {
         options_fail("--logging-format must be text or json");
     }
-    bool debug = option_number(flags, "v", 0, INT32_MAX) >= VERBOSITY_DEBUG;
+    bool debug = option_number(flags, "v", 0, INT32_MAX) >= INSPECT_VERBOSITY_DEBUG;
     return log_create(STDERR_FILENO, debug ? LOG_DEBUG : LOG_INFO,
                       str_eq(format, "json") ? LOG_JSON : LOG_CONSOLE, clock_real());
 }
@@ -65,6 +65,7 @@ static void run_own_loop(struct launch *launch)
     struct program *p = &launch->program;
     p->loop = loop_create(0);
     p->tasks = task_pool_create(p->loop);
+    loop_watch(p->loop, launch->command->name, p->log, p->metrics);
     p->task = task_start(p->tasks, run_main_task, launch);
     loop_run(p->loop);
 
@@ -91,6 +92,10 @@ int program_run(const char *name, const struct kube_command *command, char **wor
         log_warn(p->log, "feature gates keep their defaults",
                  F_STRS("ignored", option_list(p->flags, "feature-gates")));
     }
+    const char *const *ignored = options_ignored(p->arena, p->flags);
+    if (ignored[0] != NULL) {
+        log_info(p->log, "these flags have no effect", F_STRS("ignored", ignored));
+    }
     (void)signal(SIGPIPE, SIG_IGN);
     p->metrics = metrics_create();
     process_metrics_register(p->metrics);
@@ -99,9 +104,7 @@ int program_run(const char *name, const struct kube_command *command, char **wor
     } else {
         run_own_loop(&launch);
     }
-    for (struct program_cleanup *c = p->cleanups; c != NULL; c = c->next) {
-        c->run(c->arg);
-    }
+    program_run_deferred(p);
     metrics_destroy(&p->metrics);
     log_destroy(&p->log);
     arena_destroy(&p->arena);
@@ -132,4 +135,11 @@ void program_defer(struct program *program, void (*run)(void *arg), void *arg)
     struct program_cleanup *cleanup = xarena_alloc(program->arena, sizeof(*cleanup));
     *cleanup = (struct program_cleanup){.next = program->cleanups, .run = run, .arg = arg};
     program->cleanups = cleanup;
+}
+
+void program_run_deferred(struct program *program)
+{
+    for (struct program_cleanup *c = program->cleanups; c != NULL; c = c->next) {
+        c->run(c->arg);
+    }
 }

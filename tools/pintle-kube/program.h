@@ -3,7 +3,7 @@
  * What        Flags, log, metrics, one loop, and a main task in which a command reads top down:
  *             start the components, wait for a signal, stop them.
  * Callers     dispatch.c and the commands.
- * Thread      main.
+ * Thread      main, or that of a struct program_thread.
  */
 #ifndef TOOLS_PINTLE_KUBE_PROGRAM_H
 #define TOOLS_PINTLE_KUBE_PROGRAM_H
@@ -46,5 +46,6 @@ void program_stop(struct program *program);
 void program_drain_tasks(struct program *program);
 /* Call `run` after the loop has been destroyed. The last one deferred runs first. */
 void program_defer(struct program *program, void (*run)(void *arg), void *arg);
+void program_run_deferred(struct program *program);
 
 #endif

@@ -80,8 +80,8 @@ static void run(struct program *p)
     if (!val_bool_or(document, "leaderElection.leaderElect", true)) {
         option_default(p->flags, "leader-elect", "false");
     }
-    control_run(p, "kube-scheduler",
-                (struct runner_config){.controllers = controllers, .settings = settings});
+    control_run(p, SCHEDULER_NAME,
+                (struct runner_config){.controllers = controllers, .settings = settings}, document);
 }
 
 static const struct flag own_flags[] = {

@@ -7,13 +7,13 @@
 
 #include <signal.h>
 
+#include "api/http/watchdog.h"
 #include "api/store/local.h"
 #include "base/ip.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/node.h"
-#include "tools/pintle-kube/scheduler.h"
 #include "tools/pintle/run.h"
 
 static const struct flag flags[] = {
@@ -24,13 +24,16 @@ static const struct flag flags[] = {
     {"create-authority", 0, FLAG_BOOL, NULL, "only create the keys that all hosts share"},
     {"api-only", 0, FLAG_BOOL, NULL, "run neither controllers nor scheduler"},
     {"scheduler-config", 0, FLAG_STRING, NULL, "a KubeSchedulerConfiguration file"},
-    {"store-port", 0, FLAG_INT, "2379", "loopback port for etcdctl and pintlectl"},
+    {"controller-manager-port", 0, FLAG_INT, "10257", "its health and metrics; 0 for none"},
+    {"scheduler-port", 0, FLAG_INT, "10259", "its health and metrics; 0 for none"},
+    {"authorization-always-allow-paths", 0, FLAG_STRINGS, CONTROL_OPEN_PATHS, "on these two ports"},
+    {"store-port", 0, FLAG_INT, "2379", "port for etcdctl and pintlectl"},
     {"store-flag", 0, FLAG_STRINGS, NULL, "any flag of pintle, as in --store-flag=--wal-dir=DIR"},
 
     /* Flags of other commands that have other defaults here. */
     {"bind-address", 0, FLAG_STRING, "127.0.0.1", "all addresses if another one is advertised"},
     {"authorization-mode", 0, FLAG_STRINGS, "Node,RBAC", "Node, RBAC, AlwaysAllow, AlwaysDeny"},
-    {"enable-admission-plugins", 0, FLAG_STRINGS, "NodeRestriction", "beyond the default ones"},
+    {"enable-admission-plugins", 0, FLAG_STRINGS, NULL, "beyond NodeRestriction and the defaults"},
     {"enable-bootstrap-token-auth", 0, FLAG_BOOL, "true", "accept bootstrap tokens"},
     {"allow-privileged", 0, FLAG_BOOL, "true", "allow privileged containers"},
     {"service-cluster-ip-range", 0, FLAG_STRING, "10.96.0.0/12", "one CIDR for each IP family"},
@@ -40,52 +43,55 @@ static const struct flag flags[] = {
 
 struct guest {
     struct program *program;
+    const struct plane_member *member;
     struct store_port *port;
     void (*stopped)(void *host);
     void *host;
 };
 
-static bool leads_store(void *member)
+/* As the help says, the flag adds to the default plugins, and NodeRestriction is one of them here. */
+static const char *const *admission_plugins(struct program *p,
+                                            const struct kube_admit_config *admit)
 {
-    return member_status(member).is_leader;
+    if (str_in("NodeRestriction", admit->disable) || str_in("NodeRestriction", admit->enable)) {
+        return admit->enable;
+    }
+    const char *given = str_join(p->arena, admit->enable, ",");
+    return str_split(
+        p->arena, str_printf(p->arena, "NodeRestriction%s%s", given[0] != '\0' ? "," : "", given),
+        ',');
 }
 
-/* Controllers and scheduler share one cache, and run on the host that leads the store. */
-static void run_controllers(struct program *p, struct member *member, struct kube_serve *serve)
+static struct apiserver start_api(const struct guest *guest, struct store *store)
 {
-    struct kube_client client = {
-        .loop = p->loop, .log = p->log, .agent = "kube-controller-manager"};
-    kube_client_connect_local(&client, kube_serve_handler(serve));
-    struct controller_settings *settings = control_settings(p);
-    controller_manager_configure(p, settings);
-    scheduler_configure(p, "scheduler-config", settings);
-    const struct runner_config work = {
-        .client = &client,
-        .metrics = p->metrics,
-        .controllers = controller_manager_select(p, &scheduler_controller),
-        .settings = settings,
-        .use_accounts = str_in("RBAC", option_list(p->flags, "authorization-mode")),
-    };
-    const struct election_config election = {
-        .leases = {"kube-controller-manager", "kube-scheduler"},
-        .leads_store = leads_store,
-        .arg = member,
-    };
-    control_lead(p, election, &work);
-    kube_client_deinit(&client);
+    struct program *p = guest->program;
+    struct kube_serve_config config = apiserver_config(p, store);
+    config.admit.enable = admission_plugins(p, &config.admit);
+    config.store_refusal = store_local_refusal;
+    struct apiserver server = apiserver_create(&config);
+    const struct http_handler api = kube_serve_handler(server.serve);
+    const char *address = plane_service_address(p, api);
+    plane_cover_service(p, guest->member, address);
+    apiserver_open(p, &server);
+    if (address == NULL && !p->stopping) { /* a large store may not have been loaded */
+        plane_cover_service(p, guest->member, plane_service_address(p, api));
+    }
+    return server;
 }
 
 static void run_main_task(struct task *task, void *arg)
 {
     struct guest *guest = arg;
     struct program *p = guest->program;
+    plane_check_members(p, guest->member, guest->port->member);
     struct store *store = store_local_create(guest->port);
-    struct apiserver server = apiserver_start(p, store);
+    store_local_keep_space(store, p->tasks, p->log);
+    struct apiserver server = start_api(guest, store);
     struct server_node *node = server_node_start(p);
-    if (!option_on(p->flags, "api-only")) {
-        run_controllers(p, guest->port->member, server.serve);
-    }
+    struct plane_control *control =
+        plane_control_start(p, guest->port->member, kube_serve_handler(server.serve));
     task_await(task, &p->stopping);
+    plane_control_stop(control);
     server_node_stop(node);
     apiserver_stop(p, &server);
     store_destroy(&store);
@@ -104,6 +110,7 @@ static void on_start(void *arg, struct store_port *port)
     guest->port = port;
     p->loop = port->loop;
     p->tasks = task_pool_create(p->loop);
+    loop_watch(p->loop, "apiserver", p->log, p->metrics);
     p->task = task_start(p->tasks, run_main_task, guest);
 }
 
@@ -144,6 +151,7 @@ static void host(struct program *p)
     int argc = 0;
     char **argv = plane_store_arguments(p, &member, &argc);
     plane_lock(p);
+    plane_check_directory(p);
     plane_ensure_authority(p, member.alone || only_authority);
     if (only_authority) {
         log_info(p->log, "copy this folder to every host",
@@ -157,7 +165,7 @@ static void host(struct program *p)
              F_STR("kubeconfig", plane_path(p, "admin.kubeconfig")));
     /* ETCD_ variables are meant for another program, and could weaken the store's TLS. */
     char *environment[] = {NULL};
-    struct guest guest = {.program = p};
+    struct guest guest = {.program = p, .member = &member};
     const struct server_guest hooks = {on_start, on_stop, on_destroy, &guest};
     int status = server_main(argc, argv, environment, &hooks).status;
     p->exit_status = status != 0 ? status : p->exit_status;

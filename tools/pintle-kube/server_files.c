@@ -3,6 +3,7 @@
  *     authority/        the same on all hosts: three authorities and the key that signs tokens
  *     pki/              this host's certificates
  *     pki/issued-for    the names and authorities behind them; a change issues them again
+ *     pki/service-address    of the Service `kubernetes`, if the flags do not lead to it
  *     admin.kubeconfig
  */
 #include <errno.h>
@@ -15,6 +16,8 @@
 #include "tools/pintle-kube/pki.h"
 #include "tools/pintle-kube/server.h"
 #include "tools/pintle/dirs.h"
+
+#define SERVICE_ADDRESS_FILE "pki/service-address"
 
 static const char *const authorities[] = {"authority/ca", "authority/store-ca",
                                           "authority/front-proxy-ca"};
@@ -182,7 +185,7 @@ static const char *own_address(struct program *p)
     return str_eq(ip_family(&ip), "IPv4") ? "127.0.0.1" : "::1";
 }
 
-void plane_ensure_credentials(struct program *p, const struct plane_member *member)
+static void ensure_certificates(struct program *p, const struct plane_member *member)
 {
     struct arena *a = p->arena;
     const struct kube_settings settings = apiserver_settings(p);
@@ -192,6 +195,10 @@ void plane_ensure_credentials(struct program *p, const struct plane_member *memb
                           : str_printf(a, "https://%s:%d", address, settings.secure_port);
     const char *hosts = str_printf(a, "%s,%s,%s", address, member->host,
                                    str_join(a, apiserver_hosts(p, &settings), ","));
+    if (exists(p, SERVICE_ADDRESS_FILE)) {
+        hosts = str_printf(a, "%s,%s", hosts,
+                           str_trim(a, (const char *)read_file(p, SERVICE_ADDRESS_FILE).data));
+    }
     const char *basis = str_printf(a, "%s\n%s\n", url, hosts);
     for (size_t i = 0; i < ARRAY_LEN(authorities); i++) {
         basis = str_printf(a, "%s%s", basis, read_file(p, certificate_of(p, authorities[i])).data);
@@ -203,6 +210,24 @@ void plane_ensure_credentials(struct program *p, const struct plane_member *memb
         write_kubeconfig(p, url);
         write_file(p, "pki/issued-for", basis);
     }
+}
+
+/* The Service keeps its address when --service-cluster-ip-range changes, and pods connect to it. */
+void plane_cover_service(struct program *p, const struct plane_member *member, const char *address)
+{
+    const struct kube_settings settings = apiserver_settings(p);
+    if (address == NULL || str_in(address, apiserver_hosts(p, &settings))) {
+        return;
+    }
+    log_warn(p->log, "the Service kubernetes keeps an address from another service range",
+             F_STR("address", address), F_STRS("range", settings.service_ranges));
+    write_file(p, SERVICE_ADDRESS_FILE, address);
+    ensure_certificates(p, member);
+}
+
+void plane_ensure_credentials(struct program *p, const struct plane_member *member)
+{
+    ensure_certificates(p, member);
     for (size_t i = 0; i < ARRAY_LEN(default_files); i++) {
         option_default(p->flags, default_files[i][0], plane_path(p, default_files[i][1]));
     }

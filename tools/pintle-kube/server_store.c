@@ -57,11 +57,32 @@ static int add_store_flags(struct program *p, char **words, int count)
     return count;
 }
 
-char **plane_store_arguments(struct program *p, const struct plane_member *member, int *count)
+struct client_urls {
+    const char *listened, *advertised;
+};
+
+/* Among several hosts each advertises its own address, so that `--cluster` reaches them all. */
+static struct client_urls client_urls_of(struct program *p, const struct plane_member *member)
 {
     struct arena *a = p->arena;
     int port = (int)option_number(p->flags, "store-port", 1, UINT16_MAX);
-    const char *client_url = str_printf(a, SCHEME "127.0.0.1:%d", port);
+    const char *loopback = str_printf(a, SCHEME "127.0.0.1:%d", port);
+    if (member->alone || str_in(member->host, STRINGS("127.0.0.1", "localhost"))) {
+        return (struct client_urls){loopback, loopback};
+    }
+    int host_len = (int)(member->port - member->peer_url);
+    const char *own = str_printf(a, "%.*s%d", host_len, member->peer_url, port);
+    struct ip ip;
+    return (struct client_urls){ip_parse(slice_str(member->host), &ip)
+                                    ? str_printf(a, "%s,%s", loopback, own)
+                                    : str_printf(a, SCHEME "0.0.0.0:%d", port),
+                                own};
+}
+
+char **plane_store_arguments(struct program *p, const struct plane_member *member, int *count)
+{
+    struct arena *a = p->arena;
+    const struct client_urls clients = client_urls_of(p, member);
     struct ip ip;
     const char *listen_url = ip_parse(slice_str(member->host), &ip)
                                  ? member->peer_url
@@ -71,8 +92,8 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"data-dir", plane_path(p, "store")},
         {"initial-cluster", option_text(p->flags, "initial-cluster")},
         {"initial-cluster-state", option_text(p->flags, "initial-cluster-state")},
-        {"listen-client-urls", client_url},
-        {"advertise-client-urls", client_url},
+        {"listen-client-urls", clients.listened},
+        {"advertise-client-urls", clients.advertised},
         {"client-cert-auth", "true"},
         {"trusted-ca-file", plane_path(p, "authority/store-ca.crt")},
         {"cert-file", plane_path(p, "pki/store.crt")},

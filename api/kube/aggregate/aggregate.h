@@ -32,5 +32,7 @@ const struct val *kube_aggregate_find(struct kube_request *r);
 /* The handler of such a request. A long-running one has no deadline. */
 struct kube_status *kube_aggregate_handle(struct kube_request *r, const struct val *api_service,
                                           bool long_running);
+/* Append the availability of the remote APIServices in Prometheus' text format. */
+void kube_aggregate_add_metrics(const struct kube_aggregate *aggregate, struct bytes *out);
 
 #endif

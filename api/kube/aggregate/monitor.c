@@ -19,6 +19,10 @@
 #define CHECK_INTERVAL_MS 30000u
 #define ATTEMPTS 3u /* before a server that was available counts as unavailable */
 #define PUBLISH_ARENA_BYTES 4096u
+#define UNAVAILABLE "aggregator_unavailable_apiservice"
+
+static const char *const reasons[] = {"EndpointsNotFound", "FailedDiscoveryCheck",
+                                      "MissingEndpoints", "ServiceNotFound", "ServicePortError"};
 
 struct monitor {
     struct kube_aggregate *aggregate;
@@ -27,6 +31,8 @@ struct monitor {
     uint64_t inputs;     /* hash of what the last check was based on */
     uint64_t due_ms;
     uint64_t retry_ms; /* the pause after the next failure */
+    bool unavailable;  /* at the last check */
+    uint64_t n_outages[ARRAY_LEN(reasons)];
 };
 
 /* --- discovery --- */
@@ -163,6 +169,10 @@ static bool check(struct monitor *m, struct kube_request *r, const struct val *a
             state = unavailable("FailedDiscoveryCheck", answer.error);
         }
     }
+    for (size_t i = 0; i < ARRAY_LEN(reasons); i++) {
+        m->n_outages[i] += !m->unavailable && str_eq(state.reason, reasons[i]);
+    }
+    m->unavailable = !state.available;
     set_version(m, r->arena, api_service, described);
     return aggregate_set_available(r, api_service, state) == NULL && described != NULL;
 }
@@ -225,4 +235,29 @@ void aggregate_monitor(struct kube_aggregate *aggregate, const char *name)
     *m = (struct monitor){.aggregate = aggregate, .name = xstrdup(name)};
     dict_put(&aggregate->monitors, slice_str(m->name), m);
     task_start(aggregate->server->tasks, run, m);
+}
+
+/* These are not in the registry, because a series has to go with its APIService. */
+void kube_aggregate_add_metrics(const struct kube_aggregate *aggregate, struct bytes *out)
+{
+    struct bytes outages = {0};
+    bytes_add_str(out, "# HELP " UNAVAILABLE " 1 while the server of an APIService fails.\n"
+                       "# TYPE " UNAVAILABLE " gauge\n");
+    bytes_add_str(&outages, "# HELP " UNAVAILABLE "_total How often such a server began to fail.\n"
+                            "# TYPE " UNAVAILABLE "_total counter\n");
+    DICT_EACH (entry, &aggregate->monitors) {
+        const struct monitor *m = entry->value;
+        struct bytes label = {0};
+        metrics_label(&label, "name", m->name);
+        bytes_add(&label, "", 1);
+        const char *name = (const char *)label.data;
+        bytes_printf(out, UNAVAILABLE "{%s} %d\n", name, m->unavailable);
+        for (size_t i = 0; i < ARRAY_LEN(reasons); i++) {
+            bytes_printf(&outages, UNAVAILABLE "_total{%s,reason=\"%s\"} %" PRIu64 "\n", name,
+                         reasons[i], m->n_outages[i]);
+        }
+        bytes_deinit(&label);
+    }
+    bytes_add(out, outages.data, outages.len);
+    bytes_deinit(&outages);
 }

@@ -87,6 +87,9 @@ enum err kube_authn_create(struct kube_server *server, const struct kube_authn_c
         e = err_wrap(ec, client_authority_open(config->client_ca_file, &authn->clients, ec),
                      "--client-ca-file");
     }
+    if (authn->clients != NULL && server->metrics != NULL) {
+        client_authority_measure(authn->clients, server->metrics);
+    }
     if (e == OK && is_set(config->proxy_ca_file)) {
         e = err_wrap(ec, client_authority_open(config->proxy_ca_file, &authn->proxies, ec),
                      "--requestheader-client-ca-file");

@@ -5,6 +5,7 @@
 #include "api/kube/auth/lookup.h"
 #include "api/kube/identity/identity.h"
 #include "api/kube/object/timestamp.h"
+#include "api/task/long_work.h"
 
 #define GROUP "authentication.k8s.io"
 #define KIND "TokenRequest"
@@ -140,6 +141,32 @@ static bool is_extended(const struct kube_authn *authn, const struct val *spec)
            val_int(spec, "expirationSeconds") == LIFETIME_OF_VOLUMES_S;
 }
 
+struct signing {
+    struct arena *arena;
+    const struct jws_key *key;
+    const struct val *claims;
+    const char *token;
+};
+
+static void run_signing(void *arg)
+{
+    struct signing *s = arg;
+    s->token = jws_sign(s->arena, s->key, s->claims);
+}
+
+/* It may suspend. */
+static const char *sign(struct kube_request *r, const struct jws_key *key, const struct val *claims)
+{
+    if (!jws_signs_slowly(key)) {
+        return jws_sign(r->arena, key, claims);
+    }
+    struct signing s = {.arena = xarena_create(0), .key = key, .claims = claims};
+    task_offload(r->task, run_signing, &s);
+    const char *token = s.token != NULL ? str_copy(r->arena, s.token) : NULL;
+    arena_destroy(&s.arena);
+    return token;
+}
+
 struct kube_status *token_request_answer(struct kube_request *r, struct val *request)
 {
     struct arena *a = r->arena;
@@ -173,7 +200,7 @@ struct kube_status *token_request_answer(struct kube_request *r, struct val *req
     val_set_str(a, claims, "iss", authn->config.issuers[0]);
     val_set_str(a, claims, "jti", kube_new_uid(r->server, a));
     val_set_str(a, claims, "sub", kube_account_user(a, r->namespace, r->name));
-    const char *token = jws_sign(a, &authn->signing_keys.keys[0], claims);
+    const char *token = sign(r, &authn->signing_keys.keys[0], claims);
     if (token == NULL) {
         return kube_internal_error(a, "failed to generate token");
     }

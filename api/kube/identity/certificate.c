@@ -15,6 +15,7 @@ struct client_authority {
     const char *path;
     struct http_authorities *bundle; /* owned */
     uint64_t reload_ms;
+    struct histogram *lives; /* may be NULL */
 };
 
 /* On failure the previous authorities stay. */
@@ -55,6 +56,15 @@ void client_authority_close(struct client_authority **authority)
         free(*authority);
         *authority = NULL;
     }
+}
+
+void client_authority_measure(struct client_authority *authority, struct metrics *metrics)
+{
+    static const double bounds_s[] = {0,      1800,   3600,   7200,    21600,   43200,    86400,
+                                      172800, 345600, 604800, 2592000, 7776000, 15552000, 31104000};
+    authority->lives = metrics_histogram_of(
+        metrics, "apiserver_client_certificate_expiration_seconds",
+        "Remaining life of the certificate of each request.", NULL, bounds_s, ARRAY_LEN(bounds_s));
 }
 
 /* NULL for a value with a NUL, which would pass for a shorter name. */
@@ -103,9 +113,11 @@ struct val *client_authority_user(struct client_authority *authority, struct are
         authority->reload_ms = now_ms + AUTHORITY_RELOAD_MS;
     }
     const struct http_identity *identity = NULL;
-    enum err e =
-        http_exchange_identity(exchange, authority->bundle,
-                               (int64_t)(clock_wall_ns(clock) / 1000000000u), &identity, NULL);
+    int64_t now_s = (int64_t)(clock_wall_ns(clock) / 1000000000u);
+    enum err e = http_exchange_identity(exchange, authority->bundle, now_s, &identity, NULL);
+    if (e == OK && authority->lives != NULL) {
+        histogram_observe(authority->lives, (double)(identity->expires_s - now_s));
+    }
     *presented = *presented || e != ERR_NOT_FOUND;
     struct val *info =
         e == OK ? user_of_subject(a, X509_get_subject_name(identity->certificate)) : NULL;

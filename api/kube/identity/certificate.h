@@ -13,6 +13,7 @@
 #include "api/http/identity.h"
 #include "api/kube/object/val.h"
 #include "base/clock.h"
+#include "base/metrics.h"
 
 #define AUTHORITY_RELOAD_MS 5000u /* the file is read again after this time */
 
@@ -22,6 +23,8 @@ struct client_authority; /* opaque */
 MUST_CHECK enum err client_authority_open(const char *path, struct client_authority **out,
                                           struct err_ctx *ec);
 void client_authority_close(struct client_authority **authority);
+/* From now on, count the remaining life of each accepted certificate under upstream's name. */
+void client_authority_measure(struct client_authority *authority, struct metrics *metrics);
 /* UserInfo in `a`; NULL without an authority or a trusted certificate.
  * Sets *presented when it has seen a certificate, trusted or not. */
 struct val *client_authority_user(struct client_authority *authority, struct arena *a,

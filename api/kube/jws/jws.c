@@ -254,3 +254,8 @@ const char *jws_sign(struct arena *a, const struct jws_key *key, const struct va
     }
     return str_printf(a, "%s.%s", text, encode(a, signature));
 }
+
+bool jws_signs_slowly(const struct jws_key *key)
+{
+    return !str_eq(key->algorithm->name, "ES256");
+}

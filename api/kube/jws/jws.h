@@ -50,5 +50,7 @@ bool jws_parse(struct arena *a, struct slice token, struct jws *out);
 bool jws_verify(const struct jws *token, const struct jws_keys *keys);
 /* A new token; NULL when the key cannot sign. */
 const char *jws_sign(struct arena *a, const struct jws_key *key, const struct val *claims);
+/* A signature takes a millisecond or more, twenty times as long as with ES256. */
+bool jws_signs_slowly(const struct jws_key *key);
 
 #endif

@@ -8,6 +8,7 @@
 #include "api/kube/serve/internal.h"
 #include "api/kube/serve/measure.h"
 #include "api/kube/serve/target.h"
+#include "api/task/long_work.h"
 
 #define LOAD_WAIT_MS 5000u /* a request waits this long for a server that is starting; then 503 */
 #define LOAD_POLL_MS 2u
@@ -18,6 +19,7 @@
 struct passage {
     uint64_t start_ns;
     bool too_large;
+    bool turned_away; /* for overload */
     struct seat_ticket ticket;
     struct audit_trail trail;
     struct gauge *long_running; /* counts this request; may be NULL */
@@ -119,7 +121,9 @@ static struct kube_status *take_seat(struct kube_request *r)
     if (kube_target_is_connect(&r->target)) {
         return NULL; /* it waits for a kubelet or a pod, and costs this server little */
     }
-    return kube_fairness_enter(serve_of(r)->fairness, r, &p->ticket);
+    struct kube_status *failure = kube_fairness_enter(serve_of(r)->fairness, r, &p->ticket);
+    p->turned_away = failure != NULL;
+    return failure;
 }
 
 static struct kube_status *check_size(struct kube_request *r)
@@ -181,6 +185,10 @@ static void on_end(struct kube_request *r)
     kube_measure_end(serve->measure, r, took_ns);
     kube_audit_stage(serve->audit, r, &p->trail, "ResponseComplete");
     const struct kube_status *failure = p->trail.failure;
+    if (p->turned_away || (failure != NULL && failure->code >= 500 &&
+                           loop_now_ms(r->server->loop) >= r->deadline_ms)) {
+        kube_measure_termination(serve->measure, r);
+    }
     enum log_level level = failure != NULL && failure->code >= 500 ? LOG_WARN : LOG_DEBUG;
     LOG_AT(r->server->log, level, "request", F_STR("method", r->method), F_STR("path", r->raw_path),
            F_STR("query", r->raw_query), F_INT("code", r->code), F_STR("user", r->user.name),
@@ -219,6 +227,7 @@ static struct kube_request *request_of(struct kube_serve *serve, struct http_exc
 static struct kube_status *screen(struct kube_request *r)
 {
     if (serve_of(r)->n_requests >= KUBE_REQUESTS_MAX) {
+        ((struct passage *)r->owner)->turned_away = true;
         return kube_too_many_requests(r->arena);
     }
     if (r->headers->len > HEADERS_MAX) {
@@ -244,6 +253,7 @@ static void on_request(void *arg, struct http_exchange *exchange,
     http_exchange_holds(exchange, arena_used(r->arena));
     serve->n_requests++;
     r->task = task_start(serve->server.tasks, run, r);
+    task_describe(r->task, r->method, r->raw_path);
 }
 
 struct http_handler kube_serve_handler(struct kube_serve *serve)

@@ -1,4 +1,4 @@
-/* health.c - /healthz, /livez and /readyz, with upstream's names for the checks. */
+/* health.c - the API server's checks, under upstream's names, and its pages about itself. */
 #include "api/kube/request/reply.h"
 #include "api/kube/serve/internal.h"
 #include "api/store/store.h"
@@ -17,10 +17,11 @@ static void on_probed(struct store_call *call)
     task_wake(probe->task);
 }
 
-/* A check returns NULL, or the reason why it fails. */
+/* A check gets the request. */
 
-static const char *check_store(struct kube_request *r)
+static const char *check_store(void *arg)
 {
+    struct kube_request *r = arg;
     struct store_probe probe = {.task = r->task};
     struct store_call call = {
         .done = on_probed, .arg = &probe, .timeout_ms = STORE_CHECK_TIMEOUT_MS};
@@ -32,102 +33,64 @@ static const char *check_store(struct kube_request *r)
     return fault;
 }
 
-/* The loop also writes the log, so an answer shows that neither is stuck. */
-static const char *check_loop(struct kube_request *r)
-{
-    (void)r;
-    return NULL;
-}
-
-static const char *check_loaded(struct kube_request *r)
+static const char *check_loaded(void *r)
 {
     return serve_is_loaded(serve_of(r)) ? NULL : "not finished";
 }
 
-static const char *check_bootstrap(struct kube_request *r)
+static const char *check_bootstrap(void *r)
 {
-    return kube_upkeep_ready(r->server->upkeep) ? NULL : "not finished";
+    return kube_upkeep_ready(serve_of(r)->server.upkeep) ? NULL : "not finished";
 }
 
-static const char *check_shutdown(struct kube_request *r)
+static const char *check_shutdown(void *r)
 {
     return serve_of(r)->withdrawn ? "process is shutting down" : NULL;
 }
 
-static const struct check {
-    const char *name;
-    bool readiness_only;
-    const char *(*run)(struct kube_request *r);
-} checks[] = {
-    {"ping", false, check_loop},
-    {"log", false, check_loop},
-    {"etcd", false, check_store},
-    {"etcd-readiness", true, check_store},
-    {"informer-sync", true, check_loaded},
-    {"poststarthook/generic-apiserver-start-informers", false, check_loaded},
-    {"poststarthook/start-apiextensions-informers", false, check_loaded},
-    {"poststarthook/crd-informer-synced", false, check_loaded},
-    {"poststarthook/start-system-namespaces-controller", false, check_bootstrap},
-    {"poststarthook/rbac/bootstrap-roles", false, check_bootstrap},
-    {"poststarthook/scheduling/bootstrap-system-priority-classes", false, check_bootstrap},
-    {"poststarthook/bootstrap-controller", false, check_bootstrap},
-    {"autoregister-completion", false, check_bootstrap},
-    {"shutdown", true, check_shutdown},
+static const char *check_space(void *r)
+{
+    const struct kube_serve_config *config = &serve_of(r)->config;
+    return config->store_refusal(config->store);
+}
+
+/* The loop also writes the log, so an answer shows that neither is stuck.
+ * The last check is advisory: a full store is full on all servers, and deleting needs one. */
+static const struct health_check checks[] = {
+    {"ping", ON_ALL, NULL, false},
+    {"log", ON_ALL, NULL, false},
+    {"etcd", ON_ALL, check_store, false},
+    {"etcd-readiness", ON_READYZ, check_store, false},
+    {"informer-sync", ON_READYZ, check_loaded, false},
+    {"poststarthook/generic-apiserver-start-informers", ON_ALL, check_loaded, false},
+    {"poststarthook/start-apiextensions-informers", ON_ALL, check_loaded, false},
+    {"poststarthook/crd-informer-synced", ON_ALL, check_loaded, false},
+    {"poststarthook/start-system-namespaces-controller", ON_ALL, check_bootstrap, false},
+    {"poststarthook/rbac/bootstrap-roles", ON_ALL, check_bootstrap, false},
+    {"poststarthook/scheduling/bootstrap-system-priority-classes", ON_ALL, check_bootstrap, false},
+    {"poststarthook/bootstrap-controller", ON_ALL, check_bootstrap, false},
+    {"autoregister-completion", ON_ALL, check_bootstrap, false},
+    {"shutdown", ON_READYZ, check_shutdown, false},
+    {"store-space", ON_READYZ, check_space, true},
 };
 
-static bool applies(const struct kube_request *r, const struct check *check)
+struct kube_inspector *serve_inspector_create(const struct kube_serve_config *config)
 {
-    return !check->readiness_only || str_starts(r->path, "/readyz");
+    return kube_inspector_create(&(struct kube_inspect_config){
+        .component = "kube-apiserver",
+        .checks = checks,
+        .n_checks = ARRAY_LEN(checks) - (config->store_refusal == NULL),
+        .flags = config->flags,
+        .log = config->log,
+        .metrics = config->metrics,
+    });
 }
 
-static bool is_excluded(const struct kube_request *r, const struct check *check)
+struct kube_status *serve_inspect(struct kube_request *r)
 {
-    VAL_EACH (parameter, r->query) {
-        if (str_eq(parameter->key, "exclude") && str_eq(parameter->string, check->name)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static struct kube_status *run_one(struct kube_request *r, const char *name)
-{
-    for (const struct check *check = checks; check < checks + ARRAY_LEN(checks); check++) {
-        if (applies(r, check) && str_eq(check->name, name)) {
-            const char *fault = check->run(r);
-            const char *text =
-                fault != NULL ? str_printf(r->arena, "internal server error: %s\n", fault) : "ok";
-            kube_reply_bytes(r, fault != NULL ? 500 : 200, PLAIN_TEXT, slice_str(text));
-            return NULL;
-        }
-    }
-    return serve_page_not_found(r);
-}
-
-struct kube_status *serve_health(struct kube_request *r)
-{
-    if (r->rest[0] == '/') {
-        return run_one(r, r->rest + 1);
-    }
-    struct bytes report = {0};
-    bool failed = false;
-    for (const struct check *check = checks; check < checks + ARRAY_LEN(checks); check++) {
-        if (!applies(r, check)) {
-            continue;
-        }
-        if (is_excluded(r, check)) {
-            bytes_printf(&report, "[+]%s excluded: ok\n", check->name);
-        } else if (check->run(r) == NULL) {
-            bytes_printf(&report, "[+]%s ok\n", check->name);
-        } else { /* Anonymous clients may read this page. The check's own page has the reason. */
-            bytes_printf(&report, "[-]%s failed: reason withheld\n", check->name);
-            failed = true;
-        }
-    }
-    bytes_printf(&report, "%s check %s\n", r->path + 1, failed ? "failed" : "passed");
-    bool verbose = failed || kube_param(r, "verbose") != NULL;
-    kube_reply_bytes(r, failed ? 500 : 200, PLAIN_TEXT,
-                     verbose ? bytes_slice(&report) : slice_str("ok"));
-    bytes_deinit(&report);
+    const struct inspect_request request = {
+        r->arena, r->method, r->path, r->raw_query, kube_header(r, "accept"), r->body, r};
+    struct inspect_reply reply = kube_inspect(serve_of(r)->inspector, &request);
+    kube_reply_bytes(r, reply.code, reply.content_type, slice_str(reply.text));
     return NULL;
 }

@@ -19,11 +19,14 @@ static struct kube_status *reply_indented(struct kube_request *r, const struct v
 struct kube_status *serve_index(struct kube_request *r)
 {
     static const char *const own[] = {"/.well-known/openid-configuration",
+                                      "/flagz",
                                       "/healthz",
                                       "/livez",
                                       "/metrics",
+                                      "/metrics/slis",
                                       "/openid/v1/jwks",
                                       "/readyz",
+                                      "/statusz",
                                       "/version"};
     struct val *index = val_new_map(r->arena);
     struct val *paths = val_add(index, "paths", val_new_list(r->arena));
@@ -99,9 +102,8 @@ struct kube_status *serve_metrics(struct kube_request *r)
     kube_measure_count_objects(serve_of(r)->measure, r);
     struct bytes text = {0};
     metrics_render(r->server->metrics, &text);
-    kube_reply_compressible(r, 200,
-                            "text/plain; version=0.0.4; charset=utf-8; escaping=underscores",
-                            bytes_slice(&text));
+    kube_aggregate_add_metrics(r->server->aggregate, &text);
+    kube_reply_compressible(r, 200, INSPECT_METRICS_TEXT, bytes_slice(&text));
     bytes_deinit(&text);
     return NULL;
 }

@@ -9,6 +9,7 @@
 
 #include <regex.h>
 
+#include "api/kube/inspect/inspect.h"
 #include "api/kube/serve/serve.h"
 
 #define PLAIN_TEXT "text/plain; charset=utf-8"
@@ -16,10 +17,11 @@
 struct kube_serve {
     struct kube_server server;
     struct kube_serve_config config;
-    struct kube_fairness *fairness; /* owned */
-    struct kube_audit *audit;       /* owned; NULL without an audit log */
-    struct kube_measure *measure;   /* owned */
-    regex_t *cors_origins;          /* owned */
+    struct kube_fairness *fairness;   /* owned */
+    struct kube_audit *audit;         /* owned; NULL without an audit log */
+    struct kube_measure *measure;     /* owned */
+    struct kube_inspector *inspector; /* owned */
+    regex_t *cors_origins;            /* owned */
     size_t n_cors_origins;
     size_t n_requests; /* in tasks; at most KUBE_REQUESTS_MAX */
     bool loaded;       /* the views that access control reads have loaded; it stays true */
@@ -38,8 +40,9 @@ bool serve_is_loaded(struct kube_serve *serve);
 struct kube_status *serve_dispatch(struct kube_request *r);
 struct kube_status *serve_page_not_found(struct kube_request *r);
 
-/* health.c: /healthz, /livez, /readyz and the single checks below them. */
-struct kube_status *serve_health(struct kube_request *r);
+/* health.c: the pages of api/kube/inspect. */
+struct kube_inspector *serve_inspector_create(const struct kube_serve_config *config);
+struct kube_status *serve_inspect(struct kube_request *r);
 
 /* info.c: /, /version and /metrics. */
 struct kube_status *serve_index(struct kube_request *r);

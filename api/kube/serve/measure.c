@@ -43,10 +43,6 @@ struct kube_measure *kube_measure_create(struct metrics *metrics)
     const char *help = "Requests that are being handled.";
     m->reading = metrics_gauge(metrics, name, help, "request_kind=\"readOnly\"");
     m->writing = metrics_gauge(metrics, name, help, "request_kind=\"mutating\"");
-    gauge_set(metrics_gauge(metrics, "kubernetes_build_info", "The served version, as labels.",
-                            "git_version=\"" KUBE_BUILD_VERSION "\",major=\"" KUBE_VERSION_MAJOR
-                            "\",minor=\"" KUBE_VERSION_MINOR "\""),
-              1);
     return m;
 }
 
@@ -153,6 +149,17 @@ void kube_measure_end(struct kube_measure *m, const struct kube_request *r, uint
     counter_add(s->total, 1);
     histogram_observe_ns(s->duration, duration_ns);
     histogram_observe_ns(s->objective, duration_ns);
+}
+
+void kube_measure_termination(struct kube_measure *m, const struct kube_request *r)
+{
+    const char *values[N_LABELS];
+    label_values(m, r, values);
+    const char *labels =
+        str_printf(r->arena, "code=\"%d\",%s", r->code, label_text(r->arena, values, GROUP));
+    counter_add(metrics_counter(m->metrics, "apiserver_request_terminations_total",
+                                "Requests that the server ended to protect itself.", labels),
+                1);
 }
 
 static bool count_first(void *arg, struct arena *scratch, const struct storage_item *item)

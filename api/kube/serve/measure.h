@@ -22,6 +22,8 @@ void kube_measure_in_flight(struct kube_measure *m, const struct kube_request *r
 /* The gauge that counts open watches or tunnels like this one. */
 struct gauge *kube_measure_long_running(struct kube_measure *m, const struct kube_request *r);
 void kube_measure_end(struct kube_measure *m, const struct kube_request *r, uint64_t duration_ns);
+/* The request was refused for overload, or has reached its deadline. */
+void kube_measure_termination(struct kube_measure *m, const struct kube_request *r);
 /* Refresh the object counts, at most once a minute. It suspends r's task. */
 void kube_measure_count_objects(struct kube_measure *m, struct kube_request *r);
 

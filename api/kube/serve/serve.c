@@ -70,6 +70,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     s->upkeep = kube_upkeep_create(s, &serve->config.upkeep);
     serve->fairness = kube_fairness_create(s, config->seats);
     serve->measure = kube_measure_create(s->metrics);
+    serve->inspector = serve_inspector_create(config);
     *out = serve;
     return OK;
 }
@@ -95,6 +96,7 @@ void kube_serve_destroy(struct kube_serve **serve)
     storage_destroy(&s->storage);
     kube_registry_destroy(&s->registry);
     kube_measure_destroy(&(*serve)->measure);
+    kube_inspector_destroy(&(*serve)->inspector);
     kube_audit_close(&(*serve)->audit);
     serve_cors_deinit(*serve);
     free(*serve);

@@ -31,6 +31,9 @@ struct kube_serve_config {
     struct store *store;
     struct logger *log;
     struct metrics *metrics;
+    const struct val *flags; /* for /flagz */
+    /* Why the store refuses writes, or NULL. The function may be NULL too. */
+    const char *(*store_refusal)(struct store *store);
 
     struct kube_settings settings;
     const char *prefix;              /* --etcd-prefix */

@@ -8,6 +8,7 @@
 
 #include "api/kube/storage/view.h"
 #include "api/kube/upkeep/internal.h"
+#include "api/task/long_work.h"
 #include "base/mem.h"
 
 #define ONCE UINT64_MAX
@@ -135,6 +136,7 @@ static void start_runners(struct kube_upkeep *upkeep)
         if (may_start) {
             runner->started = true;
             runner->task = task_start(upkeep->server->tasks, run_duty, runner);
+            task_describe(runner->task, "upkeep of", duties[i].name);
         }
     }
 }

@@ -1,0 +1,56 @@
+/* server_check.c - where the flags of `server` contradict what its data says. */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "api/fetch/fetch.h"
+#include "api/kube/object/json.h"
+#include "raft/member/member.h"
+#include "tools/pintle-kube/server.h"
+
+#define LONE_PEER_PREFIX "https://127.0.0.1:"
+#define SERVICE_PATH "/api/v1/namespaces/default/services/kubernetes"
+
+void plane_check_directory(struct program *p)
+{
+    const char *stray = plane_path(p, "member");
+    if (access(stray, F_OK) != 0) {
+        return;
+    }
+    if (access(plane_path(p, "store/member"), F_OK) != 0) {
+        options_fail("%s holds a store, but the server keeps its store in %s. Restore a snapshot "
+                     "with --data-dir %s.",
+                     stray, plane_path(p, "store"), plane_path(p, "store"));
+    }
+    log_warn(p->log, "this store is not served; the server's is in the folder \"store\"",
+             F_STR("path", stray));
+}
+
+/* A store with one member and flags with several are also what `pintleutl recover` leaves. That
+ * member has a peer URL that others can reach. */
+void plane_check_members(struct program *p, const struct plane_member *flagged,
+                         struct member *member)
+{
+    size_t n = 0;
+    struct member_info *members = member_peers(member, &n);
+    const char *url = n == 1 && members->peer_urls[0] != NULL ? members->peer_urls[0] : "";
+    if (!flagged->alone && str_starts(url, LONE_PEER_PREFIX) && !str_eq(url, flagged->peer_url)) {
+        options_fail("the data is that of a single host, and --initial-cluster adds no members to "
+                     "it. Stop the other hosts, which would found a second cluster, and see "
+                     "\"From one host to three\" in docs/kubernetes/server.md.");
+    }
+    if (!flagged->alone && n == 1) {
+        log_warn(p->log, "the store has one member; add the others with `pintlectl member add`",
+                 F_STR("initial-cluster", option_text(p->flags, "initial-cluster")));
+    }
+    free(members);
+}
+
+const char *plane_service_address(struct program *p, struct http_handler api)
+{
+    struct fetch_client *client = fetch_client_create_local(p->loop, api);
+    struct fetch_result result =
+        fetch_wait(p->task, client, &(struct fetch_request){.url = SERVICE_PATH}, p->arena);
+    fetch_client_destroy(&client);
+    const char *address = val_str(kube_json_parse(p->arena, result.body, NULL), "spec.clusterIP");
+    return result.status == 200 && address[0] != '\0' ? address : NULL;
+}
