@@ -103,7 +103,7 @@ class Phases:
         """A pod on every fifth node, and as many in each zone."""
         before, replicas = self.nodes.ask().started, self.n_nodes // 5
         peers: dict[str, object] = {"labelSelector": {"matchLabels": {"app": "apart"}}}
-        hosts = {**peers, "topologyKey": "kubernetes.io/hostname"}
+        hosts: dict[str, object] = {**peers, "topologyKey": "kubernetes.io/hostname"}
         zones = {**peers, "topologyKey": "topology.kubernetes.io/zone", "maxSkew": 1,
                  "whenUnsatisfiable": "DoNotSchedule"}
         affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [hosts]}}
