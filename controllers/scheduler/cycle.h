@@ -25,7 +25,14 @@ struct plan_row {
     bool filtered, scored; /* `verdict` is set; `fit` and `balance` are set */
     bool rated;            /* the scores that do not depend on pods are set */
     uint8_t verdict;       /* of the filters up to PLUGIN_FIT */
-    uint8_t fit, balance, images;
+    uint8_t fit, balance;
+};
+
+/* Rows do not depend on labels or images, so templates with equal requests share them. */
+struct row_table {
+    size_t n_plans, bytes;
+    struct slice key; /* the start of its plans' signatures; it is stored behind the rows */
+    struct plan_row rows[];
 };
 
 /* A selector for other pods, reduced to what an index needs. */
@@ -63,8 +70,10 @@ struct plan {
     bool selects_nodes;
     struct pod_needs needs;
     const struct sched_image **images; /* those of `needs` that some node has; ends with NULL */
-    struct plan_row *rows;             /* by slot */
-    const struct dict *named_nodes;    /* the set of the only possible ones; NULL: all */
+    struct row_table *table;
+    struct plan_row *rows; /* the table's, by slot */
+    uint8_t *image_scores; /* by slot: the score plus one, or 0; NULL when `images` is empty */
+    const struct dict *named_nodes; /* the set of the only possible ones; NULL: all */
     struct spread *hard_spread, *soft_spread;
     struct affinity *affinity;
 
@@ -158,7 +167,8 @@ bool sched_tolerates(const struct val *tolerations, const struct val *taints);
 struct pod_needs sched_needs(struct arena *a, const struct val *pod);
 /* NULL unless the pod's affinity limits it to certain names, which are borrowed from the pod. */
 struct dict *sched_named_nodes(struct arena *a, const struct val *pod);
-/* Set `taints`, `preference` and `images`. */
+int64_t sched_image_score(struct cycle *c, uint32_t slot);
+/* Set `taints` and `preference`. */
 void sched_rate_node(struct cycle *c, const struct sched_node *node, struct plan_row *row);
 
 /* --- fit.c --- */

@@ -30,6 +30,23 @@ static int64_t on_curve(const struct val *shape, int64_t percent)
     return left_y;
 }
 
+/* Arithmetic on 128 bits is a slow library call, and real sizes do not need it. */
+static bool is_small(quantity_digits n)
+{
+    return n >= 0 && n <= INT64_MAX / SCORE_MAX;
+}
+
+static int64_t percent_of(quantity_digits part, int64_t whole)
+{
+    return is_small(part) ? (int64_t)part * SCORE_MAX / whole : (int64_t)(part * SCORE_MAX / whole);
+}
+
+static double share_of(quantity_digits part, int64_t whole)
+{
+    double share = (is_small(part) ? (double)(int64_t)part : (double)part) / (double)whole;
+    return MIN(share, 1);
+}
+
 int64_t score_fit(struct fit_strategy strategy, const struct usage *usages, size_t n)
 {
     bool curved = strategy.kind == FIT_CURVE;
@@ -41,7 +58,7 @@ int64_t score_fit(struct fit_strategy strategy, const struct usage *usages, size
         }
         quantity_digits taken = MIN(u->used + u->wanted, u->capacity);
         quantity_digits part = strategy.kind == FIT_LEAST ? u->capacity - taken : taken;
-        int64_t percent = (int64_t)(part * SCORE_MAX / u->capacity);
+        int64_t percent = percent_of(part, u->capacity);
         int64_t score = curved ? on_curve(strategy.shape, percent) : percent;
         sum += score * u->weight;
         weights += curved && score == 0 ? 0 : u->weight;
@@ -56,8 +73,7 @@ static int64_t evenness(const struct usage *usages, size_t n_usages, bool with_p
     size_t n = 0;
     for (const struct usage *u = usages; u < usages + n_usages; u++) {
         if (u->capacity > 0) {
-            shares[n] =
-                fmin(1, (double)(u->used + (with_pod ? u->wanted : 0)) / (double)u->capacity);
+            shares[n] = share_of(u->used + (with_pod ? u->wanted : 0), u->capacity);
             sum += shares[n++];
         }
     }

@@ -232,9 +232,17 @@ void sched_rate_node(struct cycle *c, const struct sched_node *node, struct plan
     }
     row->preference = preference_for(c->plan->node_affinity, node) +
                       preference_for(c->profile->added_affinity, node);
-    int64_t bytes = 0;
-    for (const struct sched_image **image = c->plan->images; *image != NULL; image++) {
-        bytes += image_bytes(c, node, *image);
+}
+
+int64_t sched_image_score(struct cycle *c, uint32_t slot)
+{
+    const struct plan *plan = c->plan;
+    if (plan->image_scores[slot] == 0) {
+        int64_t bytes = 0;
+        for (const struct sched_image **image = plan->images; *image != NULL; image++) {
+            bytes += image_bytes(c, c->sched->layout.nodes[slot], *image);
+        }
+        plan->image_scores[slot] = (uint8_t)(1 + score_images(bytes, plan->needs.n_containers));
     }
-    row->images = bytes > 0 ? (uint8_t)score_images(bytes, c->plan->needs.n_containers) : 0;
+    return plan->image_scores[slot] - 1;
 }

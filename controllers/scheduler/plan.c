@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/json.h"
+#include "base/mem.h"
 #include "controllers/scheduler/cycle.h"
 
 #define PLAN_BYTES 8192u
@@ -9,13 +10,17 @@
 #define PLANS_BYTES_MAX ((size_t)16 << 20)
 #define PLAN_IDLE_MAX_US (5 * TIMESTAMP_SECOND)
 
-static const char *const spec_fields[] = {
-    "schedulerName", "priority",    "preemptionPolicy",          "nodeSelector",
-    "affinity",      "tolerations", "topologySpreadConstraints", NULL};
+static const char *const spec_fields[] = {"nodeSelector", "affinity", "tolerations",
+                                          "topologySpreadConstraints", NULL};
 
 /* What other objects add to a pod's default spread. */
 struct kin {
     const struct val *siblings, *service_labels;
+};
+
+struct signature {
+    struct slice text;
+    size_t rows_len; /* the part at its start on which the rows depend */
 };
 
 static void sign_text(struct bytes *signature, const char *text)
@@ -31,37 +36,72 @@ static void sign_tree(struct bytes *signature, const struct val *tree)
     sign_text(signature, "");
 }
 
+static void sign_rows(struct bytes *signature, const struct sched_pod *pod, struct objects ports)
+{
+    bytes_add(signature, pod->demand.exact, sizeof(pod->demand.exact));
+    bytes_add(signature, pod->demand.arriving, sizeof(pod->demand.arriving));
+    for (const struct other_request *r = pod->demand.others; r != NULL; r = r->next) {
+        sign_text(signature, r->name);
+        bytes_add(signature, &r->amount, sizeof(r->amount));
+    }
+    sign_text(signature, "");
+    sign_text(signature, pod->profile->name);
+    sign_tree(signature, val_at(pod->object, "spec.nodeSelector"));
+    sign_tree(signature, val_at(pod->object, "spec.affinity.nodeAffinity"));
+    sign_tree(signature, val_at(pod->object, "spec.tolerations"));
+    for (size_t i = 0; i < ports.n; i++) {
+        sign_tree(signature, ports.items[i]);
+    }
+    sign_text(signature, "");
+}
+
 /* All that a plan may depend on. Volumes and devices are left to the cycle. */
-static struct slice signature_of(struct cycle *c, struct kin kin)
+static struct signature signature_of(struct cycle *c, struct kin kin)
 {
     const struct sched_pod *pod = c->pod;
     struct pod_needs needs = sched_needs(c->arena, pod->object);
-    struct bytes signature = {0};
-    const size_t numbers[] = {needs.ports.n, needs.n_containers, needs.features};
-    bytes_add(&signature, numbers, sizeof(numbers));
-    bytes_add(&signature, pod->demand.exact, sizeof(pod->demand.exact));
-    bytes_add(&signature, pod->demand.arriving, sizeof(pod->demand.arriving));
-    for (const struct other_request *r = pod->demand.others; r != NULL; r = r->next) {
-        sign_text(&signature, r->name);
-        bytes_add(&signature, &r->amount, sizeof(r->amount));
-    }
-    sign_text(&signature, "");
-    sign_text(&signature, pod->namespace);
-    sign_tree(&signature, pod->labels);
-    sign_tree(&signature, kin.siblings);
-    sign_tree(&signature, kin.service_labels);
-    const struct val *spec = val_get(pod->object, "spec");
-    for (const char *const *field = spec_fields; *field != NULL; field++) {
-        sign_tree(&signature, val_get(spec, *field));
-    }
-    for (size_t i = 0; i < needs.ports.n; i++) {
-        sign_tree(&signature, needs.ports.items[i]);
-    }
+    struct bytes text = {0};
+    sign_rows(&text, pod, needs.ports);
+    size_t rows_len = text.len;
+    const int64_t numbers[] = {(int64_t)needs.n_containers, needs.features, pod->priority};
+    bytes_add(&text, numbers, sizeof(numbers));
+    sign_text(&text, pod->namespace);
+    sign_text(&text, val_str(pod->object, "spec.preemptionPolicy"));
+    sign_tree(&text, val_at(pod->object, "spec.topologySpreadConstraints"));
+    sign_tree(&text, pod->attraction);
+    sign_tree(&text, pod->repulsion);
+    sign_tree(&text, pod->labels);
+    sign_tree(&text, kin.siblings);
+    sign_tree(&text, kin.service_labels);
     for (const char **image = needs.images; *image != NULL; image++) {
-        sign_text(&signature, *image);
+        sign_text(&text, *image);
     }
-    size_t len = signature.len;
-    return slice_of(str_take_bytes(c->arena, &signature), len);
+    size_t len = text.len;
+    return (struct signature){slice_of(str_take_bytes(c->arena, &text), len), rows_len};
+}
+
+static struct row_table *share_table(struct scheduler *sched, struct slice key)
+{
+    struct row_table *table = dict_get(&sched->tables, key);
+    if (table == NULL) {
+        size_t bytes = sizeof(*table) + sched->layout.n * sizeof(struct plan_row) + key.len;
+        table = xcalloc(1, bytes);
+        table->bytes = bytes;
+        table->key = slice_of(memcpy(table->rows + sched->layout.n, key.data, key.len), key.len);
+        dict_put(&sched->tables, table->key, table);
+        sched->plans_bytes += bytes;
+    }
+    table->n_plans++;
+    return table;
+}
+
+static void release_table(struct scheduler *sched, struct row_table *table)
+{
+    if (--table->n_plans == 0) {
+        dict_remove(&sched->tables, table->key);
+        sched->plans_bytes -= table->bytes;
+        free(table);
+    }
 }
 
 static struct val *common_fields(struct arena *a, const struct sched_pod *pod)
@@ -108,21 +148,25 @@ static void read_needs(struct cycle *c, struct plan *plan)
         *next = dict_get(&c->sched->images, slice_str(plan->needs.images[i]));
         next += *next != NULL;
     }
+    if (plan->images[0] != NULL) {
+        plan->image_scores = xarena_calloc(a, c->sched->layout.n, sizeof(*plan->image_scores));
+    }
 }
 
-static struct plan *create(struct cycle *c, struct slice signature, struct kin kin)
+static struct plan *create(struct cycle *c, struct signature signature, struct kin kin)
 {
     struct arena *a = xarena_create(PLAN_BYTES);
     struct plan *plan = xarena_alloc(a, sizeof(*plan));
     *plan = (struct plan){
         .arena = a,
         .profile = c->profile,
-        .signature = slice_of(str_of_slice(a, signature), signature.len),
+        .signature = slice_of(str_of_slice(a, signature.text), signature.text.len),
         .pod = common_fields(a, c->pod),
         .siblings = val_copy(a, kin.siblings),
         .service_labels = val_copy(a, kin.service_labels),
-        .rows = xarena_calloc(a, c->sched->layout.n, sizeof(*plan->rows)),
+        .table = share_table(c->sched, slice_of(signature.text.data, signature.rows_len)),
     };
+    plan->rows = plan->table->rows;
     read_needs(c, plan);
     if ((c->profile->filters & PLUGIN(NODE_AFFINITY)) != 0) {
         plan->named_nodes = sched_named_nodes(a, plan->pod);
@@ -145,6 +189,7 @@ static void drop_oldest(struct scheduler *sched)
     dict_remove(&sched->plans, plan->signature);
     TAILQ_REMOVE(&sched->plans_by_use, plan, by_use);
     sched->plans_bytes -= plan->bytes;
+    release_table(sched, plan->table);
     free(plan->refusal);
     arena_destroy(&a);
 }
@@ -153,8 +198,8 @@ struct plan *plan_for(struct cycle *c)
 {
     struct scheduler *sched = c->sched;
     struct kin kin = {spread_owner_selector(c), spread_service_labels(c)};
-    struct slice signature = signature_of(c, kin);
-    struct plan *plan = dict_get(&sched->plans, signature);
+    struct signature signature = signature_of(c, kin);
+    struct plan *plan = dict_get(&sched->plans, signature.text);
     if (plan != NULL) {
         TAILQ_REMOVE(&sched->plans_by_use, plan, by_use);
     } else {

@@ -51,7 +51,8 @@ static int64_t absolute_score(struct cycle *c, uint32_t slot)
         row->scored = true;
     }
     return weights[PLUGIN_FIT] * row->fit + weights[PLUGIN_BALANCE] * row->balance +
-           weights[PLUGIN_IMAGES] * row->images;
+           weights[PLUGIN_IMAGES] *
+               (c->plan->image_scores != NULL ? sched_image_score(c, slot) : 0);
 }
 
 struct sched_node *cycle_best_node(struct cycle *c, struct sample sample)

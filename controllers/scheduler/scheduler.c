@@ -107,6 +107,7 @@ static void destroy(void *state)
     dict_deinit(&sched->nodes);
     dict_deinit(&sched->images);
     dict_deinit(&sched->plans);
+    dict_deinit(&sched->tables);
     relations_deinit(sched);
     records_clear(&sched->namespaces);
     selection_deinit(&sched->services);

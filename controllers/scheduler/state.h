@@ -157,7 +157,8 @@ struct scheduler {
 
     struct dict plans;               /* owned, by signature */
     TAILQ_HEAD(, plan) plans_by_use; /* the least recently used one first */
-    size_t plans_bytes;
+    struct dict tables;              /* struct row_table by its key; the plans own them together */
+    size_t plans_bytes;              /* with the tables */
     /* Sets by topic; see relations.c. */
     struct dict plans_by_wish, plans_by_trait, pods_by_wish;
     uint64_t n_visits; /* numbers the walks over such sets, so that each meets a member once */

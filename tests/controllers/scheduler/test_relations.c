@@ -92,10 +92,27 @@ static void a_new_service_spreads_the_pods_of_a_known_template(void **state)
     assert_string_equal(world_column(w, "pods", "app=web", "spec.nodeName"), "n1 n1 n1 n1 n2");
 }
 
+static void templates_share_rows_only_where_they_agree(void **state)
+{
+    struct world *w = *state;
+    world_patch(w, "nodes/n1", "{spec: {taints: [{key: k, effect: NoSchedule}]}}");
+    scene_pod(w, "a", 3, "");
+    expect_outcome(w, "a", "n2");
+    scene_pod(w, "b", 3, "");
+    expect_outcome(w, "b", "n2");
+    scene_pod(w, "c", 3, "");
+    expect_outcome(w, "c", "1 Insufficient cpu");
+    scene_pod(w, "smaller", 1, "");
+    expect_outcome(w, "smaller", "n2");
+    scene_pod(w, "tolerant", 3, "tolerations: [{key: k, operator: Exists}]");
+    expect_outcome(w, "tolerant", "n1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         SCENE_TEST(anti_affinity_holds_in_each_order),
+        SCENE_TEST(templates_share_rows_only_where_they_agree),
         SCENE_TEST(a_new_service_spreads_the_pods_of_a_known_template),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
