@@ -30,6 +30,7 @@ struct pace {
     struct debt debt;
     uint64_t goal; /* a hash of the UID and the generation; 0 without sync_pursue */
     int64_t size, n_done;
+    int64_t n_slow_rounds; /* that created something over the allowance, since the last progress */
     int64_t held_until_us;
     bool is_listed; /* among its worker's debtors */
     TAILQ_ENTRY(work) link;

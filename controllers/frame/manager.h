@@ -30,6 +30,9 @@
 #define MANAGER_PACE_PER_WANTED 4 /* more of it for each dependent of its goal */
 #define MANAGER_PACE_PER_DONE 8   /* what a ready or finished dependent pays off */
 #define MANAGER_PACE_CREATION_US (TIMESTAMP_SECOND / 5) /* for all slowed keys of a controller */
+#define MANAGER_PACE_PATIENCE                                                                      \
+    25 /* after each such number of creations a key waits that much longer */
+#define MANAGER_PACE_CREATION_MAX_US (20 * TIMESTAMP_SECOND) /* the end of that growth */
 
 #define MANAGER_RETRY_FIRST_US INT64_C(5000) /* doubles with each failure of a key */
 #define MANAGER_RETRY_MAX_US (300 * TIMESTAMP_SECOND)

@@ -2,8 +2,9 @@
  *
  * A key runs up a debt: one step for each object that it creates, or for a round of other writes.
  * Time pays the debt off, and so do pods that become ready or finish. A new goal cancels it.
- * A key whose debt has reached its allowance is synced at most once in a step, and the slowed keys of
- * a controller share one rate of creations. Nothing is lost by this: a later sync sees all changes.
+ * A key whose debt has reached its allowance is synced at most once in a step. Nothing is lost by
+ * this: a later sync sees all changes. Its creations are slower still, and ever slower, because each
+ * may stay in the store. The slowed keys of a controller share one rate of them.
  */
 #include "base/hash.h"
 #include "controllers/frame/internal.h"
@@ -45,11 +46,13 @@ void sync_pursue(struct sync *s, const struct val *object, int64_t size, int64_t
     uint64_t goal = hash64(uid.data, uid.len) + (uint64_t)val_int(object, "metadata.generation");
     if (goal != pace->goal) {
         pace->goal = goal;
-        pace->debt.us = pace->size = 0;
+        pace->debt.us = pace->size = pace->n_slow_rounds = 0;
     } else if (n_done > pace->n_done) {
         int64_t n_new = smaller(n_done - pace->n_done, GOAL_SIZE_MAX);
-        pace->debt.us =
-            larger(pace->debt.us - n_new * MANAGER_PACE_PER_DONE * MANAGER_PACE_STEP_US, 0);
+        int64_t debt_us = smaller(debt_at(&pace->debt, s->now_us), allowance_us(pace));
+        debt_us -= n_new * MANAGER_PACE_PER_DONE * MANAGER_PACE_STEP_US;
+        pace->debt = (struct debt){larger(debt_us, 0), s->now_us};
+        pace->n_slow_rounds = 0;
     }
     pace->size = larger(pace->size, smaller(size, GOAL_SIZE_MAX));
     pace->n_done = n_done;
@@ -91,6 +94,14 @@ bool sync_may_create(struct sync *s)
     return excess_us < 0;
 }
 
+static int64_t next_creation_wait_us(struct work *work)
+{
+    int64_t own_us =
+        (1 + work->pace.n_slow_rounds++ / MANAGER_PACE_PATIENCE) * MANAGER_PACE_CREATION_US;
+    return larger(smaller(own_us, MANAGER_PACE_CREATION_MAX_US),
+                  (int64_t)work->worker->n_slowed * MANAGER_PACE_CREATION_US);
+}
+
 void pace_charge(struct work *work)
 {
     bool wrote = false;
@@ -109,8 +120,8 @@ void pace_charge(struct work *work)
     int64_t before_us = debt_at(&pace->debt, now_us);
     int64_t debt_us = before_us + larger(n_created, 1) * MANAGER_PACE_STEP_US;
     if (debt_us >= allowance_us(pace)) {
-        int64_t n_sharing = n_created > 0 ? larger((int64_t)worker->n_slowed, 1) : 0;
-        debt_us = larger(before_us, allowance_us(pace) + n_sharing * MANAGER_PACE_CREATION_US);
+        int64_t wait_us = n_created > 0 ? next_creation_wait_us(work) : 0;
+        debt_us = larger(before_us, allowance_us(pace) + wait_us);
         pace->held_until_us = now_us + MANAGER_PACE_STEP_US;
     }
     pace->debt = (struct debt){debt_us, now_us};
@@ -140,6 +151,7 @@ void pace_review(struct manager *m)
             if (debt_at(&work->pace.debt, m->now_us) == 0) {
                 TAILQ_REMOVE(&worker->debtors, work, pace.link);
                 work->pace.is_listed = false;
+                work->pace.n_slow_rounds = 0;
                 work_forget(work);
             }
         }

@@ -94,6 +94,23 @@ static void pods_that_are_always_evicted_come_slowly_until_that_is_mended(void *
     world_destroy(&w);
 }
 
+static void a_lasting_loop_gets_slower_and_recovers_when_pods_run(void **state)
+{
+    (void)state;
+    struct world *w = WORLD_OF(&replica_set_controller, &taint_eviction_controller);
+    world_add_node(w, "n1", "");
+    world_patch(w, "nodes/n1", "{spec: {taints: [{key: k, effect: NoExecute}]}}");
+    put_set(w, "default", "a", 10, "nodeName: n1");
+    world_advance(w, 100);
+    size_t n_before = world_count(w, "POST", "pods");
+    world_advance(w, 20);
+    assert_in_range(world_count(w, "POST", "pods") - n_before, 5, 25);
+    world_patch(w, "nodes/n1", "{spec: {taints: null}}");
+    world_advance(w, 6);
+    assert_int_equal(status_of(w, "replicasets/a", "readyReplicas"), 10);
+    world_destroy(&w);
+}
+
 static void label_templates(struct arena *a, const struct kube_resource *resource, struct val *set)
 {
     if (resource == KUBE_RESOURCE(replicasets)) {
@@ -259,6 +276,7 @@ int main(void)
         WORLD_TEST(stalled_pods_of_one_namespace_delay_no_other),
         WORLD_TEST(a_given_rate_holds_for_each_controller),
         cmocka_unit_test(pods_that_are_always_evicted_come_slowly_until_that_is_mended),
+        cmocka_unit_test(a_lasting_loop_gets_slower_and_recovers_when_pods_run),
         WORLD_TEST(sets_that_a_policy_always_changes_come_slowly),
         WORLD_TEST(large_work_that_gets_somewhere_is_not_slowed),
         WORLD_TEST(twin_sets_come_to_rest),
