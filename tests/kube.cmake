@@ -43,7 +43,10 @@ foreach(source ${harnesses})
   pintle_fuzz(${CMAKE_MATCH_1} DEPS pintle_${CMAKE_MATCH_2})
 endforeach()
 
+pintle_program(example-controller DIR tests/example DEPS pintle_frame pintle_kube_client)
+set_target_properties(example-controller PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+
 # Tests against running programs.
-pintle_python_tests(kube DEBUG
+pintle_python_tests(kube DEBUG example
   access connect controller_client controller_manager custom_resources dns kubelet_pods node_agent
   node_cgroups node_volumes node_whole recorded_api scheduler service_proxy webhooks)
