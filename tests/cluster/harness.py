@@ -4,7 +4,6 @@ The server is any program with etcd's flags. Processes are stopped by their ids,
 if this process dies; namespaces carry this process's id in their names and are removed at the end, or by the next run.
 """
 import atexit
-import ctypes
 import json
 import os
 import re
@@ -12,19 +11,14 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import time
-import urllib.error
-import urllib.request
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from ports import free_ports  # noqa: E402
+import fixtures  # noqa: E402
+from fixtures import BINARY_DIR, Failure, free_ports, tied  # noqa: E402,F401
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BINARY_DIR = os.environ.get("PINTLE_BINARY_DIR", os.path.join(ROOT, "build", "release"))
 SERVER = os.environ.get("PINTLE_CLUSTER_SERVER", os.path.join(BINARY_DIR, "bin", "pintle"))
 START_S = 30
-STOP_S = 30
 AGREE_S = 30
 END_S = 200
 NETWORK = "10.199.77"
@@ -33,24 +27,9 @@ CLIENT_PORT, PEER_PORT = 2379, 2380
 ETCD_ID = re.compile(r"^[0-9a-f]{1,16}$")
 
 
-class Failure(AssertionError):
-    """Something that should have come true did not, in its time."""
-
-
-def die_with_parent():
-    ctypes.CDLL(None).prctl(1, signal.SIGKILL)
-
-
 def wait_for(what, condition, seconds=AGREE_S, pause=0.05):
     """Poll until the condition gives something true, and return it."""
-    until = time.monotonic() + seconds
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() > until:
-            raise Failure("not within %g s: %s" % (seconds, what))
-        time.sleep(pause)
+    return fixtures.wait_for(condition, what, seconds, pause_max_s=pause)
 
 
 # --- the network ------------------------------------------------------------------------------------------------------------
@@ -101,8 +80,8 @@ class Network:
         try:
             for name in self.names:
                 ip("netns", "add", name)
-            self.wires = subprocess.Popen([os.path.join(BINARY_DIR, "tests", "cluster-wires"), str(seed), *self.names],
-                                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent)
+            self.wires = tied([os.path.join(BINARY_DIR, "tests", "cluster-wires"), str(seed), *self.names],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
             self.expect("ready")
             for i, name in enumerate(self.names):
                 ip("-n", name, "link", "set", "lo", "up")
@@ -158,60 +137,28 @@ class Network:
 
 # --- members ----------------------------------------------------------------------------------------------------------------
 
-class Member:
+class Member(fixtures.Member):
     """One server process and its directory."""
 
-    def __init__(self, cluster, index, program, ports):
-        self.cluster, self.index, self.program = cluster, index, program
-        self.name = "m%d" % index
-        self.directory = os.path.join(cluster.directory, self.name)
-        self.log_path = os.path.join(cluster.directory, self.name + ".log")
+    def __init__(self, cluster, index, program):
+        name = "m%d" % index
         net = cluster.network
-        self.host = net.address(index) if net else "127.0.0.1"
-        self.client_port, self.peer_port = (CLIENT_PORT, PEER_PORT) if net else ports
-        self.endpoint = "%s:%d" % (self.host, self.client_port)
-        self.client_url = "http://" + self.endpoint
-        self.peer_url = "http://%s:%d" % (self.host, self.peer_port)
-        self.process = None
+        where = {"host": net.address(index), "ports": (CLIENT_PORT, PEER_PORT)} if net else {}
+        super().__init__(os.path.join(cluster.directory, name), name, program=program, **where)
+        self.cluster, self.index = cluster, index
+        self.endpoint = "%s:%d" % (self.host, self.port)
+        self.client_url = self.url
         self.paused = False
         self.learner = False
-        self.initial = None  # (what --initial-cluster says, its state)
-        self.extra = []
+        self.state = "new"
 
     def start(self):
-        words, state = self.initial
-        command = [self.program, "--name", self.name, "--data-dir", self.directory,
-                   "--listen-client-urls", self.client_url, "--advertise-client-urls", self.client_url,
-                   "--listen-peer-urls", self.peer_url, "--initial-advertise-peer-urls", self.peer_url,
-                   "--initial-cluster", words, "--initial-cluster-state", state,
-                   "--initial-cluster-token", self.cluster.token, *self.cluster.flags, *self.extra]
-        if self.cluster.network:
-            command = self.cluster.network.enter(self.index) + command
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            preexec_fn=die_with_parent)
         self.paused = False
-        return self
-
-    def alive(self):
-        return self.process is not None and self.process.poll() is None
+        return self.launch("--initial-cluster-state", self.state, "--initial-cluster-token", self.cluster.token, *self.cluster.flags,
+                           prefix=self.cluster.network.enter(self.index) if self.cluster.network else ())
 
     def serving(self):
         return self.alive() and not self.paused
-
-    def kill(self):
-        if self.alive():
-            self.process.kill()
-            self.process.wait()
-
-    def stop(self):
-        """The graceful end."""
-        if self.alive():
-            self.process.terminate()
-            try:
-                self.process.wait(STOP_S)
-            except subprocess.TimeoutExpired:
-                raise Failure("%s did not end within %d s of SIGTERM" % (self.name, STOP_S)) from None
 
     def pause(self):
         self.process.send_signal(signal.SIGSTOP)
@@ -220,12 +167,6 @@ class Member:
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
         self.paused = False
-
-    def close(self):
-        if self.alive():
-            if self.paused:
-                self.resume()
-            self.kill()
 
     def status(self):
         """What `endpoint status` says, or None."""
@@ -245,9 +186,8 @@ class Member:
     def metrics(self):
         """The text of /metrics; empty when there is none. Only on loopback."""
         try:
-            with urllib.request.urlopen(self.client_url + "/metrics", timeout=5) as reply:
-                return reply.read().decode()
-        except (urllib.error.URLError, OSError):
+            return self.fetch("/metrics", timeout=5)
+        except fixtures.Refused:
             return ""
 
     def metric(self, pattern):
@@ -255,36 +195,21 @@ class Member:
         lines = re.findall(r"^(?:%s) ([0-9.e+]+)$" % pattern, self.metrics(), re.M)
         return sum(float(v) for v in lines)
 
-    def log_text(self):
-        with open(self.log_path, encoding="utf-8", errors="replace") as f:
-            return f.read()
 
-
-class Cluster:
+class Cluster(fixtures.Cluster):
     """Members 0..n-1 begin together; room for more up to `most`, which are created with add()."""
 
     def __init__(self, n=3, most=None, program=None, programs=None, network=None, flags=(), directory=None):
-        self.directory = directory or tempfile.mkdtemp(prefix="pintle-cluster-")
-        self.own_directory = directory is None
+        super().__init__()
+        self.directory = directory or str(self.root)  # one that is given stays
         self.network = network
         self.flags = list(flags)
         self.token = "t%d" % os.getpid()
         most = most or n
         programs = programs or [program or SERVER] * most
-        ports = free_ports(2 * most)
-        self.all = [Member(self, i, programs[i], ports[2 * i:2 * i + 2]) for i in range(most)]
+        self.all = [Member(self, i, programs[i]) for i in range(most)]
         self.members = self.all[:n]  # of the configuration, started or not
-        words = ",".join("%s=%s" % (m.name, m.peer_url) for m in self.members)
-        for m in self.members:
-            m.initial = (words, "new")
-        self.failed = False
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, kind, value, trace):
-        self.failed = kind is not None
-        self.close()
+        self.introduce()
 
     def start(self):
         for m in self.members:
@@ -294,9 +219,8 @@ class Cluster:
 
     def close(self):
         for m in self.all:
-            m.close()
-        if self.own_directory:
-            shutil.rmtree(self.directory, ignore_errors=True)
+            m.kill()
+        super().close()
 
     def endpoints(self, members=None):
         return ",".join(m.endpoint for m in members or self.members)
@@ -337,7 +261,7 @@ class Cluster:
         def agreed():
             for m in self.members:
                 if not m.alive() and m.process is not None and m.process.returncode not in (None, 0, -9, -15, 0):
-                    raise Failure("%s ended by itself with %d:\n%s" % (m.name, m.process.returncode, m.log_text()[-2000:]))
+                    raise Failure("%s ended by itself with %d:\n%s" % (m.name, m.process.returncode, m.log()[-2000:]))
             serving = self.serving()
             found = self.statuses(serving)
             leaders = {s.get("leader", 0) for _, s in found}
@@ -374,7 +298,7 @@ class Cluster:
         last = []
         gone = [m for m in self.members if not m.alive()]
         if gone:
-            raise Failure("%s ended by itself: %s" % (gone[0].name, gone[0].log_text()[-2000:]))
+            raise Failure("%s ended by itself: %s" % (gone[0].name, gone[0].log()[-2000:]))
 
         def same():
             last[:] = self.hashes()
@@ -435,15 +359,15 @@ class Cluster:
 
     def add(self, member, learner=False, program=None):
         """`member add` and a start with an empty directory, as etcd's documents say."""
-        member.close()
-        shutil.rmtree(member.directory, ignore_errors=True)
+        member.kill()
+        shutil.rmtree(member.data_dir, ignore_errors=True)
         words = ["member", "add", member.name, "--peer-urls=" + member.peer_url] + (["--learner"] if learner else [])
         done = self.retried(*words, enough="Peer URLs already exists")
         printed = re.search(r'ETCD_INITIAL_CLUSTER="([^"]*)"', done.stdout)
         if done.returncode == 0 and (printed is None or 'ETCD_INITIAL_CLUSTER_STATE="existing"' not in done.stdout):
             raise Failure("member add printed: " + done.stdout)
         words = printed.group(1) if printed else ",".join("%s=%s" % (m.name, m.peer_url) for m in self.members + [member])
-        member.initial = (words, "existing")
+        member.founders, member.state = words, "existing"
         member.program = program or member.program
         member.learner = learner
         self.members = self.members + [member]
@@ -460,7 +384,7 @@ class Cluster:
         """Nothing that only happens in a broken server."""
         for m in self.all:
             if os.path.exists(m.log_path):
-                found = re.search(r"^.*(Sanitizer|assertion failed|panic:).*$", m.log_text(), re.M)
+                found = re.search(r"^.*(Sanitizer|assertion failed|panic:).*$", m.log(), re.M)
                 if found:
                     raise Failure("%s: %s" % (m.name, found.group(0)[:2000]))
 
@@ -481,8 +405,7 @@ class Workload:
             command += ["--leaving", str((members or cluster.members).index(m))]
         if cluster.network:
             command = cluster.network.enter(cluster.network.n - 1) + command
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                        text=True, preexec_fn=die_with_parent)
+        self.process = tied(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         line = self.process.stdout.readline()
         if not line.startswith("started"):
             self.process.wait()

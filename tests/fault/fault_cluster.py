@@ -12,24 +12,19 @@ The clients use the JSON gateway, so a member may be any build of Pintle or etcd
             seconds = cluster.wait_whole()
         cluster.check()
 """
-import base64
 import contextlib
-import http.client
 import itertools
 import json
-import os
 import pathlib
-import shutil
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
-from harness import PINTLE, free_port  # noqa: E402
+TESTS = pathlib.Path(__file__).resolve().parents[1]
+sys.path[:0] = [str(TESTS), str(TESTS / "system")]  # users also need its migration.py
+import fixtures  # noqa: E402
+from fixtures import PATIENCE_S, PINTLE, Refused, b64, free_port  # noqa: E402,F401
 
-DEADLINE_S = 90
 FAST = ("--heartbeat-interval", "30", "--election-timeout", "300")
 
 
@@ -41,107 +36,53 @@ class NotWhole(AssertionError):
     """A member ended, or the cluster did not reach a state in time."""
 
 
-def b64(text):
-    return base64.b64encode(text.encode()).decode()
-
-
 def value_of(key):
     return b64(key * 8)
 
 
-class Member:
+class Member(fixtures.Member):
     def __init__(self, cluster, name, program):
-        self.cluster, self.name, self.program = cluster, name, program
-        self.port = free_port()
-        self.peer_url = f"http://127.0.0.1:{free_port()}"
-        self.data_dir = cluster.root / name
+        super().__init__(cluster.root / name, name, program=program)
+        self.cluster, self.learner = cluster, False
         self.wal_dir = self.data_dir / "member" / "wal"
-        self.log_path = cluster.root / f"{name}.log"
-        self.process = None
-        self.learner = False
-
-    def command(self, state):
-        client_url = f"http://127.0.0.1:{self.port}"
-        members = ",".join(f"{m.name}={m.peer_url}" for m in self.cluster.members)
-        return [self.program, "--name", self.name, "--data-dir", str(self.data_dir),
-                "--listen-client-urls", client_url, "--advertise-client-urls", client_url,
-                "--listen-peer-urls", self.peer_url, "--initial-advertise-peer-urls", self.peer_url,
-                "--initial-cluster", members, "--initial-cluster-state", state,
-                *self.cluster.flags]
 
     def start(self, *flags, state="new", environment=None):
-        inherited = {k: v for k, v in os.environ.items() if not k.startswith("ETCD")}
-        with open(self.log_path, "wb") as log:
-            self.process = subprocess.Popen([*self.command(state), *flags], stdout=log, stderr=log,
-                                            env={**inherited, **(environment or {})})
-
-    def kill(self):
-        if self.process is not None:
-            self.process.kill()
-            self.process.wait()
-            self.process = None
-
-    def stop(self):
-        self.process.terminate()
-        self.wait_exit()
-
-    def wait_exit(self):
-        status = self.process.wait(timeout=DEADLINE_S)
-        self.process = None
-        assert "Sanitizer" not in self.said(), self.said()[-4000:]
-        return status
-
-    def said(self):
-        """The log since the last start."""
-        return self.log_path.read_text(errors="replace")
+        self.founders = self.cluster.founders()
+        self.flags = ["--initial-cluster-state", state, *self.cluster.flags]
+        self.launch(*flags, environment=environment)
 
     def ask(self, path, body, timeout=1.0):
         """The decoded answer to a call of /v3/PATH; None for an error or for silence."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=timeout)
-        try:
-            connection.request("POST", f"/v3/{path}", json.dumps(body))
-            answer = connection.getresponse()
-            return json.load(answer) if answer.status == 200 else None
-        except (OSError, http.client.HTTPException, ValueError):
-            return None
-        finally:
-            connection.close()
+        with contextlib.suppress(Refused, ValueError):
+            return json.loads(self.fetch(f"/v3/{path}", json.dumps(body), timeout=timeout))
 
     def status(self):
         return self.ask("maintenance/status", {})
 
 
-class Cluster:
-    def __init__(self, size=3, flags=FAST, program=PINTLE, deadline_s=DEADLINE_S):
-        self.root = pathlib.Path(tempfile.mkdtemp(prefix="pintle-fault-"))
+class Cluster(fixtures.Cluster):
+    def __init__(self, size=3, flags=FAST, program=PINTLE, deadline_s=PATIENCE_S):
+        super().__init__()
         self.flags, self.deadline_s = flags, deadline_s
-        self.members = [Member(self, f"m{i}", program) for i in range(size)]
+        self.found(size, lambda name: Member(self, name, program))
         self.acknowledged = []  # keys; each is written once
         self.numbers = itertools.count()
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        for member in self.members:
-            member.kill()
-        shutil.rmtree(self.root)
-
     def running(self):
-        return [m for m in self.members if m.process is not None]
+        return [m for m in self.members if m.process is not None and not m.process.ended]
 
     def until(self, what, condition):
         """Poll until `condition` gives something true, and return that."""
-        deadline = time.monotonic() + self.deadline_s
-        while not (result := condition()):
+        def attempt():
+            if result := condition():
+                return result
             for member in self.running():
-                if member.process.poll() is not None:
-                    raise NotWhole(f"{member.name} ended:\n{member.said()[-2500:]}")
-            if time.monotonic() > deadline:
-                logs = "".join(f"\n{m.name}:\n{m.said()[-2500:]}" for m in self.running())
-                raise NotWhole(f"timed out waiting for {what}{logs}")
-            time.sleep(0.03)
-        return result
+                member.process.check_alive()
+        try:
+            return fixtures.wait_for(attempt, what, self.deadline_s, pause_max_s=0.03)
+        except fixtures.Failure as failure:
+            logs = "".join(f"\n{m.name}:\n{m.said()[-2500:]}" for m in self.running())
+            raise NotWhole(f"{failure}{logs}") from None
 
     def start(self):
         for member in self.members:
@@ -241,7 +182,7 @@ class Cluster:
 
         def hash_of(member):
             return self.until("a hash", lambda: member.ask(
-                "maintenance/hashkv", {"revision": revision}, DEADLINE_S)).get("hash")
+                "maintenance/hashkv", {"revision": revision}, PATIENCE_S)).get("hash")
         if len({hash_of(m) for m in voters}) != 1:
             raise WrongAnswer(f"the members differ at revision {revision}")
 
@@ -249,5 +190,5 @@ class Cluster:
         """The running members are equal and hold every acknowledged write."""
         for member in self.running():
             if not member.learner:
-                self.until("a read", lambda m=member: self.read(m, timeout=DEADLINE_S))
+                self.until("a read", lambda m=member: self.read(m, timeout=PATIENCE_S))
         self.check_equal()

@@ -201,9 +201,9 @@ class Accepted(Case):
                      "--initial-advertise-peer-urls", first.peer_url,
                      "--initial-cluster-token", "other")
         second.stop()
-        command = second.command("new")
-        at = command.index("--initial-advertise-peer-urls")
-        second.command = lambda _: command[:at] + list(FAST)
+        command = second.command()
+        at = command.index("--initial-cluster")
+        second.command = lambda: command[:at] + list(FAST)
         self.restart(second)
         self.cluster.check()
 

@@ -159,7 +159,7 @@ class FullDisk(unittest.TestCase):
         with Cluster(1, ["--snapshot-schedule=1s", "--snapshot-retention=0"]) as cluster:
             mount(cluster, 40)
             member = cluster.members[0]
-            unfinished = member.data + "/backups/m0-20200101T000000.000Z.db.part"
+            unfinished = member.data_dir + "/backups/m0-20200101T000000.000Z.db.part"
             os.makedirs(os.path.dirname(unfinished))
             with open(unfinished, "wb") as file:
                 file.write(bytes(1 << 20))

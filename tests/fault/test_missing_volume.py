@@ -13,11 +13,11 @@ def restore_with_separate_log(member):
     """The log of a restored member does not begin with the first entry, as in any older cluster."""
     member.stop()
     store = member.volume + "/saved"
-    os.rename(member.data + "/member/snap/store.mdb", store)
-    member.data += "-restored"
-    flags = [member.flags[-1], f"--wal-dir={member.volume}/log"]
+    os.rename(member.data_dir + "/member/snap/store.mdb", store)
+    member.data_dir += "-restored"
+    flags = [f"--initial-cluster={member.founders}", f"--wal-dir={member.volume}/log"]
     subprocess.run([SERVER + "utl", "snapshot", "restore", store, "--skip-hash-check", *flags,
-                    f"--data-dir={member.data}", f"--name={member.name}",
+                    f"--data-dir={member.data_dir}", f"--name={member.name}",
                     f"--initial-advertise-peer-urls={member.peer_url}"],
                    check=True, capture_output=True)
     member.flags += flags
@@ -34,26 +34,26 @@ class MissingVolume(unittest.TestCase):
             for m in cluster.members:
                 m.stop(signal.SIGKILL)
             for m in cluster.members:
-                os.rename(m.data, m.volume + "/unmounted")
+                os.rename(m.data_dir, m.volume + "/unmounted")
                 for _ in range(2):
                     m.start()
-                    until("a decision", lambda: not m.running() or m.steps("log"))
+                    until("a decision", lambda: not m.alive() or m.steps("log"))
                     self.assertEqual(m.steps("log"), [])
                 self.assertIn("mount its volume", m.log())
-                os.rename(m.data, m.volume + "/mount-point")
-                os.rename(m.volume + "/unmounted", m.data)
+                os.rename(m.data_dir, m.volume + "/mount-point")
+                os.rename(m.volume + "/unmounted", m.data_dir)
             cluster.start()
 
     def test_a_restart_in_place_founds_no_empty_cluster(self):
         with Cluster(1) as cluster:
             cluster.start()
             member = cluster.members[0]
-            os.rename(member.data, member.volume + "/unmounted")
+            os.rename(member.data_dir, member.volume + "/unmounted")
             pathlib.Path(member.volume, "unmounted/member/snap/store.mdb").write_bytes(b"")
             with contextlib.suppress(Refused):
                 member.call("kv/put", key=encode("key"))
             until("a restart", lambda: member.steps("restart"))
-            until("a decision", lambda: not member.running() or "done" in member.steps("restart"))
+            until("a decision", lambda: not member.alive() or "done" in member.steps("restart"))
             self.assertIn("mount its volume", member.log())
             self.assertEqual(member.process.wait(PATIENCE_SECONDS), 1)
 

@@ -116,7 +116,7 @@ class Names(unittest.TestCase):
         configure("search .\n")
         with Cluster(2) as cluster:
             for m in cluster.members:
-                m.peer_host = m.name
+                m.peer_url = f"http://{m.name}:{m.peer_port}"
                 self.names.hosts[m.name] = "127.0.0.1"
             cluster.introduce()
             cluster.start()
@@ -129,7 +129,7 @@ class Names(unittest.TestCase):
         configure("search other.test cluster.test\noptions timeout:1 attempts:1\n")
         with Cluster(3) as cluster:
             for m in cluster.members:
-                m.peer_host = m.name
+                m.peer_url = f"http://{m.name}:{m.peer_port}"
                 self.names.hosts[m.name + ".cluster.test"] = "127.0.0.1"
             cluster.introduce()
             cluster.start()

@@ -69,7 +69,7 @@ class Disk(unittest.TestCase):
     def test_without_healing_the_member_exits(self):
         with Cluster(1, ["--self-heal=false"]) as cluster:
             member = self.break_disk(cluster)
-            until("the exit", lambda: not member.running())
+            until("the exit", lambda: not member.alive())
             self.assertEqual(member.process.returncode, 1)
             self.assertIn("storage failed; exiting", member.log())
 

@@ -6,37 +6,17 @@
 import http.client
 import json
 import os
-import shutil
 import ssl
 import subprocess
 import sys
-import tempfile
-import time
 import unittest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-ROOT = os.path.dirname(os.path.dirname(HERE))
-sys.path.append(os.path.dirname(HERE))
-from seed import SEED  # noqa: E402,F401 (also seeds `random`)
-from ports import free_port  # noqa: E402
+sys.path.insert(0, os.path.dirname(HERE))
+from fixtures import (BINARY_DIR, PATIENCE_S, PINTLE, PINTLE_KUBE, ROOT, SEED,  # noqa: E402,F401
+                      SKIPPED, Cluster, Process, free_port, make_certificate, wait_for)
 
-BINARY_DIR = os.path.abspath(os.environ.get("PINTLE_BINARY_DIR", f"{ROOT}/build/release"))
-PINTLE = f"{BINARY_DIR}/bin/pintle"
-PINTLE_KUBE = f"{BINARY_DIR}/bin/pintle-kube"
 TOKENS = f"{HERE}/tools/tokens.csv"
-PATIENCE_S = 90
-SKIPPED = 77
-
-
-def wait_for(condition, what="the condition", seconds=PATIENCE_S):
-    """Polls until condition() is true, and returns its value."""
-    deadline, pause = time.monotonic() + seconds, 0.005
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise AssertionError(f"waited {seconds} s for {what}")
-        time.sleep(pause)
-        pause = min(pause * 1.5, 0.25)
-    return value
 
 
 def isolate():
@@ -61,65 +41,6 @@ def upstream(program):
     if not os.path.exists(path):
         raise unittest.SkipTest(f"no {program}: run tools/setup-upstream")
     return path
-
-
-def make_certificate(stem, subject, issuer=None, extensions=()):
-    """Writes STEM.crt and STEM.key. Without an issuer's stem it is an authority."""
-    command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
-    command += ["-nodes", "-keyout", f"{stem}.key", "-out", f"{stem}.crt", "-subj", subject]
-    if issuer:
-        command += ["-CA", f"{issuer}.crt", "-CAkey", f"{issuer}.key"]
-        extensions = ["basicConstraints=CA:FALSE", *extensions]
-    for extension in extensions:
-        command += ["-addext", extension]
-    subprocess.run(command, check=True, capture_output=True)
-    return stem
-
-
-class Process:
-    """A program with its output in a file. It dies with the thread that started it."""
-
-    def __init__(self, command, log_path):
-        self.command, self.log_path = command, log_path
-        self.start()
-
-    def start(self):
-        self.ended = False
-        with open(self.log_path, "ab") as log:
-            self.popen = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *self.command], stdout=log, stderr=log)
-
-    def log(self):
-        with open(self.log_path, encoding="utf-8", errors="replace") as log:
-            return log.read()
-
-    def failure(self):
-        return AssertionError(
-            f"{self.command[0]} ended with {self.popen.returncode}:\n{self.log()[-7000:]}")
-
-    def check_alive(self):
-        if self.popen.poll() is not None:
-            raise self.failure()
-
-    def kill(self):
-        self.ended = True
-        self.popen.kill()
-        self.popen.wait()
-
-    def stop(self):
-        """Sends SIGTERM and expects status 0, so a crash or a sanitizer's report fails the test."""
-        if self.ended:
-            return
-        self.popen.terminate()
-        try:
-            if self.popen.wait(PATIENCE_S) != 0:
-                raise self.failure()
-        finally:
-            self.kill()
-
-    def memory_mb(self, field="VmHWM"):
-        with open(f"/proc/{self.popen.pid}/status", encoding="ascii") as status:
-            return next(int(row.split()[1]) for row in status if row.startswith(field)) / 1024
 
 
 class Client:
@@ -170,7 +91,7 @@ class Client:
             return False
 
 
-class Plane:
+class Plane(Cluster):
     """A store of `members` processes and one API server, with the flags of the recorded server.
 
     With members=0 the store is in the API server's process, and the flag --api-only=false adds
@@ -178,8 +99,8 @@ class Plane:
     """
 
     def __init__(self, flags=(), members=1, serve=True):
-        self.dir = tempfile.mkdtemp(prefix="pintle-kube-")
-        self.members, self.processes, self.endpoints = [], [], []
+        super().__init__()
+        self.dir, self.processes = str(self.root), []
         try:
             self.make_keys()
             self.start_store(members)
@@ -198,16 +119,8 @@ class Plane:
                        check=True, capture_output=True)
 
     def start_store(self, count):
-        peers = [f"http://127.0.0.1:{free_port()}" for _ in range(count)]
-        cluster = ",".join(f"m{i}={peer}" for i, peer in enumerate(peers))
-        for i, peer in enumerate(peers):
-            url = f"http://127.0.0.1:{free_port()}"
-            command = [PINTLE, f"--name=m{i}", f"--data-dir={self.dir}/m{i}",
-                       f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
-                       f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
-                       f"--initial-cluster={cluster}"]
-            self.endpoints.append(url)
-            self.members.append(Process(command, f"{self.dir}/m{i}.log"))
+        self.endpoints = [member.launch().url for member in self.found(count)]
+        self.members = [member.process for member in self.members]  # tests handle the processes
 
     def run(self, command):
         """Starts a further program, which ends with the plane."""
@@ -237,10 +150,7 @@ class Plane:
                        f"--initial-cluster=default=https://127.0.0.1:{free_port()}"]
         client = Client(free_port())
         process = self.run([*command, *self.apiserver_flags(client.port), *flags])
-        try:
-            wait_for(lambda: process.check_alive() or client.is_ready(), "/readyz")
-        except AssertionError:
-            raise process.failure() from None
+        process.wait_until(client.is_ready, "/readyz")
         return process, client
 
     def write_kubeconfig(self, client):
@@ -257,9 +167,9 @@ class Plane:
         return path
 
     def kill(self):
-        for process in self.processes + self.members:
+        for process in self.processes:
             process.kill()
-        shutil.rmtree(self.dir, ignore_errors=True)
+        super().close()
 
     def close(self):
         """Our programs have to end cleanly. The others are killed."""
@@ -271,9 +181,3 @@ class Plane:
                     process.kill()
         finally:
             self.kill()
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.close()

@@ -2,7 +2,7 @@
 import shutil
 import subprocess
 
-from harness import PINTLE, PINTLE_KUBE, Client, free_port, wait_for
+from harness import PINTLE, PINTLE_KUBE, Client, free_port
 
 
 class Host:
@@ -22,7 +22,7 @@ class Host:
 
     def await_ready(self):
         anonymous = Client(self.port, token=None)
-        wait_for(lambda: self.process.check_alive() or anonymous.is_ready(), "/readyz")
+        self.process.wait_until(anonymous.is_ready, "/readyz")
         self.api = Client(self.port, token=None, certificate=f"{self.dir}/pki/admin")
         return self
 

@@ -6,71 +6,44 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from seed import SEED  # noqa: E402,F401 (also seeds `random`)
-from ports import free_port  # noqa: E402,F401 (the tests take it from here)
+from fixtures import BINARY_DIR, PINTLE, ROOT, SEED, Member, Process, free_port, wait_for  # noqa: E402,F401 (the tests take them from here)
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BINARY_DIR = os.environ.get("PINTLE_BINARY_DIR", os.path.join(ROOT, "build", "release"))
-PINTLE = os.path.join(BINARY_DIR, "bin", "pintle")
 START_SECONDS = 60
 # A stopping server gives calls two election timeouts, which is then longer than stop() waits.
 LONG_GRACE = ["--election-timeout", "50000"]
 
 
-class Server:
+class Server(Member):
     """One pintle process. `flags` are added to the usual ones."""
 
     def __init__(self, flags=(), data_dir=None, port=None, environment=None):
         self.own_dir = data_dir is None
-        self.data_dir = data_dir or tempfile.mkdtemp(prefix="pintle-test-")
-        self.port = port or free_port()
-        self.endpoint = f"http://127.0.0.1:{self.port}"
-        self.flags = list(flags)
+        super().__init__(data_dir or tempfile.mkdtemp(prefix="pintle-test-"), flags=flags, ports=(port or free_port(), free_port()))
         self.environment = environment or {}
-        self.process = None
-        self.log_path = os.path.join(self.data_dir, "..", os.path.basename(self.data_dir) + ".log")
 
     def command(self):
         return [PINTLE, "--data-dir", self.data_dir, "--listen-client-urls", self.endpoint,
                 "--advertise-client-urls", self.endpoint, "--listen-peer-urls", "http://127.0.0.1:0", *self.flags]
 
+    def launch(self):
+        return super().launch(environment=self.environment)
+
     def start(self):
-        self.log = open(self.log_path, "ab")
-        offset = self.log.tell()
-        self.process = subprocess.Popen(self.command(), stderr=self.log, stdout=self.log,
-                                        env={**os.environ, **self.environment})
-        deadline = time.monotonic() + START_SECONDS
-        while time.monotonic() < deadline:
-            with open(self.log_path, "rb") as f:
-                f.seek(offset)
-                if b'"msg":"ready to serve client requests"' in f.read():
-                    return self
-            if self.process.poll() is not None:
-                break
-            time.sleep(0.01)
-        raise AssertionError(f"server did not get ready (exit {self.process.poll()}):\n{self.log_text()[-3000:]}")
+        return self.launch().wait_ready(START_SECONDS)
 
     def log_text(self):
         with open(self.log_path, encoding="utf-8", errors="replace") as f:
             return f.read()
 
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
     def stop(self, signum=signal.SIGTERM, within=30):
-        self.process.send_signal(signum)
-        return self.process.wait(timeout=within)
+        """Returns the status for the test to judge."""
+        return self.process.stop(signum, good=None, seconds=within)
 
     def close(self):
-        if self.process is not None and self.process.poll() is None:
-            self.kill()
-        if self.process is not None:
-            self.log.close()
+        self.kill()
         if self.own_dir:
             shutil.rmtree(self.data_dir, ignore_errors=True)
             if os.path.exists(self.log_path):

@@ -1,26 +1,22 @@
 """Members that run as etcd or as Pintle on one data directory, and clients that keep writing."""
-import base64
 import glob
 import hashlib
-import http.client
 import itertools
 import json
 import os
 import random
 import shutil
-import socket
 import subprocess
 import tempfile
 import threading
-import time
 import unittest
 
 import oracle_server
-from harness import BINARY_DIR, PINTLE, free_port
+import harness
+from fixtures import BINARY_DIR, PATIENCE_S, PINTLE, b64, wait_for
 from test_snapshot import oracles
 
 UTL = os.path.join(BINARY_DIR, "bin", "pintleutl")
-PATIENCE_S = 90
 ROOT = {"name": "root", "password": "secret"}
 
 
@@ -36,20 +32,6 @@ def find_etcds():
 ALL_ETCDS = find_etcds()
 ETCDS = {version: path for version, path in ALL_ETCDS.items() if version >= "3.4"}
 needs_etcd = unittest.skipUnless(ETCDS, "no etcd: its package cannot be downloaded")
-
-
-def reserved_port():
-    """A port that other tests do not take while its server is down."""
-    with socket.socket() as holder:
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        port = free_port()
-        holder.bind(("127.0.0.1", port))
-        holder.detach()  # bound until this process ends
-    return port
-
-
-def b64(text):
-    return base64.b64encode(text.encode()).decode()
 
 
 def utl(*words):
@@ -74,45 +56,25 @@ def copy(source, target):
 
 def eventually(attempt):
     """The first true result. OSError counts as "not yet"."""
-    deadline = time.monotonic() + PATIENCE_S
-    while True:
-        try:
-            result = attempt()
-            if result:
-                return result
-        except OSError as error:
-            result = error
-        assert time.monotonic() < deadline, f"gave up waiting: {result}"
-        time.sleep(0.03)
+    return wait_for(attempt, despite=OSError, pause_max_s=0.03)
 
 
-class Member:
+class Member(harness.Member):
     def __init__(self, home, name, flags):
-        self.name, self.flags = name, list(flags)
-        self.home = home
-        self.data = home + "/data"
+        self.home, self.data = home, home + "/data"
+        super().__init__(self.data, name, flags)
+        self.log_path = home + ".log"
         self.place = ["--data-dir", self.data]
-        self.port = reserved_port()
-        self.url = f"http://127.0.0.1:{self.port}"
-        self.peer = f"http://127.0.0.1:{reserved_port()}"
-        self.cluster = f"{name}={self.peer}"
-        self.process = None
         self.has_auth = False
-        self.headers = {}
 
-    def identity(self):
-        return ["--name", self.name, "--initial-cluster", self.cluster,
-                "--initial-advertise-peer-urls", self.peer]
+    def command(self):
+        election_ms = 500 if "," in self.founders else 100
+        return [*super().command(), *self.place, f"--heartbeat-interval={election_ms // 10}",
+                f"--election-timeout={election_ms}"]
 
     def launch(self, program=PINTLE, *flags):
-        election_ms = 500 if "," in self.cluster else 100
-        with open(self.home + ".log", "wb") as log:
-            self.process = subprocess.Popen(
-                [program, *self.place, *self.identity(), "--listen-peer-urls", self.peer,
-                 "--listen-client-urls", self.url, "--advertise-client-urls", self.url,
-                 f"--heartbeat-interval={election_ms // 10}", f"--election-timeout={election_ms}",
-                 *self.flags, *flags], stdout=log, stderr=log)
-        return self
+        self.program = program
+        return super().launch(*flags)
 
     def start(self, program=PINTLE, *flags):
         eventually(self.launch(program, *flags).serves)
@@ -120,41 +82,21 @@ class Member:
 
     def refusal(self, program=PINTLE):
         """The log of a start that must fail."""
-        assert self.launch(program).process.wait(PATIENCE_S) > 0, self.log()
-        return self.log()
+        assert self.launch(program).wait_exit() > 0, self.said()
+        return self.said()
 
     def serves(self):
-        assert self.process.poll() is None, self.log()[-3000:]
+        self.process.check_alive()
         self.headers = {}
         if self.has_auth:
             self.headers = {"Authorization": self.call("auth/authenticate", **ROOT)["token"]}
         return self.call("kv/range", key=b64("any"))
 
     def stop(self, kill=False):
-        if self.process is not None:
-            self.process.kill() if kill else self.process.terminate()
-            self.process.wait(PATIENCE_S)
+        return self.kill() if kill else super().stop()
 
-    def log(self):
-        with open(self.home + ".log", errors="replace") as log:
-            return log.read()
-
-    def request(self, method, path, body=None):
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=15)
-        try:
-            connection.request(method, path, body, self.headers)
-            response = connection.getresponse()
-            text = response.read()
-        except http.client.HTTPException as error:
-            raise OSError(error) from error
-        finally:
-            connection.close()
-        if response.status >= 300:
-            raise OSError(f"{path}: {text}")
-        return json.loads(text)
-
-    def call(self, path, **body):
-        return self.request("POST", "/v3/" + path, json.dumps(body))
+    def request(self, method, path):
+        return json.loads(self.fetch(path, method=method))
 
     def put(self, key, value="v", **more):
         answer = self.call("kv/put", key=b64(key), value=b64(value), **more)

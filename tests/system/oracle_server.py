@@ -3,8 +3,6 @@ import os
 import re
 import subprocess
 import tempfile
-import time
-import urllib.request
 
 import harness
 
@@ -29,22 +27,9 @@ class Etcd(harness.Server):
     def __init__(self, program, flags=()):
         super().__init__(flags)
         self.program = program
-        self.peer = f"http://127.0.0.1:{harness.free_port()}"
+        self.peer = self.peer_url
 
     def command(self):
         return [self.program, "--name", "m", "--data-dir", os.path.join(self.data_dir, "m"), "--listen-client-urls", self.endpoint,
                 "--advertise-client-urls", self.endpoint, "--listen-peer-urls", self.peer, "--initial-advertise-peer-urls", self.peer,
                 "--initial-cluster", "m=" + self.peer, "--logger", "zap", *self.flags]
-
-    def start(self):
-        self.log = open(self.log_path, "ab")
-        self.process = subprocess.Popen(self.command(), stderr=self.log, stdout=self.log)
-        deadline = time.monotonic() + harness.START_SECONDS
-        while time.monotonic() < deadline and self.process.poll() is None:
-            try:
-                with urllib.request.urlopen(self.endpoint + "/health", timeout=5) as r:
-                    if b"true" in r.read():
-                        return self
-            except OSError:
-                time.sleep(0.05)
-        raise AssertionError(f"etcd did not get ready:\n{self.log_text()[-3000:]}")

@@ -1,13 +1,11 @@
 """Client, proxy and gateway beside endpoints that fail, in a network namespace of their own."""
-import os
 import socket
-import subprocess
 import threading
 import unittest
 
 import name_server
 import raw_http2 as h2
-from harness import PINTLE, free_port
+from harness import PINTLE, Process, free_port
 from test_bootstrap import Case
 from test_old_clients import run
 from wire import field
@@ -61,13 +59,10 @@ class Endpoints(Case):
     def front(self, kind, endpoints, host="127.0.0.1", prefix=()):
         """Start a proxy or gateway; returns its port."""
         port = free_port()
-        log = self.enterContext(open(os.path.join(self.dir, f"{port}.log"), "a+"))
-        process = self.enterContext(subprocess.Popen(
-            [*prefix, PINTLE, kind, "start", f"--listen-addr={host}:{port}",
-             "--endpoints=" + ",".join(endpoints)], stderr=log))
+        process = Process([*prefix, PINTLE, kind, "start", f"--listen-addr={host}:{port}",
+                           "--endpoints=" + ",".join(endpoints)], f"{self.dir}/{port}.log")
         self.addCleanup(process.kill)
-        ready = b"ready to proxy" if kind == "gateway" else b"started gRPC proxy"
-        self.until(ready, lambda: ready in os.pread(log.fileno(), 1 << 20, 0))
+        process.wait_said("ready to proxy" if kind == "gateway" else "started gRPC proxy")
         return port
 
     def get(self, *endpoints):

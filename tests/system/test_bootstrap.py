@@ -7,11 +7,9 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import threading
-import time
 import unittest
 
-from harness import Server, etcdctl, free_port
+from harness import Server, etcdctl, free_port, wait_for
 
 WAIT_SECONDS = 60
 
@@ -21,9 +19,8 @@ class Member:
 
     def __init__(self, folder, name):
         self.name = name
-        self.peer = f"http://127.0.0.1:{free_port()}"
         self.server = Server(data_dir=os.path.join(folder, name))
-        self.server.log_path = os.path.join(folder, name + ".log")
+        self.peer = self.server.peer_url
 
     def flags(self, cluster, state="new", token="test-cluster", more=()):
         return ["--name", self.name, "--listen-peer-urls", self.peer, "--initial-advertise-peer-urls", self.peer, "--initial-cluster", cluster,
@@ -42,20 +39,10 @@ class Case(unittest.TestCase):
 
     def start_all(self, members):
         """A quorum has to be there before anybody gets ready, so all of them start at once."""
-        problems = []
-
-        def start(m):
-            try:
-                m.server.start()
-            except AssertionError as e:
-                problems.append(e)
-        threads = [threading.Thread(target=start, args=[m]) for m in members]
-        for t in threads:
-            t.start()
-        for t in threads:
-            t.join()
-        if problems:
-            raise problems[0]
+        for m in members:
+            m.server.launch()
+        for m in members:
+            m.server.wait_ready()
 
     def cluster(self, n, more=()):
         members = [self.member(f"m{i}") for i in range(n)]
@@ -74,13 +61,7 @@ class Case(unittest.TestCase):
         return json.loads(self.ctl(m, *words, "-w", "json"))
 
     def until(self, what, check):
-        deadline = time.monotonic() + WAIT_SECONDS
-        while time.monotonic() < deadline:
-            got = check()
-            if got:
-                return got
-            time.sleep(0.05)
-        self.fail(f"never came: {what}")
+        return wait_for(check, what, WAIT_SECONDS)
 
     def leader(self, members):
         def find():
@@ -118,7 +99,6 @@ class Case(unittest.TestCase):
         for m in members:
             self.assertEqual(m.server.process.wait(timeout=60), -signal.SIGTERM, m.server.log_text()[-3000:])
             self.assertNotIn("Sanitizer", m.server.log_text())
-            m.server.log.close()
 
     def join(self, m, of, state="existing", more=()):
         """Announce and start a member as etcd's documentation says."""
@@ -186,9 +166,7 @@ class Founding(Case):
         """One of three waits for the others, and a signal ends it."""
         m = self.member("m0")
         m.server.flags = m.flags(f"m0={m.peer},m1=http://127.0.0.1:{free_port()},m2=http://127.0.0.1:{free_port()}")
-        with open(m.server.log_path, "wb") as log:
-            m.server.process = subprocess.Popen(m.server.command(), stderr=log, stdout=log)
-        m.server.log = log
+        m.server.launch()
         self.until("the member to run", lambda: self.lines(m, "starting etcd server"))
         self.assertNotEqual(etcdctl(m.server, "--command-timeout", "3s", "put", "k", "v").code, 0)
         self.assertNotIn("ready to serve client requests", m.server.log_text())
@@ -236,7 +214,6 @@ class Founding(Case):
         lost = members[0]
         lost_id = self.ids(members[1])["m0"]
         lost.server.kill()
-        lost.server.log.close()
         shutil.rmtree(lost.server.data_dir)
         lost.server.flags.append("--self-heal=false")
         self.assertEqual(self.refused(lost), f"member {lost_id:x} has already been bootstrapped")
@@ -247,13 +224,11 @@ class Founding(Case):
         """With another token the ids differ, and nobody listens to the stranger: the cluster goes on, it never gets ready."""
         members = self.cluster(3)
         members[0].server.kill()
-        members[0].server.log.close()
         shutil.rmtree(members[0].server.data_dir)
         stranger = members[0]
         stranger.server.flags = stranger.flags(self.initial, token="another")
-        with open(stranger.server.log_path, "wb") as log:
-            stranger.server.process = subprocess.Popen(stranger.server.command(), stderr=log, stdout=log)
-        stranger.server.log = log
+        os.unlink(stranger.server.log_path)
+        stranger.server.launch()
         self.until("word of the other cluster", lambda: re.search("cluster.ID.mismatch|ClusterID|cluster ID", "".join(
             m.server.log_text() for m in members), re.I))
         self.ctl(members[1], "put", "k", "v")
@@ -281,7 +256,6 @@ class Joining(Case):
         gone_id = self.ids(members[0])["m1"]
         self.until("a healthy cluster", lambda: etcdctl(members[0].server, "member", "remove", f"{gone_id:x}").code == 0)
         self.assertEqual(gone.server.process.wait(timeout=30), 0)
-        gone.server.log.close()
         said = self.lines(gone, "server error")
         self.assertEqual([x["error"] for x in said], ["the member has been permanently removed from the cluster"])
         self.assertEqual(len(self.lines(gone, "data-dir used by this member must be removed")), 1)
@@ -301,7 +275,6 @@ class Joining(Case):
         self.join(m, members[0])
         self.ctl(m, "put", "k", "v")
         m.server.kill()
-        m.server.log.close()
         m.server.flags = m.flags("nonsense=http://127.0.0.1:1", "existing")
         m.server.start()
         self.assertEqual(self.ctl(m, "get", "k"), "k\nv\n")
@@ -314,7 +287,6 @@ class Joining(Case):
         lost = members[2]
         lost_id = self.ids(members[0])["m2"]
         lost.server.kill()
-        lost.server.log.close()
         shutil.rmtree(lost.server.data_dir)
         self.until("removal", lambda: etcdctl(members[0].server, "member", "remove", f"{lost_id:x}").code == 0)
         self.join(lost, members[1])
@@ -373,7 +345,6 @@ class Disaster(Case):
         self.stop_all([survivor])
         for m in members[1:]:
             m.server.kill()
-            m.server.log.close()
         survivor.server.flags = survivor.flags(self.initial, more=["--force-new-cluster"])
         survivor.server.start()
         self.assertEqual(self.ids(survivor), {"m0": own_id})

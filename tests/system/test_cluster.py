@@ -32,7 +32,7 @@ class Case(unittest.TestCase):
         if any(test is self for test, _ in result.errors + result.failures):
             for m in cluster.all:
                 if os.path.exists(m.log_path):
-                    print("--- %s\n%s" % (m.name, "\n".join(line[:300] for line in m.log_text().splitlines()[-12:])), flush=True)
+                    print("--- %s\n%s" % (m.name, "\n".join(line[:300] for line in m.log().splitlines()[-12:])), flush=True)
 
     def load(self, cluster, members=None, **options):
         options.setdefault("rate", RATE)
@@ -81,7 +81,7 @@ class Stories(Case):
         broken = cluster.followers()[0]
         time.sleep(0.5)  # so that there is something to lose
         broken.kill()
-        damage(broken.directory)
+        damage(broken.data_dir)
         listed = cluster.ctl("member", "list", endpoints=cluster.serving()).stdout
         member_id = re.search(r"^(\w+), started, %s," % broken.name, listed, re.M).group(1)
         done = cluster.retried("member", "remove", member_id)

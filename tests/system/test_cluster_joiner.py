@@ -3,9 +3,7 @@ import glob
 import http.server
 import json
 import os
-import subprocess
 import threading
-import time
 import unittest
 
 from test_bootstrap import Case, WAIT_SECONDS
@@ -46,16 +44,10 @@ class Joiner(Case):
 
     def begin(self):
         """The process runs; it gets ready only once a leader has told it what there is."""
-        s = self.joiner.server
-        s.log = open(s.log_path, "ab")
-        s.process = subprocess.Popen(s.command(), stdout=s.log, stderr=s.log)
+        self.joiner.server.launch()
 
     def until_it(self, what, check):
-        deadline = time.monotonic() + WAIT_SECONDS
-        while not check():
-            self.assertIsNone(self.joiner.server.process.poll(), f"ended instead of: {what}\n{self.joiner.server.log_text()[-3000:]}")
-            self.assertLess(time.monotonic(), deadline, what)
-            time.sleep(0.02)
+        self.joiner.server.process.wait_until(check, what, WAIT_SECONDS)
 
     def serves(self, times):
         return len(self.lines(self.joiner, "now serving peer/client/metrics")) == times
@@ -66,7 +58,6 @@ class Joiner(Case):
         self.until_it("a log", lambda: self.serves(1))
         self.assertTrue(glob.glob(os.path.join(self.joiner.server.data_dir, "member", "wal", "*.seg")))
         self.joiner.server.kill()
-        self.joiner.server.log.close()
         self.told.members = self.before
         self.begin()
         self.until_it("waiting", lambda: self.lines(self.joiner, "could not ask the cluster again; waiting for its leader"))

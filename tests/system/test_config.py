@@ -10,7 +10,7 @@ import tempfile
 import time
 import unittest
 
-from harness import PINTLE, ROOT, Server, etcdctl, free_port
+from harness import PINTLE, ROOT, Process, Server, etcdctl, free_port
 
 ETCD = os.path.join(ROOT, "build", "release", "oracle", "etcd-go")
 NEVER = "heartbeat-interval: 0\n"  # ends every start, after most other checks
@@ -157,17 +157,10 @@ class Logs(Case):
         s = Server(flags=["--name=n", *flags])
         s.log_path = os.path.join(self.dir, "usual")
         self.addCleanup(s.close)
-        s.log = open(s.log_path, "ab")
-        s.process = subprocess.Popen(s.command(), stderr=s.log, stdout=s.log)
-        return s
+        return s.launch()
 
     def wait_for(self, s, path, text):
-        deadline = time.monotonic() + 60
-        while time.monotonic() < deadline and s.process.poll() is None:
-            if os.path.exists(path) and text in open(path, encoding="utf-8").read():
-                return
-            time.sleep(0.01)
-        self.fail(s.log_text())
+        s.process.wait_until(lambda: os.path.exists(path) and text in open(path, encoding="utf-8").read(), text)
 
     def test_several(self):
         """Two files and standard output get the same lines, in the format that was asked for."""
@@ -221,23 +214,15 @@ def etcd_ready(s):
 
 class Gateway(Case):
     def start(self, *flags):
-        log = open(os.path.join(self.dir, "gateway"), "wb")
-        self.addCleanup(log.close)
-        p = subprocess.Popen([PINTLE, "gateway", "start", *flags], stderr=log, stdout=log)
-        self.addCleanup(p.wait)
-        self.addCleanup(p.kill)
-        self.wait_for("ready to proxy client requests")
-        return p
+        self.gateway = Process([PINTLE, "gateway", "start", *flags], os.path.join(self.dir, "gateway"))
+        self.addCleanup(self.gateway.kill)
+        return self.gateway.wait_said("ready to proxy client requests")
 
     def lines(self):
-        with open(os.path.join(self.dir, "gateway"), encoding="utf-8") as f:
-            return f.read()
+        return self.gateway.said()
 
     def wait_for(self, text):
-        deadline = time.monotonic() + 60
-        while text not in self.lines():
-            self.assertLess(time.monotonic(), deadline, self.lines())
-            time.sleep(0.01)
+        self.gateway.wait_said(text)
 
     def test_forwards(self):
         """Through a server that is not there to one that is; large values both ways; the absent one is tried again once it is there."""

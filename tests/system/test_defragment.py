@@ -12,9 +12,9 @@ CTL = os.path.join(BINARY_DIR, "bin", "pintlectl")
 class Defragment(Case):
     def test_a_learner_is_defragmented_with_its_cluster(self):
         voter, learner = self.member().start(), self.member(name="learner")
-        eventually(lambda: voter.call("cluster/member/add", peerURLs=[learner.peer],
+        eventually(lambda: voter.call("cluster/member/add", peerURLs=[learner.peer_url],
                                       isLearner=True))
-        learner.cluster += "," + voter.cluster
+        learner.founders += "," + voter.founders
         learner.flags.append("--initial-cluster-state=existing")
         learner.launch()
         voter.put("key")

@@ -167,9 +167,7 @@ class Secure(Discovery):
         s.endpoint = f"https://127.0.0.1:{s.port}"
         s.start()
         m = self.founder("a").discover(s.endpoint, more=["--discovery-cacert", other.cert])
-        with open(m.server.log_path, "ab") as log:
-            m.server.log = log
-            m.server.process = subprocess.Popen(m.server.command(), stderr=log, stdout=log)
+        m.server.launch()
         warning = self.until("a warning", lambda: self.lines(m, "failed to get cluster size from discovery service"))[0]
         self.assertIn("x509: certificate signed by unknown authority", warning["error"])
         m.server.process.send_signal(signal.SIGTERM)  # it would ask for ever

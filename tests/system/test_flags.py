@@ -319,7 +319,6 @@ class Directory(Case):
         self.assertEqual(s.stop(), -signal.SIGTERM)
         self.assertNotIn("check file permission", s.log_text())
         os.chmod(data, 0o755)
-        s.log.close()
         s.start()
         self.assertEqual(s.stop(), -signal.SIGTERM)
         self.assertIn('directory \\"' + data + '\\" exist, but the permission is \\"drwxr-xr-x\\"', s.log_text())
@@ -357,7 +356,6 @@ class Directory(Case):
     def start_or_refuse(self, s):
         """A damaged directory is either refused with the story, or holds every key: never a crash, never less."""
         code = None
-        s.log.close()
         try:
             s.start()
         except AssertionError:

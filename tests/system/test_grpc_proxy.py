@@ -16,7 +16,7 @@ import urllib.request
 import wire
 from certs import Authority, run
 from raw_http2 import WINDOW_UPDATE, Connection, frame, message
-from harness import PINTLE, Server, etcdctl, free_port
+from harness import PINTLE, Process, Server, etcdctl, free_port
 
 READY = b'"msg":"started gRPC proxy"'
 
@@ -26,26 +26,14 @@ class Child:
 
     def __init__(self, words, ready):
         self.log = tempfile.NamedTemporaryFile(prefix="pintle-proxy-")
-        self.process = subprocess.Popen(words, stdout=self.log, stderr=self.log)
-        deadline = time.monotonic() + 30
-        while ready not in self.text() and self.process.poll() is None and time.monotonic() < deadline:
-            time.sleep(0.01)
-        text = self.text()
-        if ready not in text:
-            self.close()
-            raise AssertionError("not ready: " + text.decode()[-2000:])
+        self.process = Process(words, self.log.name).wait_said(ready.decode())
 
     def text(self):
-        with open(self.log.name, "rb") as f:
-            return f.read()
+        return self.process.log().encode()
 
     def close(self):
-        if self.process.poll() is None:
-            self.process.kill()
-        self.process.wait()
-        text = self.text()
-        self.log.close()
-        assert b"Sanitizer" not in text and b"runtime error" not in text, text.decode()[-4000:]
+        with self.log:
+            self.process.stop(signal.SIGKILL, good=None)
 
 
 class Proxy(Child):
@@ -363,7 +351,6 @@ class Endpoints(Case):
             p.page("/health")
         self.assertEqual(e.exception.code, 503)
         self.assertIn('{"health":"false","reason":"GET ERROR:', e.exception.read().decode())
-        server.log.close()
         server.start()
         self.ctl(p, "put", "b", "2")
         self.assertEqual(w.lines(3), ["PUT", "b", "2"])
@@ -381,7 +368,6 @@ class Endpoints(Case):
             for words in (["user", "add", "root:r"], ["role", "add", "root"], ["user", "grant-role", "root", "root"], ["auth", "enable"]):
                 self.ctl(server, *words)
             self.assertEqual(server.stop(), -signal.SIGTERM)
-            server.log.close()
             server.start()
             c.until(lambda: len(answers()) == 2)
             self.assertEqual((answers()[1].get(3), answers()[1].get(4)), (None, [1]))
@@ -516,7 +502,6 @@ class Coalesced(Case):
         self.assertEqual((watches(server) - upstream, p.metric("etcd_grpc_proxy_watchers_coalescing_total")), (1, 4))
         self.ctl(server, "compact", str(compact))
         self.assertEqual(server.stop(), -signal.SIGTERM)
-        server.log.close()
         server.start()
         w.until(lambda: all(len(w.told[x]) == 2 for x in behind))
         for x in behind:
@@ -560,7 +545,6 @@ class Coalesced(Case):
             write(60)
             for group in groups:
                 watch(streams[0], group, revision=2 + made // 2)
-            m.log.close()
             m.start()
         write(30)
         history = self.watching(members[0])
@@ -595,7 +579,6 @@ class Coalesced(Case):
             w.connection.data(w.stream, message(wire.field(2, wire.field(1, x))), end=False)
         self.await_(lambda: watches(server), 600 - 86)
         self.assertEqual(server.stop(), -signal.SIGTERM)
-        server.log.close()
         server.start()
         self.await_(lambda: watches(server), 600 - 86)
         keys = range(0, 600, 15)

@@ -2,13 +2,12 @@
 import concurrent.futures
 import signal
 import threading
-import time
 import unittest
 
 import grpc
 
 import oracle_server
-from harness import LONG_GRACE, Server, ServerCase, etcdctl
+from harness import LONG_GRACE, Server, ServerCase, etcdctl, wait_for
 from wire import field, fields
 
 LOCK, ELECTION = "/v3lockpb.Lock/", "/v3electionpb.Election/"
@@ -89,10 +88,7 @@ class Cases:
         return c
 
     def until(self, what, condition):
-        deadline = time.monotonic() + WAIT_S
-        while not condition():
-            self.assertLess(time.monotonic(), deadline, what)
-            time.sleep(0.01)
+        wait_for(condition, what, WAIT_S, pause_max_s=0.01)
 
     def refused(self, code, text, fn):
         with self.assertRaises(grpc.RpcError) as caught:
@@ -317,7 +313,6 @@ class Cases:
 class Pintle(Cases, ServerCase):
     def test_waiters_are_sent_away_when_the_server_stops(self):
         self.server.stop()
-        self.server.log.close()
         self.server.flags += LONG_GRACE
         self.server.start()
         c = self.client()

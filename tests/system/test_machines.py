@@ -26,7 +26,7 @@ def page_bytes_of(member):
 
 
 def log_lines(member, text):
-    return [json.loads(line) for line in member.log().split("\n")[:-1] if text in line]
+    return [json.loads(line) for line in member.said().split("\n")[:-1] if text in line]
 
 
 class Machines(Case):
@@ -120,7 +120,7 @@ class Machines(Case):
         arguments = pathlib.Path(f"/proc/{member.process.pid}/cmdline")
         before = arguments.read_bytes()
         member.process.send_signal(signal.SIGUSR2)
-        eventually(lambda: member.serves() and "crash by SIGBUS" in member.log())
+        eventually(lambda: member.serves() and "crash by SIGBUS" in member.said())
         self.assertEqual(eventually(member.pairs), pairs)
         self.assertEqual(arguments.read_bytes(), before)
 

@@ -51,7 +51,7 @@ class Mixed(unittest.TestCase):
             for m in cluster.all:
                 if os.path.exists(m.log_path):
                     print("--- %s, %s\n%s" % (m.name, m.program, "\n".join(
-                        line[:300] for line in m.log_text().splitlines()[-15:])), flush=True)
+                        line[:300] for line in m.log().splitlines()[-15:])), flush=True)
 
     def load(self, cluster, **options):
         load = Workload(cluster, rate=150, **options)

@@ -11,53 +11,23 @@ import tempfile
 import time
 import unittest
 
-from harness import BINARY_DIR, PINTLE, Server, ServerCase, etcdctl, free_port
-from test_snapshot import BoltFile, Etcd, oracles
+from harness import BINARY_DIR, PINTLE, Member, Server, ServerCase, etcdctl, free_port
+from test_snapshot import BoltFile, oracles, start_etcd
 
 UTL = os.path.join(BINARY_DIR, "bin", "pintleutl")
 ETCDUTL = os.environ.get("PINTLE_ETCDUTL") or shutil.which("etcdutl")
 FORMATS = ("simple", "json", "fields", "table")
-READY = b'"msg":"ready to serve client requests"'
 
 
 def utl(*words, program=UTL, timeout=120):
     return subprocess.run([program, *words], capture_output=True, text=True, timeout=timeout)
 
 
-class Member:
-    """One restored member. `endpoint` is what etcdctl needs."""
-
-    def __init__(self, case, name, number, cluster, port, data_dir, more=()):
-        self.name = name
-        self.case = case
-        self.endpoint = f"http://127.0.0.1:{free_port()}"
-        self.data_dir = data_dir
-        self.log_path = data_dir + ".log"
-        self.command = [PINTLE, "--name", name, "--data-dir", data_dir, "--listen-client-urls", self.endpoint,
-                        "--advertise-client-urls", self.endpoint, "--listen-peer-urls", port,
-                        "--initial-advertise-peer-urls", port, "--initial-cluster", cluster, "--initial-cluster-token", "restored", *more]
-        self.start()
-
-    def start(self):
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(self.command, stdout=log, stderr=log)
-        self.case.addCleanup(self.close)
-
-    def wait(self):
-        deadline = time.monotonic() + 60
-        while READY not in self.log():
-            self.case.assertIsNone(self.process.poll(), self.log()[-3000:])
-            self.case.assertLess(time.monotonic(), deadline, self.log()[-3000:])
-            time.sleep(0.01)
-
-    def log(self):
-        with open(self.log_path, "rb") as f:
-            return f.read()
-
-    def close(self):
-        if self.process.poll() is None:
-            self.process.kill()
-        self.process.wait()
+def launch_restored(case, name, cluster, peer_url, data_dir, more=()):
+    member = Member(data_dir, name, ["--initial-cluster-token", "restored", *more])
+    member.founders, member.peer_url = cluster, peer_url
+    case.addCleanup(member.kill)
+    return member.launch()
 
 
 class Base(ServerCase):
@@ -110,9 +80,9 @@ class Base(ServerCase):
             self.assertIn("restored snapshot", r.stderr)
             self.assertEqual(sorted(os.listdir(data_dir)), ["member"])
             members.append((i, url, data_dir))
-        started = [Member(self, f"r{i}", i, self.cluster, url, data_dir) for i, url, data_dir in members]
+        started = [launch_restored(self, f"r{i}", self.cluster, url, data_dir) for i, url, data_dir in members]
         for m in started:
-            m.wait()
+            m.wait_ready()
         return started
 
 
@@ -141,8 +111,8 @@ class Restore(Base):
             self.assertIn("unhealthy cluster", r.err)  # the members have not been connected for five seconds yet
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.1)
-        late = Member(self, "late", 9, self.cluster + f",late={url}", url, os.path.join(self.dir, "late"), ["--initial-cluster-state", "existing"])
-        late.wait()
+        late = launch_restored(self, "late", self.cluster + f",late={url}", url, os.path.join(self.dir, "late"), ["--initial-cluster-state", "existing"])
+        late.wait_ready()
         self.assertEqual(self.all(late), self.all(members[0]))
         self.assertEqual(self.hash_kv(late), self.hash_kv(members[0]))
 
@@ -152,9 +122,9 @@ class Restore(Base):
         members = self.restore()
         self.check_restored(self.server, lease, members)
         self.joins(members)
-        members[1].close()  # and a restart finds it all again
-        members[1].start()
-        members[1].wait()
+        members[1].kill()  # and a restart finds it all again
+        members[1].launch()
+        members[1].wait_ready()
         self.assertEqual(self.all(members[1]), self.all(members[0]))
         self.assertEqual(etcdctl(members[0], "auth", "enable").code, 0)
         self.assertEqual(etcdctl(members[2], "get", "k1", "--user", "u:p", "--print-value-only").code, 0)
@@ -165,16 +135,16 @@ class Restore(Base):
         if not programs:
             self.skipTest("no etcd to be had: its package cannot be downloaded")
         for i, program in enumerate(programs):
-            etcd = Etcd(program, os.path.join(self.dir, f"etcd{i}"), os.path.join(self.dir, f"etcd{i}.log"))
-            self.addCleanup(etcd.close)
+            etcd = start_etcd(program, os.path.join(self.dir, f"etcd{i}"))
+            self.addCleanup(etcd.stop)
             lease = self.fill(etcd)
             self.save(etcd)
             members = self.restore()
             self.check_restored(etcd, lease, members)
             for m in members:
-                m.close()
+                m.kill()
                 shutil.rmtree(m.data_dir)
-            etcd.close()
+            etcd.stop()
 
     def test_with_auth_enabled(self):
         self.fill(self.server)
@@ -206,7 +176,7 @@ class Restore(Base):
         self.assertEqual(utl("hashkv", self.path, "-w", "json").stdout,
                          '{"hash":%d,"hashRevision":%d,"compactRevision":%d}\n' % (wanted[0], revision + 1001, wanted[1]))
         for m in members:
-            m.close()
+            m.kill()
             shutil.rmtree(m.data_dir)
         (m,) = self.restore(1)
         self.assertEqual(self.hash_kv(m), wanted)

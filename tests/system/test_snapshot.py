@@ -14,7 +14,7 @@ import time
 import unittest
 import urllib.request
 
-from harness import BINARY_DIR, ROOT, ServerCase, etcdctl, free_port
+from harness import BINARY_DIR, ROOT, Member, ServerCase, etcdctl
 
 BUCKETS = ["alarm", "auth", "authRoles", "authUsers", "cluster", "key", "lease", "members", "members_removed", "meta"]
 
@@ -104,32 +104,9 @@ class BoltFile:
         return struct.unpack(">Q", self.buckets["key"][-1][0][:8])[0]
 
 
-class Etcd:
-    """A real etcd on a restored data directory. The kernel ends it with this test."""
-
-    def __init__(self, program, data_dir, log_path):
-        self.endpoint = f"http://127.0.0.1:{free_port()}"
-        self.log_path = log_path
-        with open(log_path, "wb") as log:
-            self.process = subprocess.Popen(
-                [program, "--data-dir", data_dir, "--listen-client-urls", self.endpoint, "--advertise-client-urls",
-                 self.endpoint, "--listen-peer-urls", f"http://127.0.0.1:{free_port()}"], stdout=log, stderr=log)
-        deadline = time.monotonic() + 60
-        while etcdctl(self, "endpoint", "health").code != 0:
-            if self.process.poll() is not None or time.monotonic() > deadline:
-                self.close()
-                with open(log_path, errors="replace") as log:
-                    raise AssertionError("etcd does not serve:\n" + log.read()[-3000:])
-            time.sleep(0.1)
-
-    def close(self):
-        if self.process.poll() is None:
-            self.process.terminate()
-            try:
-                self.process.wait(10)
-            except subprocess.TimeoutExpired:
-                self.process.kill()
-                self.process.wait()
+def start_etcd(program, data_dir):
+    """A real etcd on a restored data directory."""
+    return Member(data_dir, program=program).launch().wait_ready()
 
 
 class Snapshot(ServerCase):
@@ -179,10 +156,10 @@ class Snapshot(ServerCase):
             done = subprocess.run(["etcdctl", "snapshot", "restore", self.path, "--data-dir", data_dir],
                                   capture_output=True, text=True, timeout=60, env={**os.environ, "ETCDCTL_API": "3"})
             self.assertEqual(done.returncode, 0, done.stderr)
-            etcd = Etcd(program, data_dir, os.path.join(self.dir, f"etcd{i}.log"))
-            self.addCleanup(etcd.close)
+            etcd = start_etcd(program, data_dir)
+            self.addCleanup(etcd.stop)
             yield etcd
-            etcd.close()
+            etcd.stop()
 
     def hash_kv(self, server, revision):
         r = etcdctl(server, "endpoint", "hashkv", f"--rev={revision}", "-w", "json")

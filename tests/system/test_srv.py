@@ -10,7 +10,7 @@ import subprocess
 import unittest
 
 from certs import Authority
-from harness import PINTLE, Server, etcdctl, free_port
+from harness import PINTLE, Process, Server, etcdctl, free_port
 from test_bootstrap import Case, Member
 
 NAMES = name_server.Names()
@@ -101,16 +101,13 @@ class Founding(World):
 class Gateway(World):
     def gateway(self, *flags):
         port = free_port()
-        log = open(os.path.join(self.dir, "gateway.log"), "wb")
-        p = subprocess.Popen([PINTLE, "gateway", "start", "--listen-addr", f"127.0.0.1:{port}", "--discovery-srv", DOMAIN, *flags], stderr=log, stdout=log)
-        self.addCleanup(log.close)
-        self.addCleanup(lambda: (p.kill(), p.wait()))
+        p = self.front = Process([PINTLE, "gateway", "start", "--listen-addr", f"127.0.0.1:{port}", "--discovery-srv", DOMAIN, *flags], os.path.join(self.dir, "gateway.log"))
+        self.addCleanup(p.kill)
         self.until("the gateway", lambda: p.poll() is not None or "ready to proxy client requests" in self.text())
         return f"127.0.0.1:{port}", p
 
     def text(self):
-        with open(os.path.join(self.dir, "gateway.log")) as f:
-            return f.read()
+        return self.front.said()
 
     def server(self, *flags, secure=False):
         s = Server(flags)
@@ -141,11 +138,10 @@ class Gateway(World):
         server = self.server()
         NAMES.services = {f"_etcd-client-mine._tcp.{DOMAIN}": [(0, 0, server.port, f"n0.{DOMAIN}")]}
         port = free_port()
-        with open(os.path.join(self.dir, "gateway.log"), "wb") as log:
-            p = subprocess.Popen([PINTLE, "grpc-proxy", "start", "--listen-addr", f"127.0.0.1:{port}", "--discovery-srv", DOMAIN, "--discovery-srv-name=mine",
-                                  "--insecure-discovery"], stderr=log, stdout=log)
-        self.addCleanup(lambda: (p.kill(), p.wait()))
-        self.until("the proxy", lambda: p.poll() is not None or "started gRPC proxy" in self.text())
+        self.front = Process([PINTLE, "grpc-proxy", "start", "--listen-addr", f"127.0.0.1:{port}", "--discovery-srv", DOMAIN, "--discovery-srv-name=mine",
+                              "--insecure-discovery"], os.path.join(self.dir, "gateway.log"))
+        self.addCleanup(self.front.kill)
+        self.front.wait_said("started gRPC proxy")
 
         class Front:
             endpoint = f"127.0.0.1:{port}"

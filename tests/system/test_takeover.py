@@ -89,9 +89,9 @@ class Killed(Case):
 class Cluster(Case):
     def replace_and_return(self, version):
         members = [self.member("--snapshot-count=50", name=f"m{i}") for i in range(3)]
-        cluster = ",".join(member.cluster for member in members)
+        cluster = ",".join(member.founders for member in members)
         for member in members:
-            member.cluster = cluster
+            member.founders = cluster
             member.launch(ETCDS[version])
         for member in members:
             eventually(lambda: member.request("GET", "/version")["etcdcluster"] == version + ".0")
@@ -186,7 +186,7 @@ class Directories(Case):
 
     def check_membership(self, member, etcd):
         def add(name):
-            return member.call("cluster/member/add", peerURLs=[self.member(name=name).peer],
+            return member.call("cluster/member/add", peerURLs=[self.member(name=name).peer_url],
                                isLearner=True)["member"]["ID"]
         removed = eventually(lambda: add("removed"))
         eventually(lambda: member.call("cluster/member/remove", ID=removed))

@@ -88,10 +88,7 @@ class Case(unittest.TestCase):
         return answer
 
     def wait_log(self, server, text, seconds=30):
-        deadline = time.monotonic() + seconds
-        while text not in server.log_text():
-            self.assertLess(time.monotonic(), deadline, f"{text!r} is not in the log")
-            time.sleep(0.02)
+        harness.wait_for(lambda: text in server.log_text(), repr(text), seconds)
 
 
 class Clients(Case):
@@ -433,16 +430,6 @@ class Member(Server):
         at = words.index("--listen-peer-urls")
         return [self.program, *words[1:at], *words[at + 2:], *(["--logger", "zap"] if self.program != PINTLE else [])]
 
-    def start(self):
-        if self.program == PINTLE:
-            return super().start()
-        self.log = open(self.log_path, "ab")
-        self.process = subprocess.Popen(self.command(), stderr=self.log, stdout=self.log)
-        deadline = time.monotonic() + harness.START_SECONDS
-        while harness.etcdctl(self, "endpoint", "health").code != 0:
-            assert time.monotonic() < deadline and self.process.poll() is None, self.log_text()[-2000:]
-        return self
-
 
 class Members(Case):
     """Three members that speak TLS to each other."""
@@ -457,14 +444,10 @@ class Members(Case):
                        "--initial-cluster", cluster, *flags(i)]
             self.addCleanup(self.end, s)
             servers.append(s)
-        threads = [threading.Thread(target=s.start) for s in servers[:waited]]
-        for t in threads:
-            t.start()
-        for s in servers[waited:]:
-            s.log = open(s.log_path, "ab")
-            s.process = subprocess.Popen(s.command(), stderr=s.log, stdout=s.log)
-        for t in threads:
-            t.join()
+        for s in servers:
+            s.launch()
+        for s in servers[:waited]:
+            s.wait_ready()
         return servers
 
     def ctl(self, server, *words):

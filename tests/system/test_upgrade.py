@@ -55,7 +55,7 @@ def history_of(member):
 
 
 def logged_history(member):
-    lines = [json.loads(line) for line in member.log().split("\n")[:-1] if "history named" in line]
+    lines = [json.loads(line) for line in member.said().split("\n")[:-1] if "history named" in line]
     return [line["history"] for line in lines[-1:]]
 
 
@@ -68,9 +68,9 @@ class Upgrade(Case):
             self.skipTest(f"no server of {commit}: set PINTLE_SOAK=1 to build it")
         self.old = server_of(commit)
         self.members = [self.member(name=f"m{i}") for i in range(3)]
-        cluster = ",".join(member.cluster for member in self.members)
+        cluster = ",".join(member.founders for member in self.members)
         for member in self.members:
-            member.cluster = cluster
+            member.founders = cluster
             member.launch(self.old)
         for member in self.members:
             eventually(member.serves)
@@ -80,7 +80,7 @@ class Upgrade(Case):
     def replace(self, member, program, kill=False):
         """The others must take writes while the member is away, and with it afterwards."""
         self.load.wait(WRITES_PER_STEP)
-        self.assertIsNone(member.process.poll(), member.log()[-3000:])
+        self.assertIsNone(member.process.poll(), member.said()[-3000:])
         member.stop(kill=kill)
         self.assert_no_repair(member)
         if program == server_of("cd83256"):
@@ -92,7 +92,7 @@ class Upgrade(Case):
     def assert_no_repair(self, member):
         """Healing would hide that one version cannot read the other's files."""
         for sign in "set-aside", "CORRUPT":
-            self.assertNotIn(sign, member.log())
+            self.assertNotIn(sign, member.said())
 
     def assert_whole(self):
         eventually(lambda: len({self.hash_of(member) for member in self.members}) == 1)
@@ -178,7 +178,7 @@ class Upgrade(Case):
             member.launch(PINTLE)
         eventually(others[0].serves)
         holder.launch(PINTLE)
-        eventually(lambda: "other-history" in holder.log())
+        eventually(lambda: "other-history" in holder.said())
         for member in others:
             member.stop()
             os.rename(member.data, member.data + ".empty")
