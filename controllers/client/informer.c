@@ -19,6 +19,7 @@
 #include "api/http/query.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/scan.h"
+#include "api/kube/object/val_check.h"
 #include "base/mem.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
@@ -106,6 +107,7 @@ static struct val *decode(const struct informer *i, struct arena *a, struct slic
     if (!val_has(object, "metadata")) {
         return NULL;
     }
+    val_note_types(object, type);
     if (i->table->kept_paths != NULL) {
         val_keep(object, i->table->kept_paths);
         return object;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/val_check.h"
 #include "base/mem.h"
 #include "tests/controllers/world_internal.h"
 
@@ -203,7 +204,9 @@ static const struct val *as_watched(struct world *w, const struct cache_table *t
                                     const struct val *object)
 {
     if (table->detail == CACHE_OBJECTS) {
-        return object;
+        struct val *noted = val_clone(w->scratch, object);
+        val_note_types(noted, table->resource->type);
+        return noted;
     }
     struct val *partial = val_new_map(w->scratch);
     val_carry(w->scratch, partial, object, "kind");

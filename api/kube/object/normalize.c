@@ -9,7 +9,6 @@
 #include "api/kube/object/limits.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/timestamp.h"
-#include "api/kube/object/val_check.h"
 #include "base/dict.h"
 
 #define LINEAR_MEMBERS_MAX 12u   /* a larger map is searched for equal keys through a dict */
@@ -298,7 +297,6 @@ static void visit(struct walk *w, struct val *v, const struct kube_type *type,
         mismatch(w, v, type, at);
     } else if (shape == KUBE_STRUCT) {
         visit_struct(w, v, type, at);
-        val_note_type(v, type);
     } else if (shape == KUBE_MAP) {
         visit_map(w, v, type->element, at);
         val_sort_keys(v);
@@ -335,7 +333,6 @@ void kube_drop_zeros(struct val *v, const struct kube_type *type)
     if (type->shape == KUBE_UNION) {
         type = kube_union_choice(type, v)->type;
     }
-    val_note_type(v, type);
     struct val *previous = NULL;
     VAL_EACH (child, v) {
         const struct kube_field *field = kube_field_find(type, val_key(child));

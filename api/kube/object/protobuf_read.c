@@ -11,7 +11,6 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/limits.h"
 #include "api/kube/object/timestamp.h"
-#include "api/kube/object/val_check.h"
 #include "base/wire.h"
 
 #define SECONDS_MIN INT64_C(-62167219200) /* the start of the year 0 */
@@ -258,7 +257,6 @@ static struct val *read_struct(struct decoder *d, struct slice message,
                              type->fields[0].type->shape == KUBE_BOOL ? VAL_BOOL : VAL_NULL);
     }
     struct val *map = val_new_map(d->arena);
-    val_note_type(map, type);
     for (uint64_t rest = m.present; rest != 0; rest &= rest - 1) {
         int i = __builtin_ctzll(rest);
         if (!codec_is_zero(m.values[i], &type->fields[i])) {

@@ -49,10 +49,17 @@ static bool has_foreign_member(const struct val *map, const struct kube_type *ty
     return false;
 }
 
-void val_note_type(struct val *v, const struct kube_type *type)
+void val_note_types(struct val *v, const struct kube_type *type)
 {
+    if (v == NULL || type == NULL || type->custom != NULL || type->shape == KUBE_UNION) {
+        return;
+    }
     if (v->type == VAL_MAP && type->shape == KUBE_STRUCT && type->id != KUBE_TYPE_COUNT) {
         v->origin = (uint32_t)type->id + 1;
+    }
+    VAL_EACH (child, v) {
+        val_note_types(child,
+                       v->type == VAL_MAP ? kube_member_type(type, val_key(child)) : type->element);
     }
 }
 
@@ -96,6 +103,14 @@ void val_check_path(const struct val *v, const char *path)
         type = field != NULL ? field->type : NULL;
         rest += name.len + (rest[name.len] == '.');
     }
+}
+
+#else
+
+void val_note_types(struct val *v, const struct kube_type *type)
+{
+    (void)v;
+    (void)type;
 }
 
 #endif
