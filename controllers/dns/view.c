@@ -37,11 +37,12 @@ static void index_addresses(struct object_index *index, const struct val *object
 /* Each kind has only its own of these fields. */
 static void index_object(struct dns_view *view, const struct val *object, bool present)
 {
-    index_addresses(&view->by_address[DNS_SERVICES], object, val_at(object, "spec.clusterIPs"),
+    index_addresses(&view->by_address[DNS_SERVICES], object, val_probe(object, "spec.clusterIPs"),
                     present);
-    index_addresses(&view->by_address[DNS_PODS], object, val_at(object, "status.podIPs"), present);
-    const char *service = meta_label(object, DNS_SERVICE_LABEL);
-    if (service != NULL && val_has(object, "endpoints")) {
+    index_addresses(&view->by_address[DNS_PODS], object, val_probe(object, "status.podIPs"),
+                    present);
+    const char *service = val_get_str(val_probe(object, "metadata.labels"), DNS_SERVICE_LABEL);
+    if (service != NULL && val_probe(object, "endpoints") != NULL) {
         char key[KEY_BYTES];
         object_index_set(&view->by_service, service_key(key, object, service), object, present);
         VAL_EACH (endpoint, val_at(object, "endpoints")) {
@@ -60,7 +61,7 @@ static void on_changed(void *arg, const struct kube_resource *resource, const st
     index_object(view, before, false);
     index_object(view, after, true);
     for (size_t i = 0; i < ARRAY_LEN(contents); i++) {
-        if (!val_equal(val_at(before, contents[i]), val_at(after, contents[i]))) {
+        if (!val_equal(val_probe(before, contents[i]), val_probe(after, contents[i]))) {
             view->serial = view->now_s;
         }
     }

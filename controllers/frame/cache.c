@@ -92,6 +92,17 @@ static void leave_bucket(struct cache_table *t, struct entry *e, const char *con
     }
 }
 
+/* A table may hold any kind and keep any of its fields, so the cache only probes. */
+static const struct val *owners_of(const struct val *object)
+{
+    return val_probe(object, "metadata.ownerReferences");
+}
+
+static const char *uid_of(const struct val *object)
+{
+    return val_str(val_probe(object, "metadata.uid"), "");
+}
+
 static const char *node_of(const struct val *object)
 {
     return val_str(val_probe(object, "spec.nodeName"), "");
@@ -103,11 +114,12 @@ static void each_bucket(struct cache_table *t, struct entry *e,
     const char *namespace = meta_namespace(e->object);
     if (namespace[0] != '\0') {
         visit(t, e, STRINGS(BY_NAMESPACE, namespace));
-        if (t->detail == CACHE_OBJECTS && meta_controller(e->object) == NULL) {
+        if (t->detail == CACHE_OBJECTS &&
+            (owners_of(e->object) == NULL || meta_controller(e->object) == NULL)) {
             visit(t, e, STRINGS(WITHOUT_CONTROLLER, namespace));
         }
     }
-    VAL_EACH (owner, val_at(e->object, "metadata.ownerReferences")) {
+    VAL_EACH (owner, owners_of(e->object)) {
         visit(t, e, STRINGS(BY_OWNER, val_str(owner, "uid")));
     }
     const char *node = node_of(e->object);
@@ -123,10 +135,8 @@ static void each_bucket(struct cache_table *t, struct entry *e,
 
 static bool has_same_buckets(const struct val *x, const struct val *y)
 {
-    return val_equal(meta_labels(x), meta_labels(y)) &&
-           val_equal(val_at(x, "metadata.ownerReferences"),
-                     val_at(y, "metadata.ownerReferences")) &&
-           str_eq(node_of(x), node_of(y));
+    return val_equal(val_probe(x, "metadata.labels"), val_probe(y, "metadata.labels")) &&
+           val_equal(owners_of(x), owners_of(y)) && str_eq(node_of(x), node_of(y));
 }
 
 static void remove_entry(struct cache_table *t, struct entry *e)
@@ -142,7 +152,7 @@ static void remove_entry(struct cache_table *t, struct entry *e)
 void cache_list_put(struct cache_table *table, const struct val *object)
 {
     struct entry *e = find(&table->entries, STRINGS(meta_namespace(object), meta_name(object)));
-    if (e != NULL && !str_eq(meta_uid(e->object), meta_uid(object))) {
+    if (e != NULL && !str_eq(uid_of(e->object), uid_of(object))) {
         remove_entry(table, e); /* the deletion was missed */
         e = NULL;
     }
