@@ -34,7 +34,8 @@ class Host:
         done = subprocess.run(
             [f"{PINTLE}ctl", f"--endpoints=https://127.0.0.1:{self.store_port}",
              f"--cacert={self.dir}/authority/store-ca.crt", f"--cert={self.dir}/pki/store.crt",
-             f"--key={self.dir}/pki/store.key", "--dial-timeout=60s", "--command-timeout=60s", *words],
+             f"--key={self.dir}/pki/store.key", "--dial-timeout=60s", "--command-timeout=60s",
+             *words],
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         assert done.returncode == 0, done.stdout
         return done.stdout
