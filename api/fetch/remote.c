@@ -95,10 +95,10 @@ static bool same_target(const struct dial_target *x, const struct dial_target *y
 static void on_ready(void *arg);
 
 static struct connection *take_connection(struct remote_client *client,
-                                          const struct dial_target *target)
+                                          const struct dial_target *target, bool reuse)
 {
     for (struct connection *c = TAILQ_FIRST(&client->idle); c != NULL; c = TAILQ_NEXT(c, in_idle)) {
-        if (same_target(&c->target, target)) {
+        if (reuse && same_target(&c->target, target)) {
             leave_pool(c);
             return c;
         }
@@ -234,7 +234,9 @@ static void start(struct fetch_call *call, const struct fetch_request *request)
     call->answer.to_head = strcmp(request->method, "HEAD") == 0;
     call->answer.head_bytes_max = request->head_bytes_max;
     remote->repeatable = request->repeatable || only_reads(request->method);
-    remote->connection = take_connection(client, &target);
+    /* A tunnel has no time limit, so only a new connection shows that its server has vanished. */
+    bool upgrades = strcasestr(request->headers, "Connection: Upgrade\r\n") != NULL;
+    remote->connection = take_connection(client, &target, !upgrades);
     remote->connection->call = remote;
     resume(call);
 }

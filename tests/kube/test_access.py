@@ -193,6 +193,36 @@ class Access(unittest.TestCase):
             viewer = Client(self.api.port, "viewer-token")
             self.assertEqual(viewer.call("GET", f"{CORE}/limitranges")[0], code, name)
 
+    def test_a_nul_does_not_shorten_the_name_in_a_review_or_a_pod(self):
+        for group, allowed in ("system:masters", True), ("system:masters\0x", False):
+            review = self.api.ok("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {
+                "spec": {"groups": [group], "resourceAttributes": {"verb": "get", "resource": "x"}}})
+            self.assertEqual(review["status"]["allowed"], allowed)
+        for token, known in ("viewer-token", True), ("viewer-token\0x", False):
+            review = self.api.ok("POST", "/apis/authentication.k8s.io/v1/tokenreviews",
+                                 {"spec": {"token": token}})
+            self.assertEqual(review["status"].get("authenticated", False), known)
+        self.create("pods", "nul", spec={
+            "nodeName": "node-1", "containers": [{"name": "c", "image": "i"}],
+            "volumes": [{"name": "a", "secret": {"secretName": "cut\0x"}},
+                        {"name": "b", "secret": {"secretName": "whole"}}]})
+        node = Client(self.api.port, "node1-token")
+        wait_for(lambda: node.call("GET", f"{CORE}/secrets/whole")[0] == 404)
+        self.assertEqual(node.call("GET", f"{CORE}/secrets/cut")[0], 403)
+
+    def test_a_review_lists_a_role_once_for_all_its_bindings(self):
+        rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public"
+        self.api.ok("POST", f"{rbac}/roles", {"metadata": {"name": "once"}, "rules": [
+            {"apiGroups": [""], "resources": ["once"], "verbs": ["list"]}]})
+        for name in "abc":
+            self.api.ok("POST", f"{rbac}/rolebindings", {
+                "metadata": {"name": name}, "roleRef": {"kind": "Role", "name": "once"},
+                "subjects": [{"kind": "User", "name": "viewer"}]})
+        review = Client(self.api.port, "viewer-token").ok(
+            "POST", "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews",
+            {"spec": {"namespace": "kube-public"}})
+        self.assertEqual(str(review["status"]).count("'once'"), 1)
+
     def test_a_token_file_from_windows_and_no_anonymous_access(self):
         path = pathlib.Path(f"{self.plane.dir}/windows.csv")
         path.write_text("admin-token,admin,1,system:masters\r\n\r\n", encoding="utf-16")
@@ -208,7 +238,7 @@ class Access(unittest.TestCase):
             ("--authorization-mode=ABAC", '"ABAC" is not supported'),
             ("--enable-admission-plugins=ImagePolicyWebhook", "not implemented"),
             ("--disable-admission-plugins=NodeRestriction", "both enabled and disabled"),
-            (f"--admission-control-config-file={path}", '"enforse" is not supported'),
+            (f"--admission-control-config-file={path}", 'unknown field "defaults.enforse"'),
             (f"--token-auth-file={path}", f"{path}: line 1"),
             (f"--service-account-signing-key-file={self.signer}.crt", "private key"),
         ]:

@@ -123,6 +123,23 @@ class CustomResources(unittest.TestCase):
         metadata = self.api.ok("GET", f"{v2}/a")["metadata"]
         self.assertEqual((metadata["generation"], metadata["labels"]), (1, {"a": "b"}))
 
+    def test_a_converted_whole_number_may_have_a_point(self):
+        _, v2 = self.define_with_webhook("point.test")
+        self.webhook.meddle = lambda response: response["convertedObjects"][0]["metadata"].update(
+            generation=1.0)
+        self.assertEqual(self.api.ok("GET", f"{v2}/a")["mm"], 10)
+
+    def test_a_status_write_stores_no_default_of_another_version(self):
+        versions = [{**version(name, {"cm": cm, "status": INTEGER}), "subresources": {"status": {}}}
+                    for name, cm in [("v1", INTEGER), ("v2", {**INTEGER, "default": 7})]]
+        path = self.define("default.test", versions)
+        self.api.ok("POST", path, thing("default.test", "a"))
+        other = "/apis/default.test/v2/things/a"
+        self.assertNotIn("cm", self.api.ok("PATCH", f"{other}/status", {"status": 1}))
+        self.assertNotIn("cm", self.api.ok("GET", f"{path}/a"))
+        self.api.ok("PATCH", other, {"metadata": {"labels": {"a": "b"}}})
+        self.assertEqual(self.api.ok("GET", f"{path}/a")["cm"], 7)
+
     def test_a_request_outlives_its_definition(self):
         _, v2 = self.define_with_webhook("gone.test")
         self.webhook.meddle = lambda _: self.undefine("gone.test")

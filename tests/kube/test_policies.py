@@ -130,6 +130,10 @@ class Policies(unittest.TestCase):
         self.policy(mutations=[apply("Object{template: {'spec': {'tolerations': []}}}")])
         self.assertIn("structs: .template.spec.tolerations", self.attempt()["message"])
 
+    def test_a_mutation_cannot_set_an_unknown_field(self):
+        self.policy(mutations=[patch("[JSONPatch{op: 'add', path: '/templat', value: true}]")])
+        self.assertIn('strict decoding error: unknown field "templat"', self.attempt()["message"])
+
     def test_conditions_decide_whether_a_webhook_is_called(self):
         self.make(f"{ADMISSION}/validatingwebhookconfigurations", named("w", webhooks=[{
             "name": "w.example.com", "rules": [rule()], "sideEffects": "None",

@@ -233,7 +233,9 @@ class Webhooks(unittest.TestCase):
                 (lambda call: call.reply({}), {}, "webhook response was absent"),
                 (endless, {}, "response is longer than"),
                 (answers(uid="other"), {}, "expected response.uid="),
-                (answers(allowed="true"), {}, "response.allowed has the wrong type"),
+                (answers(allowed="true"), {}, "AdmissionResponse.response.allowed of type bool"),
+                (answers(patch=[91, 256]), {}, "number 256 into Go struct field"),
+                (answers(warnings=[1]), {}, "response.warnings of type string"),
                 (answers(patch="W10="), {}, "but not response.patchType"),
                 (patches(7), {}, "undecodable patch")]:
             with self.subTest(text):
@@ -241,6 +243,11 @@ class Webhooks(unittest.TestCase):
                 self.assert_refused(self.create(), 500, text)
                 self.hook("mutating", handler, failurePolicy="Ignore", **fields)
                 self.assertEqual(self.create()[0], 201)
+
+    def test_a_patch_may_be_a_list_of_bytes_and_name_unknown_fields(self):
+        patch = json.dumps([add("/data/new", "é"), add("/imutable", True)], ensure_ascii=False)
+        self.hook("mutating", answers(patchType="JSONPatch", patch=list(patch.encode())))
+        self.assertEqual(self.create()[1]["data"]["new"], "é")
 
     def test_an_unusable_patch_fails_under_any_policy(self):
         doubling = [{"op": "copy", "from": "/data", "path": f"/data/{i}"} for i in range(60)]

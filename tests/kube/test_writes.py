@@ -56,6 +56,30 @@ class Writes(unittest.TestCase):
         self.assertEqual(self.api.ok("PATCH", path, {"data": {}})["metadata"], stored["metadata"])
         self.api.ok("DELETE", path)
 
+    def test_other_kinds_fit_the_store_as_they_do_in_protobuf(self):
+        peers = [{"ipBlock": {"cidr": f"10.{i >> 8}.{i & 255}.0/24"}} for i in range(45_000)]
+        for path, note, field, content in [
+                (f"{BASE}/secrets", "x" * 200_000, "data", {"a": "AAAA" * 349_525}),
+                ("/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", "", "spec",
+                 {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": [{"from": peers}]})]:
+            self.api.ok("POST", path, {
+                "metadata": {"name": "large", "annotations": {"note": note}}, field: content})
+            self.assertTrue(self.apis[1].ok("GET", f"{path}/large")[field] == content)
+
+    def test_only_patches_through_a_generic_map_take_a_whole_number_with_a_point(self):
+        self.api.ok("POST", f"{BASE}/replicationcontrollers", {"metadata": {"name": "point"}, "spec": {
+            "template": {"metadata": {"labels": {"a": "b"}},
+                         "spec": {"containers": [{"name": "c", "image": "i"}]}}}})
+        for subtype, replicas, code in [
+                ("strategic-merge-patch+json", 2.0, 200), ("strategic-merge-patch+json", 2.5, 422),
+                ("apply-patch+yaml", 3.0, 200), ("merge-patch+json", 4.0, 422)]:
+            query = "?fieldManager=a&force=true" if "apply" in subtype else ""
+            body = {"apiVersion": "v1", "kind": "ReplicationController",
+                    "metadata": {"name": "point"}, "spec": {"replicas": replicas}}
+            status, _ = self.api.call("PATCH", f"{BASE}/replicationcontrollers/point{query}", body,
+                                      {"Content-Type": f"application/{subtype}"})
+            self.assertEqual(status, code, (subtype, replicas))
+
     def test_one_update_of_a_version_wins(self):
         stored = self.api.ok("POST", f"{BASE}/configmaps", {"metadata": {"name": "updated"}})
         _, failures = self.at_once(

@@ -1,5 +1,4 @@
 /* apiserver_config.c - from flags to the settings of each component. */
-#include "api/kube/object/yaml.h"
 #include "tools/pintle-kube/apiserver.h"
 
 #define INFLIGHT_MAX 1000000
@@ -11,28 +10,6 @@ static const char *one_of(struct program *p, const char *name, const char *const
         options_fail("--%s must be %s", name, str_join(p->arena, choices, " or "));
     }
     return value;
-}
-
-/* All connections are direct, so a file that asks for a proxy is refused. */
-static void check_egress(struct program *p)
-{
-    const char *path = option_text(p->flags, "egress-selector-config-file");
-    if (path == NULL) {
-        return;
-    }
-    struct slice text;
-    struct err_ctx ec = {{0}};
-    options_require(str_read_file(p->arena, path, &text, &ec), &ec);
-    const char *fault = "kind must be EgressSelectorConfiguration";
-    const struct val *config = kube_yaml_parse(p->arena, text, &fault);
-    if (!val_str_is(config, "kind", "EgressSelectorConfiguration")) {
-        options_fail("%s: %s", path, fault);
-    }
-    VAL_EACH (selection, val_get(config, "egressSelections")) {
-        if (!val_str_is(selection, "connection.proxyProtocol", "Direct")) {
-            options_fail("%s: only the proxyProtocol Direct is implemented", path);
-        }
-    }
 }
 
 static struct kube_authn_config authn_config(struct program *p)
@@ -107,6 +84,7 @@ static struct kube_audit_config audit_config(struct program *p)
     struct kube_audit_config config = {
         .policy_file = option_text(f, "audit-policy-file"),
         .log_path = option_text(f, "audit-log-path"),
+        .log = p->log,
         .rotation =
             {
                 .file_bytes_max = (uint64_t)option_number(f, "audit-log-maxsize", 0, INT32_MAX)
@@ -147,7 +125,6 @@ static struct kube_upkeep_config upkeep_config(struct program *p, const struct k
 struct kube_serve_config apiserver_config(struct program *p, struct store *store)
 {
     const struct flag_set *f = p->flags;
-    check_egress(p);
     struct kube_serve_config config = {
         .loop = p->loop,
         .tasks = p->tasks,
@@ -173,5 +150,6 @@ struct kube_serve_config apiserver_config(struct program *p, struct store *store
         .audit = audit_config(p),
     };
     config.upkeep = upkeep_config(p, &config);
+    apiserver_check(p, &config);
     return config;
 }

@@ -81,11 +81,16 @@ static enum err check_names(const char *const *names, bool enables, struct err_c
 }
 
 static enum err start_plugin(struct kube_admit *admit, struct kube_server *server,
-                             const struct admit_plugin *plugin, const struct val *settings,
+                             const struct admit_plugin *plugin, struct val *settings,
                              struct err_ctx *ec)
 {
     enum err e = OK;
-    if (plugin->create != NULL) {
+    const char *fault = val_has(settings, "")
+                            ? kube_config_decode(admit->arena, settings, &plugin->settings)
+                            : NULL;
+    if (fault != NULL) {
+        e = err_set(ec, ERR_INVALID, "%s", fault);
+    } else if (plugin->create != NULL) {
         e = plugin->create(server, settings, &admit->states[admit->n_plugins], ec);
     } else if (settings != NULL) {
         e = err_set(ec, ERR_INVALID, "it takes no settings");

@@ -10,6 +10,7 @@
 #include "api/kube/admit/admit.h"
 #include "api/kube/auth/lookup.h"
 #include "api/kube/identity/words.h"
+#include "api/kube/object/config_file.h"
 
 #define ADMIT_WRITES (ADMIT_CREATE | ADMIT_UPDATE | ADMIT_DELETE)
 #define ADMIT_ALL (ADMIT_WRITES | ADMIT_CONNECT)
@@ -20,6 +21,7 @@ struct admit_plugin {
     unsigned operations;                  /* enum admit_operation */
     const struct kube_resource *resource; /* NULL: all */
     const char *subresource;              /* NULL: all; "": only the object itself */
+    struct kube_config_form settings;     /* with a type, `create` gets them decoded */
     /* `settings` is the plugin's part of the configuration file, or NULL. It lives until destroy.
      * A plugin without this function refuses settings. */
     enum err (*create)(struct kube_server *server, const struct val *settings, void **state,
@@ -75,8 +77,7 @@ const struct val *admit_merge_labels(struct kube_admission *ad, const char *path
 /* Read an AdmissionConfiguration file into a map from plugin names to their settings. */
 MUST_CHECK enum err admit_read_settings(struct arena *a, const char *path, struct val **out,
                                         struct err_ctx *ec);
-/* Refuse settings that are neither absent nor a map with only the `known` members. */
-MUST_CHECK enum err admit_check_members(const struct val *settings, const char *const *known,
-                                        struct err_ctx *ec);
+/* For a plugin whose settings are not implemented: refuse all but kind and apiVersion. */
+MUST_CHECK enum err admit_refuse_settings(const struct val *settings, struct err_ctx *ec);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "api/kube/admit/plugin.h"
 #include "api/kube/admit/pod_standards.h"
+#include "api/kube/object/names.h"
 #include "api/kube/object/pod.h"
 #include "base/dict.h"
 #include "base/mem.h"
@@ -82,22 +83,31 @@ static const char *standard_name(struct arena *a, struct pod_standard standard)
                           : str_printf(a, "v1.%" PRId64, standard.minor));
 }
 
+static enum err check_exemptions(const struct val *exemptions, struct err_ctx *ec)
+{
+    VAL_EACH (list, exemptions) {
+        VAL_EACH (entry, list) {
+            const char *name = entry->string;
+            bool valid = str_eq(list->key, "namespaces") ? name_is_valid(NAME_DNS_LABEL, name)
+                         : str_eq(list->key, "runtimeClasses")
+                             ? name_is_valid(NAME_DNS_SUBDOMAIN, name)
+                             : *name != '\0';
+            if (!valid || val_find(list, "", name) != entry) {
+                return err_set(ec, ERR_INVALID, "exemptions.%s: \"%s\" is %s", list->key, name,
+                               valid ? "given twice" : "not a valid name");
+            }
+        }
+    }
+    return OK;
+}
+
 static enum err create(struct kube_server *server, const struct val *settings, void **state,
                        struct err_ctx *ec)
 {
     (void)server;
     struct pod_security config = {.exemptions = val_at(settings, "exemptions")};
     const struct val *defaults = val_at(settings, "defaults");
-    enum err e =
-        admit_check_members(settings, STRINGS("defaults", "exemptions", "apiVersion", "kind"), ec);
-    e = e != OK ? e
-                : admit_check_members(defaults,
-                                      STRINGS("enforce", "enforce-version", "audit",
-                                              "audit-version", "warn", "warn-version"),
-                                      ec);
-    e = e != OK ? e
-                : admit_check_members(config.exemptions,
-                                      STRINGS("usernames", "namespaces", "runtimeClasses"), ec);
+    enum err e = check_exemptions(config.exemptions, ec);
     for (size_t i = 0; i < N_MODES && e == OK; i++) {
         const struct val *level = val_at(defaults, level_labels[i] + strlen(LABEL));
         const struct val *version = val_at(defaults, version_labels[i] + strlen(LABEL));
@@ -332,6 +342,10 @@ static struct kube_status *check(struct kube_admission *ad)
 const struct admit_plugin admit_pod_security = {
     .name = "PodSecurity",
     .operations = ADMIT_CREATE | ADMIT_UPDATE,
+    .settings = {.type = KUBE_TYPE(config_admission_PodSecurityConfiguration),
+                 .other_versions = STRINGS("pod-security.admission.config.k8s.io/v1beta1",
+                                           "pod-security.admission.config.k8s.io/v1alpha1"),
+                 .may_omit_kind = true},
     .create = create,
     .destroy = free,
     .validate = check,

@@ -77,10 +77,10 @@ static const struct {
     {"net.ipv4.tcp_wmem", 32},
 };
 
-/* Record a value that is present and not allowed. A NUL must not hide the rest of a value. */
+/* Record a value that is present and not allowed. */
 static bool forbid_unless(struct finding *f, const struct val *value, const char *const *allowed)
 {
-    if (value == NULL || (str_in(val_str(value, ""), allowed) && !word_has_nul(value))) {
+    if (value == NULL || str_in(val_str(value, ""), allowed)) {
         return false;
     }
     words_add(f->arena, f->values, val_str(value, ""));

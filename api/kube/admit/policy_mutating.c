@@ -93,7 +93,7 @@ static struct kube_status *run_mutation(struct policy_call *call,
     if (object != NULL) {
         bool changed;
         call->subject.object = object;
-        failure = admit_subject_adopt(ad, &call->subject, &changed);
+        failure = admit_subject_adopt(ad, &call->subject, true, &changed);
         ad->reinvoke |= changed;
     } else if (fault != NULL) {
         deny(call, fault);

@@ -56,7 +56,7 @@ enum err policy_source_create(struct kube_server *server, bool mutating, const s
                               void **state, struct err_ctx *ec)
 {
     static const char *const paths[] = {"spec", NULL};
-    enum err e = admit_check_members(settings, STRINGS("apiVersion", "kind"), ec);
+    enum err e = admit_refuse_settings(settings, ec);
     if (e != OK) {
         return e;
     }

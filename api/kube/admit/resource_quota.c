@@ -26,7 +26,7 @@ static enum err create(struct kube_server *server, const struct val *settings, v
                        struct err_ctx *ec)
 {
     (void)server;
-    enum err e = admit_check_members(settings, STRINGS("apiVersion", "kind"), ec);
+    enum err e = admit_refuse_settings(settings, ec);
     if (e == OK) {
         *state = xcalloc(1, sizeof(struct dict)); /* namespace -> the last struct turn */
     }

@@ -138,7 +138,7 @@ void admit_subject_deinit(struct admit_subject *subject)
 
 /* Returns NULL or the fault. */
 static const char *from_wire(struct kube_request *r, const struct kube_resource *resource,
-                             struct val *object)
+                             struct val *object, bool strict)
 {
     struct arena *a = r->arena;
     const char *kind = kube_body_kind_of(r).kind;
@@ -151,8 +151,10 @@ static const char *from_wire(struct kube_request *r, const struct kube_resource 
     val_set_str(a, object, "apiVersion", api_version);
     const struct kube_custom_hooks *hooks = r->server->custom_hooks;
     bool custom = resource->custom != NULL && !has_own_kind(r);
+    struct val *findings = val_new_list(a);
     const char *fault = custom ? hooks->normalize(a, resource, object, NULL, false)
-                               : kube_normalize(a, object, type_in(r, resource), NULL);
+                               : kube_normalize(a, object, type_in(r, resource), findings);
+    fault = fault == NULL && strict ? kube_findings_fault(a, findings) : fault;
     if (fault == NULL && custom) {
         hooks->apply_defaults(a, resource, object);
     } else if (fault == NULL) {
@@ -162,10 +164,10 @@ static const char *from_wire(struct kube_request *r, const struct kube_resource 
 }
 
 struct kube_status *admit_subject_adopt(struct kube_admission *ad, struct admit_subject *subject,
-                                        bool *changed)
+                                        bool strict, bool *changed)
 {
     struct kube_request *r = ad->request;
-    const char *fault = from_wire(r, subject->resource, subject->object);
+    const char *fault = from_wire(r, subject->resource, subject->object, strict);
     struct kube_status *failure = fault != NULL
                                       ? kube_internal_error(ad->arena, "%s", fault)
                                       : convert(r, subject->resource, r->resource, subject->object);

@@ -28,8 +28,9 @@ const struct kube_type *admit_subject_type(const struct kube_admission *ad,
 void admit_subject_deinit(struct admit_subject *subject);
 
 /* The caller has changed subject->object. Check it, fill in defaults, and make it the admission's
- * object. *changed tells whether that made a difference. The subject is empty afterwards. */
+ * object. *changed tells whether that made a difference. The subject is empty afterwards.
+ * With `strict`, a field that a built-in kind lacks is an error; otherwise it is dropped. */
 struct kube_status *admit_subject_adopt(struct kube_admission *ad, struct admit_subject *subject,
-                                        bool *changed);
+                                        bool strict, bool *changed);
 
 #endif

@@ -13,36 +13,7 @@
 
 static const double duration_bounds_s[] = {0.005, 0.025, 0.1, 0.5, 1, 2.5, 10, 25};
 
-static const struct {
-    const char *path;
-    enum val_type type;
-} answer_fields[] = {
-    {"response", VAL_MAP},
-    {"response.uid", VAL_STRING},
-    {"response.allowed", VAL_BOOL},
-    {"response.status", VAL_MAP},
-    {"response.patch", VAL_STRING},
-    {"response.patchType", VAL_STRING},
-    {"response.auditAnnotations", VAL_MAP},
-    {"response.warnings", VAL_LIST},
-};
-
 /* --- the answer --- */
-
-static const char *check_types(struct arena *a, struct val *answer)
-{
-    for (size_t i = 0; i < ARRAY_LEN(answer_fields); i++) {
-        const struct val *field = val_at(answer, answer_fields[i].path);
-        if (field != NULL && field->type != answer_fields[i].type) {
-            return str_printf(a, "%s has the wrong type", answer_fields[i].path);
-        }
-    }
-    if (!val_has(answer, "response")) {
-        return "webhook response was absent";
-    }
-    struct val *status = val_at(answer, "response.status");
-    return status != NULL ? kube_normalize(a, status, KUBE_TYPE(meta_v1_Status), NULL) : NULL;
-}
 
 /* v1beta1 has none of these rules. */
 static const char *check_v1(struct arena *a, const struct val *answer, const char *uid,
@@ -100,9 +71,7 @@ static struct kube_status *denial(struct arena *a, const char *name, const struc
 static const char *read_patch(struct arena *a, struct slice encoded, const struct val **out)
 {
     struct slice json;
-    if (!str_unbase64(a, encoded, BASE64_PADDED, &json)) {
-        return str_printf(a, "illegal base64 data at input byte %zu", json.len);
-    }
+    ASSERT(str_unbase64(a, encoded, BASE64_PADDED, &json)); /* it is normalized */
     const char *fault = NULL;
     const struct val *patch = kube_json_parse(a, json, &fault);
     if (patch == NULL) {
@@ -122,8 +91,13 @@ static const char *read_patch(struct arena *a, struct slice encoded, const struc
 const char *webhook_review_read(struct arena *a, struct webhook_review *review, const char *version,
                                 const char *uid, struct val *answer)
 {
-    const char *fault = check_types(a, answer);
-    if (fault == NULL && str_eq(version, "v1")) {
+    const char *fault = kube_normalize(a, answer, KUBE_TYPE(admission_v1_AdmissionReview), NULL);
+    if (fault != NULL) {
+        return str_printf(a, "failed to call webhook: %s", fault);
+    }
+    if (!val_has(answer, "response")) {
+        fault = "webhook response was absent";
+    } else if (str_eq(version, "v1")) {
         fault = check_v1(a, answer, uid, review->mutating);
     }
     if (fault != NULL) {

@@ -80,7 +80,7 @@ static struct kube_status *apply_patch(struct kube_admission *ad,
         return kube_internal_error(a, "admission webhook %s made the object larger than %zu bytes",
                                    name, KUBE_WEBHOOK_ANSWER_BYTES);
     }
-    return admit_subject_adopt(ad, subject, changed);
+    return admit_subject_adopt(ad, subject, false, changed);
 }
 
 static struct kube_status *call_mutating(struct kube_admission *ad,
@@ -211,7 +211,7 @@ static struct kube_status *validate(struct kube_admission *ad)
 static enum err create(struct kube_server *server, const struct kube_resource *resource,
                        const struct val *settings, void **state, struct err_ctx *ec)
 {
-    enum err e = admit_check_members(settings, STRINGS("apiVersion", "kind"), ec);
+    enum err e = admit_refuse_settings(settings, ec);
     if (e == OK) {
         *state = webhook_source_create(server, resource);
     }

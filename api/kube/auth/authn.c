@@ -144,7 +144,7 @@ static const char *take_protocol_token(struct kube_request *r, bool *wrong)
         val_add(r->headers, PROTOCOL_HEADER, val_new_str(a, words_join(a, others, ",")));
     }
     *wrong = *wrong || (token.len > 0 && others->len == 0);
-    return *wrong ? "" : str_of_slice(a, token);
+    return *wrong ? "" : val_text_copy(a, token);
 }
 
 static const char *take_token(struct kube_request *r, bool *wrong)

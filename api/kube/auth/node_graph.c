@@ -86,7 +86,7 @@ static void pod_changed(void *arg, const struct val *before, const struct val *a
         struct edge *edge = dict_get(&graph->edges, val_slice(key, ""));
         if (edge == NULL) {
             edge = xcalloc(1, sizeof *edge + key->len);
-            memcpy(edge->key, key->string, key->len);
+            memcpy(edge->key, val_slice(key, "").data, key->len);
             dict_put(&graph->edges, slice_of(edge->key, key->len), edge);
         }
         edge->n_pods++;

@@ -39,7 +39,7 @@ struct walk {
     const struct kube_access *access;
     struct val *rules;
     struct val *errors;
-    struct dict collected; /* addresses of bindings */
+    struct dict collected; /* addresses of bindings and of roles' rules */
 };
 
 static struct slice subject_key(struct arena *a, char kind, const char *namespace, const char *name)
@@ -118,7 +118,7 @@ static void remove_grant(struct rbac *rbac, struct slice key, const struct val *
 {
     struct subject *subject = dict_get(&rbac->subjects, key);
     if (subject == NULL) {
-        return; /* the binding names this subject twice, or it was never entered */
+        return; /* the binding names this subject twice */
     }
     free(dict_remove(&subject->grants, val_slice(binding, "metadata.name")));
     if (subject->grants.n == 0) {
@@ -135,11 +135,7 @@ static void binding_changed(void *arg, const struct val *before, const struct va
         arena_reset(a);
     }
     VAL_EACH (subject, val_get(after, "subjects")) {
-        if (!word_has_nul(val_get(subject, "name")) &&
-            !word_has_nul(val_get(subject, "namespace")) &&
-            !word_has_nul(val_at(after, "roleRef.name"))) {
-            add_grant(arg, key_of(a, after, subject), after, describe(a, after, subject));
-        }
+        add_grant(arg, key_of(a, after, subject), after, describe(a, after, subject));
         arena_reset(a);
     }
     arena_destroy(&a);
@@ -203,6 +199,25 @@ static const struct val *bound_rules(struct walk *w, const struct val *binding,
     return val_get(role, "rules");
 }
 
+static bool is_first_visit(struct walk *w, const struct val *v)
+{
+    if (dict_get(&w->collected, slice_of(&v, sizeof(void *))) != NULL) {
+        return false;
+    }
+    void *key = memcpy(xarena_alloc(w->arena, sizeof(void *)), &v, sizeof(void *));
+    return dict_add(&w->collected, slice_of(key, sizeof(void *)));
+}
+
+/* A role counts once, however many bindings lead to it. */
+static void collect(struct walk *w, const struct val *binding, const char *namespace)
+{
+    const struct val *rules =
+        is_first_visit(w, binding) ? bound_rules(w, binding, namespace) : NULL;
+    VAL_EACH (rule, is_first_visit(w, rules) ? rules : NULL) {
+        val_push(w->rules, val_copy(w->arena, rule));
+    }
+}
+
 /* The walk_ functions return the grant that allows w->access, or NULL. */
 static const struct grant *walk_subject(struct walk *w, char kind, const char *namespace,
                                         const char *name)
@@ -214,14 +229,12 @@ static const struct grant *walk_subject(struct walk *w, char kind, const char *n
     }
     DICT_EACH (entry, &subject->grants) {
         const struct grant *grant = entry->value;
-        if (w->access == NULL &&
-            !dict_add(&w->collected, slice_of(&grant->binding, sizeof(void *)))) {
+        if (w->access == NULL) {
+            collect(w, grant->binding, namespace);
             continue;
         }
         VAL_EACH (rule, bound_rules(w, grant->binding, namespace)) {
-            if (w->access == NULL) {
-                val_push(w->rules, val_copy(w->arena, rule));
-            } else if (rbac_rule_allows(rule, w->access)) {
+            if (rbac_rule_allows(rule, w->access)) {
                 return grant;
             }
         }

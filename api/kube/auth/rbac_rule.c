@@ -48,7 +48,7 @@ static bool lists_resource(const struct val *rule, struct slice plural, const ch
                              : text[length] == '/' && str_eq(text + length + 1, subresource);
         /* The "resource" of a token audience can hold slashes itself. */
         bool same_whole = *subresource == '\0' && slice_eq(slice_str(text), plural);
-        if ((str_eq(text, "*") || (same && same_part) || same_whole) && !word_has_nul(entry)) {
+        if (str_eq(text, "*") || (same && same_part) || same_whole) {
             return true;
         }
     }
@@ -71,7 +71,7 @@ static bool lists_path(const struct val *rule, const char *path)
         }
         bool matches =
             pattern[length] == '*' ? strncmp(path, pattern, length) == 0 : str_eq(path, pattern);
-        if (matches && !word_has_nul(entry)) {
+        if (matches) {
             return true;
         }
     }

@@ -78,9 +78,10 @@ static struct cel_value evaluate_call(const struct cel_node *node, const struct 
         if (arg.kind == CEL_ERROR) {
             return arg;
         }
-        if (i == 0 && arg.kind == CEL_OPTIONAL && arg.optional != NULL &&
-            str_in(node->name, STRINGS("or", "orValue"))) {
-            return str_eq(node->name, "or") ? arg : *arg.optional;
+        /* As in cel-go, a value that is not optional counts as present. */
+        if (i == 0 && node->n == 2 && (arg.kind != CEL_OPTIONAL || arg.optional != NULL) &&
+            (str_eq(node->name, "or") || str_eq(node->name, "orValue"))) {
+            return arg.kind != CEL_OPTIONAL || str_eq(node->name, "or") ? arg : *arg.optional;
         }
         if (cel_kind_in(arg.kind, CEL_TEXTS)) {
             cel_step(f->run, arg.text.len / CEL_BYTES_PER_STEP);

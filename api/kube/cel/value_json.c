@@ -58,7 +58,7 @@ static struct cel_value import_duration(struct cel_run *run, const struct val *v
 
 static struct cel_value import_string(struct cel_run *run, const struct val *v, enum cel_kind kind)
 {
-    struct slice text = slice_of(v->string, v->len);
+    struct slice text = val_text(v->string, v->len);
     if (kind == CEL_DURATION) {
         return import_duration(run, v);
     }
@@ -145,7 +145,7 @@ static struct val *export_collection(struct cel_run *run, struct cel_value v, co
             return NULL;
         }
         if (v.kind != CEL_LIST) {
-            child->key = str_of_slice(run->arena, c->keys[i].text);
+            child->key = val_text_copy(run->arena, c->keys[i].text);
             child->key_len = (uint32_t)c->keys[i].text.len;
         }
         val_push(out, child);

@@ -155,9 +155,7 @@ static void add_missing(struct arena *a, const struct kube_constraints *s, struc
         const struct kube_constraints *property = s->properties[s->defaulted[n]];
         struct slice key = val_key(property->source);
         if ((many ? dict_get(&members, key) : val_get_slice(map, key)) == NULL) {
-            struct val *member =
-                val_add(map, str_of_slice(a, key), val_copy(a, property->default_value));
-            member->key_len = (uint32_t)key.len;
+            val_push(map, val_name(a, val_copy(a, property->default_value), key));
             *bytes_left -= (int64_t)(property->default_bytes + strlen("\"\":,"));
         }
     }

@@ -54,7 +54,7 @@ static void compile_properties(struct compiler *c, struct kube_constraints *s)
         uint32_t i = known == NULL ? n++ : (uint32_t)(known - standard->fields);
         s->properties[i] = child;
         if (known == NULL) {
-            fields[i] = (struct kube_field){.name = property->key,
+            fields[i] = (struct kube_field){.name = (const char *)val_key(property).data,
                                             .name_len = property->key_len,
                                             .type = &child->type,
                                             .pointer = true};
@@ -179,6 +179,12 @@ static struct kube_constraints *compile(struct compiler *c, const struct val *so
     s->has_defaults = s->default_value != NULL;
     if (s->has_defaults) {
         s->default_bytes = source->key_len + strlen(kube_json_text(c->arena, s->default_value));
+    }
+    s->string_choices.arena = c->arena;
+    VAL_EACH (choice, val_at(source, "enum")) {
+        if (choice->type == VAL_STRING) {
+            dict_add(&s->string_choices, val_slice(choice, ""));
+        }
     }
     VAL_EACH (keyword, source) {
         s->has_keywords |=

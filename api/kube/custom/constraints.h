@@ -40,6 +40,7 @@ struct kube_constraints {
     kube_format_fn *format_test;
     const struct kube_regex *pattern;
     const char *pattern_error;
+    struct dict string_choices; /* the strings of `enum` */
     const struct val *default_value;
     size_t default_bytes;
     const struct custom_validations *validations; /* may be NULL */

@@ -2,6 +2,7 @@
 #include "api/kube/custom/definition.h"
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/normalize.h"
 #include "api/kube/webhook/webhook.h"
 
 #define WEBHOOK_TIMEOUT_MS 30000u
@@ -56,8 +57,14 @@ static struct val *new_review(struct arena *a, const struct kube_resource *to,
     return review;
 }
 
-static const char *answer_fault(struct arena *a, const struct val *review, const struct val *answer)
+static const char *answer_fault(struct arena *a, const struct val *review, struct val *answer)
 {
+    const char *fault =
+        kube_normalize(a, answer, KUBE_TYPE(apiextensions_v1_ConversionReview), NULL);
+    if (fault != NULL) {
+        return fault;
+    }
+    kube_make_numbers_whole(val_at(answer, "response.convertedObjects"));
     bool strict = val_str_is(review, "apiVersion", REVIEW_V1);
     const char *uid = val_str(review, "request.uid");
     const struct val *result = val_at(answer, "response.result");
@@ -161,6 +168,16 @@ static const char *call_webhook(struct task *task, struct arena *a, const struct
     return NULL;
 }
 
+void custom_as_read(struct arena *a, const struct kube_resource *resource, struct val *object)
+{
+    const struct custom_version *version =
+        find_version(custom_definition_of(resource), val_str(object, "apiVersion"));
+    if (version != NULL) { /* otherwise the conversion fails */
+        prune(a, version, object);
+        custom_apply_defaults(a, version->schema, object);
+    }
+}
+
 struct kube_status *custom_convert(struct task *task, struct arena *a,
                                    const struct kube_resource *to, struct val *objects)
 {
@@ -172,8 +189,6 @@ struct kube_status *custom_convert(struct task *task, struct arena *a,
             return kube_fail(a, 500, "", "request to convert CR from an invalid group/version: %s",
                              api_version);
         }
-        prune(a, from, object);
-        custom_apply_defaults(a, from->schema, object);
         if (&from->resource != to && to->custom->calls_webhook) {
             pending = api_version;
         } else if (&from->resource != to) {

@@ -130,6 +130,7 @@ struct custom_definition *custom_definition_create(struct kube_server *server, s
     d->prunes = !val_bool(d->spec, "preserveUnknownFields");
     d->shared = (struct kube_custom){.refs = 1,
                                      .destroy = destroy,
+                                     .as_read = custom_as_read,
                                      .convert = custom_convert,
                                      .as_stored_after = revision,
                                      .calls_webhook =

@@ -49,6 +49,7 @@ custom_definition_of(const struct kube_resource *resource)
 struct custom_definition *custom_definition_create(struct kube_server *server, struct slice spec,
                                                    const struct val *names, int64_t revision);
 /* See kube_custom.convert. */
+void custom_as_read(struct arena *a, const struct kube_resource *resource, struct val *object);
 struct kube_status *custom_convert(struct task *task, struct arena *a,
                                    const struct kube_resource *to, struct val *objects);
 

@@ -119,11 +119,9 @@ void custom_check_lists(const struct check *c, const struct kube_constraints *s)
 bool custom_check_name(const struct check *c, const char *path, enum name_format format,
                        bool mixed_case)
 {
-    struct slice name = val_slice(c->v, path);
     const char *text = val_str(c->v, path);
-    struct name_faults faults = name_check(format, mixed_case && strlen(text) == name.len
-                                                       ? slice_str(str_lower(c->arena, text))
-                                                       : name);
+    struct name_faults faults =
+        name_check(format, slice_str(mixed_case ? str_lower(c->arena, text) : text));
     if (faults.n > 0) {
         cause_invalid_str(c, path, text, "%s%s",
                           mixed_case ? "may have mixed case, but should otherwise match: " : "",

@@ -121,8 +121,7 @@ static void check_string(const struct validator *v, const struct check *c,
                         str_printf(a, "match '%s'", val_str(s->source, "pattern")));
         }
     }
-    if (s->format_test != NULL &&
-        (strlen(c->v->string) != text.len || !s->format_test(c->v->string))) {
+    if (s->format_test != NULL && !s->format_test(c->v->string)) {
         report_type(v, c, s->format, c->v->string);
     }
 }
@@ -191,8 +190,11 @@ static void check_size(const struct validator *v, const struct check *c,
 }
 
 static void check_choices(const struct validator *v, const struct check *c,
-                          const struct val *choices)
+                          const struct kube_constraints *s, const struct val *choices)
 {
+    if (val_is(c->v, VAL_STRING) && dict_get(&s->string_choices, val_slice(c->v, "")) != NULL) {
+        return;
+    }
     VAL_EACH (choice, choices) {
         *v->budget -= 1 + (int64_t)val_count(choice, "");
         if (val_equal(choice, c->v)) {
@@ -335,7 +337,7 @@ static void check_node(const struct validator *v, const struct check *c,
         check_children(v, c, s);
     }
     if (s->has_keywords && val_count(s->source, "enum") > 0) {
-        check_choices(v, c, val_at(s->source, "enum"));
+        check_choices(v, c, s, val_at(s->source, "enum"));
     }
     if (c->change->causes.n > before.n && c->old != NULL && val_equal(c->old, c->v)) {
         custom_forget_causes(c, before);

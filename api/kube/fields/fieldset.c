@@ -48,7 +48,8 @@ static struct val *new_step(struct arena *a, struct slice step, const struct val
 {
     struct val *node = xarena_alloc(a, sizeof *node);
     *node = *below;
-    node->key = (const char *)step.data;
+    bool has_nul = strlen((const char *)step.data) < step.len;
+    node->key = has_nul ? val_text_copy(a, step) : (const char *)step.data;
     node->key_len = (uint32_t)step.len;
     return node;
 }
@@ -162,7 +163,7 @@ const struct val *fieldset_of_path(struct arena *a, const char *path)
 
 struct slice fieldset_name(const struct val *step)
 {
-    return slice_of(step->key + PREFIX_BYTES, step->key_len - PREFIX_BYTES);
+    return slice_of(val_key(step).data + PREFIX_BYTES, step->key_len - PREFIX_BYTES);
 }
 
 const struct val *fieldset_select(struct arena *a, const struct val *set, const char *pattern)

@@ -67,14 +67,46 @@ void client_authority_measure(struct client_authority *authority, struct metrics
         "Remaining life of the certificate of each request.", NULL, bounds_s, ARRAY_LEN(bounds_s));
 }
 
-/* NULL for a value with a NUL, which would pass for a shorter name. */
+/* The DER of each certificate in a file. */
+static struct dict certificates_in(struct arena *a, const char *path)
+{
+    struct dict found = {.arena = a};
+    struct slice pem;
+    BIO *in =
+        str_read_file(a, path, &pem, NULL) == OK ? BIO_new_mem_buf(pem.data, (int)pem.len) : NULL;
+    char password[] = "";
+    uint8_t *der = NULL;
+    long len = 0;
+    while (in != NULL &&
+           PEM_bytes_read_bio(&der, &len, NULL, PEM_STRING_X509, in, NULL, password) == 1) {
+        dict_add(&found, slice_of(str_of_slice(a, slice_of(der, (size_t)len)), (size_t)len));
+        OPENSSL_free(der);
+    }
+    BIO_free(in);
+    ERR_clear_error();
+    return found;
+}
+
+bool client_authority_files_overlap(struct arena *a, const char *path, const char *other_path)
+{
+    struct dict ours = certificates_in(a, path);
+    struct dict others = certificates_in(a, other_path);
+    DICT_EACH (certificate, &others) {
+        if (dict_get(&ours, certificate->key) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* NULL for a value that is no text. */
 static struct val *attribute_text(struct arena *a, const X509_NAME_ENTRY *entry)
 {
     uint8_t *utf8 = NULL;
     int length = ASN1_STRING_to_UTF8(&utf8, X509_NAME_ENTRY_get_data(entry));
     struct val *text = length >= 0 ? val_new_slice(a, slice_of(utf8, (size_t)length)) : NULL;
     OPENSSL_free(utf8);
-    return text != NULL && strlen(text->string) == text->len ? text : NULL;
+    return text;
 }
 
 static struct val *user_of_subject(struct arena *a, const X509_NAME *subject)

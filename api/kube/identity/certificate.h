@@ -25,6 +25,8 @@ MUST_CHECK enum err client_authority_open(const char *path, struct client_author
 void client_authority_close(struct client_authority **authority);
 /* From now on, count the remaining life of each accepted certificate under upstream's name. */
 void client_authority_measure(struct client_authority *authority, struct metrics *metrics);
+/* Whether two PEM files have a certificate in common. A file that cannot be read has none. */
+bool client_authority_files_overlap(struct arena *a, const char *path, const char *other_path);
 /* UserInfo in `a`; NULL without an authority or a trusted certificate.
  * Sets *presented when it has seen a certificate, trusted or not. */
 struct val *client_authority_user(struct client_authority *authority, struct arena *a,

@@ -3,11 +3,6 @@
 
 #include "base/dict.h"
 
-bool word_has_nul(const struct val *word)
-{
-    return strlen(val_str(word, "")) != val_slice(word, "").len;
-}
-
 struct val *words_of(struct arena *a, const char *const *strings)
 {
     struct val *list = val_new_list(a);

@@ -9,8 +9,6 @@
 
 #include "api/kube/object/val.h"
 
-/* Does the string hold a NUL? As a C string it would pass for a shorter word. */
-bool word_has_nul(const struct val *word);
 /* A list with copies of `strings`, which end with NULL or are NULL. */
 struct val *words_of(struct arena *a, const char *const *strings);
 /* Append a copy of `word`. */

@@ -134,7 +134,7 @@ static bool decode_string(struct parser *p, const char **string, uint32_t *len)
         }
         uint8_t c = *p->at++;
         if (c == '"') {
-            *string = str_of_slice(p->arena, bytes_slice(&p->scratch));
+            *string = val_text_copy(p->arena, bytes_slice(&p->scratch));
             *len = (uint32_t)p->scratch.len;
             return true;
         }

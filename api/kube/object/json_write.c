@@ -179,7 +179,7 @@ void kube_json_write(struct bytes *out, const struct val *v)
         kube_json_write_double(out, v->real);
         break;
     case VAL_STRING:
-        kube_json_write_string(out, slice_of(v->string, v->len));
+        kube_json_write_string(out, val_text(v->string, v->len));
         break;
     case VAL_LIST:
     case VAL_MAP:

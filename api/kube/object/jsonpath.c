@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 enum step_kind { STEP_SELF, STEP_MEMBER, STEP_CHILDREN, STEP_DESCEND, STEP_RANGE, STEP_FILTER };
-enum outcome { LESS = 1, EQUAL = 2, GREATER = 4 };
+enum outcome { LESS = 1, EQUAL = 2, GREATER = 4, NEVER = 8 };
 
 struct operand {
     const struct jsonpath *path; /* relative to the element; NULL for a literal */
@@ -119,8 +119,16 @@ static struct jsonpath *parse_filter(struct parser *p)
             step->right = parse_operand(p);
         }
     }
-    if (!take(p, ")]")) {
+    if (take(p, ")]")) {
+        return step;
+    }
+    /* Go parses a bare word or an unknown operator, and only then finds nothing. */
+    const char *end = strstr(p->at, ")]");
+    if (end == NULL) {
         fail(p, "unterminated filter");
+    } else {
+        p->at = end + strlen(")]");
+        step->accepted = NEVER;
     }
     return step;
 }

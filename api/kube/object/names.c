@@ -277,7 +277,7 @@ struct name_faults name_check(enum name_format format, struct slice text)
         add_if(&faults, slice_eq(text, slice_str("..")), "may not be '..'");
         add_if(&faults, position_of(text, '/') < text.len, "may not contain '/'");
         add_if(&faults, position_of(text, '%') < text.len, "may not contain '%'");
-        /* Upstream accepts this one. Here names are C strings, and two would become one. */
+        /* Upstream accepts this one. Here the URL of such an object would be refused. */
         add_if(&faults, position_of(text, '\0') < text.len, "may not contain a NUL character");
     }
     return faults;

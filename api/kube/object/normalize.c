@@ -4,6 +4,8 @@
  */
 #include "api/kube/object/normalize.h"
 
+#include <math.h>
+
 #include "api/kube/object/codec_internal.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/limits.h"
@@ -134,7 +136,7 @@ static void set_string(struct val *v, const char *string)
 
 static void visit_quantity(struct walk *w, struct val *v)
 {
-    struct slice text = v->type == VAL_STRING ? slice_of(v->string, v->len)
+    struct slice text = v->type == VAL_STRING ? val_text(v->string, v->len)
                                               : slice_str(kube_json_text(w->arena, v));
     while (text.len > 0 && (text.data[0] == ' ' || text.data[text.len - 1] == ' ')) {
         text = slice_of(text.data + (text.data[0] == ' '), text.len - 1);
@@ -148,7 +150,7 @@ static void visit_quantity(struct walk *w, struct val *v)
 
 static void visit_time(struct walk *w, struct val *v, enum timestamp_form form)
 {
-    struct slice text = slice_of(v->string, v->len);
+    struct slice text = val_text(v->string, v->len);
     int64_t time_us = 0;
     if (!timestamp_parse(text, form, &time_us)) {
         w->error = timestamp_error(w->arena, text, form);
@@ -157,14 +159,31 @@ static void visit_time(struct walk *w, struct val *v, enum timestamp_form form)
     } else {
         set_string(v, timestamp_text(w->arena, time_us, form));
         /* A time zone can move the year outside 0000 to 9999, which no client could read. */
-        w->error = timestamp_error(w->arena, slice_of(v->string, v->len), form);
+        w->error = timestamp_error(w->arena, val_text(v->string, v->len), form);
     }
+}
+
+/* Go also reads bytes from a list of numbers, which is what serde writes. */
+static void visit_byte_list(struct walk *w, struct val *list, const struct step *at)
+{
+    static const struct kube_type byte = {.shape = KUBE_INT32, .name = ".uint8"};
+    uint8_t *data = xarena_alloc(w->arena, (size_t)list->len + 1);
+    size_t len = 0;
+    VAL_EACH (element, list) {
+        int64_t number = element->type == VAL_NULL ? 0 : val_int_or(element, "", -1);
+        if (number < 0 || number > UINT8_MAX) {
+            mismatch(w, element, &byte, at);
+            return;
+        }
+        data[len++] = (uint8_t)number;
+    }
+    set_string(list, str_base64(w->arena, slice_of(data, len), BASE64_PADDED));
 }
 
 static void visit_bytes(struct walk *w, struct val *v)
 {
     struct slice data = {0};
-    if (str_unbase64(w->arena, slice_of(v->string, v->len), BASE64_PADDED, &data)) {
+    if (str_unbase64(w->arena, val_text(v->string, v->len), BASE64_PADDED, &data)) {
         set_string(v, str_base64(w->arena, data, BASE64_PADDED));
     } else {
         w->error = str_printf(w->arena, "illegal base64 data at input byte %zu", data.len);
@@ -293,7 +312,9 @@ static void visit(struct walk *w, struct val *v, const struct kube_type *type,
     if (w->error != NULL || v->type == VAL_NULL) {
         return;
     }
-    if (!fits(v, shape)) {
+    if (shape == KUBE_BYTES && v->type == VAL_LIST) {
+        visit_byte_list(w, v, at);
+    } else if (!fits(v, shape)) {
         mismatch(w, v, type, at);
     } else if (shape == KUBE_STRUCT) {
         visit_struct(w, v, type, at);
@@ -323,6 +344,35 @@ const char *kube_normalize(struct arena *a, struct val *v, const struct kube_typ
     struct walk w = {.arena = a, .findings = findings};
     visit(&w, v, type == NULL || type->custom != NULL ? &kube_scalar_types[KUBE_RAW] : type, NULL);
     return w.error;
+}
+
+const char *kube_findings_fault(struct arena *a, const struct val *findings)
+{
+    if (findings->len == 0) {
+        return NULL;
+    }
+    struct bytes text = {0};
+    bytes_add_str(&text, "strict decoding error: ");
+    VAL_EACH (finding, findings) {
+        bool first = finding == findings->first;
+        if (str_starts(finding->string, "line ")) {
+            bytes_printf(&text, "%s\n  %s", first ? "yaml: unmarshal errors:" : "",
+                         finding->string);
+        } else {
+            bytes_printf(&text, "%s%s", first ? "" : ", ", finding->string);
+        }
+    }
+    return str_take_bytes(a, &text);
+}
+
+void kube_make_numbers_whole(struct val *v)
+{
+    if (val_is(v, VAL_DOUBLE) && fabs(v->real) < 0x1p63 && v->real == trunc(v->real)) {
+        val_assign(v, &(struct val){.type = VAL_INT, .integer = (int64_t)v->real});
+    }
+    VAL_EACH (child, v) {
+        kube_make_numbers_whole(child);
+    }
 }
 
 void kube_drop_zeros(struct val *v, const struct kube_type *type)

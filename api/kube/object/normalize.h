@@ -2,7 +2,8 @@
  *
  * What        The effect of decoding into Go's structs: types are checked, unknown fields go,
  *             quantities, times and base64 become canonical, and the keys of maps are sorted.
- * Callers     api/kube/request for bodies, api/kube/write for the results of patches.
+ * Callers     api/kube/request for bodies, api/kube/write for the results of patches, and the
+ *             readers of webhooks' answers and of configuration files.
  * Thread      the arena's owner.
  * Invariants  In a normalized tree no field is null, and a field that is no pointer is absent
  *             when it is "", 0, false, or a struct without fields. Empty lists and maps stay
@@ -20,6 +21,12 @@
  * With a NULL or custom `type` only duplicate keys are resolved. */
 const char *kube_normalize(struct arena *a, struct val *v, const struct kube_type *type,
                            struct val *findings);
+
+/* Go's "strict decoding error: ..." for a list of findings; NULL when it is empty. */
+const char *kube_findings_fault(struct arena *a, const struct val *findings);
+/* Turn each 3.0 into 3. Go does that to input that passes through a generic map before it reaches
+ * its type: a strategic merge patch, an applied configuration, a converted object. */
+void kube_make_numbers_whole(struct val *v);
 
 /* Remove nulls and zero values, as kube_normalize does, and check nothing. */
 void kube_drop_zeros(struct val *v, const struct kube_type *type);

@@ -187,9 +187,7 @@ static struct val *add_entry(struct decoder *d, struct slice entry, const struct
 {
     struct parts parts = read_parts(d, entry);
     struct val *member = read_child(d, parts.at[2], type->element, NULL);
-    member->key = str_of_slice(d->arena, parts.at[1].bytes);
-    member->key_len = (uint32_t)parts.at[1].bytes.len;
-    val_push(map, member);
+    val_push(map, val_name(d->arena, member, parts.at[1].bytes));
     return map;
 }
 

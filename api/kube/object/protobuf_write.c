@@ -139,11 +139,11 @@ static void write_union(struct bytes *out, const struct val *v, const struct kub
     kube_protobuf_write_field(out, choice->wire[0], v, choice->type);
 }
 
-/* The content of a length-delimited field. */
-static void write_content(struct bytes *out, const struct val *v, const struct kube_type *type)
+/* The content of a length-delimited field. `text` is that of `v`, if it is a string. */
+static void write_content(struct bytes *out, const struct val *v, struct slice text,
+                          const struct kube_type *type)
 {
     enum kube_shape shape = type->shape;
-    struct slice text = val_is(v, VAL_STRING) ? slice_of(v->string, v->len) : slice_str("");
     if (shape == KUBE_STRING) {
         bytes_add(out, text.data, text.len);
     } else if (shape == KUBE_STRUCT) {
@@ -187,7 +187,7 @@ void kube_protobuf_write_field(struct bytes *out, uint32_t number, const struct 
         write_entries(out, number, v, type->element);
     } else {
         size_t mark = kube_protobuf_begin(out, number);
-        write_content(out, v, type);
+        write_content(out, v, val_slice(v, ""), type);
         kube_protobuf_end(out, mark);
     }
 }
@@ -333,11 +333,11 @@ static void transcode_field(struct transcoder *t, uint32_t number, const struct 
     uint8_t first = next_token(t);
     if (first == '"' && type->shape == KUBE_STRING) {
         put_string(t->out, number, take_string(t));
-    } else if (first == '"') {
-        struct slice text = take_string(t);
-        struct val v = {
-            .type = VAL_STRING, .string = (const char *)text.data, .len = (uint32_t)text.len};
-        kube_protobuf_write_field(t->out, number, &v, type);
+    } else if (first == '"' && type->shape >= KUBE_BYTES && type->shape <= KUBE_MICRO_TIME) {
+        size_t mark = kube_protobuf_begin(t->out, number);
+        write_content(t->out, &(struct val){.type = VAL_STRING, .string = ""}, take_string(t),
+                      type);
+        kube_protobuf_end(t->out, mark);
     } else if (first == '{' && (type->shape == KUBE_STRUCT || type->shape == KUBE_RAW)) {
         size_t mark = kube_protobuf_begin(t->out, number);
         if (type->shape == KUBE_STRUCT) {

@@ -2,6 +2,7 @@
 #include "api/kube/object/val.h"
 
 #include "api/kube/object/val_check.h"
+#include "api/kube/object/val_internal.h"
 #include "base/mem.h"
 
 struct val *val_get_slice(const struct val *map, struct slice key)
@@ -10,7 +11,7 @@ struct val *val_get_slice(const struct val *map, struct slice key)
         return NULL;
     }
     for (struct val *member = map->first; member != NULL; member = member->next) {
-        if (slice_eq(val_key(member), key)) {
+        if (member->key_len == key.len && slice_eq(val_key(member), key)) {
             return member;
         }
     }
@@ -67,12 +68,12 @@ const char *val_str(const struct val *v, const char *path)
 struct slice val_slice(const struct val *v, const char *path)
 {
     v = val_at(v, path);
-    return val_is(v, VAL_STRING) ? slice_of(v->string, v->len) : slice_str("");
+    return val_is(v, VAL_STRING) ? val_text(v->string, v->len) : slice_str("");
 }
 
 bool val_str_is(const struct val *v, const char *path, const char *expected)
 {
-    return slice_eq(val_slice(v, path), slice_str(expected));
+    return str_eq(val_str(v, path), expected);
 }
 
 int64_t val_int_or(const struct val *v, const char *path, int64_t fallback)
@@ -105,9 +106,8 @@ size_t val_count(const struct val *v, const char *path)
 
 struct val *val_find(const struct val *list, const char *path, const char *expected)
 {
-    struct slice wanted = slice_str(expected);
     VAL_EACH (element, list) {
-        if (slice_eq(val_slice(element, path), wanted)) {
+        if (val_str_is(element, path, expected)) {
             return element;
         }
     }
@@ -160,18 +160,55 @@ struct val *val_new_double(struct arena *a, double real)
     return v;
 }
 
+const char *val_text_copy(struct arena *a, struct slice text)
+{
+    if (text.len == 0 || memchr(text.data, '\0', text.len) == NULL) {
+        return str_of_slice(a, text);
+    }
+    size_t n_nuls = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        n_nuls += text.data[i] == '\0';
+    }
+    char *both = xarena_alloc(a, 2 * (text.len + 1) + n_nuls);
+    char *to = both;
+    for (size_t i = 0; i < text.len; i++) {
+        to = text.data[i] == '\0' ? mempcpy(to, VAL_NUL, 2) : mempcpy(to, text.data + i, 1);
+    }
+    *to++ = '\0';
+    *(char *)mempcpy(to, text.data, text.len) = '\0';
+    return both;
+}
+
+struct val *val_name(struct arena *a, struct val *member, struct slice key)
+{
+    ASSERT(key.len <= UINT32_MAX);
+    member->key = val_text_copy(a, key);
+    member->key_len = (uint32_t)key.len;
+    return member;
+}
+
 struct val *val_new_slice(struct arena *a, struct slice string)
 {
     ASSERT(string.len <= UINT32_MAX);
     struct val *v = val_new(a, VAL_STRING);
-    v->string = str_of_slice(a, string);
+    v->string = val_text_copy(a, string);
     v->len = (uint32_t)string.len;
     return v;
 }
 
 struct val *val_new_str(struct arena *a, const char *string)
 {
-    return val_new_slice(a, slice_str(string));
+    if (strchr(string, VAL_NUL[0]) == NULL) {
+        return val_new_slice(a, slice_str(string));
+    }
+    char *exact = xarena_alloc(a, strlen(string));
+    size_t len = 0;
+    while (*string != '\0') {
+        bool is_nul = str_starts(string, VAL_NUL);
+        exact[len++] = (char)(is_nul ? '\0' : *string);
+        string += is_nul ? 2 : 1;
+    }
+    return val_new_slice(a, slice_of(exact, len));
 }
 
 /* A copy is one block: all values, then all text. */
@@ -185,21 +222,21 @@ struct block {
 static void measure(const struct val *v, struct block *b)
 {
     b->n_values++;
-    b->text_bytes += v->key != NULL ? (size_t)v->key_len + 1 : 0;
-    b->text_bytes += v->type == VAL_STRING ? (size_t)v->len + 1 : 0;
+    b->text_bytes += v->key != NULL ? val_text_bytes(v->key, v->key_len) : 0;
+    b->text_bytes += v->type == VAL_STRING ? val_text_bytes(v->string, v->len) : 0;
     VAL_EACH (child, v) {
         measure(child, b);
     }
 }
 
-static const char *place_text(struct block *b, const char *text, size_t len)
+static const char *place_text(struct block *b, const char *text, uint32_t len)
 {
     if (b->text == NULL || text == NULL) {
         return text;
     }
-    char *copy = memcpy(b->text, text, len);
-    copy[len] = '\0';
-    b->text += len + 1;
+    size_t bytes = val_text_bytes(text, len);
+    char *copy = memcpy(b->text, text, bytes);
+    b->text += bytes;
     return copy;
 }
 

@@ -6,6 +6,9 @@
  * Invariants  A value has at most one parent. Keys and strings are immutable and end with a NUL,
  *             which their lengths do not count. Readers accept NULL and values of another type,
  *             and return the zero value for them.
+ * NUL         A key or string may hold a NUL, and no reader sees it shortened. As a slice (val_key,
+ *             val_slice, val_text) it is exact. As a C string (`key`, `string`, val_str) it has
+ *             VAL_NUL in the place of each NUL, so it equals no shorter name.
  * Paths       A `path` is member names joined by dots, "spec.template"; "" is the value itself.
  *             A `key` is one name taken literally, as labels need.
  * Cost        Members are a linked list. Use dict.h to join two collections of a client's size.
@@ -20,6 +23,8 @@
 #include "base/dict.h"
 #include "base/slice.h"
 #include "base/text.h"
+
+#define VAL_NUL "\xC0\x80" /* the overlong form, which no valid UTF-8 contains */
 
 enum val_type { VAL_NULL, VAL_BOOL, VAL_INT, VAL_DOUBLE, VAL_STRING, VAL_LIST, VAL_MAP };
 
@@ -54,9 +59,15 @@ static inline struct val *val_first(const struct val *v)
     return v != NULL && v->type >= VAL_LIST ? v->first : NULL;
 }
 
+/* The exact bytes of a key or string. If it holds a NUL, they follow its longer C string. */
+static inline struct slice val_text(const char *text, uint32_t len)
+{
+    return slice_of(len == 0 || text[len] == '\0' ? text : text + strlen(text) + 1, len);
+}
+
 static inline struct slice val_key(const struct val *member)
 {
-    return slice_of(member->key, member->key_len);
+    return val_text(member->key, member->key_len);
 }
 
 /* Visit the children of a list or map. The body must not move `child` to another parent. */
@@ -104,8 +115,12 @@ struct val *val_new_list(struct arena *a);
 struct val *val_new_bool(struct arena *a, bool boolean);
 struct val *val_new_int(struct arena *a, int64_t integer);
 struct val *val_new_double(struct arena *a, double real);
-struct val *val_new_str(struct arena *a, const char *string); /* copied */
+struct val *val_new_str(struct arena *a, const char *string); /* copied; VAL_NUL is a NUL */
 struct val *val_new_slice(struct arena *a, struct slice string);
+/* A copy of `text` in the form that `key` and `string` point to. */
+const char *val_text_copy(struct arena *a, struct slice text);
+/* Name a value that is not in a map yet. The key is copied. */
+struct val *val_name(struct arena *a, struct val *member, struct slice key);
 /* A deep copy that shares nothing with `v`. NULL gives NULL. */
 struct val *val_copy(struct arena *a, const struct val *v);
 /* A deep copy that shares keys and strings, so it lives no longer than `v`. NULL gives NULL. */

@@ -94,7 +94,7 @@ static bool same(const struct val *x, const struct val *y, bool loose)
     case VAL_DOUBLE:
         return x->real == y->real;
     case VAL_STRING:
-        return slice_eq(slice_of(x->string, x->len), slice_of(y->string, y->len));
+        return slice_eq(val_text(x->string, x->len), val_text(y->string, y->len));
     case VAL_LIST:
     case VAL_MAP:
         return same_children(x, y, loose);
@@ -132,7 +132,7 @@ uint64_t val_hash(const struct val *v)
         return as_integer(v, &integer) ? mix(VAL_INT, (uint64_t)integer)
                                        : hash64(&v->real, sizeof(v->real));
     case VAL_STRING:
-        return hash64(v->string, v->len);
+        return hash64(val_text(v->string, v->len).data, v->len);
     case VAL_LIST:
         VAL_EACH (element, v) {
             sum = mix(sum, val_hash(element));
@@ -140,7 +140,7 @@ uint64_t val_hash(const struct val *v)
         return mix(VAL_LIST, sum);
     case VAL_MAP:
         VAL_EACH (member, v) {
-            sum += mix(hash64(member->key, member->key_len), val_hash(member));
+            sum += mix(hash64(val_key(member).data, member->key_len), val_hash(member));
         }
         return mix(VAL_MAP, sum);
     }

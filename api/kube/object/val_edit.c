@@ -94,7 +94,7 @@ struct val *val_put_slice(struct arena *a, struct val *map, struct slice key, st
     if (child == NULL) {
         return NULL;
     }
-    child->key = replaced != NULL ? replaced->key : str_of_slice(a, key);
+    child->key = replaced != NULL ? replaced->key : val_text_copy(a, key);
     child->key_len = (uint32_t)key.len;
     return val_insert(map, previous, child);
 }

@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
+#include "api/kube/object/val_internal.h"
 #include "base/mem.h"
 
 #define MEMBERS_ON_STACK 48u
@@ -49,11 +50,12 @@ static const struct val_layout *row_for(const struct val_layout *layout, const s
 static void measure(const struct val *v, const struct val_layout *layout, struct sizes *sizes)
 {
     sizes->n_values++;
-    sizes->text_bytes += v->type == VAL_STRING ? (size_t)v->len + 1 : 0;
+    sizes->text_bytes += v->type == VAL_STRING ? val_text_bytes(v->string, v->len) : 0;
     bool shares = false;
     VAL_EACH (child, v) {
         if (v->type == VAL_LIST || layout == NULL) {
-            sizes->text_bytes += v->type == VAL_MAP ? (size_t)child->key_len + 1 : 0;
+            sizes->text_bytes +=
+                v->type == VAL_MAP ? val_text_bytes(child->key, child->key_len) : 0;
             measure(child, layout, sizes);
             continue;
         }
@@ -101,11 +103,11 @@ static void release_piece(struct val_pool *pool, struct piece *piece)
     free(piece);
 }
 
-static const char *place_text(struct cursor *at, const char *text, size_t len)
+static const char *place_text(struct cursor *at, const char *text, uint32_t len)
 {
-    char *copy = memcpy(at->text, text, len);
-    copy[len] = '\0';
-    at->text += len + 1;
+    size_t bytes = val_text_bytes(text, len);
+    char *copy = memcpy(at->text, text, bytes);
+    at->text += bytes;
     return copy;
 }
 

@@ -140,9 +140,7 @@ static void set_member(struct reader *r, struct mapping *m, struct slice key, st
 {
     struct val *earlier = dict_get(&m->members, key);
     if (earlier == NULL) {
-        value->key = (const char *)key.data;
-        value->key_len = (uint32_t)key.len;
-        dict_put(&m->members, key, val_push(m->map, value));
+        dict_put(&m->members, key, val_push(m->map, val_name(r->arena, value, key)));
         return;
     }
     val_assign(earlier, value);

@@ -140,9 +140,7 @@ static const char *store(struct patcher *p, const struct val *operation, struct 
         val_assign(at.value, value);
         return NULL;
     }
-    value->key = (const char *)at.key.data;
-    value->key_len = (uint32_t)at.key.len;
-    val_insert(at.parent, at.previous, value);
+    val_insert(at.parent, at.previous, val_name(p->arena, value, at.key));
     return NULL;
 }
 

@@ -11,14 +11,13 @@ struct dict patch_members_open(const struct val *map)
     return members;
 }
 
-void patch_members_close(struct dict *members, struct val *map)
+void patch_members_close(struct arena *a, struct dict *members, struct val *map)
 {
     val_assign(map, &(struct val){.type = VAL_MAP});
     DICT_EACH (entry, members) {
         struct val *member = entry->value;
-        member->key = (const char *)entry->key.data;
-        member->key_len = (uint32_t)entry->key.len;
-        val_push(map, member);
+        bool named = member->key != NULL && slice_eq(val_key(member), entry->key);
+        val_push(map, named ? member : val_name(a, member, entry->key));
     }
     dict_deinit(members);
 }
@@ -61,7 +60,7 @@ void kube_patch_merge(struct arena *a, struct val *object, const struct val *pat
             kube_patch_merge(a, member, change);
         }
     }
-    patch_members_close(&members, object);
+    patch_members_close(a, &members, object);
 }
 
 static void describe(struct bytes *out, struct val *v)

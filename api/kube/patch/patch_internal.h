@@ -16,7 +16,7 @@
 /* The members of `map` by key. Edit the index, then close it. */
 struct dict patch_members_open(const struct val *map);
 /* Make the entries of `members` the members of `map`, and free the index. */
-void patch_members_close(struct dict *members, struct val *map);
+void patch_members_close(struct arena *a, struct dict *members, struct val *map);
 /* Remove the null members of `v` and of every map in it. Returns `v`. */
 struct val *patch_drop_nulls(struct val *v);
 /* The 413 for KUBE_PATCH_STEPS_MAX. */

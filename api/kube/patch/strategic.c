@@ -48,7 +48,7 @@ static bool directive_target(const struct val *directive, const char *prefix, st
     if (directive->key[len] != '/') {
         return false;
     }
-    *name = slice_of(directive->key + len + 1, directive->key_len - len - 1);
+    *name = slice_of(val_key(directive).data + len + 1, directive->key_len - len - 1);
     return true;
 }
 
@@ -190,7 +190,7 @@ struct kube_status *strategic_merge_map(struct strategic *s, const struct kube_t
         }
     }
     dict_deinit(&m.changes);
-    patch_members_close(&m.members, map);
+    patch_members_close(s->arena, &m.members, map);
     return status;
 }
 

@@ -146,18 +146,7 @@ const char *kube_body_report(struct kube_request *r, const struct val *findings)
         }
         return NULL;
     }
-    struct bytes text = {0};
-    bytes_add_str(&text, "strict decoding error: ");
-    VAL_EACH (finding, findings) {
-        bool first = finding == findings->first;
-        if (str_starts(finding->string, "line ")) {
-            bytes_printf(&text, "%s\n  %s", first ? "yaml: unmarshal errors:" : "",
-                         finding->string);
-        } else {
-            bytes_printf(&text, "%s%s", first ? "" : ", ", finding->string);
-        }
-    }
-    return str_take_bytes(r->arena, &text);
+    return kube_findings_fault(r->arena, findings);
 }
 
 const char *kube_body_media_type(const struct kube_request *r)

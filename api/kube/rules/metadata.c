@@ -34,9 +34,7 @@ void check_requirement(const struct check *c, bool of_nodes)
     bool wants_some = str_in(op, STRINGS("In", "NotIn"));
     bool wants_none = str_in(op, STRINGS("Exists", "DoesNotExist"));
     bool wants_one = of_nodes && str_in(op, STRINGS("Gt", "Lt"));
-    check_that(c, "operator",
-               (wants_some || wants_none || wants_one) &&
-                   strlen(op) == val_slice(c->v, "operator").len,
+    check_that(c, "operator", wants_some || wants_none || wants_one,
                "not a valid selector operator");
     if (wants_some && n_values == 0) {
         cause_required(c, "values", "must be specified when `operator` is 'In' or 'NotIn'");

@@ -69,8 +69,11 @@ struct kube_custom {
     /* A value needs no `convert` if it has the wanted version and a revision above this one. */
     int64_t as_stored_after;
     bool calls_webhook; /* `convert` suspends for objects of another version */
-    /* Prune and default each object of the list in its own version, and convert it in place to
-     * that of `to`. `task` may be NULL when no webhook has to be called. */
+    /* What reading from the store does: prune and default an object in its own version, which
+     * may be any of the definition of `resource`. */
+    void (*as_read)(struct arena *a, const struct kube_resource *resource, struct val *object);
+    /* Convert each object of the list in place to the version of `to`, and prune it. No defaults
+     * are applied. `task` may be NULL when no webhook has to be called. */
     struct kube_status *(*convert)(struct task *task, struct arena *a,
                                    const struct kube_resource *to, struct val *objects);
 };

@@ -3,9 +3,10 @@
 
 #include <stdlib.h>
 
+#include "api/kube/object/config_file.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/names.h"
 #include "api/kube/object/timestamp.h"
-#include "api/kube/object/yaml.h"
 #include "api/kube/serve/match.h"
 #include "base/ip.h"
 #include "base/log_output.h"
@@ -19,76 +20,68 @@ struct kube_audit {
     struct log_output output;
 };
 
-static bool is_list_of(const struct val *list, const char *const *allowed)
+static const char *group_fault(struct arena *a, const struct val *entry)
 {
-    VAL_EACH (item, list) {
-        if (!str_in(val_str(item, ""), allowed)) {
-            return false;
-        }
+    const char *group = val_str(entry, "group");
+    if (!str_in(group, STRINGS("", "*")) && !name_is_valid(NAME_DNS_SUBDOMAIN, group)) {
+        return str_printf(a, "%s is not the name of an API group", str_quote(a, group));
     }
-    return list == NULL || val_is(list, VAL_LIST);
+    return val_count(entry, "resourceNames") > 0 && val_count(entry, "resources") == 0
+               ? "resourceNames needs resources"
+               : NULL;
 }
 
-static const char *stages_fault(const struct val *holder)
-{
-    return is_list_of(val_at(holder, "omitStages"),
-                      STRINGS("RequestReceived", "ResponseStarted", "ResponseComplete", "Panic"))
-               ? NULL
-               : "omitStages may list RequestReceived, ResponseStarted, ResponseComplete and Panic";
-}
-
-/* A misspelt condition would widen its rule, so it is refused. */
 static const char *rule_fault(struct arena *a, const struct val *rule)
 {
-    if (!str_in(val_str(rule, "level"),
-                STRINGS("None", "Metadata", "Request", "RequestResponse"))) {
-        return "level must be None, Metadata, Request or RequestResponse";
-    }
-    VAL_EACH (field, rule) {
-        if (str_in(field->key, STRINGS("level", "omitStages", "omitManagedFields"))) {
-            continue;
-        }
-        if (!str_in(field->key, STRINGS("users", "userGroups", "verbs", "resources", "namespaces",
-                                        "nonResourceURLs"))) {
-            return str_printf(a, "unknown field %s", str_quote(a, field->key));
-        }
-        if (field->type != VAL_LIST && field->type != VAL_NULL) {
-            return str_printf(a, "%s must be a list", field->key);
-        }
-    }
-    return stages_fault(rule);
-}
-
-static const char *policy_fault(struct arena *a, const struct val *policy)
-{
-    if (!val_str_is(policy, "apiVersion", "audit.k8s.io/v1") ||
-        !val_str_is(policy, "kind", "Policy")) {
-        return "apiVersion must be audit.k8s.io/v1 and kind must be Policy";
-    }
-    size_t n_rules = 0;
-    VAL_EACH (rule, val_get(policy, "rules")) {
-        const char *fault = rule_fault(a, rule);
+    VAL_EACH (entry, val_get(rule, "resources")) {
+        const char *fault = group_fault(a, entry);
         if (fault != NULL) {
-            return str_printf(a, "rules[%zu]: %s", n_rules, fault);
+            return fault;
         }
-        n_rules++;
     }
-    return n_rules == 0 ? "the policy has no rules" : stages_fault(policy);
+    VAL_EACH (entry, val_get(rule, "nonResourceURLs")) {
+        const char *url = val_str(entry, "");
+        const char *star = strchr(url, '*');
+        if ((*url != '/' && !str_eq(url, "*")) || (star != NULL && star[1] != '\0')) {
+            return str_printf(a, "nonResourceURLs: %s must start with / and have * only at its end",
+                              str_quote(a, url));
+        }
+        if (val_count(rule, "resources") + val_count(rule, "namespaces") > 0) {
+            return "nonResourceURLs cannot be combined with resources or namespaces";
+        }
+    }
+    return NULL;
 }
 
-static enum err read_policy(struct kube_audit *audit, const char *path, struct err_ctx *ec)
+static enum err read_policy(struct kube_audit *audit, const struct kube_audit_config *config,
+                            struct err_ctx *ec)
 {
-    struct slice text;
-    enum err e = str_read_file(audit->scratch, path, &text, ec);
+    struct arena *a = audit->scratch;
+    const char *path = config->policy_file;
+    struct kube_config_form form = {.type = KUBE_TYPE(config_audit_Policy),
+                                    .findings = val_new_list(a)};
+    struct val *policy = NULL;
+    enum err e = kube_config_read(a, path, &form, &policy, ec);
     if (e != OK) {
         return e;
     }
-    const char *fault = NULL;
-    audit->policy = val_freeze(kube_yaml_parse(audit->scratch, text, &fault));
-    if (audit->policy != NULL) {
-        fault = policy_fault(audit->scratch, audit->policy);
+    VAL_EACH (finding, form.findings) {
+        /* Upstream only warns here too, but a misspelt condition widens its rule. */
+        if (str_starts(finding->string, "unknown field \"rules[")) {
+            return err_set(ec, ERR_INVALID, "%s: %s", path, finding->string);
+        }
+        log_warn(config->log, "the audit policy has a mistake", F_STR("error", finding->string));
     }
-    return fault != NULL ? err_set(ec, ERR_INVALID, "%s: %s", path, fault) : OK;
+    size_t index = 0;
+    VAL_EACH (rule, val_get(policy, "rules")) {
+        const char *fault = rule_fault(a, rule);
+        if (fault != NULL) {
+            return err_set(ec, ERR_INVALID, "%s: rules[%zu]: %s", path, index, fault);
+        }
+        index++;
+    }
+    audit->policy = val_freeze(policy);
+    return OK;
 }
 
 static void destroy(struct kube_audit *audit)
@@ -107,7 +100,7 @@ enum err kube_audit_open(const struct kube_audit_config *config, struct kube_aud
     }
     struct kube_audit *audit = xcalloc(1, sizeof(*audit));
     audit->scratch = xarena_create(SCRATCH_BYTES);
-    enum err e = read_policy(audit, config->policy_file, ec);
+    enum err e = read_policy(audit, config, ec);
     if (e == OK) { /* A rotating file is created with mode 0600, which request bodies need. */
         struct log_rotation rotation = config->rotation;
         rotation.file_bytes_max = rotation.file_bytes_max > 0 ? rotation.file_bytes_max : INT64_MAX;

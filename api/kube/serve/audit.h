@@ -13,6 +13,7 @@ struct kube_audit_config {
     const char *policy_file;      /* --audit-policy-file; may be NULL */
     const char *log_path;         /* --audit-log-path; "-" is standard output; may be NULL */
     struct log_rotation rotation; /* with file_bytes_max 0 the file is never rotated */
+    struct logger *log;           /* is told of mistakes in the policy that do no harm */
 };
 
 struct kube_audit; /* opaque */
@@ -20,7 +21,7 @@ struct kube_audit; /* opaque */
 /* What the events of one request share. Zero-initialise. */
 struct audit_trail {
     const struct val *rule; /* NULL: the request is not logged */
-    struct kube_user user;  /* before impersonation */
+    struct kube_user user;  /* before a remote client's impersonation */
     struct val *source_ips;
     int64_t received_us;
     const struct kube_status *failure; /* the caller sets it */

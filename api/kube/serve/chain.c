@@ -111,6 +111,10 @@ static struct kube_status *authenticate(struct kube_request *r)
 {
     struct passage *p = r->owner;
     struct kube_status *failure = kube_authenticate(r);
+    if (failure == NULL && http_exchange_is_local(r->exchange)) {
+        /* A controller in this process is audited as itself, as if it had credentials. */
+        failure = kube_impersonate(r);
+    }
     kube_audit_begin(serve_of(r)->audit, r, &p->trail);
     return failure;
 }

@@ -9,6 +9,9 @@
  *
  * A LIVE reader is in one group: that of its name, its node, its namespace, or of all objects.
  * An event visits only the groups that it belongs to.
+ *
+ * A feed remembers the revisions of its last changes. A reader that is behind skips the revisions
+ * without a change, so it needs no history for the time in which its resource was quiet.
  */
 #include "api/kube/storage/feed.h"
 
@@ -22,8 +25,9 @@
 #include "base/dict.h"
 #include "base/mem.h"
 
-/* At each tick a feed asks for progress, or closes when it had no reader since the last tick. */
-#define FEED_TICK_MS 5000u
+#define FEED_TICK_MS 5000u  /* at each tick a feed asks for progress, or closes */
+#define IDLE_TICKS_MAX 720u /* an hour: a quiet feed waits so long for a reader to come back */
+#define CHANGES_REMEMBERED 128u
 
 enum reader_state { PARKED, BEHIND, QUEUED, RIDING, LIVE, FAILED };
 enum group_index { BY_NAME, BY_NODE, BY_NAMESPACE, N_INDEXES };
@@ -49,10 +53,14 @@ struct feed {
     const struct kube_resource *resource; /* ref */
     struct arena *arena;                  /* owned; holds the feed itself */
     struct slice prefix, end;
-    struct feed_source *watch; /* owned; NULL after a failure, until a reader needs it */
-    int64_t floor;             /* `watch` has delivered no event behind this revision */
-    int64_t position;          /* `watch` has delivered every event up to this revision */
-    bool unused;
+    struct feed_source *watch;           /* owned; NULL after a failure, until a reader needs it */
+    int64_t floor;                       /* `watch` has delivered no event behind this revision */
+    int64_t position;                    /* `watch` has delivered every event up to this revision */
+    int64_t changes[CHANGES_REMEMBERED]; /* a ring of revisions */
+    uint64_t n_changes;                  /* ever put into the ring */
+    int64_t known_since;                 /* the ring has every change behind this revision */
+    unsigned idle_ticks;                 /* without a reader */
+    uint64_t n_changes_when_read;        /* at the last tick with a reader */
     LIST_HEAD(, feed_reader) readers;
     struct dict indexes[N_INDEXES]; /* of struct group; the namespace "" stands for all */
     struct convoy convoy;
@@ -67,6 +75,7 @@ struct feed_reader {
     struct group *group;       /* LIVE, RIDING */
     struct feed_source *watch; /* BEHIND; owned */
     int64_t position;          /* LIVE: as of joining; see feed_position */
+    int64_t quiet_since;       /* BEHIND: `watch` has shown no change behind this revision */
     int64_t last_delivered;
     bool full;
 };
@@ -76,6 +85,36 @@ static void attach(struct feed_reader *reader);
 static int64_t later(int64_t x, int64_t y)
 {
     return x > y ? x : y;
+}
+
+static void remember_change(struct feed *feed, int64_t revision)
+{
+    int64_t *slot = &feed->changes[feed->n_changes++ % CHANGES_REMEMBERED];
+    feed->known_since = later(feed->known_since, *slot);
+    *slot = revision;
+    feed->floor = revision;
+}
+
+/* The last revision before the first change behind `position`, as far as the feed knows. */
+static int64_t end_of_quiet(const struct feed *feed, int64_t position)
+{
+    if (position < feed->known_since) {
+        return position;
+    }
+    int64_t end = feed->floor;
+    for (size_t i = 0; i < CHANGES_REMEMBERED; i++) {
+        end = feed->changes[i] > position && feed->changes[i] <= end ? feed->changes[i] - 1 : end;
+    }
+    return later(position, end);
+}
+
+/* A private watch has shown no change up to `revision`, which may extend what the feed knows. */
+static void learn_quiet(const struct feed_reader *reader, int64_t revision)
+{
+    struct feed *feed = reader->feed;
+    if (reader->quiet_since < feed->known_since && revision >= feed->known_since) {
+        feed->known_since = reader->quiet_since;
+    }
 }
 
 static void join_group_in(struct feed_reader *reader, struct dict indexes[N_INDEXES])
@@ -265,9 +304,12 @@ static void on_shared_events(void *arg, const struct store_event *changes, size_
 {
     struct feed *feed = arg;
     for (size_t i = 0; i < n_changes; i++) {
+        remember_change(feed, changes[i].kv.mod_revision);
+        if (LIST_EMPTY(&feed->readers)) {
+            continue;
+        }
         struct feed_event event;
         struct kube_status *failure = decode(feed, feed->storage->scratch, &changes[i], &event);
-        feed->floor = event.after.revision;
         if (failure == NULL) {
             dispatch(feed->indexes, &event);
             continue;
@@ -437,6 +479,7 @@ static bool join_convoy(struct feed_reader *reader)
 static void on_private_progress(void *arg, int64_t revision)
 {
     struct feed_reader *reader = arg;
+    learn_quiet(reader, revision);
     reader->position = later(reader->position, revision);
     if (reader->position >= reader->feed->floor) {
         park(reader);
@@ -454,6 +497,8 @@ static void on_private_events(void *arg, const struct store_event *changes, size
         struct feed_event event;
         struct kube_status *failure = decode(feed, feed->storage->scratch, &changes[i], &event);
         reached = event.after.revision;
+        learn_quiet(reader, reached - 1);
+        reader->quiet_since = reached;
         if (failure == NULL) {
             deliver(reader, &event);
         } else if (concerns(reader, &event)) {
@@ -477,12 +522,14 @@ static void attach(struct feed_reader *reader)
     if (feed->watch == NULL) {
         feed->floor = feed->storage->revision_seen;
         feed->position = feed->floor;
+        feed->known_since = feed->floor;
         feed->watch = watch_behind(feed, feed->floor,
                                    (struct store_watch_spec){.events = on_shared_events,
                                                              .progress = on_shared_progress,
                                                              .failed = on_shared_failure,
                                                              .arg = feed});
     }
+    reader->position = end_of_quiet(feed, reader->position);
     if (reader->position >= feed->floor) {
         join_group(reader);
         return;
@@ -492,6 +539,7 @@ static void attach(struct feed_reader *reader)
     }
     feed->n_private_watches++;
     reader->state = BEHIND;
+    reader->quiet_since = reader->position;
     reader->watch = watch_behind(feed, reader->position,
                                  (struct store_watch_spec){.events = on_private_events,
                                                            .progress = on_private_progress,
@@ -524,14 +572,24 @@ static void set_tick(struct loop *loop, struct feed *feed)
     loop_timer_set(loop, &feed->tick, (loop_now_ms(loop) / FEED_TICK_MS + 1) * FEED_TICK_MS);
 }
 
+/* A feed without readers stays while it costs little and can still help one that comes back. */
+static bool is_worth_keeping(const struct feed *feed)
+{
+    const struct kube_custom *custom = feed->resource->custom;
+    return feed->watch != NULL && feed->idle_ticks < IDLE_TICKS_MAX &&
+           feed->n_changes - feed->n_changes_when_read < CHANGES_REMEMBERED &&
+           (custom == NULL || (!custom->retired && !custom->calls_webhook));
+}
+
 static void on_tick(struct loop *loop, struct loop_timer *tick)
 {
     struct feed *feed = (struct feed *)tick;
-    if (feed->unused) {
+    if (!LIST_EMPTY(&feed->readers)) {
+        feed->n_changes_when_read = feed->n_changes;
+    } else if (feed->idle_ticks++ > 0 && !is_worth_keeping(feed)) {
         destroy_feed(feed);
         return;
     }
-    feed->unused = LIST_EMPTY(&feed->readers);
     if (feed->watch != NULL) {
         feed_source_request_progress(feed->watch, feed->storage->revision_seen);
     }
@@ -578,7 +636,7 @@ struct feed_reader *feed_open(struct kube_storage *storage, const struct feed_sp
     if (spec->namespace == NULL) {
         reader->spec.namespace = "";
     }
-    feed->unused = false;
+    feed->idle_ticks = 0;
     LIST_INSERT_HEAD(&feed->readers, reader, in_feed);
     attach(reader);
     return reader;

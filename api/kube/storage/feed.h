@@ -34,7 +34,7 @@ struct feed_spec {
     bool (*event)(void *arg, struct feed_event *event);
     /* Optional: answers feed_request_progress. Not for a reader with a name or a node. */
     void (*progress)(void *arg);
-    /* Nothing more will come. 410 Expired: the history is compacted. */
+    /* Nothing more will come. 410 Expired: a change that the reader needs is compacted. */
     void (*failed)(void *arg, const struct kube_status *failure);
     void *arg;
 };

@@ -16,6 +16,7 @@
 #include "api/task/task.h"
 #include "base/log.h"
 
+struct kube_encryption;
 struct kube_registry;
 struct kube_resource;
 struct kube_storage; /* opaque */
@@ -27,8 +28,9 @@ struct storage_config {
     struct task_pool *tasks;
     struct kube_registry *registry;
     struct logger *log;
-    const char *prefix;  /* --etcd-prefix; NULL: "/registry" */
-    int64_t event_ttl_s; /* --event-ttl; 0: events stay */
+    struct kube_encryption *encryption; /* may be NULL */
+    const char *prefix;                 /* --etcd-prefix; NULL: "/registry" */
+    int64_t event_ttl_s;                /* --event-ttl; 0: events stay */
 };
 
 struct kube_storage *storage_create(const struct storage_config *config);

@@ -18,7 +18,7 @@
 #include "api/kube/storage/old_definition.h"
 
 #define ENCRYPTED_PREFIX "k8s:enc:"
-#define CONFIG_MAP_JSON_BYTES_MAX ((size_t)1400 << 10) /* a store takes 1.5 MiB by default */
+#define JSON_BYTES_MAX ((size_t)1400 << 10) /* a store takes 1.5 MiB by default */
 
 /* Take `text` off the front of `rest`, if it stands there. */
 static inline bool take(struct slice *rest, const char *text)
@@ -110,6 +110,8 @@ static struct kube_status *add_tree(struct arena *a, const struct kube_resource 
     }
     if (resource->custom == NULL) {
         upgrade_built_in(a, resource, object);
+    } else {
+        resource->custom->as_read(a, resource, object);
     }
     val_unset(object, "metadata.selfLink");
     val_push(objects, object);
@@ -161,10 +163,9 @@ struct kube_status *stored_from_values(struct task *task, struct arena *a,
     return failure;
 }
 
-/* Escapes make text up to six times longer, so a valid ConfigMap may fit only as protobuf.
+/* Names of fields, base64 and escapes make JSON longer, so a valid object may fit only as protobuf.
  * The result is `json` itself if the limits of the protobuf reader would refuse the object. */
-static struct slice without_escapes(struct arena *a, const struct kube_type *type,
-                                    struct slice json)
+static struct slice as_protobuf(struct arena *a, const struct kube_type *type, struct slice json)
 {
     const struct val *object = kube_json_parse_stored(a, json, type);
     if (object == NULL) {
@@ -175,21 +176,18 @@ static struct slice without_escapes(struct arena *a, const struct kube_type *typ
     struct slice value = slice_of(str_of_slice(a, bytes_slice(&encoded)), encoded.len);
     bytes_deinit(&encoded);
     const char *error = NULL;
-    return kube_protobuf_parse(a, value, type, &error) != NULL ? value : json;
+    bool helps = value.len < json.len && kube_protobuf_parse(a, value, type, &error) != NULL;
+    return helps ? value : json;
 }
 
-struct kube_status *stored_to_value(struct task *task, struct arena *a,
-                                    const struct kube_resource *resource, struct slice json,
-                                    struct slice *out)
+/* Replace JSON in the version of `resource` by that of the stored version. */
+static struct kube_status *to_stored_version(struct task *task, struct arena *a,
+                                             const struct kube_resource *resource,
+                                             struct slice *json)
 {
-    if (resource->stored == resource) {
-        bool large = resource == KUBE_RESOURCE(configmaps) && json.len > CONFIG_MAP_JSON_BYTES_MAX;
-        *out = large ? without_escapes(a, resource->type, json) : json;
-        return NULL;
-    }
     struct val *object = NULL;
     struct kube_status *failure =
-        storage_decode(a, resource, &(struct stored){.json = json}, &object);
+        storage_decode(a, resource, &(struct stored){.json = *json}, &object);
     if (failure != NULL) {
         return failure;
     }
@@ -203,8 +201,21 @@ struct kube_status *stored_to_value(struct task *task, struct arena *a,
     if (resource->custom == NULL) {
         kube_apply_defaults(a, resource->stored->type, object);
     }
-    *out = storage_encode(a, resource->stored, object);
+    *json = storage_encode(a, resource->stored, object);
     return NULL;
+}
+
+struct kube_status *stored_to_value(struct task *task, struct arena *a,
+                                    const struct kube_resource *resource, struct slice json,
+                                    struct slice *out)
+{
+    struct kube_status *failure =
+        resource->stored != resource ? to_stored_version(task, a, resource, &json) : NULL;
+    if (failure == NULL) {
+        bool large = resource->custom == NULL && json.len > JSON_BYTES_MAX;
+        *out = large ? as_protobuf(a, resource->stored->type, json) : json;
+    }
+    return failure;
 }
 
 struct kube_status *storage_decode(struct arena *a, const struct kube_resource *resource,

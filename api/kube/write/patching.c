@@ -93,6 +93,9 @@ static struct kube_status *read_json(struct write *w, struct val *findings)
             fault = kube_body_type_fault(a, patch, GO_MAP);
         }
     }
+    if (w->verb == KUBE_WRITE_STRATEGIC_PATCH) {
+        kube_make_numbers_whole(patch);
+    }
     w->body = patch;
     const char *prefix = w->verb == KUBE_WRITE_STRATEGIC_PATCH ? "" : "error decoding patch: ";
     return fault != NULL ? kube_bad_request(a, "%s%s", prefix, fault) : NULL;
@@ -116,6 +119,7 @@ static struct kube_status *read_applied(struct write *w, struct val *findings)
             a, "error decoding YAML: error unmarshaling JSON: while decoding JSON: %s",
             kube_body_type_fault(a, config, GO_MAP));
     }
+    kube_make_numbers_whole(config);
     w->body = config;
     fault = kube_body_report(w->request, findings);
     if (fault != NULL) {

@@ -69,7 +69,10 @@ struct kube_status *write_answer_as_read(struct write *w)
         return NULL;
     }
     struct kube_status *status = convert(w, w->object, w->resource->api_version, stored);
-    status = status != NULL ? status : convert(w, w->object, stored->api_version, w->resource);
+    if (status == NULL) {
+        stored->custom->as_read(w->arena, stored, w->object);
+        status = convert(w, w->object, stored->api_version, w->resource);
+    }
     w->outcome.object.json = storage_encode(w->arena, w->resource, w->object);
     return status;
 }

@@ -270,6 +270,8 @@ static void reuse(struct world *w)
 {
     const char *first = get(w, "/remote");
     ASSERT(strcmp(get(w, "/remote"), first) == 0);
+    struct fetch_request upgrade = {.url = "/remote", .headers = "Connection: Upgrade\r\n"};
+    ASSERT(!slice_eq(ask(w, upgrade).body, slice_str(first)));
     w->n_drops = 1;
     ASSERT(ask(w, (struct fetch_request){.url = "/remote"}).status == 200);
     w->n_drops = 1;

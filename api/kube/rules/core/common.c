@@ -26,8 +26,6 @@ void core_check_no_backstep(const struct check *c)
 {
     const char *path = val_str(c->v, "");
     check_that(c, "", !core_has_backstep(path), "must not contain '..'");
-    /* A NUL would hide the rest of the path from the check above. */
-    check_that(c, "", strlen(path) == val_slice(c->v, "").len, "must not contain a NUL character");
 }
 
 void core_check_relative_path(const struct check *c)

@@ -166,9 +166,8 @@ static void check_signer_part(const struct check *c, const char *part, enum name
 static void check_signer_name(const struct check *c)
 {
     char *path = str_copy(c->arena, check_string(c));
-    bool has_nul = strlen(path) != c->v->len;
     const char *domain = strsep(&path, "/");
-    if (has_nul || path == NULL || strchr(path, '/') != NULL) {
+    if (path == NULL || strchr(path, '/') != NULL) {
         cause_invalid(
             c, "",
             "must be a fully qualified domain and path of the form 'example.com/signer-name'");

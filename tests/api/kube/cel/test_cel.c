@@ -40,6 +40,8 @@ static const struct row rows[] = {
      NULL},
     {"an empty sum has the elements' type", "type([1.0].filter(x, false).sum()) == double", NULL},
     {"optionals chain", "{'a': [1]}.?b[0].orValue(7) == 7 && [?[1].last(), ?[1][?1]] == [1]", NULL},
+    {"a plain value counts as present",
+     "dyn([1]).orValue([]) == [1] && dyn(2).or(optional.of(3)) == dyn(2)", NULL},
     {"positions count characters", "'äöü'.substring(1).indexOf('ü') == 1", NULL},
     {"an empty separator is everywhere", "'äb'.replace('', '-') + 'äb'.split('')[1] == '-ä-b-b'",
      NULL},

@@ -32,6 +32,8 @@ static void a_path_gives_a_value_or_a_message(void **state)
         {".list[?(@.n>5)].n", "7"},
         {".list[?(@.on)].n", "7"},
         {".list[?(@.n=='5')].n", "null"},
+        {".list[?(@.type==B)].n", "null"},
+        {".list[?(@.type='B')].n", "null"},
         {".list[0", "unterminated array"},
         {".list[?(@.n", "unterminated filter"},
     };

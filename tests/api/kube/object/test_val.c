@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/val_pool.h"
 #include "api/kube/object/yaml.h"
 #include "base/dict.h"
 
@@ -106,6 +107,27 @@ static void text_is_quoted_and_converted(void **state)
     assert_int_equal(text.len, 3);
 }
 
+static void no_reader_sees_a_text_end_at_its_nul(void **state)
+{
+    struct arena *a = *state;
+    const char *json = "{\"k\\u0000x\":\"v\\u0000x\"}";
+    struct val *made = val_new_map(a);
+    val_put_slice(a, made, slice_of("k\0x", 3), val_new_str(a, "v" VAL_NUL "x"));
+    struct val_pool pool = {0};
+    struct val *pooled = val_pool_freeze(&pool, made, NULL);
+    const struct val *maps[] = {pooled, kube_json_parse(a, slice_str(json), NULL), tree(a, json),
+                                made, val_copy(a, made)};
+    for (size_t i = 0; i < ARRAY_LEN(maps); i++) {
+        const struct val *member = val_get_slice(maps[i], slice_of("k\0x", 3));
+        assert_string_equal(member->key, "k" VAL_NUL "x");
+        assert_string_equal(val_str(member, ""), "v" VAL_NUL "x");
+        assert_true(slice_eq(val_slice(member, ""), slice_of("v\0x", 3)));
+        assert_string_equal(kube_json_text(a, maps[i]), json);
+        assert_true(val_equal(maps[i], made) && val_hash(maps[i]) == val_hash(made));
+    }
+    val_pool_release(&pool, pooled);
+}
+
 static void only_the_members_on_a_path_are_kept(void **state)
 {
     static const struct {
@@ -133,6 +155,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_dict_and_a_map_agree_after_random_changes, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(only_the_members_on_a_path_are_kept, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(no_reader_sees_a_text_end_at_its_nul, set_up, tear_down),
         cmocka_unit_test_setup_teardown(text_is_quoted_and_converted, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

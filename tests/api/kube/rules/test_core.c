@@ -61,7 +61,7 @@ static void writes_have_these_outcomes(void **state)
         {"false differs from an absent pointer", PLAIN, "hostUsers: false, " PLAIN,
          "@@ spec.hostUsers @@"},
         {"a NUL hides no backstep", NULL,
-         "volumes: [{name: v, hostPath: {path: \"/a\\0/../b\"}}], " PLAIN, "NUL"},
+         "volumes: [{name: v, hostPath: {path: \"/a\\0/../b\"}}], " PLAIN, "must not contain '..'"},
         {"a NUL does not end an enum", NULL, "restartPolicy: \"Never\\0\", " PLAIN,
          "Unsupported value"},
     };

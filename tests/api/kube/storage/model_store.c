@@ -148,7 +148,12 @@ void model_advance(struct store *store, size_t watch_index, int64_t n_revisions)
     size_t end = 0;
     for (size_t i = 0; i < store->n_events; i++) {
         first += store->history[i].kv.mod_revision < spec->start_revision;
-        end += store->history[i].kv.mod_revision < spec->start_revision + n_revisions;
+    }
+    for (end = first; end < store->n_events; end++) {
+        if (store->history[end].kv.mod_revision - store->history[first].kv.mod_revision >=
+            n_revisions) {
+            break;
+        }
     }
     if (spec->start_revision < store->compacted) {
         spec->failed(spec->arg, ERR_COMPACTED, store->compacted);

@@ -74,6 +74,13 @@ static void write_pods(struct world *w, const struct storage_call *call)
     assert_null(storage_commit(call, changes, 1 + draw(w, 2), NULL));
 }
 
+static void write_elsewhere(struct world *w)
+{
+    int64_t revision = 0;
+    w->store.revision++; /* the model holds only the watched keys */
+    assert_null(storage_revision(&w->call, &revision));
+}
+
 static void run_scenario(struct task *task, void *arg)
 {
     struct world *w = arg;
@@ -208,6 +215,8 @@ static void follow_at_random(struct world *w)
             w->store.compacted = w->store.revision;
         } else if (choice < 10) {
             reopen(w, f);
+        } else if (choice < 20) {
+            write_elsewhere(w);
         } else if (choice < 40) {
             write_pods(w, &w->call);
         } else if (choice < 80) {
@@ -281,6 +290,44 @@ static void a_crowd_of_nodes_catches_up_on_few_watches(void **state)
     play(come_back_in_a_crowd, N_SEEDS / 4);
 }
 
+static void follow_from(struct world *w, struct follower *f, int64_t revision)
+{
+    *f = (struct follower){.world = w};
+    f->spec = (struct feed_spec){
+        .resource = PODS, .revision = revision, .event = on_event, .failed = on_failure, .arg = f};
+    f->reader = feed_open(w->call.storage, &f->spec);
+    for (unsigned turn = 0; turn < 20; turn++) {
+        task_sleep(w->call.task, TURN_MS);
+        check_and_resume(f);
+    }
+    feed_close(&f->reader);
+}
+
+static void come_back_after_a_compaction(struct world *w)
+{
+    struct follower f;
+    write_pods(w, &w->call);
+    int64_t last_seen = w->store.revision;
+    write_elsewhere(w);
+    follow_from(w, &f, last_seen);
+    task_sleep(w->call.task, 60000);
+    write_elsewhere(w);
+    w->store.compacted = w->store.revision;
+    write_pods(w, &w->call);
+    task_sleep(w->call.task, (uint64_t)10 * TURN_MS);
+    follow_from(w, &f, last_seen);
+    assert_false(f.failed);
+    assert_int_equal(f.next, w->store.n_events);
+    follow_from(w, &f, last_seen - 1);
+    assert_true(f.failed);
+}
+
+static void a_reader_needs_no_history_of_a_quiet_time(void **state)
+{
+    (void)state;
+    play(come_back_after_a_compaction, 3);
+}
+
 /* --- views --- */
 
 static void count_objects(void *arg, const struct val *before, const struct val *after)
@@ -340,12 +387,21 @@ static struct kube_status *convert_slowly(struct task *task, struct arena *a,
     return NULL;
 }
 
+static void leave_as_it_is(struct arena *a, const struct kube_resource *resource,
+                           struct val *object)
+{
+    (void)a;
+    (void)resource;
+    (void)object;
+}
+
 static void view_pods_through_a_webhook(struct world *w)
 {
     struct kube_resource *v2 = arena_dup(w->call.arena, PODS, sizeof(*v2));
     v2->api_version = "v2";
     v2->custom = xarena_alloc(w->call.arena, sizeof(*v2->custom));
-    *v2->custom = (struct kube_custom){.refs = 1, .calls_webhook = true, .convert = convert_slowly};
+    *v2->custom = (struct kube_custom){
+        .refs = 1, .calls_webhook = true, .as_read = leave_as_it_is, .convert = convert_slowly};
     write_beside_another_server(w, v2);
 }
 
@@ -459,6 +515,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(readers_get_each_change_once_and_end_on_one_watch),
         cmocka_unit_test(a_crowd_of_nodes_catches_up_on_few_watches),
+        cmocka_unit_test(a_reader_needs_no_history_of_a_quiet_time),
         cmocka_unit_test(a_view_is_current_after_each_write_despite_compactions),
         cmocka_unit_test(the_node_index_finds_what_a_scan_finds_also_in_the_past),
         cmocka_unit_test(events_share_a_lease_for_a_minute),
