@@ -1,4 +1,5 @@
 /* conn.c - protocol sniffing, output once per turn, and the ends of connections. */
+#include "api/http/carrier.h"
 #include "api/http/conn.h"
 
 #include <assert.h>
@@ -563,6 +564,17 @@ uint32_t hub_head_bytes_max(const struct hub *h)
 uint32_t hub_fields_max(const struct hub *h)
 {
     return hub_head_bytes_max(h) / (H1_HEAD_BYTES_MAX / H1_HEADERS_MAX);
+}
+
+bool conn_may_gather(struct conn *c, struct slice fields, size_t bytes, bool *vouched)
+{
+    const struct http_config *cfg = c->hub->cfg;
+    if (*vouched || cfg->vouches == NULL || bytes <= STRANGER_BODY_BYTES ||
+        c->hub->held <= STRANGER_HELD_BYTES) {
+        return true;
+    }
+    *vouched = cfg->vouches(cfg->http.arg, &(struct http_exchange){.conn = c}, fields);
+    return *vouched;
 }
 
 uint64_t hub_body_bytes_max(const struct hub *h)

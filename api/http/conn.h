@@ -122,6 +122,8 @@ bool hub_speaks_h2(const struct hub *h);
 uint32_t hub_head_bytes_max(const struct hub *h);
 uint32_t hub_fields_max(const struct hub *h);
 uint64_t hub_body_bytes_max(const struct hub *h);
+/* May the body of the request with these fields grow to `bytes`? *vouched is false at first. */
+bool conn_may_gather(struct conn *c, struct slice fields, size_t bytes, bool *vouched);
 
 void conn_init(struct conn *c, struct hub *h, const struct conn_io *io);
 void conn_input(struct conn *c, struct slice in);

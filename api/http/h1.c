@@ -38,6 +38,7 @@ struct h1 {
     bool old;        /* HTTP/1.0 */
     bool chunked;    /* the answer is */
     bool eof;        /* the client has sent its last byte */
+    bool vouched;    /* conn_may_gather */
     bool too_large;  /* the body is being discarded */
     uint64_t discarded_bytes;
     bool in_method;  /* any_method: the parser has not seen this request yet */
@@ -391,7 +392,8 @@ static int on_body(llhttp_t *p, const char *at, size_t len)
         }
         return 0;
     }
-    if (!h->too_large && h->body.len + len <= h->body_max) {
+    if (!h->too_large && h->body.len + len <= h->body_max &&
+        conn_may_gather(h->conn, fields_of(h), h->body.len + len, &h->vouched)) {
         bytes_add(&h->body, at, len);
         return 0;
     }
@@ -437,6 +439,7 @@ static void next_request(struct h1 *h)
     h->complete = false;
     h->streamed = false;
     h->too_large = false;
+    h->vouched = false;
     h->discarded_bytes = 0;
     h->in_method = h->conn->hub->cfg->any_method;
     memset(h->method, 0, sizeof(h->method));

@@ -31,8 +31,9 @@ struct web_stream {
 
     struct bytes out;
     size_t out_at;
-    bool ended;  /* `out` holds the rest of the answer */
-    bool pulled; /* it is in hub.pulled */
+    bool vouched; /* conn_may_gather */
+    bool ended;   /* `out` holds the rest of the answer */
+    bool pulled;  /* it is in hub.pulled */
     TAILQ_ENTRY(web_stream) in_pulled;
 
     uint64_t moved_ms;       /* when the client last made progress */
@@ -353,7 +354,9 @@ static void on_data(struct h2_stream *s, struct slice piece)
     if (w->dispatched) {
         return;
     }
-    if (w->body.len + piece.len > hub_body_bytes_max(w->hub)) {
+    size_t bytes = w->body.len + piece.len;
+    if (bytes > hub_body_bytes_max(w->hub) ||
+        !conn_may_gather(s->conn, plain_fields(w), bytes, &w->vouched)) {
         dispatch(w, true);
         return;
     }

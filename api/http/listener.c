@@ -471,6 +471,12 @@ void http_server_secure(struct http_server *s, struct tls *tls, bool plain)
     s->plain = plain;
 }
 
+void http_server_vouch(struct http_server *s,
+                       bool (*vouches)(void *arg, const struct http_exchange *x, struct slice fields))
+{
+    s->cfg.vouches = vouches;
+}
+
 void http_server_destroy(struct http_server **sp)
 {
     struct http_server *s = *sp;

@@ -15,6 +15,9 @@
 #include "api/http/tls.h"
 #include "base/err.h"
 
+#define STRANGER_HELD_BYTES (8u * 1024u * 1024u) /* see http_server_vouch */
+#define STRANGER_BODY_BYTES (64u * 1024u)
+
 struct http_config {
     /* The gRPC route; borrowed until destroy, may be NULL. As in etcd it gets all of HTTP/2 without
      * TLS. With TLS it gets a connection from that connection's first gRPC call on. */
@@ -30,6 +33,10 @@ struct http_config {
     /* How an HTTP/1.x body is taken; called with http.arg when the head is complete. *in is
      * what holds without an answer: gathered, H1_BODY_BYTES_MAX. NULL: that holds for all. */
     void (*begin)(void *arg, const struct http_request *r, struct http_intake *in);
+    /* Whether a request's head has credentials that `http` accepts; called with http.arg, and with
+     * an exchange that serves only http_exchange_identity. NULL: all are known. See
+     * http_server_vouch. */
+    bool (*vouches)(void *arg, const struct http_exchange *x, struct slice fields);
     unsigned connections_max; /* 0: no bound; at it the listeners rest */
     struct logger *log;       /* is told when file descriptors run short; may be NULL */
     uint32_t streams_max;     /* per connection, SETTINGS_MAX_CONCURRENT_STREAMS */
@@ -42,6 +49,11 @@ struct http_server; /* opaque */
 
 struct http_server *http_server_create(const struct http_config *cfg);
 void http_server_destroy(struct http_server **s);
+/* Set http_config.vouches, before the first connection. While a loop holds more than
+ * STRANGER_HELD_BYTES, a body beyond STRANGER_BODY_BYTES for which it does not vouch is dropped, and
+ * its request comes as `too_large`. */
+void http_server_vouch(struct http_server *s,
+                       bool (*vouches)(void *arg, const struct http_exchange *x, struct slice fields));
 
 /* As grpc_server_bind and grpc_server_bind_unix. */
 MUST_CHECK enum err http_server_bind(struct http_server *s, const char *host, const char *port,

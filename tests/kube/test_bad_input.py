@@ -3,9 +3,10 @@
 The legal bodies have so many members that quadratic work would outlast the client's patience.
 """
 import json
+import socket
 import unittest
 
-from harness import Plane
+from harness import Client, Plane, make_certificate, wait_for
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 TEMPLATES = "/api/v1/namespaces/default/podtemplates"
@@ -110,6 +111,36 @@ class Refusals(WithPlane):
     def test_an_object_too_large_for_the_store(self):
         body = template("large", {"name": "c", "image": "i", "args": ["x" * 1_700_000]})
         self.assertIn("too large", self.send(TEMPLATES, "json", body, "")[1]["message"])
+
+
+class Strangers(WithPlane):
+    def test_their_bodies_are_not_kept_while_those_of_known_clients_are(self):
+        api, core = self.plane.api, "/api/v1/namespaces/default"
+        api.ok("POST", f"{core}/serviceaccounts", {"metadata": {"name": "uploader"}})
+        token = api.ok("POST", f"{core}/serviceaccounts/uploader/token", {})["status"]["token"]
+        api.ok("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
+            "metadata": {"name": "all"}, "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+            "subjects": [{"kind": "Group", "name": f"system:{name}"}
+                         for name in ("authenticated", "unauthenticated")]})
+        certificate = make_certificate(f"{self.plane.dir}/ann", "/CN=ann", self.plane.ca)
+        body = b" " * 2_000_000 + b'{"metadata": {"name": "padded"}}'
+
+        def upload(client):
+            return client.call("POST", f"{MAPS}?dryRun=All", body)[0]
+
+        def begin_upload(header):
+            connection = self.enterContext(
+                api.context.wrap_socket(socket.create_connection(("127.0.0.1", api.port))))
+            connection.sendall(b"POST %s HTTP/1.1\r\nHost: a\r\n%sContent-Length: 3000000\r\n\r\n%s"
+                               % (MAPS.encode(), header, body))
+        anonymous = Client(api.port, None)
+        self.assertEqual(upload(anonymous), 201)
+        for _ in range(5):
+            begin_upload(b"Authorization: Bearer admin-token\r\n")
+        wait_for(lambda: upload(anonymous) == 429)
+        self.assertEqual(upload(Client(api.port, "wrong")), 401)
+        for client in api, Client(api.port, token), Client(api.port, None, certificate):
+            self.assertEqual(upload(client), 201)
 
 
 class HugeLegalBodies(WithPlane):

@@ -1,6 +1,7 @@
 /* apiserver.c - start and stop, and the command that serves from a remote store. */
 #include "tools/pintle-kube/apiserver.h"
 
+#include "api/http/server.h"
 #include "api/store/remote.h"
 #include "tools/cli/flags.h"
 
@@ -20,6 +21,7 @@ void apiserver_open(struct program *p, struct apiserver *server)
     const struct listener_config port =
         kube_listener_config(p, "apiserver", apiserver_hosts(p, &settings), settings.secure_port);
     server->listener = kube_listener_open_as(p, &port, kube_serve_handler(server->serve));
+    http_server_vouch(kube_listener_server(server->listener), kube_serve_vouches);
     while (!task_await_for(p->task, &p->stopping, READY_POLL_MS)) {
         if (kube_serve_is_ready(server->serve)) {
             log_msg(p->log, LOG_INFO, "API server is ready");

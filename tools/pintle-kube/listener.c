@@ -161,3 +161,8 @@ void kube_listener_close(struct kube_listener *listener, uint64_t grace_ms)
     http_server_shutdown(listener->http, grace_ms, on_closed, listener);
     task_await(listener->program->task, &listener->closed);
 }
+
+struct http_server *kube_listener_server(const struct kube_listener *listener)
+{
+    return listener->http;
+}

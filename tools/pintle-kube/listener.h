@@ -37,5 +37,7 @@ struct kube_listener *kube_listener_open_as(struct program *p, const struct list
                                             struct http_handler handler);
 /* Accept no more requests, and wait up to `grace_ms` for the open ones. */
 void kube_listener_close(struct kube_listener *listener, uint64_t grace_ms);
+/* For further settings, before the loop runs again. */
+struct http_server *kube_listener_server(const struct kube_listener *listener);
 
 #endif

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 
 #define TOKEN_CACHE_MS 2000u /* a revoked token works for at most this long */
+#define SCHEME "bearer "
 #define PROTOCOL_HEADER "sec-websocket-protocol"
 #define PROTOCOL_TOKEN_PREFIX "base64url.bearer.authorization.k8s.io."
 
@@ -149,15 +150,14 @@ static const char *take_protocol_token(struct kube_request *r, bool *wrong)
 
 static const char *take_token(struct kube_request *r, bool *wrong)
 {
-    static const char scheme[] = "bearer ";
     const char *header = kube_header(r, "authorization");
     while (val_remove(r->headers, "authorization") != NULL) {
     }
     const char *offered = r->upgrade ? take_protocol_token(r, wrong) : "";
-    if (strncasecmp(header, scheme, strlen(scheme)) != 0) {
+    if (strncasecmp(header, SCHEME, strlen(SCHEME)) != 0) {
         return offered;
     }
-    const char *token = header + strlen(scheme);
+    const char *token = header + strlen(SCHEME);
     if (*token == ' ') {
         kube_warn(r, "the provided Authorization header contains extra space before the bearer "
                      "token, and is ignored");
@@ -219,6 +219,27 @@ static const struct val *user_of_token(struct kube_request *r, const char *token
     }
     *failure = check.failure;
     return check.user;
+}
+
+bool kube_authn_recognizes(const struct kube_server *server, const struct http_exchange *exchange,
+                           const char *authorization)
+{
+    const struct kube_authn *authn = server->authn;
+    struct arena *a = xarena_create(0);
+    bool presented = false;
+    bool known =
+        client_authority_user(authn->clients, a, exchange, server->clock, &presented) != NULL ||
+        client_authority_user(authn->proxies, a, exchange, server->clock, &presented) != NULL;
+    if (!known && strncasecmp(authorization, SCHEME, strlen(SCHEME)) == 0) {
+        const char *text = authorization + strlen(SCHEME);
+        struct slice token = slice_of(text, strcspn(text, " "));
+        struct credential_digest digest = credential_digest(token);
+        struct jws parsed;
+        known = dict_get(&authn->static_tokens, slice_of(&digest, sizeof digest)) != NULL ||
+                (jws_parse(a, token, &parsed) && jws_verify(&parsed, &authn->public_keys));
+    }
+    arena_destroy(&a);
+    return known;
 }
 
 struct kube_status *kube_authenticate(struct kube_request *r)

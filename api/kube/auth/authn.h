@@ -44,6 +44,10 @@ void kube_authn_destroy(struct kube_authn **authn);
 
 /* Set r->user, or fail with 401. Credentials and the proxy's headers leave r->headers. */
 struct kube_status *kube_authenticate(struct kube_request *r);
+/* Whether a request has a trusted certificate, a static token, or a token that this cluster has
+ * signed. It does not suspend, so it cannot tell a revoked token, and knows no bootstrap token. */
+bool kube_authn_recognizes(const struct kube_server *server, const struct http_exchange *exchange,
+                           const char *authorization);
 /* Authorize the Impersonate-* headers, remove them and replace r->user. Needs r->target.
  * Without such headers r->user.name keeps its address. */
 struct kube_status *kube_impersonate(struct kube_request *r);

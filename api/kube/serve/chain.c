@@ -136,6 +136,12 @@ static struct kube_status *check_size(struct kube_request *r)
     if (!p->too_large) {
         return NULL;
     }
+    int64_t length = 0;
+    if (str_to_int(kube_header(r, "content-length"), &length) &&
+        (uint64_t)length <= KUBE_BODY_BYTES_MAX) {
+        return kube_too_many_requests(
+            r->arena); /* the listener had no room for a stranger's body */
+    }
     return kube_fail(r->arena, 413, "RequestEntityTooLarge",
                      "Request entity too large: limit is %zu", KUBE_BODY_BYTES_MAX);
 }
@@ -258,6 +264,12 @@ static void on_request(void *arg, struct http_exchange *exchange,
     serve->n_requests++;
     r->task = task_start(serve->server.tasks, run, r);
     task_describe(r->task, r->method, r->raw_path);
+}
+
+bool kube_serve_vouches(void *serve, const struct http_exchange *exchange, struct slice fields)
+{
+    return kube_authn_recognizes(&((struct kube_serve *)serve)->server, exchange,
+                                 http_fields_get(fields, "authorization"));
 }
 
 struct http_handler kube_serve_handler(struct kube_serve *serve)

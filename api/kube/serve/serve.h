@@ -62,6 +62,8 @@ void kube_serve_destroy(struct kube_serve **serve);
 
 /* For a listener, and for clients in this process. */
 struct http_handler kube_serve_handler(struct kube_serve *serve);
+/* For http_server_vouch, beside that handler. */
+bool kube_serve_vouches(void *serve, const struct http_exchange *exchange, struct slice fields);
 /* The state is loaded and the bootstrap objects exist. */
 bool kube_serve_is_ready(struct kube_serve *serve);
 
