@@ -31,8 +31,10 @@ pintle_library(kube_fields    DIR api/kube/fields    DEPS pintle_kube_schema pin
 
 pintle_library(kube_table     DIR api/kube/table     DEPS pintle_kube_object)
 
+pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pintle_library(kube_storage   DIR api/kube/storage
-  DEPS pintle_task pintle_store pintle_kube_schema pintle_kube_object pintle_kube_rules)
+  DEPS pintle_task pintle_store pintle_kube_schema pintle_kube_object pintle_kube_rules PkgConfig::CRYPTO
+       PkgConfig::SODIUM)
 
 pintle_library(kube_identity  DIR api/kube/identity  DEPS pintle_http pintle_kube_object PkgConfig::CRYPTO)
 

@@ -9,7 +9,8 @@ static void check(struct arena *a, const struct kube_resource *resource, struct 
 {
     struct store_kv kv = {.key = slice_str("/key"), .value = value, .mod_revision = 7};
     struct stored object;
-    const struct kube_status *failure = stored_from_values(NULL, a, resource, &kv, 1, &object);
+    const struct kube_status *failure =
+        stored_from_values(NULL, NULL, a, resource, &kv, 1, &object);
     if (failure == NULL) {
         struct bytes out = {0};
         stored_write(&out, &object, STORED_WHOLE);

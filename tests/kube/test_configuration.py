@@ -3,7 +3,7 @@ import json
 import subprocess
 import unittest
 
-from harness import PATIENCE_S, PINTLE_KUBE, Plane, free_port, wait_for
+from harness import PATIENCE_S, PINTLE_KUBE, Client, Plane, free_port, wait_for
 
 CONFIG = "apiserver.config.k8s.io/v1"
 
@@ -33,7 +33,40 @@ def egress(*names, **connection):
                              for name in names]}
 
 
+def authorization(*types, **fields):
+    return "authorization-config", {
+        "apiVersion": CONFIG, "kind": "AuthorizationConfiguration",
+        "authorizers": [{"type": kind, "name": kind.lower(), **fields} for kind in types]}
+
+
+def encryption(*lists, provider=None):
+    return "encryption-provider-config", {
+        "apiVersion": CONFIG, "kind": "EncryptionConfiguration",
+        "resources": [{"resources": names, "providers": [provider or {"identity": {}}]}
+                      for names in lists]}
+
+
+def keys(provider, secret):
+    return encryption(["secrets"], provider={provider: {"keys": [{"name": "a", "secret": secret}]}})
+
+
 REFUSED = [
+    (authorization(), "authorizers is required"),
+    (authorization("rbac"), '"rbac" is none of'),
+    (authorization("Node", "Webhook"), "authorizers[1]: ABAC and webhooks are not implemented"),
+    (authorization("Node", "RBAC", name="a"), "given twice"),
+    (authorization("Node", name="A"), "must be a DNS subdomain"),
+    (encryption(), "resources is required"),
+    (encryption(["Secrets"]), "capital letters"),
+    (encryption(["*"]), "is no wildcard"),
+    (encryption(["secrets", "*."]), "overlaps"),
+    (encryption(["*.*"], ["secrets"]), 'resources[1]: "secrets" is masked'),
+    (encryption(["events.events.k8s.io"]), "cannot be encrypted"),
+    (encryption(["secrets"], provider={"kms": {}}), "kms is not implemented"),
+    (encryption(["secrets"], provider={"identity": None}), "exactly one of"),
+    (keys("aescbc", "AAAA"), "16, 24 or 32 bytes"),
+    (keys("secretbox", "AAAA" * 8), "base64 of 32 bytes"),
+    (("encryption-provider-config-automatic-reload", "true"), "needs --encryption-provider-config"),
     (audit(), "rules is required"),
     (audit({"level": "All"}), 'rules[0].level: "All" is none of'),
     (audit({}, omitStages=["Sent"]), 'omitStages[0]: "Sent" is none of'),
@@ -67,6 +100,9 @@ REFUSED = [
 class Configuration(unittest.TestCase):
     def setUp(self):
         self.plane = self.enterContext(Plane(serve=False))
+        usual = self.plane.apiserver_flags
+        self.plane.apiserver_flags = lambda port: [
+            flag for flag in usual(port) if not flag.startswith("--authorization-mode")]
 
     def flag(self, name, value):
         if isinstance(value, dict):
@@ -76,10 +112,10 @@ class Configuration(unittest.TestCase):
             value = path
         return f"--{name}={value}"
 
-    def assert_refused(self, setting, message):
+    def assert_refused(self, setting, message, *flags):
         command = [PINTLE_KUBE, "apiserver", f"--etcd-servers={self.plane.endpoints[0]}",
                    *self.plane.apiserver_flags(free_port()), "--audit-log-path=-",
-                   self.flag(*setting)]
+                   self.flag(*setting), *flags]
         result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S)
         self.assertIn(message, result.stderr)
         self.assertEqual(result.returncode, 1)
@@ -101,6 +137,15 @@ class Configuration(unittest.TestCase):
             ("requestheader-client-ca-file", f"{self.plane.ca}.crt"),
             ("requestheader-allowed-names", "proxy")]])
         self.assertIn("omitStage", server.log())
+
+    def test_the_modes_of_authorization_can_come_from_a_file(self):
+        flag = self.flag(*authorization("Node", "RBAC"))
+        _, api = self.plane.start_apiserver([flag])
+        node = Client(api.port, "node1-token")
+        self.assertEqual(node.call("GET", "/api/v1/services")[0], 200)
+        self.assertEqual(node.call("GET", "/api/v1/secrets")[0], 403)
+        self.assertEqual(Client(api.port, "alice-token").call("GET", "/api")[0], 200)
+        self.assert_refused(("authorization-mode", "RBAC"), "exclude each other", flag)
 
     def test_a_shared_authority_needs_the_names_of_the_proxies(self):
         bundle = f"{self.plane.dir}/bundle.crt"

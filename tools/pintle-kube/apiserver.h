@@ -22,6 +22,7 @@ struct apiserver {
 /* These end the program with a message when a flag or a file is wrong. */
 struct kube_settings apiserver_settings(struct program *p);
 struct kube_serve_config apiserver_config(struct program *p, struct store *store);
+const char *const *apiserver_authorization_modes(struct program *p);
 void apiserver_check(struct program *p, const struct kube_serve_config *config);
 /* The names and addresses under which clients reach the server. */
 const char *const *apiserver_hosts(struct program *p, const struct kube_settings *settings);

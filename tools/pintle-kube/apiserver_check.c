@@ -101,6 +101,10 @@ void apiserver_check(struct program *p, const struct kube_serve_config *config)
     check_front_proxy(p, &config->authn);
     check_service_accounts(&config->authn);
     check_transport_security(p);
+    if (config->encryption.reloads && config->encryption.file == NULL) {
+        options_fail(
+            "--encryption-provider-config-automatic-reload needs --encryption-provider-config");
+    }
     uint16_t port = config->upkeep.service_node_port;
     if (port != 0 &&
         (port < config->settings.node_port_first || port > config->settings.node_port_last)) {

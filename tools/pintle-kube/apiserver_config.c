@@ -1,4 +1,6 @@
 /* apiserver_config.c - from flags to the settings of each component. */
+#include "api/kube/object/config_file.h"
+#include "api/kube/object/names.h"
 #include "tools/pintle-kube/apiserver.h"
 
 #define INFLIGHT_MAX 1000000
@@ -12,10 +14,46 @@ static const char *one_of(struct program *p, const char *name, const char *const
     return value;
 }
 
-static struct kube_authn_config authn_config(struct program *p)
+static const char *const *modes_of_file(struct program *p, const char *path)
+{
+    struct kube_config_form form = {.type = KUBE_TYPE(config_apiserver_AuthorizationConfiguration),
+                                    .other_versions = STRINGS("apiserver.config.k8s.io/v1beta1",
+                                                              "apiserver.config.k8s.io/v1alpha1")};
+    struct val *config = NULL;
+    struct err_ctx ec = {{0}};
+    options_require(kube_config_read(p->arena, path, &form, &config, &ec), &ec);
+    const struct val *all = val_get(config, "authorizers");
+    const char **modes = xarena_calloc(p->arena, (size_t)all->len + 1, sizeof(*modes));
+    size_t n = 0;
+    VAL_EACH (authorizer, all) {
+        const char *type = val_str(authorizer, "type");
+        const char *name = val_str(authorizer, "name");
+        if (str_in(type, STRINGS("ABAC", "Webhook")) || val_has(authorizer, "webhook")) {
+            options_fail("%s: authorizers[%zu]: ABAC and webhooks are not implemented", path, n);
+        }
+        if (str_in(type, modes) || val_find(all, "name", name) != authorizer) {
+            options_fail("%s: authorizers[%zu]: its type or its name is given twice", path, n);
+        }
+        if (!name_is_valid(NAME_DNS_SUBDOMAIN, name)) {
+            options_fail("%s: authorizers[%zu]: the name must be a DNS subdomain", path, n);
+        }
+        modes[n++] = type;
+    }
+    return modes;
+}
+
+const char *const *apiserver_authorization_modes(struct program *p)
+{
+    const char *path = option_text(p->flags, "authorization-config");
+    if (path != NULL && option_given(p->flags, "authorization-mode")) {
+        options_fail("--authorization-config and --authorization-mode exclude each other");
+    }
+    return path != NULL ? modes_of_file(p, path) : option_list(p->flags, "authorization-mode");
+}
+
+static struct kube_authn_config authn_config(struct program *p, const char *const *modes)
 {
     const struct flag_set *f = p->flags;
-    const char *const *modes = option_list(f, "authorization-mode");
     bool allows_all = modes == NULL || str_in("AlwaysAllow", modes);
     if (allows_all && option_on(f, "anonymous-auth")) {
         log_msg(p->log, LOG_WARN, "anonymous access is off, because AlwaysAllow is on");
@@ -125,6 +163,7 @@ static struct kube_upkeep_config upkeep_config(struct program *p, const struct k
 struct kube_serve_config apiserver_config(struct program *p, struct store *store)
 {
     const struct flag_set *f = p->flags;
+    const char *const *modes = apiserver_authorization_modes(p);
     struct kube_serve_config config = {
         .loop = p->loop,
         .tasks = p->tasks,
@@ -141,8 +180,10 @@ struct kube_serve_config apiserver_config(struct program *p, struct store *store
         .transport_security =
             str_join(p->arena, option_list(f, "strict-transport-security-directives"), "; "),
         .api_switches = option_list(f, "runtime-config"),
-        .authn = authn_config(p),
-        .authz = {.modes = option_list(f, "authorization-mode")},
+        .encryption = {.file = option_text(f, "encryption-provider-config"),
+                       .reloads = option_on(f, "encryption-provider-config-automatic-reload")},
+        .authn = authn_config(p, modes),
+        .authz = {.modes = modes},
         .admit = admit_config(f),
         .connect = connect_config(f),
         .webhooks.route_to_endpoints = option_on(f, "enable-aggregator-routing"),

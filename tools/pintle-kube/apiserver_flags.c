@@ -21,6 +21,9 @@ static const struct flag flags[] = {
     {"etcd-prefix", 0, FLAG_STRING, "/registry", "prefix of all keys in the store"},
     {"etcd-compaction-interval", 0, FLAG_DURATION, "5m0s", "history to keep; 0 keeps all"},
     {"event-ttl", 0, FLAG_DURATION, "1h0m0s", "lifetime of events"},
+    {"encryption-provider-config", 0, FLAG_STRING, NULL, "an EncryptionConfiguration"},
+    {"encryption-provider-config-automatic-reload", 0, FLAG_BOOL, NULL,
+     "follow changes of that file"},
 
     {"request-timeout", 0, FLAG_DURATION, "1m0s", "time limit of a request"},
     {"min-request-timeout", 0, FLAG_INT, "1800", "seconds before the server may end a watch"},
@@ -48,6 +51,7 @@ static const struct flag flags[] = {
      "let pods' tokens last a year"},
     {"service-account-lookup", 0, FLAG_BOOL, "true", "a legacy token needs its Secret"},
     {"authorization-mode", 0, FLAG_STRINGS, "AlwaysAllow", "Node, RBAC, AlwaysAllow, AlwaysDeny"},
+    {"authorization-config", 0, FLAG_STRING, NULL, "these modes as an AuthorizationConfiguration"},
 
     {"enable-admission-plugins", 0, FLAG_STRINGS, NULL, "plugins beyond the default ones"},
     {"disable-admission-plugins", 0, FLAG_STRINGS, NULL, "default plugins to leave out"},
@@ -96,9 +100,9 @@ const struct option_group apiserver_options = {
                         "audit-log-truncate-enabled enable-garbage-collector enable-logs-handler "
                         "enable-priority-and-fairness shutdown-send-retry-after watch-cache",
     .refused = "admission-control audit-webhook-config-file authentication-config "
-               "authentication-token-webhook-config-file authorization-config "
+               "authentication-token-webhook-config-file "
                "authorization-policy-file authorization-webhook-config-file "
-               "encryption-provider-config oidc-ca-file oidc-client-id oidc-groups-claim "
+               "oidc-ca-file oidc-client-id oidc-groups-claim "
                "oidc-groups-prefix oidc-issuer-url oidc-required-claim oidc-signing-algs "
                "oidc-username-claim oidc-username-prefix peer-ca-file "
                "service-account-signing-endpoint",

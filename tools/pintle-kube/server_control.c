@@ -6,6 +6,7 @@
 #include "api/fetch/bridge.h"
 #include "raft/member/member.h"
 #include "tools/cli/flags.h"
+#include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/control_port.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/program_thread.h"
@@ -81,7 +82,7 @@ struct plane_control *plane_control_start(struct program *p, struct member *memb
         .metrics = p->metrics,
         .controllers = controller_manager_select(own, &scheduler_controller),
         .settings = settings,
-        .use_accounts = str_in("RBAC", option_list(p->flags, "authorization-mode")),
+        .use_accounts = str_in("RBAC", apiserver_authorization_modes(p)),
     };
     control->bridge = fetch_bridge_create(p->loop, api, own->loop);
     program_thread_start(&control->thread, run, control);

@@ -17,11 +17,12 @@
 struct kube_serve {
     struct kube_server server;
     struct kube_serve_config config;
-    struct kube_fairness *fairness;   /* owned */
-    struct kube_audit *audit;         /* owned; NULL without an audit log */
-    struct kube_measure *measure;     /* owned */
-    struct kube_inspector *inspector; /* owned */
-    regex_t *cors_origins;            /* owned */
+    struct kube_fairness *fairness;     /* owned */
+    struct kube_encryption *encryption; /* owned; may be NULL */
+    struct kube_audit *audit;           /* owned; NULL without an audit log */
+    struct kube_measure *measure;       /* owned */
+    struct kube_inspector *inspector;   /* owned */
+    regex_t *cors_origins;              /* owned */
     size_t n_cors_origins;
     size_t n_requests; /* in tasks; at most KUBE_REQUESTS_MAX */
     bool loaded;       /* the views that access control reads have loaded; it stays true */

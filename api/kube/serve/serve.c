@@ -22,6 +22,7 @@ static void create_storage(struct kube_serve *serve)
         .tasks = c->tasks,
         .registry = serve->server.registry,
         .log = c->log,
+        .encryption = serve->encryption,
         .prefix = c->prefix,
         .event_ttl_s = c->event_ttl_s,
     });
@@ -55,9 +56,10 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     s->clock = clock_real();
     s->log = config->log;
     s->metrics = config->metrics;
+    enum err e = kube_encryption_open(&config->encryption, s->loop, s->log, &serve->encryption, ec);
     create_storage(serve);
     s->webhooks = kube_webhooks_create(s, &config->webhooks);
-    enum err e = create_configured(serve, ec);
+    e = e != OK ? e : create_configured(serve, ec);
     if (e != OK) {
         kube_serve_destroy(&serve);
         return e;
@@ -94,6 +96,7 @@ void kube_serve_destroy(struct kube_serve **serve)
     kube_authn_destroy(&s->authn);
     kube_webhooks_destroy(&s->webhooks);
     storage_destroy(&s->storage);
+    kube_encryption_close(&(*serve)->encryption);
     kube_registry_destroy(&s->registry);
     kube_measure_destroy(&(*serve)->measure);
     kube_inspector_destroy(&(*serve)->inspector);

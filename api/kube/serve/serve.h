@@ -17,6 +17,7 @@
 #include "api/kube/auth/authz.h"
 #include "api/kube/connect/connect.h"
 #include "api/kube/serve/audit.h"
+#include "api/kube/storage/encryption.h"
 #include "api/kube/upkeep/upkeep.h"
 #include "api/kube/webhook/webhook.h"
 
@@ -42,6 +43,7 @@ struct kube_serve_config {
     const char *const *cors_origins; /* --cors-allowed-origins: regular expressions */
     const char *transport_security;  /* the Strict-Transport-Security header, or "" */
     const char *const *api_switches; /* --runtime-config: "batch/v1=false" */
+    struct kube_encryption_config encryption;
     struct kube_authn_config authn;
     struct kube_authz_config authz;
     struct kube_admit_config admit;

@@ -3,6 +3,8 @@
  * Events expire through leases. Events that are written close together share one lease, which is
  * granted for the time to live plus the time during which it is handed out.
  */
+#include "api/kube/storage/encryption.h"
+#include "api/kube/storage/keyring.h"
 #include "api/kube/storage/storage_internal.h"
 #include "api/kube/storage/value.h"
 
@@ -54,11 +56,14 @@ static struct kube_status *make_op(const struct storage_call *call,
     }
     struct kube_status *failure =
         stored_to_value(call->task, call->arena, resource, change->json, &op->value);
-    if (failure == NULL && resource->stored == KUBE_RESOURCE(events) &&
-        call->storage->config.event_ttl_s > 0) {
-        failure = take_lease(call, &op->lease);
+    if (failure != NULL) {
+        return failure;
     }
-    return failure;
+    const struct storage_config *config = &call->storage->config;
+    op->value = keyring_seal(kube_encryption_keyring(config->encryption), call->arena, resource,
+                             op->key, op->value);
+    bool expires = resource->stored == KUBE_RESOURCE(events) && config->event_ttl_s > 0;
+    return expires ? take_lease(call, &op->lease) : NULL;
 }
 
 static struct kube_status *mark_conflicts(struct arena *a, struct storage_change *changes,

@@ -15,9 +15,10 @@
 #include "api/kube/rules/convert.h"
 #include "api/kube/rules/rules.h"
 #include "api/kube/schema/resource.h"
+#include "api/kube/storage/encryption.h"
+#include "api/kube/storage/keyring.h"
 #include "api/kube/storage/old_definition.h"
 
-#define ENCRYPTED_PREFIX "k8s:enc:"
 #define JSON_BYTES_MAX ((size_t)1400 << 10) /* a store takes 1.5 MiB by default */
 
 /* Take `text` off the front of `rest`, if it stands there. */
@@ -65,11 +66,6 @@ static bool is_ready_to_serve(const struct kube_resource *resource, const struct
 static struct val *parse_value(struct arena *a, const struct kube_resource *resource,
                                struct slice value, const char **error)
 {
-    if (take(&value, ENCRYPTED_PREFIX)) {
-        *error = "it is encrypted, and this server does not support encryption at rest; "
-                 "rewrite it with kube-apiserver and the identity provider first";
-        return NULL;
-    }
     if (resource->custom == NULL && kube_protobuf_is(value)) {
         return kube_protobuf_parse(a, value, resource->stored->type, error);
     }
@@ -135,22 +131,33 @@ bool stored_needs_task(const struct kube_resource *resource)
     return resource->custom != NULL && resource->custom->calls_webhook;
 }
 
-struct kube_status *stored_from_values(struct task *task, struct arena *a,
-                                       const struct kube_resource *resource,
+struct kube_status *stored_from_values(struct kube_encryption *encryption, struct task *task,
+                                       struct arena *a, const struct kube_resource *resource,
                                        const struct store_kv *kvs, size_t n_kvs, struct stored *out)
 {
+    const struct keyring *keyring = kube_encryption_keyring(encryption);
     struct val objects = {.type = VAL_LIST};
     for (size_t i = 0; i < n_kvs; i++) {
-        out[i] = (struct stored){kvs[i].value, kvs[i].mod_revision, resource->stored != resource};
-        if (out[i].revision == 0 || is_ready_to_serve(resource, &kvs[i])) {
+        struct store_kv kv = kvs[i];
+        bool old_key = false;
+        const char *error = kv.mod_revision == 0
+                                ? NULL
+                                : keyring_open(keyring, a, resource, kv.key, &kv.value, &old_key);
+        if (error != NULL) {
+            return unreadable(a, kv.key, error);
+        }
+        out[i] =
+            (struct stored){kv.value, kv.mod_revision, old_key || resource->stored != resource};
+        if (out[i].revision == 0 || is_ready_to_serve(resource, &kv)) {
             continue;
         }
-        struct kube_status *failure = add_tree(a, resource, &kvs[i], &objects);
+        struct kube_status *failure = add_tree(a, resource, &kv, &objects);
         if (failure != NULL) {
             return failure;
         }
         out[i].json.len = 0;
-        out[i].stale = !val_str_is(objects.last, "apiVersion", resource->stored->api_version);
+        out[i].stale =
+            old_key || !val_str_is(objects.last, "apiVersion", resource->stored->api_version);
     }
     struct kube_status *failure = objects.len > 0 ? convert(task, a, resource, &objects) : NULL;
     struct val *object = failure == NULL ? objects.first : NULL;

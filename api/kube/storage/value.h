@@ -14,12 +14,13 @@
 /* Whether a conversion may call a webhook. Otherwise `task` may be NULL below. */
 bool stored_needs_task(const struct kube_resource *resource);
 /* The objects in `kvs`, in the version of `resource`. They point into `kvs` or into the arena.
- * A key with the mod_revision 0 is skipped. Fails with 500 for a damaged or encrypted value. */
-struct kube_status *stored_from_values(struct task *task, struct arena *a,
-                                       const struct kube_resource *resource,
+ * A key with the mod_revision 0 is skipped. Fails with 500 for a value that is damaged or
+ * that `encryption`, which may be NULL, cannot open. */
+struct kube_status *stored_from_values(struct kube_encryption *encryption, struct task *task,
+                                       struct arena *a, const struct kube_resource *resource,
                                        const struct store_kv *kvs, size_t n_kvs,
                                        struct stored *out);
-/* The value to store for JSON in the version of `resource`. */
+/* The value to store for JSON in the version of `resource`, before any encryption. */
 struct kube_status *stored_to_value(struct task *task, struct arena *a,
                                     const struct kube_resource *resource, struct slice json,
                                     struct slice *out);

@@ -91,7 +91,7 @@ static void foreign_values_are_read_or_explained(void **state)
             .key = slice_str("/key"), .value = expand(a, rows[i].value), .mod_revision = 7};
         struct stored object;
         const struct kube_status *failure =
-            stored_from_values(NULL, a, &kube_resources[rows[i].resource], &kv, 1, &object);
+            stored_from_values(NULL, NULL, a, &kube_resources[rows[i].resource], &kv, 1, &object);
         const char *got = failure != NULL ? failure->message : str_of_slice(a, object.json);
         if (strstr(got, str_of_slice(a, expand(a, rows[i].part_of_result))) == NULL) {
             fail_msg("%s: %s", rows[i].claim, got);

@@ -1,0 +1,33 @@
+/* encryption.h - the file of --encryption-provider-config.
+ *
+ * What        Holds the keyring of the file, and follows changes of the file on request.
+ * Callers     api/kube/serve opens it; api/kube/storage uses it.
+ * Thread      the server's loop.
+ * Invariants  A changed file that is not valid is logged once, and the keys stay as they were.
+ */
+#ifndef API_KUBE_STORAGE_ENCRYPTION_H
+#define API_KUBE_STORAGE_ENCRYPTION_H
+
+#include "api/task/task.h"
+#include "base/err.h"
+#include "base/log.h"
+
+#define ENCRYPTION_RELOAD_MS 5000u /* the file is read again on the first use after this time */
+
+struct kube_encryption; /* opaque */
+struct keyring;
+
+struct kube_encryption_config {
+    const char *file; /* may be NULL; borrowed until close */
+    bool reloads;     /* --encryption-provider-config-automatic-reload */
+};
+
+/* *out is NULL without a file. Errors name the file and the fault in it. */
+MUST_CHECK enum err kube_encryption_open(const struct kube_encryption_config *config,
+                                         struct loop *loop, struct logger *log,
+                                         struct kube_encryption **out, struct err_ctx *ec);
+void kube_encryption_close(struct kube_encryption **encryption);
+/* Valid until the next call, so not across a suspension. NULL for NULL. */
+const struct keyring *kube_encryption_keyring(struct kube_encryption *encryption);
+
+#endif

@@ -1,0 +1,27 @@
+/* An EncryptionConfiguration, a NUL, and a stored value: any value is opened or refused, and what
+ * the keys seal they also open. */
+#include "api/kube/storage/keyring.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    size_t len = size > 0 ? strnlen((const char *)data, size) : 0;
+    struct keyring *keyring = NULL;
+    if (size == 0 || keyring_create(slice_of(data, len), &keyring, NULL) != OK) {
+        return 0;
+    }
+    struct arena *a = xarena_create(0);
+    const struct kube_resource *secrets = KUBE_RESOURCE(secrets);
+    struct slice key = slice_str("/key");
+    struct slice value = len < size ? slice_of(data + len + 1, size - len - 1) : slice_str("");
+    bool stale = false;
+    keyring_open(keyring, a, secrets, key, &value, &stale);
+    struct slice object = slice_str(str_printf(a, "{\"a\":\"%*s\"}", (int)(size % 64), ""));
+    value = keyring_seal(keyring, a, secrets, key, object);
+    ASSERT(keyring_open(keyring, a, secrets, key, &value, &stale) == NULL);
+    ASSERT(!stale && slice_eq(value, object));
+    keyring_destroy(&keyring);
+    arena_destroy(&a);
+    return 0;
+}
