@@ -1,8 +1,10 @@
 /* runner.c - drive a manager from the loop. */
 #include "controllers/client/runner.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "api/http/watchdog.h"
 #include "api/kube/object/json.h"
 #include "base/mem.h"
 #include "controllers/client/informer.h"
@@ -11,7 +13,7 @@
 #include "controllers/client/served.h"
 #include "controllers/frame/manager.h"
 
-#define TURN_NS 2000000u       /* of syncs in one turn; the loop may serve the API too */
+#define TURN_NS 2000000u       /* of syncs in one turn; answers and watches need the loop too */
 #define SLEEP_MAX_MS 10000     /* the wall clock can jump */
 #define DISCOVERY_SOON_MS 100u /* after a change or a failure; it doubles from there */
 #define DISCOVERY_PERIOD_MS 30000u
@@ -29,6 +31,8 @@ struct runner {
     struct loop_hook hook;
     struct loop_timer alarm;
     bool has_news;
+    char sync_name[LOOP_BLAME_BYTES]; /* of the sync under way; "" without one */
+    uint64_t sync_began_ns;
 
     struct loop_timer discovery_timer;
     struct fetch_call *discovery_call;
@@ -150,6 +154,24 @@ static void notice_extensions(struct runner *r)
     }
 }
 
+/* Returns the time. */
+static uint64_t end_sync(struct runner *r)
+{
+    uint64_t now_ns = clock_now_ns(clock_real());
+    if (r->sync_name[0] != '\0') {
+        loop_blame(r->loop, r->sync_name, now_ns - r->sync_began_ns);
+        r->sync_name[0] = '\0';
+    }
+    return now_ns;
+}
+
+static void on_sync(void *arg, const char *controller, const char *key)
+{
+    struct runner *r = arg;
+    r->sync_began_ns = end_sync(r);
+    (void)snprintf(r->sync_name, sizeof(r->sync_name), "%s %s", controller, key);
+}
+
 static void on_turn(struct loop *loop, void *arg)
 {
     struct runner *r = arg;
@@ -161,7 +183,7 @@ static void on_turn(struct loop *loop, void *arg)
     manager_set_time(r->manager, now_us);
     do {
         r->has_news = manager_step(r->manager);
-    } while (r->has_news && clock_now_ns(clock_real()) < end_ns);
+    } while (end_sync(r) < end_ns && r->has_news);
     for (struct action *action; (action = manager_next_action(r->manager)) != NULL;) {
         sender_send(r->sender, action);
     }
@@ -193,6 +215,7 @@ struct runner *runner_start(const struct runner_config *config)
         .discovery_pause_ms = DISCOVERY_SOON_MS,
     };
     config->client->metrics = config->metrics;
+    manager_on_sync(r->manager, on_sync, r);
     r->monitor = monitor_create(r->manager, config->client);
     loop_hook_add(r->loop, &r->hook);
     discover(r->loop, &r->discovery_timer);

@@ -109,6 +109,8 @@ struct manager {
     uint64_t random;
     manager_round_fn *on_round;
     void *on_round_arg;
+    manager_sync_fn *on_sync;
+    void *on_sync_arg;
 
     size_t next_sender; /* the worker whose turn it is */
     size_t n_sent;      /* of all workers */

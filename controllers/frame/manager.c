@@ -266,6 +266,12 @@ bool manager_figures(const struct manager *m, size_t index, struct controller_fi
     return true;
 }
 
+void manager_on_sync(struct manager *m, manager_sync_fn *on_sync, void *arg)
+{
+    m->on_sync = on_sync;
+    m->on_sync_arg = arg;
+}
+
 void manager_on_round(struct manager *m, manager_round_fn *on_round, void *arg)
 {
     m->on_round = on_round;

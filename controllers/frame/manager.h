@@ -79,5 +79,8 @@ const char *manager_awaited(const struct manager *m, size_t index, struct arena 
 /* Told after each round how long the key had been due, and how long the round took. */
 typedef void manager_round_fn(void *arg, size_t index, int64_t waited_us, int64_t took_us);
 void manager_on_round(struct manager *m, manager_round_fn *on_round, void *arg);
+/* Told before each sync, for a shell that times them. The key is borrowed for the call. */
+typedef void manager_sync_fn(void *arg, const char *controller, const char *key);
+void manager_on_sync(struct manager *m, manager_sync_fn *on_sync, void *arg);
 
 #endif

@@ -238,6 +238,9 @@ void round_begin(struct work *work)
     work->failed = work->blocked = work->was_cut = false;
     work->bytes = 0;
     worker->n_syncs++;
+    if (worker->manager->on_sync != NULL) {
+        worker->manager->on_sync(worker->manager->on_sync_arg, controller->name, work->key);
+    }
     controller->sync(&s);
 
     recorder_add(worker->manager->recorder, controller, s.notes, s.now_us);

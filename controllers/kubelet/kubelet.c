@@ -9,12 +9,14 @@
 #include "controllers/kubelet/cluster/report.h"
 #include "controllers/kubelet/host/cgroups.h"
 #include "controllers/kubelet/host/duty.h"
+#include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/upkeep/upkeep.h"
 #include "controllers/kubelet/volume/volumes.h"
 
 #define RUNTIME_RETRY_FIRST_MS 50u
 #define RUNTIME_RETRY_MAX_MS 2000u
+#define TAKEN_OVER_FILE "taken-over-sandboxes" /* in --root-dir */
 
 const char *kubelet_init(struct kubelet *k, struct arena *a)
 {
@@ -78,24 +80,37 @@ static const char *cgroup_driver(struct kubelet *k, struct task *task, struct ar
                                              : val_str(k->settings->config, "cgroupDriver");
 }
 
-/* A kubelet removes every pod that its own sources lack. */
+/* A kubelet removes every pod that its own sources lack. A sandbox's labels cannot change, so those
+ * that were taken over are listed in a file, each with the cluster that has taken it. */
 static const char *check_for_foreign_pods(struct kubelet *k, struct task *task, struct arena *a)
 {
+    const char *cluster = k->settings->cluster;
+    bool refuses = k->settings->refuses_foreign_pods;
+    if (!refuses && cluster == NULL) {
+        return NULL;
+    }
     struct rpc_result listed = rpc_call(k->runtime, task, a, &cri_list_pod_sandbox, NULL);
     if (listed.code != 0) {
         return str_printf(a, "cannot list the runtime's pods: %s", listed.error);
     }
-    const char *cluster = k->settings->cluster;
+    const char *path = host_join(a, k->settings->root_dir, TAKEN_OVER_FILE);
+    const char *known = host_read(a, path);
+    const char *taken = "";
     LINKED_EACH (sandbox, cri_items_of(a, listed.reply)) {
-        if (sandbox->labels.pod_uid[0] != '\0' &&
-            (cluster == NULL || !str_eq(sandbox->labels.cluster, cluster))) {
+        if (sandbox->labels.pod_uid[0] == '\0' ||
+            (cluster != NULL && str_eq(sandbox->labels.cluster, cluster))) {
+            continue;
+        }
+        const char *line = str_printf(a, "%s %s\n", cluster != NULL ? cluster : "-", sandbox->id);
+        if (refuses && strstr(known, line) == NULL) {
             return str_printf(a,
                               "the runtime has the pod %s, which no node of this --data-dir made; "
                               "--take-over-pods removes all pods that this cluster does not have",
                               str_quote(a, cri_pod_key(a, sandbox)));
         }
+        taken = str_printf(a, "%s%s", taken, line);
     }
-    return NULL;
+    return str_eq(taken, known) ? NULL : host_write(a, path, slice_str(taken), 0600);
 }
 
 const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
@@ -112,8 +127,7 @@ const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
             task_await_for(task, stopping, RUNTIME_RETRY_MAX_MS);
         }
     }
-    const char *fault =
-        k->settings->refuses_foreign_pods ? check_for_foreign_pods(k, task, a) : NULL;
+    const char *fault = check_for_foreign_pods(k, task, a);
     fault = fault != NULL ? fault : cgroups_start(k, task, a, driver);
     if (fault != NULL) {
         return fault;

@@ -96,6 +96,27 @@ class WholeCluster(PodCase):
         self.assert_refusal()
         self.clean_up(kubelet.log(), "--take-over-pods")
 
+    def test_pods_that_were_taken_over_are_the_nodes_own(self):
+        flags = ["--node", *(f"--node-flag={flag}" for flag in self.node_flags)]
+        server = self.server(*flags)
+        self.api.ok("POST", f"{DEFAULT}/pods", pod("kept", ""))
+        self.await_ready("kept")
+        server.stop()
+        stem = f"{self.data}/authority/ca"
+        with open(f"{stem}.crt", encoding="ascii") as file:
+            old = file.read()
+        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+            "-nodes", "-keyout", f"{stem}.key", "-out", f"{stem}.crt", "-subj", "/CN=second")
+        with open(f"{stem}.crt", "a", encoding="ascii") as file:
+            file.write(old)
+        for more in ["--node-flag=--take-over-pods"], []:
+            os.remove(f"{self.data}/log")
+            server = self.server(*flags, *more)
+            wait_for(lambda log=server.log: "is registered" in log() or "no node of" in log())
+            self.assertNotIn("no node of", server.log())
+            server.stop()
+        self.clean_up(server.log())
+
     def test_one_command_is_a_cluster(self):
         for line in ["netns add neighbour", "link add lan type veth peer name lan netns neighbour",
                      "address add 192.0.2.1/24 dev lan", "link set lan up",

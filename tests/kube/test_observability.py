@@ -1,4 +1,4 @@
-"""Health checks, metrics and debugging pages of the API server, the controllers and the scheduler."""
+"""Health checks, metrics and debugging pages of the control plane's components."""
 import re
 import socket
 import subprocess
@@ -117,7 +117,7 @@ class Pages(unittest.TestCase):
         for loop in ("apiserver", "controllers"):
             self.assertIn(f'pintle_loop_slow_turns_total{{loop="{loop}"}}', page)
         self.api.ok("DELETE", f"{services}/v1.gone.test")
-        wait_for(lambda: 'name="v1.gone.test"' not in text(self.api, "/metrics"), "the series to go")
+        wait_for(lambda: 'name="v1.gone.test"' not in text(self.api, "/metrics"), "its end")
 
     def test_an_ignored_flag_is_logged(self):
         self.assertRegex(self.host.process.log(), r"no effect.*goaway-chance")
@@ -130,7 +130,8 @@ class Pages(unittest.TestCase):
             f"--secure-port={port}", "--authorization-always-allow-paths=/healthz*"])
         answers(Client(port, None))
         self.assertEqual(text(Client(port, None), "/healthz/leaderElection"), "ok")
-        self.assertIn("[+]sched-handler-sync ok", text(Client(port, None, self.admin), "/readyz?verbose"))
+        report = text(Client(port, None, self.admin), "/readyz?verbose")
+        self.assertIn("[+]sched-handler-sync ok", report)
         process.stop()
 
 

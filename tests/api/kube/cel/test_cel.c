@@ -179,6 +179,25 @@ static void devices_are_grouped_by_domain(void **state)
                         "no such key: v");
 }
 
+static void count_pause(void *n_pauses)
+{
+    ++*(unsigned *)n_pauses;
+}
+
+static void only_a_long_run_pauses(void **state)
+{
+    const char *const sources[] = {"[1, 2].all(x, x > 0)",
+                                   "lists.range(200).all(x, lists.range(200).all(y, y >= 0))"};
+    for (size_t i = 0; i < ARRAY_LEN(sources); i++) {
+        unsigned n_pauses = 0;
+        struct cel_run run = {.arena = *state, .pause = count_pause, .pause_arg = &n_pauses};
+        const struct cel_program *program =
+            cel_compile(*state, &(struct cel_environment){0}, slice_str(sources[i]));
+        assert_true(cel_is_true(cel_evaluate(&run, program, NULL)));
+        assert_true(i == 0 ? n_pauses == 0 : n_pauses >= 10);
+    }
+}
+
 static int set_up(void **state)
 {
     *state = xarena_create(4096);
@@ -196,6 +215,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(expressions_have_their_results),
         cmocka_unit_test(growth_is_bounded),
+        cmocka_unit_test(only_a_long_run_pauses),
         cmocka_unit_test(estimates_follow_the_schema),
         cmocka_unit_test(devices_are_grouped_by_domain),
     };
