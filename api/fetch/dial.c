@@ -92,8 +92,8 @@ static enum err system_failure(const struct dial *d, const char *action, const c
 static enum err tls_failure(const struct dial *d, struct err_ctx *ec)
 {
     char reason[ERR_TEXT_MAX];
-    bool is_plain =
-        d->state == SHAKING && ERR_GET_REASON(ERR_peek_error()) == SSL_R_WRONG_VERSION_NUMBER;
+    int code = d->state == SHAKING ? ERR_GET_REASON(ERR_peek_error()) : 0;
+    bool is_plain = code == SSL_R_WRONG_VERSION_NUMBER || code == SSL_R_PACKET_LENGTH_TOO_LONG;
     tls_reason(reason, sizeof(reason));
     ERR_clear_error();
     long fault = SSL_get_verify_result(d->ssl);
