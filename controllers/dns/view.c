@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "api/kube/object/well_known.h"
 #include "controllers/frame/meta.h"
 
 #define KEY_BYTES 128u /* a namespace and a Service have names of 63 bytes at most */
@@ -12,7 +13,7 @@ static const char *const *const kept_paths[DNS_TABLES] = {
                                 "spec.ports.name", "spec.ports.protocol", "spec.ports.port"),
     [DNS_NAMESPACES] = CACHE_KEEP("metadata.labels"),
     [DNS_SLICES] =
-        CACHE_KEEP("metadata.labels.kubernetes.io/service-name", "ports", "endpoints.addresses",
+        CACHE_KEEP("metadata.labels." LABEL_SERVICE_NAME, "ports", "endpoints.addresses",
                    "endpoints.conditions.ready", "endpoints.hostname", "endpoints.targetRef.name"),
     [DNS_PODS] = CACHE_KEEP("status.podIPs"),
 };
@@ -41,7 +42,7 @@ static void index_object(struct dns_view *view, const struct val *object, bool p
                     present);
     index_addresses(&view->by_address[DNS_PODS], object, val_probe(object, "status.podIPs"),
                     present);
-    const char *service = val_get_str(val_probe(object, "metadata.labels"), DNS_SERVICE_LABEL);
+    const char *service = val_get_str(val_probe(object, "metadata.labels"), LABEL_SERVICE_NAME);
     if (service != NULL && val_probe(object, "endpoints") != NULL) {
         char key[KEY_BYTES];
         object_index_set(&view->by_service, service_key(key, object, service), object, present);

@@ -11,8 +11,6 @@
 #include "controllers/frame/cache_table.h"
 #include "controllers/frame/object_index.h"
 
-#define DNS_SERVICE_LABEL "kubernetes.io/service-name"
-
 enum dns_table { DNS_SERVICES, DNS_NAMESPACES, DNS_SLICES, DNS_PODS, DNS_TABLES };
 
 struct dns_view {

@@ -4,12 +4,11 @@
 #include <stdlib.h>
 
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/well_known.h"
 #include "base/mem.h"
 #include "controllers/frame/meta.h"
 
 #define NODE_OWNER "" /* of the fixed chains */
-#define ZONE_LABEL "topology.kubernetes.io/zone"
-#define TRIGGER_TIME "endpoints.kubernetes.io/last-change-trigger-time"
 
 static const char *const *const kept_paths[SVC_TABLES] = {
     [SVC_SERVICES] = CACHE_KEEP(
@@ -17,7 +16,7 @@ static const char *const *const kept_paths[SVC_TABLES] = {
         "spec.ports.nodePort", "spec.externalIPs", "spec.internalTrafficPolicy",
         "spec.externalTrafficPolicy", "spec.sessionAffinity", "spec.sessionAffinityConfig",
         "spec.healthCheckNodePort", "spec.loadBalancerSourceRanges", "status.loadBalancer.ingress"),
-    [SVC_SLICES] = CACHE_KEEP("metadata.labels.kubernetes.io/service-name", "metadata.annotations",
+    [SVC_SLICES] = CACHE_KEEP("metadata.labels." LABEL_SERVICE_NAME, "metadata.annotations",
                               "addressType", "ports", "endpoints.addresses", "endpoints.conditions",
                               "endpoints.nodeName", "endpoints.hints"),
     [SVC_NODES] =
@@ -35,7 +34,7 @@ static struct slice mark(struct svc_model *m, const char *namespace, const char 
 
 static void index_slice(struct svc_model *m, const struct val *slice, bool present)
 {
-    const char *service = meta_label(slice, "kubernetes.io/service-name");
+    const char *service = meta_label(slice, LABEL_SERVICE_NAME);
     if (service != NULL) {
         object_index_set(&m->slices, mark(m, meta_namespace(slice), service), slice, present);
     }
@@ -43,8 +42,8 @@ static void index_slice(struct svc_model *m, const struct val *slice, bool prese
 
 static void note_trigger(struct svc_model *m, const struct val *before, const struct val *after)
 {
-    const char *old = meta_annotation(before, TRIGGER_TIME);
-    const char *text = meta_annotation(after, TRIGGER_TIME);
+    const char *old = meta_annotation(before, ANNOTATION_TRIGGER_TIME);
+    const char *text = meta_annotation(after, ANNOTATION_TRIGGER_TIME);
     if (m->tables[SVC_SLICES]->loaded && text != NULL && (old == NULL || !str_eq(old, text)) &&
         m->n_triggers < SVC_TRIGGERS_MAX &&
         timestamp_parse(slice_str(text), TIMESTAMP_SECONDS, &m->triggers_us[m->n_triggers])) {
@@ -75,8 +74,8 @@ static bool take_node_facts(struct svc_model *m, struct arena *a)
     struct val *facts = val_new_map(a);
     val_carry(a, facts, node, "status.addresses");
     val_carry(a, facts, node, "spec.podCIDRs");
-    if (meta_label(node, ZONE_LABEL) != NULL) {
-        meta_set_label(a, facts, ZONE_LABEL, meta_label(node, ZONE_LABEL));
+    if (meta_label(node, LABEL_ZONE) != NULL) {
+        meta_set_label(a, facts, LABEL_ZONE, meta_label(node, LABEL_ZONE));
     }
     if (node == NULL || val_equal(facts, m->node_facts)) {
         return false;

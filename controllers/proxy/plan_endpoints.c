@@ -1,4 +1,5 @@
 /* plan_endpoints.c - merge a Service's slices, and choose endpoints by conditions and hints. */
+#include "api/kube/object/well_known.h"
 #include "controllers/frame/meta.h"
 #include "controllers/proxy/plan.h"
 
@@ -6,7 +7,7 @@ static struct val *describe(const struct svc_plan *p, const struct val *endpoint
                             int64_t port)
 {
     const char *node = p->settings->node_name;
-    const char *zone = meta_label(p->node, "topology.kubernetes.io/zone");
+    const char *zone = meta_label(p->node, LABEL_ZONE);
     const struct val *nodes = val_at(endpoint, "hints.forNodes");
     const struct val *zones = val_at(endpoint, "hints.forZones");
     const struct {

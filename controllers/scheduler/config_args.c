@@ -1,4 +1,5 @@
 /* config_args.c - the arguments of plugins in a profile's pluginConfig. */
+#include "api/kube/object/well_known.h"
 #include "api/kube/object/yaml.h"
 #include "base/log.h"
 #include "controllers/scheduler/state.h"

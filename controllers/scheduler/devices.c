@@ -1,7 +1,8 @@
 /* devices.c - a pod's ResourceClaims on their way through a cycle. */
 #include "controllers/scheduler/devices.h"
 
-#define FINALIZER "resource.kubernetes.io/delete-protection"
+#include "api/kube/object/well_known.h"
+
 #define SUBREQUESTS_MAX 8 /* the API's limits */
 #define CONSUMERS_MAX 256u
 
@@ -250,9 +251,10 @@ static void reserve_claim(struct cycle *c, const struct val *claim, const struct
         return;
     }
     bool allocates = !val_has(claim, "status.allocation");
-    if (allocates && !meta_has_finalizer(claim, FINALIZER)) {
+    if (allocates && !meta_has_finalizer(claim, FINALIZER_RESOURCE_CLAIM)) {
         struct val *patch = sched_write(c->pod, KUBE_RESOURCE(resourceclaims), "", claim)->patch;
-        val_push(val_ensure(a, patch, "metadata.finalizers", VAL_LIST), val_new_str(a, FINALIZER));
+        val_push(val_ensure(a, patch, "metadata.finalizers", VAL_LIST),
+                 val_new_str(a, FINALIZER_RESOURCE_CLAIM));
     }
     struct sched_write *write = sched_write(c->pod, KUBE_RESOURCE(resourceclaims), "status", claim);
     struct val *consumer =

@@ -1,6 +1,7 @@
 /* node_rules.c - taints, node affinity, host ports, declared features and images. */
 #include <inttypes.h>
 
+#include "api/kube/object/well_known.h"
 #include "controllers/scheduler/cycle.h"
 
 #define ANY_ADDRESS "0.0.0.0"
@@ -17,7 +18,7 @@ enum verdict filter_cordon(struct cycle *c, const struct sched_node *node)
         return FITS;
     }
     struct val *taint = val_new_map(c->arena);
-    val_set_str(c->arena, taint, "key", "node.kubernetes.io/unschedulable");
+    val_set_str(c->arena, taint, "key", TAINT_UNSCHEDULABLE);
     val_set_str(c->arena, taint, "effect", "NoSchedule");
     return tolerations_find(c->plan->tolerations, taint) != NULL
                ? FITS

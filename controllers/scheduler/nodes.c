@@ -1,6 +1,7 @@
 /* nodes.c - the node table and its layout. */
 #include <stdlib.h>
 
+#include "api/kube/object/well_known.h"
 #include "base/mem.h"
 #include "controllers/scheduler/cycle.h"
 

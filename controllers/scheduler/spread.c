@@ -1,6 +1,7 @@
 /* spread.c - topology spread constraints, as a filter and as a score. */
 #include <math.h>
 
+#include "api/kube/object/well_known.h"
 #include "controllers/scheduler/cycle.h"
 
 #define REFUSAL "node(s) didn't match pod topology spread constraints"

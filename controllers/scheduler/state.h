@@ -25,8 +25,6 @@
 #include "controllers/scheduler/config.h"
 
 #define CYCLES_KEY "cycles" /* all other keys are UIDs of pods */
-#define LABEL_HOSTNAME "kubernetes.io/hostname"
-#define LABEL_ZONE "topology.kubernetes.io/zone"
 #define REQUIRED_TERMS "requiredDuringSchedulingIgnoredDuringExecution"
 #define PREFERRED_TERMS "preferredDuringSchedulingIgnoredDuringExecution"
 

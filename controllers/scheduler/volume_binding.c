@@ -5,20 +5,19 @@
  */
 #include <stdlib.h>
 
+#include "api/kube/object/well_known.h"
 #include "controllers/scheduler/volumes.h"
-
-#define SELECTED_NODE "volume.kubernetes.io/selected-node"
 
 const char *volumes_class_name(const struct val *claim_or_volume)
 {
-    const char *old = meta_annotation(claim_or_volume, "volume.beta.kubernetes.io/storage-class");
+    const char *old = meta_annotation(claim_or_volume, ANNOTATION_STORAGE_CLASS);
     return old != NULL ? old : val_str(claim_or_volume, "spec.storageClassName");
 }
 
 static bool is_bound(const struct val *claim)
 {
     return val_has(claim, "spec.volumeName") &&
-           meta_annotation(claim, "pv.kubernetes.io/bind-completed") != NULL;
+           meta_annotation(claim, ANNOTATION_BIND_COMPLETED) != NULL;
 }
 
 static bool is_marked_for(const struct val *volume, const struct val *claim)
@@ -118,7 +117,7 @@ static const char *find_supply(struct cycle *c, struct pod_claim *k)
     if (name[0] != '\0' || !val_str_is(k->class, "volumeBindingMode", "WaitForFirstConsumer")) {
         return "pod has unbound immediate PersistentVolumeClaims";
     }
-    if (meta_annotation(k->claim, SELECTED_NODE) == NULL) {
+    if (meta_annotation(k->claim, ANNOTATION_SELECTED_NODE) == NULL) {
         k->offers = list_offers(c, k);
     }
     const struct val *driver =
@@ -201,7 +200,7 @@ const char *volumes_prepare(struct cycle *c)
 
 static bool can_provision(const struct pod_claim *k, const struct sched_node *node)
 {
-    const char *selected = meta_annotation(k->claim, SELECTED_NODE);
+    const char *selected = meta_annotation(k->claim, ANNOTATION_SELECTED_NODE);
     if ((selected != NULL && !str_eq(selected, node->name)) ||
         val_str_is(k->class, "provisioner", "kubernetes.io/no-provisioner")) {
         return false;
@@ -269,22 +268,22 @@ static void reserve_claim(struct cycle *c, const struct pod_claim *k, const stru
     dict_put(&c->pod->decision->volumes, slice_str(str_copy(a, meta_name(k->claim))),
              str_copy(a, meta_name(k->choice)));
     if (val_has(k->choice, "spec.claimRef.uid") ||
-        meta_annotation(k->claim, SELECTED_NODE) != NULL) {
+        meta_annotation(k->claim, ANNOTATION_SELECTED_NODE) != NULL) {
         return;
     }
     struct sched_write *write = NULL;
     if (k->choice != NULL) {
         write = sched_write(c->pod, KUBE_RESOURCE(persistentvolumes), "", k->choice);
         if (!is_marked_for(k->choice, k->claim)) {
-            meta_set_annotation(a, write->patch, "pv.kubernetes.io/bound-by-controller", "yes");
+            meta_set_annotation(a, write->patch, ANNOTATION_BOUND_BY_CONTROLLER, "yes");
         }
         val_set(a, write->patch, "spec.claimRef",
                 val_copy(a, meta_object_reference(c->arena, k->claim)));
         val_carry(a, write->object, write->patch, "spec.claimRef");
     } else {
         write = sched_write(c->pod, KUBE_RESOURCE(persistentvolumeclaims), "", k->claim);
-        meta_set_annotation(a, write->patch, SELECTED_NODE, node->name);
-        meta_set_annotation(a, write->object, SELECTED_NODE, node->name);
+        meta_set_annotation(a, write->patch, ANNOTATION_SELECTED_NODE, node->name);
+        meta_set_annotation(a, write->object, ANNOTATION_SELECTED_NODE, node->name);
     }
     val_carry(a, write->patch, write->object, "metadata.resourceVersion");
     sched_assume(c->sched, write);
@@ -312,7 +311,7 @@ static bool claim_is_ready(struct sync *s, const struct sched_pod *pod, const ch
     const char *name = is_bound(claim) ? val_str(claim, "spec.volumeName") : chosen_volume;
     const struct val *volume =
         sched_assumed(s->state, cached_get(s->cache, KUBE_RESOURCE(persistentvolumes), "", name));
-    const char *selected = meta_annotation(claim, SELECTED_NODE);
+    const char *selected = meta_annotation(claim, ANNOTATION_SELECTED_NODE);
     if (claim == NULL) {
         *error = str_printf(s->arena, "persistentvolumeclaim \"%s\" not found", claim_name);
     } else if (!is_reachable(volume, pod->node)) {

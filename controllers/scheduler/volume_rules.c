@@ -1,4 +1,5 @@
 /* volume_rules.c - disks that pods cannot share, attachment limits, and zone labels. */
+#include "api/kube/object/well_known.h"
 #include "controllers/scheduler/volumes.h"
 
 #define ZONE_SEPARATOR "__"
@@ -23,10 +24,10 @@ static const struct disk_type {
 static const struct {
     const char *label, *successor;
 } zone_labels[] = {
-    {"failure-domain.beta.kubernetes.io/zone", LABEL_ZONE},
-    {"failure-domain.beta.kubernetes.io/region", "topology.kubernetes.io/region"},
+    {LABEL_BETA_ZONE, LABEL_ZONE},
+    {LABEL_BETA_REGION, LABEL_REGION},
     {LABEL_ZONE, LABEL_ZONE},
-    {"topology.kubernetes.io/region", "topology.kubernetes.io/region"},
+    {LABEL_REGION, LABEL_REGION},
 };
 
 static const struct disk_type *disk_type_of(const struct val *source)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "api/kube/identity/cache.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/object/yaml.h"
 #include "base/hash.h"
 #include "controllers/frame/action.h"
@@ -53,8 +54,7 @@ static struct val *signing_request(const struct renewal *r, struct arena *a, con
     val_set_str(a, request, "spec.request",
                 str_base64(a, pki_signing_request(a, &r->wanted), BASE64_PADDED));
     val_set_str(a, request, "spec.signerName",
-                is_serving(r) ? "kubernetes.io/kubelet-serving"
-                              : "kubernetes.io/kube-apiserver-client-kubelet");
+                is_serving(r) ? SIGNER_NAME_KUBELET_SERVING : SIGNER_NAME_KUBELET_CLIENT);
     struct val *usages = val_ensure(a, request, "spec.usages", VAL_LIST);
     val_push(usages, val_new_str(a, "digital signature"));
     val_push(usages, val_new_str(a, is_serving(r) ? "server auth" : "client auth"));

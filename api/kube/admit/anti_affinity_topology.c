@@ -1,16 +1,15 @@
 /* anti_affinity_topology.c - LimitPodHardAntiAffinityTopology: no pod can claim a whole zone. */
 #include "api/kube/admit/plugin.h"
-
-#define HOSTNAME_LABEL "kubernetes.io/hostname"
+#include "api/kube/object/well_known.h"
 
 static struct kube_status *check(struct kube_admission *ad)
 {
     const struct val *anti_affinity = val_at(ad->object, "spec.affinity.podAntiAffinity");
     VAL_EACH (term, val_at(anti_affinity, "requiredDuringSchedulingIgnoredDuringExecution")) {
-        if (!val_str_is(term, "topologyKey", HOSTNAME_LABEL)) {
+        if (!val_str_is(term, "topologyKey", LABEL_HOSTNAME)) {
             return admit_forbid(ad,
                                 "affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey "
-                                "%s but only key " HOSTNAME_LABEL " is allowed",
+                                "%s but only key " LABEL_HOSTNAME " is allowed",
                                 val_str(term, "topologyKey"));
         }
     }

@@ -7,8 +7,7 @@
 #include "api/kube/auth/authz.h"
 #include "api/kube/identity/certificate.h"
 #include "api/kube/identity/identity.h"
-
-#define CLIENT_SIGNER "kubernetes.io/kube-apiserver-client"
+#include "api/kube/object/well_known.h"
 
 static struct kube_status *require_on_signer(struct kube_admission *ad, const char *verb)
 {
@@ -38,7 +37,7 @@ static struct kube_status *check_signing(struct kube_admission *ad)
 
 static struct kube_status *check_subject(struct kube_admission *ad)
 {
-    if (!val_str_is(ad->object, "spec.signerName", CLIENT_SIGNER)) {
+    if (!val_str_is(ad->object, "spec.signerName", SIGNER_NAME_API_CLIENT)) {
         return NULL;
     }
     const struct val *subject = certificate_request_subject(ad->arena, ad->object);
@@ -46,7 +45,7 @@ static struct kube_status *check_subject(struct kube_admission *ad)
         return admit_forbid(ad, "failed to parse CSR: its subject is malformed");
     }
     return val_contains(val_at(subject, "groups"), KUBE_MASTERS)
-               ? admit_forbid(ad, "use of " CLIENT_SIGNER
+               ? admit_forbid(ad, "use of " SIGNER_NAME_API_CLIENT
                                   " signer with system:masters group is not allowed")
                : NULL;
 }

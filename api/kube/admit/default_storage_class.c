@@ -1,6 +1,7 @@
 /* default_storage_class.c - DefaultStorageClass: a claim without a class gets the default one. */
 #include "api/kube/admit/plugin.h"
 #include "api/kube/object/quota.h"
+#include "api/kube/object/well_known.h"
 
 static struct kube_status *set_class(struct kube_admission *ad)
 {
@@ -8,8 +9,7 @@ static struct kube_status *set_class(struct kube_admission *ad)
         return NULL;
     }
     return admit_set_default_class(ad, KUBE_RESOURCE(storageclasses),
-                                   STRINGS("storageclass.kubernetes.io/is-default-class",
-                                           "storageclass.beta.kubernetes.io/is-default-class"),
+                                   STRINGS(ANNOTATION_DEFAULT_CLASS, ANNOTATION_BETA_DEFAULT_CLASS),
                                    "spec.storageClassName");
 }
 

@@ -1,5 +1,6 @@
 /* default_tolerations.c - DefaultTolerationSeconds: pods stay on a failed node for some minutes. */
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/well_known.h"
 
 static void tolerate(struct arena *a, struct val *tolerations, const char *key, int64_t seconds)
 {
@@ -17,9 +18,8 @@ static struct kube_status *add_tolerations(struct kube_admission *ad)
 {
     const struct kube_admit_config *flags = admit_flags(ad);
     struct val *tolerations = val_ensure(ad->arena, ad->object, "spec.tolerations", VAL_LIST);
-    tolerate(ad->arena, tolerations, "node.kubernetes.io/not-ready", flags->not_ready_toleration_s);
-    tolerate(ad->arena, tolerations, "node.kubernetes.io/unreachable",
-             flags->unreachable_toleration_s);
+    tolerate(ad->arena, tolerations, TAINT_NOT_READY, flags->not_ready_toleration_s);
+    tolerate(ad->arena, tolerations, TAINT_UNREACHABLE, flags->unreachable_toleration_s);
     return NULL;
 }
 

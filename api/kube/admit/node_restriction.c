@@ -4,6 +4,7 @@
 #include "api/kube/identity/certificate.h"
 #include "api/kube/identity/identity.h"
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "base/dict.h"
 
 /* The sources of volumes and of projections that name API objects. */
@@ -22,16 +23,16 @@ static const struct {
     {"podCertificate", "podcertificates"},
 };
 
-static const char *const kubelet_labels[] = {"kubernetes.io/hostname",
-                                             "kubernetes.io/os",
-                                             "kubernetes.io/arch",
-                                             "beta.kubernetes.io/os",
-                                             "beta.kubernetes.io/arch",
-                                             "beta.kubernetes.io/instance-type",
-                                             "topology.kubernetes.io/zone",
-                                             "topology.kubernetes.io/region",
-                                             "failure-domain.beta.kubernetes.io/zone",
-                                             "failure-domain.beta.kubernetes.io/region",
+static const char *const kubelet_labels[] = {LABEL_HOSTNAME,
+                                             LABEL_OS,
+                                             LABEL_ARCH,
+                                             LABEL_BETA_OS,
+                                             LABEL_BETA_ARCH,
+                                             LABEL_BETA_INSTANCE_TYPE,
+                                             LABEL_ZONE,
+                                             LABEL_REGION,
+                                             LABEL_BETA_ZONE,
+                                             LABEL_BETA_REGION,
                                              NULL};
 
 static const char *const resize_paths[] = {
@@ -375,8 +376,7 @@ static struct kube_status *check_signing_request(struct kube_admission *ad, cons
 {
     if (ad->operation != ADMIT_CREATE ||
         !str_in(val_str(ad->object, "spec.signerName"),
-                STRINGS("kubernetes.io/kubelet-serving",
-                        "kubernetes.io/kube-apiserver-client-kubelet"))) {
+                STRINGS(SIGNER_NAME_KUBELET_SERVING, SIGNER_NAME_KUBELET_CLIENT))) {
         return NULL;
     }
     const struct val *subject = certificate_request_subject(ad->arena, ad->object);

@@ -8,6 +8,7 @@
 #include "api/kube/admit/plugin.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
+#include "api/kube/object/well_known.h"
 
 /* *node stays NULL when the pod has no node or does not change. */
 static struct kube_status *find_node(struct kube_admission *ad, struct val **node)
@@ -65,7 +66,7 @@ static struct kube_status *check_node(struct kube_admission *ad)
     if (node == NULL) {
         return failure;
     }
-    const char *system = val_get_str(val_at(node, "metadata.labels"), "kubernetes.io/os");
+    const char *system = val_get_str(val_at(node, "metadata.labels"), LABEL_OS);
     if (system != NULL && !str_eq(system, "linux")) {
         failure =
             admit_forbid(ad, "pod resize is only supported on linux nodes, node \"%s\" is \"%s\"",

@@ -11,11 +11,11 @@
 
 #include "api/kube/identity/words.h"
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "base/assert.h"
 #include "base/dict.h"
 
 #define CONTEXT "securityContext."
-#define APPARMOR_ANNOTATION "container.apparmor.security.beta.kubernetes.io/"
 #define SECCOMP_ANNOTATION "seccomp.security.alpha.kubernetes.io/"
 
 struct finding {
@@ -110,7 +110,7 @@ static void check_profile_annotation(struct finding *f, const struct val *annota
 static bool apparmor(struct finding *f, const struct val *part)
 {
     VAL_EACH (annotation, part == f->spec ? val_at(f->pod, "metadata.annotations") : NULL) {
-        if (str_starts(annotation->key, APPARMOR_ANNOTATION)) {
+        if (str_starts(annotation->key, ANNOTATION_APPARMOR_PREFIX)) {
             check_profile_annotation(f, annotation, "", f->annotations);
         }
     }

@@ -3,9 +3,9 @@
  * For a scheduled pod the labels are put on the Binding, which passes them on.
  */
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/well_known.h"
 
-static const char *const topology_labels[] = {"topology.kubernetes.io/region",
-                                              "topology.kubernetes.io/zone"};
+static const char *const topology_labels[] = {LABEL_REGION, LABEL_ZONE};
 
 static struct kube_status *copy_labels(struct kube_admission *ad)
 {

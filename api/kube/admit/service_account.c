@@ -3,6 +3,7 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "base/dict.h"
 
 #define DEFAULT_TRIES 25u /* further looks for a missing default account; then 403 */
@@ -159,7 +160,7 @@ static struct kube_status *check_pull_secrets(struct kube_admission *ad, const s
 
 static struct kube_status *check_secrets(struct kube_admission *ad, const struct val *account)
 {
-    const char *enforce = admit_annotation(account, "kubernetes.io/enforce-mountable-secrets");
+    const char *enforce = admit_annotation(account, ANNOTATION_MOUNTABLE_SECRETS);
     if (enforce == NULL || !str_in(enforce, STRINGS("1", "t", "T", "true", "TRUE", "True"))) {
         return NULL;
     }

@@ -1,13 +1,14 @@
 /* storage_protection.c - StorageObjectInUseProtection: a finalizer keeps storage that is in use. */
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/well_known.h"
 
 static const struct {
     const struct kube_resource *resource;
     const char *finalizer;
 } kinds[] = {
-    {KUBE_RESOURCE(persistentvolumes), "kubernetes.io/pv-protection"},
-    {KUBE_RESOURCE(persistentvolumeclaims), "kubernetes.io/pvc-protection"},
-    {KUBE_RESOURCE(volumeattributesclasses), "kubernetes.io/vac-protection"},
+    {KUBE_RESOURCE(persistentvolumes), FINALIZER_VOLUME},
+    {KUBE_RESOURCE(persistentvolumeclaims), FINALIZER_CLAIM},
+    {KUBE_RESOURCE(volumeattributesclasses), FINALIZER_ATTRIBUTES_CLASS},
 };
 
 static struct kube_status *add_finalizer(struct kube_admission *ad)

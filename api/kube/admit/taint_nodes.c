@@ -1,18 +1,18 @@
 /* taint_nodes.c - TaintNodesByCondition: a new node takes no pods until it has reported ready. */
 #include "api/kube/admit/plugin.h"
-
-#define NOT_READY "node.kubernetes.io/not-ready"
+#include "api/kube/object/well_known.h"
 
 static struct kube_status *add_taint(struct kube_admission *ad)
 {
     struct val *taints = val_ensure(ad->arena, ad->object, "spec.taints", VAL_LIST);
     VAL_EACH (taint, taints) {
-        if (val_str_is(taint, "key", NOT_READY) && val_str_is(taint, "effect", "NoSchedule")) {
+        if (val_str_is(taint, "key", TAINT_NOT_READY) &&
+            val_str_is(taint, "effect", "NoSchedule")) {
             return NULL;
         }
     }
     struct val *taint = val_push(taints, val_new_map(ad->arena));
-    val_set_str(ad->arena, taint, "key", NOT_READY);
+    val_set_str(ad->arena, taint, "key", TAINT_NOT_READY);
     val_set_str(ad->arena, taint, "effect", "NoSchedule");
     return NULL;
 }

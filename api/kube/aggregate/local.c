@@ -4,11 +4,11 @@
  * objects. Those of custom groups come and go here, and carry a label that says so.
  */
 #include "api/kube/aggregate/internal.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/view.h"
 #include "api/kube/write/write.h"
 
-#define MANAGED_LABEL "kube-aggregator.kubernetes.io/automanaged"
 #define CUSTOM_GROUP_PRIORITY 1000
 #define CUSTOM_VERSION_PRIORITY 100
 #define RETRY_MS 10000u
@@ -26,7 +26,7 @@ static struct val *missing_services(const struct kube_aggregate *aggregate, stru
         }
         struct val *object = val_push(missing, val_new_map(a));
         val_set_str(a, object, "metadata.name", name);
-        val_add(val_ensure(a, object, "metadata.labels", VAL_MAP), MANAGED_LABEL,
+        val_add(val_ensure(a, object, "metadata.labels", VAL_MAP), LABEL_AUTOMANAGED,
                 val_new_str(a, "true"));
         val_set_str(a, object, "spec.group", resource->group);
         val_set_str(a, object, "spec.version", resource->version);
@@ -40,7 +40,7 @@ static struct kube_status *keep_or_delete(struct kube_request *r, const struct v
 {
     static const struct availability local = {true, "Local",
                                               "Local APIServices are always available"};
-    if (!val_str_is(val_get(val_at(object, "metadata.labels"), MANAGED_LABEL), "", "true") ||
+    if (!val_str_is(val_get(val_at(object, "metadata.labels"), LABEL_AUTOMANAGED), "", "true") ||
         kube_registry_serves(r->server->registry, val_str(object, "spec.group"),
                              val_str(object, "spec.version"))) {
         return aggregate_set_available(r, object, local);

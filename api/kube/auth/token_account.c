@@ -11,12 +11,11 @@
 #include "api/kube/identity/identity.h"
 #include "api/kube/identity/words.h"
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/well_known.h"
 
 #define LEEWAY_S 60 /* for clocks that differ, and for pods that are shutting down */
 #define LEGACY_ISSUER "kubernetes/serviceaccount"
 #define LEGACY_CLAIM "kubernetes.io/serviceaccount/"
-#define LAST_USED_LABEL "kubernetes.io/legacy-token-last-used"
-#define INVALID_SINCE_LABEL "kubernetes.io/legacy-token-invalid-since"
 #define INVALIDATED "service account token has been invalidated"
 
 static struct val *account_info(struct arena *a, const char *namespace, const char *name,
@@ -135,9 +134,9 @@ static void record_use(struct kube_request *r, struct val *secret)
         str_printf(a, "%.10s", timestamp_text(a, kube_now_us(r->server), TIMESTAMP_SECONDS));
     struct val *labels = val_ensure(a, secret, "metadata.labels", VAL_MAP);
     int64_t revision = 0;
-    if (strcmp(val_str(val_get(labels, LAST_USED_LABEL), ""), today) < 0 &&
+    if (strcmp(val_str(val_get(labels, LABEL_TOKEN_LAST_USED), ""), today) < 0 &&
         str_to_int(val_str(secret, "metadata.resourceVersion"), &revision)) {
-        val_put(a, labels, LAST_USED_LABEL, val_new_str(a, today));
+        val_put(a, labels, LABEL_TOKEN_LAST_USED, val_new_str(a, today));
         struct stored stored;
         /* After a failure the next use tries again. */
         (void)storage_put(STORAGE_CALL(r), KUBE_RESOURCE(secrets), secret, revision, &stored);
@@ -157,11 +156,12 @@ static const char *check_legacy_secret(struct kube_request *r, struct token_chec
         return "Token does not match server's copy";
     }
     record_use(r, secret);
-    if (*val_str(val_get(val_at(secret, "metadata.labels"), INVALID_SINCE_LABEL), "") != '\0') {
-        return str_printf(
-            r->arena,
-            "the token in secret %s/%s has been marked invalid by the label " INVALID_SINCE_LABEL,
-            namespace, name);
+    if (*val_str(val_get(val_at(secret, "metadata.labels"), LABEL_TOKEN_INVALID_SINCE), "") !=
+        '\0') {
+        return str_printf(r->arena,
+                          "the token in secret %s/%s has been marked invalid by the "
+                          "label " LABEL_TOKEN_INVALID_SINCE,
+                          namespace, name);
     }
     if (val_find(val_at(account, "secrets"), "name", name) == NULL) {
         kube_annotate(r, "authentication.k8s.io/legacy-token-manual-secret", name);

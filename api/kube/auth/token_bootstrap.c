@@ -6,6 +6,7 @@
 #include "api/kube/identity/identity.h"
 #include "api/kube/identity/words.h"
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/schema/resource.h"
 
 #define ID_BYTES 6u
@@ -37,7 +38,7 @@ static bool is_usable(struct kube_request *r, const struct val *secret)
         return false;
     }
     return kube_now_us(r->server) < expires_us &&
-           val_str_is(secret, "type", "bootstrap.kubernetes.io/token") &&
+           val_str_is(secret, "type", SECRET_TYPE_BOOTSTRAP_TOKEN) &&
            !val_has(secret, "metadata.deletionTimestamp") &&
            str_eq(token_secret_value(r->arena, secret, "usage-bootstrap-authentication"), "true");
 }

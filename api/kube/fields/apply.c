@@ -9,9 +9,9 @@
 #include "api/kube/fields/fields_internal.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/well_known.h"
 
 #define KUBECTL "kubectl"
-#define LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
 #define ANNOTATIONS_BYTES_MAX ((size_t)256 << 10)
 
 const char *fields_kind_text(struct arena *a, const struct val *object)
@@ -31,7 +31,7 @@ const char *fields_object_text(struct arena *a, const struct val *object)
 
 static struct val *last_applied(const struct fields_writer *writer, const struct val *object)
 {
-    struct val *text = val_get(val_at(object, "metadata.annotations"), LAST_APPLIED);
+    struct val *text = val_get(val_at(object, "metadata.annotations"), ANNOTATION_LAST_APPLIED);
     return str_eq(writer->manager, KUBECTL) && val_slice(text, "").len > 0 ? text : NULL;
 }
 
@@ -60,7 +60,7 @@ static void refresh_last_applied(const struct fields_writer *writer, const struc
         return;
     }
     struct val *copy = val_clone(a, config);
-    val_remove(val_at(copy, "metadata.annotations"), LAST_APPLIED);
+    val_remove(val_at(copy, "metadata.annotations"), ANNOTATION_LAST_APPLIED);
     const char *json = (const char *)kube_json_encode(a, copy, NULL).data;
     val_assign(text, val_new_str(a, str_printf(a, "%s\n", json)));
     struct val *annotations = val_at(object, "metadata.annotations");
@@ -69,7 +69,7 @@ static void refresh_last_applied(const struct fields_writer *writer, const struc
         bytes += annotation->key_len + val_slice(annotation, "").len;
     }
     if (bytes > ANNOTATIONS_BYTES_MAX) {
-        val_remove(annotations, LAST_APPLIED);
+        val_remove(annotations, ANNOTATION_LAST_APPLIED);
     }
 }
 

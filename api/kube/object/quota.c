@@ -4,6 +4,7 @@
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/well_known.h"
 #include "base/assert.h"
 
 #define STORAGE_CLASS ".storageclass.storage.k8s.io/"
@@ -275,7 +276,7 @@ bool quota_in_scope(const struct val *quota, const char *group, const char *plur
 
 const char *quota_claim_class(const struct val *claim)
 {
-    const char *annotated = val_get_str(val_at(claim, "metadata.annotations"),
-                                        "volume.beta.kubernetes.io/storage-class");
+    const char *annotated =
+        val_get_str(val_at(claim, "metadata.annotations"), ANNOTATION_STORAGE_CLASS);
     return annotated != NULL ? annotated : val_get_str(val_at(claim, "spec"), "storageClassName");
 }

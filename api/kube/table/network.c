@@ -1,5 +1,6 @@
 /* network.c - the tables of services, endpoints and the networking group. */
 #include "api/kube/object/status.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/table/column.h"
 
 static void show(const struct cell *c, struct val *shown, const char *text)
@@ -162,7 +163,7 @@ static const char *class_parameters(const struct cell *c)
 }
 
 static const struct column ingress_classes[] = {
-    {"Name", .text = cell_class_name, .argument = "ingressclass.kubernetes.io/is-default-class",
+    {"Name", .text = cell_class_name, .argument = ANNOTATION_DEFAULT_INGRESS_CLASS,
      .format = "name"},
     {"Controller", .path = "spec.controller"},
     {"Parameters", "spec.parameters", .text = class_parameters},

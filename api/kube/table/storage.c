@@ -1,4 +1,5 @@
 /* storage.c - the tables of volumes, claims and the storage group. */
+#include "api/kube/object/well_known.h"
 #include "api/kube/table/column.h"
 
 static const char *phase(const struct cell *c)
@@ -27,8 +28,8 @@ static const char *access_modes(const struct cell *c)
 
 static const char *storage_class(const struct cell *c)
 {
-    const char *annotated = val_get_str(val_at(c->object, "metadata.annotations"),
-                                        "volume.beta.kubernetes.io/storage-class");
+    const char *annotated =
+        val_get_str(val_at(c->object, "metadata.annotations"), ANNOTATION_STORAGE_CLASS);
     return annotated != NULL ? annotated : val_str(c->v, "");
 }
 
@@ -77,8 +78,7 @@ static const struct column claims[] = {
 
 static const struct column classes[] = {
     {"Name", .text = cell_class_name, .format = "name",
-     .argument = "storageclass.kubernetes.io/is-default-class,"
-                 "storageclass.beta.kubernetes.io/is-default-class"},
+     .argument = ANNOTATION_DEFAULT_CLASS "," ANNOTATION_BETA_DEFAULT_CLASS},
     {"Provisioner", .path = "provisioner"},
     {"ReclaimPolicy", .path = "reclaimPolicy"},
     {"VolumeBindingMode", .path = "volumeBindingMode"},

@@ -6,6 +6,7 @@
  */
 #include "api/kube/auth/rbac_rule.h"
 #include "api/kube/object/normalize.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/upkeep/internal.h"
 #include "api/kube/upkeep/objects.inc"
 
@@ -78,7 +79,7 @@ static bool merge_flow_control(struct arena *a, struct val *current, const struc
 static bool merge_api_service(struct arena *a, struct val *current, const struct val *wanted)
 {
     const struct val *labels = val_at(current, "metadata.labels");
-    const struct val *managed = val_get(labels, "kube-aggregator.kubernetes.io/automanaged");
+    const struct val *managed = val_get(labels, LABEL_AUTOMANAGED);
     if (str_in(val_str(managed, ""), STRINGS("onstart", "true"))) {
         val_carry(a, current, wanted, "spec");
     }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/upkeep/internal.h"
 
 #define COMPONENT "kube-apiserver"
@@ -70,7 +71,7 @@ struct kube_status *upkeep_identity(const struct upkeep_pass *pass)
     if (strchr(address, ':') != NULL) {
         address = str_printf(a, "[%s]", address);
     }
-    val_add_nonempty(a, val_at(lease, "metadata.labels"), "kubernetes.io/hostname", host);
+    val_add_nonempty(a, val_at(lease, "metadata.labels"), LABEL_HOSTNAME, host);
     val_add_nonempty(a, val_ensure(a, lease, "metadata.annotations", VAL_MAP),
                      "kubernetes.io/peer-advertise-address",
                      str_printf(a, "%s:%d", address, server->settings.secure_port));

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "api/kube/object/well_known.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/view.h"
 
@@ -13,7 +14,7 @@ static const char *const service_paths[] = {"spec.type", "spec.clusterIP", "spec
 static struct val *project_slice(void *arg, struct arena *a, struct val *slice)
 {
     (void)arg;
-    const char *owner = val_get_str(val_at(slice, "metadata.labels"), "kubernetes.io/service-name");
+    const char *owner = val_get_str(val_at(slice, "metadata.labels"), LABEL_SERVICE_NAME);
     if (owner == NULL) {
         return NULL;
     }

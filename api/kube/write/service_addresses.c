@@ -8,6 +8,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/storage/view.h"
 #include "api/kube/write/service_internal.h"
 #include "base/ip.h"
@@ -204,7 +205,7 @@ static struct kube_status *claim(struct write *w, const struct ip *ip)
     timestamp_set(a, object, "metadata.creationTimestamp", writer.now_us, TIMESTAMP_SECONDS);
     struct val *labels = val_ensure(a, object, "metadata.labels", VAL_MAP);
     val_add_nonempty(a, labels, "ipaddress.kubernetes.io/ip-family", ip_family(ip));
-    val_add_nonempty(a, labels, "ipaddress.kubernetes.io/managed-by", "ipallocator.k8s.io");
+    val_add_nonempty(a, labels, LABEL_ADDRESS_MANAGER, "ipallocator.k8s.io");
     val_set(a, object, "spec.parentRef", reference_to_service(w));
     struct kube_status *status = fields_update(&writer, NULL, object);
     write_also(w, (struct storage_change){.action = STORAGE_PUT,

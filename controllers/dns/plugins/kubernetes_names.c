@@ -4,6 +4,7 @@
  */
 #include <strings.h>
 
+#include "api/kube/object/well_known.h"
 #include "controllers/dns/plugins/kubernetes.h"
 #include "controllers/frame/meta.h"
 
@@ -188,7 +189,7 @@ struct cluster_found cluster_find_name(const struct cluster_names *k, struct are
 static void add_endpoints_at(struct search *s, const struct val *slice, const struct ip *ip)
 {
     struct cluster_target target = {.namespace = meta_namespace(slice),
-                                    .service = meta_label(slice, DNS_SERVICE_LABEL)};
+                                    .service = meta_label(slice, LABEL_SERVICE_NAME)};
     VAL_EACH (endpoint, val_at(slice, "endpoints")) {
         target.endpoint = endpoint;
         VAL_EACH (address, is_ready(endpoint) ? val_at(endpoint, "addresses") : NULL) {
@@ -227,7 +228,7 @@ struct cluster_found cluster_find_servers(const struct cluster_names *k, struct 
         struct objects slices = dns_view_at(k->view, DNS_SLICES, &t->ip);
         for (size_t i = 0; i < slices.n; i++) {
             find_service(&s, meta_namespace(slices.items[i]),
-                         meta_label(slices.items[i], DNS_SERVICE_LABEL));
+                         meta_label(slices.items[i], LABEL_SERVICE_NAME));
         }
     }
     own.found.exists = true;

@@ -2,6 +2,7 @@
 #include "controllers/kubelet/cluster/node_object.h"
 
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/frame/meta.h"
 
 #define IMAGE_NAMES_MAX 5u
@@ -38,17 +39,17 @@ static struct val *metadata(struct arena *a, const struct node_config *settings,
                             const struct node_facts *facts, bool is_new)
 {
     struct val *patch = val_new_map(a);
-    meta_set_label(a, patch, "kubernetes.io/hostname", settings->name);
-    meta_set_label(a, patch, "kubernetes.io/os", "linux");
-    meta_set_label(a, patch, "kubernetes.io/arch", val_str(facts->info, "architecture"));
-    meta_set_label(a, patch, "beta.kubernetes.io/os", "linux");
-    meta_set_label(a, patch, "beta.kubernetes.io/arch", val_str(facts->info, "architecture"));
+    meta_set_label(a, patch, LABEL_HOSTNAME, settings->name);
+    meta_set_label(a, patch, LABEL_OS, "linux");
+    meta_set_label(a, patch, LABEL_ARCH, val_str(facts->info, "architecture"));
+    meta_set_label(a, patch, LABEL_BETA_OS, "linux");
+    meta_set_label(a, patch, LABEL_BETA_ARCH, val_str(facts->info, "architecture"));
     VAL_EACH (label, settings->labels) {
         if (is_new || meta_label(patch, label->key) != NULL) {
             meta_set_label(a, patch, label->key, label->string);
         }
     }
-    meta_set_annotation(a, patch, "volumes.kubernetes.io/controller-managed-attach-detach", "true");
+    meta_set_annotation(a, patch, ANNOTATION_CONTROLLER_ATTACHES, "true");
     if (settings->external_cloud && settings->node_ips != NULL) {
         meta_set_annotation(a, patch, "alpha.kubernetes.io/provided-node-ip",
                             str_join(a, settings->node_ips, ","));

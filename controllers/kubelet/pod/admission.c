@@ -6,6 +6,7 @@
 
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/pod/config.h"
 #include "controllers/kubelet/pod/resources.h"
@@ -82,7 +83,7 @@ static struct pod_verdict check_pressure(struct arena *a, const struct pod_host 
                                          const struct val *pod)
 {
     struct val *taint = val_new_map(a);
-    val_set_str(a, taint, "key", "node.kubernetes.io/memory-pressure");
+    val_set_str(a, taint, "key", TAINT_MEMORY_PRESSURE);
     val_set_str(a, taint, "effect", "NoSchedule");
     bool memory = host->memory_pressure && str_eq(pod_qos_class(pod), "BestEffort") &&
                   tolerations_find(val_at(pod, "spec.tolerations"), taint) == NULL;

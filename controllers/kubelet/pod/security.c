@@ -1,9 +1,9 @@
 /* security.c - security contexts. A container's setting overrides that of its pod. */
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/pod/config.h"
 
-#define APPARMOR_ANNOTATION "container.apparmor.security.beta.kubernetes.io/"
 #define LOCAL_PROFILE "localhost/"
 
 static const char *const masked_paths[] = {"/proc/asound",
@@ -173,8 +173,8 @@ const char *pod_check_non_root(struct arena *a, const struct val *pod, const str
 const struct val *pod_apparmor_profile(struct arena *a, const struct val *pod,
                                        const struct val *container)
 {
-    const char *text =
-        meta_annotation(pod, str_printf(a, APPARMOR_ANNOTATION "%s", val_str(container, "name")));
+    const char *text = meta_annotation(
+        pod, str_printf(a, ANNOTATION_APPARMOR_PREFIX "%s", val_str(container, "name")));
     if (text == NULL || text[0] == '\0' || val_has(container, "securityContext.appArmorProfile")) {
         return effective(pod, container, "appArmorProfile");
     }

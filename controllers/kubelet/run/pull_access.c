@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/well_known.h"
 #include "base/vfs.h"
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/run/job.h"
@@ -62,9 +63,8 @@ struct pull_credential *pod_job_credentials(struct pod_job *job, const char *nam
             node_object_get(job->k, job->task, a, job->pod, KUBE_RESOURCE(secrets),
                             val_str(reference, "name"))
                 .object;
-        const char *key = val_str_is(secret, "type", "kubernetes.io/dockercfg")
-                              ? ".dockercfg"
-                              : ".dockerconfigjson";
+        const char *key =
+            val_str_is(secret, "type", SECRET_TYPE_DOCKERCFG) ? ".dockercfg" : ".dockerconfigjson";
         if (!str_starts(val_str(secret, "type"), "kubernetes.io/docker") ||
             !str_unbase64(a, val_slice(val_get(val_get(secret, "data"), key), ""), BASE64_PADDED,
                           &text) ||

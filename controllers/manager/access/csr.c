@@ -4,11 +4,13 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
+#include "api/kube/object/well_known.h"
+
 static const char *const signer_names[N_SIGNERS] = {
-    [SIGNER_API_CLIENT] = "kubernetes.io/kube-apiserver-client",
-    [SIGNER_KUBELET_CLIENT] = "kubernetes.io/kube-apiserver-client-kubelet",
-    [SIGNER_KUBELET_SERVING] = "kubernetes.io/kubelet-serving",
-    [SIGNER_LEGACY] = "kubernetes.io/legacy-unknown",
+    [SIGNER_API_CLIENT] = SIGNER_NAME_API_CLIENT,
+    [SIGNER_KUBELET_CLIENT] = SIGNER_NAME_KUBELET_CLIENT,
+    [SIGNER_KUBELET_SERVING] = SIGNER_NAME_KUBELET_SERVING,
+    [SIGNER_LEGACY] = SIGNER_NAME_LEGACY,
 };
 
 static const struct {

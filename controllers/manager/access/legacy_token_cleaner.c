@@ -1,15 +1,14 @@
 /* legacy_token_cleaner.c - disable, and later delete, unused tokens that old versions generated.
  *
  * Such a token is listed by its account. The API server notes the day of its last use in a label,
- * and refuses it once it has INVALID_LABEL. Each token is looked at daily.
+ * and refuses it once it has LABEL_TOKEN_INVALID_SINCE. Each token is looked at daily.
  */
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/access/secret.h"
 #include "controllers/manager/all.h"
 
 #define TRACKING_MAP "kube-apiserver-legacy-service-account-token-tracking"
-#define USED_LABEL "kubernetes.io/legacy-token-last-used"
-#define INVALID_LABEL "kubernetes.io/legacy-token-invalid-since"
 #define DAY_US (86400 * TIMESTAMP_SECOND)
 
 /* INT64_MAX for NULL and for a malformed date. */
@@ -33,7 +32,7 @@ static bool is_unused_since(const struct sync *s, const struct val *secret, int6
 {
     const struct val *tracking =
         cached_get(s->cache, KUBE_RESOURCE(configmaps), "kube-system", TRACKING_MAP);
-    const char *last_use = meta_label(secret, USED_LABEL);
+    const char *last_use = meta_label(secret, LABEL_TOKEN_LAST_USED);
     return end_of_day_us(s->arena, val_str(tracking, "data.since")) <= time_us &&
            meta_created_us(secret) < time_us &&
            (last_use == NULL || end_of_day_us(s->arena, last_use) <= time_us);
@@ -62,19 +61,19 @@ static void sync_secret(struct sync *s)
     if (!is_generated(s, secret) || !is_unused_since(s, secret, long_ago_us) || is_mounted(s)) {
         return;
     }
-    int64_t invalid_since_us = end_of_day_us(a, meta_label(secret, INVALID_LABEL));
+    int64_t invalid_since_us = end_of_day_us(a, meta_label(secret, LABEL_TOKEN_INVALID_SINCE));
     if (invalid_since_us == INT64_MAX) {
         const char *today = str_split(a, timestamp_text(a, s->now_us, TIMESTAMP_SECONDS), 'T')[0];
         struct val *patch = val_new_map(a);
         val_carry(a, patch, secret, "metadata.resourceVersion");
-        meta_set_label(a, patch, INVALID_LABEL, today);
+        meta_set_label(a, patch, LABEL_TOKEN_INVALID_SINCE, today);
         act_patch(s, KUBE_RESOURCE(secrets), "", secret, ACTION_MERGE_PATCH, patch);
     } else if (invalid_since_us <= long_ago_us) {
         act_delete_unchanged(s, KUBE_RESOURCE(secrets), secret);
     }
 }
 
-/* Changes wait for the daily look, so removing INVALID_LABEL makes a token usable again. */
+/* Changes wait for the daily look, so removing the label of invalidity makes a token usable again. */
 static void on_secret(struct sync *s, const struct val *before, const struct val *after)
 {
     if (before == NULL && secret_account_name(after) != NULL) {

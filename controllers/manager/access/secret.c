@@ -1,6 +1,8 @@
 /* secret.c - read the Secrets that hold tokens. */
 #include "controllers/manager/access/secret.h"
 
+#include "api/kube/object/well_known.h"
+
 const char *secret_text(struct arena *a, const struct val *secret, const char *key)
 {
     struct slice encoded = val_slice(val_get(val_get(secret, "data"), key), "");
@@ -10,7 +12,7 @@ const char *secret_text(struct arena *a, const struct val *secret, const char *k
 
 bool secret_is_bootstrap_token(const struct val *secret)
 {
-    return val_str_is(secret, "type", "bootstrap.kubernetes.io/token") &&
+    return val_str_is(secret, "type", SECRET_TYPE_BOOTSTRAP_TOKEN) &&
            str_eq(meta_namespace(secret), "kube-system");
 }
 
@@ -23,8 +25,8 @@ int64_t secret_expires_us(struct arena *a, const struct val *secret)
 
 const char *secret_account_name(const struct val *secret)
 {
-    const char *name = meta_annotation(secret, "kubernetes.io/service-account.name");
-    return val_str_is(secret, "type", "kubernetes.io/service-account-token") ? name : NULL;
+    const char *name = meta_annotation(secret, ANNOTATION_ACCOUNT_NAME);
+    return val_str_is(secret, "type", SECRET_TYPE_ACCOUNT_TOKEN) ? name : NULL;
 }
 
 bool secret_belongs_to(const struct val *secret, const struct val *account)

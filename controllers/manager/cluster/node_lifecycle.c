@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "api/http/query.h"
+#include "api/kube/object/well_known.h"
 #include "base/mem.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/cluster/node_pods.h"
@@ -16,16 +17,14 @@
 #define ZONES_KEY "/zones"
 #define LEASE_NAMESPACE "kube-node-lease"
 #define LATE_US (15 * TIMESTAMP_SECOND)
-#define TAINT_NOT_READY "node.kubernetes.io/not-ready"
-#define TAINT_UNREACHABLE "node.kubernetes.io/unreachable"
 
 static const struct {
     const char *type, *status, *taint;
 } condition_taints[] = {
-    {"NetworkUnavailable", "True", "node.kubernetes.io/network-unavailable"},
-    {"MemoryPressure", "True", "node.kubernetes.io/memory-pressure"},
-    {"DiskPressure", "True", "node.kubernetes.io/disk-pressure"},
-    {"PIDPressure", "True", "node.kubernetes.io/pid-pressure"},
+    {"NetworkUnavailable", "True", TAINT_NO_NETWORK},
+    {"MemoryPressure", "True", TAINT_MEMORY_PRESSURE},
+    {"DiskPressure", "True", TAINT_DISK_PRESSURE},
+    {"PIDPressure", "True", TAINT_PID_PRESSURE},
     {"Ready", "False", TAINT_NOT_READY},
     {"Ready", "Unknown", TAINT_UNREACHABLE},
 };
@@ -35,8 +34,8 @@ static const char *const kubelet_conditions[] = {"Ready", "MemoryPressure", "Dis
 
 /* Each label and the older name that follows it. */
 static const char *const mirrored_labels[][2] = {
-    {"kubernetes.io/os", "beta.kubernetes.io/os"},
-    {"kubernetes.io/arch", "beta.kubernetes.io/arch"},
+    {LABEL_OS, LABEL_BETA_OS},
+    {LABEL_ARCH, LABEL_BETA_ARCH},
 };
 
 static bool reports_unready(const struct val *node)
@@ -94,8 +93,7 @@ static void patch_taints_and_labels(struct sync *s, const struct val *node, bool
         set_taint(s, taints, condition_taints[i].taint, "NoSchedule",
                   meta_condition_is(node, condition_taints[i].type, condition_taints[i].status));
     }
-    set_taint(s, taints, "node.kubernetes.io/unschedulable", "NoSchedule",
-              val_bool(node, "spec.unschedulable"));
+    set_taint(s, taints, TAINT_UNSCHEDULABLE, "NoSchedule", val_bool(node, "spec.unschedulable"));
     set_taint(s, taints, TAINT_NOT_READY, "NoExecute",
               evict && meta_condition_is(node, "Ready", "False"));
     set_taint(s, taints, TAINT_UNREACHABLE, "NoExecute",

@@ -4,6 +4,7 @@
  *   most are unready                              the secondary rate; 0 in a small zone
  *   no node of any zone is ready                  0, and the taints are taken back
  */
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/cluster/node_lifecycle.h"
 
 #define EXCLUSION_LABEL "node.kubernetes.io/exclude-disruption"
@@ -23,11 +24,9 @@ static const char *either_label(const struct val *node, const char *first, const
 
 static struct zone *zone_of(struct dict *zones, const struct val *node)
 {
-    const char *key = str_printf(zones->arena, "%s/%s",
-                                 either_label(node, "failure-domain.beta.kubernetes.io/region",
-                                              "topology.kubernetes.io/region"),
-                                 either_label(node, "failure-domain.beta.kubernetes.io/zone",
-                                              "topology.kubernetes.io/zone"));
+    const char *key =
+        str_printf(zones->arena, "%s/%s", either_label(node, LABEL_BETA_REGION, LABEL_REGION),
+                   either_label(node, LABEL_BETA_ZONE, LABEL_ZONE));
     struct zone *zone = dict_get(zones, slice_str(key));
     if (zone == NULL) {
         zone = xarena_calloc(zones->arena, 1, sizeof(*zone));

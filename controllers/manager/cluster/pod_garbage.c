@@ -4,6 +4,7 @@
  * server is asked about that node.
  */
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/frame/records.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/cluster/node_pods.h"
@@ -85,8 +86,7 @@ static void check_missing_node(struct sync *s, const struct val *pod)
 
 static bool is_out_of_service(const struct val *node)
 {
-    return val_find(val_at(node, "spec.taints"), "key", "node.kubernetes.io/out-of-service") !=
-               NULL &&
+    return val_find(val_at(node, "spec.taints"), "key", TAINT_OUT_OF_SERVICE) != NULL &&
            !meta_condition_is(node, "Ready", "True");
 }
 

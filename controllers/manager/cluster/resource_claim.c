@@ -3,12 +3,12 @@
  * A key is "namespace/name" for a pod, and "namespace/claim:name" for a claim.
  */
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/all.h"
 
 #define CLAIMS KUBE_RESOURCE(resourceclaims)
 #define CLAIM_KEY "claim:"
 #define ENTRY_ANNOTATION "resource.kubernetes.io/pod-claim-name"
-#define FINALIZER "resource.kubernetes.io/delete-protection"
 #define FAILURE "FailedResourceClaimCreation"
 #define NAME_PREFIX_MAX 57u               /* leaves room for the random part within 63 characters */
 #define RECHECK_US (5 * TIMESTAMP_SECOND) /* for a consumer that the cache does not show yet */
@@ -156,7 +156,7 @@ static void remove_finalizer(struct sync *s, const struct val *claim)
 {
     struct val *changed = val_clone(s->arena, claim);
     struct val *finalizers = val_at(changed, "metadata.finalizers");
-    val_detach(finalizers, val_find(finalizers, "", FINALIZER));
+    val_detach(finalizers, val_find(finalizers, "", FINALIZER_RESOURCE_CLAIM));
     act_update(s, CLAIMS, "", claim, changed);
 }
 
@@ -172,7 +172,7 @@ static void sync_claim(struct sync *s, const struct val *claim)
         }
     }
     bool is_unused = val_first(consumers) == NULL;
-    bool is_protected = meta_has_finalizer(claim, FINALIZER);
+    bool is_protected = meta_has_finalizer(claim, FINALIZER_RESOURCE_CLAIM);
     if (is_unused && is_protected && (was_used || meta_is_deleting(claim))) {
         val_remove(changed, "status");
     }

@@ -1,4 +1,5 @@
 /* service_cidr.c - keep a ServiceCIDR while a service address lies in it and in no other. */
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/all.h"
 
 #define FINALIZER "networking.k8s.io/service-cidr-finalizer"
@@ -30,7 +31,7 @@ static bool is_in_use(struct sync *s, const struct val *service_cidr)
     struct objects all = cached_list(s->cache, s->arena, KUBE_RESOURCE(servicecidrs), "");
     struct objects addresses = cached_list(s->cache, s->arena, KUBE_RESOURCE(ipaddresses), "");
     for (size_t i = 0; i < addresses.n; i++) {
-        const char *manager = meta_label(addresses.items[i], "ipaddress.kubernetes.io/managed-by");
+        const char *manager = meta_label(addresses.items[i], LABEL_ADDRESS_MANAGER);
         struct ip ip;
         if (manager != NULL && str_eq(manager, "ipallocator.k8s.io") &&
             ip_parse(slice_str(meta_name(addresses.items[i])), &ip) && covers(service_cidr, &ip) &&

@@ -10,7 +10,6 @@
 #include "controllers/frame/links.h"
 #include "controllers/frame/selection.h"
 
-#define ENDPOINTS_TRIGGER_ANNOTATION "endpoints.kubernetes.io/last-change-trigger-time"
 #define ENDPOINTS_LEADER_ANNOTATION "control-plane.alpha.kubernetes.io/leader"
 #define ENDPOINTS_REPAIR_US TIMESTAMP_SECOND /* until an edit by another writer is undone */
 

@@ -2,6 +2,7 @@
  *
  * A key is a Service. The state links each Service to its mirrored slices.
  */
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/network/slices.h"
 
@@ -39,8 +40,8 @@ static void mirror(struct sync *s, struct slice_plan *plan)
     val_carry(a, plan->model, plan->owner, "metadata.namespace");
     val_carry(a, plan->model, plan->owner, "metadata.labels");
     val_carry(a, plan->model, plan->owner, "metadata.annotations");
-    meta_set_annotation(a, plan->model, ENDPOINTS_TRIGGER_ANNOTATION, NULL);
-    meta_set_annotation(a, plan->model, "kubectl.kubernetes.io/last-applied-configuration", NULL);
+    meta_set_annotation(a, plan->model, ANNOTATION_TRIGGER_TIME, NULL);
+    meta_set_annotation(a, plan->model, ANNOTATION_LAST_APPLIED, NULL);
     size_t n_skipped = 0;
     VAL_EACH (subset, val_at(plan->owner, "subsets")) {
         size_t n_seen = 0;

@@ -4,6 +4,7 @@
  * the start, because users may create the two in either order.
  */
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/network/backends.h"
 
@@ -146,7 +147,7 @@ static void publish(struct sync *s, const struct val *service, const struct val 
     }
     struct val *next = current != NULL ? val_clone(a, current) : fresh;
     val_set(a, next, "subsets", subsets);
-    meta_set_annotation(a, next, ENDPOINTS_TRIGGER_ANNOTATION, trigger);
+    meta_set_annotation(a, next, ANNOTATION_TRIGGER_TIME, trigger);
     meta_set_annotation(a, next, CAPACITY_ANNOTATION, truncated ? "truncated" : NULL);
     if (current == NULL) {
         val_set_str(a, next, "metadata.name", s->name);

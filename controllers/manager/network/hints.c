@@ -2,6 +2,7 @@
 #include "controllers/manager/network/hints.h"
 
 #include "api/kube/object/quantity.h"
+#include "api/kube/object/well_known.h"
 #include "base/dict.h"
 
 #define OVERLOAD_MAX 1.2 /* an endpoint's load against the average; over: no hints */
@@ -15,13 +16,13 @@ struct zone {
 
 const char *hints_zone_of(const struct val *node)
 {
-    return val_str(val_get(meta_labels(node), "topology.kubernetes.io/zone"), "");
+    return val_str(val_get(meta_labels(node), LABEL_ZONE), "");
 }
 
 bool hints_are_automatic(const struct val *service)
 {
-    const char *mode = meta_annotation(service, "service.kubernetes.io/topology-aware-hints");
-    mode = mode != NULL ? mode : meta_annotation(service, "service.kubernetes.io/topology-mode");
+    const char *mode = meta_annotation(service, ANNOTATION_TOPOLOGY_HINTS);
+    mode = mode != NULL ? mode : meta_annotation(service, ANNOTATION_TOPOLOGY_MODE);
     return mode != NULL && str_in(mode, STRINGS("Auto", "auto"));
 }
 
@@ -29,7 +30,7 @@ static bool sends_traffic(const struct val *node)
 {
     return meta_condition_is(node, "Ready", "True") &&
            meta_label(node, "node-role.kubernetes.io/control-plane") == NULL &&
-           meta_label(node, "node-role.kubernetes.io/master") == NULL;
+           meta_label(node, LABEL_MASTER) == NULL;
 }
 
 bool hints_depend_on(const struct val *before, const struct val *after)

@@ -6,8 +6,9 @@
  */
 #include "controllers/manager/network/slices.h"
 
+#include "api/kube/object/well_known.h"
+
 #define SLICES KUBE_RESOURCE(endpointslices)
-#define SERVICE_LABEL "kubernetes.io/service-name"
 #define MANAGER_LABEL "endpointslice.kubernetes.io/managed-by"
 
 struct draft {
@@ -144,7 +145,7 @@ static void write_draft(struct sync *s, const struct slice_plan *plan, const str
     if (plan->owns_annotations) {
         val_carry(a, slice, plan->model, "metadata.annotations");
     }
-    meta_set_annotation(a, slice, ENDPOINTS_TRIGGER_ANNOTATION, plan->trigger_time);
+    meta_set_annotation(a, slice, ANNOTATION_TRIGGER_TIME, plan->trigger_time);
     val_set_str(a, slice, "addressType", group->family);
     val_set(a, slice, "endpoints", draft->endpoints->len > 0 ? draft->endpoints : NULL);
     val_set(a, slice, "ports", val_first(group->ports) != NULL ? val_clone(a, group->ports) : NULL);
@@ -166,7 +167,7 @@ static void write_draft(struct sync *s, const struct slice_plan *plan, const str
 
 void slices_apply(struct sync *s, struct slice_plan *plan, const struct dict *index)
 {
-    meta_set_label(s->arena, plan->model, SERVICE_LABEL, s->name);
+    meta_set_label(s->arena, plan->model, LABEL_SERVICE_NAME, s->name);
     meta_set_label(s->arena, plan->model, MANAGER_LABEL, plan->manager);
     struct objects existing = links_find(s, index, s->key, SLICES);
     struct objects spare = {.items = existing.items};
@@ -198,7 +199,7 @@ void slices_apply(struct sync *s, struct slice_plan *plan, const struct dict *in
 /* The key of the slice's Service, which is also queued; NULL for a slice of another manager. */
 static const char *enqueue_service(struct sync *s, const char *manager, const struct val *slice)
 {
-    const char *service = meta_label(slice, SERVICE_LABEL);
+    const char *service = meta_label(slice, LABEL_SERVICE_NAME);
     if (service == NULL || !val_str_is(val_get(meta_labels(slice), MANAGER_LABEL), "", manager)) {
         return NULL;
     }

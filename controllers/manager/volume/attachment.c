@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "base/mem.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/volume/disk.h"
@@ -15,7 +16,6 @@
 
 #define ATTACHMENTS KUBE_RESOURCE(volumeattachments)
 #define SOURCE "spec.source.persistentVolumeName"
-#define MANAGED_ANNOTATION "volumes.kubernetes.io/controller-managed-attach-detach"
 #define UNMOUNT_WAIT_US (360 * TIMESTAMP_SECOND) /* then an unhealthy node loses the volume */
 #define CREATION_WAIT_US (60 * TIMESTAMP_SECOND) /* for a new attachment to reach the cache */
 
@@ -219,7 +219,7 @@ static bool may_detach(struct sync *s, const struct val *node, struct usage *usa
 {
     usage->unwanted_us = usage->unwanted_us != 0 ? usage->unwanted_us : s->now_us;
     if (!usage->mounted ||
-        val_find(val_at(node, "spec.taints"), "key", "node.kubernetes.io/out-of-service") != NULL) {
+        val_find(val_at(node, "spec.taints"), "key", TAINT_OUT_OF_SERVICE) != NULL) {
         return true;
     }
     if (meta_condition_is(node, "Ready", "True") || s->settings->never_forces_detach) {
@@ -284,7 +284,7 @@ static bool review(struct sync *s, struct node_volumes *v, const struct val *att
 static void sync_node(struct sync *s)
 {
     struct node_volumes v = {.node = sync_object(s, KUBE_RESOURCE(nodes))};
-    if (v.node != NULL && meta_annotation(v.node, MANAGED_ANNOTATION) == NULL) {
+    if (v.node != NULL && meta_annotation(v.node, ANNOTATION_CONTROLLER_ATTACHES) == NULL) {
         return;
     }
     struct val *patch = val_new_map(s->arena);

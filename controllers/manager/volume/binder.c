@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "base/mem.h"
 #include "controllers/manager/all.h"
 
@@ -63,9 +64,9 @@ static void sync_key(struct sync *s)
     if (object == NULL) {
         return;
     }
-    if (is_claim && !migrate(s, CLAIMS, object, "volume.beta.kubernetes.io/storage-provisioner")) {
+    if (is_claim && !migrate(s, CLAIMS, object, ANNOTATION_BETA_PROVISIONER)) {
         binder_sync_claim(s, object);
-    } else if (!is_claim && !migrate(s, VOLUMES, object, "pv.kubernetes.io/provisioned-by")) {
+    } else if (!is_claim && !migrate(s, VOLUMES, object, ANNOTATION_PROVISIONED_BY)) {
         binder_sync_volume(s, object);
     }
 }

@@ -12,7 +12,6 @@
 #include "controllers/manager/volume/volumes.h"
 
 #define BINDER_RETRY_US (15 * TIMESTAMP_SECOND) /* between looks at an object that waits */
-#define BINDER_CHOSEN_ANNOTATION "pv.kubernetes.io/bound-by-controller"
 #define BINDER_RECYCLER_PREFIX "recycler-for-"
 
 struct binder {

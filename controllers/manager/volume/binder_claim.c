@@ -5,9 +5,9 @@
  */
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/selector.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/volume/binder.h"
 
-#define COMPLETED_ANNOTATION "pv.kubernetes.io/bind-completed"
 #define ATTRIBUTES_CLASS "spec.volumeAttributesClassName"
 
 static struct quantity capacity_of(const struct val *volume)
@@ -126,16 +126,16 @@ static void bind_next_step(struct sync *s, const struct val *claim, const struct
         struct val *next = val_clone(a, volume);
         val_set(a, next, "spec.claimRef", meta_object_reference(a, claim));
         if (!val_has(volume, "spec.claimRef")) {
-            meta_set_annotation(a, next, BINDER_CHOSEN_ANNOTATION, "yes");
+            meta_set_annotation(a, next, ANNOTATION_BOUND_BY_CONTROLLER, "yes");
         }
         act_update(s, VOLUMES, "", volume, next);
     } else if (binder_set_phase(s, volume, "Bound", "") == NULL) {
         struct val *next = val_clone(a, claim);
         if (!val_has(claim, "spec.volumeName")) {
             val_set_str(a, next, "spec.volumeName", meta_name(volume));
-            meta_set_annotation(a, next, BINDER_CHOSEN_ANNOTATION, "yes");
+            meta_set_annotation(a, next, ANNOTATION_BOUND_BY_CONTROLLER, "yes");
         }
-        meta_set_annotation(a, next, COMPLETED_ANNOTATION, "yes");
+        meta_set_annotation(a, next, ANNOTATION_BIND_COMPLETED, "yes");
         if (act_update(s, CLAIMS, "", claim, next) == NULL) {
             set_status(s, claim, "Bound", volume);
         }
@@ -145,17 +145,15 @@ static void bind_next_step(struct sync *s, const struct val *claim, const struct
 static bool is_default(const struct val *class)
 {
     const struct val *annotations = val_at(class, "metadata.annotations");
-    return val_str_is(val_get(annotations, "storageclass.kubernetes.io/is-default-class"), "",
-                      "true") ||
-           val_str_is(val_get(annotations, "storageclass.beta.kubernetes.io/is-default-class"), "",
-                      "true");
+    return val_str_is(val_get(annotations, ANNOTATION_DEFAULT_CLASS), "", "true") ||
+           val_str_is(val_get(annotations, ANNOTATION_BETA_DEFAULT_CLASS), "", "true");
 }
 
 /* A claim that was made while there was no default class gets the newest one. */
 static bool assign_default_class(struct sync *s, const struct val *claim)
 {
     if (val_has(claim, "spec.storageClassName") ||
-        meta_annotation(claim, "volume.beta.kubernetes.io/storage-class") != NULL) {
+        meta_annotation(claim, ANNOTATION_STORAGE_CLASS) != NULL) {
         return false;
     }
     struct objects classes = cached_list(s->cache, s->arena, KUBE_RESOURCE(storageclasses), "");
@@ -190,7 +188,7 @@ static void provision(struct sync *s, const struct val *claim, const struct val 
         return;
     }
     struct val *next = val_clone(s->arena, claim);
-    meta_set_annotation(s->arena, next, "volume.beta.kubernetes.io/storage-provisioner", driver);
+    meta_set_annotation(s->arena, next, ANNOTATION_BETA_PROVISIONER, driver);
     meta_set_annotation(s->arena, next, "volume.kubernetes.io/storage-provisioner", driver);
     if (act_update(s, CLAIMS, "", claim, next) == NULL) {
         act_event(s, claim, "Normal", "ExternalProvisioning",
@@ -224,8 +222,7 @@ static void seek_any_volume(struct sync *s, const struct val *claim)
     }
     if (volume != NULL) {
         bind_next_step(s, claim, volume);
-    } else if (scheduler_chooses &&
-               meta_annotation(claim, "volume.kubernetes.io/selected-node") == NULL) {
+    } else if (scheduler_chooses && meta_annotation(claim, ANNOTATION_SELECTED_NODE) == NULL) {
         report_wait_for_pod(s, claim);
         set_status(s, claim, "Pending", NULL);
     } else if (volume_class_name(claim)[0] != '\0') {
@@ -284,7 +281,7 @@ static void check_binding(struct sync *s, const struct val *claim)
 
 void binder_sync_claim(struct sync *s, const struct val *claim)
 {
-    if (meta_annotation(claim, COMPLETED_ANNOTATION) != NULL) {
+    if (meta_annotation(claim, ANNOTATION_BIND_COMPLETED) != NULL) {
         check_binding(s, claim);
         return;
     }

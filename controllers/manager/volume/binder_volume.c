@@ -9,9 +9,9 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/volume/binder.h"
 
-#define PROVISIONER_ANNOTATION "pv.kubernetes.io/provisioned-by"
 #define POLICY "spec.persistentVolumeReclaimPolicy"
 #define RECYCLED_CLAIM_ANNOTATION "pv.kubernetes.io/recycled-claim"
 #define RECYCLE_MIN_S 300
@@ -34,9 +34,9 @@ static void fail(struct sync *s, const struct val *volume, const char *reason, c
 static struct action *unbind(struct sync *s, const struct val *volume)
 {
     struct val *next = val_clone(s->arena, volume);
-    bool chosen = meta_annotation(volume, BINDER_CHOSEN_ANNOTATION) != NULL;
+    bool chosen = meta_annotation(volume, ANNOTATION_BOUND_BY_CONTROLLER) != NULL;
     val_unset(next, chosen ? "spec.claimRef" : "spec.claimRef.uid");
-    meta_set_annotation(s->arena, next, BINDER_CHOSEN_ANNOTATION, NULL);
+    meta_set_annotation(s->arena, next, ANNOTATION_BOUND_BY_CONTROLLER, NULL);
     return act_update(s, VOLUMES, "", volume, next);
 }
 
@@ -111,7 +111,7 @@ static bool is_released(const struct val *volume)
 
 static bool has_deleter(const struct val *volume)
 {
-    const char *provisioner = meta_annotation(volume, PROVISIONER_ANNOTATION);
+    const char *provisioner = meta_annotation(volume, ANNOTATION_PROVISIONED_BY);
     return val_has(volume, "spec.csi") || volume_migrated_driver(provisioner) != NULL ||
            (provisioner != NULL && !str_starts(provisioner, "kubernetes.io/"));
 }
@@ -147,7 +147,7 @@ static void sync_claimed(struct sync *s, const struct val *volume, const struct 
         }
     } else if (val_str_is(claim, "spec.volumeName", s->name)) {
         return; /* the claim's sync completes the binding */
-    } else if (meta_annotation(volume, PROVISIONER_ANNOTATION) == NULL ||
+    } else if (meta_annotation(volume, ANNOTATION_PROVISIONED_BY) == NULL ||
                !val_str_is(volume, POLICY, "Delete")) {
         unbind(s, volume);
     } else if (!is_released(volume)) { /* it was made for a claim that found another volume */

@@ -1,5 +1,6 @@
 /* expansion.c - hand a claim that asks for more space to its external resizer. A key is a claim. */
 #include "api/kube/object/quantity.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/volume/volumes.h"
 
@@ -15,7 +16,7 @@ static void sync_claim(struct sync *s)
             0) {
         return;
     }
-    const char *plugin = meta_annotation(volume, "pv.kubernetes.io/provisioned-by");
+    const char *plugin = meta_annotation(volume, ANNOTATION_PROVISIONED_BY);
     const char *driver = volume_migrated_driver(plugin);
     if (driver == NULL) {
         act_event(s, claim, "Normal", "ExternalExpanding",

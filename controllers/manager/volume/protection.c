@@ -3,6 +3,7 @@
  * Three controllers with one rule: an object has its finalizer until it is deleted and unused.
  */
 #include "api/http/query.h"
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/volume/volumes.h"
 
@@ -74,7 +75,7 @@ static bool claim_is_unused(struct sync *s, const struct val *claim)
 
 static void sync_claim(struct sync *s)
 {
-    protect(s, CLAIMS, "kubernetes.io/pvc-protection", claim_is_unused);
+    protect(s, CLAIMS, FINALIZER_CLAIM, claim_is_unused);
 }
 
 static void on_pod(struct sync *s, const struct val *before, const struct val *after)
@@ -112,7 +113,7 @@ static bool volume_is_unused(struct sync *s, const struct val *volume)
 
 static void sync_volume(struct sync *s)
 {
-    protect(s, VOLUMES, "kubernetes.io/pv-protection", volume_is_unused);
+    protect(s, VOLUMES, FINALIZER_VOLUME, volume_is_unused);
 }
 
 static const struct controller_watch volume_watches[] = {{VOLUMES, sync_enqueue_object}, {0}};
@@ -132,7 +133,7 @@ static bool class_is_unused(struct sync *s, const struct val *class)
 
 static void sync_class(struct sync *s)
 {
-    protect(s, ATTRIBUTES_CLASSES, "kubernetes.io/vac-protection", class_is_unused);
+    protect(s, ATTRIBUTES_CLASSES, FINALIZER_ATTRIBUTES_CLASS, class_is_unused);
 }
 
 /* The state counts the references to each class. */

@@ -1,9 +1,11 @@
 /* volumes.c - references between pods, claims and volumes. */
 #include "controllers/manager/volume/volumes.h"
 
+#include "api/kube/object/well_known.h"
+
 const char *volume_class_name(const struct val *object)
 {
-    const char *old = meta_annotation(object, "volume.beta.kubernetes.io/storage-class");
+    const char *old = meta_annotation(object, ANNOTATION_STORAGE_CLASS);
     return old != NULL ? old : val_str(object, "spec.storageClassName");
 }
 

@@ -1,6 +1,7 @@
 /* daemon_set_pod.c - the tolerations and the node affinity of daemon pods. */
 #include "controllers/manager/workload/daemon_set_pod.h"
 
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/workload/pods.h"
 
 #define NODE_TERMS                                                                                 \
@@ -10,13 +11,10 @@ static const struct {
     const char *key, *effect;
     bool needs_host_network;
 } tolerated[] = {
-    {"node.kubernetes.io/not-ready", "NoExecute", false},
-    {"node.kubernetes.io/unreachable", "NoExecute", false},
-    {"node.kubernetes.io/disk-pressure", "NoSchedule", false},
-    {"node.kubernetes.io/memory-pressure", "NoSchedule", false},
-    {"node.kubernetes.io/pid-pressure", "NoSchedule", false},
-    {"node.kubernetes.io/unschedulable", "NoSchedule", false},
-    {"node.kubernetes.io/network-unavailable", "NoSchedule", true},
+    {TAINT_NOT_READY, "NoExecute", false},      {TAINT_UNREACHABLE, "NoExecute", false},
+    {TAINT_DISK_PRESSURE, "NoSchedule", false}, {TAINT_MEMORY_PRESSURE, "NoSchedule", false},
+    {TAINT_PID_PRESSURE, "NoSchedule", false},  {TAINT_UNSCHEDULABLE, "NoSchedule", false},
+    {TAINT_NO_NETWORK, "NoSchedule", true},
 };
 
 static void tolerate(struct arena *a, struct val *tolerations, const char *key, const char *effect)

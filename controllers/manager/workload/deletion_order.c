@@ -1,9 +1,8 @@
 /* deletion_order.c - each pod gets a row of numbers, and the lowest row goes first. */
 #include "controllers/manager/workload/deletion_order.h"
 
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/workload/pods.h"
-
-#define COST_ANNOTATION "controller.kubernetes.io/pod-deletion-cost"
 
 enum criterion {
     HAS_NODE,
@@ -61,7 +60,8 @@ static struct ranked rank(const struct sync *s, const struct val *pod, const str
     memcpy(row.coarse, exact, sizeof(row.coarse));
     if (crowding != NULL) {
         const int64_t *count = dict_get(crowding, val_slice(pod, "spec.nodeName"));
-        row.coarse[COST] = exact[COST] = number_or(meta_annotation(pod, COST_ANNOTATION), 0);
+        row.coarse[COST] = exact[COST] =
+            number_or(meta_annotation(pod, ANNOTATION_DELETION_COST), 0);
         row.coarse[CROWDING] = exact[CROWDING] = count != NULL ? -*count : 0;
         row.coarse[READY_AGE] = magnitude(exact[READY_AGE]);
         row.coarse[AGE] = magnitude(exact[AGE]);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/pod.h"
+#include "api/kube/object/well_known.h"
 #include "base/dict.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/workload/adoption.h"
@@ -17,7 +18,7 @@
 
 /* Annotations that are not copied between a Deployment and its sets. */
 static const char *const own_annotations[] = {
-    "kubectl.kubernetes.io/last-applied-configuration",
+    ANNOTATION_LAST_APPLIED,
     REVISION_ANNOTATION,
     HISTORY_ANNOTATION,
     ROLLOUT_DESIRED_ANNOTATION,

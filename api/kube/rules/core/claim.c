@@ -1,4 +1,5 @@
 /* claim.c - PersistentVolumeClaims. */
+#include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
 
 #define REQUESTED_SIZE "resources.requests.storage"
@@ -115,13 +116,13 @@ void check_claim_spec(const struct check *c)
 static bool check_class_update(const struct check *c)
 {
     const struct val *old =
-        val_get(val_at(c->old, "metadata.annotations"), STORAGE_CLASS_ANNOTATION);
-    const struct val *now = val_get(val_at(c->v, "metadata.annotations"), STORAGE_CLASS_ANNOTATION);
+        val_get(val_at(c->old, "metadata.annotations"), ANNOTATION_STORAGE_CLASS);
+    const struct val *now = val_get(val_at(c->v, "metadata.annotations"), ANNOTATION_STORAGE_CLASS);
     const struct val *class = val_at(c->v, "spec.storageClassName");
     bool given = class != NULL && !val_has(c->old, "spec.storageClassName") &&
                  (old == NULL || val_equal(old, class));
     if (!(given && now == NULL) && !str_eq(val_str(old, ""), val_str(now, ""))) {
-        cause_invalid_str(c, "metadata.annotations." STORAGE_CLASS_ANNOTATION, val_str(now, ""),
+        cause_invalid_str(c, "metadata.annotations." ANNOTATION_STORAGE_CLASS, val_str(now, ""),
                           "field is immutable");
     }
     return given;
@@ -221,7 +222,7 @@ void check_warn_claim_spec(const struct check *c)
 
 void core_warn_claim(const struct check *c)
 {
-    core_warn_annotation(c, STORAGE_CLASS_ANNOTATION,
+    core_warn_annotation(c, ANNOTATION_STORAGE_CLASS,
                          "deprecated since v1.8; use \"storageClassName\" attribute instead");
     check_warn_claim_spec(CHECK_AT(c, "spec"));
 }

@@ -3,6 +3,7 @@
 #include <openssl/pem.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
 
 #define DATA_BYTES_MAX ((size_t)1 << 20)
@@ -92,15 +93,15 @@ void core_validate_secret(const struct check *c)
     }
     const struct check *data = CHECK_AT(c, "data");
     const char *type = val_str(c->v, "type");
-    if (str_eq(type, "kubernetes.io/service-account-token")) {
-        check_required(CHECK_ANNOTATION(c, "kubernetes.io/service-account.name"), "");
-    } else if (str_eq(type, "kubernetes.io/dockercfg")) {
+    if (str_eq(type, SECRET_TYPE_ACCOUNT_TOKEN)) {
+        check_required(CHECK_ANNOTATION(c, ANNOTATION_ACCOUNT_NAME), "");
+    } else if (str_eq(type, SECRET_TYPE_DOCKERCFG)) {
         check_registry_config(CHECK_KEY(data, ".dockercfg"));
     } else if (str_eq(type, "kubernetes.io/dockerconfigjson")) {
         check_registry_config(CHECK_KEY(data, ".dockerconfigjson"));
     } else if (str_eq(type, "kubernetes.io/ssh-auth")) {
         check_required(CHECK_KEY(data, "ssh-privatekey"), "");
-    } else if (str_eq(type, "kubernetes.io/tls")) {
+    } else if (str_eq(type, SECRET_TYPE_TLS)) {
         check_has_entry(CHECK_KEY(data, "tls.crt"));
         check_has_entry(CHECK_KEY(data, "tls.key"));
     } else if (str_eq(type, "kubernetes.io/basic-auth") &&
@@ -183,7 +184,7 @@ static const char *key_pair_fault(const struct check *data)
 
 void core_warn_secret(const struct check *c)
 {
-    if (!val_str_is(c->v, "type", "kubernetes.io/tls")) {
+    if (!val_str_is(c->v, "type", SECRET_TYPE_TLS)) {
         return;
     }
     const char *fault = key_pair_fault(CHECK_AT(c, "data"));

@@ -22,8 +22,6 @@
 #define TAINT_EFFECTS "NoSchedule", "PreferNoSchedule", "NoExecute"
 #define REQUIRED_TERMS "requiredDuringSchedulingIgnoredDuringExecution"
 #define PREFERRED_TERMS "preferredDuringSchedulingIgnoredDuringExecution"
-#define APPARMOR_PREFIX "container.apparmor.security.beta.kubernetes.io/"
-#define STORAGE_CLASS_ANNOTATION "volume.beta.kubernetes.io/storage-class"
 
 /* For rows of field tables. The bounds of INCLUSIVE are plain numbers, which its message quotes. */
 #define FIELDS(...) ((const struct field_rule[]){__VA_ARGS__, {0}})

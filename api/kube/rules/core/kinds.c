@@ -1,7 +1,6 @@
 /* kinds.c - the kinds of core/v1 and their hooks. */
+#include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
-
-#define MOUNTABLE_SECRETS_ANNOTATION "kubernetes.io/enforce-mountable-secrets"
 
 /* An account refers to its secrets by name alone. */
 static void prepare_account(struct kube_change *change)
@@ -15,8 +14,8 @@ static void prepare_account(struct kube_change *change)
 
 static void warn_account(const struct check *c)
 {
-    if (core_annotation(c->old, MOUNTABLE_SECRETS_ANNOTATION) == NULL) {
-        core_warn_annotation(c, MOUNTABLE_SECRETS_ANNOTATION,
+    if (core_annotation(c->old, ANNOTATION_MOUNTABLE_SECRETS) == NULL) {
+        core_warn_annotation(c, ANNOTATION_MOUNTABLE_SECRETS,
                              "deprecated in v1.32+; prefer separate namespaces to isolate access "
                              "to mounted secrets");
     }

@@ -1,4 +1,5 @@
 /* persistent_volume.c - PersistentVolumes. */
+#include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
 
 #define MOUNT_OPTIONS_ANNOTATION "volume.beta.kubernetes.io/mount-options"
@@ -130,11 +131,11 @@ static void check_source_update(const struct check *spec)
 static bool is_successor(const char *old_label, const char *label)
 {
     static const char *const renamed[][2] = {
-        {"failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/zone"},
-        {"failure-domain.beta.kubernetes.io/region", "topology.kubernetes.io/region"},
-        {"beta.kubernetes.io/os", "kubernetes.io/os"},
-        {"beta.kubernetes.io/arch", "kubernetes.io/arch"},
-        {"beta.kubernetes.io/instance-type", "node.kubernetes.io/instance-type"},
+        {LABEL_BETA_ZONE, LABEL_ZONE},
+        {LABEL_BETA_REGION, LABEL_REGION},
+        {LABEL_BETA_OS, LABEL_OS},
+        {LABEL_BETA_ARCH, LABEL_ARCH},
+        {LABEL_BETA_INSTANCE_TYPE, "node.kubernetes.io/instance-type"},
     };
     for (size_t i = 0; i < ARRAY_LEN(renamed); i++) {
         if (str_eq(old_label, renamed[i][0])) {
@@ -202,7 +203,7 @@ void core_validate_volume(const struct check *c)
 
 void core_warn_volume(const struct check *c)
 {
-    core_warn_annotation(c, STORAGE_CLASS_ANNOTATION,
+    core_warn_annotation(c, ANNOTATION_STORAGE_CLASS,
                          "deprecated since v1.8; use \"storageClassName\" attribute instead");
     core_warn_annotation(c, MOUNT_OPTIONS_ANNOTATION,
                          "deprecated since v1.31; use \"mountOptions\" attribute instead");

@@ -1,4 +1,5 @@
 /* pod_spec.c - the spec and the annotations of pods and pod templates. */
+#include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
 
 #define NAMESERVERS_MAX 3u
@@ -170,7 +171,7 @@ static void check_special_annotations(const struct check *pod)
         return;
     }
     const struct check *mirror = CHECK_KEY(c, POD_MIRROR_ANNOTATION);
-    const struct check *cost = CHECK_KEY(c, "controller.kubernetes.io/pod-deletion-cost");
+    const struct check *cost = CHECK_KEY(c, ANNOTATION_DELETION_COST);
     check_that(mirror, "", mirror->v == NULL || val_has(pod->v, "spec.nodeName"),
                "must set spec.nodeName if mirror pod annotation is set");
     core_check_json_annotation(
@@ -184,7 +185,7 @@ static void check_special_annotations(const struct check *pod)
 /* The words for an annotation that is fixed when its pod is created; NULL for any other. */
 static const char *fixed_annotation(const char *key)
 {
-    if (str_starts(key, APPARMOR_PREFIX)) {
+    if (str_starts(key, ANNOTATION_APPARMOR_PREFIX)) {
         return "AppArmor annotations";
     }
     return str_eq(key, POD_MIRROR_ANNOTATION) ? "mirror pod annotation" : NULL;

@@ -1,4 +1,5 @@
 /* pod_warnings.c - what is accepted in a pod or a template, but deprecated or likely a mistake. */
+#include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
 
 #define COMPARED_PORTS_MAX 16u /* earlier ports with the same number; the rest is not compared */
@@ -8,15 +9,14 @@ const char *check_deprecated_node_label(const char *key)
 {
     static const char *const labels[][2] = {
         {"app.kubernetes.io/created-by", "deprecated since v1.9"},
-        {"beta.kubernetes.io/arch", "deprecated since v1.14; use \"kubernetes.io/arch\" instead"},
-        {"beta.kubernetes.io/instance-type",
+        {LABEL_BETA_ARCH, "deprecated since v1.14; use \"kubernetes.io/arch\" instead"},
+        {LABEL_BETA_INSTANCE_TYPE,
          "deprecated since v1.17; use \"node.kubernetes.io/instance-type\" instead"},
-        {"beta.kubernetes.io/os", "deprecated since v1.14; use \"kubernetes.io/os\" instead"},
-        {"failure-domain.beta.kubernetes.io/region",
+        {LABEL_BETA_OS, "deprecated since v1.14; use \"kubernetes.io/os\" instead"},
+        {LABEL_BETA_REGION,
          "deprecated since v1.17; use \"topology.kubernetes.io/region\" instead"},
-        {"failure-domain.beta.kubernetes.io/zone",
-         "deprecated since v1.17; use \"topology.kubernetes.io/zone\" instead"},
-        {"node-role.kubernetes.io/master", "use \"node-role.kubernetes.io/control-plane\" instead"},
+        {LABEL_BETA_ZONE, "deprecated since v1.17; use \"topology.kubernetes.io/zone\" instead"},
+        {LABEL_MASTER, "use \"node-role.kubernetes.io/control-plane\" instead"},
         {"scheduler.alpha.kubernetes.io/preferAvoidPods",
          "deprecated since v1.22; use Taints and Tolerations instead"},
     };

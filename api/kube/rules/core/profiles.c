@@ -1,4 +1,5 @@
 /* profiles.c - seccomp and AppArmor profiles, as fields and as the older annotations. */
+#include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
 
 #define SECCOMP_OF_POD "seccomp.security.alpha.kubernetes.io/pod"
@@ -53,7 +54,7 @@ void core_check_apparmor(const struct check *profile)
 static struct val *profile_of(struct arena *a, const struct val *annotation)
 {
     const char *text = val_str(annotation, "");
-    bool seccomp = !str_starts(annotation->key, APPARMOR_PREFIX);
+    bool seccomp = !str_starts(annotation->key, ANNOTATION_APPARMOR_PREFIX);
     struct val *profile = val_new_map(a);
     if (str_starts(text, LOCALHOST)) {
         val_set_str(a, profile, "type", "Localhost");
@@ -89,10 +90,10 @@ void core_check_profile_annotations(const struct check *annotations, const struc
         }
     }
     CHECK_EACH (c, annotations, "") {
-        if (!str_starts(c->name, APPARMOR_PREFIX)) {
+        if (!str_starts(c->name, ANNOTATION_APPARMOR_PREFIX)) {
             continue;
         }
-        const char *name = c->name + strlen(APPARMOR_PREFIX);
+        const char *name = c->name + strlen(ANNOTATION_APPARMOR_PREFIX);
         if (dict_get(&containers, slice_str(name)) == NULL) {
             cause_invalid_str(c, "", name, "container not found");
         }
@@ -133,7 +134,7 @@ void core_check_profiles_agree(const struct check *pod)
 {
     const struct check *spec = CHECK_AT(pod, "spec");
     struct dict seccomp = by_container(pod->arena, pod->v, SECCOMP_PREFIX);
-    struct dict apparmor = by_container(pod->arena, pod->v, APPARMOR_PREFIX);
+    struct dict apparmor = by_container(pod->arena, pod->v, ANNOTATION_APPARMOR_PREFIX);
     check_agrees(CHECK_AT(spec, SECCOMP_FIELD), CHECK_ANNOTATION(pod, SECCOMP_OF_POD)->v,
                  "seccomp");
     if (seccomp.n + apparmor.n == 0) {
@@ -177,7 +178,7 @@ static bool is_valid_apparmor(struct arena *a, struct val *profile)
 void core_adopt_apparmor_annotations(struct kube_change *change)
 {
     struct check pod = check_root(change);
-    struct dict annotations = by_container(change->arena, pod.v, APPARMOR_PREFIX);
+    struct dict annotations = by_container(change->arena, pod.v, ANNOTATION_APPARMOR_PREFIX);
     if (annotations.n == 0 || val_str_is(pod.v, "spec.os.name", "windows")) {
         return;
     }
@@ -195,7 +196,8 @@ void core_warn_profile_annotations(const struct check *pod)
         "non-functional in v1.27+; use the \"seccompProfile\" field instead";
     bool is_template = pod->parent != NULL;
     struct dict seccomp = by_container(pod->arena, pod->v, SECCOMP_PREFIX);
-    struct dict apparmor = by_container(pod->arena, is_template ? pod->v : NULL, APPARMOR_PREFIX);
+    struct dict apparmor =
+        by_container(pod->arena, is_template ? pod->v : NULL, ANNOTATION_APPARMOR_PREFIX);
     if (!val_has(pod->v, "spec." SECCOMP_FIELD)) {
         core_warn_annotation(pod, SECCOMP_OF_POD, use_field);
     }

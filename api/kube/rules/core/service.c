@@ -1,9 +1,8 @@
 /* service.c - Services. Their addresses and node ports are allocated before these hooks run. */
+#include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
 #include "base/ip.h"
 
-#define TOPOLOGY_HINTS "service.kubernetes.io/topology-aware-hints"
-#define TOPOLOGY_MODE "service.kubernetes.io/topology-mode"
 #define SOURCE_RANGES "service.beta.kubernetes.io/load-balancer-source-ranges"
 #define ONLY_BALANCERS "may only be used when `type` is 'LoadBalancer'"
 
@@ -219,11 +218,11 @@ static void check_external_traffic(const struct check *spec)
 
 static void check_topology_annotations(const struct check *c)
 {
-    const char *mode = core_annotation(c->v, TOPOLOGY_MODE);
-    const char *hints = core_annotation(c->v, TOPOLOGY_HINTS);
-    check_that(CHECK_ANNOTATION(c, TOPOLOGY_MODE), "",
+    const char *mode = core_annotation(c->v, ANNOTATION_TOPOLOGY_MODE);
+    const char *hints = core_annotation(c->v, ANNOTATION_TOPOLOGY_HINTS);
+    check_that(CHECK_ANNOTATION(c, ANNOTATION_TOPOLOGY_MODE), "",
                mode == NULL || hints == NULL || str_eq(mode, hints),
-               "must match annotations[" TOPOLOGY_HINTS "] when both are specified");
+               "must match annotations[" ANNOTATION_TOPOLOGY_HINTS "] when both are specified");
 }
 
 static void check_update(const struct check *spec)
@@ -312,8 +311,9 @@ void core_warn_service(const struct check *c)
     const struct val *spec = val_get(c->v, "spec");
     bool headless = core_service_is_headless(spec);
     bool external_ips = val_count(spec, "externalIPs") > 0;
-    warn_if(c, core_annotation(c->v, TOPOLOGY_HINTS) != NULL,
-            "annotation " TOPOLOGY_HINTS " is deprecated, please use " TOPOLOGY_MODE " instead");
+    warn_if(c, core_annotation(c->v, ANNOTATION_TOPOLOGY_HINTS) != NULL,
+            "annotation " ANNOTATION_TOPOLOGY_HINTS
+            " is deprecated, please use " ANNOTATION_TOPOLOGY_MODE " instead");
     CHECK_EACH (ip, c, "spec.clusterIPs") {
         check_warn_ip(ip, "");
     }

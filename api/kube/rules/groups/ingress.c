@@ -1,8 +1,8 @@
 /* ingress.c - Ingress and IngressClass. */
+#include "api/kube/object/well_known.h"
 #include "api/kube/rules/groups/groups.h"
 #include "base/ip.h"
 
-#define CLASS_ANNOTATION "kubernetes.io/ingress.class"
 #define CONTROLLER_BYTES_MAX 250
 
 static const struct field_rule typed_reference[] = {
@@ -109,14 +109,14 @@ static void check_has_route(const struct check *c)
 
 static const char *annotated_class(const struct check *c)
 {
-    return val_get_str(val_at(c->v, "metadata.annotations"), CLASS_ANNOTATION);
+    return val_get_str(val_at(c->v, "metadata.annotations"), ANNOTATION_INGRESS_CLASS);
 }
 
 static void check_classes_agree(const struct check *c)
 {
     const char *annotated = annotated_class(c);
     if (annotated != NULL && !val_str_is(c->v, "spec.ingressClassName", annotated)) {
-        cause_invalid_str(c, "annotations." CLASS_ANNOTATION, annotated,
+        cause_invalid_str(c, "annotations." ANNOTATION_INGRESS_CLASS, annotated,
                           "must match `ingressClassName` when both are specified");
     }
 }
@@ -138,7 +138,7 @@ void warn_ingress(const struct check *c)
         kube_change_warn(
             c->change,
             "annotation \"%s\" is deprecated, please use 'spec.ingressClassName' instead",
-            CLASS_ANNOTATION);
+            ANNOTATION_INGRESS_CLASS);
     }
 }
 

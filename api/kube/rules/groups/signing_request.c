@@ -7,6 +7,7 @@
 #include <openssl/pem.h>
 
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/rules/groups/groups.h"
 
 #define DOMAIN_BYTES_MAX 253u
@@ -215,7 +216,7 @@ static const char *const usages[] = {
 static const struct field_rule request_spec[] = {
     {"request", ALWAYS, .check = check_request},
     {"usages", REQUIRED, EACH(.one_of = usages), .key = ""},
-    {"signerName", WHEN("signerName", "kubernetes.io/legacy-unknown"),
+    {"signerName", WHEN("signerName", SIGNER_NAME_LEGACY),
      .invalid = "the legacy signerName is not allowed via this API version"},
     {"signerName", REQUIRED, .check = check_signer_name},
     {"expirationSeconds",
