@@ -2,7 +2,7 @@
  *
  * What        The standard alphabet with padding (hashedPassword of etcd's log entries, bytes in
  *             Kubernetes objects) and the URL-safe one without (JWT).
- * Callers     engine/auth, api/etcd, api/kube.
+ * Callers     everything.
  * Thread      any.
  * Source      RFC 4648; Go's encoding/base64 StdEncoding and RawURLEncoding.
  */
@@ -20,5 +20,7 @@ void base64url_encode(struct slice data, struct bytes *out); /* no padding */
 MUST_CHECK enum err base64_decode(struct slice text, struct bytes *out);
 /* Strict: nothing but the alphabet, no padding, unused bits are zero. So one value has one text. */
 MUST_CHECK enum err base64url_decode(struct slice text, struct bytes *out);
+/* As protobuf's JSON in Go: either alphabet, and padded only if the length is a multiple of four. */
+MUST_CHECK enum err base64_decode_any(struct slice text, struct bytes *out);
 
 #endif

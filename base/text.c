@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/base64.h"
-#include "base/utf8.h"
+#include "base/quote.h"
 
 struct arena *xarena_create(size_t first_bytes)
 {
@@ -128,44 +128,10 @@ char *str_trim(struct arena *a, const char *s)
     return str_of_slice(a, slice_of(s, len));
 }
 
-/* Controls, spaces other than ASCII's, invisible formatting and private use. */
-static bool is_invisible(uint32_t code)
-{
-    static const uint32_t ranges[][2] = {
-        {0x80, 0xa0},     {0xad, 0xad},     {0x2000, 0x200f}, {0x2028, 0x202f}, {0x205f, 0x206f},
-        {0x3000, 0x3000}, {0xe000, 0xf8ff}, {0xfeff, 0xfeff}, {0xfffe, 0xffff},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(ranges) && code >= ranges[i][0]; i++) {
-        if (code <= ranges[i][1]) {
-            return true;
-        }
-    }
-    return false;
-}
-
 char *str_quote_slice(struct arena *a, struct slice s)
 {
-    static const char escaped[] = "\a\b\f\n\r\t\v\"\\";
-    static const char letters[] = "abfnrtv\"\\";
     struct bytes out = {0};
-    bytes_add_str(&out, "\"");
-    while (s.len > 0) {
-        uint32_t code = 0;
-        size_t len = utf8_first(s, &code);
-        const char *escape = memchr(escaped, s.data[0], sizeof(escaped) - 1);
-        if (escape != NULL) {
-            bytes_printf(&out, "\\%c", letters[escape - escaped]);
-        } else if (len == 0 || code < ' ' || code == 0x7f) {
-            bytes_printf(&out, "\\x%02x", s.data[0]);
-            len = 1;
-        } else if (is_invisible(code)) {
-            bytes_printf(&out, "\\u%04x", code);
-        } else {
-            bytes_add(&out, s.data, len);
-        }
-        s = slice_of(s.data + len, s.len - len);
-    }
-    bytes_add_str(&out, "\"");
+    quote_go(&out, s);
     return str_take_bytes(a, &out);
 }
 

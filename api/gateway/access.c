@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/quote.h"
+
 static bool listed(const char *const *list, struct slice name)
 {
     bool empty = true;
@@ -54,23 +56,6 @@ bool access_host_allowed(const char *const *list, const char *header)
     return listed(list, access_host(header));
 }
 
-/* In quotes as Go's %q has them, for the ASCII that a host may be; anything else is shown as it is in hexadecimal. */
-static void add_quoted(struct bytes *b, struct slice s)
-{
-    bytes_add(b, "\"", 1);
-    for (size_t i = 0; i < s.len; i++) {
-        uint8_t c = s.data[i];
-        if (c == '"' || c == '\\') {
-            bytes_printf(b, "\\%c", c);
-        } else if (c < 0x20 || c >= 0x7f) {
-            bytes_printf(b, "\\x%02x", c);
-        } else {
-            bytes_add(b, &c, 1);
-        }
-    }
-    bytes_add(b, "\"", 1);
-}
-
 void access_host_refusal(const char *header, struct bytes *body)
 {
     bytes_add_str(body, "\n"
@@ -80,7 +65,7 @@ void access_host_refusal(const char *header, struct bytes *body)
                         "- Serve over TLS; the header is not looked at then.\n"
                         "- Name the host in the list of those that are allowed,\n"
                         "  for example: etcd --host-whitelist ");
-    add_quoted(body, access_host(header));
+    quote_go(body, access_host(header));
     bytes_add_str(body, "\n"
                         "\n"
                         "Unknown hosts are refused because of attacks by \"DNS rebinding\" (CVE-2018-5702).\n"

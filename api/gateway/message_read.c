@@ -5,10 +5,10 @@
  */
 #include <inttypes.h>
 
-#include "api/gateway/base64.h"
 #include "api/gateway/limits.h"
 #include "api/gateway/message.h"
 #include "base/assert.h"
+#include "base/base64.h"
 #include "base/wire.h"
 
 #define RAW_SHOWN_MAX 64 /* bytes of a refused value in the text of its error */
@@ -225,7 +225,7 @@ static bool read_bytes(struct reader *r, const ProtobufCFieldDescriptor *f, bool
         return true; /* whether it is UTF-8 the service asks, as of any other client */
     }
     struct bytes raw = {0};
-    bool sound = base64_take(&raw, s);
+    bool sound = base64_decode_any(s, &raw) == OK;
     if (sound && (always || raw.len > 0)) {
         wire_add_message(r->out, f->id, bytes_slice(&raw));
     }

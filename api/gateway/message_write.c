@@ -1,10 +1,10 @@
 /* message_write.c - wire form to JSON, field by field as the bytes come. */
 #include <inttypes.h>
 
-#include "api/gateway/base64.h"
 #include "api/gateway/limits.h"
 #include "api/gateway/message.h"
 #include "base/assert.h"
+#include "base/base64.h"
 #include "base/utf8.h"
 #include "base/wire.h"
 
@@ -126,7 +126,7 @@ static enum err write_value(const ProtobufCFieldDescriptor *f, const struct wire
         return OK;
     }
     bytes_add(out, "\"", 1);
-    base64_add(out, w->bytes);
+    base64_encode(w->bytes, out);
     bytes_add(out, "\"", 1);
     return OK;
 }

@@ -6,9 +6,9 @@
 #include <strings.h>
 #include <wslay/wslay.h>
 
-#include "api/gateway/base64.h"
 #include "api/gateway/limits.h"
 #include "base/assert.h"
+#include "base/base64.h"
 #include "base/mem.h"
 
 #define KEY_BYTES 16u
@@ -58,7 +58,7 @@ bool websocket_asked(const struct http_request *r)
 static bool key_is_valid(const char *key)
 {
     struct bytes raw = {0};
-    bool ok = base64_take(&raw, slice_str(key)) && raw.len == KEY_BYTES;
+    bool ok = base64_decode_any(slice_str(key), &raw) == OK && raw.len == KEY_BYTES;
     bytes_deinit(&raw);
     return ok;
 }
@@ -79,7 +79,7 @@ static char *accept_lines(const struct http_request *r)
     (void)SHA1(b.data, b.len, digest);
     bytes_reset(&b);
     bytes_add_str(&b, "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: ");
-    base64_add(&b, slice_of(digest, sizeof(digest)));
+    base64_encode(slice_of(digest, sizeof(digest)), &b);
     bytes_add_str(&b, "\r\n");
     if (strncmp(http_request_header(r, "Sec-WebSocket-Protocol"), BEARER, strlen(BEARER)) == 0) {
         bytes_add_str(&b, "Sec-WebSocket-Protocol: " BEARER "\r\n");

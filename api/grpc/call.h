@@ -203,7 +203,5 @@ const char *grpc_code_name(enum grpc_code code);   /* "InvalidArgument", as metr
 const char *grpc_code_digits(enum grpc_code code); /* "3" */
 /* Append `text` with every byte outside 0x20..0x7E, and '%', as %XX. */
 void grpc_text_encode(struct bytes *out, struct slice text);
-/* Append `text` in quotes as Go's %q writes it. */
-void grpc_quote(struct bytes *out, struct slice text);
 
 #endif

@@ -5,6 +5,7 @@
  */
 #include "api/grpc/call.h"
 #include "base/assert.h"
+#include "base/quote.h"
 
 static inline bool is(struct slice s, const char *literal, size_t len)
 {
@@ -173,7 +174,7 @@ static void refuse_quoted(struct grpc_call *c, const char *http_status, enum grp
 {
     struct bytes text = {0};
     bytes_add_str(&text, before);
-    grpc_quote(&text, what);
+    quote_go(&text, what);
     bytes_add(&text, after, strlen(after) + 1);
     call_refuse(c, http_status, code, (const char *)text.data);
     bytes_deinit(&text);

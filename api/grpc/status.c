@@ -56,20 +56,3 @@ void grpc_text_encode(struct bytes *out, struct slice text)
         }
     }
 }
-
-void grpc_quote(struct bytes *out, struct slice text)
-{
-    bytes_add_str(out, "\"");
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t b = text.data[i];
-        if (b == '"' || b == '\\') {
-            bytes_add_str(out, "\\");
-            bytes_add(out, &b, 1);
-        } else if (b >= 0x20 && b != 0x7f) {
-            bytes_add(out, &b, 1);
-        } else {
-            bytes_printf(out, "\\x%02x", b);
-        }
-    }
-    bytes_add_str(out, "\"");
-}

@@ -11,6 +11,7 @@
 #include "api/proxy/internal.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/quote.h"
 #include "base/wire.h"
 
 #define RETRY_MS 1000u /* one try a second, as etcd */
@@ -32,22 +33,6 @@ struct members {
 };
 
 /* --- JSON ------------------------------------------------------------------------------------------------------ */
-
-static void add_json(struct bytes *b, struct slice s)
-{
-    bytes_add(b, "\"", 1);
-    for (size_t i = 0; i < s.len; i++) {
-        uint8_t c = s.data[i];
-        if (c == '"' || c == '\\') {
-            bytes_printf(b, "\\%c", c);
-        } else if (c < 0x20) {
-            bytes_printf(b, "\\u%04x", c);
-        } else {
-            bytes_add(b, &c, 1);
-        }
-    }
-    bytes_add(b, "\"", 1);
-}
 
 /* Copy the text member `name` of a JSON object. false: it has none, or is no object. */
 static bool find_text(struct slice object, const char *name, struct bytes *out)
@@ -114,12 +99,12 @@ static void put(struct members *m)
     struct bytes meta = {0};
     add_key(m->proxy, cfg->advertise_url, &key);
     bytes_add_str(&meta, "{\"name\":");
-    add_json(&meta, slice_str(cfg->host_name));
+    quote_json(&meta, slice_str(cfg->host_name));
     bytes_add_str(&meta, "}");
     bytes_add_str(&value, "{\"Op\":0,\"Addr\":");
-    add_json(&value, slice_str(cfg->advertise_url));
+    quote_json(&value, slice_str(cfg->advertise_url));
     bytes_add_str(&value, ",\"Metadata\":");
-    add_json(&value, bytes_slice(&meta));
+    quote_json(&value, bytes_slice(&meta));
     bytes_add_str(&value, "}");
     wire_add_bytes(&b, PUT_KEY, bytes_slice(&key));
     wire_add_bytes(&b, PUT_VALUE, bytes_slice(&value));

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "base/quote.h"
 #include "tools/cli/text.h"
 
 void *cli_alloc(struct arena *a, size_t n)
@@ -149,7 +150,7 @@ static enum err set_duration(struct flag_value *v, const char *text, struct err_
     }
     size_t digits = strspn(text, "0123456789.+-");
     struct bytes q = {0};
-    text_quote(&q, slice_str(text));
+    quote_go(&q, slice_str(text));
     const char *what = digits > 0 && text[digits] == '\0' && strpbrk(text, "0123456789") != NULL
                            ? "missing unit in"
                            : "invalid";
@@ -200,7 +201,7 @@ static enum err set_from_word(struct flag_set *s, size_t i, const char *text, st
         return OK;
     }
     struct bytes q = {0};
-    text_quote(&q, slice_str(text));
+    quote_go(&q, slice_str(text));
     const struct flag *f = s->flags[i];
     char letter[] = "-x, ";
     letter[1] = f->letter;

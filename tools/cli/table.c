@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "tools/cli/text.h"
+#include "base/utf8.h"
 
 /* How many characters a terminal shows; what is no UTF-8 counts by bytes. */
 static size_t width_of(const char *s)
@@ -14,8 +14,8 @@ static size_t width_of(const char *s)
     size_t n = 0;
     while (rest.len > 0) {
         uint32_t rune = 0;
-        size_t len = 0;
-        (void)text_rune(rest, &rune, &len);
+        size_t len = utf8_first(rest, &rune);
+        len = len > 0 ? len : 1;
         rest = slice_of(rest.data + len, rest.len - len);
         n++;
     }

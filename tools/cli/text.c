@@ -1,142 +1,23 @@
-/* text.c - quoting, numbers, sizes and words the way Go's library has them. */
+/* text.c - unquoting, numbers, sizes and words the way Go's library has them. */
 #include "tools/cli/text.h"
 
 #include <ctype.h>
-#include <locale.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
-#include <wctype.h>
 
 #include "base/assert.h"
+#include "base/quote.h"
 #include "base/utf8.h"
 
 #define DISTANCE_WORD_MAX 63u
 #define RUNE_MAX 0x10ffffu
-
-bool text_rune(struct slice s, uint32_t *rune, size_t *len)
-{
-    size_t n = utf8_first(s, rune);
-    *len = n == 0 ? 1 : n;
-    return n != 0;
-}
-
-/* What Go's unicode.IsPrint calls printable: assigned characters but no spaces, format
- * characters or private ones. */
-static bool printable(uint32_t r, locale_t unicode)
-{
-    static const struct {
-        uint32_t first, last;
-    } hidden[] = {{0x7f, 0xa0},       {0xad, 0xad},       {0x600, 0x605},     {0x61c, 0x61c},
-                  {0x6dd, 0x6dd},     {0x70f, 0x70f},     {0x1680, 0x1680},   {0x180e, 0x180e},
-                  {0x2000, 0x200f},   {0x2028, 0x202f},   {0x205f, 0x206f},   {0x3000, 0x3000},
-                  {0xe000, 0xf8ff},   {0xfeff, 0xfeff},   {0xfff0, 0xfffb},   {0xfffe, 0xffff},
-                  {0x1bca0, 0x1bca3}, {0x1d173, 0x1d17a}, {0xe0000, 0xe00ff}, {0xf0000, RUNE_MAX}};
-    if (r < 0x7f) {
-        return r >= ' ';
-    }
-    for (size_t i = 0; i < ARRAY_LEN(hidden); i++) {
-        if (r >= hidden[i].first && r <= hidden[i].last) {
-            return false;
-        }
-    }
-    return unicode == (locale_t)0 || iswprint_l((wint_t)r, unicode) != 0;
-}
-
-static void quote_rune(struct bytes *out, uint32_t r, struct slice raw, bool shown)
-{
-    static const char escapes[] = "abtnvfr"; /* from 7 on */
-    if (r == '"' || r == '\\') {
-        bytes_printf(out, "\\%c", (int)r);
-    } else if (shown) {
-        bytes_add(out, raw.data, raw.len);
-    } else if (r >= 7 && r <= 13) {
-        bytes_printf(out, "\\%c", escapes[r - 7]);
-    } else if (r < 0x80) {
-        bytes_printf(out, "\\x%02x", (unsigned)r);
-    } else if (r < 0x10000) {
-        bytes_printf(out, "\\u%04x", (unsigned)r);
-    } else {
-        bytes_printf(out, "\\U%08x", (unsigned)r);
-    }
-}
-
-void text_quote(struct bytes *out, struct slice s)
-{
-    locale_t unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
-    bytes_add_str(out, "\"");
-    for (size_t i = 0; i < s.len;) {
-        uint32_t r = 0;
-        size_t n = 0;
-        if (text_rune(slice_of(s.data + i, s.len - i), &r, &n)) {
-            quote_rune(out, r, slice_of(s.data + i, n), printable(r, unicode));
-        } else {
-            bytes_printf(out, "\\x%02x", s.data[i]);
-        }
-        i += n;
-    }
-    bytes_add_str(out, "\"");
-    if (unicode != (locale_t)0) {
-        freelocale(unicode);
-    }
-}
 
 void text_hex_escape(struct bytes *out, struct slice s)
 {
     for (size_t i = 0; i < s.len; i++) {
         bytes_printf(out, "\\x%02x", s.data[i]);
     }
-}
-
-void text_base64(struct bytes *out, struct slice s)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    uint8_t *p = bytes_reserve(out, (s.len + 2) / 3 * 4);
-    for (size_t i = 0; i < s.len; i += 3) {
-        size_t n = s.len - i < 3 ? s.len - i : 3;
-        uint32_t v = (uint32_t)s.data[i] << 16;
-        v |= n > 1 ? (uint32_t)s.data[i + 1] << 8 : 0;
-        v |= n > 2 ? s.data[i + 2] : 0;
-        *p++ = (uint8_t)digits[v >> 18];
-        *p++ = (uint8_t)digits[(v >> 12) & 63];
-        *p++ = n > 1 ? (uint8_t)digits[(v >> 6) & 63] : '=';
-        *p++ = n > 2 ? (uint8_t)digits[v & 63] : '=';
-    }
-    out->len += (s.len + 2) / 3 * 4;
-}
-
-static void json_rune(struct bytes *out, uint32_t r, struct slice raw)
-{
-    if (r == '"' || r == '\\') {
-        bytes_printf(out, "\\%c", (int)r);
-    } else if (r == '\n' || r == '\r' || r == '\t' || r == '\b' || r == '\f') {
-        bytes_printf(out, "\\%c",
-                     r == '\n'   ? 'n'
-                     : r == '\r' ? 'r'
-                     : r == '\t' ? 't'
-                     : r == '\b' ? 'b'
-                                 : 'f');
-    } else if (r < ' ' || r == '<' || r == '>' || r == '&' || r == 0x2028 || r == 0x2029) {
-        bytes_printf(out, "\\u%04x", (unsigned)r);
-    } else {
-        bytes_add(out, raw.data, raw.len);
-    }
-}
-
-void text_json(struct bytes *out, struct slice s)
-{
-    bytes_add_str(out, "\"");
-    for (size_t i = 0; i < s.len;) {
-        uint32_t r = 0;
-        size_t n = 0;
-        if (text_rune(slice_of(s.data + i, s.len - i), &r, &n)) {
-            json_rune(out, r, slice_of(s.data + i, n));
-        } else {
-            bytes_add_str(out, "\\ufffd");
-        }
-        i += n;
-    }
-    bytes_add_str(out, "\"");
 }
 
 static bool hex_digits(struct slice s, size_t at, size_t n, uint32_t *out)
@@ -218,7 +99,7 @@ static enum err number_failed(const char *function, const char *s, const char *w
                               struct err_ctx *why)
 {
     struct bytes q = {0};
-    text_quote(&q, slice_str(s));
+    quote_go(&q, slice_str(s));
     enum err e = err_set(why, ERR_INVALID, "strconv.%s: parsing %.*s: %s", function, (int)q.len,
                          (const char *)q.data, what);
     bytes_deinit(&q);

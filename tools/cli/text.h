@@ -1,6 +1,6 @@
 /* text.h - texts as Go's fmt, strconv and encoding packages write and read them.
  *
- * What        Quoting, numbers, sizes, and the splitting of a line into words as etcdctl's txn and
+ * What        Unquoting, numbers, sizes, and the splitting of a line into words as etcdctl's txn and
  *             watch take them.
  * Callers     pintlectl, pintleutl.   Thread  any.
  * Source      Go's strconv; cli.md 5.4, 5.8, 7.4.
@@ -16,14 +16,8 @@
 #include "base/size.h"
 #include "base/slice.h"
 
-/* Append `s` as %q writes it. */
-void text_quote(struct bytes *out, struct slice s);
 /* Append every byte as \x and two digits. */
 void text_hex_escape(struct bytes *out, struct slice s);
-/* Append standard base64 with padding. */
-void text_base64(struct bytes *out, struct slice s);
-/* Append a JSON string as encoding/json writes it; bytes that are no UTF-8 become U+FFFD. */
-void text_json(struct bytes *out, struct slice s);
 
 /* Read a Go string literal, quoted or raw, at the start of `s` and append what it stands for; *used
  * is its length. ERR_INVALID: no literal there. */
@@ -42,8 +36,5 @@ MUST_CHECK enum err text_words(const char *line, void (*word)(void *arg, struct 
 
 /* Edit distance, ignoring case, of words up to 63 bytes; longer ones are far from everything. */
 unsigned text_distance(const char *a, const char *b);
-
-/* Take one UTF-8 character: its length and code point, or 1 and false when there is none. */
-bool text_rune(struct slice s, uint32_t *rune, size_t *len);
 
 #endif

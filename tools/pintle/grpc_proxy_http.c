@@ -7,6 +7,7 @@
 #include "api/fetch/fetch.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/quote.h"
 #include "base/vfs.h"
 
 #define FETCHES_MAX 8u                     /* of /metrics at a time; more: 503 */
@@ -96,29 +97,15 @@ struct probe {
     struct http_exchange *exchange;
 };
 
-static void add_json(struct bytes *b, const char *text)
-{
-    for (; *text != '\0'; text++) {
-        uint8_t c = (uint8_t)*text;
-        if (c == '"' || c == '\\') {
-            bytes_printf(b, "\\%c", c);
-        } else if (c < 0x20 || c == '<' || c == '>' || c == '&') {
-            bytes_printf(b, "\\u%04x", c); /* as Go writes them */
-        } else {
-            bytes_add(b, &c, 1);
-        }
-    }
-}
-
 static void on_health(void *arg, const char *reason)
 {
     struct probe *probe = arg;
     struct proxy_pages *p = probe->pages;
     struct bytes b = {0};
     bool healthy = reason[0] == '\0';
-    bytes_printf(&b, "{\"health\":\"%s\",\"reason\":\"", healthy ? "true" : "false");
-    add_json(&b, reason);
-    bytes_add_str(&b, "\"}");
+    bytes_printf(&b, "{\"health\":\"%s\",\"reason\":", healthy ? "true" : "false");
+    quote_json(&b, slice_str(reason));
+    bytes_add_str(&b, "}");
     counter_add(healthy ? p->success : p->failures, 1);
     if (healthy) {
         http_respond(probe->exchange, 200, plain_text, NULL, bytes_slice(&b));

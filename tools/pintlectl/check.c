@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "api/proto/rpc.pb-c.h"
+#include "base/quote.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/load.h"
@@ -114,7 +115,7 @@ static void must_be_empty(struct ctl *ctl, const char *prefix, uint64_t timeout_
                  &etcdserverpb__range_response__descriptor, deadline, EXIT_ERROR);
     if (r->n_kvs > 0) {
         struct bytes q = {0};
-        text_quote(&q, slice_str(prefix));
+        quote_go(&q, slice_str(prefix));
         const char *mark = quoted ? "'" : "";
         ctl_fail(EXIT_BAD_INPUT, "prefix %.*s has keys. Delete with %s%s del --prefix %s%s first",
                  (int)q.len, (const char *)q.data, mark, ctl->program, prefix, mark);
@@ -164,7 +165,7 @@ static void defragment_all(struct ctl *ctl)
         struct failure f;
         Etcdserverpb__DefragmentResponse *r = NULL;
         struct bytes q = {0};
-        text_quote(&q, slice_str(ctl->options.endpoints[i]));
+        quote_go(&q, slice_str(ctl->options.endpoints[i]));
         (void)printf("Defragmenting %.*s\n", (int)q.len, (const char *)q.data);
         (void)fflush(stdout);
         if (!conn_call(c, "/etcdserverpb.Maintenance/Defragment", &request.base, false,

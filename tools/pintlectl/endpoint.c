@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/quote.h"
 #include "tools/cli/table.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/commands.h"
@@ -151,12 +152,12 @@ static void json_health(const struct health *list, size_t n)
     struct bytes out = {0};
     for (size_t i = 0; i < n; i++) {
         bytes_add_str(&out, i == 0 ? "[{\"endpoint\":" : ",{\"endpoint\":");
-        text_json(&out, slice_str(list[i].endpoint));
+        quote_json(&out, slice_str(list[i].endpoint));
         bytes_printf(&out, ",\"health\":%s,\"took\":", yes_no(list[i].healthy));
-        text_json(&out, slice_str(list[i].took));
+        quote_json(&out, slice_str(list[i].took));
         if (list[i].error[0] != '\0') {
             bytes_add_str(&out, ",\"error\":");
-            text_json(&out, slice_str(list[i].error));
+            quote_json(&out, slice_str(list[i].error));
         }
         bytes_add_str(&out, "}");
     }
@@ -280,7 +281,7 @@ static void json_answers(const struct answers *a, const char *name)
     struct bytes out = {0};
     for (size_t i = 0; i < a->n; i++) {
         bytes_add_str(&out, i == 0 ? "[{\"Endpoint\":" : ",{\"Endpoint\":");
-        text_json(&out, slice_str(a->list[i].endpoint));
+        quote_json(&out, slice_str(a->list[i].endpoint));
         bytes_printf(&out, ",\"%s\":", name);
         json_message(&out, a->list[i].any, false);
         bytes_add_str(&out, "}");

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/quote.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/commands.h"
 
@@ -44,7 +45,7 @@ static void log_variable(const char *level, const char *caller, const char *mess
     char when[STAMP_BYTES];
     stamp(when);
     struct bytes text = {0};
-    text_json(&text, slice_str(variable));
+    quote_json(&text, slice_str(variable));
     (void)fprintf(stderr,
                   "{\"level\":\"%s\",\"ts\":\"%s\",\"caller\":\"%s\",\"msg\":\"%s\",\"environment-"
                   "variable\":%.*s}\n",

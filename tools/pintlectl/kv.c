@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/quote.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/print.h"
@@ -144,7 +145,7 @@ void kv_get_request(const struct flag_set *f, Etcdserverpb__RangeRequest *out)
     out->serializable = strcmp(consistency, "s") == 0;
     if (!out->serializable && strcmp(consistency, "l") != 0) {
         struct bytes q = {0};
-        text_quote(&q, slice_str(consistency));
+        quote_go(&q, slice_str(consistency));
         ctl_fail(EXIT_BAD_FEATURE, "unknown consistency flag %.*s", (int)q.len,
                  (const char *)q.data);
     }
@@ -316,8 +317,8 @@ static void think_again(const struct flag_set *f)
 {
     struct bytes key = {0};
     struct bytes end = {0};
-    text_quote(&key, slice_str(f->args[0]));
-    text_quote(&end, slice_str(f->args[1]));
+    quote_go(&key, slice_str(f->args[0]));
+    quote_go(&end, slice_str(f->args[1]));
     (void)fprintf(stderr,
                   "Warning: Keys between %.*s and %.*s will be deleted. Please interrupt the "
                   "command within next 2 seconds to cancel. "

@@ -2,6 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/base64.h"
+#include "base/quote.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/keepalive.h"
@@ -64,7 +66,7 @@ int lease_grant_run(struct ctl *ctl)
     }
     struct bytes members = {0};
     bytes_printf(&members, "\"ID\":%" PRId64 ",\"TTL\":%" PRId64 ",\"Error\":", r->id, r->ttl);
-    text_json(&members, slice_str(r->error));
+    quote_json(&members, slice_str(r->error));
     if (!print_lease(ctl, r->header, &members)) {
         if (ctl->format == FORMAT_FIELDS) {
             fields_lease(ctl, "ID", r->id);
@@ -132,7 +134,7 @@ static void timetolive_members(const Etcdserverpb__LeaseTimeToLiveResponse *r, s
         r->ttl, r->grantedttl);
     for (size_t i = 0; i < r->n_keys; i++) {
         bytes_add_str(out, i == 0 ? "[\"" : ",\"");
-        text_base64(out, slice_of_binary(r->keys[i]));
+        base64_encode(slice_of_binary(r->keys[i]), out);
         bytes_add_str(out, "\"");
     }
     bytes_add_str(out, r->n_keys == 0 ? "null" : "]");

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/quote.h"
 #include "tools/cli/table.h"
 #include "tools/cli/text.h"
 #include "tools/pintle/url.h"
@@ -87,7 +88,7 @@ static void add_arguments_failed(const struct ctl *ctl)
 static void quoted_line(const char *name, struct slice value)
 {
     struct bytes q = {0};
-    text_quote(&q, value);
+    quote_go(&q, value);
     (void)printf("%s=%.*s\n", name, (int)q.len, (const char *)q.data);
     bytes_deinit(&q);
 }

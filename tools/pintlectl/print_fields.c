@@ -1,6 +1,7 @@
 /* print_fields.c - one line per field: "Name" : value. */
 #include <inttypes.h>
 
+#include "base/quote.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/print.h"
 
@@ -17,7 +18,7 @@ void fields_lease(const struct ctl *ctl, const char *name, int64_t id)
 void fields_text(const char *name, struct slice text)
 {
     struct bytes q = {0};
-    text_quote(&q, text);
+    quote_go(&q, text);
     (void)printf("\"%s\" : %.*s\n", name, (int)q.len, (const char *)q.data);
     bytes_deinit(&q);
 }
@@ -27,7 +28,7 @@ void fields_text_list(const char *name, char *const *texts, size_t n)
     struct bytes q = {0};
     for (size_t i = 0; i < n; i++) {
         bytes_add_str(&q, " ");
-        text_quote(&q, slice_str(texts[i]));
+        quote_go(&q, slice_str(texts[i]));
     }
     (void)printf("\"%s\" :%.*s\n", name, (int)q.len, q.len == 0 ? "" : (const char *)q.data);
     bytes_deinit(&q);

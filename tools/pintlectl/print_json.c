@@ -6,6 +6,8 @@
  */
 #include <inttypes.h>
 
+#include "base/base64.h"
+#include "base/quote.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/print.h"
 
@@ -39,13 +41,13 @@ static bool add_value(struct bytes *out, const ProtobufCFieldDescriptor *f, cons
         return *(const protobuf_c_boolean *)p != 0;
     case PROTOBUF_C_TYPE_STRING: {
         const char *s = *(char *const *)p;
-        text_json(out, slice_str(s == NULL ? "" : s));
+        quote_json(out, slice_str(s == NULL ? "" : s));
         return s != NULL && *s != '\0';
     }
     case PROTOBUF_C_TYPE_BYTES: {
         const ProtobufCBinaryData *b = p;
         bytes_add_str(out, "\"");
-        text_base64(out, slice_of_binary(*b));
+        base64_encode(slice_of_binary(*b), out);
         bytes_add_str(out, "\"");
         return b->len > 0;
     }

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/quote.h"
 #include "tools/cli/text.h"
 #include "tools/lib/migrate/files.h"
 #include "tools/lib/migrate/sink.h"
@@ -59,7 +60,7 @@ static void log_text(const char *message, const char *name, const char *value)
     struct bytes b = {0};
     if (name != NULL) {
         bytes_printf(&b, ",\"%s\":", name);
-        text_json(&b, slice_str(value));
+        quote_json(&b, slice_str(value));
     }
     log_line(message, &b);
     bytes_deinit(&b);
@@ -202,9 +203,9 @@ static void finish(struct save *s, uint64_t start)
     text_size(s->n, size);
     go_duration_format((int64_t)(now_ns() - start), took, sizeof(took));
     bytes_add_str(&b, ",\"endpoint\":");
-    text_json(&b, slice_str(s->ctl->options.endpoints[0]));
+    quote_json(&b, slice_str(s->ctl->options.endpoints[0]));
     bytes_printf(&b, ",\"size\":\"%s\",\"took\":\"%s\",\"etcd-version\":", size, took);
-    text_json(&b, slice_str(s->version));
+    quote_json(&b, slice_str(s->version));
     log_line("fetched snapshot", &b);
     bytes_deinit(&b);
     if (rename(s->part, s->path) != 0) {

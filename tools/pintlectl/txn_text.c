@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/quote.h"
 #include "tools/cli/flags.h"
 #include "tools/cli/text.h"
 
@@ -58,9 +59,9 @@ static enum err malformed(struct bytes *why, const char *line, const struct part
 {
     bytes_printf(why, "malformed comparison: %s; got %.*s(", line, (int)p->target.len,
                  (const char *)p->target.data);
-    text_quote(why, bytes_slice(&p->key));
+    quote_go(why, bytes_slice(&p->key));
     bytes_printf(why, ") %.*s ", (int)p->op.len, p->op.len == 0 ? "" : (const char *)p->op.data);
-    text_quote(why, bytes_slice(&p->value));
+    quote_go(why, bytes_slice(&p->value));
     return ERR_INVALID;
 }
 

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/quote.h"
 #include "tools/cli/text.h"
 #include "tools/pintlectl/child.h"
 #include "tools/pintlectl/commands.h"
@@ -78,7 +79,7 @@ static void json_watch(const Etcdserverpb__WatchResponse *r)
         &out, "%s,\"CompactRevision\":%" PRId64 ",\"Canceled\":%s,\"Created\":%s,\"CancelReason\":",
         r->n_events == 0 ? "null" : "]", r->compact_revision, yes_no(r->canceled),
         yes_no(r->created));
-    text_json(&out, slice_str(r->cancel_reason));
+    quote_json(&out, slice_str(r->cancel_reason));
     bytes_add_str(&out, "}");
     print_json_line(&out);
 }
@@ -145,7 +146,7 @@ static char *variable(const char *name, struct slice value)
 {
     struct bytes b = {0};
     bytes_printf(&b, "%s=", name);
-    text_quote(&b, value);
+    quote_go(&b, value);
     bytes_add(&b, "", 1);
     return (char *)b.data;
 }
@@ -169,7 +170,7 @@ static void run_command(const struct watcher *w, const Mvccpb__Event *e, int64_t
         struct bytes words = {0};
         for (size_t i = 0; i < w->n_command; i++) {
             bytes_add_str(&words, i == 0 ? "" : " ");
-            text_quote(&words, slice_str(w->command[i]));
+            quote_go(&words, slice_str(w->command[i]));
         }
         (void)fprintf(stderr, "command [%.*s] error (%.*s)\n", (int)words.len,
                       (const char *)words.data, (int)why.len, (const char *)why.data);
@@ -574,7 +575,7 @@ int watch_run(struct ctl *ctl)
     s.watchers = cli_alloc(ctl->arena, WATCHERS_MAX * sizeof(*s.watchers));
     if (*s.env_key == '\0' && *s.env_end != '\0') {
         struct bytes q = {0};
-        text_quote(&q, slice_str(s.env_end));
+        quote_go(&q, slice_str(s.env_end));
         ctl_fail(EXIT_BAD_ARGS, "ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=%.*s",
                  (int)q.len, (const char *)q.data);
     }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/quote.h"
 #include "tools/cli/text.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintleutl/store.h"
@@ -76,7 +77,7 @@ static enum err parse_target(const char *text, int64_t *major, int64_t *minor, s
     const char *dot = strchr(text, '.');
     if (dot == NULL || strchr(dot + 1, '.') != NULL) {
         struct bytes quoted = {0};
-        text_quote(&quoted, slice_str(text));
+        quote_go(&quoted, slice_str(text));
         enum err e = err_set(why, ERR_INVALID,
                              "wrong target version format, expected \"X.Y\", got %.*s",
                              (int)quoted.len, (const char *)quoted.data);

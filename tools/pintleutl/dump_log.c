@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "api/proto/raft.pb-c.h"
+#include "base/quote.h"
 #include "engine/describe.h"
 #include "raft/member/history.h"
 #include "tools/cli/text.h"
@@ -46,9 +47,9 @@ static void describe(uint32_t type, struct slice data, struct bytes *text)
     } else if (first_fields_read(data, &f) &&
                (f.bytes[3].len > 0 || first_fields_read(f.bytes[REQUEST_V2], &f))) {
         bytes_add_str(text, "v2 method:");
-        text_quote(text, f.bytes[2]);
+        quote_go(text, f.bytes[2]);
         bytes_add_str(text, " path:");
-        text_quote(text, f.bytes[3]);
+        quote_go(text, f.bytes[3]);
     }
     for (size_t i = 0; i < text->len; i++) { /* names of users come unquoted */
         text->data[i] = text->data[i] != 0 && text->data[i] < ' ' ? '?' : text->data[i];

@@ -1,6 +1,7 @@
 /* dump_store.c - `dump store`: one line for each row of a store or snapshot. */
 #include <inttypes.h>
 
+#include "base/quote.h"
 #include "engine/engine_internal.h"
 #include "tools/cli/text.h"
 #include "tools/lib/migrate/fields.h"
@@ -23,7 +24,7 @@ struct printer {
 static void add_quoted(struct bytes *line, const char *title, struct slice text)
 {
     bytes_add_str(line, title);
-    text_quote(line, text);
+    quote_go(line, text);
 }
 
 /* The walk has verified the record. */

@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/quote.h"
 #include "tools/cli/text.h"
 #include "tools/lib/migrate/migrate.h"
 #include "tools/pintle/advertised.h"
@@ -185,7 +186,7 @@ static bool is_free(const struct restore *r, const char *dir)
 static enum err refuse(struct err_ctx *ec, const char *what, const char *path, const char *why)
 {
     struct bytes q = {0};
-    text_quote(&q, slice_str(path));
+    quote_go(&q, slice_str(path));
     enum err e = err_set(ec, ERR_EXISTS, "%s %.*s %s", what, (int)q.len, (const char *)q.data, why);
     bytes_deinit(&q);
     return e;

@@ -6,10 +6,10 @@
 
 #include <cmocka.h>
 
-#include "api/gateway/base64.h"
 #include "api/gateway/json.h"
 #include "api/gateway/limits.h"
 #include "base/assert.h"
+#include "base/base64.h"
 
 /* --- values ------------------------------------------------------------------------------------------------------ */
 
@@ -186,7 +186,7 @@ static void test_base64(void **state)
     for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
         struct bytes b = {0};
         bytes_add_str(&b, "before");
-        bool sound = base64_take(&b, slice_str(codes[i].text));
+        bool sound = base64_decode_any(slice_str(codes[i].text), &b) == OK;
         assert_int_equal(sound, codes[i].raw != NULL);
         struct slice got = slice_of(b.data + 6, b.len - 6);
         assert_true(slice_eq(got, sound ? slice_str(codes[i].raw) : (struct slice){NULL, 0}));
@@ -196,9 +196,9 @@ static void test_base64(void **state)
     for (size_t n = 0; n < sizeof(raw); n++) {
         raw[n] = (uint8_t)(n * 7);
         struct bytes text = {0}, back = {0};
-        base64_add(&text, slice_of(raw, n));
+        base64_encode(slice_of(raw, n), &text);
         assert_int_equal(text.len, (n + 2) / 3 * 4);
-        assert_true(base64_take(&back, bytes_slice(&text)));
+        assert_true(base64_decode_any(bytes_slice(&text), &back) == OK);
         assert_true(slice_eq(bytes_slice(&back), slice_of(raw, n)));
         bytes_deinit(&text);
         bytes_deinit(&back);

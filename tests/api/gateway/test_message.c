@@ -7,11 +7,11 @@
 
 #include <cmocka.h>
 
-#include "api/gateway/base64.h"
 #include "api/gateway/limits.h"
 #include "api/gateway/message.h"
 #include "api/proto/rpc.pb-c.h"
 #include "base/assert.h"
+#include "base/base64.h"
 #include "base/wire.h"
 
 #define RANGE &etcdserverpb__range_request__descriptor
@@ -146,7 +146,7 @@ static void test_lengths(void **state)
         assert_non_null(name);
         memset(name, 'n', n);
         bytes_add_str(&text, "{\"success\":[{\"request_range\":{\"key\":\"YQ==\",\"range_end\":\"");
-        base64_add(&text, slice_of(name, n));
+        base64_encode(slice_of(name, n), &text);
         bytes_add_str(&text, "\"}}]}");
         struct bytes range = {0}, op = {0};
         wire_add_bytes(&range, 1, slice_str("a"));

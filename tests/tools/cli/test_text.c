@@ -18,33 +18,6 @@ static void assert_bytes(struct bytes *b, const char *want)
     bytes_deinit(b);
 }
 
-static void quoting(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *raw;
-        size_t n;
-        const char *quoted, *json;
-    } rows[] = {
-        {"plain", 5, "\"plain\"", "\"plain\""},
-        {"a\"b\\", 4, "\"a\\\"b\\\\\"", "\"a\\\"b\\\\\""},
-        {"\0\x1b\x7f", 3, "\"\\x00\\x1b\\x7f\"", "\"\\u0000\\u001b\x7f\""},
-        {"\n\t\a", 3, "\"\\n\\t\\a\"", "\"\\n\\t\\u0007\""},
-        {"\xff\xc3", 2, "\"\\xff\\xc3\"", "\"\\ufffd\\ufffd\""},
-        {"\xc3\xa9\xe2\x80\x8b", 5, "\"\xc3\xa9\\u200b\"", "\"\xc3\xa9\xe2\x80\x8b\""},
-        {"<&>\xe2\x80\xa8", 6, "\"<&>\\u2028\"", "\"\\u003c\\u0026\\u003e\\u2028\""},
-        {"\xed\xa0\x80", 3, "\"\\xed\\xa0\\x80\"", "\"\\ufffd\\ufffd\\ufffd\""},
-        {"\xf3\xb0\x80\x80", 4, "\"\\U000f0000\"", "\"\xf3\xb0\x80\x80\""},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct bytes q = {0};
-        text_quote(&q, slice_of(rows[i].raw, rows[i].n));
-        assert_bytes(&q, rows[i].quoted);
-        text_json(&q, slice_of(rows[i].raw, rows[i].n));
-        assert_bytes(&q, rows[i].json);
-    }
-}
-
 static void unquoting(void **state)
 {
     (void)state;
@@ -169,7 +142,7 @@ static void sizes_and_distances(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(quoting), cmocka_unit_test(unquoting),           cmocka_unit_test(numbers),
+ cmocka_unit_test(unquoting),           cmocka_unit_test(numbers),
         cmocka_unit_test(words),   cmocka_unit_test(sizes_and_distances),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
