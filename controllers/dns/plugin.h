@@ -10,6 +10,7 @@
 #ifndef CONTROLLERS_DNS_PLUGIN_H
 #define CONTROLLERS_DNS_PLUGIN_H
 
+#include "api/kube/object/regex.h"
 #include "controllers/dns/config.h"
 
 #define DNS_LOOKUPS_MAX 8u  /* of aliases for one question; over: the chain ends there */
@@ -98,6 +99,10 @@ const char **dns_setup_zones(struct dns_setup *s, const struct directive *d,
                              const char *const *words);
 /* The zones from word `i` on, or the root. */
 const char **dns_setup_zones_or_all(struct dns_setup *s, const struct directive *d, size_t i);
+#define DNS_PATTERN_STEPS_MAX 100000 /* of one search; over: no match */
+/* A regular expression with groups; NULL after dns_setup_fail. */
+const struct kube_regex *dns_setup_pattern(struct dns_setup *s, const struct directive *d,
+                                           const char *text);
 /* The text of a file that is watched for changes, or NULL. */
 const char *dns_setup_read(struct dns_setup *s, const char *path, struct err_ctx *ec);
 /* The words of the next line of a hosts file or a resolv.conf; NULL at its end. */

@@ -93,6 +93,17 @@ const char **dns_setup_zones_or_all(struct dns_setup *s, const struct directive 
     return dns_setup_zones(s, d, i <= d->n_args ? d->words + i : STRINGS("."));
 }
 
+const struct kube_regex *dns_setup_pattern(struct dns_setup *s, const struct directive *d,
+                                           const char *text)
+{
+    const struct kube_regex *pattern = NULL;
+    const char *fault = kube_regex_compile_groups(s->arena, slice_str(text), &pattern);
+    if (fault != NULL) {
+        dns_setup_fail(s, d, "\"%s\" is no regular expression: %s", text, fault);
+    }
+    return pattern;
+}
+
 const char *dns_setup_read(struct dns_setup *s, const char *path, struct err_ctx *ec)
 {
     if (path[0] != '/' && s->root != NULL) {

@@ -37,6 +37,7 @@ class Operations(unittest.TestCase):
             (["--etcd-servers-overrides=x"], "--etcd-servers-overrides is not implemented"),
             (["--service-node-port-range=9-1"], "--service-node-port-range must be"),
             (["--service-cluster-ip-range=10.1.0.0/24,10.2.0.0/24"], "for each IP family"),
+            (["--cors-allowed-origins=a(b"], "--cors-allowed-origins: error parsing regexp"),
             (["--token-auth-file=/nonesuch"], "/nonesuch: No such file"),
             (["--enable-admission-plugins=Nonesuch"], "Nonesuch"),
             ([f"--audit-policy-file={misspelt}", "--audit-log-path=-"], 'unknown field "urls"'),
@@ -134,7 +135,7 @@ class Operations(unittest.TestCase):
 
     def test_origins_and_switched_off_apis(self):
         _, api = self.plane.start_apiserver(
-            ["--cors-allowed-origins=//localhost(:[0-9]+)?$", "--runtime-config=batch/v1=false"])
+            [r"--cors-allowed-origins=//localhost(:\d+)?$", "--runtime-config=batch/v1=false"])
         for origin, allowed in ("http://localhost:80", True), ("http://localhost.example", False):
             with api.open("OPTIONS", MAPS, headers={"Origin": origin}) as response:
                 self.assertEqual(response.headers["Access-Control-Allow-Origin"] == origin, allowed)

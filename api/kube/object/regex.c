@@ -25,6 +25,7 @@ struct translation {
     const char *class_start;  /* inside [...]; else NULL */
     const char *repeat_start; /* when the last token was a repetition; else NULL */
     bool has_operand;
+    bool captures;
     const char *problem;
     struct slice culprit;
 };
@@ -91,7 +92,7 @@ static void translate_group(struct translation *t)
     const char *at = t->at;
     size_t flags = at[1] == '?' ? strspn(at + 2, "imsU-") : 0;
     if (at[1] != '?') {
-        emit(t, 1, "(?:");
+        emit(t, 1, t->captures ? NULL : "(?:");
     } else if (str_starts(at, "(?P<") || str_starts(at, "(?<")) {
         const char *end = strchr(at, '<') + 1;
         while (isalnum((uint8_t)*end) || *end == '_') {
@@ -101,7 +102,7 @@ static void translate_group(struct translation *t)
             refuse(t, "invalid named capture", at, at + strcspn(at, ">") + 1);
             return;
         }
-        emit(t, (size_t)(end + 1 - at), "(?:");
+        emit(t, (size_t)(end + 1 - at), t->captures ? NULL : "(?:");
     } else if (at[2 + flags] == ':' || at[2 + flags] == ')') {
         emit(t, flags + 3, NULL);
     } else {
@@ -189,10 +190,12 @@ static void leave_in_arena(void *memory, void *arena)
     (void)arena;
 }
 
-const char *kube_regex_compile(struct arena *a, struct slice pattern, const struct kube_regex **out)
+static const char *compile(struct arena *a, struct slice pattern, bool captures,
+                           const struct kube_regex **out)
 {
     const char *text = str_of_slice(a, pattern);
-    struct translation t = {.at = text, .end = text + pattern.len, .culprit = pattern};
+    struct translation t = {
+        .at = text, .end = text + pattern.len, .captures = captures, .culprit = pattern};
     bytes_reserve(&t.out, pattern.len);
     while (t.at < t.end && t.problem == NULL) {
         translate_token(&t);
@@ -215,6 +218,17 @@ const char *kube_regex_compile(struct arena *a, struct slice pattern, const stru
     return t.problem == NULL ? NULL
                              : str_printf(a, "error parsing regexp: %s: `%s`", t.problem,
                                           str_of_slice(a, t.culprit));
+}
+
+const char *kube_regex_compile(struct arena *a, struct slice pattern, const struct kube_regex **out)
+{
+    return compile(a, pattern, false, out);
+}
+
+const char *kube_regex_compile_groups(struct arena *a, struct slice pattern,
+                                      const struct kube_regex **out)
+{
+    return compile(a, pattern, true, out);
 }
 
 static int count_step(pcre2_callout_block *block, void *arg)
@@ -259,4 +273,40 @@ enum regex_result kube_regex_find(const struct kube_regex *regex, struct slice t
     return result >= 0                                     ? REGEX_MATCH
            : result == PCRE2_ERROR_NOMATCH || invalid_text ? REGEX_NO_MATCH
                                                            : REGEX_TOO_COSTLY;
+}
+
+struct val *kube_regex_groups(struct arena *a, const struct kube_regex *regex, const char *text,
+                              int64_t budget)
+{
+    const pcre2_code *code = (const pcre2_code *)regex;
+    uint32_t n_groups = 0;
+    pcre2_pattern_info(code, PCRE2_INFO_CAPTURECOUNT, &n_groups);
+    pcre2_match_data *found = pcre2_match_data_create(n_groups + 1, NULL);
+    pcre2_match_context *context = pcre2_match_context_create(NULL);
+    ASSERT(found != NULL && context != NULL);
+    struct meter meter = {.left = budget};
+    pcre2_set_callout(context, count_step, &meter);
+    pcre2_set_heap_limit(context, BACKTRACK_KIB_MAX);
+    int n = pcre2_match(code, (const uint8_t *)text, strlen(text), 0, 0, found, context);
+    struct val *groups = n > 0 ? val_new_map(a) : NULL;
+    const size_t *ends = pcre2_get_ovector_pointer(found);
+    for (int i = 0; i < n; i++, ends += 2) {
+        if (ends[1] > ends[0]) {
+            val_add(groups, str_printf(a, "%d", i),
+                    val_new_slice(a, slice_of(text + ends[0], ends[1] - ends[0])));
+        }
+    }
+    uint32_t n_names = 0;
+    uint32_t row_bytes = 0;
+    const uint8_t *row = NULL; /* the group's number in two bytes, then its name */
+    pcre2_pattern_info(code, PCRE2_INFO_NAMECOUNT, &n_names);
+    pcre2_pattern_info(code, PCRE2_INFO_NAMEENTRYSIZE, &row_bytes);
+    pcre2_pattern_info(code, PCRE2_INFO_NAMETABLE, &row);
+    for (; groups != NULL && n_names > 0; n_names--, row += row_bytes) {
+        const char *group = val_str(groups, str_printf(a, "%d", row[0] << 8 | row[1]));
+        val_add(groups, (const char *)row + 2, val_new_str(a, group));
+    }
+    pcre2_match_context_free(context);
+    pcre2_match_data_free(found);
+    return groups;
 }

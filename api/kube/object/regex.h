@@ -2,13 +2,13 @@
  *
  * What        RE2 patterns on top of PCRE2, with Go's error messages and a bound on the work of
  *             each search. See docs/decisions/0021-regular-expressions.md.
- * Callers     schemas of custom resources, CEL.
+ * Callers     schemas of custom resources, CEL, CORS, the DNS plugins, image names.
  * Thread      any; a compiled pattern is read only.
  */
 #ifndef API_KUBE_OBJECT_REGEX_H
 #define API_KUBE_OBJECT_REGEX_H
 
-#include "base/text.h"
+#include "api/kube/object/val.h"
 
 #define REGEX_STEPS_MAX 20000000 /* a budget that lasts about a third of a second */
 
@@ -23,5 +23,13 @@ const char *kube_regex_compile(struct arena *a, struct slice pattern,
  * *budget. With a NULL `match`, patterns that would backtrack without end get an answer too. */
 enum regex_result kube_regex_find(const struct kube_regex *regex, struct slice text, size_t from,
                                   int64_t *budget, struct slice *match);
+
+/* The same for a pattern whose groups are wanted. A search with it takes more memory. */
+MUST_CHECK const char *kube_regex_compile_groups(struct arena *a, struct slice pattern,
+                                                 const struct kube_regex **out);
+/* The groups of the first match, as a map by number ("0", "1") and by name. An empty group may be
+ * absent. NULL without a match within `budget` steps. */
+struct val *kube_regex_groups(struct arena *a, const struct kube_regex *regex, const char *text,
+                              int64_t budget);
 
 #endif

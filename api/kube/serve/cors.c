@@ -1,11 +1,9 @@
 /* cors.c - requests from web pages of the origins that --cors-allowed-origins names. */
-#include <stdlib.h>
-
 #include "api/kube/request/reply.h"
 #include "api/kube/serve/internal.h"
-#include "base/mem.h"
 
-#define ORIGIN_BYTES_MAX 512u /* a longer origin matches nothing */
+#define ORIGIN_BYTES_MAX 512u    /* a longer origin matches nothing */
+#define ORIGIN_STEPS_MAX 1000000 /* of one search; over: no match */
 
 enum err serve_cors_init(struct kube_serve *serve, struct err_ctx *ec)
 {
@@ -14,31 +12,24 @@ enum err serve_cors_init(struct kube_serve *serve, struct err_ctx *ec)
     while (patterns != NULL && patterns[n] != NULL) {
         n++;
     }
-    serve->cors_origins = xcalloc(n + 1, sizeof(regex_t));
+    struct arena *a = serve->cors_arena = xarena_create(1024);
+    serve->cors_origins = xarena_calloc(a, n + 1, sizeof(const struct kube_regex *));
     for (size_t i = 0; i < n; i++) {
-        if (patterns[i][0] == '\0' ||
-            regcomp(&serve->cors_origins[i], patterns[i], REG_EXTENDED | REG_NOSUB) != 0) {
-            return err_set(ec, ERR_INVALID,
-                           "--cors-allowed-origins: \"%s\" is no POSIX regular expression",
-                           patterns[i]);
+        const char *fault = patterns[i][0] == '\0' ? "a pattern is empty"
+                                                   : kube_regex_compile(a, slice_str(patterns[i]),
+                                                                        &serve->cors_origins[i]);
+        if (fault != NULL) {
+            return err_set(ec, ERR_INVALID, "--cors-allowed-origins: %s", fault);
         }
-        serve->n_cors_origins++;
     }
     return OK;
 }
 
-void serve_cors_deinit(struct kube_serve *serve)
-{
-    for (size_t i = 0; i < serve->n_cors_origins; i++) {
-        regfree(&serve->cors_origins[i]);
-    }
-    free(serve->cors_origins);
-}
-
 static bool is_allowed(const struct kube_serve *serve, const char *origin)
 {
-    for (size_t i = 0; i < serve->n_cors_origins; i++) {
-        if (regexec(&serve->cors_origins[i], origin, 0, NULL, 0) == 0) {
+    for (const struct kube_regex **pattern = serve->cors_origins; *pattern != NULL; pattern++) {
+        int64_t budget = ORIGIN_STEPS_MAX;
+        if (kube_regex_find(*pattern, slice_str(origin), 0, &budget, NULL) == REGEX_MATCH) {
             return true;
         }
     }

@@ -7,9 +7,8 @@
 #ifndef API_KUBE_SERVE_INTERNAL_H
 #define API_KUBE_SERVE_INTERNAL_H
 
-#include <regex.h>
-
 #include "api/kube/inspect/inspect.h"
+#include "api/kube/object/regex.h"
 #include "api/kube/serve/serve.h"
 
 #define PLAIN_TEXT "text/plain; charset=utf-8"
@@ -17,15 +16,15 @@
 struct kube_serve {
     struct kube_server server;
     struct kube_serve_config config;
-    struct kube_fairness *fairness;     /* owned */
-    struct kube_encryption *encryption; /* owned; may be NULL */
-    struct kube_audit *audit;           /* owned; NULL without an audit log */
-    struct kube_measure *measure;       /* owned */
-    struct kube_inspector *inspector;   /* owned */
-    regex_t *cors_origins;              /* owned */
-    size_t n_cors_origins;
-    size_t n_requests; /* in tasks; at most KUBE_REQUESTS_MAX */
-    bool loaded;       /* the views that access control reads have loaded; it stays true */
+    struct kube_fairness *fairness;         /* owned */
+    struct kube_encryption *encryption;     /* owned; may be NULL */
+    struct kube_audit *audit;               /* owned; NULL without an audit log */
+    struct kube_measure *measure;           /* owned */
+    struct kube_inspector *inspector;       /* owned */
+    struct arena *cors_arena;               /* owned */
+    const struct kube_regex **cors_origins; /* ends with NULL */
+    size_t n_requests;                      /* in tasks; at most KUBE_REQUESTS_MAX */
+    bool loaded; /* the views that access control reads have loaded; it stays true */
     bool withdrawn;
 };
 
@@ -52,7 +51,6 @@ struct kube_status *serve_metrics(struct kube_request *r);
 
 /* cors.c. serve_cors adds the headers, and returns true when it has answered a preflight. */
 MUST_CHECK enum err serve_cors_init(struct kube_serve *serve, struct err_ctx *ec);
-void serve_cors_deinit(struct kube_serve *serve);
 bool serve_cors(struct kube_request *r);
 
 /* switches.c: remove what --runtime-config turns off from the registry. */

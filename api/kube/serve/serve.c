@@ -101,7 +101,7 @@ void kube_serve_destroy(struct kube_serve **serve)
     kube_measure_destroy(&(*serve)->measure);
     kube_inspector_destroy(&(*serve)->inspector);
     kube_audit_close(&(*serve)->audit);
-    serve_cors_deinit(*serve);
+    arena_destroy(&(*serve)->cors_arena);
     free(*serve);
     *serve = NULL;
 }

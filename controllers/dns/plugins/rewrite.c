@@ -6,7 +6,7 @@
  */
 #include <strings.h>
 
-#include "controllers/dns/plugins/pattern.h"
+#include "controllers/dns/plugin.h"
 
 #define ANSWER_RULES_MAX 8u
 
@@ -16,7 +16,7 @@ static const char *const match_names[] = {"exact", "prefix", "suffix", "substrin
 struct rule {
     enum match match;
     const char *from, *to;
-    const struct dns_pattern *pattern;
+    const struct kube_regex *pattern;
     bool for_values; /* of an answer rule: it changes targets instead of owners */
 };
 
@@ -69,7 +69,7 @@ static const char *apply(struct arena *a, const struct rule *r, const char *name
     case SUBSTRING:
         return strstr(name, r->from) != NULL ? replace_all(a, r, name) : NULL;
     case REGEX:
-        groups = dns_pattern_match(a, r->pattern, name);
+        groups = kube_regex_groups(a, r->pattern, name, DNS_PATTERN_STEPS_MAX);
         return groups != NULL ? replace_groups(a, r->to, groups) : NULL;
     case TYPE:
     case CLASS:
@@ -160,7 +160,7 @@ static struct rule read_rule(struct dns_setup *s, const struct directive *d, siz
     if (r.from[0] == '\0') {
         dns_setup_refuse(s, d);
     } else if (match == REGEX) {
-        r.pattern = dns_pattern_compile(s, d, r.from);
+        r.pattern = dns_setup_pattern(s, d, r.from);
     } else if (match == EXACT || match == SUFFIX) {
         r.from = with_dot(s->arena, r.from);
         r.to = with_dot(s->arena, r.to);

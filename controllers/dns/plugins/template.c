@@ -3,7 +3,7 @@
  * Of Go's templates, these actions are known: {{ .Name }}, {{ .Zone }}, {{ .Type }}, {{ .Class }},
  * {{ .Remote }}, {{ .Group.NAME }} and {{ index .Match NUMBER }}.
  */
-#include "controllers/dns/plugins/pattern.h"
+#include "controllers/dns/plugin.h"
 #include "controllers/dns/zone_text.h"
 
 #define PATTERNS_MAX 64u
@@ -15,7 +15,7 @@ struct made_up {
     const struct directive *directive; /* its block has the records */
     const char **zones, **fallthrough;
     uint16_t class, type, code;
-    const struct dns_pattern *patterns[PATTERNS_MAX];
+    const struct kube_regex *patterns[PATTERNS_MAX];
     size_t n_patterns;
 };
 
@@ -92,7 +92,7 @@ static struct dns_message *serve(const struct dns_link *link, const struct dns_q
     }
     struct val *values = NULL;
     for (size_t i = 0; i < t->n_patterns && values == NULL; i++) {
-        values = dns_pattern_match(a, t->patterns[i], q->name);
+        values = kube_regex_groups(a, t->patterns[i], q->name, DNS_PATTERN_STEPS_MAX);
     }
     if (values == NULL && dns_name_match(q->name, t->fallthrough) != NULL) {
         return dns_next(link, q);
@@ -114,7 +114,7 @@ static void read_option(struct dns_setup *s, const struct directive *d, struct m
 {
     if (directive_is(d, "match", 1, PATTERNS_MAX - t->n_patterns)) {
         for (size_t i = 1; i <= d->n_args; i++) {
-            t->patterns[t->n_patterns++] = dns_pattern_compile(s, d, d->words[i]);
+            t->patterns[t->n_patterns++] = dns_setup_pattern(s, d, d->words[i]);
         }
     } else if (str_in(d->words[0], section_names)) {
         for (size_t i = 1; i <= d->n_args; i++) {
@@ -145,7 +145,7 @@ static void *setup(struct dns_setup *s, const struct directive *d)
         read_option(s, option, &t);
     }
     if (t.n_patterns == 0) {
-        t.patterns[t.n_patterns++] = dns_pattern_compile(s, d, ".*");
+        t.patterns[t.n_patterns++] = dns_setup_pattern(s, d, ".*");
     }
     return arena_dup(s->arena, &t, sizeof(t));
 }

@@ -51,6 +51,21 @@ static void a_quadratic_search_ends_with_its_budget(void **state)
     assert_string_equal(search(*state, "0+[ab]", zeros), "too costly");
 }
 
+static void groups_are_found_by_number_and_by_name(void **state)
+{
+    const struct kube_regex *regex = NULL;
+    assert_null(
+        kube_regex_compile_groups(*state, slice_str("(x)?(?:a)(?P<rest>\\d+)\\.(b+)"), &regex));
+    const struct val *groups = kube_regex_groups(*state, regex, "-a12.bb-", 1000);
+    static const char *const rows[][2] = {
+        {"0", "a12.bb"}, {"1", ""}, {"2", "12"}, {"rest", "12"}, {"3", "bb"}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        assert_string_equal(val_str(val_get(groups, rows[i][0]), ""), rows[i][1]);
+    }
+    assert_null(kube_regex_groups(*state, regex, "a.b", 1000));
+    assert_null(kube_regex_groups(*state, regex, "a12.bb", 1));
+}
+
 static void formats_tell_good_from_bad(void **state)
 {
     static const char *const rows[][3] = {
@@ -89,6 +104,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(patterns_follow_go),
         cmocka_unit_test(a_quadratic_search_ends_with_its_budget),
+        cmocka_unit_test(groups_are_found_by_number_and_by_name),
         cmocka_unit_test(formats_tell_good_from_bad),
     };
     return cmocka_run_group_tests(tests, arena_setup, arena_teardown);
