@@ -24,8 +24,8 @@ struct cron {
 
 /* `zone` applies unless the text names one, which is then loaded into `a`.
  * Returns NULL, or the message for a bad schedule. */
-const char *cron_parse(struct arena *a, const char *text, const struct time_zone *zone,
-                       struct cron *out);
+MUST_CHECK const char *cron_parse(struct arena *a, const char *text, const struct time_zone *zone,
+                                  struct cron *out);
 /* The first Unix time after `after_s` at which the schedule fires, or CRON_NEVER. */
 int64_t cron_next(const struct cron *schedule, int64_t after_s);
 

@@ -17,7 +17,8 @@
 struct time_zone; /* opaque */
 
 /* Load "Europe/Berlin", "UTC" or "Local" into `a`. Returns NULL, or Go's message. */
-const char *time_zone_load(struct arena *a, const char *name, const struct time_zone **out);
+MUST_CHECK const char *time_zone_load(struct arena *a, const char *name,
+                                      const struct time_zone **out);
 /* Decode the content of a zone file. Returns NULL when it is malformed. */
 const struct time_zone *time_zone_decode(struct arena *a, struct slice file);
 /* Seconds east of UTC at the Unix time `time_s`. */

@@ -59,6 +59,6 @@ void kube_client_count(struct kube_client *client, const char *method, int statu
 void kube_client_measure(struct kube_client *client, const char *method,
                          const struct fetch_result *result, uint64_t started_ms);
 /* NULL for a success, else the reason. */
-const char *kube_client_fault(struct arena *a, const struct fetch_result *result);
+MUST_CHECK const char *kube_client_fault(struct arena *a, const struct fetch_result *result);
 
 #endif

@@ -79,7 +79,7 @@ static void complete(struct slot *slot, int code, struct slice reply, const char
     struct action *action = slot->action;
     if (fault != NULL) { /* a view that lags, or a namespace that is going, explains these codes */
         bool usual = code == 404 || code == 409 || code == action->harmless_code ||
-                     strstr(fault, "because it is being terminated") != NULL;
+                     reply_names_terminating_namespace(kube_json_parse(s->scratch, reply, NULL));
         LOG_AT(s->client->log, usual ? LOG_DEBUG : LOG_WARN, "action failed",
                F_STR("controller", action->controller->name), F_STR("method", action->method),
                F_STR("path", action->path), F_STR("error", fault));

@@ -11,7 +11,7 @@
 #include "controllers/dns/message.h"
 
 /* Append the records, with their names in lower case. Returns NULL, or "line 3: ...". */
-const char *dns_zone_parse(struct arena *a, const char *text, const char *origin,
-                           struct dns_records *out);
+MUST_CHECK const char *dns_zone_parse(struct arena *a, const char *text, const char *origin,
+                                      struct dns_records *out);
 
 #endif

@@ -102,6 +102,12 @@ static inline struct action *action_announce(struct action *action, const char *
     return action;
 }
 
+/* Whether a Status refuses a write because its namespace is being deleted. Accepts NULL. */
+static inline bool reply_names_terminating_namespace(const struct val *reply)
+{
+    return val_find(val_at(reply, "details.causes"), "reason", "NamespaceTerminating") != NULL;
+}
+
 /* The URL path of an object, or of a collection when `name` is "". */
 const char *kube_path_of(struct arena *a, const struct kube_resource *resource,
                          const char *namespace, const char *name);

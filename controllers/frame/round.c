@@ -277,8 +277,7 @@ static void read_result(struct arena *a, struct action *action, struct slice rep
 static struct event_note *notes_of(struct arena *a, const struct action *action, struct slice reply)
 {
     struct event_note *notes = action_succeeded(action) ? action->on_success : NULL;
-    const struct val *causes = val_at(action->reply, "details.causes");
-    if (action_failed(action) && val_find(causes, "reason", "NamespaceTerminating") == NULL) {
+    if (action_failed(action) && !reply_names_terminating_namespace(action->reply)) {
         notes = action->on_failure;
     }
     for (struct event_note *note = notes; note != NULL; note = note->next) {

@@ -36,10 +36,10 @@ struct kubelet {
 
 /* The caller zeroes `k` and sets the borrowed fields. `a` lives as long as the kubelet.
  * Both return NULL, or why the kubelet cannot run. */
-const char *kubelet_init(struct kubelet *k, struct arena *a);
+MUST_CHECK const char *kubelet_init(struct kubelet *k, struct arena *a);
 /* Wait for the runtime, unless *stopping is set, and start all parts. `a` is scratch. */
-const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
-                          const bool *stopping);
+MUST_CHECK const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
+                                     const bool *stopping);
 void kubelet_stop(struct kubelet *k);
 /* After every task has returned, and while the loop runs. */
 void kubelet_deinit(struct kubelet *k);

@@ -126,7 +126,7 @@ void cycle_suppose(struct cycle *c, struct sched_node *node, const struct sched_
 
 struct sched_node *cycle_best_node(struct cycle *c, struct sample sample);
 /* Nominate a node and choose victims. Returns NULL, or why it did not. `verdicts` is by slot. */
-const char *cycle_preempt(struct cycle *c, const enum verdict *verdicts);
+MUST_CHECK const char *cycle_preempt(struct cycle *c, const enum verdict *verdicts);
 
 /* --- plan.c --- */
 

@@ -80,7 +80,7 @@ struct pod_devices {
 /* Whether all claims of the pod exist and may be used by it. */
 bool devices_are_claimed(struct cycle *c);
 /* Set c->devices and add the filter, if the pod has claims. Returns NULL or an obstacle. */
-const char *devices_prepare(struct cycle *c);
+MUST_CHECK const char *devices_prepare(struct cycle *c);
 filter_fn filter_devices;
 scorer_fn devices_score;
 /* After the pass over the nodes. */

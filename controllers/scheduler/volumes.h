@@ -31,7 +31,7 @@ struct pod_volumes {
 /* --- volume_binding.c --- */
 
 /* Set c->volumes and add the filters, if the pod has storage. Returns NULL or an obstacle. */
-const char *volumes_prepare(struct cycle *c);
+MUST_CHECK const char *volumes_prepare(struct cycle *c);
 filter_fn filter_volume_binding;
 /* Add the writes that bind the unbound claims to the pod's decision. */
 void volumes_reserve(struct cycle *c, const struct sched_node *node);

@@ -15,9 +15,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct val *pod = NULL;
     const char *fault = pod_from_manifest(a, slice_of(data, size), "node", &pod);
     ASSERT((fault == NULL) == (pod != NULL));
-    pod_image_reference(a, text, &result);
+    (void)!pod_image_reference(a, text, &result);
     pod_image_credentials(a, "r.example/a", slice_of(data, size), val_new_list(a));
-    pod_env_file_value(a, text, "K", &result);
+    (void)!pod_env_file_value(a, text, "K", &result);
     ASSERT(strpbrk(probe_url_target(a, text), " \r\n") == NULL);
     ASSERT(strpbrk(probe_url_resolve(a, "http://h/a?b", text), " \r\n") == NULL);
     struct pod_host host = {.ips = STRINGS("::1")};

@@ -57,7 +57,7 @@ static struct val *mutated(const struct policy_call *call, struct admit_evaluato
     struct val *object = val_clone(a, call->subject.object);
     if (val_has(mutation->entry, "jsonPatch")) {
         const struct kube_status *failure = kube_patch_json(a, object, patch);
-        if (failure != NULL && !str_starts(failure->message, "testing value ")) {
+        if (failure != NULL && failure->failure != KUBE_PATCH_TEST_FAILED) {
             *fault = str_printf(a, "JSON Patch: %s", failure->message);
         }
         return failure == NULL ? object : NULL;

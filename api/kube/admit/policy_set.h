@@ -57,8 +57,8 @@ const struct kube_resource *policy_param_resource(const struct kube_request *r,
                                                   const struct val *kind);
 /* Append copies of the objects that a paramRef selects to the map `found`. `views` keeps the views
  * that this opens. Returns NULL, or the fault. */
-const char *policy_find_params(struct kube_admission *ad, struct dict *views,
-                               const struct kube_resource *resource, const struct val *reference,
-                               struct val *found);
+MUST_CHECK const char *policy_find_params(struct kube_admission *ad, struct dict *views,
+                                          const struct kube_resource *resource,
+                                          const struct val *reference, struct val *found);
 
 #endif

@@ -28,7 +28,8 @@ void webhook_review_run(struct kube_admission *ad, struct task *task,
 
 /* The pure part: check an answer to the request `uid`, and set `refusal` or `patch`.
  * Returns NULL, or why the answer counts as a failed call. */
-const char *webhook_review_read(struct arena *a, struct webhook_review *review, const char *version,
-                                const char *uid, struct val *answer);
+MUST_CHECK const char *webhook_review_read(struct arena *a, struct webhook_review *review,
+                                           const char *version, const char *uid,
+                                           struct val *answer);
 
 #endif

@@ -13,7 +13,8 @@
 const struct cel_program *cel_device_compile(struct arena *a, struct slice expression);
 /* Does the selector match `device`, an element of a ResourceSlice's spec.devices?
  * Returns NULL, or the error. Nothing but the error is put into `a`. */
-const char *cel_device_matches(struct arena *a, const struct cel_program *selector,
-                               const char *driver, const struct val *device, bool *matches);
+MUST_CHECK const char *cel_device_matches(struct arena *a, const struct cel_program *selector,
+                                          const char *driver, const struct val *device,
+                                          bool *matches);
 
 #endif

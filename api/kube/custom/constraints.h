@@ -81,8 +81,8 @@ void custom_prune(struct arena *a, const struct kube_constraints *s, struct val 
 /* Remove members that are null, where the schema neither allows that nor has a default. */
 void custom_drop_nulls(const struct kube_constraints *s, struct val *v);
 /* Normalize the metadata of the resources at and below `v`. Returns NULL, or the fault. */
-const char *custom_normalize_metadata(struct arena *a, const struct kube_constraints *s,
-                                      struct val *v, struct val *findings);
+MUST_CHECK const char *custom_normalize_metadata(struct arena *a, const struct kube_constraints *s,
+                                                 struct val *v, struct val *findings);
 void custom_apply_defaults(struct arena *a, const struct kube_constraints *s, struct val *v);
 
 /* A walk over the children of a value:

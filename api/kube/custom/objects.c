@@ -9,7 +9,7 @@ static const char *normalize(struct arena *a, const struct kube_resource *resour
                              struct val *object, struct val *findings, bool keep_nulls)
 {
     const struct kube_constraints *schema = custom_version_of(resource)->schema;
-    kube_normalize(a, object, NULL, findings);
+    (void)!kube_normalize(a, object, NULL, findings); /* it cannot fail without a type */
     const char *error = custom_normalize_metadata(a, schema, object, findings);
     if (error == NULL && custom_definition_of(resource)->prunes) {
         custom_prune(a, schema, object, findings);

@@ -48,8 +48,8 @@ struct kube_status *fields_apply(const struct fields_writer *writer, struct val 
 
 /* Merge `config` into `live` for an admission policy, which may not replace atomic values.
  * Returns NULL, or the fault. */
-const char *fields_mutate(struct arena *a, const struct kube_type *type, struct val *live,
-                          const struct val *config);
+MUST_CHECK const char *fields_mutate(struct arena *a, const struct kube_type *type,
+                                     struct val *live, const struct val *config);
 
 /* When `object` differs from `old` only in the times of its managers, restore these. */
 void fields_keep_times(struct arena *a, const struct kube_type *type, const struct val *old,

@@ -318,7 +318,7 @@ struct val *kube_json_parse(struct arena *a, struct slice text, const char **err
 {
     struct val *v = kube_json_parse_body(a, text, error);
     if (v != NULL) {
-        kube_normalize(a, v, NULL, NULL);
+        (void)!kube_normalize(a, v, NULL, NULL); /* it cannot fail without a type */
     }
     return v;
 }

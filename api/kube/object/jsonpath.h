@@ -17,7 +17,8 @@
 struct jsonpath; /* opaque */
 
 /* Returns NULL, or a message for a bad path. The path lives in `a`. */
-const char *jsonpath_parse(struct arena *a, const char *text, const struct jsonpath **out);
+MUST_CHECK const char *jsonpath_parse(struct arena *a, const char *text,
+                                      const struct jsonpath **out);
 /* The first value that the path selects, or NULL. */
 const struct val *jsonpath_first(const struct jsonpath *path, const struct val *root);
 

@@ -19,8 +19,8 @@
  * "json: cannot unmarshal string into Go struct field ...".
  * `findings` is a list or NULL. It receives `unknown field "spec.x"` and `duplicate field "kind"`.
  * With a NULL or custom `type` only duplicate keys are resolved. */
-const char *kube_normalize(struct arena *a, struct val *v, const struct kube_type *type,
-                           struct val *findings);
+MUST_CHECK const char *kube_normalize(struct arena *a, struct val *v, const struct kube_type *type,
+                                      struct val *findings);
 
 /* Go's "strict decoding error: ..." for a list of findings; NULL when it is empty. */
 const char *kube_findings_fault(struct arena *a, const struct val *findings);

@@ -263,7 +263,7 @@ struct quantity quantity_of(const struct val *v)
 {
     struct quantity q = {0};
     if (val_is(v, VAL_STRING)) {
-        (void)quantity_parse(val_text(v->string, v->len), &q); /* a bad text counts as 0 */
+        (void)!quantity_parse(val_text(v->string, v->len), &q); /* a bad text counts as 0 */
     } else if (val_is(v, VAL_INT)) {
         q.digits = v->integer;
     }

@@ -23,9 +23,9 @@ struct quantity {
 };
 
 /* These two return NULL, or upstream's message as a constant. */
-const char *quantity_parse(struct slice text, struct quantity *out);
+MUST_CHECK const char *quantity_parse(struct slice text, struct quantity *out);
 /* The text that a server stores for `text`. Like upstream, it keeps some spellings such as +1. */
-const char *quantity_canonical(struct arena *a, struct slice text, const char **out);
+MUST_CHECK const char *quantity_canonical(struct arena *a, struct slice text, const char **out);
 const char *quantity_text(struct arena *a, struct quantity q);
 
 /* The amount in a string or an integer; 0 for NULL and for anything else. */

@@ -17,8 +17,8 @@ struct kube_regex; /* opaque */
 enum regex_result { REGEX_NO_MATCH, REGEX_MATCH, REGEX_TOO_COSTLY };
 
 /* Returns NULL, or "error parsing regexp: ...". The compiled pattern lives in the arena. */
-const char *kube_regex_compile(struct arena *a, struct slice pattern,
-                               const struct kube_regex **out);
+MUST_CHECK const char *kube_regex_compile(struct arena *a, struct slice pattern,
+                                          const struct kube_regex **out);
 /* Find the first match at or behind the offset `from`. The steps taken are subtracted from
  * *budget. With a NULL `match`, patterns that would backtrack without end get an answer too. */
 enum regex_result kube_regex_find(const struct kube_regex *regex, struct slice text, size_t from,

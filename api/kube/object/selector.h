@@ -37,14 +37,17 @@ struct selector {
 };
 
 /* These return NULL, or upstream's message for a bad selector. Then *out matches nothing. */
-const char *selector_parse_labels(struct arena *a, const char *text, struct selector *out);
+MUST_CHECK const char *selector_parse_labels(struct arena *a, const char *text,
+                                             struct selector *out);
 /* The terms are EQUALS or NOT_EQUALS. The caller checks that the kind has their keys. */
-const char *selector_parse_fields(struct arena *a, const char *text, struct selector *out);
+MUST_CHECK const char *selector_parse_fields(struct arena *a, const char *text,
+                                             struct selector *out);
 /* From a meta/v1 LabelSelector. NULL selects nothing, and {} everything. */
-const char *selector_from_object(struct arena *a, const struct val *object, struct selector *out);
-/* From a list of core/v1 NodeSelectorRequirement, which may also use Gt and Lt. */
-const char *selector_from_node_requirements(struct arena *a, const struct val *list,
+MUST_CHECK const char *selector_from_object(struct arena *a, const struct val *object,
                                             struct selector *out);
+/* From a list of core/v1 NodeSelectorRequirement, which may also use Gt and Lt. */
+MUST_CHECK const char *selector_from_node_requirements(struct arena *a, const struct val *list,
+                                                       struct selector *out);
 /* From a map of labels that must all be present, as a Service has. */
 struct selector selector_from_map(struct arena *a, const struct val *map);
 struct selector selector_copy(struct arena *a, const struct selector *s);

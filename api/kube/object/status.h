@@ -29,6 +29,9 @@ struct kube_causes {
     size_t bytes;
 };
 
+/* Failures that the server itself reacts to, and that code and reason do not tell apart. */
+enum kube_failure { KUBE_FAILURE_OTHER, KUBE_TOO_LARGE_FOR_STORE, KUBE_PATCH_TEST_FAILED };
+
 /* Optional strings are NULL or "". */
 struct kube_status {
     int code; /* of HTTP; below 300 the status reads "Success" */
@@ -39,6 +42,7 @@ struct kube_status {
     int retry_after_s;          /* also sent as Retry-After */
     bool empty_details;         /* print "details": {} when there are none */
     const char *continue_token; /* metadata.continue of an expired list */
+    enum kube_failure failure;  /* is not sent */
 };
 
 bool kube_causes_full(const struct kube_causes *causes);

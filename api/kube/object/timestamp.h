@@ -12,7 +12,8 @@
 #include "base/timestamp.h"
 
 /* Go's message for a text that timestamp_parse refuses; NULL for a valid text. */
-const char *timestamp_error(struct arena *a, struct slice text, enum timestamp_form form);
+MUST_CHECK const char *timestamp_error(struct arena *a, struct slice text,
+                                       enum timestamp_form form);
 const char *timestamp_text(struct arena *a, int64_t time_us, enum timestamp_form form);
 
 /* The time of either form at `path`; TIMESTAMP_ZERO when it is absent or malformed. */

@@ -15,6 +15,7 @@ struct patcher {
     struct val *root;
     size_t steps;
     size_t copied_bytes;
+    enum kube_failure failure;
 };
 
 /* Where a pointer leads. */
@@ -224,6 +225,7 @@ static const char *run_test(struct patcher *p, const struct val *operation)
     if (val_equal(at.value, val_get(operation, "value"))) {
         return NULL;
     }
+    p->failure = KUBE_PATCH_TEST_FAILED;
     return str_printf(p->arena, "testing value %s failed: test failed", val_str(operation, "path"));
 }
 
@@ -265,7 +267,9 @@ struct kube_status *kube_patch_json(struct arena *a, struct val *object, const s
                              failure);
         }
         if (failure != NULL) {
-            return kube_fail(a, 422, "Invalid", "%s", failure);
+            struct kube_status *status = kube_fail(a, 422, "Invalid", "%s", failure);
+            status->failure = p.failure;
+            return status;
         }
         if (p.steps > KUBE_PATCH_STEPS_MAX) {
             return patch_too_costly(a);

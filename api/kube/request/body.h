@@ -41,12 +41,12 @@ struct kube_status *kube_body_decode(struct kube_request *r, struct val **out);
 struct kube_status *kube_body_check_delete_options(struct arena *a, const struct val *options);
 /* kube_normalize for the request's kind, also if that is a custom one. A built-in object gets
  * its kind and apiVersion. Only a custom one can keep nulls. */
-const char *kube_body_normalize(struct kube_request *r, struct val *object, struct val *findings,
-                                bool keep_nulls);
+MUST_CHECK const char *kube_body_normalize(struct kube_request *r, struct val *object,
+                                           struct val *findings, bool keep_nulls);
 /* Warn about `findings` or ignore them. For fieldValidation=Strict, return the refusal's text. */
-const char *kube_body_report(struct kube_request *r, const struct val *findings);
+MUST_CHECK const char *kube_body_report(struct kube_request *r, const struct val *findings);
 /* Why the kind and apiVersion in a built-in `object` do not fit the request; NULL when they do. */
-const char *kube_body_kind_fault(struct kube_request *r, const struct val *object);
+MUST_CHECK const char *kube_body_kind_fault(struct kube_request *r, const struct val *object);
 /* The Content-Type without its parameters. */
 const char *kube_body_media_type(const struct kube_request *r);
 /* The 415 that lists the `accepted` media types. */

@@ -103,7 +103,11 @@ static struct kube_status *store_failure(struct arena *a, const struct store_cal
         failure->retry_after_s = 1;
         return failure;
     }
-    return kube_fail(a, 500, "", "%s", message);
+    struct kube_status *status = kube_fail(a, 500, "", "%s", message);
+    if (result->err == ERR_REQUEST_TOO_LARGE) {
+        status->failure = KUBE_TOO_LARGE_FOR_STORE;
+    }
+    return status;
 }
 
 struct kube_status *storage_wait_end(struct storage_wait *wait)

@@ -28,8 +28,9 @@ struct kube_service_state {
 
 void kube_services_deinit(struct kube_services *services);
 /* Returns NULL and the "host:port" to connect to, or the failure. */
-const char *kube_service_resolve(struct kube_services *services, struct task *task, struct arena *a,
-                                 const struct val *reference, const char **address);
+MUST_CHECK const char *kube_service_resolve(struct kube_services *services, struct task *task,
+                                            struct arena *a, const struct val *reference,
+                                            const char **address);
 /* Returns false when the store does not answer. */
 bool kube_service_inspect(struct kube_services *services, struct task *task, struct arena *a,
                           const struct val *reference, struct kube_service_state *out);

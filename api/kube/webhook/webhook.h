@@ -31,8 +31,9 @@ const char *kube_webhooks_label(struct kube_webhooks *webhooks, const char *name
 /* POST the JSON text `review` and suspend until the answer has come. `client_config` is only read
  * before the first suspension. Returns NULL and the parsed answer, or the failure in upstream's
  * words: `Post "https://...": context deadline exceeded`. */
-const char *kube_webhook_call(struct kube_webhooks *webhooks, struct task *task, struct arena *a,
-                              const struct val *client_config, struct slice review,
-                              uint64_t timeout_ms, struct val **answer);
+MUST_CHECK const char *kube_webhook_call(struct kube_webhooks *webhooks, struct task *task,
+                                         struct arena *a, const struct val *client_config,
+                                         struct slice review, uint64_t timeout_ms,
+                                         struct val **answer);
 
 #endif

@@ -346,10 +346,8 @@ static struct kube_status *store(struct write *w)
                          "resourceVersion should not be set on objects to be created");
     }
     struct kube_status *status = write_put(w);
-    bool too_large = status != NULL && (strstr(status->message, "request is too large") != NULL ||
-                                        strstr(status->message, "message larger than max") != NULL);
-    if (too_large && w->verb != KUBE_WRITE_APPLY &&
-        val_unset(w->object, "metadata.managedFields") != NULL) {
+    if (status != NULL && status->failure == KUBE_TOO_LARGE_FOR_STORE &&
+        w->verb != KUBE_WRITE_APPLY && val_unset(w->object, "metadata.managedFields") != NULL) {
         status = write_put(w);
     }
     if (w->verb == KUBE_WRITE_CREATE && (w->dry_run || w->lost_race)) {

@@ -14,18 +14,18 @@
 struct kubelet;
 
 /* Make the three upper groups. `driver` is "cgroupfs" or "systemd". */
-const char *cgroups_start(struct kubelet *k, struct task *task, struct arena *a,
-                          const char *driver);
+MUST_CHECK const char *cgroups_start(struct kubelet *k, struct task *task, struct arena *a,
+                                     const char *driver);
 void cgroups_destroy(struct kubelet *k);
 
 /* The sandbox's cgroup_parent. */
 const char *cgroups_pod_parent(const struct kubelet *k, struct arena *a, const struct val *pod);
 /* Make the pod's group, or set its limits to those of `pod`, as a resize needs. */
-const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena *a,
-                              const struct val *pod);
+MUST_CHECK const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena *a,
+                                         const struct val *pod);
 /* Remove the pod's group, if it has one. Processes that are left in it are killed. */
-const char *cgroups_pod_remove(struct kubelet *k, struct task *task, struct arena *a,
-                               const char *uid);
+MUST_CHECK const char *cgroups_pod_remove(struct kubelet *k, struct task *task, struct arena *a,
+                                          const char *uid);
 /* The UIDs of the pods that have a group. */
 struct val *cgroups_pod_uids(const struct kubelet *k, struct arena *a);
 

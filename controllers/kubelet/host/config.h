@@ -54,12 +54,12 @@ uint64_t setting_ms(const struct node_config *settings, const char *path);
 
 /* These three return NULL, or what is wrong. `config` begins as an empty map. */
 /* Merge the text of a KubeletConfiguration file into `config`. */
-const char *node_config_merge(struct arena *a, struct val *config, struct slice text);
+MUST_CHECK const char *node_config_merge(struct arena *a, struct val *config, struct slice text);
 /* Set a field from the text of its flag. */
-const char *node_config_set(struct arena *a, struct val *config, const struct setting *field,
-                            const char *text);
+MUST_CHECK const char *node_config_set(struct arena *a, struct val *config,
+                                       const struct setting *field, const char *text);
 /* Add the defaults and check all values. */
-const char *node_config_complete(struct arena *a, struct val *config,
-                                 struct config_remarks *remarks);
+MUST_CHECK const char *node_config_complete(struct arena *a, struct val *config,
+                                            struct config_remarks *remarks);
 
 #endif

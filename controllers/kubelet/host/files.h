@@ -33,9 +33,10 @@ struct slice host_read_bytes(struct arena *a, const char *path);
 /* The number behind `key` at the start of a line of `text`; 0 when there is none. */
 int64_t host_number_in(const char *text, const char *key);
 /* Create or overwrite a file in place. A new file gets exactly `mode`. */
-const char *host_write(struct arena *a, const char *path, struct slice content, mode_t mode);
+MUST_CHECK const char *host_write(struct arena *a, const char *path, struct slice content,
+                                  mode_t mode);
 /* Create a directory and its parents. New ones get `mode`, less the umask. */
-const char *host_make_dirs(struct arena *a, const char *path, mode_t mode);
+MUST_CHECK const char *host_make_dirs(struct arena *a, const char *path, mode_t mode);
 /* The sorted names in a directory; an empty list, with errno set, when it cannot be opened. */
 struct val *host_list(struct arena *a, const char *path);
 bool host_is_mount(const char *path);
@@ -44,10 +45,10 @@ bool host_mount_has_option(struct arena *a, const char *mounts, const char *path
                            const char *option);
 bool host_has_selinux(void);
 /* Undo all mounts at exactly this path. */
-const char *host_unmount(struct arena *a, const char *path);
+MUST_CHECK const char *host_unmount(struct arena *a, const char *path);
 
 /* Remove a tree. An absent one is no failure. A mount within it is one, and keeps its content. */
-const char *host_remove_tree(struct arena *a, const char *path);
+MUST_CHECK const char *host_remove_tree(struct arena *a, const char *path);
 struct host_usage {
     int64_t bytes, inodes;
 };
@@ -58,15 +59,17 @@ struct disk_stats {
 };
 struct host_usage host_tree_usage(const char *path);
 /* Give a tree to a group, as fsGroup asks. */
-const char *host_share_tree(struct arena *a, const char *path, gid_t group, bool read_only);
+MUST_CHECK const char *host_share_tree(struct arena *a, const char *path, gid_t group,
+                                       bool read_only);
 
 /* Run `work` on another thread, and suspend until it has returned. */
 void host_offload(struct task *task, void (*work)(void *arg), void *arg);
 /* The same for a function of a path, and for host_remove_tree. */
 typedef const char *host_path_fn(struct arena *a, const char *path);
-const char *host_aside(struct task *task, struct arena *a, host_path_fn *work, const char *path);
-const char *host_remove_tree_aside(struct task *task, struct arena *a, const char *path);
+MUST_CHECK const char *host_aside(struct task *task, struct arena *a, host_path_fn *work,
+                                  const char *path);
+MUST_CHECK const char *host_remove_tree_aside(struct task *task, struct arena *a, const char *path);
 /* Run a program from PATH and suspend until it has ended. A failure's text has its output. */
-const char *host_run(struct task *task, struct arena *a, const char *const *words);
+MUST_CHECK const char *host_run(struct task *task, struct arena *a, const char *const *words);
 
 #endif

@@ -41,11 +41,12 @@ const char *pod_container_hash(struct arena *a, const struct val *container);
 /* CRI's PortMapping for each port of the containers and sidecars. */
 struct val *pod_port_mappings(struct arena *a, const struct val *pod);
 /* These two fill an empty map. A container's mounts and devices are left to the caller. */
-const char *pod_sandbox_config(struct arena *a, const struct pod_host *host, const struct val *pod,
-                               const struct sandbox_inputs *in, struct val *config);
-const char *pod_container_config(struct arena *a, const struct pod_host *host,
-                                 const struct val *pod, const struct val *container,
-                                 const struct container_inputs *in, struct val *config);
+MUST_CHECK const char *pod_sandbox_config(struct arena *a, const struct pod_host *host,
+                                          const struct val *pod, const struct sandbox_inputs *in,
+                                          struct val *config);
+MUST_CHECK const char *pod_container_config(struct arena *a, const struct pod_host *host,
+                                            const struct val *pod, const struct val *container,
+                                            const struct container_inputs *in, struct val *config);
 /* Whether a volumeMount is read-only together with the mounts below it. */
 bool pod_mount_is_recursive(const struct pod_host *host, const struct val *mount);
 
@@ -55,8 +56,9 @@ struct val *pod_container_security(struct arena *a, const struct pod_host *host,
                                    const struct val *pod, const struct val *container,
                                    const struct container_inputs *in);
 /* The fault if the container has runAsNonRoot and could run as root. */
-const char *pod_check_non_root(struct arena *a, const struct val *pod, const struct val *container,
-                               const struct cri_image *image);
+MUST_CHECK const char *pod_check_non_root(struct arena *a, const struct val *pod,
+                                          const struct val *container,
+                                          const struct cri_image *image);
 /* The container's AppArmorProfile, or NULL. */
 const struct val *pod_apparmor_profile(struct arena *a, const struct val *pod,
                                        const struct val *container);

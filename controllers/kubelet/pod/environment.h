@@ -31,15 +31,16 @@ struct environment_inputs {
 struct val *pod_service_variables(struct arena *a, const struct val *pod, struct objects services,
                                   const struct val *api);
 /* Fill the empty map `variables`. `pod` has the addresses in its status. */
-const char *pod_environment(struct arena *a, const struct val *pod, const struct val *container,
-                            const struct environment_inputs *in, struct val *variables);
+MUST_CHECK const char *pod_environment(struct arena *a, const struct val *pod,
+                                       const struct val *container,
+                                       const struct environment_inputs *in, struct val *variables);
 /* A new list with each $(NAME) replaced; NULL past the limit. */
 struct val *pod_expand_words(struct arena *a, const struct val *words, const struct val *variables);
 /* The subPath of a volumeMount, or its subPathExpr expanded. */
-const char *pod_sub_path(struct arena *a, const struct val *mount, const struct val *variables,
-                         const char **path);
+MUST_CHECK const char *pod_sub_path(struct arena *a, const struct val *mount,
+                                    const struct val *variables, const char **path);
 /* Look a key up in lines of KEY='value'. *value is NULL when it is not there. */
-const char *pod_env_file_value(struct arena *a, const char *text, const char *key,
-                               const char **value);
+MUST_CHECK const char *pod_env_file_value(struct arena *a, const char *text, const char *key,
+                                          const char **value);
 
 #endif

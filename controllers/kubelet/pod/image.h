@@ -10,7 +10,8 @@
 #include "api/kube/object/val.h"
 
 /* Set *reference to the image, with ":latest" if it has no version. Returns NULL, or the fault. */
-const char *pod_image_reference(struct arena *a, const char *image, const char **reference);
+MUST_CHECK const char *pod_image_reference(struct arena *a, const char *image,
+                                           const char **reference);
 /* The image without its version, and with its registry. */
 const char *pod_image_repository(struct arena *a, const char *image);
 /* Append to `list` CRI's AuthConfig for each entry of a config.json or .dockercfg that applies to

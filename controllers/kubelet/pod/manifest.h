@@ -10,8 +10,8 @@
 #include "api/kube/object/val.h"
 
 /* Set *pod to the defaulted and valid pod for this node. Returns NULL, or the fault. */
-const char *pod_from_manifest(struct arena *a, struct slice text, const char *node,
-                              struct val **pod);
+MUST_CHECK const char *pod_from_manifest(struct arena *a, struct slice text, const char *node,
+                                         struct val **pod);
 void pod_set_static_uid(struct arena *a, struct val *pod, const char *uid);
 /* Whether some kubelet made this UID for a manifest, and whether this program did. */
 bool pod_uid_is_static(const char *uid);

@@ -14,7 +14,7 @@ void pod_note_manifest(const struct pod_record *r, struct arena *a)
     const char *name = basename(r->file);
     if (!r->gone && !str_eq(host_read(a, note), name) &&
         host_make_dirs(a, directory, 0750) == NULL) {
-        (void)host_write(a, note, slice_str(name), 0600); /* a pod without a note is held too */
+        (void)!host_write(a, note, slice_str(name), 0600); /* a pod without a note is held too */
     }
 }
 

@@ -42,30 +42,33 @@ struct rpc_result pod_job_call(struct pod_job *job, const struct rpc_method *met
 /* sandbox.c */
 /* Add the groups of the pod's volumes to the configuration of a sandbox or a container. */
 void pod_job_add_groups(struct pod_job *job, struct val *config);
-const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt, struct val *config);
-const char *pod_job_size_cgroup(struct pod_job *job);
-const char *pod_job_set_up_volumes(struct pod_job *job);
-const char *pod_job_run_sandbox(struct pod_job *job);
-const char *pod_job_stop_sandbox(struct pod_job *job);
-const char *pod_job_remove_sandbox(struct pod_job *job);
-const char *pod_job_release(struct pod_job *job);
-const char *pod_job_purge(struct pod_job *job);
+MUST_CHECK const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt,
+                                              struct val *config);
+MUST_CHECK const char *pod_job_size_cgroup(struct pod_job *job);
+MUST_CHECK const char *pod_job_set_up_volumes(struct pod_job *job);
+MUST_CHECK const char *pod_job_run_sandbox(struct pod_job *job);
+MUST_CHECK const char *pod_job_stop_sandbox(struct pod_job *job);
+MUST_CHECK const char *pod_job_remove_sandbox(struct pod_job *job);
+MUST_CHECK const char *pod_job_release(struct pod_job *job);
+MUST_CHECK const char *pod_job_purge(struct pod_job *job);
 
 /* container.c */
-const char *pod_job_start_container(struct pod_job *job);
-const char *pod_job_resize_container(struct pod_job *job);
-const char *pod_job_stop_container(struct pod_job *job);
-const char *pod_job_remove_container(struct pod_job *job);
+MUST_CHECK const char *pod_job_start_container(struct pod_job *job);
+MUST_CHECK const char *pod_job_resize_container(struct pod_job *job);
+MUST_CHECK const char *pod_job_stop_container(struct pod_job *job);
+MUST_CHECK const char *pod_job_remove_container(struct pod_job *job);
 
 /* inputs.c */
-const char *pod_job_variables(struct pod_job *job, struct val *variables);
+MUST_CHECK const char *pod_job_variables(struct pod_job *job, struct val *variables);
 /* Add mounts and devices to a CreateContainerRequest. */
-const char *pod_job_mounts(struct pod_job *job, const struct val *variables, struct val *request);
+MUST_CHECK const char *pod_job_mounts(struct pod_job *job, const struct val *variables,
+                                      struct val *request);
 
 /* pull.c */
 /* Set *image, after a pull if the policy asks for it. A failure sets the reason. */
-const char *pod_job_image(struct pod_job *job, const char *name, const char *policy,
-                          const struct val *sandbox_config, const struct cri_image **image);
+MUST_CHECK const char *pod_job_image(struct pod_job *job, const char *name, const char *policy,
+                                     const struct val *sandbox_config,
+                                     const struct cri_image **image);
 
 /* pull_access.c */
 struct pull_credential {
@@ -80,17 +83,18 @@ bool pod_job_may_use(struct pod_job *job, const struct cri_image *image,
                      const struct pull_credential *credentials);
 /* Before a pull with a Secret: keep what it brings from counting as preloaded. Sets *intent to a
  * file to remove once the pull has failed or is noted, unless an interrupted pull has left one. */
-const char *pod_job_note_intent(struct pod_job *job, const char *name, const char **intent);
+MUST_CHECK const char *pod_job_note_intent(struct pod_job *job, const char *name,
+                                           const char **intent);
 /* Remember that this credential, or none, has pulled the image. */
-const char *pod_job_note_pull(struct pod_job *job, const struct cri_image *image,
-                              const struct pull_credential *credential);
+MUST_CHECK const char *pod_job_note_pull(struct pod_job *job, const struct cri_image *image,
+                                         const struct pull_credential *credential);
 
 /* handlers.c */
-const char *pod_job_probe(struct pod_job *job);
+MUST_CHECK const char *pod_job_probe(struct pod_job *job);
 /* A timeout of 0 is none. */
-const char *pod_job_hook(struct pod_job *job, const char *id, const struct val *hook,
-                         int64_t timeout_s);
-const char *pod_job_pre_stop(struct pod_job *job);
+MUST_CHECK const char *pod_job_hook(struct pod_job *job, const char *id, const struct val *hook,
+                                    int64_t timeout_s);
+MUST_CHECK const char *pod_job_pre_stop(struct pod_job *job);
 
 /* http_get.c */
 struct pod_http_answer {

@@ -62,7 +62,8 @@ struct eviction_candidate {
 };
 
 /* Read the eviction fields of a defaulted configuration. Returns NULL, or what is wrong. */
-const char *thresholds_parse(struct arena *a, const struct val *config, struct thresholds *out);
+MUST_CHECK const char *thresholds_parse(struct arena *a, const struct val *config,
+                                        struct thresholds *out);
 /* The same for a configuration that has been checked. */
 struct thresholds thresholds_of(const struct val *config);
 int64_t threshold_value(struct threshold_amount amount, int64_t capacity);

@@ -56,19 +56,22 @@ volume_set_up_fn volume_csi;                                                   /
 void volumes_retry_all(struct kubelet *k);
 
 /* plain.c: make job->path as the EmptyDirVolumeSource says. */
-const char *volume_make_directory(struct volume_job *job, const char *medium, int64_t bytes_max);
+MUST_CHECK const char *volume_make_directory(struct volume_job *job, const char *medium,
+                                             int64_t bytes_max);
 /* plain.c: apply fsGroup to a persistent volume. */
-const char *volume_share(struct volume_job *job);
+MUST_CHECK const char *volume_share(struct volume_job *job);
 
 /* projection.c: the decoded entries of a ConfigMap or Secret. */
 struct val *volume_data_of(struct arena *a, const struct val *object);
 
 /* token.c: the status of a TokenRequest for `audience` and `expirationSeconds` in `wish`. */
-const char *volume_token(struct volume_job *job, const struct val *wish, const struct val **out);
+MUST_CHECK const char *volume_token(struct volume_job *job, const struct val *wish,
+                                    const struct val **out);
 void volume_tokens_free(struct volume_token *tokens);
 
 /* csi.c: undo volume_csi for the volume whose job had this path. */
-const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a, const char *path);
+MUST_CHECK const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a,
+                                     const char *path);
 /* csi.c: set node_volumes.in_use from the disk. */
 void csi_count_in_use(struct kubelet *k, struct arena *a);
 

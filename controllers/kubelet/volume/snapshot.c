@@ -88,7 +88,7 @@ static const char *replace(struct arena *a, const char *directory, const struct 
         fault = host_fault(a, "link", link);
     }
     if (fault != NULL) {
-        (void)host_remove_tree(a, fresh); /* or else the next success removes it */
+        (void)!host_remove_tree(a, fresh); /* or else the next success removes it */
     }
     return fault;
 }

@@ -9,6 +9,7 @@
 #ifndef CONTROLLERS_KUBELET_VOLUME_SNAPSHOT_H
 #define CONTROLLERS_KUBELET_VOLUME_SNAPSHOT_H
 
+#include "base/err.h"
 #include "base/linked.h"
 
 struct snapshot_file {
@@ -21,7 +22,8 @@ struct snapshot_file {
 
 /* Of equal paths the last counts. `group` is fsGroup, or negative. Files that are already there are
  * not written again. Returns NULL, or the fault. */
-const char *volume_snapshot_write(struct arena *a, const char *directory,
-                                  const struct snapshot_file *files, int64_t group, int64_t now_us);
+MUST_CHECK const char *volume_snapshot_write(struct arena *a, const char *directory,
+                                             const struct snapshot_file *files, int64_t group,
+                                             int64_t now_us);
 
 #endif

@@ -10,6 +10,7 @@
 #define CONTROLLERS_KUBELET_VOLUME_SUB_PATH_H
 
 #include "base/arena.h"
+#include "base/err.h"
 
 struct sub_path {
     struct arena *arena;
@@ -24,6 +25,6 @@ void sub_path_bind(void *job);
 /* `job` is a struct sub_path. Make `path` in the volume, as a file or a directory like `target`. */
 void sub_path_make_mount_point(void *job);
 /* Unbind and remove all targets, which are DIRECTORY/VOLUME/CONTAINER/INDEX. */
-const char *sub_paths_release(struct arena *a, const char *directory);
+MUST_CHECK const char *sub_paths_release(struct arena *a, const char *directory);
 
 #endif

@@ -43,8 +43,8 @@ const char *node_pod_dir(const struct kubelet *k, struct arena *a, const char *u
 /* Make the pod's directory, and set up or refresh each volume that a container uses. Call it before
  * the sandbox, for a pod found running, after each change of the pod and on pods_wake.
  * A failure records FailedMount and schedules pods_wake. Image volumes are skipped. */
-const char *node_volumes_set_up(struct kubelet *k, struct task *task, struct arena *a,
-                                const struct val *pod);
+MUST_CHECK const char *node_volumes_set_up(struct kubelet *k, struct task *task, struct arena *a,
+                                           const struct val *pod);
 
 struct volume_use {
     const char *volume;    /* its name */
@@ -59,9 +59,9 @@ struct volume_place {
     bool projected;        /* the runtime cannot make mount points in it */
 };
 /* Where the runtime finds one of a container's volumeMounts or volumeDevices. */
-const char *node_volumes_place(struct kubelet *k, struct task *task, struct arena *a,
-                               const struct val *pod, const struct volume_use *use,
-                               struct volume_place *out);
+MUST_CHECK const char *node_volumes_place(struct kubelet *k, struct task *task, struct arena *a,
+                                          const struct val *pod, const struct volume_use *use,
+                                          struct volume_place *out);
 
 /* Make the mount point for `source` at a relative `path` in a place that is projected. */
 MUST_CHECK const char *node_volumes_nest(struct task *task, struct arena *a, const char *host_path,
@@ -72,8 +72,8 @@ void node_volumes_add_groups(const struct kubelet *k, struct arena *a, const cha
 
 /* Unmount and remove the volumes of a pod whose containers have ended for good. It needs only the
  * disk, so it also serves for unknown pods. With `whole` the pod's directory goes too. */
-const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct arena *a,
-                                   const char *uid, bool whole);
+MUST_CHECK const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct arena *a,
+                                              const char *uid, bool whole);
 
 /* The Node's status.volumesInUse. */
 struct val *node_volumes_in_use(const struct kubelet *k, struct arena *a);

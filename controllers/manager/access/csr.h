@@ -26,13 +26,14 @@ enum signer csr_signer(const struct val *object);
 
 /* Read the object and check it for its built-in signer. Returns NULL, or why it must not be signed.
  * Call csr_deinit in both cases. */
-const char *csr_init(struct csr *csr, struct arena *a, const struct val *object);
+MUST_CHECK const char *csr_init(struct csr *csr, struct arena *a, const struct val *object);
 void csr_deinit(struct csr *csr);
 
 /* NULL, or why these files cannot sign. */
-const char *csr_check_authority(const struct signer_files *files);
+MUST_CHECK const char *csr_check_authority(const struct signer_files *files);
 /* Returns NULL and a PEM certificate, or why there is none. */
-const char *csr_issue(struct arena *a, const struct csr *csr, const struct signer_files *files,
-                      int64_t now_s, int64_t life_s, struct slice *pem);
+MUST_CHECK const char *csr_issue(struct arena *a, const struct csr *csr,
+                                 const struct signer_files *files, int64_t now_s, int64_t life_s,
+                                 struct slice *pem);
 
 #endif

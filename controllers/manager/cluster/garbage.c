@@ -163,7 +163,7 @@ static enum verdict read_answer(const struct action *answer, const char *uid)
 {
     if (answer->code == 404) {
         bool about_object = val_str_is(answer->reply, "reason", "NotFound") &&
-                            !str_starts(answer->error, "the server could not find");
+                            val_has(answer->reply, "details.name");
         return about_object ? OWNER_GONE : OWNER_UNKNOWN;
     }
     if (meta_uid(answer->reply)[0] == '\0') {

@@ -18,6 +18,6 @@ bool hints_depend_on(const struct val *before, const struct val *after);
 void hints_set_preferred(struct arena *a, const struct val *service, struct val *endpoint);
 /* Share the ready endpoints of one family among the zones, in proportion to their CPUs.
  * Returns NULL, or the reason why no hints were set. */
-const char *hints_balance(struct sync *s, struct val *const *ready, size_t n_ready);
+MUST_CHECK const char *hints_balance(struct sync *s, struct val *const *ready, size_t n_ready);
 
 #endif

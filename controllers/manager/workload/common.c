@@ -68,10 +68,8 @@ const struct action *workload_last_failure(const struct sync *s, const char *met
                                            const struct kube_resource *resource)
 {
     for (const struct action *action = s->previous; action != NULL; action = action->next) {
-        const struct val *causes = val_at(action->reply, "details.causes");
         if (action_failed(action) && action->resource == resource &&
-            str_eq(action->method, method) &&
-            val_find(causes, "reason", "NamespaceTerminating") == NULL) {
+            str_eq(action->method, method) && !reply_names_terminating_namespace(action->reply)) {
             return action;
         }
     }

@@ -175,7 +175,7 @@ static void report(struct sync *s, const struct val *budget, const struct census
                   "Failed to calculate the number of expected pods: %s", census->error);
     } else if (census->has_unmanaged) {
         struct selector selector;
-        (void)selector_from_object(s->arena, val_at(budget, "spec.selector"), &selector);
+        (void)!selector_from_object(s->arena, val_at(budget, "spec.selector"), &selector);
         act_event(s, budget, "Warning", "UnmanagedPods",
                   "Pods selected by this PodDisruptionBudget (selector: %s) were found to be "
                   "unmanaged. As a result, the status of the PDB cannot be calculated correctly, "

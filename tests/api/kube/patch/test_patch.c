@@ -133,6 +133,11 @@ static void json_patches_are_bounded(void **state)
     const char *deepen =
         "[{'op':'add','path':'/b','value':[]},{'op':'move','from':'/a','path':'/b/0'},"
         "{'op':'move','from':'/b','path':'/a'}]";
+    const struct val *unmet = tree(a, "[{'op':'test','path':'/a','value':2}]");
+    const struct val *absent = tree(a, "[{'op':'remove','path':'/b'}]");
+    assert_int_equal(kube_patch_json(a, tree(a, "{'a':1}"), unmet)->failure,
+                     KUBE_PATCH_TEST_FAILED);
+    assert_int_equal(kube_patch_json(a, tree(a, "{'a':1}"), absent)->failure, KUBE_FAILURE_OTHER);
     assert_null(kube_patch_json(a, tree(a, "{'a':1}"), repeated(a, deepen, KUBE_DEPTH_MAX / 2)));
     tree_expect(
         a, "moves cannot nest without end",

@@ -97,7 +97,7 @@ static void only_an_image_without_a_version_gets_latest(void **state)
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const char *reference = "";
-        pod_image_reference(*state, rows[i][0], &reference);
+        (void)!pod_image_reference(*state, rows[i][0], &reference);
         assert_string_equal(reference, rows[i][1]);
     }
 }
@@ -193,7 +193,7 @@ static void only_a_critical_pod_preempts_and_no_more_than_it_needs(void **state)
 static const char *uid_of(struct arena *a, const char *text)
 {
     struct val *pod = NULL;
-    pod_from_manifest(a, slice_str(text), "node-1", &pod);
+    (void)!pod_from_manifest(a, slice_str(text), "node-1", &pod);
     return meta_uid(pod);
 }
 
