@@ -42,6 +42,7 @@ foreach(part txn_text failure_texts)
   target_sources(tools_pintlectl_test_txn_text PRIVATE ${PROJECT_SOURCE_DIR}/tools/pintlectl/${part}.c)
 endforeach()
 
+pintle_fuzz(url          DEPS pintle_base)
 pintle_fuzz(wire         DEPS pintle_base)
 pintle_fuzz(name_files   DEPS pintle_srv)
 pintle_fuzz(archive      DEPS pintle_backup)

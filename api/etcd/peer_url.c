@@ -1,6 +1,7 @@
 /* peer_url.c - see peer_url.h. */
 #include "api/etcd/peer_url.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -8,75 +9,18 @@
 
 #include "api/etcd/internal.h"
 #include "base/assert.h"
+#include "base/url.h"
 
-static bool is_letter(char c)
+/* Bytes above ASCII would be written with percent signs, which no address of a member needs. */
+static bool is_network_address(const char *text)
 {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-}
-
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
-/* What Go's parser lets stand in a host; a zone's percent sign only inside of brackets. Bytes above ASCII would be written with percent signs,
- * which no address of a member needs: they are refused. */
-static bool host_is_valid(const char *host, size_t n)
-{
-    bool bracket = n > 0 && host[0] == '[';
-    for (size_t i = 0; i < n; i++) {
-        char c = host[i];
-        if (!is_letter(c) && !is_digit(c) && (c == '\0' || strchr("-_.~!$&'()*+,;=:[]<>\"", c) == NULL) && !(c == '%' && bracket)) {
-            return false;
-        }
+    struct url url;
+    bool valid = url_parse(slice_str(text), URL_OF_MEMBER, &url, NULL) == OK &&
+                 url_host_has_form(&url.host) && url.path.len == 0;
+    for (size_t i = 0; valid && i < url.host.name.len; i++) {
+        valid = isascii(url.host.name.data[i]) && (url.host.bracketed || url.host.name.data[i] != '%');
     }
-    return true;
-}
-
-/* "host:port": one colon outside of brackets, digits or nothing behind it. */
-static bool has_port(const char *host, size_t n)
-{
-    size_t colon = n;
-    while (colon > 0 && host[colon - 1] != ':') {
-        colon--;
-    }
-    if (colon == 0) {
-        return false;
-    }
-    for (size_t i = colon; i < n; i++) {
-        if (!is_digit(host[i])) {
-            return false;
-        }
-    }
-    size_t name = colon - 1;
-    if (name > 0 && host[0] == '[') {
-        return host[name - 1] == ']' && memchr(host + 1, '[', name - 1) == NULL && memchr(host, ']', name - 1) == NULL;
-    }
-    return memchr(host, ':', name) == NULL && memchr(host, '[', name) == NULL && memchr(host, ']', name) == NULL;
-}
-
-static bool is_network(const char *scheme)
-{
-    return strcmp(scheme, "http") == 0 || strcmp(scheme, "https") == 0;
-}
-
-/* `rest` is what stands behind the scheme's colon. */
-static bool network_is_valid(const char *rest)
-{
-    if (strncmp(rest, "//", 2) != 0) {
-        return false;
-    }
-    const char *host = rest + 2;
-    size_t n = strcspn(host, "/?#");
-    if (host[n] == '/') {
-        return false; /* a path, be it as short as it can be */
-    }
-    const char *at = memrchr(host, '@', n);
-    if (at != NULL) {
-        n -= (size_t)(at + 1 - host);
-        host = at + 1;
-    }
-    return host_is_valid(host, n) && has_port(host, n);
+    return valid;
 }
 
 bool peer_url_clean(const char *url, char *out)
@@ -93,18 +37,13 @@ bool peer_url_clean(const char *url, char *out)
             return false;
         }
     }
-    size_t scheme = strcspn(out, ":");
-    if (scheme == n) {
-        return false;
+    const struct url parts = url_split(slice_str(out));
+    for (size_t i = 0; i < parts.scheme.len; i++) {
+        out[i] = (char)tolower(out[i]);
     }
-    for (size_t i = 0; i < scheme; i++) {
-        out[i] = is_letter(out[i]) ? (char)(out[i] | 0x20) : out[i];
-    }
-    out[scheme] = '\0';
-    bool network = is_network(out);
-    bool local = strcmp(out, "unix") == 0 || strcmp(out, "unixs") == 0;
-    out[scheme] = ':';
-    return local || (network && network_is_valid(out + scheme + 1));
+    bool network = url_scheme_is(&parts, "http") || url_scheme_is(&parts, "https");
+    return network ? is_network_address(out)
+                   : url_scheme_is(&parts, "unix") || url_scheme_is(&parts, "unixs");
 }
 
 static int compare_strings(const void *a, const void *b)

@@ -1,9 +1,11 @@
-/* url.c - URLs as in RFC 3986, as far as HTTP needs them. */
+/* url.c - what a request needs of base/url.h, and no byte that could break its head. */
 #include "api/fetch/url.h"
 
 #include <ctype.h>
-#include <strings.h>
 
+#include "base/url.h"
+
+#define HOST_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 #define PORT_HTTP 80u
 #define PORT_HTTPS 443u
 
@@ -20,39 +22,28 @@ static bool parse_port(struct slice digits, uint16_t *out)
     return port > 0 && port <= UINT16_MAX;
 }
 
-static bool is_host_byte(uint8_t c, bool bracketed)
-{
-    return isalnum(c) || c == '.' || c == '-' || c == '_' || (bracketed && c == ':');
-}
-
 bool fetch_address_parse(struct slice text, uint16_t default_port, struct fetch_address *out)
 {
-    bool bracketed = text.len > 0 && text.data[0] == '[';
-    size_t at = bracketed ? 1 : 0;
-    size_t len = 0;
-    while (at < text.len && len < FETCH_HOST_BYTES - 1 && is_host_byte(text.data[at], bracketed)) {
-        out->host[len++] = (char)text.data[at++];
-    }
-    out->host[len] = '\0';
-    out->port = default_port;
-    if (len == 0 || (bracketed && (at == text.len || text.data[at++] != ']'))) {
+    struct url_host host = url_split_host(text);
+    if (host.malformed || host.name.len == 0 || host.name.len >= FETCH_HOST_BYTES) {
         return false;
     }
-    if (at < text.len && text.data[at++] != ':') {
-        return false;
-    }
-    return at == text.len || parse_port(slice_of(text.data + at, text.len - at), &out->port);
+    *out = (struct fetch_address){.port = default_port};
+    memcpy(out->host, host.name.data, host.name.len);
+    return strspn(out->host, host.bracketed ? HOST_BYTES ":" : HOST_BYTES) == host.name.len &&
+           (host.port.len == 0 || parse_port(host.port, &out->port));
 }
 
 bool fetch_url_parse(const char *url, struct fetch_url *out)
 {
-    out->secure = strncasecmp(url, "https://", strlen("https://")) == 0;
-    if (!out->secure && strncasecmp(url, "http://", strlen("http://")) != 0) {
+    const struct url parts = url_split(slice_str(url));
+    out->secure = url_scheme_is(&parts, "https");
+    out->authority = parts.host.whole;
+    if ((!out->secure && !url_scheme_is(&parts, "http")) || out->authority.len == 0 ||
+        parts.user.data != NULL) {
         return false;
     }
-    const char *authority = url + strlen(out->secure ? "https://" : "http://");
-    out->authority = slice_of(authority, strcspn(authority, "/?#"));
-    const char *target = authority + out->authority.len;
+    const char *target = (const char *)out->authority.data + out->authority.len;
     out->target = slice_of(target, strcspn(target, "#"));
     for (size_t i = 0; i < out->target.len; i++) {
         if (iscntrl(out->target.data[i]) || out->target.data[i] == ' ') {

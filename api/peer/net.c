@@ -14,6 +14,7 @@
 #include "api/peer/limits.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/url.h"
 
 struct net {
     uint32_t dial_ms;
@@ -374,7 +375,7 @@ static bool set_address(CURL *easy, const struct net_request *r)
     int n;
     bool sealed = strncmp(r->url, "unixs://", 8) == 0;
     if (sealed || strncmp(r->url, "unix://", 7) == 0) {
-        const char *file = strstr(r->url, "://") + 3;
+        const char *file = url_address(r->url);
         char path[PEER_URL_BYTES];
         size_t host = strcspn(file, "/");
         if (host == 0 || host >= sizeof(path)) {

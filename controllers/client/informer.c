@@ -16,11 +16,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "api/http/query.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/scan.h"
 #include "api/kube/object/val_check.h"
 #include "base/mem.h"
+#include "base/url_escape.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
 
@@ -180,10 +180,10 @@ static const char *with_selectors(const struct informer *i, struct arena *a, con
     struct bytes path = {0};
     bytes_add_str(&path, target);
     if (i->table->label_selector != NULL) {
-        http_query_add(&path, "labelSelector", i->table->label_selector);
+        url_query_add(&path, "labelSelector", i->table->label_selector);
     }
     if (i->table->field_selector != NULL) {
-        http_query_add(&path, "fieldSelector", i->table->field_selector);
+        url_query_add(&path, "fieldSelector", i->table->field_selector);
     }
     return str_take_bytes(a, &path);
 }
@@ -219,7 +219,7 @@ static void start_page(struct informer *i, struct arena *a, const char *token)
     struct bytes path = {0};
     bytes_printf(&path, "%s?limit=" PAGE_ITEMS, collection(i->table, a));
     if (token[0] != '\0') {
-        http_query_add(&path, "continue", token);
+        url_query_add(&path, "continue", token);
     }
     struct kube_call call = {
         .path = with_selectors(i, a, str_take_bytes(a, &path)),

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/yaml.h"
+#include "base/url.h"
 
 #define POD_ACCOUNT "/var/run/secrets/kubernetes.io/serviceaccount"
 
@@ -36,6 +37,13 @@ static const struct val *entry(struct arena *a, const struct val *file, const ch
     return val_at(val_find(val_get(file, str_printf(a, "%ss", what)), "name", name), what);
 }
 
+/* Templates leave members null, "" or []. */
+static bool is_set(const struct val *member)
+{
+    bool has_length = val_is(member, VAL_STRING) || val_is(member, VAL_LIST);
+    return has_length ? member->len > 0 : member != NULL && !val_is(member, VAL_NULL);
+}
+
 static enum err check_tls(const struct fetch_config *tls, struct err_ctx *ec)
 {
     if (tls->insecure && tls->ca_pem.len > 0) {
@@ -64,7 +72,7 @@ static enum err read_context(struct arena *a, const char *path, const struct val
     static const char *const refused[] = {"exec", "auth-provider", "proxy-url", "username",
                                           "as",   "as-uid",        "as-groups"};
     for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
-        if (val_has(user, refused[i]) || val_has(cluster, refused[i])) {
+        if (is_set(val_get(user, refused[i])) || is_set(val_get(cluster, refused[i]))) {
             return err_set(ec, ERR_UNSUPPORTED, "\"%s\" is not implemented", refused[i]);
         }
     }
@@ -120,12 +128,17 @@ enum err kubeconfig_load(struct arena *a, const char *path, const char *server,
         return e;
     }
     const char *url = server != NULL ? server : config.server;
-    if (str_starts(url, "http://")) {
-        config.token = config.token_file = NULL; /* as client-go: no credentials in the clear */
-    } else if (!str_starts(url, "https://")) {
+    const struct url parts = url_split(slice_str(url));
+    bool plain = url_scheme_is(&parts, "http");
+    if ((!plain && !url_scheme_is(&parts, "https")) || parts.host.whole.data == NULL) {
         return err_set(ec, ERR_INVALID, "the server \"%s\" must begin with https://", url);
     }
-    config.server = str_of_slice(a, slice_of(url, strlen(url) - str_ends(url, "/")));
+    if (plain) {
+        config.token = config.token_file = NULL; /* as client-go: no credentials in the clear */
+    }
+    const char *address = url_address(url);
+    config.server = str_printf(a, "%s://%.*s", plain ? "http" : "https",
+                               (int)(strlen(address) - str_ends(address, "/")), address);
     *out = config;
     return OK;
 }

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/mem.h"
 #include "base/text.h"
+#include "base/url.h"
 
 #define CLOSE_GRACE_MS 100u
 
@@ -21,8 +21,7 @@ static enum err bind_address(struct http_server *port, const char *address, stru
     if (colon == NULL || !str_to_int(colon + 1, &number) || number < 0 || number > UINT16_MAX) {
         return err_set(ec, ERR_INVALID, "\"%s\" is not host:port", address);
     }
-    size_t bracket = address[0] == '[' && colon[-1] == ']';
-    char *host = xstrndup(address + bracket, (size_t)(colon - address) - 2 * bracket);
+    char *host = url_host_copy(address, NULL);
     const char *any = access("/proc/net/if_inet6", F_OK) == 0 ? "" : "0.0.0.0";
     bool is_any = str_in(host, STRINGS("", "0.0.0.0", "::"));
     enum err e = http_server_bind(port, is_any ? any : host, colon + 1, ec);

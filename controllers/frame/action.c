@@ -1,6 +1,6 @@
 /* action.c - build actions and notes of events. */
-#include "api/http/query.h"
 #include "api/kube/object/json.h"
+#include "base/url_escape.h"
 #include "controllers/frame/controller.h"
 
 /* A name can come from a reference that a user wrote, so it is escaped as one segment. */
@@ -8,11 +8,11 @@ static void add_segment(struct bytes *path, const char *segment)
 {
     bytes_add_str(path, "/");
     for (const char *slash = strchr(segment, '/'); slash != NULL; slash = strchr(segment, '/')) {
-        http_escape(path, slice_of(segment, (size_t)(slash - segment)), HTTP_URL_PATH);
+        url_escape(path, slice_of(segment, (size_t)(slash - segment)), URL_PATH);
         bytes_add_str(path, "%252F"); /* twice, because servers split the decoded path */
         segment = slash + 1;
     }
-    http_escape(path, slice_str(segment), HTTP_URL_PATH);
+    url_escape(path, slice_str(segment), URL_PATH);
 }
 
 const char *kube_path_of(struct arena *a, const struct kube_resource *resource,

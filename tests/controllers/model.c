@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "api/http/query.h"
 #include "api/kube/object/selector.h"
 #include "base/mem.h"
+#include "base/url_escape.h"
 
 #define KEY_BYTES 512u
 
@@ -109,8 +109,8 @@ void model_route(struct call *c, const char *url)
             c->resource = r;
         }
     }
-    struct http_param parameter;
-    while (halves[1] != NULL && http_query_next(c->arena, &halves[1], &parameter)) {
+    struct url_param parameter;
+    while (halves[1] != NULL && url_query_next(c->arena, &halves[1], &parameter)) {
         if (slice_eq(parameter.key, slice_str("labelSelector"))) {
             c->labels = str_of_slice(c->arena, parameter.value);
         }

@@ -1,7 +1,7 @@
 /* fuzz_kube_request_listener.c - a connection to a Kubernetes listener: HTTP/1.x, HTTP/2, queries
  * and WebSocket frames. The first byte sets the size of the pieces. Answers come a turn late. */
-#include "api/http/query.h"
 #include "api/kube/request/socket.h"
+#include "base/url_escape.h"
 #include "tests/api/http/mem_conn.h"
 
 struct world {
@@ -49,7 +49,7 @@ static void handle(void *arg, struct http_exchange *x, const struct http_request
     answer(w);
     ASSERT(strpbrk(r->method, " \r\n") == NULL && strpbrk(r->path, " \r\n") == NULL);
     const char *query = r->query;
-    for (struct http_param param; http_query_next(w->arena, &query, &param);) {
+    for (struct url_param param; url_query_next(w->arena, &query, &param);) {
         ASSERT(param.value.data[param.value.len] == '\0');
     }
     w->waiting = x;

@@ -48,12 +48,13 @@ class Case(unittest.TestCase):
 
 class Kubeconfigs(Case):
     def flag(self, user="token: admin-token", cluster="certificate-authority: ca.crt",
-             context="c", **saved_as):
+             context="c", scheme="https", **saved_as):
         path = pathlib.Path(self.plane.dir, "config")
+        server = self.api.url.replace("https", scheme)
         path.write_text(f"current-context: {context}\n\n"
                         "contexts: [{name: c, context: {cluster: k, user: u}}]\n"
                         "clusters: [{name: k,\n"
-                        f"  cluster: {{server: '{self.api.url}/', {cluster}}}}}]\n"
+                        f"  cluster: {{server: '{server}/', {cluster}}}}}]\n"
                         f"users: [{{name: u, user: {{{user}}}}}]\n", **saved_as)
         return f"--kubeconfig={path}"
 
@@ -66,6 +67,8 @@ class Kubeconfigs(Case):
         for form in [
             {"encoding": "utf-16", "newline": "\r\n"},
             {"encoding": "utf-8-sig", "user": "tokenFile: token"},
+            {"scheme": "HTTPS", "cluster": "certificate-authority: ca.crt, proxy-url: ''",
+             "user": "token: admin-token, username: '', as-groups: [], exec: null"},
             {"user": "client-certificate: me.crt, client-key: me.key",
              "cluster": "insecure-skip-tls-verify: true"},
             {"user": f"client-certificate-data: {self.inline('me.crt')},"

@@ -103,6 +103,13 @@ class Webhooks(unittest.TestCase):
         self.assertEqual([first["namespace"], first["name"], first["userInfo"]["username"]],
                          ["default", "one", "admin"])
 
+    def test_the_path_is_cleaned_as_client_go_does(self):
+        for path in "//a", "/a/", "/b/.././%61":
+            url = f"https://{CLUSTER_IP}:{self.mock.port}{path}"
+            self.hook("validating", clientConfig={"url": url, "caBundle": self.bundle})
+            self.assertEqual(self.create()[0], 201, path)
+        self.assertEqual(self.calls, ["a"] * 3)
+
     def test_a_denial_keeps_its_code_and_its_warnings(self):
         for status, code, text in [(None, 400, "denied the request without explanation"),
                                    ({"code": 200, "reason": "Why"}, 400, "the request: Why"),

@@ -4,6 +4,7 @@
  * cluster's authority, which users and nodes hold, do not open them.
  */
 #include "base/ip.h"
+#include "base/url.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/server.h"
 
@@ -23,16 +24,14 @@ struct plane_member plane_member_of(struct program *p)
     for (; *entries != NULL; entries++) {
         const char *mark = strstr(*entries, "=" SCHEME);
         const char *address = mark != NULL ? mark + strlen("=" SCHEME) : "";
-        const char *colon = strrchr(address, ':');
-        if (mark == NULL || colon == NULL || colon == address) {
+        const struct url_host host = url_split_host(slice_str(address));
+        if (!host.has_port || host.name.len == 0) {
             options_fail("--initial-cluster: \"%s\" is not NAME=https://HOST:PORT", *entries);
         }
         if (slice_eq(slice_of(*entries, (size_t)(mark - *entries)), slice_str(name))) {
-            size_t bracket = address[0] == '[' && colon[-1] == ']' ? 1 : 0;
-            size_t len = (size_t)(colon - address) - 2 * bracket;
             member.peer_url = mark + 1;
-            member.host = str_of_slice(a, slice_of(address + bracket, len));
-            member.port = colon + 1;
+            member.host = str_of_slice(a, host.name);
+            member.port = (const char *)host.port.data;
         }
     }
     if (member.peer_url == NULL) {

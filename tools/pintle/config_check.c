@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/size.h"
+#include "base/url.h"
 #include "tools/pintle/tls.h"
 #include "tools/pintle/url.h"
 
@@ -16,14 +17,6 @@
 #define REQUEST_RECOMMENDED_BYTES (10u << 20)
 
 /* --- URLs ----------------------------------------------------------------------------------------------------- */
-
-static const char *host_of(const char *url, size_t *len)
-{
-    const char *host = strstr(url, "://") + 3;
-    const char *colon = strrchr(host, ':');
-    *len = colon == NULL ? strlen(host) : (size_t)(colon - host);
-    return host;
-}
 
 static bool is_unix(const char *url)
 {
@@ -37,8 +30,8 @@ static enum err check_bind(struct flag_set *f, const char *flag, struct err_ctx 
         if (is_unix(*u)) {
             continue;
         }
-        size_t n = 0;
-        const char *host = host_of(*u, &n);
+        const char *host = url_address(*u);
+        size_t n = (size_t)(strrchr(host, ':') - host); /* url_check has seen the port */
         bool ip = url_host_is_ip(host, n);
         bool localhost = n == 9 && strncmp(host, "localhost", 9) == 0;
         if (!ip && !localhost) {
@@ -67,8 +60,7 @@ static enum err check_advertised(struct flag_set *f, const char *flag, const cha
 {
     const struct flag_value *v = flag_get(f, flag);
     for (char **u = v->urls; *u != NULL; u++) {
-        size_t n = 0;
-        if (!is_unix(*u) && (host_of(*u, &n), n == 0)) {
+        if (!is_unix(*u) && url_address(*u)[0] == ':') {
             return err_set(ec, ERR_INVALID, "--%s \"%s\" must be %s (unexpected empty host (%s))", flag, v->text, form, *u);
         }
     }

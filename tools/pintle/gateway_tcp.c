@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/process.h"
+#include "base/url.h"
 #include "tools/pintle/flags.h"
 #include "tools/pintle/sd_notify.h"
 #include "tools/pintle/srv_clients.h"
@@ -513,17 +514,16 @@ static int parse(struct options *o, int argc, char **argv)
 /* "host:port", "[host]:port" into an owned text and a number. */
 static bool split(const char *text, char **host, uint16_t *port)
 {
-    const char *colon = strrchr(text, ':');
-    bool v6 = text[0] == '[';
-    if (colon == NULL || (v6 && (colon == text || colon[-1] != ']')) || (!v6 && strchr(text, ':') != colon)) {
+    const struct url_host parts = url_split_host(slice_of(text, strcspn(text, "/")));
+    if (!url_host_has_form(&parts)) {
         return false;
     }
     char *end = NULL;
-    unsigned long number = strtoul(colon + 1, &end, 10);
+    unsigned long number = strtoul((const char *)parts.port.data, &end, 10);
     if ((*end != '\0' && *end != '/') || number > UINT16_MAX) {
         return false;
     }
-    *host = v6 ? xstrndup(text + 1, (size_t)(colon - text) - 2) : xstrndup(text, (size_t)(colon - text));
+    *host = url_host_copy(text, NULL);
     *port = (uint16_t)number;
     return true;
 }
@@ -557,8 +557,7 @@ static bool take_endpoint(struct gateway *g, const char *item, const struct srv_
         return false;
     }
     struct endpoint *e = &g->endpoints[g->n_endpoints++];
-    const char *scheme = strstr(item, "://");
-    e->text = xstrdup(scheme == NULL ? item : scheme + 3);
+    e->text = xstrdup(url_address(item));
     e->priority = record != NULL ? record->priority : 0;
     e->weight = record != NULL ? record->weight : 0;
     if (!split(e->text, &e->host, &e->port)) {

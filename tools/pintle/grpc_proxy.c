@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/process.h"
+#include "base/url.h"
 #include "tools/pintle/grpc_proxy_flags.h"
 #include "tools/pintle/grpc_proxy_http.h"
 #include "tools/pintle/sd_notify.h"
@@ -196,14 +197,13 @@ static void open_tls(struct grpc_proxy *g)
 /* "host:port" into two owned texts; ends the process when it is none. */
 static void split(const char *address, char **host, char **port)
 {
-    const char *colon = strrchr(address, ':');
-    bool v6 = address[0] == '[';
-    if (colon == NULL || (v6 && (colon == address || colon[-1] != ']'))) {
+    const char *digits = NULL;
+    *host = url_host_copy(address, &digits);
+    if (digits == NULL) {
         (void)fprintf(stderr, "listen tcp: address %s: missing port in address\n", address);
         exit(1);
     }
-    *host = v6 ? xstrndup(address + 1, (size_t)(colon - address) - 2) : xstrndup(address, (size_t)(colon - address));
-    *port = xstrdup(colon + 1);
+    *port = xstrndup(digits, strcspn(digits, "/"));
 }
 
 static void listen_for_clients(struct grpc_proxy *g)
@@ -224,32 +224,29 @@ static void listen_for_clients(struct grpc_proxy *g)
 static void listen_for_metrics(struct grpc_proxy *g)
 {
     const char *url = g->o.metrics;
-    const char *address = strstr(url, "://");
     char *host = NULL;
     char *port = NULL;
     struct err_ctx ec = {{0}};
     if (!is_set(url)) {
         return;
     }
-    if (address == NULL) {
+    if (url_address(url) == url) {
         (void)fprintf(stderr, "cannot parse \"%s\"", url);
         exit(1);
     }
     bool secure = strncmp(url, "https:", 6) == 0;
     if (secure && g->tls == NULL) {
-        (void)fprintf(stderr, "cannot listen on TLS for %s: KeyFile and CertFile are not presented\n", address + 3);
+        (void)fprintf(stderr, "cannot listen on TLS for %s: KeyFile and CertFile are not presented\n", url_address(url));
         exit(1);
     }
     const struct http_config hc = {.http = proxy_pages_handler(&g->pages), .connections_max = process_connections_max()};
     g->metrics_server = http_server_create(&hc);
     http_server_secure(g->metrics_server, secure ? g->tls : NULL, !secure);
-    char *bare = xstrndup(address + 3, strcspn(address + 3, "/"));
-    split(bare, &host, &port);
+    split(url_address(url), &host, &port);
     if (http_server_bind(g->metrics_server, host, port, &ec) != OK) {
         die(ec.text);
     }
     log_info(g->log, "gRPC proxy listening for metrics", F_STR("address", url));
-    free(bare);
     free(host);
     free(port);
 }

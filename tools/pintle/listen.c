@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/process.h"
+#include "base/url.h"
 #include "tools/pintle/server.h"
 
 struct target {
@@ -24,14 +25,9 @@ static bool is_unix(const char *url)
     return strncmp(url, "unix", 4) == 0;
 }
 
-static const char *address_of(const char *url)
-{
-    return strstr(url, "://") + 3;
-}
-
 static bool same_address(const char *a, const char *b)
 {
-    return is_unix(a) == is_unix(b) && strcmp(address_of(a), address_of(b)) == 0;
+    return is_unix(a) == is_unix(b) && strcmp(url_address(a), url_address(b)) == 0;
 }
 
 static enum err bind_tcp(const struct target *t, const char *host, const char *port, struct err_ctx *ec)
@@ -65,7 +61,7 @@ static void secure(const struct target *t, bool tls, bool plain)
 
 static enum err bind_url(const struct target *t, const char *url, struct err_ctx *ec)
 {
-    const char *address = address_of(url);
+    const char *address = url_address(url);
     enum err e;
     if (is_unix(url)) {
         char *path = t->host_only ? xstrndup(address, strcspn(address, "/")) : xstrdup(address);
@@ -73,10 +69,9 @@ static enum err bind_url(const struct target *t, const char *url, struct err_ctx
         free(path);
         return e;
     }
-    const char *colon = strrchr(address, ':');
-    bool v6 = address[0] == '[';
-    char *host = xstrndup(address + (v6 ? 1 : 0), (size_t)(colon - address) - (v6 ? 2u : 0u));
-    e = bind_tcp(t, host, colon + 1, ec);
+    const char *port = NULL;
+    char *host = url_host_copy(url, &port);
+    e = bind_tcp(t, host, port, ec);
     free(host);
     return e;
 }
@@ -190,7 +185,7 @@ void server_bind(struct server *s)
     const struct target peers = {.server = s, .tls = s->tls.peer, .peers = true, .host_only = true};
     bind_urls(&peers, c->listen_peer);
     for (char **url = c->listen_peer; *url != NULL; url++) {
-        log_info(c->log, "serving peer traffic", F_STR("address", address_of(*url)));
+        log_info(c->log, "serving peer traffic", F_STR("address", url_address(*url)));
     }
     log_info(c->log, "configuring client listeners", F_STRS("listen-client-urls", (const char *const *)c->listen_client));
     const struct target clients = {.server = s, .tls = s->tls.client};
@@ -206,7 +201,7 @@ static void tell_serving(struct server *s, char *const *urls, const char *traffi
     for (; *urls != NULL; urls++) {
         log_info(s->config.log,
                  url_is_secure(*urls) ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!",
-                 F_STR("traffic", traffic), F_STR("address", address_of(*urls)));
+                 F_STR("traffic", traffic), F_STR("address", url_address(*urls)));
     }
 }
 

@@ -7,13 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/mem.h"
-
-static const char *address_of(const char *url)
-{
-    const char *mark = strstr(url, "://");
-    return mark != NULL ? mark + strlen("://") : url;
-}
+#include "base/url.h"
 
 static bool can_bind(const char *host, const char *port)
 {
@@ -47,14 +41,13 @@ static bool leads_to(const char *url, const char *listen_url, bool listening)
     if (strstr(url, "unix") == url) {
         return strcmp(url, listen_url) == 0;
     }
-    const char *address = address_of(url);
-    const char *listener = address_of(listen_url);
+    const char *address = url_address(url);
+    const char *listener = url_address(listen_url);
     const char *colon = strrchr(address, ':');
     if (colon == NULL || (strcmp(address, listener) != 0 && !is_wildcard(listener, colon))) {
         return false;
     }
-    size_t bracket = address[0] == '[' && colon[-1] == ']';
-    char *host = xstrndup(address + bracket, (size_t)(colon - address) - 2 * bracket);
+    char *host = url_host_copy(url, NULL);
     bool local = can_bind(host, listening ? "0" : colon + 1);
     free(host);
     return local;

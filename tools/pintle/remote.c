@@ -12,6 +12,7 @@
 #include "api/peer/names.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "engine/membership.h"
 #include "raft/member/owner.h"
 #include "raft/peer/headers.h"
@@ -71,7 +72,7 @@ static enum err request(const struct peer_tls *tls, const char *url, const struc
     char *full = NULL;
     *out = (struct answer){.status = 0};
     if (strncmp(url, "unix", 4) == 0) {
-        const char *host = strstr(url, "://") + 3;
+        const char *host = url_address(url);
         char *file = xstrndup(host, strcspn(host, "/"));
         (void)curl_easy_setopt(c, CURLOPT_UNIX_SOCKET_PATH, file); /* copied */
         free(file);

@@ -9,6 +9,7 @@
 #include "api/srv/srv.h"
 #include "base/mem.h"
 #include "base/slice.h"
+#include "base/url.h"
 #include "tools/pintle/urls.h"
 
 /* One service's members, as "name=url" each. */
@@ -47,15 +48,13 @@ static char *address_of(const char *host, const char *port, struct err_ctx *ec)
 static enum err own_addresses(const struct config *c, char **out, struct err_ctx *ec)
 {
     for (size_t i = 0; c->advertise_peer[i] != NULL; i++) {
-        const char *rest = strstr(c->advertise_peer[i], "://");
-        rest = rest != NULL ? rest + 3 : c->advertise_peer[i];
-        const char *colon = strrchr(rest, ':');
-        if (colon == NULL) {
-            return err_set(ec, ERR_INVALID, "address %s: missing port in address", rest);
+        const char *port = NULL;
+        char *host = url_host_copy(c->advertise_peer[i], &port);
+        if (port == NULL) {
+            free(host);
+            return err_set(ec, ERR_INVALID, "address %s: missing port in address", url_address(c->advertise_peer[i]));
         }
-        bool v6 = rest[0] == '[' && colon > rest + 1 && colon[-1] == ']';
-        char *host = v6 ? xstrndup(rest + 1, (size_t)(colon - rest) - 2) : xstrndup(rest, (size_t)(colon - rest));
-        out[i] = address_of(host, colon + 1, ec);
+        out[i] = address_of(host, port, ec);
         free(host);
         if (out[i] == NULL) {
             return ERR_NOT_FOUND;

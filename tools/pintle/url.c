@@ -8,8 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-
-#define HOST_PUNCTUATION "-_.~!$&'()*+,;=:[]<>\""
+#include "base/url.h"
 
 static bool starts_with(const char *text, const char *prefix)
 {
@@ -52,70 +51,29 @@ bool url_host_is_ip(const char *host, size_t len)
     return is_ip;
 }
 
-/* `host` has `n` bytes, with its port. */
-static enum err check_host(const char *url, const char *host, size_t n, struct err_ctx *ec)
+enum err url_check(const char *text, struct err_ctx *ec)
 {
-    const char *end = host + n;
-    bool bracketed = host[0] == '[';
-    const char *port = memrchr(host, bracketed ? ']' : ':', n);
-    if (bracketed && port == NULL) {
-        return err_set(ec, ERR_INVALID, "parse \"%s\": missing ']' in host", url);
+    /* A socket's name is no host and no path: only control characters are refused. */
+    bool is_socket = starts_with(text, "unix://") || starts_with(text, "unixs://");
+    for (const char *p = text; *p != '\0'; p++) {
+        is_socket = is_socket && !iscntrl((unsigned char)*p);
     }
-    port = port == NULL ? end : port + (bracketed ? 1 : 0);
-    if (port < end && (*port != ':' || port + 1 + strspn(port + 1, "0123456789") < end)) {
-        return err_set(ec, ERR_INVALID, "parse \"%s\": invalid port \"%.*s\" after host", url,
-                       (int)(end - port), port);
-    }
-    for (const char *p = host; p < port; p++) {
-        unsigned char c = (unsigned char)*p;
-        if (c == '%' && !bracketed) {
-            return err_set(ec, ERR_INVALID, "parse \"%s\": invalid URL escape \"%.3s\"", url, p);
-        }
-        if (c < 0x80 && c != '%' && !isalnum(c) && strchr(HOST_PUNCTUATION, c) == NULL) {
-            return err_set(ec, ERR_INVALID, "parse \"%s\": invalid character \"%c\" in host name",
-                           url, c);
-        }
-    }
-    if (bracketed && !url_host_is_ip(host, (size_t)(port - host))) {
-        return err_set(ec, ERR_INVALID,
-                       "parse \"%s\": invalid host: only an IPv6 address stands in brackets", url);
-    }
-    if (port == end || (!bracketed && host + strcspn(host, ":[]") < port)) {
-        return err_set(ec, ERR_INVALID, "URL address does not have the form \"host:port\": %s%s",
-                       url, port == end ? "" : " (write an IPv6 address in brackets)");
-    }
-    return OK;
-}
-
-enum err url_check(const char *url, struct err_ctx *ec)
-{
-    for (const char *p = url; *p != '\0'; p++) {
-        if (iscntrl((unsigned char)*p)) {
-            return err_set(ec, ERR_INVALID,
-                           "parse \"%s\": net/url: invalid control character in URL", url);
-        }
-    }
-    if (url[0] == ':') {
-        return err_set(ec, ERR_INVALID, "parse \"%s\": missing protocol scheme", url);
-    }
-    if (!isalpha((unsigned char)url[0]) && url[strcspn(url, ":/")] == ':') {
-        return err_set(ec, ERR_INVALID,
-                       "parse \"%s\": first path segment in URL cannot contain colon", url);
-    }
-    if (starts_with(url, "unix://") || starts_with(url, "unixs://")) {
+    struct url url;
+    if (is_socket) {
         return OK;
     }
-    if (!starts_with(url, "http:") && !starts_with(url, "https:")) {
-        return err_set(ec, ERR_INVALID, "URL scheme must be http, https, unix, or unixs: %s", url);
+    if (url_parse(slice_str(text), URL_OF_MEMBER, &url, ec) != OK) {
+        return err_wrap(ec, ERR_INVALID, "parse \"%s\"", text);
     }
-    const char *rest = strchr(url, ':');
-    const char *host = starts_with(rest, "://") ? rest + 3 : "";
-    const char *end = host + strcspn(host, "/");
-    const char *user_end = memrchr(host, '@', (size_t)(end - host));
-    host = user_end != NULL ? user_end + 1 : host;
-    enum err e = check_host(url, host, (size_t)(end - host), ec);
-    if (e == OK && *end != '\0') {
-        return err_set(ec, ERR_INVALID, "URL must not contain a path: %s", url);
+    if (!starts_with(text, "http:") && !starts_with(text, "https:")) {
+        return err_set(ec, ERR_INVALID, "URL scheme must be http, https, unix, or unixs: %s", text);
     }
-    return e;
+    if (!url_host_has_form(&url.host)) {
+        return err_set(ec, ERR_INVALID, "URL address does not have the form \"host:port\": %s%s",
+                       text, url.host.has_port ? " (write an IPv6 address in brackets)" : "");
+    }
+    if (url.path.data != NULL || url.query.data != NULL || url.fragment.data != NULL) {
+        return err_set(ec, ERR_INVALID, "URL must not contain a path: %s", text);
+    }
+    return OK;
 }

@@ -10,6 +10,7 @@
 #include "api/srv/resolve.h"
 #include "base/mem.h"
 #include "base/slice.h"
+#include "base/url.h"
 
 #define RETRY_MS 1000u
 
@@ -36,10 +37,8 @@ char *urls_join(const char *const *urls, const char *prefix, const char *separat
 /* "scheme://address:port" of a URL whose host is a name or an address in another spelling; the caller frees. NULL: it cannot be resolved now. */
 static char *resolve_once(const char *url, struct err_ctx *why)
 {
-    const char *host = strstr(url, "://") + 3;
-    const char *colon = strrchr(host, ':');
-    bool v6 = host[0] == '[';
-    char *name = xstrndup(host + (v6 ? 1 : 0), (size_t)(colon - host) - (v6 ? 2u : 0u));
+    const char *port = NULL;
+    char *name = url_host_copy(url, &port);
     struct resolved found;
     enum err e = resolve_wait(name, 0, 0, &found);
     free(name);
@@ -48,14 +47,13 @@ static char *resolve_once(const char *url, struct err_ctx *why)
         return NULL;
     }
     const struct host_address *a = &found.addresses[0];
-    return xasprintf(a->any.sa_family == AF_INET6 ? "%.*s[%s]%s" : "%.*s%s%s", (int)(host - url),
-                     url, a->ip, colon);
+    return xasprintf(a->any.sa_family == AF_INET6 ? "%.*s[%s]:%s" : "%.*s%s:%s",
+                     (int)(url_address(url) - url), url, a->ip, port != NULL ? port : "");
 }
 
 static bool is_fixed(const char *url)
 {
-    const char *host = strstr(url, "://") + 3;
-    return strncmp(url, "unix", 4) == 0 || strncmp(host, "localhost:", 10) == 0;
+    return strncmp(url, "unix", 4) == 0 || strncmp(url_address(url), "localhost:", 10) == 0;
 }
 
 static enum err resolve(const char *url, uint64_t deadline_ms, struct logger *log, char **out, struct err_ctx *ec)
@@ -147,11 +145,8 @@ char *url_outer_address(const char *url)
 {
     struct in_addr v4;
     struct in6_addr v6;
-    const char *host = strstr(url, "://");
-    host = host != NULL ? host + 3 : url;
-    bool bracket = host[0] == '[';
-    host += bracket ? 1 : 0;
-    char *text = xstrndup(host, strcspn(host, bracket ? "]" : ":/"));
+    bool bracket = url_address(url)[0] == '[';
+    char *text = url_host_copy(url, NULL);
     bool outer = false;
     if (!bracket && inet_pton(AF_INET, text, &v4) == 1) {
         uint32_t a = ntohl(v4.s_addr);

@@ -2,7 +2,6 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "api/http/query.h"
 #include "api/kube/aggregate/internal.h"
 #include "api/kube/connect/forward.h"
 #include "api/kube/request/reply.h"
@@ -11,6 +10,7 @@
 #include "api/kube/webhook/service.h"
 #include "api/kube/webhook/webhook.h"
 #include "base/mem.h"
+#include "base/url_escape.h"
 
 #define OPENAPI_ROOT "/openapi/v3"
 #define OWN_IDENTITY "X-Remote-User: system:kube-aggregator\r\nX-Remote-Group: system:masters\r\n"
@@ -191,10 +191,10 @@ static const char *target_of(struct kube_request *r)
 {
     struct bytes query = {0};
     VAL_EACH (param, str_starts(r->path, OPENAPI_ROOT) ? NULL : r->query) {
-        http_query_add(&query, param->key, param->string);
+        url_query_add(&query, param->key, param->string);
     }
     struct bytes target = {0};
-    http_escape(&target, slice_str(r->path), HTTP_URL_PATH);
+    url_escape(&target, slice_str(r->path), URL_PATH);
     if (query.len > 0) {
         bytes_printf(&target, "?%s", str_take_bytes(r->arena, &query));
     }

@@ -5,13 +5,13 @@
  */
 #include <inttypes.h>
 
-#include "api/http/query.h"
 #include "api/kube/auth/authz.h"
 #include "api/kube/connect/forward.h"
 #include "api/kube/connect/internal.h"
 #include "api/kube/connect/relay.h"
 #include "api/kube/schema/resource.h"
 #include "base/assert.h"
+#include "base/url_escape.h"
 
 #define PORT_FORWARD_PROTOCOL "portforward.k8s.io"
 #define TUNNEL_PROTOCOL "SPDY/3.1+" PORT_FORWARD_PROTOCOL /* SPDY in binary messages */
@@ -88,11 +88,11 @@ static const char *exec_query(struct arena *a, const struct val *options)
 {
     struct bytes query = {0};
     VAL_EACH (word, val_at(options, "command")) {
-        http_query_add(&query, "command", word->string);
+        url_query_add(&query, "command", word->string);
     }
     for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
         if (val_bool(options, switches[i].option)) {
-            http_query_add(&query, switches[i].for_kubelet, "1");
+            url_query_add(&query, switches[i].for_kubelet, "1");
         }
     }
     return str_take_bytes(a, &query);

@@ -1,13 +1,13 @@
 /* log.c - pods/log: the kubelet's /containerLogs as a stream or as a WebSocket. */
 #include <inttypes.h>
 
-#include "api/http/query.h"
 #include "api/kube/connect/internal.h"
 #include "api/kube/connect/relay.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/request/reply.h"
 #include "api/kube/webhook/failure.h"
 #include "base/assert.h"
+#include "base/url_escape.h"
 
 #define BINARY_PROTOCOL "binary.k8s.io"
 #define BASE64_PROTOCOL "base64.binary.k8s.io"
@@ -57,7 +57,7 @@ static struct kube_status *add_number(struct kube_request *r, const struct numbe
             r->arena, causes, "FieldValueInvalid", option->name,
             str_printf(r->arena, "Invalid value: %" PRId64 ": %s", number, option->rule));
     }
-    http_query_add(query, option->name, text);
+    url_query_add(query, option->name, text);
     return failure;
 }
 
@@ -76,7 +76,7 @@ static struct kube_status *add_since_time(struct kube_request *r, struct kube_ca
         kube_causes_add(r->arena, causes, "FieldValueForbidden", "[]",
                         "Forbidden: at most one of `sinceTime` or `sinceSeconds` may be specified");
     }
-    http_query_add(query, "sinceTime", text);
+    url_query_add(query, "sinceTime", text);
     return NULL;
 }
 
@@ -87,7 +87,7 @@ static struct kube_status *kubelet_query(struct kube_request *r, const char **ou
     struct kube_status *failure = NULL;
     for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
         if (kube_param_bool(r, switches[i])) {
-            http_query_add(&query, switches[i], "true");
+            url_query_add(&query, switches[i], "true");
         }
     }
     for (size_t i = 0; i < ARRAY_LEN(numbers) && failure == NULL; i++) {

@@ -6,12 +6,12 @@
 #include <inttypes.h>
 #include <uv.h>
 
-#include "api/http/query.h"
 #include "api/kube/connect/forward.h"
 #include "api/kube/connect/internal.h"
 #include "api/kube/request/reply.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/webhook/service.h"
+#include "base/url_escape.h"
 
 #define POD_ARENA_BYTES 16384u
 
@@ -191,7 +191,7 @@ static struct kube_status *locate(struct kube_request *r, struct destination *to
 static const char *escaped(struct arena *a, const char *path)
 {
     struct bytes text = {0};
-    http_escape(&text, slice_str(path), HTTP_URL_PATH);
+    url_escape(&text, slice_str(path), URL_PATH);
     return str_take_bytes(a, &text);
 }
 

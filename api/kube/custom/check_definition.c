@@ -1,5 +1,6 @@
 /* check_definition.c - defaults and validation of a CustomResourceDefinition. */
 #include "api/kube/custom/definition.h"
+#include "base/url.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -60,7 +61,7 @@ struct custom_approval custom_approval_of(struct arena *a, const struct val *obj
     const char *group = val_str(object, "spec.group");
     const char *text =
         val_str(val_get(val_at(object, "metadata.annotations"), APPROVAL_ANNOTATION), "");
-    const char *host = strstr(text, "://");
+    struct url url;
     if (!str_in(group, STRINGS("k8s.io", "kubernetes.io")) && !str_ends(group, ".k8s.io") &&
         !str_ends(group, ".kubernetes.io")) {
         return (struct custom_approval){.accepted = true};
@@ -74,7 +75,7 @@ struct custom_approval custom_approval_of(struct arena *a, const struct val *obj
                                         str_printf(a, "not approved: %s", str_quote(a, text)),
                                         .accepted = true};
     }
-    if (host != NULL && strcspn(host + 3, "/?") > 0 && kube_format_find("uri")(text)) {
+    if (url_parse(slice_str(text), URL_REQUEST, &url, NULL) == OK && url.host.whole.len > 0) {
         return (struct custom_approval){"ApprovedAnnotation", str_printf(a, "approved in %s", text),
                                         .approved = true, .accepted = true};
     }

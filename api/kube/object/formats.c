@@ -9,6 +9,7 @@
 #include "api/kube/object/timestamp.h"
 #include "base/assert.h"
 #include "base/ip.h"
+#include "base/url.h"
 
 #define DIGITS "0123456789"
 #define HOSTNAME_BYTES_MAX 255u
@@ -108,33 +109,10 @@ static size_t word_length(const char *text, const char *others)
     return (size_t)(at - (const uint8_t *)text);
 }
 
-static bool is_authority(const char *at, const char *end)
-{
-    const char *user_end = memrchr(at, '@', (size_t)(end - at));
-    const char *host = user_end == NULL ? at : user_end + 1;
-    const char *host_end = *host == '[' ? memchr(host, ']', (size_t)(end - host)) : host;
-    if (host_end == NULL || at + word_length(at, "-._~!$&'()*+,;=:[]<>\"%@") != end) {
-        return false;
-    }
-    const char *colon = memrchr(host_end, ':', (size_t)(end - host_end));
-    return colon == NULL || colon + 1 + strspn(colon + 1, DIGITS) == end;
-}
-
 /* An absolute URI or an absolute path. */
 static bool is_uri(const char *text)
 {
-    const char *query = text + strcspn(text, "?");
-    for (const char *at = text; *at != '\0'; at++) {
-        if (iscntrl((uint8_t)*at) ||
-            (*at == '%' && at < query && !take(&(const char *){at}, "%xx"))) {
-            return false;
-        }
-    }
-    if (!isalpha((uint8_t)*text)) {
-        return *text == '/' || str_eq(text, "*");
-    }
-    text += word_length(text, "+-.");
-    return take(&text, "://") ? is_authority(text, text + strcspn(text, "/?")) : *text == ':';
+    return url_parse(slice_str(text), URL_REQUEST, &(struct url){0}, NULL) == OK;
 }
 
 static bool take_dotted_words(const char **text)

@@ -1,7 +1,6 @@
 /* chain.c - the way of every request, from the HTTP exchange to its handler and the logs. */
 #include <ctype.h>
 
-#include "api/http/query.h"
 #include "api/kube/request/reply.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/serve/fairness.h"
@@ -9,6 +8,7 @@
 #include "api/kube/serve/measure.h"
 #include "api/kube/serve/target.h"
 #include "api/task/long_work.h"
+#include "base/url_escape.h"
 
 #define LOAD_WAIT_MS 5000u /* a request waits this long for a server that is starting; then 503 */
 #define LOAD_POLL_MS 2u
@@ -50,13 +50,13 @@ static bool has_nul(struct slice text)
 static struct kube_status *decode_url(struct kube_request *r)
 {
     struct slice path;
-    if (!http_unescape(r->arena, slice_str(r->raw_path), HTTP_URL_PATH, &path) || has_nul(path)) {
+    if (!url_unescape(r->arena, slice_str(r->raw_path), URL_PATH, &path) || has_nul(path)) {
         return kube_bad_request(r->arena, "the path has an invalid percent-encoding");
     }
     r->path = (const char *)path.data;
     const char *query = r->raw_query;
-    struct http_param parameter;
-    while (http_query_next(r->arena, &query, &parameter)) {
+    struct url_param parameter;
+    while (url_query_next(r->arena, &query, &parameter)) {
         if (r->query->len == KUBE_PARAMETERS_MAX) {
             return kube_bad_request(r->arena, "the query has more than %u parameters",
                                     KUBE_PARAMETERS_MAX);

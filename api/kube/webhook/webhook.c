@@ -9,6 +9,8 @@
 #include "api/kube/webhook/failure.h"
 #include "api/kube/webhook/service.h"
 #include "base/mem.h"
+#include "base/url.h"
+#include "base/url_escape.h"
 
 #define HEADERS                                                                                    \
     "User-Agent: kube-apiserver-admission\r\n"                                                     \
@@ -61,6 +63,25 @@ const char *kube_webhooks_label(struct kube_webhooks *webhooks, const char *name
     return label != NULL ? label : "other";
 }
 
+/* As client-go writes a path: without empty segments, "." and "..", and escaped anew. */
+static const char *clean_path(struct arena *a, struct slice path)
+{
+    struct bytes out = {0};
+    bytes_reserve(&out, path.len);
+    url_unescape(a, path, URL_PATH, &path); /* validation has checked the escapes */
+    for (const char **part = str_split(a, str_of_slice(a, path), '/'); *part != NULL; part++) {
+        if (str_eq(*part, "..")) {
+            const uint8_t *slash = memrchr(out.data, '/', out.len);
+            out.len = slash != NULL ? (size_t)(slash - out.data) : 0;
+        } else if (!str_in(*part, STRINGS("", "."))) {
+            bytes_add_str(&out, "/");
+            url_escape(&out, slice_str(*part), URL_PATH);
+        }
+    }
+    bytes_add_str(&out, out.len == 0 ? "/" : "");
+    return str_take_bytes(a, &out);
+}
+
 static const char *url_of(struct arena *a, const struct val *client_config, uint64_t timeout_ms)
 {
     const struct val *service = val_at(client_config, "service");
@@ -68,10 +89,10 @@ static const char *url_of(struct arena *a, const struct val *client_config, uint
     if (service != NULL) {
         url = str_printf(a, "%s%s", kube_service_origin(a, service), val_str(service, "path"));
     }
-    const char *authority = strstr(url, "//");
-    bool has_path = authority == NULL || strchr(authority + 2, '/') != NULL;
-    return str_printf(a, "%s%s?timeout=%" PRIu64 "s", url, has_path ? "" : "/",
-                      (timeout_ms + 999) / 1000);
+    const struct url parts = url_split(slice_str(url));
+    return str_printf(
+        a, "%s://%s%s?timeout=%" PRIu64 "s", str_lower(a, str_of_slice(a, parts.scheme)),
+        str_of_slice(a, parts.host.whole), clean_path(a, parts.path), (timeout_ms + 999) / 1000);
 }
 
 static const char *read_answer(struct arena *a, const struct fetch_result *result,

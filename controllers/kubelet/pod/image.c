@@ -6,6 +6,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/regex.h"
+#include "base/url.h"
 
 #define REFERENCE_BYTES_MAX 1024u /* more than the longest name, tag and digest */
 #define MATCH_STEPS 1000000
@@ -64,7 +65,7 @@ const char *pod_image_repository(struct arena *a, const char *image)
 
 static struct location locate(struct arena *a, const char *text)
 {
-    text = strstr(text, "://") != NULL ? strstr(text, "://") + strlen("://") : text;
+    text = url_address(text);
     char *host = str_of_slice(a, slice_of(text, strcspn(text, "/")));
     const char *path = text + strlen(host);
     char *port = host + (host[0] == '[' ? 0 : strcspn(host, ":")); /* IPv6 is compared as a whole */

@@ -3,8 +3,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "api/http/query.h"
 #include "api/kube/object/pod.h"
+#include "base/url_escape.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/files.h"
@@ -227,7 +227,7 @@ static void list_directory(struct node_visit *v, const char *path)
         struct stat status;
         bool is_directory =
             lstat(host_join(a, path, name->string), &status) == 0 && S_ISDIR(status.st_mode);
-        http_escape(&encoded, slice_str(name->string), HTTP_URL_QUERY);
+        url_escape(&encoded, slice_str(name->string), URL_QUERY);
         const char *link = str_join(a, str_split(a, str_take_bytes(a, &encoded), '+'), "%20");
         link = is_directory ? host_join(a, link, "") : link;
         bytes_printf(&page, "<a href=\"%s\">%s</a>\n", link, link);

@@ -1,10 +1,10 @@
 /* serve.c - routes, and the small handlers. */
 #include <stdlib.h>
 
-#include "api/http/query.h"
 #include "api/kube/identity/certificate.h"
 #include "api/kube/object/json.h"
 #include "base/mem.h"
+#include "base/url_escape.h"
 #include "controllers/client/plain_port.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/serve/visit.h"
@@ -203,15 +203,14 @@ static void on_request(void *arg, struct http_exchange *exchange,
         .port = door->port,
         .exchange = exchange,
         .method = str_copy(a, request->method),
-        .path = http_unescape(a, slice_str(request->path), HTTP_URL_PATH, &path)
-                    ? (const char *)path.data
-                    : "",
+        .path = url_unescape(a, slice_str(request->path), URL_PATH, &path) ? (const char *)path.data
+                                                                           : "",
         .fields = slice_of(str_of_slice(a, request->fields), request->fields.len),
         .upgrade = request->upgrade,
         .query = val_new_map(a),
     };
     const char *query = request->query;
-    for (struct http_param param; http_query_next(a, &query, &param);) {
+    for (struct url_param param; url_query_next(a, &query, &param);) {
         val_add(v->query, (const char *)param.key.data, val_new_slice(a, param.value));
     }
     v->server->n_visits++;

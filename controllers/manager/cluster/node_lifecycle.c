@@ -8,9 +8,9 @@
 
 #include <stdlib.h>
 
-#include "api/http/query.h"
 #include "api/kube/object/well_known.h"
 #include "base/mem.h"
+#include "base/url_escape.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/cluster/node_pods.h"
 
@@ -143,7 +143,7 @@ static void read_lease(struct sync *s)
     struct action *list = act_call(s, "GET", KUBE_RESOURCE(leases), LEASE_NAMESPACE, "", "", NULL);
     struct bytes path = {0};
     bytes_printf(&path, "%s?limit=1", list->path);
-    http_query_add(&path, "fieldSelector", str_printf(s->arena, "metadata.name=%s", s->name));
+    url_query_add(&path, "fieldSelector", str_printf(s->arena, "metadata.name=%s", s->name));
     list->path = str_take_bytes(s->arena, &path);
     list->as_watcher = true;
 }

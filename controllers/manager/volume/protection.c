@@ -2,8 +2,8 @@
  *
  * Three controllers with one rule: an object has its finalizer until it is deleted and unused.
  */
-#include "api/http/query.h"
 #include "api/kube/object/well_known.h"
+#include "base/url_escape.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/volume/volumes.h"
 
@@ -65,8 +65,8 @@ static bool claim_is_unused(struct sync *s, const struct val *claim)
         return true;
     }
     struct bytes query = {0};
-    http_query_add(&query, "limit", PODS_PER_PAGE);
-    http_query_add(&query, "continue", token);
+    url_query_add(&query, "limit", PODS_PER_PAGE);
+    url_query_add(&query, "continue", token);
     struct action *read = act_call(s, "GET", KUBE_RESOURCE(pods), s->namespace, "", "", NULL);
     read->path = str_printf(s->arena, "%s?%s", read->path, str_take_bytes(s->arena, &query));
     volume_mark_read(s, read, claim);

@@ -1,6 +1,6 @@
 /* autoscaler_metrics.c - requests to the three metrics APIs, and the wording of their results. */
-#include "api/http/query.h"
 #include "api/kube/object/selector.h"
+#include "base/url_escape.h"
 #include "controllers/manager/workload/autoscaler.h"
 
 #define CUSTOM_GROUP "custom.metrics.k8s.io"
@@ -43,7 +43,7 @@ static const char *object_path(const struct sync *s, const struct val *object)
 static void add_parameter(struct bytes *query, const char *name, const char *value)
 {
     if (value[0] != '\0') {
-        http_query_add(query, name, value);
+        url_query_add(query, name, value);
     }
 }
 
@@ -71,7 +71,7 @@ void autoscaler_ask(const struct scaling *pass, const struct val *metric)
     add_parameter(&query, "labelSelector", labels);
     struct bytes url = {0};
     bytes_printf(&url, "/apis/%s/namespaces/%s/", api, s->namespace);
-    http_escape(&url, slice_str(tail), HTTP_URL_PATH);
+    url_escape(&url, slice_str(tail), URL_PATH);
     if (query.len > 0) {
         bytes_printf(&url, "?%s", str_take_bytes(a, &query));
     }

@@ -8,9 +8,9 @@
 #include <cmocka.h>
 
 #include "api/http/fields.h"
-#include "api/http/query.h"
 #include "api/http/route.h"
 #include "base/assert.h"
+#include "base/url_escape.h"
 
 static void test_queries_are_read_as_go_reads_them(void **state)
 {
@@ -30,7 +30,7 @@ static void test_queries_are_read_as_go_reads_them(void **state)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct bytes got = {0};
         const char *query = rows[i].query;
-        for (struct http_param param; http_query_next(a, &query, &param);) {
+        for (struct url_param param; url_query_next(a, &query, &param);) {
             bytes_printf(&got, "[%s|%s]", param.key.data, param.value.data);
         }
         if (!slice_eq(bytes_slice(&got), slice_str(rows[i].expected))) {
@@ -49,14 +49,14 @@ static void test_every_byte_survives_escaping(void **state)
         all[i] = (uint8_t)i;
     }
     struct arena *a = arena_create(1024, SIZE_MAX);
-    for (enum http_url_part part = HTTP_URL_PATH; part <= HTTP_URL_QUERY; part++) {
+    for (enum url_part part = URL_PATH; part <= URL_QUERY; part++) {
         struct bytes text = {0};
         struct slice back;
-        http_escape(&text, slice_of(all, sizeof(all)), part);
-        assert_true(http_unescape(a, bytes_slice(&text), part, &back));
+        url_escape(&text, slice_of(all, sizeof(all)), part);
+        assert_true(url_unescape(a, bytes_slice(&text), part, &back));
         assert_true(slice_eq(back, slice_of(all, sizeof(all))));
         bytes_add(&text, "", 1);
-        assert_null(strpbrk((char *)text.data, part == HTTP_URL_PATH ? " ?#\r\n\"" : " &=;#/"));
+        assert_null(strpbrk((char *)text.data, part == URL_PATH ? " ?#\r\n\"" : " &=;#/"));
         bytes_deinit(&text);
     }
     arena_destroy(&a);

@@ -1,7 +1,6 @@
 /* webhook.c - webhook configurations, and the matching rules that admission policies share. */
-#include <ctype.h>
-
 #include "api/kube/rules/groups/groups.h"
+#include "base/url.h"
 
 #define MATCH_CONDITIONS_MAX 64
 #define URL_FORM "; desired format: https://host[/path]"
@@ -58,86 +57,35 @@ const struct field_rule match_conditions_fields[] = {
     {0},
 };
 
-struct url {
-    const char *scheme, *host;
-    const char *user, *query, *fragment; /* NULL when absent */
-};
-
-static struct url split_url(struct arena *a, const char *text)
-{
-    char *fragment = str_copy(a, text);
-    char *query = strsep(&fragment, "#");
-    char *rest = strsep(&query, "?");
-    struct url url = {.scheme = "", .host = "", .query = query, .fragment = fragment};
-    if (isalpha((unsigned char)rest[0]) && rest[strspn(rest, ALPHANUMERICS "+-.")] == ':') {
-        url.scheme = str_lower(a, strsep(&rest, ":"));
-    }
-    if (str_starts(rest, "//")) {
-        rest += 2;
-        char *authority = strsep(&rest, "/");
-        char *at = strrchr(authority, '@');
-        url.host = at != NULL ? at + 1 : authority;
-        if (at != NULL) {
-            *at = '\0';
-            url.user = authority;
-        }
-    }
-    return url;
-}
-
-/* What Go's URL parser refuses. */
-static const char *url_error(struct arena *a, struct slice text, const char *host)
-{
-    for (const uint8_t *at = text.data; at < text.data + text.len; at++) {
-        if (iscntrl(*at)) {
-            return "net/url: invalid control character in URL";
-        }
-        if (*at == '%' && !(isxdigit(at[1]) && isxdigit(at[2]))) {
-            return str_printf(a, "invalid URL escape %s",
-                              str_quote(a, str_printf(a, "%.3s", (const char *)at)));
-        }
-    }
-    if (text.len > 0 && text.data[0] == ':') {
-        return "missing protocol scheme";
-    }
-    const char *bracket = strrchr(host, ']');
-    if (host[0] == '[' && bracket == NULL) {
-        return "missing ']' in host";
-    }
-    const char *port = host[0] == '[' ? bracket + 1 : host + strcspn(host, ":");
-    if (port[0] != '\0' && (port[0] != ':' || port[1 + strspn(port + 1, DIGITS)] != '\0')) {
-        return str_printf(a, "invalid port %s after host", str_quote(a, port));
-    }
-    const char *bad = strpbrk(host, " \\^`{|}");
-    return bad == NULL ? NULL
-                       : str_printf(a, "invalid character %s in host name",
-                                    str_quote_slice(a, slice_of(bad, 1)));
-}
-
 static void check_url(const struct check *c)
 {
-    struct url url = split_url(c->arena, check_string(c));
-    const char *error = url_error(c->arena, val_slice(c->v, ""), url.host);
-    if (error != NULL) {
+    struct arena *a = c->arena;
+    struct url url;
+    struct err_ctx ec = {{0}};
+    if (url_parse(val_slice(c->v, ""), URL_ANY, &url, &ec) != OK) {
         cause_required(c, "",
-                       str_printf(c->arena, "url must be a valid URL: parse %s: %s" URL_FORM,
-                                  check_show(c->arena, c->v), error));
+                       str_printf(a, "url must be a valid URL: parse %s: %s" URL_FORM,
+                                  check_show(a, c->v), ec.text));
         return;
     }
-    if (!str_eq(url.scheme, "https")) {
-        cause_invalid_str(c, "", url.scheme, "'https' is the only allowed URL scheme" URL_FORM);
+    if (!url_scheme_is(&url, "https")) {
+        cause_invalid_str(c, "", str_lower(a, str_of_slice(a, url.scheme)),
+                          "'https' is the only allowed URL scheme" URL_FORM);
     }
-    if (url.host[0] == '\0') {
+    if (url.host.whole.len == 0) {
         cause_invalid_str(c, "", "", "host must be specified" URL_FORM);
     }
-    if (url.user != NULL) {
-        cause_invalid_str(c, "", url.user, "user information is not permitted in the URL");
+    if (url.user.data != NULL) {
+        cause_invalid_str(c, "", str_of_slice(a, url.user),
+                          "user information is not permitted in the URL");
     }
-    if (url.fragment != NULL && url.fragment[0] != '\0') {
-        cause_invalid_str(c, "", url.fragment, "fragments are not permitted in the URL");
+    if (url.fragment.len > 0) {
+        cause_invalid_str(c, "", str_of_slice(a, url.fragment),
+                          "fragments are not permitted in the URL");
     }
-    if (url.query != NULL && url.query[0] != '\0') {
-        cause_invalid_str(c, "", url.query, "query parameters are not permitted in the URL");
+    if (url.query.len > 0) {
+        cause_invalid_str(c, "", str_of_slice(a, url.query),
+                          "query parameters are not permitted in the URL");
     }
 }
 

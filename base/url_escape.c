@@ -1,5 +1,5 @@
-/* query.c - percent-encoding (RFC 3986 2.1) and form-encoded queries. */
-#include "api/http/query.h"
+/* url_escape.c - percent-encoding (RFC 3986 2.1) and form-encoded queries. */
+#include "base/url_escape.h"
 
 #include <ctype.h>
 
@@ -8,7 +8,7 @@ static unsigned hex_value(uint8_t digit)
     return (unsigned)(isdigit(digit) ? digit - '0' : tolower(digit) - 'a' + 10);
 }
 
-bool http_unescape(struct arena *a, struct slice text, enum http_url_part part, struct slice *out)
+bool url_unescape(struct arena *a, struct slice text, enum url_part part, struct slice *out)
 {
     uint8_t *plain = arena_alloc(a, text.len + 1);
     if (plain == NULL) {
@@ -23,7 +23,7 @@ bool http_unescape(struct arena *a, struct slice text, enum http_url_part part, 
             }
             c = (uint8_t)(hex_value(text.data[i + 1]) << 4 | hex_value(text.data[i + 2]));
             i += 2;
-        } else if (c == '+' && part == HTTP_URL_QUERY) {
+        } else if (c == '+' && part == URL_QUERY) {
             c = ' ';
         }
         plain[n++] = c;
@@ -33,14 +33,14 @@ bool http_unescape(struct arena *a, struct slice text, enum http_url_part part, 
     return true;
 }
 
-void http_escape(struct bytes *out, struct slice text, enum http_url_part part)
+void url_escape(struct bytes *out, struct slice text, enum url_part part)
 {
-    const char *kept = part == HTTP_URL_PATH ? "-_.~$&+,/:;=@" : "-_.~";
+    const char *kept = part == URL_PATH ? "-_.~$&+,/:;=@" : "-_.~";
     for (size_t i = 0; i < text.len; i++) {
         uint8_t c = text.data[i];
         if (isalnum(c) || (c != '\0' && strchr(kept, c) != NULL)) {
             bytes_add(out, &c, 1);
-        } else if (c == ' ' && part == HTTP_URL_QUERY) {
+        } else if (c == ' ' && part == URL_QUERY) {
             bytes_add_str(out, "+");
         } else {
             bytes_printf(out, "%%%02X", c);
@@ -48,7 +48,7 @@ void http_escape(struct bytes *out, struct slice text, enum http_url_part part)
     }
 }
 
-bool http_query_next(struct arena *a, const char **query, struct http_param *out)
+bool url_query_next(struct arena *a, const char **query, struct url_param *out)
 {
     while (**query != '\0') {
         const char *pair = *query;
@@ -58,20 +58,20 @@ bool http_query_next(struct arena *a, const char **query, struct http_param *out
         size_t value_at = key_len < len ? key_len + 1 : len;
         struct slice value = slice_of(pair + value_at, len - value_at);
         if (len > 0 && memchr(pair, ';', len) == NULL &&
-            http_unescape(a, slice_of(pair, key_len), HTTP_URL_QUERY, &out->key) &&
-            http_unescape(a, value, HTTP_URL_QUERY, &out->value)) {
+            url_unescape(a, slice_of(pair, key_len), URL_QUERY, &out->key) &&
+            url_unescape(a, value, URL_QUERY, &out->value)) {
             return true;
         }
     }
     return false;
 }
 
-void http_query_add(struct bytes *query, const char *key, const char *value)
+void url_query_add(struct bytes *query, const char *key, const char *value)
 {
     if (query->len > 0) {
         bytes_add_str(query, "&");
     }
-    http_escape(query, slice_str(key), HTTP_URL_QUERY);
+    url_escape(query, slice_str(key), URL_QUERY);
     bytes_add_str(query, "=");
-    http_escape(query, slice_str(value), HTTP_URL_QUERY);
+    url_escape(query, slice_str(value), URL_QUERY);
 }
