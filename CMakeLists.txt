@@ -71,7 +71,7 @@ pintle_library(gateway        DIR api/gateway
   DEPS pintle_base pintle_proto pintle_http pintle_grpc PkgConfig::CRYPTO ${WSLAY_LIBRARY})
 pintle_library(proxy          DIR api/proxy    DEPS pintle_base pintle_http pintle_grpc pintle_client pintle_gateway)
 pintle_library(etcd           DIR api/etcd
-  DEPS pintle_base pintle_proto pintle_engine pintle_raft_member pintle_http pintle_grpc pintle_peer
+  DEPS pintle_tls pintle_base pintle_proto pintle_engine pintle_raft_member pintle_http pintle_grpc pintle_peer
        pintle_store pintle_gateway PkgConfig::CRYPTO)
 if(TARGET pintle_etcd)
   add_custom_command(TARGET pintle_etcd PRE_LINK VERBATIM
@@ -87,7 +87,7 @@ pintle_library(backup         DIR tools/lib/backup DEPS pintle_wal pintle_engine
 pintle_library(member_settings DIR tools/pintle FILES advertised cluster dirs url urls
   DEPS pintle_raft_member pintle_srv PkgConfig::CRYPTO)
 pintle_library(server         DIR tools/pintle
-  DEPS pintle_proto pintle_wal pintle_raft_peer pintle_engine pintle_raft_member pintle_srv pintle_http
+  DEPS pintle_tls pintle_proto pintle_wal pintle_raft_peer pintle_engine pintle_raft_member pintle_srv pintle_http
        pintle_fetch pintle_peer pintle_client pintle_store pintle_proxy pintle_etcd pintle_migrate
        pintle_backup pintle_member_settings PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
 add_executable(pintle tools/pintle/main.c)

@@ -1,10 +1,14 @@
 /* vfs_file.c - whole small files by way of any vfs. */
 #include "base/vfs.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/mem.h"
+#include "base/replace.h"
 
 enum err vfs_read_file(struct vfs *v, const char *path, size_t bytes_max, struct bytes *out,
                        struct err_ctx *ec)
@@ -32,7 +36,9 @@ enum err vfs_read_file(struct vfs *v, const char *path, size_t bytes_max, struct
     return e;
 }
 
-static enum err write_new(struct vfs *v, const char *path, struct slice content, struct err_ctx *ec)
+/* A `mode` other than 0 needs the real disk. */
+static enum err write_new(struct vfs *v, const char *path, struct slice content, mode_t mode,
+                          struct err_ctx *ec)
 {
     struct vfs_file *f = NULL;
     enum err e = v->ops->open(v, path, VFS_CREATE, &f, ec);
@@ -40,6 +46,9 @@ static enum err write_new(struct vfs *v, const char *path, struct slice content,
         return e;
     }
     e = f->ops->truncate(f, 0, ec); /* a crash may have left an older attempt */
+    if (e == OK && mode != 0 && chmod(path, mode) != 0) {
+        e = err_set(ec, err_from_errno(errno), "chmod %s: %s", path, strerror(errno));
+    }
     if (e == OK && content.len > 0) {
         struct iovec iov = {(void *)(uintptr_t)content.data, content.len};
         e = f->ops->pwritev(f, &iov, 1, 0, ec);
@@ -61,18 +70,50 @@ static char *parent_of(const char *path)
     return slash == path ? xstrdup("/") : xstrndup(path, (size_t)(slash - path));
 }
 
+static enum err replace(struct vfs *v, const char *path, const char *temporary,
+                        struct slice content, mode_t mode, struct err_ctx *ec)
+{
+    char *folder = parent_of(path);
+    enum err e = write_new(v, temporary, content, mode, ec);
+    e = e != OK ? e : v->ops->rename(v, temporary, path, ec);
+    e = e != OK ? e : v->ops->sync_dir(v, folder, ec);
+    free(folder);
+    return e;
+}
+
 enum err vfs_write_file(struct vfs *v, const char *path, struct slice content, struct err_ctx *ec)
 {
     char *temporary = xasprintf("%s.tmp", path);
+    enum err e = replace(v, path, temporary, content, 0, ec);
+    free(temporary);
+    return e;
+}
+
+/* Make the missing folders above `path`, durably. */
+static enum err make_parents(struct vfs *v, const char *path, struct err_ctx *ec)
+{
     char *folder = parent_of(path);
-    enum err e = write_new(v, temporary, content, ec);
-    if (e == OK) {
-        e = v->ops->rename(v, temporary, path, ec);
+    char *above = parent_of(folder);
+    enum err e = OK;
+    if (access(folder, F_OK) != 0 && strcmp(folder, above) != 0) {
+        e = make_parents(v, folder, ec);
+        e = e != OK ? e : v->ops->mkdir(v, folder, ec);
+        e = e != OK && e != ERR_EXISTS ? e : v->ops->sync_dir(v, above, ec);
     }
-    if (e == OK) {
-        e = v->ops->sync_dir(v, folder, ec);
+    free(above);
+    free(folder);
+    return e;
+}
+
+enum err replace_file(const char *path, struct slice content, mode_t mode, struct err_ctx *ec)
+{
+    char *temporary = xasprintf("%s.%d.tmp", path, (int)getpid()); /* programs may share a folder */
+    (void)unlink(temporary); /* what a crash has left may be readable by others */
+    enum err e = make_parents(vfs_real(), path, ec);
+    e = e != OK ? e : replace(vfs_real(), path, temporary, content, mode, ec);
+    if (e != OK) {
+        (void)unlink(temporary); /* the failure above is the one to report */
     }
     free(temporary);
-    free(folder);
     return e;
 }

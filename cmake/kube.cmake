@@ -23,7 +23,7 @@ endif()
 pintle_library(kube_cel       DIR api/kube/cel       SUBDIRS lib DEPS pintle_kube_schema pintle_kube_object)
 
 pintle_library(kube_rules     DIR api/kube/rules     SUBDIRS core groups
-  DEPS pintle_kube_schema pintle_kube_object pintle_kube_cel PkgConfig::CRYPTO)
+  DEPS pintle_tls pintle_kube_schema pintle_kube_object pintle_kube_cel PkgConfig::CRYPTO)
 
 pintle_library(kube_patch     DIR api/kube/patch     DEPS pintle_kube_schema pintle_kube_object)
 
@@ -36,13 +36,13 @@ pintle_library(kube_storage   DIR api/kube/storage
   DEPS pintle_task pintle_store pintle_kube_schema pintle_kube_object pintle_kube_rules PkgConfig::CRYPTO
        PkgConfig::SODIUM)
 
-pintle_library(kube_identity  DIR api/kube/identity  DEPS pintle_http pintle_kube_object PkgConfig::CRYPTO)
+pintle_library(kube_identity  DIR api/kube/identity  DEPS pintle_tls pintle_http pintle_kube_object PkgConfig::CRYPTO)
 
 pintle_library(kube_request   DIR api/kube/request
   DEPS pintle_http pintle_task pintle_kube_schema pintle_kube_object pintle_kube_rules pintle_kube_table
        pintle_kube_storage pintle_kube_identity ${WSLAY_LIBRARY})
 
-pintle_library(kube_jws       DIR api/kube/jws       DEPS pintle_kube_object PkgConfig::CRYPTO)
+pintle_library(kube_jws       DIR api/kube/jws       DEPS pintle_tls pintle_kube_object PkgConfig::CRYPTO)
 
 pintle_library(kube_inspect   DIR api/kube/inspect   DEPS pintle_http pintle_kube_object pintle_kube_request)
 
@@ -73,11 +73,11 @@ pintle_library(kube_discovery DIR api/kube/discovery
   DEPS pintle_kube_schema pintle_kube_object pintle_kube_request PkgConfig::CRYPTO)
 
 pintle_library(kube_custom    DIR api/kube/custom
-  DEPS pintle_kube_object pintle_kube_cel pintle_kube_rules pintle_kube_storage pintle_kube_request
+  DEPS pintle_tls pintle_kube_object pintle_kube_cel pintle_kube_rules pintle_kube_storage pintle_kube_request
        pintle_kube_webhook pintle_kube_read pintle_kube_write)
 
 pintle_library(kube_upkeep    DIR api/kube/upkeep
-  DEPS pintle_task pintle_store pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
+  DEPS pintle_tls pintle_task pintle_store pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
        pintle_kube_auth pintle_kube_write)
 # Each objects/NAME.yaml becomes the array NAME_yaml, also when the build is configured.
 file(GLOB bootstrap_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/api/kube/upkeep/objects/*.yaml)
@@ -104,7 +104,7 @@ pintle_library(kube_serve     DIR api/kube/serve
 pintle_library(frame          DIR controllers/frame  DEPS pintle_http pintle_kube_schema pintle_kube_object)
 
 pintle_library(manager        DIR controllers/manager SUBDIRS workload cluster network volume access
-  DEPS pintle_http pintle_kube_object pintle_kube_rules pintle_kube_cel pintle_kube_jws pintle_frame
+  DEPS pintle_tls pintle_http pintle_kube_object pintle_kube_rules pintle_kube_cel pintle_kube_jws pintle_frame
        PkgConfig::CRYPTO m)
 
 pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_kube_object pintle_kube_cel pintle_frame)
@@ -126,7 +126,7 @@ pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host
        pintle_kube_identity pintle_frame pintle_kube_client pintle_kubelet_pod)
 
 pintle_library(kube_commands  DIR tools/pintle-kube
-  DEPS pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object
+  DEPS pintle_tls pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object
        pintle_kube_identity pintle_kube_request pintle_kube_jws pintle_kube_serve pintle_frame pintle_manager
        pintle_scheduler pintle_kube_client pintle_kube_proxy pintle_kube_dns pintle_kubelet
        pintle_fetch pintle_raft_member pintle_kube_inspect)

@@ -7,17 +7,16 @@
 
 #include <stdlib.h>
 
-#include <openssl/bio.h>
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <openssl/pem.h>
 #include <openssl/rsa.h>
 
 #include "api/etcd/auth_jwt_claims.h"
+#include "api/tls/pem.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/base64.h"
@@ -59,40 +58,6 @@ struct jwt {
 /* --- keys
  * ------------------------------------------------------------------------------------------- */
 
-static EVP_PKEY *read_private(struct slice pem)
-{
-    BIO *b = BIO_new_mem_buf(pem.data, (int)pem.len);
-    /* An empty password, so that an encrypted key is refused and nothing is asked on the terminal.
-     */
-    EVP_PKEY *k = b == NULL ? NULL : PEM_read_bio_PrivateKey(b, NULL, NULL, (void *)(uintptr_t) "");
-    (void)BIO_free(b);
-    ERR_clear_error();
-    return k;
-}
-
-static EVP_PKEY *key_of_certificate(struct slice pem)
-{
-    BIO *b = BIO_new_mem_buf(pem.data, (int)pem.len);
-    X509 *x = b == NULL ? NULL : PEM_read_bio_X509(b, NULL, NULL, (void *)(uintptr_t) "");
-    EVP_PKEY *k = x == NULL ? NULL : X509_get_pubkey(x);
-    X509_free(x);
-    (void)BIO_free(b);
-    return k;
-}
-
-/* A public key, RSA's old form of one, or a certificate. */
-static EVP_PKEY *read_public(struct slice pem)
-{
-    BIO *b = BIO_new_mem_buf(pem.data, (int)pem.len);
-    EVP_PKEY *k = b == NULL ? NULL : PEM_read_bio_PUBKEY(b, NULL, NULL, (void *)(uintptr_t) "");
-    (void)BIO_free(b);
-    if (k == NULL) {
-        k = key_of_certificate(pem);
-    }
-    ERR_clear_error();
-    return k;
-}
-
 static bool key_fits(const struct method *m, EVP_PKEY *k)
 {
     char curve[32];
@@ -116,8 +81,8 @@ static bool key_fits(const struct method *m, EVP_PKEY *k)
 static enum err take_keys(struct jwt *j, struct slice public_key, struct slice private_key,
                           struct err_ctx *ec)
 {
-    EVP_PKEY *private = private_key.len == 0 ? NULL : read_private(private_key);
-    EVP_PKEY *public = public_key.len == 0 ? NULL : read_public(public_key);
+    EVP_PKEY *private = tls_pem_private_key(private_key);
+    EVP_PKEY *public = tls_pem_public_key(public_key);
     enum err err = OK;
     if (private_key.len > 0 && (private == NULL || !key_fits(j->method, private))) {
         err =

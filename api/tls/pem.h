@@ -1,16 +1,40 @@
 /* pem.h - certificates and keys from PEM text in memory.
  *
- * What        Fills OpenSSL's stores and contexts. Blocks of other types are skipped, as in Go.
- * Callers     api/http, api/fetch.
+ * What        Reads and writes PEM, and fills OpenSSL's stores and contexts. Blocks of other types
+ *             are skipped, as in Go. An encrypted block is unreadable: no password is asked for.
+ * Callers     everything that meets a certificate or a key.
  * Thread      any.
+ * Invariants  OpenSSL's error queue is left empty, because TLS connections on the thread read it.
  */
 #ifndef API_TLS_PEM_H
 #define API_TLS_PEM_H
 
 #include <openssl/ssl.h>
 
-#include "base/err.h"
-#include "base/slice.h"
+#include "base/text.h"
+
+#define TLS_NO_ROOTS "unable to load root certificates: unable to parse bytes as PEM block"
+
+/* The first of its type, which the caller frees; NULL when there is none. */
+X509 *tls_pem_certificate(struct slice pem);
+X509_REQ *tls_pem_request(struct slice pem);
+EVP_PKEY *tls_pem_private_key(struct slice pem);
+EVP_PKEY *tls_pem_public_key(struct slice pem); /* or else that of a certificate */
+/* As tls_pem_certificate, and *pem becomes the text behind it. */
+X509 *tls_pem_next_certificate(struct slice *pem);
+
+struct tls_pem_block {
+    const char *label; /* "CERTIFICATE" */
+    bool has_headers;
+    struct slice der;
+};
+/* Take the next block of any type off *pem, into `a`. Returns false at the end. */
+bool tls_pem_next_block(struct arena *a, struct slice *pem, struct tls_pem_block *out);
+
+/* Text in `a` with a final NUL that is not counted; empty on failure. */
+struct slice tls_pem_of_certificate(struct arena *a, const X509 *certificate);
+struct slice tls_pem_of_request(struct arena *a, const X509_REQ *request);
+struct slice tls_pem_of_key(struct arena *a, const EVP_PKEY *key);
 
 /* Trust every certificate of `pem`. Errors: ERR_INVALID, there is none. */
 MUST_CHECK enum err tls_pem_trust(X509_STORE *store, struct slice pem, struct err_ctx *ec);

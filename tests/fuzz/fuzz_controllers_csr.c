@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct csr csr;
     if (csr_init(&csr, a, object) == NULL) {
         ASSERT(str_starts(csr.common_name, "system:node:"));
-        ASSERT(sk_GENERAL_NAME_num(csr.alt_names) <= 0);
+        ASSERT(sk_GENERAL_NAME_num(csr.subject.alt_names) <= 0);
     }
     csr_deinit(&csr);
     arena_destroy(&a);

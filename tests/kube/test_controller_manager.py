@@ -101,6 +101,10 @@ class ControllerManager(unittest.TestCase):
         kubelet = Client(self.api.port, None, f"{self.plane.dir}/issued")
         self.assertEqual(user_of(kubelet), "system:node:a")
 
+    def test_only_the_common_name_that_was_checked_is_signed(self):
+        text = self.certificate(self.request(KUBELET, f"/CN=operator/UID=7{NODE}"))
+        self.assertRegex(text, r"Subject: O ?= ?system:nodes, CN ?= ?system:node:a\n")
+
     def test_a_serving_certificate_has_its_names_and_ends_with_its_authority(self):
         text = self.certificate(self.approve(self.request(
             "kubelet-serving", NODE, "server auth", "subjectAltName=DNS:a,IP:127.0.0.1")))

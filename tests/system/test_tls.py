@@ -235,6 +235,16 @@ client-crl-file: {crl}
         self.assertEqual(os.stat(made.replace("cert.pem", "key.pem")).st_mode & 0o777, 0o600)
         self.assertEqual(self.etcdctl(s, "get", "a", cert=None, ca=made), "a\nb\n")
 
+    def test_auto_tls_replaces_an_empty_certificate(self):
+        s = SecureServer(["--auto-tls"])
+        self.addCleanup(self.end, s)
+        s.start()
+        self.assertEqual(s.stop(), -signal.SIGTERM)
+        made = os.path.join(s.data_dir, "fixtures", "client", "cert.pem")
+        os.truncate(made, 0)
+        s.start()
+        self.etcdctl(s, "put", "a", "b", cert=None, ca=made)
+
 
 class Refused(Case):
     def test_starts_that_fail(self):

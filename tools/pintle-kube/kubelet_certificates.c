@@ -14,6 +14,7 @@
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/yaml.h"
 #include "base/hash.h"
+#include "base/replace.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/cluster/objects.h"
@@ -110,7 +111,7 @@ static enum err advance(const struct renewal *r, struct kube_client *client, str
         return err_set(ec, ERR_PERM, "request %s was refused, or its certificate is unusable",
                        name);
     }
-    e = pki_write_file(a, r->file, pem, 0600, ec);
+    e = replace_file(r->file, pem, 0600, ec);
     return e != OK || is_serving(r) ? e : switch_client(r, pem, ec);
 }
 
@@ -189,7 +190,7 @@ static void write_kubeconfig(const struct renewal *r, const char *path)
     struct bytes text = {0};
     struct err_ctx ec = {{0}};
     kube_yaml_write(&text, file);
-    options_require(pki_write_file(a, path, bytes_slice(&text), 0600, &ec), &ec);
+    options_require(replace_file(path, bytes_slice(&text), 0600, &ec), &ec);
     bytes_deinit(&text);
 }
 
@@ -202,7 +203,7 @@ static void use_newer_certificate(const struct renewal *r, struct kubeconfig *co
     struct slice stored = host_read_bytes(a, r->file);
     struct err_ctx ec = {{0}};
     if (pki_validity_of(given).from_s > pki_validity_of(stored).from_s) {
-        options_require(pki_write_file(a, r->file, given, 0600, &ec), &ec);
+        options_require(replace_file(r->file, given, 0600, &ec), &ec);
     } else if (pki_validity_of(stored).until_s > now_s()) {
         config->tls.cert_pem = config->tls.key_pem = stored;
     }

@@ -1,12 +1,12 @@
 /* node.c - everything that a node needs, set up from the server's data directory. */
 #include "tools/pintle-kube/node.h"
 
-#include <openssl/pem.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "api/tls/pem.h"
 #include "controllers/dns/dns.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/cluster/pod_network.h"
@@ -257,13 +257,12 @@ static const char *const *pod_ranges(struct program *p)
 /* The hash of the authority's public key, which outlasts a move and a renewal. NULL without one. */
 static const char *cluster_identity(struct program *p)
 {
-    BIO *file = BIO_new_mem_buf(host_read(p->arena, plane_path(p, "authority/ca.crt")), -1);
-    X509 *authority = PEM_read_bio_X509(file, NULL, NULL, NULL);
+    X509 *authority =
+        tls_pem_certificate(host_read_bytes(p->arena, plane_path(p, "authority/ca.crt")));
     uint8_t sum[EVP_MAX_MD_SIZE];
     unsigned len = 0;
     bool known = authority != NULL && X509_pubkey_digest(authority, EVP_sha256(), sum, &len) == 1;
     X509_free(authority);
-    BIO_free(file);
     struct bytes hex = {0};
     for (unsigned i = 0; known && i < len; i++) {
         bytes_printf(&hex, "%02x", sum[i]);

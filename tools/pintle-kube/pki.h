@@ -9,8 +9,6 @@
 #ifndef TOOLS_PINTLE_KUBE_PKI_H
 #define TOOLS_PINTLE_KUBE_PKI_H
 
-#include <sys/types.h>
-
 #include "base/text.h"
 
 #define PKI_VALID_DAYS 3650
@@ -24,9 +22,7 @@ struct pki_certificate {
     const char *usage;        /* "serverAuth", "clientAuth", both with a comma, or NULL */
 };
 
-/* All three create missing directories. Errors: ERR_IO, ERR_PERM, ERR_INVALID. */
-MUST_CHECK enum err pki_write_file(struct arena *a, const char *path, struct slice content,
-                                   mode_t mode, struct err_ctx *ec);
+/* Both create missing directories. Errors: ERR_INVALID, and those of base/vfs.h. */
 MUST_CHECK enum err pki_ensure_key(struct arena *a, const char *stem, struct err_ctx *ec);
 MUST_CHECK enum err pki_ensure_certificate(struct arena *a, const struct pki_certificate *wanted,
                                            struct err_ctx *ec);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/ip.h"
+#include "base/replace.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/pki.h"
 #include "tools/pintle-kube/server.h"
@@ -72,7 +73,7 @@ static struct slice read_file(struct program *p, const char *name)
 static void write_file(struct program *p, const char *name, const char *content)
 {
     struct err_ctx ec = {{0}};
-    enum err e = pki_write_file(p->arena, plane_path(p, name), slice_str(content), 0600, &ec);
+    enum err e = replace_file(plane_path(p, name), slice_str(content), 0600, &ec);
     options_require(e, &ec);
 }
 

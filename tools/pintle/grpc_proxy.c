@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <openssl/pem.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,11 +12,13 @@
 
 #include "api/http/server.h"
 #include "api/proxy/proxy.h"
+#include "api/tls/pem.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/process.h"
 #include "base/url.h"
+#include "base/vfs.h"
 #include "tools/pintle/grpc_proxy_flags.h"
 #include "tools/pintle/grpc_proxy_http.h"
 #include "tools/pintle/sd_notify.h"
@@ -111,11 +112,10 @@ static void check(const struct proxy_options *o)
 /* A certificate with a name would make every client of ours that user. */
 static void check_nameless(const char *file)
 {
-    FILE *f = fopen(file, "re");
-    X509 *cert = f == NULL ? NULL : PEM_read_X509(f, NULL, NULL, NULL);
-    if (f != NULL) {
-        (void)fclose(f);
-    }
+    struct bytes pem = {0};
+    enum err e = vfs_read_file(vfs_real(), file, TEXT_FILE_BYTES_MAX, &pem, NULL);
+    X509 *cert = e == OK ? tls_pem_certificate(bytes_slice(&pem)) : NULL;
+    bytes_deinit(&pem);
     if (cert == NULL) {
         (void)fprintf(stderr, "%s holds no certificate that can be read\n", file);
         exit(1);
@@ -139,11 +139,7 @@ static void make_certificate(struct grpc_proxy *g)
     char *dir = xasprintf("%s/fixtures/proxy", g->o.data_dir);
     struct err_ctx ec = {{0}};
     bool made = false;
-    if (mkdir(g->o.data_dir, 0700) != 0 && errno != EEXIST) {
-        (void)fprintf(stderr, "mkdir %s: %s\n", g->o.data_dir, strerror(errno));
-        exit(1);
-    }
-    if (self_signed_make(g->o.data_dir, dir, &s, &made, &ec) != OK) {
+    if (self_signed_make(dir, &s, &made, &ec) != OK) {
         die(ec.text);
     }
     g->cert = xasprintf("%s/cert.pem", dir);

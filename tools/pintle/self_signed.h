@@ -17,7 +17,7 @@ struct self_signed {
     uint32_t years;     /* of 365 days */
 };
 
-/* cert.pem and key.pem in `dir`, which is two levels below `data_dir`. *made: they were not there. ERR_IO. */
-MUST_CHECK enum err self_signed_make(const char *data_dir, const char *dir, const struct self_signed *s, bool *made, struct err_ctx *ec);
+/* cert.pem and key.pem in `dir`, which is made if need be. *made: one was missing or empty. Errors: those of base/vfs.h. */
+MUST_CHECK enum err self_signed_make(const char *dir, const struct self_signed *s, bool *made, struct err_ctx *ec);
 
 #endif

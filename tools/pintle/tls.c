@@ -136,7 +136,7 @@ static enum err self_sign(const struct config *c, const char *side, char *const 
     *cert = xasprintf("%s/cert.pem", dir);
     *key = xasprintf("%s/key.pem", dir);
     bool made = false;
-    enum err e = self_signed_make(c->data_dir, dir, &s, &made, ec);
+    enum err e = self_signed_make(dir, &s, &made, ec);
     if (e == OK) {
         log_warn(c->log, made ? "automatically generate certificates" : "certificates of an earlier start are used again",
                  F_STR("cert-file", *cert), F_STR("key-file", *key));

@@ -1,9 +1,7 @@
 /* check_definition.c - defaults and validation of a CustomResourceDefinition. */
 #include "api/kube/custom/definition.h"
+#include "api/tls/pem.h"
 #include "base/url.h"
-
-#include <openssl/err.h>
-#include <openssl/pem.h>
 
 #define CLIENT_CONFIG "spec.conversion.webhook.clientConfig"
 #define HTTPS_PORT 443
@@ -34,12 +32,6 @@ bool custom_condition_holds(const struct val *object, const char *type)
                       "True");
 }
 
-/* OpenSSL would otherwise ask the terminal for the password of an encrypted block. */
-static char *no_password(struct arena *a)
-{
-    return str_copy(a, "");
-}
-
 const char *custom_ca_bundle_fault(struct arena *a, const struct val *object)
 {
     struct slice pem = {0};
@@ -47,13 +39,10 @@ const char *custom_ca_bundle_fault(struct arena *a, const struct val *object)
         pem.len == 0) {
         return NULL;
     }
-    BIO *input = BIO_new_mem_buf(pem.data, (int)pem.len);
-    X509 *certificate = PEM_read_bio_X509(input, NULL, NULL, no_password(a));
-    bool valid = certificate != NULL;
+    X509 *certificate = tls_pem_certificate(pem);
+    const char *fault = certificate != NULL ? NULL : TLS_NO_ROOTS;
     X509_free(certificate);
-    BIO_free(input);
-    ERR_clear_error();
-    return valid ? NULL : "unable to load root certificates: unable to parse bytes as PEM block";
+    return fault;
 }
 
 struct custom_approval custom_approval_of(struct arena *a, const struct val *object)

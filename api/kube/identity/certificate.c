@@ -2,11 +2,11 @@
 #include "api/kube/identity/certificate.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 
 #include "api/kube/identity/identity.h"
+#include "api/tls/pem.h"
 #include "base/mem.h"
 
 #define UID_ATTRIBUTE "1.3.6.1.4.1.57683.2" /* Kubernetes' attribute for a user's uid */
@@ -167,14 +167,10 @@ struct val *certificate_request_subject(struct arena *a, const struct val *reque
     if (!str_unbase64(a, val_slice(request, "spec.request"), BASE64_PADDED, &pem)) {
         return NULL;
     }
-    BIO *in = BIO_new_mem_buf(pem.data, (int)pem.len);
-    /* Without a password OpenSSL would ask for one on the terminal. */
-    char password[] = "";
-    X509_REQ *parsed = in != NULL ? PEM_read_bio_X509_REQ(in, NULL, NULL, password) : NULL;
+    X509_REQ *parsed = tls_pem_request(pem);
     struct val *info =
         parsed != NULL ? user_of_subject(a, X509_REQ_get_subject_name(parsed)) : NULL;
     X509_REQ_free(parsed);
-    BIO_free(in);
     ERR_clear_error();
     return info;
 }

@@ -8,10 +8,10 @@
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/sha.h>
 
 #include "api/kube/object/json.h"
+#include "api/tls/pem.h"
 #include "base/assert.h"
 
 struct jws_algorithm {
@@ -81,15 +81,10 @@ static const char *key_id(struct arena *a, const EVP_PKEY *key)
 enum err jws_keys_add(struct jws_keys *keys, struct arena *a, struct slice pem, bool private_only,
                       struct err_ctx *ec)
 {
-    BIO *in = BIO_new_mem_buf(pem.data, (int)pem.len);
-    char *label = NULL;
-    char *header = NULL;
-    uint8_t *der = NULL;
-    long length = 0;
     size_t n_before = keys->n;
     size_t n_found = 0;
-    while (in != NULL && PEM_read_bio(in, &label, &header, &der, &length) == 1) {
-        EVP_PKEY *key = decode_key(label, der, length, private_only);
+    for (struct tls_pem_block block; tls_pem_next_block(a, &pem, &block);) {
+        EVP_PKEY *key = decode_key(block.label, block.der.data, (long)block.der.len, private_only);
         const struct jws_algorithm *algorithm = key != NULL ? algorithm_of(key) : NULL;
         n_found += algorithm != NULL;
         if (algorithm != NULL && keys->n < JWS_KEYS_MAX) {
@@ -97,12 +92,7 @@ enum err jws_keys_add(struct jws_keys *keys, struct arena *a, struct slice pem, 
         } else {
             EVP_PKEY_free(key);
         }
-        OPENSSL_free(label);
-        OPENSSL_free(header);
-        OPENSSL_clear_free(der, (size_t)length);
     }
-    BIO_free(in);
-    ERR_clear_error();
     if (n_found == 0) {
         return err_set(ec, ERR_INVALID, "no unencrypted RSA or ECDSA %skey in PEM form",
                        private_only ? "private " : "");

@@ -4,12 +4,10 @@
  * the front proxy. It holds the union of all servers' settings, so that they can be changed one
  * server at a time. A certificate leaves it when it expires.
  */
-#include <openssl/err.h>
-#include <openssl/pem.h>
-
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/upkeep/internal.h"
+#include "api/tls/pem.h"
 #include "base/dict.h"
 
 #define DATE_BYTES 10u /* YYYY-MM-DD */
@@ -24,22 +22,13 @@ static const char *certificates_of(struct arena *a, const char *pem)
 {
     struct dict seen = {0};
     struct bytes bundle = {0};
-    BIO *in = BIO_new_mem_buf(pem, -1);
-    for (X509 *certificate; (certificate = PEM_read_bio_X509(in, NULL, NULL, "")) != NULL;) {
-        BIO *out = BIO_new(BIO_s_mem());
-        if (X509_cmp_current_time(X509_get0_notAfter(certificate)) > 0 &&
-            PEM_write_bio_X509(out, certificate) == 1) {
-            char *data = NULL;
-            size_t len = (size_t)BIO_get_mem_data(out, &data);
-            if (dict_add(&seen, slice_str(str_of_slice(a, slice_of(data, len))))) {
-                bytes_add(&bundle, data, len);
-            }
+    struct slice rest = slice_str(pem);
+    for (X509 *one; (one = tls_pem_next_certificate(&rest)) != NULL; X509_free(one)) {
+        struct slice text = tls_pem_of_certificate(a, one);
+        if (X509_cmp_current_time(X509_get0_notAfter(one)) > 0 && dict_add(&seen, text)) {
+            bytes_add(&bundle, text.data, text.len);
         }
-        BIO_free(out);
-        X509_free(certificate);
     }
-    ERR_clear_error(); /* the end of the text counts as one */
-    BIO_free(in);
     dict_deinit(&seen);
     return str_take_bytes(a, &bundle);
 }

@@ -7,6 +7,7 @@
 
 #include "base/ip.h"
 #include "base/mem.h"
+#include "base/replace.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/cluster/dns_service.h"
@@ -95,7 +96,6 @@ static const char *write_cni_file(const struct pod_network *n, struct arena *a, 
                                   const char *routes, int mtu)
 {
     const char *path = host_join(a, n->config.cni_dir, CNI_FILE);
-    const char *unfinished = str_printf(a, "%s.new", path);
     const char *text =
         str_printf(a,
                    "{\"cniVersion\": \"1.0.0\", \"name\": \"pintle\", \"plugins\": [\n"
@@ -108,8 +108,10 @@ static const char *write_cni_file(const struct pod_network *n, struct arena *a, 
         return NULL;
     }
     const char *fault = host_make_dirs(a, n->config.cni_dir, 0755);
-    fault = fault != NULL ? fault : host_write(a, unfinished, slice_str(text), 0644);
-    return fault != NULL || rename(unfinished, path) == 0 ? fault : host_fault(a, "write", path);
+    struct err_ctx ec = {{0}};
+    return fault != NULL || replace_file(path, slice_str(text), 0644, &ec) == OK
+               ? fault
+               : str_copy(a, ec.text);
 }
 
 static const char *configure_runtime(const struct pod_network *n, struct arena *a,

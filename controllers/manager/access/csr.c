@@ -2,7 +2,6 @@
 #include "controllers/manager/access/csr.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 
 #include "api/kube/object/well_known.h"
 
@@ -34,9 +33,8 @@ enum signer csr_signer(const struct val *object)
 }
 
 /* NULL when a value is no text, or has a NUL at which a comparison would stop. */
-static struct val *subject_values(struct arena *a, const X509_REQ *request, int nid)
+static struct val *subject_values(struct arena *a, const X509_NAME *subject, int nid)
 {
-    const X509_NAME *subject = X509_REQ_get_subject_name(request);
     struct val *values = val_new_list(a);
     for (int at = -1; values != NULL && (at = X509_NAME_get_index_by_NID(subject, nid, at)) >= 0;) {
         uint8_t *text = NULL;
@@ -52,25 +50,6 @@ static struct val *subject_values(struct arena *a, const X509_REQ *request, int 
     return values;
 }
 
-static GENERAL_NAMES *known_alt_names(X509_REQ *request)
-{
-    X509_EXTENSIONS *extensions = X509_REQ_get_extensions(request);
-    GENERAL_NAMES *asked = X509V3_get_d2i(extensions, NID_subject_alt_name, NULL, NULL);
-    GENERAL_NAMES *known = GENERAL_NAMES_new();
-    for (size_t k = 0; known != NULL && k < ARRAY_LEN(name_types); k++) {
-        for (int i = 0; i < sk_GENERAL_NAME_num(asked); i++) {
-            const GENERAL_NAME *name = sk_GENERAL_NAME_value(asked, i);
-            GENERAL_NAME *copy = name->type == name_types[k].type ? GENERAL_NAME_dup(name) : NULL;
-            if (copy != NULL && sk_GENERAL_NAME_push(known, copy) <= 0) {
-                GENERAL_NAME_free(copy);
-            }
-        }
-    }
-    GENERAL_NAMES_free(asked);
-    sk_X509_EXTENSION_pop_free(extensions, X509_EXTENSION_free);
-    return known;
-}
-
 static bool parse(struct csr *csr, struct arena *a, struct slice encoded)
 {
     struct slice pem = {0};
@@ -82,25 +61,23 @@ static bool parse(struct csr *csr, struct arena *a, struct slice encoded)
         strstr(block + 1, "-----BEGIN") != NULL) {
         return false; /* of several blocks, the approver may have read another one */
     }
-    BIO *in = BIO_new_mem_buf(pem.data, (int)pem.len);
-    char no_password[] = ""; /* with NULL, OpenSSL would ask at the terminal */
-    csr->request = PEM_read_bio_X509_REQ(in, NULL, NULL, no_password);
-    BIO_free(in);
-    EVP_PKEY *key = X509_REQ_get0_pubkey(csr->request);
-    if (key == NULL || X509_REQ_verify(csr->request, key) != 1) {
+    X509_REQ *request = tls_pem_request(pem);
+    csr->subject = request != NULL ? tls_subject_of_request(request) : csr->subject;
+    bool is_signed = csr->subject.key != NULL && X509_REQ_verify(request, csr->subject.key) == 1;
+    X509_REQ_free(request);
+    if (!is_signed) {
         return false;
     }
-    const struct val *names = subject_values(a, csr->request, NID_commonName);
+    const struct val *names = subject_values(a, csr->subject.name, NID_commonName);
     csr->common_name = names != NULL ? val_str(names->last, "") : "";
-    csr->organizations = subject_values(a, csr->request, NID_organizationName);
-    csr->alt_names = known_alt_names(csr->request);
+    csr->organizations = subject_values(a, csr->subject.name, NID_organizationName);
     return names != NULL && csr->organizations != NULL;
 }
 
 static bool has_alt_name(const struct csr *csr, int type)
 {
-    for (int i = 0; i < sk_GENERAL_NAME_num(csr->alt_names); i++) {
-        if (sk_GENERAL_NAME_value(csr->alt_names, i)->type == type) {
+    for (int i = 0; i < sk_GENERAL_NAME_num(csr->subject.alt_names); i++) {
+        if (sk_GENERAL_NAME_value(csr->subject.alt_names, i)->type == type) {
             return true;
         }
     }
@@ -173,7 +150,6 @@ const char *csr_init(struct csr *csr, struct arena *a, const struct val *object)
 
 void csr_deinit(struct csr *csr)
 {
-    X509_REQ_free(csr->request);
-    GENERAL_NAMES_free(csr->alt_names);
+    tls_subject_deinit(&csr->subject);
     *csr = (struct csr){0};
 }

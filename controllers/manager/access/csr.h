@@ -1,23 +1,21 @@
 /* csr.h - read certificate signing requests, check them and sign them.
  *
- * What        The rules of the four built-in signers (csr.c) and X.509 issuing (csr_issue.c).
+ * What        The rules of the four built-in signers (csr.c) and the terms of signing (csr_issue.c).
  *             Serial numbers and signatures use OpenSSL's random numbers, not the manager's seed.
  * Callers     the certificate controllers; tools/pintle-kube checks the authorities at start.
  * Thread      the arena's owner.
- * Invariants  A certificate takes only the subject, the key and the alternative names from its
- *             request. It is never an authority, and never outlives its issuer.
+ * Invariants  A certificate takes from its request only the subject that was checked.
+ *             It is never an authority, and never outlives its issuer.
  */
 #ifndef CONTROLLERS_MANAGER_ACCESS_CSR_H
 #define CONTROLLERS_MANAGER_ACCESS_CSR_H
 
-#include <openssl/x509v3.h>
-
+#include "api/tls/issue.h"
 #include "controllers/frame/settings.h"
 
 struct csr {
-    X509_REQ *request;        /* owned */
-    GENERAL_NAMES *alt_names; /* owned; of the types DNS, email, IP and URI; may be NULL */
-    const char *common_name;  /* the last one, which authentication uses */
+    struct tls_subject subject;
+    const char *common_name; /* the last one, which authentication uses */
     const struct val *organizations, *usages;
 };
 

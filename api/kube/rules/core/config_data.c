@@ -1,10 +1,10 @@
 /* config_data.c - ConfigMaps and Secrets. */
 #include <openssl/err.h>
-#include <openssl/pem.h>
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
+#include "api/tls/pem.h"
 
 #define DATA_BYTES_MAX ((size_t)1 << 20)
 
@@ -121,26 +121,13 @@ struct pem_search {
 static struct pem_search find_pem_block(const struct check *entry, const char *ending)
 {
     struct slice text = decoded(entry);
-    BIO *input = BIO_new_mem_buf(text.data, (int)text.len);
     struct pem_search search = {0};
-    char *label = NULL;
-    char *headers = NULL;
-    unsigned char *der = NULL;
-    long len = 0;
-    while (input != NULL && !search.found &&
-           PEM_read_bio(input, &label, &headers, &der, &len) == 1) {
-        search.found = str_ends(label, ending);
-        if (search.found) {
-            search.der =
-                slice_of(str_of_slice(entry->arena, slice_of(der, (size_t)len)), (size_t)len);
-        } else {
-            search.skipped = str_copy(entry->arena, label);
+    for (struct tls_pem_block block; tls_pem_next_block(entry->arena, &text, &block);) {
+        if (str_ends(block.label, ending)) {
+            return (struct pem_search){.found = true, .der = block.der};
         }
-        OPENSSL_free(label);
-        OPENSSL_free(headers);
-        OPENSSL_free(der);
+        search.skipped = block.label;
     }
-    BIO_free(input);
     return search;
 }
 

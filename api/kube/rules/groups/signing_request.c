@@ -4,23 +4,16 @@
  * /status sets the certificate.
  */
 #include <openssl/err.h>
-#include <openssl/pem.h>
 
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/rules/groups/groups.h"
+#include "api/tls/pem.h"
 
 #define DOMAIN_BYTES_MAX 253u
 #define SIGNER_BYTES_MAX 571u
 #define DECISIONS STRINGS("Approved", "Denied")
 #define FINAL_TYPES STRINGS("Approved", "Denied", "Failed")
-
-struct pem_block {
-    const char *type;
-    bool has_headers;
-    const uint8_t *der;
-    long der_len;
-};
 
 static bool is_approval(const struct kube_change *change)
 {
@@ -72,34 +65,17 @@ void prepare_signing_status(struct kube_change *change)
     }
 }
 
-static bool read_block(struct arena *a, BIO *pem, struct pem_block *block)
+static const char *request_error(struct arena *a, struct slice pem)
 {
-    char *type = NULL;
-    char *headers = NULL;
-    uint8_t *der = NULL;
-    if (pem == NULL || PEM_read_bio(pem, &type, &headers, &der, &block->der_len) != 1) {
-        return false;
-    }
-    block->type = str_copy(a, type);
-    block->has_headers = headers[0] != '\0';
-    block->der = (const uint8_t *)str_of_slice(a, slice_of(der, (size_t)block->der_len));
-    OPENSSL_free(type);
-    OPENSSL_free(headers);
-    OPENSSL_free(der);
-    return true;
-}
-
-static const char *request_error(struct arena *a, BIO *pem)
-{
-    struct pem_block block;
-    if (!read_block(a, pem, &block) || !str_eq(block.type, "CERTIFICATE REQUEST")) {
+    struct tls_pem_block block;
+    if (!tls_pem_next_block(a, &pem, &block) || !str_eq(block.label, "CERTIFICATE REQUEST")) {
         return "PEM block type must be CERTIFICATE REQUEST";
     }
-    const uint8_t *at = block.der;
-    X509_REQ *request = d2i_X509_REQ(NULL, &at, block.der_len);
+    const uint8_t *at = block.der.data;
+    X509_REQ *request = d2i_X509_REQ(NULL, &at, (long)block.der.len);
     EVP_PKEY *key = request != NULL ? X509_REQ_get0_pubkey(request) : NULL;
     const char *error = NULL;
-    if (key == NULL || at != block.der + block.der_len) {
+    if (key == NULL || at != block.der.data + block.der.len) {
         error = "x509: malformed certificate request";
     } else if (X509_REQ_verify(request, key) != 1) {
         error = EVP_PKEY_is_a(key, "RSA")  ? "crypto/rsa: verification error"
@@ -110,18 +86,18 @@ static const char *request_error(struct arena *a, BIO *pem)
     return error;
 }
 
-static const char *chain_error(struct arena *a, BIO *pem)
+static const char *chain_error(struct arena *a, struct slice pem)
 {
     const char *error = "must contain at least one CERTIFICATE PEM block";
-    for (struct pem_block block; read_block(a, pem, &block); error = NULL) {
-        if (!str_eq(block.type, "CERTIFICATE")) {
+    for (struct tls_pem_block block; tls_pem_next_block(a, &pem, &block); error = NULL) {
+        if (!str_eq(block.label, "CERTIFICATE")) {
             return str_printf(a, "only CERTIFICATE PEM blocks are allowed, found %s",
-                              str_quote(a, block.type));
+                              str_quote(a, block.label));
         }
         if (block.has_headers) {
             return "no PEM block headers are permitted";
         }
-        X509 *certificate = d2i_X509(NULL, &block.der, block.der_len);
+        X509 *certificate = d2i_X509(NULL, &block.der.data, (long)block.der.len);
         if (certificate == NULL) {
             return "x509: malformed certificate";
         }
@@ -131,13 +107,12 @@ static const char *chain_error(struct arena *a, BIO *pem)
 }
 
 /* Run `inspect` on the bytes at the cursor. */
-static const char *pem_error(const struct check *c, const char *(*inspect)(struct arena *, BIO *))
+static const char *pem_error(const struct check *c,
+                             const char *(*inspect)(struct arena *, struct slice))
 {
     struct slice text;
     bool decoded = str_unbase64(c->arena, val_slice(c->v, ""), BASE64_PADDED, &text);
-    BIO *pem = decoded ? BIO_new_mem_buf(text.data, (int)text.len) : NULL;
-    const char *error = inspect(c->arena, pem);
-    BIO_free(pem);
+    const char *error = inspect(c->arena, decoded ? text : slice_str(""));
     ERR_clear_error(); /* TLS connections on this thread read the same queue */
     return error;
 }
