@@ -65,11 +65,12 @@ pintle_library(peer           DIR api/peer
   DEPS pintle_base pintle_raft_peer pintle_engine pintle_raft_member pintle_tls pintle_srv pintle_http
        PkgConfig::CURL)
 pintle_library(client         DIR api/client   DEPS pintle_base pintle_tls pintle_srv PkgConfig::NGHTTP2)
+pintle_library(channel        DIR api/channel  DEPS pintle_http pintle_client)
 pintle_library(store          DIR api/store
-  DEPS pintle_base pintle_engine pintle_raft_member pintle_http pintle_task pintle_client)
+  DEPS pintle_base pintle_engine pintle_raft_member pintle_http pintle_task pintle_client pintle_channel)
 pintle_library(gateway        DIR api/gateway
   DEPS pintle_base pintle_proto pintle_http pintle_grpc PkgConfig::CRYPTO ${WSLAY_LIBRARY})
-pintle_library(proxy          DIR api/proxy    DEPS pintle_base pintle_http pintle_grpc pintle_client pintle_gateway)
+pintle_library(proxy          DIR api/proxy    DEPS pintle_base pintle_http pintle_grpc pintle_client pintle_channel pintle_gateway)
 pintle_library(etcd           DIR api/etcd
   DEPS pintle_tls pintle_base pintle_proto pintle_engine pintle_raft_member pintle_http pintle_grpc pintle_peer
        pintle_store pintle_gateway PkgConfig::CRYPTO)

@@ -11,8 +11,8 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <uv.h>
 
+#include "api/channel/channel.h"
 #include "api/proxy/limits.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -26,11 +26,9 @@ struct up_link {
     enum link_state state;
     bool removed;    /* not in the list any more: no new calls, and gone with the last */
     bool complained; /* the log knows that it cannot be reached */
-    struct client *client; /* owned; UP */
+    struct channel channel; /* open while UP */
     struct up_call *calls;
-    uv_poll_t *poll; /* owned, closed by libuv; UP */
-    int events;
-    struct loop_timer timer; /* to dial again, or to drive what could not wait */
+    struct loop_timer timer; /* to dial again */
     uint32_t pause_ms;
     /* Of the thread that dials. */
     struct loop_item dial_done;
@@ -180,7 +178,7 @@ static struct up_link *pick(struct upstream *up)
     }
     do {
         struct up_link *next = l->next != NULL ? l->next : up->links;
-        if (l->state == LINK_UP && !l->removed && client_usable(l->client)) {
+        if (l->state == LINK_UP && !l->removed && client_usable(l->channel.client)) {
             up->turn = next;
             return l;
         }
@@ -199,7 +197,7 @@ static bool start_on(struct up_call *u, struct up_link *l)
     if (u->has_leader) {
         pairs[n++] = (struct client_pair){"hasleader", slice_str("true")};
     }
-    if (client_stream_open_with(l->client, u->path, pairs, n, &u->stream) != OK) {
+    if (client_stream_open_with(l->channel.client, u->path, pairs, n, &u->stream) != OK) {
         return false;
     }
     client_stream_on_news(u->stream, on_stream_news, u);
@@ -256,11 +254,6 @@ static void on_waiting_timer(struct loop *loop, struct loop_timer *t)
 
 static void dial(struct up_link *l);
 
-static void free_poll(uv_handle_t *h)
-{
-    free(h);
-}
-
 static void free_link(struct up_link *l)
 {
     struct upstream *up = l->up;
@@ -303,11 +296,9 @@ static void cut_calls(struct up_link *l, struct up_call **cut)
 static void go_down(struct up_link *l)
 {
     struct upstream *up = l->up;
-    uv_close((uv_handle_t *)l->poll, free_poll); /* stops it at once: the descriptor may be closed then */
-    l->poll = NULL;
     struct up_call *cut = NULL;
     cut_calls(l, &cut);
-    client_close(&l->client);
+    channel_close(&l->channel);
     l->state = LINK_IDLE;
     if (l->removed) {
         free_link(l);
@@ -317,33 +308,20 @@ static void go_down(struct up_link *l)
     tell_all(&cut);
 }
 
-static void drive(struct up_link *l)
+static void on_driven(struct channel *channel, bool broken)
 {
-    bool again = false;
-    if (client_drive(l->client, &again) != OK) {
+    struct up_link *l = CONTAINER_OF(channel, struct up_link, channel);
+    if (broken) {
         log_warn(l->up->cfg.log, "lost the connection to an endpoint", F_STR("endpoint", l->endpoint));
         go_down(l);
-    } else if (again) {
-        loop_timer_set(l->up->cfg.loop, &l->timer, 0);
-    } else if (l->up->cfg.look_ms > 0 && l->timer.heap_pos == 0) {
-        loop_timer_set(l->up->cfg.loop, &l->timer, loop_now_ms(l->up->cfg.loop) + l->up->cfg.look_ms);
     }
-}
-
-static void on_poll(uv_poll_t *p, int status, int events)
-{
-    (void)status; /* an error on the socket is met again when it is read */
-    (void)events;
-    drive(p->data);
 }
 
 static void on_link_timer(struct loop *loop, struct loop_timer *t)
 {
     (void)loop;
     struct up_link *l = CONTAINER_OF(t, struct up_link, timer);
-    if (l->state == LINK_UP) {
-        drive(l);
-    } else if (l->state == LINK_IDLE) {
+    if (l->state == LINK_IDLE) {
         dial(l);
     }
 }
@@ -351,21 +329,15 @@ static void on_link_timer(struct loop *loop, struct loop_timer *t)
 static void come_up(struct up_link *l)
 {
     struct upstream *up = l->up;
-    l->client = l->dialled;
+    l->channel = (struct channel){.loop = up->cfg.loop, .look_ms = up->cfg.look_ms, .driven = on_driven};
+    client_hold_max(l->dialled, PROXY_HELD_BYTES_MAX);
+    channel_open(&l->channel, l->dialled);
     l->dialled = NULL;
     l->state = LINK_UP;
     l->pause_ms = PROXY_REDIAL_MIN_MS;
     l->complained = false;
-    client_cork(l->client);
-    client_hold_max(l->client, PROXY_HELD_BYTES_MAX);
-    l->poll = xcalloc(1, sizeof(*l->poll));
-    l->poll->data = l;
-    ASSERT(uv_poll_init(loop_uv(up->cfg.loop), l->poll, client_fd(l->client)) == 0);
-    l->events = UV_READABLE;
-    ASSERT(uv_poll_start(l->poll, l->events, on_poll) == 0);
     log_info(up->cfg.log, "connected to an endpoint", F_STR("endpoint", l->endpoint));
     serve_waiting(up);
-    drive(l);
 }
 
 /* On a thread of its own: silent endpoints would take all of libuv's four workers. */
@@ -434,23 +406,15 @@ static void on_turn_end(struct loop *loop, void *arg)
         if (l->state != LINK_UP) {
             continue;
         }
-        if (l->calls == NULL && (l->removed || !client_usable(l->client))) {
+        if (l->calls == NULL && (l->removed || !client_usable(l->channel.client))) {
             go_down(l);
             loop_again(loop); /* who heard of it may have asked for something, of any link */
             return;
         }
-        if (!l->removed && !client_usable(l->client)) {
+        if (!l->removed && !client_usable(l->channel.client)) {
             replace(l);
         }
-        if (client_flush(l->client) != OK) {
-            loop_timer_set(up->cfg.loop, &l->timer, 0); /* its calls hear of it in a turn of their own */
-            continue;
-        }
-        int events = UV_READABLE | (client_wants_write(l->client) ? UV_WRITABLE : 0);
-        if (events != l->events) {
-            l->events = events;
-            ASSERT(uv_poll_start(l->poll, events, on_poll) == 0);
-        }
+        channel_flush(&l->channel);
     }
 }
 

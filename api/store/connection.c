@@ -1,4 +1,4 @@
-/* connection.c - dialling, polling and failing over.
+/* connection.c - dialling and failing over.
  *
  *     waiting ──timer──► dialling ──probe answered──► connected
  *        ▲                   │ failed                     │ lost, or no quorum for long
@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <uv.h>
 
+#include "api/channel/channel.h"
 #include "api/http/work.h"
 #include "api/store/messages.h"
 #include "base/assert.h"
@@ -42,29 +43,19 @@ struct store_connection {
     struct store_remote_config config;
     struct store_connection_events events;
     size_t endpoint;
-    struct loop_timer timer; /* the next dial; while connected, the keepalive's tick */
+    struct loop_timer timer; /* the next dial */
     struct dial *dial;
-    struct client *client;
-    uv_poll_t *poll; /* owned, beside `client` */
-    int polled;
-    bool drive_again;
+    struct channel channel;
     uint64_t down_since_ms, warn_at_ms;
     uint64_t unhealthy_since_ms; /* 0: healthy */
     bool leave;
 };
 
-static void free_handle(uv_handle_t *handle)
-{
-    free(handle);
-}
-
 static void disconnect(struct store_connection *c)
 {
-    struct client *client = c->client;
-    c->client = NULL;
+    c->leave = true; /* no stream is opened from `lost` */
     c->events.lost(c->events.arg);
-    uv_close((uv_handle_t *)c->poll, free_handle);
-    client_close(&client);
+    channel_close(&c->channel);
 }
 
 static void begin_outage(struct store_connection *c)
@@ -90,20 +81,10 @@ static void fail_over(struct store_connection *c, const char *reason)
     dial_next_later(c);
 }
 
-static void drive(struct store_connection *c)
+static void on_driven(struct channel *channel, bool broken)
 {
-    if (client_drive(c->client, &c->drive_again) != OK) {
-        fail_over(c, "the connection broke");
-    }
-}
-
-static void on_poll(uv_poll_t *poll, int status, int events)
-{
-    (void)events;
-    struct store_connection *c = poll->data;
-    drive(c);
-    if (status < 0 && c->client != NULL) {
-        fail_over(c, "the socket failed");
+    if (broken) {
+        fail_over(CONTAINER_OF(channel, struct store_connection, channel), "the connection broke");
     }
 }
 
@@ -138,15 +119,8 @@ static void dial_on_worker(uv_work_t *work)
 
 static void adopt(struct store_connection *c, struct client *client)
 {
-    client_cork(client);
-    c->client = client;
-    c->poll = xcalloc(1, sizeof(*c->poll));
-    int failed = uv_poll_init(loop_uv(c->loop), c->poll, client_fd(client));
-    ASSERT(failed == 0);
-    c->poll->data = c;
-    c->polled = 0;
+    channel_open(&c->channel, client);
     store_connection_note_health(c, true);
-    loop_timer_set(c->loop, &c->timer, loop_now_ms(c->loop) + TICK_MS);
     log_info(c->config.log, "connected to the store",
              F_STR("endpoint", c->config.endpoints[c->endpoint]));
     c->events.opened(c->events.arg);
@@ -193,13 +167,8 @@ static void dial(struct store_connection *c)
 
 static void on_timer(struct loop *loop, struct loop_timer *timer)
 {
-    struct store_connection *c = CONTAINER_OF(timer, struct store_connection, timer);
-    if (c->client == NULL) {
-        dial(c);
-        return;
-    }
-    loop_timer_set(loop, timer, loop_now_ms(loop) + TICK_MS);
-    drive(c);
+    (void)loop;
+    dial(CONTAINER_OF(timer, struct store_connection, timer));
 }
 
 struct store_connection *store_connection_create(struct loop *loop,
@@ -208,7 +177,11 @@ struct store_connection *store_connection_create(struct loop *loop,
 {
     struct store_connection *c = xalloc(sizeof(*c));
     *c = (struct store_connection){
-        .loop = loop, .config = *config, .events = events, .timer.fire = on_timer};
+        .loop = loop,
+        .config = *config,
+        .events = events,
+        .timer.fire = on_timer,
+        .channel = {.loop = loop, .look_ms = TICK_MS, .driven = on_driven}};
     begin_outage(c);
     dial(c);
     return c;
@@ -220,7 +193,7 @@ void store_connection_destroy(struct store_connection **connection)
     if (c->dial != NULL) {
         c->dial->connection = NULL;
     }
-    if (c->client != NULL) {
+    if (c->channel.client != NULL) {
         disconnect(c);
     }
     loop_timer_clear(c->loop, &c->timer);
@@ -230,26 +203,19 @@ void store_connection_destroy(struct store_connection **connection)
 
 struct client *store_connection_client(const struct store_connection *c)
 {
-    return c->client != NULL && !c->leave && client_usable(c->client) ? c->client : NULL;
+    return c->channel.client != NULL && !c->leave && client_usable(c->channel.client)
+               ? c->channel.client
+               : NULL;
 }
 
 void store_connection_flush(struct store_connection *c, bool calls_open)
 {
-    if (c->client != NULL && (c->drive_again || client_flush(c->client) != OK)) {
-        drive(c);
-        loop_again(c->loop);
-    }
-    if (c->client == NULL) {
+    if (c->channel.client == NULL) {
         return;
     }
-    if (c->leave || (!calls_open && !client_usable(c->client))) {
+    channel_flush(&c->channel);
+    if (c->leave || (!calls_open && !client_usable(c->channel.client))) {
         fail_over(c, c->leave ? "the member has no quorum" : "the member takes no more calls");
-        return;
-    }
-    int wanted = UV_READABLE | (client_wants_write(c->client) ? UV_WRITABLE : 0);
-    if (wanted != c->polled) {
-        c->polled = wanted;
-        (void)uv_poll_start(c->poll, wanted, on_poll); /* the descriptor is polled only here */
     }
 }
 

@@ -1,12 +1,11 @@
-/* rpc.c - drives api/client from the loop. Each call is a stream, so that it can be canceled. */
+/* rpc.c - calls on an api/channel. Each is a stream, so that it can be canceled. */
 #include "controllers/kubelet/rpc/rpc.h"
 
 #include <stdlib.h>
 #include <sys/queue.h>
 #include <unistd.h>
-#include <uv.h>
 
-#include "api/client/client.h"
+#include "api/channel/channel.h"
 #include "base/mem.h"
 #include "controllers/kubelet/rpc/dial.h"
 
@@ -22,13 +21,9 @@ struct call {
 };
 
 struct rpc_channel {
-    struct loop *loop;
+    struct channel wire;
     char *target; /* owned */
     uint64_t timeout_ms;
-    struct client *client; /* owned; NULL without a connection */
-    uv_poll_t *poll;       /* owned; exists with `client` */
-    int polled_events;
-    struct loop_timer soon; /* to send what tasks have queued */
     LIST_HEAD(, call) calls;
     void (*lost)(void *arg);
     void *lost_arg;
@@ -84,63 +79,23 @@ static void on_news(void *arg)
     }
 }
 
-static void free_handle(uv_handle_t *handle)
-{
-    free(handle);
-}
-
 static void disconnect(struct rpc_channel *channel)
 {
     while (!LIST_EMPTY(&channel->calls)) {
         end_call(LIST_FIRST(&channel->calls), RPC_UNAVAILABLE, "the connection was closed");
     }
-    if (channel->client != NULL) {
-        loop_timer_clear(channel->loop, &channel->soon);
-        uv_close((uv_handle_t *)channel->poll, free_handle);
-        channel->poll = NULL;
-        channel->polled_events = 0;
-        client_close(&channel->client);
-    }
+    channel_close(&channel->wire);
 }
 
-static void drive_soon(struct rpc_channel *channel)
+static void on_driven(struct channel *wire, bool broken)
 {
-    loop_timer_set(channel->loop, &channel->soon, loop_now_ms(channel->loop));
-}
-
-static void on_socket(uv_poll_t *poll, int status, int events);
-
-static void drive(struct rpc_channel *channel, bool broken)
-{
-    bool again = false;
-    if (client_drive(channel->client, &again) != OK || broken ||
-        (!client_usable(channel->client) && LIST_EMPTY(&channel->calls))) {
+    struct rpc_channel *channel = CONTAINER_OF(wire, struct rpc_channel, wire);
+    if (broken || (!client_usable(wire->client) && LIST_EMPTY(&channel->calls))) {
         disconnect(channel);
         if (channel->lost != NULL) {
             channel->lost(channel->lost_arg);
         }
-        return;
     }
-    int events = UV_READABLE | (client_wants_write(channel->client) ? UV_WRITABLE : 0);
-    if (events != channel->polled_events) {
-        channel->polled_events = events;
-        uv_poll_start(channel->poll, events, on_socket);
-    }
-    if (again) {
-        drive_soon(channel);
-    }
-}
-
-static void on_socket(uv_poll_t *poll, int status, int events)
-{
-    (void)events;
-    drive(poll->data, status != 0);
-}
-
-static void on_soon(struct loop *loop, struct loop_timer *timer)
-{
-    (void)loop;
-    drive(CONTAINER_OF(timer, struct rpc_channel, soon), false);
 }
 
 /* Returns NULL, or the fault. */
@@ -152,22 +107,17 @@ static const char *connect_channel(struct rpc_channel *channel, struct task *tas
     if (fd < 0) {
         return str_printf(a, "connection error: %s", error);
     }
-    if (channel->client != NULL || channel->stopped) { /* while this task was suspended */
+    if (channel->wire.client != NULL || channel->stopped) { /* while this task was suspended */
         close(fd);
         return NULL;
     }
     const char *authority = strchr(channel->target, '/') != NULL ? "localhost" : channel->target;
-    uv_poll_t *poll = xcalloc(1, sizeof(*poll));
-    if (client_adopt(fd, authority, &channel->client) != OK ||
-        uv_poll_init(loop_uv(channel->loop), poll, fd) != 0) {
-        client_close(&channel->client);
-        free(poll);
+    struct client *client = NULL;
+    if (client_adopt(fd, authority, &client) != OK) {
         return "cannot start an HTTP/2 session";
     }
-    poll->data = channel;
-    channel->poll = poll;
-    client_cork(channel->client);
-    client_hold_max(channel->client, RPC_HELD_BYTES_MAX);
+    client_hold_max(client, RPC_HELD_BYTES_MAX);
+    channel_open(&channel->wire, client);
     return NULL;
 }
 
@@ -182,7 +132,7 @@ static void begin_call(struct rpc_channel *channel, struct call *call, const str
     if (unknown != NULL) {
         end_call(call, RPC_INTERNAL,
                  str_printf(call->a, "%s does not take \"%s\"", call->method->path, unknown));
-    } else if (client_stream_open(channel->client, call->method->path, &call->stream) == OK &&
+    } else if (client_stream_open(channel->wire.client, call->method->path, &call->stream) == OK &&
                client_stream_send(call->stream, bytes_slice(&message)) == OK &&
                client_stream_half_close(call->stream) == OK) {
         client_stream_on_news(call->stream, on_news, call);
@@ -190,16 +140,15 @@ static void begin_call(struct rpc_channel *channel, struct call *call, const str
         end_call(call, RPC_UNAVAILABLE, "the connection is closing");
     }
     bytes_deinit(&message);
-    drive_soon(channel);
+    channel_drive_soon(&channel->wire);
 }
 
 struct rpc_channel *rpc_channel_create(struct loop *loop, const char *target, uint64_t timeout_ms)
 {
     struct rpc_channel *channel = xcalloc(1, sizeof(*channel));
-    channel->loop = loop;
+    channel->wire = (struct channel){.loop = loop, .driven = on_driven};
     channel->target = xstrdup(target);
     channel->timeout_ms = timeout_ms;
-    channel->soon.fire = on_soon;
     return channel;
 }
 
@@ -237,10 +186,10 @@ struct rpc_result rpc_call_with(struct rpc_channel *channel, struct task *task, 
 {
     uint64_t timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : channel->timeout_ms;
     const char *fault = NULL;
-    if (channel->client == NULL && !channel->stopped) {
+    if (channel->wire.client == NULL && !channel->stopped) {
         fault = connect_channel(channel, task, a, timeout_ms);
     }
-    if (channel->client == NULL) {
+    if (channel->wire.client == NULL) {
         return failure(a, RPC_UNAVAILABLE, fault != NULL ? fault : "the program is stopping");
     }
     struct call call = {.task = task, .a = a, .method = method};
@@ -250,7 +199,7 @@ struct rpc_result rpc_call_with(struct rpc_channel *channel, struct task *task, 
     if (!call.done) {
         end_call(&call, *cancel ? RPC_CANCELED : RPC_DEADLINE_EXCEEDED,
                  *cancel ? "context canceled" : "context deadline exceeded");
-        drive_soon(channel);
+        channel_drive_soon(&channel->wire);
     }
     return call.result;
 }
