@@ -1,10 +1,10 @@
 /* server_node.c - the node as a child of the server. It is started again when it ends. */
 #include <limits.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "api/task/child.h"
 #include "base/ip.h"
 #include "controllers/kubelet/cluster/pod_network.h"
 #include "controllers/kubelet/host/address.h"
@@ -13,7 +13,6 @@
 #include "tools/pintle-kube/node.h"
 
 #define LOOK_MS 2000u
-#define STOP_LOOK_MS 10u
 #define STOP_WAIT_MS 15000u /* then the node's process is killed; its pods go on */
 
 static const struct flag flags[] = {
@@ -54,25 +53,21 @@ void server_node_set_defaults(struct program *p)
     }
 }
 
-/* The child gets none of the store's files, and none of its blocked signals. */
 static void spawn(struct server_node *node)
 {
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-    sigemptyset(&none);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    int error = posix_spawn(&node->pid, node->self, &files, &attributes, (char *const *)node->words,
-                            environ);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&files);
+    int error = task_spawn(node->self, node->words, -1, -1, &node->pid);
     if (error != 0) {
         node->pid = 0;
         log_error(node->program->log, "cannot start the node", F_STR("error", strerror(error)));
+    }
+}
+
+static void note_end(struct server_node *node, int status)
+{
+    node->pid = 0;
+    if (status != 0) {
+        log_error(node->program->log, "the node's process has failed",
+                  F_INT("wait-status", status));
     }
 }
 
@@ -80,11 +75,7 @@ static bool is_running(struct server_node *node)
 {
     int status = 0;
     if (node->pid != 0 && waitpid(node->pid, &status, WNOHANG) != 0) {
-        node->pid = 0;
-    }
-    if (status != 0) {
-        log_error(node->program->log, "the node's process has failed",
-                  F_INT("wait-status", status));
+        note_end(node, status);
     }
     return node->pid != 0;
 }
@@ -151,12 +142,8 @@ struct server_node *server_node_start(struct program *p)
 
 void server_node_stop(struct server_node *node)
 {
-    const bool never = false;
-    for (unsigned ms = 0; node != NULL && ms <= STOP_WAIT_MS && is_running(node);
-         ms += STOP_LOOK_MS) {
-        if (ms == 0 || ms == STOP_WAIT_MS) {
-            (void)kill(node->pid, ms == 0 ? SIGTERM : SIGKILL); /* it is our child */
-        }
-        task_await_for(node->program->task, &never, STOP_LOOK_MS);
+    if (node != NULL && is_running(node)) {
+        (void)kill(node->pid, SIGTERM); /* it is our child */
+        note_end(node, task_reap(node->program->task, node->pid, STOP_WAIT_MS));
     }
 }

@@ -1,0 +1,29 @@
+/* child.h - start other programs, and wait for them in a task.
+ *
+ * What        posix_spawn from PATH. A child gets none of our files and no blocked signal.
+ * Callers     the kubelet (mount, systemctl), the service proxy (nft), `pintle-kube server`.
+ * Thread      the loop's.
+ */
+#ifndef API_TASK_CHILD_H
+#define API_TASK_CHILD_H
+
+#include <sys/types.h>
+
+#include "api/task/task.h"
+#include "base/slice.h"
+
+/* Start `file` with the arguments `words`, which begin with its name. `input` becomes its standard
+ * input, and `output` its standard output and error; -1 leaves ours. Returns 0 or an errno. */
+MUST_CHECK int task_spawn(const char *file, const char *const *words, int input, int output,
+                          pid_t *pid);
+
+/* Suspend until the child has ended, and kill it after `timeout_ms`. Returns its wait status. */
+int task_reap(struct task *task, pid_t pid, uint64_t timeout_ms);
+
+/* Run a program to its end. Its input is complete before it starts, so it never reads half of it.
+ * Errors: ERR_INVALID, it failed and the text has what it printed; ERR_IO, it failed silently or
+ * was killed; ERR_UNSUPPORTED, it could not be started. */
+MUST_CHECK enum err task_run_program(struct task *task, const char *const *words,
+                                     struct slice input, uint64_t timeout_ms, struct err_ctx *ec);
+
+#endif
