@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/string_list.h"
 
 #define IOV_BATCH 64 /* vectors handed to one pwritev; longer lists take several calls */
 
@@ -238,11 +239,6 @@ static enum err real_stat(struct vfs *v, const char *path, struct vfs_stat *out,
     return OK;
 }
 
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static bool is_dots(const char *name)
 {
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0;
@@ -282,7 +278,7 @@ static enum err real_list(struct vfs *v, const char *path,
     int errnum = read_names(dir, &names, &n_names);
     (void)closedir(dir);
     if (errnum == 0 && n_names > 0) {
-        qsort(names, n_names, sizeof(*names), by_name);
+        qsort(names, n_names, sizeof(*names), string_list_order);
     }
     for (size_t i = 0; i < n_names; i++) {
         if (errnum == 0) {

@@ -9,6 +9,7 @@
 
 #include "api/etcd/internal.h"
 #include "base/assert.h"
+#include "base/string_list.h"
 #include "base/url.h"
 
 /* Bytes above ASCII would be written with percent signs, which no address of a member needs. */
@@ -46,17 +47,12 @@ bool peer_url_clean(const char *url, char *out)
                    : url_scheme_is(&parts, "unix") || url_scheme_is(&parts, "unixs");
 }
 
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 const char *const *peer_urls_sorted(char *const *urls, size_t n, struct arena *a)
 {
     const char **list = arena_calloc(a, n + 1, sizeof(*list));
     if (list != NULL && n > 0) {
         memcpy((void *)(uintptr_t)list, urls, n * sizeof(*list));
-        qsort((void *)(uintptr_t)list, n, sizeof(*list), compare_strings);
+        qsort((void *)(uintptr_t)list, n, sizeof(*list), string_list_order);
     }
     return list;
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/string_list.h"
 #include "controllers/scheduler/devices.h"
 #include "controllers/scheduler/measure.h"
 #include "controllers/scheduler/volumes.h"
@@ -49,11 +50,6 @@ static const char *none_available(struct cycle *c, const char *why)
     return str_printf(c->arena, "0/%u nodes are available: %s.", c->sched->layout.n, why);
 }
 
-static int compare_texts(const void *x, const void *y)
-{
-    return strcmp(*(const char *const *)x, *(const char *const *)y);
-}
-
 const char *cycle_summary(struct cycle *c, const struct dict *reasons)
 {
     const char **parts = xarena_calloc(c->arena, reasons->n + 1, sizeof(*parts));
@@ -62,7 +58,7 @@ const char *cycle_summary(struct cycle *c, const struct dict *reasons)
         parts[n++] =
             str_printf(c->arena, "%zu %s", *(size_t *)entry->value, (const char *)entry->key.data);
     }
-    qsort(parts, n, sizeof(*parts), compare_texts);
+    qsort(parts, n, sizeof(*parts), string_list_order);
     return none_available(c, str_join(c->arena, parts, ", "));
 }
 

@@ -9,6 +9,7 @@
 #include "api/etcd/server.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/string_list.h"
 #include "raft/peer/headers.h"
 #include "tools/pintle/advertised.h"
 #include "tools/pintle/discovery.h"
@@ -17,11 +18,6 @@
 #include "tools/pintle/srv_cluster.h"
 #include "tools/pintle/urls.h"
 #include "wal/repair.h"
-
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
 
 /* The peer URLs of all members but the one of that name, sorted; the array alone is the caller's. */
 static const char **urls_of_others(const struct founders *f, const char *name)
@@ -37,7 +33,7 @@ static const char **urls_of_others(const struct founders *f, const char *name)
             urls[n++] = f->peers[i].peer_urls[k];
         }
     }
-    qsort(urls, n, sizeof(*urls), compare_strings);
+    qsort(urls, n, sizeof(*urls), string_list_order);
     return urls;
 }
 

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/slice.h"
+#include "base/string_list.h"
 #include "tools/pintle/url.h"
 
 static uint64_t sha1_head(struct slice s)
@@ -20,11 +21,6 @@ static uint64_t sha1_head(struct slice s)
         id = id << 8 | digest[i];
     }
     return id;
-}
-
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
 static int compare_peers(const void *a, const void *b)
@@ -66,7 +62,7 @@ static enum err add(struct founders *f, const char *name, size_t name_len, const
     }
     urls[n] = url_clean(url, url_len);
     enum err e = url_check(urls[n], ec);
-    qsort(urls, n + 1, sizeof(*urls), compare_strings);
+    qsort(urls, n + 1, sizeof(*urls), string_list_order);
     free((void *)(uintptr_t)p->peer_urls);
     p->peer_urls = (const char *const *)urls;
     return err_wrap(ec, e, "error setting up initial cluster");
@@ -163,7 +159,7 @@ static char **list_urls(const struct founders *f, bool with_name, size_t *n)
             list[at++] = with_name ? xasprintf("%s=%s", p->name, p->peer_urls[k]) : xstrdup(p->peer_urls[k]);
         }
     }
-    qsort(list, *n, sizeof(*list), compare_strings);
+    qsort(list, *n, sizeof(*list), string_list_order);
     return list;
 }
 

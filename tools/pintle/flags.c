@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/string_list.h"
 #include "tools/pintle/url.h"
 
 /* --- values ------------------------------------------------------------------------------------------------- */
@@ -73,11 +74,6 @@ static void free_urls(char ***urls)
     *urls = NULL;
 }
 
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* One element of the list `text` of this type. */
 static enum err check_element(enum flag_type type, const char *text, const char *element, struct err_ctx *ec)
 {
@@ -115,7 +111,7 @@ static enum err parse_list(enum flag_type type, const char *text, char ***out, s
         }
         p += len + 1;
     }
-    qsort(urls, n, sizeof(*urls), compare_strings);
+    qsort(urls, n, sizeof(*urls), string_list_order);
     size_t kept = 0;
     for (size_t i = 0; i < n; i++) {
         if (kept > 0 && strcmp(urls[kept - 1], urls[i]) == 0) {

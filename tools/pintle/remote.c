@@ -12,6 +12,7 @@
 #include "api/peer/names.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/string_list.h"
 #include "base/url.h"
 #include "engine/membership.h"
 #include "raft/member/owner.h"
@@ -126,11 +127,6 @@ static char **copy_urls(const struct member_json *m, const size_t *offsets, size
     return urls;
 }
 
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static enum err add_member(void *arg, struct json *j)
 {
     struct remote_cluster *c = arg;
@@ -155,7 +151,7 @@ static enum err add_member(void *arg, struct json *j)
             .client_urls = copy_urls(&m, m.client_urls, m.n_client_urls),
             .is_learner = m.is_learner,
         };
-        qsort(info->peer_urls, m.n_peer_urls, sizeof(char *), compare_strings);
+        qsort(info->peer_urls, m.n_peer_urls, sizeof(char *), string_list_order);
     }
     member_json_deinit(&m);
     return e;
@@ -188,20 +184,12 @@ enum err remote_members(const struct peer_tls *tls, const char *const *urls, uin
     return err_set(ec, ERR_NOT_FOUND, "could not retrieve cluster information from the given URLs");
 }
 
-static void free_urls(char **urls)
-{
-    for (size_t i = 0; urls[i] != NULL; i++) {
-        free(urls[i]);
-    }
-    free(urls);
-}
-
 void remote_cluster_deinit(struct remote_cluster *c)
 {
     for (size_t i = 0; i < c->n; i++) {
         free(c->members[i].name);
-        free_urls(c->members[i].peer_urls);
-        free_urls(c->members[i].client_urls);
+        string_list_free(c->members[i].peer_urls);
+        string_list_free(c->members[i].client_urls);
     }
     free(c->members);
     *c = (struct remote_cluster){0};

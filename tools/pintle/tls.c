@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/slice.h"
+#include "base/string_list.h"
 #include "tools/pintle/self_signed.h"
 
 #define YEARS_MAX 100u /* of a certificate that signs itself; more are as good as that */
@@ -62,14 +63,6 @@ static char **split(const char *text)
     return list;
 }
 
-static void free_list(char **list)
-{
-    for (size_t i = 0; list != NULL && list[i] != NULL; i++) {
-        free(list[i]);
-    }
-    free(list);
-}
-
 static void print_list(struct bytes *b, char *const *list)
 {
     for (size_t i = 0; list[i] != NULL; i++) {
@@ -117,7 +110,7 @@ static enum err open_ciphers(const struct config *c, struct server_tls *t, struc
     }
     char **names = split(text_of(c, "cipher-suites"));
     enum err e = tls_ciphers((const char *const *)names, &t->ciphers, ec);
-    free_list(names);
+    string_list_free(names);
     return e;
 }
 
@@ -302,7 +295,7 @@ static enum err open_client(struct config *c, struct server_tls *t, struct tls_c
         tc.check_address = true;
         e = tls_create(&tc, &t->metrics, ec);
     }
-    free_list(hosts);
+    string_list_free(hosts);
     return e;
 }
 
@@ -336,8 +329,8 @@ void server_tls_close(struct server_tls *t)
     tls_destroy(&t->client);
     tls_destroy(&t->metrics);
     tls_destroy(&t->peer);
-    free_list(t->peer_names);
-    free_list(t->peer_hosts);
+    string_list_free(t->peer_names);
+    string_list_free(t->peer_hosts);
     free(t->ciphers);
     free(t->client_cert);
     free(t->client_key);

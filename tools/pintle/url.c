@@ -8,12 +8,8 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/url.h"
-
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 char *url_clean(const char *text, size_t len)
 {
@@ -26,11 +22,11 @@ char *url_clean(const char *text, size_t len)
     }
     char *url = xstrndup(text, len);
     size_t scheme = strcspn(url, ":");
-    for (size_t i = 0; i < scheme && starts_with(url + scheme, ":/"); i++) {
+    for (size_t i = 0; i < scheme && str_starts(url + scheme, ":/"); i++) {
         url[i] = (char)tolower((unsigned char)url[i]);
     }
-    if ((starts_with(url, "unix:") || starts_with(url, "unixs:")) &&
-        !starts_with(url + scheme, "://")) {
+    if ((str_starts(url, "unix:") || str_starts(url, "unixs:")) &&
+        !str_starts(url + scheme, "://")) {
         char *full = xasprintf("%.*s://%s", (int)scheme, url, url + scheme + 1);
         free(url);
         return full;
@@ -54,7 +50,7 @@ bool url_host_is_ip(const char *host, size_t len)
 enum err url_check(const char *text, struct err_ctx *ec)
 {
     /* A socket's name is no host and no path: only control characters are refused. */
-    bool is_socket = starts_with(text, "unix://") || starts_with(text, "unixs://");
+    bool is_socket = str_starts(text, "unix://") || str_starts(text, "unixs://");
     for (const char *p = text; *p != '\0'; p++) {
         is_socket = is_socket && !iscntrl((unsigned char)*p);
     }
@@ -65,7 +61,7 @@ enum err url_check(const char *text, struct err_ctx *ec)
     if (url_parse(slice_str(text), URL_OF_MEMBER, &url, ec) != OK) {
         return err_wrap(ec, ERR_INVALID, "parse \"%s\"", text);
     }
-    if (!starts_with(text, "http:") && !starts_with(text, "https:")) {
+    if (!str_starts(text, "http:") && !str_starts(text, "https:")) {
         return err_set(ec, ERR_INVALID, "URL scheme must be http, https, unix, or unixs: %s", text);
     }
     if (!url_host_has_form(&url.host)) {

@@ -10,6 +10,7 @@
 #include "api/srv/resolve.h"
 #include "base/mem.h"
 #include "base/slice.h"
+#include "base/string_list.h"
 #include "base/url.h"
 
 #define RETRY_MS 1000u
@@ -76,19 +77,6 @@ static enum err resolve(const char *url, uint64_t deadline_ms, struct logger *lo
     }
 }
 
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-static void free_list(char **list)
-{
-    for (size_t i = 0; list[i] != NULL; i++) {
-        free(list[i]);
-    }
-    free(list);
-}
-
 /* The resolved list, sorted again; in any case one to be freed. */
 static enum err resolve_all(const char *const *urls, uint64_t deadline_ms, struct logger *log, char ***out, struct err_ctx *ec)
 {
@@ -99,7 +87,7 @@ static enum err resolve_all(const char *const *urls, uint64_t deadline_ms, struc
         e = resolve(urls[i], deadline_ms, log, &list[i], ec);
     }
     if (e == OK) {
-        qsort(list, n, sizeof(*list), compare_strings);
+        qsort(list, n, sizeof(*list), string_list_order);
     }
     *out = list;
     return e;
@@ -134,10 +122,8 @@ enum err urls_compare(const char *const *a, const char *const *b, uint64_t deadl
             e = err_set(ec, ERR_INVALID, "resolved urls: \"%s\" != \"%s\"", x[i], y[i]);
         }
     }
-    free_list(x);
-    if (y != NULL) {
-        free_list(y);
-    }
+    string_list_free(x);
+    string_list_free(y);
     return e;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 #define PREFIX "etcdserver: "
 
@@ -97,22 +98,17 @@ const char *failure_code_name(uint32_t code)
     return code < ARRAY_LEN(names) ? names[code] : "Code";
 }
 
-static bool starts(const char *s, const char *with)
-{
-    return strncmp(s, with, strlen(with)) == 0;
-}
-
 char *conn_target(const char *first, const char *endpoint, bool secure)
 {
-    bool tls = !starts(first, "http://") &&
-               (starts(first, "https://") || starts(first, "unixs:") || secure);
-    bool socket = starts(endpoint, "unix:") || starts(endpoint, "unixs:");
+    bool tls = !str_starts(first, "http://") &&
+               (str_starts(first, "https://") || str_starts(first, "unixs:") || secure);
+    bool socket = str_starts(endpoint, "unix:") || str_starts(endpoint, "unixs:");
     if (socket) {
         const char *path = strchr(endpoint, ':') + 1;
-        return xasprintf("%s:%s", tls ? "unixs" : "unix", starts(path, "//") ? path + 2 : path);
+        return xasprintf("%s:%s", tls ? "unixs" : "unix", str_starts(path, "//") ? path + 2 : path);
     }
     const char *host = strstr(endpoint, "://");
-    if (host != NULL && !starts(endpoint, "http://") && !starts(endpoint, "https://")) {
+    if (host != NULL && !str_starts(endpoint, "http://") && !str_starts(endpoint, "https://")) {
         return xstrdup(endpoint); /* a host that nobody finds */
     }
     host = host == NULL ? endpoint : host + 3;

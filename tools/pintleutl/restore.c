@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/quote.h"
+#include "base/string_list.h"
 #include "tools/cli/text.h"
 #include "tools/lib/migrate/migrate.h"
 #include "tools/pintle/advertised.h"
@@ -69,19 +70,6 @@ struct restore {
 /* --- flags
  * ------------------------------------------------------------------------------------------ */
 
-static int compare_strings(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-static void free_urls(char **urls)
-{
-    for (size_t i = 0; urls[i] != NULL; i++) {
-        free(urls[i]);
-    }
-    free(urls);
-}
-
 /* --initial-advertise-peer-urls, sorted; in any case to be freed. */
 static enum err read_advertised(const char *text, char ***out, struct err_ctx *ec)
 {
@@ -96,7 +84,7 @@ static enum err read_advertised(const char *text, char ***out, struct err_ctx *e
         urls[n++] = xstrndup(p, strcspn(p, ","));
         e = url_check(urls[n - 1], ec);
     }
-    qsort(urls, n, sizeof(*urls), compare_strings);
+    qsort(urls, n, sizeof(*urls), string_list_order);
     *out = urls;
     return e;
 }
@@ -126,7 +114,7 @@ static enum err read_founders(struct restore *r, struct err_ctx *ec)
         e = err_set(ec, ERR_INVALID, "initial cluster %s has duplicate url", text);
         free(text);
     }
-    free_urls(advertised);
+    string_list_free(advertised);
     return e;
 }
 

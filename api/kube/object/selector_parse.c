@@ -11,6 +11,7 @@
 #include "api/kube/object/names.h"
 #include "api/kube/object/selector.h"
 #include "api/kube/object/status.h"
+#include "base/string_list.h"
 
 #define SPACES " \t\r\n"
 #define SYMBOLS "=!(),<>"
@@ -45,11 +46,6 @@ static bool find_op(const char *name, bool in_text, enum selector_op *op)
         }
     }
     return false;
-}
-
-static int compare_strings(const void *x, const void *y)
-{
-    return strcmp(*(const char *const *)x, *(const char *const *)y);
 }
 
 /* Terms with equal keys keep their order. */
@@ -210,7 +206,7 @@ static const char *parse_set(struct lexer *l, struct selector_term *term)
         const char *after_symbol = n == 1 ? "',', ')' or identifier" : "',', or identifier";
         return expected(l, values[n - 1][0] != '\0' ? "',' or ')'" : after_symbol);
     }
-    qsort(values, n, sizeof(*values), compare_strings);
+    qsort(values, n, sizeof(*values), string_list_order);
     for (size_t i = 0; i < n; i++) {
         if (i == 0 || !str_eq(values[i], values[i - 1])) {
             values[term->n_values++] = values[i];
@@ -322,7 +318,7 @@ const char *selector_parse_fields(struct arena *a, const char *text, struct sele
             parts[n++] = str_of_slice(a, slice_of(start, (size_t)(at - start)));
         }
     }
-    qsort(parts, n, sizeof(*parts), compare_strings); /* decides which fault is reported */
+    qsort(parts, n, sizeof(*parts), string_list_order); /* decides which fault is reported */
     *out = with_room(a, n);
     const char *error = NULL;
     for (size_t i = 0; i < n && error == NULL; i++) {
@@ -362,7 +358,7 @@ static const char *add_expressions(struct arena *a, struct selector *s, const st
         if (error != NULL) {
             return error;
         }
-        qsort(term->values, term->n_values, sizeof(*term->values), compare_strings);
+        qsort(term->values, term->n_values, sizeof(*term->values), string_list_order);
     }
     return NULL;
 }
