@@ -1,6 +1,8 @@
 /* cache_layouts.c - a table for each kind. A member that is not listed is shared. */
 #include "controllers/frame/cache_layouts.h"
 
+#include "api/kube/object/well_known.h"
+
 // clang-format off
 #define OWN(key) {key, NULL}
 #define WITHIN(key, ...) {key, (const struct val_layout[]){__VA_ARGS__, {0}}}
@@ -38,7 +40,7 @@ static const struct val_layout workload[] = {
 };
 
 static const struct val_layout node[] = {
-    WITHIN("metadata", IDENTITY, WITHIN("labels", OWN("kubernetes.io/hostname"))),
+    WITHIN("metadata", IDENTITY, WITHIN("labels", OWN(LABEL_HOSTNAME))),
     OWN("spec"),
     WITHIN("status", WITHIN("conditions", OWN("lastHeartbeatTime"), OWN("lastTransitionTime")),
            WITHIN("nodeInfo", OWN("machineID"), OWN("systemUUID"), OWN("bootID")), APART("images"),

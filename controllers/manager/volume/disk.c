@@ -1,6 +1,7 @@
 /* disk.c - drivers and handles of volumes. */
 #include "controllers/manager/volume/disk.h"
 
+#include "api/kube/object/well_known.h"
 #include "controllers/manager/volume/volumes.h"
 
 #define ZONE_SEPARATOR "__" /* in the label of a disk that is in several zones */
@@ -15,9 +16,9 @@ static const char *aws_handle(struct arena *a, const struct val *volume, const c
 
 static const char *gce_handle(struct arena *a, const struct val *volume, const char *name)
 {
-    const char *zones = meta_label(volume, "failure-domain.beta.kubernetes.io/zone");
+    const char *zones = meta_label(volume, LABEL_BETA_ZONE);
     if (zones == NULL || zones[0] == '\0') {
-        zones = meta_label(volume, "topology.kubernetes.io/zone");
+        zones = meta_label(volume, LABEL_ZONE);
     }
     if (zones == NULL || zones[0] == '\0') {
         zones = "UNSPECIFIED";
