@@ -1,10 +1,10 @@
 /* control_pages.c - the content of /configz and of the scheduler's /metrics/resources. */
 #include <inttypes.h>
 
-#include "api/http/query.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
+#include "base/url_escape.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/control_port.h"
 
@@ -142,7 +142,7 @@ const char *control_pod_resources(struct task *task, struct kube_client *client,
         }
         struct bytes next = {0};
         bytes_add_str(&next, PODS_PATH);
-        http_query_add(&next, "continue", val_str(list, "metadata.continue"));
+        url_query_add(&next, "continue", val_str(list, "metadata.continue"));
         path = str_take_bytes(a, &next);
         path = val_str(list, "metadata.continue")[0] != '\0' ? path : NULL;
         fault = out->len + limits.len > RESOURCES_BYTES_MAX ? "there are too many" : fault;

@@ -1,6 +1,6 @@
 /* health.c - /healthz, /livez and /readyz, and their results as metrics. */
-#include "api/http/query.h"
 #include "api/kube/inspect/internal.h"
+#include "base/url_escape.h"
 
 static const struct page {
     const char *name;
@@ -35,8 +35,8 @@ static const char *probe(struct kube_inspector *in, const struct inspect_request
 /* A NULL `value` stands for any. */
 static bool has_parameter(const struct inspect_request *r, const char *key, const char *value)
 {
-    struct http_param parameter;
-    for (const char *query = r->query; http_query_next(r->arena, &query, &parameter);) {
+    struct url_param parameter;
+    for (const char *query = r->query; url_query_next(r->arena, &query, &parameter);) {
         if (slice_eq(parameter.key, slice_str(key)) &&
             (value == NULL || slice_eq(parameter.value, slice_str(value)))) {
             return true;
