@@ -73,7 +73,7 @@ static struct tally *tally_for(struct scheduler *sched, struct dict *tallies,
 
 static const struct val *term_of(const struct val *item)
 {
-    return val_has(item, "weight") ? val_get(item, "podAffinityTerm") : item;
+    return val_probe(item, "weight") != NULL ? val_get(item, "podAffinityTerm") : item;
 }
 
 /* Add `amount` for each matching term, times its weight if it has one. Returns the total. */
@@ -86,7 +86,7 @@ static int64_t add_matches(const struct pairing *p, struct dict *tallies, const 
         if (term_matches(p, term)) {
             struct tally *tally = tally_for(p->sync->state, tallies, term);
             uint32_t domain = tally->topology->domain_of[p->slot];
-            int64_t added = domain != 0 ? amount * val_int_or(item, "weight", 1) : 0;
+            int64_t added = domain != 0 ? amount * val_int_or(val_probe(item, "weight"), "", 1) : 0;
             tally->sums[domain] += added;
             total += added;
         }

@@ -23,7 +23,7 @@ static void add_result(struct cycle *c, struct val *allocation, const struct dev
     val_carry(a, result, pick->device->slice, "driver");
     val_set_str(a, result, "pool", val_str(pick->device->slice, "pool.name"));
     val_set_str(a, result, "device", val_str(pick->device->spec, "name"));
-    val_carry(a, result, pick->option->spec, "adminAccess");
+    val_put(a, result, "adminAccess", val_copy(a, val_probe(pick->option->spec, "adminAccess")));
     val_carry(a, result, pick->option->spec, "tolerations");
     val_carry(a, result, pick->device->spec, "bindingConditions");
     val_carry(a, result, pick->device->spec, "bindingFailureConditions");

@@ -158,7 +158,7 @@ static bool is_allowed(const struct pod_devices *devices, const struct device_pi
 
 static bool use(const struct device_pick *pick, int sign)
 {
-    return val_bool(pick->option->spec, "adminAccess") ||
+    return val_bool(val_probe(pick->option->spec, "adminAccess"), "") ||
            device_use(pick->device, pick->takes, sign);
 }
 

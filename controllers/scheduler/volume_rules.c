@@ -138,12 +138,13 @@ void volumes_prepare_rules(struct cycle *c)
 
 static bool disks_conflict(const struct disk_type *type, const struct val *x, const struct val *y)
 {
-    bool same_server = !val_has(x, "monitors");
+    bool same_server = val_probe(x, "monitors") == NULL;
     VAL_EACH (monitor, val_get(x, "monitors")) {
         same_server = same_server || val_contains(val_get(y, "monitors"), val_str(monitor, ""));
     }
     bool only_read = val_bool(x, "readOnly") && val_bool(y, "readOnly");
-    return y != NULL && same_server && str_eq(val_str(x, "pool"), val_str(y, "pool")) &&
+    return y != NULL && same_server &&
+           str_eq(val_str(val_probe(x, "pool"), ""), val_str(val_probe(y, "pool"), "")) &&
            val_str_is(x, type->identity, val_str(y, type->identity)) &&
            (type->sharing == NOT_SHARED || !only_read);
 }

@@ -145,7 +145,7 @@ static void count_references(struct sync *s, const struct val *object, int64_t c
         "status.modifyVolumeStatus.targetVolumeAttributesClassName",
     };
     for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
-        const char *name = val_str(object, paths[i]);
+        const char *name = val_str(val_probe(object, paths[i]), "");
         if (name[0] != '\0') {
             int64_t *count = records_ensure(s->state, name, sizeof(*count));
             *count += change;

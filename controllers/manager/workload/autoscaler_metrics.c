@@ -60,8 +60,8 @@ void autoscaler_ask(const struct scaling *pass, const struct val *metric)
         api = "external.metrics.k8s.io/v1beta1";
         tail = val_str(source, "metric.name");
         labels = metric_selector(a, source);
-    } else if (val_has(source, "metric")) {
-        const struct val *object = val_at(source, "describedObject");
+    } else if (val_probe(source, "metric") != NULL) {
+        const struct val *object = val_probe(source, "describedObject");
         api = pass->uses_old_api ? CUSTOM_GROUP "/v1beta1" : CUSTOM_GROUP "/v1beta2";
         tail = str_printf(a, "%s/%s", object != NULL ? object_path(s, object) : "pods/*",
                           val_str(source, "metric.name"));
@@ -90,7 +90,7 @@ void autoscaler_ask_versions(struct sync *s, const struct val *autoscaler)
 static const char *question_of(const struct sync *s, const struct val *metric)
 {
     const struct val *source = source_of(metric);
-    const char *name = val_str(source, "metric.name");
+    const char *name = val_str(val_probe(source, "metric.name"), "");
     if (val_has(metric, "external")) {
         return str_printf(s->arena, "external metric %s/%s/%s", s->namespace, name,
                           val_has(source, "metric.selector") ? metric_selector(s->arena, source)
@@ -114,7 +114,7 @@ static struct size_proposal propose(const struct scaling *pass, const struct val
     }
     const char *api = val_has(metric, "external") ? "external" : "custom";
     const char *error = answer->error;
-    if (!val_has(source, "metric")) {
+    if (val_probe(source, "metric") == NULL) {
         api = "resource";
         error = answer->code == 404 ? NOT_SERVED " (get pods.metrics.k8s.io)" : error;
     }
@@ -128,7 +128,7 @@ static struct size_proposal propose(const struct scaling *pass, const struct val
 static void describe_resource(struct arena *a, const struct val *source, struct metric_result *out)
 {
     const char *name = val_str(source, "name");
-    const bool whole_pod = !val_has(source, "container");
+    const bool whole_pod = val_probe(source, "container") == NULL;
     const bool in_percent = !val_has(source, "target.averageValue");
     out->topic = whole_pod ? str_printf(a, "%s resource", name)
                            : str_printf(a, "%s container", val_str(source, "container"));
@@ -146,7 +146,7 @@ struct metric_result autoscaler_judge(const struct scaling *pass, const struct v
 {
     struct arena *a = pass->sync->arena;
     const struct val *source = source_of(metric);
-    const char *name = val_str(source, "metric.name");
+    const char *name = val_str(val_probe(source, "metric.name"), "");
     struct metric_result out = {.proposal = propose(pass, metric, answer),
                                 .status = val_new_map(a)};
     if (val_has(metric, "external")) {

@@ -53,7 +53,7 @@ static bool is_tolerated(const struct scaling *pass, double ratio)
 
 static bool covers(const struct val *source, const struct val *container)
 {
-    return !val_has(source, "container") ||
+    return val_probe(source, "container") == NULL ||
            val_str_is(source, "container", val_str(container, "name"));
 }
 
@@ -80,7 +80,7 @@ static const char *read_request(struct arena *a, const struct val *source, const
                                 double *request)
 {
     const char *resource = val_str(source, "name");
-    if (!val_has(source, "container") && val_count(pod, "spec.resources.requests") > 0) {
+    if (val_probe(source, "container") == NULL && val_count(pod, "spec.resources.requests") > 0) {
         const struct val *whole = val_get(pod_requests(a, pod, 0), resource);
         *request = amount_of(whole);
         return whole != NULL ? NULL
@@ -133,7 +133,7 @@ static const char *count_pods(const struct scaling *pass, const struct val *sour
 {
     struct arena *a = pass->sync->arena;
     struct dict by_pod = dict_of_elements(
-        a, items, val_has(source, "metric") ? "describedObject.name" : "metadata.name");
+        a, items, val_probe(source, "metric") != NULL ? "describedObject.name" : "metadata.name");
     for (size_t i = 0; i < pass->pods.n; i++) {
         const struct val *pod = pass->pods.items[i];
         if (meta_is_deleting(pod) || val_str_is(pod, "status.phase", "Failed")) {
@@ -150,7 +150,7 @@ static const char *count_pods(const struct scaling *pass, const struct val *sour
         const bool measured = read_usage(source, item, &usage);
         struct tally *tally = measured ? &out->measured : &out->missing;
         if (val_str_is(pod, "status.phase", "Pending") ||
-            (measured && val_str_is(source, "name", "cpu") &&
+            (measured && val_str_is(val_probe(source, "name"), "", "cpu") &&
              is_warming_up(pass->sync, pod, item))) {
             tally = &out->unready;
         }
