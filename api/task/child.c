@@ -22,14 +22,15 @@ struct exit_watch {
     bool ended;
 };
 
-int task_spawn(const char *file, const char *const *words, int input, int output, pid_t *pid)
+/* `sources` become its standard input, output and error. */
+static int spawn(const char *file, const char *const *words, const char *const *variables,
+                 const int sources[3], pid_t *pid)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t none;
     sigemptyset(&none);
     posix_spawn_file_actions_init(&files);
-    const int sources[] = {input, output, output};
     for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
         if (sources[fd] >= 0) {
             posix_spawn_file_actions_adddup2(&files, sources[fd], fd);
@@ -39,10 +40,53 @@ int task_spawn(const char *file, const char *const *words, int input, int output
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    int error = posix_spawnp(pid, file, &files, &attributes, (char *const *)words, environ);
+    int error = posix_spawnp(pid, file, &files, &attributes, (char *const *)words,
+                             (char *const *)variables);
     posix_spawnattr_destroy(&attributes);
     posix_spawn_file_actions_destroy(&files);
     return error;
+}
+
+int task_spawn(const char *file, const char *const *words, int input, int output, pid_t *pid)
+{
+    return spawn(file, words, (const char *const *)environ, (int[]){input, output, output}, pid);
+}
+
+/* Our variables with these in place of their namesakes. The caller frees the array. */
+static const char **environment_with(const char *const *variables)
+{
+    size_t n_own = 0;
+    size_t n_given = 0;
+    while (environ[n_own] != NULL) {
+        n_own++;
+    }
+    while (variables != NULL && variables[n_given] != NULL) {
+        n_given++;
+    }
+    const char **all = xcalloc(n_own + n_given + 1, sizeof(*all));
+    memcpy(all, environ, n_own * sizeof(*all));
+    for (size_t i = 0; i < n_given; i++) {
+        const char **place = all;
+        while (*place != NULL &&
+               strncmp(*place, variables[i], strcspn(variables[i], "=") + 1) != 0) {
+            place++;
+        }
+        *place = variables[i];
+    }
+    return all;
+}
+
+static enum err read_output(int fd, struct bytes *output, const char *name, struct err_ctx *ec)
+{
+    char piece[4096];
+    ssize_t n = 0;
+    for (off_t at = 0; (n = pread(fd, piece, sizeof(piece), at)) > 0; at += n) {
+        if (at + n > TASK_OUTPUT_BYTES_MAX) {
+            return err_set(ec, ERR_LIMIT, "%s printed more than 1 MiB", name);
+        }
+        bytes_add(output, piece, (size_t)n);
+    }
+    return n == 0 ? OK : err_set(ec, ERR_IO, "read the output of %s: %s", name, strerror(errno));
 }
 
 static void on_exit_seen(uv_poll_t *poll, int status, int events)
@@ -90,17 +134,30 @@ int task_reap(struct task *task, pid_t pid, uint64_t timeout_ms)
 enum err task_run_program(struct task *task, const char *const *words, struct slice input,
                           uint64_t timeout_ms, struct err_ctx *ec)
 {
+    const struct task_program program = {.words = words, .input = input, .timeout_ms = timeout_ms};
+    return task_ask_program(task, &program, ec);
+}
+
+enum err task_ask_program(struct task *task, const struct task_program *program, struct err_ctx *ec)
+{
+    const char *const *words = program->words;
     const char *name = basename(words[0]);
+    struct slice input = program->input;
+    const char **variables = environment_with(program->variables);
     int in = memfd_create("input", MFD_CLOEXEC);
     int out = in >= 0 ? memfd_create("output", MFD_CLOEXEC) : -1;
-    bool ready =
-        out >= 0 && (input.len == 0 || pwrite(in, input.data, input.len, 0) == (ssize_t)input.len);
+    int answer = out >= 0 && program->output != NULL ? memfd_create("answer", MFD_CLOEXEC) : out;
+    bool ready = answer >= 0 &&
+                 (input.len == 0 || pwrite(in, input.data, input.len, 0) == (ssize_t)input.len);
     pid_t pid = 0;
-    int error = ready ? task_spawn(words[0], words, in, out, &pid) : errno != 0 ? errno : ENOSPC;
+    int error = ready        ? spawn(words[0], words, variables, (int[]){in, answer, out}, &pid)
+                : errno != 0 ? errno
+                             : ENOSPC;
+    free(variables);
     enum err e = OK;
     if (error != 0) {
         e = err_set(ec, ERR_UNSUPPORTED, "run %s: %s", name, strerror(error));
-    } else if (task_reap(task, pid, timeout_ms) != 0) {
+    } else if (task_reap(task, pid, program->timeout_ms) != 0) {
         char text[ERR_TEXT_MAX];
         ssize_t n = pread(out, text, sizeof(text), 0);
         while (n > 0 && isspace((uint8_t)text[n - 1])) {
@@ -108,6 +165,11 @@ enum err task_run_program(struct task *task, const char *const *words, struct sl
         }
         e = n > 0 ? err_set(ec, ERR_INVALID, "%s failed: %.*s", name, (int)n, text)
                   : err_set(ec, ERR_IO, "%s failed: no output", name);
+    } else if (program->output != NULL) {
+        e = read_output(answer, program->output, name, ec);
+    }
+    if (answer != out) {
+        (void)close(answer);
     }
     (void)close(in);
     (void)close(out);

@@ -26,4 +26,18 @@ int task_reap(struct task *task, pid_t pid, uint64_t timeout_ms);
 MUST_CHECK enum err task_run_program(struct task *task, const char *const *words,
                                      struct slice input, uint64_t timeout_ms, struct err_ctx *ec);
 
+struct task_program {
+    const char *const *words;
+    const char *const *variables; /* NAME=VALUE, in place of ours of those names; may be NULL */
+    struct slice input;
+    struct bytes *output; /* receives its standard output; NULL: that goes with its errors */
+    uint64_t timeout_ms;
+};
+
+#define TASK_OUTPUT_BYTES_MAX (1 << 20) /* over: ERR_LIMIT */
+
+/* The same for a program whose answer is needed. */
+MUST_CHECK enum err task_ask_program(struct task *task, const struct task_program *program,
+                                     struct err_ctx *ec);
+
 #endif

@@ -4,6 +4,7 @@
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/pod/manifest.h"
 #include "controllers/kubelet/pod/probe_url.h"
+#include "controllers/kubelet/pod/provider.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -16,6 +17,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const char *fault = pod_from_manifest(a, slice_of(data, size), "node", &pod);
     ASSERT((fault == NULL) == (pod != NULL));
     (void)!pod_image_reference(a, text, &result);
+    struct image_provider *providers = NULL;
+    if (image_providers_parse(a, slice_of(data, size), "/", &providers) == NULL &&
+        providers != NULL) {
+        image_provider_applies(a, providers, "r.example/a");
+    }
+    struct provider_answer answer;
+    if (image_provider_read(a, &(struct image_provider){.api_version = "v"}, slice_of(data, size),
+                            &answer) == NULL) {
+        ASSERT(answer.scope < N_PROVIDER_SCOPES);
+    }
     pod_image_credentials(a, "r.example/a", slice_of(data, size), val_new_list(a));
     (void)!pod_env_file_value(a, text, "K", &result);
     ASSERT(strpbrk(probe_url_target(a, text), " \r\n") == NULL);

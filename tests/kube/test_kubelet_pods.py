@@ -267,6 +267,41 @@ class Pods(PodsCase):
         self.await_event("other", "ErrImagePull")
         self.assertEqual(len(os.listdir(f"{ROOT_DIR}/image_pulls")), 1)
 
+    def test_a_credential_provider_is_asked_once_for_a_registry(self):
+        told = set()
+
+        def answer(request):
+            login = request.headers["Authorization"]
+            told.add((request.path.split("/")[2], login))
+            return 404 if login else 401, {"WWW-Authenticate": 'Basic realm="test"'}, b""
+
+        host, folder = f"127.0.0.1:{self.serve(answer)}", f"{self.plane.dir}/providers"
+        write(f"{os.environ['CNI_DIR']}/../registries/{host}/hosts.toml",
+              f'server="http://{host}"\n[host."http://{host}"]')
+        version = "credentialprovider.kubelet.k8s.io/v1"
+        write(f"{folder}/answer", {
+            "kind": "CredentialProviderResponse", "apiVersion": version, "cacheKeyType": "Registry",
+            "auth": {host: {"username": "user", "password": "word"}}})
+        scripts = {"broken": "echo no role >&2; exit 1",
+                   "sound": 'cat >> "$HOME/asked"; echo chatter >&2; cat "$1"'}
+        for name, script in scripts.items():
+            os.chmod(write(f"{folder}/{name}", f"#!/bin/sh\n{script}\n"), 0o755)
+            write(f"{folder}/{name}.json", {
+                "kind": "CredentialProviderConfig", "apiVersion": "kubelet.config.k8s.io/v1",
+                "providers": [{
+                    "name": name, "apiVersion": version, "matchImages": [host],
+                    "defaultCacheDuration": "1h", "args": [f"{folder}/answer"],
+                    "env": [{"name": "HOME", "value": folder}]}]})
+        self.addCleanup(self.restart)
+        self.restart(*(f"--image-credential-provider-{flag}={folder}"
+                       for flag in ("config", "bin-dir")))
+        for name in "first", "second":
+            self.create(pod(name, container={"image": f"{host}/{name}:1"}))
+            wait_for(lambda: (name, f"Basic {base64.b64encode(b'user:word').decode()}") in told)
+        self.assertEqual(json.loads(read(f"{folder}/asked")), {
+            "kind": "CredentialProviderRequest", "apiVersion": version, "image": f"{host}/first"})
+        self.await_log("broken failed: no role")
+
     def test_a_variable_file_is_read_within_its_volume_only(self):
         outside = write("/var/lib/outside", "K='outside'")
         variables = [{"name": path.upper(), "valueFrom": {"fileKeyRef": {

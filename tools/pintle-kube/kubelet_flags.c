@@ -7,6 +7,7 @@
 #include "api/kube/object/names.h"
 #include "api/kube/request/server.h"
 #include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/pod/provider.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/kubelet.h"
 
@@ -19,6 +20,10 @@ static const struct flag flags[] = {
     {"node-ip", 0, FLAG_STRINGS, NULL, "the Node's address, or one of each family"},
     {"node-labels", 0, FLAG_STRINGS, NULL, "KEY=VALUE labels of a new Node"},
     {"cloud-provider", 0, FLAG_STRING, NULL, "external: a cloud controller completes the Node"},
+    {"image-credential-provider-config", 0, FLAG_STRING, NULL,
+     "a CredentialProviderConfig, or a folder of them"},
+    {"image-credential-provider-bin-dir", 0, FLAG_STRING, NULL,
+     "home of those providers' programs"},
     {0},
 };
 
@@ -64,8 +69,7 @@ const struct option_group kubelet_options = {
     .ignored_switches = "enable-load-reader kernel-memcg-notification log-cadvisor-usage "
                         "exit-on-lock-contention experimental-allocatable-ignore-eviction "
                         "make-iptables-util-chains protect-kernel-defaults",
-    .refused = "experimental-mounter-path image-credential-provider-bin-dir "
-               "image-credential-provider-config lock-file",
+    .refused = "experimental-mounter-path lock-file",
 };
 
 static void merge_file(struct arena *a, struct val *config, const char *path)
@@ -166,6 +170,52 @@ static const struct val *node_labels(struct program *p)
     return labels;
 }
 
+static void add_providers(struct arena *a, const char *path, const char *programs,
+                          struct image_provider **list)
+{
+    struct slice text;
+    struct err_ctx ec = {{0}};
+    options_require(str_read_file(a, path, &text, &ec), &ec);
+    const char *fault = image_providers_parse(a, text, programs, list);
+    if (fault != NULL) {
+        options_fail("%s: %s", path, fault);
+    }
+}
+
+static const struct image_provider *image_providers(struct program *p)
+{
+    struct arena *a = p->arena;
+    const char *path = option_text(p->flags, "image-credential-provider-config");
+    const char *programs = option_text(p->flags, "image-credential-provider-bin-dir");
+    if (path == NULL || programs == NULL) {
+        options_check(path != programs ? "give both --image-credential-provider-config and "
+                                         "--image-credential-provider-bin-dir, or neither"
+                                       : NULL);
+        return NULL;
+    }
+    struct image_provider *list = NULL;
+    struct stat status;
+    if (stat(path, &status) != 0 || !S_ISDIR(status.st_mode)) {
+        add_providers(a, path, programs, &list);
+    }
+    VAL_EACH (name, host_list(a, path)) {
+        if (str_ends(name->string, ".json") || str_ends(name->string, ".yaml") ||
+            str_ends(name->string, ".yml")) {
+            add_providers(a, host_join(a, path, name->string), programs, &list);
+        }
+    }
+    if (list == NULL) {
+        options_fail("%s names no credential provider", path);
+    }
+    LINKED_EACH (provider, list) {
+        const char *program = provider->words[0];
+        options_check(access(program, X_OK) != 0
+                          ? host_fault(a, "run the credential provider", program)
+                          : NULL);
+    }
+    return list;
+}
+
 /* Links stay in the path, because CSI drivers mount it under the name that was given. */
 static const char *make_root(struct program *p)
 {
@@ -204,6 +254,7 @@ struct node_config *kubelet_settings(struct program *p, struct val *config)
         .node_ips = option_list(p->flags, "node-ip"),
         .labels = node_labels(p),
         .external_cloud = cloud[0] != '\0',
+        .image_providers = image_providers(p),
     };
     settings->root_dir = make_root(p);
     return settings;

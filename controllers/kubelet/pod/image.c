@@ -92,6 +92,11 @@ static bool applies(struct arena *a, struct location key, struct location image)
            str_starts(image.path, key.path);
 }
 
+bool pod_image_matches(struct arena *a, const char *key, const char *image)
+{
+    return applies(a, locate(a, key), locate(a, pod_image_repository(a, image)));
+}
+
 /* As Go reads the field of a struct: in any case, and the last one counts. */
 static struct val *member(const struct val *map, const char *name)
 {

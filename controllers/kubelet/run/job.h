@@ -78,6 +78,8 @@ struct pull_credential {
 };
 /* Those that apply to the image, in the order in which they are tried. */
 struct pull_credential *pod_job_credentials(struct pod_job *job, const char *name);
+/* Append those of the node's credential providers. They are asked only when a pull needs them. */
+void pod_job_add_provided(struct pod_job *job, const char *name, struct pull_credential **list);
 /* Whether the pod may use an image that is on the node without asking its registry. */
 bool pod_job_may_use(struct pod_job *job, const struct cri_image *image,
                      const struct pull_credential *credentials);
@@ -88,6 +90,11 @@ MUST_CHECK const char *pod_job_note_intent(struct pod_job *job, const char *name
 /* Remember that this credential, or none, has pulled the image. */
 MUST_CHECK const char *pod_job_note_pull(struct pod_job *job, const struct cri_image *image,
                                          const struct pull_credential *credential);
+
+/* pull_providers.c */
+/* The provider's credentials for the image, as the text of a config.json. A failure gives none. */
+const char *pod_job_ask_provider(struct pod_job *job, const struct image_provider *provider,
+                                 const char *image);
 
 /* handlers.c */
 MUST_CHECK const char *pod_job_probe(struct pod_job *job);

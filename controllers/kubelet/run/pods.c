@@ -78,6 +78,8 @@ void pods_destroy(struct kubelet *k)
     loop_timer_clear(k->loop, &pods->admission_timer);
     loop_timer_clear(k->loop, &pods->trim_timer);
 
+    pods_forget_provided(pods, UINT64_MAX);
+    dict_deinit(&pods->provided);
     fetch_client_destroy(&pods->http);
     arena_destroy(&pods->arena);
     arena_destroy(&pods->held_arena);

@@ -16,7 +16,7 @@ struct pull {
     const char *name;
     struct val *request; /* only its ImageSpec */
     const struct val *sandbox_config;
-    const struct pull_credential *credentials;
+    struct pull_credential *credentials;
     const struct cri_image *image; /* NULL while the pod has none that it may use */
 };
 
@@ -139,6 +139,7 @@ static const char *pull_now(struct pull *p, uint64_t queued_ms)
 {
     struct pod_job *job = p->job;
     uint64_t begun_ms = loop_now_ms(job->k->loop);
+    pod_job_add_provided(job, p->name, &p->credentials);
     const struct pull_credential *credential = p->credentials;
     const char *fault = pull_with(p, credential);
     while (fault != NULL && credential != NULL && credential->next != NULL && !job->canceled) {

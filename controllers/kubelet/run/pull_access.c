@@ -12,6 +12,7 @@
 #include "api/kube/object/well_known.h"
 #include "base/vfs.h"
 #include "controllers/kubelet/pod/image.h"
+#include "controllers/kubelet/pod/provider.h"
 #include "controllers/kubelet/run/job.h"
 
 #define ALL_PODS "all"
@@ -84,6 +85,16 @@ struct pull_credential *pod_job_credentials(struct pod_job *job, const char *nam
                  F_STR("path", path));
     }
     return list;
+}
+
+void pod_job_add_provided(struct pod_job *job, const char *name, struct pull_credential **list)
+{
+    LINKED_EACH (provider, job->k->settings->image_providers) {
+        if (image_provider_applies(job->a, provider, name) && !job->canceled) {
+            add_credentials(job->a, list, name,
+                            slice_str(pod_job_ask_provider(job, provider, name)), NULL);
+        }
+    }
 }
 
 static const char *directory_of(const struct pod_job *job, const struct cri_image *image)

@@ -92,6 +92,7 @@ struct node_pods {
     uint64_t mirror_pause_ms;
 
     struct fetch_client *http; /* owned: for probes and hooks; made at its first use */
+    struct dict provided;      /* owned: the answers of credential providers */
     size_t n_pulls;
     TAILQ_HEAD(, pull_waiter) pull_queue;
 };
@@ -134,6 +135,10 @@ void pod_exits_close(struct pod_record *r);
 /* writer.c */
 void pod_status_touch(struct pod_record *r);
 void pod_status_forget_reply(struct pod_record *r);
+
+/* pull_providers.c */
+/* Drop the answers that have expired by then. */
+void pods_forget_provided(struct node_pods *pods, uint64_t now_ms);
 
 /* trim.c */
 void pods_trim_when_quiet(struct node_pods *pods);

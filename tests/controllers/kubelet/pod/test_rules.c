@@ -4,6 +4,7 @@
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/pod/manifest.h"
 #include "controllers/kubelet/pod/probe_url.h"
+#include "controllers/kubelet/pod/provider.h"
 #include "tests/controllers/kubelet/pod/simulation.h"
 
 #define MANIFEST                                                                                   \
@@ -57,6 +58,63 @@ static void the_fields_of_credentials_count_in_any_case(void **state)
     const char *file = "{\"Auths\":{\"r.example\":{\"Username\":\"u\",\"PASSWORD\":\"p\"}}}";
     assert_true(pod_image_credentials(*state, "r.example/a", slice_str(file), list));
     assert_true(val_equal(list, sim_json(*state, "[{'username':'u','password':'p'}]")));
+}
+
+#define PROVIDER_VERSION "credentialprovider.kubelet.k8s.io/v1"
+
+static const char *parse_provider(struct arena *a, const char *fields, struct image_provider **list)
+{
+    const char *text =
+        str_printf(a,
+                   "{kind: CredentialProviderConfig, apiVersion: kubelet.config.k8s.io/v1,"
+                   " providers: [{apiVersion: " PROVIDER_VERSION ", %s}]}",
+                   fields);
+    return image_providers_parse(a, slice_str(text), "/bin", list);
+}
+
+static void mistakes_in_a_provider_are_named(void **state)
+{
+    static const char *const rows[][2] = {
+        {"name: ../p", "that of a file"},
+        {"name: p", "matchImages"},
+        {"name: p, matchImages: [r]", "defaultCacheDuration"},
+        {"name: p, matchImages: [r], defaultCacheDuration: 1h, args: [1]", "list of strings"},
+        {"name: p, matchImages: [r], defaultCacheDuration: 1h, tokenAttributes: {}",
+         "not implemented"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct image_provider *list = NULL;
+        const char *fault = parse_provider(*state, rows[i][0], &list);
+        assert_true(fault != NULL && strstr(fault, rows[i][1]) != NULL);
+    }
+}
+
+static void a_providers_answer_holds_for_its_scope(void **state)
+{
+    struct arena *a = *state;
+    struct image_provider *p = NULL;
+    const char *fields = "name: p, matchImages: ['*.ecr.*.example'], defaultCacheDuration: 1h";
+    assert_null(parse_provider(a, fields, &p));
+    assert_non_null(parse_provider(a, fields, &p));
+    assert_true(image_provider_applies(a, p, "1.ecr.west.example/a:1"));
+    assert_false(image_provider_applies(a, p, "1.ecr.west.example.org/a"));
+    static const char *const rows[][2] = {
+        {"Image", "p r.example/a/b"}, {"Registry", "p r.example"}, {"Global", "p "}, {"Pod", NULL}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *text =
+            str_printf(a,
+                       "{\"kind\":\"CredentialProviderResponse\",\"apiVersion\":\"" PROVIDER_VERSION
+                       "\",\"cacheKeyType\":\"%s\"%s}",
+                       rows[i][0], i == 0 ? ",\"cacheDuration\":\"0s\"" : "");
+        struct provider_answer answer;
+        assert_int_equal(image_provider_read(a, p, slice_str(text), &answer) == NULL,
+                         rows[i][1] != NULL);
+        if (rows[i][1] != NULL) {
+            assert_string_equal(image_provider_key(a, p, answer.scope, "r.example/a/b:1"),
+                                rows[i][1]);
+            assert_int_equal(answer.keep_ms, i == 0 ? 0 : 3600000);
+        }
+    }
 }
 
 static void a_probes_path_is_read_as_a_url(void **state)
@@ -214,6 +272,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(credentials_go_only_to_their_registry),
         cmocka_unit_test(the_fields_of_credentials_count_in_any_case),
+        cmocka_unit_test(mistakes_in_a_provider_are_named),
+        cmocka_unit_test(a_providers_answer_holds_for_its_scope),
         cmocka_unit_test(a_probes_path_is_read_as_a_url),
         cmocka_unit_test(a_redirect_is_resolved_against_its_request),
         cmocka_unit_test(only_an_image_without_a_version_gets_latest),
