@@ -25,7 +25,7 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tests"))
-from ports import free_port  # type: ignore[import]  # noqa: E402
+from ports import free_port  # type: ignore  # noqa: E402
 
 UPSTREAM, SERVER, SPLIT = "upstream", "server", "split"
 SUBJECTS = {

@@ -55,7 +55,7 @@ static void check_fixture(struct arena *a, struct slice json, struct slice proto
     struct bytes out = {0};
     struct slice compact = kube_json_encode(a, kube_protobuf_parse(a, protobuf, type, NULL), type);
     kube_json_indent(&out, compact, 0);
-    assert_string_equal(keep(a, &out).data, json.data);
+    assert_string_equal((const char *)keep(a, &out).data, (const char *)json.data);
 
     kube_protobuf_write_message(&out, kube_json_parse_stored(a, json, type), type);
     assert_true(slice_eq(wrap(a, version, kind, keep(a, &out)), protobuf));
@@ -63,7 +63,8 @@ static void check_fixture(struct arena *a, struct slice json, struct slice proto
     assert_true(kube_protobuf_transcode(&out, compact, type, 0));
     const struct val *again =
         kube_protobuf_parse(a, wrap(a, version, kind, keep(a, &out)), type, NULL);
-    assert_string_equal(kube_json_encode(a, again, type).data, compact.data);
+    assert_string_equal((const char *)kube_json_encode(a, again, type).data,
+                        (const char *)compact.data);
 
     kube_yaml_write(&out, plain);
     assert_true(val_equal(kube_yaml_parse(a, keep(a, &out), NULL), plain));

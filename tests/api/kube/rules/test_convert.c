@@ -58,8 +58,8 @@ static void an_autoscaler_survives_the_older_version(void **state)
     assert_int_equal(val_int(object, "spec.targetCPUUtilizationPercentage"), 5);
     assert_int_equal(val_count(object, "metadata.annotations"), 4);
     kube_convert(*state, object, "autoscaling/v1", "autoscaling/v2");
-    assert_string_equal(kube_json_encode(*state, object, NULL).data,
-                        kube_json_encode(*state, original, NULL).data);
+    assert_string_equal((const char *)kube_json_encode(*state, object, NULL).data,
+                        (const char *)kube_json_encode(*state, original, NULL).data);
 }
 
 static void a_malformed_annotation_is_ignored(void **state)
