@@ -1,4 +1,4 @@
-"""Two builds take turns on the same data directories: exchange.py BIN_DIRECTORY BIN_DIRECTORY [CASE]"""
+"""Two builds take turns on the same data directories: exchange.py BIN_FOLDER BIN_FOLDER [CASE]"""
 import os
 import re
 import subprocess

@@ -228,6 +228,7 @@ class Agent(KubeletCase):
         self.await_log("Serving securely")
         checking = Client(10250)
         checking.context = ssl.create_default_context(cafile=f"{self.plane.ca}.crt")
+        checking.context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # our authority has no key usage
         self.assertEqual(checking.ok("GET", "/healthz"), b"ok")
 
         os.remove(bootstrap)
