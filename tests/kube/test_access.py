@@ -196,7 +196,8 @@ class Access(unittest.TestCase):
     def test_a_nul_does_not_shorten_the_name_in_a_review_or_a_pod(self):
         for group, allowed in ("system:masters", True), ("system:masters\0x", False):
             review = self.api.ok("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {
-                "spec": {"groups": [group], "resourceAttributes": {"verb": "get", "resource": "x"}}})
+                "spec": {"groups": [group],
+                         "resourceAttributes": {"verb": "get", "resource": "x"}}})
             self.assertEqual(review["status"]["allowed"], allowed)
         for token, known in ("viewer-token", True), ("viewer-token\0x", False):
             review = self.api.ok("POST", "/apis/authentication.k8s.io/v1/tokenreviews",

@@ -119,7 +119,8 @@ class Strangers(WithPlane):
         api.ok("POST", f"{core}/serviceaccounts", {"metadata": {"name": "uploader"}})
         token = api.ok("POST", f"{core}/serviceaccounts/uploader/token", {})["status"]["token"]
         api.ok("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
-            "metadata": {"name": "all"}, "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+            "metadata": {"name": "all"},
+            "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
             "subjects": [{"kind": "Group", "name": f"system:{name}"}
                          for name in ("authenticated", "unauthenticated")]})
         certificate = make_certificate(f"{self.plane.dir}/ann", "/CN=ann", self.plane.ca)

@@ -150,7 +150,8 @@ class Configuration(unittest.TestCase):
     def test_a_shared_authority_needs_the_names_of_the_proxies(self):
         bundle = f"{self.plane.dir}/bundle.crt"
         with open(bundle, "wb") as file:
-            subprocess.run(["cat", f"{self.plane.dir}/api.crt", f"{self.plane.ca}.crt"], stdout=file)
+            subprocess.run(["cat", f"{self.plane.dir}/api.crt", f"{self.plane.ca}.crt"],
+                           stdout=file, check=True)
         self.assert_refused(("requestheader-client-ca-file", bundle), "share an authority")
 
     def test_audit_rules_see_controllers_under_their_own_names(self):

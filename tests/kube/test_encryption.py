@@ -29,7 +29,8 @@ class Encryption(unittest.TestCase):
     def setUp(self):
         self.plane = self.enterContext(Plane(serve=False))
         self.path = f"{self.plane.dir}/encryption.json"
-        self.flags = [f"--encryption-provider-config={self.path}", "--endpoint-reconciler-type=none"]
+        self.flags = [f"--encryption-provider-config={self.path}",
+                      "--endpoint-reconciler-type=none"]
 
     def configure(self, *entries):
         """Each entry is the name of a resource, followed by its providers."""

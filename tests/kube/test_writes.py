@@ -67,9 +67,10 @@ class Writes(unittest.TestCase):
             self.assertTrue(self.apis[1].ok("GET", f"{path}/large")[field] == content)
 
     def test_only_patches_through_a_generic_map_take_a_whole_number_with_a_point(self):
-        self.api.ok("POST", f"{BASE}/replicationcontrollers", {"metadata": {"name": "point"}, "spec": {
-            "template": {"metadata": {"labels": {"a": "b"}},
-                         "spec": {"containers": [{"name": "c", "image": "i"}]}}}})
+        template = {"metadata": {"labels": {"a": "b"}},
+                    "spec": {"containers": [{"name": "c", "image": "i"}]}}
+        self.api.ok("POST", f"{BASE}/replicationcontrollers",
+                    {"metadata": {"name": "point"}, "spec": {"template": template}})
         for subtype, replicas, code in [
                 ("strategic-merge-patch+json", 2.0, 200), ("strategic-merge-patch+json", 2.5, 422),
                 ("apply-patch+yaml", 3.0, 200), ("merge-patch+json", 4.0, 422)]:
