@@ -214,7 +214,7 @@ class CustomResources(unittest.TestCase):
         big = {"type": "string", "default": "x" * 100_000}
         path = self.define("costly.test", [version("v1", {
             "list": {"type": "array", "items": big},
-            "text": {"type": "string", "pattern": "0+[ab]"}})])
+            "text": {"type": "string", "pattern": "0{1000}[ab]"}})])
         status, _ = self.api.call("POST", path, thing("costly.test", "a", list=[None] * 50_000))
         self.assertEqual(status, 422)
         _, answer = self.api.call("POST", path, thing("costly.test", "a", text="0" * 1_000_000))

@@ -1,312 +1,358 @@
-/* regex.c - translation from RE2 to PCRE2, and bounded searches.
+/* regex.c - from the tree to a program, and searches with Pike's machine.
  *
- * The translation refuses what only PCRE2 has, and rewrites what it would read differently.
- * PCRE2 calls back before each item of the pattern, and the callback counts the work.
+ * All threads step through the text together, in the order of their priority, and no two of them
+ * are at the same instruction. So a search takes at most the text's length times the program's.
+ * See https://swtch.com/~rsc/regexp/regexp2.html.
  */
-#include "api/kube/object/regex.h"
+#include "api/kube/object/regex_internal.h"
 
-#define PCRE2_CODE_UNIT_WIDTH 8
 #include <ctype.h>
-#include <pcre2.h>
 #include <stdlib.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 
-#define REPEAT_MAX 1000 /* in {n,m}, as in Go */
-#define BACKTRACK_KIB_MAX 16384u
-#define BACKTRACK_STEPS_PER_BYTE 1000 /* then the automaton takes over */
-#define AUTOMATON_INTS 6000u          /* PCRE2's workspace: about 1,000 states */
-#define AUTOMATON_STEP_COST 4
+/* A short pattern can stand for a long program. That is written anew for each search, so that
+ * what a client makes the server keep is proportional to what it has sent. */
+#define KEPT_INSTRUCTIONS_MAX 2048u
+#define SLOTS_MAX (1u << 20) /* instructions times the ends of groups; over: too large */
+#define WORK_PER_STEP 4      /* a unit of work is a visit of an instruction */
+#define SETUP_WORK 32
+#define TABLE_LOOKUP_WORK 16
+#define NOWHERE UINT32_MAX
+#define REPLACEMENT_CHARACTER 0xFFFDu
 
-struct translation {
-    struct bytes out;
-    const char *at, *end;
-    const char *class_start;  /* inside [...]; else NULL */
-    const char *repeat_start; /* when the last token was a repetition; else NULL */
-    bool has_operand;
-    bool captures;
-    const char *problem;
-    struct slice culprit;
+enum operation { OP_CHARACTER, OP_SET, OP_MATCH, OP_PLACE, OP_SAVE, OP_JUMP, OP_SPLIT };
+
+struct instruction {
+    enum operation operation;
+    uint32_t x; /* the character, the place, the slot, or the preferred target */
+    union {
+        uint32_t y; /* SPLIT: the other target */
+        const struct regex_set *set;
+    };
 };
 
-struct meter {
-    int64_t left;
-    size_t position;
-    bool automaton;
+struct kube_regex {
+    const struct regex_node *tree;
+    const struct instruction *program; /* NULL: not kept */
+    const struct val *groups;          /* their names; may be NULL */
 };
 
-static void refuse(struct translation *t, const char *problem, const char *start, const char *end)
+/* --- programs --- */
+
+static uint32_t emit(struct instruction *program, uint32_t at, const struct regex_node *node);
+
+static struct instruction split(uint32_t on, uint32_t off, bool lazy)
 {
-    t->problem = problem;
-    t->culprit = slice_of(start, (size_t)((end < t->end ? end : t->end) - start));
+    return (struct instruction){OP_SPLIT, lazy ? off : on, .y = lazy ? on : off};
 }
 
-/* Consume `len` bytes, and write `text` or else these bytes. */
-static void emit(struct translation *t, size_t len, const char *text)
+/* x{2,4} is xx(x(x)?)?, x{2,} is xx+, and x* is (x+)?. */
+static void emit_repeat(struct instruction *program, uint32_t at, const struct regex_node *node)
 {
-    bytes_add(&t->out, text == NULL ? t->at : text, text == NULL ? len : strlen(text));
-    t->at += len;
-}
-
-static void translate_escape(struct translation *t)
-{
-    char c = t->at[1];
-    bool octal = c == '0' || (c >= '1' && c <= '7' && t->at[2] >= '0' && t->at[2] <= '7');
-    if (c == '\0') {
-        refuse(t, "trailing backslash at end of expression", t->at, t->at);
-    } else if (c == 'Q') {
-        const char *close = strstr(t->at, "\\E");
-        emit(t, (size_t)((close == NULL ? t->end : close + 2) - t->at), NULL);
-    } else if (isalnum((uint8_t)c) && !octal && strchr("aftnrvxdDsSwWpPAbBz", c) == NULL) {
-        refuse(t, "invalid escape sequence", t->at, t->at + 2);
-    } else if (strchr("pPx", c) != NULL && t->at[2] == '{') {
-        size_t len = strcspn(t->at, "}");
-        emit(t, len + (t->at[len] == '}'), NULL);
-    } else {
-        emit(t, (c == 'p' || c == 'P') && t->at[2] != '\0' ? 3 : 2, c == 'v' ? "\\x0b" : NULL);
-    }
-    if (t->class_start != NULL && *t->at == '-' && strchr("dDsSwWpP", c) != NULL) {
-        emit(t, 1, "\\-"); /* [\w-.] holds no range */
-    }
-}
-
-static void translate_in_class(struct translation *t)
-{
-    size_t name = str_starts(t->at, "[:") ? strspn(t->at + 2, "^abcdefghijklmnopqrstuvwxyz") : 0;
-    if (name > 0 && str_starts(t->at + 2 + name, ":]")) {
-        emit(t, name + 4, NULL);
-        emit(t, *t->at == '-', *t->at == '-' ? "\\-" : "");
-        return;
-    }
-    if (*t->at == ']' && t->at > t->class_start + 1 + (t->class_start[1] == '^')) {
-        t->class_start = NULL;
-    } else if (strchr("[.:=", *t->at) != NULL) {
-        emit(t, 0, "\\"); /* PCRE2 would look for a POSIX name */
-    }
-    emit(t, 1, NULL);
-}
-
-static void translate_group(struct translation *t)
-{
-    const char *at = t->at;
-    size_t flags = at[1] == '?' ? strspn(at + 2, "imsU-") : 0;
-    if (at[1] != '?') {
-        emit(t, 1, t->captures ? NULL : "(?:");
-    } else if (str_starts(at, "(?P<") || str_starts(at, "(?<")) {
-        const char *end = strchr(at, '<') + 1;
-        while (isalnum((uint8_t)*end) || *end == '_') {
-            end++;
+    uint32_t end = at + node->size;
+    int n = node->max >= 0 ? node->max : node->min > 0 ? node->min : 1;
+    for (int i = 0; i < n; i++) {
+        if (i >= node->min) {
+            program[at] = split(at + 1, end, node->lazy);
+            at++;
         }
-        if (*end != '>' || end[-1] == '<') {
-            refuse(t, "invalid named capture", at, at + strcspn(at, ">") + 1);
-            return;
+        at = emit(program, at, node->child);
+    }
+    if (node->max < 0) {
+        program[at] = split(at - node->child->size, end, node->lazy);
+    }
+}
+
+/* Returns the position behind the node's instructions. */
+static uint32_t emit(struct instruction *program, uint32_t at, const struct regex_node *node)
+{
+    uint32_t end = at + node->size;
+    switch (node->size > 0 ? node->kind : REGEX_SEQUENCE) {
+    case REGEX_CHARACTER:
+    case REGEX_PLACE:
+        program[at] = (struct instruction){
+            .operation = node->kind == REGEX_PLACE ? OP_PLACE : OP_CHARACTER, .x = node->value};
+        break;
+    case REGEX_SET:
+        program[at] = (struct instruction){.operation = OP_SET, .set = node->set};
+        break;
+    case REGEX_GROUP:
+        program[at] = (struct instruction){.operation = OP_SAVE, .x = 2 * node->value};
+        at = emit(program, at + 1, node->child);
+        program[at] = (struct instruction){.operation = OP_SAVE, .x = 2 * node->value + 1};
+        break;
+    case REGEX_REPEAT:
+        emit_repeat(program, at, node);
+        break;
+    case REGEX_SEQUENCE:
+    case REGEX_CHOICE:
+        for (const struct regex_node *child = node->child; at < end; child = child->next) {
+            if (node->kind == REGEX_SEQUENCE || child->next == NULL) {
+                at = emit(program, at, child);
+                continue;
+            }
+            program[at] = split(at + 1, at + child->size + 2, false);
+            at = emit(program, at + 1, child);
+            program[at++] = (struct instruction){.operation = OP_JUMP, .x = end};
         }
-        emit(t, (size_t)(end + 1 - at), t->captures ? NULL : "(?:");
-    } else if (at[2 + flags] == ':' || at[2 + flags] == ')') {
-        emit(t, flags + 3, NULL);
-    } else {
-        refuse(t, "invalid or unsupported Perl syntax", at, at + flags + 3);
+        break;
     }
+    return end;
 }
 
-/* The length of the repetition at the cursor, or 0. */
-static size_t repetition(struct translation *t)
+static size_t program_bytes(const struct regex_node *tree)
 {
-    if (*t->at == '*' || *t->at == '+' || *t->at == '?') {
-        return t->at[1] == '?' ? 2 : 1;
-    }
-    if (*t->at != '{' || !isdigit((uint8_t)t->at[1])) {
-        return 0;
-    }
-    char *end = NULL;
-    long min = strtol(t->at + 1, &end, 10);
-    end += *end == ',';
-    long max = isdigit((uint8_t)*end) ? strtol(end, &end, 10) : min;
-    if (*end != '}') {
-        return 0;
-    }
-    if (max > REPEAT_MAX || max < min) {
-        refuse(t, "invalid repeat count", t->at, end + 1);
-    }
-    return (size_t)(end - t->at) + (end[1] == '?' ? 2 : 1);
+    return ((size_t)tree->size + 1) * sizeof(struct instruction);
 }
 
-static void translate_token(struct translation *t)
+static struct instruction *write_program(struct instruction *program, const struct regex_node *tree)
 {
-    const char *start = t->at;
-    size_t repeat = t->class_start == NULL ? repetition(t) : 0;
-    if (*start == '\\') {
-        translate_escape(t);
-    } else if (t->class_start != NULL) {
-        translate_in_class(t);
-    } else if (repeat > 0 && t->repeat_start != NULL) {
-        refuse(t, "invalid nested repetition operator", t->repeat_start, start + repeat);
-    } else if (repeat > 0 && !t->has_operand) {
-        refuse(t, "missing argument to repetition operator", start, start + repeat);
-    } else if (repeat > 0) {
-        emit(t, repeat, NULL);
-    } else if (*start == '(') {
-        translate_group(t);
-    } else if ((*start == '^' || *start == '$') && strspn(start + 1, "*+?") > 0) {
-        emit(t, 1, *start == '^' ? "(?:^)" : "(?:$)"); /* Go can repeat an anchor */
-    } else {
-        t->class_start = *start == '[' ? start : NULL;
-        emit(t, 1, *start == '{' ? "\\{" : NULL);
-    }
-    t->repeat_start = repeat > 0 ? start : NULL;
-    t->has_operand = *start != '(' && *start != '|';
+    program[emit(program, 0, tree)] = (struct instruction){.operation = OP_MATCH};
+    return program;
 }
 
-static const char *go_problem(int pcre2_error)
-{
-    switch (pcre2_error) {
-    case PCRE2_ERROR_MISSING_CLOSING_PARENTHESIS:
-        return "missing closing )";
-    case PCRE2_ERROR_UNMATCHED_CLOSING_PARENTHESIS:
-        return "unexpected )";
-    case PCRE2_ERROR_CLASS_RANGE_ORDER:
-    case PCRE2_ERROR_CLASS_INVALID_RANGE:
-    case PCRE2_ERROR_UNKNOWN_POSIX_CLASS:
-    case PCRE2_ERROR_UNKNOWN_UNICODE_PROPERTY:
-        return "invalid character class range";
-    case PCRE2_ERROR_PATTERN_TOO_LARGE:
-        return "expression too large";
-    case PCRE2_ERROR_PARENTHESES_NEST_TOO_DEEP:
-        return "expression nests too deeply";
-    default:
-        return "invalid or unsupported Perl syntax";
-    }
-}
-
-static void *allocate_in_arena(size_t size, void *arena)
-{
-    return xarena_alloc(arena, size);
-}
-
-static void leave_in_arena(void *memory, void *arena)
-{
-    (void)memory;
-    (void)arena;
-}
-
-static const char *compile(struct arena *a, struct slice pattern, bool captures,
+static const char *compile(struct arena *a, struct slice pattern, struct val *groups,
                            const struct kube_regex **out)
 {
     const char *text = str_of_slice(a, pattern);
-    struct translation t = {
-        .at = text, .end = text + pattern.len, .captures = captures, .culprit = pattern};
-    bytes_reserve(&t.out, pattern.len);
-    while (t.at < t.end && t.problem == NULL) {
-        translate_token(&t);
+    struct regex_parser p = {.arena = a,
+                             .start = text,
+                             .at = text,
+                             .end = text + pattern.len,
+                             .groups = groups,
+                             .tables.arena = a};
+    const struct regex_node *tree = regex_parse(&p);
+    if (groups != NULL && (uint64_t)tree->size * 2 * groups->len > SLOTS_MAX) {
+        regex_refuse(&p, REGEX_TOO_LARGE, NULL);
     }
-    if (t.problem == NULL && t.class_start != NULL) {
-        refuse(&t, "missing closing ]", t.class_start, t.end);
+    if (p.problem != NULL) {
+        return str_printf(a, "error parsing regexp: %s: `%s`", p.problem,
+                          val_text_copy(a, p.culprit));
     }
-    if (t.problem == NULL) {
-        pcre2_general_context *memory =
-            pcre2_general_context_create(allocate_in_arena, leave_in_arena, a);
-        uint32_t options = PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_ALT_CIRCUMFLEX |
-                           PCRE2_AUTO_CALLOUT | PCRE2_NO_AUTO_POSSESS;
-        int error = 0;
-        size_t offset = 0;
-        *out = (const struct kube_regex *)pcre2_compile(
-            t.out.data, t.out.len, options, &error, &offset, pcre2_compile_context_create(memory));
-        t.problem = *out == NULL ? go_problem(error) : NULL;
+    struct kube_regex *regex = xarena_alloc(a, sizeof(*regex));
+    *regex = (struct kube_regex){.tree = tree, .groups = groups};
+    if (tree->size <= KEPT_INSTRUCTIONS_MAX) {
+        regex->program = write_program(xarena_alloc(a, program_bytes(tree)), tree);
     }
-    bytes_deinit(&t.out);
-    return t.problem == NULL ? NULL
-                             : str_printf(a, "error parsing regexp: %s: `%s`", t.problem,
-                                          str_of_slice(a, t.culprit));
+    *out = regex;
+    return NULL;
 }
 
 const char *kube_regex_compile(struct arena *a, struct slice pattern, const struct kube_regex **out)
 {
-    return compile(a, pattern, false, out);
+    return compile(a, pattern, NULL, out);
 }
 
 const char *kube_regex_compile_groups(struct arena *a, struct slice pattern,
                                       const struct kube_regex **out)
 {
-    return compile(a, pattern, true, out);
+    return compile(a, pattern, val_new_list(a), out);
 }
 
-static int count_step(pcre2_callout_block *block, void *arg)
+/* --- searches --- */
+
+/* Each thread is its instruction, followed by its slots: where groups begin and end. */
+struct threads {
+    uint32_t *words;
+    size_t n_words;
+};
+
+struct machine {
+    const struct instruction *program;
+    struct slice text;
+    uint32_t n_slots;
+    uint32_t *seen;  /* by instruction: 1 + the position at which a thread last came by */
+    uint32_t *stack; /* pairs: NOWHERE and an instruction to visit, or a slot and its old value */
+    int64_t work;
+    struct regex_scratch scratch;
+};
+
+static bool is_word(int c)
 {
-    struct meter *meter = arg;
-    int64_t moved = llabs((int64_t)block->current_position - (int64_t)meter->position);
-    meter->position = block->current_position;
-    meter->left -= meter->automaton ? AUTOMATON_STEP_COST * (1 + moved) : 1 + moved / 8;
-    return meter->left < 0 ? PCRE2_ERROR_CALLOUT : 0;
+    return c == '_' || (c >= 0 && c < 0x80 && isalnum(c));
+}
+
+static bool is_place(struct slice text, uint32_t at, uint32_t place)
+{
+    int before = at > 0 ? text.data[at - 1] : -1;
+    int after = at < text.len ? text.data[at] : -1;
+    unsigned places = is_word(before) != is_word(after) ? REGEX_WORD_EDGE : REGEX_NO_WORD_EDGE;
+    places |= before < 0       ? REGEX_TEXT_START | REGEX_LINE_START
+              : before == '\n' ? REGEX_LINE_START
+                               : 0;
+    places |= after < 0 ? REGEX_TEXT_END | REGEX_LINE_END : after == '\n' ? REGEX_LINE_END : 0;
+    return (places & place) != 0;
+}
+
+/* Add a thread for each instruction that reads or matches and that `pc` leads to at `at`.
+ * `slots` is changed on the way, and put back. */
+static void add_threads(struct machine *m, struct threads *list, uint32_t pc, uint32_t at,
+                        uint32_t *slots)
+{
+    uint32_t *top = m->stack;
+    for (;;) {
+        const struct instruction *i = &m->program[pc];
+        bool goes_on = m->seen[pc] != at + 1;
+        m->seen[pc] = at + 1;
+        m->work++;
+        if (goes_on && i->operation <= OP_MATCH) {
+            list->words[list->n_words++] = pc;
+            memcpy(list->words + list->n_words, slots, m->n_slots * sizeof(*slots));
+            list->n_words += m->n_slots;
+            m->work += m->n_slots / 8;
+            goes_on = false;
+        } else if (goes_on && i->operation == OP_SPLIT) {
+            *top++ = NOWHERE;
+            *top++ = i->y;
+        } else if (goes_on && i->operation == OP_SAVE && i->x < m->n_slots) {
+            *top++ = i->x;
+            *top++ = slots[i->x];
+            slots[i->x] = at;
+        } else if (goes_on && i->operation == OP_PLACE) {
+            goes_on = is_place(m->text, at, i->x);
+        }
+        if (goes_on) {
+            pc = i->operation >= OP_JUMP ? i->x : pc + 1;
+            continue;
+        }
+        for (; top > m->stack && top[-2] != NOWHERE; top -= 2) {
+            slots[top[-2]] = top[-1];
+        }
+        if (top == m->stack) {
+            return;
+        }
+        top -= 2;
+        pc = top[1];
+    }
+}
+
+static bool reads(struct machine *m, const struct instruction *i, uint32_t c)
+{
+    m->work++;
+    if (i->operation == OP_CHARACTER) {
+        return i->x == c;
+    }
+    if (c < 0x80) {
+        return (i->set->ascii[c / 64] >> c % 64 & 1) != 0;
+    }
+    m->work += i->set->others != NULL ? TABLE_LOOKUP_WORK : 0;
+    return regex_set_has_other(i->set, c, &m->scratch);
+}
+
+/* Move the threads over the character at *at. Returns the slots of the first thread that matches
+ * there, or NULL; the threads behind it end. */
+static const uint32_t *step(struct machine *m, const struct threads *now, struct threads *next,
+                            uint32_t *at)
+{
+    uint32_t c = 0;
+    bool at_end = *at == m->text.len;
+    size_t len = at_end ? 1 : utf8_first(slice_of(m->text.data + *at, m->text.len - *at), &c);
+    c = len > 0 ? c : REPLACEMENT_CHARACTER;
+    *at += len > 0 ? (uint32_t)len : 1;
+    next->n_words = 0;
+    for (uint32_t *t = now->words; t < now->words + now->n_words; t += 1 + m->n_slots) {
+        const struct instruction *i = &m->program[*t];
+        if (i->operation == OP_MATCH) {
+            return t + 1;
+        }
+        if (!at_end && reads(m, i, c)) {
+            add_threads(m, next, *t + 1, *at, t + 1);
+        }
+    }
+    return NULL;
+}
+
+/* `found` has the machine's number of slots. Without slots any match ends the search. */
+static enum regex_result run(struct machine *m, struct threads lists[2], uint32_t at,
+                             int64_t work_max, uint32_t *found)
+{
+    bool anchored = m->program->operation == OP_PLACE && m->program->x == REGEX_TEXT_START;
+    enum regex_result result = REGEX_NO_MATCH;
+    for (size_t turn = 0; at <= m->text.len; turn ^= 1) {
+        if (result == REGEX_NO_MATCH && (at == 0 || !anchored)) {
+            found[0] = at;
+            add_threads(m, &lists[turn], 0, at, found);
+        } else if (lists[turn].n_words == 0) {
+            break;
+        }
+        if (m->work > work_max) {
+            return REGEX_TOO_COSTLY;
+        }
+        uint32_t end = at;
+        const uint32_t *slots = step(m, &lists[turn], &lists[turn ^ 1], &at);
+        if (slots != NULL && m->n_slots == 0) {
+            return REGEX_MATCH;
+        }
+        if (slots != NULL) {
+            memcpy(found, slots, m->n_slots * sizeof(*found));
+            found[1] = end;
+            result = REGEX_MATCH;
+        }
+    }
+    return result;
+}
+
+/* `found` has room for `n_slots` positions, and for two at least. */
+static enum regex_result search(const struct kube_regex *regex, struct slice text, size_t from,
+                                int64_t *budget, uint32_t *found, uint32_t n_slots)
+{
+    ASSERT(text.len < NOWHERE - 1 && from <= text.len);
+    size_t n = (size_t)regex->tree->size + 1;
+    struct instruction *written =
+        regex->program == NULL ? write_program(xalloc(program_bytes(regex->tree)), regex->tree)
+                               : NULL;
+    size_t list_words = n * (1 + n_slots);
+    uint32_t *memory = xalloc((3 * n + 2 * list_words) * sizeof(*memory));
+    struct machine m = {.program = written != NULL ? written : regex->program,
+                        .text = text,
+                        .n_slots = n_slots,
+                        .seen = memset(memory, 0, n * sizeof(*memory)),
+                        .stack = memory + n,
+                        .work = SETUP_WORK + (int64_t)(written != NULL ? n : n / 16)};
+    struct threads lists[2] = {{.words = memory + 3 * n}, {.words = memory + 3 * n + list_words}};
+    memset(found, 0xFF, n_slots * sizeof(*found));
+    enum regex_result result = run(&m, lists, (uint32_t)from, *budget * WORK_PER_STEP, found);
+    *budget -= (m.work + WORK_PER_STEP - 1) / WORK_PER_STEP;
+    regex_scratch_deinit(&m.scratch);
+    free(memory);
+    free(written);
+    return result;
 }
 
 enum regex_result kube_regex_find(const struct kube_regex *regex, struct slice text, size_t from,
                                   int64_t *budget, struct slice *match)
 {
-    const pcre2_code *code = (const pcre2_code *)regex;
-    const uint8_t *data = text.len == 0 ? (const uint8_t *)"" : text.data;
-    pcre2_match_data *found = pcre2_match_data_create(1, NULL);
-    pcre2_match_context *context = pcre2_match_context_create(NULL);
-    ASSERT(found != NULL && context != NULL);
-    *budget -= (int64_t)(text.len - from) / 16; /* PCRE2 checks the encoding first */
-    int64_t share = ((int64_t)text.len + 1) * BACKTRACK_STEPS_PER_BYTE;
-    share = match != NULL ? *budget : share < *budget / 2 ? share : *budget / 2;
-    struct meter meter = {.left = share, .position = from};
-    pcre2_set_callout(context, count_step, &meter);
-    pcre2_set_heap_limit(context, BACKTRACK_KIB_MAX);
-    int result = pcre2_match(code, data, text.len, from, 0, found, context);
-    meter.left += *budget - share;
-    if (result < PCRE2_ERROR_NOMATCH && match == NULL) {
-        int *workspace = xalloc(AUTOMATON_INTS * sizeof(int));
-        meter.automaton = true;
-        result = pcre2_dfa_match(code, data, text.len, from, PCRE2_DFA_SHORTEST, found, context,
-                                 workspace, AUTOMATON_INTS);
-        free(workspace);
-    } else if (result >= 0 && match != NULL) {
-        const size_t *ends = pcre2_get_ovector_pointer(found);
-        *match = slice_of(data + ends[0], ends[1] - ends[0]);
+    uint32_t ends[2] = {0};
+    text = text.len > 0 ? text : slice_of(text.data != NULL ? (const char *)text.data : "", 0);
+    enum regex_result result = search(regex, text, from, budget, ends, match != NULL ? 2 : 0);
+    if (result == REGEX_MATCH && match != NULL) {
+        *match = slice_of(text.data + ends[0], ends[1] - ends[0]);
     }
-    *budget = meter.left;
-    pcre2_match_context_free(context);
-    pcre2_match_data_free(found);
-    bool invalid_text = result <= PCRE2_ERROR_UTF8_ERR1 && result >= PCRE2_ERROR_UTF8_ERR21;
-    return result >= 0                                     ? REGEX_MATCH
-           : result == PCRE2_ERROR_NOMATCH || invalid_text ? REGEX_NO_MATCH
-                                                           : REGEX_TOO_COSTLY;
+    return result;
 }
 
 struct val *kube_regex_groups(struct arena *a, const struct kube_regex *regex, const char *text,
                               int64_t budget)
 {
-    const pcre2_code *code = (const pcre2_code *)regex;
-    uint32_t n_groups = 0;
-    pcre2_pattern_info(code, PCRE2_INFO_CAPTURECOUNT, &n_groups);
-    pcre2_match_data *found = pcre2_match_data_create(n_groups + 1, NULL);
-    pcre2_match_context *context = pcre2_match_context_create(NULL);
-    ASSERT(found != NULL && context != NULL);
-    struct meter meter = {.left = budget};
-    pcre2_set_callout(context, count_step, &meter);
-    pcre2_set_heap_limit(context, BACKTRACK_KIB_MAX);
-    int n = pcre2_match(code, (const uint8_t *)text, strlen(text), 0, 0, found, context);
-    struct val *groups = n > 0 ? val_new_map(a) : NULL;
-    const size_t *ends = pcre2_get_ovector_pointer(found);
-    for (int i = 0; i < n; i++, ends += 2) {
-        if (ends[1] > ends[0]) {
-            val_add(groups, str_printf(a, "%d", i),
-                    val_new_slice(a, slice_of(text + ends[0], ends[1] - ends[0])));
+    uint32_t n_groups = 1 + (uint32_t)val_count(regex->groups, "");
+    uint32_t *ends = xarena_calloc(a, n_groups, 2 * sizeof(*ends));
+    if (search(regex, slice_str(text), 0, &budget, ends, 2 * n_groups) != REGEX_MATCH) {
+        return NULL;
+    }
+    struct val *groups = val_new_map(a);
+    const struct val *name = NULL;
+    for (uint32_t i = 0; i < n_groups; i++, ends += 2) {
+        struct slice part =
+            ends[1] != NOWHERE ? slice_of(text + ends[0], ends[1] - ends[0]) : slice_str("");
+        if (part.len > 0) {
+            val_add(groups, str_printf(a, "%u", i), val_new_slice(a, part));
         }
+        if (name != NULL && name->len > 0) {
+            val_add(groups, name->string, val_new_slice(a, part));
+        }
+        name = name != NULL ? name->next : val_first(regex->groups);
     }
-    uint32_t n_names = 0;
-    uint32_t row_bytes = 0;
-    const uint8_t *row = NULL; /* the group's number in two bytes, then its name */
-    pcre2_pattern_info(code, PCRE2_INFO_NAMECOUNT, &n_names);
-    pcre2_pattern_info(code, PCRE2_INFO_NAMEENTRYSIZE, &row_bytes);
-    pcre2_pattern_info(code, PCRE2_INFO_NAMETABLE, &row);
-    for (; groups != NULL && n_names > 0; n_names--, row += row_bytes) {
-        const char *group = val_str(groups, str_printf(a, "%d", row[0] << 8 | row[1]));
-        val_add(groups, (const char *)row + 2, val_new_str(a, group));
-    }
-    pcre2_match_context_free(context);
-    pcre2_match_data_free(found);
     return groups;
 }

@@ -1,7 +1,7 @@
 /* regex.h - regular expressions in the syntax of Go.
  *
- * What        RE2 patterns on top of PCRE2, with Go's error messages and a bound on the work of
- *             each search. See docs/decisions/0021-regular-expressions.md.
+ * What        Searches in time linear in the text, with Go's results and error messages.
+ *             See docs/decisions/0021-regular-expressions.md.
  * Callers     schemas of custom resources, CEL, CORS, the DNS plugins, image names.
  * Thread      any; a compiled pattern is read only.
  */
@@ -20,7 +20,7 @@ enum regex_result { REGEX_NO_MATCH, REGEX_MATCH, REGEX_TOO_COSTLY };
 MUST_CHECK const char *kube_regex_compile(struct arena *a, struct slice pattern,
                                           const struct kube_regex **out);
 /* Find the first match at or behind the offset `from`. The steps taken are subtracted from
- * *budget. With a NULL `match`, patterns that would backtrack without end get an answer too. */
+ * *budget. `match` may be NULL, which is faster. */
 enum regex_result kube_regex_find(const struct kube_regex *regex, struct slice text, size_t from,
                                   int64_t *budget, struct slice *match);
 

@@ -33,6 +33,19 @@ static void patterns_follow_go(void **state)
         {"nested repetition ends", "^(a+)+$", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa!", "no"},
         {"a match behind it is found", "^((a+)+b|a*!)$", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa!",
          "yes"},
+        {"a vertical tab is no space", "\\s", "\v", "no"},
+        {"case is folded beyond ASCII", "(?i)^[ä-ö]k[^é]$", "Ö\u212aè", "yes"},
+        {"a negated class is folded too", "(?i)[^é]", "É", "no"},
+        {"flags end with their group", "((?i)a)a", "AA", "no"},
+        {"lines have ends of their own", "(?m)^b$", "a\nb\nc", "yes"},
+        {"properties have long names", "^\\p{Letter}\\p{^Greek}\\p{Greek}$", "éaω", "yes"},
+        {"a bad byte is one character", "^.\\x{fffd}$", "\xff\xfe", "yes"},
+        {"a quote is literal", "^\\Qa|(\\E+$", "a|((", "yes"},
+        {"a group may be counted", "^(\\pL|\\pN|[-_ ]){3,1000}$", "é 1", "yes"},
+        {"and its count is kept", "^(\\pL|\\pN|[-_ ]){3,1000}$", "é1", "no"},
+        {"nested counts multiply", "(a{40}){40}", "", "invalid repeat count: `{40}`"},
+        {"a script must exist", "\\p{Elvish}", "", "invalid character class range: `\\p{Elvish}`"},
+        {"a range must ascend", "[z-a]", "", "invalid character class range: `z-a`"},
         {"no lookahead", "a(?!b)", "", "invalid or unsupported Perl syntax: `(?!`"},
         {"no backreference", "(a)\\1", "", "invalid escape sequence: `\\1`"},
         {"no possessive repetition", "a++", "", "invalid nested repetition operator: `++`"},
@@ -44,11 +57,37 @@ static void patterns_follow_go(void **state)
     }
 }
 
-static void a_quadratic_search_ends_with_its_budget(void **state)
+static void the_first_alternative_wins_as_in_go(void **state)
+{
+    static const char *const rows[][3] = {
+        {"a|ab", "xab", "a"},      {"a+?", "aaa", "a"},       {"(?U)a+?", "aaa", "aaa"},
+        {"(|a)*", "aa", ""},       {"a{2,3}", "aaaa", "aaa"}, {"\\bb.", "abc bd", "bd"},
+        {"b+|a.*c", "abbx", "bb"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct kube_regex *regex = NULL;
+        struct slice match = slice_str("none");
+        assert_null(kube_regex_compile(*state, slice_str(rows[i][0]), &regex));
+        kube_regex_find(regex, slice_str(rows[i][1]), 0, &(int64_t){REGEX_STEPS_MAX}, &match);
+        assert_claim(*state, rows[i][0], str_of_slice(*state, match), rows[i][2]);
+    }
+}
+
+static void work_is_linear_in_the_text_and_ends_with_the_budget(void **state)
 {
     const char *zeros = str_printf(*state, "%0200000d", 0);
-    assert_string_equal(search(*state, "^0+$", zeros), "yes");
-    assert_string_equal(search(*state, "0+[ab]", zeros), "too costly");
+    assert_string_equal(search(*state, "^(.|\\n)*$", zeros), "yes");
+    assert_string_equal(search(*state, "0+[ab]", zeros), "no");
+    assert_string_equal(search(*state, "0{1000}a", zeros), "too costly");
+}
+
+static void a_pattern_keeps_memory_in_proportion_to_its_text(void **state)
+{
+    size_t before = arena_used(*state);
+    assert_string_equal(search(*state, "^([a-z]([-a-z]*[a-z])?,?){0,1000}$", "a-b,c"), "yes");
+    assert_true(arena_used(*state) - before < 4096);
+    assert_non_null(
+        strstr(search(*state, str_printf(*state, "(%0300d){1000}", 0), ""), "too large"));
 }
 
 static void groups_are_found_by_number_and_by_name(void **state)
@@ -103,7 +142,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(patterns_follow_go),
-        cmocka_unit_test(a_quadratic_search_ends_with_its_budget),
+        cmocka_unit_test(the_first_alternative_wins_as_in_go),
+        cmocka_unit_test(work_is_linear_in_the_text_and_ends_with_the_budget),
+        cmocka_unit_test(a_pattern_keeps_memory_in_proportion_to_its_text),
         cmocka_unit_test(groups_are_found_by_number_and_by_name),
         cmocka_unit_test(formats_tell_good_from_bad),
     };
