@@ -30,7 +30,12 @@ struct kube_causes {
 };
 
 /* Failures that the server itself reacts to, and that code and reason do not tell apart. */
-enum kube_failure { KUBE_FAILURE_OTHER, KUBE_TOO_LARGE_FOR_STORE, KUBE_PATCH_TEST_FAILED };
+enum kube_failure {
+    KUBE_FAILURE_OTHER,
+    KUBE_TOO_LARGE_FOR_STORE,
+    KUBE_STORE_FULL,
+    KUBE_PATCH_TEST_FAILED
+};
 
 /* Optional strings are NULL or "". */
 struct kube_status {

@@ -108,11 +108,6 @@ static struct kube_status *transact(const struct storage_call *call, struct stor
     return failure;
 }
 
-bool storage_lacked_space(const struct kube_status *failure)
-{
-    return failure != NULL && str_ends(failure->message, "database space exceeded");
-}
-
 struct kube_status *storage_commit(const struct storage_call *call, struct storage_change *changes,
                                    size_t n_changes, int64_t *revision)
 {

@@ -106,6 +106,8 @@ static struct kube_status *store_failure(struct arena *a, const struct store_cal
     struct kube_status *status = kube_fail(a, 500, "", "%s", message);
     if (result->err == ERR_REQUEST_TOO_LARGE) {
         status->failure = KUBE_TOO_LARGE_FOR_STORE;
+    } else if (result->err == ERR_NO_SPACE) {
+        status->failure = KUBE_STORE_FULL;
     }
     return status;
 }

@@ -133,9 +133,6 @@ struct storage_change {
     bool conflict;     /* output: the key had another revision */
 };
 
-/* The store has refused a write for lack of space. Accepts NULL. */
-bool storage_lacked_space(const struct kube_status *failure);
-
 /* Apply all changes in one transaction, or none. *revision is that of the transaction.
  * The first change with `conflict` decides the failure: 409 AlreadyExists when it wanted an absent
  * key, else 409 Conflict, also when the key is gone. Events get their time to live here. */

@@ -223,7 +223,7 @@ struct kube_status *write_delete(struct write *w)
         mark(w, grace_s);
         status = write_put(w);
     }
-    if (stays || (status != NULL && !storage_lacked_space(status))) {
+    if (stays || (status != NULL && status->failure != KUBE_STORE_FULL)) {
         return status;
     }
     w->outcome.code = 200;
