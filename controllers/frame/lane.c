@@ -1,7 +1,7 @@
 /* lane.c - share busy keys and requests among controllers, and among the namespaces of each.
  *
- * Nobody takes more than it leaves free. So one controller gets at most half of the requests and one
- * of its namespaces a quarter, and whoever comes next finds room while those hang in a webhook.
+ * Each leaves as much free as it takes. So one controller gets at most half of the requests and one
+ * of its namespaces a quarter, and the next one finds room while those hang in a webhook.
  * Within these limits controllers, and the lanes of each, take turns.
  */
 #include <stdlib.h>

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 
-/* A short pattern can stand for a long program. That is written anew for each search, so that
+/* A short pattern can stand for a long program. That is compiled again for each search, so that
  * what a client makes the server keep is proportional to what it has sent. */
 #define KEPT_INSTRUCTIONS_MAX 2048u
 #define SLOTS_MAX (1u << 20) /* instructions times the ends of groups; over: too large */

@@ -63,7 +63,7 @@ const char *kube_webhooks_label(struct kube_webhooks *webhooks, const char *name
     return label != NULL ? label : "other";
 }
 
-/* As client-go writes a path: without empty segments, "." and "..", and escaped anew. */
+/* As client-go writes a path: without empty segments, "." and "..", and escaped again. */
 static const char *clean_path(struct arena *a, struct slice path)
 {
     struct bytes out = {0};
