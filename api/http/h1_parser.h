@@ -52,11 +52,17 @@ static inline void h1_parser_init(llhttp_t *p, const llhttp_settings_t *callback
     http_parser_init(p, HTTP_REQUEST);
 }
 
+/* Its limit on heads is one for the whole process, and h1.c has its own. So it never counts far. */
 static inline size_t h1_parser_feed(llhttp_t *p, const llhttp_settings_t *callbacks,
                                     struct slice in)
 {
-    p->nread = 0; /* its limit on heads is one for the whole process; h1.c has its own */
-    return http_parser_execute(p, callbacks, (const char *)in.data, in.len);
+    size_t n = 0;
+    for (size_t end = 0; n == end && n < in.len && HTTP_PARSER_ERRNO(p) == HPE_OK;) {
+        end = in.len - n > HTTP_MAX_HEADER_SIZE / 2 ? n + HTTP_MAX_HEADER_SIZE / 2 : in.len;
+        p->nread = 0;
+        n += http_parser_execute(p, callbacks, (const char *)in.data + n, end - n);
+    }
+    return n;
 }
 
 static inline int h1_parser_pause(llhttp_t *p)
