@@ -150,7 +150,7 @@ class FullDisk(unittest.TestCase):
             fill(member)
             with self.assertRaisesRegex(Refused, "the disk is full") as refusal:
                 member.call("maintenance/defragment")
-            self.assertEqual(json.loads(str(refusal.exception))["code"], RESOURCE_EXHAUSTED)
+            self.assertEqual(json.loads(refusal.exception.answer)["code"], RESOURCE_EXHAUSTED)
             free(member)
             member.insist("maintenance/defragment")
             self.assert_healed(cluster)
