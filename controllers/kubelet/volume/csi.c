@@ -127,7 +127,7 @@ static struct note note_for(const struct volume_job *job)
     struct note note = {
         .name = strrchr(job->path, '/') + 1,
         .driver = val_str(job->source, "driver"),
-        .handle = val_str(job->source, "volumeHandle"),
+        .handle = val_str(val_probe(job->source, "volumeHandle"), ""),
         .persistent = job->pv != NULL,
         .block_pod = job->block ? meta_uid(job->pod) : NULL,
     };
@@ -270,7 +270,7 @@ static struct rpc_result call(const struct session *s, const struct rpc_method *
 static const char *load_secret(const struct session *s, const struct volume_job *job,
                                const char *field)
 {
-    const struct val *reference = val_at(job->source, field);
+    const struct val *reference = val_probe(job->source, field);
     const char *namespace =
         job->pv != NULL ? val_str(reference, "namespace") : meta_namespace(job->pod);
     struct node_reply reply = {0};

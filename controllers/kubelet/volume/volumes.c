@@ -235,14 +235,14 @@ static const char *run_job(struct volume_job *job, const struct val *volume)
     const struct kind *kind = NULL;
     for (size_t i = 0; job->source == NULL && i < ARRAY_LEN(kinds); i++) {
         kind = &kinds[i];
-        job->source = val_at(claimed ? val_get(job->pv, "spec") : volume, kind->field);
+        job->source = val_probe(claimed ? val_get(job->pv, "spec") : volume, kind->field);
     }
     if (kind == NULL || job->source == NULL || !is_file_name(name)) {
         return "this kind of volume is not implemented: use its CSI driver";
     }
     job->path = str_printf(a, "%s/volumes/%s/%s", node_pod_dir(job->kubelet, a, meta_uid(job->pod)),
                            kind->folder, name);
-    job->read_only = job->read_only || val_bool(job->source, "readOnly");
+    job->read_only = job->read_only || val_bool(val_probe(job->source, "readOnly"), "");
     if (kind->set_up == volume_csi) {
         keep_text(&job->state->csi_directory, job->path);
     }
