@@ -40,7 +40,8 @@ class Operations(unittest.TestCase):
             (["--cors-allowed-origins=a(b"], "--cors-allowed-origins: error parsing regexp"),
             (["--token-auth-file=/nonesuch"], "/nonesuch: No such file"),
             (["--enable-admission-plugins=Nonesuch"], "Nonesuch"),
-            ([f"--audit-policy-file={misspelt}", "--audit-log-path=-"], 'unknown field "rules[0].urls"'),
+            ([f"--audit-policy-file={misspelt}", "--audit-log-path=-"],
+             'unknown field "rules[0].urls"'),
         ]:
             command = [PINTLE_KUBE, "apiserver", f"--etcd-servers={self.plane.endpoints[0]}"]
             command += self.plane.apiserver_flags(free_port()) + flags
