@@ -7,8 +7,8 @@
 #ifndef API_KUBE_CEL_TYPE_H
 #define API_KUBE_CEL_TYPE_H
 
-#include "api/kube/schema/schema.h"
 #include "api/kube/object/val.h"
+#include "api/kube/schema/schema.h"
 
 /* Sizes that a schema leaves open are estimated from the largest request. */
 #define CEL_REQUEST_BYTES (UINT64_C(3) << 20)
