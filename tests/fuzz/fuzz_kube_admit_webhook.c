@@ -7,7 +7,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena *a = xarena_create(4096);
     struct val *answer = kube_json_parse(a, slice_of(data, size), NULL);
-    for (unsigned variant = 0; variant < 4; variant++) {
+    for (unsigned variant = 0; answer != NULL && variant < 4; variant++) {
         struct webhook_review review = {.mutating = variant % 2 == 0};
         const char *fault =
             webhook_review_read(a, &review, variant < 2 ? "v1" : "v1beta1", "u", answer);
