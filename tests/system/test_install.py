@@ -77,6 +77,11 @@ class Prefix(unittest.TestCase):
             self.assertIn(f"pintle-node {command} [flags]", run(link, "--help"))
             self.assertNotRegex(run("ldd", link), "libcurl|liblmdb")
 
+    def test_each_flag_of_the_kubelet_has_a_text_beside_its_field(self):
+        usage = run(self.prefix / "lib/pintle/bin/kubelet", "--help")
+        self.assertRegex(usage, r"--max-pods .*\w \[maxPods\]")
+        self.assertEqual(re.findall(r"(--\S+).*  \[", usage), [])
+
     def test_bash_completes_commands_and_flags(self):
         script = """PATH=$0/bin:$PATH; source "$0/share/bash-completion/completions/$1"
             COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))

@@ -42,9 +42,9 @@ void apiserver_stop(struct program *p, struct apiserver *server)
 
 static const struct flag store_flags[] = {
     {"etcd-servers", 0, FLAG_STRINGS, NULL, "URLs of the store's members: Pintle or etcd"},
-    {"etcd-cafile", 0, FLAG_STRING, NULL, "authority that signs the store's certificates"},
-    {"etcd-certfile", 0, FLAG_STRING, NULL, "client certificate for the store"},
-    {"etcd-keyfile", 0, FLAG_STRING, NULL, "key of that certificate"},
+    {"etcd-cafile", 0, FLAG_STRING, NULL, "CA bundle that verifies the store"},
+    {"etcd-certfile", 0, FLAG_STRING, NULL, "client certificate to present to the store"},
+    {"etcd-keyfile", 0, FLAG_STRING, NULL, "private key of --etcd-certfile"},
     {0},
 };
 

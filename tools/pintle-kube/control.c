@@ -12,15 +12,18 @@
 #define QPS_MIN 0.001
 
 static const struct flag election_flags[] = {
-    {"leader-elect", 0, FLAG_BOOL, "true", "act only while holding a Lease"},
+    {"leader-elect", 0, FLAG_BOOL, "true", "use leader election, so that only one instance acts"},
     {"leader-elect-lease-duration", 0, FLAG_DURATION, "15s",
-     "others take a silent lease after this"},
+     "time without a renewal after which another instance takes the Lease"},
     {"leader-elect-renew-deadline", 0, FLAG_DURATION, "10s",
-     "stop after so long without a renewal"},
-    {"leader-elect-retry-period", 0, FLAG_DURATION, "2s", "time between attempts"},
-    {"leader-elect-resource-namespace", 0, FLAG_STRING, "kube-system", "namespace of the Lease"},
-    {"kube-api-qps", 0, FLAG_STRING, NULL, "requests a second of each controller; unlimited if 0"},
-    {"kube-api-burst", 0, FLAG_INT, "30", "requests that may go at once despite that rate"},
+     "time without a renewal after which the leader steps down"},
+    {"leader-elect-retry-period", 0, FLAG_DURATION, "2s",
+     "time between attempts to take or renew the Lease"},
+    {"leader-elect-resource-namespace", 0, FLAG_STRING, "kube-system",
+     "namespace of the leader election Lease"},
+    {"kube-api-qps", 0, FLAG_STRING, NULL,
+     "API requests per second of each controller; 0 for no limit"},
+    {"kube-api-burst", 0, FLAG_INT, "30", "API requests that may exceed --kube-api-qps in a burst"},
     {0},
 };
 
@@ -28,13 +31,16 @@ const struct option_group election_options = {.flags = election_flags,
                                               .ignored = "leader-elect-resource-lock"};
 
 static const struct flag control_flags[] = {
-    {"kubeconfig", 0, FLAG_STRING, NULL, "the API server and the credentials for it"},
-    {"master", 0, FLAG_STRING, NULL, "URL that replaces the kubeconfig's"},
-    {"leader-elect-resource-name", 0, FLAG_STRING, NULL, "the Lease; by default upstream's"},
-    {"cert-dir", 0, FLAG_STRING, NULL, "home of a self-signed certificate; by default temporary"},
-    {"authorization-always-allow-paths", 0, FLAG_STRINGS, CONTROL_OPEN_PATHS, "open paths"},
+    {"kubeconfig", 0, FLAG_STRING, NULL, "kubeconfig file for the API server"},
+    {"master", 0, FLAG_STRING, NULL, "API server URL; overrides the kubeconfig"},
+    {"leader-elect-resource-name", 0, FLAG_STRING, NULL,
+     "name of the leader election Lease; by default the one that upstream uses"},
+    {"cert-dir", 0, FLAG_STRING, NULL,
+     "directory for a self-signed certificate; by default a temporary one"},
+    {"authorization-always-allow-paths", 0, FLAG_STRINGS, CONTROL_OPEN_PATHS,
+     "HTTP paths that need no authorization"},
     {"client-ca-file", 0, FLAG_STRING, NULL,
-     "authorities of the certificates of this port's clients"},
+     "CA bundle that verifies the clients of --secure-port"},
     {0},
 };
 

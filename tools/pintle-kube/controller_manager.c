@@ -110,7 +110,8 @@ static void run(struct program *p)
 
 static const struct flag own_flags[] = {
     {"secure-port", 0, FLAG_INT, "10257", "port for health checks and metrics; 0 for none"},
-    {"use-service-account-credentials", 0, FLAG_BOOL, NULL, "give each controller its own account"},
+    {"use-service-account-credentials", 0, FLAG_BOOL, NULL,
+     "run each controller under its own service account"},
     {0},
 };
 

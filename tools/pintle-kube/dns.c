@@ -63,10 +63,11 @@ static void run(struct program *p)
 }
 
 static const struct flag own_flags[] = {
-    {"conf", 0, FLAG_STRING, "Corefile", "the Corefile"},
-    {"corefile", 0, FLAG_STRING, NULL, "another name for --conf"},
-    {"dns.port", 'p', FLAG_INT, "53", "port of the blocks that name none"},
-    {"kubeconfig", 0, FLAG_STRING, NULL, "the API server, unless the Corefile names one"},
+    {"conf", 0, FLAG_STRING, "Corefile", "path of the Corefile"},
+    {"corefile", 0, FLAG_STRING, NULL, "alias of --conf"},
+    {"dns.port", 'p', FLAG_INT, "53", "port of the server blocks that name none"},
+    {"kubeconfig", 0, FLAG_STRING, NULL,
+     "kubeconfig file for the API server, unless the Corefile names one"},
     {0},
 };
 
@@ -76,7 +77,7 @@ static const struct option_group *const groups[] = {&own_options, NULL};
 
 const struct kube_command dns_command = {
     .name = "dns",
-    .summary = "Answer for the names of Services and pods, as CoreDNS does.",
+    .summary = "Serve cluster DNS, as CoreDNS does.",
     .options = groups,
     .run = run,
     .single_dash = true,

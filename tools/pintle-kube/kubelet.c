@@ -141,8 +141,10 @@ static void run_kubelet(struct program *p)
 }
 
 static const struct flag flags[] = {
-    {"kubeconfig", 0, FLAG_STRING, NULL, "the API server; without one, only static pods run"},
-    {"bootstrap-kubeconfig", 0, FLAG_STRING, NULL, "credentials to request a certificate with"},
+    {"kubeconfig", 0, FLAG_STRING, NULL,
+     "kubeconfig file for the API server; without one, only static pods run"},
+    {"bootstrap-kubeconfig", 0, FLAG_STRING, NULL,
+     "kubeconfig file with which to request the first client certificate"},
     {0},
 };
 static const struct option_group own_options = {.flags = flags};

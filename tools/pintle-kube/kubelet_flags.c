@@ -12,18 +12,20 @@
 #include "tools/pintle-kube/kubelet.h"
 
 static const struct flag flags[] = {
-    {"config", 0, FLAG_STRING, NULL, "a KubeletConfiguration file"},
-    {"config-dir", 0, FLAG_STRING, NULL, "a folder of *.conf files that change the configuration"},
-    {"root-dir", 0, FLAG_STRING, "/var/lib/kubelet", "home of volumes and plugins"},
-    {"cert-dir", 0, FLAG_STRING, NULL, "home of certificates (default ROOT-DIR/pki)"},
-    {"hostname-override", 0, FLAG_STRING, NULL, "the Node's name, if not the host's"},
-    {"node-ip", 0, FLAG_STRINGS, NULL, "the Node's address, or one of each family"},
-    {"node-labels", 0, FLAG_STRINGS, NULL, "KEY=VALUE labels of a new Node"},
-    {"cloud-provider", 0, FLAG_STRING, NULL, "external: a cloud controller completes the Node"},
+    {"config", 0, FLAG_STRING, NULL,
+     "KubeletConfiguration file; a flag overrides the field named in its [brackets]"},
+    {"config-dir", 0, FLAG_STRING, NULL, "directory of *.conf files that override --config"},
+    {"root-dir", 0, FLAG_STRING, "/var/lib/kubelet", "directory for volumes and plugins"},
+    {"cert-dir", 0, FLAG_STRING, NULL, "directory for certificates (default ROOT-DIR/pki)"},
+    {"hostname-override", 0, FLAG_STRING, NULL, "name of this Node; by default the host name"},
+    {"node-ip", 0, FLAG_STRINGS, NULL, "IP address of this Node, or one per IP family"},
+    {"node-labels", 0, FLAG_STRINGS, NULL, "KEY=VALUE labels to register the Node with"},
+    {"cloud-provider", 0, FLAG_STRING, NULL,
+     "\"external\" if a cloud controller manager initializes the Node"},
     {"image-credential-provider-config", 0, FLAG_STRING, NULL,
-     "a CredentialProviderConfig, or a folder of them"},
+     "CredentialProviderConfig file, or a directory of them"},
     {"image-credential-provider-bin-dir", 0, FLAG_STRING, NULL,
-     "home of those providers' programs"},
+     "directory of the image credential providers' executables"},
     {0},
 };
 
@@ -35,6 +37,99 @@ static const char *const path_fields[] = {"staticPodPath",
                                           "authentication.x509.clientCAFile",
                                           "podLogsDir"};
 
+/* The help of the flags that stand for a row of node_config_fields. */
+static const struct {
+    const char *flag, *text;
+} field_help[] = {
+    {"address", "IP address of the kubelet's API"},
+    {"allowed-unsafe-sysctls", "unsafe sysctls that pods may set; a name may end in *"},
+    {"anonymous-auth", "accept requests without credentials"},
+    {"authentication-token-webhook", "accept bearer tokens, which the API server reviews"},
+    {"authentication-token-webhook-cache-ttl", "time to cache a token review"},
+    {"authorization-mode", "Webhook asks the API server; AlwaysAllow checks nothing"},
+    {"authorization-webhook-cache-authorized-ttl", "time to cache an allowed access review"},
+    {"authorization-webhook-cache-unauthorized-ttl", "time to cache a denied access review"},
+    {"cgroup-driver", "cgroupfs or systemd, unless the runtime reports its driver"},
+    {"cgroup-root", "parent cgroup of all pods"},
+    {"cgroups-per-qos", "create cgroups for QoS classes and pods"},
+    {"client-ca-file", "CA bundle that verifies client certificates"},
+    {"cluster-dns", "IP addresses of the pods' DNS servers"},
+    {"cluster-domain", "DNS domain of the cluster, for the pods' search paths"},
+    {"container-log-max-files", "log files to keep per container"},
+    {"container-log-max-size", "size at which a container's log is rotated"},
+    {"container-runtime-endpoint", "CRI socket of the container runtime"},
+    {"cpu-cfs-quota", "enforce CPU limits"},
+    {"cpu-cfs-quota-period", "period over which CPU limits are enforced"},
+    {"cpu-manager-policy", "how containers are pinned to CPUs"},
+    {"enable-controller-attach-detach", "let the controller manager attach volumes"},
+    {"enable-debugging-handlers", "serve logs, exec, attach and port forwarding"},
+    {"enable-server", "serve the kubelet's API"},
+    {"enforce-node-allocatable",
+     "\"pods\" limits all pods together to the allocatable resources; \"none\" does not"},
+    {"eviction-hard", "thresholds at which pods are evicted at once"},
+    {"eviction-max-pod-grace-period", "most seconds that a pod gets to stop in a soft eviction"},
+    {"eviction-minimum-reclaim",
+     "amounts to free beyond an eviction threshold, as in memory.available=200Mi"},
+    {"eviction-pressure-transition-period", "time that a pressure condition outlasts its cause"},
+    {"eviction-soft",
+     "thresholds at which pods are evicted after a grace period, as in memory.available<1Gi"},
+    {"eviction-soft-grace-period",
+     "grace periods of the soft thresholds, as in memory.available=1m"},
+    {"fail-cgroupv1", "refuse to start on a host with cgroup v1"},
+    {"fail-swap-on", "refuse to start on a host with swap"},
+    {"file-check-frequency", "time between scans of the static pod manifests"},
+    {"healthz-bind-address", "IP address for health checks"},
+    {"healthz-port", "port for health checks; 0 for none"},
+    {"image-gc-high-threshold", "disk usage in percent at which unused images are removed"},
+    {"image-gc-low-threshold", "disk usage in percent at which the removal of images stops"},
+    {"image-service-endpoint", "CRI socket of the image service; by default the runtime's"},
+    {"kube-reserved", "resources set aside for Kubernetes' daemons, as in cpu=200m,memory=500Mi"},
+    {"local-storage-capacity-isolation", "report ephemeral storage and enforce its limits"},
+    {"manifest-url", "URL of static pod manifests"},
+    {"max-pods", "most pods on this node"},
+    {"memory-manager-policy", "how containers are pinned to NUMA memory"},
+    {"minimum-image-ttl-duration", "age below which an unused image is never removed"},
+    {"node-status-max-images", "most images listed in the Node's status; -1 for all"},
+    {"node-status-update-frequency", "time between checks of the Node's status"},
+    {"oom-score-adj", "OOM score adjustment of this process, from -1000 to 1000"},
+    {"pod-cidr", "CIDR of pod IPs, used while the Node has none"},
+    {"pod-manifest-path", "file or directory of static pod manifests"},
+    {"pod-max-pids", "most processes in one pod; -1 for no limit"},
+    {"pods-per-core", "most pods per core, within --max-pods; 0 for no limit"},
+    {"port", "HTTPS port of the kubelet's API"},
+    {"provider-id", "this machine's ID at its cloud provider"},
+    {"read-only-port", "port of an unauthenticated, read-only API; 0 for none"},
+    {"register-node", "create the Node if it does not exist"},
+    {"register-with-taints", "KEY=VALUE:EFFECT taints to register the Node with"},
+    {"reserved-cpus", "CPUs set aside for the system"},
+    {"resolv-conf", "resolv.conf on which the pods' DNS settings are based"},
+    {"rotate-certificates", "renew the client certificate before it expires"},
+    {"rotate-server-certificates",
+     "request the serving certificate from the cluster, and renew it"},
+    {"runonce", "start the static pods and exit"},
+    {"runtime-request-timeout", "timeout of a call to the container runtime"},
+    {"seccomp-default", "give pods without a seccomp profile the runtime's default one"},
+    {"serialize-image-pulls", "pull one image at a time"},
+    {"system-reserved",
+     "resources set aside for the operating system, as in cpu=200m,memory=500Mi"},
+    {"tls-cert-file", "serving certificate; by default a self-signed one"},
+    {"tls-cipher-suites", "TLS 1.2 cipher suites to accept, by their names in Go"},
+    {"tls-min-version", "oldest TLS version to accept: VersionTLS12 (the default) or VersionTLS13"},
+    {"tls-private-key-file", "private key of --tls-cert-file"},
+    {"topology-manager-policy", "how a pod's resources are aligned to NUMA nodes"},
+};
+
+static const char *help_of(struct arena *a, const struct setting *field)
+{
+    const char *limit = field->fixed ? "; only the default is supported" : "";
+    for (size_t i = 0; i < ARRAY_LEN(field_help); i++) {
+        if (str_eq(field_help[i].flag, field->flag)) {
+            return str_printf(a, "%s%s [%s]", field_help[i].text, limit, field->path);
+        }
+    }
+    return str_printf(a, "[%s]", field->path);
+}
+
 static const struct flag *flags_of_fields(struct arena *a)
 {
     struct flag *rows = xarena_calloc(a, FLAGS_MAX, sizeof(*rows));
@@ -43,9 +138,7 @@ static const struct flag *flags_of_fields(struct arena *a)
         if (field->flag != NULL) {
             enum flag_kind kind = field->kind >= SETTING_LIST ? FLAG_STRINGS : FLAG_STRING;
             *row++ = (struct flag){field->flag, 0, field->kind == SETTING_SWITCH ? FLAG_BOOL : kind,
-                                   field->preset,
-                                   field->fixed ? "only the default is implemented"
-                                                : str_printf(a, "sets %s", field->path)};
+                                   field->preset, help_of(a, field)};
         }
     }
     return rows;

@@ -15,12 +15,15 @@
 
 static const struct flag flags[] = {
     {"bind-address", 0, FLAG_STRING, "0.0.0.0", "IP address to listen on"},
-    {"tls-cert-file", 0, FLAG_STRING, NULL, "serving certificate; read again when it changes"},
-    {"tls-private-key-file", 0, FLAG_STRING, NULL, "key of the serving certificate"},
-    {"tls-min-version", 0, FLAG_STRING, NULL, "VersionTLS12 (the default) or VersionTLS13"},
-    {"tls-cipher-suites", 0, FLAG_STRINGS, NULL, "suites of TLS 1.2, by Go's names"},
+    {"tls-cert-file", 0, FLAG_STRING, NULL, "serving certificate; reloaded when it changes"},
+    {"tls-private-key-file", 0, FLAG_STRING, NULL, "private key of --tls-cert-file"},
+    {"tls-min-version", 0, FLAG_STRING, NULL,
+     "oldest TLS version to accept: VersionTLS12 (the default) or VersionTLS13"},
+    {"tls-cipher-suites", 0, FLAG_STRINGS, NULL,
+     "TLS 1.2 cipher suites to accept, by their names in Go"},
     {"disable-http2-serving", 0, FLAG_BOOL, NULL, "serve only HTTP/1.1"},
-    {"http2-max-streams-per-connection", 0, FLAG_INT, NULL, "0 stands for 1000"},
+    {"http2-max-streams-per-connection", 0, FLAG_INT, NULL,
+     "concurrent HTTP/2 streams per connection; 0 means 1000"},
     {0},
 };
 

@@ -17,9 +17,10 @@ static const char refused[] = "Not implemented, and refused when set";
 
 static const struct flag common_flags[] = {
     {"v", 'v', FLAG_INT, NULL, "log verbosity; 4 or more logs every request"},
-    {"logging-format", 0, FLAG_STRING, "text", "text or json"},
+    {"logging-format", 0, FLAG_STRING, "text", "log format: text or json"},
     {"version", 0, FLAG_BOOL, NULL, "print the version and exit"},
-    {"feature-gates", 0, FLAG_STRINGS, NULL, "gates keep their defaults; a setting is only logged"},
+    {"feature-gates", 0, FLAG_STRINGS, NULL,
+     "NAME=BOOL pairs; they are logged, but gates keep their defaults"},
     {0},
 };
 

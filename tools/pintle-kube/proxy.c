@@ -208,7 +208,7 @@ static const struct option_group *const groups[] = {&service_proxy_options, NULL
 
 const struct kube_command service_proxy_command = {
     .name = "proxy",
-    .summary = "Lead the traffic for Services to their pods, as kube-proxy does.",
+    .summary = "Route Service traffic to pods, as kube-proxy does.",
     .options = groups,
     .run = run,
 };

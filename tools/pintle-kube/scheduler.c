@@ -85,7 +85,7 @@ static void run(struct program *p)
 }
 
 static const struct flag own_flags[] = {
-    {"config", 0, FLAG_STRING, NULL, "a KubeSchedulerConfiguration file"},
+    {"config", 0, FLAG_STRING, NULL, "KubeSchedulerConfiguration file"},
     {"secure-port", 0, FLAG_INT, "10259", "port for health checks and metrics; 0 for none"},
     {0},
 };

@@ -10,19 +10,19 @@
 
 const struct flag user_add_flags[] = {
     {"interactive", 0, FLAG_BOOL, "true",
-     "ask for the password; else take a word of standard input"},
-    {"new-user-password", 0, FLAG_STRING, NULL, "the password"},
-    {"no-password", 0, FLAG_BOOL, NULL, "a user who is known by certificate only"},
+     "prompt for the password; if false, read it from standard input"},
+    {"new-user-password", 0, FLAG_STRING, NULL, "password of the new user"},
+    {"no-password", 0, FLAG_BOOL, NULL, "create a user who authenticates only by certificate"},
     {0}};
 const struct flag user_get_flags[] = {
-    {"detail", 0, FLAG_BOOL, NULL, "show what the roles permit, too"}, {0}};
+    {"detail", 0, FLAG_BOOL, NULL, "also show the permissions of the roles"}, {0}};
 const struct flag user_passwd_flags[] = {
     {"interactive", 0, FLAG_BOOL, "true",
-     "ask for the password; else take a word of standard input"},
+     "prompt for the password; if false, read it from standard input"},
     {0}};
 const struct flag role_permission_flags[] = {
-    {"from-key", 0, FLAG_BOOL, NULL, "all keys from the given one on"},
-    {"prefix", 0, FLAG_BOOL, NULL, "all keys that begin with the given one"},
+    {"from-key", 0, FLAG_BOOL, NULL, "include every key from the given one on"},
+    {"prefix", 0, FLAG_BOOL, NULL, "treat the key as a prefix"},
     {0}};
 
 static void need_args(const struct ctl *ctl, size_t n, const char *text)

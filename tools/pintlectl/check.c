@@ -30,16 +30,16 @@ const struct flag check_perf_flags[] = {
     {"auto-compact", 0, FLAG_BOOL, NULL, "compact the history afterwards"},
     {"auto-defrag", 0, FLAG_BOOL, NULL, "defragment the endpoints' stores afterwards"},
     {"load", 0, FLAG_STRING, "s",
-     "how much load: s (small), m (medium), l (large) or xl (xLarge); they differ in the number of "
-     "connections and in the rate that is wanted"},
-    {"prefix", 0, FLAG_STRING, "/etcdctl-check-perf/", "what the keys that are written begin with"},
+     "size of the load, which sets the connections and the target rate: s (small), m (medium), l "
+     "(large) or xl (xLarge)"},
+    {"prefix", 0, FLAG_STRING, "/etcdctl-check-perf/", "prefix of the test keys"},
     {0}};
 const struct flag check_datascale_flags[] = {
     {"auto-compact", 0, FLAG_BOOL, NULL, "compact the history afterwards"},
     {"auto-defrag", 0, FLAG_BOOL, NULL, "defragment the endpoints' stores afterwards"},
-    {"load", 0, FLAG_STRING, "s", "how much load: s (small), m (medium), l (large) or xl (xLarge)"},
-    {"prefix", 0, FLAG_STRING, "/etcdctl-check-datascale/",
-     "what the keys that are written begin with"},
+    {"load", 0, FLAG_STRING, "s",
+     "size of the load: s (small), m (medium), l (large) or xl (xLarge)"},
+    {"prefix", 0, FLAG_STRING, "/etcdctl-check-datascale/", "prefix of the test keys"},
     {0}};
 
 /* etcdctl's four models. */

@@ -5,7 +5,8 @@
 #include "tools/pintlectl/print.h"
 #include "tools/pintlectl/session.h"
 
-const struct flag elect_flags[] = {{"listen", 'l', FLAG_BOOL, NULL, "show who leads instead"}, {0}};
+const struct flag elect_flags[] = {
+    {"listen", 'l', FLAG_BOOL, NULL, "observe the leader; do not campaign"}, {0}};
 
 static int campaign(struct ctl *ctl, struct session *s)
 {

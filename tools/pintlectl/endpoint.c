@@ -19,9 +19,9 @@
 #define HEALTH_COLUMNS 4u
 
 const struct flag endpoint_flags[] = {
-    {"cluster", 0, FLAG_BOOL, NULL, "ask all members of the cluster"}, {0}};
+    {"cluster", 0, FLAG_BOOL, NULL, "use the endpoints of all members"}, {0}};
 const struct flag endpoint_hashkv_flags[] = {
-    {"rev", 0, FLAG_INT64, NULL, "last revision to look at (the newest)"}, {0}};
+    {"rev", 0, FLAG_INT64, NULL, "hash the history up to this revision; 0 for the latest"}, {0}};
 
 struct endpoint_list endpoints_of(struct ctl *ctl)
 {

@@ -112,9 +112,7 @@ void help_usage(const char *program, const struct command *c, FILE *out)
 
 void help_page(const char *program, const struct command *c, FILE *out)
 {
-    (void)fprintf(out, "%s\n\n",
-                  c == NULL ? "Asks and changes etcd and pintle servers from the command line."
-                            : c->text);
+    (void)fprintf(out, "%s\n\n", c == NULL ? "Command-line client for Pintle and etcd." : c->text);
     help_usage(program, c, out);
     (void)fprintf(
         out,

@@ -15,36 +15,36 @@
 #define PAUSE_MS 2000u
 
 const struct flag get_flags[] = {
-    {"consistency", 0, FLAG_STRING, "l", "linearizable (l) or serializable (s)"},
-    {"count-only", 0, FLAG_BOOL, NULL, "only the number of keys (with the fields format)"},
-    {"from-key", 0, FLAG_BOOL, NULL, "all keys from the given one on"},
-    {"keys-only", 0, FLAG_BOOL, NULL, "no values"},
-    {"limit", 0, FLAG_INT64, NULL, "most keys to show"},
-    {"max-create-rev", 0, FLAG_INT64, NULL, "highest revision of creation"},
-    {"max-mod-rev", 0, FLAG_INT64, NULL, "highest revision of change"},
-    {"min-create-rev", 0, FLAG_INT64, NULL, "lowest revision of creation"},
-    {"min-mod-rev", 0, FLAG_INT64, NULL, "lowest revision of change"},
-    {"order", 0, FLAG_STRING, NULL, "ASCEND or DESCEND"},
-    {"prefix", 0, FLAG_BOOL, NULL, "all keys that begin with the given one"},
-    {"print-value-only", 0, FLAG_BOOL, NULL, "only values (with the simple format)"},
-    {"rev", 0, FLAG_INT64, NULL, "revision to look at"},
-    {"sort-by", 0, FLAG_STRING, NULL, "CREATE, KEY, MODIFY, VALUE or VERSION"},
-    {"stream", 0, FLAG_BOOL, NULL, "let the server send the answer in pieces"},
+    {"consistency", 0, FLAG_STRING, "l", "read consistency: l (linearizable) or s (serializable)"},
+    {"count-only", 0, FLAG_BOOL, NULL, "print only the number of keys (needs -w fields)"},
+    {"from-key", 0, FLAG_BOOL, NULL, "include every key from the given one on"},
+    {"keys-only", 0, FLAG_BOOL, NULL, "print keys without their values"},
+    {"limit", 0, FLAG_INT64, NULL, "most keys to return; 0 for all"},
+    {"max-create-rev", 0, FLAG_INT64, NULL, "only keys created at or before this revision"},
+    {"max-mod-rev", 0, FLAG_INT64, NULL, "only keys last modified at or before this revision"},
+    {"min-create-rev", 0, FLAG_INT64, NULL, "only keys created at or after this revision"},
+    {"min-mod-rev", 0, FLAG_INT64, NULL, "only keys last modified at or after this revision"},
+    {"order", 0, FLAG_STRING, NULL, "sort order: ASCEND or DESCEND"},
+    {"prefix", 0, FLAG_BOOL, NULL, "treat the key as a prefix"},
+    {"print-value-only", 0, FLAG_BOOL, NULL, "print values without their keys (with -w simple)"},
+    {"rev", 0, FLAG_INT64, NULL, "read at this revision; 0 for the latest"},
+    {"sort-by", 0, FLAG_STRING, NULL, "sort field: CREATE, KEY, MODIFY, VALUE or VERSION"},
+    {"stream", 0, FLAG_BOOL, NULL, "have the server stream the result in chunks"},
     {0}};
 const struct flag put_flags[] = {
-    {"ignore-lease", 0, FLAG_BOOL, NULL, "keep the lease that the key has"},
-    {"ignore-value", 0, FLAG_BOOL, NULL, "keep the value that the key has"},
-    {"lease", 0, FLAG_STRING, "0", "hexadecimal ID of the lease that the key shall have"},
-    {"prev-kv", 0, FLAG_BOOL, NULL, "show what was there before"},
+    {"ignore-lease", 0, FLAG_BOOL, NULL, "keep the key's current lease"},
+    {"ignore-value", 0, FLAG_BOOL, NULL, "keep the key's current value"},
+    {"lease", 0, FLAG_STRING, "0", "attach the key to the lease with this hexadecimal ID"},
+    {"prev-kv", 0, FLAG_BOOL, NULL, "print the previous key and value"},
     {0}};
 const struct flag del_flags[] = {
-    {"from-key", 0, FLAG_BOOL, NULL, "all keys from the given one on"},
-    {"prefix", 0, FLAG_BOOL, NULL, "all keys that begin with the given one"},
-    {"prev-kv", 0, FLAG_BOOL, NULL, "show what was deleted"},
-    {"range", 0, FLAG_BOOL, NULL, "delete a range without a pause to think"},
+    {"from-key", 0, FLAG_BOOL, NULL, "include every key from the given one on"},
+    {"prefix", 0, FLAG_BOOL, NULL, "treat the key as a prefix"},
+    {"prev-kv", 0, FLAG_BOOL, NULL, "print the deleted keys and values"},
+    {"range", 0, FLAG_BOOL, NULL, "delete a range without the warning and its delay"},
     {0}};
 const struct flag compaction_flags[] = {
-    {"physical", 0, FLAG_BOOL, NULL, "answer only when the old revisions are gone from the disk"},
+    {"physical", 0, FLAG_BOOL, NULL, "wait until the old revisions are removed from the store"},
     {0}};
 
 static void not_both(const struct flag_set *f)

@@ -10,8 +10,8 @@
 #include "tools/pintlectl/print.h"
 
 const struct flag lease_timetolive_flags[] = {
-    {"keys", 0, FLAG_BOOL, NULL, "show the keys that have this lease"}, {0}};
-const struct flag lease_keepalive_flags[] = {{"once", 0, FLAG_BOOL, NULL, "renew once and end"},
+    {"keys", 0, FLAG_BOOL, NULL, "also list the keys attached to the lease"}, {0}};
+const struct flag lease_keepalive_flags[] = {{"once", 0, FLAG_BOOL, NULL, "renew once and exit"},
                                              {0}};
 
 /* Formats that have one shape for all leases' answers. true: printed. */

@@ -8,7 +8,7 @@
 #include "tools/pintlectl/session.h"
 
 const struct flag lock_flags[] = {
-    {"ttl", 0, FLAG_INT, "10", "seconds that the lock outlives its holder"}, {0}};
+    {"ttl", 0, FLAG_INT, "10", "seconds until a dead holder's lock is released"}, {0}};
 
 /* Wait for the program to end; the lease is renewed meanwhile. Signals are the program's own
  * matter. */

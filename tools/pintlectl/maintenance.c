@@ -13,8 +13,8 @@
 #define DURATION_BYTES 40u
 
 const struct flag ctl_defrag_flags[] = {
-    {"cluster", 0, FLAG_BOOL, NULL, "all members of the cluster"},
-    {"data-dir", 0, FLAG_STRING, NULL, "the data directory of a stopped member instead"},
+    {"cluster", 0, FLAG_BOOL, NULL, "defragment all members"},
+    {"data-dir", 0, FLAG_STRING, NULL, "defragment this data directory of a stopped member"},
     {0}};
 
 /* ---- alarm ---- */

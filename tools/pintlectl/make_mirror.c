@@ -19,18 +19,18 @@
 #define OPS_MAX 65536u /* of one transaction, whatever --max-txn-ops says */
 
 const struct flag make_mirror_flags[] = {
-    {"dest-cacert", 0, FLAG_STRING, NULL, "as --cacert, for the destination"},
-    {"dest-cert", 0, FLAG_STRING, NULL, "as --cert, for the destination"},
+    {"dest-cacert", 0, FLAG_STRING, NULL, "CA bundle that verifies the destination"},
+    {"dest-cert", 0, FLAG_STRING, NULL, "TLS client certificate for the destination"},
     {"dest-insecure-transport", 0, FLAG_BOOL, "true",
-     "as --insecure-transport, for the destination"},
-    {"dest-key", 0, FLAG_STRING, NULL, "as --key, for the destination"},
-    {"dest-password", 0, FLAG_STRING, NULL, "as --password, for the destination"},
-    {"dest-prefix", 0, FLAG_STRING, NULL, "what takes the place of the prefix in the destination"},
-    {"dest-user", 0, FLAG_STRING, NULL, "as --user, for the destination"},
-    {"max-txn-ops", 0, FLAG_UINT, "128", "most changes in one transaction"},
-    {"no-dest-prefix", 0, FLAG_BOOL, NULL, "leave the prefix away in the destination"},
-    {"prefix", 0, FLAG_STRING, NULL, "what the keys to copy begin with"},
-    {"rev", 0, FLAG_INT64, NULL, "follow from this revision on, without copying first"},
+     "connect to the destination without TLS, unless another flag asks for it"},
+    {"dest-key", 0, FLAG_STRING, NULL, "private key of --dest-cert"},
+    {"dest-password", 0, FLAG_STRING, NULL, "password for the destination"},
+    {"dest-prefix", 0, FLAG_STRING, NULL, "prefix that replaces --prefix in the destination"},
+    {"dest-user", 0, FLAG_STRING, NULL, "NAME or NAME:PASSWORD for the destination"},
+    {"max-txn-ops", 0, FLAG_UINT, "128", "most operations in one transaction"},
+    {"no-dest-prefix", 0, FLAG_BOOL, NULL, "strip --prefix from the keys in the destination"},
+    {"prefix", 0, FLAG_STRING, NULL, "mirror only the keys with this prefix"},
+    {"rev", 0, FLAG_INT64, NULL, "mirror changes from this revision on, without an initial copy"},
     {0}};
 
 struct mirror {

@@ -14,15 +14,14 @@
 #define MEMBER_COLUMNS 6u
 
 const struct flag member_add_flags[] = {
-    {"learner", 0, FLAG_BOOL, NULL, "the new member shall not vote yet"},
-    {"peer-urls", 0, FLAG_STRING, NULL,
-     "URLs of the new member for its peers, separated by commas"},
+    {"learner", 0, FLAG_BOOL, NULL, "add the member as a non-voting learner"},
+    {"peer-urls", 0, FLAG_STRING, NULL, "peer URLs of the new member, separated by commas"},
     {0}};
 const struct flag member_update_flags[] = {
-    {"peer-urls", 0, FLAG_STRING, NULL, "URLs of the member for its peers, separated by commas"},
-    {0}};
+    {"peer-urls", 0, FLAG_STRING, NULL, "new peer URLs, separated by commas"}, {0}};
 const struct flag member_list_flags[] = {
-    {"consistency", 0, FLAG_STRING, "l", "linearizable (l) or serializable (s)"}, {0}};
+    {"consistency", 0, FLAG_STRING, "l", "read consistency: l (linearizable) or s (serializable)"},
+    {0}};
 
 /* JSON of members has a shape of its own with --hex; fields knows only lists. true: printed. */
 static bool print_members(const struct ctl *ctl, const ProtobufCMessage *m)

@@ -12,7 +12,7 @@
 #define TXN_LINES_MAX 65536u /* of one list; more than any server takes */
 #define TXN_WORDS_MAX 1024u  /* of one line */
 
-const struct flag txn_flags[] = {{"interactive", 'i', FLAG_BOOL, NULL, "say which list is read"},
+const struct flag txn_flags[] = {{"interactive", 'i', FLAG_BOOL, NULL, "prompt for each part"},
                                  {0}};
 
 struct list {

@@ -27,11 +27,11 @@
 #define AGAIN_MS 100u
 
 const struct flag watch_flags[] = {
-    {"interactive", 'i', FLAG_BOOL, NULL, "read what to watch from standard input"},
-    {"prefix", 0, FLAG_BOOL, NULL, "all keys that begin with the given one"},
-    {"prev-kv", 0, FLAG_BOOL, NULL, "show what was there before"},
-    {"progress-notify", 0, FLAG_BOOL, NULL, "let the server tell from time to time how far it is"},
-    {"rev", 0, FLAG_INT64, NULL, "revision to begin at"},
+    {"interactive", 'i', FLAG_BOOL, NULL, "read watch commands from standard input"},
+    {"prefix", 0, FLAG_BOOL, NULL, "treat the key as a prefix"},
+    {"prev-kv", 0, FLAG_BOOL, NULL, "also print the previous key and value"},
+    {"progress-notify", 0, FLAG_BOOL, NULL, "ask for periodic progress notifications"},
+    {"rev", 0, FLAG_INT64, NULL, "start at this revision"},
     {0}};
 
 struct watcher {

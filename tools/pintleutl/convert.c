@@ -5,7 +5,7 @@
 
 const struct flag import_flags[] = {
     {"data-dir", '\0', FLAG_STRING, NULL, "Required. Data directory of a stopped etcd"},
-    {"drop-v2-keys", '\0', FLAG_BOOL, NULL, "Import although keys of the v2 API are left behind"},
+    {"drop-v2-keys", '\0', FLAG_BOOL, NULL, "Import even if v2 keys exist, and leave them out"},
     {"wal-dir", '\0', FLAG_STRING, NULL, "The server's --wal-dir, if it has one"},
     {.name = NULL},
 };

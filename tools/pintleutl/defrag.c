@@ -14,18 +14,15 @@
 #define MIGRATE_NEWEST_MINOR 7u
 
 const struct flag defrag_flags[] = {
-    {"data-dir", '\0', FLAG_STRING, NULL,
-     "Required. Defragments a data directory not in use by etcd."},
+    {"data-dir", '\0', FLAG_STRING, NULL, "Required. Data directory of a stopped member"},
     {.name = NULL},
 };
 
 const struct flag migrate_flags[] = {
-    {"data-dir", '\0', FLAG_STRING, NULL, "Path to the etcd data dir"},
-    {"force", '\0', FLAG_BOOL, NULL,
-     "Ignore migration failure and forcefully override storage version. Not recommended."},
+    {"data-dir", '\0', FLAG_STRING, NULL, "Required. Data directory of a stopped member"},
+    {"force", '\0', FLAG_BOOL, NULL, "Accepted without effect"},
     {"target-version", '\0', FLAG_STRING, NULL,
-     "Target etcd version to migrate contents of data dir. Minimal value 3.5. Format \"X.Y\" for "
-     "example 3.6."},
+     "Required. Storage version as X.Y; only 3.7 is accepted"},
     {.name = NULL},
 };
 

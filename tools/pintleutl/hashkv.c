@@ -11,7 +11,7 @@
 #include "tools/pintleutl/utl.h"
 
 const struct flag hashkv_flags[] = {
-    {"rev", '\0', FLAG_INT64, NULL, "maximum revision to hash (default: latest revision)"},
+    {"rev", '\0', FLAG_INT64, NULL, "Hash the history up to this revision; 0 for the latest"},
     {.name = NULL},
 };
 

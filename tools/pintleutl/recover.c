@@ -7,11 +7,11 @@
 #include "tools/pintleutl/utl.h"
 
 const struct flag recover_flags[] = {
-    {"accept-loss", '\0', FLAG_BOOL, NULL, "Go on although another survivor may hold more"},
+    {"accept-loss", '\0', FLAG_BOOL, NULL, "Proceed even if another survivor may have newer data"},
     {"bump-revision", '\0', FLAG_UINT, NULL,
      "Raise the revision by this much and mark it compacted"},
     {"from", '\0', FLAG_STRING, NULL,
-     "Make this directory a new cluster; without it, nothing changes"},
+     "Start the new cluster from this directory; without it, only compare"},
     {"others", '\0', FLAG_STRING, NULL,
      "TERM/INDEX of the survivors on other hosts, separated by commas"},
     {"wal-dir", '\0', FLAG_STRING, NULL, "The --wal-dir of --from, or else of the first directory"},

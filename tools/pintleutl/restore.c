@@ -30,27 +30,23 @@
 
 const struct flag restore_flags[] = {
     {"bump-revision", '\0', FLAG_UINT, NULL,
-     "How much to increase the latest revision after restore"},
-    {"data-dir", '\0', FLAG_STRING, NULL, "Path to the output data directory"},
+     "Raise the restored revision by this much; needs --mark-compacted"},
+    {"data-dir", '\0', FLAG_STRING, NULL, "Data directory to create"},
     {"initial-advertise-peer-urls", '\0', FLAG_STRING, "http://localhost:2380",
-     "List of this member's peer URLs to advertise to the rest of the cluster"},
+     "Peer URLs of the restored member"},
     {"initial-cluster", '\0', FLAG_STRING, "default=http://localhost:2380",
-     "Initial cluster configuration for restore bootstrap"},
+     "All members of the restored cluster, as NAME=URL,..."},
     {"initial-cluster-token", '\0', FLAG_STRING, "etcd-cluster",
-     "Initial cluster token for the etcd cluster during restore bootstrap"},
-    {"initial-memory-map-size", '\0', FLAG_UINT, "10737418240",
-     "Initial memory map size of the database in bytes. It uses the default value if not defined "
-     "or defined to 0"},
+     "Token that tells the restored cluster from others with the same URLs"},
+    {"initial-memory-map-size", '\0', FLAG_UINT, "10737418240", "Accepted without effect"},
     {"mark-compacted", '\0', FLAG_BOOL, NULL,
-     "Mark the latest revision after restore as the point of scheduled compaction (required if "
-     "--bump-revision > 0, disallowed otherwise)"},
-    {"name", '\0', FLAG_STRING, "default", "Human-readable name for this member"},
+     "Mark the raised revision as compacted, so that watchers list again; needs --bump-revision"},
+    {"name", '\0', FLAG_STRING, "default", "Name of the restored member in --initial-cluster"},
     {"skip-hash-check", '\0', FLAG_BOOL, NULL,
-     "Ignore snapshot integrity hash value (required if copied from data directory)"},
+     "Accept a file without a valid final checksum, such as a copied store"},
     {"to-revision", '\0', FLAG_STRING, NULL,
      "Apply a scheduled snapshot's archived log up to this revision, or \"latest\""},
-    {"wal-dir", '\0', FLAG_STRING, NULL,
-     "Path to the WAL directory (use --data-dir if none given)"},
+    {"wal-dir", '\0', FLAG_STRING, NULL, "Separate directory for the write-ahead log"},
     {.name = NULL},
 };
 
