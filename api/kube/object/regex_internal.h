@@ -62,6 +62,7 @@ struct regex_parser {
     const char *start, *at, *end; /* a NUL is at the end; after a refusal, so is `at` */
     unsigned flags;
     unsigned depth;
+    unsigned n_stacked; /* repetitions whose operand is a repetition without parentheses */
     uint32_t n_nodes;
     struct val *groups; /* a list of their names, from group 1 on; NULL: groups are not wanted */
     struct dict tables; /* the text of a class of PCRE2 -> struct regex_set */

@@ -6,9 +6,10 @@
 #include "base/utf8.h"
 
 #define REPEAT_MAX 1000 /* in {n,m}, and for the product of nested counts, as in Go */
-#define DEPTH_MAX 250u  /* of parentheses */
+#define DEPTH_MAX 250u  /* of parentheses, and of stacked repetitions; bounds the recursion */
 #define CHARACTER_MAX 0x10FFFFu
 #define BAD_COUNT "invalid repeat count"
+#define TOO_DEEP "expression nests too deeply"
 
 void regex_refuse(struct regex_parser *p, const char *problem, const char *from)
 {
@@ -248,7 +249,7 @@ static struct regex_node *parse_group(struct regex_parser *p)
         group = new_node(p, REGEX_GROUP, p->groups->len);
     }
     if (++p->depth > DEPTH_MAX) {
-        regex_refuse(p, "expression nests too deeply", NULL);
+        regex_refuse(p, TOO_DEEP, NULL);
     }
     struct regex_node *body = parse_choice(p);
     if (!take(p, ")")) {
@@ -305,6 +306,8 @@ static bool parse_repetition(struct regex_parser *p, struct regex_node *operand,
         regex_refuse(p, "invalid nested repetition operator", previous);
     } else if (operand == NULL) {
         regex_refuse(p, "missing argument to repetition operator", start);
+    } else if (operand->kind == REGEX_REPEAT && ++p->n_stacked > DEPTH_MAX) {
+        regex_refuse(p, TOO_DEEP, NULL); /* as in a*(?i)*(?i)*... */
     } else if (p->problem == NULL) {
         repeat(p, operand, min, max, lazy);
         if (operand->copies > REPEAT_MAX) {

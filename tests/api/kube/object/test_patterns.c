@@ -90,6 +90,26 @@ static void a_pattern_keeps_memory_in_proportion_to_its_text(void **state)
         strstr(search(*state, str_printf(*state, "(%0300d){1000}", 0), ""), "too large"));
 }
 
+static const char *search_stacked(struct arena *a, const char *repetition, size_t n)
+{
+    struct bytes pattern = {0};
+    bytes_add_str(&pattern, "a");
+    for (size_t i = 0; i < n; i++) {
+        bytes_add_str(&pattern, repetition);
+    }
+    return search(a, str_take_bytes(a, &pattern), "a");
+}
+
+/* An empty quote or a change of flags lets a repetition follow another without parentheses. */
+static void repetitions_of_repetitions_cannot_exhaust_the_stack(void **state)
+{
+    static const char *const repetitions[] = {"{1}\\Q\\E", "{1}(?i)", "?(?s)"};
+    for (size_t i = 0; i < ARRAY_LEN(repetitions); i++) {
+        assert_string_equal(search_stacked(*state, repetitions[i], 200), "yes");
+        assert_non_null(strstr(search_stacked(*state, repetitions[i], 190000), "nests too deeply"));
+    }
+}
+
 static void groups_are_found_by_number_and_by_name(void **state)
 {
     const struct kube_regex *regex = NULL;
@@ -145,6 +165,7 @@ int main(void)
         cmocka_unit_test(the_first_alternative_wins_as_in_go),
         cmocka_unit_test(work_is_linear_in_the_text_and_ends_with_the_budget),
         cmocka_unit_test(a_pattern_keeps_memory_in_proportion_to_its_text),
+        cmocka_unit_test(repetitions_of_repetitions_cannot_exhaust_the_stack),
         cmocka_unit_test(groups_are_found_by_number_and_by_name),
         cmocka_unit_test(formats_tell_good_from_bad),
     };
