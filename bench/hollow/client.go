@@ -25,10 +25,11 @@ type object struct {
 	}
 }
 
+// pause waits for one to three seconds, so that the nodes do not retry together.
 func pause() { time.Sleep(time.Second + time.Duration(rand.Int63n(int64(2*time.Second)))) }
 
-// open returns the body of a successful answer, or nil and the status, which is 0 without an
-// answer. It counts failures. An object that is gone or exists already is none.
+// open returns the body of a successful response, or nil and the status, which is 0 without a
+// response. It counts every failure except 404 and 409, which a race or a retry can cause.
 func (c *client) open(method, path, body string) (io.ReadCloser, int) {
 	request, err := http.NewRequest(method, c.fleet.url+path, strings.NewReader(body))
 	if err != nil {
@@ -58,7 +59,7 @@ func (c *client) open(method, path, body string) (io.ReadCloser, int) {
 	return nil, status
 }
 
-// send repeats a request for as long as a repetition may succeed.
+// send retries a request after a lost connection, a 429 or a server error.
 func (c *client) send(method, path, format string, values ...any) {
 	for body := fmt.Sprintf(format, values...); ; pause() {
 		answer, status := c.open(method, path, body)
@@ -86,7 +87,7 @@ func (c *client) follow(plural, field, value string, handle func(gone bool, o *o
 	}
 }
 
-// readEvents returns the version from which the next watch starts.
+// readEvents returns the version from which the next watch starts: "" for the current state.
 func readEvents(stream io.Reader, version string, handle func(gone bool, o *object)) string {
 	for decoder := json.NewDecoder(stream); ; {
 		var event struct {

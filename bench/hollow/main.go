@@ -5,8 +5,8 @@
 // Each line of standard input is a command, and is answered by a line of JSON with the counters.
 //
 //	join N   start N more nodes
-//	look     do nothing
-//	take     add the latencies and the last failure, and forget them
+//	look     only report
+//	take     also report the latencies, then reset them and the last failure
 package main
 
 import (
