@@ -389,8 +389,8 @@ class Words(unittest.TestCase):
             self.assertEqual((r.returncode, r.stderr), (128, f"Error: {said}\n"))
 
     def test_completion(self):
-        self.assertEqual(utl("__complete", "snapshot", "").stdout, "restore\tRestores an etcd member snapshot to an etcd directory\n"
-                         "status\tGets backend snapshot status of a given file\n:4\n")
+        self.assertEqual(utl("__complete", "snapshot", "").stdout, "restore\tCreates a data directory from a snapshot\n"
+                         "status\tChecks a snapshot and shows its hash, revision and size\n:4\n")
         self.assertEqual(utl("__complete", "-w", "j").stdout, "json\n:4\n")
         script = utl("completion", "bash").stdout
         asked = "COMP_WORDS=(%s snap); COMP_CWORD=1; _pintleutl_complete; echo ${COMPREPLY[@]}" % UTL
