@@ -116,6 +116,9 @@ pkg_check_modules(MNL REQUIRED IMPORTED_TARGET libmnl)
 pintle_library(kube_proxy     DIR controllers/proxy
   DEPS pintle_task pintle_kube_object pintle_frame pintle_kube_client PkgConfig::MNL)
 
+pintle_library(kube_netpol    DIR controllers/netpol
+  DEPS pintle_task pintle_kube_object pintle_frame pintle_kube_client pintle_kube_proxy)
+
 pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins
   DEPS pintle_task pintle_kube_object pintle_frame pintle_kube_client)
 
@@ -123,7 +126,7 @@ pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_kube_objec
 
 pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host cluster volume serve upkeep
   DEPS pintle_srv pintle_http pintle_task pintle_fetch pintle_client pintle_channel pintle_kube_schema pintle_kube_object
-       pintle_kube_identity pintle_frame pintle_kube_client pintle_kubelet_pod)
+       pintle_kube_identity pintle_frame pintle_kube_client pintle_kubelet_pod pintle_kube_netpol)
 
 pintle_library(kube_commands  DIR tools/pintle-kube
   DEPS pintle_tls pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object

@@ -19,6 +19,7 @@ pintle_fuzz(controllers_csr DEPS pintle_manager)
 pintle_tests(DIR controllers/frame DEPS pintle_frame)
 pintle_tests(DIR controllers/client DEPS pintle_kube_client)
 pintle_tests(DIR controllers/proxy DEPS pintle_kube_proxy)
+pintle_tests(DIR controllers/netpol DEPS pintle_kube_netpol)
 pintle_tests(DIR controllers/dns DEPS pintle_kube_dns)
 pintle_library(world DIR tests/controllers
   DEPS pintle_manager pintle_scheduler pintle_kube_rules pintle_kube_patch)
@@ -52,4 +53,4 @@ set_target_properties(example-controller PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${P
 # Tests against running programs.
 pintle_python_tests(kube DEBUG example
   access connect controller_client controller_manager custom_resources dns kubelet_pods node_agent
-  node_cgroups node_volumes node_whole recorded_api scheduler service_proxy webhooks)
+  node_cgroups node_network node_volumes node_whole recorded_api scheduler service_proxy webhooks)

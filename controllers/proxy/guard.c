@@ -14,12 +14,12 @@
 #define EVENTS_BYTES (8 << 20) /* of the socket's queue */
 
 /* Every kind of object has its table in the attribute of the same number. */
-static bool is_ours(const struct nlmsghdr *message)
+static bool is_ours(const struct nlmsghdr *message, const char *name)
 {
     const struct nlattr *table = svc_netlink_field(message, NFTA_TABLE_NAME);
     uint8_t family = svc_netlink_family(message);
     return (family == AF_INET || family == AF_INET6) && table != NULL &&
-           str_eq(mnl_attr_get_str(table), SVC_TABLE);
+           str_eq(mnl_attr_get_str(table), name);
 }
 
 static uint32_t number_at(const struct nlmsghdr *message, uint16_t type)
@@ -36,7 +36,7 @@ static int on_event(const struct nlmsghdr *message, void *arg)
         guard->n_seen += guard->touched;
         guard->touched = false;
     } else {
-        guard->touched = guard->touched || is_ours(message);
+        guard->touched = guard->touched || is_ours(message, guard->table);
     }
     return MNL_CB_OK;
 }
@@ -47,7 +47,7 @@ static int on_object(const struct nlmsghdr *message, void *rules)
     uint32_t flags = is_chain ? 0 : number_at(message, NFTA_SET_FLAGS);
     const struct nlattr *name =
         svc_netlink_field(message, is_chain ? NFTA_CHAIN_NAME : NFTA_SET_NAME);
-    if (is_ours(message) && name != NULL && (flags & NFT_SET_ANONYMOUS) == 0) {
+    if (is_ours(message, SVC_TABLE) && name != NULL && (flags & NFT_SET_ANONYMOUS) == 0) {
         enum ruleset_kind set_kind = (flags & NFT_SET_MAP) != 0 ? RULESET_MAP : RULESET_SET;
         ruleset_found(rules, is_chain ? RULESET_CHAIN : set_kind,
                       svc_netlink_family(message) == AF_INET ? "ip" : "ip6",
@@ -69,8 +69,10 @@ static bool ask(struct task *task, unsigned command, uint16_t flags, mnl_cb_t ea
     return answered;
 }
 
-enum err svc_guard_open(struct task *task, struct svc_guard *guard, struct err_ctx *ec)
+enum err svc_guard_open(struct task *task, struct svc_guard *guard, const char *table,
+                        struct err_ctx *ec)
 {
+    guard->table = table;
     guard->events = svc_netlink_open(1u << (NFNLGRP_NFTABLES - 1));
     if (guard->events == NULL || !ask(task, NFT_MSG_GETGEN, NLM_F_ACK, on_event, guard)) {
         return err_set(ec, ERR_IO, "watch nftables, which needs CAP_NET_ADMIN: %s",

@@ -2,7 +2,7 @@
  *
  * What        Writing goes through the program nft, reading through netlink.
  *             See docs/decisions/0022-nftables.md.
- * Callers     proxy.c.
+ * Callers     proxy.c, controllers/netpol, the pod network.
  * Thread      a task of the loop. Long listings yield between their parts.
  */
 #ifndef CONTROLLERS_PROXY_KERNEL_H
@@ -18,6 +18,10 @@
 
 /* --- nft.c --- */
 
+/* How many of svc_families this kernel has. */
+size_t svc_nft_families(void);
+/* Append a verb for the table of each family, whether that table exists or not. */
+void svc_nft_tables(struct bytes *script, const char *verb, const char *table);
 /* Run a script, wholly or not at all. ERR_INVALID: nft refused it, and says why. */
 MUST_CHECK enum err svc_nft_run(struct task *task, struct slice script, struct err_ctx *ec);
 
@@ -42,17 +46,20 @@ const struct nlattr *svc_netlink_nested(const struct nlattr *parent, uint16_t ty
 
 /* Notices changes of our tables by other programs. */
 struct svc_guard {
+    const char *table;
     struct mnl_socket *events; /* owned */
     uint32_t generation;       /* the kernel's count of transactions */
     unsigned n_seen;           /* transactions on our tables since the last check */
     bool touched;              /* by the transaction whose events are being read */
 };
 
-MUST_CHECK enum err svc_guard_open(struct task *task, struct svc_guard *guard, struct err_ctx *ec);
+/* `table` is borrowed until the close. */
+MUST_CHECK enum err svc_guard_open(struct task *task, struct svc_guard *guard, const char *table,
+                                   struct err_ctx *ec);
 void svc_guard_close(struct svc_guard *guard);
 /* Whether more than our own `n_own` transactions may have changed the tables since the last call. */
 bool svc_guard_suspects(struct task *task, struct svc_guard *guard, unsigned n_own);
-/* Report the chains and sets of our tables to ruleset_found. */
+/* Report the chains and sets of the proxy's tables to ruleset_found. */
 void svc_guard_survey(struct task *task, struct ruleset *rules);
 
 /* --- conntrack.c --- */

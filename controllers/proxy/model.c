@@ -139,7 +139,7 @@ void svc_model_init(struct svc_model *m, const struct svc_settings *settings, si
 {
     *m = (struct svc_model){.settings = settings,
                             .n_families = n_families,
-                            .rules = ruleset_create(),
+                            .rules = ruleset_create(SVC_TABLE),
                             .node_marked = true,
                             .node_selector = xasprintf("metadata.name=%s", settings->node_name)};
     kube_cache_init(&m->cache);

@@ -4,7 +4,6 @@
  */
 #include <malloc.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/mem.h"
 #include "controllers/proxy/internal.h"
@@ -15,34 +14,17 @@
 #define RETRY_FIRST_MS 500u   /* the first retry is at once; the pause then doubles */
 #define REPAIR_SHARE 10u      /* repairs take at most one part in so many of the time */
 
-static size_t count_families(void)
-{
-    return access("/proc/net/if_inet6", F_OK) == 0 ? SVC_FAMILIES : 1;
-}
-
-/* Apply a verb to a table of each family, whether the table exists or not. */
-static void write_tables(struct bytes *script, size_t n_families, const char *verb,
-                         const char *table)
-{
-    for (size_t i = 0; i < n_families; i++) {
-        const char *family = svc_families[i].nft;
-        bytes_printf(script, "add table %s %s\n%s table %s %s\n", family, table, verb, family,
-                     table);
-    }
-}
-
 static void begin_full_script(struct service_proxy *proxy, struct bytes *script)
 {
-    size_t n_families = proxy->model.n_families;
     (void)svc_guard_suspects(proxy->task, &proxy->guard, 0); /* this script overwrites the past */
     proxy->suspect = false;
-    write_tables(script, n_families, "delete", UPSTREAM_TABLE);
+    svc_nft_tables(script, "delete", UPSTREAM_TABLE);
     if (proxy->next_sync == SVC_SYNC_RECREATE) {
-        write_tables(script, n_families, "delete", SVC_TABLE);
+        svc_nft_tables(script, "delete", SVC_TABLE);
     } else {
         svc_guard_survey(proxy->task, proxy->model.rules);
     }
-    write_tables(script, n_families, "flush", SVC_TABLE);
+    svc_nft_tables(script, "flush", SVC_TABLE);
 }
 
 static bool run_script(struct service_proxy *proxy, struct slice script, bool full)
@@ -168,7 +150,7 @@ static void on_news(void *arg)
 static enum err open_kernel_and_ports(struct task *task, struct service_proxy *proxy,
                                       struct err_ctx *ec)
 {
-    enum err e = svc_guard_open(task, &proxy->guard, ec);
+    enum err e = svc_guard_open(task, &proxy->guard, SVC_TABLE, ec);
     e = e != OK ? e : svc_nft_run(task, slice_str("add table ip " SVC_TABLE "\n"), ec);
     if (e != OK) {
         return e;
@@ -192,7 +174,7 @@ enum err service_proxy_start(struct task *task, const struct service_proxy_confi
     if (config->sync_period_ms == 0) {
         proxy->config.sync_period_ms = SYNC_PERIOD_DEFAULT_MS;
     }
-    svc_model_init(&proxy->model, &proxy->config.settings, count_families());
+    svc_model_init(&proxy->model, &proxy->config.settings, svc_nft_families());
     enum err e = svc_settings_check(&config->settings, ec);
     e = e != OK ? e : open_kernel_and_ports(task, proxy, ec);
     if (e != OK) {
@@ -234,8 +216,8 @@ void service_proxy_stop(struct task *task, struct service_proxy **proxy)
 enum err service_proxy_cleanup(struct task *task, struct err_ctx *ec)
 {
     struct bytes script = {0};
-    write_tables(&script, count_families(), "delete", SVC_TABLE);
-    write_tables(&script, count_families(), "delete", UPSTREAM_TABLE);
+    svc_nft_tables(&script, "delete", SVC_TABLE);
+    svc_nft_tables(&script, "delete", UPSTREAM_TABLE);
     enum err e = svc_nft_run(task, bytes_slice(&script), ec);
     bytes_deinit(&script);
     return e;

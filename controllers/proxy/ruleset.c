@@ -44,6 +44,7 @@ struct owner {
 };
 
 struct ruleset {
+    const char *table;
     struct dict entries, owners;
     struct dict changed; /* entries whose claims have changed */
     struct dict retired; /* entries that are empty in the kernel and wait for deletion */
@@ -57,11 +58,12 @@ struct script {
     uint64_t now_ms;
 };
 
-static struct slice id_of(const struct ruleset_item *item, char id[ID_BYTES])
+static struct slice id_of(const struct ruleset *rules, const struct ruleset_item *item,
+                          char id[ID_BYTES])
 {
-    int len =
-        snprintf(id, ID_BYTES, "%c%s " SVC_TABLE " %s%s%s", kinds[item->kind].space, item->family,
-                 item->name, item->key != NULL ? " { " : "", item->key != NULL ? item->key : "");
+    int len = snprintf(id, ID_BYTES, "%c%s %s %s%s%s", kinds[item->kind].space, item->family,
+                       rules->table, item->name, item->key != NULL ? " { " : "",
+                       item->key != NULL ? item->key : "");
     ASSERT(len < (int)ID_BYTES);
     return slice_of(id, (size_t)len);
 }
@@ -69,7 +71,7 @@ static struct slice id_of(const struct ruleset_item *item, char id[ID_BYTES])
 static struct entry *touch(struct ruleset *rules, const struct ruleset_item *item)
 {
     char buffer[ID_BYTES];
-    struct slice id = id_of(item, buffer);
+    struct slice id = id_of(rules, item, buffer);
     struct entry *e = dict_get(&rules->entries, id);
     if (e == NULL) {
         e = xcalloc(1, sizeof(*e) + id.len + 1);
@@ -107,7 +109,9 @@ static void write_container(struct script *s, const struct entry *e)
     const char *word = kinds[e->kind].word;
     const char *name = e->id + 1;
     if (e->claims == NULL) {
-        bytes_printf(&s->contents, "flush %s %s\n", word, name);
+        if (s->full || e->kind > RULESET_MAP) { /* else each element has its own deletion */
+            bytes_printf(&s->contents, "flush %s %s\n", word, name);
+        }
         return;
     }
     if (e->written == 0 || s->full) {
@@ -172,9 +176,11 @@ static bool wins_over(const struct claim *x, const struct claim *y)
     return x->rank != y->rank ? x->rank < y->rank : strcmp(x->text, y->text) < 0;
 }
 
-struct ruleset *ruleset_create(void)
+struct ruleset *ruleset_create(const char *table)
 {
-    return xcalloc(1, sizeof(struct ruleset));
+    struct ruleset *rules = xcalloc(1, sizeof(*rules));
+    rules->table = table;
+    return rules;
 }
 
 void ruleset_destroy(struct ruleset **rules)
@@ -269,7 +275,7 @@ const char *ruleset_note(const struct ruleset *rules, const char *family, const 
 {
     char id[ID_BYTES];
     const struct ruleset_item item = {.kind = RULESET_NOTE, .family = family, .name = name};
-    const struct entry *e = dict_get(&rules->entries, id_of(&item, id));
+    const struct entry *e = dict_get(&rules->entries, id_of(rules, &item, id));
     if (e != NULL && e->claims != NULL) {
         return e->claims->text;
     }

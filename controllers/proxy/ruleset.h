@@ -2,7 +2,7 @@
  *
  * What        Owners claim items: sets, chains and elements. A script covers only the items whose
  *             text has changed since the last script.
- * Callers     the model claims; proxy.c asks for scripts.
+ * Callers     a model claims, and its shell asks for scripts: here and in controllers/netpol.
  * Thread      its owner's. It makes no system call.
  * Invariants  Of several claims to one item the lowest rank wins, and then the lowest text.
  *             The result therefore does not depend on the order of changes.
@@ -38,7 +38,8 @@ struct ruleset_item {
 
 struct ruleset; /* opaque */
 
-struct ruleset *ruleset_create(void);
+/* `table` is borrowed until ruleset_destroy. */
+struct ruleset *ruleset_create(const char *table);
 void ruleset_destroy(struct ruleset **rules);
 
 /* The item is copied. */

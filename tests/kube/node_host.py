@@ -15,22 +15,27 @@ from harness import HERE, PINTLE_KUBE, SKIPPED, Client, Plane, wait_for
 NODE = "/api/v1/nodes/node-1"
 DEFAULT = "/api/v1/namespaces/default"
 ROOT_DIR = "/var/lib/kubelet"
+ON_HOST = ["unshare", "--net", sys.executable, f"{HERE}/tools/real-node", "--host"]
 
 
 def run(*command):
     return subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout
 
 
+def require_containers():
+    """Skips this program where containers cannot run."""
+    if not shutil.which("runc") or subprocess.run([*ON_HOST, sys.executable, __file__]).returncode:
+        print("skipped: containers cannot run here; tools/real-node --help names what they need")
+        sys.exit(SKIPPED)
+
+
 def enter():
-    """Restarts this program on the host, or skips it where containers cannot run."""
+    """Restarts this program on the host."""
     if "PINTLE_ON_HOST" in os.environ:
         return
     os.environ["PINTLE_ON_HOST"] = "1"
-    host = ["unshare", "--net", sys.executable, f"{HERE}/tools/real-node", "--host"]
-    if not shutil.which("runc") or subprocess.run([*host, sys.executable, __file__]).returncode:
-        print("skipped: containers cannot run here; tools/real-node --help names what they need")
-        sys.exit(SKIPPED)
-    os.execvp(host[0], [*host, sys.executable, *sys.argv])
+    require_containers()
+    os.execvp(ON_HOST[0], [*ON_HOST, sys.executable, *sys.argv])
 
 
 def try_a_container():

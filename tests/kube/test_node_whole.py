@@ -58,7 +58,8 @@ class WholeCluster(PodCase):
         self.assertNotIn("the node's process has failed", log)
         self.assertEqual(os.listdir(f"{ROOT_DIR}/pods") + os.listdir(os.environ["CNI_DIR"]), [])
         self.assertEqual(run("ctr", "-n", "k8s.io", "containers", "list", "-q"), "")
-        self.assertNotRegex(run("nft", "list", "tables") + run("ip", "route"), "pintle|10.244")
+        self.assertNotRegex(run("nft", "list", "ruleset") + run("ip", "route"),
+                            "pintle|10.244|CNI-")
 
     def assert_refusal(self):
         """Of the pods on the host, by a new cluster."""

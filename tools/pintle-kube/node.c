@@ -31,6 +31,8 @@ static const struct flag flags[] = {
     {"data-dir", 0, FLAG_STRING, "pintle-kube-data", "the server's; it is only read"},
     {"cluster-cidr", 0, FLAG_STRINGS, POD_NETWORK_RANGE, "addresses of all pods, as the server's"},
     {"cni-conf-dir", 0, FLAG_STRING, "/etc/cni/net.d", "empty: an add-on connects the pods"},
+    {"network-policy", 0, FLAG_BOOL, NULL, "enforce NetworkPolicy with nftables"},
+    {"vxlan", 0, FLAG_BOOL, NULL, "reach the pods of nodes in other subnets by UDP port 8472"},
     {"corefile", 0, FLAG_STRING, NULL, "replaces the built-in configuration of DNS"},
     {"dns-port", 0, FLAG_INT, NULL,
      "of the pods' name server (default 53, or 10053 if that is taken)"},
@@ -188,7 +190,7 @@ static void serve(struct program *p, const struct node_config *settings,
     network_config.dns_port = dns_config.port;
     network_config.offers_dns =
         val_contains(val_get(settings->config, "clusterDNS"), POD_NETWORK_DNS);
-    struct pod_network *network = pod_network_start(&network_config);
+    struct pod_network *network = pod_network_start(&network_config, &kubelet->kubelet);
     options_require(service_proxy_start(p->task, &proxy_config, &proxy, &ec), &ec);
     service_proxy_allow_flows(p, option_number(p->flags, "conntrack-max-per-core", 0, INT32_MAX),
                               option_number(p->flags, "conntrack-min", 0, INT32_MAX));
@@ -283,7 +285,9 @@ static void run_node(struct program *p)
         .node_name = settings->name,
         .ranges = pod_ranges(p),
         .cni_dir = option_text(p->flags, "cni-conf-dir"),
+        .vxlan = option_on(p->flags, "vxlan"),
     };
+    settings->enforces_policies = option_on(p->flags, "network-policy");
     settings->refuses_foreign_pods = !option_on(p->flags, "take-over-pods");
     if (option_on(p->flags, "cleanup")) {
         settings->cluster = cluster_identity(p);

@@ -1,7 +1,6 @@
-/* pod_network.c - a duty turns the Nodes into calls of ip(8) and nft(8), and one CNI file. */
+/* pod_network.c - a duty turns the Nodes into rules, routes and one CNI file. */
 #include "controllers/kubelet/cluster/pod_network.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -12,49 +11,42 @@
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/cluster/dns_service.h"
 #include "controllers/kubelet/cluster/follow.h"
+#include "controllers/kubelet/cluster/host_ports.h"
 #include "controllers/kubelet/cluster/objects.h"
-#include "controllers/kubelet/host/address.h"
+#include "controllers/kubelet/cluster/pod_routes.h"
+#include "controllers/kubelet/cluster/problem.h"
+#include "controllers/kubelet/host/config.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/run/isolation.h"
 
 #define CNI_FILE "10-pintle.conflist"
+#define IPAM_DIR "/run/pintle-ipam"
+#define POD_LINKS "veth*" /* as ptp names them */
 #define TABLE "inet pintle-node"
-#define ROUTE_PROTOCOL "112"    /* marks our routes; no routing daemon uses it */
 #define REPAIR_PERIOD_MS 60000u /* a restarted firewall or link loses rules and routes */
 #define RETRY_FIRST_MS 500u
 #define DNS_PRIORITY "-102" /* before the service proxy, and before the host ports of pods */
 #define ALLOCATOR_WAIT_MS 2000u
-#define MTU_DEFAULT 1500
+#define BRIDGE_FILTER "/proc/sys/net/bridge/bridge-nf-call-iptables"
 
 struct pod_network {
     struct pod_network_config config;
+    struct kubelet *k;
     struct follower *nodes, *dns_service; /* owned; may be NULL */
     struct node_duty duty;
-    struct val *routes; /* owned: the gateway of each range that has been routed */
     uint64_t pause_ms;
+    struct netpol *netpol; /* owned; may be NULL */
+    bool policies_removed; /* those that an earlier process may have left */
+    bool policies_fail;
+    struct node_problem network_problem, policy_problem;
 };
 
-static const char *run_line(struct task *task, struct arena *a, const char *line)
-{
-    return host_run(task, a, str_split(a, line, ' '));
-}
+static const char *const *const node_paths = CACHE_KEEP("spec.podCIDRs", "status.addresses");
 
 static bool is_ipv6(const char *text)
 {
     return strchr(text, ':') != NULL;
-}
-
-/* A Node writes its own object, so a range outside the cluster's is not believed. */
-static bool is_pod_range(const struct pod_network *n, const struct val *text, struct cidr *range)
-{
-    for (const char *const *all = n->config.ranges; *all != NULL; all++) {
-        struct cidr whole;
-        if (cidr_parse(slice_str(*all), &whole) && cidr_parse(val_slice(text, ""), range) &&
-            cidr_contains(&whole, &range->ip) && range->prefix_bits >= whole.prefix_bits) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static void lead_to_name_server(const struct pod_network *n, struct bytes *script,
@@ -100,10 +92,10 @@ static const char *write_cni_file(const struct pod_network *n, struct arena *a, 
         str_printf(a,
                    "{\"cniVersion\": \"1.0.0\", \"name\": \"pintle\", \"plugins\": [\n"
                    "  {\"type\": \"ptp\", \"mtu\": %d,\n"
-                   "   \"ipam\": {\"type\": \"host-local\", \"dataDir\": \"/run/pintle-ipam\",\n"
+                   "   \"ipam\": {\"type\": \"host-local\", \"dataDir\": \"" IPAM_DIR "\",\n"
                    "            \"ranges\": [%s], \"routes\": [%s]}},\n"
                    "  {\"type\": \"portmap\", \"capabilities\": {\"portMappings\": true}}]}\n",
-                   mtu > 0 ? mtu : MTU_DEFAULT, ranges, routes);
+                   mtu, ranges, routes);
     if (str_eq(host_read(a, path), text)) {
         return NULL;
     }
@@ -114,24 +106,29 @@ static const char *write_cni_file(const struct pod_network *n, struct arena *a, 
                : str_copy(a, ec.text);
 }
 
+/* ptp does this only for the first pod, but a node without pods forwards its node ports. */
+static const char *allow_forwarding(struct arena *a, bool ipv6)
+{
+    const char *path =
+        ipv6 ? "/proc/sys/net/ipv6/conf/all/forwarding" : "/proc/sys/net/ipv4/ip_forward";
+    return str_starts(host_read(a, path), "0") ? host_write(a, path, slice_str("1"), 0644) : NULL;
+}
+
 static const char *configure_runtime(const struct pod_network *n, struct arena *a,
-                                     const struct val *own)
+                                     const struct pod_routes *plan)
 {
     const char *ranges = "";
     const char *routes = "";
-    VAL_EACH (text, val_at(own, "spec.podCIDRs")) {
-        struct cidr range;
-        if (!is_pod_range(n, text, &range)) {
-            return str_printf(a, "the Node's range %s is outside --cluster-cidr",
-                              val_str(text, ""));
-        }
-        const char *comma = text->next != NULL ? ", " : "";
-        ranges = str_printf(a, "%s[{\"subnet\": \"%s\"}]%s", ranges, cidr_text(a, &range), comma);
+    const char *fault = NULL;
+    VAL_EACH (range, plan->own_ranges) {
+        const char *comma = range->next != NULL ? ", " : "";
+        ranges = str_printf(a, "%s[{\"subnet\": \"%s\"}]%s", ranges, range->string, comma);
         routes = str_printf(a, "%s{\"dst\": \"%s\"}%s", routes,
-                            is_ipv6(text->string) ? "::/0" : "0.0.0.0/0", comma);
+                            is_ipv6(range->string) ? "::/0" : "0.0.0.0/0", comma);
+        fault = fault != NULL ? fault : allow_forwarding(a, is_ipv6(range->string));
     }
-    const struct val *address = val_find(val_at(own, "status.addresses"), "type", "InternalIP");
-    return write_cni_file(n, a, ranges, routes, host_mtu(a, val_str(address, "address")));
+    const char *failure = write_cni_file(n, a, ranges, routes, plan->mtu);
+    return failure != NULL ? failure : fault;
 }
 
 /* An only node needs no allocator: it takes what the allocator would give first. */
@@ -155,66 +152,59 @@ static const char *claim_first_ranges(const struct pod_network *n, struct task *
     return node_call_as(n->config.client, task, a, "PATCH", path, patch).fault;
 }
 
-static void add_routes_to(const struct pod_network *n, struct arena *a, const struct val *node,
-                          struct val *routes)
+static const char *prepare_host(struct pod_network *n, struct task *task, struct arena *a)
 {
-    VAL_EACH (text, val_at(node, "spec.podCIDRs")) {
-        VAL_EACH (address, val_at(node, "status.addresses")) {
-            struct cidr range;
-            struct ip ip;
-            if (val_str_is(address, "type", "InternalIP") && is_pod_range(n, text, &range) &&
-                ip_parse(val_slice(address, "address"), &ip) && ip.len == range.ip.len) {
-                val_put(a, routes, cidr_text(a, &range), val_new_str(a, ip_text(a, &ip)));
-                break;
-            }
-        }
+    const char *fault = host_run(
+        task, a,
+        STRINGS("ip", "address", "replace", POD_NETWORK_DNS, "dev", "lo", "scope", "host"));
+    if (n->netpol == NULL && !n->policies_removed) {
+        n->policies_removed = netpol_remove(task, &(struct err_ctx){{0}}) == OK;
     }
+    return fault != NULL ? fault : write_rules(n, task, a);
 }
 
-static const char *route(struct pod_network *n, struct task *task, struct arena *a)
+static const char *connect_pods(const struct pod_network *n, struct task *task, struct arena *a,
+                                const struct val *own)
 {
-    struct val *wanted = val_new_map(a);
-    struct objects nodes = follower_list(n->nodes, a, "");
-    for (size_t i = 0; i < nodes.n; i++) {
-        if (!str_eq(meta_name(nodes.items[i]), n->config.node_name)) {
-            add_routes_to(n, a, nodes.items[i], wanted);
-        }
+    struct pod_routes plan = pod_routes_plan(a, &n->config, own, follower_list(n->nodes, a, ""));
+    if (plan.own_ranges->len == 0) {
+        return plan.fault;
     }
-    VAL_EACH (old, n->routes) {
-        if (val_get(wanted, old->key) == NULL) { /* it may never have been added */
-            (void)run_line(task, a,
-                           str_printf(a, "ip route delete %s proto " ROUTE_PROTOCOL, old->key));
-        }
+    const char *fault = configure_runtime(n, a, &plan);
+    const char *failure = pod_routes_apply(&plan, task, a);
+    return fault != NULL ? fault : failure != NULL ? failure : plan.fault;
+}
+
+/* NULL, or why policies may miss the traffic between the pods of an add-on. */
+static const char *bridge_fault(const struct pod_network *n, struct arena *a)
+{
+    if (n->netpol == NULL || n->config.cni_dir != NULL ||
+        str_starts(host_read(a, BRIDGE_FILTER), "1")) {
+        return NULL;
     }
-    const char *fault = NULL;
-    VAL_EACH (gateway, wanted) {
-        const char *failure =
-            run_line(task, a,
-                     str_printf(a, "ip route replace %s via %s proto " ROUTE_PROTOCOL, gateway->key,
-                                gateway->string));
-        fault =
-            failure != NULL ? str_printf(a, "route via %s: %s", gateway->string, failure) : fault;
-    }
-    free(n->routes);
-    n->routes = val_freeze(wanted);
-    return fault;
+    return "pods on one bridge bypass all policies: load the module br_netfilter, and set "
+           "net.bridge.bridge-nf-call-iptables to 1";
 }
 
 static uint64_t reconcile(void *arg, struct task *task, struct arena *a)
 {
     struct pod_network *n = arg;
-    const char *fault =
-        run_line(task, a, "ip address replace " POD_NETWORK_DNS " dev lo scope host");
-    fault = fault != NULL ? fault : write_rules(n, task, a);
+    if (!n->policies_fail) {
+        node_problem_set(&n->policy_problem, bridge_fault(n, a));
+    }
+    const char *fault = prepare_host(n, task, a);
     const struct val *own = follower_get(n->nodes, "", n->config.node_name);
-    if (fault == NULL && val_count(own, "spec.podCIDRs") > 0) {
-        fault = configure_runtime(n, a, own);
-        fault = fault != NULL ? fault : route(n, task, a);
-    } else if (fault == NULL && own != NULL) {
+    bool knows_nodes = follower_is_loaded(n->nodes); /* until then the last process's routes stay */
+    if (fault == NULL && knows_nodes && val_count(own, "spec.podCIDRs") > 0) {
+        fault = connect_pods(n, task, a, own);
+    } else if (fault == NULL && knows_nodes && own != NULL) {
         if (n->pause_ms < ALLOCATOR_WAIT_MS) {
             return node_back_off(&n->pause_ms, RETRY_FIRST_MS, ALLOCATOR_WAIT_MS);
         }
         fault = claim_first_ranges(n, task, a);
+    }
+    if (n->nodes == NULL || knows_nodes) {
+        node_problem_set(&n->network_problem, fault);
     }
     if (follower_is_loaded(n->dns_service) &&
         follower_get(n->dns_service, DNS_SERVICE_NAMESPACE, DNS_SERVICE_NAME) == NULL) {
@@ -250,11 +240,44 @@ static void on_service_change(void *arg, const struct val *before, const struct 
     wake(arg);
 }
 
-struct pod_network *pod_network_start(const struct pod_network_config *config)
+static bool list_pods(void *arg, struct arena *a, struct objects *out)
+{
+    return pods_with_network(((struct pod_network *)arg)->k, a, out);
+}
+
+static void on_policy_fault(void *arg, const char *fault)
+{
+    struct pod_network *n = arg;
+    n->policies_fail = fault != NULL;
+    node_problem_set(&n->policy_problem, fault);
+    wake(n);
+}
+
+static void start_policies(struct pod_network *n)
+{
+    const struct netpol_config config = {
+        .client = n->config.client,
+        .tasks = n->config.tasks,
+        .settings = {.node_name = n->config.node_name,
+                     .dns_address = POD_NETWORK_DNS,
+                     .dns_port = n->config.dns_port,
+                     .pod_links = n->config.cni_dir != NULL ? POD_LINKS : NULL},
+        .list_pods = list_pods,
+        .report = on_policy_fault,
+        .arg = n,
+    };
+    n->netpol = netpol_start(&config);
+    pods_isolate_by(n->k, n->netpol);
+}
+
+struct pod_network *pod_network_start(const struct pod_network_config *config, struct kubelet *k)
 {
     struct pod_network *n = xcalloc(1, sizeof(*n));
-    const struct follower_config nodes = {
-        .resource = KUBE_RESOURCE(nodes), .changed = on_node_change, .arg = n};
+    const struct follower_config nodes = {.resource = KUBE_RESOURCE(nodes),
+                                          .kept_paths = node_paths,
+                                          .changed = on_node_change,
+                                          .listed = wake,
+                                          .arg = n};
     const struct follower_config service = {.resource = KUBE_RESOURCE(services),
                                             .namespace = DNS_SERVICE_NAMESPACE,
                                             .fields = "metadata.name=" DNS_SERVICE_NAME,
@@ -262,28 +285,42 @@ struct pod_network *pod_network_start(const struct pod_network_config *config)
                                             .listed = wake,
                                             .arg = n};
     n->config = *config;
+    n->k = k;
     n->dns_service = config->offers_dns ? follower_start(config->client, &service) : NULL;
     n->nodes = config->cni_dir != NULL ? follower_start(config->client, &nodes) : NULL;
+    node_problem_start(&n->network_problem, k, "PodNetworkProblem", "FailedPodNetwork");
+    node_problem_start(&n->policy_problem, k, "NetworkPolicyProblem", "FailedNetworkPolicy");
+    if (k->settings->enforces_policies) {
+        start_policies(n);
+    }
     node_duty_start(&n->duty, config->tasks, reconcile, n);
     return n;
 }
 
 void pod_network_destroy(struct pod_network **network)
 {
-    follower_stop(&(*network)->nodes);
-    follower_stop(&(*network)->dns_service);
-    free((*network)->routes);
-    free(*network);
+    struct pod_network *n = *network;
     *network = NULL;
+    follower_stop(&n->nodes);
+    follower_stop(&n->dns_service);
+    netpol_destroy(&n->netpol);
+    node_problem_deinit(&n->network_problem);
+    node_problem_deinit(&n->policy_problem);
+    free(n);
 }
 
+/* Each part may be absent, so failures are no news. */
 void pod_network_remove(const struct pod_network_config *config, struct task *task, struct arena *a)
 {
-    (void)run_line(task, a, "ip address delete " POD_NETWORK_DNS "/32 dev lo");
-    (void)run_line(task, a, "ip -4 route flush proto " ROUTE_PROTOCOL);
-    (void)run_line(task, a, "ip -6 route flush proto " ROUTE_PROTOCOL);
-    (void)run_line(task, a, "nft delete table " TABLE);
+    struct err_ctx ec = {{0}};
+    const char *address = POD_NETWORK_DNS "/32";
+    (void)!host_run(task, a, STRINGS("ip", "address", "delete", address, "dev", "lo"));
+    (void)!host_run(task, a, STRINGS("nft", "delete table " TABLE));
+    (void)!netpol_remove(task, &ec);
+    pod_routes_remove(task, a);
     if (config->cni_dir != NULL) {
         (void)unlink(host_join(a, config->cni_dir, CNI_FILE));
+        (void)!host_remove_tree(a, IPAM_DIR);
+        host_ports_remove_chains(task, a);
     }
 }

@@ -1,8 +1,9 @@
 /* pod_network.h - a plain network for pods, for clusters without a network add-on.
  *
  * What        Each pod has a routed link (CNI's ptp) and an address of its Node's range.
- *             The ranges of other nodes are routed to their addresses, so the hosts have to share
- *             a network segment. Traffic that leaves the cluster's ranges is masqueraded.
+ *             pod_routes.h leads to the ranges of other nodes. Traffic that leaves the cluster's
+ *             ranges is masqueraded. It also runs controllers/netpol, if the kubelet's settings
+ *             ask for that. A fault becomes a condition of the Node.
  * Callers     the command `node`.
  * Thread      the loop's.
  * Invariants  Stopping leaves the network as it is.
@@ -24,14 +25,17 @@ struct pod_network_config {
     const char *cni_dir; /* NULL: an add-on connects the pods, and only DNS gets its address */
     uint16_t dns_port;   /* where that server listens; questions to port 53 are led there */
     bool offers_dns;     /* pods use that server, so it gets the Service kube-dns */
+    bool vxlan;          /* tunnel to the nodes outside this host's subnet */
 };
 
+struct kubelet;
 struct pod_network; /* opaque */
 
-struct pod_network *pod_network_start(const struct pod_network_config *config);
+/* `k` has been started. It is used until the pool's tasks have returned. */
+struct pod_network *pod_network_start(const struct pod_network_config *config, struct kubelet *k);
 /* After the pool's tasks have returned. */
 void pod_network_destroy(struct pod_network **network);
-/* Remove configuration, addresses, routes and rules, as far as they exist. */
+/* Remove configuration, links, addresses, routes and rules, as far as they exist. */
 void pod_network_remove(const struct pod_network_config *config, struct task *task,
                         struct arena *a);
 

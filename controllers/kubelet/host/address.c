@@ -15,8 +15,19 @@
 struct address {
     struct address *next;
     const char *interface, *text;
-    bool ipv6;
+    bool ipv6, has_neighbors;
+    struct cidr subnet;
 };
+
+static unsigned count_bits(const struct sockaddr *mask)
+{
+    struct ip ip = mask != NULL ? ip_of_socket_address(mask) : (struct ip){0};
+    unsigned n = 0;
+    for (size_t i = 0; i < ip.len; i++) {
+        n += (unsigned)__builtin_popcount(ip.bytes[i]);
+    }
+    return n;
+}
 
 /* Of the interfaces that are up, without loopback and link-local addresses. */
 static const struct address *addresses(struct arena *a)
@@ -35,8 +46,12 @@ static const struct address *addresses(struct arena *a)
         struct ip ip = ip_of_socket_address(i->ifa_addr);
         if (!ip_is_loopback(&ip) && !ip_is_link_local(&ip)) {
             LINKED_APPEND(address, a, tail);
-            *address = (struct address){NULL, str_copy(a, i->ifa_name), ip_text(a, &ip),
-                                        family == AF_INET6};
+            *address = (struct address){
+                .interface = str_copy(a, i->ifa_name),
+                .text = ip_text(a, &ip),
+                .ipv6 = family == AF_INET6,
+                .has_neighbors = (i->ifa_flags & (IFF_BROADCAST | IFF_NOARP)) == IFF_BROADCAST,
+                .subnet = {ip, count_bits(i->ifa_netmask)}};
         }
     }
     freeifaddrs(all);
@@ -93,16 +108,31 @@ const char *host_address_after(struct arena *a, const char *address)
     return found != NULL ? found : address;
 }
 
-const char *host_interface_of(struct arena *a, const char *address)
+static const struct address *find_address(struct arena *a, const char *address)
 {
     struct ip ip;
     const char *text = ip_parse(slice_str(address), &ip) ? ip_text(a, &ip) : "";
     LINKED_EACH (own, addresses(a)) {
         if (str_eq(own->text, text)) {
-            return own->interface;
+            return own;
         }
     }
     return NULL;
+}
+
+const char *host_interface_of(struct arena *a, const char *address)
+{
+    const struct address *own = find_address(a, address);
+    return own != NULL ? own->interface : NULL;
+}
+
+bool host_segment_of(struct arena *a, const char *address, struct cidr *out)
+{
+    const struct address *own = find_address(a, address);
+    if (own != NULL && own->has_neighbors) {
+        *out = own->subnet;
+    }
+    return own != NULL && own->has_neighbors;
 }
 
 /* 0 for NULL, and for the loopback interface, whose MTU says nothing about a wire. */

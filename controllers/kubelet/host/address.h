@@ -1,13 +1,13 @@
 /* address.h - this host's own IP address and link.
  *
  * What        Chosen from the interface of the default route. No name server is asked.
- * Callers     facts.c, pod_network.c, tools/pintle-kube.
+ * Callers     facts.c, the pod network, tools/pintle-kube.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_KUBELET_HOST_ADDRESS_H
 #define CONTROLLERS_KUBELET_HOST_ADDRESS_H
 
-#include "base/text.h"
+#include "base/ip.h"
 
 /* An address under which other hosts reach this one, or else the loopback address. */
 const char *host_address(struct arena *a, bool ipv6);
@@ -16,6 +16,9 @@ const char *host_address(struct arena *a, bool ipv6);
 const char *host_address_after(struct arena *a, const char *address);
 /* The name of the interface that has an address; NULL when there is none. */
 const char *host_interface_of(struct arena *a, const char *address);
+/* The subnet in which an address of this host reaches others without a router. False if there is
+ * no such address, or if its link has no neighbors, as that of a VPN. */
+bool host_segment_of(struct arena *a, const char *address, struct cidr *out);
 /* The smaller MTU of the default route's interface and of that of `address`; 0 without either. */
 int host_mtu(struct arena *a, const char *address);
 

@@ -83,7 +83,8 @@ static void link_log(struct pod_job *job, const char *id)
 const char *pod_job_start_container(struct pod_job *job)
 {
     const char *id = job->action.id;
-    const char *fault = id[0] == '\0' ? create(job, &id) : NULL;
+    const char *fault = pod_job_await_policies(job);
+    fault = fault == NULL && id[0] == '\0' ? create(job, &id) : fault;
     if (fault == NULL) {
         job->outcome.reason = "RunContainerError";
         fault = pod_job_call(job, &cri_start_container, pod_job_request(job, "container_id", id), 0)

@@ -58,6 +58,10 @@ MUST_CHECK const char *pod_job_resize_container(struct pod_job *job);
 MUST_CHECK const char *pod_job_stop_container(struct pod_job *job);
 MUST_CHECK const char *pod_job_remove_container(struct pod_job *job);
 
+/* isolation.c */
+/* Suspend until the network policies that select the pod are in force. A failure sets the reason. */
+MUST_CHECK const char *pod_job_await_policies(struct pod_job *job);
+
 /* inputs.c */
 MUST_CHECK const char *pod_job_variables(struct pod_job *job, struct val *variables);
 /* Add mounts and devices to a CreateContainerRequest. */

@@ -145,6 +145,7 @@ static bool observe_once(struct pod_record *r, struct task *task)
         seen.containers = keep(r, runs);
         pod_machine_see(&r->machine, seen);
         pod_exits_update(r, a);
+        netpol_pods_changed(r->pods->netpol);
         pod_record_wake(r);
     }
     arena_destroy(&a);

@@ -28,6 +28,7 @@
 #include "controllers/kubelet/pod/manifest.h"
 #include "controllers/kubelet/pod/resources.h"
 #include "controllers/kubelet/run/pods.h"
+#include "controllers/netpol/netpol.h"
 
 #define STATUS_WRITERS 3u /* requests at a time; each takes a connection */
 
@@ -91,6 +92,7 @@ struct node_pods {
     struct arena *held_arena;    /* owned */
     uint64_t mirror_pause_ms;
 
+    struct netpol *netpol;     /* may be NULL */
     struct fetch_client *http; /* owned: for probes and hooks; made at its first use */
     struct dict provided;      /* owned: the answers of credential providers */
     size_t n_pulls;

@@ -31,6 +31,7 @@ void pods_offer(struct node_pods *pods, const struct val *pod)
         meta_set_annotation(a, marked, POD_SEEN_ANNOTATION,
                             meta_annotation(r->machine.pod, POD_SEEN_ANNOTATION));
         pod_machine_want(&r->machine, a, marked);
+        netpol_pods_changed(pods->netpol);
     }
     arena_destroy(&a);
     r->wants_resize = pod_size_differs(pod, r->machine.pod);

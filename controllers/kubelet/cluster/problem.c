@@ -1,0 +1,68 @@
+/* problem.c - a duty patches the Node's status until it shows the fault. */
+#include "controllers/kubelet/cluster/problem.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "controllers/frame/action.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/cluster/events.h"
+#include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/host/config.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/kubelet.h"
+
+#define RETRY_MS 1000u /* also lets the watched Node catch up with a patch */
+#define LOOK_MS 60000u
+
+static uint64_t report(void *arg, struct task *task, struct arena *a)
+{
+    const struct node_problem *p = arg;
+    struct kubelet *k = p->k;
+    if (!p->is_known) {
+        return DUTY_WHEN_WOKEN;
+    }
+    if (!k->facts->node_is_known) {
+        return RETRY_MS;
+    }
+    const struct val *old = meta_condition(k->facts->node, p->type);
+    if (p->fault != NULL ? val_str_is(old, "message", p->fault) : old == NULL) {
+        return LOOK_MS;
+    }
+    struct val *patch = val_new_map(a);
+    struct val *condition = meta_set_condition(a, patch, kubelet_now_us(), p->type, "True",
+                                               p->reason, p->fault != NULL ? p->fault : "");
+    if (p->fault == NULL) {
+        val_set_str(a, condition, "$patch", "delete");
+    } else if (old != NULL) {
+        val_remove(condition, "lastTransitionTime");
+    }
+    const char *node = kube_path_of(a, KUBE_RESOURCE(nodes), "", k->settings->name);
+    (void)node_call(k, task, a, "PATCH", str_printf(a, "%s/status", node), patch);
+    (void)task_sleep(task, RETRY_MS);
+    return 0;
+}
+
+void node_problem_start(struct node_problem *problem, struct kubelet *k, const char *type,
+                        const char *reason)
+{
+    *problem = (struct node_problem){.k = k, .type = type, .reason = reason};
+    node_duty_start(&problem->duty, k->tasks, report, problem);
+}
+
+void node_problem_deinit(struct node_problem *problem)
+{
+    free(problem->fault);
+    problem->fault = NULL;
+}
+
+void node_problem_set(struct node_problem *problem, const char *fault)
+{
+    if (fault != NULL && (problem->fault == NULL || !str_eq(fault, problem->fault))) {
+        node_event(problem->k, "Warning", problem->reason, "%s", fault);
+    }
+    free(problem->fault);
+    problem->fault = fault != NULL ? xstrdup(fault) : NULL;
+    problem->is_known = true;
+    node_duty_wake(&problem->duty);
+}

@@ -1,0 +1,32 @@
+/* problem.h - a fault of the node that `kubectl describe node` shows.
+ *
+ * What        A condition that is True while the fault lasts and absent otherwise, and a warning
+ *             event for each new text. It does not keep pods away.
+ * Callers     the pod network.
+ * Thread      the loop's.
+ * Lifetime    The struct has to live until the pool's tasks have returned.
+ */
+#ifndef CONTROLLERS_KUBELET_CLUSTER_PROBLEM_H
+#define CONTROLLERS_KUBELET_CLUSTER_PROBLEM_H
+
+#include "controllers/kubelet/host/duty.h"
+
+struct kubelet;
+
+/* All fields are private. */
+struct node_problem {
+    struct kubelet *k;
+    const char *type, *reason;
+    char *fault;   /* owned; NULL: none */
+    bool is_known; /* until then the condition of an earlier process stays */
+    struct node_duty duty;
+};
+
+/* The texts are borrowed. */
+void node_problem_start(struct node_problem *problem, struct kubelet *k, const char *type,
+                        const char *reason);
+void node_problem_deinit(struct node_problem *problem);
+/* NULL: there is no fault. It does not suspend. */
+void node_problem_set(struct node_problem *problem, const char *fault);
+
+#endif

@@ -1,0 +1,70 @@
+/* isolation.c - hands the pods to controllers/netpol, and lets their containers wait for it. */
+#include "controllers/kubelet/run/isolation.h"
+
+#include "controllers/kubelet/run/job.h"
+
+#define WAIT_MAX_MS 30000u /* over: the start fails, and is tried again */
+#define LOOK_FIRST_MS 2u
+#define LOOK_MAX_MS 100u
+
+/* The runtime may have given the addresses of a dead sandbox to another pod. */
+static struct val *addresses_of(const struct pod_record *r, struct arena *a)
+{
+    if (r->seen_arena == NULL) {
+        return val_clone(a, val_at(r->machine.status, "podIPs"));
+    }
+    const struct cri_item *sandbox = r->machine.seen.sandboxes;
+    bool runs = cri_is(sandbox, CRI_RUNNING);
+    LINKED_EACH (container, r->machine.seen.containers) {
+        runs |= container->state == CRI_RUNNING;
+    }
+    struct val *list = val_new_list(a);
+    for (size_t i = 0; runs && sandbox != NULL && sandbox->ips[i] != NULL; i++) {
+        val_set_str(a, val_push(list, val_new_map(a)), "ip", sandbox->ips[i]);
+    }
+    return list;
+}
+
+void pods_isolate_by(struct kubelet *k, struct netpol *netpol)
+{
+    if (k->pods != NULL) {
+        k->pods->netpol = netpol;
+    }
+}
+
+bool pods_with_network(const struct kubelet *k, struct arena *a, struct objects *out)
+{
+    if (!pods_are_known(k)) {
+        return false;
+    }
+    *out = (struct objects){.items = xarena_calloc(a, k->pods->records.n + 1, sizeof(*out->items))};
+    DICT_EACH (entry, &k->pods->records) {
+        const struct pod_record *r = entry->value;
+        if (!val_bool(r->machine.pod, "spec.hostNetwork")) {
+            struct val *pod = val_clone(a, r->machine.pod);
+            val_set(a, pod, "status.podIPs", addresses_of(r, a));
+            out->items[out->n++] = pod;
+        }
+    }
+    return true;
+}
+
+const char *pod_job_await_policies(struct pod_job *job)
+{
+    const struct kubelet *k = job->k;
+    if (!k->settings->enforces_policies || val_bool(job->pod, "spec.hostNetwork")) {
+        return NULL;
+    }
+    uint64_t deadline_ms = loop_now_ms(k->loop) + WAIT_MAX_MS;
+    uint64_t pause_ms = 0;
+    uint64_t ticket = 0;
+    do { /* the kubelet starts before the pod network does */
+        ticket = ticket != 0 ? ticket : netpol_pods_changed(k->pods->netpol);
+        if (ticket != 0 && netpol_covers(k->pods->netpol, job->record->machine.pod, ticket)) {
+            return NULL;
+        }
+    } while (task_sleep(job->task, node_back_off(&pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS)) &&
+             !job->canceled && loop_now_ms(k->loop) < deadline_ms);
+    job->outcome.reason = POD_CONFIG_ERROR;
+    return "the pod's network policies are not in force yet: see the conditions of its Node";
+}

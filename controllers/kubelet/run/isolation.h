@@ -1,0 +1,20 @@
+/* isolation.h - the pods of this node, as NetworkPolicy sees them.
+ *
+ * What        Addresses come from the runtime, so a pod has its rules before its status is written,
+ *             and keeps them while it runs. With `enforces_policies` in the settings, no container
+ *             starts before the policies that select its pod are in force.
+ * Callers     the pod network.
+ * Thread      the loop's.
+ */
+#ifndef CONTROLLERS_KUBELET_RUN_ISOLATION_H
+#define CONTROLLERS_KUBELET_RUN_ISOLATION_H
+
+#include "controllers/kubelet/kubelet.h"
+#include "controllers/netpol/netpol.h"
+
+/* `netpol` is borrowed until the pool's tasks have returned. */
+void pods_isolate_by(struct kubelet *k, struct netpol *netpol);
+/* As list_pods of netpol.h. The trees are valid until the caller suspends. */
+bool pods_with_network(const struct kubelet *k, struct arena *a, struct objects *out);
+
+#endif

@@ -1,0 +1,64 @@
+/* internal.h - what the files of the core share.
+ *
+ * What        groups.c keeps the sets of pods, and plan.c writes the chains that look into them.
+ * Callers     those files and model.c.
+ * Thread      the model's.
+ */
+#ifndef CONTROLLERS_NETPOL_INTERNAL_H
+#define CONTROLLERS_NETPOL_INTERNAL_H
+
+#include "controllers/frame/meta.h"
+#include "controllers/netpol/model.h"
+#include "controllers/proxy/plan.h"
+
+#define NETPOL_DNS_NAMESPACE "kube-system"
+
+/* Which pods a set holds. A NULL field excludes none. */
+struct netpol_query {
+    const char *namespace;
+    const struct val *namespace_selector, *pod_selector;
+    bool local;                  /* only those of this node */
+    const char *port, *protocol; /* with a port's name, the elements are "address . port" */
+};
+
+/* The set of a query. All rules with an equal query share it. */
+struct netpol_group {
+    struct arena *arena; /* owned; the group lives in it */
+    struct netpol_query query;
+    const char *key, *name;
+    bool used; /* by the latest plan */
+};
+
+/* The canonical text of an address, or NULL if it is not of that family. */
+static inline const char *netpol_address(struct arena *a, const struct svc_family *family,
+                                         const char *text)
+{
+    return svc_address(&(struct svc_plan){.arena = a, .family = family}, text);
+}
+
+/* --- groups.c --- */
+
+/* "tcp", "udp" or "sctp" for the port of a policy or of a container; NULL for any other. */
+const char *netpol_protocol(const struct val *port);
+bool netpol_query_matches(const struct netpol_model *m, const struct netpol_query *query,
+                          const char *namespace, const struct val *labels);
+/* The name of the query's set, which outlasts the next sweep. The query is copied. */
+const char *netpol_group_use(struct netpol_model *m, struct arena *a,
+                             const struct netpol_query *query);
+/* Drop the groups that were not used since the last sweep. */
+void netpol_groups_sweep(struct netpol_model *m, struct arena *a);
+void netpol_pod_mark(struct netpol_model *m, const struct val *pod, bool local);
+/* Mark the pods that match, of this node and of the others. */
+void netpol_pods_mark(struct netpol_model *m, struct arena *a, const struct netpol_query *query);
+/* Claim the elements of the pod with a key of `marked`. */
+void netpol_pod_update(struct netpol_model *m, struct arena *a, const char *key);
+
+/* --- plan.c --- */
+
+/* The policies that select a pod, by name. */
+struct objects netpol_policies_of(const struct netpol_model *m, struct arena *a,
+                                  const struct val *pod);
+/* Claim all chains, and the maps that lead to them. */
+void netpol_plan(struct netpol_model *m, struct arena *a);
+
+#endif

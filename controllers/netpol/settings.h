@@ -1,0 +1,20 @@
+/* settings.h - what the rules of NetworkPolicy need to know about the node.
+ *
+ * What        Plain values. Strings are borrowed.
+ * Callers     this folder, and the pod network.
+ * Thread      any.
+ */
+#ifndef CONTROLLERS_NETPOL_SETTINGS_H
+#define CONTROLLERS_NETPOL_SETTINGS_H
+
+#include <stdint.h>
+
+struct netpol_settings {
+    const char *node_name;
+    const char *dns_address; /* IPv4: the node's name server, which counts as a pod of kube-dns */
+    uint16_t dns_port;       /* its port 53, after translation */
+    /* A pattern for the routed links of pods, whose source addresses are checked; may be NULL. */
+    const char *pod_links;
+};
+
+#endif
