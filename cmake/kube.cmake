@@ -95,11 +95,15 @@ pintle_library(kube_aggregate DIR api/kube/aggregate
   DEPS pintle_http pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
        pintle_kube_webhook pintle_kube_write pintle_kube_connect pintle_kube_discovery)
 
+pintle_library(kube_usage     DIR api/kube/usage
+  DEPS pintle_task pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request pintle_kube_read
+       pintle_kube_connect)
+
 pintle_library(kube_serve     DIR api/kube/serve
   DEPS pintle_http pintle_store pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request
        pintle_kube_auth pintle_kube_webhook pintle_kube_admit pintle_kube_read pintle_kube_write
        pintle_kube_connect pintle_kube_discovery pintle_kube_custom pintle_kube_upkeep pintle_kube_aggregate
-       pintle_task pintle_kube_inspect)
+       pintle_task pintle_kube_inspect pintle_kube_usage)
 
 pintle_library(frame          DIR controllers/frame  DEPS pintle_http pintle_kube_schema pintle_kube_object)
 
@@ -124,7 +128,7 @@ pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins
 
 pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_kube_object pintle_kube_rules pintle_frame)
 
-pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host cluster volume serve upkeep
+pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host cluster volume serve upkeep builtin
   DEPS pintle_srv pintle_http pintle_task pintle_fetch pintle_client pintle_channel pintle_kube_schema pintle_kube_object
        pintle_kube_identity pintle_frame pintle_kube_client pintle_kubelet_pod pintle_kube_netpol)
 

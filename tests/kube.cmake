@@ -5,7 +5,7 @@ endforeach()
 pintle_tests(DIR api/store DEPS pintle_server pintle_task)
 pintle_fuzz(store_messages DEPS pintle_store)
 pintle_fuzz(scheduler_config DEPS pintle_scheduler)
-foreach(folder schema object cel rules patch fields table storage auth admit connect serve)
+foreach(folder schema object cel rules patch fields table storage auth admit connect usage serve)
   pintle_tests(DIR api/kube/${folder} DEPS pintle_kube_${folder})
 endforeach()
 if(PINTLE_CHECK_PATHS)
@@ -31,6 +31,7 @@ endforeach()
 add_subdirectory(controllers/sim)
 pintle_fuzz(informer DEPS pintle_kube_client)
 pintle_tests(DIR controllers/kubelet/host DEPS pintle_kubelet)
+pintle_tests(DIR controllers/kubelet/builtin DEPS pintle_kubelet)
 pintle_fuzz(node_config DEPS pintle_kubelet)
 pintle_fuzz(node_log DEPS pintle_kubelet)
 
@@ -51,6 +52,6 @@ pintle_program(example-controller DIR tests/example DEPS pintle_frame pintle_kub
 set_target_properties(example-controller PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
 # Tests against running programs.
-pintle_python_tests(kube DEBUG example
+pintle_python_tests(kube DEBUG example built_ins resource_metrics
   access connect controller_client controller_manager custom_resources dns kubelet_pods node_agent
   node_cgroups node_network node_volumes node_whole recorded_api scheduler service_proxy webhooks)

@@ -20,11 +20,11 @@
     X(node_lifecycle) X(node_ipam) X(node_ttl) X(taint_eviction) X(pod_garbage) X(garbage) \
     X(namespace) X(resource_quota) X(service_cidr)
 
-#define NETWORK_CONTROLLERS(X) X(endpoints) X(endpoint_slice) X(endpoint_mirror)
+#define NETWORK_CONTROLLERS(X) X(endpoints) X(endpoint_slice) X(endpoint_mirror) X(node_balancer)
 
 #define VOLUME_CONTROLLERS(X) \
     X(volume_binder) X(claim_protection) X(volume_protection) X(attributes_protection) \
-    X(ephemeral_volume) X(volume_attachment) X(volume_expansion)
+    X(ephemeral_volume) X(volume_attachment) X(volume_expansion) X(local_storage)
 
 #define ACCESS_CONTROLLERS(X) \
     X(service_account) X(root_ca) X(bootstrap_signer) X(token_cleaner) X(account_token) \

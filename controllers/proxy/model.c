@@ -11,11 +11,12 @@
 #define NODE_OWNER "" /* of the fixed chains */
 
 static const char *const *const kept_paths[SVC_TABLES] = {
-    [SVC_SERVICES] = CACHE_KEEP(
-        "spec.clusterIPs", "spec.ports.name", "spec.ports.protocol", "spec.ports.port",
-        "spec.ports.nodePort", "spec.externalIPs", "spec.internalTrafficPolicy",
-        "spec.externalTrafficPolicy", "spec.sessionAffinity", "spec.sessionAffinityConfig",
-        "spec.healthCheckNodePort", "spec.loadBalancerSourceRanges", "status.loadBalancer.ingress"),
+    [SVC_SERVICES] = CACHE_KEEP("spec.clusterIPs", "spec.ports.name", "spec.ports.protocol",
+                                "spec.ports.port", "spec.ports.nodePort", "spec.externalIPs",
+                                "spec.internalTrafficPolicy", "spec.externalTrafficPolicy",
+                                "spec.sessionAffinity", "spec.sessionAffinityConfig",
+                                "spec.healthCheckNodePort", "spec.loadBalancerSourceRanges",
+                                "status.loadBalancer.ingress", "status.conditions.type"),
     [SVC_SLICES] = CACHE_KEEP("metadata.labels." LABEL_SERVICE_NAME, "metadata.annotations",
                               "addressType", "ports", "endpoints.addresses", "endpoints.conditions",
                               "endpoints.nodeName", "endpoints.hints"),

@@ -1,8 +1,11 @@
 /* plan_service.c - the chains and map elements of one Service. */
 #include <ctype.h>
 #include <inttypes.h>
+#include <strings.h>
 
+#include "api/kube/object/built_ins.h"
 #include "base/hash.h"
+#include "controllers/frame/meta.h"
 #include "controllers/proxy/plan.h"
 
 /* Up to so many endpoints get a rule each. More share an inline map, which is quicker for a
@@ -210,6 +213,19 @@ static void claim_firewall(const struct port_plan *port, const char *ip, const c
     claim_element(p, "firewall-ips", key, str_printf(p->arena, "goto %s", chain), RANK_BALANCER);
 }
 
+/* On a node's own address, a port counts only after the controller has found it free. */
+static bool is_granted(const struct port_plan *port, const struct val *balancer)
+{
+    VAL_EACH (granted, val_at(balancer, "ports")) {
+        if (val_int(granted, "port") == port->number &&
+            strcasecmp(val_str(granted, "protocol"), port->protocol) == 0) {
+            return true;
+        }
+    }
+    return val_count(balancer, "ports") == 0 ||
+           meta_condition(port->service, BALANCER_CONDITION) == NULL;
+}
+
 static void claim_external(struct port_plan *port, int64_t node_port, bool local)
 {
     const struct svc_plan *p = port->p;
@@ -225,7 +241,8 @@ static void claim_external(struct port_plan *port, int64_t node_port, bool local
     }
     VAL_EACH (balancer, balancers) {
         const char *ip = svc_address(p, val_str(balancer, "ip"));
-        if (ip != NULL && str_in(val_str(balancer, "ipMode"), STRINGS("", "VIP"))) {
+        if (ip != NULL && str_in(val_str(balancer, "ipMode"), STRINGS("", "VIP")) &&
+            is_granted(port, balancer)) {
             claim_firewall(port, ip, claim_destination(port, ip, port->number, way, RANK_BALANCER));
         }
     }

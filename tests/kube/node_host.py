@@ -113,7 +113,8 @@ class PodCase(unittest.TestCase):
 
     def await_event(self, name, text):
         path = f"{DEFAULT}/events?fieldSelector=involvedObject.name%3D{name}"
-        wait_for(lambda: any(text in row["message"] for row in self.api.ok("GET", path)["items"]),
+        wait_for(lambda: any(text in row.get("message", "")
+                             for row in self.api.ok("GET", path)["items"]),
                  f"an event with {text!r}")
 
 

@@ -148,6 +148,7 @@ static struct kube_upkeep_config upkeep_config(struct program *p, const struct k
         .compaction_interval_ms = option_duration_ms(f, "etcd-compaction-interval"),
         .rbac = str_in("RBAC", c->authz.modes),
         .endpoints = !str_eq(reconciler, "none"),
+        .resource_metrics = option_on(f, "resource-metrics"),
         .service_node_port =
             (uint16_t)option_number(f, "kubernetes-service-node-port", 0, UINT16_MAX),
         .client_ca_file = c->authn.client_ca_file,

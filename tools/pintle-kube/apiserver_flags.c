@@ -110,6 +110,8 @@ static const struct flag flags[] = {
     {"kubelet-preferred-address-types", 0, FLAG_STRINGS, NULL,
      "types of node address at which to reach a kubelet, best first"},
     {"kubelet-port", 0, FLAG_INT, "10250", "kubelet port of a Node that reports none"},
+    {"resource-metrics", 0, FLAG_BOOL, NULL,
+     "serve metrics.k8s.io, for kubectl top and autoscalers, without metrics-server"},
     {"proxy-client-cert-file", 0, FLAG_STRING, NULL,
      "client certificate to present to aggregated API servers"},
     {"proxy-client-key-file", 0, FLAG_STRING, NULL, "private key of --proxy-client-cert-file"},

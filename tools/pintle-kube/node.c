@@ -8,6 +8,7 @@
 
 #include "api/tls/pem.h"
 #include "controllers/dns/dns.h"
+#include "controllers/kubelet/builtin/built_ins.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/cluster/pod_network.h"
 #include "controllers/kubelet/host/files.h"
@@ -39,6 +40,8 @@ static const struct flag flags[] = {
     {"nodeport-addresses", 0, FLAG_STRINGS, "0.0.0.0/0,::/0", "ranges with node ports, or primary"},
     {"conntrack-max-per-core", 0, FLAG_INT, "32768", "flows; 0 keeps the kernel's limit"},
     {"conntrack-min", 0, FLAG_INT, "131072", "flows, however few cores there are"},
+    {"local-storage-dir", 0, FLAG_STRING, NULL,
+     "directory for the volumes of the StorageClass local; empty: this node keeps none"},
     {"cleanup", 0, FLAG_BOOL, NULL, "remove all pods and the network from this host, and exit"},
     {"take-over-pods", 0, FLAG_BOOL, NULL, "go on even if that removes another cluster's pods"},
     {"end-with", 0, FLAG_INT, NULL, "stop when this parent process ends"},
@@ -185,7 +188,10 @@ static void serve(struct program *p, const struct node_config *settings,
     };
     struct service_proxy *proxy = NULL;
     struct err_ctx ec = {{0}};
+    const char *storage_dir = option_text(p->flags, "local-storage-dir");
+    options_check(node_built_ins_check(storage_dir));
     struct kubelet_run *kubelet = kubelet_run_start(p, settings, &client);
+    struct node_built_ins *built_ins = node_built_ins_start(&kubelet->kubelet, storage_dir);
     struct dns_server *dns = start_dns(p, &dns_config);
     network_config.dns_port = dns_config.port;
     network_config.offers_dns =
@@ -203,6 +209,7 @@ static void serve(struct program *p, const struct node_config *settings,
     dns_server_stop(p->task, &dns);
     service_proxy_stop(p->task, &proxy);
     kubelet_run_stop(p, kubelet);
+    node_built_ins_destroy(&built_ins);
     pod_network_destroy(&network);
     kube_client_deinit(&client);
     kube_client_deinit(&admin);

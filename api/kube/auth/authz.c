@@ -148,7 +148,8 @@ struct kube_access authz_access_of(const struct kube_request *r)
 {
     bool selects = str_in(r->target.verb, STRINGS("list", "watch", "deletecollection"));
     return (struct kube_access){&r->user, r->target, r->path,
-                                selects ? kube_param(r, "fieldSelector") : NULL};
+                                selects ? kube_param(r, "fieldSelector") : NULL,
+                                selects ? kube_param(r, "labelSelector") : NULL};
 }
 
 struct kube_status *kube_authorize(struct kube_request *r)

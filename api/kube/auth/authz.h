@@ -20,6 +20,7 @@ struct kube_access {
     struct kube_target target;
     const char *path;           /* when the target is no resource */
     const char *field_selector; /* of a list, watch or deletecollection */
+    const char *label_selector; /* likewise; may be NULL */
 };
 
 struct kube_decision {

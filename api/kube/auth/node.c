@@ -5,6 +5,7 @@
  */
 #include "api/kube/auth/authz_internal.h"
 #include "api/kube/identity/identity.h"
+#include "api/kube/object/built_ins.h"
 #include "api/kube/object/selector.h"
 
 enum condition {
@@ -14,6 +15,7 @@ enum condition {
     RELATED_NAMESPACED, /* the same, and a namespace is given */
     SELECTED,           /* a field selector names the node */
     SELECTED_OR_RELATED,
+    OWN_FOLDERS, /* a label selector names the node as the keeper of local volumes */
     OWN_NAME,
     OWN_NODE,
     OWN_LEASE,
@@ -62,6 +64,7 @@ static const struct node_rule rules[] = {
     {"persistentvolumeclaims", "", "get", RELATED, ""},
     {"persistentvolumeclaims", NULL, NULL, NEVER, GET_ONLY},
     {"persistentvolumes", "", "get", RELATED, ""},
+    {"persistentvolumes", "", "list watch", OWN_FOLDERS, GET_ONLY},
     {"persistentvolumes", NULL, NULL, NEVER, GET_ONLY},
     {"resourceclaims.resource.k8s.io", "", "get", RELATED, ""},
     {"resourceclaims.resource.k8s.io", NULL, NULL, NEVER, GET_ONLY},
@@ -117,6 +120,16 @@ static bool selects_node(struct arena *a, const char *text, const char *node)
     return selected != NULL && str_eq(selected, node);
 }
 
+static bool selects_own_folders(struct arena *a, const char *text, const char *node)
+{
+    struct selector selector;
+    if (text == NULL || selector_parse_labels(a, text, &selector) != NULL) {
+        return false;
+    }
+    const char *selected = selector_exact(&selector, LOCAL_NODE_LABEL);
+    return selected != NULL && str_eq(selected, node);
+}
+
 static const char *refuse_by_rule(struct kube_request *r, const struct node_rule *rule,
                                   const char *node, const struct kube_access *access)
 {
@@ -139,6 +152,8 @@ static const char *refuse_by_rule(struct kube_request *r, const struct node_rule
             return NULL;
         }
         return *t->name != '\0' ? refuse_unrelated(r, node, t) : rule->refusal;
+    case OWN_FOLDERS:
+        return selects_own_folders(r->arena, access->label_selector, node) ? NULL : rule->refusal;
     case OWN_NAME:
         return own_name ? NULL : rule->refusal;
     case OWN_NODE:

@@ -1,4 +1,6 @@
 /* kubelet.c - from a pod to its container, its node and that node's kubelet. */
+#include "api/kube/connect/kubelet.h"
+
 #include "api/fetch/url.h"
 #include "api/kube/connect/internal.h"
 #include "api/kube/schema/resource.h"
@@ -20,16 +22,10 @@ static struct kube_status *no_address(struct arena *a, const struct val *address
                      str_take_bytes(a, &known));
 }
 
-struct kube_status *connect_find_kubelet(struct kube_request *r, const char *node_name,
-                                         struct kubelet_address *out)
+static struct kube_status *address_of(struct kube_request *r, const struct val *node,
+                                      struct kubelet_address *out)
 {
     const struct kube_connect_config *config = &r->server->connect->config;
-    struct val *node = NULL;
-    struct kube_status *failure =
-        storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(nodes), "", node_name, &node);
-    if (failure != NULL) {
-        return failure;
-    }
     const struct val *addresses = val_at(node, "status.addresses");
     const struct val *address = NULL;
     for (size_t i = 0; address == NULL && config->address_types[i] != NULL; i++) {
@@ -43,10 +39,32 @@ struct kube_status *connect_find_kubelet(struct kube_request *r, const char *nod
     /* A node writes its own address, which must not bring a path into the URL. */
     const char *authority = kube_host_port(r->arena, out->host, out->port);
     if (!fetch_address_parse(slice_str(authority), 0, &(struct fetch_address){0})) {
-        return kube_fail(r->arena, 500, "", "node %s has the invalid address %s", node_name,
-                         str_quote(r->arena, authority));
+        return kube_fail(r->arena, 500, "", "node %s has the invalid address %s",
+                         val_str(node, "metadata.name"), str_quote(r->arena, authority));
     }
     return NULL;
+}
+
+struct kube_status *connect_find_kubelet(struct kube_request *r, const char *node_name,
+                                         struct kubelet_address *out)
+{
+    struct val *node = NULL;
+    struct kube_status *failure =
+        storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(nodes), "", node_name, &node);
+    return failure != NULL ? failure : address_of(r, node, out);
+}
+
+struct fetch_result kube_kubelet_call(struct kube_request *r, const struct val *node,
+                                      struct fetch_request call)
+{
+    struct kubelet_address kubelet = {0};
+    const struct kube_status *failure = address_of(r, node, &kubelet);
+    if (failure != NULL) {
+        return (struct fetch_result){.err = ERR_INVALID, .error = failure->message};
+    }
+    call.url = str_printf(r->arena, "https://%s%s",
+                          kube_host_port(r->arena, kubelet.host, kubelet.port), call.url);
+    return fetch_wait(r->task, connect_kubelet_client(r->server->connect, false), &call, r->arena);
 }
 
 static struct kube_status *choose_container(struct kube_request *r, const struct val *pod,

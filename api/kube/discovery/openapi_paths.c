@@ -217,8 +217,8 @@ static void add_messages(struct openapi *doc, struct val *operation, const struc
 {
     const struct kube_resource *resource = route->resource;
     bool custom = resource->custom != NULL;
-    const char *const *media =
-        STRINGS(KUBE_MEDIA_JSON, KUBE_MEDIA_YAML, custom ? NULL : KUBE_MEDIA_PROTOBUF);
+    const char *protobuf = resource->id != KUBE_RESOURCE_COUNT ? KUBE_MEDIA_PROTOBUF : NULL;
+    const char *const *media = STRINGS(KUBE_MEDIA_JSON, KUBE_MEDIA_YAML, protobuf);
     const char *const *accepted = custom ? media : STRINGS("*/*");
     const struct val *schema =
         route->body.type == resource->type

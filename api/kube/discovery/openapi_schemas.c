@@ -45,6 +45,7 @@ static const char *definition_name(struct arena *a, const struct kube_type *type
     } prefixes[] = {{"meta.", MACHINERY "apis."},
                     {"version.", MACHINERY},
                     {"apiextensions.", EXTENSIONS},
+                    {"metrics.", "io.k8s.metrics.pkg.apis."},
                     {"apiregistration.", "io.k8s.kube-aggregator.pkg.apis."}};
     const char *prefix = "io.k8s.api.";
     for (size_t i = 0; i < ARRAY_LEN(prefixes); i++) {

@@ -29,4 +29,18 @@ struct kube_status *kube_list_each(struct kube_request *r,
                                                  const struct storage_item *item),
                                    void *arg, int64_t *revision);
 
+/* How the objects of a resource that is not stored come from those of `source`. */
+struct kube_derivation {
+    const struct kube_resource *source;
+    /* `survey` sees the JSON of each selected source. Then `prepare` is called, and may suspend. */
+    void (*survey)(void *arg, struct arena *scratch, struct slice json);
+    void (*prepare)(void *arg);
+    /* The JSON of the source's counterpart, from storage_encode; empty when it has none. */
+    struct slice (*derive)(void *arg, struct arena *scratch, struct slice json);
+    void *arg;
+};
+
+/* The verbs get and list of such a resource. Selectors apply to the sources. There are no pages. */
+struct kube_status *kube_read_derived(struct kube_request *r, const struct kube_derivation *d);
+
 #endif

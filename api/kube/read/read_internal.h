@@ -28,6 +28,7 @@ struct list_options {
     bool watch;
     bool bookmarks;
     bool initial_events;
+    const struct kube_derivation *derivation; /* NULL: the resource is stored */
 };
 
 struct kube_status *list_options_parse(struct kube_request *r, bool watch,
@@ -39,9 +40,10 @@ struct kube_status *read_parse_revision(struct kube_request *r, int64_t *out);
 
 struct selection {
     const struct filter *filter;
-    int64_t limit;            /* of matches; 0: none */
-    bool continued;           /* the request has a continue token */
-    struct storage_scan scan; /* its `visit` gets the matches */
+    int64_t limit;                            /* of matches; 0: none */
+    bool continued;                           /* the request has a continue token */
+    struct storage_scan scan;                 /* its `visit` gets the matches */
+    const struct kube_derivation *derivation; /* set: `visit` gets what is derived from them */
 };
 
 /* Wait a moment for the store to reach `revision`. Fails with 504. */

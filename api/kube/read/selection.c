@@ -74,6 +74,10 @@ struct kube_status *selection_init(struct selection *selection, struct kube_requ
     *selection = (struct selection){.filter = &options->filter,
                                     .limit = unlimited ? 0 : options->limit,
                                     .scan = {.resource = r->resource, .namespace = r->namespace}};
+    if (options->derivation != NULL) {
+        selection->derivation = options->derivation;
+        selection->scan.resource = options->derivation->source;
+    }
     selection->scan.node = selector_exact(&options->filter.fields, "spec.nodeName");
     if (options->continue_token[0] != '\0') {
         return resume(selection, r, options);
@@ -93,6 +97,13 @@ static bool visit(void *arg, struct arena *scratch, const struct storage_item *i
     const struct selection *selection = run->selection;
     if (!filter_matches(selection->filter, scratch, item->object.json)) {
         return true;
+    }
+    const struct kube_derivation *d = selection->derivation;
+    if (d != NULL) {
+        const struct storage_item derived = {
+            .key = item->key, .object.json = d->derive(d->arg, scratch, item->object.json)};
+        return derived.object.json.len == 0 ||
+               selection->scan.visit(selection->scan.arg, scratch, &derived);
     }
     if (!selection->scan.visit(selection->scan.arg, scratch, item)) {
         return false;

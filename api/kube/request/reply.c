@@ -23,7 +23,7 @@ static unsigned offers_of(const struct kube_request *r)
     if ((verbs & KUBE_VERB_GET) != 0) {
         offers |= ACCEPT_TABLE;
     }
-    if (r->resource->custom == NULL ||
+    if (r->resource->id != KUBE_RESOURCE_COUNT ||
         (r->subresource != NULL && r->subresource->type != r->resource->type)) {
         offers |= ACCEPT_PROTOBUF;
     }

@@ -7,6 +7,7 @@
 #include "api/kube/schema/resource.h"
 #include "api/kube/serve/internal.h"
 #include "api/kube/serve/target.h"
+#include "api/kube/usage/usage.h"
 #include "api/kube/write/write.h"
 
 /* The paths that are no resources. */
@@ -155,6 +156,9 @@ static struct kube_status *call_handler(struct kube_request *r, unsigned verb)
 {
     if (kube_target_is_connect(&r->target)) {
         return kube_connect_handle(r);
+    }
+    if (kube_usage_serves(r->resource)) {
+        return kube_usage_handle(serve_of(r)->usage, r);
     }
     if (verb == KUBE_VERB_GET) {
         return str_eq(r->target.subresource, "scale") ? kube_write_get_scale(r) : kube_get(r);

@@ -20,6 +20,7 @@ struct kube_serve {
     struct kube_encryption *encryption;     /* owned; may be NULL */
     struct kube_audit *audit;               /* owned; NULL without an audit log */
     struct kube_measure *measure;           /* owned */
+    struct kube_usage *usage;               /* owned; NULL without --resource-metrics */
     struct kube_inspector *inspector;       /* owned */
     struct arena *cors_arena;               /* owned */
     const struct kube_regex **cors_origins; /* ends with NULL */

@@ -9,6 +9,7 @@
 #include "api/kube/serve/internal.h"
 #include "api/kube/serve/measure.h"
 #include "api/kube/storage/view.h"
+#include "api/kube/usage/usage.h"
 #include "api/kube/write/write.h"
 #include "base/mem.h"
 
@@ -67,6 +68,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     s->read = kube_read_create(s);
     s->write = kube_write_create(s);
     s->discovery = kube_discovery_create(s);
+    serve->usage = config->upkeep.resource_metrics ? kube_usage_create(s) : NULL;
     s->definitions = kube_definitions_create(s);
     kube_aggregate_start(s->aggregate);
     s->upkeep = kube_upkeep_create(s, &serve->config.upkeep);
@@ -87,6 +89,7 @@ void kube_serve_destroy(struct kube_serve **serve)
     kube_upkeep_destroy(&s->upkeep);
     kube_aggregate_destroy(&s->aggregate);
     kube_definitions_destroy(&s->definitions);
+    kube_usage_destroy(&(*serve)->usage);
     kube_discovery_destroy(&s->discovery);
     kube_write_destroy(&s->write);
     kube_read_destroy(&s->read);

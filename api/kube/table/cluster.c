@@ -1,4 +1,5 @@
 /* cluster.c - the tables of access control, admission, flow control, devices and classes. */
+#include "api/kube/object/quantity.h"
 #include "api/kube/table/column.h"
 
 #define ADMISSION "admissionregistration.k8s.io"
@@ -197,6 +198,31 @@ static const struct column runtime_classes[] = {
     {0},
 };
 
+static const char *pod_usage(const struct cell *c)
+{
+    struct quantity sum = {0};
+    VAL_EACH (container, c->v) {
+        sum = quantity_add(sum, quantities_get(val_at(container, "usage"), c->column->argument));
+    }
+    return quantity_text(c->arena, sum);
+}
+
+static const struct column node_metrics[] = {
+    NAME_COLUMN,
+    {"cpu", "usage.cpu", .format = "quantity"},
+    {"memory", "usage.memory", .format = "quantity"},
+    {"Window", "window", .format = "duration"},
+    {0},
+};
+
+static const struct column pod_metrics[] = {
+    NAME_COLUMN,
+    {"cpu", "containers", .text = pod_usage, .argument = "cpu", .format = "quantity"},
+    {"memory", "containers", .text = pod_usage, .argument = "memory", .format = "quantity"},
+    {"Window", "window", .format = "duration"},
+    {0},
+};
+
 static const struct column name_and_age[] = {NAME_COLUMN, AGE_COLUMN, {0}};
 
 const struct kube_table kube_cluster_tables[] = {
@@ -219,5 +245,7 @@ const struct kube_table kube_cluster_tables[] = {
     {"scheduling.k8s.io", "PriorityClass", .columns = priority_classes},
     {"coordination.k8s.io", "Lease", .columns = leases},
     {"node.k8s.io", "RuntimeClass", .columns = runtime_classes},
+    {"metrics.k8s.io", "NodeMetrics", .columns = node_metrics},
+    {"metrics.k8s.io", "PodMetrics", .columns = pod_metrics},
     {0},
 };

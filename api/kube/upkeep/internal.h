@@ -44,6 +44,8 @@ upkeep_duty upkeep_service_cidr, upkeep_service, upkeep_endpoints;
 upkeep_duty upkeep_authentication, upkeep_token_tracking;
 /* identity.c */
 upkeep_duty upkeep_identity, upkeep_expired_identities;
+/* resource_metrics.c */
+upkeep_duty upkeep_resource_metrics;
 /* compact.c */
 upkeep_duty upkeep_compact;
 

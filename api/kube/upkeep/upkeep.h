@@ -16,6 +16,7 @@ struct kube_upkeep_config {
     uint64_t compaction_interval_ms; /* --etcd-compaction-interval; 0: never */
     bool rbac;                       /* RBAC is in --authorization-mode */
     bool endpoints;                  /* --endpoint-reconciler-type is not "none" */
+    bool resource_metrics;           /* --resource-metrics */
     uint16_t service_node_port;      /* --kubernetes-service-node-port; 0: none */
     /* Published for extension API servers. */
     const char *client_ca_file;

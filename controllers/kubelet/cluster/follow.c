@@ -49,6 +49,8 @@ struct follower *follower_start(struct kube_client *client, const struct followe
         config->namespace != NULL ? str_copy(f->cache.arena, config->namespace) : NULL;
     table->field_selector =
         config->fields != NULL ? str_copy(f->cache.arena, config->fields) : NULL;
+    table->label_selector =
+        config->labels != NULL ? str_copy(f->cache.arena, config->labels) : NULL;
     f->informer = informer_start(client, table, prepare_nothing, NULL);
     return f;
 }

@@ -16,6 +16,7 @@ struct follower_config {
     const struct kube_resource *resource;
     const char *namespace;
     const char *fields;            /* a field selector: "spec.nodeName=a" */
+    const char *labels;            /* a label selector */
     const char *const *kept_paths; /* a CACHE_KEEP, borrowed until the stop */
     /* `before` is NULL for a new object and `after` for a deleted one. Else both have one UID. */
     void (*changed)(void *arg, const struct val *before, const struct val *after);

@@ -142,13 +142,6 @@ static void bind_next_step(struct sync *s, const struct val *claim, const struct
     }
 }
 
-static bool is_default(const struct val *class)
-{
-    const struct val *annotations = val_at(class, "metadata.annotations");
-    return val_str_is(val_get(annotations, ANNOTATION_DEFAULT_CLASS), "", "true") ||
-           val_str_is(val_get(annotations, ANNOTATION_BETA_DEFAULT_CLASS), "", "true");
-}
-
 /* A claim that was made while there was no default class gets the newest one. */
 static bool assign_default_class(struct sync *s, const struct val *claim)
 {
@@ -160,7 +153,7 @@ static bool assign_default_class(struct sync *s, const struct val *claim)
     objects_sort_by_name(classes);
     const struct val *newest = NULL;
     for (size_t i = 0; i < classes.n; i++) {
-        if (is_default(classes.items[i]) &&
+        if (volume_class_is_default(classes.items[i]) &&
             meta_created_us(classes.items[i]) > meta_created_us(newest)) {
             newest = classes.items[i];
         }

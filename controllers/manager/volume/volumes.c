@@ -9,6 +9,13 @@ const char *volume_class_name(const struct val *object)
     return old != NULL ? old : val_str(object, "spec.storageClassName");
 }
 
+bool volume_class_is_default(const struct val *class)
+{
+    const struct val *annotations = val_at(class, "metadata.annotations");
+    return val_str_is(val_get(annotations, ANNOTATION_DEFAULT_CLASS), "", "true") ||
+           val_str_is(val_get(annotations, ANNOTATION_BETA_DEFAULT_CLASS), "", "true");
+}
+
 const struct val *volume_of_claim(const struct sync *s, const struct val *claim)
 {
     return cached_get(s->cache, VOLUMES, "", val_str(claim, "spec.volumeName"));

@@ -14,6 +14,7 @@
 
 /* The storage class of a claim or a volume; "" for none. */
 const char *volume_class_name(const struct val *object);
+bool volume_class_is_default(const struct val *class);
 /* The cached volume that the claim names, or NULL. */
 const struct val *volume_of_claim(const struct sync *s, const struct val *claim);
 /* "namespace/name" from the volume's claimRef, or NULL. */

@@ -25,7 +25,8 @@
     " completionMode: <Indexed|NonIndexed>, <||ttlSecondsAfterFinished: 20,>"                      \
     " <|||activeDeadlineSeconds: 40,> <|podReplacementPolicy: Failed,> " TEMPLATE(                 \
         "restartPolicy: <Never|Never|OnFailure>,", "exit-<0|0|0|1>-after-<1|8|30>")
-#define CLAIM "accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}"
+#define CLAIM                                                                                      \
+    "storageClassName: '', accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}"
 #define SELECTED "<tier: web|app: deploy0|app: stateful0>"
 #define NEW_IMAGE(image) "{spec: {template: {spec: {containers: [{name: c, image: " image "}]}}}}"
 #define NEW_SIZE "{spec: {replicas: <0|1|2|3|4>}}"

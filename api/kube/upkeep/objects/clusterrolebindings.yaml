@@ -62,6 +62,9 @@ items:
   subjects:
   - {kind: ServiceAccount, name: legacy-service-account-token-cleaner, namespace: kube-system}
   roleRef: {kind: ClusterRole, name: system:controller:legacy-service-account-token-cleaner}
+- metadata: {name: system:controller:local-storage-controller}
+  subjects: [{kind: ServiceAccount, name: local-storage-controller, namespace: kube-system}]
+  roleRef: {kind: ClusterRole, name: system:controller:local-storage-controller}
 - metadata: {name: system:controller:namespace-controller}
   subjects: [{kind: ServiceAccount, name: namespace-controller, namespace: kube-system}]
   roleRef: {kind: ClusterRole, name: system:controller:namespace-controller}

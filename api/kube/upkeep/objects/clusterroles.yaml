@@ -302,6 +302,12 @@ items:
     resources: [configmaps]
     resourceNames: [kube-apiserver-legacy-service-account-token-tracking]
   - {verbs: [delete, patch], apiGroups: [""], resources: [secrets]}
+- metadata: {name: system:controller:local-storage-controller}
+  rules:
+  - {verbs: [create], apiGroups: [storage.k8s.io], resources: [storageclasses]}
+  - {verbs: [create, delete, update], apiGroups: [""], resources: [persistentvolumes]}
+  - {verbs: [update], apiGroups: [""], resources: [persistentvolumeclaims]}
+  - {verbs: [create, patch, update], apiGroups: ["", events.k8s.io], resources: [events]}
 - metadata: {name: system:controller:namespace-controller}
   rules:
   - {verbs: [delete, get, list, watch], apiGroups: [""], resources: [namespaces]}

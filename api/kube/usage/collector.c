@@ -1,0 +1,279 @@
+/* collector.c - a queue of nodes, and tasks that exist while it is not empty.
+ *
+ *   resting ──a request finds it due──► queued ──► calling ──► resting ──unused──► forgotten
+ */
+#include "api/kube/usage/collector.h"
+
+#include <stdlib.h>
+#include <sys/queue.h>
+
+#include "api/kube/connect/kubelet.h"
+#include "api/kube/schema/resource.h"
+#include "api/kube/storage/storage.h"
+#include "api/task/long_work.h"
+#include "base/mem.h"
+
+#define SUMMARY_PATH "/stats/summary?only_cpu_and_memory=true"
+#define SWEEP_MS 10000u
+
+enum source_state { RESTING, QUEUED, CALLING };
+
+struct source {
+    STAILQ_ENTRY(source) link;
+    enum source_state state;
+    uint64_t since_ms;             /* in this state */
+    struct usage_reading *reading; /* owned; may be NULL */
+    char *fault;                   /* owned: why the last call failed; else NULL */
+    char name[];
+};
+
+struct waiter {
+    LIST_ENTRY(waiter) link;
+    struct task *task;
+    bool woken;
+};
+
+struct collector {
+    struct kube_server *server;
+    struct dict sources; /* owned; by name */
+    STAILQ_HEAD(, source) queue;
+    LIST_HEAD(, waiter) waiters;
+    unsigned n_workers;
+    unsigned n_retries; /* sources with a fault that are not resting */
+    struct loop_timer sweep;
+};
+
+static uint64_t now_ms(const struct collector *c)
+{
+    return loop_now_ms(c->server->loop);
+}
+
+static uint64_t fresh_ms(const struct collector *c)
+{
+    return COLLECTOR_FRESH_MS + (uint64_t)c->sources.n * COLLECTOR_SPACING_MS;
+}
+
+static void move(struct collector *c, struct source *source, enum source_state to)
+{
+    source->state = to;
+    source->since_ms = now_ms(c);
+    for (struct waiter *w = LIST_FIRST(&c->waiters); w != NULL; w = LIST_NEXT(w, link)) {
+        w->woken = true;
+        task_wake(w->task);
+    }
+}
+
+static void forget(struct collector *c, struct source *source)
+{
+    dict_remove(&c->sources, slice_str(source->name));
+    free(source->reading);
+    free(source->fault);
+    free(source);
+}
+
+static void sweep(struct loop *loop, struct loop_timer *timer)
+{
+    struct collector *c = CONTAINER_OF(timer, struct collector, sweep);
+    uint64_t life_ms = fresh_ms(c) + COLLECTOR_KEEP_MS;
+    for (size_t i = c->sources.n; i-- > 0;) { /* a removal moves the last entry */
+        struct source *source = c->sources.entries[i].value;
+        if (source->state == RESTING && source->since_ms + life_ms <= now_ms(c)) {
+            forget(c, source);
+        }
+    }
+    if (c->sources.n > 0) {
+        loop_timer_set(loop, timer, now_ms(c) + SWEEP_MS);
+    }
+}
+
+/* Returns NULL and sets *summary, or the failure. */
+static const char *ask(struct kube_request *r, const char *name, struct slice *summary)
+{
+    struct val *node = NULL;
+    const struct kube_status *failure =
+        storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(nodes), "", name, &node);
+    if (failure != NULL) {
+        return failure->message;
+    }
+    const struct val *ready = val_find(val_at(node, "status.conditions"), "type", "Ready");
+    if (val_str_is(ready, "status", "Unknown")) {
+        return "the kubelet has stopped posting its status";
+    }
+    const struct fetch_request call = {.url = SUMMARY_PATH,
+                                       .timeout_ms = COLLECTOR_CALL_MS,
+                                       .body_bytes_max = COLLECTOR_ANSWER_BYTES_MAX};
+    struct fetch_result result = kube_kubelet_call(r, node, call);
+    if (result.err != OK) {
+        return result.error;
+    }
+    *summary = result.body;
+    return result.status == 200 ? NULL
+                                : str_printf(r->arena, "the kubelet answers %d", result.status);
+}
+
+static void visit(struct collector *c, struct task *task, struct source *source)
+{
+    struct kube_request *r = kube_request_create(c->server, task);
+    struct slice summary = {0};
+    move(c, source, CALLING);
+    const char *fault = ask(r, source->name, &summary);
+    struct usage_reading *reading = fault == NULL ? reading_parse(summary, source->reading) : NULL;
+    if (fault == NULL && reading == NULL) {
+        fault = "the kubelet's answer has no statistics";
+    }
+    c->n_retries -= source->fault != NULL;
+    free(source->reading);
+    free(source->fault);
+    source->reading = reading;
+    source->fault = fault != NULL ? xstrdup(fault) : NULL;
+    move(c, source, RESTING);
+    kube_request_release(&r);
+}
+
+static void work(struct task *task, void *arg)
+{
+    struct collector *c = arg;
+    task_describe(task, "statistics of", "kubelets");
+    while (task_sleep(task, 0) && !STAILQ_EMPTY(&c->queue)) {
+        struct source *source = STAILQ_FIRST(&c->queue);
+        STAILQ_REMOVE_HEAD(&c->queue, link);
+        visit(c, task, source);
+    }
+    c->n_workers--;
+}
+
+static bool is_provisional(const struct source *source)
+{
+    return source != NULL && source->reading != NULL && source->reading->provisional;
+}
+
+static bool is_due(const struct collector *c, const struct source *source)
+{
+    uint64_t rest_ms = is_provisional(source) ? COLLECTOR_SECOND_MS : fresh_ms(c);
+    return source->state == RESTING && source->since_ms + rest_ms <= now_ms(c) &&
+           (source->fault == NULL || c->n_retries < COLLECTOR_RETRIES_MAX);
+}
+
+static void queue_if_due(struct collector *c, struct slice name)
+{
+    struct source *source = dict_get(&c->sources, name);
+    if (source == NULL) {
+        if (c->sources.n == 0) {
+            loop_timer_set(c->server->loop, &c->sweep, now_ms(c) + SWEEP_MS);
+        }
+        source = xcalloc(1, sizeof(*source) + name.len + 1);
+        dict_put(&c->sources, slice_of(memcpy(source->name, name.data, name.len), name.len),
+                 source);
+    } else if (!is_due(c, source)) {
+        return;
+    }
+    c->n_retries += source->fault != NULL;
+    move(c, source, QUEUED);
+    STAILQ_INSERT_TAIL(&c->queue, source, link);
+    if (c->n_workers < COLLECTOR_CALLS_MAX) {
+        c->n_workers++;
+        task_start(c->server->tasks, work, c);
+    }
+}
+
+/* Until when a request waits for the source. A kubelet that has failed keeps nobody waiting. */
+static uint64_t patience_end_ms(const struct source *source, uint64_t end_ms)
+{
+    if (source == NULL || source->state == RESTING || source->fault != NULL) {
+        return 0;
+    }
+    uint64_t own_ms = source->since_ms + COLLECTOR_PATIENCE_MS;
+    return source->state == CALLING && own_ms < end_ms ? own_ms : end_ms;
+}
+
+static void read_due(struct collector *c, struct task *task, const struct dict *names,
+                     uint64_t end_ms)
+{
+    DICT_EACH (name, names) {
+        queue_if_due(c, name->key);
+    }
+    struct waiter waiter = {.task = task};
+    LIST_INSERT_HEAD(&c->waiters, &waiter, link);
+    for (size_t i = 0; i < names->n;) {
+        uint64_t until_ms = patience_end_ms(dict_get(&c->sources, names->entries[i].key), end_ms);
+        waiter.woken = false;
+        if (until_ms <= now_ms(c) ||
+            !task_sleep_unless(task, &waiter.woken, until_ms - now_ms(c))) {
+            i++;
+        }
+    }
+    LIST_REMOVE(&waiter, link);
+}
+
+/* When all provisional readings are due; 0 when there is none. */
+static uint64_t second_round_ms(const struct collector *c, const struct dict *names)
+{
+    uint64_t latest_ms = 0;
+    DICT_EACH (name, names) {
+        const struct source *source = dict_get(&c->sources, name->key);
+        if (is_provisional(source) && source->state == RESTING &&
+            source->since_ms + COLLECTOR_SECOND_MS > latest_ms) {
+            latest_ms = source->since_ms + COLLECTOR_SECOND_MS;
+        }
+    }
+    return latest_ms;
+}
+
+static void warn_of_gaps(const struct collector *c, struct kube_request *r,
+                         const struct dict *names)
+{
+    const struct source *first = NULL;
+    size_t n_missing = 0;
+    DICT_EACH (name, names) {
+        const struct source *source = dict_get(&c->sources, name->key);
+        if (source != NULL && source->reading == NULL) {
+            first = n_missing++ == 0 ? source : first;
+        }
+    }
+    if (first != NULL) {
+        kube_warn(r, "no metrics from node %s%s: %s", first->name,
+                  n_missing > 1 ? str_printf(r->arena, " and %zu more", n_missing - 1) : "",
+                  first->fault != NULL ? first->fault : "the kubelet has not answered yet");
+    }
+}
+
+struct collector *collector_create(struct kube_server *server)
+{
+    struct collector *c = xalloc(sizeof(*c));
+    *c = (struct collector){.server = server, .sweep.fire = sweep};
+    STAILQ_INIT(&c->queue);
+    return c;
+}
+
+void collector_destroy(struct collector **collector)
+{
+    struct collector *c = *collector;
+    loop_timer_clear(c->server->loop, &c->sweep);
+    while (c->sources.n > 0) {
+        forget(c, c->sources.entries[0].value);
+    }
+    dict_deinit(&c->sources);
+    free(c);
+    *collector = NULL;
+}
+
+void collector_refresh(struct collector *c, struct kube_request *r, const struct dict *names)
+{
+    /* Half of the request's time is left for the reply. */
+    uint64_t wait_ms = r->deadline_ms > now_ms(c) ? (r->deadline_ms - now_ms(c)) / 2 : 0;
+    uint64_t end_ms = now_ms(c) + (wait_ms < COLLECTOR_WAIT_MS ? wait_ms : COLLECTOR_WAIT_MS);
+    read_due(c, r->task, names, end_ms);
+    uint64_t second_ms = second_round_ms(c, names);
+    if (second_ms != 0 && second_ms < end_ms) {
+        while (now_ms(c) < second_ms && task_sleep(r->task, second_ms - now_ms(c))) {
+        }
+        read_due(c, r->task, names, end_ms);
+    }
+    warn_of_gaps(c, r, names);
+}
+
+const struct usage_reading *collector_reading(const struct collector *c, struct slice node)
+{
+    const struct source *source = dict_get(&c->sources, node);
+    return source != NULL ? source->reading : NULL;
+}

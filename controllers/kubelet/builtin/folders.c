@@ -1,0 +1,162 @@
+/* folders.c - carry out the orders that the controller has written on this node's volumes.
+ *
+ * The directory is never listed, so a folder without a volume is never touched.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/kube/object/names.h"
+#include "api/kube/object/well_known.h"
+#include "controllers/kubelet/builtin/internal.h"
+#include "controllers/kubelet/cluster/events.h"
+#include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/host/config.h"
+#include "controllers/kubelet/host/files.h"
+
+#define ORDERS_MAX 256u /* done in one pass; the others follow when the controller has seen that */
+#define WITHDRAWN ""    /* an order_fn's fault that is none */
+
+typedef const char *folder_fn(struct arena *a, const char *directory, const struct val *volume);
+typedef const char *order_fn(struct node_built_ins *all, struct task *task, struct arena *a,
+                             const struct val *volume);
+
+static const char *folder_with_order(struct arena *a, const char *directory,
+                                     const struct val *volume, const char *order)
+{
+    const struct val *annotations = val_at(volume, "metadata.annotations");
+    const char *name = meta_name(volume);
+    const char *path = host_join(a, directory, name);
+    bool agrees = val_str_is(val_get(annotations, LOCAL_ORDER_ANNOTATION), "", order) &&
+                  val_str_is(val_get(annotations, ANNOTATION_PROVISIONED_BY), "", LOCAL_STORAGE) &&
+                  str_starts(name, "pvc-") && name_is_valid(NAME_DNS_SUBDOMAIN, name) &&
+                  val_str_is(volume, "spec.local.path", path);
+    return agrees ? path : NULL;
+}
+
+const char *folder_to_make(struct arena *a, const char *directory, const struct val *volume)
+{
+    return folder_with_order(a, directory, volume, LOCAL_ORDER_MAKE);
+}
+
+const char *folder_to_remove(struct arena *a, const char *directory, const struct val *volume)
+{
+    const char *claim = val_str(volume, "spec.claimRef.uid");
+    if (claim[0] == '\0' || !val_str_is(volume, "status.phase", "Released") ||
+        !val_str_is(volume, "spec.persistentVolumeReclaimPolicy", "Delete")) {
+        return NULL;
+    }
+    return folder_with_order(a, directory, volume, str_printf(a, LOCAL_ORDER_REMOVE "%s", claim));
+}
+
+/* Any user of a pod may write to the folder, and no user of the host can reach it. The mode 0 marks
+ * an unfinished one. It has to outlast a power cut, because it is not made twice. */
+static const char *make_folder(struct arena *a, const char *path)
+{
+    const char *directory = dirname(str_copy(a, path));
+    const char *fault = host_make_dirs(a, directory, 0700);
+    if (fault != NULL || (mkdir(path, 0) != 0 && errno != EEXIST)) {
+        return fault != NULL ? fault : host_fault(a, "create", path);
+    }
+    struct stat status;
+    int parent = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    bool made = parent >= 0 && fd >= 0 && fstat(fd, &status) == 0 &&
+                ((status.st_mode & ACCESSPERMS) != 0 || fchmod(fd, ACCESSPERMS) == 0) &&
+                fsync(fd) == 0 && fsync(parent) == 0;
+    host_close(fd);
+    host_close(parent);
+    return made ? NULL : host_fault(a, "create", path);
+}
+
+static const char *make(struct node_built_ins *all, struct task *task, struct arena *a,
+                        const struct val *volume)
+{
+    return host_aside(task, a, make_folder, folder_to_make(a, all->directory, volume));
+}
+
+/* The watch may lag, so the server has to confirm the order. A node may only list its volumes. */
+static const char *remove_confirmed(struct node_built_ins *all, struct task *task, struct arena *a,
+                                    const struct val *volume)
+{
+    struct kubelet *k = all->kubelet;
+    const char *query = str_printf(a,
+                                   "/api/v1/persistentvolumes?labelSelector=" LOCAL_NODE_LABEL
+                                   "%%3D%s&fieldSelector=metadata.name%%3D%s",
+                                   k->settings->name, meta_name(volume));
+    struct node_reply reply = node_call(k, task, a, "GET", query, NULL);
+    const struct val *current =
+        val_find(val_get(reply.object, "items"), "metadata.uid", meta_uid(volume));
+    const char *path = folder_to_remove(a, all->directory, current);
+    if (path == NULL) {
+        return reply.fault != NULL ? reply.fault : WITHDRAWN;
+    }
+    if (access(path, F_OK) == 0) {
+        log_info(k->log, "removing the folder of a released volume", F_STR("path", path));
+    }
+    return host_remove_tree_aside(task, a, path);
+}
+
+/* Returns the UIDs of the volumes that are done, or NULL for none. */
+static const char *obey(struct node_built_ins *all, struct task *task, struct arena *a,
+                        folder_fn *is_ordered, order_fn *carry_out, bool *failed)
+{
+    struct objects volumes = follower_list(all->volumes, a, "");
+    objects_sort_by_name(volumes);
+    struct val *ordered = val_new_list(a);
+    for (size_t i = 0; i < volumes.n; i++) {
+        if (is_ordered(a, all->directory, volumes.items[i]) != NULL) {
+            val_push(ordered, val_copy(a, volumes.items[i]));
+        }
+    }
+    const char *done[ORDERS_MAX + 1] = {NULL};
+    size_t n_done = 0;
+    for (const struct val *volume = val_first(ordered);
+         volume != NULL && n_done < ORDERS_MAX && task_sleep(task, 0); volume = volume->next) {
+        const char *fault = carry_out(all, task, a, volume);
+        if (fault == NULL) {
+            done[n_done++] = meta_uid(volume);
+        } else if (!str_eq(fault, WITHDRAWN)) {
+            *failed = true;
+            node_event(all->kubelet, "Warning", "LocalStorageFailed", "volume %s: %s",
+                       meta_name(volume), fault);
+        }
+    }
+    return n_done > 0 ? str_join(a, done, ",") : NULL;
+}
+
+static bool is_loaded(const struct node_built_ins *all)
+{
+    return all->directory == NULL || follower_is_loaded(all->volumes);
+}
+
+uint64_t folders_make(void *arg, struct task *task, struct arena *a)
+{
+    struct chore *chore = arg;
+    struct node_built_ins *all = chore->all;
+    if (!is_loaded(all)) {
+        return DUTY_WHEN_WOKEN;
+    }
+    bool failed = false;
+    struct val *patch = val_new_map(a);
+    built_ins_set(a, patch, "labels", LOCAL_STORAGE, all->directory != NULL ? "true" : NULL);
+    built_ins_set(a, patch, "annotations", LOCAL_DIRECTORY_ANNOTATION, all->directory);
+    built_ins_set(a, patch, "annotations", LOCAL_MADE_ANNOTATION,
+                  obey(all, task, a, folder_to_make, make, &failed));
+    return built_ins_answer(chore, task, a, patch, failed, DUTY_WHEN_WOKEN);
+}
+
+uint64_t folders_remove(void *arg, struct task *task, struct arena *a)
+{
+    struct chore *chore = arg;
+    if (!is_loaded(chore->all)) {
+        return DUTY_WHEN_WOKEN;
+    }
+    bool failed = false;
+    struct val *patch = val_new_map(a);
+    built_ins_set(a, patch, "annotations", LOCAL_REMOVED_ANNOTATION,
+                  obey(chore->all, task, a, folder_to_remove, remove_confirmed, &failed));
+    return built_ins_answer(chore, task, a, patch, failed, DUTY_WHEN_WOKEN);
+}

@@ -1,0 +1,56 @@
+/* internal.h - what the files of this folder share.
+ *
+ * What        built_ins.c: watches and duties; folders.c: volumes; ports.c: the host's sockets.
+ * Callers     controllers/kubelet/builtin and its tests.
+ * Thread      the loop's.
+ */
+#ifndef CONTROLLERS_KUBELET_BUILTIN_INTERNAL_H
+#define CONTROLLERS_KUBELET_BUILTIN_INTERNAL_H
+
+#include "api/kube/object/built_ins.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/builtin/built_ins.h"
+#include "controllers/kubelet/cluster/follow.h"
+#include "controllers/kubelet/host/duty.h"
+
+/* Each has a duty of its own, because a removal can take long. */
+enum chore_kind { CHORE_MAKE, CHORE_REMOVE, CHORE_PORTS, N_CHORES };
+
+struct chore {
+    struct node_built_ins *all;
+    struct node_duty duty;
+    uint64_t pause_ms;
+};
+
+struct node_built_ins {
+    struct kubelet *kubelet;
+    char *directory;                            /* owned; no final slash; may be NULL */
+    struct follower *node, *volumes, *services; /* owned; without a directory no volumes */
+    struct chore chores[N_CHORES];
+};
+
+/* built_ins.c */
+/* NULL while it is not registered. Valid until the task suspends. */
+const struct val *built_ins_node(const struct node_built_ins *all);
+/* Put a label or an annotation into a patch. A NULL value removes it. */
+void built_ins_set(struct arena *a, struct val *patch, const char *map, const char *key,
+                   const char *value);
+/* End a pass: apply `patch` to the Node, unless that changes nothing. Returns the time until the
+ * next pass, which is `pause_ms` if neither this nor the pass has failed. */
+uint64_t built_ins_answer(struct chore *chore, struct task *task, struct arena *a,
+                          const struct val *patch, bool failed, uint64_t pause_ms);
+
+/* folders.c; the argument of a duty is its chore */
+duty_fn folders_make, folders_remove;
+/* The volume's folder if it has such an order, and all else about it agrees; else NULL. */
+const char *folder_to_make(struct arena *a, const char *directory, const struct val *volume);
+const char *folder_to_remove(struct arena *a, const char *directory, const struct val *volume);
+
+/* ports.c */
+duty_fn ports_check;
+/* Add "PROTOCOL/PORT" to the set `taken` for each socket in a table such as /proc/net/tcp that
+ * waits for packets to one of the Node's `addresses`. False when it cannot be read. */
+bool ports_read_table(struct arena *a, const char *path, const char *protocol,
+                      const struct val *addresses, struct dict *taken);
+
+#endif

@@ -1,0 +1,188 @@
+/* test_local_storage.c - the class, and the orders for folders. The test answers for the node. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "api/kube/object/built_ins.h"
+#include "api/kube/object/well_known.h"
+#include "tests/controllers/world.h"
+
+#define VOLUME "persistentvolumes/pvc-1"
+#define DEFAULT_MARK "metadata: {annotations: {" ANNOTATION_DEFAULT_CLASS ": "
+
+static void put_claim(struct world *w, const char *name, const char *node, const char *spec)
+{
+    world_put(w,
+              "{kind: PersistentVolumeClaim, metadata: {name: c%s, uid: '%s', annotations: "
+              "{" ANNOTATION_SELECTED_NODE ": %s}}, spec: {storageClassName: local, %s, "
+              "resources: {requests: {storage: 1Gi}}}}",
+              name, name, node, spec);
+    world_advance(w, 1);
+}
+
+static void answer(struct world *w, const char *node, const char *annotation)
+{
+    world_patch(w, node, "{metadata: {annotations: {%s: '%s'}}}", annotation,
+                meta_uid(world_get(w, VOLUME)));
+    world_advance(w, 1);
+}
+
+static const char *order(struct world *w)
+{
+    assert_non_null(world_get(w, VOLUME));
+    const char *text = meta_annotation(world_get(w, VOLUME), LOCAL_ORDER_ANNOTATION);
+    return text != NULL ? text : "";
+}
+
+static void drop(struct world *w, const char *path)
+{
+    world_delete(w, path, "");
+    world_advance(w, 1);
+}
+
+static void patch_volume(struct world *w, const char *yaml)
+{
+    world_patch(w, VOLUME, "%s", yaml);
+    world_advance(w, 1);
+}
+
+static int open_with_volume(void **state)
+{
+    struct world *w = WORLD_OF(&local_storage_controller, &volume_binder_controller,
+                               &claim_protection_controller, &volume_protection_controller);
+    world_put(w, "{kind: Node, metadata: {name: n1, annotations: {%s: /v}}}",
+              LOCAL_DIRECTORY_ANNOTATION);
+    world_put(w, "{kind: Node, metadata: {name: n2}}");
+    world_advance(w, 1);
+    put_claim(w, "1", "n1", "accessModes: [ReadWriteOnce]");
+    *state = w;
+    return 0;
+}
+
+static int close_world(void **state)
+{
+    world_destroy((struct world **)state);
+    return 0;
+}
+
+static bool is_default(struct world *w)
+{
+    assert_non_null(world_get(w, "storageclasses/local"));
+    return meta_annotation(world_get(w, "storageclasses/local"), ANNOTATION_DEFAULT_CLASS) != NULL;
+}
+
+static void the_class_is_the_default_unless_the_user_has_decided(void **state)
+{
+    struct world *w = *state;
+    assert_true(is_default(w));
+    world_patch(w, "storageclasses/local", "{" DEFAULT_MARK "null}}}");
+    world_restart(w, 1);
+    world_advance(w, 60);
+    assert_false(is_default(w));
+    world_put(w, "{kind: StorageClass, provisioner: other, metadata: {name: fast, annotations: "
+                 "{" ANNOTATION_DEFAULT_CLASS ": 'true'}}}");
+    drop(w, "storageclasses/local");
+    assert_null(world_get(w, "storageclasses/local"));
+    world_advance(w, 60);
+    assert_false(is_default(w));
+}
+
+static void each_order_waits_for_the_volumes_own_node(void **state)
+{
+    struct world *w = *state;
+    assert_string_equal(world_column(w, "persistentvolumes", "", "spec.local.path"), "/v/pvc-1");
+    assert_string_equal(world_column(w, "persistentvolumeclaims", "", "status.phase"), "Bound");
+    answer(w, "nodes/n2", LOCAL_MADE_ANNOTATION);
+    assert_string_equal(order(w), "make");
+    answer(w, "nodes/n1", LOCAL_MADE_ANNOTATION);
+    assert_string_equal(order(w), "");
+    drop(w, "persistentvolumeclaims/c1");
+    answer(w, "nodes/n2", LOCAL_REMOVED_ANNOTATION);
+    assert_string_equal(order(w), "remove 1");
+    answer(w, "nodes/n1", LOCAL_REMOVED_ANNOTATION);
+    assert_null(world_get(w, VOLUME));
+}
+
+static void a_node_cannot_have_a_bound_volume_deleted(void **state)
+{
+    struct world *w = *state;
+    answer(w, "nodes/n1", LOCAL_REMOVED_ANNOTATION);
+    assert_false(meta_is_deleting(world_get(w, VOLUME)));
+    assert_string_equal(order(w), "make");
+}
+
+static void a_retained_volume_gets_no_order_even_when_it_changes_hands(void **state)
+{
+    struct world *w = *state;
+    answer(w, "nodes/n1", LOCAL_MADE_ANNOTATION);
+    patch_volume(w, "{spec: {persistentVolumeReclaimPolicy: Retain}}");
+    drop(w, "persistentvolumeclaims/c1");
+    assert_string_equal(world_column(w, "persistentvolumes", "", "status.phase"), "Released");
+    assert_string_equal(order(w), "");
+    put_claim(w, "2", "n1", "accessModes: [ReadWriteOnce], volumeName: pvc-1");
+    world_obstruct(w, (struct world_obstacle){"PUT", "persistentvolumes", "/status", .code = 500});
+    patch_volume(w,
+                 "{spec: {persistentVolumeReclaimPolicy: Delete, claimRef: {name: c2, uid: '2'}}}");
+    assert_string_equal(world_column(w, "persistentvolumes", "", "status.phase"), "Released");
+    assert_string_equal(order(w), "");
+}
+
+static void a_volume_that_is_deleted_before_its_claim_still_loses_its_folder(void **state)
+{
+    struct world *w = *state;
+    drop(w, VOLUME);
+    drop(w, "persistentvolumeclaims/c1");
+    assert_string_equal(order(w), "remove 1");
+    answer(w, "nodes/n1", LOCAL_REMOVED_ANNOTATION);
+    assert_null(world_get(w, VOLUME));
+}
+
+static void the_volume_of_a_lost_node_stays_until_the_user_deletes_it(void **state)
+{
+    struct world *w = *state;
+    drop(w, "nodes/n1");
+    drop(w, "persistentvolumeclaims/c1");
+    assert_string_equal(order(w), "remove 1");
+    assert_non_null(strstr(world_event(w, "VolumeFailedDelete"), "node n1 is gone"));
+    drop(w, VOLUME);
+    assert_null(world_get(w, VOLUME));
+}
+
+static void a_claim_that_no_folder_can_serve_is_told_why(void **state)
+{
+    struct world *w = *state;
+    static const char *const rows[][4] = {
+        {"2", "n1", "accessModes: [ReadWriteMany]", "on one node"},
+        {"3", "n1", "accessModes: [ReadWriteOnce], volumeMode: Block", "no block device"},
+        {"4", "n1",
+         "accessModes: [ReadWriteOnce], dataSource: {kind: PersistentVolumeClaim, name: c1}",
+         "data source"},
+        {"5", "n2", "accessModes: [ReadWriteOnce]", "--local-storage-dir"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        put_claim(w, rows[i][0], rows[i][1], rows[i][2]);
+        assert_non_null(strstr(world_event(w, "ProvisioningFailed"), rows[i][3]));
+    }
+    assert_int_equal(world_list(w, "persistentvolumes", "").n, 1);
+    assert_null(
+        meta_annotation(world_get(w, "persistentvolumeclaims/c5"), ANNOTATION_SELECTED_NODE));
+}
+
+#define CASE(name) cmocka_unit_test_setup_teardown(name, open_with_volume, close_world)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CASE(the_class_is_the_default_unless_the_user_has_decided),
+        CASE(each_order_waits_for_the_volumes_own_node),
+        CASE(a_node_cannot_have_a_bound_volume_deleted),
+        CASE(a_retained_volume_gets_no_order_even_when_it_changes_hands),
+        CASE(a_volume_that_is_deleted_before_its_claim_still_loses_its_folder),
+        CASE(the_volume_of_a_lost_node_stays_until_the_user_deletes_it),
+        CASE(a_claim_that_no_folder_can_serve_is_told_why),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
