@@ -133,6 +133,7 @@ static enum err check_kernel(struct netpol *n, struct err_ctx *ec)
         log_msg(n->config.client->log, LOG_WARN,
                 "another program changed the rules of network policies");
         n->intact = false;
+        n->config.damaged(n->config.arg);
     }
     return OK;
 }

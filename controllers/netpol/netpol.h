@@ -24,6 +24,7 @@ struct netpol_config {
     bool (*list_pods)(void *arg, struct arena *a, struct objects *out);
     /* Called when the fault changes. NULL: all policies are in force. */
     void (*report)(void *arg, const char *fault);
+    void (*damaged)(void *arg); /* another program has changed the rules */
     void *arg;
 };
 

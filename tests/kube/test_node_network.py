@@ -383,7 +383,7 @@ class Network(unittest.TestCase):
         self.await_passing(by_tcp, [other_port])
         self.enforce(egress({"to": [namespace("y")]}))
         self.await_passing([], by_tcp)
-        self.assertFalse(self.resolves(DNS))
+        wait_for(lambda: not self.resolves(DNS))
 
     def test_rules_outlast_a_restart_and_a_flush(self):
         node = self.nodes[1]
@@ -395,8 +395,9 @@ class Network(unittest.TestCase):
         wait_for(lambda: self.assertEqual(self.passing(closed), set())
                  or "wrote the rules of network policies" in node.process.said())
         self.expect_into_xa(lambda source, *_: source[0] == "y")
-        node.shell("nft delete table ip pintle-policy; nft flush table ip6 pintle-policy")
+        node.shell("nft flush ruleset")
         self.expect_into_xa(lambda source, *_: source[0] == "y")
+        wait_for(lambda: node.shell("nft list tables").count("pintle-") == 6, "the other tables")
 
     def test_a_selected_pod_starts_only_behind_its_rules(self):
         node = self.nodes[2]
@@ -432,7 +433,8 @@ class Network(unittest.TestCase):
         for source in "router", "y/a", "node-2":
             with self.places[source].socket(target, "UDP") as client:
                 client.sendto(frame + source.encode().ljust(16), ("10.1.0.2", 8472))
-        self.assertEqual(wait_for(self.received), [b"node-2".ljust(16)])
+        arrived = wait_for(lambda: [text for text in self.received() if text.endswith(b" " * 8)])
+        self.assertEqual(arrived, [b"node-2".ljust(16)])
 
     def test_with_other_nodes_addresses_and_flags_and_then_cleanup(self):
         """This ends the nodes, so its name comes last."""

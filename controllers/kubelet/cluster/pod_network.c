@@ -264,6 +264,7 @@ static void start_policies(struct pod_network *n)
                      .pod_links = n->config.cni_dir != NULL ? POD_LINKS : NULL},
         .list_pods = list_pods,
         .report = on_policy_fault,
+        .damaged = wake, /* a flush takes all tables */
         .arg = n,
     };
     n->netpol = netpol_start(&config);

@@ -37,7 +37,16 @@ bool pods_with_network(const struct kubelet *k, struct arena *a, struct objects 
     if (!pods_are_known(k)) {
         return false;
     }
-    *out = (struct objects){.items = xarena_calloc(a, k->pods->records.n + 1, sizeof(*out->items))};
+    struct objects stored = follower_list(k->pods->bound, a, "");
+    *out = (struct objects){
+        .items = xarena_calloc(a, stored.n + k->pods->records.n + 1, sizeof(*out->items))};
+    for (size_t i = 0; i < stored.n; i++) { /* a held pod has only its mirror pod */
+        const struct val *pod = stored.items[i];
+        if (pod_is_mirror(pod) && !val_bool(pod, "spec.hostNetwork") &&
+            pods_is_held(k, meta_annotation(pod, POD_MIRROR_ANNOTATION))) {
+            out->items[out->n++] = pod;
+        }
+    }
     DICT_EACH (entry, &k->pods->records) {
         const struct pod_record *r = entry->value;
         if (!val_bool(r->machine.pod, "spec.hostNetwork")) {
