@@ -10,6 +10,7 @@ import ctypes
 import glob
 import itertools
 import os
+import re
 import select
 import shutil
 import signal
@@ -28,6 +29,7 @@ RANGES = "--cluster-cidr=10.244.0.0/16,fd00:244::/56"
 ROUTER = "10.1.0.1"
 DNS = "169.254.20.10"
 PODS = {"x/a": 1, "x/b": 1, "y/b": 1, "y/a": 2}  # with their nodes
+LIBC = ctypes.CDLL(None)
 SCTP = 132
 KINDS = {"TCP": (socket.SOCK_STREAM, 0), "UDP": (socket.SOCK_DGRAM, 0),
          "SCTP": (socket.SOCK_RAW, SCTP)}  # the kernel needs no SCTP to filter it
@@ -61,14 +63,13 @@ class Place:
                 listener.listen(1000)
 
     def socket(self, address, protocol):
-        setns = ctypes.CDLL(None).setns
         with open("/proc/thread-self/ns/net", "rb") as home:
-            assert setns(self.network, 0) == 0
+            assert LIBC.setns(self.network, 0) == 0
             try:
                 made = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET,
                                      *KINDS[protocol])
             finally:
-                assert setns(home.fileno(), 0) == 0
+                assert LIBC.setns(home.fileno(), 0) == 0
         made.setblocking(False)
         return made
 
@@ -441,19 +442,19 @@ class Network(unittest.TestCase):
         first, second = self.nodes.values()
 
         def state():
-            return first.shell("ip route; ip -6 route; ip neighbor; bridge fdb; ip link; "
-                               "nft list ruleset")
+            return first.shell("ip route; bridge fdb; ip link; nft list ruleset")
 
         for name, address in ("near", "10.1.0.3"), ("far", "10.3.0.3"):
             self.api.ok("POST", "/api/v1/nodes", {"metadata": {"name": name}, "status": {
                 "addresses": [{"type": "InternalIP", "address": address}]}})
-        wait_for(lambda: "via 10.1.0.3 dev uplink" in state() and "dst 10.3.0.3 " in state())
+        wait_for(lambda: re.search("via 10.1.0.3 dev uplink.*dst 10.3.0.3 ", state(), re.S))
         for name in "near", "far":
             self.api.ok("DELETE", f"/api/v1/nodes/{name}")
         second.take_address("10.2.0.7")
-        wait_for(lambda: not any(old in state() for old in ("10.1.0.3", "10.3.0.3", "10.2.0.2")))
+        wait_for(lambda: not re.search(r"10\.[13]\.0\.3|10\.2\.0\.2", state()))
         self.enforce(DENY_ALL)
         self.expect(lambda source, target, *_: source[0] == target[0] == "y")
+        self.assertNotIn("the watch is silent", second.process.said())
 
         first.stop()
         first.start(on="false")

@@ -11,6 +11,7 @@
 #include "controllers/kubelet/cluster/follow.h"
 #include "controllers/kubelet/cluster/node_object.h"
 #include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/volume/volumes.h"
@@ -191,6 +192,7 @@ static void follow_address(struct kubelet *k, struct arena *a)
     }
     log_info(k->log, "the node's address has changed",
              F_STR("address", str_join(a, k->facts->ips, ",")));
+    host_end_stranded_connections(a);
     struct pod_views pods = pods_list(k, a);
     for (size_t i = 0; i < pods.n; i++) {
         pods_wake(k, meta_uid(pods.items[i].object)); /* its status names the address */

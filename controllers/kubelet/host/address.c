@@ -3,6 +3,7 @@
 
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 
@@ -133,6 +134,36 @@ bool host_segment_of(struct arena *a, const char *address, struct cidr *out)
         *out = own->subnet;
     }
     return own != NULL && own->has_neighbors;
+}
+
+/* False unless `fd` is a TCP connection. */
+static bool connection_source(int fd, struct ip *out)
+{
+    struct sockaddr_storage address = {0};
+    int protocol = 0;
+    if (getsockopt(fd, SOL_SOCKET, SO_PROTOCOL, &protocol, &(socklen_t){sizeof(protocol)}) != 0 ||
+        protocol != IPPROTO_TCP ||
+        getpeername(fd, (struct sockaddr *)&address, &(socklen_t){sizeof(address)}) != 0 ||
+        getsockname(fd, (struct sockaddr *)&address, &(socklen_t){sizeof(address)}) != 0 ||
+        (address.ss_family != AF_INET && address.ss_family != AF_INET6)) {
+        return false;
+    }
+    *out = ip_of_socket_address((const struct sockaddr *)&address);
+    return true;
+}
+
+void host_end_stranded_connections(struct arena *a)
+{
+    const struct val *present = interface_addresses(a, NULL);
+    VAL_EACH (name, present->len > 0 ? host_list(a, "/proc/self/fd") : NULL) {
+        int64_t fd = 0;
+        struct ip ip;
+        if (str_to_int(name->string, &fd) && connection_source((int)fd, &ip) &&
+            !ip_is_loopback(&ip) && !ip_is_link_local(&ip) &&
+            !val_contains(present, ip_text(a, &ip))) {
+            (void)shutdown((int)fd, SHUT_RDWR); /* its owner reads the end, and closes it */
+        }
+    }
 }
 
 /* 0 for NULL, and for the loopback interface, whose MTU says nothing about a wire. */

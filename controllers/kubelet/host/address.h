@@ -1,7 +1,7 @@
 /* address.h - this host's own IP address and link.
  *
  * What        Chosen from the interface of the default route. No name server is asked.
- * Callers     facts.c, the pod network, tools/pintle-kube.
+ * Callers     facts.c, report.c, the pod network, tools/pintle-kube.
  * Thread      the arena's owner.
  */
 #ifndef CONTROLLERS_KUBELET_HOST_ADDRESS_H
@@ -19,6 +19,9 @@ const char *host_interface_of(struct arena *a, const char *address);
 /* The subnet in which an address of this host reaches others without a router. False if there is
  * no such address, or if its link has no neighbors, as that of a VPN. */
 bool host_segment_of(struct arena *a, const char *address, struct cidr *out);
+/* End this process's TCP connections from an address that the host has lost. No packet can tell
+ * their owners, who would wait for a timeout. */
+void host_end_stranded_connections(struct arena *a);
 /* The smaller MTU of the default route's interface and of that of `address`; 0 without either. */
 int host_mtu(struct arena *a, const char *address);
 
