@@ -72,12 +72,12 @@ struct command {
 };
 
 static const struct command commands[] = {
-    {"put", bench_put},           {"paced", bench_paced}, {"load", bench_load},
-    {"compact", bench_compact},   {"range", bench_range}, {"wait", bench_wait},
-    {"frame", bench_frame},       {"call", bench_call},   {"memory", bench_memory},
-    {"failover", bench_failover}, {"probe", bench_probe}, {"crowd", bench_crowd},
-    {"floor", bench_floor},       {"many", bench_many},   {"steady", bench_steady},
-    {"kube", bench_kube},         {"watch", bench_watch}, {"renew", bench_renew},
+    {"put", bench_put},           {"paced", bench_paced},       {"load", bench_load},
+    {"compact", bench_compact},   {"range", bench_range},       {"wait", bench_wait},
+    {"frame", bench_frame},       {"call", bench_call},         {"memory", bench_memory},
+    {"failover", bench_failover}, {"probe", bench_probe},       {"crowd", bench_crowd},
+    {"floor", bench_floor},       {"many", bench_many},         {"steady", bench_steady},
+    {"kube", bench_kube},         {"watch", bench_watch},       {"renew", bench_renew},
     {"expire", bench_expire},     {"loopback", bench_loopback},
 };
 

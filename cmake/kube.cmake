@@ -128,9 +128,9 @@ pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins
 
 pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_kube_object pintle_kube_rules pintle_frame)
 
-pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host cluster volume serve upkeep builtin
-  DEPS pintle_srv pintle_http pintle_task pintle_fetch pintle_client pintle_channel pintle_kube_schema pintle_kube_object
-       pintle_kube_identity pintle_frame pintle_kube_client pintle_kubelet_pod pintle_kube_netpol)
+pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS rpc cri run host cluster volume device serve upkeep builtin
+  DEPS pintle_srv pintle_http pintle_grpc pintle_task pintle_fetch pintle_client pintle_channel pintle_kube_schema pintle_kube_object
+       pintle_kube_identity pintle_frame pintle_kube_client pintle_kubelet_pod pintle_kube_netpol PkgConfig::ZLIB)
 
 pintle_library(kube_commands  DIR tools/pintle-kube
   DEPS pintle_tls pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object

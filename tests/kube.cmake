@@ -32,6 +32,7 @@ add_subdirectory(controllers/sim)
 pintle_fuzz(informer DEPS pintle_kube_client)
 pintle_tests(DIR controllers/kubelet/host DEPS pintle_kubelet)
 pintle_tests(DIR controllers/kubelet/builtin DEPS pintle_kubelet)
+pintle_fuzz(node_checkpoints DEPS pintle_kubelet)
 pintle_fuzz(node_config DEPS pintle_kubelet)
 pintle_fuzz(node_log DEPS pintle_kubelet)
 
@@ -54,4 +55,4 @@ set_target_properties(example-controller PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${P
 # Tests against running programs.
 pintle_python_tests(kube DEBUG example built_ins resource_metrics
   access connect controller_client controller_manager custom_resources dns kubelet_pods node_agent
-  node_cgroups node_network node_volumes node_whole recorded_api scheduler service_proxy webhooks)
+  node_cgroups node_devices node_network node_volumes node_whole recorded_api scheduler service_proxy webhooks)

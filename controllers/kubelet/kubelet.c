@@ -7,16 +7,21 @@
 #include "controllers/kubelet/cluster/node_object.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/cluster/report.h"
+#include "controllers/kubelet/device/devices.h"
 #include "controllers/kubelet/host/cgroups.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/upkeep/upkeep.h"
+#include "controllers/kubelet/volume/csi_drivers.h"
 #include "controllers/kubelet/volume/volumes.h"
 
 #define RUNTIME_RETRY_FIRST_MS 50u
 #define RUNTIME_RETRY_MAX_MS 2000u
 #define TAKEN_OVER_FILE "taken-over-sandboxes" /* in --root-dir */
+
+static const struct plugin_kind *const plugin_kinds[] = {&device_plugin_kind, &csi_driver_kind,
+                                                         &dra_driver_kind, NULL};
 
 const char *kubelet_init(struct kubelet *k, struct arena *a)
 {
@@ -136,6 +141,8 @@ const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
     node_event(k, "Normal", "NodeAllocatableEnforced",
                "Updated Node Allocatable limit across pods");
     node_volumes_start(k);
+    plugins_start(k, a, plugin_kinds);
+    node_devices_start(k, task, a);
     node_report_start(k, task, a);
     node_upkeep_start(k);
     pods_start(k);
@@ -147,9 +154,18 @@ void kubelet_stop(struct kubelet *k)
     if (k->pods != NULL) {
         pods_stop(k);
         node_volumes_stop(k);
+        node_devices_stop(k);
+        plugins_stop(k);
     }
     rpc_channel_stop(k->runtime);
     rpc_channel_stop(k->images);
+}
+
+void kubelet_close(struct kubelet *k, struct task *task)
+{
+    if (k->devices != NULL) {
+        node_devices_close(k, task);
+    }
 }
 
 void kubelet_deinit(struct kubelet *k)
@@ -158,6 +174,8 @@ void kubelet_deinit(struct kubelet *k)
         pods_destroy(k);
         node_upkeep_destroy(k);
         node_report_destroy(k);
+        node_devices_destroy(k);
+        plugins_destroy(k);
         node_volumes_destroy(k);
     }
     cgroups_destroy(k);

@@ -27,11 +27,15 @@ struct kubelet {
     struct node_facts *facts;
     struct node_events *events;
     struct node_objects *objects;
+    struct node_plugins *plugins;
     struct node_volumes *volumes;
+    struct node_devices *devices;
     struct node_cgroups *cgroups;
     struct node_report *report;
     struct node_upkeep *upkeep;
     struct node_pods *pods;
+
+    struct node_turn *turns; /* the queue of node_turn_begin */
 };
 
 /* The caller zeroes `k` and sets the borrowed fields. `a` lives as long as the kubelet.
@@ -41,6 +45,8 @@ MUST_CHECK const char *kubelet_init(struct kubelet *k, struct arena *a);
 MUST_CHECK const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
                                      const bool *stopping);
 void kubelet_stop(struct kubelet *k);
+/* After kubelet_stop: close the sockets, whose clients could start further tasks. */
+void kubelet_close(struct kubelet *k, struct task *task);
 /* After every task has returned, and while the loop runs. */
 void kubelet_deinit(struct kubelet *k);
 

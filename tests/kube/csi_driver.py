@@ -10,15 +10,20 @@ NAME = "folders.example.com"
 STAGES, HAS_STATS, EXPANDS = 1, 2, 3
 
 
+def encode_varint(number):
+    low, rest = number & 127, number >> 7
+    return bytes([low | 128]) + encode_varint(rest) if rest else bytes([low])
+
+
 def encode(*fields):
-    """Pairs of a field's number and a short value."""
+    """Pairs of a field's number and its value."""
     data = b""
     for number, value in fields:
         value = value.encode() if isinstance(value, str) else value
         if isinstance(value, int):
-            data += bytes([number << 3, value])
+            data += encode_varint(number << 3) + encode_varint(value)
         else:
-            data += bytes([number << 3 | 2, len(value)]) + value
+            data += encode_varint(number << 3 | 2) + encode_varint(len(value)) + value
     return data
 
 
@@ -31,6 +36,7 @@ def decode(data):
         return byte if byte < 128 else byte - 128 + (varint() << 7)
 
     for tag in stream:
+        tag = tag if tag < 128 else tag - 128 + (varint() << 7)
         value = bytes(next(stream) for _ in range(varint())) if tag & 7 else varint()
         fields.setdefault(tag >> 3, []).append(value)
     return fields

@@ -54,21 +54,9 @@ class Agent(KubeletCase):
         wait_for(lambda: self.api.call("DELETE", lease)[0] == 200)
         wait_for(lambda: self.api.call("GET", lease)[0] == 200, "a new lease")
 
-    def test_a_pod_does_not_start_without_the_device_of_a_plugin(self):
-        gpu = "example.com/gpu"
-        self.api.ok("PATCH", f"{NODE}/status", {"status": {"capacity": {gpu: "1"}}})
-        path = write(f"{ROOT_DIR}/device-plugins/kubelet_internal_checkpoint",
-                     {"Data": {"RegisteredDevices": {gpu: ["gpu-0"]}}})
-        self.addCleanup(self.api.ok, "PATCH", f"{NODE}/status",
-                        {"status": {"capacity": {gpu: None}, "allocatable": {gpu: None}}})
-        self.addCleanup(self.restart)
-        self.addCleanup(os.remove, path)
+    def test_an_unknown_setting_gets_a_warning(self):
         self.restart(Misspelt=True)
         self.await_log("Misspelt")
-        self.create(pod("trainer", container={"resources": {"limits": {gpu: 1}}}))
-        self.await_event("trainer", f"{gpu} comes from a device plugin")
-        wait_for(lambda: self.get("trainer")["status"]["phase"] == "Failed")
-        wait_for(lambda: self.api.ok("GET", NODE)["status"]["allocatable"].get(gpu) == "0")
 
     def test_the_node_and_its_answers_are_those_recorded_from_upstream(self):
         first, *steps = map(json.loads, read(f"{HERE}/scenarios/node.jsonl").splitlines())

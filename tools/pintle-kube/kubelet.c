@@ -119,6 +119,7 @@ void kubelet_run_stop(struct program *p, struct kubelet_run *run)
     for (size_t i = 0; i < N_NODE_PORTS; i++) {
         plain_port_close(p->task, &run->plain[i]);
     }
+    kubelet_close(&run->kubelet, p->task);
     program_drain_tasks(p);
     node_server_destroy(&run->server);
     kubelet_deinit(&run->kubelet);

@@ -75,9 +75,9 @@ static enum err parse_target(const char *text, int64_t *major, int64_t *minor, s
     if (dot == NULL || strchr(dot + 1, '.') != NULL) {
         struct bytes quoted = {0};
         quote_go(&quoted, slice_str(text));
-        enum err e = err_set(why, ERR_INVALID,
-                             "wrong target version format, expected \"X.Y\", got %.*s",
-                             (int)quoted.len, (const char *)quoted.data);
+        enum err e =
+            err_set(why, ERR_INVALID, "wrong target version format, expected \"X.Y\", got %.*s",
+                    (int)quoted.len, (const char *)quoted.data);
         bytes_deinit(&quoted);
         return e;
     }

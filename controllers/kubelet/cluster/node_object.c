@@ -135,8 +135,10 @@ struct val *node_object_status(struct arena *a, const struct node_config *settin
                                const struct node_facts *facts, const struct node_state *state)
 {
     struct val *status = val_new_map(a);
-    val_add(status, "capacity", val_clone(a, facts->capacity));
+    struct val *capacity = val_add(status, "capacity", val_clone(a, facts->capacity));
     struct val *allocatable = val_add(status, "allocatable", val_clone(a, facts->allocatable));
+    quantities_fill(a, capacity, val_copy(a, val_get(facts->devices, "capacity")));
+    quantities_fill(a, allocatable, val_copy(a, val_get(facts->devices, "allocatable")));
     quantities_fill(a, allocatable, val_copy(a, val_at(facts->node, "status.capacity")));
     add_conditions(a, status, facts, state->fault);
     if (!settings->external_cloud || val_count(facts->node, "status.addresses") == 0) {

@@ -24,7 +24,8 @@ struct val *node_object_initial(struct arena *a, const struct node_config *setti
 /* What a starting kubelet sets on a Node that exists. */
 struct val *node_object_adoption(struct arena *a, const struct node_config *settings,
                                  const struct node_facts *facts);
-/* The kubelet's fields of the status, without times. Extended resources come from facts->node. */
+/* The kubelet's fields of the status, without times. Extended resources come from device plugins,
+ * or else from facts->node. */
 struct val *node_object_status(struct arena *a, const struct node_config *settings,
                                const struct node_facts *facts, const struct node_state *state);
 /* Whether `node` has other conditions or resources than `status`. */

@@ -1,4 +1,4 @@
-/* duty.c - the loop of a recurring task. */
+/* duty.c - the loop of a recurring task, and the queue of turns. */
 #include "controllers/kubelet/host/duty.h"
 
 #include "base/text.h"
@@ -35,4 +35,30 @@ uint64_t node_back_off(uint64_t *pause_ms, uint64_t first_ms, uint64_t max_ms)
     uint64_t doubled = *pause_ms == 0 ? first_ms : *pause_ms * 2;
     *pause_ms = doubled < max_ms ? doubled : max_ms;
     return *pause_ms;
+}
+
+void node_turn_begin(struct node_turn **queue, struct node_turn *turn, struct task *task,
+                     const char *key)
+{
+    *turn = (struct node_turn){.key = key, .task = task, .due = true};
+    for (; *queue != NULL; queue = &(*queue)->next) {
+        turn->due &= !str_eq((*queue)->key, key);
+    }
+    *queue = turn;
+    task_await(task, &turn->due);
+}
+
+void node_turn_end(struct node_turn **queue, struct node_turn *turn)
+{
+    while (*queue != turn) {
+        queue = &(*queue)->next;
+    }
+    struct node_turn *later = *queue = turn->next;
+    while (later != NULL && !str_eq(later->key, turn->key)) {
+        later = later->next;
+    }
+    if (later != NULL) {
+        later->due = true;
+        task_wake(later->task);
+    }
 }

@@ -1,4 +1,4 @@
-/* duty.h - work that recurs.
+/* duty.h - work that recurs, and work that takes turns.
  *
  * What        A task that calls a function with a fresh arena, and sleeps as long as it says.
  * Callers     the parts of the kubelet.
@@ -24,10 +24,23 @@ struct node_duty {
     bool woken;
 };
 
+/* A task's place in a queue, on its stack. All fields are private. */
+struct node_turn {
+    struct node_turn *next;
+    const char *key;
+    struct task *task;
+    bool due;
+};
+
 void node_duty_start(struct node_duty *duty, struct task_pool *pool, duty_fn *run, void *arg);
 /* Have it run once more, soon. A duty that is zeroed or has ended ignores this. */
 void node_duty_wake(struct node_duty *duty);
 /* The pause after a failure: twice the last one, within bounds. Set it to 0 after a success. */
 uint64_t node_back_off(uint64_t *pause_ms, uint64_t first_ms, uint64_t max_ms);
+
+/* Suspend until the earlier turns with this key have ended. `key` is borrowed until the end. */
+void node_turn_begin(struct node_turn **queue, struct node_turn *turn, struct task *task,
+                     const char *key);
+void node_turn_end(struct node_turn **queue, struct node_turn *turn);
 
 #endif

@@ -7,7 +7,6 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "api/kube/object/json.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/timestamp.h"
@@ -19,8 +18,6 @@
 #define HUGE_PAGES "/sys/kernel/mm/hugepages"
 #define CGROUPS "/sys/fs/cgroup"
 #define KIB 1024
-/* Upstream's kubelet keeps it there, whatever its --root-dir. */
-#define DEVICE_CHECKPOINT "/var/lib/kubelet/device-plugins/kubelet_internal_checkpoint"
 
 static const char *const architectures[][2] = {
     {"x86_64", "amd64"}, {"aarch64", "arm64"}, {"armv7l", "arm"}, {"i686", "386"}};
@@ -88,12 +85,6 @@ static struct val *capacity(struct arena *a, const struct node_config *settings,
             host_read(a, str_printf(a, HUGE_PAGES "/%s/nr_hugepages", name->string));
         quantities_put(a, all, str_printf(a, "hugepages-%s", quantity_text(a, bytes(page))),
                        bytes(page * host_number_in(count, "")));
-    }
-    const struct val *devices = kube_json_parse(a, host_read_bytes(a, DEVICE_CHECKPOINT), NULL);
-    VAL_EACH (resource, val_get(val_get(devices, "Data"), "RegisteredDevices")) {
-        if (resource->key != NULL && resource_is_extended(resource->key)) {
-            quantities_put(a, all, resource->key, quantity_of_int(0, QUANTITY_DECIMAL));
-        }
     }
     val_sort_keys(all);
     return all;

@@ -38,6 +38,8 @@ struct node_facts {
     char network_fault[ERR_TEXT_MAX];  /* "" when pods can get a network */
 
     bool pressure[N_PRESSURES]; /* set by eviction */
+    /* The "capacity" and "allocatable" of device plugins. May be NULL; valid until the task suspends. */
+    const struct val *devices;
 };
 
 /* Fill the fields of the first group. Returns NULL, or why this machine cannot be a node. */

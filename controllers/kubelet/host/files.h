@@ -69,6 +69,9 @@ typedef const char *host_path_fn(struct arena *a, const char *path);
 MUST_CHECK const char *host_aside(struct task *task, struct arena *a, host_path_fn *work,
                                   const char *path);
 MUST_CHECK const char *host_remove_tree_aside(struct task *task, struct arena *a, const char *path);
+/* Replace a file for root alone, durably and whole or not at all. One task at a time for a path. */
+MUST_CHECK const char *host_save(struct task *task, struct arena *a, const char *path,
+                                 const char *text);
 /* Run a program from PATH and suspend until it has ended. A failure's text has its output. */
 MUST_CHECK const char *host_run(struct task *task, struct arena *a, const char *const *words);
 

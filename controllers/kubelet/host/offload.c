@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include "api/task/child.h"
+#include "base/replace.h"
 #include "controllers/kubelet/host/files.h"
 
 #define PROGRAM_MS_MAX 180000 /* then the program is killed */
@@ -23,6 +24,12 @@ struct path_job {
     host_path_fn *work;
     struct arena *arena;
     const char *path, *fault;
+};
+
+struct save_job {
+    const char *path, *text;
+    enum err result;
+    struct err_ctx ec;
 };
 
 static void on_done(struct loop *loop, struct loop_item *item)
@@ -70,6 +77,19 @@ const char *host_aside(struct task *task, struct arena *a, host_path_fn *work, c
 const char *host_remove_tree_aside(struct task *task, struct arena *a, const char *path)
 {
     return host_aside(task, a, host_remove_tree, path);
+}
+
+static void run_save_job(void *arg)
+{
+    struct save_job *job = arg;
+    job->result = replace_file(job->path, slice_str(job->text), 0600, &job->ec);
+}
+
+const char *host_save(struct task *task, struct arena *a, const char *path, const char *text)
+{
+    struct save_job job = {.path = path, .text = text};
+    host_offload(task, run_save_job, &job);
+    return job.result != OK ? str_copy(a, job.ec.text) : NULL;
 }
 
 const char *host_run(struct task *task, struct arena *a, const char *const *words)

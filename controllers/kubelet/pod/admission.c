@@ -102,6 +102,11 @@ static struct val *demand_of(struct arena *a, const struct val *pod)
     struct val *demand = val_new_map(a);
     val_set_str(a, demand, "pods", "1");
     quantities_add(a, demand, pod_requests(a, pod, 0));
+    VAL_EACH (entry, demand) {
+        if (pod_claims_resource(pod, entry->key)) {
+            val_detach(demand, entry);
+        }
+    }
     return demand;
 }
 
@@ -130,6 +135,9 @@ static struct pod_verdict check_room(struct arena *a, const struct pod_host *hos
             extended ? val_at(host->node, "status.allocatable") : host->allocatable;
         if (extended && val_get(offer, name) == NULL) {
             continue; /* a resource of the cluster, not of a node */
+        }
+        if (val_get(host->devices, name) != NULL) {
+            continue; /* the allocation of its devices decides */
         }
         int64_t wanted = amount(demand, name);
         if (wanted > 0 && wanted > amount(offer, name) - amount(used, name)) {
@@ -245,12 +253,6 @@ struct pod_verdict pod_check_fit(struct arena *a, const struct pod_host *host,
                                  struct objects *victims)
 {
     *victims = (struct objects){0};
-    POD_EACH_CONTAINER (container, pod) {
-        const char *fault = pod_missing_device(a, host, container);
-        if (fault != NULL) {
-            return (struct pod_verdict){"UnexpectedAdmissionError", fault};
-        }
-    }
     struct pod_verdict pressure = check_pressure(a, host, pod);
     if (pressure.reason != NULL) {
         return pressure;

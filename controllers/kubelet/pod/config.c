@@ -7,11 +7,10 @@
 #include "api/kube/object/pod.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/pod/environment.h"
+#include "controllers/kubelet/pod/go_hash.h"
 #include "controllers/kubelet/pod/resources.h"
 
 #define KERNEL_HOST_NAME_MAX 64u
-#define FNV_BASIS 2166136261u
-#define FNV_PRIME 16777619u
 
 const char *pod_title(struct arena *a, const struct val *pod)
 {
@@ -24,24 +23,15 @@ const char *pod_log_directory(struct arena *a, const struct val *config, const s
                       meta_name(pod), meta_uid(pod));
 }
 
-/* Upstream's hash: FNV-1a of the bytes of {"image":...,"name":...}, as Go prints a byte slice. */
+/* Upstream's hash of the bytes of {"image":...,"name":...}. */
 const char *pod_container_hash(struct arena *a, const struct val *container)
 {
     struct val *identity = val_new_map(a);
     val_carry(a, identity, container, "image");
     val_carry(a, identity, container, "name");
     struct bytes text = {0};
-    bytes_add_str(&text, "([]uint8)[");
-    for (const char *at = kube_json_text(a, identity); *at != '\0'; at++) {
-        kube_json_write_int(&text, (uint8_t)*at);
-        bytes_add_str(&text, at[1] != '\0' ? " " : "]");
-    }
-    uint32_t hash = FNV_BASIS;
-    for (size_t i = 0; i < text.len; i++) {
-        hash = (hash ^ text.data[i]) * FNV_PRIME;
-    }
-    bytes_deinit(&text);
-    return str_printf(a, "%" PRIx32, hash);
+    go_print_bytes(&text, slice_str(kube_json_text(a, identity)));
+    return str_printf(a, "%" PRIx32, go_hash_take(&text));
 }
 
 static struct val *add_pod_labels(struct arena *a, struct val *config, const struct val *pod)
@@ -76,9 +66,6 @@ const char *pod_sandbox_config(struct arena *a, const struct pod_host *host, con
 {
     if (!val_bool_or(pod, "spec.hostUsers", true)) {
         return "this kubelet does not support user namespaces (spec.hostUsers: false)";
-    }
-    if (val_has(pod, "spec.resourceClaims")) {
-        return "this kubelet does not support spec.resourceClaims";
     }
     const char *name = val_bool(pod, "spec.hostNetwork") ? "" : pod_kernel_host_name(a, host, pod);
     if (strlen(name) > KERNEL_HOST_NAME_MAX) {
@@ -166,8 +153,7 @@ const char *pod_container_config(struct arena *a, const struct pod_host *host,
     val_set(a, config, "linux.resources", pod_container_resources(a, host, pod, container));
     val_set(a, config, "linux.security_context",
             pod_container_security(a, host, pod, container, in));
-    const char *fault = pod_missing_device(a, host, container);
-    return fault != NULL ? fault : pod_check_non_root(a, pod, container, in->image);
+    return pod_check_non_root(a, pod, container, in->image);
 }
 
 bool pod_mount_is_recursive(const struct pod_host *host, const struct val *mount)

@@ -22,7 +22,8 @@ struct pod_host {
     const char *root_dir;
 
     const struct val *node;
-    const struct val *allocatable; /* an extended resource in it is that of a device plugin */
+    const struct val *allocatable;
+    const struct val *devices; /* its keys are the resources of device plugins; may be NULL */
     const char *const *ips;
     int64_t memory_bytes;
     bool cgroup_v2, swap_accounting, apparmor;

@@ -8,9 +8,12 @@ static void keep_pod(struct pod_machine *m, struct arena *a, struct val *pod)
     if (meta_is_deleting(pod) || pod_has_ended(pod)) {
         m->stage = MAX(m->stage, POD_ENDING);
     }
-    struct val *conditions = val_unset(pod, "status.conditions");
-    val_remove(pod, "status");
-    val_set(a, pod, "status.conditions", val_has(pod, "spec.readinessGates") ? conditions : NULL);
+    const struct val *status = val_remove(pod, "status");
+    struct val *kept = val_new_map(a);
+    val_carry(a, kept, val_has(pod, "spec.readinessGates") ? status : NULL, "conditions");
+    val_carry(a, kept, status, "resourceClaimStatuses");
+    val_carry(a, kept, status, "extendedResourceClaimStatus");
+    val_set(a, pod, "status", kept->len > 0 ? kept : NULL);
     size_t n = val_count(pod, "spec.initContainers") + val_count(pod, "spec.containers") +
                val_count(pod, "spec.ephemeralContainers");
     if (n > memory->n_containers) {
@@ -108,6 +111,8 @@ void pod_machine_refresh(struct pod_machine *m)
 {
     m->memory->volumes_fresh = false;
     m->memory->retries[POD_SET_UP_VOLUMES].at_ms = 0;
+    m->memory->retries[POD_RUN_SANDBOX].at_ms = 0;
+    m->memory->retries[POD_RETURN_CLAIMS].at_ms = 0;
     for (size_t i = 0; i < m->memory->n_containers; i++) {
         struct container_memory *c = &m->memory->containers[i];
         if (step_start_failed_with(c, POD_CONFIG_ERROR)) {
@@ -176,6 +181,8 @@ static void exclusive_done(struct pod_machine *m, uint64_t now_ms, const struct 
         step_retry_later(&memory->retries[kind], now_ms, 2 * RETRY_FIRST_MS, RETRY_MAX_MS);
     } else if (kind == POD_STOP_SANDBOX) {
         memory->stopped_sandbox = step_key(action->id);
+    } else if (kind == POD_RETURN_CLAIMS) {
+        memory->claims_returned = true;
     } else if (kind == POD_RELEASE || kind == POD_PURGE) {
         m->stage = kind == POD_RELEASE ? POD_RELEASED : POD_PURGED;
     }

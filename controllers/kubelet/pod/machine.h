@@ -25,14 +25,15 @@ enum pod_action_kind {
     /* Exclusive: only one of these runs at a time. */
     POD_SIZE_CGROUP, /* to the resources of `object` */
     POD_SET_UP_VOLUMES,
-    POD_RUN_SANDBOX,     /* `number` is the attempt */
+    POD_RUN_SANDBOX,     /* with its devices; `number` is the attempt */
     POD_START_CONTAINER, /* pull, create unless `id` is set, start, postStart; `number` likewise */
     POD_RESIZE_CONTAINER,
     POD_STOP_SANDBOX,
     POD_REMOVE_CONTAINER,
     POD_REMOVE_SANDBOX,
-    POD_RELEASE, /* volumes and cgroup */
-    POD_PURGE,   /* the pod's directories */
+    POD_RETURN_CLAIMS, /* before the phase is terminal, which frees them for other pods */
+    POD_RELEASE,       /* volumes and cgroup */
+    POD_PURGE,         /* the pod's directories */
     /* These run beside all others. */
     POD_PRE_STOP,       /* `object` is the hook, `number` its seconds */
     POD_STOP_CONTAINER, /* `number` is the seconds until the kill */
@@ -74,9 +75,9 @@ struct pod_verdict {
 /* Callers only read the fields. The trees are owned, and any function below may replace them. */
 struct pod_machine {
     enum pod_stage stage;
-    struct val *pod;     /* with the granted resources, and of its status only the conditions */
-    struct val *status;  /* at first that of the pod as it came; may then be NULL */
-    struct cri_pod seen; /* the last observation */
+    struct val *pod; /* with the granted resources, and of its status only conditions and claims */
+    struct val *status;        /* at first that of the pod as it came; may then be NULL */
+    struct cri_pod seen;       /* the last observation */
     struct pod_memory *memory; /* private */
 };
 
@@ -90,7 +91,7 @@ void pod_machine_resize(struct pod_machine *m, struct arena *a, const struct val
                         struct pod_verdict objection);
 /* The items are borrowed until the next observation. */
 void pod_machine_see(struct pod_machine *m, struct cri_pod seen);
-/* Set the volumes up again, and retry the containers whose configuration was incomplete. */
+/* Set the volumes up again, and retry what has lacked an object or a plugin. */
 void pod_machine_refresh(struct pod_machine *m);
 /* Fail a pod that has not been admitted. */
 void pod_machine_reject(struct pod_machine *m, struct arena *a, struct pod_verdict verdict);

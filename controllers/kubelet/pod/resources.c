@@ -123,18 +123,16 @@ static const char *page_size_name(struct arena *a, const char *resource)
     return str_printf(a, "%" PRId64 "%cB", size, *units);
 }
 
-const char *pod_missing_device(struct arena *a, const struct pod_host *host,
-                               const struct val *container)
+bool pod_has_claims(const struct val *pod)
 {
-    VAL_EACH (limit, val_at(container, "resources.limits")) {
-        if (resource_is_extended(limit->key) && val_get(host->allocatable, limit->key) != NULL &&
-            quantity_sign(quantity_of(limit)) > 0) {
-            return str_printf(
-                a, "%s comes from a device plugin, and this kubelet does not support those",
-                limit->key);
-        }
-    }
-    return NULL;
+    return val_count(pod, "spec.resourceClaims") > 0 ||
+           val_has(pod, "status.extendedResourceClaimStatus");
+}
+
+bool pod_claims_resource(const struct val *pod, const char *name)
+{
+    return val_find(val_at(pod, "status.extendedResourceClaimStatus.requestMappings"),
+                    "resourceName", name) != NULL;
 }
 
 struct val *pod_container_resources(struct arena *a, const struct pod_host *host,

@@ -20,9 +20,10 @@ bool pod_is_critical(const struct val *pod);
 struct val *pod_container_named(const struct val *pod, const char *name);
 struct val *pod_status_of_container(const struct val *status, const char *name);
 
-/* NULL, or the fault if the container asks for the resource of a device plugin. */
-const char *pod_missing_device(struct arena *a, const struct pod_host *host,
-                               const struct val *container);
+bool pod_has_claims(const struct val *pod);
+/* Whether a ResourceClaim provides one of the pod's extended resources. */
+bool pod_claims_resource(const struct val *pod, const char *name);
+
 struct val *pod_container_resources(struct arena *a, const struct pod_host *host,
                                     const struct val *pod, const struct val *container);
 /* Set the members "overhead" and "resources" of a sandbox's message. */

@@ -167,6 +167,10 @@ void step_end(struct step *s)
         }
         return;
     }
+    if (pod_has_claims(s->pod) && !memory->claims_returned) {
+        step_try(s, POD_RETURN_CLAIMS, NULL, "");
+        return;
+    }
     s->m->stage = MAX(s->m->stage, POD_STOPPED);
     if (s->m->stage == POD_STOPPED) {
         step_try(s, POD_RELEASE, NULL, "");

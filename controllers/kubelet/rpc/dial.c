@@ -125,3 +125,13 @@ int rpc_dial(struct task *task, struct arena *a, const char *target, uint64_t ti
                         fd == -ETIMEDOUT ? "i/o timeout" : cause);
     return -1;
 }
+
+bool rpc_socket_answers(struct task *task, struct arena *a, const char *path)
+{
+    const char *error = NULL;
+    int fd = rpc_dial(task, a, path, 0, &error);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return fd >= 0;
+}

@@ -1,7 +1,7 @@
 /* dial.h - connects a socket from a task.
  *
  * What        A non-blocking stream socket to a path or to a host.
- * Callers     rpc.c, TCP probes.
+ * Callers     rpc.c, TCP probes, plugins.
  * Thread      the loop's.
  */
 #ifndef CONTROLLERS_KUBELET_RPC_DIAL_H
@@ -14,5 +14,7 @@
  * Returns the socket, or -1 with *error in Go's words: "dial tcp 10.0.0.1:80: i/o timeout". */
 int rpc_dial(struct task *task, struct arena *a, const char *target, uint64_t timeout_ms,
              const char **error);
+/* Whether a program listens at a path. */
+bool rpc_socket_answers(struct task *task, struct arena *a, const char *path);
 
 #endif

@@ -15,6 +15,7 @@ struct call {
     struct task *task;
     struct arena *a;
     const struct rpc_method *method;
+    struct rpc_options options;
     struct client_stream *stream; /* NULL once the call has ended */
     struct rpc_result result;
     bool done;
@@ -60,14 +61,30 @@ static void end_call(struct call *call, uint32_t code, const char *description)
     task_wake(call->task);
 }
 
+/* Returns false for a message that is malformed, or one too many. */
+static bool take_reply(struct call *call, struct slice message)
+{
+    if (call->options.each == NULL) {
+        bool first = call->result.reply == NULL;
+        call->result.reply = first ? rpc_decode(call->a, call->method->reply, message) : NULL;
+        return call->result.reply != NULL;
+    }
+    struct arena *a = xarena_create(0);
+    const struct val *reply = rpc_decode(a, call->method->reply, message);
+    bool good = reply != NULL;
+    if (good) {
+        call->options.each(call->options.arg, a, reply);
+    }
+    arena_destroy(&a);
+    return good;
+}
+
 static void on_news(void *arg)
 {
     struct call *call = arg;
     struct slice message;
     while (client_stream_front(call->stream, &message)) {
-        bool first = call->result.reply == NULL;
-        call->result.reply = first ? rpc_decode(call->a, call->method->reply, message) : NULL;
-        if (call->result.reply == NULL) {
+        if (!take_reply(call, message)) {
             end_call(call, 0, "");
             return;
         }
@@ -192,7 +209,7 @@ struct rpc_result rpc_call_with(struct rpc_channel *channel, struct task *task, 
     if (channel->wire.client == NULL) {
         return failure(a, RPC_UNAVAILABLE, fault != NULL ? fault : "the program is stopping");
     }
-    struct call call = {.task = task, .a = a, .method = method};
+    struct call call = {.task = task, .a = a, .method = method, .options = options};
     const bool *cancel = options.cancel != NULL ? options.cancel : &call.done;
     begin_call(channel, &call, request);
     task_await_either(task, &call.done, cancel, timeout_ms);

@@ -1,8 +1,8 @@
-/* rpc.h - unary gRPC calls from tasks.
+/* rpc.h - gRPC calls from tasks.
  *
  * What        A channel to one server without TLS. It connects when a call needs it, and again
  *             after a failure. Any number of tasks may call at once.
- * Callers     controllers/kubelet: the container runtime, CSI drivers, gRPC probes.
+ * Callers     controllers/kubelet: the container runtime, plugins, gRPC probes.
  * Thread      the loop's.
  */
 #ifndef CONTROLLERS_KUBELET_RPC_RPC_H
@@ -33,6 +33,10 @@ struct rpc_method {
 struct rpc_options {
     uint64_t timeout_ms; /* 0: the channel's */
     const bool *cancel;  /* may be NULL; set it and wake the task to end the call */
+    /* For a stream of replies; may be NULL. It is called outside the task, with a scratch arena,
+     * and must not close the channel. The end of such a call is always a failure. */
+    void (*each)(void *arg, struct arena *a, const struct val *reply);
+    void *arg;
 };
 
 /* In the caller's arena. */
@@ -47,7 +51,8 @@ struct rpc_result {
 struct rpc_channel *rpc_channel_create(struct loop *loop, const char *target, uint64_t timeout_ms);
 /* Shutdown: fail the running calls and all later ones. Call it while the loop still runs. */
 void rpc_channel_stop(struct rpc_channel *channel);
-/* No call may be running. Unless the channel was stopped, the loop has to run. */
+/* Running calls fail; one to a host must not be connecting. Unless the channel was stopped, the
+ * loop has to run. */
 void rpc_channel_destroy(struct rpc_channel **channel);
 /* Call `lost` whenever a connection has broken. */
 void rpc_channel_on_loss(struct rpc_channel *channel, void (*lost)(void *arg), void *arg);

@@ -33,12 +33,23 @@ static const char *configure(struct pod_job *job, const struct cri_image *image,
             return str_printf(a, "unable to find target container %s", target);
         }
     }
+    struct device_job work = pod_job_for_devices(job);
+    struct val *extras = val_new_map(a);
     const char *fault = pod_job_variables(job, variables);
+    fault = fault != NULL ? fault : devices_equip(&work, job->container, extras);
+    fault = fault != NULL ? fault : claims_equip(&work, job->container, extras);
+    quantities_fill(a, variables, val_get(extras, "envs"));
     struct pod_host host = pods_host(job->k->pods, job->record);
     struct val *config = val_add(request, "config", val_new_map(a));
     fault = fault != NULL ? fault
                           : pod_container_config(a, &host, job->pod, job->container, &in, config);
     pod_job_add_groups(job, config);
+    quantities_fill(a, val_ensure(a, config, "annotations", VAL_MAP),
+                    val_get(extras, "annotations"));
+    for (const char *const *list = STRINGS("mounts", "devices", "CDI_devices"); *list != NULL;
+         list++) {
+        val_carry(a, config, extras, *list);
+    }
     fault = fault != NULL ? fault : pod_job_mounts(job, variables, request);
     return fault != NULL ? fault
                          : host_make_dirs(a, log_directory(job, job->action.container), 0755);

@@ -56,7 +56,8 @@ static struct rpc_result execute(struct pod_job *job, const char *id, const stru
     val_set_int(job->a, request, "timeout", timeout_s);
     uint64_t limit_ms =
         (uint64_t)timeout_s * 1000 + setting_ms(job->k->settings, "runtimeRequestTimeout");
-    struct rpc_options options = {timeout_s > 0 ? limit_ms : RPC_NO_TIMEOUT, &job->canceled};
+    struct rpc_options options = {.timeout_ms = timeout_s > 0 ? limit_ms : RPC_NO_TIMEOUT,
+                                  .cancel = &job->canceled};
     return rpc_call_with(job->k->runtime, job->task, job->a, &cri_exec_sync, request, options);
 }
 

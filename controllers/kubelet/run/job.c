@@ -14,6 +14,7 @@ static const struct {
     [POD_STOP_SANDBOX] = {"stop sandbox", pod_job_stop_sandbox, true},
     [POD_REMOVE_CONTAINER] = {"remove container", pod_job_remove_container, true},
     [POD_REMOVE_SANDBOX] = {"remove sandbox", pod_job_remove_sandbox, true},
+    [POD_RETURN_CLAIMS] = {"unprepare claims", pod_job_return_claims, false},
     [POD_RELEASE] = {"release volumes and cgroup", pod_job_release, false},
     [POD_PURGE] = {"remove directories", pod_job_purge, false},
     [POD_PRE_STOP] = {"run preStop hook", pod_job_pre_stop, false},
@@ -78,12 +79,19 @@ void pod_jobs_cancel(struct pod_record *r)
     struct pod_job *job = NULL;
     LIST_FOREACH (job, &r->jobs, link) {
         enum pod_action_kind kind = job->action.kind;
-        if (r->pods->stopping || (kind == POD_START_CONTAINER && r->machine.stage >= POD_ENDING) ||
+        bool starts = kind == POD_RUN_SANDBOX || kind == POD_START_CONTAINER;
+        if (r->pods->stopping || (starts && r->machine.stage >= POD_ENDING) ||
             (kind > POD_PURGE && r->machine.stage >= POD_STOPPED)) {
             job->canceled = true;
             task_wake(job->task);
         }
     }
+}
+
+struct device_job pod_job_for_devices(struct pod_job *job)
+{
+    return (struct device_job){
+        .k = job->k, .task = job->task, .a = job->a, .pod = job->pod, .cancel = &job->canceled};
 }
 
 struct val *pod_job_request(struct pod_job *job, const char *path, const char *value)

@@ -7,6 +7,7 @@
 #ifndef CONTROLLERS_KUBELET_RUN_JOB_H
 #define CONTROLLERS_KUBELET_RUN_JOB_H
 
+#include "controllers/kubelet/device/devices.h"
 #include "controllers/kubelet/run/record.h"
 
 #define CONTAINER_LINKS_DIR "/var/log/containers" /* where log collectors look */
@@ -21,7 +22,7 @@ struct pod_job {
     struct val *pod;             /* with its addresses in the status */
     const struct val *container; /* may be NULL */
     struct cri_pod seen;
-    bool canceled; /* the result is no longer needed: stop waiting for a pull, a hook or a probe */
+    bool canceled; /* the result is no longer needed: stop waiting for a pull, a plugin or a hook */
     struct pod_outcome outcome;
 };
 
@@ -29,6 +30,7 @@ struct pod_job {
 void pod_job_start(struct pod_record *r, const struct pod_action *action);
 /* Cancel the jobs that the pod's stage, or the kubelet's end, has made needless. */
 void pod_jobs_cancel(struct pod_record *r);
+struct device_job pod_job_for_devices(struct pod_job *job);
 /* A request with one string. */
 struct val *pod_job_request(struct pod_job *job, const char *path, const char *value);
 /* Call the runtime service. `timeout_s` is added to the usual time limit. */
@@ -49,6 +51,7 @@ MUST_CHECK const char *pod_job_set_up_volumes(struct pod_job *job);
 MUST_CHECK const char *pod_job_run_sandbox(struct pod_job *job);
 MUST_CHECK const char *pod_job_stop_sandbox(struct pod_job *job);
 MUST_CHECK const char *pod_job_remove_sandbox(struct pod_job *job);
+MUST_CHECK const char *pod_job_return_claims(struct pod_job *job);
 MUST_CHECK const char *pod_job_release(struct pod_job *job);
 MUST_CHECK const char *pod_job_purge(struct pod_job *job);
 

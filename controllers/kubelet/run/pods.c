@@ -96,6 +96,7 @@ static struct pod_view view_of(const struct pod_record *r)
         .seen = m->seen,
         .mirror_uid = r->file != NULL ? meta_uid(pods_stored(r->pods, m->pod)) : "",
         .active = r->admitted && m->stage < POD_STOPPED,
+        .stopped = m->stage >= POD_STOPPED,
         .ending = m->stage != POD_ACTIVE,
         .critical = pod_is_critical(m->pod),
     };
@@ -137,6 +138,12 @@ bool pods_find_uid(const struct kubelet *k, const char *uid, struct pod_view *ou
 bool pods_are_known(const struct kubelet *k)
 {
     return k->pods != NULL && k->pods->all_known;
+}
+
+bool pods_may_run(const struct kubelet *k, const char *uid)
+{
+    const struct pod_record *r = pod_record_find(k->pods, uid);
+    return r != NULL ? r->machine.stage < POD_STOPPED : !pods_are_known(k) || pods_is_held(k, uid);
 }
 
 const char *pods_fault(const struct kubelet *k, struct arena *a)

@@ -19,6 +19,7 @@ struct pod_view {
     struct cri_pod seen;      /* empty at first */
     const char *mirror_uid;   /* "" unless it is a static pod with a mirror pod */
     bool active;              /* admitted, and containers run or may still run */
+    bool stopped;             /* no container will run again */
     bool ending;              /* deleted, evicted or finished */
     bool critical;            /* static, or of a system priority */
 };
@@ -51,6 +52,8 @@ bool pods_find_uid(const struct kubelet *k, const char *uid, struct pod_view *ou
 bool pods_is_held(const struct kubelet *k, const char *uid);
 /* Every source and the runtime have been read: only pods that are found or held have containers. */
 bool pods_are_known(const struct kubelet *k);
+/* False only if the pod is known to have stopped, or to be gone with its containers. */
+bool pods_may_run(const struct kubelet *k, const char *uid);
 /* NULL, or why the node cannot be Ready. */
 const char *pods_fault(const struct kubelet *k, struct arena *a);
 

@@ -33,8 +33,8 @@ static const char *refuse(struct pod_job *job, const char *reason, const char *e
 static struct rpc_result call(struct pod_job *job, const struct rpc_method *method,
                               const struct val *request)
 {
-    struct rpc_options options = {method == &cri_pull_image ? RPC_NO_TIMEOUT : 0,
-                                  method == &cri_pull_image ? &job->canceled : NULL};
+    struct rpc_options options = {.timeout_ms = method == &cri_pull_image ? RPC_NO_TIMEOUT : 0,
+                                  .cancel = method == &cri_pull_image ? &job->canceled : NULL};
     struct rpc_result result =
         rpc_call_with(job->k->images, job->task, job->a, method, request, options);
     job->outcome.undecided = result.code == RPC_UNAVAILABLE;

@@ -12,6 +12,7 @@ struct pod_host pods_host(const struct node_pods *pods, const struct pod_record 
     host.wall_us = kubelet_now_us();
     host.node = facts->node;
     host.allocatable = facts->allocatable;
+    host.devices = val_get(facts->devices, "allocatable");
     host.memory_pressure = facts->pressure[PRESSURE_MEMORY];
     host.disk_pressure = facts->pressure[PRESSURE_DISK];
     host.pid_pressure = facts->pressure[PRESSURE_PID];

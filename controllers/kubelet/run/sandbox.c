@@ -105,9 +105,40 @@ static const char *run_sandbox(struct pod_job *job)
                          : pod_job_call(job, &cri_run_pod_sandbox, request, SANDBOX_EXTRA_S).error;
 }
 
+/* Upstream allocates devices at admission, so a pod that cannot have them is rejected. */
+static const char *get_devices(struct pod_job *job)
+{
+    struct device_job work = pod_job_for_devices(job);
+    const char *fault = devices_allocate(&work);
+    if (fault != NULL && work.refused) {
+        const char *why =
+            str_printf(job->a, "Allocate failed due to %s, which is unexpected", fault);
+        const struct pod_eviction rejection = {
+            "UnexpectedAdmissionError", str_printf(job->a, "Pod was rejected: %s", why), -1, false};
+        POD_JOB_EVENT(job, "Warning", rejection.reason, "%s", why);
+        pods_evict(job->k, job->record->uid, &rejection);
+    } else if (fault != NULL && !job->canceled) {
+        POD_JOB_EVENT(job, "Warning", "FailedAllocateDevices", "Cannot allocate devices yet: %s",
+                      fault);
+    }
+    if (fault != NULL) {
+        return fault;
+    }
+    fault = claims_prepare(&work);
+    if (fault != NULL && !job->canceled) {
+        POD_JOB_EVENT(job, "Warning", "FailedPrepareDynamicResources",
+                      "Failed to prepare dynamic resources: %s", fault);
+    }
+    return fault;
+}
+
 const char *pod_job_run_sandbox(struct pod_job *job)
 {
-    const char *fault = run_sandbox(job);
+    const char *fault = get_devices(job);
+    if (fault != NULL) {
+        return fault;
+    }
+    fault = run_sandbox(job);
     if (fault != NULL && !job->canceled) {
         POD_JOB_EVENT(job, "Warning", "FailedCreatePodSandBox", "Failed to create pod sandbox: %s",
                       fault);
@@ -136,12 +167,22 @@ const char *pod_job_remove_sandbox(struct pod_job *job)
     return call_on_sandbox(job, &cri_remove_pod_sandbox);
 }
 
+const char *pod_job_return_claims(struct pod_job *job)
+{
+    const char *fault = claims_release(job->k, job->task, job->a, job->record->uid);
+    if (fault != NULL && !job->canceled) {
+        POD_JOB_EVENT(job, "Warning", "FailedKillPod", "error killing pod: %s", fault);
+    }
+    return fault;
+}
+
+/* A pod that is known only by its containers may still have claims. */
 const char *pod_job_release(struct pod_job *job)
 {
-    const char *fault = cgroups_pod_remove(job->k, job->task, job->a, job->record->uid);
-    return fault != NULL
-               ? fault
-               : node_volumes_tear_down(job->k, job->task, job->a, job->record->uid, false);
+    const char *uid = job->record->uid;
+    const char *fault = cgroups_pod_remove(job->k, job->task, job->a, uid);
+    fault = fault != NULL ? fault : node_volumes_tear_down(job->k, job->task, job->a, uid, false);
+    return fault != NULL ? fault : claims_release(job->k, job->task, job->a, uid);
 }
 
 const char *pod_job_purge(struct pod_job *job)

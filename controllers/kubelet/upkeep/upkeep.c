@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "controllers/kubelet/device/devices.h"
 #include "controllers/kubelet/host/cgroups.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/run/pods.h"
@@ -42,6 +43,7 @@ static uint64_t sweep(void *arg, struct task *task, struct arena *a)
             report(k, uid->string, node_volumes_tear_down(k, task, a, uid->string, true));
         }
     }
+    node_devices_sweep(k, task, a);
     malloc_trim(0); /* the memory of a burst of pods goes back to the system */
     return SWEEP_PERIOD_MS;
 }

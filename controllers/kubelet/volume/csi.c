@@ -58,7 +58,7 @@ struct session {
     const char *directory;
     const struct note *note;
 
-    const struct csi_driver *driver;
+    const struct plugin *driver;
     const struct val *policy; /* the CSIDriver's spec; may be NULL */
     struct val *fields;       /* of all requests */
 };
@@ -206,7 +206,7 @@ static const char *write_note(const struct session *s)
 
 static bool driver_can(const struct session *s, enum csi_ability ability)
 {
-    return (s->driver->abilities & 1u << ability) != 0;
+    return (val_int(s->driver->details, "abilities") & 1 << ability) != 0;
 }
 
 /* Find the driver and the volume's paths. */
@@ -214,7 +214,7 @@ static const char *session_locate(struct session *s)
 {
     struct arena *a = s->arena;
     const char *driver = s->note->driver;
-    s->driver = csi_driver_named(s->kubelet->volumes->drivers, a, driver);
+    s->driver = plugin_named(plugins_of(s->kubelet, a, &csi_driver_kind), driver);
     if (s->driver == NULL) {
         return str_printf(a, "driver name %s not found in the list of registered CSI drivers",
                           driver);
@@ -261,8 +261,7 @@ static void session_end(const struct session *s)
 
 static struct rpc_result call(const struct session *s, const struct rpc_method *method)
 {
-    return csi_call(s->kubelet->volumes->drivers, s->task, s->arena, s->driver->endpoint, method,
-                    s->fields);
+    return csi_call(s->kubelet, s->task, s->arena, s->driver, method, s->fields);
 }
 
 /* --- setting up --- */

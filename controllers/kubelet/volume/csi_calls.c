@@ -1,7 +1,6 @@
 /* csi_calls.c - the fields that the kubelet uses. */
 #include "controllers/kubelet/volume/csi_calls.h"
 
-#define REGISTRATION "/pluginregistration.Registration/"
 #define NODE "/csi.v1.Node/"
 #define UNIT_BYTES 1
 #define UNIT_INODES 2
@@ -16,20 +15,6 @@ static const char *const modes[] = {
     "SINGLE_NODE_SINGLE_WRITER",
     "SINGLE_NODE_MULTI_WRITER",
     NULL,
-};
-
-static const struct rpc_field plugin_info[] = {
-    RPC_ONE(1, "type", STRING),
-    RPC_ONE(2, "name", STRING),
-    RPC_ONE(3, "endpoint", STRING),
-    RPC_MANY(4, "supported_versions", STRING),
-    {0},
-};
-
-static const struct rpc_field registration[] = {
-    RPC_ONE(1, "plugin_registered", BOOL),
-    RPC_ONE(2, "error", STRING),
-    {0},
 };
 
 static const struct rpc_field topology[] = {
@@ -170,9 +155,6 @@ unsigned csi_abilities_of(const struct val *reply)
     return bits;
 }
 
-const struct rpc_method plugin_get_info = {REGISTRATION "GetInfo", NULL, plugin_info};
-const struct rpc_method plugin_notify = {REGISTRATION "NotifyRegistrationStatus", registration,
-                                         NULL};
 const struct rpc_method csi_get_info = {NODE "NodeGetInfo", NULL, node_info};
 const struct rpc_method csi_get_capabilities = {NODE "NodeGetCapabilities", NULL,
                                                 node_capabilities};

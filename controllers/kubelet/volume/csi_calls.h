@@ -1,6 +1,6 @@
-/* csi_calls.h - the Node service of CSI 1, and the kubelet's plugin registration.
+/* csi_calls.h - the Node service of CSI 1.
  *
- * What        Methods for rpc_call. Fields have the names of the two specifications.
+ * What        Methods for rpc_call. Fields have the names of the specification.
  * Callers     csi.c, csi_drivers.c.
  * Thread      any.
  */
@@ -25,7 +25,6 @@ unsigned csi_abilities_of(const struct val *reply);
 /* The reply of csi_get_stats, which may be NULL. */
 struct disk_stats csi_stats_of(const struct val *reply);
 
-extern const struct rpc_method plugin_get_info, plugin_notify;
 extern const struct rpc_method csi_get_info, csi_get_capabilities, csi_get_stats;
 extern const struct rpc_method csi_stage, csi_publish, csi_expand, csi_unpublish, csi_unstage;
 

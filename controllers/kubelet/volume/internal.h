@@ -18,13 +18,14 @@
 #define CSI_FOLDER "kubernetes.io~csi"
 
 struct node_volumes {
-    struct dict pods;            /* owned: volumes.c's records by UID */
-    struct csi_drivers *drivers; /* owned */
-    struct dict busy;            /* the CSI volumes that a task is working on */
-    struct val *in_use;          /* owned */
-    bool stopped;                /* failures from now on are caused by the shutdown */
-    bool lacks_noswap;           /* the kernel's tmpfs */
-    unsigned n_token_requests;   /* that await their answer */
+    struct dict pods;           /* owned: volumes.c's records by UID */
+    struct dict busy;           /* the CSI volumes that a task is working on */
+    struct val *in_use;         /* owned */
+    bool stopped;               /* failures from now on are caused by the shutdown */
+    bool lacks_noswap;          /* the kernel's tmpfs */
+    unsigned n_token_requests;  /* that await their answer */
+    bool drivers_are_published; /* in the CSINode */
+    uint64_t publish_pause_ms;
 };
 
 struct volume_job {

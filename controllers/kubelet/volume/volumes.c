@@ -10,8 +10,8 @@
 #include "base/mem.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/host/duty.h"
+#include "controllers/kubelet/host/plugins.h"
 #include "controllers/kubelet/run/pods.h"
-#include "controllers/kubelet/volume/csi_drivers.h"
 #include "controllers/kubelet/volume/internal.h"
 #include "controllers/kubelet/volume/sub_path.h"
 
@@ -108,7 +108,6 @@ void node_volumes_start(struct kubelet *k)
 {
     struct arena *a = xarena_create(0);
     k->volumes = xcalloc(1, sizeof(*k->volumes));
-    k->volumes->drivers = csi_drivers_start(k, a);
     csi_count_in_use(k, a);
     arena_destroy(&a);
 }
@@ -116,7 +115,6 @@ void node_volumes_start(struct kubelet *k)
 void node_volumes_stop(struct kubelet *k)
 {
     k->volumes->stopped = true;
-    csi_drivers_stop(k->volumes->drivers);
 }
 
 void node_volumes_destroy(struct kubelet *k)
@@ -124,7 +122,6 @@ void node_volumes_destroy(struct kubelet *k)
     while (k->volumes->pods.n > 0) {
         forget(k, k->volumes->pods.entries[0].key);
     }
-    csi_drivers_destroy(&k->volumes->drivers);
     dict_deinit(&k->volumes->pods);
     dict_deinit(&k->volumes->busy);
     free(k->volumes->in_use);
@@ -145,7 +142,8 @@ void volumes_retry_all(struct kubelet *k)
 void node_volumes_see_node(struct kubelet *k, const struct val *before, const struct val *after)
 {
     if (before == NULL) {
-        csi_drivers_publish(k->volumes->drivers);
+        k->volumes->drivers_are_published = false;
+        plugins_wake(k);
     }
     if (!val_equal(val_at(before, "status.volumesAttached"),
                    val_at(after, "status.volumesAttached")) ||

@@ -31,7 +31,7 @@ struct volume_state {
 };
 
 void node_volumes_start(struct kubelet *k);
-/* End the calls to CSI drivers. */
+/* The failures that follow are caused by the shutdown. */
 void node_volumes_stop(struct kubelet *k);
 void node_volumes_destroy(struct kubelet *k);
 /* The Node has changed, so a volume may have been attached. */

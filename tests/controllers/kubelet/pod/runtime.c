@@ -331,6 +331,7 @@ struct pod_outcome sim_perform(struct simulation *sim, struct sim_pod *p,
     case POD_RESIZE_CONTAINER:
         assert_true(is_running(run));
         break;
+    case POD_RETURN_CLAIMS:
     case POD_PURGE:
     case POD_PRE_STOP:
     case POD_EVENT:

@@ -1,0 +1,84 @@
+/* internal.h - the state that the files of this folder share.
+ *
+ * What        The resources of device plugins, and the two checkpoints.
+ * Callers     this folder.
+ * Thread      the loop's. An owned tree is frozen, and is valid until the task suspends.
+ * Lifetime    A resource stays while its plugin is connected, or a pod that asks for it may run.
+ */
+#ifndef CONTROLLERS_KUBELET_DEVICE_INTERNAL_H
+#define CONTROLLERS_KUBELET_DEVICE_INTERNAL_H
+
+#include <stdlib.h>
+
+#include "api/kube/object/pod.h"
+#include "base/mem.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/device/calls.h"
+#include "controllers/kubelet/device/devices.h"
+#include "controllers/kubelet/host/duty.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/pod/resources.h"
+#include "controllers/kubelet/rpc/server.h"
+#include "controllers/kubelet/run/pods.h"
+
+/* Plugins have this path built in, so it does not follow --root-dir. */
+#define DEVICE_PLUGIN_DIR "/var/lib/kubelet/device-plugins"
+#define DEVICE_RESOURCES_MAX 1024u     /* over: a plugin for a further one is refused */
+#define DEVICE_PLUGIN_GRACE_MS 300000u /* pods wait so long for a plugin to come back */
+
+struct device_resource {
+    struct kubelet *k;
+    char *name;                  /* owned */
+    struct rpc_channel *channel; /* owned by the task that watches it; NULL: there is no plugin */
+    bool from_registry, wants_pre_start, has_preferences;
+    struct val *devices; /* owned: the last list; NULL until one has come */
+    bool live;           /* a plugin stands behind that list; otherwise no device is healthy */
+    uint64_t lost_ms;    /* since when it is not live */
+};
+
+struct node_devices {
+    bool stopped;
+    struct rpc_server *registration, *lister; /* owned; may be NULL */
+
+    struct dict resources; /* owned, by name */
+    struct val *counts;    /* owned: facts->devices */
+    struct val *ledger;    /* owned: see ledger.h */
+    bool ledger_is_saved;
+
+    struct val *claims; /* owned: see claim_list.h */
+    bool claims_are_saved;
+    struct val
+        *drivers; /* owned: by name, the time since when it is gone, or 0 while it is there */
+    bool slices_are_listed;
+    uint64_t slice_pause_ms;
+};
+
+/* devices.c */
+/* Replace an owned tree by a copy. */
+void devices_keep(struct val **owned, const struct val *tree);
+/* Let the pods that ask for `resource`, or with NULL those that have claims, try again. */
+void devices_wake_pods(struct kubelet *k, struct arena *a, const char *resource);
+bool devices_pod_asks(struct arena *a, const struct val *pod, const char *resource);
+
+/* device_plugins.c */
+MUST_CHECK const char *device_plugins_start(struct kubelet *k, struct task *task, struct arena *a);
+/* Its plugin is away, and may still come back. */
+bool device_resource_is_awaited(const struct device_resource *r);
+struct val *device_resource_healthy_ids(struct arena *a, const struct device_resource *r);
+void device_resource_free(struct device_resource *r);
+MUST_CHECK const char *device_ledger_save(struct kubelet *k, struct task *task, struct arena *a);
+
+/* allocate.c: drop the entries of pods that have stopped. */
+void device_ledger_prune(struct kubelet *k, struct arena *a);
+
+/* claims.c */
+MUST_CHECK const char *claims_load(struct kubelet *k, struct arena *a);
+void claims_sweep(struct kubelet *k, struct task *task, struct arena *a);
+
+/* dra_drivers.c: those that accept connections. */
+struct plugin_list dra_drivers(struct kubelet *k, struct task *task, struct arena *a);
+
+/* pod_resources.c */
+MUST_CHECK const char *pod_resources_start(struct kubelet *k, struct arena *a);
+
+#endif

@@ -1,0 +1,250 @@
+"""Devices of real containers, from device plugins and DRA drivers of the tests' own."""
+import os
+import threading
+import unittest
+
+import grpc
+
+from csi_driver import decode, encode, string_map
+from harness import upstream, wait_for
+from node_host import NODE, ROOT_DIR, KubeletCase, enter, pod, read
+from node_plugins import PLUGIN_DIR, DevicePlugin, DraDriver, Runtime, call, texts
+
+SOAK = "PINTLE_SOAK" in os.environ
+DRA = "/apis/resource.k8s.io/v1"
+CLAIMS = f"{DRA}/namespaces/default/resourceclaims"
+
+
+def asking(name, resource, count, script="", **spec):
+    return pod(name, script, container={"resources": {"limits": {resource: count}},
+                                        "env": [{"name": "OWN", "value": "pod"}]}, **spec)
+
+
+def claiming(name, claim, request=None, **spec):
+    return pod(name, container={"resources": {"claims": [{"name": "c", "request": request}]}},
+               resourceClaims=[{"name": "c", "resourceClaimName": claim}], **spec)
+
+
+def lister(method, request=b""):
+    return decode(call(f"{ROOT_DIR}/pod-resources/kubelet.sock",
+                       f"/v1.PodResourcesLister/{method}", request))
+
+
+def resources_of(name):
+    """The ContainerResources of a pod's only lasting container."""
+    container, = decode(lister("Get", encode((1, name), (2, "default")))[1][0])[3]
+    return decode(container)
+
+
+def by_resource(lists):
+    return {row[1][0].decode(): sorted(texts(row[2])) for row in map(decode, lists)}
+
+
+class DevicesCase(KubeletCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.runtime = Runtime().start()
+        cls.addClassCleanup(cls.runtime.stop)
+        cls.CONFIG = {"containerRuntimeEndpoint": f"unix://{cls.runtime.socket}"}
+        super().setUpClass()
+
+    def serve(self, server):
+        self.addCleanup(server.stop)
+        return server.start()
+
+    def plugin(self, resource, ids):
+        plugin = self.serve(DevicePlugin(resource, ids))
+        plugin.register()
+        self.await_counts(resource, len(ids), len(ids))
+        return plugin
+
+    def await_counts(self, resource, capacity, allocatable):
+        def counts():
+            status = self.api.ok("GET", NODE)["status"]
+            return status["capacity"].get(resource), status["allocatable"].get(resource)
+        wait_for(lambda: counts() == (str(capacity), str(allocatable)), f"{resource} on the Node")
+
+    def await_rejection(self, name, text):
+        wait_for(lambda: self.get(name)["status"]["phase"] == "Failed", f"{name} to fail")
+        self.assertEqual(self.get(name)["status"]["reason"], "UnexpectedAdmissionError")
+        self.assertIn(text, self.get(name)["status"]["message"])
+
+    def await_restart(self, name, count):
+        self.shell(name, "kill 1")
+        wait_for(lambda: self.get(name)["status"]["containerStatuses"][0]["restartCount"] == count)
+        self.await_ready(name)
+
+    def offer(self, driver):
+        """A slice with two devices, and a claim of both with the driver's name."""
+        self.api.ok("POST", f"{DRA}/deviceclasses", {"metadata": {"name": driver}, "spec": {
+            "selectors": [{"cel": {"expression": f"device.driver == '{driver}'"}}]}})
+        self.api.ok("POST", f"{DRA}/resourceslices", {"metadata": {"name": driver}, "spec": {
+            "driver": driver, "nodeName": "node-1", "devices": [{"name": "a"}, {"name": "b"}],
+            "pool": {"name": "pool", "resourceSliceCount": 1}}})
+        self.api.ok("POST", CLAIMS, {"metadata": {"name": driver}, "spec": {"devices": {
+            "requests": [{"name": name, "exactly": {"deviceClassName": driver}}
+                         for name in "ab"]}}})
+
+    def driver(self, name, version="v1"):
+        driver = self.serve(DraDriver(name, version))
+        wait_for(lambda: driver.requests("NotifyRegistrationStatus"), "the registration")
+        self.offer(name)
+        return driver
+
+    def has_slice(self, driver):
+        return self.api.call("GET", f"{DRA}/resourceslices/{driver}")[0] == 200
+
+
+class Devices(DevicesCase):
+    def test_a_pod_keeps_its_devices_through_restarts(self):
+        gpu = "example.com/gpu"
+        plugin = self.plugin(gpu, ["g0", "g1", "g2"])
+        first = {"name": "first", "image": "busybox:1.37", "command": ["test", "$(IDS)", "=", "g2"],
+                 "resources": {"limits": {gpu: 1}}}
+        self.start(asking("trainer", gpu, 2, initContainers=[first]))
+        inside = "echo $IDS $OWN /dev/g?; head -c4 /library; echo >/dev/g1; touch /library 2>&1; :"
+        self.assertRegex(self.shell("trainer", inside),
+                         "^g1,g2 pod /dev/g1 /dev/g2\nroottouch: /library: Read-only")
+        self.assertEqual(string_map(self.runtime.container("trainer")[10])["example.com/note"],
+                         "yes")
+        self.assertEqual(self.runtime.cdi_devices("trainer"), [f"{gpu}=all"])
+        self.assertEqual(decode(plugin.requests("GetPreferredAllocation")[1][1][0])[2], [b"g2"])
+
+        self.assertEqual(by_resource(resources_of("trainer")[2]), {gpu: ["g1", "g2"]})
+        self.assertEqual(decode(resources_of("trainer")[2][0])[3], [encode((1, encode((1, 1))))])
+        self.assertEqual([decode(row)[1] for row in lister("List")[1]], [[b"trainer"]])
+        self.assertRaisesRegex(grpc.RpcError, "not found", resources_of, "nobody")
+        plugin.report(g1="Unhealthy")
+        self.await_counts(gpu, 3, 2)
+        self.assertEqual(by_resource(lister("GetAllocatableResources")[1])[gpu], ["g0", "g2"])
+
+        self.kubelet.kill()
+        self.restart()
+        self.assertFalse(os.path.exists(plugin.socket))
+        self.await_counts(gpu, 0, 0)
+        self.create(asking("greedy", gpu, 2))
+        self.await_event("greedy", f"waiting for the device plugin of {gpu}")
+        plugin.stop()
+        plugin.start().register()
+        self.await_rejection("greedy", "Requested: 2, Available: 1")
+        self.await_restart("trainer", 1)
+        self.assertEqual(self.shell("trainer", "echo $IDS"), "g1,g2\n")
+        self.assertEqual([len(plugin.requests(name)) for name in ("Allocate", "PreStartContainer")],
+                         [2, 3])
+
+    def test_a_slow_or_failing_plugin_holds_up_only_its_own_pods(self):
+        slow = self.plugin("example.com/slow", ["s0"])
+        broken = self.serve(DevicePlugin("example.com/broken", ["b0"],
+                                         f"{ROOT_DIR}/plugins_registry"))
+        self.await_counts(broken.resource, 1, 1)
+        may_answer = threading.Event()
+        self.addCleanup(may_answer.set)
+        slow.hooks["Allocate"] = lambda _: may_answer.wait()
+        broken.hooks["Allocate"] = lambda context: context.abort(grpc.StatusCode.INTERNAL, "no fan")
+        self.create(asking("impatient", slow.resource, 1))
+        wait_for(lambda: slow.requests("Allocate"))
+        self.create(asking("unlucky", broken.resource, 1))
+        self.await_rejection("unlucky", "no fan")
+        self.delete("impatient")
+
+        self.create(asking("patient", slow.resource, 1))
+        wait_for(lambda: len(slow.requests("Allocate")) == 2)
+        slow.stop()
+        self.await_counts(slow.resource, 1, 0)
+        may_answer.set()
+        slow.start().register()
+        self.await_ready("patient")
+        os.remove(broken.socket)
+        self.await_counts(broken.resource, 1, 0)
+
+    def test_a_bad_registration_is_answered_with_its_reason(self):
+        self.assertRaisesRegex(grpc.RpcError, "v1alpha.* is not supported",
+                               DevicePlugin("example.com/old", []).register, "v1alpha")
+        self.assertRaisesRegex(grpc.RpcError, "is invalid",
+                               DevicePlugin("kubernetes.io/cpu", []).register)
+        self.assertRaisesRegex(grpc.RpcError, "malformed", call, f"{PLUGIN_DIR}/kubelet.sock",
+                               "/v1beta1.Registration/Register", b"\x0a\x05")
+
+    def test_a_shared_claim_is_prepared_once_and_unprepared_after_its_last_pod(self):
+        driver, other = self.driver("cards.example.com"), self.driver("old.example.com", "v1beta1")
+        driver.error = "too hot"
+        self.create(claiming("one", driver.name, "b", nodeName=None))
+        self.await_event("one", "NodePrepareResources failed for ResourceClaim cards.example.com")
+        self.assertIn(driver.name, read(f"{ROOT_DIR}/dra_manager_state"))
+        driver.error = ""
+        self.start(claiming("elder", other.name, nodeName=None))
+        self.assertEqual(other.calls[-1][0],
+                         "/k8s.io.kubelet.pkg.apis.dra.v1beta1.DRAPlugin/NodePrepareResources")
+        self.await_ready("one")
+        self.assertEqual(self.runtime.cdi_devices("one"), [f"{driver.name}/card=b"])
+        used, = decode(resources_of("one")[5][0])[4]
+        self.assertEqual(decode(used)[4], [b"b"])
+        driver.calls.clear()
+        self.start(claiming("two", driver.name, nodeName=None, restartPolicy="Never"))
+        self.assertEqual(len(self.runtime.cdi_devices("two")), 2)
+        self.delete("one")
+        self.delete("elder")
+        self.assertEqual(driver.calls, [])
+
+        self.kubelet.kill()
+        other.stop()
+        self.restart()
+        wait_for(lambda: not self.has_slice(other.name), "the slice of the driver that is gone")
+        self.assertTrue(self.has_slice(driver.name))
+        driver.error = "busy"
+        self.shell("two", "kill 1")
+        self.await_event("two", "NodeUnprepareResources failed")
+        self.assertEqual(self.get("two")["status"]["phase"], "Running")
+        driver.error = ""
+        wait_for(lambda: self.get("two")["status"]["phase"] in ("Succeeded", "Failed"))
+        self.assertNotIn(driver.name, read(f"{ROOT_DIR}/dra_manager_state"))
+
+    @unittest.skipUnless(SOAK, "set PINTLE_SOAK=1")
+    def test_a_driver_that_leaves_loses_its_slices_and_its_new_pods_can_be_deleted(self):
+        driver = self.driver("brief.example.com")
+        driver.stop()
+        self.create(claiming("stranded", driver.name, nodeName=None))
+        self.await_event("stranded", f"DRA driver {driver.name} is not registered")
+        self.delete("stranded")
+        wait_for(lambda: not self.has_slice(driver.name), "the slice to go")
+
+    @unittest.skipUnless(SOAK, "set PINTLE_SOAK=1")
+    def test_each_kubelet_takes_the_devices_over_from_the_other(self):
+        fpga, command = "example.com/fpga", [upstream("kubelet"), *self.kubelet.command[2:]]
+        plugin, driver = self.plugin(fpga, ["f0", "f1", "f2"]), self.driver("both.example.com")
+        self.start(asking("ours", fpga, 1))
+        self.start(claiming("claimant", driver.name, "a", nodeName=None))
+
+        def register_again():
+            plugin.stop()
+            plugin.start().register()
+        self.kubelet.stop()
+        self.addCleanup(self.restart)
+        theirs = self.plane.run(command)
+        self.addCleanup(theirs.kill)
+        wait_for(lambda: theirs.check_alive() or not os.path.exists(plugin.socket))
+        wait_for(lambda: register_again() or True, despite=grpc.RpcError)
+        wait_for(lambda: resources_of("claimant")[5], despite=grpc.RpcError)
+        self.assertEqual(by_resource(resources_of("ours")[2]), {fpga: ["f2"]})
+        self.await_counts(fpga, 3, 3)
+        self.start(asking("theirs", fpga, 1))
+        self.start(claiming("second", driver.name, "b"))
+        self.assertNotIn("corrupt", theirs.log())
+
+        theirs.kill()
+        self.restart()
+        register_again()
+        self.start(asking("last", fpga, 1))
+        driver.calls.clear()
+        for name in "theirs", "second":
+            self.await_restart(name, 1)
+        self.assertEqual([self.shell(name, "echo $IDS") for name in ("ours", "theirs", "last")],
+                         ["f2\n", "f1\n", "f0\n"])
+        self.assertEqual(self.runtime.cdi_devices("second"), [f"{driver.name}/card=b"])
+        self.assertEqual(driver.requests("NodePrepareResources"), [])
+        self.assertEqual(self.get("ours")["status"]["containerStatuses"][0]["restartCount"], 0)
+
+
+if __name__ == "__main__":
+    enter()
+    unittest.main()
