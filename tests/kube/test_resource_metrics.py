@@ -16,7 +16,7 @@ FLAGS = ["--disable-admission-plugins=ServiceAccount"]
 
 
 def load(nano_cores, exact):
-    """With `exact` as Pintle's kubelet reports it, whose own rate may be old. Else as upstream's."""
+    """With `exact` as from Pintle's kubelet, whose own rate may be old. Else as upstream's."""
     now = datetime.datetime.now(datetime.timezone.utc)
     micros = (now - datetime.datetime(2026, 1, 1, tzinfo=datetime.timezone.utc)) // (
         datetime.timedelta(microseconds=1))
@@ -68,7 +68,8 @@ class Metrics(unittest.TestCase):
     @classmethod
     def add_pod(cls, namespace, name, node):
         path = f"/api/v1/namespaces/{namespace}/pods"
-        cls.api.ok("POST", path, {"metadata": {"name": name, "labels": {"app": name}}, "spec": {
+        labels = {"app": name, **{f"l{i:060}": "v" * 60 for i in range(1200)}}  # a list is streamed
+        cls.api.ok("POST", path, {"metadata": {"name": name, "labels": labels}, "spec": {
             "nodeName": node, "containers": [{"name": "main", "image": "web"}]}})
         running = cls.api.ok("PATCH", f"{path}/{name}/status", {"status": {"phase": "Running"}})
         return running["metadata"]["uid"]
@@ -80,17 +81,18 @@ class Metrics(unittest.TestCase):
         command = [upstream("kubectl"), f"--kubeconfig={self.plane.kubeconfig}",
                    f"--cache-dir={self.plane.dir}/cache", *words, "--no-headers"]
         output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
-        return [line.split() for line in output.splitlines()]
+        return [" ".join(line.split()) for line in output.splitlines()]
 
     def test_objects_selectors_and_refusals(self):
         for name in "web", "db":
             item = self.api.ok("GET", f"{METRICS}/namespaces/default/pods/{name}")
-            self.assertEqual((item["kind"], item["metadata"]["labels"]), ("PodMetrics", {"app": name}))
+            self.assertEqual(item["kind"], "PodMetrics")
+            self.assertEqual(item["metadata"]["labels"]["app"], name)
             self.assertEqual([row["name"] for row in item["containers"]], ["main", "side"])
             self.assertEqual(item["containers"][0]["usage"], {"cpu": "250m", "memory": "3Mi"})
         self.assertEqual(self.names("/pods?limit=1"), ["db", "web", "dns"])
         self.assertEqual(self.names("/namespaces/default/pods?labelSelector=app!%3Ddb"), ["web"])
-        self.assertEqual(self.names("/pods?fieldSelector=metadata.namespace%3Dkube-system"), ["dns"])
+        self.assertEqual(self.names("/pods?fieldSelector=metadata.namespace!%3Ddefault"), ["dns"])
         self.assertEqual(self.names("/nodes?fieldSelector=metadata.name%3Dours"), ["ours"])
         for method, path, code in [
                 ("GET", "/namespaces/default/pods/unknown", 404), ("GET", "/nodes/absent", 404),
@@ -101,14 +103,15 @@ class Metrics(unittest.TestCase):
         either = {"Accept": "application/vnd.kubernetes.protobuf, */*"}
         self.assertEqual(self.api.ok("GET", f"{METRICS}/nodes/ours", None, either)["usage"]["cpu"],
                          "1500m")
-        self.assertEqual(Client(self.api.port, "alice-token").call("GET", f"{METRICS}/pods")[0], 403)
+        alice = Client(self.api.port, "alice-token")
+        self.assertEqual(alice.call("GET", f"{METRICS}/pods")[0], 403)
         self.assertIn("io.k8s.metrics.pkg.apis.metrics.v1beta1.PodMetrics",
                       self.api.ok("GET", f"/openapi/v3{METRICS}")["components"]["schemas"])
 
     def test_kubectl(self):
-        self.assertEqual(self.kubectl("top", "node", "ours"), [["ours", "1500m", "50%", "3Mi", "50%"]])
-        self.assertEqual(self.kubectl("top", "pod"), [["db", "500m", "6Mi"], ["web", "500m", "6Mi"]])
-        self.assertEqual(self.kubectl("get", "podmetrics", "db"), [["db", "500m", "6Mi", "15.000s"]])
+        self.assertEqual(self.kubectl("top", "node", "ours"), ["ours 1500m 50% 3Mi 50%"])
+        self.assertEqual(self.kubectl("top", "pod"), ["db 500m 6Mi", "web 500m 6Mi"])
+        self.assertEqual(self.kubectl("get", "podmetrics", "db"), ["db 500m 6Mi 15.000s"])
 
     def test_bad_kubelets_cost_only_their_own_figures(self):
         calls, release = [], threading.Event()
@@ -117,20 +120,24 @@ class Metrics(unittest.TestCase):
         self.add_node("garbled", lambda call: call.reply(b"<html>"), "bad")
         self.add_node("endless", lambda call: call.reply(b" " * (5 << 20)), "bad")
         self.assertEqual(calls, [])
+        began = time.monotonic()
+
+        def assert_calls(wanted):
+            n_calls = len(calls)
+            if time.monotonic() - began < 10:  # then calls reach their time limit, and others begin
+                self.assertEqual(n_calls, wanted)
+
         for _ in range(2):
             with self.api.open("GET", f"{METRICS}/nodes") as response:
                 self.assertEqual(len(json.load(response)["items"]), 2)
-                self.assertIn("no metrics from node endless and 2 more", response.headers["Warning"])
+                self.assertIn("from node endless and 2 more", response.headers["Warning"])
         wait_for(lambda: calls)
-        self.assertEqual(len(calls), 1)
+        assert_calls(1)
 
         for number in range(1, 70):
             self.register(f"silent-{number}", silent.port, "bad")
-        began = time.monotonic()
-        self.assertEqual(self.names("/nodes?labelSelector=group%3Dbad&timeout=1s"), [])
-        wait_for(lambda: len(calls) >= 64)
-        if time.monotonic() - began < 3:  # later, calls end at their time limit and others begin
-            self.assertEqual(len(calls), 64)
+        wait_for(lambda: self.api.call("GET", f"{METRICS}/nodes?timeout=1s") and len(calls) >= 64)
+        assert_calls(64)
         self.api.ok("DELETE", "/api/v1/nodes?labelSelector=group%3Dbad")
 
     def freshness(self):

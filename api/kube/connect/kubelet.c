@@ -54,17 +54,17 @@ struct kube_status *connect_find_kubelet(struct kube_request *r, const char *nod
     return failure != NULL ? failure : address_of(r, node, out);
 }
 
-struct fetch_result kube_kubelet_call(struct kube_request *r, const struct val *node,
-                                      struct fetch_request call)
+struct kube_status *kube_kubelet_route(struct kube_request *r, const struct val *node,
+                                       const char **origin, struct fetch_client **client)
 {
     struct kubelet_address kubelet = {0};
-    const struct kube_status *failure = address_of(r, node, &kubelet);
-    if (failure != NULL) {
-        return (struct fetch_result){.err = ERR_INVALID, .error = failure->message};
+    struct kube_status *failure = address_of(r, node, &kubelet);
+    if (failure == NULL) {
+        *origin = str_printf(r->arena, "https://%s",
+                             kube_host_port(r->arena, kubelet.host, kubelet.port));
+        *client = connect_kubelet_client(r->server->connect, false);
     }
-    call.url = str_printf(r->arena, "https://%s%s",
-                          kube_host_port(r->arena, kubelet.host, kubelet.port), call.url);
-    return fetch_wait(r->task, connect_kubelet_client(r->server->connect, false), &call, r->arena);
+    return failure;
 }
 
 static struct kube_status *choose_container(struct kube_request *r, const struct val *pod,

@@ -2,7 +2,7 @@
  *
  * What        They use the addresses and certificates that logs and exec use.
  * Callers     api/kube/usage.
- * Thread      the server's loop, in the request's task.
+ * Thread      the server's loop.
  */
 #ifndef API_KUBE_CONNECT_KUBELET_H
 #define API_KUBE_CONNECT_KUBELET_H
@@ -10,8 +10,9 @@
 #include "api/fetch/fetch.h"
 #include "api/kube/request/request.h"
 
-/* Suspend until the kubelet of the Node has answered. call.url is a path with its query. */
-struct fetch_result kube_kubelet_call(struct kube_request *r, const struct val *node,
-                                      struct fetch_request call);
+/* Where to call the kubelet of a Node: "https://HOST:PORT", and a client that is borrowed until the
+ * next suspension. Fails with 500 for a Node without a usable address. */
+struct kube_status *kube_kubelet_route(struct kube_request *r, const struct val *node,
+                                       const char **origin, struct fetch_client **client);
 
 #endif

@@ -3,7 +3,7 @@
 
 static struct kube_status *get(struct kube_request *r, const struct kube_derivation *d)
 {
-    struct stored source;
+    struct stored source = {0};
     struct kube_status *failure = kube_negotiate(r, NULL);
     if (failure == NULL) {
         failure = storage_get(STORAGE_CALL(r), d->source, r->namespace, r->name, &source);
@@ -28,10 +28,10 @@ static bool survey_item(void *arg, struct arena *scratch, const struct storage_i
 
 static struct kube_status *list(struct kube_request *r, struct kube_derivation d)
 {
-    struct kube_form form;
+    struct kube_form form = {0};
     struct list_options options = {0};
-    struct render render;
-    struct selection sources;
+    struct render render = {0};
+    struct selection sources = {0};
     struct list_metadata unused;
     struct kube_status *failure = kube_negotiate(r, &form);
     failure = failure != NULL ? failure : list_options_parse(r, false, &options);

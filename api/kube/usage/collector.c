@@ -27,6 +27,14 @@ struct source {
     char name[];
 };
 
+struct question {
+    struct kube_request *r;
+    const struct source *source;
+    struct usage_reading *reading;
+    const char *fault;
+    bool done;
+};
+
 struct waiter {
     LIST_ENTRY(waiter) link;
     struct task *task;
@@ -86,12 +94,32 @@ static void sweep(struct loop *loop, struct loop_timer *timer)
     }
 }
 
-/* Returns NULL and sets *summary, or the failure. */
-static const char *ask(struct kube_request *r, const char *name, struct slice *summary)
+static void on_answer(void *arg, const struct fetch_result *result)
 {
+    struct question *q = arg;
+    if (result->err != OK) {
+        q->fault = str_copy(q->r->arena, result->error);
+    } else if (result->status != 200) {
+        q->fault = str_printf(q->r->arena, "the kubelet answers with status %d", result->status);
+    } else {
+        q->reading = reading_parse(result->body, q->source->reading);
+        q->fault = q->reading == NULL ? "the kubelet's answer has no statistics" : NULL;
+    }
+    q->done = true;
+    task_wake(q->r->task);
+}
+
+/* Sets q->reading and returns NULL, or returns the failure. */
+static const char *ask(struct question *q)
+{
+    static const struct fetch_callbacks callbacks = {.done = on_answer};
+    struct kube_request *r = q->r;
     struct val *node = NULL;
+    struct fetch_client *client = NULL;
+    const char *origin = NULL;
     const struct kube_status *failure =
-        storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(nodes), "", name, &node);
+        storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(nodes), "", q->source->name, &node);
+    failure = failure != NULL ? failure : kube_kubelet_route(r, node, &origin, &client);
     if (failure != NULL) {
         return failure->message;
     }
@@ -99,35 +127,30 @@ static const char *ask(struct kube_request *r, const char *name, struct slice *s
     if (val_str_is(ready, "status", "Unknown")) {
         return "the kubelet has stopped posting its status";
     }
-    const struct fetch_request call = {.url = SUMMARY_PATH,
-                                       .timeout_ms = COLLECTOR_CALL_MS,
-                                       .body_bytes_max = COLLECTOR_ANSWER_BYTES_MAX};
-    struct fetch_result result = kube_kubelet_call(r, node, call);
-    if (result.err != OK) {
-        return result.error;
+    const struct fetch_request request = {.url = str_printf(r->arena, "%s" SUMMARY_PATH, origin),
+                                          .timeout_ms = COLLECTOR_CALL_MS,
+                                          .body_bytes_max = COLLECTOR_ANSWER_BYTES_MAX};
+    struct fetch_call *call = fetch_start(client, &request, &callbacks, q);
+    (void)task_sleep_unless(r->task, &q->done, UINT64_MAX); /* `done` tells why it ended */
+    if (!q->done) {
+        fetch_cancel(&call);
+        return "the server is stopping";
     }
-    *summary = result.body;
-    return result.status == 200 ? NULL
-                                : str_printf(r->arena, "the kubelet answers %d", result.status);
+    return q->fault;
 }
 
 static void visit(struct collector *c, struct task *task, struct source *source)
 {
-    struct kube_request *r = kube_request_create(c->server, task);
-    struct slice summary = {0};
+    struct question q = {.r = kube_request_create(c->server, task), .source = source};
     move(c, source, CALLING);
-    const char *fault = ask(r, source->name, &summary);
-    struct usage_reading *reading = fault == NULL ? reading_parse(summary, source->reading) : NULL;
-    if (fault == NULL && reading == NULL) {
-        fault = "the kubelet's answer has no statistics";
-    }
+    const char *fault = ask(&q);
     c->n_retries -= source->fault != NULL;
     free(source->reading);
     free(source->fault);
-    source->reading = reading;
+    source->reading = q.reading;
     source->fault = fault != NULL ? xstrdup(fault) : NULL;
     move(c, source, RESTING);
-    kube_request_release(&r);
+    kube_request_release(&q.r);
 }
 
 static void work(struct task *task, void *arg)
