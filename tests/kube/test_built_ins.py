@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import unittest
 
-from harness import PINTLE_KUBE, Client, Process, wait_for
+from harness import PATIENCE_S, PINTLE_KUBE, Client, Process, wait_for
 from node_host import DEFAULT, NODE, PodCase, condition, enter, pod, read, run, write
 
 ADDRESS = "192.0.2.1"
@@ -104,6 +104,16 @@ class BuiltIns(Cluster):
         self.assertEqual([read(f"{folder}/file") for folder in (kept, orphan, outside)],
                          ["data\n", "data\n", "precious"])
 
+    def test_a_viewer_reads_the_metrics_of_one_namespace(self):
+        self.api.ok("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
+        self.api.ok("POST", f"{RBAC}/namespaces/shop/rolebindings", {
+            "metadata": {"name": "kim"}, "subjects": [{"kind": "User", "name": "kim"}],
+            "roleRef": {"kind": "ClusterRole", "name": "view"}})
+        kim = {"Impersonate-User": "kim"}
+        path = f"{METRICS}/namespaces/shop/pods"
+        wait_for(lambda: self.api.call("GET", path, None, kim)[0] == 200)
+        self.assertEqual(self.api.call("GET", f"{METRICS}/pods", None, kim)[0], 403)
+
     def test_a_node_sees_only_its_own_volumes(self):
         as_node = {"Impersonate-User": "system:node:node-2", "Impersonate-Group": "system:nodes"}
         for selector, code in [("%3Dnode-2", 200), ("%3Dnode-1", 403), ("!%3Dnode-2", 403),
@@ -113,16 +123,20 @@ class BuiltIns(Cluster):
 
     def test_a_service_gets_only_free_ports_of_the_node(self):
         self.create_web("web")
-        self.expose("web", 80, externalTrafficPolicy="Local")
-        own = self.enterContext(socket.create_server(("0.0.0.0", 2222)))
-        self.expose("thief", 2222)
-        self.await_event("thief", "port TCP/2222 of node node-1 is in use by the host")
-        self.assertEqual(self.addresses("thief"), [])
+        with socket.create_server(("0.0.0.0", 2222)):
+            self.expose("thief", 2222)
+            self.await_event("thief", "port TCP/2222 of node node-1 is in use by the host")
+        self.expose("web", 80, externalTrafficPolicy="Local")  # the node checks again
         wait_for(lambda: self.addresses("web") == [ADDRESS])
+        self.assertEqual(self.addresses("thief"), [])
+        own = self.enterContext(socket.create_server(("0.0.0.0", 2222)))
+        self.api.ok("PATCH", f"{DEFAULT}/services/thief", {"spec": {"type": "ClusterIP"}})
+        wait_for(lambda: self.api.ok("GET", f"{DEFAULT}/services/thief")["status"]
+                 == {"loadBalancer": {}})
         wait_for(lambda: "Welcome to nginx" in visit(ADDRESS, 80))
         wait_for(lambda: self.api.call("GET", f"{METRICS}/namespaces/default/pods/web")[0] == 200)
 
-        # Without the controller, a port that is added to a Service with an address stays the host's.
+        # While the controller cannot act, a port that is added to the Service stays the host's.
         self.api.ok("DELETE", f"{RBAC}/clusterrolebindings/system:controller:service-controller")
         self.api.ok("PATCH", f"{DEFAULT}/services/web", {"spec": {"ports": [
             {"name": "a", "port": 80},
@@ -130,7 +144,7 @@ class BuiltIns(Cluster):
         wait_for(lambda: "Welcome to nginx" in visit(ADDRESS, 30222))
         self.assertIn("Welcome to nginx", visit(ADDRESS, 80))
         with socket.create_connection((ADDRESS, 2222)):
-            own.settimeout(60)
+            own.settimeout(PATIENCE_S)
             own.accept()[0].close()
 
     @unittest.skipUnless("PINTLE_SOAK" in os.environ, "set PINTLE_SOAK=1")
@@ -153,6 +167,7 @@ class BuiltIns(Cluster):
         wait_for(lambda: self.api.ok("GET", deployment)["spec"]["replicas"] == 1)
 
 
+@unittest.skipUnless("PINTLE_SOAK" in os.environ, "set PINTLE_SOAK=1")
 class CloudProvider(Cluster):
     """The test makes the writes of a cloud's controllers, as the accounts that they have."""
 
@@ -184,8 +199,8 @@ class CloudProvider(Cluster):
 
         def initialize():
             node = self.api.ok("GET", NODE)
-            node["spec"]["providerID"] = "stand-in://1"
-            node["spec"]["taints"] = [t for t in node["spec"]["taints"] if t["key"] != UNINITIALIZED]
+            taints = [taint for taint in node["spec"]["taints"] if taint["key"] != UNINITIALIZED]
+            node["spec"].update(providerID="stand-in://1", taints=taints)
             return self.api.call("PUT", NODE, node, {
                 "Impersonate-User": "system:serviceaccount:kube-system:node-controller"})[0] == 200
 

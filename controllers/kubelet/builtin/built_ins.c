@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "controllers/frame/action.h"
+#include "controllers/frame/records.h"
 #include "controllers/kubelet/builtin/internal.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/host/config.h"
@@ -153,6 +154,7 @@ void node_built_ins_destroy(struct node_built_ins **built_ins)
     follower_stop(&all->node);
     follower_stop(&all->volumes);
     follower_stop(&all->services);
+    records_clear(&all->holds);
     free(all->directory);
     free(all);
     *built_ins = NULL;

@@ -27,6 +27,7 @@ struct node_built_ins {
     char *directory;                            /* owned; no final slash; may be NULL */
     struct follower *node, *volumes, *services; /* owned; without a directory no volumes */
     struct chore chores[N_CHORES];
+    struct dict holds; /* records: until when each wanted port counts as taken */
 };
 
 /* built_ins.c */

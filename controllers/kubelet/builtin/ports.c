@@ -9,10 +9,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/http/fields.h"
 #include "base/ip.h"
+#include "controllers/frame/records.h"
 #include "controllers/kubelet/builtin/internal.h"
 
 #define PERIOD_MS 10000u
+#define HOLD_MS 60000u  /* a port stays taken for so long, because its program may be restarting */
 #define PORTS_MAX 1024u /* of all Services; those of younger ones stay unchecked */
 #define ROW_BYTES 512u
 #define WORD_DIGITS 8u
@@ -91,6 +94,29 @@ static struct dict wanted_ports(const struct node_built_ins *all, struct arena *
     return wanted;
 }
 
+/* Add the wanted ports that were taken a moment ago. After a start, the Node tells which they are. */
+static void hold_ports(struct node_built_ins *all, const struct dict *wanted, struct dict *taken)
+{
+    const char *reported = meta_annotation(built_ins_node(all), BALANCER_TAKEN_ANNOTATION);
+    uint64_t now_ms = loop_now_ms(all->kubelet->loop);
+    struct dict holds = {0};
+    DICT_EACH (port, wanted) {
+        const char *key = (const char *)port->key.data;
+        const uint64_t *old_ms = records_find(&all->holds, key);
+        uint64_t *until_ms = records_ensure(&holds, key, sizeof(*until_ms));
+        *until_ms = old_ms != NULL ? *old_ms : 0;
+        if (dict_get(taken, port->key) != NULL ||
+            (old_ms == NULL && reported != NULL && http_list_has(reported, key))) {
+            *until_ms = now_ms + HOLD_MS;
+        }
+        if (*until_ms > now_ms) {
+            dict_add(taken, port->key);
+        }
+    }
+    records_clear(&all->holds);
+    all->holds = holds;
+}
+
 uint64_t ports_check(void *arg, struct task *task, struct arena *a)
 {
     static const char *const tables[][2] = {{"/proc/net/tcp", "TCP"},
@@ -98,7 +124,7 @@ uint64_t ports_check(void *arg, struct task *task, struct arena *a)
                                             {"/proc/net/udp", "UDP"},
                                             {"/proc/net/udp6", "UDP"}};
     struct chore *chore = arg;
-    if (!follower_is_loaded(chore->all->services)) {
+    if (!follower_is_loaded(chore->all->services) || built_ins_node(chore->all) == NULL) {
         return DUTY_WHEN_WOKEN;
     }
     struct dict wanted = wanted_ports(chore->all, a);
@@ -110,6 +136,7 @@ uint64_t ports_check(void *arg, struct task *task, struct arena *a)
             return PERIOD_MS;
         }
     }
+    hold_ports(chore->all, &wanted, &taken);
     struct bytes free_ports = {0};
     struct bytes taken_ports = {0};
     DICT_EACH (port, &wanted) {
