@@ -46,12 +46,15 @@ pintle_library(kube_jws       DIR api/kube/jws       DEPS pintle_tls pintle_kube
 
 pintle_library(kube_inspect   DIR api/kube/inspect   DEPS pintle_http pintle_kube_object pintle_kube_request)
 
+pintle_library(kube_kubeconfig DIR api/kube/kubeconfig DEPS pintle_task pintle_fetch pintle_kube_object)
+
+pintle_library(kube_webhook   DIR api/kube/webhook
+  DEPS pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_identity pintle_kube_request
+       pintle_kube_kubeconfig)
+
 pintle_library(kube_auth      DIR api/kube/auth
   DEPS pintle_task pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_identity pintle_kube_request
        pintle_kube_jws PkgConfig::CRYPTO)
-
-pintle_library(kube_webhook   DIR api/kube/webhook
-  DEPS pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request)
 
 pintle_library(kube_admit     DIR api/kube/admit
   DEPS pintle_kube_schema pintle_kube_object pintle_kube_cel pintle_kube_rules pintle_kube_patch
@@ -114,7 +117,8 @@ pintle_library(manager        DIR controllers/manager SUBDIRS workload cluster n
 pintle_library(scheduler      DIR controllers/scheduler DEPS pintle_kube_object pintle_kube_cel pintle_frame)
 
 pintle_library(kube_client    DIR controllers/client
-  DEPS pintle_http pintle_task pintle_fetch pintle_kube_schema pintle_kube_object pintle_frame)
+  DEPS pintle_http pintle_task pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_kubeconfig
+       pintle_frame)
 
 pkg_check_modules(MNL REQUIRED IMPORTED_TARGET libmnl)
 pintle_library(kube_proxy     DIR controllers/proxy

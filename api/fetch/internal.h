@@ -18,6 +18,7 @@ struct fetch_transport {
     void (*resume)(struct fetch_call *call);    /* the body has room again, or `out` has grown */
     void (*stop)(struct fetch_call *call);      /* once, as the last operation */
     void (*close)(struct fetch_client *client); /* no further call will start; may be NULL */
+    void (*close_idle)(struct fetch_client *client); /* may be NULL */
     void (*free)(struct fetch_client *client);
 };
 

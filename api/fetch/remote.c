@@ -251,8 +251,9 @@ static void stop(struct fetch_call *call)
 
 /* --- the client --- */
 
-static void close_idle(struct remote_client *remote)
+static void close_idle(struct fetch_client *client)
 {
+    struct remote_client *remote = (struct remote_client *)client;
     for (struct connection *c = TAILQ_FIRST(&remote->idle), *next; c != NULL; c = next) {
         next = TAILQ_NEXT(c, in_idle);
         close_connection(c);
@@ -263,7 +264,7 @@ static void close_client(struct fetch_client *client)
 {
     struct remote_client *remote = (struct remote_client *)client;
     remote->closed = true;
-    close_idle(remote);
+    close_idle(client);
 }
 
 static void free_client(struct fetch_client *client)
@@ -280,13 +281,14 @@ static const struct fetch_transport transport = {
     .resume = resume,
     .stop = stop,
     .close = close_client,
+    .close_idle = close_idle,
     .free = free_client,
 };
 
 void fetch_client_close_idle(struct fetch_client *client)
 {
-    if (client != NULL && client->transport == &transport) {
-        close_idle((struct remote_client *)client);
+    if (client != NULL && client->transport->close_idle != NULL) {
+        client->transport->close_idle(client);
     }
 }
 

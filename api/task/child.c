@@ -138,40 +138,67 @@ enum err task_run_program(struct task *task, const char *const *words, struct sl
     return task_ask_program(task, &program, ec);
 }
 
-enum err task_ask_program(struct task *task, const struct task_program *program, struct err_ctx *ec)
+static void close_files(struct task_child *child)
+{
+    if (child->answer != child->errors) {
+        (void)close(child->answer);
+    }
+    (void)close(child->errors);
+    child->pid = 0;
+}
+
+enum err task_child_start(const struct task_program *program, struct task_child *out,
+                          struct err_ctx *ec)
 {
     const char *const *words = program->words;
-    const char *name = basename(words[0]);
     struct slice input = program->input;
     const char **variables = environment_with(program->variables);
     int in = memfd_create("input", MFD_CLOEXEC);
-    int out = in >= 0 ? memfd_create("output", MFD_CLOEXEC) : -1;
-    int answer = out >= 0 && program->output != NULL ? memfd_create("answer", MFD_CLOEXEC) : out;
+    int errors = in >= 0 ? memfd_create("output", MFD_CLOEXEC) : -1;
+    int answer =
+        errors >= 0 && program->output != NULL ? memfd_create("answer", MFD_CLOEXEC) : errors;
     bool ready = answer >= 0 &&
                  (input.len == 0 || pwrite(in, input.data, input.len, 0) == (ssize_t)input.len);
-    pid_t pid = 0;
-    int error = ready        ? spawn(words[0], words, variables, (int[]){in, answer, out}, &pid)
+    struct task_child child = {.errors = errors, .answer = answer};
+    int error = ready ? spawn(words[0], words, variables, (int[]){in, answer, errors}, &child.pid)
                 : errno != 0 ? errno
                              : ENOSPC;
     free(variables);
-    enum err e = OK;
+    (void)close(in);
     if (error != 0) {
-        e = err_set(ec, ERR_UNSUPPORTED, "run %s: %s", name, strerror(error));
-    } else if (task_reap(task, pid, program->timeout_ms) != 0) {
+        close_files(&child);
+        return err_set(ec, ERR_UNSUPPORTED, "run %s: %s", basename(words[0]), strerror(error));
+    }
+    *out = child;
+    return OK;
+}
+
+enum err task_child_finish(const struct task_program *program, struct task_child *child, int status,
+                           struct err_ctx *ec)
+{
+    const char *name = basename(program->words[0]);
+    enum err e = OK;
+    if (status != 0) {
         char text[ERR_TEXT_MAX];
-        ssize_t n = pread(out, text, sizeof(text), 0);
+        ssize_t n = pread(child->errors, text, sizeof(text), 0);
         while (n > 0 && isspace((uint8_t)text[n - 1])) {
             n--;
         }
         e = n > 0 ? err_set(ec, ERR_INVALID, "%s failed: %.*s", name, (int)n, text)
                   : err_set(ec, ERR_IO, "%s failed: no output", name);
     } else if (program->output != NULL) {
-        e = read_output(answer, program->output, name, ec);
+        e = read_output(child->answer, program->output, name, ec);
     }
-    if (answer != out) {
-        (void)close(answer);
-    }
-    (void)close(in);
-    (void)close(out);
+    close_files(child);
     return e;
+}
+
+enum err task_ask_program(struct task *task, const struct task_program *program, struct err_ctx *ec)
+{
+    struct task_child child = {0};
+    enum err e = task_child_start(program, &child, ec);
+    if (e != OK) {
+        return e;
+    }
+    return task_child_finish(program, &child, task_reap(task, child.pid, program->timeout_ms), ec);
 }

@@ -40,4 +40,16 @@ struct task_program {
 MUST_CHECK enum err task_ask_program(struct task *task, const struct task_program *program,
                                      struct err_ctx *ec);
 
+/* Its two halves, for a caller that waits for the process itself. */
+struct task_child {
+    pid_t pid;
+    int errors, answer; /* private: memory files */
+};
+
+MUST_CHECK enum err task_child_start(const struct task_program *program, struct task_child *out,
+                                     struct err_ctx *ec);
+/* `status` is that of waitpid. It leaves the pid 0. */
+enum err task_child_finish(const struct task_program *program, struct task_child *child, int status,
+                           struct err_ctx *ec);
+
 #endif

@@ -33,7 +33,7 @@ enum err kube_client_connect(struct kube_client *client, const struct kubeconfig
     struct fetch_config bare = config->tls;
     bare.cert_pem = bare.key_pem = (struct slice){0};
     enum err e = config->token_file != NULL ? read_token(client, ec) : OK;
-    e = e != OK ? e : fetch_client_create(client->loop, &config->tls, &client->own, ec);
+    e = e != OK ? e : kubeconfig_connect(client->loop, config, &client->own, ec);
     return e != OK ? e : fetch_client_create(client->loop, &bare, &client->bare, ec);
 }
 

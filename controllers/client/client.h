@@ -8,9 +8,9 @@
 #define CONTROLLERS_CLIENT_CLIENT_H
 
 #include "api/fetch/fetch.h"
+#include "api/kube/kubeconfig/kubeconfig.h"
 #include "base/log.h"
 #include "base/metrics.h"
-#include "controllers/client/kubeconfig.h"
 
 #define KUBE_CLIENT_TIMEOUT_MS 70000u /* of a call that sets none: beyond the server's own limit */
 #define KUBE_CLIENT_REPLY_BYTES_MAX ((size_t)1 << 30) /* a page of the largest objects */

@@ -71,6 +71,12 @@ const char *kube_config_decode(struct arena *a, struct val *document,
     return decode(a, document, form, form->findings != NULL ? form->findings : val_new_list(a));
 }
 
+const char *kube_config_check(struct arena *a, struct val *part, const struct kube_type *type)
+{
+    const char *fault = kube_normalize(a, part, type, NULL);
+    return fault != NULL ? fault : struct_fault(a, part, type, "");
+}
+
 const char *kube_config_parse(struct arena *a, struct slice text,
                               const struct kube_config_form *form, struct val **out)
 {

@@ -23,6 +23,8 @@ struct kube_config_form {
 /* Normalize a parsed document in place. Returns NULL, or the first fault. */
 const char *kube_config_decode(struct arena *a, struct val *document,
                                const struct kube_config_form *form);
+/* The same for a part of a document, which has no kind. Unknown fields are dropped. */
+const char *kube_config_check(struct arena *a, struct val *part, const struct kube_type *type);
 /* Parse and decode a text. Returns NULL, or the first fault. */
 const char *kube_config_parse(struct arena *a, struct slice text,
                               const struct kube_config_form *form, struct val **out);

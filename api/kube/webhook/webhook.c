@@ -82,6 +82,14 @@ static const char *clean_path(struct arena *a, struct slice path)
     return str_take_bytes(a, &out);
 }
 
+const char *kube_webhook_url(struct arena *a, const char *url, uint64_t timeout_ms)
+{
+    const struct url parts = url_split(slice_str(url));
+    return str_printf(
+        a, "%s://%s%s?timeout=%" PRIu64 "s", str_lower(a, str_of_slice(a, parts.scheme)),
+        str_of_slice(a, parts.host.whole), clean_path(a, parts.path), (timeout_ms + 999) / 1000);
+}
+
 static const char *url_of(struct arena *a, const struct val *client_config, uint64_t timeout_ms)
 {
     const struct val *service = val_at(client_config, "service");
@@ -89,10 +97,7 @@ static const char *url_of(struct arena *a, const struct val *client_config, uint
     if (service != NULL) {
         url = str_printf(a, "%s%s", kube_service_origin(a, service), val_str(service, "path"));
     }
-    const struct url parts = url_split(slice_str(url));
-    return str_printf(
-        a, "%s://%s%s?timeout=%" PRIu64 "s", str_lower(a, str_of_slice(a, parts.scheme)),
-        str_of_slice(a, parts.host.whole), clean_path(a, parts.path), (timeout_ms + 999) / 1000);
+    return kube_webhook_url(a, url, timeout_ms);
 }
 
 static const char *read_answer(struct arena *a, const struct fetch_result *result,

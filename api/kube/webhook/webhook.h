@@ -28,6 +28,9 @@ struct kube_services *kube_webhooks_services(struct kube_webhooks *webhooks);
 /* `name` for a label of metrics, or "other" once KUBE_WEBHOOK_LABELS_MAX names are in use. */
 const char *kube_webhooks_label(struct kube_webhooks *webhooks, const char *name);
 
+/* A valid URL as client-go requests it: with a clean path, and the time limit for its query. */
+const char *kube_webhook_url(struct arena *a, const char *url, uint64_t timeout_ms);
+
 /* POST the JSON text `review` and suspend until the answer has come. `client_config` is only read
  * before the first suspension. Returns NULL and the parsed answer, or the failure in upstream's
  * words: `Post "https://...": context deadline exceeded`. */

@@ -1,8 +1,9 @@
 /* kubeconfig.c - read a kubeconfig, or a pod's service account. */
-#include "controllers/client/kubeconfig.h"
+#include "api/kube/kubeconfig/kubeconfig.h"
 
 #include <stdlib.h>
 
+#include "api/kube/kubeconfig/plugin.h"
 #include "api/kube/object/yaml.h"
 #include "base/url.h"
 
@@ -56,6 +57,24 @@ static enum err check_tls(const struct fetch_config *tls, struct err_ctx *ec)
     return OK;
 }
 
+static enum err read_plugin(struct arena *a, const char *path, const struct val *cluster,
+                            struct val *exec, struct kubeconfig *out, struct err_ctx *ec)
+{
+    const char *fault = exec != NULL ? plugin_check(a, exec) : NULL;
+    if (fault != NULL) {
+        return err_set(ec, ERR_INVALID, "exec: %s", fault);
+    }
+    if (strchr(val_str(exec, "command"), '/') != NULL) {
+        val_set_str(a, exec, "command", file_named(a, path, exec, "command"));
+    }
+    bool has_others = out->token != NULL || out->token_file != NULL || out->tls.cert_pem.len > 0;
+    out->plugin = has_others ? NULL : exec;
+    out->plugin_settings =
+        val_at(val_find(val_get(cluster, "extensions"), "name", "client.authentication.k8s.io/exec"),
+               "extension");
+    return OK;
+}
+
 static enum err read_context(struct arena *a, const char *path, const struct val *file,
                              struct kubeconfig *out, struct err_ctx *ec)
 {
@@ -69,8 +88,8 @@ static enum err read_context(struct arena *a, const char *path, const struct val
     if (user == NULL && !val_str_is(context, "user", "")) {
         return err_set(ec, ERR_INVALID, "there is no user \"%s\"", val_str(context, "user"));
     }
-    static const char *const refused[] = {"exec", "auth-provider", "proxy-url", "username",
-                                          "as",   "as-uid",        "as-groups"};
+    static const char *const refused[] = {"auth-provider", "proxy-url", "username",
+                                          "as",            "as-uid",    "as-groups"};
     for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
         if (is_set(val_get(user, refused[i])) || is_set(val_get(cluster, refused[i]))) {
             return err_set(ec, ERR_UNSUPPORTED, "\"%s\" is not implemented", refused[i]);
@@ -84,6 +103,7 @@ static enum err read_context(struct arena *a, const char *path, const struct val
     enum err e = read_pem(a, path, cluster, "certificate-authority", &out->tls.ca_pem, ec);
     e = e != OK ? e : read_pem(a, path, user, "client-certificate", &out->tls.cert_pem, ec);
     e = e != OK ? e : read_pem(a, path, user, "client-key", &out->tls.key_pem, ec);
+    e = e != OK ? e : read_plugin(a, path, cluster, val_at(user, "exec"), out, ec);
     return e != OK ? e : check_tls(&out->tls, ec);
 }
 
@@ -135,10 +155,23 @@ enum err kubeconfig_load(struct arena *a, const char *path, const char *server,
     }
     if (plain) {
         config.token = config.token_file = NULL; /* as client-go: no credentials in the clear */
+        config.plugin = NULL;
     }
     const char *address = url_address(url);
     config.server = str_printf(a, "%s://%.*s", plain ? "http" : "https",
                                (int)(strlen(address) - str_ends(address, "/")), address);
     *out = config;
     return OK;
+}
+
+enum err kubeconfig_connect(struct loop *loop, const struct kubeconfig *config,
+                            struct fetch_client **out, struct err_ctx *ec)
+{
+    /* With a plugin this only checks the authority. The kubelet may have added a certificate. */
+    enum err e = fetch_client_create(loop, &config->tls, out, ec);
+    if (e == OK && config->plugin != NULL && config->tls.cert_pem.len == 0) {
+        fetch_client_destroy(out);
+        *out = plugin_client(loop, config);
+    }
+    return e;
 }

@@ -1,0 +1,31 @@
+/* kubeconfig.h - the server and the credentials of a kubeconfig's current context.
+ *
+ * What        Certificates and tokens, inline, as files or from a credential plugin. Proxies,
+ *             passwords and impersonation are refused.
+ * Callers     controllers/client, api/kube/webhook, tools/pintle-kube.
+ * Thread      any.
+ */
+#ifndef API_KUBE_KUBECONFIG_KUBECONFIG_H
+#define API_KUBE_KUBECONFIG_KUBECONFIG_H
+
+#include "api/fetch/fetch.h"
+#include "api/kube/object/val.h"
+
+struct kubeconfig {
+    const char *server;             /* a URL without a final slash */
+    const char *token, *token_file; /* may be NULL */
+    struct fetch_config tls;
+    const struct val *plugin;          /* an ExecConfig; NULL if there are other credentials */
+    const struct val *plugin_settings; /* the cluster's extension for it; may be NULL */
+};
+
+/* `server` replaces the file's, unless it is NULL. With neither a path nor a server, the service
+ * account of the pod that this program runs in is used. The result lives in the arena. */
+MUST_CHECK enum err kubeconfig_load(struct arena *a, const char *path, const char *server,
+                                    struct kubeconfig *out, struct err_ctx *ec);
+/* A client with the certificate, or with whatever the plugin gives. The caller adds a token of the
+ * file itself. `config` is copied. */
+MUST_CHECK enum err kubeconfig_connect(struct loop *loop, const struct kubeconfig *config,
+                                       struct fetch_client **out, struct err_ctx *ec);
+
+#endif

@@ -1,0 +1,286 @@
+/* hook.c - see hook.h. */
+#include "api/kube/webhook/hook.h"
+
+#include <stdlib.h>
+
+#include "api/kube/identity/cache.h"
+#include "api/kube/kubeconfig/kubeconfig.h"
+#include "api/kube/object/json.h"
+#include "api/kube/object/normalize.h"
+#include "api/kube/webhook/failure.h"
+#include "api/kube/webhook/webhook.h"
+#include "base/mem.h"
+#include "base/url.h"
+
+#define REVIEW_RETRY_MS 30000u /* no try of a review begins later */
+#define SHUTDOWN_GRACE_MS 3000u
+#define PLACE_POLL_MS 10u
+#define LOG_PAUSE_MS 10000u
+
+/* What the files said when they were last read. */
+struct link {
+    struct arena *arena;         /* owned; holds the strings */
+    struct fetch_client *client; /* owned */
+    const char *url, *headers;
+    bool has_plugin;
+};
+
+struct kube_hook {
+    struct kube_server *server;
+    struct kube_hook_config config; /* `kubeconfig` is owned */
+    struct link link;
+    uint64_t reload_ms, log_ms;
+    size_t n_calls;
+    struct credential_cache verdicts; /* review -> status */
+    struct dict asking;               /* digest of a review -> its first struct asker */
+};
+
+/* A request that waits for a review. It lives on its task's stack. */
+struct asker {
+    struct asker *next;
+    struct kube_request *request;
+    struct val *status;
+    const char *fault;
+    bool done;
+};
+
+static void link_close(struct link *link)
+{
+    fetch_client_destroy(&link->client);
+    arena_destroy(&link->arena);
+}
+
+static enum err link_open(const struct kube_hook *hook, struct link *link, struct err_ctx *ec)
+{
+    struct arena *a = link->arena = xarena_create(0);
+    const char *path = hook->config.kubeconfig;
+    struct kubeconfig file;
+    enum err e = kubeconfig_load(a, path, NULL, &file, ec);
+    if (e != OK) {
+        return e;
+    }
+    struct url url;
+    if (url_parse(slice_str(file.server), URL_ANY, &url, NULL) != OK || url.user.data != NULL) {
+        return err_set(ec, ERR_INVALID, "%s: the server must be a URL without a user", path);
+    }
+    struct slice token = slice_str(file.token != NULL ? file.token : "");
+    e = file.token_file != NULL ? str_read_file(a, file.token_file, &token, ec) : OK;
+    struct bytes lines = {0};
+    http_lines_add(&lines, "User-Agent", "kube-apiserver/" KUBE_VERSION);
+    http_lines_add(&lines, "Content-Type", "application/json");
+    http_lines_add(&lines, "Accept", "application/json, */*");
+    if (token.len > 0) {
+        http_lines_add(&lines, "Authorization",
+                       str_printf(a, "Bearer %s", str_trim(a, str_of_slice(a, token))));
+    }
+    link->headers = str_take_bytes(a, &lines);
+    link->url = kube_webhook_url(a, file.server, hook->config.timeout_ms);
+    link->has_plugin = file.plugin != NULL;
+    e = e != OK ? e : kubeconfig_connect(hook->server->loop, &file, &link->client, ec);
+    return err_wrap(ec, e, "%s", path);
+}
+
+static enum err load(struct kube_hook *hook, struct err_ctx *ec)
+{
+    struct link link = {0};
+    enum err e = link_open(hook, &link, ec);
+    link_close(e == OK ? &hook->link : &link);
+    hook->link = e == OK ? link : hook->link;
+    /* A plugin renews its credentials itself. */
+    hook->reload_ms =
+        hook->link.has_plugin ? UINT64_MAX : loop_now_ms(hook->server->loop) + KUBE_HOOK_RELOAD_MS;
+    return e;
+}
+
+enum err kube_hook_open(struct kube_server *server, const struct kube_hook_config *config,
+                        struct kube_hook **out, struct err_ctx *ec)
+{
+    struct kube_hook *hook = xalloc(sizeof(*hook));
+    *hook = (struct kube_hook){.server = server, .config = *config};
+    hook->config.kubeconfig = xstrdup(config->kubeconfig);
+    hook->config.timeout_ms = config->timeout_ms != 0 ? config->timeout_ms : KUBE_HOOK_TIMEOUT_MS;
+    hook->config.backoff_ms = config->backoff_ms != 0 ? config->backoff_ms : KUBE_HOOK_BACKOFF_MS;
+    enum err e = load(hook, ec);
+    if (e != OK) {
+        kube_hook_close(&hook);
+        return e;
+    }
+    *out = hook;
+    return OK;
+}
+
+void kube_hook_close(struct kube_hook **hook)
+{
+    if (*hook != NULL) {
+        link_close(&(*hook)->link);
+        credential_cache_deinit(&(*hook)->verdicts);
+        dict_deinit(&(*hook)->asking);
+        free((char *)(*hook)->config.kubeconfig);
+        free(*hook);
+        *hook = NULL;
+    }
+}
+
+static const char *report(struct kube_hook *hook, const char *fault)
+{
+    uint64_t now_ms = loop_now_ms(hook->server->loop);
+    if (fault != NULL && now_ms >= hook->log_ms) {
+        hook->log_ms = now_ms + LOG_PAUSE_MS;
+        log_warn(hook->server->log, "a webhook has failed",
+                 F_STR("kubeconfig", hook->config.kubeconfig), F_STR("error", fault));
+    }
+    return fault;
+}
+
+struct attempt {
+    struct task *task;
+    struct arena *arena;
+    const char *url;
+    struct slice answer;
+    const char *fault;
+    bool transient, done;
+};
+
+static void on_done(void *arg, const struct fetch_result *result)
+{
+    struct attempt *t = arg;
+    struct arena *a = t->arena;
+    if (result->err != OK) {
+        t->fault = str_printf(a, "Post %s: %s", str_quote(a, t->url), result->error);
+        t->transient = strstr(result->error, "connection reset") != NULL;
+    } else if (!kube_answer_succeeded(result->status)) {
+        t->fault = kube_answer_failure(a, result->status, result->body)->message;
+        t->transient = result->status == 429 || (result->status >= 500 && result->status != 503) ||
+                       *http_fields_get(result->fields, "retry-after") != '\0';
+    } else {
+        t->answer = slice_of(str_of_slice(a, result->body), result->body.len);
+    }
+    t->done = true;
+    task_wake(t->task);
+}
+
+static void try_once(struct kube_hook *hook, struct attempt *t, struct slice body)
+{
+    static const struct fetch_callbacks callbacks = {.done = on_done};
+    struct loop *loop = hook->server->loop;
+    uint64_t end_ms = loop_now_ms(loop) + hook->config.timeout_ms;
+    while (hook->n_calls >= KUBE_HOOK_CALLS_MAX) {
+        if (loop_now_ms(loop) >= end_ms || !task_sleep(t->task, PLACE_POLL_MS)) {
+            t->fault = "too many calls are waiting for the webhook";
+            return;
+        }
+    }
+    if (loop_now_ms(loop) >= hook->reload_ms) {
+        (void)load(hook, NULL); /* half-written files are tried again later */
+    }
+    t->url = str_copy(t->arena, hook->link.url);
+    const struct fetch_request request = {
+        .method = "POST",
+        .url = t->url,
+        .headers = hook->link.headers,
+        .body = body,
+        .timeout_ms = hook->config.timeout_ms,
+        .body_bytes_max = 2 * body.len + KUBE_HOOK_ANSWER_BYTES,
+        .repeatable = true,
+    };
+    struct fetch_call *call = fetch_start(hook->link.client, &request, &callbacks, t);
+    hook->n_calls++;
+    if (!task_sleep_unless(t->task, &t->done, UINT64_MAX) &&
+        !task_await_for(t->task, &t->done, SHUTDOWN_GRACE_MS)) {
+        fetch_cancel(&call);
+        t->fault = "the server is shutting down";
+    }
+    hook->n_calls--;
+}
+
+const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,
+                           struct slice body, uint64_t deadline_ms, struct slice *answer)
+{
+    uint64_t backoff_ms = hook->config.backoff_ms;
+    for (unsigned n_tries = 1;; n_tries++, backoff_ms += backoff_ms / 2) {
+        struct attempt t = {.task = task, .arena = a};
+        try_once(hook, &t, body);
+        if (t.fault == NULL && answer != NULL) {
+            *answer = t.answer;
+        }
+        uint64_t pause_ms = backoff_ms + kube_random(hook->server) % (backoff_ms / 5 + 1);
+        if (report(hook, t.fault) == NULL || n_tries == KUBE_HOOK_TRIES ||
+            !(t.transient || hook->config.retries_all) ||
+            loop_now_ms(hook->server->loop) + pause_ms > deadline_ms ||
+            !task_sleep(task, pause_ms)) {
+            return t.fault;
+        }
+    }
+}
+
+static const char *read_status(const struct kube_hook *hook, struct arena *a,
+                               const struct val *review, struct slice text, struct val **status)
+{
+    const char *fault = "it is not an object";
+    const struct val *answer = kube_json_parse(a, text, &fault);
+    if (!val_is(answer, VAL_MAP)) {
+        return str_printf(a, "the webhook's answer is malformed: %s", fault);
+    }
+    const char *version = val_str(review, "apiVersion");
+    const char *kind = val_str(review, "kind");
+    if (!str_in(val_str(answer, "apiVersion"), STRINGS("", version)) ||
+        !str_in(val_str(answer, "kind"), STRINGS("", kind))) {
+        return str_printf(a, "the webhook's answer is no %s of %s", kind, version);
+    }
+    struct val *found = val_at(answer, "status");
+    fault = found != NULL ? kube_normalize(a, found, hook->config.status_type, NULL) : NULL;
+    if (fault != NULL) {
+        return str_printf(a, "the webhook's answer is malformed: %s", fault);
+    }
+    *status = found != NULL ? found : val_new_map(a);
+    return NULL;
+}
+
+/* Make the call for `first`, and for all that join it meanwhile. */
+static void ask(struct kube_hook *hook, struct asker *first, const struct val *review,
+                struct slice body, struct credential_digest digest)
+{
+    struct kube_request *r = first->request;
+    struct loop *loop = hook->server->loop;
+    struct slice answer = {0};
+    dict_put(&hook->asking, slice_of(&digest, sizeof(digest)), first);
+    first->fault =
+        kube_hook_post(hook, r->task, r->arena, body, loop_now_ms(loop) + REVIEW_RETRY_MS, &answer);
+    dict_remove(&hook->asking, slice_of(&digest, sizeof(digest)));
+    if (first->fault == NULL) {
+        first->fault = report(hook, read_status(hook, r->arena, review, answer, &first->status));
+    }
+    const struct kube_hook_config *c = &hook->config;
+    bool yes = c->verdict != NULL && val_bool(first->status, c->verdict);
+    uint64_t ttl_ms = yes ? c->yes_ttl_ms : c->no_ttl_ms;
+    if (first->fault == NULL && ttl_ms > 0 && answer.len <= KUBE_HOOK_CACHED_BYTES) {
+        credential_cache_put(&hook->verdicts, digest, first->status, loop_now_ms(loop) + ttl_ms);
+    }
+    for (struct asker *other = first->next; other != NULL; other = other->next) {
+        struct arena *a = other->request->arena;
+        other->status = val_copy(a, first->status);
+        other->fault = first->fault != NULL ? str_copy(a, first->fault) : NULL;
+        other->done = true;
+        task_wake(other->request->task);
+    }
+}
+
+const char *kube_hook_review(struct kube_hook *hook, struct kube_request *r,
+                             const struct val *review, struct val **status)
+{
+    struct slice body = slice_str(kube_json_text(r->arena, review));
+    struct credential_digest digest = credential_digest(body);
+    const struct val *cached =
+        credential_cache_get(&hook->verdicts, digest, loop_now_ms(hook->server->loop));
+    struct asker *first = dict_get(&hook->asking, slice_of(&digest, sizeof(digest)));
+    struct asker self = {.request = r, .status = val_copy(r->arena, cached)};
+    if (cached == NULL && first == NULL) {
+        ask(hook, &self, review, body, digest);
+    } else if (cached == NULL) {
+        self.next = first->next;
+        first->next = &self;
+        task_await(r->task, &self.done);
+    }
+    *status = self.status;
+    return self.fault;
+}
