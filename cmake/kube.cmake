@@ -52,9 +52,12 @@ pintle_library(kube_webhook   DIR api/kube/webhook
   DEPS pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_identity pintle_kube_request
        pintle_kube_kubeconfig)
 
+pintle_library(kube_oidc      DIR api/kube/oidc
+  DEPS pintle_fetch pintle_kube_object pintle_kube_cel pintle_kube_identity pintle_kube_request pintle_kube_jws)
+
 pintle_library(kube_auth      DIR api/kube/auth
   DEPS pintle_task pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_identity pintle_kube_request
-       pintle_kube_jws PkgConfig::CRYPTO)
+       pintle_kube_cel pintle_kube_jws pintle_kube_oidc pintle_kube_webhook PkgConfig::CRYPTO)
 
 pintle_library(kube_admit     DIR api/kube/admit
   DEPS pintle_kube_schema pintle_kube_object pintle_kube_cel pintle_kube_rules pintle_kube_patch

@@ -23,6 +23,10 @@ struct apiserver {
 struct kube_settings apiserver_settings(struct program *p);
 struct kube_serve_config apiserver_config(struct program *p, struct store *store);
 const char *const *apiserver_authorization_modes(struct program *p);
+struct kube_authz_config apiserver_authz_config(struct program *p, const char *const *modes);
+void apiserver_add_login(struct program *p, struct kube_authn_config *config);
+struct audit_webhook_config apiserver_audit_webhook(struct program *p);
+const char *apiserver_one_of(struct program *p, const char *name, const char *const *choices);
 void apiserver_check(struct program *p, const struct kube_serve_config *config);
 /* The names and addresses under which clients reach the server. */
 const char *const *apiserver_hosts(struct program *p, const struct kube_settings *settings);

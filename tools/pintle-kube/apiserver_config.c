@@ -1,54 +1,15 @@
 /* apiserver_config.c - from flags to the settings of each component. */
-#include "api/kube/object/config_file.h"
-#include "api/kube/object/names.h"
 #include "tools/pintle-kube/apiserver.h"
 
 #define INFLIGHT_MAX 1000000
 
-static const char *one_of(struct program *p, const char *name, const char *const *choices)
+const char *apiserver_one_of(struct program *p, const char *name, const char *const *choices)
 {
     const char *value = option_text(p->flags, name);
     if (value == NULL || !str_in(value, choices)) {
         options_fail("--%s must be %s", name, str_join(p->arena, choices, " or "));
     }
     return value;
-}
-
-static const char *const *modes_of_file(struct program *p, const char *path)
-{
-    struct kube_config_form form = {.type = KUBE_TYPE(config_apiserver_AuthorizationConfiguration),
-                                    .other_versions = STRINGS("apiserver.config.k8s.io/v1beta1",
-                                                              "apiserver.config.k8s.io/v1alpha1")};
-    struct val *config = NULL;
-    struct err_ctx ec = {{0}};
-    options_require(kube_config_read(p->arena, path, &form, &config, &ec), &ec);
-    const struct val *all = val_get(config, "authorizers");
-    const char **modes = xarena_calloc(p->arena, (size_t)all->len + 1, sizeof(*modes));
-    size_t n = 0;
-    VAL_EACH (authorizer, all) {
-        const char *type = val_str(authorizer, "type");
-        const char *name = val_str(authorizer, "name");
-        if (str_in(type, STRINGS("ABAC", "Webhook")) || val_has(authorizer, "webhook")) {
-            options_fail("%s: authorizers[%zu]: ABAC and webhooks are not implemented", path, n);
-        }
-        if (str_in(type, modes) || val_find(all, "name", name) != authorizer) {
-            options_fail("%s: authorizers[%zu]: its type or its name is given twice", path, n);
-        }
-        if (!name_is_valid(NAME_DNS_SUBDOMAIN, name)) {
-            options_fail("%s: authorizers[%zu]: the name must be a DNS subdomain", path, n);
-        }
-        modes[n++] = type;
-    }
-    return modes;
-}
-
-const char *const *apiserver_authorization_modes(struct program *p)
-{
-    const char *path = option_text(p->flags, "authorization-config");
-    if (path != NULL && option_given(p->flags, "authorization-mode")) {
-        options_fail("--authorization-config and --authorization-mode exclude each other");
-    }
-    return path != NULL ? modes_of_file(p, path) : option_list(p->flags, "authorization-mode");
 }
 
 static struct kube_authn_config authn_config(struct program *p, const char *const *modes)
@@ -117,12 +78,13 @@ static struct kube_aggregate_config aggregate_config(const struct flag_set *f)
 static struct kube_audit_config audit_config(struct program *p)
 {
     const struct flag_set *f = p->flags;
-    one_of(p, "audit-log-format", STRINGS("json"));
-    one_of(p, "audit-log-mode", STRINGS("blocking", "batch"));
+    apiserver_one_of(p, "audit-log-format", STRINGS("json"));
+    apiserver_one_of(p, "audit-log-mode", STRINGS("blocking", "batch"));
     struct kube_audit_config config = {
         .policy_file = option_text(f, "audit-policy-file"),
         .log_path = option_text(f, "audit-log-path"),
         .log = p->log,
+        .webhook = apiserver_audit_webhook(p),
         .rotation =
             {
                 .file_bytes_max = (uint64_t)option_number(f, "audit-log-maxsize", 0, INT32_MAX)
@@ -132,9 +94,10 @@ static struct kube_audit_config audit_config(struct program *p)
                 .compress = option_on(f, "audit-log-compress"),
             },
     };
-    if ((config.policy_file == NULL) != (config.log_path == NULL)) {
+    bool has_sink = config.log_path != NULL || config.webhook.kubeconfig != NULL;
+    if ((config.policy_file != NULL) != has_sink) {
         log_msg(p->log, LOG_WARN,
-                "no audit log: it needs --audit-policy-file and --audit-log-path");
+                "no audit log: it needs --audit-policy-file and --audit-log-path or a webhook");
     }
     return config;
 }
@@ -143,7 +106,7 @@ static struct kube_upkeep_config upkeep_config(struct program *p, const struct k
 {
     const struct flag_set *f = p->flags;
     const char *reconciler =
-        one_of(p, "endpoint-reconciler-type", STRINGS("lease", "master-count", "none"));
+        apiserver_one_of(p, "endpoint-reconciler-type", STRINGS("lease", "master-count", "none"));
     return (struct kube_upkeep_config){
         .compaction_interval_ms = option_duration_ms(f, "etcd-compaction-interval"),
         .rbac = str_in("RBAC", c->authz.modes),
@@ -184,13 +147,14 @@ struct kube_serve_config apiserver_config(struct program *p, struct store *store
         .encryption = {.file = option_text(f, "encryption-provider-config"),
                        .reloads = option_on(f, "encryption-provider-config-automatic-reload")},
         .authn = authn_config(p, modes),
-        .authz = {.modes = modes},
+        .authz = apiserver_authz_config(p, modes),
         .admit = admit_config(f),
         .connect = connect_config(f),
         .webhooks.route_to_endpoints = option_on(f, "enable-aggregator-routing"),
         .aggregate = aggregate_config(f),
         .audit = audit_config(p),
     };
+    apiserver_add_login(p, &config.authn);
     config.upkeep = upkeep_config(p, &config);
     apiserver_check(p, &config);
     return config;

@@ -78,10 +78,42 @@ static const struct flag flags[] = {
      "extend the tokens mounted in pods to a year, for clients that never reload them"},
     {"service-account-lookup", 0, FLAG_BOOL, "true",
      "reject a legacy service account token whose Secret is gone"},
+
+    {"authentication-config", 0, FLAG_STRING, NULL,
+     "AuthenticationConfiguration file, instead of the --oidc-* flags"},
+    {"oidc-issuer-url", 0, FLAG_STRING, NULL,
+     "https URL of an OpenID provider whose tokens are accepted"},
+    {"oidc-client-id", 0, FLAG_STRING, NULL, "audience that an OpenID token must have"},
+    {"oidc-ca-file", 0, FLAG_STRING, NULL,
+     "CA bundle that verifies the OpenID provider; by default the system's"},
+    {"oidc-username-claim", 0, FLAG_STRING, "sub",
+     "claim of an OpenID token that holds the user name"},
+    {"oidc-username-prefix", 0, FLAG_STRING, NULL,
+     "prefix of OpenID user names, or - for none; by default ISSUER# unless the claim is email"},
+    {"oidc-groups-claim", 0, FLAG_STRING, NULL, "claim of an OpenID token that holds the groups"},
+    {"oidc-groups-prefix", 0, FLAG_STRING, NULL, "prefix of OpenID group names"},
+    {"oidc-required-claim", 0, FLAG_STRINGS, NULL, "CLAIM=VALUE that an OpenID token must have"},
+    {"oidc-signing-algs", 0, FLAG_STRINGS, "RS256",
+     "RS, PS and ES algorithms that may sign an OpenID token"},
+    {"authentication-token-webhook-config-file", 0, FLAG_STRING, NULL,
+     "kubeconfig of a webhook that checks bearer tokens"},
+    {"authentication-token-webhook-version", 0, FLAG_STRING, "v1beta1",
+     "TokenReview version for the token webhook: v1 or v1beta1"},
+    {"authentication-token-webhook-cache-ttl", 0, FLAG_DURATION, "2m0s",
+     "time to cache the token webhook's answers"},
+
     {"authorization-mode", 0, FLAG_STRINGS, "AlwaysAllow",
-     "authorizers, in order: Node, RBAC, AlwaysAllow, AlwaysDeny"},
+     "authorizers, in order: Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny"},
     {"authorization-config", 0, FLAG_STRING, NULL,
      "AuthorizationConfiguration file, instead of --authorization-mode"},
+    {"authorization-webhook-config-file", 0, FLAG_STRING, NULL,
+     "kubeconfig of the authorizer Webhook"},
+    {"authorization-webhook-version", 0, FLAG_STRING, "v1beta1",
+     "SubjectAccessReview version for the authorization webhook: v1 or v1beta1"},
+    {"authorization-webhook-cache-authorized-ttl", 0, FLAG_DURATION, "5m0s",
+     "time to cache an authorization webhook's answer that allows"},
+    {"authorization-webhook-cache-unauthorized-ttl", 0, FLAG_DURATION, "30s",
+     "time to cache an authorization webhook's answer that does not allow"},
 
     {"enable-admission-plugins", 0, FLAG_STRINGS, NULL,
      "admission plugins to add to the default ones"},
@@ -101,6 +133,32 @@ static const struct flag flags[] = {
     {"audit-log-format", 0, FLAG_STRING, "json", "audit log format; only json is supported"},
     {"audit-log-mode", 0, FLAG_STRING, "blocking",
      "blocking or batch; both write each audit event at once"},
+    {"audit-webhook-config-file", 0, FLAG_STRING, NULL,
+     "kubeconfig of a webhook that receives audit events"},
+    {"audit-webhook-mode", 0, FLAG_STRING, "batch",
+     "audit webhook mode: batch, blocking or blocking-strict"},
+    {"audit-webhook-version", 0, FLAG_STRING, "audit.k8s.io/v1",
+     "version of audit events; only audit.k8s.io/v1 is supported"},
+    {"audit-webhook-initial-backoff", 0, FLAG_DURATION, "10s",
+     "pause before the first retry of the audit webhook"},
+    {"audit-webhook-batch-initial-backoff", 0, FLAG_DURATION, "10s",
+     "older name of --audit-webhook-initial-backoff"},
+    {"audit-webhook-batch-buffer-size", 0, FLAG_INT, "10000",
+     "audit events that may wait for the webhook; further ones are dropped"},
+    {"audit-webhook-batch-max-size", 0, FLAG_INT, "400", "most audit events in one batch"},
+    {"audit-webhook-batch-max-wait", 0, FLAG_DURATION, "30s",
+     "longest time that an audit event waits for a full batch"},
+    {"audit-webhook-batch-throttle-enable", 0, FLAG_BOOL, "true",
+     "limit the rate of audit batches"},
+    {"audit-webhook-batch-throttle-qps", 0, FLAG_STRING, "10", "audit batches per second"},
+    {"audit-webhook-batch-throttle-burst", 0, FLAG_INT, "15",
+     "audit batches that may be sent in a burst"},
+    {"audit-webhook-truncate-enabled", 0, FLAG_BOOL, NULL,
+     "limit the size of the webhook's audit events and batches"},
+    {"audit-webhook-truncate-max-event-size", 0, FLAG_INT, "102400",
+     "bytes above which a truncated audit event loses its bodies"},
+    {"audit-webhook-truncate-max-batch-size", 0, FLAG_INT, "10485760",
+     "most bytes in an audit batch, with truncation"},
 
     {"kubelet-certificate-authority", 0, FLAG_STRING, NULL,
      "CA bundle that verifies kubelets; without it they are not verified"},
@@ -134,18 +192,12 @@ const struct option_group apiserver_options = {
                "goaway-chance kubelet-timeout lease-reuse-duration-seconds livez-grace-period "
                "max-connection-bytes-per-sec shutdown-watch-termination-grace-period "
                "storage-backend storage-initialization-timeout storage-media-type "
-               "kubelet-read-only-port authentication-token-webhook-version "
-               "authorization-webhook-version coordinated-leadership-lease-duration "
+               "kubelet-read-only-port coordinated-leadership-lease-duration "
                "coordinated-leadership-renew-deadline coordinated-leadership-retry-period "
                "peer-advertise-ip peer-advertise-port tracing-config-file watch-cache-sizes",
     .ignored_switches = "audit-log-batch-throttle-enable "
                         "audit-log-truncate-enabled enable-garbage-collector enable-logs-handler "
                         "enable-priority-and-fairness shutdown-send-retry-after watch-cache",
-    .refused = "admission-control audit-webhook-config-file authentication-config "
-               "authentication-token-webhook-config-file "
-               "authorization-policy-file authorization-webhook-config-file "
-               "oidc-ca-file oidc-client-id oidc-groups-claim "
-               "oidc-groups-prefix oidc-issuer-url oidc-required-claim oidc-signing-algs "
-               "oidc-username-claim oidc-username-prefix peer-ca-file "
+    .refused = "admission-control authorization-policy-file peer-ca-file "
                "service-account-signing-endpoint",
 };

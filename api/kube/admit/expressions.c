@@ -47,11 +47,11 @@ static struct cel_decision authorize(void *request, const struct cel_access *que
             .uid = "",
             .groups = kube_account_groups(r->arena, namespace)};
     }
-    /* No authorizer looks at label selectors. */
     const struct kube_access access = {
         .user = &user,
         .path = part[CEL_ACCESS_PATH],
         .field_selector = part[CEL_ACCESS_FIELD_SELECTOR],
+        .label_selector = part[CEL_ACCESS_LABEL_SELECTOR],
         .target = {.is_resource = part[CEL_ACCESS_PATH] == NULL,
                    .verb = part[CEL_ACCESS_VERB],
                    .group = part[CEL_ACCESS_GROUP],
@@ -62,7 +62,8 @@ static struct cel_decision authorize(void *request, const struct cel_access *que
                    .name = part[CEL_ACCESS_NAME]},
     };
     struct kube_decision decision = kube_authz_decide(r, &access);
-    return (struct cel_decision){.allowed = decision.allowed, .reason = decision.reason};
+    return (struct cel_decision){
+        .allowed = decision.allowed, .reason = decision.reason, .error = decision.error};
 }
 
 static bool supply_variable(struct cel_run *run, void *context, struct slice name,

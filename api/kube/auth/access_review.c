@@ -4,6 +4,7 @@
 #include "api/kube/identity/identity.h"
 #include "api/kube/identity/words.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/selector.h"
 
 static bool is_about_self(const struct kube_request *r)
 {
@@ -84,19 +85,31 @@ struct kube_status *access_review_prepare(struct kube_request *r, struct val *re
     return kube_invalid(a, r->target.group, "", "", &causes);
 }
 
-/* Requirements that are no plain equality are left out, which only widens the question. */
+/* Requirements that are no plain comparison are left out, which only widens the question. */
 static const char *field_selector_text(struct arena *a, const struct val *selector)
 {
     struct val *terms = val_new_list(a);
     VAL_EACH (requirement, val_at(selector, "requirements")) {
         const char *key = val_str(requirement, "key");
         const char *value = val_str(val_first(val_at(requirement, "values")), "");
-        if (val_str_is(requirement, "operator", "In") && val_count(requirement, "values") == 1 &&
-            strpbrk(key, ",=!\\") == NULL && strpbrk(value, ",=\\") == NULL) {
-            words_addf(a, terms, "%s=%s", key, value);
+        bool negated = val_str_is(requirement, "operator", "NotIn");
+        if ((negated || val_str_is(requirement, "operator", "In")) &&
+            val_count(requirement, "values") == 1 && strpbrk(key, ",=!\\") == NULL &&
+            strpbrk(value, ",=\\") == NULL) {
+            words_addf(a, terms, "%s%s=%s", key, negated ? "!" : "", value);
         }
     }
     return terms->len > 0 ? words_join(a, terms, ",") : val_str(selector, "rawSelector");
+}
+
+static const char *label_selector_text(struct arena *a, const struct val *selector)
+{
+    struct val *object = val_new_map(a);
+    val_set(a, object, "matchExpressions", val_clone(a, val_at(selector, "requirements")));
+    struct selector parsed;
+    bool valid =
+        val_count(selector, "requirements") > 0 && selector_from_object(a, object, &parsed) == NULL;
+    return valid ? selector_text(a, &parsed) : val_str(selector, "rawSelector");
 }
 
 struct kube_status *access_review_answer(struct kube_request *r, struct val *review)
@@ -118,12 +131,16 @@ struct kube_status *access_review_answer(struct kube_request *r, struct val *rev
                    .name = val_str(resource, "name")},
         .path = val_str(path, "path"),
         .field_selector = field_selector_text(r->arena, val_at(resource, "fieldSelector")),
+        .label_selector = label_selector_text(r->arena, val_at(resource, "labelSelector")),
     };
     struct kube_decision decision = kube_authz_decide(r, &access);
     val_set_bool(r->arena, review, "status.allowed", decision.allowed);
-    if (*decision.reason != '\0') {
-        val_set_str(r->arena, review, "status.reason", decision.reason);
+    struct val *status = val_get(review, "status");
+    if (decision.denied) {
+        val_set_bool(r->arena, status, "denied", true);
     }
+    val_add_nonempty(r->arena, status, "reason", decision.reason);
+    val_add_nonempty(r->arena, status, "evaluationError", decision.error);
     return NULL;
 }
 
@@ -152,14 +169,18 @@ struct kube_status *rules_review_answer(struct kube_request *r, struct val *revi
     val_unset(review, "metadata");
     val_unset(review, "spec");
     struct val *errors = val_new_list(a);
-    for (size_t i = 0; i < authz->n_modes; i++) {
-        if (authz->modes[i] == AUTHZ_ALWAYS_ALLOW) {
+    for (size_t i = 0; i < authz->authorizers->n; i++) {
+        enum authz_mode mode = authz->authorizers->all[i].mode;
+        if (mode == AUTHZ_ALWAYS_ALLOW) {
             report_rules(a, review, rbac_rules_everything(a));
-        } else if (authz->modes[i] == AUTHZ_RBAC) {
+        } else if (mode == AUTHZ_RBAC) {
             report_rules(a, review, rbac_rules_of(authz->rbac, a, &r->user, namespace, errors));
-        } else if (authz->modes[i] == AUTHZ_NODE && kube_user_node(&r->user) != NULL) {
+        } else if (mode == AUTHZ_NODE && kube_user_node(&r->user) != NULL) {
             val_set_bool(a, review, "status.incomplete", true);
             words_add(a, errors, "node authorizer does not support user rule resolution");
+        } else if (mode == AUTHZ_WEBHOOK) {
+            val_set_bool(a, review, "status.incomplete", true);
+            words_add(a, errors, "webhook authorizer does not support user rule resolution");
         }
     }
     if (errors->len > 0) {

@@ -12,7 +12,9 @@
 #include "api/kube/identity/words.h"
 #include "base/mem.h"
 
-#define TOKEN_CACHE_MS 2000u /* a revoked token works for at most this long */
+#define TOKEN_CACHE_MS 2000u  /* a revoked token works for at most this long */
+#define RECOGNIZED_MS 600000u /* after a token was last found valid */
+#define LOG_PAUSE_MS 1000u
 #define SCHEME "bearer "
 #define PROTOCOL_HEADER "sec-websocket-protocol"
 #define PROTOCOL_TOKEN_PREFIX "base64url.bearer.authorization.k8s.io."
@@ -73,7 +75,6 @@ static enum err load_static_tokens(struct kube_authn *authn, const char *path, s
 enum err kube_authn_create(struct kube_server *server, const struct kube_authn_config *config,
                            struct kube_authn **out, struct err_ctx *ec)
 {
-    (void)server;
     struct kube_authn *authn = xcalloc(1, sizeof *authn);
     authn->config = *config;
     authn->arena = xarena_create(8192);
@@ -95,6 +96,7 @@ enum err kube_authn_create(struct kube_server *server, const struct kube_authn_c
         e = err_wrap(ec, client_authority_open(config->proxy_ca_file, &authn->proxies, ec),
                      "--requestheader-client-ca-file");
     }
+    e = e != OK ? e : authn_open_outside(authn, server, ec);
     if (e != OK) {
         kube_authn_destroy(&authn);
         return e;
@@ -108,6 +110,8 @@ void kube_authn_destroy(struct kube_authn **authn)
     if (*authn == NULL) {
         return;
     }
+    kube_hook_close(&(*authn)->webhook);
+    oidc_close(&(*authn)->oidc);
     client_authority_close(&(*authn)->clients);
     client_authority_close(&(*authn)->proxies);
     credential_cache_deinit(&(*authn)->tokens);
@@ -217,6 +221,10 @@ static const struct val *user_of_token(struct kube_request *r, const char *token
     if (check.user != NULL && count_remarks(r) == n_remarks) {
         credential_cache_put(&authn->tokens, digest, check.user, now_ms + TOKEN_CACHE_MS);
     }
+    if (check.user == NULL && check.error != NULL && now_ms >= authn->log_ms) {
+        authn->log_ms = now_ms + LOG_PAUSE_MS;
+        log_info(r->server->log, "refused a token", F_STR("error", check.error));
+    }
     *failure = check.failure;
     return check.user;
 }
@@ -234,8 +242,11 @@ bool kube_authn_recognizes(const struct kube_server *server, const struct http_e
         const char *text = authorization + strlen(SCHEME);
         struct slice token = slice_of(text, strcspn(text, " "));
         struct credential_digest digest = credential_digest(token);
+        uint64_t now_ms = clock_now_ms(server->clock);
+        uint64_t since_ms = now_ms > RECOGNIZED_MS ? now_ms - RECOGNIZED_MS : 0;
         struct jws parsed;
         known = dict_get(&authn->static_tokens, slice_of(&digest, sizeof digest)) != NULL ||
+                credential_cache_get(&authn->tokens, digest, since_ms) != NULL ||
                 (jws_parse(a, token, &parsed) && jws_verify(&parsed, &authn->public_keys));
     }
     arena_destroy(&a);
@@ -265,7 +276,7 @@ struct kube_status *kube_authenticate(struct kube_request *r)
         return kube_fail(r->arena, 503, "ServiceUnavailable",
                          "the token cannot be checked because the store does not answer");
     }
-    if (wrong || !r->server->authn->config.anonymous) {
+    if (wrong || !authn_allows_anonymous(r->server->authn, r->path)) {
         return kube_fail(r->arena, 401, "Unauthorized", "Unauthorized");
     }
     r->user.name = KUBE_ANONYMOUS;

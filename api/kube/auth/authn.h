@@ -1,7 +1,8 @@
 /* authn.h - find the identity behind a request.
  *
  * What        Tries, in this order: the in-process exchange, an authenticating proxy, a client
- *             certificate, a bearer token (static, service account, bootstrap), anonymous access.
+ *             certificate, a bearer token (static, bootstrap, OpenID Connect, service account,
+ *             webhook), anonymous access.
  *             It also issues service account tokens and publishes their keys.
  * Callers     api/kube/serve.
  * Thread      the server's loop. Functions that take a request may suspend its task.
@@ -34,6 +35,15 @@ struct kube_authn_config {
     int64_t token_lifetime_max_s; /* --service-account-max-token-expiration; 0: no limit */
     bool extend_tokens;           /* --service-account-extend-token-expiration */
     bool lookup_legacy_tokens;    /* --service-account-lookup */
+
+    const char *config_file;           /* --authentication-config; NULL when unset */
+    bool anonymous_given;              /* that file must then leave anonymous access alone */
+    const struct val *jwt;             /* the --oidc-* flags as that file's list `jwt` */
+    const char *const *jwt_algorithms; /* --oidc-signing-algs */
+
+    const char *webhook_file;    /* --authentication-token-webhook-config-file; NULL when unset */
+    const char *webhook_version; /* "v1" or "v1beta1" */
+    uint64_t webhook_ttl_ms;
 };
 
 /* Read the files. `config` is copied; its strings and lists are borrowed until destroy. */
@@ -44,8 +54,9 @@ void kube_authn_destroy(struct kube_authn **authn);
 
 /* Set r->user, or fail with 401. Credentials and the proxy's headers leave r->headers. */
 struct kube_status *kube_authenticate(struct kube_request *r);
-/* Whether a request has a trusted certificate, a static token, or a token that this cluster has
- * signed. It does not suspend, so it cannot tell a revoked token, and knows no bootstrap token. */
+/* Whether a request has a trusted certificate, a static token, a token that this cluster has
+ * signed, or one that was valid a short while ago. It does not suspend, so it cannot tell a revoked
+ * token. */
 bool kube_authn_recognizes(const struct kube_server *server, const struct http_exchange *exchange,
                            const char *authorization);
 /* Authorize the Impersonate-* headers, remove them and replace r->user. Needs r->target.

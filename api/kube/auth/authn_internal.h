@@ -8,8 +8,11 @@
 #define API_KUBE_AUTH_AUTHN_INTERNAL_H
 
 #include "api/kube/auth/authn.h"
+#include "api/kube/auth/reload.h"
 #include "api/kube/identity/cache.h"
 #include "api/kube/jws/jws.h"
+#include "api/kube/oidc/oidc.h"
+#include "api/kube/webhook/hook.h"
 
 struct kube_authn {
     struct kube_authn_config config;
@@ -22,7 +25,17 @@ struct kube_authn {
     struct client_authority *proxies;      /* owned; NULL without --requestheader-client-ca-file */
     struct credential_cache tokens;        /* token -> UserInfo */
     struct credential_cache impersonators; /* user name -> the mode of its last success */
+    struct reload file;                    /* --authentication-config */
+    const struct val *anonymous;           /* that file's AnonymousAuthConfig; may be NULL */
+    struct oidc *oidc;                     /* owned; may have no issuers */
+    struct kube_hook *webhook;             /* owned; may be NULL */
+    uint64_t log_ms;                       /* the next invalid token is logged from then on */
 };
+
+/* Set `file` and the three members behind it. */
+MUST_CHECK enum err authn_open_outside(struct kube_authn *authn, struct kube_server *server,
+                                       struct err_ctx *ec);
+bool authn_allows_anonymous(const struct kube_authn *authn, const char *path);
 
 /* The check of one bearer token. A method that does not know the token changes nothing. */
 struct token_check {
@@ -41,6 +54,10 @@ void token_check_all(struct kube_request *r, struct token_check *check);
 void token_check_account(struct kube_request *r, struct token_check *check);
 /* Try a bootstrap token. */
 void token_check_bootstrap(struct kube_request *r, struct token_check *check);
+/* Try the OpenID providers. */
+void token_check_oidc(struct kube_request *r, struct token_check *check);
+/* Ask the webhook, which has to exist. */
+void token_check_webhook(struct kube_request *r, struct token_check *check);
 /* Set check->audiences from the token's own list. False when none is wanted. */
 bool token_match_audiences(struct arena *a, struct token_check *check, const struct val *own);
 /* Read an object on which the token depends. Returns NULL when it is absent, and also sets

@@ -7,41 +7,47 @@
 #include "api/kube/identity/identity.h"
 #include "base/mem.h"
 
-static const char *const mode_names[AUTHZ_N_MODES] = {"AlwaysAllow", "AlwaysDeny", "Node", "RBAC"};
+static enum err apply_file(void *owner, struct arena *a, struct slice text, struct err_ctx *ec)
+{
+    (void)a;
+    struct kube_authz *authz = owner;
+    struct authorizers *list = NULL;
+    enum err e = authorizers_of_file(authz->file.server, text, &list, ec);
+    /* Bootstrap roles, anonymous access and the controllers' identities depend on those modes. */
+    if (e == OK && authz->authorizers != NULL && list->built_in != authz->authorizers->built_in) {
+        authorizers_unref(&list);
+        return err_set(ec, ERR_INVALID, "only webhooks are added or removed without a restart");
+    }
+    if (e == OK) {
+        authorizers_unref(&authz->authorizers);
+        authz->authorizers = list;
+    }
+    return e;
+}
 
 enum err kube_authz_create(struct kube_server *server, const struct kube_authz_config *config,
                            struct kube_authz **out, struct err_ctx *ec)
 {
-    struct kube_authz authz = {0};
-    for (const char *const *name = config->modes; name != NULL && *name != NULL; name++) {
-        unsigned mode = 0;
-        while (mode < AUTHZ_N_MODES && !str_eq(*name, mode_names[mode])) {
-            mode++;
-        }
-        if (mode == AUTHZ_N_MODES) {
-            return err_set(ec, ERR_INVALID,
-                           "--authorization-mode: \"%s\" is not supported; use AlwaysAllow, "
-                           "AlwaysDeny, Node or RBAC",
-                           *name);
-        }
-        if (str_in(*name, name + 1)) {
-            return err_set(ec, ERR_INVALID, "--authorization-mode: \"%s\" is given twice", *name);
-        }
-        authz.modes[authz.n_modes++] = (enum authz_mode)mode;
+    struct kube_authz *authz = xcalloc(1, sizeof *authz);
+    authz->file = (struct reload){
+        .server = server, .path = config->config_file, .apply = apply_file, .owner = authz};
+    enum err e = config->config_file != NULL
+                     ? reload_start(&authz->file, ec)
+                     : authorizers_of_flags(server, config, &authz->authorizers, ec);
+    if (e != OK) {
+        free(authz);
+        return e;
     }
-    if (authz.n_modes == 0) {
-        return err_set(ec, ERR_INVALID, "--authorization-mode needs at least one mode");
-    }
-    authz.rbac = rbac_create(server);
-    authz.graph = node_graph_create();
-    *out = xalloc(sizeof authz);
-    **out = authz;
+    authz->rbac = rbac_create(server);
+    authz->graph = node_graph_create();
+    *out = authz;
     return OK;
 }
 
 void kube_authz_destroy(struct kube_authz **authz)
 {
     if (*authz != NULL) {
+        authorizers_unref(&(*authz)->authorizers);
         rbac_destroy(&(*authz)->rbac);
         node_graph_destroy(&(*authz)->graph);
         free(*authz);
@@ -52,54 +58,67 @@ void kube_authz_destroy(struct kube_authz **authz)
 static struct kube_access without_nulls(struct kube_access access)
 {
     struct kube_target *t = &access.target;
-    const char **strings[] = {&t->verb,   &t->group,       &t->version,
-                              &t->plural, &t->subresource, &t->namespace,
-                              &t->name,   &access.path,    &access.field_selector};
+    const char **strings[] = {&t->verb,
+                              &t->group,
+                              &t->version,
+                              &t->plural,
+                              &t->subresource,
+                              &t->namespace,
+                              &t->name,
+                              &access.path,
+                              &access.field_selector,
+                              &access.label_selector};
     for (size_t i = 0; i < ARRAY_LEN(strings); i++) {
         *strings[i] = *strings[i] == NULL ? "" : *strings[i];
     }
     return access;
 }
 
-static struct kube_decision ask_mode(struct kube_request *r, enum authz_mode mode,
-                                     const struct kube_access *access)
+static struct kube_decision ask(struct kube_request *r, const struct authorizer *authorizer,
+                                const struct kube_access *access)
 {
     struct rbac *rbac = r->server->authz->rbac;
-    switch (mode) {
+    switch (authorizer->mode) {
     case AUTHZ_ALWAYS_ALLOW:
-        return (struct kube_decision){true, ""};
+        return (struct kube_decision){.allowed = true, .reason = ""};
     case AUTHZ_NODE:
         return authz_decide_node(r, access);
     case AUTHZ_RBAC:
         if (rbac_await(rbac, r) != NULL) {
-            return (struct kube_decision){false, "RBAC: the roles are not loaded yet"};
+            return (struct kube_decision){.reason = "RBAC: the roles are not loaded yet"};
         }
         return rbac_decide(rbac, r->arena, access);
+    case AUTHZ_WEBHOOK:
+        return authz_decide_webhook(r, authorizer, access);
     case AUTHZ_ALWAYS_DENY:
         break;
     }
-    return (struct kube_decision){false, "Everything is forbidden."};
+    return (struct kube_decision){.reason = "Everything is forbidden."};
 }
 
 struct kube_decision kube_authz_decide(struct kube_request *r, const struct kube_access *access)
 {
+    struct kube_authz *authz = r->server->authz;
+    reload_if_due(&authz->file);
     if (val_contains(access->user->groups, KUBE_MASTERS)) {
-        return (struct kube_decision){true, ""};
+        return (struct kube_decision){.allowed = true, .reason = ""};
     }
-    const struct kube_authz *authz = r->server->authz;
     struct kube_access question = without_nulls(*access);
-    const char *reasons = "";
-    for (size_t i = 0; i < authz->n_modes; i++) {
-        struct kube_decision decision = ask_mode(r, authz->modes[i], &question);
-        if (decision.allowed) {
-            return decision;
+    struct authorizers *list = authz->authorizers;
+    struct kube_decision sum = {.reason = ""};
+    list->refs++;
+    for (size_t i = 0; i < list->n && !sum.allowed && !sum.denied; i++) {
+        struct kube_decision decision = ask(r, &list->all[i], &question);
+        if (decision.allowed || decision.denied) {
+            sum = decision;
+        } else if (*decision.reason != '\0') {
+            sum.reason = str_printf(r->arena, "%s%s%s", sum.reason, *sum.reason != '\0' ? "\n" : "",
+                                    decision.reason);
         }
-        if (*decision.reason != '\0') {
-            reasons = str_printf(r->arena, "%s%s%s", reasons, *reasons != '\0' ? "\n" : "",
-                                 decision.reason);
-        }
+        sum.error = sum.error != NULL ? sum.error : decision.error;
     }
-    return (struct kube_decision){false, reasons};
+    authorizers_unref(&list);
+    return sum;
 }
 
 /* A browser may show a refusal, which repeats parts of the URL. */
@@ -156,6 +175,10 @@ struct kube_status *kube_authorize(struct kube_request *r)
 {
     struct kube_access access = authz_access_of(r);
     struct kube_decision decision = kube_authz_decide(r, &access);
+    if (decision.error != NULL) {
+        kube_annotate(r, "authorization.k8s.io/reason", "internal error");
+        return kube_internal_error(r->arena, "%s", decision.error);
+    }
     kube_annotate(r, "authorization.k8s.io/decision", decision.allowed ? "allow" : "forbid");
     kube_annotate(r, "authorization.k8s.io/reason", decision.reason);
     return decision.allowed ? NULL : authz_refusal(r->arena, &access, decision.reason);

@@ -1,7 +1,8 @@
 /* authz.h - decide whether a user may do something.
  *
- * What        The group system:masters, then the modes of --authorization-mode in their order:
- *             AlwaysAllow, AlwaysDeny, Node, RBAC. The first one that allows decides.
+ * What        The group system:masters, then the authorizers in their order: AlwaysAllow,
+ *             AlwaysDeny, Node, RBAC, webhooks. The first one that allows or denies decides. Only
+ *             webhooks deny.
  * Callers     api/kube/serve for each request; admission plugins and reviews for other questions.
  * Thread      the server's loop. Functions that take a request may suspend its task.
  */
@@ -12,6 +13,11 @@
 
 struct kube_authz_config {
     const char *const *modes; /* --authorization-mode; at least one, and a final NULL */
+    const char *config_file;  /* --authorization-config, in place of all others; may be NULL */
+
+    const char *webhook_file;    /* --authorization-webhook-config-file; may be NULL */
+    const char *webhook_version; /* "v1" or "v1beta1" */
+    uint64_t authorized_ttl_ms, unauthorized_ttl_ms;
 };
 
 /* One question. A NULL string counts as "". */
@@ -20,21 +26,29 @@ struct kube_access {
     struct kube_target target;
     const char *path;           /* when the target is no resource */
     const char *field_selector; /* of a list, watch or deletecollection */
-    const char *label_selector; /* likewise; may be NULL */
+    const char *label_selector; /* likewise */
 };
 
 struct kube_decision {
     bool allowed;
     const char *reason; /* in the request's arena; may be "" */
+    bool denied;        /* later authorizers were not asked */
+    const char *error;  /* a webhook or its conditions failed; NULL when allowed */
 };
 
-/* Errors: ERR_INVALID for a mode that is unknown, not implemented or given twice. */
+/* The `authorizers` of an AuthorizationConfiguration, checked only by their type.
+ * Returns NULL, or the fault. */
+MUST_CHECK const char *kube_authz_parse_file(struct arena *a, struct slice text,
+                                             const struct val **entries);
+
+/* `config` is borrowed. Errors: ERR_INVALID for a wrong mode; those of reading the files. */
 MUST_CHECK enum err kube_authz_create(struct kube_server *server,
                                       const struct kube_authz_config *config,
                                       struct kube_authz **out, struct err_ctx *ec);
 void kube_authz_destroy(struct kube_authz **authz);
 
-/* May r->user do r->target? Fails with 403. Adds the decision to the audit annotations. */
+/* May r->user do r->target? Fails with 403, or with 500 after an error of a webhook.
+ * Adds the decision to the audit annotations. */
 struct kube_status *kube_authorize(struct kube_request *r);
 /* Answer any question. */
 struct kube_decision kube_authz_decide(struct kube_request *r, const struct kube_access *access);

@@ -1,23 +1,22 @@
 /* authz_internal.h - the state of authorization.
  *
- * What        The modes in their order and the indexes behind them.
+ * What        The authorizers in their order and the indexes behind them.
  * Callers     the files of api/kube/auth.
  * Thread      the server's loop.
  */
 #ifndef API_KUBE_AUTH_AUTHZ_INTERNAL_H
 #define API_KUBE_AUTH_AUTHZ_INTERNAL_H
 
+#include "api/kube/auth/authorizers.h"
 #include "api/kube/auth/node_graph.h"
 #include "api/kube/auth/rbac.h"
-
-enum authz_mode { AUTHZ_ALWAYS_ALLOW, AUTHZ_ALWAYS_DENY, AUTHZ_NODE, AUTHZ_RBAC };
-#define AUTHZ_N_MODES 4u
+#include "api/kube/auth/reload.h"
 
 struct kube_authz {
-    enum authz_mode modes[AUTHZ_N_MODES];
-    size_t n_modes;
-    struct rbac *rbac;        /* owned; the escalation check needs it in every mode */
-    struct node_graph *graph; /* owned */
+    struct authorizers *authorizers; /* ref */
+    struct reload file;              /* --authorization-config */
+    struct rbac *rbac;               /* owned; the escalation check needs it in every mode */
+    struct node_graph *graph;        /* owned */
 };
 
 /* Upstream's 403 for `access`. `reason` may be "". */

@@ -173,10 +173,10 @@ struct kube_decision authz_decide_node(struct kube_request *r, const struct kube
     const struct kube_target *t = &access->target;
     const char *node = kube_user_node(access->user);
     if (node == NULL || !t->is_resource || strchr(t->plural, '.') != NULL) {
-        return (struct kube_decision){false, ""};
+        return (struct kube_decision){.reason = ""};
     }
     if (*node == '\0') {
-        return (struct kube_decision){false, "unknown node for user \"" KUBE_NODE_PREFIX "\""};
+        return (struct kube_decision){.reason = "unknown node for user \"" KUBE_NODE_PREFIX "\""};
     }
     const char *resource = kube_qualified(a, t->plural, t->group);
     for (const struct node_rule *rule = rules; rule < rules + ARRAY_LEN(rules); rule++) {
@@ -184,8 +184,9 @@ struct kube_decision authz_decide_node(struct kube_request *r, const struct kube
             (rule->subresource == NULL || str_eq(rule->subresource, t->subresource)) &&
             (rule->verbs == NULL || str_in(t->verb, str_split(a, rule->verbs, ' ')))) {
             const char *refusal = refuse_by_rule(r, rule, node, access);
-            return (struct kube_decision){refusal == NULL, refusal != NULL ? refusal : ""};
+            return (struct kube_decision){.allowed = refusal == NULL,
+                                          .reason = refusal != NULL ? refusal : ""};
         }
     }
-    return (struct kube_decision){false, ""};
+    return (struct kube_decision){.reason = ""};
 }

@@ -268,10 +268,11 @@ struct kube_decision rbac_decide(const struct rbac *rbac, struct arena *a,
     struct walk w = {.rbac = rbac, .arena = a, .access = access, .errors = val_new_list(a)};
     const struct grant *grant = walk_user(&w, access->user, access->target.namespace);
     if (grant != NULL) {
-        return (struct kube_decision){true, str_copy(a, grant->reason)};
+        return (struct kube_decision){.allowed = true, .reason = str_copy(a, grant->reason)};
     }
     return (struct kube_decision){
-        false, w.errors->len == 0 ? "" : str_printf(a, "RBAC: %s", words_aggregate(a, w.errors))};
+        .reason =
+            w.errors->len == 0 ? "" : str_printf(a, "RBAC: %s", words_aggregate(a, w.errors))};
 }
 
 struct val *rbac_rules_of(const struct rbac *rbac, struct arena *a, const struct kube_user *user,

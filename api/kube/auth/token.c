@@ -7,16 +7,22 @@
 void token_check_all(struct kube_request *r, struct token_check *check)
 {
     const struct kube_authn *authn = r->server->authn;
-    /* Static and bootstrap tokens have no audience but this server. */
+    /* Static, bootstrap and OpenID tokens count as having the audiences of this server. */
     if (token_match_audiences(r->arena, check, authn->audiences)) {
         struct credential_digest digest = credential_digest(slice_str(check->token));
         check->user = dict_get(&authn->static_tokens, slice_of(&digest, sizeof digest));
         if (check->user == NULL && authn->config.bootstrap_tokens) {
             token_check_bootstrap(r, check);
         }
+        if (check->user == NULL) {
+            token_check_oidc(r, check);
+        }
     }
     if (check->user == NULL) {
         token_check_account(r, check);
+    }
+    if (check->user == NULL && authn->webhook != NULL) {
+        token_check_webhook(r, check);
     }
 }
 

@@ -81,8 +81,7 @@ static const struct cel_type *resolve_name(struct cel_compiler *c, struct cel_no
     return NULL;
 }
 
-/* Kubernetes spells the property a-b as a__dash__b, and a reserved word as __if__. */
-static struct slice unescape(struct arena *a, const char *name)
+struct slice cel_unescape(struct arena *a, const char *name)
 {
     static const char *const escapes[][2] = {
         {"__underscores__", "__"}, {"__dot__", "."}, {"__dash__", "-"}, {"__slash__", "/"}};
@@ -140,7 +139,7 @@ static const struct cel_type *check_selection(struct cel_compiler *c, struct cel
         node->n = 0;
         return type;
     }
-    node->field = unescape(c->arena, node->name);
+    node->field = cel_unescape(c->arena, node->name);
     type = check(c, node->args[0], locals);
     bool chained = type->kind == CEL_OPTIONAL;
     type = field_type(c, node, chained ? cel_inferred(type->element) : type, node->field);
@@ -212,7 +211,7 @@ static const struct cel_type *check_object(struct cel_compiler *c, const struct 
     type->open = open;
     for (uint32_t i = 0; i < node->n; i += 2) {
         struct cel_node *key = node->args[i];
-        key->value.text = unescape(c->arena, key->name);
+        key->value.text = cel_unescape(c->arena, key->name);
         const struct cel_type *expected = field_type(c, key, type, key->value.text);
         const struct cel_type *given = entry_type(c, node->args[i + 1]);
         if (!cel_unify(c, expected, given)) {

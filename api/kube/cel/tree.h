@@ -127,6 +127,8 @@ struct cel_node *cel_parse(struct cel_compiler *c);
 const char *cel_dotted_name(struct cel_compiler *c, const struct cel_node *node);
 /* The node that stands for a call: itself, unless it is a macro. */
 struct cel_node *cel_expand(struct cel_compiler *c, struct cel_node *call);
+/* Kubernetes spells the property a-b as a__dash__b, and a reserved word as __if__. */
+struct slice cel_unescape(struct arena *a, const char *name);
 void cel_check(struct cel_compiler *c, struct cel_node *root);
 /* Move the types into the program's arena, check literals and compute constants. */
 void cel_finish(struct cel_compiler *c, struct cel_node *node, bool may_mix);

@@ -8,11 +8,15 @@
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
+#include <openssl/param_build.h>
+#include <openssl/rsa.h>
 #include <openssl/sha.h>
 
 #include "api/kube/object/json.h"
 #include "api/tls/pem.h"
 #include "base/assert.h"
+
+#define RSA_BITS_MIN 1024 /* as Go */
 
 struct jws_algorithm {
     const char *name;
@@ -20,13 +24,20 @@ struct jws_algorithm {
     const char *group; /* OpenSSL's name of the curve; "" for RSA */
     const char *curve; /* its name in a JWK */
     int number_bytes;
+    bool pss;
 };
 
+/* A key's own algorithm is the first that fits it. */
 static const struct jws_algorithm algorithms[] = {
-    {"RS256", EVP_sha256, "", NULL, 0},
-    {"ES256", EVP_sha256, "prime256v1", "P-256", 32},
-    {"ES384", EVP_sha384, "secp384r1", "P-384", 48},
-    {"ES512", EVP_sha512, "secp521r1", "P-521", 66},
+    {"RS256", EVP_sha256, "", NULL, 0, false},
+    {"RS384", EVP_sha384, "", NULL, 0, false},
+    {"RS512", EVP_sha512, "", NULL, 0, false},
+    {"PS256", EVP_sha256, "", NULL, 0, true},
+    {"PS384", EVP_sha384, "", NULL, 0, true},
+    {"PS512", EVP_sha512, "", NULL, 0, true},
+    {"ES256", EVP_sha256, "prime256v1", "P-256", 32, false},
+    {"ES384", EVP_sha384, "secp384r1", "P-384", 48, false},
+    {"ES512", EVP_sha512, "secp521r1", "P-521", 66, false},
 };
 
 static const char *encode(struct arena *a, struct slice data)
@@ -47,6 +58,21 @@ static const struct jws_algorithm *algorithm_of(const EVP_PKEY *key)
         }
     }
     return NULL;
+}
+
+static const struct jws_algorithm *algorithm_named(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(algorithms); i++) {
+        if (str_eq(name, algorithms[i].name)) {
+            return &algorithms[i];
+        }
+    }
+    return NULL;
+}
+
+bool jws_knows_algorithm(const char *name)
+{
+    return algorithm_named(name) != NULL;
 }
 
 static EVP_PKEY *decode_key(const char *label, const uint8_t *der, long length, bool private_only)
@@ -88,7 +114,7 @@ enum err jws_keys_add(struct jws_keys *keys, struct arena *a, struct slice pem, 
         const struct jws_algorithm *algorithm = key != NULL ? algorithm_of(key) : NULL;
         n_found += algorithm != NULL;
         if (algorithm != NULL && keys->n < JWS_KEYS_MAX) {
-            keys->keys[keys->n++] = (struct jws_key){key, algorithm, key_id(a, key)};
+            keys->keys[keys->n++] = (struct jws_key){key, algorithm, key_id(a, key), false};
         } else {
             EVP_PKEY_free(key);
         }
@@ -100,6 +126,102 @@ enum err jws_keys_add(struct jws_keys *keys, struct arena *a, struct slice pem, 
     return n_before + n_found > JWS_KEYS_MAX
                ? err_set(ec, ERR_LIMIT, "more than %u keys", JWS_KEYS_MAX)
                : OK;
+}
+
+/* NULL for a malformed number. Some providers pad their base64. */
+static BIGNUM *read_number(struct arena *a, const struct val *jwk, const char *name)
+{
+    const char *text = val_str(jwk, name);
+    struct slice bytes;
+    return str_unbase64(a, slice_of(text, strcspn(text, "=")), BASE64_URL_UNPADDED, &bytes) &&
+                   bytes.len > 0 && bytes.len <= OPENSSL_RSA_MAX_MODULUS_BITS / 8
+               ? BN_bin2bn(bytes.data, (int)bytes.len, NULL)
+               : NULL;
+}
+
+static EVP_PKEY *key_of_parameters(const char *type, OSSL_PARAM_BLD *builder)
+{
+    OSSL_PARAM *parameters = OSSL_PARAM_BLD_to_param(builder);
+    EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_name(NULL, type, NULL);
+    EVP_PKEY *key = NULL;
+    if (parameters != NULL && context != NULL && EVP_PKEY_fromdata_init(context) == 1) {
+        (void)EVP_PKEY_fromdata(context, &key, EVP_PKEY_PUBLIC_KEY, parameters); /* key tells */
+    }
+    EVP_PKEY_CTX_free(context);
+    OSSL_PARAM_free(parameters);
+    return key;
+}
+
+static EVP_PKEY *rsa_key(struct arena *a, const struct val *jwk, OSSL_PARAM_BLD *builder)
+{
+    BIGNUM *n = read_number(a, jwk, "n");
+    BIGNUM *e = read_number(a, jwk, "e");
+    /* With the exponent 1 every text would be its own signature. */
+    bool valid = n != NULL && e != NULL && BN_num_bits(n) >= RSA_BITS_MIN && BN_is_odd(e) &&
+                 !BN_is_one(e) && BN_num_bits(e) < 32 &&
+                 OSSL_PARAM_BLD_push_BN(builder, OSSL_PKEY_PARAM_RSA_N, n) == 1 &&
+                 OSSL_PARAM_BLD_push_BN(builder, OSSL_PKEY_PARAM_RSA_E, e) == 1;
+    EVP_PKEY *key = valid ? key_of_parameters("RSA", builder) : NULL;
+    BN_free(n);
+    BN_free(e);
+    return key;
+}
+
+/* OpenSSL refuses a point that is not on the curve. */
+static EVP_PKEY *ec_key(struct arena *a, const struct val *jwk, OSSL_PARAM_BLD *builder)
+{
+    const struct jws_algorithm *row = algorithms;
+    while (row->curve == NULL || !val_str_is(jwk, "crv", row->curve)) {
+        if (++row == algorithms + ARRAY_LEN(algorithms)) {
+            return NULL;
+        }
+    }
+    int width = row->number_bytes;
+    size_t length = 1 + 2 * (size_t)width;
+    uint8_t *point = xarena_alloc(a, length);
+    point[0] = POINT_CONVERSION_UNCOMPRESSED;
+    BIGNUM *x = read_number(a, jwk, "x");
+    BIGNUM *y = read_number(a, jwk, "y");
+    bool valid =
+        x != NULL && y != NULL && BN_bn2binpad(x, point + 1, width) == width &&
+        BN_bn2binpad(y, point + 1 + width, width) == width &&
+        OSSL_PARAM_BLD_push_utf8_string(builder, OSSL_PKEY_PARAM_GROUP_NAME, row->group, 0) == 1 &&
+        OSSL_PARAM_BLD_push_octet_string(builder, OSSL_PKEY_PARAM_PUB_KEY, point, length) == 1;
+    BN_free(x);
+    BN_free(y);
+    return valid ? key_of_parameters("EC", builder) : NULL;
+}
+
+static EVP_PKEY *key_of_jwk(struct arena *a, const struct val *jwk)
+{
+    OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
+    EVP_PKEY *key = builder == NULL || val_str_is(jwk, "use", "enc") ? NULL
+                    : val_str_is(jwk, "kty", "RSA")                  ? rsa_key(a, jwk, builder)
+                    : val_str_is(jwk, "kty", "EC")                   ? ec_key(a, jwk, builder)
+                                                                     : NULL;
+    OSSL_PARAM_BLD_free(builder);
+    ERR_clear_error();
+    return key;
+}
+
+enum err jws_keys_add_set(struct jws_keys *keys, struct arena *a, const struct val *set,
+                          struct err_ctx *ec)
+{
+    if (!val_is(val_get(set, "keys"), VAL_LIST)) {
+        return err_set(ec, ERR_INVALID, "the key set has no list of keys");
+    }
+    VAL_EACH (jwk, val_get(set, "keys")) {
+        EVP_PKEY *key = key_of_jwk(a, jwk);
+        if (key != NULL && keys->n == JWS_KEYS_MAX) {
+            EVP_PKEY_free(key);
+            return err_set(ec, ERR_LIMIT, "more than %u keys", JWS_KEYS_MAX);
+        }
+        if (key != NULL) {
+            keys->keys[keys->n++] =
+                (struct jws_key){key, algorithm_of(key), str_copy(a, val_str(jwk, "kid")), true};
+        }
+    }
+    return OK;
 }
 
 void jws_keys_deinit(struct jws_keys *keys)
@@ -186,7 +308,8 @@ static struct slice signature_from_der(struct arena *a, struct slice der, int wi
     return slice_of(bytes, 2 * (size_t)width);
 }
 
-static bool signed_by(const struct jws *token, const struct jws_key *key)
+static bool signed_by(const struct jws *token, const struct jws_algorithm *algorithm,
+                      const struct jws_key *key)
 {
     struct slice signature = token->signature;
     uint8_t *der = NULL;
@@ -195,9 +318,11 @@ static bool signed_by(const struct jws *token, const struct jws_key *key)
         signature.data = der;
     }
     EVP_MD_CTX *context = EVP_MD_CTX_new();
+    EVP_PKEY_CTX *settings = NULL;
     bool valid =
         context != NULL && signature.len > 0 &&
-        EVP_DigestVerifyInit(context, NULL, key->algorithm->digest(), NULL, key->key) == 1 &&
+        EVP_DigestVerifyInit(context, &settings, algorithm->digest(), NULL, key->key) == 1 &&
+        (!algorithm->pss || EVP_PKEY_CTX_set_rsa_padding(settings, RSA_PKCS1_PSS_PADDING) > 0) &&
         EVP_DigestVerify(context, signature.data, signature.len, token->signed_part.data,
                          token->signed_part.len) == 1;
     EVP_MD_CTX_free(context);
@@ -212,9 +337,12 @@ bool jws_verify(const struct jws *token, const struct jws_keys *keys)
         return false; /* it demands an extension, and none is implemented */
     }
     const char *id = val_str(token->header, "kid");
-    for (const struct jws_key *key = keys->keys; key < keys->keys + keys->n; key++) {
-        if ((*id == '\0' || str_eq(id, key->id)) &&
-            val_str_is(token->header, "alg", key->algorithm->name) && signed_by(token, key)) {
+    const struct jws_algorithm *algorithm = algorithm_named(val_str(token->header, "alg"));
+    for (size_t i = 0; algorithm != NULL && i < keys->n; i++) {
+        const struct jws_key *key = &keys->keys[i];
+        bool fits = key->from_set ? str_eq(algorithm->group, key->algorithm->group)
+                                  : algorithm == key->algorithm;
+        if ((*id == '\0' || str_eq(id, key->id)) && fits && signed_by(token, algorithm, key)) {
             return true;
         }
     }

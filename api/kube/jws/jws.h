@@ -1,10 +1,11 @@
 /* jws.h - signed tokens and their keys.
  *
- * What        JSON Web Signatures in the compact form (RFC 7515) with RS256, ES256, ES384 and
- *             ES512, and their public keys as JWK (RFC 7517).
- * Callers     service account tokens.
+ * What        JSON Web Signatures in the compact form (RFC 7515) with the RS, PS and ES
+ *             algorithms, and their public keys as JWK (RFC 7517).
+ * Callers     service account tokens, api/kube/oidc.
  * Thread      any; keys do not change after loading.
- * Invariants  The key decides the algorithm. A token that names another one is invalid.
+ * Invariants  The key decides the algorithm. A token that names another one is invalid. Only an
+ *             RSA key from a key set verifies several: all of RS and PS.
  */
 #ifndef API_KUBE_JWS_JWS_H
 #define API_KUBE_JWS_JWS_H
@@ -19,7 +20,8 @@
 struct jws_key {
     EVP_PKEY *key; /* owned */
     const struct jws_algorithm *algorithm;
-    const char *id; /* the SHA-256 of the public key's DER form */
+    const char *id; /* from PEM: the SHA-256 of the public key's DER form */
+    bool from_set;
 };
 
 /* `{0}` is empty. */
@@ -40,10 +42,15 @@ struct jws {
  * certificates. The arena has to outlive the set. Errors: ERR_INVALID without such a key. */
 MUST_CHECK enum err jws_keys_add(struct jws_keys *keys, struct arena *a, struct slice pem,
                                  bool private_only, struct err_ctx *ec);
+/* Add the RSA and ECDSA signature keys of a JWK Set. Other and malformed keys are left out, as
+ * RFC 7517 asks. Errors: ERR_INVALID without a list of keys; ERR_LIMIT. */
+MUST_CHECK enum err jws_keys_add_set(struct jws_keys *keys, struct arena *a, const struct val *set,
+                                     struct err_ctx *ec);
 void jws_keys_deinit(struct jws_keys *keys);
 /* The public part as a JSON Web Key. */
 struct val *jws_key_describe(struct arena *a, const struct jws_key *key);
 
+bool jws_knows_algorithm(const char *name);
 /* Take a token apart. `out` borrows from it. False when it is malformed. */
 bool jws_parse(struct arena *a, struct slice token, struct jws *out);
 /* Did one of the keys sign it? */

@@ -69,9 +69,9 @@ static enum err read_plugin(struct arena *a, const char *path, const struct val 
     }
     bool has_others = out->token != NULL || out->token_file != NULL || out->tls.cert_pem.len > 0;
     out->plugin = has_others ? NULL : exec;
-    out->plugin_settings =
-        val_at(val_find(val_get(cluster, "extensions"), "name", "client.authentication.k8s.io/exec"),
-               "extension");
+    out->plugin_settings = val_at(
+        val_find(val_get(cluster, "extensions"), "name", "client.authentication.k8s.io/exec"),
+        "extension");
     return OK;
 }
 
@@ -88,8 +88,8 @@ static enum err read_context(struct arena *a, const char *path, const struct val
     if (user == NULL && !val_str_is(context, "user", "")) {
         return err_set(ec, ERR_INVALID, "there is no user \"%s\"", val_str(context, "user"));
     }
-    static const char *const refused[] = {"auth-provider", "proxy-url", "username",
-                                          "as",            "as-uid",    "as-groups"};
+    static const char *const refused[] = {"auth-provider", "proxy-url", "username", "as",
+                                          "as-uid",        "as-groups"};
     for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
         if (is_set(val_get(user, refused[i])) || is_set(val_get(cluster, refused[i]))) {
             return err_set(ec, ERR_UNSUPPORTED, "\"%s\" is not implemented", refused[i]);

@@ -91,7 +91,8 @@ static enum err supply(struct plugin *p, struct arena *a, struct err_ctx *ec)
     struct fetch_client *inner = NULL;
     enum err e = fetch_client_create(p->loop, &tls, &inner, ec);
     if (e == OK) {
-        int64_t left_ms = credential.expires_us / 1000 - (int64_t)(clock_wall_ns(clock_real()) / 1000000u);
+        int64_t left_ms =
+            credential.expires_us / 1000 - (int64_t)(clock_wall_ns(clock_real()) / 1000000u);
         fetch_supply(p->client, &inner, credential.token,
                      left_ms > 0 ? loop_now_ms(p->loop) + (uint64_t)left_ms : 0);
     }

@@ -17,7 +17,9 @@
 struct kube_audit {
     struct val *policy;    /* owned, frozen */
     struct arena *scratch; /* owned: one event */
+    bool has_output;
     struct log_output output;
+    struct audit_webhook *webhook; /* owned; may be NULL */
 };
 
 static const char *group_fault(struct arena *a, const struct val *entry)
@@ -86,26 +88,36 @@ static enum err read_policy(struct kube_audit *audit, const struct kube_audit_co
 
 static void destroy(struct kube_audit *audit)
 {
+    if (audit->has_output) {
+        log_output_close(&audit->output);
+    }
+    audit_webhook_close(&audit->webhook);
     arena_destroy(&audit->scratch);
     free(audit->policy);
     free(audit);
 }
 
-enum err kube_audit_open(const struct kube_audit_config *config, struct kube_audit **out,
-                         struct err_ctx *ec)
+enum err kube_audit_open(struct kube_server *server, const struct kube_audit_config *config,
+                         struct kube_audit **out, struct err_ctx *ec)
 {
-    if (config->policy_file == NULL || config->log_path == NULL) {
+    if (config->policy_file == NULL ||
+        (config->log_path == NULL && config->webhook.kubeconfig == NULL)) {
         *out = NULL;
         return OK;
     }
     struct kube_audit *audit = xcalloc(1, sizeof(*audit));
     audit->scratch = xarena_create(SCRATCH_BYTES);
     enum err e = read_policy(audit, config, ec);
-    if (e == OK) { /* A rotating file is created with mode 0600, which request bodies need. */
+    if (e == OK && config->webhook.kubeconfig != NULL) {
+        e = audit_webhook_open(server, &config->webhook, &audit->webhook, ec);
+    }
+    if (e == OK && config->log_path != NULL) {
+        /* A rotating file is created with mode 0600, which request bodies need. */
         struct log_rotation rotation = config->rotation;
         rotation.file_bytes_max = rotation.file_bytes_max > 0 ? rotation.file_bytes_max : INT64_MAX;
         const char *name = str_eq(config->log_path, "-") ? "stdout" : config->log_path;
         e = log_output_open(&audit->output, name, &rotation, ec);
+        audit->has_output = e == OK;
     }
     if (e != OK) {
         destroy(audit);
@@ -115,10 +127,16 @@ enum err kube_audit_open(const struct kube_audit_config *config, struct kube_aud
     return OK;
 }
 
+void kube_audit_end_webhook(struct kube_audit *audit)
+{
+    if (audit != NULL) {
+        audit_webhook_close(&audit->webhook);
+    }
+}
+
 void kube_audit_close(struct kube_audit **audit)
 {
     if (*audit != NULL) {
-        log_output_close(&(*audit)->output);
         destroy(*audit);
         *audit = NULL;
     }
@@ -148,23 +166,6 @@ static struct val *source_ips(const struct kube_request *r)
     *strchrnul(remote, bracketed ? ']' : ':') = '\0';
     add_ip(r->arena, list, remote + bracketed);
     return list;
-}
-
-void kube_audit_begin(struct kube_audit *audit, struct kube_request *r, struct audit_trail *trail)
-{
-    const struct val *rule = audit != NULL ? val_first(val_get(audit->policy, "rules")) : NULL;
-    while (rule != NULL && !kube_audit_rule_matches(rule, r)) {
-        rule = rule->next;
-    }
-    if (rule == NULL || val_str_is(rule, "level", "None")) {
-        return;
-    }
-    trail->rule = rule;
-    trail->user = r->user;
-    trail->source_ips = source_ips(r);
-    trail->received_us = kube_now_us(r->server);
-    r->audit_bodies = r->target.is_resource && !val_str_is(rule, "level", "Metadata");
-    kube_audit_stage(audit, r, trail, "RequestReceived");
 }
 
 static struct val *object_reference(struct arena *a, const struct kube_request *r)
@@ -239,17 +240,57 @@ static struct val *event_of(struct kube_audit *audit, const struct kube_request 
     return event;
 }
 
+/* Write the event to the log. Returns it, in the scratch arena; NULL if the stage is omitted. */
+static struct val *record(struct kube_audit *audit, const struct kube_request *r,
+                          const struct audit_trail *trail, const char *stage)
+{
+    if (val_contains(val_get(trail->rule, "omitStages"), stage) ||
+        val_contains(val_get(audit->policy, "omitStages"), stage)) {
+        return NULL;
+    }
+    struct val *event = event_of(audit, r, trail, stage);
+    if (audit->has_output) {
+        struct bytes line = {0};
+        kube_json_write(&line, event);
+        bytes_add_str(&line, "\n");
+        log_output_write(&audit->output, LOG_INFO, r->server->clock, &line);
+        bytes_deinit(&line);
+    }
+    return event;
+}
+
+struct kube_status *kube_audit_begin(struct kube_audit *audit, struct kube_request *r,
+                                     struct audit_trail *trail)
+{
+    const struct val *rule = audit != NULL ? val_first(val_get(audit->policy, "rules")) : NULL;
+    while (rule != NULL && !kube_audit_rule_matches(rule, r)) {
+        rule = rule->next;
+    }
+    if (rule == NULL || val_str_is(rule, "level", "None")) {
+        return NULL;
+    }
+    trail->rule = rule;
+    trail->user = r->user;
+    trail->source_ips = source_ips(r);
+    trail->received_us = kube_now_us(r->server);
+    r->audit_bodies = r->target.is_resource && !val_str_is(rule, "level", "Metadata");
+    struct val *event = record(audit, r, trail, "RequestReceived");
+    event = audit->webhook != NULL ? val_copy(r->arena, event) : NULL;
+    arena_reset(audit->scratch);
+    return event == NULL || audit_webhook_deliver(audit->webhook, r, event)
+               ? NULL
+               : kube_internal_error(r->arena, "failed to store audit event");
+}
+
 void kube_audit_stage(struct kube_audit *audit, const struct kube_request *r,
                       const struct audit_trail *trail, const char *stage)
 {
-    if (trail->rule == NULL || val_contains(val_get(trail->rule, "omitStages"), stage) ||
-        val_contains(val_get(audit->policy, "omitStages"), stage)) {
+    if (trail->rule == NULL) {
         return;
     }
-    struct bytes line = {0};
-    kube_json_write(&line, event_of(audit, r, trail, stage));
-    bytes_add_str(&line, "\n");
-    log_output_write(&audit->output, LOG_INFO, r->server->clock, &line);
-    bytes_deinit(&line);
+    struct val *event = record(audit, r, trail, stage);
+    if (event != NULL && audit->webhook != NULL) {
+        audit_webhook_queue(audit->webhook, audit->scratch, event);
+    }
     arena_reset(audit->scratch);
 }

@@ -1,19 +1,21 @@
 /* audit.h - the audit log.
  *
  * What        One audit.k8s.io/v1 Event a line, for the requests and stages that a policy selects.
+ *             The same events can go to a webhook.
  * Callers     chain.c.
- * Thread      the server's loop. An event is written before the loop goes on.
+ * Thread      the server's loop. An event is in the file before the loop goes on.
  */
 #ifndef API_KUBE_SERVE_AUDIT_H
 #define API_KUBE_SERVE_AUDIT_H
 
-#include "api/kube/request/request.h"
+#include "api/kube/serve/audit_webhook.h"
 
 struct kube_audit_config {
     const char *policy_file;      /* --audit-policy-file; may be NULL */
     const char *log_path;         /* --audit-log-path; "-" is standard output; may be NULL */
     struct log_rotation rotation; /* with file_bytes_max 0 the file is never rotated */
     struct logger *log;           /* is told of mistakes in the policy that do no harm */
+    struct audit_webhook_config webhook;
 };
 
 struct kube_audit; /* opaque */
@@ -27,13 +29,19 @@ struct audit_trail {
     const struct kube_status *failure; /* the caller sets it */
 };
 
-/* *out is NULL unless both files are named. Errors name the file and the fault in it. */
-MUST_CHECK enum err kube_audit_open(const struct kube_audit_config *config, struct kube_audit **out,
+/* *out is NULL unless there is a policy, and a log or a webhook. Errors name the file and the fault
+ * in it. */
+MUST_CHECK enum err kube_audit_open(struct kube_server *server,
+                                    const struct kube_audit_config *config, struct kube_audit **out,
                                     struct err_ctx *ec);
+/* When no task may start any more: further events go only to the log. Accepts NULL. */
+void kube_audit_end_webhook(struct kube_audit *audit);
 void kube_audit_close(struct kube_audit **audit);
 
-/* After authentication: choose the rule and log the stage RequestReceived. `audit` may be NULL. */
-void kube_audit_begin(struct kube_audit *audit, struct kube_request *r, struct audit_trail *trail);
+/* After authentication: choose the rule and log the stage RequestReceived. `audit` may be NULL.
+ * With a blocking webhook it suspends, and in the strict mode it may fail. */
+struct kube_status *kube_audit_begin(struct kube_audit *audit, struct kube_request *r,
+                                     struct audit_trail *trail);
 /* Log the stage "ResponseStarted" or "ResponseComplete". */
 void kube_audit_stage(struct kube_audit *audit, const struct kube_request *r,
                       const struct audit_trail *trail, const char *stage);

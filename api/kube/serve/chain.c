@@ -115,8 +115,8 @@ static struct kube_status *authenticate(struct kube_request *r)
         /* A controller in this process is audited as itself, as if it had credentials. */
         failure = kube_impersonate(r);
     }
-    kube_audit_begin(serve_of(r)->audit, r, &p->trail);
-    return failure;
+    struct kube_status *unaudited = kube_audit_begin(serve_of(r)->audit, r, &p->trail);
+    return failure != NULL ? failure : unaudited;
 }
 
 static struct kube_status *take_seat(struct kube_request *r)

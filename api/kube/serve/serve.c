@@ -36,7 +36,7 @@ static enum err create_configured(struct kube_serve *serve, struct err_ctx *ec)
     const struct kube_serve_config *c = &serve->config;
     enum err e = serve_apply_switches(serve, ec);
     e = e != OK ? e : serve_cors_init(serve, ec);
-    e = e != OK ? e : kube_audit_open(&c->audit, &serve->audit, ec);
+    e = e != OK ? e : kube_audit_open(s, &c->audit, &serve->audit, ec);
     e = e != OK ? e : kube_authn_create(s, &c->authn, &s->authn, ec);
     e = e != OK ? e : kube_authz_create(s, &c->authz, &s->authz, ec);
     e = e != OK ? e : kube_admit_create(s, &c->admit, &s->admit, ec);
@@ -85,6 +85,7 @@ void kube_serve_destroy(struct kube_serve **serve)
         return;
     }
     struct kube_server *s = &(*serve)->server;
+    kube_audit_end_webhook((*serve)->audit);
     kube_fairness_destroy(&(*serve)->fairness);
     kube_upkeep_destroy(&s->upkeep);
     kube_aggregate_destroy(&s->aggregate);

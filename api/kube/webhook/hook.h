@@ -16,9 +16,9 @@
 #define KUBE_HOOK_TRIES 5u
 #define KUBE_HOOK_TIMEOUT_MS 30000u
 #define KUBE_HOOK_BACKOFF_MS 500u
-#define KUBE_HOOK_CALLS_MAX 256u                    /* at once; further ones wait */
-#define KUBE_HOOK_ANSWER_BYTES ((size_t)1 << 20)    /* beyond twice the request; over: a failure */
-#define KUBE_HOOK_CACHED_BYTES ((size_t)64 << 10)   /* a longer answer is not cached */
+#define KUBE_HOOK_CALLS_MAX 256u                  /* at once; further ones wait */
+#define KUBE_HOOK_ANSWER_BYTES ((size_t)1 << 20)  /* beyond twice the request; over: a failure */
+#define KUBE_HOOK_CACHED_BYTES ((size_t)64 << 10) /* a longer answer is not cached */
 #define KUBE_HOOK_RELOAD_MS 60000u /* files that are unusable by then change nothing */
 
 struct kube_hook;
@@ -27,8 +27,8 @@ struct kube_hook;
 struct kube_hook_config {
     const char *kubeconfig; /* a path */
     uint64_t timeout_ms;    /* of one try; 0: KUBE_HOOK_TIMEOUT_MS */
-    uint64_t backoff_ms;    /* before the second try, then half as much more each time; 0: default */
-    bool retries_all;       /* otherwise only after a reset connection, 429, and 5xx but 503 */
+    uint64_t backoff_ms; /* before the second try, then half as much more each time; 0: default */
+    bool retries_all;    /* otherwise only after a reset connection, 429, and 5xx but 503 */
 
     /* For kube_hook_review. Both pointers are constants. */
     const struct kube_type *status_type; /* NULL: the status is not checked */

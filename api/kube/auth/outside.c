@@ -1,0 +1,141 @@
+/* outside.c - identities that are kept elsewhere: OpenID providers and the token webhook.
+ *
+ * An AuthenticationConfiguration names the providers, and the paths for anonymous requests.
+ */
+#include "api/kube/auth/authn_internal.h"
+#include "api/kube/identity/identity.h"
+#include "api/kube/object/config_file.h"
+#include "api/kube/object/normalize.h"
+
+static enum err use_issuers(struct kube_authn *authn, const struct val *jwt,
+                            const char *const *algorithms, struct err_ctx *ec)
+{
+    const struct oidc_config config = {jwt, algorithms, authn->config.issuers, authn->oidc};
+    struct oidc *oidc = NULL;
+    enum err e = oidc_open(authn->file.server, &config, &oidc, ec);
+    if (e == OK) {
+        oidc_close(&authn->oidc);
+        authn->oidc = oidc;
+    }
+    return e;
+}
+
+static const char *anonymous_fault(const struct kube_authn *authn, const struct val *anonymous)
+{
+    if (authn->oidc != NULL) {
+        return val_equal(anonymous, authn->anonymous) ? NULL : "it changes only with a restart";
+    }
+    if (anonymous != NULL && authn->config.anonymous_given) {
+        return "it cannot be combined with --anonymous-auth";
+    }
+    return !val_bool(anonymous, "enabled") && val_count(anonymous, "conditions") > 0
+               ? "conditions need enabled: true"
+               : NULL;
+}
+
+static enum err apply_file(void *owner, struct arena *a, struct slice text, struct err_ctx *ec)
+{
+    struct kube_authn *authn = owner;
+    const struct kube_config_form form = {
+        .type = KUBE_TYPE(config_authentication_AuthenticationConfiguration),
+        .other_versions =
+            STRINGS("apiserver.config.k8s.io/v1beta1", "apiserver.config.k8s.io/v1alpha1")};
+    struct val *file = NULL;
+    const char *fault = kube_config_parse(a, text, &form, &file);
+    if (fault != NULL) {
+        return err_set(ec, ERR_INVALID, "%s", fault);
+    }
+    fault = anonymous_fault(authn, val_get(file, "anonymous"));
+    if (fault != NULL) {
+        return err_set(ec, ERR_INVALID, "anonymous: %s", fault);
+    }
+    if (authn->oidc == NULL) {
+        authn->anonymous = val_copy(authn->arena, val_get(file, "anonymous"));
+    }
+    return use_issuers(authn, val_get(file, "jwt"), NULL, ec);
+}
+
+static enum err open_webhook(struct kube_authn *authn, struct kube_server *server,
+                             struct err_ctx *ec)
+{
+    const struct kube_authn_config *c = &authn->config;
+    const struct kube_hook_config config = {
+        .kubeconfig = c->webhook_file,
+        .status_type = KUBE_TYPE(authentication_v1_TokenReviewStatus),
+        .verdict = "authenticated",
+        .yes_ttl_ms = c->webhook_ttl_ms,
+        .no_ttl_ms = c->webhook_ttl_ms,
+    };
+    return err_wrap(ec, kube_hook_open(server, &config, &authn->webhook, ec),
+                    "--authentication-token-webhook-config-file");
+}
+
+enum err authn_open_outside(struct kube_authn *authn, struct kube_server *server,
+                            struct err_ctx *ec)
+{
+    const struct kube_authn_config *c = &authn->config;
+    authn->file = (struct reload){
+        .server = server, .path = c->config_file, .apply = apply_file, .owner = authn};
+    enum err e = c->config_file != NULL
+                     ? err_wrap(ec, reload_start(&authn->file, ec), "--authentication-config")
+                     : err_wrap(ec, use_issuers(authn, c->jwt, c->jwt_algorithms, ec), "--oidc-*");
+    return e == OK && c->webhook_file != NULL ? open_webhook(authn, server, ec) : e;
+}
+
+bool authn_allows_anonymous(const struct kube_authn *authn, const char *path)
+{
+    if (authn->anonymous == NULL) {
+        return authn->config.anonymous;
+    }
+    const struct val *conditions = val_get(authn->anonymous, "conditions");
+    return val_bool(authn->anonymous, "enabled") &&
+           (val_first(conditions) == NULL || val_find(conditions, "path", path) != NULL);
+}
+
+static void admit_user(struct arena *a, struct token_check *check, struct val *user)
+{
+    kube_drop_zeros(user, KUBE_TYPE(authentication_v1_UserInfo));
+    kube_user_mark_authenticated(a, user);
+    check->user = user;
+}
+
+void token_check_oidc(struct kube_request *r, struct token_check *check)
+{
+    struct kube_authn *authn = r->server->authn;
+    reload_if_due(&authn->file);
+    struct val *user = oidc_authenticate(authn->oidc, r, check->token, &check->error);
+    if (user != NULL) {
+        admit_user(r->arena, check, user);
+    }
+}
+
+void token_check_webhook(struct kube_request *r, struct token_check *check)
+{
+    struct arena *a = r->arena;
+    const struct kube_authn *authn = r->server->authn;
+    struct val *review = val_new_map(a);
+    val_set_str(a, review, "kind", "TokenReview");
+    val_set_str(a, review, "apiVersion",
+                str_printf(a, "authentication.k8s.io/%s", authn->config.webhook_version));
+    val_ensure(a, review, "metadata", VAL_MAP);
+    val_set_str(a, review, "spec.token", check->token);
+    if (val_first(check->wanted) != NULL) {
+        val_set(a, review, "spec.audiences", val_clone(a, check->wanted));
+    }
+    val_ensure(a, review, "status.user", VAL_MAP);
+    struct val *status = NULL;
+    const char *fault = kube_hook_review(authn->webhook, r, review, &status);
+    if (fault != NULL || !val_bool(status, "authenticated")) {
+        const char *error = fault != NULL ? fault : val_get_str(status, "error");
+        check->error = error != NULL ? error : check->error;
+        return;
+    }
+    /* A webhook that knows nothing of audiences vouches for this server's. */
+    const struct val *stated = val_get(status, "audiences");
+    if (!val_has(status, "user.username")) {
+        check->error = "the webhook names no user";
+    } else if (token_match_audiences(a, check,
+                                     val_first(stated) != NULL ? stated : authn->audiences)) {
+        admit_user(a, check, val_clone(a, val_get(status, "user")));
+    }
+}

@@ -1,0 +1,113 @@
+/* oidc.c - find a token's issuer, and take the token through its checks. */
+#include "api/kube/oidc/oidc.h"
+
+#include "api/kube/oidc/issuer.h"
+#include "api/kube/oidc/provider.h"
+
+#define SCRATCH_BYTES 8192u
+
+struct oidc {
+    struct arena *arena; /* owned; holds this struct too */
+    size_t refs;         /* the owner, and each running check */
+    const char *const *algorithms;
+    size_t n;
+    struct oidc_issuer *issuers;
+    struct oidc_provider *providers[OIDC_ISSUERS_MAX]; /* refs; one for each issuer */
+};
+
+static enum err add_provider(struct oidc *oidc, struct kube_server *server,
+                             const struct oidc *previous, const struct val *issuer,
+                             struct err_ctx *ec)
+{
+    struct oidc_provider **place = &oidc->providers[oidc->n++];
+    for (size_t i = 0; previous != NULL && i < previous->n && *place == NULL; i++) {
+        *place = oidc_provider_share(previous->providers[i], issuer);
+    }
+    return *place != NULL ? OK : oidc_provider_open(server, issuer, place, ec);
+}
+
+enum err oidc_open(struct kube_server *server, const struct oidc_config *config, struct oidc **out,
+                   struct err_ctx *ec)
+{
+    for (const char *const *name = config->algorithms; name != NULL && *name != NULL; name++) {
+        if (!jws_knows_algorithm(*name)) {
+            return err_set(ec, ERR_INVALID, "the signing algorithm \"%s\" is not supported", *name);
+        }
+    }
+    struct arena *a = xarena_create(0);
+    struct oidc *oidc = xarena_alloc(a, sizeof(*oidc));
+    *oidc = (struct oidc){.arena = a, .refs = 1, .algorithms = config->algorithms};
+    const struct val *list = val_copy(a, config->jwt);
+    const char *fault = oidc_compile(a, list, config->taken, &oidc->issuers);
+    enum err e = fault != NULL ? err_set(ec, ERR_INVALID, "%s", fault) : OK;
+    for (const struct val *entry = val_first(list); entry != NULL && e == OK; entry = entry->next) {
+        e = add_provider(oidc, server, config->previous, val_get(entry, "issuer"), ec);
+    }
+    if (e != OK) {
+        oidc_close(&oidc);
+        return e;
+    }
+    *out = oidc;
+    return OK;
+}
+
+void oidc_close(struct oidc **oidc)
+{
+    struct oidc *closing = *oidc;
+    *oidc = NULL;
+    if (closing == NULL || --closing->refs > 0) {
+        return;
+    }
+    for (size_t i = 0; i < closing->n; i++) {
+        oidc_provider_unref(&closing->providers[i]);
+    }
+    struct arena *a = closing->arena;
+    arena_destroy(&a);
+}
+
+/* The signature comes after the cheap checks, because a wrong one costs the provider a request. */
+static const char *check(const struct oidc *oidc, size_t index, struct kube_request *r,
+                         const struct jws *token, struct cel_run *run, struct val **user)
+{
+    const char *algorithm = val_str(token->header, "alg");
+    if (oidc->algorithms != NULL ? !str_in(algorithm, oidc->algorithms)
+                                 : !jws_knows_algorithm(algorithm)) {
+        return "the token's signing algorithm is not allowed";
+    }
+    const struct oidc_issuer *issuer = &oidc->issuers[index];
+    const char *fault =
+        oidc_check_validity(run->arena, issuer, token->claims, kube_now_s(r->server));
+    fault = fault != NULL ? fault : oidc_provider_verify(oidc->providers[index], r->task, token);
+    return fault != NULL ? fault : oidc_user_of(run, issuer, token->claims, user);
+}
+
+struct val *oidc_authenticate(struct oidc *oidc, struct kube_request *r, const char *token,
+                              const char **error)
+{
+    struct jws parsed;
+    if (oidc->n == 0 || !jws_parse(r->arena, slice_str(token), &parsed)) {
+        return NULL;
+    }
+    const char *url = val_str(parsed.claims, "iss");
+    /* Google leaves the scheme out in some of its tokens. */
+    url = str_eq(url, "accounts.google.com") ? "https://accounts.google.com" : url;
+    size_t index = 0;
+    while (index < oidc->n && !val_str_is(oidc->issuers[index].config, "issuer.url", url)) {
+        index++;
+    }
+    if (index == oidc->n) {
+        return NULL;
+    }
+    struct cel_run run = {
+        .arena = xarena_create(SCRATCH_BYTES), .pause = kube_request_pause, .pause_arg = r};
+    struct val *user = NULL;
+    oidc->refs++;
+    const char *fault = check(oidc, index, r, &parsed, &run, &user);
+    if (fault != NULL) {
+        *error = str_printf(r->arena, "oidc: %s", fault);
+    }
+    user = val_copy(r->arena, user);
+    arena_destroy(&run.arena);
+    oidc_close(&oidc);
+    return user;
+}

@@ -1,0 +1,32 @@
+/* oidc.h - tokens of OpenID providers and of other issuers of JWTs.
+ *
+ * What        The `jwt` list of an AuthenticationConfiguration, with the keys of each issuer.
+ * Callers     api/kube/auth.
+ * Thread      the server's loop.
+ * Lifetime    A check that is suspended keeps the rules with which it began.
+ */
+#ifndef API_KUBE_OIDC_OIDC_H
+#define API_KUBE_OIDC_OIDC_H
+
+#include "api/kube/request/request.h"
+
+struct oidc;
+
+struct oidc_config {
+    const struct val *jwt;         /* normalized; may be NULL; copied */
+    const char *const *algorithms; /* NULL: all of jws.h; borrowed until close */
+    const char *const *taken;      /* the issuers of service account tokens */
+    const struct oidc *previous;   /* whose keys stay in use where they fit; may be NULL */
+};
+
+/* It does not wait for any provider. Errors: ERR_INVALID. */
+MUST_CHECK enum err oidc_open(struct kube_server *server, const struct oidc_config *config,
+                              struct oidc **out, struct err_ctx *ec);
+void oidc_close(struct oidc **oidc);
+
+/* The UserInfo of a valid token, else NULL. *error is set if the token is of one of the issuers.
+ * It may suspend the request's task. */
+struct val *oidc_authenticate(struct oidc *oidc, struct kube_request *r, const char *token,
+                              const char **error);
+
+#endif

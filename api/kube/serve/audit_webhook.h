@@ -1,0 +1,49 @@
+/* audit_webhook.h - audit events for a webhook.
+ *
+ * What        A bounded queue of events, which tasks post in batches, each as an EventList.
+ * Callers     audit.c.
+ * Thread      the server's loop.
+ * Invariants  An event that is given up is counted in apiserver_audit_error_total.
+ */
+#ifndef API_KUBE_SERVE_AUDIT_WEBHOOK_H
+#define API_KUBE_SERVE_AUDIT_WEBHOOK_H
+
+#include "api/kube/request/request.h"
+
+/* Of the events that wait or are being sent; over: a new event is dropped. */
+#define AUDIT_QUEUE_BYTES_MAX ((size_t)64 << 20)
+#define AUDIT_SENDERS_MAX 16u   /* batches at once */
+#define AUDIT_BATCH_EVENTS 400u /* at most, in the blocking modes */
+#define AUDIT_FLUSH_MS 5000u    /* at shutdown, no batch is sent later */
+
+enum audit_mode { AUDIT_BATCH, AUDIT_BLOCKING, AUDIT_BLOCKING_STRICT };
+
+/* The flags --audit-webhook-*. */
+struct audit_webhook_config {
+    const char *kubeconfig; /* NULL: there is no webhook */
+    enum audit_mode mode;
+    uint64_t backoff_ms;
+    size_t queue_events_max;
+    size_t batch_events_max, batch_bytes_max;
+    size_t event_bytes_max; /* over: it loses its bodies, or else is dropped */
+    uint64_t wait_ms;       /* of the oldest event for a full batch */
+    double batches_per_s;   /* 0: no limit */
+    uint32_t burst;
+};
+
+struct audit_webhook;
+
+MUST_CHECK enum err audit_webhook_open(struct kube_server *server,
+                                       const struct audit_webhook_config *config,
+                                       struct audit_webhook **out, struct err_ctx *ec);
+/* After its tasks have returned. When the pool stops they send what is left, without retries. */
+void audit_webhook_close(struct audit_webhook **webhook);
+
+/* Queue an event, whose tree this may change. */
+void audit_webhook_queue(struct audit_webhook *webhook, struct arena *a, struct val *event);
+/* The same in the mode `batch`. Otherwise the request's task waits until it is delivered.
+ * Returns false if the request has to fail. */
+bool audit_webhook_deliver(struct audit_webhook *webhook, struct kube_request *r,
+                           struct val *event);
+
+#endif

@@ -1,0 +1,212 @@
+/* apiserver_access.c - from flags to the settings of OpenID Connect and of the three webhooks. */
+#include <math.h>
+#include <stdlib.h>
+
+#include "api/kube/identity/words.h"
+#include "api/kube/object/normalize.h"
+#include "tools/pintle-kube/apiserver.h"
+
+static const char *review_version(struct program *p, const char *name)
+{
+    return apiserver_one_of(p, name, STRINGS("v1", "v1beta1"));
+}
+
+static bool has_oidc_flags(struct program *p)
+{
+    for (const char *const *name =
+             STRINGS("oidc-issuer-url", "oidc-client-id", "oidc-ca-file", "oidc-username-claim",
+                     "oidc-username-prefix", "oidc-groups-claim", "oidc-groups-prefix",
+                     "oidc-required-claim", "oidc-signing-algs");
+         *name != NULL; name++) {
+        if (option_given(p->flags, *name) && option_value(p->arena, p->flags, *name)->len > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *text_or_empty(struct program *p, const char *name)
+{
+    return option_text(p->flags, name) != NULL ? option_text(p->flags, name) : "";
+}
+
+static const char *username_prefix(struct program *p)
+{
+    const char *prefix = text_or_empty(p, "oidc-username-prefix");
+    if (*prefix == '\0' && !str_eq(text_or_empty(p, "oidc-username-claim"), "email")) {
+        return str_printf(p->arena, "%s#", option_text(p->flags, "oidc-issuer-url"));
+    }
+    return str_eq(prefix, "-") ? "" : prefix;
+}
+
+static struct val *required_claims(struct program *p)
+{
+    struct arena *a = p->arena;
+    struct val *rules = val_new_list(a);
+    const char *const *item = option_list(p->flags, "oidc-required-claim");
+    for (; item != NULL && *item != NULL; item++) {
+        char *value = str_copy(a, *item);
+        const char *claim = str_trim(a, strsep(&value, "="));
+        if (value == NULL || *claim == '\0') {
+            options_fail("--oidc-required-claim: \"%s\" is not CLAIM=VALUE; a value with a comma "
+                         "needs --authentication-config",
+                         *item);
+        }
+        struct val *rule = val_find(rules, "claim", claim);
+        rule = rule != NULL ? rule : val_push(rules, val_new_map(a));
+        val_set_str(a, rule, "claim", claim);
+        val_set_str(a, rule, "requiredValue", str_trim(a, value));
+    }
+    return rules;
+}
+
+/* The flags as the list `jwt` of an AuthenticationConfiguration. */
+static const struct val *jwt_of_flags(struct program *p)
+{
+    struct arena *a = p->arena;
+    const char *url = option_text(p->flags, "oidc-issuer-url");
+    const char *client = option_text(p->flags, "oidc-client-id");
+    if (url == NULL || client == NULL) {
+        options_fail("the --oidc-* flags need both --oidc-issuer-url and --oidc-client-id");
+    }
+    struct val *list = val_new_list(a);
+    struct val *jwt = val_push(list, val_new_map(a));
+    val_set_str(a, jwt, "issuer.url", url);
+    val_set(a, jwt, "issuer.audiences", words_of(a, STRINGS(client)));
+    const char *ca_file = option_text(p->flags, "oidc-ca-file");
+    if (ca_file != NULL) {
+        struct slice pem;
+        struct err_ctx ec = {{0}};
+        options_require(str_read_file(a, ca_file, &pem, &ec), &ec);
+        options_check(pem.len == 0 ? "--oidc-ca-file is empty" : NULL);
+        val_set(a, jwt, "issuer.certificateAuthority", val_new_slice(a, pem));
+    }
+    val_set_str(a, jwt, "claimMappings.username.claim", text_or_empty(p, "oidc-username-claim"));
+    val_set_str(a, jwt, "claimMappings.username.prefix", username_prefix(p));
+    val_set_str(a, jwt, "claimMappings.groups.claim", text_or_empty(p, "oidc-groups-claim"));
+    val_set_str(a, jwt, "claimMappings.groups.prefix", text_or_empty(p, "oidc-groups-prefix"));
+    val_set(a, jwt, "claimValidationRules", required_claims(p));
+    kube_drop_zeros(jwt, KUBE_TYPE(config_authentication_JWTAuthenticator));
+    return list;
+}
+
+void apiserver_add_login(struct program *p, struct kube_authn_config *config)
+{
+    const struct flag_set *f = p->flags;
+    config->config_file = option_text(f, "authentication-config");
+    config->anonymous_given = option_given(f, "anonymous-auth");
+    if (has_oidc_flags(p)) {
+        if (config->config_file != NULL) {
+            options_fail("--authentication-config and the --oidc-* flags exclude each other");
+        }
+        static const char *const usual[] = {"RS256", NULL};
+        const char *const *algorithms = option_list(f, "oidc-signing-algs");
+        config->jwt = jwt_of_flags(p);
+        config->jwt_algorithms = algorithms != NULL ? algorithms : usual;
+    }
+    config->webhook_file = option_text(f, "authentication-token-webhook-config-file");
+    if (config->webhook_file != NULL) {
+        config->webhook_version = review_version(p, "authentication-token-webhook-version");
+        config->webhook_ttl_ms = option_duration_ms(f, "authentication-token-webhook-cache-ttl");
+    }
+}
+
+const char *const *apiserver_authorization_modes(struct program *p)
+{
+    const char *path = option_text(p->flags, "authorization-config");
+    if (path == NULL) {
+        return option_list(p->flags, "authorization-mode");
+    }
+    if (option_given(p->flags, "authorization-mode") ||
+        option_text(p->flags, "authorization-webhook-config-file") != NULL) {
+        options_fail("--authorization-config and the flags --authorization-mode and "
+                     "--authorization-webhook-config-file exclude each other");
+    }
+    struct slice text;
+    struct err_ctx ec = {{0}};
+    options_require(str_read_file(p->arena, path, &text, &ec), &ec);
+    const struct val *entries = NULL;
+    const char *fault = kube_authz_parse_file(p->arena, text, &entries);
+    if (fault != NULL) {
+        options_fail("%s: %s", path, fault);
+    }
+    const char **modes = xarena_calloc(p->arena, val_count(entries, "") + 1, sizeof(*modes));
+    size_t n = 0;
+    VAL_EACH (entry, entries) {
+        modes[n++] = val_str(entry, "type");
+    }
+    return modes;
+}
+
+struct kube_authz_config apiserver_authz_config(struct program *p, const char *const *modes)
+{
+    const struct flag_set *f = p->flags;
+    struct kube_authz_config config = {
+        .modes = modes,
+        .config_file = option_text(f, "authorization-config"),
+        .webhook_file = option_text(f, "authorization-webhook-config-file"),
+        .authorized_ttl_ms = option_duration_ms(f, "authorization-webhook-cache-authorized-ttl"),
+        .unauthorized_ttl_ms =
+            option_duration_ms(f, "authorization-webhook-cache-unauthorized-ttl"),
+    };
+    if (config.webhook_file != NULL) {
+        config.webhook_version = review_version(p, "authorization-webhook-version");
+    }
+    return config;
+}
+
+static size_t positive(struct program *p, const char *name)
+{
+    return (size_t)option_number(p->flags, name, 1, INT32_MAX);
+}
+
+static void read_batching(struct program *p, struct audit_webhook_config *config)
+{
+    config->queue_events_max = positive(p, "audit-webhook-batch-buffer-size");
+    config->batch_events_max = positive(p, "audit-webhook-batch-max-size");
+    config->wait_ms = option_duration_ms(p->flags, "audit-webhook-batch-max-wait");
+    if (option_on(p->flags, "audit-webhook-batch-throttle-enable")) {
+        char *end = NULL;
+        config->batches_per_s = strtod(text_or_empty(p, "audit-webhook-batch-throttle-qps"), &end);
+        if (*end != '\0' || !isgreaterequal(config->batches_per_s, 0.001)) {
+            options_fail("--audit-webhook-batch-throttle-qps must be a number from 0.001 on");
+        }
+        config->burst = (uint32_t)positive(p, "audit-webhook-batch-throttle-burst");
+    }
+}
+
+struct audit_webhook_config apiserver_audit_webhook(struct program *p)
+{
+    const struct flag_set *f = p->flags;
+    const char *older = "audit-webhook-batch-initial-backoff";
+    struct audit_webhook_config config = {
+        .kubeconfig = option_text(f, "audit-webhook-config-file"),
+        .backoff_ms =
+            option_duration_ms(f, option_given(f, older) ? older : "audit-webhook-initial-backoff"),
+        .queue_events_max = SIZE_MAX,
+        .batch_events_max = AUDIT_BATCH_EVENTS,
+        .batch_bytes_max = SIZE_MAX,
+        .event_bytes_max = SIZE_MAX,
+    };
+    if (config.kubeconfig == NULL) {
+        return config;
+    }
+    apiserver_one_of(p, "audit-webhook-version", STRINGS("audit.k8s.io/v1"));
+    const char *mode =
+        apiserver_one_of(p, "audit-webhook-mode", STRINGS("batch", "blocking", "blocking-strict"));
+    if (str_eq(mode, "batch")) {
+        read_batching(p, &config);
+    } else {
+        config.mode = str_eq(mode, "blocking") ? AUDIT_BLOCKING : AUDIT_BLOCKING_STRICT;
+    }
+    size_t event_bytes = positive(p, "audit-webhook-truncate-max-event-size");
+    size_t batch_bytes = positive(p, "audit-webhook-truncate-max-batch-size");
+    if (batch_bytes < event_bytes) {
+        options_fail("--audit-webhook-truncate-max-batch-size must hold the largest event");
+    }
+    if (option_on(f, "audit-webhook-truncate-enabled")) {
+        config.event_bytes_max = event_bytes;
+        config.batch_bytes_max = batch_bytes;
+    }
+    return config;
+}
