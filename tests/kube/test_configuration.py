@@ -1,11 +1,15 @@
 """Good and bad forms of the API server's files and flags, and what audit rules match."""
 import json
+import os
 import subprocess
 import unittest
 
 from harness import PATIENCE_S, PINTLE_KUBE, Client, Plane, free_port, wait_for
 
 CONFIG = "apiserver.config.k8s.io/v1"
+NO_PROVIDER = f"https://127.0.0.1:{free_port()}"
+OIDC = f"--oidc-issuer-url={NO_PROVIDER}", "--oidc-client-id=a"
+AUDIT_HOOK = "--audit-webhook-config-file=DIR/hook"
 
 
 def audit(*rules, **more):
@@ -39,6 +43,38 @@ def authorization(*types, **fields):
         "authorizers": [{"type": kind, "name": kind.lower(), **fields} for kind in types]}
 
 
+def authorizer(*conditions, **fields):
+    if conditions:
+        fields = {"matchConditionSubjectAccessReviewVersion": "v1", **fields,
+                  "matchConditions": [{"expression": text} for text in conditions]}
+    return authorization("Webhook", webhook={
+        "timeout": "3s", "subjectAccessReviewVersion": "v1", "failurePolicy": "Deny",
+        "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": "DIR/hook"}, **fields})
+
+
+def authentication(*entries, **fields):
+    return "authentication-config", {
+        "apiVersion": CONFIG, "kind": "AuthenticationConfiguration", "jwt": entries, **fields}
+
+
+def jwt(issuer=None, rules=(), user_rules=(), **mappings):
+    return {"issuer": {"url": NO_PROVIDER, "audiences": ["a"], **(issuer or {})},
+            "claimMappings": {"username": {"claim": "sub", "prefix": ""}, **mappings},
+            "claimValidationRules": rules, "userValidationRules": user_rules}
+
+
+def issuer(**fields):
+    return authentication(jwt(fields))
+
+
+def claims(**fields):
+    return authentication(jwt(**fields))
+
+
+def extra(*keys):
+    return claims(extra=[{"key": key, "valueExpression": "'a'"} for key in keys])
+
+
 def encryption(*lists, provider=None):
     return "encryption-provider-config", {
         "apiVersion": CONFIG, "kind": "EncryptionConfiguration",
@@ -53,7 +89,62 @@ def keys(provider, secret):
 REFUSED = [
     (authorization(), "authorizers is required"),
     (authorization("rbac"), '"rbac" is none of'),
-    (authorization("Node", "Webhook"), "authorizers[1]: ABAC and webhooks are not implemented"),
+    (authorization("Node", "Webhook"), "authorizers[1]: the type Webhook and the field webhook"),
+    (authorization("ABAC"), '"ABAC" is not supported'),
+    (authorizer(timeout="31s"), "at most 30s"),
+    (authorizer(timeout="0s"), "above 0s"),
+    (authorizer(timeout=3), "cannot unmarshal number"),
+    (authorizer(authorizedTTL="5"), "must be durations"),
+    (authorizer(unauthorizedTTL="-1s"), "must be durations"),
+    (authorizer(failurePolicy=None), "failurePolicy is required"),
+    (authorizer(subjectAccessReviewVersion="v2"), '"v2" is none of'),
+    (authorizer(connectionInfo={"type": "InClusterConfig"}), "is none of KubeConfigFile"),
+    (authorizer(connectionInfo={"type": "KubeConfigFile", "kubeConfigFile": "hook"}), "absolute"),
+    (authorizer(connectionInfo={"type": "KubeConfigFile", "kubeConfigFile": "DIR/no"}), "/no"),
+    (authorizer("true", matchConditionSubjectAccessReviewVersion=""), "matchConditions need"),
+    (authorizer("true", "true"), "matchConditions[1]: it is given twice"),
+    (authorizer("request.user"), "must evaluate to bool"),
+    (authorizer("request.username == ''"), "undefined field 'username'"),
+    (authorizer(*[f"{n} > 0" for n in range(65)]), "more than 64"),
+    (("authorization-mode", "Webhook"), "need each other"),
+    (("authorization-webhook-config-file", "DIR/hook"), "need each other"),
+    (authentication(jwts=[]), 'unknown field "jwts"'),
+    (authentication(jwt(), jwt()), "jwt[1].issuer.url"),
+    (authentication(anonymous={"conditions": [{"path": "/livez"}]}), "need enabled"),
+    (authentication(anonymous={}), "cannot be combined", "--anonymous-auth=false"),
+    (authentication(), "exclude each other", *OIDC),
+    (issuer(url="http://127.0.0.1"), "must be an https URL"),
+    (issuer(url=f"{NO_PROVIDER}?a"), "without user, query"),
+    (issuer(), "must differ from --service", f"--service-account-issuer={NO_PROVIDER}"),
+    (issuer(discoveryURL=f"{NO_PROVIDER}/"), "must differ from the url"),
+    (issuer(audiences=[]), "audiences is required"),
+    (issuer(audiences=[""]), "has an empty entry"),
+    (issuer(audiences=["a", "b"]), "must be MatchAny"),
+    (issuer(certificateAuthority="/etc/ca.crt"), "the certificate authority of"),
+    (claims(username=None), "claimMappings is required"),
+    (claims(username={"claim": "sub"}), "a claim needs a prefix"),
+    (claims(username={"expression": "claims.sub", "prefix": ""}), "cannot have a prefix"),
+    (claims(username={"expression": "[1].map(x, claims.?email)[0]"}), "claims.email_verified"),
+    (claims(uid={"claim": "a", "expression": "claims.a"}), "exclude each other"),
+    (claims(groups={"expression": "user.groups"}), "undeclared reference to 'user'"),
+    (claims(rules=[{}]), "claim or expression is required"),
+    (claims(rules=[{"claim": "a", "message": "b"}]), "message with an expression"),
+    (claims(rules=[{"claim": "a"}] * 2), "claimValidationRules[1]"),
+    (claims(rules=[{"expression": "claims.admin"}]), "must evaluate to bool"),
+    (claims(user_rules=[{"expression": "user.name == ''"}]), "undefined field 'name'"),
+    (extra("team"), "have a domain"),
+    (extra("acme.io/Team"), "lower case"),
+    (extra("a.k8s.io/team"), "reserved"),
+    (extra("acme.io/a", "acme.io/a"), "extra[1]"),
+    (("oidc-groups-claim", "groups"), "need both"),
+    (("oidc-signing-algs", "HS256"), '"HS256" is not supported', *OIDC),
+    (("oidc-required-claim", "a"), "is not CLAIM=VALUE", *OIDC),
+    (("oidc-ca-file", "DIR/hook"), "the certificate authority of", *OIDC),
+    (("authentication-token-webhook-config-file", "DIR/ca.crt"), "names no context"),
+    (("audit-webhook-mode", "async"), "must be batch or", AUDIT_HOOK),
+    (("audit-webhook-batch-max-size", "0"), "batch-max-size", AUDIT_HOOK),
+    (("audit-webhook-batch-throttle-qps", "0"), "must be a number", AUDIT_HOOK),
+    (("audit-webhook-truncate-max-batch-size", "1"), "the largest event", AUDIT_HOOK),
     (authorization("Node", "RBAC", name="a"), "given twice"),
     (authorization("Node", name="A"), "must be a DNS subdomain"),
     (encryption(), "resources is required"),
@@ -103,27 +194,41 @@ class Configuration(unittest.TestCase):
         usual = self.plane.apiserver_flags
         self.plane.apiserver_flags = lambda port: [
             flag for flag in usual(port) if not flag.startswith("--authorization-mode")]
+        os.rename(self.plane.write_kubeconfig(Client(free_port())), f"{self.plane.dir}/hook")
 
-    def flag(self, name, value):
+    def flag(self, name, value, **saved_as):
         if isinstance(value, dict):
             path = f"{self.plane.dir}/{name}"
-            with open(path, "w", encoding="utf-8") as file:
-                json.dump(value, file)
+            with open(path, "w", **{"encoding": "utf-8", **saved_as}) as file:
+                file.write(json.dumps(value, indent=1).replace("DIR/", f"{self.plane.dir}/"))
             value = path
-        return f"--{name}={value}"
+        return f"--{name}={value}".replace("DIR/", f"{self.plane.dir}/")
 
     def assert_refused(self, setting, message, *flags):
         command = [PINTLE_KUBE, "apiserver", f"--etcd-servers={self.plane.endpoints[0]}",
                    *self.plane.apiserver_flags(free_port()), "--audit-log-path=-",
-                   self.flag(*setting), *flags]
+                   self.flag(*setting), *[self.flag(*flag[2:].split("=", 1)) for flag in flags]]
         result = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_S)
         self.assertIn(message, result.stderr)
         self.assertEqual(result.returncode, 1)
 
     def test_wrong_forms_stop_the_start(self):
-        for setting, message in REFUSED:
+        for setting, message, *flags in REFUSED:
             with self.subTest(message):
-                self.assert_refused(setting, message)
+                self.assert_refused(setting, message, *flags)
+
+    def test_files_for_logging_in_start_as_editors_save_them(self):
+        email = {"expression": "claims.email"}
+        verified = [{"expression": "claims.?email_verified.orValue(true) == true"}]
+        login = authentication(jwt({"audienceMatchPolicy": "MatchAny"}, verified, username=email),
+                               anonymous={"enabled": False}, apiVersion=f"{CONFIG}beta1")
+        rights = authorizer("'a' in request.groups", authorizedTTL="0s",
+                            cacheAuthorizedRequests=False)
+        for encoding in ("utf-8-sig", "utf-16"):
+            _, api = self.plane.start_apiserver(
+                [self.flag(*file, encoding=encoding, newline="\r\n") for file in (login, rights)])
+            self.assertEqual(Client(api.port, None).call("GET", "/livez")[0], 401)
+            self.assertEqual(Client(api.port, "alice-token").call("GET", "/api")[0], 403)
 
     def test_good_forms_start(self):
         server, _ = self.plane.start_apiserver([self.flag(*setting) for setting in [

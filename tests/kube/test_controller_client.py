@@ -6,6 +6,7 @@ import queue
 import re
 import signal
 import subprocess
+import tempfile
 import unittest
 import urllib.parse
 
@@ -16,6 +17,7 @@ from mock_server import MockServer
 OURS = (PINTLE_KUBE, "controller-manager")
 COMMON = ["--controllers=serviceaccount", "--bind-address=127.0.0.1", "--secure-port=0"]
 ALONE = "--leader-elect=false"
+PLUGINS = "client.authentication.k8s.io"
 NAMESPACES = "/api/v1/namespaces"
 
 
@@ -84,7 +86,8 @@ class Kubeconfigs(Case):
         for form, message in [
             ({"context": "other"}, 'current-context "other"'),
             ({"context": "["}, "yaml: line"),
-            ({"user": "exec: {command: login}"}, '"exec" is not implemented'),
+            ({"user": "exec: {command: login}"}, "exec: apiVersion is required"),
+            ({"user": f"exec: {{command: login, apiVersion: {PLUGINS}/v1}}"}, "interactiveMode"),
             ({"user": "as-groups: [viewers]"}, '"as-groups" is not implemented'),
             ({"user": "tokenFile: absent"}, "/absent"),
             ({"user": "client-certificate: ca.crt"}, "client-key"),
@@ -97,6 +100,46 @@ class Kubeconfigs(Case):
                                        capture_output=True, timeout=PATIENCE_S)
                 self.assertEqual(ended.returncode, 1)
                 self.assertIn(message, ended.stderr)
+
+    def plugin(self, *answers, version="v1"):
+        """A user whose plugin gives these answers in turn, and notes its input in told.N."""
+        folder = pathlib.Path(tempfile.mkdtemp(dir=self.plane.dir))
+        for number, status in enumerate(answers, 1):
+            (folder / f"answer.{number}").write_text(json.dumps(
+                {"apiVersion": f"{PLUGINS}/{version}", "kind": "ExecCredential", "status": status}))
+        script = folder / "login"
+        script.write_text("""#!/bin/sh
+            cd "$FOLDER" && echo >> runs && n=$(wc -l < runs)
+            echo "$KUBERNETES_EXEC_INFO" > "$1.$n"
+            cat "answer.$n"
+            """)
+        script.chmod(0o755)
+        return folder, "exec: " + json.dumps({
+            "apiVersion": f"{PLUGINS}/{version}", "command": f"{folder.name}/login",
+            "env": [{"name": "FOLDER", "value": str(folder)}], "provideClusterInfo": True,
+            "args": ["told"], "interactiveMode": "IfAvailable"})
+
+    def test_a_plugin_runs_again_after_a_401_and_after_the_expiry(self):
+        me = make_certificate(f"{self.plane.dir}/me", "/O=system:masters/CN=me", self.plane.ca)
+        folder, user = self.plugin(
+            {"token": "revoked"},
+            {"token": "admin-token", "expirationTimestamp": "2001-01-01T00:00:00Z"},
+            {"clientCertificateData": pathlib.Path(f"{me}.crt").read_text(),
+             "clientKeyData": pathlib.Path(f"{me}.key").read_text()})
+        self.assert_works(self.start(ALONE, self.flag(user)))
+        self.assertEqual((folder / "runs").read_text(), "\n" * 3)
+        self.assertEqual(json.loads((folder / "told.1").read_text()), {
+            "kind": "ExecCredential", "apiVersion": f"{PLUGINS}/v1", "spec": {
+                "interactive": False, "cluster": {
+                    "server": self.api.url, "certificate-authority-data": self.inline("ca.crt")}}})
+
+    def test_the_failure_of_a_plugin_is_logged(self):
+        absent = f"exec: {{apiVersion: {PLUGINS}/v1beta1, command: ./absent, installHint: get it}}"
+        for user, message in [(absent, "get it"), (self.plugin()[1], "answer.1: No such file"),
+                              (self.plugin({}, version="v1beta1")[1], "neither a token nor")]:
+            manager = self.start(ALONE, self.flag(user))
+            manager.wait_said(message)
+            manager.stop()
 
     def test_a_refused_connection_is_logged(self):
         make_certificate(f"{self.plane.dir}/stranger", "/CN=stranger")

@@ -1,7 +1,7 @@
 /* authz_webhook.c - put a question to a webhook as a SubjectAccessReview. */
 #include "api/kube/auth/authorizers.h"
 #include "api/kube/identity/words.h"
-#include "api/kube/object/normalize.h"
+#include "api/kube/object/json.h"
 #include "api/kube/object/selector.h"
 
 #define SCRATCH_BYTES 8192u
@@ -93,15 +93,13 @@ static bool conditions_hold(struct kube_request *r, const struct authorizer *aut
     return !refuted;
 }
 
-static struct val *review_of(struct arena *a, const char *version, struct val *spec)
+static struct val *review_of(struct arena *a, const char *version, const struct val *full)
 {
-    kube_drop_zeros(spec, KUBE_TYPE(authorization_v1_SubjectAccessReviewSpec));
-    struct val *groups = val_remove(spec, "groups");
-    if (val_first(groups) != NULL) {
-        val_put(a, spec, str_eq(version, "v1beta1") ? "group" : "groups", val_clone(a, groups));
-    }
-    if (val_count(spec, "extra") == 0) {
-        val_remove(spec, "extra");
+    struct slice without_empty =
+        kube_json_encode(a, full, KUBE_TYPE(authorization_v1_SubjectAccessReviewSpec));
+    struct val *spec = kube_json_parse_stored(a, without_empty, NULL);
+    if (str_eq(version, "v1beta1")) {
+        val_put(a, spec, "group", val_clone(a, val_remove(spec, "groups")));
     }
     struct val *review = val_new_map(a);
     val_set_str(a, review, "kind", "SubjectAccessReview");
