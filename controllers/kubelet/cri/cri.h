@@ -8,8 +8,8 @@
 #ifndef CONTROLLERS_KUBELET_CRI_CRI_H
 #define CONTROLLERS_KUBELET_CRI_CRI_H
 
+#include "api/kube/rpc/rpc.h"
 #include "controllers/kubelet/cri/reports.h"
-#include "controllers/kubelet/rpc/rpc.h"
 
 /* Labels that tie sandboxes and containers to their pod. */
 #define CRI_LABEL_POD_NAME "io.kubernetes.pod.name"

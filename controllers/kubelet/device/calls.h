@@ -8,7 +8,7 @@
 #ifndef CONTROLLERS_KUBELET_DEVICE_CALLS_H
 #define CONTROLLERS_KUBELET_DEVICE_CALLS_H
 
-#include "controllers/kubelet/rpc/rpc.h"
+#include "api/kube/rpc/rpc.h"
 
 #define DRA_N_VERSIONS 2u
 

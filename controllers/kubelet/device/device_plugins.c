@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "api/kube/rpc/dial.h"
 #include "controllers/kubelet/cluster/report.h"
 #include "controllers/kubelet/device/internal.h"
 #include "controllers/kubelet/device/ledger.h"
-#include "controllers/kubelet/rpc/dial.h"
 
 #define VERSION "v1beta1"
 #define SOCKET DEVICE_PLUGIN_DIR "/kubelet.sock"

@@ -3,11 +3,11 @@
  * A driver publishes its own slices. Without the driver they would draw pods that cannot start. */
 #include <sys/param.h>
 
+#include "api/kube/rpc/dial.h"
 #include "base/url_escape.h"
 #include "controllers/frame/action.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/device/internal.h"
-#include "controllers/kubelet/rpc/dial.h"
 
 #define GRACE_MS 30000 /* for a driver to come back, as in an update */
 #define LOOK_MS 10000u /* a driver that is killed leaves its socket behind */

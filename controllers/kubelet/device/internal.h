@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/pod.h"
+#include "api/kube/rpc/server.h"
 #include "base/mem.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/device/calls.h"
@@ -18,7 +19,6 @@
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/pod/resources.h"
-#include "controllers/kubelet/rpc/server.h"
 #include "controllers/kubelet/run/pods.h"
 
 /* Plugins have this path built in, so it does not follow --root-dir. */

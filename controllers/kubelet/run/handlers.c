@@ -4,9 +4,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "api/kube/rpc/dial.h"
 #include "base/metrics.h"
 #include "controllers/kubelet/pod/environment.h"
-#include "controllers/kubelet/rpc/dial.h"
 #include "controllers/kubelet/run/job.h"
 
 #define OUTPUT_BYTES_MAX 10240 /* of each stream of a command, in a message */

@@ -7,8 +7,8 @@
 #ifndef CONTROLLERS_KUBELET_VOLUME_CSI_CALLS_H
 #define CONTROLLERS_KUBELET_VOLUME_CSI_CALLS_H
 
+#include "api/kube/rpc/rpc.h"
 #include "controllers/kubelet/host/files.h"
-#include "controllers/kubelet/rpc/rpc.h"
 
 /* The values of NodeServiceCapability.RPC.Type. */
 enum csi_ability {

@@ -4,10 +4,10 @@
  * Callers     controllers/kubelet/device.
  * Thread      the loop's.
  */
-#ifndef CONTROLLERS_KUBELET_RPC_SERVER_H
-#define CONTROLLERS_KUBELET_RPC_SERVER_H
+#ifndef API_KUBE_RPC_SERVER_H
+#define API_KUBE_RPC_SERVER_H
 
-#include "controllers/kubelet/rpc/rpc.h"
+#include "api/kube/rpc/rpc.h"
 
 #define RPC_SERVER_CONNECTIONS_MAX 128u /* further clients wait */
 #define RPC_SERVER_CALLS_MAX 64u        /* at a time; over: ResourceExhausted */

@@ -1,5 +1,5 @@
 /* message.c - walks a table of fields to encode and decode. Source: protobuf.dev, "Encoding". */
-#include "controllers/kubelet/rpc/message.h"
+#include "api/kube/rpc/message.h"
 
 #include "api/kube/object/protobuf.h"
 #include "base/wire.h"

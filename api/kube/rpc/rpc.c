@@ -1,13 +1,13 @@
 /* rpc.c - calls on an api/channel. Each is a stream, so that it can be canceled. */
-#include "controllers/kubelet/rpc/rpc.h"
+#include "api/kube/rpc/rpc.h"
 
 #include <stdlib.h>
 #include <sys/queue.h>
 #include <unistd.h>
 
 #include "api/channel/channel.h"
+#include "api/kube/rpc/dial.h"
 #include "base/mem.h"
-#include "controllers/kubelet/rpc/dial.h"
 
 /* Lives on the calling task's stack. */
 struct call {

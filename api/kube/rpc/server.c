@@ -1,7 +1,7 @@
 /* server.c - decodes a call, runs its handler in a task, and encodes the reply.
  *
  * A grpc_server cannot leave a running loop, so its calls come through a listener of our own. */
-#include "controllers/kubelet/rpc/server.h"
+#include "api/kube/rpc/server.h"
 
 #include <stdlib.h>
 

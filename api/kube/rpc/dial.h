@@ -4,8 +4,8 @@
  * Callers     rpc.c, TCP probes, plugins.
  * Thread      the loop's.
  */
-#ifndef CONTROLLERS_KUBELET_RPC_DIAL_H
-#define CONTROLLERS_KUBELET_RPC_DIAL_H
+#ifndef API_KUBE_RPC_DIAL_H
+#define API_KUBE_RPC_DIAL_H
 
 #include "api/task/task.h"
 #include "base/arena.h"

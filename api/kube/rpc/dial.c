@@ -1,5 +1,5 @@
 /* dial.c - connect, and wait for the socket in the loop. */
-#include "controllers/kubelet/rpc/dial.h"
+#include "api/kube/rpc/dial.h"
 
 #include <errno.h>
 #include <stdlib.h>

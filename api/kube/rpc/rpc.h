@@ -2,14 +2,14 @@
  *
  * What        A channel to one server without TLS. It connects when a call needs it, and again
  *             after a failure. Any number of tasks may call at once.
- * Callers     controllers/kubelet: the container runtime, plugins, gRPC probes.
+ * Callers     controllers/kubelet (the runtime, its plugins, gRPC probes), api/kube/storage.
  * Thread      the loop's.
  */
-#ifndef CONTROLLERS_KUBELET_RPC_RPC_H
-#define CONTROLLERS_KUBELET_RPC_RPC_H
+#ifndef API_KUBE_RPC_RPC_H
+#define API_KUBE_RPC_RPC_H
 
+#include "api/kube/rpc/message.h"
 #include "api/task/task.h"
-#include "controllers/kubelet/rpc/message.h"
 
 #define RPC_HELD_BYTES_MAX ((size_t)64 << 20) /* of unread replies; over: the last call fails */
 #define RPC_NO_TIMEOUT UINT64_MAX

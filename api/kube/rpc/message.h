@@ -7,8 +7,8 @@
  * Thread      the arena's owner.
  * Invariants  No type contains itself, so the tables bound the depth of a message.
  */
-#ifndef CONTROLLERS_KUBELET_RPC_MESSAGE_H
-#define CONTROLLERS_KUBELET_RPC_MESSAGE_H
+#ifndef API_KUBE_RPC_MESSAGE_H
+#define API_KUBE_RPC_MESSAGE_H
 
 #include "api/kube/object/val.h"
 
