@@ -8,7 +8,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     size_t len = size > 0 ? strnlen((const char *)data, size) : 0;
     struct keyring *keyring = NULL;
-    if (size == 0 || keyring_create(slice_of(data, len), &keyring, NULL) != OK) {
+    if (size == 0 ||
+        keyring_create(slice_of(data, len), &(struct kms_host){0}, &keyring, NULL) != OK) {
         return 0;
     }
     struct arena *a = xarena_create(0);
@@ -16,11 +17,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct slice key = slice_str("/key");
     struct slice value = len < size ? slice_of(data + len + 1, size - len - 1) : slice_str("");
     bool stale = false;
-    keyring_open(keyring, a, secrets, key, &value, &stale);
+    keyring_must_wait(keyring, a, secrets, value);
+    keyring_open(keyring, NULL, a, secrets, key, &value, &stale);
     struct slice object = slice_str(str_printf(a, "{\"a\":\"%*s\"}", (int)(size % 64), ""));
-    value = keyring_seal(keyring, a, secrets, key, object);
-    ASSERT(keyring_open(keyring, a, secrets, key, &value, &stale) == NULL);
-    ASSERT(!stale && slice_eq(value, object));
+    value = object;
+    if (keyring_plugin(keyring, 0) == NULL) { /* a plugin would be called */
+        ASSERT(keyring_seal(keyring, NULL, a, secrets, key, &value) == NULL);
+        ASSERT(keyring_open(keyring, NULL, a, secrets, key, &value, &stale) == NULL);
+        ASSERT(!stale && slice_eq(value, object));
+    }
     keyring_destroy(&keyring);
     arena_destroy(&a);
     return 0;

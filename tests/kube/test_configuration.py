@@ -86,6 +86,11 @@ def keys(provider, secret):
     return encryption(["secrets"], provider={provider: {"keys": [{"name": "a", "secret": secret}]}})
 
 
+def kms(*lists, **fields):
+    return encryption(["secrets"], *lists, provider={"kms": {
+        "apiVersion": "v2", "name": "a", "endpoint": "unix:///nowhere/kms.sock", **fields}})
+
+
 REFUSED = [
     (authorization(), "authorizers is required"),
     (authorization("rbac"), '"rbac" is none of'),
@@ -153,7 +158,13 @@ REFUSED = [
     (encryption(["secrets", "*."]), "overlaps"),
     (encryption(["*.*"], ["secrets"]), 'resources[1]: "secrets" is masked'),
     (encryption(["events.events.k8s.io"]), "cannot be encrypted"),
-    (encryption(["secrets"], provider={"kms": {}}), "kms is not implemented"),
+    (kms(apiVersion=None), "needs apiVersion: v2"),
+    (kms(name=""), "name is required"),
+    (kms(name="a:b"), "must not contain a colon"),
+    (kms(["pods"]), 'resources[1]: the name "a" of a provider kms is given twice'),
+    (kms(cachesize=10), "belongs to its apiVersion v1"),
+    (kms(endpoint="/nowhere/kms.sock"), "must have the form unix:///PATH"),
+    (kms(timeout="0s"), "must be a positive duration"),
     (encryption(["secrets"], provider={"identity": None}), "exactly one of"),
     (keys("aescbc", "AAAA"), "16, 24 or 32 bytes"),
     (keys("secretbox", "AAAA" * 8), "base64 of 32 bytes"),

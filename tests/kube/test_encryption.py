@@ -1,12 +1,15 @@
 """Encryption at rest: what the store holds, wrong keys, rotation, and kube-apiserver's formats."""
 import base64
+import concurrent.futures
 import json
 import os
 import pathlib
 import unittest
 import urllib.request
 
-from harness import PATIENCE_S, Plane, isolate, upstream, wait_for
+from harness import (PATIENCE_S, PINTLE_KUBE, Client, Plane, free_port, isolate, upstream,
+                     wait_for)
+from kms_plugin import Plugin, field
 
 CORE = "/api/v1/namespaces/default"
 SECRETS = f"{CORE}/secrets"
@@ -31,6 +34,8 @@ class Encryption(unittest.TestCase):
         self.path = f"{self.plane.dir}/encryption.json"
         self.flags = [f"--encryption-provider-config={self.path}",
                       "--endpoint-reconciler-type=none"]
+        self.plugin = Plugin(f"{self.plane.dir}/kms.sock")
+        self.addCleanup(self.plugin.stop)
 
     def configure(self, *entries):
         """Each entry is the name of a resource, followed by its providers."""
@@ -100,36 +105,133 @@ class Encryption(unittest.TestCase):
 
         def rewrite():
             return api.ok("PATCH", f"{SECRETS}/rewritten", {})["metadata"]["resourceVersion"]
-        for providers, prefix in [([provider("secretbox", "a"), IDENTITY], b"secretbox:v1:a:"),
-                                  ([provider("secretbox", "b", "a")], b"secretbox:v1:b:")]:
-            self.configure(("secrets", *providers))
+
+        def await_prefix(prefix):
             wait_for(lambda: rewrite() and self.stored("secrets/default/rewritten").startswith(
-                b"k8s:enc:" + prefix))
+                prefix))
             self.assertEqual(rewrite(), rewrite())
+        self.configure(("secrets", self.plugin.provider(), IDENTITY))
+        server.wait_said("wait for their KMS plugins")
+        await_prefix(b"{")
+        self.plugin.start()
+        await_prefix(b"k8s:enc:kms:v2:a:")
+        self.configure(("secrets", provider("secretbox", "b", "a"), self.plugin.provider()))
+        await_prefix(b"k8s:enc:secretbox:v1:b:")
         self.replace_file("resources: [")
         wait_for(lambda: rewrite() and "keeping the previous encryption keys" in server.log())
         self.assertEqual(api.ok("GET", f"{SECRETS}/rewritten")["data"], DATA)
         self.assertIn("it is not encrypted", str(api.call("GET", f"{SECRETS}/forgotten")))
 
+    def test_servers_share_a_kms_plugin_through_an_outage_and_a_new_key(self):
+        self.plugin.start(path="@kms")
+        self.configure(("*.*", self.plugin.provider(timeout="1m")))
+        writer, reader = (self.plane.start_apiserver(self.flags)[1] for _ in range(2))
+        events = self.enterContext(reader.open("GET", f"{SECRETS}?watch=true"))
+        made = create(writer, "one")
+        self.assertEqual(json.loads(events.readline())["object"], made)
+        self.assertNotIn(DATA["word"].encode(), self.stored("secrets/default/one"))
+        self.plugin.stop()
+        self.assert_reads(reader, SECRETS, made)
+        create(writer, "two")
+        self.assertEqual(json.loads(events.readline())["object"]["data"], DATA)
+
+        def rewrite():
+            return writer.ok("PATCH", f"{SECRETS}/one", {})
+        self.assertEqual(rewrite(), made)
+        self.plugin.start(key_id=b"key-2")
+        wait_for(lambda: rewrite() != made)
+        self.assertIn(b"key-2", self.stored("secrets/default/one"))
+        self.assertEqual(json.loads(events.readline()), {"type": "MODIFIED", "object": rewrite()})
+        self.assertEqual(len(writer.ok("GET", SECRETS)["items"]), 2)
+        self.store("put", "secrets/default/moved", value=self.stored("secrets/default/one"))
+        self.assertEqual(json.loads(events.readline())["object"]["code"], 500)
+
+    def test_readers_share_one_call_to_a_slow_kms_plugin(self):
+        self.plugin.start()
+        self.configure(("secrets", self.plugin.provider(timeout="5m")))
+        create(self.plane.start_apiserver(self.flags)[1], "one")
+        self.plugin.may_decrypt.clear()
+        server, api = self.plane.start_apiserver(self.flags)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            lists = [pool.submit(api.ok, "GET", SECRETS) for _ in range(4)]
+            wait_for(lambda: "Decrypt" in self.plugin.calls)
+            create(api, "two")
+            self.plugin.may_decrypt.set()
+            for answer in lists:
+                self.assertEqual(answer.result()["items"][0]["data"], DATA)
+        self.assertEqual(self.plugin.calls.count("Decrypt"), 1)
+        self.plugin.stop()
+        server.stop()
+
+    def test_a_faulty_kms_plugin_gives_errors_until_it_is_repaired(self):
+        self.plugin.start()
+        self.configure(("secrets", self.plugin.provider()))
+        create(self.plane.start_apiserver(self.flags)[1], "one")
+        self.plugin.stop()
+        self.configure(("secrets", self.plugin.provider(timeout="200ms"), IDENTITY))
+        api = Client(free_port())
+        self.plane.run([PINTLE_KUBE, "apiserver", f"--etcd-servers={self.plane.endpoints[0]}",
+                        *self.plane.apiserver_flags(api.port), *self.flags])
+        wait_for(lambda: api.call("GET", "/livez")[0] == 200, despite=(OSError,))
+
+        def fails(message, method, path, body=None):
+            def has_message():  # on a busy machine, the plugin may be late instead
+                status, answer = api.call(method, path, body)
+                self.assertEqual(status, 500)
+                return message in str(answer)
+            wait_for(has_message, message)
+        fails("kms-providers failed", "GET", "/readyz")
+        fails("cannot encrypt", "POST", SECRETS, {"metadata": {"name": "two"}})
+        fails("dial unix", "GET", SECRETS)
+        self.plugin.start(secret=b"wrong", health=b"sealed")
+        for path in SECRETS, f"{SECRETS}/one":
+            fails("decrypted a wrong key", "GET", path)
+        self.assertIn("InternalError", str(api.call("GET", f"{SECRETS}?watch=true")))
+        fails("sealed", "GET", "/readyz/kms-providers")
+        self.plugin.may_decrypt.clear()
+        fails("DeadlineExceeded", "GET", SECRETS)
+        good = {"secret": b"secret", "health": b"ok", "version": b"v2", "key_id": b"key-2",
+                "annotations": self.plugin.annotations}
+        for message, fault in [("not v2", {"version": b"v3", "key_id": b"key-1"}),
+                               ("1 to 1024 bytes", {"key_id": b""}),
+                               ("domain name", {"annotations": {b"plain": b""}})]:
+            self.plugin.start(**{**good, **fault})
+            fails(message, "GET", "/healthz/kms-providers")
+        self.plugin.start(**good)
+        wait_for(api.is_ready)
+        wait_for(lambda: api.call("GET", f"{SECRETS}/one")[0] == 200)
+
+    def test_a_kms_plugin_may_have_encrypted_an_aes_key_instead_of_a_seed(self):
+        self.plugin.start()
+        self.configure(("secrets", provider("aesgcm", "a"), self.plugin.provider()))
+        api = self.plane.start_apiserver(self.flags)[1]
+        create(api, "one")
+        data = self.stored("secrets/default/one").removeprefix(b"k8s:enc:aesgcm:v1:a:")
+        self.store("put", "secrets/default/one", value=b"".join([
+            b"k8s:enc:kms:v2:a:", field(1, data), field(2, b"key-0"),
+            field(3, self.plugin.crypt(b"key-0", b"a" * 32)), self.plugin.encoded_annotations(4)]))
+        self.assertEqual(api.ok("GET", f"{SECRETS}/one")["data"], DATA)
+
     def test_each_api_server_reads_what_the_other_has_encrypted(self):
         command = [upstream("kube-apiserver")]
-        kinds = {"secrets": ("secretbox", 32), "configmaps": ("aescbc", 24),
-                 "podtemplates": ("aesgcm", 16)}
-        self.configure(*((plural, provider(kind, "a", size=size))
-                         for plural, (kind, size) in kinds.items()),
-                       ("*.*", provider("aescbc", "b")))
+        kinds = {"secrets": provider("secretbox", "a"),
+                 "configmaps": provider("aescbc", "a", size=24),
+                 "podtemplates": provider("aesgcm", "a", size=16),
+                 "limitranges": self.plugin.provider()}
+        self.plugin.start()
+        self.configure(*kinds.items(), ("*.*", provider("aescbc", "b")))
         pathlib.Path(self.path).write_text(pathlib.Path(self.path).read_text("utf-16"), "utf-8")
         ours = self.plane.start_apiserver(self.flags)[1]
         theirs = self.plane.start_apiserver(self.flags, command)[1]
         template = {"spec": {"containers": [{"name": "c", "image": "i"}]}}
-        for plural, (kind, _) in kinds.items():
+        for plural, (kind,) in kinds.items():
             path = f"{CORE}/{plural}"
             for name, writer, reader in ("ours", ours, theirs), ("theirs", theirs, ours):
                 with self.subTest(plural=plural, writer=name):
                     made = writer.ok("POST", path, {
                         "metadata": {"name": name}, "data": DATA, "template": template})
-                    self.assertTrue(self.stored(f"{plural}/default/{name}").startswith(
-                        f"k8s:enc:{kind}:v1:a:".encode()))
+                    self.assertRegex(self.stored(f"{plural}/default/{name}"),
+                                     f"^k8s:enc:{kind}:v[12]:a:".encode())
                     self.assert_reads(reader, path, made)
         for name, api in ("ours", ours), ("theirs", theirs):
             api.ok("POST", f"{CORE}/services", {

@@ -84,8 +84,11 @@ static int dial_path(struct task *task, const char *path)
     if (strlen(path) >= sizeof(address.sun_path)) {
         return -ENAMETOOLONG;
     }
-    memcpy(address.sun_path, path, strlen(path) + 1);
-    return connect_to(task, (struct sockaddr *)&address, sizeof(address), 0);
+    bool is_abstract = str_starts(path, "/@"); /* its name follows a NUL, and has none behind it */
+    const char *name = is_abstract ? path + strlen("/@") : path;
+    memcpy(address.sun_path + is_abstract, name, strlen(name));
+    size_t len = offsetof(struct sockaddr_un, sun_path) + strlen(name) + 1;
+    return connect_to(task, (struct sockaddr *)&address, (socklen_t)len, 0);
 }
 
 static int dial_host(struct task *task, const char *target, uint64_t timeout_ms)

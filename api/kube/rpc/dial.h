@@ -10,7 +10,8 @@
 #include "api/task/task.h"
 #include "base/arena.h"
 
-/* `target` is "unix:///path", "/path" or "host:port". A path never suspends the task.
+/* `target` is "unix:///path", "/path" or "host:port". A path never suspends the task, and
+ * "/@name" is an abstract socket.
  * Returns the socket, or -1 with *error in Go's words: "dial tcp 10.0.0.1:80: i/o timeout". */
 int rpc_dial(struct task *task, struct arena *a, const char *target, uint64_t timeout_ms,
              const char **error);

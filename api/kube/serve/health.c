@@ -54,9 +54,17 @@ static const char *check_space(void *r)
     return config->store_refusal(config->store);
 }
 
+static const char *check_kms(void *arg)
+{
+    struct kube_request *r = arg;
+    return kube_encryption_check(serve_of(r)->encryption, r->task, r->arena);
+}
+
 /* The loop also writes the log, so an answer shows that neither is stuck.
+ * The first and the last check exist only where they apply.
  * The last check is advisory: a full store is full on all servers, and deleting needs one. */
 static const struct health_check checks[] = {
+    {"kms-providers", ON_HEALTHZ | ON_READYZ, check_kms, false},
     {"ping", ON_ALL, NULL, false},
     {"log", ON_ALL, NULL, false},
     {"etcd", ON_ALL, check_store, false},
@@ -74,12 +82,14 @@ static const struct health_check checks[] = {
     {"store-space", ON_READYZ, check_space, true},
 };
 
-struct kube_inspector *serve_inspector_create(const struct kube_serve_config *config)
+struct kube_inspector *serve_inspector_create(const struct kube_serve *serve)
 {
+    const struct kube_serve_config *config = &serve->config;
+    size_t first = kube_encryption_may_use_kms(serve->encryption) ? 0 : 1;
     return kube_inspector_create(&(struct kube_inspect_config){
         .component = "kube-apiserver",
-        .checks = checks,
-        .n_checks = ARRAY_LEN(checks) - (config->store_refusal == NULL),
+        .checks = checks + first,
+        .n_checks = ARRAY_LEN(checks) - first - (config->store_refusal == NULL),
         .flags = config->flags,
         .log = config->log,
         .metrics = config->metrics,

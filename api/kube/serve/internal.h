@@ -42,7 +42,7 @@ struct kube_status *serve_dispatch(struct kube_request *r);
 struct kube_status *serve_page_not_found(struct kube_request *r);
 
 /* health.c: the pages of api/kube/inspect. */
-struct kube_inspector *serve_inspector_create(const struct kube_serve_config *config);
+struct kube_inspector *serve_inspector_create(const struct kube_serve *serve);
 struct kube_status *serve_inspect(struct kube_request *r);
 
 /* info.c: /, /version and /metrics. */

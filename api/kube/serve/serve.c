@@ -57,7 +57,8 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     s->clock = clock_real();
     s->log = config->log;
     s->metrics = config->metrics;
-    enum err e = kube_encryption_open(&config->encryption, s->loop, s->log, &serve->encryption, ec);
+    enum err e = kube_encryption_open(&config->encryption, s->loop, s->tasks, s->log,
+                                      &serve->encryption, ec);
     create_storage(serve);
     s->webhooks = kube_webhooks_create(s, &config->webhooks);
     e = e != OK ? e : create_configured(serve, ec);
@@ -65,6 +66,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
         kube_serve_destroy(&serve);
         return e;
     }
+    kube_encryption_start(serve->encryption);
     s->read = kube_read_create(s);
     s->write = kube_write_create(s);
     s->discovery = kube_discovery_create(s);
@@ -74,7 +76,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     s->upkeep = kube_upkeep_create(s, &serve->config.upkeep);
     serve->fairness = kube_fairness_create(s, config->seats);
     serve->measure = kube_measure_create(s->metrics);
-    serve->inspector = serve_inspector_create(config);
+    serve->inspector = serve_inspector_create(serve);
     *out = serve;
     return OK;
 }

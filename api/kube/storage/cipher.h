@@ -2,7 +2,8 @@
  *
  * What        aescbc: IV, then AES-CBC with PKCS#7 padding. aesgcm: nonce, text and tag, bound to
  *             the value's key in the store. secretbox: nonce, then XSalsa20-Poly1305.
- * Callers     encryption.c.
+ *             The seed of a KMS plugin: a salt, then aesgcm under HKDF-Expand of seed and salt.
+ * Callers     keyring.c, kms.c, envelope.c.
  * Thread      one at a time.
  */
 #ifndef API_KUBE_STORAGE_CIPHER_H
@@ -10,13 +11,14 @@
 
 #include "base/text.h"
 
-#define CIPHER_OVERHEAD_BYTES_MAX 40u
+#define CIPHER_SEEDED_OVERHEAD_BYTES 60u
+#define CIPHER_OVERHEAD_BYTES_MAX CIPHER_SEEDED_OVERHEAD_BYTES
 
-enum cipher_kind { CIPHER_AESCBC, CIPHER_AESGCM, CIPHER_SECRETBOX };
+enum cipher_kind { CIPHER_AESCBC, CIPHER_AESGCM, CIPHER_SECRETBOX, CIPHER_SEEDED };
 
 struct cipher; /* opaque */
 
-/* NULL when `secret` has a wrong length: 32 bytes, or for AES also 16 or 24. */
+/* NULL when `secret` has a wrong length: 32 bytes, for AES also 16 or 24, for a seed also more. */
 struct cipher *cipher_create(enum cipher_kind kind, struct slice secret);
 void cipher_destroy(struct cipher **cipher);
 

@@ -1,4 +1,4 @@
-/* encryption.c - see encryption.h. */
+/* encryption.c - one task reads the file again and tends the KMS plugins. */
 #include "api/kube/storage/encryption.h"
 
 #include <stdlib.h>
@@ -7,17 +7,20 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
+#define TICK_MS 500u
+
 struct kube_encryption {
     struct kube_encryption_config config;
-    struct loop *loop;
-    struct logger *log;
-    struct keyring *keyring; /* owned */
-    uint64_t content_hash;   /* of the last text that was read, valid or not */
+    struct kms_host host;
+    struct keyring *keyring;   /* owned */
+    struct keyring *candidate; /* owned; of a changed file, until its plugins are healthy */
+    uint64_t content_hash;     /* of the last text that was read, valid or not */
     uint64_t reload_ms;
 };
 
 /* Sets *changed unless the file is as it was. One that cannot be read counts as empty. */
-static enum err load(struct kube_encryption *encryption, bool *changed, struct err_ctx *ec)
+static enum err load(struct kube_encryption *encryption, struct keyring **out, bool *changed,
+                     struct err_ctx *ec)
 {
     const char *path = encryption->config.file;
     struct arena *a = xarena_create(0);
@@ -26,30 +29,80 @@ static enum err load(struct kube_encryption *encryption, bool *changed, struct e
     uint64_t hash = hash64(text.data, text.len);
     *changed = encryption->keyring == NULL || hash != encryption->content_hash;
     encryption->content_hash = hash;
-    encryption->reload_ms = loop_now_ms(encryption->loop) + ENCRYPTION_RELOAD_MS;
-    struct keyring *keyring = NULL;
-    if (e == OK && *changed) {
-        e = err_wrap(ec, keyring_create(text, &keyring, ec), "%s", path);
+    encryption->reload_ms = loop_now_ms(encryption->host.loop) + ENCRYPTION_RELOAD_MS;
+    if (*changed) {
+        keyring_destroy(out);
     }
-    if (keyring != NULL) {
-        keyring_destroy(&encryption->keyring);
-        encryption->keyring = keyring;
+    if (e == OK && *changed) {
+        e = err_wrap(ec, keyring_create(text, &encryption->host, out, ec), "%s", path);
     }
     arena_destroy(&a);
     return err_wrap(ec, e, "--encryption-provider-config");
 }
 
+static bool plugins_are_healthy(const struct keyring *keyring)
+{
+    size_t i = 0;
+    while (keyring_plugin(keyring, i) != NULL && kms_is_healthy(keyring_plugin(keyring, i))) {
+        i++;
+    }
+    return keyring_plugin(keyring, i) == NULL;
+}
+
+static void reload(struct kube_encryption *encryption)
+{
+    struct logger *log = encryption->host.log;
+    if (loop_now_ms(encryption->host.loop) >= encryption->reload_ms) {
+        struct err_ctx ec = {{0}};
+        bool changed;
+        if (load(encryption, &encryption->candidate, &changed, &ec) != OK && changed) {
+            log_warn(log, "keeping the previous encryption keys", F_STR("error", ec.text));
+        } else if (changed && keyring_plugin(encryption->candidate, 0) != NULL) {
+            log_msg(log, LOG_INFO, "the new encryption keys wait for their KMS plugins");
+        }
+    }
+    if (encryption->candidate != NULL && plugins_are_healthy(encryption->candidate)) {
+        keyring_destroy(&encryption->keyring);
+        encryption->keyring = encryption->candidate;
+        encryption->candidate = NULL;
+        log_msg(log, LOG_INFO, "reloaded the encryption keys");
+    }
+}
+
+static void for_each_plugin(const struct kube_encryption *encryption, void (*visit)(struct kms *))
+{
+    for (size_t i = 0; keyring_plugin(encryption->keyring, i) != NULL; i++) {
+        visit(keyring_plugin(encryption->keyring, i));
+    }
+    for (size_t i = 0; keyring_plugin(encryption->candidate, i) != NULL; i++) {
+        visit(keyring_plugin(encryption->candidate, i));
+    }
+}
+
+static void run_upkeep(struct task *task, void *arg)
+{
+    struct kube_encryption *encryption = arg;
+    do {
+        if (encryption->config.reloads) {
+            reload(encryption);
+        }
+        for_each_plugin(encryption, kms_tend);
+    } while (task_sleep(task, TICK_MS));
+    for_each_plugin(encryption, kms_stop);
+}
+
 enum err kube_encryption_open(const struct kube_encryption_config *config, struct loop *loop,
-                              struct logger *log, struct kube_encryption **out, struct err_ctx *ec)
+                              struct task_pool *tasks, struct logger *log,
+                              struct kube_encryption **out, struct err_ctx *ec)
 {
     if (config->file == NULL) {
         *out = NULL;
         return OK;
     }
     struct kube_encryption *encryption = xalloc(sizeof(*encryption));
-    *encryption = (struct kube_encryption){.config = *config, .loop = loop, .log = log};
+    *encryption = (struct kube_encryption){.config = *config, .host = {loop, tasks, log}};
     bool changed;
-    enum err e = load(encryption, &changed, ec);
+    enum err e = load(encryption, &encryption->keyring, &changed, ec);
     if (e != OK) {
         kube_encryption_close(&encryption);
         return e;
@@ -58,30 +111,40 @@ enum err kube_encryption_open(const struct kube_encryption_config *config, struc
     return OK;
 }
 
+void kube_encryption_start(struct kube_encryption *encryption)
+{
+    if (kube_encryption_may_use_kms(encryption)) {
+        task_start(encryption->host.tasks, run_upkeep, encryption);
+    }
+}
+
 void kube_encryption_close(struct kube_encryption **encryption)
 {
     if (*encryption != NULL) {
         keyring_destroy(&(*encryption)->keyring);
+        keyring_destroy(&(*encryption)->candidate);
         free(*encryption);
         *encryption = NULL;
     }
 }
 
-const struct keyring *kube_encryption_keyring(struct kube_encryption *encryption)
+const struct keyring *kube_encryption_keyring(const struct kube_encryption *encryption)
 {
-    if (encryption == NULL) {
-        return NULL;
+    return encryption != NULL ? encryption->keyring : NULL;
+}
+
+bool kube_encryption_may_use_kms(const struct kube_encryption *encryption)
+{
+    return encryption != NULL &&
+           (encryption->config.reloads || keyring_plugin(encryption->keyring, 0) != NULL);
+}
+
+const char *kube_encryption_check(struct kube_encryption *encryption, struct task *task,
+                                  struct arena *a)
+{
+    const char *fault = NULL;
+    for (size_t i = 0; fault == NULL && keyring_plugin(encryption->keyring, i) != NULL; i++) {
+        fault = kms_check(keyring_plugin(encryption->keyring, i), task, a);
     }
-    if (encryption->config.reloads && loop_now_ms(encryption->loop) >= encryption->reload_ms) {
-        struct err_ctx ec = {{0}};
-        bool changed;
-        enum err e = load(encryption, &changed, &ec);
-        if (changed && e == OK) {
-            log_msg(encryption->log, LOG_INFO, "reloaded the encryption keys");
-        } else if (changed) {
-            log_warn(encryption->log, "keeping the previous encryption keys",
-                     F_STR("error", ec.text));
-        }
-    }
-    return encryption->keyring;
+    return fault;
 }

@@ -4,15 +4,17 @@
  * Callers     api/kube/serve opens it; api/kube/storage uses it.
  * Thread      the server's loop.
  * Invariants  A changed file that is not valid is logged once, and the keys stay as they were.
+ *             They also stay until the KMS plugins of a changed file are healthy.
  */
 #ifndef API_KUBE_STORAGE_ENCRYPTION_H
 #define API_KUBE_STORAGE_ENCRYPTION_H
 
 #include "api/task/task.h"
+#include "base/arena.h"
 #include "base/err.h"
 #include "base/log.h"
 
-#define ENCRYPTION_RELOAD_MS 5000u /* the file is read again on the first use after this time */
+#define ENCRYPTION_RELOAD_MS 5000u /* the file is read again after this time */
 
 struct kube_encryption; /* opaque */
 struct keyring;
@@ -24,10 +26,18 @@ struct kube_encryption_config {
 
 /* *out is NULL without a file. Errors name the file and the fault in it. */
 MUST_CHECK enum err kube_encryption_open(const struct kube_encryption_config *config,
-                                         struct loop *loop, struct logger *log,
-                                         struct kube_encryption **out, struct err_ctx *ec);
+                                         struct loop *loop, struct task_pool *tasks,
+                                         struct logger *log, struct kube_encryption **out,
+                                         struct err_ctx *ec);
+/* Start the task that it needs, which returns after task_pool_stop. Accepts NULL. */
+void kube_encryption_start(struct kube_encryption *encryption);
 void kube_encryption_close(struct kube_encryption **encryption);
-/* Valid until the next call, so not across a suspension. NULL for NULL. */
-const struct keyring *kube_encryption_keyring(struct kube_encryption *encryption);
+/* Not valid across a suspension. NULL for NULL. */
+const struct keyring *kube_encryption_keyring(const struct kube_encryption *encryption);
+/* Whether the file names a KMS plugin, or may do so after a reload. Accepts NULL. */
+bool kube_encryption_may_use_kms(const struct kube_encryption *encryption);
+/* Returns NULL, or why a KMS plugin is not healthy. It may suspend the task. */
+const char *kube_encryption_check(struct kube_encryption *encryption, struct task *task,
+                                  struct arena *a);
 
 #endif

@@ -17,7 +17,8 @@ static const char *const provider_names[] = {
 struct key {
     struct key *next;
     struct slice prefix;
-    struct cipher *cipher; /* owned; NULL: identity */
+    struct cipher *cipher; /* owned */
+    struct kms *plugin;    /* with neither: identity */
 };
 
 /* A name of the file, with the keys of all entries that have it. */
@@ -31,6 +32,8 @@ struct keyring {
     struct arena *arena; /* owned; holds the rules and their keys */
     struct rule *rules;
     unsigned n_rows;
+    struct kms *plugins[KEYRING_PLUGINS_MAX]; /* ref */
+    size_t n_plugins;
 };
 
 static bool starts_with(struct slice text, struct slice prefix)
@@ -86,22 +89,50 @@ static const char *add_key(struct keyring *keyring, struct rule *rule, struct ke
     return ++keyring->n_rows > KEYRING_ROWS_MAX ? "the file has too many resources and keys" : NULL;
 }
 
+/* The plugins of one entry serve all of its names. */
+static const char *add_plugins(struct keyring *keyring, struct arena *a,
+                               const struct kms_host *host, const struct val *entry,
+                               struct dict *by_name)
+{
+    VAL_EACH (provider, val_get(entry, "providers")) {
+        const struct val *config = val_get(provider, "kms");
+        if (config == NULL) {
+            continue;
+        }
+        if (keyring->n_plugins == KEYRING_PLUGINS_MAX) {
+            return "the file has too many KMS plugins";
+        }
+        struct kms **plugin = &keyring->plugins[keyring->n_plugins];
+        const char *fault = kms_create(host, a, config, plugin);
+        if (fault != NULL) {
+            return fault;
+        }
+        keyring->n_plugins++;
+        if (!dict_put_new(by_name, val_slice(config, "name"), *plugin)) {
+            return str_printf(a, "the name %s of a provider kms is given twice",
+                              str_quote(a, val_str(config, "name")));
+        }
+    }
+    return NULL;
+}
+
 static const char *add_provider(struct keyring *keyring, struct arena *a, struct rule *rule,
-                                const struct val *provider)
+                                const struct val *provider, const struct dict *plugins)
 {
     if (provider->len != 1) {
-        return "each provider must be exactly one of aescbc, aesgcm, secretbox and identity";
+        return "each provider must be exactly one of aescbc, aesgcm, secretbox, kms and identity";
     }
     const char *name = provider->first->key;
     if (str_eq(name, "identity")) {
         return add_key(keyring, rule, (struct key){0});
     }
-    size_t kind = 0;
-    while (kind < ARRAY_LEN(provider_names) && !str_eq(name, provider_names[kind])) {
-        kind++;
+    if (str_eq(name, "kms")) {
+        struct kms *plugin = dict_get(plugins, val_slice(provider->first, "name"));
+        return add_key(keyring, rule, (struct key){.prefix = kms_prefix(plugin), .plugin = plugin});
     }
-    if (kind == ARRAY_LEN(provider_names)) {
-        return str_printf(a, "the provider %s is not implemented", name);
+    size_t kind = 0;
+    while (kind + 1 < ARRAY_LEN(provider_names) && !str_eq(name, provider_names[kind])) {
+        kind++;
     }
     const char *fault = NULL;
     for (const struct val *entry = val_first(val_get(provider->first, "keys"));
@@ -123,7 +154,7 @@ static const char *add_provider(struct keyring *keyring, struct arena *a, struct
 }
 
 static const char *add_name(struct keyring *keyring, struct arena *a, const struct val *entry,
-                            const struct val *name)
+                            const struct val *name, const struct dict *plugins)
 {
     const char *fault = name_fault(a, val_get(entry, "resources"), name);
     struct rule named = rule_named(keyring->arena, name->string);
@@ -140,30 +171,34 @@ static const char *add_name(struct keyring *keyring, struct arena *a, const stru
         return str_printf(a, "%s %s", str_quote(a, name->string), fault);
     }
     VAL_EACH (provider, val_get(entry, "providers")) {
-        fault = fault != NULL ? fault : add_provider(keyring, a, *link, provider);
+        fault = fault != NULL ? fault : add_provider(keyring, a, *link, provider, plugins);
     }
     return fault;
 }
 
-static const char *add_entries(struct keyring *keyring, struct arena *a, const struct val *entries)
+static const char *add_entries(struct keyring *keyring, struct arena *a,
+                               const struct kms_host *host, const struct val *entries)
 {
+    struct dict plugins = {.arena = a};
     size_t index = 0;
     VAL_EACH (entry, entries) {
         const struct val *names = val_get(entry, "resources");
+        const char *fault = names->len > KEYRING_ROWS_MAX / 8
+                                ? "it has too many names"
+                                : add_plugins(keyring, a, host, entry, &plugins);
         VAL_EACH (name, names) {
-            const char *fault = names->len > KEYRING_ROWS_MAX / 8
-                                    ? "it has too many names"
-                                    : add_name(keyring, a, entry, name);
-            if (fault != NULL) {
-                return str_printf(a, "resources[%zu]: %s", index, fault);
-            }
+            fault = fault != NULL ? fault : add_name(keyring, a, entry, name, &plugins);
+        }
+        if (fault != NULL) {
+            return str_printf(a, "resources[%zu]: %s", index, fault);
         }
         index++;
     }
     return NULL;
 }
 
-enum err keyring_create(struct slice text, struct keyring **out, struct err_ctx *ec)
+enum err keyring_create(struct slice text, const struct kms_host *host, struct keyring **out,
+                        struct err_ctx *ec)
 {
     struct keyring *keyring = xcalloc(1, sizeof(*keyring));
     keyring->arena = xarena_create(0);
@@ -171,7 +206,7 @@ enum err keyring_create(struct slice text, struct keyring **out, struct err_ctx 
     struct kube_config_form form = {.type = KUBE_TYPE(config_apiserver_EncryptionConfiguration)};
     struct val *config = NULL;
     const char *fault = kube_config_parse(a, text, &form, &config);
-    fault = fault != NULL ? fault : add_entries(keyring, a, val_get(config, "resources"));
+    fault = fault != NULL ? fault : add_entries(keyring, a, host, val_get(config, "resources"));
     enum err e = fault != NULL ? err_set(ec, ERR_INVALID, "%s", fault) : OK;
     arena_destroy(&a);
     if (e != OK) {
@@ -192,9 +227,17 @@ void keyring_destroy(struct keyring **keyring)
             cipher_destroy(&key->cipher);
         }
     }
+    for (size_t i = 0; i < (*keyring)->n_plugins; i++) {
+        kms_unref(&(*keyring)->plugins[i]);
+    }
     arena_destroy(&(*keyring)->arena);
     free(*keyring);
     *keyring = NULL;
+}
+
+struct kms *keyring_plugin(const struct keyring *keyring, size_t index)
+{
+    return keyring != NULL && index < keyring->n_plugins ? keyring->plugins[index] : NULL;
 }
 
 /* --- values --- */
@@ -210,17 +253,29 @@ static const struct key *keys_of(const struct keyring *keyring,
     return rule != NULL ? rule->keys : &identity;
 }
 
-struct slice keyring_seal(const struct keyring *keyring, struct arena *a,
-                          const struct kube_resource *resource, struct slice store_key,
-                          struct slice value)
+bool keyring_must_wait(const struct keyring *keyring, struct arena *a,
+                       const struct kube_resource *resource, struct slice value)
+{
+    for (const struct key *key = keys_of(keyring, resource); key != NULL; key = key->next) {
+        if (key->plugin != NULL && starts_with(value, key->prefix)) {
+            return kms_lacks_key(key->plugin, a, value);
+        }
+    }
+    return false;
+}
+
+const char *keyring_seal(const struct keyring *keyring, struct task *task, struct arena *a,
+                         const struct kube_resource *resource, struct slice store_key,
+                         struct slice *value)
 {
     const struct key *key = keys_of(keyring, resource);
     if (key->cipher == NULL) {
-        return value;
+        return key->plugin != NULL ? kms_seal(key->plugin, task, a, store_key, value) : NULL;
     }
-    uint8_t *sealed = xarena_alloc(a, key->prefix.len + value.len + CIPHER_OVERHEAD_BYTES_MAX);
+    uint8_t *sealed = xarena_alloc(a, key->prefix.len + value->len + CIPHER_OVERHEAD_BYTES_MAX);
     uint8_t *body = mempcpy(sealed, key->prefix.data, key->prefix.len);
-    return slice_of(sealed, key->prefix.len + cipher_seal(key->cipher, store_key, value, body));
+    *value = slice_of(sealed, key->prefix.len + cipher_seal(key->cipher, store_key, *value, body));
+    return NULL;
 }
 
 /* Under a wrong key of aescbc the padding is right once in 256 times. */
@@ -241,7 +296,7 @@ static const char *quoted_prefix(struct arena *a, struct slice value)
     return str_quote_slice(a, slice_of(value.data, len));
 }
 
-const char *keyring_open(const struct keyring *keyring, struct arena *a,
+const char *keyring_open(const struct keyring *keyring, struct task *task, struct arena *a,
                          const struct kube_resource *resource, struct slice store_key,
                          struct slice *value, bool *stale)
 {
@@ -250,7 +305,10 @@ const char *keyring_open(const struct keyring *keyring, struct arena *a,
     uint8_t *text = NULL;
     for (const struct key *key = first; key != NULL; key = key->next) {
         *stale = key != first;
-        if (key->cipher == NULL && !encrypted) {
+        if (key->plugin != NULL && starts_with(*value, key->prefix)) {
+            return kms_open(key->plugin, task, a, store_key, value, stale);
+        }
+        if (key->cipher == NULL && key->plugin == NULL && !encrypted) {
             return NULL;
         }
         if (key->cipher == NULL || !starts_with(*value, key->prefix)) {

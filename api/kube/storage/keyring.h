@@ -2,8 +2,8 @@
  *
  * What        A resource has the providers of the first name that matches it. The first key of the
  *             first provider writes, and all of them read. A value is
- *             "k8s:enc:PROVIDER:v1:KEYNAME:" and then the format of cipher.h.
- * Callers     encryption.c, value.c.
+ *             "k8s:enc:PROVIDER:v1:KEYNAME:" and then the format of cipher.h, or as in kms.h.
+ * Callers     api/kube/storage.
  * Thread      the server's loop.
  * Invariants  A value that no key opens is an error. No message shows a secret.
  */
@@ -11,25 +11,35 @@
 #define API_KUBE_STORAGE_KEYRING_H
 
 #include "api/kube/schema/resource.h"
-#include "base/text.h"
+#include "api/kube/storage/kms.h"
 
-#define KEYRING_ROWS_MAX 4096u /* names of resources times their keys; over: ERR_INVALID */
+#define KEYRING_ROWS_MAX 4096u  /* names of resources times their keys; over: ERR_INVALID */
+#define KEYRING_PLUGINS_MAX 64u /* over: ERR_INVALID */
 
 struct keyring; /* opaque */
 
 /* `text` is the content of the file. Errors: ERR_INVALID. */
-MUST_CHECK enum err keyring_create(struct slice text, struct keyring **out, struct err_ctx *ec);
+MUST_CHECK enum err keyring_create(struct slice text, const struct kms_host *host,
+                                   struct keyring **out, struct err_ctx *ec);
 void keyring_destroy(struct keyring **keyring);
 
-/* For both of these a NULL `keyring` encrypts nothing. */
+/* For the rest, a NULL `keyring` encrypts nothing. */
 
-/* What to store under `store_key`: `value` itself, or a text in the arena. */
-struct slice keyring_seal(const struct keyring *keyring, struct arena *a,
-                          const struct kube_resource *resource, struct slice store_key,
-                          struct slice value);
+/* The KMS plugins of the file. NULL behind the last one. */
+struct kms *keyring_plugin(const struct keyring *keyring, size_t index);
+/* Whether keyring_open needs a task for `value`. */
+bool keyring_must_wait(const struct keyring *keyring, struct arena *a,
+                       const struct kube_resource *resource, struct slice value);
+
+/* These two may wait for a KMS plugin. Meanwhile the keyring may be destroyed. */
+
+/* Replace *value by what to store under `store_key`. Returns NULL, or why that is not possible. */
+const char *keyring_seal(const struct keyring *keyring, struct task *task, struct arena *a,
+                         const struct kube_resource *resource, struct slice store_key,
+                         struct slice *value);
 /* Replace a stored *value by its plain text. Sets *stale when another key would write it.
- * Returns NULL, or why it cannot be read. */
-const char *keyring_open(const struct keyring *keyring, struct arena *a,
+ * Returns NULL, or why it cannot be read. `task` may be NULL. */
+const char *keyring_open(const struct keyring *keyring, struct task *task, struct arena *a,
                          const struct kube_resource *resource, struct slice store_key,
                          struct slice *value, bool *stale);
 

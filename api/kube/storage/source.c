@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "api/kube/storage/encryption.h"
+#include "api/kube/storage/keyring.h"
 #include "api/kube/storage/value.h"
 #include "base/mem.h"
 
@@ -36,6 +38,13 @@ static struct kube_status *convert_batch(struct feed_source *source, struct task
     struct kube_status *failure =
         stored_from_values(source->storage->config.encryption, task, source->batch,
                            source->resource, kvs, 2 * source->n_events, objects);
+    if (!stored_needs_task(source->resource)) { /* the keys are known, or the feed fails too */
+        if (failure != NULL) {
+            log_warn(source->storage->config.log, "cannot decrypt the events of a watch",
+                     F_STR("error", failure->message));
+        }
+        return NULL;
+    }
     for (size_t i = 0; i < source->n_events; i++) {
         events[i].previous.value = objects[2 * i].json;
         events[i].kv.value = objects[2 * i + 1].json;
@@ -66,10 +75,25 @@ static struct store_kv copy_kv(struct arena *a, struct store_kv kv)
     return kv;
 }
 
+static bool lacks_keys(const struct feed_source *source, const struct store_event *events,
+                       size_t n_events)
+{
+    const struct keyring *keyring = kube_encryption_keyring(source->storage->config.encryption);
+    struct arena *a = source->storage->scratch;
+    for (size_t i = 0; i < n_events && keyring_plugin(keyring, 0) != NULL; i++) {
+        arena_reset(a);
+        if (keyring_must_wait(keyring, a, source->resource, events[i].kv.value) ||
+            keyring_must_wait(keyring, a, source->resource, events[i].previous.value)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void on_events(void *arg, const struct store_event *events, size_t n_events)
 {
     struct feed_source *source = arg;
-    if (!stored_needs_task(source->resource)) {
+    if (!stored_needs_task(source->resource) && !lacks_keys(source, events, n_events)) {
         source->spec.events(source->spec.arg, events, n_events);
         return;
     }

@@ -1,7 +1,8 @@
-/* source.h - a watch of the store whose values may have to pass a conversion webhook.
+/* source.h - a watch of the store whose values may need a conversion webhook or a KMS plugin.
  *
  * What        Behaves as store_watch. If stored_needs_task holds for the resource, the values of
- *             all events are delivered as finished JSON in the resource's version.
+ *             all events are delivered as finished JSON in the resource's version. Otherwise they
+ *             are delivered as they are stored, once their KMS plugin has been asked for their keys.
  * Callers     feed.c.
  * Thread      the server's loop.
  */

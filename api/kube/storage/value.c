@@ -135,14 +135,14 @@ struct kube_status *stored_from_values(struct kube_encryption *encryption, struc
                                        struct arena *a, const struct kube_resource *resource,
                                        const struct store_kv *kvs, size_t n_kvs, struct stored *out)
 {
-    const struct keyring *keyring = kube_encryption_keyring(encryption);
     struct val objects = {.type = VAL_LIST};
     for (size_t i = 0; i < n_kvs; i++) {
         struct store_kv kv = kvs[i];
         bool old_key = false;
         const char *error = kv.mod_revision == 0
                                 ? NULL
-                                : keyring_open(keyring, a, resource, kv.key, &kv.value, &old_key);
+                                : keyring_open(kube_encryption_keyring(encryption), task, a,
+                                               resource, kv.key, &kv.value, &old_key);
         if (error != NULL) {
             return unreadable(a, kv.key, error);
         }

@@ -11,7 +11,8 @@
 #include "api/kube/storage/storage.h"
 #include "api/store/store.h"
 
-/* Whether a conversion may call a webhook. Otherwise `task` may be NULL below. */
+/* Whether a conversion may call a webhook. Otherwise `task` may be NULL below, and then no KMS
+ * plugin is asked for a key. */
 bool stored_needs_task(const struct kube_resource *resource);
 /* The objects in `kvs`, in the version of `resource`. They point into `kvs` or into the arena.
  * A key with the mod_revision 0 is skipped. Fails with 500 for a value that is damaged or
