@@ -1,6 +1,7 @@
 /* dial.c - a non-blocking socket under uv_poll, with OpenSSL on its descriptor.
  *
- *     RESOLVING ──► CONNECTING ──► SHAKING ──► OPEN        any ──► FAILED
+ *     RESOLVING ──► CONNECTING ──► SHAKING ──► TUNNELING ──► SHAKING ──► OPEN      any ──► FAILED
+ *                                  └─── with a proxy ───┘
  *
  * Failures are worded as Go's, because they reach users in Kubernetes' messages.
  */
@@ -10,9 +11,11 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
+#include <sys/un.h>
 #include <unistd.h>
 #include <uv.h>
 
+#include "api/fetch/answer.h"
 #include "api/fetch/fetch.h"
 #include "api/http/sock.h"
 #include "api/srv/resolve.h"
@@ -22,7 +25,7 @@
 
 #define ATTEMPT_MS 5000u /* for an address that is not the last one */
 
-enum dial_state { RESOLVING, CONNECTING, SHAKING, OPEN, FAILED };
+enum dial_state { RESOLVING, CONNECTING, TUNNELING, SHAKING, OPEN, FAILED };
 
 struct dial {
     struct loop *loop;
@@ -39,12 +42,26 @@ struct dial {
     int fd;                       /* valid with `poll` */
     uv_poll_t *poll;              /* owned */
     int events;                   /* that `poll` waits for */
+    struct fetch_answer grant;    /* the proxy's answer to CONNECT */
+    SSL *outer;                   /* owned; the proxy's, while `ssl` runs inside it */
+    const char *verified_name;    /* by `ssl` */
     SSL *ssl;                     /* owned */
     enum err err;
     struct err_ctx ec;
 };
 
 static void on_poll(uv_poll_t *poll, int status, int events);
+
+/* An address that has to be allowed is looked up first. */
+static bool talks_to_proxy(const struct dial *d)
+{
+    return fetch_proxy_is_set(&d->target.proxy) && d->target.allows == NULL && d->grant.status == 0;
+}
+
+static const struct fetch_address *first_hop(const struct dial *d)
+{
+    return talks_to_proxy(d) ? &d->target.proxy.address : &d->target.address;
+}
 
 static void watch(struct dial *d, int events)
 {
@@ -63,7 +80,8 @@ static void release(struct dial *d)
 {
     resolve_cancel(&d->lookup);
     SSL_free(d->ssl);
-    d->ssl = NULL;
+    SSL_free(d->outer);
+    d->ssl = d->outer = NULL;
     if (d->poll != NULL) {
         uv_close((uv_handle_t *)d->poll, free_handle);
         (void)close(d->fd);
@@ -75,8 +93,8 @@ static void release(struct dial *d)
 static void fail(struct dial *d, enum err e)
 {
     release(d);
+    d->err = talks_to_proxy(d) ? err_wrap(&d->ec, e, "proxyconnect tcp") : e;
     d->state = FAILED;
-    d->err = e;
     loop_timer_set(d->loop, &d->timer, loop_now_ms(d->loop));
 }
 
@@ -101,7 +119,7 @@ static enum err tls_failure(const struct dial *d, struct err_ctx *ec)
         return err_set(ec, is_plain ? ERR_CORRUPT : ERR_IO, "%s", reason);
     }
     if (fault == X509_V_ERR_HOSTNAME_MISMATCH || fault == X509_V_ERR_IP_ADDRESS_MISMATCH) {
-        (void)err_set(ec, ERR_IO, "certificate is not valid for %s", d->target.server_name);
+        (void)err_set(ec, ERR_IO, "certificate is not valid for %s", d->verified_name);
     } else if (fault >= X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT &&
                fault <= X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE) {
         (void)err_set(ec, ERR_IO, "certificate signed by unknown authority");
@@ -111,17 +129,56 @@ static enum err tls_failure(const struct dial *d, struct err_ctx *ec)
     return err_wrap(ec, ERR_IO, "tls: failed to verify certificate: x509");
 }
 
+static enum err receive(struct dial *d, uint8_t out[DIAL_READ_BYTES], size_t *n, struct err_ctx *ec)
+{
+    if (d->ssl == NULL) {
+        ssize_t got = read(d->fd, out, DIAL_READ_BYTES);
+        if (got < 0) {
+            return errno == EAGAIN ? OK : system_failure(d, "read", "read", errno, ec);
+        }
+        *n = (size_t)got;
+        return got > 0 ? OK : ERR_END;
+    }
+    ERR_clear_error();
+    errno = 0;
+    switch (SSL_get_error(d->ssl, SSL_read_ex(d->ssl, out, DIAL_READ_BYTES, n))) {
+    case SSL_ERROR_NONE:
+    case SSL_ERROR_WANT_READ:
+    case SSL_ERROR_WANT_WRITE:
+        return OK;
+    case SSL_ERROR_ZERO_RETURN:
+        return ERR_END;
+    case SSL_ERROR_SYSCALL:
+        return errno == 0 ? ERR_END : system_failure(d, "read", "read", errno, ec);
+    default:
+        return tls_failure(d, ec);
+    }
+}
+
+static size_t transmit(struct dial *d, struct slice data)
+{
+    if (d->ssl == NULL) {
+        ssize_t sent = send(d->fd, data.data, data.len, MSG_NOSIGNAL);
+        if (sent < 0) {
+            return errno == EAGAIN ? 0 : data.len;
+        }
+        return (size_t)sent;
+    }
+    size_t n = 0;
+    ERR_clear_error();
+    int need = SSL_get_error(d->ssl, SSL_write_ex(d->ssl, data.data, data.len, &n));
+    ERR_clear_error();
+    if (need == SSL_ERROR_WANT_READ || need == SSL_ERROR_WANT_WRITE) {
+        return 0;
+    }
+    return need == SSL_ERROR_NONE ? n : data.len;
+}
+
 /* --- opening --- */
 
-static enum err connect_to(struct dial *d, const struct host_address *address)
+static enum err open_socket(struct dial *d, const struct sockaddr *address, socklen_t len)
 {
-    bool v6 = address->any.sa_family == AF_INET6;
-    (void)snprintf(d->peer, sizeof(d->peer), v6 ? "[%s]:%u" : "%s:%u", address->ip,
-                   (unsigned)d->target.address.port);
-    if (d->target.allows != NULL && !d->target.allows(&address->any)) {
-        return err_set(&d->ec, ERR_PERM, "address not allowed");
-    }
-    d->fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    d->fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (d->fd < 0) {
         return system_failure(d, "dial", "socket", errno, &d->ec);
     }
@@ -129,10 +186,37 @@ static enum err connect_to(struct dial *d, const struct host_address *address)
     d->poll = xalloc(sizeof(*d->poll));
     ASSERT(uv_poll_init(loop_uv(d->loop), d->poll, d->fd) == 0);
     d->poll->data = d;
-    if (connect(d->fd, &address->any, address->len) != 0 && errno != EINPROGRESS) {
+    if (connect(d->fd, address, len) != 0 && errno != EINPROGRESS) {
         return system_failure(d, "dial", "connect", errno, &d->ec);
     }
     return OK;
+}
+
+static enum err check_address(struct dial *d, const struct host_address *address)
+{
+    return d->target.allows == NULL || d->target.allows(&address->any)
+               ? OK
+               : err_set(&d->ec, ERR_PERM, "address not allowed");
+}
+
+static enum err connect_to(struct dial *d, const struct host_address *address)
+{
+    bool v6 = address->any.sa_family == AF_INET6;
+    (void)snprintf(d->peer, sizeof(d->peer), v6 ? "[%s]:%u" : "%s:%u", address->ip,
+                   (unsigned)first_hop(d)->port);
+    enum err e = check_address(d, address);
+    return e != OK ? e : open_socket(d, &address->any, address->len);
+}
+
+static enum err connect_to_path(struct dial *d, const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    memcpy(d->peer, path, strnlen(path, sizeof(d->peer) - 1));
+    if (strlen(path) >= sizeof(address.sun_path)) {
+        return system_failure(d, "dial", "connect", ENAMETOOLONG, &d->ec);
+    }
+    memcpy(address.sun_path, path, strlen(path));
+    return open_socket(d, (const struct sockaddr *)&address, sizeof(address));
 }
 
 /* `e` is the failure of the previous address. */
@@ -153,8 +237,27 @@ static void try_next_address(struct dial *d, enum err e)
     loop_timer_set(d->loop, &d->timer, hurry ? soon_ms : d->deadline_ms);
 }
 
+static void resolve(struct dial *d);
+
+/* The proxy gets the address that was allowed, because it might resolve the name to another. */
+static void pin_address(struct dial *d, const struct host_address *address)
+{
+    enum err e = check_address(d, address);
+    if (e != OK) {
+        fail(d, e);
+        return;
+    }
+    memcpy(d->target.address.host, address->ip, sizeof(address->ip));
+    d->target.allows = NULL;
+    resolve(d);
+}
+
 static void try_addresses(struct dial *d, const struct host_address *addresses, size_t n)
 {
+    if (fetch_proxy_is_set(&d->target.proxy) && !talks_to_proxy(d)) {
+        pin_address(d, &addresses[0]);
+        return;
+    }
     d->addresses = xcalloc(n, sizeof(*addresses));
     memcpy(d->addresses, addresses, n * sizeof(*addresses));
     d->n_addresses = n;
@@ -174,20 +277,76 @@ static void on_resolved(void *arg, const struct resolved *result)
 
 static void resolve(struct dial *d)
 {
-    const char *host = d->target.address.host;
-    uint16_t port = d->target.address.port;
+    const char *host = first_hop(d)->host;
+    uint16_t port = first_hop(d)->port;
     struct host_address literal;
-    if (resolve_literal(host, port, &literal)) {
+    if (talks_to_proxy(d) && d->target.proxy.socket_path != NULL) {
+        try_next_address(d, connect_to_path(d, d->target.proxy.socket_path));
+    } else if (resolve_literal(host, port, &literal)) {
         try_addresses(d, &literal, 1);
     } else {
         d->lookup = resolve_host(loop_uv(d->loop), host, port, on_resolved, d);
     }
 }
 
-static void opened(struct dial *d)
+static void shake(struct dial *d);
+
+/* It runs inside the TLS of the proxy, if there is one. */
+static void start_tls(struct dial *d, SSL_CTX *context, const char *name)
 {
-    d->state = OPEN;
-    loop_timer_clear(d->loop, &d->timer);
+    d->state = SHAKING;
+    d->outer = d->ssl;
+    d->ssl = SSL_new(context);
+    d->verified_name = name;
+    ASSERT(d->ssl != NULL);
+    if (d->outer != NULL) {
+        BIO *tunnel = BIO_new(BIO_f_ssl());
+        ASSERT(tunnel != NULL && BIO_set_ssl(tunnel, d->outer, BIO_NOCLOSE) == 1);
+        SSL_set_bio(d->ssl, tunnel, tunnel);
+    } else {
+        ASSERT(SSL_set_fd(d->ssl, d->fd) == 1);
+    }
+    X509_VERIFY_PARAM *rules = SSL_get0_param(d->ssl);
+    X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
+                                               X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+    if (X509_VERIFY_PARAM_set1_ip_asc(rules, name) != 1) {
+        ASSERT(X509_VERIFY_PARAM_set1_host(rules, name, 0) == 1);
+        (void)SSL_set_tlsext_host_name(d->ssl,
+                                       (char *)name); /* too long a name is not verified either */
+    }
+    shake(d);
+}
+
+static void ask_for_tunnel(struct dial *d)
+{
+    const struct fetch_address *to = &d->target.address;
+    char *server =
+        xasprintf(strchr(to->host, ':') != NULL ? "[%s]:%u" : "%s:%u", to->host, to->port);
+    char *head = xasprintf("CONNECT %s HTTP/1.1\r\nHost: %s\r\n%s\r\n", server, server,
+                           d->target.proxy.lines);
+    (void)transmit(d, slice_str(head)); /* it fits, and reading shows a failure */
+    free(head);
+    free(server);
+    d->state = TUNNELING;
+    d->grant.to_head = true;
+    watch(d, UV_READABLE);
+}
+
+/* Take the next step after one has ended. */
+static void advance(struct dial *d)
+{
+    const struct fetch_proxy *proxy = &d->target.proxy;
+    if (d->state == CONNECTING && proxy->tls != NULL) {
+        start_tls(d, proxy->tls,
+                  proxy->server_name != NULL ? proxy->server_name : proxy->address.host);
+    } else if (talks_to_proxy(d) && (d->target.tls != NULL || proxy->always_tunnels)) {
+        ask_for_tunnel(d);
+    } else if (d->state != SHAKING && d->target.tls != NULL) {
+        start_tls(d, d->target.tls, d->target.server_name);
+    } else {
+        d->state = OPEN;
+        loop_timer_clear(d->loop, &d->timer);
+    }
 }
 
 static void shake(struct dial *d)
@@ -195,7 +354,7 @@ static void shake(struct dial *d)
     ERR_clear_error();
     int need = SSL_get_error(d->ssl, SSL_connect(d->ssl));
     if (need == SSL_ERROR_NONE) {
-        opened(d);
+        advance(d);
     } else if (need == SSL_ERROR_WANT_READ || need == SSL_ERROR_WANT_WRITE) {
         watch(d, need == SSL_ERROR_WANT_READ ? UV_READABLE : UV_WRITABLE);
     } else {
@@ -203,21 +362,26 @@ static void shake(struct dial *d)
     }
 }
 
-static void start_tls(struct dial *d)
+/* In TLS and in HTTP the client speaks first, so no byte of the tunnel follows the answer. */
+static void read_grant(struct dial *d)
 {
-    char *name = d->target.server_name;
-    d->state = SHAKING;
-    d->ssl = SSL_new(d->target.tls);
-    ASSERT(d->ssl != NULL && SSL_set_fd(d->ssl, d->fd) == 1);
-    X509_VERIFY_PARAM *rules = SSL_get0_param(d->ssl);
-    X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
-                                               X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-    if (X509_VERIFY_PARAM_set1_ip_asc(rules, name) != 1) {
-        ASSERT(X509_VERIFY_PARAM_set1_host(rules, name, 0) == 1);
-        ASSERT(SSL_set_tlsext_host_name(d->ssl, name) == 1);
+    uint8_t in[DIAL_READ_BYTES];
+    size_t n = 0;
+    enum err e = receive(d, in, &n, &d->ec);
+    if (e == ERR_END || n > 0) {
+        e = fetch_answer_feed(&d->grant, slice_of(in, n), &d->ec);
     }
-    loop_timer_set(d->loop, &d->timer, d->deadline_ms);
-    shake(d);
+    if (e == OK && d->grant.status != 0 && d->grant.status != 200) {
+        e = err_set(&d->ec, ERR_IO, "the proxy answered with the status %d", d->grant.status);
+    }
+    if (e != OK) {
+        d->grant.status = 0;
+        fail(d, e);
+    } else if (d->grant.status != 0) {
+        advance(d);
+    } else {
+        watch(d, UV_READABLE);
+    }
 }
 
 static void connected(struct dial *d)
@@ -227,10 +391,9 @@ static void connected(struct dial *d)
     (void)getsockopt(d->fd, SOL_SOCKET, SO_ERROR, &code, &len); /* the next call fails too */
     if (code != 0) {
         try_next_address(d, system_failure(d, "dial", "connect", code, &d->ec));
-    } else if (d->target.tls != NULL) {
-        start_tls(d);
     } else {
-        opened(d);
+        loop_timer_set(d->loop, &d->timer, d->deadline_ms);
+        advance(d);
     }
 }
 
@@ -243,6 +406,8 @@ static void on_poll(uv_poll_t *poll, int status, int events)
     }
     if (d->state == CONNECTING) {
         connected(d);
+    } else if (d->state == TUNNELING) {
+        read_grant(d);
     } else if (d->state == SHAKING) {
         shake(d);
     }
@@ -257,11 +422,14 @@ static void on_timer(struct loop *loop, struct loop_timer *timer)
     struct dial *d = CONTAINER_OF(timer, struct dial, timer);
     switch (d->state) {
     case RESOLVING:
-        fail(d, err_set(&d->ec, ERR_DEADLINE, "dial tcp: lookup %s: i/o timeout",
-                        d->target.address.host));
+        fail(d,
+             err_set(&d->ec, ERR_DEADLINE, "dial tcp: lookup %s: i/o timeout", first_hop(d)->host));
         break;
     case CONNECTING:
         try_next_address(d, err_set(&d->ec, ERR_DEADLINE, "dial tcp %s: i/o timeout", d->peer));
+        break;
+    case TUNNELING:
+        fail(d, err_set(&d->ec, ERR_DEADLINE, "read tcp %s: i/o timeout", d->peer));
         break;
     case SHAKING:
         fail(d, err_set(&d->ec, ERR_DEADLINE, "net/http: TLS handshake timeout"));
@@ -294,6 +462,7 @@ void dial_close(struct dial **dial)
     if (d != NULL) {
         release(d);
         loop_timer_clear(d->loop, &d->timer);
+        fetch_answer_deinit(&d->grant);
         free(d->addresses);
         free(d);
     }
@@ -304,56 +473,20 @@ void dial_watch(struct dial *dial, bool readable, bool writable)
     if (dial->state == OPEN) {
         watch(dial, (readable ? UV_READABLE : 0) | (writable ? UV_WRITABLE : 0));
     }
+    if (dial->state == OPEN && readable && dial->outer != NULL && SSL_pending(dial->outer) > 0) {
+        loop_timer_set(dial->loop, &dial->timer,
+                       loop_now_ms(dial->loop)); /* the socket is silent */
+    }
 }
 
 enum err dial_read(struct dial *dial, uint8_t out[DIAL_READ_BYTES], size_t *n, struct err_ctx *ec)
 {
     *n = 0;
-    if (dial->state != OPEN) {
-        return err_set(ec, dial->err, "%s", dial->ec.text);
-    }
-    if (dial->ssl == NULL) {
-        ssize_t got = read(dial->fd, out, DIAL_READ_BYTES);
-        if (got < 0) {
-            return errno == EAGAIN ? OK : system_failure(dial, "read", "read", errno, ec);
-        }
-        *n = (size_t)got;
-        return got > 0 ? OK : ERR_END;
-    }
-    ERR_clear_error();
-    errno = 0;
-    switch (SSL_get_error(dial->ssl, SSL_read_ex(dial->ssl, out, DIAL_READ_BYTES, n))) {
-    case SSL_ERROR_NONE:
-    case SSL_ERROR_WANT_READ:
-    case SSL_ERROR_WANT_WRITE:
-        return OK;
-    case SSL_ERROR_ZERO_RETURN:
-        return ERR_END;
-    case SSL_ERROR_SYSCALL:
-        return errno == 0 ? ERR_END : system_failure(dial, "read", "read", errno, ec);
-    default:
-        return tls_failure(dial, ec);
-    }
+    return dial->state == OPEN ? receive(dial, out, n, ec)
+                               : err_set(ec, dial->err, "%s", dial->ec.text);
 }
 
 size_t dial_write(struct dial *dial, struct slice data)
 {
-    if (dial->state != OPEN) {
-        return 0;
-    }
-    if (dial->ssl == NULL) {
-        ssize_t sent = send(dial->fd, data.data, data.len, MSG_NOSIGNAL);
-        if (sent < 0) {
-            return errno == EAGAIN ? 0 : data.len;
-        }
-        return (size_t)sent;
-    }
-    size_t n = 0;
-    ERR_clear_error();
-    int need = SSL_get_error(dial->ssl, SSL_write_ex(dial->ssl, data.data, data.len, &n));
-    ERR_clear_error();
-    if (need == SSL_ERROR_WANT_READ || need == SSL_ERROR_WANT_WRITE) {
-        return 0;
-    }
-    return need == SSL_ERROR_NONE ? n : data.len;
+    return dial->state == OPEN ? transmit(dial, data) : 0;
 }

@@ -1,6 +1,7 @@
 /* dial.h - one outgoing byte stream, plain or over TLS. Internal to api/fetch.
  *
- * What        Resolves a name, tries its addresses in turn and makes the TLS handshake.
+ * What        Resolves a name, tries its addresses in turn, asks a proxy for a tunnel, and makes
+ *             the TLS handshake.
  * Callers     remote.c.
  * Thread      the loop's.
  * Invariants  `ready` runs straight from the loop and may close the stream. Its first call means
@@ -12,7 +13,7 @@
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
-#include "api/fetch/url.h"
+#include "api/fetch/proxy.h"
 #include "api/http/loop.h"
 
 #define DIAL_READ_BYTES 16384u /* a whole TLS record, so that nothing stays inside OpenSSL */
@@ -21,6 +22,7 @@ struct dial;
 
 struct dial_target {
     struct fetch_address address;
+    struct fetch_proxy proxy;
     char server_name[FETCH_HOST_BYTES];
     SSL_CTX *tls;                                   /* borrowed; NULL: plain */
     bool (*allows)(const struct sockaddr *address); /* may be NULL */

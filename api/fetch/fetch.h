@@ -1,7 +1,7 @@
 /* fetch.h - a non-blocking HTTP client.
  *
  * What        HTTP/1.1 with kept-alive connections to any number of servers, or calls of an
- *             http_handler in this process. Redirects are not followed and no proxy is used.
+ *             http_handler in this process. Redirects are not followed.
  * Callers     api/kube (kubelets, webhooks, aggregated servers), controllers.
  * Thread      the client's loop.
  * Invariants  Callbacks run straight from the loop, never inside a function of this header. They
@@ -24,6 +24,7 @@
 
 struct fetch_client;
 struct fetch_call;
+struct fetch_proxy;
 struct sockaddr;
 
 /* How https servers are checked. Copied. */
@@ -48,6 +49,8 @@ struct fetch_request {
     size_t head_bytes_max;    /* of a remote answer; 0: FETCH_HEAD_BYTES_DEFAULT */
     /* It may be sent again if a kept connection turns out to be closed, as GET and HEAD are. */
     bool repeatable;
+    const struct fetch_proxy *proxy; /* may be NULL; see proxy.h */
+    bool may_use_proxy; /* with neither `proxy` nor `address`: the one of the environment */
     /* Asked about each resolved address; may be NULL. A refusal ends the call with ERR_PERM. */
     bool (*allows)(const struct sockaddr *address);
 };

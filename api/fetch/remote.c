@@ -88,6 +88,8 @@ static void enter_pool(struct connection *c)
 static bool same_target(const struct dial_target *x, const struct dial_target *y)
 {
     return x->address.port == y->address.port && x->tls == y->tls && x->allows == y->allows &&
+           x->proxy.always_tunnels == y->proxy.always_tunnels && /* a program has one of each */
+           fetch_proxy_is_set(&x->proxy) == fetch_proxy_is_set(&y->proxy) &&
            strcmp(x->address.host, y->address.host) == 0 &&
            strcmp(x->server_name, y->server_name) == 0;
 }
@@ -193,13 +195,16 @@ static bool only_reads(const char *method)
 }
 
 static void write_request(struct bytes *out, const struct fetch_request *request,
-                          const struct fetch_url *url)
+                          const struct fetch_url *url, const struct fetch_proxy *proxy)
 {
+    bool relayed = !url->secure && fetch_proxy_reads_requests(proxy);
     bool rooted = url->target.len > 0 && url->target.data[0] == '/';
     struct slice host = request->host != NULL ? slice_str(request->host) : url->authority;
-    bytes_printf(out, "%s %s%.*s HTTP/1.1\r\nHost: %.*s\r\n%s", request->method, rooted ? "" : "/",
+    bytes_printf(out, "%s %s", request->method, relayed ? "http://" : "");
+    bytes_add(out, url->authority.data, relayed ? url->authority.len : 0);
+    bytes_printf(out, "%s%.*s HTTP/1.1\r\nHost: %.*s\r\n%s%s", rooted ? "" : "/",
                  (int)url->target.len, (const char *)url->target.data, (int)host.len,
-                 (const char *)host.data, request->headers);
+                 (const char *)host.data, request->headers, relayed ? proxy->lines : "");
     if (request->body.len > 0 || !only_reads(request->method)) {
         bytes_printf(out, "Content-Length: %zu\r\n", request->body.len);
     }
@@ -222,6 +227,16 @@ static void start(struct fetch_call *call, const struct fetch_request *request)
         fetch_call_fail(call, ERR_INVALID, "invalid address");
         return;
     }
+    const char *fault = NULL;
+    if (request->proxy != NULL) {
+        target.proxy = *request->proxy;
+    } else if (request->may_use_proxy && request->address == NULL) {
+        fault = fetch_proxy_from_environment(&url, &target.proxy);
+    }
+    if (fault != NULL) {
+        fetch_call_fail(call, ERR_IO, fault);
+        return;
+    }
     if (url.secure) {
         target.tls = client->tls;
         (void)snprintf(target.server_name, sizeof(target.server_name), "%s",
@@ -230,7 +245,7 @@ static void start(struct fetch_call *call, const struct fetch_request *request)
     if (url.secure && client->needs_system) {
         client->needs_system = SSL_CTX_set_default_verify_paths(client->tls) != 1;
     }
-    write_request(&call->out, request, &url);
+    write_request(&call->out, request, &url, &target.proxy);
     call->answer.to_head = strcmp(request->method, "HEAD") == 0;
     call->answer.head_bytes_max = request->head_bytes_max;
     remote->repeatable = request->repeatable || only_reads(request->method);
@@ -305,6 +320,23 @@ static enum err configure_tls(SSL_CTX *tls, const struct fetch_config *config, s
         e = tls_pem_use_pair(tls, config->cert_pem, config->key_pem, ec);
     }
     return e;
+}
+
+enum err fetch_proxy_secure(struct fetch_proxy *proxy, const struct fetch_config *config,
+                            struct err_ctx *ec)
+{
+    SSL_CTX *tls = NULL;
+    enum err e = tls_context_create(&(struct tls_context_config){0}, &tls, ec);
+    e = e != OK ? e : configure_tls(tls, config, ec);
+    if (e != OK) {
+        SSL_CTX_free(tls);
+        return e;
+    }
+    if (config->ca_pem.len == 0) {
+        (void)SSL_CTX_set_default_verify_paths(tls); /* without them, the handshake fails */
+    }
+    proxy->tls = tls;
+    return OK;
 }
 
 enum err fetch_client_create(struct loop *loop, const struct fetch_config *config,

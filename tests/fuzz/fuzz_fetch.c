@@ -1,8 +1,9 @@
-/* fuzz_fetch.c - a server's answer, and the same bytes as a URL. The first byte sets the size of
- * the pieces. */
+/* fuzz_fetch.c - a server's answer, and the same bytes as a URL and as the settings of a proxy.
+ * The first byte sets the size of the pieces. */
 #include <stdlib.h>
 
 #include "api/fetch/answer.h"
+#include "api/fetch/proxy.h"
 #include "api/fetch/url.h"
 #include "api/http/fields.h"
 #include "base/assert.h"
@@ -29,6 +30,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *text = xstrndup((const char *)data, size);
     struct fetch_url url;
     ASSERT(!fetch_url_parse(text, &url) || strpbrk(url.address.host, "/@ \r\n") == NULL);
+    struct fetch_proxy proxy;
+    ASSERT(fetch_proxy_choose("proxy", text, &(struct fetch_address){"a.b", 443}, &proxy) == NULL);
+    ASSERT(fetch_proxy_choose(text, "", &(struct fetch_address){"a.b", 443}, &proxy) != NULL ||
+           strlen(proxy.lines) - strcspn(proxy.lines, "\r\n") <= strlen("\r\n"));
     free(text);
     return 0;
 }

@@ -1,9 +1,9 @@
 /* fuzz_node_pod.c - any text as a manifest, an image, credentials, resolv.conf and variables. */
+#include "base/url_reference.h"
 #include "controllers/kubelet/pod/config.h"
 #include "controllers/kubelet/pod/environment.h"
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/pod/manifest.h"
-#include "controllers/kubelet/pod/probe_url.h"
 #include "controllers/kubelet/pod/provider.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -29,8 +29,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     pod_image_credentials(a, "r.example/a", slice_of(data, size), val_new_list(a));
     (void)!pod_env_file_value(a, text, "K", &result);
-    ASSERT(strpbrk(probe_url_target(a, text), " \r\n") == NULL);
-    ASSERT(strpbrk(probe_url_resolve(a, "http://h/a?b", text), " \r\n") == NULL);
+    ASSERT(strpbrk(url_reference_target(a, text), " \r\n") == NULL);
+    ASSERT(strpbrk(url_reference_resolve(a, "http://h/a?b", text), " \r\n") == NULL);
     struct pod_host host = {.ips = STRINGS("::1")};
     pod_dns_config(a, &host, pod,
                    &(struct sandbox_inputs){.resolv_conf = text, .warnings = val_new_map(a)});

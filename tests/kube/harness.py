@@ -25,6 +25,8 @@ def isolate():
     Use it when objects name made-up addresses that the server might connect to.
     """
     if "PINTLE_ISOLATED" in os.environ:
+        for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+            del os.environ[name]
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
         return
     unshare = ["unshare", "--net"] + (["--map-root-user"] if os.geteuid() else [])

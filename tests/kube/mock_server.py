@@ -1,6 +1,8 @@
 """A server in the test's process that stands in for a kubelet, a pod or an extension."""
 import http.server
 import json
+import select
+import socket
 import ssl
 import subprocess
 import threading
@@ -17,8 +19,11 @@ def add_address(address):
 
 class Call(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
     timeout = PATIENCE_S
+
+    @property
+    def disable_nagle_algorithm(self):
+        return self.request.family == socket.AF_INET
 
     def handle(self):
         try:
@@ -30,7 +35,7 @@ class Call(http.server.BaseHTTPRequestHandler):
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.server.respond(self)
 
-    do_POST = do_PUT = do_PATCH = do_DELETE = do_HEAD = do_OPTIONS = do_GET
+    do_POST = do_PUT = do_PATCH = do_DELETE = do_HEAD = do_OPTIONS = do_CONNECT = do_GET
 
     def log_message(self, *_):
         pass
@@ -62,6 +67,17 @@ class Call(http.server.BaseHTTPRequestHandler):
         self.reply({"method": self.command, "path": self.path, "headers": headers,
                     "body": self.body.decode(), "client": self.client_name()})
 
+    def tunnel(self):
+        """Answers CONNECT as a proxy does. TLS records of the two sides do not line up."""
+        host, port = self.path.rsplit(":", 1)
+        with socket.create_connection((host, int(port)), PATIENCE_S) as server:
+            self.begin(200)
+            peers = {self.request: server, server: self.request}
+            while ready := select.select(peers, [], [], PATIENCE_S)[0]:
+                if not (data := ready[0].recv(1 << 20)):
+                    return
+                peers[ready[0]].sendall(data)
+
     def wait_for_hangup(self):
         self.close_connection = True
         try:
@@ -71,12 +87,17 @@ class Call(http.server.BaseHTTPRequestHandler):
 
 
 class MockServer(http.server.ThreadingHTTPServer):
-    """Passes each Call to `respond`. `certificate` and `client_ca` are stems."""
+    """Passes each Call to `respond`. `certificate` and `client_ca` are stems.
+
+    An address that begins with a slash is the path of a socket.
+    """
 
     request_queue_size = 64
 
     def __init__(self, address="127.0.0.1", certificate=None, client_ca=None):
-        super().__init__((address, 0), Call)
+        is_path = address.startswith("/")
+        self.address_family = socket.AF_UNIX if is_path else socket.AF_INET
+        super().__init__(address if is_path else (address, 0), Call)
         self.port, self.respond = self.server_address[1], Call.describe
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

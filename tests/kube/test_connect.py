@@ -4,6 +4,8 @@ import base64
 import hashlib
 import http.client
 import json
+import os
+import pathlib
 import struct
 import threading
 import unittest
@@ -112,6 +114,36 @@ class Connect(unittest.TestCase):
         self.assert_refused(f"{DEFAULT}/pods/dead/exec", 500, "error dialing backend", SPDY)
         self.make_pod("typo", 1, f"{POD_IP}/24")
         self.assert_refused(f"{DEFAULT}/pods/typo/log", 500, "invalid address")
+
+    def test_calls_into_the_cluster_take_the_egress_proxy(self):
+        def relay(call):
+            asked.append((call.path, call.client_name()))
+            call.tunnel()
+        folder, log = self.plane.dir, os.urandom(3 << 20)
+        self.kubelet.respond = lambda call: call.reply(log)
+        self.make_pod("local", self.kubelet.port, "localhost")
+        secure = self.enterContext(MockServer("127.0.0.1", f"{folder}/api", self.plane.ca))
+        local = self.enterContext(MockServer(f"{folder}/proxy.sock"))
+        secure.respond = local.respond = relay
+        tcp = {"url": f"https://127.0.0.1:{secure.port}", "tlsConfig": {
+            "caBundle": f"{self.plane.ca}.crt",
+            "clientCert": f"{folder}/client.crt", "clientKey": f"{folder}/client.key"}}
+        for transport, client in [({"tcp": tcp}, "kubelet-client"),
+                                  ({"uds": {"udsName": local.server_address}}, None)]:
+            pathlib.Path(folder, "egress").write_text(json.dumps({
+                "apiVersion": "apiserver.k8s.io/v1beta1", "kind": "EgressSelectorConfiguration",
+                "egressSelections": [{"name": "cluster", "connection": {
+                    "proxyProtocol": "HTTPConnect", "transport": transport}}]}))
+            server, api = self.plane.start_apiserver([
+                f"--egress-selector-config-file={folder}/egress"])
+            asked = []
+            for _ in range(2):
+                self.assertTrue(api.ok("GET", f"{POD}/log") == log)
+            self.assertEqual(api.ok("GET", f"{POD}/proxy/a")["path"], "/a")
+            self.assertIn("not allowed", str(api.call("GET", "/api/v1/nodes/local/proxy/")))
+            self.assertEqual(asked, [(f"{POD_IP}:{to.port}", client)
+                                     for to in (self.kubelet, self.pod)])
+            server.stop()
 
     def test_a_followed_log_ends_with_its_client_or_its_server(self):
         ended = threading.Semaphore(0)

@@ -6,7 +6,7 @@ import pathlib
 import threading
 import unittest
 
-from harness import PATIENCE_S, Plane, isolate, make_certificate, wait_for
+from harness import PATIENCE_S, PINTLE_KUBE, Plane, isolate, make_certificate, wait_for
 from mock_server import MockServer, add_address
 
 DEFAULT = "/api/v1/namespaces/default"
@@ -32,6 +32,14 @@ def answers(**response):
 def patches(*operations):
     patch = base64.b64encode(json.dumps(operations).encode()).decode()
     return answers(patchType="JSONPatch", patch=patch)
+
+
+def redirects(status, location):
+    return lambda call: call.reply(b"", status, {"Location": location})
+
+
+def busy(status, seconds):
+    return lambda call: call.reply(b"", status, {"Retry-After": seconds})
 
 
 def add(path, value):
@@ -109,6 +117,32 @@ class Webhooks(unittest.TestCase):
             self.hook("validating", clientConfig={"url": url, "caBundle": self.bundle})
             self.assertEqual(self.create()[0], 201, path)
         self.assertEqual(self.calls, ["a"] * 3)
+
+    def test_a_call_is_repeated_after_a_redirect_and_after_retry_after(self):
+        turns = [busy(429, "0"), busy(500, "0"), answers(allowed=False)]
+        self.handlers["a/"] = lambda call: turns.pop(0)(call)
+        self.hook("validating", redirects(307, f"https://{CLUSTER_IP}:{self.mock.port}/a/"))
+        self.assert_refused(self.create(), 400, "denied the request")
+        self.assertEqual(self.calls, ["a", "a/"] * 3)
+        self.assertEqual(self.requests, self.requests[:1] * 6)
+
+    def test_a_url_is_called_through_the_proxy_of_the_environment(self):
+        def relay(call):
+            asked.append((call.path, call.headers["Proxy-Authorization"]))
+            return call.tunnel() if call.path.startswith(CLUSTER_IP) else call.reply(b"", 403)
+        proxy, asked = self.enterContext(MockServer()), []
+        proxy.respond = relay
+        self.api = self.plane.start_apiserver(command=[
+            "env", f"https_proxy=a:b@127.0.0.1:{proxy.port}", "NO_PROXY=.invalid,10.0.1.0/24",
+            PINTLE_KUBE, "apiserver"])[1]
+        self.hook("validating")
+        self.assertEqual([self.create()[0], self.create()[0]], [201, 201])
+        for host, text in [("hook.example", "proxyconnect tcp: the proxy answered with the status"),
+                           ("10.0.1.1", "dial tcp 10.0.1.1:443")]:
+            self.hook("validating", clientConfig={"url": f"https://{host}"})
+            self.assert_refused(self.create(), 500, text)
+        self.assertEqual(asked, [(f"{CLUSTER_IP}:{self.mock.port}", "Basic YTpi"),
+                                 ("hook.example:443", "Basic YTpi")])
 
     def test_a_denial_keeps_its_code_and_its_warnings(self):
         for status, code, text in [(None, 400, "denied the request without explanation"),
@@ -234,7 +268,11 @@ class Webhooks(unittest.TestCase):
                  '/a?timeout=1s": context deadline exceeded'),
                 (lambda call: call.wfile.write(b"nonsense\r\n"), {}, "malformed HTTP response"),
                 (lambda call: call.reply(b"oops", 500), {}, 'an error on the server ("oops")'),
-                (lambda call: call.reply(b"", 302, {"Location": "/b"}), {}, "status code 302"),
+                (lambda call: call.reply(b"", 302), {}, "status code 302"),
+                (redirects(307, "a"), {}, "stopped after 10 redirects"),
+                (redirects(307, f"http://{CLUSTER_IP}/a"), {}, "leads to no https URL"),
+                (busy(429, "0"), {}, "too many requests"),
+                (busy(503, "3600"), {}, "currently unable"),
                 (lambda call: call.reply(b"<html>"), {}, "json parse error"),
                 (lambda call: call.reply(b"[" * 100000), {}, "json parse error"),
                 (lambda call: call.reply({}), {}, "webhook response was absent"),
@@ -280,6 +318,10 @@ class Webhooks(unittest.TestCase):
                   clientConfig={"service": service, "caBundle": self.bundle},
                   admissionReviewVersions=["v2", "v1beta1"])
         self.assertEqual((self.create()[0], self.calls), (201, ["a"]))
+        self.handlers["b"] = redirects(308, f"https://hook.default.svc:{self.mock.port}/a")
+        self.hook("validating", self.handlers["a"], admissionReviewVersions=["v1beta1"],
+                  clientConfig={"service": {**service, "path": "/b"}, "caBundle": self.bundle})
+        self.assertEqual((self.create()[0], self.calls), (201, ["a", "b", "a"]))
 
 
 if __name__ == "__main__":

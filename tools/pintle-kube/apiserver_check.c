@@ -2,40 +2,10 @@
 #include <strings.h>
 
 #include "api/kube/identity/certificate.h"
-#include "api/kube/object/config_file.h"
 #include "tools/pintle-kube/apiserver.h"
 
 #define TOKEN_LIFETIME_MIN_S 3600
 #define TOKEN_LIFETIME_MAX_S ((int64_t)1 << 32)
-
-/* All connections are direct, so a file that asks for a proxy is refused. */
-static void check_egress(struct program *p)
-{
-    const char *path = option_text(p->flags, "egress-selector-config-file");
-    if (path == NULL) {
-        return;
-    }
-    struct kube_config_form form = {.type = KUBE_TYPE(config_apiserver_EgressSelectorConfiguration),
-                                    .other_versions = STRINGS("apiserver.k8s.io/v1alpha1")};
-    struct val *config = NULL;
-    struct err_ctx ec = {{0}};
-    options_require(kube_config_read(p->arena, path, &form, &config, &ec), &ec);
-    struct dict seen = {.arena = p->arena};
-    VAL_EACH (selection, val_get(config, "egressSelections")) {
-        const char *name = str_lower(p->arena, val_str(selection, "name"));
-        name = str_eq(name, "master") ? "controlplane" : name;
-        if (!str_in(name, STRINGS("controlplane", "cluster", "etcd")) ||
-            !dict_add(&seen, slice_str(name))) {
-            options_fail("%s: the names are controlplane, cluster and etcd, each at most once",
-                         path);
-        }
-        if (!val_str_is(selection, "connection.proxyProtocol", "Direct") ||
-            val_has(selection, "connection.transport")) {
-            options_fail("%s: only the proxyProtocol Direct, without a transport, is implemented",
-                         path);
-        }
-    }
-}
 
 static void check_front_proxy(struct program *p, const struct kube_authn_config *c)
 {
@@ -97,7 +67,6 @@ static void check_transport_security(struct program *p)
 
 void apiserver_check(struct program *p, const struct kube_serve_config *config)
 {
-    check_egress(p);
     check_front_proxy(p, &config->authn);
     check_service_accounts(&config->authn);
     check_transport_security(p);

@@ -151,6 +151,7 @@ struct kube_serve_config apiserver_config(struct program *p, struct store *store
         .admit = admit_config(f),
         .connect = connect_config(f),
         .webhooks.route_to_endpoints = option_on(f, "enable-aggregator-routing"),
+        .webhooks.cluster_proxy = apiserver_cluster_proxy(p),
         .aggregate = aggregate_config(f),
         .audit = audit_config(p),
     };

@@ -24,7 +24,7 @@ static const struct flag flags[] = {
     {"strict-transport-security-directives", 0, FLAG_STRINGS, NULL,
      "directives to send in the HSTS header"},
     {"egress-selector-config-file", 0, FLAG_STRING, NULL,
-     "EgressSelectorConfiguration file; only Direct connections are supported"},
+     "EgressSelectorConfiguration file, for a proxy into the cluster"},
 
     {"etcd-prefix", 0, FLAG_STRING, "/registry", "prefix of all keys in the store"},
     {"etcd-compaction-interval", 0, FLAG_DURATION, "5m0s",

@@ -126,6 +126,7 @@ struct fetch_result aggregate_get(struct kube_request *r, const struct val *api_
     struct arena *a = r->arena;
     struct kube_forward to = {
         .call.headers = str_printf(a, OWN_IDENTITY "Accept: %s\r\n", accept),
+        .call.proxy = kube_webhooks_cluster_proxy(r->server->webhooks),
         .call.timeout_ms = DOCUMENT_TIMEOUT_MS,
         .call.body_bytes_max = DOCUMENT_BYTES_MAX,
     };

@@ -7,6 +7,7 @@
 #include "api/kube/object/json.h"
 #include "api/kube/webhook/clients.h"
 #include "api/kube/webhook/failure.h"
+#include "api/kube/webhook/follow.h"
 #include "api/kube/webhook/service.h"
 #include "base/mem.h"
 #include "base/url.h"
@@ -20,6 +21,7 @@
 struct kube_webhooks {
     struct kube_clients clients;
     struct kube_services services;
+    const struct fetch_proxy *cluster_proxy;
     struct dict labels; /* each value is its key, and owned */
 };
 
@@ -30,6 +32,7 @@ struct kube_webhooks *kube_webhooks_create(struct kube_server *server,
     *webhooks = (struct kube_webhooks){
         .clients = {.loop = server->loop},
         .services = {.server = server, .route_to_endpoints = config->route_to_endpoints},
+        .cluster_proxy = config->cluster_proxy,
     };
     return webhooks;
 }
@@ -51,6 +54,11 @@ void kube_webhooks_destroy(struct kube_webhooks **webhooks)
 struct kube_services *kube_webhooks_services(struct kube_webhooks *webhooks)
 {
     return &webhooks->services;
+}
+
+const struct fetch_proxy *kube_webhooks_cluster_proxy(const struct kube_webhooks *webhooks)
+{
+    return webhooks->cluster_proxy;
 }
 
 const char *kube_webhooks_label(struct kube_webhooks *webhooks, const char *name)
@@ -122,6 +130,24 @@ static const char *read_answer(struct arena *a, const struct fetch_result *resul
     return NULL;
 }
 
+struct sender {
+    struct kube_webhooks *webhooks;
+    struct task *task;
+    struct arena *arena;
+    struct slice bundle;
+};
+
+static struct fetch_result send_review(void *arg, const struct fetch_request *request)
+{
+    const struct sender *s = arg;
+    struct fetch_client *client = NULL;
+    struct err_ctx ec;
+    if (kube_clients_trusting(&s->webhooks->clients, s->bundle, &client, &ec) != OK) {
+        return (struct fetch_result){.err = ERR_IO, .error = str_copy(s->arena, ec.text)};
+    }
+    return fetch_wait(s->task, client, request, s->arena);
+}
+
 const char *kube_webhook_call(struct kube_webhooks *webhooks, struct task *task, struct arena *a,
                               const struct val *client_config, struct slice review,
                               uint64_t timeout_ms, struct val **answer)
@@ -135,20 +161,22 @@ const char *kube_webhook_call(struct kube_webhooks *webhooks, struct task *task,
         .timeout_ms = timeout_ms,
         .body_bytes_max = 2 * review.len + KUBE_WEBHOOK_ANSWER_BYTES,
         .repeatable = true, /* webhooks have to be idempotent */
+        .may_use_proxy = true,
     };
     const char *fault = NULL;
     if (val_has(config, "service")) {
+        request.proxy = webhooks->cluster_proxy;
         fault = kube_service_resolve(&webhooks->services, task, a, val_at(config, "service"),
                                      &request.address);
     }
     struct fetch_client *client = NULL;
     struct err_ctx ec;
-    struct slice bundle = val_slice(config, "caBundle");
-    if (kube_clients_trusting(&webhooks->clients, bundle, &client, &ec) != OK) {
+    struct sender sender = {webhooks, task, a, val_slice(config, "caBundle")};
+    if (kube_clients_trusting(&webhooks->clients, sender.bundle, &client, &ec) != OK) {
         return str_copy(a, ec.text);
     }
     if (fault == NULL) {
-        struct fetch_result result = fetch_wait(task, client, &request, a);
+        struct fetch_result result = follow_call(task, a, &request, send_review, &sender);
         if (result.err == OK) {
             return read_answer(a, &result, answer);
         }

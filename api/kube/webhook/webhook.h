@@ -13,11 +13,13 @@
 #define KUBE_WEBHOOK_ANSWER_BYTES ((size_t)8 << 20) /* beyond twice the request; over: a failure */
 #define KUBE_WEBHOOK_LABELS_MAX 256u
 
+struct fetch_proxy;
 struct kube_webhooks;
 
 /* Borrowed until destroy. */
 struct kube_webhooks_config {
     bool route_to_endpoints; /* --enable-aggregator-routing; otherwise to the cluster IP */
+    const struct fetch_proxy *cluster_proxy; /* --egress-selector-config-file; may be NULL */
 };
 
 struct kube_webhooks *kube_webhooks_create(struct kube_server *server,
@@ -25,6 +27,8 @@ struct kube_webhooks *kube_webhooks_create(struct kube_server *server,
 void kube_webhooks_destroy(struct kube_webhooks **webhooks);
 /* The resolver of service.h, shared with the aggregator. */
 struct kube_services *kube_webhooks_services(struct kube_webhooks *webhooks);
+/* The proxy for every call to a service, a pod or a kubelet. May be NULL. */
+const struct fetch_proxy *kube_webhooks_cluster_proxy(const struct kube_webhooks *webhooks);
 /* `name` for a label of metrics, or "other" once KUBE_WEBHOOK_LABELS_MAX names are in use. */
 const char *kube_webhooks_label(struct kube_webhooks *webhooks, const char *name);
 

@@ -3,7 +3,7 @@
 
 #include "api/fetch/url.h"
 #include "api/http/fields.h"
-#include "controllers/kubelet/pod/probe_url.h"
+#include "base/url_reference.h"
 #include "controllers/kubelet/run/job.h"
 
 #define REDIRECTS_MAX 10u
@@ -59,7 +59,7 @@ static void set_headers(const struct pod_job *job, const struct val *spec,
         bool removed = val_str(header, "value")[0] == '\0' &&
                        str_in(name, STRINGS("user-agent", "accept", "host"));
         if (!removed && str_eq(name, "host")) {
-            request->host = probe_url_escape(job->a, val_str(header, "value"));
+            request->host = url_reference_escape(job->a, val_str(header, "value"));
         } else if (!removed && !str_in(name, STRINGS("content-length", "transfer-encoding"))) {
             http_lines_add(&lines, val_str(header, "name"), val_str(header, "value"));
         }
@@ -84,13 +84,13 @@ static bool follow(struct arena *a, struct fetch_request *request, int status, c
     }
     struct fetch_url from;
     struct fetch_url to;
-    const char *next = probe_url_resolve(a, request->url, location);
+    const char *next = url_reference_resolve(a, request->url, location);
     if (!fetch_url_parse(request->url, &from) || !fetch_url_parse(next, &to) ||
         strcasecmp(from.address.host, to.address.host) != 0) {
         return false;
     }
     request->url = next;
-    request->host = probe_url_has_scheme(location) ? NULL : request->host;
+    request->host = url_reference_has_scheme(location) ? NULL : request->host;
     return true;
 }
 
@@ -109,7 +109,7 @@ struct pod_http_answer pod_job_http_get(struct pod_job *job, const struct val *g
     }
     struct fetch_request request = {
         .url = str_printf(a, "%s://%s%s", val_str_is(get, "scheme", "HTTPS") ? "https" : "http",
-                          address, probe_url_target(a, val_str(get, "path"))),
+                          address, url_reference_target(a, val_str(get, "path"))),
         .head_bytes_max = (size_t)10 << 20, /* as in Go's client */
     };
     set_headers(job, get, &request);

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "api/fetch/answer.h"
+#include "api/fetch/proxy.h"
 #include "api/fetch/url.h"
 #include "base/assert.h"
 
@@ -138,10 +139,74 @@ static void test_the_caller_sets_the_limit_of_the_head(void **state)
     bytes_deinit(&text);
 }
 
+static void test_exceptions_from_a_proxy(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *exceptions, *server;
+        bool direct;
+    } rows[] = {
+        {"", "a.example", false},
+        {"", "localhost", true},
+        {"", "127.0.0.2", true},
+        {"", "[::1]", true},
+        {"b, ,*", "a.example", true},
+        {"b, A.example ", "a.EXAMPLE", true},
+        {"a.example", "b.a.example", true},
+        {"a.example", "ba.example", false},
+        {"long.a.example", "a.example", false},
+        {".a.example", "a.example", false},
+        {"*.a.example", "b.a.example", true},
+        {"a.example:443", "a.example", true},
+        {"a.example:8443", "a.example", false},
+        {"2.7", "192.0.2.7", false},
+        {"192.0.2.7:443", "192.0.2.7", true},
+        {"192.0.2.0/24", "192.0.2.7", true},
+        {"192.0.2.0/30,2001:db8::/32", "192.0.2.7", false},
+        {"192.0.2.0/24", "a.example", false},
+        {"2001:db8:0::1", "[2001:db8::1]", true},
+        {"[2001:db8::1]:80", "[2001:db8::1]", false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fetch_address server;
+        struct fetch_proxy proxy;
+        assert_true(fetch_address_parse(slice_str(rows[i].server), 443, &server));
+        assert_null(fetch_proxy_choose("proxy:3128", rows[i].exceptions, &server, &proxy));
+        if (fetch_proxy_is_set(&proxy) == rows[i].direct) {
+            fail_msg("%s with NO_PROXY=%s", rows[i].server, rows[i].exceptions);
+        }
+    }
+}
+
+static void test_urls_of_a_proxy(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {"", " 0 "},
+        {"p:3128", "p 3128 "},
+        {"HTTP://p/", "p 80 "},
+        {"http://a:%40b@p", "p 80 Proxy-Authorization: Basic YTpAYg==\r\n"},
+        {"a@p", "p 80 Proxy-Authorization: Basic YTo=\r\n"},
+        {"socks5://p", "refused"},
+        {"http://p:port", "refused"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct fetch_proxy proxy;
+        char parts[1024] = "refused";
+        if (fetch_proxy_choose(rows[i][0], "", &(struct fetch_address){"a", 443}, &proxy) == NULL) {
+            (void)snprintf(parts, sizeof(parts), "%s %d %s", proxy.address.host, proxy.address.port,
+                           proxy.lines);
+        }
+        assert_string_equal(parts, rows[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_urls),
+        cmocka_unit_test(test_exceptions_from_a_proxy),
+        cmocka_unit_test(test_urls_of_a_proxy),
         cmocka_unit_test(test_answers),
         cmocka_unit_test(test_fields_are_unfolded_and_trimmed),
         cmocka_unit_test(test_the_caller_sets_the_limit_of_the_head),

@@ -1,9 +1,9 @@
 /* test_rules.c - the rules around the state machine that no scenario shows. */
+#include "base/url_reference.h"
 #include "controllers/kubelet/pod/admission.h"
 #include "controllers/kubelet/pod/environment.h"
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/pod/manifest.h"
-#include "controllers/kubelet/pod/probe_url.h"
 #include "controllers/kubelet/pod/provider.h"
 #include "tests/controllers/kubelet/pod/simulation.h"
 
@@ -129,7 +129,7 @@ static void a_probes_path_is_read_as_a_url(void **state)
                                           {"//live", "/"},
                                           {"/a b\r\n", "/a%20b%0D%0A"}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        assert_string_equal(probe_url_target(*state, rows[i][0]), rows[i][1]);
+        assert_string_equal(url_reference_target(*state, rows[i][0]), rows[i][1]);
     }
 }
 
@@ -140,7 +140,7 @@ static void a_redirect_is_resolved_against_its_request(void **state)
         {"http://h/a/b", "/e", "http://h/e"},      {"https://h/a", "//i/e", "https://i/e"},
         {"http://h/a", "https://i", "https://i"},  {"http://h", "e", "http://h/e"}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        assert_string_equal(probe_url_resolve(*state, rows[i][0], rows[i][1]), rows[i][2]);
+        assert_string_equal(url_reference_resolve(*state, rows[i][0], rows[i][1]), rows[i][2]);
     }
 }
 

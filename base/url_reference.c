@@ -1,5 +1,5 @@
-/* probe_url.c - RFC 3986, sections 2 and 5.2. Dot segments are left to the server. */
-#include "controllers/kubelet/pod/probe_url.h"
+/* url_reference.c - RFC 3986, sections 2 and 5.2. Dot segments are left to the server. */
+#include "base/url_reference.h"
 
 #include <ctype.h>
 
@@ -15,12 +15,12 @@ static const char *escape(struct arena *a, const char *text, size_t len, const c
     return str_take_bytes(a, &out);
 }
 
-const char *probe_url_escape(struct arena *a, const char *text)
+const char *url_reference_escape(struct arena *a, const char *text)
 {
     return escape(a, text, strcspn(text, "#"), "");
 }
 
-bool probe_url_has_scheme(const char *reference)
+bool url_reference_has_scheme(const char *reference)
 {
     return reference[strcspn(reference, ":/?#")] == ':';
 }
@@ -28,7 +28,7 @@ bool probe_url_has_scheme(const char *reference)
 /* Behind "scheme://host" or "//host". */
 static const char *skip_host(const char *text)
 {
-    const char *rest = probe_url_has_scheme(text) ? strchr(text, ':') + 1 : text;
+    const char *rest = url_reference_has_scheme(text) ? strchr(text, ':') + 1 : text;
     return str_starts(rest, "//") ? rest + 2 + strcspn(rest + 2, "/?#") : text;
 }
 
@@ -42,7 +42,7 @@ static bool has_bad_escape(const char *path)
     return false;
 }
 
-const char *probe_url_target(struct arena *a, const char *path)
+const char *url_reference_target(struct arena *a, const char *path)
 {
     const char *target = NULL;
     if (has_bad_escape(path)) { /* it is no URL, so all of it is the path */
@@ -51,17 +51,17 @@ const char *probe_url_target(struct arena *a, const char *path)
         path = skip_host(path);
         size_t len = strcspn(path, "?#");
         target = str_printf(a, "%s%s", escape(a, path, len, NOT_IN_A_PATH),
-                            probe_url_escape(a, path + len));
+                            url_reference_escape(a, path + len));
     }
     return target[0] == '/' ? target : str_printf(a, "/%s", target);
 }
 
-const char *probe_url_resolve(struct arena *a, const char *url, const char *location)
+const char *url_reference_resolve(struct arena *a, const char *url, const char *location)
 {
     const char *path = skip_host(url);
     const char *end = path + strcspn(path, "?");
     const char *slash = "";
-    if (probe_url_has_scheme(location)) {
+    if (url_reference_has_scheme(location)) {
         end = url;
     } else if (location[0] == '/') {
         end = location[1] == '/' ? strchr(url, '/') : path;
@@ -70,5 +70,6 @@ const char *probe_url_resolve(struct arena *a, const char *url, const char *loca
         end = last != NULL ? last : path;
         slash = "/";
     }
-    return str_printf(a, "%.*s%s%s", (int)(end - url), url, slash, probe_url_escape(a, location));
+    return str_printf(a, "%.*s%s%s", (int)(end - url), url, slash,
+                      url_reference_escape(a, location));
 }

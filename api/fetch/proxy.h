@@ -1,0 +1,49 @@
+/* proxy.h - an HTTP proxy, and the one that HTTPS_PROXY, HTTP_PROXY and NO_PROXY ask for.
+ *
+ * What        Chooses as Go's http.ProxyFromEnvironment does, so never for loopback.
+ * Callers     api/fetch, tools/pintle-kube.
+ * Thread      any.
+ * Invariants  No message shows the proxy's URL, which may hold a password.
+ */
+#ifndef API_FETCH_PROXY_H
+#define API_FETCH_PROXY_H
+
+#include "api/fetch/fetch.h"
+#include "api/fetch/url.h"
+#include "base/text.h"
+
+#define FETCH_PROXY_LINES_BYTES 512u /* with the NUL; longer credentials are refused */
+
+/* Pointers may be NULL. What they point to outlives every client that has used the proxy. */
+struct fetch_proxy {
+    struct fetch_address address;
+    const char *socket_path;             /* instead of the address */
+    struct ssl_ctx_st *tls;              /* for the connection to the proxy itself */
+    const char *server_name;             /* to verify instead of the address */
+    bool always_tunnels;                 /* otherwise it is given plain requests to read */
+    char lines[FETCH_PROXY_LINES_BYTES]; /* "" or the Proxy-Authorization */
+};
+
+/* `{0}` stands for none. */
+static inline bool fetch_proxy_is_set(const struct fetch_proxy *proxy)
+{
+    return proxy->address.port != 0 || proxy->socket_path != NULL;
+}
+
+/* Whether requests for an http URL go to the proxy, and not through a tunnel. */
+static inline bool fetch_proxy_reads_requests(const struct fetch_proxy *proxy)
+{
+    return fetch_proxy_is_set(proxy) && !proxy->always_tunnels;
+}
+
+/* Set proxy->tls, which the caller frees. Errors: ERR_INVALID. */
+MUST_CHECK enum err fetch_proxy_secure(struct fetch_proxy *proxy, const struct fetch_config *config,
+                                       struct err_ctx *ec);
+
+/* Both return NULL, or what is wrong with the setting. */
+const char *fetch_proxy_from_environment(const struct fetch_url *url, struct fetch_proxy *out);
+/* `setting` is the proxy's URL, and `exceptions` is the value of NO_PROXY. */
+const char *fetch_proxy_choose(const char *setting, const char *exceptions,
+                               const struct fetch_address *server, struct fetch_proxy *out);
+
+#endif

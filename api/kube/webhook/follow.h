@@ -1,0 +1,24 @@
+/* follow.h - when client-go sends a request again.
+ *
+ * What        It follows redirects, and it obeys Retry-After in an answer with 429 or 5xx.
+ * Callers     calls to webhooks.
+ * Thread      the server's loop, in a task.
+ * Invariants  Unlike in client-go, a redirect never leads from https to http.
+ */
+#ifndef API_KUBE_WEBHOOK_FOLLOW_H
+#define API_KUBE_WEBHOOK_FOLLOW_H
+
+#include "api/fetch/fetch.h"
+
+#define FOLLOW_REDIRECTS_MAX 9u /* of one try; over: the call fails */
+#define FOLLOW_RETRIES_MAX 10u  /* over: the last answer counts */
+
+/* Makes one request and suspends until its answer has come, as fetch_wait does. */
+typedef struct fetch_result (*follow_send)(void *arg, const struct fetch_request *request);
+
+/* The last answer. request->timeout_ms limits the whole, and must not be 0. The header
+ * Authorization and the address are kept only for the first host and port. */
+struct fetch_result follow_call(struct task *task, struct arena *a,
+                                const struct fetch_request *request, follow_send send, void *arg);
+
+#endif
