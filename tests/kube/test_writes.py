@@ -81,6 +81,12 @@ class Writes(unittest.TestCase):
                                       {"Content-Type": f"application/{subtype}"})
             self.assertEqual(status, code, (subtype, replicas))
 
+    def test_a_refused_patch_does_not_show_a_secret(self):
+        self.api.ok("POST", f"{BASE}/secrets", {"metadata": {"name": "kept"}, "data": {"a": "c2Vj"}})
+        status, answer = self.api.call("PATCH", f"{BASE}/secrets/kept", {"immutable": "yes"})
+        self.assertEqual(status, 422)
+        self.assertNotIn("c2Vj", str(answer))
+
     def test_one_update_of_a_version_wins(self):
         stored = self.api.ok("POST", f"{BASE}/configmaps", {"metadata": {"name": "updated"}})
         _, failures = self.at_once(

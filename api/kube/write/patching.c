@@ -188,6 +188,9 @@ static struct kube_status *refuse_result(struct write *w, const struct kube_type
     bool shows_result = w->verb != KUBE_WRITE_STRATEGIC_PATCH && run_patch(w, type) == NULL;
     struct slice shown = shows_result ? kube_json_encode(a, w->seen, NULL)
                                       : slice_str(kube_patch_describe(a, w->body));
+    if (w->request->resource == KUBE_RESOURCE(secrets)) { /* the message reaches the audit log */
+        shown = slice_str("(not shown)");
+    }
     shown.len = shown.len < SHOWN_BYTES_MAX ? shown.len : SHOWN_BYTES_MAX;
     struct kube_causes causes = {0};
     kube_causes_add(a, &causes, "FieldValueInvalid", "patch",
