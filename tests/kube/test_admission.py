@@ -1,6 +1,7 @@
 """What the recorded scripts cannot show: optional plugins, their settings, and races."""
 import collections
 import concurrent.futures
+import json
 import pathlib
 import unittest
 
@@ -113,6 +114,33 @@ class Admission(unittest.TestCase):
             codes = pool.map(lambda api: api.call("POST", maps, body)[0], [self.api, other] * 25)
         self.assertEqual(collections.Counter(codes), {201: 20, 403: 30})
         self.assertEqual(self.api.ok("GET", f"{quotas}/q")["status"]["used"], hard)
+
+    def test_events_are_limited_for_each_key(self):
+        path = pathlib.Path(self.plane.dir, "events.json")
+        limits = [{"type": "Server", "qps": 10000, "burst": 10000},
+                  {"type": "Namespace", "qps": 1, "burst": 5, "cacheSize": 1},
+                  {"type": "SourceAndObject", "qps": 1, "burst": 5}]
+        path.write_text(json.dumps({
+            "apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration",
+            "plugins": [{"name": "EventRateLimit", "configuration": {
+                "apiVersion": "eventratelimit.admission.k8s.io/v1alpha1", "kind": "Configuration",
+                "limits": limits}}]}))
+        _, api = self.plane.start_apiserver(["--enable-admission-plugins=EventRateLimit",
+                                             f"--admission-control-config-file={path}"])
+
+        def post(namespace, about, query=""):
+            return api.call("POST", f"/api/v1/namespaces/{namespace}/events{query}", {
+                "metadata": {"generateName": "e"},
+                "involvedObject": {"namespace": namespace, "name": about}})
+        self.assertEqual([post("default", "a")[0] for _ in range(5)], [201] * 5)
+        both = ("Too many requests: [limit reached on type Namespace for key default, "
+                "limit reached on type SourceAndObject for key defaulta]")
+        wait_for(lambda: post("default", "a")[1].get("message") == both)
+        self.assertEqual(post("default", "a", "?dryRun=All")[0], 201)
+        self.assertEqual(post(self.namespace, "a")[0], 201)
+        self.assertEqual([post("default", "b")[0] for _ in range(5)], [201] * 5)  # forgotten
+        wait_for(lambda: post("default", "b")[0] == 429)
+        wait_for(lambda: post("default", "b")[0] == 201)
 
 
 if __name__ == "__main__":

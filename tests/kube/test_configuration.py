@@ -30,6 +30,12 @@ def pod_security(**fields):
         "kind": "PodSecurityConfiguration", **fields})
 
 
+def event_limit(**fields):
+    return admission("EventRateLimit", **{
+        "apiVersion": "eventratelimit.admission.k8s.io/v1alpha1", "kind": "Configuration",
+        "limits": [{"type": "User", "qps": 1, "burst": 1, **fields}]})
+
+
 def egress(*names, **connection):
     return "egress-selector-config-file", {
         "apiVersion": "apiserver.k8s.io/v1beta1", "kind": "EgressSelectorConfiguration",
@@ -186,6 +192,9 @@ REFUSED = [
     (pod_security(exemptions={"namespaces": ["a", "a"]}), "given twice"),
     (pod_security(exemptions={"namespaces": ["a,b"]}), "not a valid name"),
     (admission("ResourceQuota", limitedResources=[]), 'unknown field "limitedResources"'),
+    (("enable-admission-plugins", "EventRateLimit"), "it needs limits"),
+    (event_limit(type="user"), '"user" is none of', "--enable-admission-plugins=EventRateLimit"),
+    (event_limit(burst=0), "must be positive", "--enable-admission-plugins=EventRateLimit"),
     (egress("cluster", "Cluster"), "at most once"),
     (egress("nodes"), "the names are"),
     (egress("cluster", protocol="x"), "unknown field"),

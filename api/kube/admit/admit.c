@@ -24,6 +24,7 @@ static const struct {
     {&admit_pod_node_selector, false},
     {&admit_priority, true},
     {&admit_default_tolerations, true},
+    {&admit_event_rate_limit, false},
     {&admit_extended_resource_toleration, false},
     {&admit_default_storage_class, true},
     {&admit_storage_protection, true},
@@ -51,9 +52,8 @@ static const struct {
 static const char *const idle_plugins[] = {"ClusterTrustBundleAttest", "JobValidation",
                                            "PodGroupProtection", "PodGroupWorkloadExists", NULL};
 /* These are not implemented. They can be disabled but not enabled. */
-static const char *const missing_plugins[] = {"EventRateLimit", "ImagePolicyWebhook",
-                                              "NamespaceAutoProvision", "PodTolerationRestriction",
-                                              NULL};
+static const char *const missing_plugins[] = {"ImagePolicyWebhook", "NamespaceAutoProvision",
+                                              "PodTolerationRestriction", NULL};
 
 struct kube_admit {
     struct kube_admit_config flags;
