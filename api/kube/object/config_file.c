@@ -52,7 +52,8 @@ static const char *decode(struct arena *a, struct val *document,
     const char *version = val_str(document, "apiVersion");
     const char *kind = val_str(document, "kind");
     const char *unstated = form->may_omit_kind ? "" : NULL;
-    if (!str_in(kind, STRINGS(kube_type_short_name(type), unstated)) ||
+    if (!(str_in(kind, STRINGS(kube_type_short_name(type), unstated)) ||
+          str_in(kind, STRINGS(form->other_kind))) ||
         !(str_in(version, STRINGS(type->api_version, unstated)) ||
           str_in(version, form->other_versions))) {
         return str_printf(a, "apiVersion must be %s and kind must be %s", type->api_version,

@@ -15,6 +15,7 @@
 struct kube_config_form {
     const struct kube_type *type;      /* NULL: any document is taken as it is */
     const char *const *other_versions; /* apiVersions with the same fields; may be NULL */
+    const char *other_kind;            /* an older name; may be NULL */
     bool may_omit_kind;                /* and apiVersion */
     /* A list that receives unknown and repeated fields. With NULL they are errors. */
     struct val *findings;

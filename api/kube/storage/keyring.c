@@ -203,7 +203,9 @@ enum err keyring_create(struct slice text, const struct kms_host *host, struct k
     struct keyring *keyring = xcalloc(1, sizeof(*keyring));
     keyring->arena = xarena_create(0);
     struct arena *a = xarena_create(0);
-    struct kube_config_form form = {.type = KUBE_TYPE(config_apiserver_EncryptionConfiguration)};
+    struct kube_config_form form = {.type = KUBE_TYPE(config_apiserver_EncryptionConfiguration),
+                                    .other_versions = STRINGS("v1"),
+                                    .other_kind = "EncryptionConfig"}; /* as Talos writes it */
     struct val *config = NULL;
     const char *fault = kube_config_parse(a, text, &form, &config);
     fault = fault != NULL ? fault : add_entries(keyring, a, host, val_get(config, "resources"));
