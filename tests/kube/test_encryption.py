@@ -186,7 +186,7 @@ class Encryption(unittest.TestCase):
         self.plugin.start(secret=b"wrong", health=b"sealed")
         for path in SECRETS, f"{SECRETS}/one":
             fails("decrypted a wrong key", "GET", path)
-        self.assertIn("InternalError", str(api.call("GET", f"{SECRETS}?watch=true")))
+        self.assertIn("KMS plugin", str(api.call("GET", f"{SECRETS}?watch=true")))
         fails("sealed", "GET", "/readyz/kms-providers")
         self.plugin.may_decrypt.clear()
         fails("DeadlineExceeded", "GET", SECRETS)

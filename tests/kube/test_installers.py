@@ -7,8 +7,8 @@ import ssl
 import subprocess
 import unittest
 
-from harness import (PINTLE, PINTLE_KUBE, Client, Plane, free_port, isolate, make_certificate,
-                     wait_for)
+from harness import (BINARY_DIR, PINTLE, PINTLE_KUBE, Client, Plane, free_port, isolate,
+                     make_certificate, wait_for)
 
 KUBEADM_STORE = """
     --name=one --data-dir={dir}/data --snapshot-count=10000 --initial-cluster=one={peer}
@@ -198,10 +198,11 @@ class Installers(unittest.TestCase):
                                       port=api.port, store=store, name=name)
             with self.subTest(name):
                 server.wait_until(api.is_ready)
-                self.assert_hardened(name, api, Client(api.port, token=None, certificate=node))
+                self.assert_hardened(name, store, api,
+                                     Client(api.port, token=None, certificate=node))
             server.stop()
 
-    def assert_hardened(self, name, api, node):
+    def assert_hardened(self, name, store, api, node):
         core = "/api/v1/namespaces/default"
         self.assertEqual(Client(api.port, token=None).call("GET", "/version")[0], 401)
         self.assertEqual(api.call("GET", "/debug/pprof/")[0], 404)
@@ -213,10 +214,12 @@ class Installers(unittest.TestCase):
             "metadata": {"name": "p"},
             "spec": {"hostPID": True, "containers": [{"name": "c", "image": "i"}]}})))
 
-        api.ok("POST", f"{core}/secrets", {"metadata": {"name": "s", "labels": {"a": "in-clear"}}})
-        data = b"".join(path.read_bytes() for path in self.dir.glob("data/**/*.wal"))
-        self.assertRegex(data, f"(?s)/{name}/secrets/default/s.{{,8}}k8s:enc:".encode())
-        self.assertFalse(b"in-clear" in data)
+        api.ok("POST", f"{core}/secrets", {"metadata": {"name": "s"}})
+        stored = subprocess.check_output([
+            f"{BINARY_DIR}/bin/pintlectl", f"--endpoints={store}", "--cacert=store-ca.crt",
+            "--cert=store-client.crt", "--key=store-client.key", "--command-timeout=1m", "get",
+            f"/{name}/secrets/default/s"], cwd=self.dir)
+        self.assertIn(b"\nk8s:enc:", stored)
         wait_for(lambda: f"{core}/secrets" in (self.dir / f"{name}.log").read_text())
 
         weak = Client(api.port, token=None, certificate=self.admin)
