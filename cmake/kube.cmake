@@ -52,7 +52,7 @@ pintle_library(kube_inspect   DIR api/kube/inspect   DEPS pintle_http pintle_kub
 pintle_library(kube_kubeconfig DIR api/kube/kubeconfig DEPS pintle_task pintle_fetch pintle_kube_object)
 
 pintle_library(kube_webhook   DIR api/kube/webhook
-  DEPS pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_identity pintle_kube_request
+  DEPS pintle_http pintle_fetch pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_identity pintle_kube_request
        pintle_kube_kubeconfig)
 
 pintle_library(kube_oidc      DIR api/kube/oidc
@@ -106,7 +106,7 @@ pintle_library(kube_aggregate DIR api/kube/aggregate
 
 pintle_library(kube_usage     DIR api/kube/usage
   DEPS pintle_task pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request pintle_kube_read
-       pintle_kube_connect)
+       pintle_kube_webhook pintle_kube_connect)
 
 pintle_library(kube_serve     DIR api/kube/serve
   DEPS pintle_http pintle_store pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_request

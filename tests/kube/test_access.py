@@ -237,7 +237,7 @@ class Access(unittest.TestCase):
                         "  configuration: {defaults: {enforse: restricted}}\n")
         for flag, message in [
             ("--authorization-mode=ABAC", '"ABAC" is not supported'),
-            ("--enable-admission-plugins=ImagePolicyWebhook", "not implemented"),
+            ("--enable-admission-plugins=PodTolerationRestriction", "not implemented"),
             ("--disable-admission-plugins=NodeRestriction", "both enabled and disabled"),
             (f"--admission-control-config-file={path}", 'unknown field "defaults.enforse"'),
             (f"--token-auth-file={path}", f"{path}: line 1"),

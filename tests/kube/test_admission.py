@@ -6,6 +6,7 @@ import pathlib
 import unittest
 
 from harness import Client, Plane, wait_for
+from mock_server import MockServer
 
 OPTIONAL = ["AlwaysPullImages", "DenyServiceExternalIPs", "ExtendedResourceToleration",
             "LimitPodHardAntiAffinityTopology", "OwnerReferencesPermissionEnforcement",
@@ -141,6 +142,42 @@ class Admission(unittest.TestCase):
         self.assertEqual([post("default", "b")[0] for _ in range(5)], [201] * 5)  # forgotten
         wait_for(lambda: post("default", "b")[0] == 429)
         wait_for(lambda: post("default", "b")[0] == 201)
+
+    def test_a_backend_judges_images(self):
+        def judge(call):
+            reviews.append(json.loads(call.body)["spec"])
+            if b"broken" in call.body:
+                return call.reply(b"out of order", 503)
+            return call.reply({"status": {"allowed": b"bad" not in call.body, "reason": "old"}})
+
+        def start(**settings):
+            path = pathlib.Path(self.plane.dir, "images.json")
+            path.write_text(json.dumps({"imagePolicy": {
+                "kubeConfigFile": self.plane.write_kubeconfig(Client(backend.port)), **settings}}))
+            return self.plane.start_apiserver([
+                "--enable-admission-plugins=ImagePolicyWebhook",
+                "--disable-admission-plugins=ServiceAccount",
+                f"--admission-control-config-file={path}"])[1]
+
+        def with_image(image):
+            return pod(initContainers=[{"name": "first", "image": image}])
+        backend = self.enterContext(MockServer(certificate=f"{self.plane.dir}/api"))
+        backend.respond, reviews = judge, []
+        api, good = start(denyTTL=-1), with_image("good")
+        good["metadata"]["annotations"] = {"a.image-policy.k8s.io/ticket": "7", "other": "x"}
+        for _ in range(2):
+            name = api.ok("POST", self.pods, good)["metadata"]["name"]
+            self.assert_refused(api.call("POST", self.pods, with_image("bad")), "more images: old")
+        self.assertEqual(len(reviews), 3)
+        self.assertEqual(reviews[0], {
+            "containers": [{"image": "i:1"}, {"image": "good"}], "namespace": self.namespace,
+            "annotations": {"a.image-policy.k8s.io/ticket": "7"}})
+        self.assert_refused(api.call("PATCH", f"{self.pods}/{name}/ephemeralcontainers", {
+            "spec": {"ephemeralContainers": [{"name": "debug", "image": "bad"}]}}), "denied")
+        self.assert_refused(api.call("POST", self.pods, with_image("broken")), "unable to handle")
+        made = start(defaultAllow=True).ok("POST", self.pods, with_image("broken"))
+        self.assertEqual(made["metadata"]["annotations"],
+                         {"alpha.image-policy.k8s.io/failed-open": "true"})
 
 
 if __name__ == "__main__":

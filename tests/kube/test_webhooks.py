@@ -144,6 +144,34 @@ class Webhooks(unittest.TestCase):
         self.assertEqual(asked, [(f"{CLUSTER_IP}:{self.mock.port}", "Basic YTpi"),
                                  ("hook.example:443", "Basic YTpi")])
 
+    def test_credentials_go_to_the_servers_that_they_are_named_for(self):
+        def note(call):
+            seen.append((call.headers["Authorization"], call.client_name()))
+            return answer(call) if "/a" in call.path else call.reply(b"", 307, {"Location": url})
+        folder, seen = pathlib.Path(self.plane.dir), []
+        strict = self.enterContext(MockServer(CLUSTER_IP, f"{folder}/hook", self.plane.ca))
+        strict.respond, url = note, f"https://{CLUSTER_IP}:{self.mock.port}/a"
+        (folder / "users").write_text(json.dumps({"users": [
+            {"name": CLUSTER_IP, "user": {"token": "only for the port 443"}},
+            {"name": f"*.77:{strict.port}", "user": {
+                "token": "t", "client-certificate": "api.crt", "client-key": "api.key"}},
+            {"name": "*", "user": {"username": "a", "password": "b"}}]}))
+        (folder / "settings").write_text(json.dumps({"plugins": [{
+            "name": "ValidatingAdmissionWebhook", "configuration": {
+                "apiVersion": "apiserver.config.k8s.io/v1", "kind": "WebhookAdmissionConfiguration",
+                "kubeConfigFile": f"{folder}/users"}}]}))
+        server, self.api = self.plane.start_apiserver([
+            f"--admission-control-config-file={folder}/settings"])
+        self.addCleanup(server.stop)
+        self.hook("mutating", note)
+        self.hook("validating", note)
+        self.create()
+        self.hook("validating", note, clientConfig={
+            "url": f"https://{CLUSTER_IP}:{strict.port}/moved", "caBundle": self.bundle})
+        self.assertEqual(self.create()[0], 201)
+        none = None, None
+        self.assertEqual(seen, [none, ("Basic YTpi", None), none, ("Bearer t", "api"), none])
+
     def test_a_denial_keeps_its_code_and_its_warnings(self):
         for status, code, text in [(None, 400, "denied the request without explanation"),
                                    ({"code": 200, "reason": "Why"}, 400, "the request: Why"),

@@ -20,6 +20,7 @@ static const struct {
     {&admit_node_restriction, false},
     {&admit_taint_nodes, true},
     {&admit_always_pull_images, false},
+    {&admit_image_policy, false},
     {&admit_pod_security, true},
     {&admit_pod_node_selector, false},
     {&admit_priority, true},
@@ -52,8 +53,8 @@ static const struct {
 static const char *const idle_plugins[] = {"ClusterTrustBundleAttest", "JobValidation",
                                            "PodGroupProtection", "PodGroupWorkloadExists", NULL};
 /* These are not implemented. They can be disabled but not enabled. */
-static const char *const missing_plugins[] = {"ImagePolicyWebhook", "NamespaceAutoProvision",
-                                              "PodTolerationRestriction", NULL};
+static const char *const missing_plugins[] = {"NamespaceAutoProvision", "PodTolerationRestriction",
+                                              NULL};
 
 struct kube_admit {
     struct kube_admit_config flags;

@@ -33,13 +33,13 @@ struct admit_plugin {
 
 extern const struct admit_plugin admit_always_admit, admit_namespace_lifecycle,
     admit_namespace_exists, admit_anti_affinity_topology, admit_limit_ranger, admit_service_account,
-    admit_node_restriction, admit_taint_nodes, admit_always_pull_images, admit_pod_security,
-    admit_pod_node_selector, admit_priority, admit_default_tolerations, admit_event_rate_limit,
-    admit_extended_resource_toleration, admit_default_storage_class, admit_storage_protection,
-    admit_owner_references, admit_claim_resize, admit_runtime_class, admit_certificate_approval,
-    admit_certificate_signing, admit_certificate_subject, admit_default_ingress_class,
-    admit_deny_external_ips, admit_pod_topology, admit_node_features, admit_pod_resize,
-    admit_mutating_policies, admit_mutating_webhooks, admit_validating_policies,
+    admit_node_restriction, admit_taint_nodes, admit_always_pull_images, admit_image_policy,
+    admit_pod_security, admit_pod_node_selector, admit_priority, admit_default_tolerations,
+    admit_event_rate_limit, admit_extended_resource_toleration, admit_default_storage_class,
+    admit_storage_protection, admit_owner_references, admit_claim_resize, admit_runtime_class,
+    admit_certificate_approval, admit_certificate_signing, admit_certificate_subject,
+    admit_default_ingress_class, admit_deny_external_ips, admit_pod_topology, admit_node_features,
+    admit_pod_resize, admit_mutating_policies, admit_mutating_webhooks, admit_validating_policies,
     admit_validating_webhooks, admit_resource_quota, admit_always_deny;
 
 /* The flags of the chain. Only its numbers are valid. */

@@ -32,12 +32,17 @@ enum err admit_read_settings(struct arena *a, const char *path, struct val **out
                                     .other_versions = STRINGS("apiserver.k8s.io/v1alpha1"),
                                     .may_omit_kind = true};
     struct val *document = NULL;
-    enum err e = kube_config_read(a, path, &form, &document, ec);
+    enum err e = kube_config_read(a, path, &(struct kube_config_form){0}, &document, ec);
+    *out = val_new_map(a);
+    if (val_get(document, "imagePolicy") != NULL) { /* an older form, for this one plugin */
+        val_add(*out, "ImagePolicyWebhook", document);
+        return OK;
+    }
+    e = e != OK ? e : kube_config_read(a, path, &form, &document, ec);
     if (e != OK) {
         return e;
     }
     const struct val *plugins = val_at(document, "plugins");
-    *out = val_new_map(a);
     for (const struct val *entry = val_first(plugins); entry != NULL && e == OK;
          entry = entry->next) {
         e = read_entry(a, path, entry, *out, ec);

@@ -185,9 +185,9 @@ static const char *call(struct kube_request *r, struct task *task, struct webhoo
     struct bytes body = {0};
     write_review(&body, version, uid, &review->subject);
     struct val *answer = NULL;
-    const char *fault =
-        kube_webhook_call(r->server->webhooks, task, r->arena, val_at(hook, "clientConfig"),
-                          bytes_slice(&body), timeout_ms, &answer);
+    const char *fault = kube_webhook_call(
+        r->server->webhooks, review->mutating ? KUBE_MUTATING_WEBHOOK : KUBE_VALIDATING_WEBHOOK,
+        task, r->arena, val_at(hook, "clientConfig"), bytes_slice(&body), timeout_ms, &answer);
     bytes_deinit(&body);
     if (fault != NULL) {
         return str_printf(r->arena, "failed to call webhook: %s", fault);

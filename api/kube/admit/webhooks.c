@@ -207,11 +207,16 @@ static struct kube_status *validate(struct kube_admission *ad)
 
 /* --- the plugins --- */
 
-/* Credentials for webhooks, the setting kubeConfigFile, are not implemented. */
 static enum err create(struct kube_server *server, const struct kube_resource *resource,
                        const struct val *settings, void **state, struct err_ctx *ec)
 {
-    enum err e = admit_refuse_settings(settings, ec);
+    bool mutating = resource == KUBE_RESOURCE(mutatingwebhookconfigurations);
+    const char *path = val_get_str(settings, "kubeConfigFile");
+    enum err e = path == NULL
+                     ? OK
+                     : kube_webhooks_use_credentials(
+                           server->webhooks,
+                           mutating ? KUBE_MUTATING_WEBHOOK : KUBE_VALIDATING_WEBHOOK, path, ec);
     if (e == OK) {
         *state = webhook_source_create(server, resource);
     }
@@ -230,9 +235,17 @@ static enum err create_validating(struct kube_server *server, const struct val *
     return create(server, KUBE_RESOURCE(validatingwebhookconfigurations), settings, state, ec);
 }
 
+#define SETTINGS                                                                                   \
+    {                                                                                              \
+        .type = KUBE_TYPE(config_admission_WebhookAdmissionConfiguration),                         \
+        .other_versions = STRINGS("apiserver.config.k8s.io/v1alpha1"),                             \
+        .other_kind = "WebhookAdmission", .may_omit_kind = true                                    \
+    }
+
 const struct admit_plugin admit_mutating_webhooks = {
     .name = "MutatingAdmissionWebhook",
     .operations = ADMIT_ALL,
+    .settings = SETTINGS,
     .create = create_mutating,
     .destroy = webhook_source_destroy,
     .mutate = mutate,
@@ -241,6 +254,7 @@ const struct admit_plugin admit_mutating_webhooks = {
 const struct admit_plugin admit_validating_webhooks = {
     .name = "ValidatingAdmissionWebhook",
     .operations = ADMIT_ALL,
+    .settings = SETTINGS,
     .create = create_validating,
     .destroy = webhook_source_destroy,
     .validate = validate,

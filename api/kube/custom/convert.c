@@ -139,7 +139,7 @@ static const char *call_webhook(struct task *task, struct arena *a, const struct
     const char *fault =
         task == NULL
             ? "it cannot be called for this request"
-            : kube_webhook_call(d->server->webhooks, task, a,
+            : kube_webhook_call(d->server->webhooks, KUBE_CONVERSION_WEBHOOK, task, a,
                                 val_at(d->spec, "conversion.webhook.clientConfig"),
                                 slice_str(kube_json_text(a, review)), WEBHOOK_TIMEOUT_MS, &answer);
     fault = fault != NULL ? fault : answer_fault(a, review, answer);

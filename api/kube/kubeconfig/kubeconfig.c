@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/kube/kubeconfig/plugin.h"
+#include "api/kube/kubeconfig/users.h"
 #include "api/kube/object/yaml.h"
 #include "base/url.h"
 
@@ -119,6 +120,57 @@ static enum err read_file(struct arena *a, const char *path, struct kubeconfig *
     const struct val *file = kube_yaml_parse(a, text, &fault);
     e = file != NULL ? read_context(a, path, file, out, ec) : err_set(ec, ERR_INVALID, "%s", fault);
     return err_wrap(ec, e, "%s", path);
+}
+
+static enum err read_user(struct arena *a, const char *path, const struct val *user,
+                          struct kubeconfig_user *out, struct err_ctx *ec)
+{
+    for (const char *const *name = STRINGS("auth-provider", "exec", "as", "as-uid", "as-groups");
+         *name != NULL; name++) {
+        if (is_set(val_get(user, *name))) {
+            return err_set(ec, ERR_UNSUPPORTED, "\"%s\" is not implemented", *name);
+        }
+    }
+    const char *token_file = file_named(a, path, user, "tokenFile");
+    struct slice token = val_slice(user, "token");
+    enum err e = token_file != NULL ? str_read_file(a, token_file, &token, ec) : OK;
+    const char *pair = str_printf(a, "%s:%s", val_str(user, "username"), val_str(user, "password"));
+    if (token.len > 0) {
+        out->authorization = str_printf(a, "Bearer %s", str_trim(a, str_of_slice(a, token)));
+    } else if (!str_eq(pair, ":")) {
+        out->authorization =
+            str_printf(a, "Basic %s", str_base64(a, slice_str(pair), BASE64_PADDED));
+    }
+    e = e != OK ? e : read_pem(a, path, user, "client-certificate", &out->cert_pem, ec);
+    return e != OK ? e : read_pem(a, path, user, "client-key", &out->key_pem, ec);
+}
+
+enum err kubeconfig_load_users(struct arena *a, const char *path, struct dict *users,
+                               struct err_ctx *ec)
+{
+    struct slice text;
+    enum err e = str_read_file(a, path, &text, ec);
+    const char *fault = NULL;
+    const struct val *file = e == OK ? kube_yaml_parse(a, text, &fault) : NULL;
+    if (e != OK || !val_is(val_get(file, "users"), VAL_LIST)) {
+        return e != OK ? e
+                       : err_set(ec, ERR_INVALID, "%s", file != NULL ? "it has no users" : fault);
+    }
+    VAL_EACH (named, val_get(file, "users")) {
+        struct kubeconfig_user *user = xarena_calloc(a, 1, sizeof(*user));
+        e = dict_put_new(users, val_slice(named, "name"), user)
+                ? read_user(a, path, val_get(named, "user"), user, ec)
+                : err_set(ec, ERR_INVALID, "the name is given twice");
+        if (e != OK) {
+            return err_wrap(ec, e, "user %s", str_quote(a, val_str(named, "name")));
+        }
+    }
+    const struct val *context = entry(a, file, "context", val_str(file, "current-context"));
+    const struct kubeconfig_user *usual = dict_get(users, val_slice(context, "user"));
+    if (context != NULL && usual != NULL) {
+        dict_put_new(users, slice_str("*"), usual);
+    }
+    return OK;
 }
 
 static enum err read_pod_account(struct arena *a, struct kubeconfig *out, struct err_ctx *ec)

@@ -48,6 +48,7 @@ static void get(struct oidc_provider *p, const char *url)
             "User-Agent: kube-apiserver/" KUBE_VERSION "\r\nAccept: application/json, */*\r\n",
         .timeout_ms = OIDC_FETCH_MS,
         .body_bytes_max = OIDC_DOCUMENT_BYTES_MAX,
+        .may_use_proxy = true,
     };
     p->call = fetch_start(p->client, &request, &callbacks, p);
 }

@@ -10,6 +10,7 @@
 #include "api/kube/connect/kubelet.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/storage.h"
+#include "api/kube/webhook/webhook.h"
 #include "api/task/long_work.h"
 #include "base/mem.h"
 
@@ -128,6 +129,7 @@ static const char *ask(struct question *q)
         return "the kubelet has stopped posting its status";
     }
     const struct fetch_request request = {.url = str_printf(r->arena, "%s" SUMMARY_PATH, origin),
+                                          .proxy = kube_webhooks_cluster_proxy(r->server->webhooks),
                                           .timeout_ms = COLLECTOR_CALL_MS,
                                           .body_bytes_max = COLLECTOR_ANSWER_BYTES_MAX};
     struct fetch_call *call = fetch_start(client, &request, &callbacks, q);

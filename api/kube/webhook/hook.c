@@ -182,6 +182,7 @@ static void try_once(struct kube_hook *hook, struct attempt *t, struct slice bod
         .timeout_ms = hook->config.timeout_ms,
         .body_bytes_max = 2 * body.len + KUBE_HOOK_ANSWER_BYTES,
         .repeatable = true,
+        .may_use_proxy = true,
     };
     struct fetch_call *call = fetch_start(hook->link.client, &request, &callbacks, t);
     hook->n_calls++;

@@ -6,6 +6,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/webhook/clients.h"
+#include "api/kube/webhook/credentials.h"
 #include "api/kube/webhook/failure.h"
 #include "api/kube/webhook/follow.h"
 #include "api/kube/webhook/service.h"
@@ -20,6 +21,7 @@
 
 struct kube_webhooks {
     struct kube_clients clients;
+    struct kube_credentials *credentials[KUBE_VALIDATING_WEBHOOK + 1]; /* owned; by kind */
     struct kube_services services;
     const struct fetch_proxy *cluster_proxy;
     struct dict labels; /* each value is its key, and owned */
@@ -41,6 +43,9 @@ void kube_webhooks_destroy(struct kube_webhooks **webhooks)
 {
     if (*webhooks != NULL) {
         kube_clients_deinit(&(*webhooks)->clients);
+        for (size_t i = 0; i < ARRAY_LEN((*webhooks)->credentials); i++) {
+            kube_credentials_close(&(*webhooks)->credentials[i]);
+        }
         kube_services_deinit(&(*webhooks)->services);
         DICT_EACH (label, &(*webhooks)->labels) {
             free(label->value);
@@ -49,6 +54,12 @@ void kube_webhooks_destroy(struct kube_webhooks **webhooks)
         free(*webhooks);
         *webhooks = NULL;
     }
+}
+
+enum err kube_webhooks_use_credentials(struct kube_webhooks *webhooks, enum kube_webhook_kind kind,
+                                       const char *path, struct err_ctx *ec)
+{
+    return kube_credentials_open(webhooks->clients.loop, path, &webhooks->credentials[kind], ec);
 }
 
 struct kube_services *kube_webhooks_services(struct kube_webhooks *webhooks)
@@ -132,8 +143,10 @@ static const char *read_answer(struct arena *a, const struct fetch_result *resul
 
 struct sender {
     struct kube_webhooks *webhooks;
+    struct kube_credentials *credentials; /* may be NULL */
     struct task *task;
     struct arena *arena;
+    const char *url; /* before any redirect */
     struct slice bundle;
 };
 
@@ -142,15 +155,18 @@ static struct fetch_result send_review(void *arg, const struct fetch_request *re
     const struct sender *s = arg;
     struct fetch_client *client = NULL;
     struct err_ctx ec;
-    if (kube_clients_trusting(&s->webhooks->clients, s->bundle, &client, &ec) != OK) {
+    struct kube_credential *credential = kube_credentials_find(s->credentials, s->arena, s->url);
+    struct kube_clients *clients =
+        credential != NULL ? &credential->clients : &s->webhooks->clients;
+    if (kube_clients_trusting(clients, s->bundle, &client, &ec) != OK) {
         return (struct fetch_result){.err = ERR_IO, .error = str_copy(s->arena, ec.text)};
     }
     return fetch_wait(s->task, client, request, s->arena);
 }
 
-const char *kube_webhook_call(struct kube_webhooks *webhooks, struct task *task, struct arena *a,
-                              const struct val *client_config, struct slice review,
-                              uint64_t timeout_ms, struct val **answer)
+const char *kube_webhook_call(struct kube_webhooks *webhooks, enum kube_webhook_kind kind,
+                              struct task *task, struct arena *a, const struct val *client_config,
+                              struct slice review, uint64_t timeout_ms, struct val **answer)
 {
     const struct val *config = val_copy(a, client_config);
     struct fetch_request request = {
@@ -171,7 +187,13 @@ const char *kube_webhook_call(struct kube_webhooks *webhooks, struct task *task,
     }
     struct fetch_client *client = NULL;
     struct err_ctx ec;
-    struct sender sender = {webhooks, task, a, val_slice(config, "caBundle")};
+    struct sender sender = {webhooks,    webhooks->credentials[kind],  task, a,
+                            request.url, val_slice(config, "caBundle")};
+    const struct kube_credential *credential =
+        kube_credentials_find(sender.credentials, a, request.url);
+    if (credential != NULL) {
+        request.headers = str_printf(a, HEADERS "%s", credential->header);
+    }
     if (kube_clients_trusting(&webhooks->clients, sender.bundle, &client, &ec) != OK) {
         return str_copy(a, ec.text);
     }

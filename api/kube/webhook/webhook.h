@@ -16,6 +16,8 @@
 struct fetch_proxy;
 struct kube_webhooks;
 
+enum kube_webhook_kind { KUBE_CONVERSION_WEBHOOK, KUBE_MUTATING_WEBHOOK, KUBE_VALIDATING_WEBHOOK };
+
 /* Borrowed until destroy. */
 struct kube_webhooks_config {
     bool route_to_endpoints; /* --enable-aggregator-routing; otherwise to the cluster IP */
@@ -25,6 +27,10 @@ struct kube_webhooks_config {
 struct kube_webhooks *kube_webhooks_create(struct kube_server *server,
                                            const struct kube_webhooks_config *config);
 void kube_webhooks_destroy(struct kube_webhooks **webhooks);
+/* Present the users of a kubeConfigFile to webhooks of this kind. Errors name the file. */
+MUST_CHECK enum err kube_webhooks_use_credentials(struct kube_webhooks *webhooks,
+                                                  enum kube_webhook_kind kind, const char *path,
+                                                  struct err_ctx *ec);
 /* The resolver of service.h, shared with the aggregator. */
 struct kube_services *kube_webhooks_services(struct kube_webhooks *webhooks);
 /* The proxy for every call to a service, a pod or a kubelet. May be NULL. */
@@ -38,7 +44,8 @@ const char *kube_webhook_url(struct arena *a, const char *url, uint64_t timeout_
 /* POST the JSON text `review` and suspend until the answer has come. `client_config` is only read
  * before the first suspension. Returns NULL and the parsed answer, or the failure in upstream's
  * words: `Post "https://...": context deadline exceeded`. */
-MUST_CHECK const char *kube_webhook_call(struct kube_webhooks *webhooks, struct task *task,
+MUST_CHECK const char *kube_webhook_call(struct kube_webhooks *webhooks,
+                                         enum kube_webhook_kind kind, struct task *task,
                                          struct arena *a, const struct val *client_config,
                                          struct slice review, uint64_t timeout_ms,
                                          struct val **answer);
