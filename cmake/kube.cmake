@@ -32,7 +32,7 @@ pintle_library(kube_fields    DIR api/kube/fields    DEPS pintle_kube_schema pin
 pintle_library(kube_table     DIR api/kube/table     DEPS pintle_kube_object)
 
 pintle_library(kube_rpc       DIR api/kube/rpc
-  DEPS pintle_srv pintle_http pintle_grpc pintle_task pintle_fetch pintle_client pintle_channel pintle_kube_object)
+  DEPS pintle_srv pintle_task pintle_fetch pintle_client pintle_channel pintle_kube_object)
 
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pintle_library(kube_storage   DIR api/kube/storage
@@ -139,7 +139,7 @@ pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins
 pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_kube_object pintle_kube_rules pintle_frame)
 
 pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS cri run host cluster volume device serve upkeep builtin
-  DEPS pintle_srv pintle_http pintle_task pintle_fetch pintle_kube_rpc pintle_kube_schema pintle_kube_object
+  DEPS pintle_srv pintle_http pintle_grpc pintle_task pintle_fetch pintle_kube_rpc pintle_kube_schema pintle_kube_object
        pintle_kube_identity pintle_frame pintle_kube_client pintle_kubelet_pod pintle_kube_netpol PkgConfig::ZLIB)
 
 pintle_library(kube_commands  DIR tools/pintle-kube

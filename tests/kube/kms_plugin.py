@@ -5,15 +5,8 @@ import threading
 
 import grpc
 
-from csi_driver import decode
+from csi_driver import decode, encode
 from harness import PATIENCE_S
-
-
-def field(number, value):
-    size, rest = b"", len(value)
-    while rest > 127:
-        size, rest = size + bytes([rest & 127 | 128]), rest >> 7
-    return bytes([number << 3 | 2]) + size + bytes([rest]) + value
 
 
 class Plugin(grpc.GenericRpcHandler):
@@ -48,8 +41,8 @@ class Plugin(grpc.GenericRpcHandler):
         return bytes(x ^ y for x, y in zip(data, hashlib.sha256(self.secret + key_id).digest()))
 
     def encoded_annotations(self, number):
-        return b"".join(field(number, field(1, key) + field(2, value))
-                        for key, value in self.annotations.items())
+        return encode(*((number, encode((1, key), (2, value)))
+                        for key, value in self.annotations.items()))
 
     def service(self, details):
         name = details.method.removeprefix("/v2.KeyManagementService/")
@@ -58,12 +51,12 @@ class Plugin(grpc.GenericRpcHandler):
     def answer(self, name, request):
         self.calls.append(name)
         if name == "Status":
-            return field(1, self.version) + field(2, self.health) + field(3, self.key_id)
+            return encode((1, self.version), (2, self.health), (3, self.key_id))
         assert len(request[2][0]) == 36, "the uid is a UUID"
         if name == "Encrypt":
-            return (field(1, self.crypt(self.key_id, request[1][0])) + field(2, self.key_id)
+            return (encode((1, self.crypt(self.key_id, request[1][0])), (2, self.key_id))
                     + self.encoded_annotations(3))
         annotations = {entry[1][0]: entry[2][0] for entry in map(decode, request[4])}
         assert name == "Decrypt" and annotations == self.annotations
         self.may_decrypt.wait(PATIENCE_S)
-        return field(1, self.crypt(request[3][0], request[1][0]))
+        return encode((1, self.crypt(request[3][0], request[1][0])))

@@ -7,9 +7,10 @@ import pathlib
 import unittest
 import urllib.request
 
+from csi_driver import encode
 from harness import (PATIENCE_S, PINTLE_KUBE, Client, Plane, free_port, isolate, upstream,
                      wait_for)
-from kms_plugin import Plugin, field
+from kms_plugin import Plugin
 
 CORE = "/api/v1/namespaces/default"
 SECRETS = f"{CORE}/secrets"
@@ -208,8 +209,8 @@ class Encryption(unittest.TestCase):
         create(api, "one")
         data = self.stored("secrets/default/one").removeprefix(b"k8s:enc:aesgcm:v1:a:")
         self.store("put", "secrets/default/one", value=b"".join([
-            b"k8s:enc:kms:v2:a:", field(1, data), field(2, b"key-0"),
-            field(3, self.plugin.crypt(b"key-0", b"a" * 32)), self.plugin.encoded_annotations(4)]))
+            b"k8s:enc:kms:v2:a:", self.plugin.encoded_annotations(4),
+            encode((1, data), (2, b"key-0"), (3, self.plugin.crypt(b"key-0", b"a" * 32)))]))
         self.assertEqual(api.ok("GET", f"{SECRETS}/one")["data"], DATA)
 
     def test_each_api_server_reads_what_the_other_has_encrypted(self):

@@ -11,11 +11,11 @@
 #include <stdlib.h>
 
 #include "api/kube/object/pod.h"
-#include "api/kube/rpc/server.h"
 #include "base/mem.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/device/calls.h"
 #include "controllers/kubelet/device/devices.h"
+#include "controllers/kubelet/device/rpc_server.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/pod/resources.h"

@@ -1,7 +1,7 @@
-/* server.c - decodes a call, runs its handler in a task, and encodes the reply.
+/* rpc_server.c - decodes a call, runs its handler in a task, and encodes the reply.
  *
  * A grpc_server cannot leave a running loop, so its calls come through a listener of our own. */
-#include "api/kube/rpc/server.h"
+#include "controllers/kubelet/device/rpc_server.h"
 
 #include <stdlib.h>
 

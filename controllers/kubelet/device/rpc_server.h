@@ -1,11 +1,11 @@
-/* server.h - unary gRPC methods on a Unix socket.
+/* rpc_server.h - unary gRPC methods on a Unix socket.
  *
  * What        api/grpc with messages as trees. Each call runs in a task of its own.
  * Callers     controllers/kubelet/device.
  * Thread      the loop's.
  */
-#ifndef API_KUBE_RPC_SERVER_H
-#define API_KUBE_RPC_SERVER_H
+#ifndef CONTROLLERS_KUBELET_DEVICE_RPC_SERVER_H
+#define CONTROLLERS_KUBELET_DEVICE_RPC_SERVER_H
 
 #include "api/kube/rpc/rpc.h"
 
