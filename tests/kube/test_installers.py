@@ -127,7 +127,8 @@ def hardened_files(folder, name):
                 {"secretbox" if is_talos else "aescbc": key}, {"identity": {}}]}]},
         "authorization": {
             "apiVersion": f"{config}beta1", "kind": "AuthorizationConfiguration", "authorizers": [
-                {"type": kind, "name": kind.lower(), "webhook": None} for kind in ("Node", "RBAC")]},
+                {"type": kind, "name": kind.lower(), "webhook": None}
+                for kind in ("Node", "RBAC")]},
         "egress": {
             "apiVersion": "apiserver.k8s.io/v1beta1", "kind": "EgressSelectorConfiguration",
             "egressSelections": [{"name": "cluster", "connection": {

@@ -82,8 +82,8 @@ class Writes(unittest.TestCase):
             self.assertEqual(status, code, (subtype, replicas))
 
     def test_a_refused_patch_does_not_show_a_secret(self):
-        self.api.ok("POST", f"{BASE}/secrets", {"metadata": {"name": "kept"}, "data": {"a": "c2Vj"}})
-        status, answer = self.api.call("PATCH", f"{BASE}/secrets/kept", {"immutable": "yes"})
+        self.api.ok("POST", f"{BASE}/secrets", {"metadata": {"name": "s"}, "data": {"a": "c2Vj"}})
+        status, answer = self.api.call("PATCH", f"{BASE}/secrets/s", {"immutable": "yes"})
         self.assertEqual(status, 422)
         self.assertNotIn("c2Vj", str(answer))
 
