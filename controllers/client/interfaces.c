@@ -4,6 +4,8 @@
 #include <ifaddrs.h>
 #include <netinet/in.h>
 
+#include "api/kube/object/words.h"
+
 struct val *interface_addresses(struct arena *a, const char *name)
 {
     struct val *list = val_new_list(a);
@@ -19,7 +21,7 @@ struct val *interface_addresses(struct arena *a, const char *name)
         struct ip ip = ip_of_socket_address(i->ifa_addr);
         bool wanted = name != NULL ? str_eq(name, i->ifa_name) : !ip_is_loopback(&ip);
         if (wanted && !ip_is_link_local(&ip) && !val_contains(list, ip_text(a, &ip))) {
-            val_push(list, val_new_str(a, ip_text(a, &ip)));
+            words_add(a, list, ip_text(a, &ip));
         }
     }
     freeifaddrs(all);

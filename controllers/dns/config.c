@@ -1,4 +1,5 @@
 /* config.c - from server blocks to chains of plugins and the sites that lead to them. */
+#include "api/kube/object/words.h"
 #include "controllers/dns/plugin.h"
 #include "controllers/dns/view.h"
 
@@ -111,7 +112,7 @@ static void add_block(struct dns_setup *s, const struct directive *d, uint16_t d
     s->block->zones = dns_setup_zones(s, d, keys);
     build_chain(s, d);
     if (block.addresses->len == 0) {
-        val_push(block.addresses, val_new_str(s->arena, "::"));
+        words_add(s->arena, block.addresses, "::");
     }
     for (size_t i = 0; i <= d->n_args && s->error == NULL; i++) {
         for (const char **zone = dns_setup_zones(s, d, STRINGS(keys[i])); *zone != NULL; zone++) {

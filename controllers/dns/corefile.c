@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "api/kube/object/words.h"
 #include "base/dict.h"
 #include "base/hash.h"
 
@@ -79,15 +80,12 @@ static struct directive *take_directive(struct parser *p, struct cursor *c)
     *d = (struct directive){.file = c->file, .line = c->line};
     struct val *words = val_new_list(p->arena);
     do {
-        const char *word = val_push(words, val_new_str(p->arena, take_word(p, c)))->string;
+        const char *word = take_word(p, c);
+        words_add(p->arena, words, word);
         skip_blanks(c, str_ends(word, ","));
     } while (!p->failed && strchr("\n", *c->at) == NULL && !at_brace(c, '{') && !at_brace(c, '}'));
     d->n_args = words->len - 1;
-    d->words = xarena_calloc(p->arena, words->len + 1, sizeof(*d->words));
-    size_t i = 0;
-    VAL_EACH (word, words) {
-        d->words[i++] = word->string;
-    }
+    d->words = words_array(p->arena, words);
     return d;
 }
 

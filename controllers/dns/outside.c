@@ -4,6 +4,7 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 
+#include "api/kube/object/words.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "controllers/client/informer.h"
@@ -58,7 +59,7 @@ static struct val *find_files(struct arena *a, const char *pattern)
     glob_t found = {0};
     bool any = glob(pattern, 0, NULL, &found) == 0;
     for (size_t i = 0; any && i < found.gl_pathc; i++) {
-        val_push(paths, val_new_str(a, found.gl_pathv[i]));
+        words_add(a, paths, found.gl_pathv[i]);
     }
     globfree(&found);
     return paths;

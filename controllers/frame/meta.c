@@ -147,7 +147,7 @@ struct val *meta_set_condition(struct arena *a, struct val *object, int64_t now_
 {
     struct val *condition = meta_condition(object, type);
     if (condition == NULL) {
-        condition = val_push(val_ensure(a, object, "status.conditions", VAL_LIST), val_new_map(a));
+        condition = val_append_map(a, object, "status.conditions");
         val_set_str(a, condition, "type", type);
     }
     if (!val_str_is(condition, "status", status)) {

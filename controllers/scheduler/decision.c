@@ -89,7 +89,7 @@ static struct val *condition_patch(struct sync *s, const struct val *pod, const 
     const struct val *old = meta_condition(pod, type);
     struct val *patch = val_new_map(a);
     if (old != NULL) {
-        val_push(val_ensure(a, patch, "status.conditions", VAL_LIST), val_clone(a, old));
+        val_append(a, patch, "status.conditions", val_clone(a, old));
     }
     struct val *condition = meta_set_condition(a, patch, s->now_us, type, status, reason, message);
     val_put(a, condition, "observedGeneration", val_clone(a, val_at(pod, "metadata.generation")));

@@ -10,15 +10,10 @@ static const char *random_uuid(struct cycle *c)
     return text;
 }
 
-static struct val *append_map(struct arena *a, struct val *parent, const char *path)
-{
-    return val_push(val_ensure(a, parent, path, VAL_LIST), val_new_map(a));
-}
-
 static void add_result(struct cycle *c, struct val *allocation, const struct device_pick *pick)
 {
     struct arena *a = c->arena;
-    struct val *result = append_map(a, allocation, "devices.results");
+    struct val *result = val_append_map(a, allocation, "devices.results");
     val_set_str(a, result, "request", pick->option->name);
     val_carry(a, result, pick->device->slice, "driver");
     val_set_str(a, result, "pool", val_str(pick->device->slice, "pool.name"));
@@ -36,8 +31,7 @@ static void add_result(struct cycle *c, struct val *allocation, const struct dev
 static struct val *add_config(struct arena *a, struct val *allocation, const struct val *config,
                               const char *source)
 {
-    struct val *copy =
-        val_push(val_ensure(a, allocation, "devices.config", VAL_LIST), val_clone(a, config));
+    struct val *copy = val_append(a, allocation, "devices.config", val_clone(a, config));
     val_set_str(a, copy, "source", source);
     return copy;
 }
@@ -50,7 +44,7 @@ static void add_configs(struct arena *a, struct val *allocation, const struct va
         bool is_new = i == 0 || option != picks[i - 1].option;
         VAL_EACH (config, is_new ? val_at(option->class, "spec.config") : NULL) {
             struct val *added = add_config(a, allocation, config, "FromClass");
-            val_push(val_ensure(a, added, "requests", VAL_LIST), val_new_str(a, option->name));
+            val_append_str(a, added, "requests", option->name);
         }
     }
     VAL_EACH (config, val_at(claim, "spec.devices.config")) {
@@ -87,10 +81,10 @@ static struct val *common_term(struct arena *a, const struct device_pick *picks,
         const struct device *device = picks[i].device;
         if (val_has(device->place, "nodeName") || val_bool(device->spec, "bindsToNode")) {
             term = val_new_map(a);
-            struct val *rule = append_map(a, term, "matchFields");
+            struct val *rule = val_append_map(a, term, "matchFields");
             val_set_str(a, rule, "key", "metadata.name");
             val_set_str(a, rule, "operator", "In");
-            val_push(val_ensure(a, rule, "values", VAL_LIST), val_new_str(a, node));
+            val_append_str(a, rule, "values", node);
             break;
         }
         VAL_EACH (rules, val_first(val_at(device->place, "nodeSelector.nodeSelectorTerms"))) {
@@ -117,7 +111,7 @@ struct val *devices_allocation(struct cycle *c, const struct val *claim,
     add_configs(a, allocation, claim, picks, n);
     struct val *term = common_term(a, picks, n, node->name);
     if (term->len > 0) {
-        val_push(val_ensure(a, allocation, "nodeSelector.nodeSelectorTerms", VAL_LIST), term);
+        val_append(a, allocation, "nodeSelector.nodeSelectorTerms", term);
     }
     timestamp_set(a, allocation, "allocationTimestamp", c->sync->now_us, TIMESTAMP_SECONDS);
     return allocation;

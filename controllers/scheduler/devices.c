@@ -253,12 +253,10 @@ static void reserve_claim(struct cycle *c, const struct val *claim, const struct
     bool allocates = !val_has(claim, "status.allocation");
     if (allocates && !meta_has_finalizer(claim, FINALIZER_RESOURCE_CLAIM)) {
         struct val *patch = sched_write(c->pod, KUBE_RESOURCE(resourceclaims), "", claim)->patch;
-        val_push(val_ensure(a, patch, "metadata.finalizers", VAL_LIST),
-                 val_new_str(a, FINALIZER_RESOURCE_CLAIM));
+        val_append_str(a, patch, "metadata.finalizers", FINALIZER_RESOURCE_CLAIM);
     }
     struct sched_write *write = sched_write(c->pod, KUBE_RESOURCE(resourceclaims), "status", claim);
-    struct val *consumer =
-        val_push(val_ensure(a, write->patch, "status.reservedFor", VAL_LIST), val_new_map(a));
+    struct val *consumer = val_append_map(a, write->patch, "status.reservedFor");
     val_set_str(a, consumer, "resource", "pods");
     val_set_str(a, consumer, "name", meta_name(c->pod->object));
     val_set_str(a, consumer, "uid", c->pod->uid);

@@ -2,8 +2,8 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "api/kube/identity/words.h"
 #include "api/kube/object/normalize.h"
+#include "api/kube/object/words.h"
 #include "tools/pintle-kube/apiserver.h"
 
 static const char *review_version(struct program *p, const char *name)

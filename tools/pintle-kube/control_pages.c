@@ -64,8 +64,7 @@ const struct val *control_configz(struct program *p, const struct control_port_c
         val_set_str(a, own, "apiVersion", "kubescheduler.config.k8s.io/v1");
         val_set_str(a, own, "kind", "KubeSchedulerConfiguration");
         if (val_count(own, "profiles") == 0) {
-            struct val *profile =
-                val_push(val_ensure(a, own, "profiles", VAL_LIST), val_new_map(a));
+            struct val *profile = val_append_map(a, own, "profiles");
             val_set_str(a, profile, "schedulerName", "default-scheduler");
         }
         election = val_ensure(a, own, "leaderElection", VAL_MAP);

@@ -5,6 +5,7 @@
 #include <malloc.h>
 #include <sys/file.h>
 
+#include "api/kube/object/words.h"
 #include "base/process.h"
 #include "controllers/client/plain_port.h"
 #include "controllers/kubelet/host/facts.h"
@@ -35,12 +36,7 @@ static void open_secure_port(struct program *p, struct kubelet_run *run)
 {
     const struct kubelet *k = &run->kubelet;
     const struct val *config = k->settings->config;
-    const char **suites =
-        xarena_calloc(p->arena, val_count(config, "tlsCipherSuites") + 1, sizeof(*suites));
-    size_t n = 0;
-    VAL_EACH (suite, val_get(config, "tlsCipherSuites")) {
-        suites[n++] = suite->string;
-    }
+    const char **suites = words_array(p->arena, val_get(config, "tlsCipherSuites"));
     struct listener_config port = {
         .name = "kubelet",
         .hosts = STRINGS(k->settings->name, k->facts->ips[0], k->facts->ips[1]),
@@ -49,7 +45,7 @@ static void open_secure_port(struct program *p, struct kubelet_run *run)
         .cert_file = val_get_str(config, "tlsCertFile"),
         .key_file = val_get_str(config, "tlsPrivateKeyFile"),
         .min_version = val_str(config, "tlsMinVersion"),
-        .suites = n > 0 ? suites : NULL,
+        .suites = suites[0] != NULL ? suites : NULL,
     };
     if (str_eq(port.address, "0.0.0.0") &&
         (k->facts->ips[1] != NULL || strchr(k->facts->ips[0], ':') != NULL)) {

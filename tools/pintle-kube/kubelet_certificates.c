@@ -162,8 +162,7 @@ static struct renewal *new_renewal(struct program *p, const char *node, const ch
 
 static struct val *add_entry(struct arena *a, struct val *file, const char *what)
 {
-    struct val *entry =
-        val_push(val_ensure(a, file, str_printf(a, "%ss", what), VAL_LIST), val_new_map(a));
+    struct val *entry = val_append_map(a, file, str_printf(a, "%ss", what));
     val_set_str(a, entry, "name", "default");
     return val_add(entry, what, val_new_map(a));
 }

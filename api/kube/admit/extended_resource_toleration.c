@@ -18,8 +18,8 @@ static struct kube_status *add_tolerations(struct kube_admission *ad)
     val_sort_keys(requests);
     VAL_EACH (request, requests) {
         if (resource_is_extended(request->key) && dict_add(&tolerated, val_key(request))) {
-            val_push(val_ensure(a, ad->object, "spec.tolerations", VAL_LIST),
-                     admit_toleration(a, request->key, "NoSchedule"));
+            val_append(a, ad->object, "spec.tolerations",
+                       admit_toleration(a, request->key, "NoSchedule"));
         }
     }
     return NULL;

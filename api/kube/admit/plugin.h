@@ -9,8 +9,8 @@
 
 #include "api/kube/admit/admit.h"
 #include "api/kube/auth/lookup.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/object/config_file.h"
+#include "api/kube/object/words.h"
 
 #define ADMIT_WRITES (ADMIT_CREATE | ADMIT_UPDATE | ADMIT_DELETE)
 #define ADMIT_ALL (ADMIT_WRITES | ADMIT_CONNECT)

@@ -9,9 +9,9 @@
 
 #include <inttypes.h>
 
-#include "api/kube/identity/words.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "base/assert.h"
 #include "base/dict.h"
 

@@ -54,8 +54,7 @@ static bool is_redundant(const struct val *tolerations, const struct val *tolera
 static void merge_tolerations(struct kube_admission *ad, const struct val *added)
 {
     VAL_EACH (toleration, added) {
-        val_push(val_ensure(ad->arena, ad->object, "spec.tolerations", VAL_LIST),
-                 val_copy(ad->arena, toleration));
+        val_append(ad->arena, ad->object, "spec.tolerations", val_copy(ad->arena, toleration));
     }
     struct val *all = val_at(ad->object, "spec.tolerations");
     VAL_EACH (toleration, all) {

@@ -47,8 +47,7 @@ static size_t add_mounts(struct arena *a, struct val *containers, const struct v
     size_t n = 0;
     VAL_EACH (container, containers) {
         if (val_find(val_get(container, "volumeMounts"), "mountPath", MOUNT_PATH) == NULL) {
-            struct val *mount =
-                val_push(val_ensure(a, container, "volumeMounts", VAL_LIST), val_new_map(a));
+            struct val *mount = val_append_map(a, container, "volumeMounts");
             val_add(mount, "name", val_clone(a, volume_name));
             val_add(mount, "readOnly", val_new_bool(a, true));
             val_add(mount, "mountPath", val_new_str(a, MOUNT_PATH));

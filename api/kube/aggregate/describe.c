@@ -42,7 +42,7 @@ static struct val *entries_of(struct arena *a, const struct val *list)
         size_t len = strcspn(name, "/");
         struct val *entry = entry_for(&by_name, entries, slice_of(name, len), listed);
         if (name[len] == '/') {
-            entry = val_push(val_ensure(a, entry, "subresources", VAL_LIST), val_new_map(a));
+            entry = val_append_map(a, entry, "subresources");
             val_set_str(a, entry, "subresource", name + len + 1);
         } else {
             val_set_str(a, entry, "singularResource", val_str(listed, "singularName"));

@@ -2,9 +2,9 @@
 #include "api/kube/auth/authz_internal.h"
 #include "api/kube/auth/rbac_rule.h"
 #include "api/kube/identity/identity.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/selector.h"
+#include "api/kube/object/words.h"
 
 static bool is_about_self(const struct kube_request *r)
 {

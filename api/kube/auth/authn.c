@@ -9,7 +9,7 @@
 #include "api/kube/auth/token_file.h"
 #include "api/kube/identity/certificate.h"
 #include "api/kube/identity/identity.h"
-#include "api/kube/identity/words.h"
+#include "api/kube/object/words.h"
 #include "base/mem.h"
 
 #define TOKEN_CACHE_MS 2000u  /* a revoked token works for at most this long */

@@ -1,8 +1,8 @@
 /* authz_webhook.c - put a question to a webhook as a SubjectAccessReview. */
 #include "api/kube/auth/authorizers.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/selector.h"
+#include "api/kube/object/words.h"
 
 #define SCRATCH_BYTES 8192u
 

@@ -6,7 +6,7 @@
 #include "api/kube/auth/lookup.h"
 #include "api/kube/auth/rbac_rule.h"
 #include "api/kube/identity/identity.h"
-#include "api/kube/identity/words.h"
+#include "api/kube/object/words.h"
 
 static struct val *without_collector_fields(struct arena *a, const struct val *object)
 {

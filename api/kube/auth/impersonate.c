@@ -8,8 +8,8 @@
 #include "api/kube/auth/authz_internal.h"
 #include "api/kube/auth/headers.h"
 #include "api/kube/identity/identity.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/object/names.h"
+#include "api/kube/object/words.h"
 
 #define GROUP "authentication.k8s.io"
 

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 
 #include "api/kube/auth/lookup.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/object/pod.h"
+#include "api/kube/object/words.h"
 #include "base/dict.h"
 #include "base/mem.h"
 

@@ -1,7 +1,7 @@
 /* openid.c - the two documents with which other systems verify service account tokens. */
 #include "api/kube/auth/authn_internal.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/words.h"
 #include "api/kube/request/reply.h"
 
 static struct kube_status *refuse(struct kube_request *r)

@@ -10,8 +10,8 @@
 #include "api/kube/auth/lookup.h"
 #include "api/kube/auth/rbac_rule.h"
 #include "api/kube/identity/identity.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/object/names.h"
+#include "api/kube/object/words.h"
 #include "base/dict.h"
 #include "base/mem.h"
 

@@ -5,7 +5,7 @@
  */
 #include "api/kube/auth/rbac_rule.h"
 
-#include "api/kube/identity/words.h"
+#include "api/kube/object/words.h"
 #include "base/dict.h"
 
 /* One verb on one resource or path. */

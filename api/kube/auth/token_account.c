@@ -9,9 +9,9 @@
 #include "api/kube/auth/authn_internal.h"
 #include "api/kube/auth/lookup.h"
 #include "api/kube/identity/identity.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 
 #define LEEWAY_S 60 /* for clocks that differ, and for pods that are shutting down */
 #define LEGACY_ISSUER "kubernetes/serviceaccount"

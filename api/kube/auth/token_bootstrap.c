@@ -4,9 +4,9 @@
  */
 #include "api/kube/auth/authn_internal.h"
 #include "api/kube/identity/identity.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "api/kube/schema/resource.h"
 
 #define ID_BYTES 6u

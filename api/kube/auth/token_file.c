@@ -3,7 +3,7 @@
 
 #include "api/kube/identity/cache.h"
 #include "api/kube/identity/identity.h"
-#include "api/kube/identity/words.h"
+#include "api/kube/object/words.h"
 
 enum { TOKEN, USER, UID, GROUPS };
 

@@ -78,7 +78,7 @@ static struct val *exec_options(struct kube_request *r)
     }
     VAL_EACH (param, r->query) {
         if (str_eq(param->key, "command") && str_eq(r->subresource->name, "exec")) {
-            val_push(val_ensure(a, options, "command", VAL_LIST), val_new_str(a, param->string));
+            val_append_str(a, options, "command", param->string);
         }
     }
     return options;
@@ -126,7 +126,7 @@ static struct kube_status *read_ports(struct kube_request *r, struct val *option
                 return kube_bad_request(a, "cannot convert to []int32: invalid port %s",
                                         str_quote(a, *parts));
             }
-            val_push(val_ensure(a, options, "ports", VAL_LIST), val_new_int(a, port));
+            val_append(a, options, "ports", val_new_int(a, port));
         }
     }
     return NULL;

@@ -83,8 +83,7 @@ static void record_storage_version(struct kube_change *change)
     }
     const char *name = val_str(version, "name");
     if (version != NULL && !val_contains(val_at(change->object, "status.storedVersions"), name)) {
-        val_push(val_ensure(a, change->object, "status.storedVersions", VAL_LIST),
-                 val_new_str(a, name));
+        val_append_str(a, change->object, "status.storedVersions", name);
     }
 }
 

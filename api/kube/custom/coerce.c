@@ -3,6 +3,7 @@
 
 #include "api/kube/object/limits.h"
 #include "api/kube/object/normalize.h"
+#include "api/kube/object/words.h"
 
 #define LINEAR_DEFAULTS_MAX 16u /* with more, an object's members are put into a dict */
 
@@ -39,7 +40,7 @@ static void prune(const struct check *up, const struct kube_constraints *s, stru
         bool known = schema != NULL || v->type == VAL_LIST || (s != NULL && s->has_additional);
         if (!standard && !known && !preserved) {
             if (has_room(findings)) {
-                val_push(findings, val_new_str(at.arena, check_path(&at, "")));
+                words_add(at.arena, findings, check_path(&at, ""));
             }
             val_detach_after(v, previous);
             continue;
@@ -60,8 +61,7 @@ void custom_prune(struct arena *a, const struct kube_constraints *s, struct val 
     prune(&root, s, v, false, paths);
     val_sort_strings(paths);
     VAL_EACH (path, paths) {
-        val_push(findings,
-                 val_new_str(a, str_printf(a, "unknown field %s", str_quote(a, path->string))));
+        words_addf(a, findings, "unknown field %s", str_quote(a, path->string));
     }
 }
 
@@ -110,8 +110,7 @@ static const char *normalize_resource(const struct check *at, struct val *resour
          finding = finding->next) {
         const char *outer = str_quote(a, check_path(at, "metadata"));
         const char *inner = strchr(finding->string, '"') + 1;
-        val_push(findings, val_new_str(a, str_printf(a, "unknown field %.*s.%s",
-                                                     (int)strlen(outer) - 1, outer, inner)));
+        words_addf(a, findings, "unknown field %.*s.%s", (int)strlen(outer) - 1, outer, inner);
     }
     /* No schema-driven writer will leave these out later. */
     VAL_EACH (member, metadata) {

@@ -9,6 +9,7 @@
 
 #include "api/kube/custom/lifecycle.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/words.h"
 #include "api/kube/read/read.h"
 #include "api/kube/storage/view.h"
 #include "api/kube/write/write.h"
@@ -216,7 +217,7 @@ static uint64_t attend_all(struct kube_definitions *all)
     struct val *names = val_new_list(a);
     VIEW_EACH (object, all->view, "") {
         if (needs_cleanup(object) || !custom_is_settled(a, object)) {
-            val_push(names, val_new_str(a, val_str(object, "metadata.name")));
+            words_add(a, names, val_str(object, "metadata.name"));
         }
     }
     uint64_t pause_ms = NEVER;

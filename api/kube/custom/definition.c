@@ -2,33 +2,23 @@
 #include "api/kube/custom/definition.h"
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/words.h"
 
 #define ARENA_FIRST_BYTES 4096u
 #define ALL_VERBS (KUBE_VERB_WATCH * 2u - 1u)
 
-/* A copy of a list of strings. */
-static const char *const *strings_of(struct arena *a, const struct val *list)
-{
-    const char **strings = xarena_calloc(a, val_count(list, "") + 1, sizeof(*strings));
-    size_t n = 0;
-    VAL_EACH (element, list) {
-        strings[n++] = str_copy(a, val_str(element, ""));
-    }
-    return strings;
-}
-
 static const char *const *field_selectors(struct arena *a, const struct kube_resource *resource)
 {
     struct val *paths = val_new_list(a);
-    val_push(paths, val_new_str(a, "metadata.name"));
+    words_add(a, paths, "metadata.name");
     if (resource->namespaced) {
-        val_push(paths, val_new_str(a, "metadata.namespace"));
+        words_add(a, paths, "metadata.namespace");
     }
     VAL_EACH (field, val_at(resource->definition, "selectableFields")) {
         const char *path = val_str(field, "jsonPath");
-        val_push(paths, val_new_str(a, path + (*path == '.')));
+        words_add(a, paths, path + (*path == '.'));
     }
-    return strings_of(a, paths);
+    return words_array(a, paths);
 }
 
 /* The most preferred version that is served and not deprecated, or NULL. */
@@ -142,8 +132,8 @@ struct custom_definition *custom_definition_create(struct kube_server *server, s
         .singular = str_copy(a, val_str(names, "singular")),
         .kind = str_copy(a, val_str(names, "kind")),
         .list_kind = str_copy(a, val_str(names, "listKind")),
-        .short_names = strings_of(a, val_at(names, "shortNames")),
-        .categories = strings_of(a, val_at(names, "categories")),
+        .short_names = words_array(a, val_at(names, "shortNames")),
+        .categories = words_array(a, val_at(names, "categories")),
         .namespaced = val_str_is(d->spec, "scope", "Namespaced"),
         .verbs = ALL_VERBS,
         .generation = KUBE_GENERATION_CONTENT,

@@ -8,6 +8,7 @@
 #include "api/kube/discovery/openapi.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/protobuf.h"
+#include "api/kube/object/words.h"
 #include "api/kube/object/yaml.h"
 #include "api/kube/request/reply.h"
 #include "base/hash.h"
@@ -23,7 +24,7 @@ static void add_verbs(struct arena *a, struct val *entry, unsigned verbs, bool c
     struct val *list = val_add(entry, "verbs", val_new_list(a));
     for (const char *const *name = custom ? custom_order : kube_verb_names; *name != NULL; name++) {
         if ((verbs & kube_verb_of(*name)) != 0) {
-            val_push(list, val_new_str(a, *name));
+            words_add(a, list, *name);
         }
     }
 }
@@ -35,8 +36,8 @@ static struct val *new_entry(struct arena *a, const struct kube_resource *resour
     bool terminating = resource->custom != NULL && resource->custom->terminating;
     unsigned hidden = terminating ? KUBE_VERB_CREATE | KUBE_VERB_UPDATE | KUBE_VERB_PATCH : 0;
     add_verbs(a, entry, resource->verbs & ~hidden, resource->custom != NULL);
-    val_add(entry, "shortNames", openapi_strings(a, resource->short_names));
-    val_add(entry, "categories", openapi_strings(a, resource->categories));
+    val_add(entry, "shortNames", words_of(a, resource->short_names));
+    val_add(entry, "categories", words_of(a, resource->categories));
     return entry;
 }
 
@@ -134,8 +135,7 @@ static struct val *list_groups(struct kube_request *r, bool core, bool with_reso
             val_add_nonempty(a, versions->last, "freshness", "Current");
         }
         if (with_resources) {
-            val_push(val_ensure(a, versions->last, "resources", VAL_LIST),
-                     aggregated_entry(a, resource));
+            val_append(a, versions->last, "resources", aggregated_entry(a, resource));
         }
     }
     VAL_EACH (remote, core ? NULL : r->server->discovery->remote) {
@@ -267,9 +267,8 @@ static struct kube_status *serve_root(struct kube_request *r, bool core)
         return reply_plain(r, KUBE_TYPE(meta_v1_APIGroupList), document);
     }
     const char *host = r->server->settings.advertise_address;
-    val_add(document, "versions", openapi_strings(a, STRINGS("v1")));
-    struct val *address =
-        val_push(val_ensure(a, document, "serverAddressByClientCIDRs", VAL_LIST), val_new_map(a));
+    val_add(document, "versions", words_of(a, STRINGS("v1")));
+    struct val *address = val_append_map(a, document, "serverAddressByClientCIDRs");
     val_add_nonempty(a, address, "clientCIDR", "0.0.0.0/0");
     val_add_nonempty(a, address, "serverAddress",
                      str_printf(a, strchr(host, ':') == NULL ? "%s:%u" : "[%s]:%u", host,
@@ -323,14 +322,13 @@ void kube_discovery_paths(struct kube_request *r, struct val *paths)
                                         "/openapi/v2", "/openapi/v3", "/openapi/v3/", NULL};
     struct arena *a = r->arena;
     for (const char *const *path = fixed; *path != NULL; path++) {
-        val_push(paths, val_new_str(a, *path));
+        words_add(a, paths, *path);
     }
     VAL_EACH (group, list_groups(r, false, false)) {
         const char *path = str_printf(a, "/apis/%s", val_str(group, "metadata.name"));
-        val_push(paths, val_new_str(a, path));
+        words_add(a, paths, path);
         VAL_EACH (version, val_at(group, "versions")) {
-            val_push(paths,
-                     val_new_str(a, str_printf(a, "%s/%s", path, val_str(version, "version"))));
+            words_addf(a, paths, "%s/%s", path, val_str(version, "version"));
         }
     }
 }

@@ -41,15 +41,6 @@ struct val *openapi_literal(struct arena *a, const char *fmt, ...)
     return v != NULL ? v : val_new_map(a); /* a name that bypassed validation */
 }
 
-struct val *openapi_strings(struct arena *a, const char *const *strings)
-{
-    struct val *list = val_new_list(a);
-    for (; *strings != NULL; strings++) {
-        val_push(list, val_new_str(a, *strings));
-    }
-    return list;
-}
-
 struct kube_status *openapi_no_such_page(struct kube_request *r)
 {
     kube_reply_bytes(r, 404, PLAIN_TEXT, slice_str("404 page not found\n"));

@@ -21,7 +21,6 @@ struct openapi {
 
 /* A tree from JSON in which ' stands for ". The arguments hold neither quotes nor backslashes. */
 struct val *openapi_literal(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
-struct val *openapi_strings(struct arena *a, const char *const *strings);
 /* Reply with a plain-text 404 and return NULL. */
 struct kube_status *openapi_no_such_page(struct kube_request *r);
 

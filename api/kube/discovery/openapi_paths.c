@@ -7,6 +7,7 @@
 
 #include <ctype.h>
 
+#include "api/kube/object/words.h"
 #include "api/kube/request/accept.h"
 #include "base/assert.h"
 
@@ -104,7 +105,7 @@ static void add_parameter(struct openapi *doc, struct val *to, const char *in, c
                           const char *type, const char *description)
 {
     struct arena *a = doc->arena;
-    struct val *parameter = val_push(val_ensure(a, to, "parameters", VAL_LIST), val_new_map(a));
+    struct val *parameter = val_append_map(a, to, "parameters");
     val_add_nonempty(a, parameter, "name", name);
     val_add_nonempty(a, parameter, "in", in);
     val_add_nonempty(a, parameter, "description", description);
@@ -163,7 +164,7 @@ static void add_body(struct openapi *doc, struct val *operation, const char *con
     if (doc->v3) {
         val_add(operation, "requestBody", body);
     } else {
-        val_add(operation, "consumes", openapi_strings(a, media));
+        val_add(operation, "consumes", words_of(a, media));
         val_insert(val_ensure(a, operation, "parameters", VAL_LIST), NULL, body);
         val_add_nonempty(a, body, "name", "body");
         val_add_nonempty(a, body, "in", "body");
@@ -180,7 +181,7 @@ static void add_responses(struct openapi *doc, struct val *operation, const char
     static const char *const phrases[] = {"OK", "Created", "Accepted"};
     struct arena *a = doc->arena;
     if (!doc->v3) {
-        val_add(operation, "produces", openapi_strings(a, media));
+        val_add(operation, "produces", words_of(a, media));
     }
     struct val *responses = val_add(operation, "responses", val_new_map(a));
     for (const char **code = str_split(a, codes, ' '); *code != NULL; code++) {
@@ -195,7 +196,7 @@ static struct val *new_operation(struct arena *a, const char *tag, const char *d
                                  const char *id)
 {
     struct val *operation = val_new_map(a);
-    val_add(operation, "tags", openapi_strings(a, STRINGS(tag)));
+    val_add(operation, "tags", words_of(a, STRINGS(tag)));
     val_add_nonempty(a, operation, "description", description);
     val_add_nonempty(a, operation, "operationId", id);
     return operation;

@@ -2,6 +2,7 @@
 #include "api/kube/discovery/openapi.h"
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/words.h"
 #include "base/assert.h"
 
 #define MACHINERY "io.k8s.apimachinery.pkg."
@@ -67,8 +68,7 @@ static struct val *reference(struct openapi *doc, const char *name)
 static struct val *isolate_reference(struct openapi *doc, struct val *schema)
 {
     if (doc->v3 && val_has(schema, "$ref")) {
-        struct val *inner =
-            val_push(val_ensure(doc->arena, schema, "allOf", VAL_LIST), val_new_map(doc->arena));
+        struct val *inner = val_append_map(doc->arena, schema, "allOf");
         val_push(inner, val_remove(schema, "$ref"));
     }
     return schema;
@@ -122,7 +122,7 @@ static void add_merge_rules(struct arena *a, struct val *schema, const struct ku
     static const char *const strategies[2][2] = {{"", "retainKeys"}, {"merge", "merge,retainKeys"}};
     const struct kube_type *type = field->type;
     if (type->list_keys != NULL) {
-        val_add(schema, "x-kubernetes-list-map-keys", openapi_strings(a, type->list_keys));
+        val_add(schema, "x-kubernetes-list-map-keys", words_of(a, type->list_keys));
     }
     if (type->shape == KUBE_LIST && !type->wrapped &&
         !(field->keep_empty && str_eq(field->name, "items"))) {
@@ -157,7 +157,7 @@ static struct val *field_schema(struct openapi *doc, const struct kube_type *own
         const char *path = field->type->shape == KUBE_LIST  ? "items.enum"
                            : field->type->shape == KUBE_MAP ? "additionalProperties.enum"
                                                             : "enum";
-        val_set(a, schema, path, openapi_strings(a, field->enum_values));
+        val_set(a, schema, path, words_of(a, field->enum_values));
     }
     add_merge_rules(a, schema, field);
     return isolate_reference(doc, schema);
@@ -179,7 +179,7 @@ static void define_struct(struct openapi *doc, struct val *schema, const struct 
     for (uint32_t i = 0; i < type->n_fields; i++) {
         const struct kube_field *field = &type->fields[i];
         if (field->required) {
-            val_push(val_ensure(a, schema, "required", VAL_LIST), val_new_str(a, field->name));
+            val_append_str(a, schema, "required", field->name);
         }
         val_add(val_ensure(a, schema, "properties", VAL_MAP), field->name,
                 field_schema(doc, type, field));
@@ -243,7 +243,7 @@ static void loosen_for_v2(struct arena *a, struct val *schema)
     bool all_nullable = val_bool(schema, "additionalProperties.nullable");
     VAL_EACH (name, val_remove(schema, "required")) {
         if (!all_nullable && !val_bool(dict_get(&properties, val_slice(name, "")), "nullable")) {
-            val_push(val_ensure(a, schema, "required", VAL_LIST), val_clone(a, name));
+            val_append(a, schema, "required", val_clone(a, name));
         }
     }
 }
@@ -283,7 +283,7 @@ static void publish(struct openapi *doc, struct val *schema)
         struct val *required = val_ensure(a, schema, "required", VAL_LIST);
         for (const char *const *name = STRINGS("kind", "apiVersion"); *name != NULL; name++) {
             if (!val_contains(required, *name)) {
-                val_push(required, val_new_str(a, *name));
+                words_add(a, required, *name);
             }
         }
     }

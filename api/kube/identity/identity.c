@@ -1,8 +1,8 @@
 /* identity.c - the user names and groups that have a meaning. */
 #include "api/kube/identity/identity.h"
 
-#include "api/kube/identity/words.h"
 #include "api/kube/object/names.h"
+#include "api/kube/object/words.h"
 
 const char *kube_user_node(const struct kube_user *user)
 {

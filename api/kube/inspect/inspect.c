@@ -74,7 +74,7 @@ static struct inspect_reply show_status(struct kube_inspector *in, const struct 
     val_set_str(a, object, "binaryVersion", &KUBE_BUILD_VERSION[1]);
     val_set_str(a, object, "emulationVersion", MINOR_VERSION);
     for (; *paths != NULL; paths++) {
-        val_push(val_ensure(a, object, "paths", VAL_LIST), val_new_str(a, *paths));
+        val_append_str(a, object, "paths", *paths);
     }
     return json(a, object);
 }

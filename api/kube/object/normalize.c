@@ -11,6 +11,7 @@
 #include "api/kube/object/limits.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/words.h"
 #include "base/dict.h"
 
 #define LINEAR_MEMBERS_MAX 12u   /* a larger map is searched for equal keys through a dict */
@@ -79,7 +80,7 @@ static void report(struct walk *w, const char *problem, const struct step *at)
         str_printf(w->arena, "%s field %s", problem, str_quote_slice(w->arena, bytes_slice(&path)));
     bytes_deinit(&path);
     if (!val_contains(w->findings, text)) {
-        val_push(w->findings, val_new_str(w->arena, text));
+        words_add(w->arena, w->findings, text);
     }
 }
 

@@ -3,6 +3,7 @@
 
 #include "api/kube/object/names.h"
 #include "api/kube/object/selector.h"
+#include "api/kube/object/words.h"
 
 const char *const pod_container_lists[] = {"initContainers", "containers", "ephemeralContainers",
                                            NULL};
@@ -172,9 +173,8 @@ struct val *pod_claim_names(struct arena *a, const struct val *pod)
     collect(a, names, val_at(pod, "spec.volumes"), "persistentVolumeClaim.claimName");
     VAL_EACH (volume, val_at(pod, "spec.volumes")) {
         if (val_has(volume, "ephemeral")) {
-            val_push(names, val_new_str(a, str_printf(a, "%.*s-%s", (int)NAME_SUBDOMAIN_BYTES_MAX,
-                                                      val_str(pod, "metadata.name"),
-                                                      val_str(volume, "name"))));
+            words_addf(a, names, "%.*s-%s", (int)NAME_SUBDOMAIN_BYTES_MAX,
+                       val_str(pod, "metadata.name"), val_str(volume, "name"));
         }
     }
     return names;

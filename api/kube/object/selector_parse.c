@@ -11,6 +11,7 @@
 #include "api/kube/object/names.h"
 #include "api/kube/object/selector.h"
 #include "api/kube/object/status.h"
+#include "api/kube/object/words.h"
 #include "base/string_list.h"
 
 #define SPACES " \t\r\n"
@@ -350,10 +351,8 @@ static const char *add_expressions(struct arena *a, struct selector *s, const st
         const struct val *values = val_at(expression, "values");
         struct selector_term *term =
             add_term(a, s, str_copy(a, val_str(expression, "key")), op, NULL);
-        term->values = xarena_calloc(a, val_count(values, "") + 1, sizeof(*term->values));
-        VAL_EACH (value, values) {
-            term->values[term->n_values++] = str_copy(a, val_str(value, ""));
-        }
+        term->values = words_array(a, values);
+        term->n_values = val_count(values, "");
         const char *error = term_error(a, term, values);
         if (error != NULL) {
             return error;

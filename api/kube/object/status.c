@@ -166,7 +166,7 @@ static struct val *details_to_val(struct arena *a, const struct kube_status *s)
     val_add_nonempty(a, details, "kind", s->kind);
     val_add_nonempty(a, details, "uid", s->uid);
     for (const struct kube_cause *cause = s->causes.first; cause != NULL; cause = cause->next) {
-        struct val *item = val_push(val_ensure(a, details, "causes", VAL_LIST), val_new_map(a));
+        struct val *item = val_append_map(a, details, "causes");
         val_add_nonempty(a, item, "reason", cause->reason);
         val_add_nonempty(a, item, "message", cause->message);
         val_add_nonempty(a, item, "field", cause->field);

@@ -152,6 +152,10 @@ void val_carry(struct arena *a, struct val *to, const struct val *from, const ch
 void val_keep(struct val *v, const char *const *paths);
 /* The map or list at `path`, made when it is absent or of another type. */
 struct val *val_ensure(struct arena *a, struct val *v, const char *path, enum val_type type);
+/* Append to the list at `path`, which is made when absent: `child`, a new map, or a string. */
+struct val *val_append(struct arena *a, struct val *v, const char *path, struct val *child);
+struct val *val_append_map(struct arena *a, struct val *v, const char *path);
+void val_append_str(struct arena *a, struct val *v, const char *path, const char *string);
 /* Insert behind `previous`, or in front when that is NULL. */
 struct val *val_insert(struct val *parent, struct val *previous, struct val *child);
 /* Give `v` the content of `from`, whose children it takes. `v` keeps its key and its place. */

@@ -145,6 +145,21 @@ struct val *val_ensure(struct arena *a, struct val *v, const char *path, enum va
     return val_is(found, type) ? found : val_set(a, v, path, val_new(a, type));
 }
 
+struct val *val_append(struct arena *a, struct val *v, const char *path, struct val *child)
+{
+    return val_push(val_ensure(a, v, path, VAL_LIST), child);
+}
+
+struct val *val_append_map(struct arena *a, struct val *v, const char *path)
+{
+    return val_append(a, v, path, val_new_map(a));
+}
+
+void val_append_str(struct arena *a, struct val *v, const char *path, const char *string)
+{
+    val_append(a, v, path, val_new_str(a, string));
+}
+
 void val_assign(struct val *v, const struct val *from)
 {
     struct val content = *from;

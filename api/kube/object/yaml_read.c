@@ -9,6 +9,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/limits.h"
+#include "api/kube/object/words.h"
 #include "api/kube/object/yaml_scalar.h"
 #include "base/dict.h"
 
@@ -147,7 +148,7 @@ static void set_member(struct reader *r, struct mapping *m, struct slice key, st
     if (r->duplicates != NULL && r->duplicates->len < KUBE_FINDINGS_MAX) {
         const char *text = str_printf(r->arena, "line %zu: key %s already set in map", m->line,
                                       str_quote_slice(r->arena, key));
-        val_push(r->duplicates, val_new_str(r->arena, text));
+        words_add(r->arena, r->duplicates, text);
     }
 }
 

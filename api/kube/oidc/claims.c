@@ -3,8 +3,8 @@
 
 #include "api/kube/cel/claims.h"
 #include "api/kube/identity/identity.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/words.h"
 #include "api/kube/oidc/issuer.h"
 
 /* Seconds since 1970. Some providers put the number in quotes. */

@@ -14,8 +14,7 @@ static struct stored probe_store(struct kube_request *r)
     const struct kube_status *failure = storage_revision(STORAGE_CALL(r), &revision);
     struct val *component = val_new_map(a);
     val_set_str(a, component, "metadata.name", STORE_COMPONENT);
-    struct val *condition =
-        val_push(val_ensure(a, component, "conditions", VAL_LIST), val_new_map(a));
+    struct val *condition = val_append_map(a, component, "conditions");
     val_set_str(a, condition, "type", "Healthy");
     val_set_str(a, condition, "status", failure == NULL ? "True" : "False");
     val_set_str(a, condition, "message", failure == NULL ? "ok" : failure->message);

@@ -32,8 +32,7 @@ static void take_dry_run(struct kube_request *r, struct val *options)
 {
     VAL_EACH (parameter, r->query) {
         if (str_eq(parameter->key, "dryRun")) {
-            val_push(val_ensure(r->arena, options, "dryRun", VAL_LIST),
-                     val_new_str(r->arena, parameter->string));
+            val_append_str(r->arena, options, "dryRun", parameter->string);
         }
     }
 }

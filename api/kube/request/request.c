@@ -3,6 +3,7 @@
 
 #include <strings.h>
 
+#include "api/kube/object/words.h"
 #include "api/task/long_work.h"
 
 #define ARENA_FIRST_BYTES 6144u /* holds all of a get or a watch */
@@ -82,7 +83,7 @@ void kube_warn(struct kube_request *r, const char *fmt, ...)
     const char *text = NULL;
     STR_FORMAT_ARGUMENTS(text, r->arena, fmt);
     if (!val_contains(r->warnings, text)) {
-        val_push(r->warnings, val_new_str(r->arena, text));
+        words_add(r->arena, r->warnings, text);
     }
 }
 

@@ -10,6 +10,7 @@
 #include <strings.h>
 #include <wslay/wslay.h>
 
+#include "api/kube/object/words.h"
 #include "base/assert.h"
 #include "base/mem.h"
 
@@ -131,7 +132,7 @@ struct val *kube_socket_protocols(struct kube_request *r)
         for (const char **part = str_split(r->arena, header->string, ','); *part != NULL; part++) {
             const char *name = str_trim(r->arena, *part);
             if (name[0] != '\0' && !str_starts(name, BEARER_PROTOCOL)) { /* that is a token */
-                val_push(protocols, val_new_str(r->arena, name));
+                words_add(r->arena, protocols, name);
             }
         }
     }

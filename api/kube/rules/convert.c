@@ -198,8 +198,7 @@ static void add_metric(struct arena *a, struct val *object, const struct val *ol
             val_set_str(a, source, "target.type", target_type(source));
         }
     }
-    val_push(val_ensure(a, object, in_spec ? "spec.metrics" : "status.currentMetrics", VAL_LIST),
-             metric);
+    val_append(a, object, in_spec ? "spec.metrics" : "status.currentMetrics", metric);
 }
 
 static struct val *cpu_metric(struct arena *a, const char *path, struct val *percent)

@@ -3,6 +3,7 @@
 
 #include "api/kube/discovery/discovery.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/words.h"
 #include "api/kube/request/reply.h"
 #include "api/kube/serve/internal.h"
 #include "api/kube/serve/measure.h"
@@ -31,7 +32,7 @@ struct kube_status *serve_index(struct kube_request *r)
     struct val *index = val_new_map(r->arena);
     struct val *paths = val_add(index, "paths", val_new_list(r->arena));
     for (size_t i = 0; i < ARRAY_LEN(own); i++) {
-        val_push(paths, val_new_str(r->arena, own[i]));
+        words_add(r->arena, paths, own[i]);
     }
     kube_discovery_paths(r, paths);
     val_sort_strings(paths);

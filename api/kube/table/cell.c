@@ -1,6 +1,7 @@
 /* cell.c - the formats that the columns of several kinds share. */
 #include "api/kube/object/json.h"
 #include "api/kube/object/selector.h"
+#include "api/kube/object/words.h"
 #include "api/kube/table/column.h"
 
 struct val *cell_number(const struct cell *c)
@@ -26,15 +27,15 @@ const char *cell_age(const struct cell *c)
 
 const char *cell_list(const struct cell *c)
 {
-    return cell_join(c->arena, c->v, c->column->argument != NULL ? c->column->argument : "", ",");
+    return words_join_at(c->arena, c->v, c->column->argument != NULL ? c->column->argument : "",
+                         ",");
 }
 
 const char *cell_labels(const struct cell *c)
 {
     struct val *pairs = val_new_list(c->arena);
     VAL_EACH (label, c->v) {
-        val_push(pairs, val_new_str(c->arena,
-                                    str_printf(c->arena, "%s=%s", label->key, val_str(label, ""))));
+        words_addf(c->arena, pairs, "%s=%s", label->key, val_str(label, ""));
     }
     return cell_first_of(cell_join_set(c->arena, pairs), NONE);
 }
@@ -79,34 +80,17 @@ const char *cell_first_of(const char *text, const char *fallback)
     return *text != '\0' ? text : fallback;
 }
 
-const char *cell_join(struct arena *a, const struct val *list, const char *path,
-                      const char *separator)
-{
-    struct bytes text = {0};
-    VAL_EACH (element, list) {
-        bytes_printf(&text, "%s%s", val_str(element, path), element->next != NULL ? separator : "");
-    }
-    return str_take_bytes(a, &text);
-}
-
 const char *cell_join_set(struct arena *a, struct val *strings)
 {
-    val_sort_strings(strings);
-    struct bytes text = {0};
-    const char *previous = "";
-    VAL_EACH (element, strings) {
-        if (!str_eq(element->string, previous)) {
-            bytes_printf(&text, "%s%s", text.len > 0 ? "," : "", element->string);
-        }
-        previous = element->string;
-    }
-    return str_take_bytes(a, &text);
+    words_sort_unique(strings);
+    val_detach(strings, val_find(strings, "", ""));
+    return words_join(a, strings, ",");
 }
 
 const char *cell_join_some(struct arena *a, const struct val *shown, const char *separator,
                            size_t n_all)
 {
-    const char *text = cell_join(a, shown, "", separator);
+    const char *text = words_join(a, shown, separator);
     return n_all > shown->len ? str_printf(a, "%s + %zu more...", text, n_all - shown->len) : text;
 }
 

@@ -82,8 +82,6 @@ const char *cell_class_name(const struct cell *c);
 
 const char *cell_text_of(struct arena *a, const struct val *scalar);
 const char *cell_first_of(const char *text, const char *fallback); /* `text` unless it is "" */
-const char *cell_join(struct arena *a, const struct val *list, const char *path,
-                      const char *separator);
 /* Sorts a list of strings, and joins the distinct non-empty ones. */
 const char *cell_join_set(struct arena *a, struct val *strings);
 /* "a,b,c + 2 more..." */

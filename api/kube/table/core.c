@@ -1,4 +1,5 @@
 /* core.c - the tables of nodes, events and the small kinds of core/v1. */
+#include "api/kube/object/words.h"
 #include "api/kube/table/column.h"
 
 #define ROLE_PREFIX "node-role.kubernetes.io/"
@@ -13,10 +14,10 @@ static const char *node_status(const struct cell *c)
 static const char *node_roles(const struct cell *c)
 {
     struct val *roles = val_new_list(c->arena);
-    val_push(roles, val_new_str(c->arena, val_str(val_get(c->v, "kubernetes.io/role"), "")));
+    words_add(c->arena, roles, val_str(val_get(c->v, "kubernetes.io/role"), ""));
     VAL_EACH (label, c->v) {
         if (str_starts(label->key, ROLE_PREFIX)) {
-            val_push(roles, val_new_str(c->arena, label->key + strlen(ROLE_PREFIX)));
+            words_add(c->arena, roles, label->key + strlen(ROLE_PREFIX));
         }
     }
     return cell_join_set(c->arena, roles);

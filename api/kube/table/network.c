@@ -1,12 +1,13 @@
 /* network.c - the tables of services, endpoints and the networking group. */
 #include "api/kube/object/status.h"
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "api/kube/table/column.h"
 
 static void show(const struct cell *c, struct val *shown, const char *text)
 {
     if (shown->len < CELL_ITEMS_SHOWN) {
-        val_push(shown, val_new_str(c->arena, text));
+        words_add(c->arena, shown, text);
     }
 }
 
@@ -14,8 +15,8 @@ static const char *balancer_addresses(const struct cell *c)
 {
     struct val *addresses = val_new_list(c->arena);
     VAL_EACH (entry, val_at(c->object, "status.loadBalancer.ingress")) {
-        val_push(addresses, val_new_str(c->arena, cell_first_of(val_str(entry, "ip"),
-                                                                val_str(entry, "hostname"))));
+        words_add(c->arena, addresses,
+                  cell_first_of(val_str(entry, "ip"), val_str(entry, "hostname")));
     }
     return cell_join_set(c->arena, addresses);
 }
@@ -25,7 +26,7 @@ static const char *external_addresses(const struct cell *c)
     if (val_str_is(c->v, "spec.type", "ExternalName")) {
         return val_str(c->v, "spec.externalName");
     }
-    const char *given = cell_join(c->arena, val_at(c->v, "spec.externalIPs"), "", ",");
+    const char *given = words_join(c->arena, val_at(c->v, "spec.externalIPs"), ",");
     if (!val_str_is(c->v, "spec.type", "LoadBalancer")) {
         return cell_first_of(given, NONE);
     }
@@ -138,7 +139,7 @@ static const char *ingress_hosts(const struct cell *c)
             show(c, shown, val_str(rule, "host"));
         }
     }
-    return cell_join(c->arena, shown, "", ",");
+    return words_join(c->arena, shown, ",");
 }
 
 static const char *ingress_ports(const struct cell *c)

@@ -1,5 +1,6 @@
 /* storage.c - the tables of volumes, claims and the storage group. */
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "api/kube/table/column.h"
 
 static const char *phase(const struct cell *c)
@@ -89,7 +90,7 @@ static const struct column classes[] = {
 
 static const char *audiences(const struct cell *c)
 {
-    return val_first(c->v) != NULL ? cell_join(c->arena, c->v, "audience", ",") : UNSET;
+    return val_first(c->v) != NULL ? words_join_at(c->arena, c->v, "audience", ",") : UNSET;
 }
 
 static const struct column drivers[] = {

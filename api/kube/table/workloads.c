@@ -1,5 +1,6 @@
 /* workloads.c - the tables of the kinds that create, scale and protect pods. */
 #include "api/kube/object/status.h"
+#include "api/kube/object/words.h"
 #include "api/kube/table/column.h"
 
 #define METRICS_SHOWN 2u
@@ -182,7 +183,7 @@ static const char *metric_targets(const struct cell *c)
     size_t n = val_count(c->v, "");
     for (size_t i = 0; i < n && i < METRICS_SHOWN; i++) {
         const struct val *status = val_index(val_at(c->object, "status.currentMetrics"), i);
-        val_push(shown, val_new_str(c->arena, metric_text(c->arena, val_index(c->v, i), status)));
+        words_add(c->arena, shown, metric_text(c->arena, val_index(c->v, i), status));
     }
     return cell_join_some(c->arena, shown, ", ", n);
 }

@@ -6,6 +6,7 @@
  */
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/words.h"
 #include "api/kube/upkeep/internal.h"
 #include "api/tls/pem.h"
 #include "base/dict.h"
@@ -77,11 +78,7 @@ static struct kube_status *add_authorities(struct arena *a, struct val *data, co
 
 static void add_list(struct arena *a, struct val *data, const char *key, const char *const *items)
 {
-    struct val *list = val_new_list(a);
-    for (; items != NULL && *items != NULL; items++) {
-        val_push(list, val_new_str(a, *items));
-    }
-    val_add_nonempty(a, data, key, kube_json_text(a, list));
+    val_add_nonempty(a, data, key, kube_json_text(a, words_of(a, items)));
 }
 
 struct kube_status *upkeep_authentication(const struct upkeep_pass *pass)

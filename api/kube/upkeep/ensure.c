@@ -155,7 +155,7 @@ void upkeep_add_elements(struct arena *a, struct val *to, const struct val *from
             same = same->next;
         }
         if (same == NULL) {
-            val_push(val_ensure(a, to, path, VAL_LIST), val_clone(a, element));
+            val_append(a, to, path, val_clone(a, element));
         }
     }
 }

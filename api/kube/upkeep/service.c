@@ -4,6 +4,7 @@
  * those keys, so a server that dies drops out when its lease expires. Ports are written only by a
  * server's first pass: servers with different ports would otherwise overwrite each other for ever.
  */
+#include "api/kube/object/words.h"
 #include "api/kube/upkeep/internal.h"
 #include "base/ip.h"
 
@@ -32,8 +33,7 @@ struct kube_status *upkeep_service_cidr(const struct upkeep_pass *pass)
     for (const char *const *text = r->server->settings.service_ranges; *text != NULL; text++) {
         struct cidr range;
         bool valid = cidr_parse(slice_str(*text), &range);
-        val_push(val_at(wanted, "spec.cidrs"),
-                 val_new_str(a, valid ? cidr_text(a, &range) : *text));
+        words_add(a, val_at(wanted, "spec.cidrs"), valid ? cidr_text(a, &range) : *text);
     }
     struct val *current = NULL;
     struct kube_status *failure = upkeep_ensure(r, resource, wanted, merge_ranges);
@@ -149,7 +149,7 @@ static struct kube_status *list_servers(const struct upkeep_pass *pass, const st
         struct ip ip;
         if (slash != NULL && ip_parse(slice_str(slash + 1), &ip) && ip.len == own->len &&
             !ip_is_loopback(&ip)) {
-            val_push(addresses, val_new_str(r->arena, ip_text(r->arena, &ip)));
+            words_add(r->arena, addresses, ip_text(r->arena, &ip));
         }
     }
     store_call_deinit(&wait.call);
@@ -200,15 +200,15 @@ static struct kube_status *publish(const struct upkeep_pass *pass, const char *f
     struct val *subset = val_new_map(a);
     val_set_str(a, slice, "addressType", family);
     VAL_EACH (address, addresses) {
-        val_push(val_ensure(a, subset, "addresses", VAL_LIST),
-                 upkeep_yaml(a, "ip: '%s'", address->string));
-        val_push(val_ensure(a, slice, "endpoints", VAL_LIST),
-                 upkeep_yaml(a, "{addresses: ['%s'], conditions: {ready: true}}", address->string));
+        val_append(a, subset, "addresses", upkeep_yaml(a, "ip: '%s'", address->string));
+        val_append(
+            a, slice, "endpoints",
+            upkeep_yaml(a, "{addresses: ['%s'], conditions: {ready: true}}", address->string));
     }
     if (addresses->len > 0) {
         val_set(a, subset, "ports", endpoint_ports(pass));
         val_carry(a, slice, subset, "ports");
-        val_push(val_ensure(a, endpoints, "subsets", VAL_LIST), subset);
+        val_append(a, endpoints, "subsets", subset);
     }
     struct kube_status *failure =
         upkeep_ensure(pass->r, KUBE_RESOURCE(endpoints), endpoints, merge_endpoints);

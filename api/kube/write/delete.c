@@ -7,6 +7,7 @@
  */
 #include "api/kube/object/pod.h"
 #include "api/kube/object/timestamp.h"
+#include "api/kube/object/words.h"
 #include "api/kube/write/write_internal.h"
 
 #define ORPHAN_FINALIZER "orphan"
@@ -66,7 +67,7 @@ static void set_finalizer(struct write *w, const char *name, bool wanted)
 {
     struct val *finalizers = val_ensure(w->arena, w->object, "metadata.finalizers", VAL_LIST);
     if (wanted && !val_contains(finalizers, name)) {
-        val_push(finalizers, val_new_str(w->arena, name));
+        words_add(w->arena, finalizers, name);
     }
     struct val *previous = NULL;
     VAL_EACH (finalizer, finalizers) {

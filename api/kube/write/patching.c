@@ -6,6 +6,7 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/limits.h"
 #include "api/kube/object/normalize.h"
+#include "api/kube/object/words.h"
 #include "api/kube/object/yaml.h"
 #include "api/kube/patch/patch.h"
 #include "api/kube/write/write_internal.h"
@@ -66,7 +67,7 @@ static const char *operations_fault(struct arena *a, const struct val *patch, st
             }
             if (!is_text && !str_eq(field->key, "value") && findings->len < KUBE_FINDINGS_MAX) {
                 const char *path = str_quote(a, str_printf(a, "[%zu].%s", index, field->key));
-                val_push(findings, val_new_str(a, str_printf(a, "unknown field %s", path)));
+                words_addf(a, findings, "unknown field %s", path);
             }
         }
         index++;

@@ -1,4 +1,5 @@
 /* service.c - which IP families a Service gets, and the order of its allocations. */
+#include "api/kube/object/words.h"
 #include "api/kube/write/service_internal.h"
 #include "base/ip.h"
 
@@ -52,8 +53,7 @@ static void align_cluster_ips(struct arena *a, struct val *spec, const struct va
     if (!same_ip && val_equivalent(val_get(spec, "clusterIPs"), val_get(old, "clusterIPs"))) {
         val_remove(spec, "clusterIPs");
         if (val_has(spec, "clusterIP")) {
-            val_push(val_ensure(a, spec, "clusterIPs", VAL_LIST),
-                     val_clone(a, val_get(spec, "clusterIP")));
+            val_append(a, spec, "clusterIPs", val_clone(a, val_get(spec, "clusterIP")));
         }
     }
 }
@@ -94,7 +94,7 @@ static void add_families_of_addresses(struct write *w, const struct check *c, st
             continue;
         }
         if (service_range(w, family) != NULL) {
-            val_push(families, val_new_str(w->arena, family));
+            words_add(w->arena, families, family);
         } else {
             cause_invalid_val(address, "", val_get(c->v, "clusterIPs"),
                               "%s is not configured on this cluster", family);
@@ -117,10 +117,10 @@ static void add_default_families(struct write *w, const struct check *c, struct 
     }
     if (families->len == 0) {
         const char *primary = ip_family_of(w->request->server->settings.service_ranges[0]);
-        val_push(families, val_new_str(w->arena, primary));
+        words_add(w->arena, families, primary);
     }
     if (dual && families->len == 1 && !val_str_is(c->v, "ipFamilyPolicy", "SingleStack")) {
-        val_push(families, val_new_str(w->arena, val_contains(families, "IPv4") ? "IPv6" : "IPv4"));
+        words_add(w->arena, families, val_contains(families, "IPv4") ? "IPv6" : "IPv4");
     }
 }
 

@@ -9,6 +9,7 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "api/kube/storage/view.h"
 #include "api/kube/write/service_internal.h"
 #include "base/ip.h"
@@ -91,7 +92,7 @@ static struct val *usable_ranges(struct write *w, const char *family)
         }
     }
     if (!declared && service_range(w, family) != NULL) {
-        val_push(ranges, val_new_str(w->arena, service_range(w, family)));
+        words_add(w->arena, ranges, service_range(w, family));
     }
     val_sort_strings(ranges);
     return ranges;
@@ -251,7 +252,7 @@ static struct kube_status *claim_for_family(struct write *w, const struct check 
         return NULL;
     }
     if (wanted == NULL) {
-        val_push(list, val_new_str(a, ip_text(a, &ip)));
+        words_add(a, list, ip_text(a, &ip));
         val_set_str(a, w->object, "spec.clusterIP", val_str(val_first(list), ""));
     }
     return claim(w, &ip);

@@ -232,7 +232,7 @@ static struct kube_status *read_call(struct write *w, const struct kube_write_ca
     w->body = body;
     w->options = options;
     if (call->dry_run) {
-        val_push(val_ensure(a, options, "dryRun", VAL_LIST), val_new_str(a, "All"));
+        val_append_str(a, options, "dryRun", "All");
     }
     if (call->verb == KUBE_WRITE_DELETE) {
         return kube_body_check_delete_options(a, options);

@@ -1,4 +1,5 @@
 /* settings.c - the directives that set something up and see no query. */
+#include "api/kube/object/words.h"
 #include "controllers/client/interfaces.h"
 #include "controllers/dns/plugin.h"
 
@@ -38,7 +39,7 @@ static struct val *addresses_of(struct dns_setup *s, const struct directive *d)
     for (size_t i = 1; d != NULL && i <= d->n_args && s->error == NULL; i++) {
         struct ip ip;
         if (ip_parse(slice_str(d->words[i]), &ip)) {
-            val_push(all, val_new_str(s->arena, ip_text(s->arena, &ip)));
+            words_add(s->arena, all, ip_text(s->arena, &ip));
             continue;
         }
         const struct val *found = interface_addresses(s->arena, d->words[i]);

@@ -121,8 +121,7 @@ static void add_features(struct arena *a, struct val *status, const struct cri_r
         val_set_bool(a, status, "features.supplementalGroupsPolicy", runtime->strict_groups);
     }
     for (size_t i = 0; i < ARRAY_LEN(declared_features); i++) {
-        val_push(val_ensure(a, status, "declaredFeatures", VAL_LIST),
-                 val_new_str(a, declared_features[i]));
+        val_append_str(a, status, "declaredFeatures", declared_features[i]);
     }
 }
 

@@ -2,6 +2,7 @@
 #include "controllers/kubelet/host/config.h"
 
 #include "api/kube/object/quantity.h"
+#include "api/kube/object/words.h"
 #include "api/kube/object/yaml.h"
 #include "base/ip.h"
 #include "base/log.h"
@@ -398,7 +399,7 @@ const char *node_config_complete(struct arena *a, struct val *config,
 {
     *remarks = (struct config_remarks){val_new_list(a), val_new_list(a)};
     if (str_in(val_str(config, "tlsMinVersion"), STRINGS("VersionTLS10", "VersionTLS11"))) {
-        val_push(remarks->unused, val_new_str(a, "tlsMinVersion")); /* 1.2 is the least */
+        words_add(a, remarks->unused, "tlsMinVersion"); /* 1.2 is the least */
         val_remove(config, "tlsMinVersion");
     }
     if (!val_has(config, "serializeImagePulls") && val_int(config, "maxParallelImagePulls") > 1) {

@@ -39,8 +39,7 @@ static void bind_to_node(struct arena *a, struct val *pod, const char *node)
     /* Before the defaults, so that a release with a new default restarts no pod. */
     pod_set_static_uid(a, pod, complete_uid(a, str_printf(a, "%016" PRIx64, val_hash(pod))));
     meta_set_annotation(a, pod, POD_SOURCE_ANNOTATION, "file");
-    struct val *toleration =
-        val_push(val_ensure(a, pod, "spec.tolerations", VAL_LIST), val_new_map(a));
+    struct val *toleration = val_append_map(a, pod, "spec.tolerations");
     val_set_str(a, toleration, "operator", "Exists");
     val_set_str(a, toleration, "effect", "NoExecute");
 }
@@ -116,8 +115,7 @@ struct val *pod_mirror_of(struct arena *a, const struct val *pod, const struct v
     val_remove(mirror, "status");
     val_unset(mirror, "metadata.uid");
     meta_set_annotation(a, mirror, POD_MIRROR_ANNOTATION, meta_uid(pod));
-    struct val *owner =
-        val_push(val_ensure(a, mirror, "metadata.ownerReferences", VAL_LIST), val_new_map(a));
+    struct val *owner = val_append_map(a, mirror, "metadata.ownerReferences");
     val_set_str(a, owner, "apiVersion", "v1");
     val_set_str(a, owner, "kind", "Node");
     val_set_str(a, owner, "name", meta_name(node));

@@ -145,8 +145,7 @@ struct val *pod_container_resources(struct arena *a, const struct pod_host *host
     val_set_int(a, out, "oom_score_adj", oom_score(a, host, pod, container));
     VAL_EACH (resource, host->allocatable) {
         if (resource_is_huge_pages(resource->key)) {
-            struct val *page =
-                val_push(val_ensure(a, out, "hugepage_limits", VAL_LIST), val_new_map(a));
+            struct val *page = val_append_map(a, out, "hugepage_limits");
             val_set_str(a, page, "page_size", page_size_name(a, resource->key));
             val_set_int(a, page, "limit", quantity_value(quantities_get(limits, resource->key)));
         }

@@ -1,6 +1,7 @@
 /* security.c - security contexts. A container's setting overrides that of its pod. */
 #include "api/kube/object/pod.h"
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/pod/config.h"
 
@@ -28,15 +29,6 @@ static const struct val *effective(const struct val *pod, const struct val *cont
 {
     const struct val *own = val_at(val_get(container, "securityContext"), name);
     return own != NULL ? own : val_at(val_at(pod, "spec.securityContext"), name);
-}
-
-static struct val *list_of(struct arena *a, const char *const *strings)
-{
-    struct val *list = val_new_list(a);
-    for (; *strings != NULL; strings++) {
-        val_push(list, val_new_str(a, *strings));
-    }
-    return list;
 }
 
 static struct val *namespaces(struct arena *a, const struct val *pod)
@@ -129,11 +121,11 @@ struct val *pod_container_security(struct arena *a, const struct pod_host *host,
     val_set_bool(a, out, "readonly_rootfs", val_bool(own, "readOnlyRootFilesystem"));
     val_set_bool(a, out, "no_new_privs", !val_bool_or(own, "allowPrivilegeEscalation", true));
     if (!val_str_is(own, "procMount", "Unmasked")) {
-        struct val *masked = val_add(out, "masked_paths", list_of(a, masked_paths));
+        struct val *masked = val_add(out, "masked_paths", words_of(a, masked_paths));
         VAL_EACH (path, host->masked_paths) {
             val_push(masked, val_clone(a, path));
         }
-        val_add(out, "readonly_paths", list_of(a, read_only_paths));
+        val_add(out, "readonly_paths", words_of(a, read_only_paths));
     }
     const struct val *seccomp = effective(pod, container, "seccompProfile");
     val_set(a, out, "seccomp",

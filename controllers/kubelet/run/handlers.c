@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "api/kube/object/words.h"
 #include "api/kube/rpc/dial.h"
 #include "base/metrics.h"
 #include "controllers/kubelet/pod/environment.h"
@@ -39,15 +40,6 @@ static const char *address_of(const struct pod_job *job, const struct val *handl
                       port);
 }
 
-static const char *command_text(struct arena *a, const struct val *words)
-{
-    struct bytes out = {0};
-    VAL_EACH (word, words) {
-        bytes_printf(&out, "%s%s", val_str(word, ""), word->next != NULL ? " " : "");
-    }
-    return str_take_bytes(a, &out);
-}
-
 static struct rpc_result execute(struct pod_job *job, const char *id, const struct val *words,
                                  int64_t timeout_s)
 {
@@ -78,7 +70,7 @@ static const char *probe_exec(struct pod_job *job, const struct val *command, in
         execute(job, job->action.id, pod_expand_words(a, command, literals), timeout_s);
     if (result.code == RPC_DEADLINE_EXCEEDED) {
         return str_printf(a, "command timed out: %s timed out after %" PRId64 "s",
-                          str_quote(a, command_text(a, command)), timeout_s);
+                          str_quote(a, words_join(a, command, " ")), timeout_s);
     }
     job->outcome.undecided = result.code != 0;
     return val_int(result.reply, "exit_code") != 0 ? output_of(a, result.reply) : result.error;
@@ -214,7 +206,7 @@ const char *pod_job_hook(struct pod_job *job, const char *id, const struct val *
     if (!val_has(hook, "exec")) {
         return "a hook has to be exec, httpGet or sleep";
     }
-    const char *command = command_text(a, val_at(hook, "exec.command"));
+    const char *command = words_join(a, val_at(hook, "exec.command"), " ");
     struct rpc_result result = execute(job, id, val_at(hook, "exec.command"), 0);
     if (result.code == 0 && val_int(result.reply, "exit_code") == 0) {
         return NULL;

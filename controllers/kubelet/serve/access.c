@@ -6,6 +6,7 @@
 
 #include "api/kube/identity/certificate.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/words.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/serve/visit.h"
 
@@ -65,8 +66,7 @@ static struct node_reply authenticate(struct node_visit *v)
     } else if (!presented && val_bool(config, "anonymous.enabled")) {
         reply.object = val_new_map(a);
         val_set_str(a, reply.object, "username", "system:anonymous");
-        val_push(val_add(reply.object, "groups", val_new_list(a)),
-                 val_new_str(a, "system:unauthenticated"));
+        words_add(a, val_add(reply.object, "groups", val_new_list(a)), "system:unauthenticated");
     }
     return reply;
 }

@@ -80,8 +80,7 @@ static struct val *as_running(struct arena *a, const struct pod_view *view)
     val_carry(a, pod, view->object, "metadata.uid");
     LINKED_EACH (run, view->seen.containers) {
         if (run->state == CRI_RUNNING) {
-            struct val *container =
-                val_push(val_ensure(a, pod, "spec.containers", VAL_LIST), val_new_map(a));
+            struct val *container = val_append_map(a, pod, "spec.containers");
             val_set_str(a, container, "name", run->name);
             val_set_str(a, container, "image", run->image);
         }

@@ -151,8 +151,7 @@ void visit_exec(struct node_visit *v)
     }
     VAL_EACH (param, v->query) {
         if (str_eq(param->key, "command")) {
-            val_push(val_ensure(v->arena, request, "cmd", VAL_LIST),
-                     val_new_str(v->arena, param->string));
+            val_append_str(v->arena, request, "cmd", param->string);
         }
     }
     relay_terminal(v, &cri_exec, request, val_str_is(v->query, "tty", "1"));

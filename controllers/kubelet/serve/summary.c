@@ -10,11 +10,6 @@ struct sheet {
     bool brief; /* only CPU and memory were measured */
 };
 
-static struct val *append(const struct sheet *s, struct val *entry, const char *list)
-{
-    return val_push(val_ensure(s->a, entry, list, VAL_LIST), val_new_map(s->a));
-}
-
 /* The map at `path`, with the time of the survey. */
 static struct val *section(const struct sheet *s, struct val *entry, const char *path)
 {
@@ -71,7 +66,7 @@ static void put_network(const struct sheet *s, struct val *entry, const struct n
 {
     struct val *network = stats->measured ? section(s, entry, "network") : NULL;
     LINKED_EACH (link, stats->links) {
-        put_link(s->a, append(s, network, "interfaces"), link);
+        put_link(s->a, val_append_map(s->a, network, "interfaces"), link);
     }
     if (stats->main != NULL) {
         put_link(s->a, network, stats->main);
@@ -91,7 +86,7 @@ static void put_pod(const struct sheet *s, struct val *entry, const struct pod_s
     }
     val_ensure(a, entry, "containers", VAL_LIST);
     LINKED_EACH (container, pod->containers) {
-        struct val *out = append(s, entry, "containers");
+        struct val *out = val_append_map(s->a, entry, "containers");
         val_set_str(a, out, "name", container->name);
         put_load(s, out, &container->load);
         put_disk(s, out, "rootfs", &container->layer);
@@ -104,7 +99,7 @@ static void put_pod(const struct sheet *s, struct val *entry, const struct pod_s
         if (volume->claim != NULL && !volume->disk.has_size) {
             continue;
         }
-        struct val *out = append(s, entry, "volume");
+        struct val *out = val_append_map(s->a, entry, "volume");
         val_set_str(a, out, "name", volume->name);
         put_disk(s, out, NULL, &volume->disk);
         if (volume->claim != NULL) {
@@ -128,7 +123,7 @@ void visit_summary(struct node_visit *v)
     struct val *summary = val_new_map(a);
     struct val *node = val_add(summary, "node", val_new_map(a));
     val_set_str(a, node, "nodeName", v->kubelet->settings->name);
-    struct val *all_pods = append(&s, node, "systemContainers");
+    struct val *all_pods = val_append_map(a, node, "systemContainers");
     val_set_str(a, all_pods, "name", "pods");
     put_load(&s, all_pods, &stats->all_pods);
     put_load(&s, node, &stats->load);
@@ -143,7 +138,7 @@ void visit_summary(struct node_visit *v)
     val_set_int(a, limit, "curproc", stats->pids.capacity - stats->pids.available);
     val_ensure(a, summary, "pods", VAL_LIST);
     LINKED_EACH (pod, stats->pods) {
-        put_pod(&s, append(&s, summary, "pods"), pod);
+        put_pod(&s, val_append_map(a, summary, "pods"), pod);
     }
     http_respond(v->exchange, 200, "application/json", NULL, slice_str(kube_json_text(a, summary)));
 }

@@ -399,8 +399,7 @@ static const char *report_size(const struct session *s, const struct volume_job 
     VAL_EACH (condition, val_at(job->claim, "status.conditions")) {
         if (str_in(val_str(condition, "type"),
                    STRINGS("Resizing", "FileSystemResizePending", "NodeResizeError"))) {
-            struct val *removal =
-                val_push(val_ensure(a, patch, "status.conditions", VAL_LIST), val_new_map(a));
+            struct val *removal = val_append_map(a, patch, "status.conditions");
             val_carry(a, removal, condition, "type");
             val_set_str(a, removal, "$patch", "delete");
         }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "api/kube/object/words.h"
 #include "base/mem.h"
 #include "controllers/frame/action.h"
 #include "controllers/kubelet/volume/internal.h"
@@ -42,8 +43,7 @@ static struct node_reply request_token(const struct volume_job *job, const struc
     struct val *request = val_new_map(a);
     struct val *spec = val_add(request, "spec", val_new_map(a));
     if (!val_str_is(wish, "audience", "")) {
-        val_push(val_add(spec, "audiences", val_new_list(a)),
-                 val_new_str(a, val_str(wish, "audience")));
+        words_add(a, val_add(spec, "audiences", val_new_list(a)), val_str(wish, "audience"));
     }
     val_carry(a, spec, wish, "expirationSeconds");
     val_set_str(a, spec, "boundObjectRef.kind", "Pod");

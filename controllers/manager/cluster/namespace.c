@@ -6,6 +6,7 @@
  */
 #include <inttypes.h>
 
+#include "api/kube/object/words.h"
 #include "base/dict.h"
 #include "controllers/manager/all.h"
 
@@ -74,7 +75,7 @@ static void survey(struct sync *s, bool pods_only)
     struct val *errors = val_new_list(s->arena);
     for (const struct action *action = s->previous; action != NULL; action = action->next) {
         if (str_eq(action->method, "DELETE") && action_failed(action)) {
-            val_push(errors, val_new_str(s->arena, action->error));
+            words_add(s->arena, errors, action->error);
         }
     }
     struct action *get = act_call(s, "GET", KUBE_RESOURCE(namespaces), "", s->name, "", NULL);
@@ -119,7 +120,7 @@ static void sweep_resource(struct sync *s, const struct action *list, struct fin
         return;
     }
     if (!action_succeeded(list) || list->reply == NULL) {
-        val_push(found->errors, val_new_str(a, list->error));
+        words_add(a, found->errors, list->error);
         return;
     }
     bool all_at_once = (resource->verbs & KUBE_VERB_DELETECOLLECTION) != 0;
@@ -141,7 +142,7 @@ static void sweep_resource(struct sync *s, const struct action *list, struct fin
     if (n > 0 || has_more) {
         const char *phrase = str_printf(a, "%s.%s has %" PRIu64 " resource instances",
                                         resource->plural, resource->group, n);
-        val_push(found->remaining, val_new_str(a, phrase));
+        words_add(a, found->remaining, phrase);
     }
 }
 
@@ -152,11 +153,7 @@ static const char *sentence(struct arena *a, const char *start, struct val *phra
         return NULL;
     }
     val_sort_strings(phrases);
-    struct bytes text = {0};
-    VAL_EACH (phrase, phrases) {
-        bytes_printf(&text, "%s%s", phrase == phrases->first ? start : ", ", phrase->string);
-    }
-    return str_take_bytes(a, &text);
+    return str_printf(a, "%s%s", start, words_join(a, phrases, ", "));
 }
 
 static const char *discovery_message(struct sync *s)
@@ -165,8 +162,7 @@ static const char *discovery_message(struct sync *s)
     struct val *phrases = val_new_list(a);
     for (const char **name = str_split(a, cached_discovery_failures(s->cache), ','); *name != NULL;
          name++) {
-        val_push(phrases, val_new_str(a, str_printf(a, "%s: stale GroupVersion discovery: %s",
-                                                    *name, *name)));
+        words_addf(a, phrases, "%s: stale GroupVersion discovery: %s", *name, *name);
     }
     const char *start = str_printf(a,
                                    "Discovery failed for some groups, %u failing: unable to "
@@ -189,7 +185,7 @@ static bool report(struct sync *s, const struct val *namespace, const struct fin
         DICT_EACH (entry, &found->finalizers) {
             const char *phrase = str_printf(a, "%s in %" PRId64 " resource instances",
                                             str_of_slice(a, entry->key), *(int64_t *)entry->value);
-            val_push(held, val_new_str(a, phrase));
+            words_add(a, held, phrase);
         }
         messages[CONTENT] = sentence(a, "Some resources are remaining: ", found->remaining);
         messages[FINALIZERS] =

@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "api/kube/object/words.h"
 #include "base/mem.h"
 #include "controllers/frame/records.h"
 #include "controllers/manager/all.h"
@@ -126,8 +127,7 @@ static void sync_node(struct sync *s)
     struct val *patch = val_new_map(s->arena);
     struct val *ranges = val_ensure(s->arena, patch, "spec.podCIDRs", VAL_LIST);
     for (size_t i = 0; i < ipam->n_pools; i++) {
-        val_push(ranges,
-                 val_new_str(s->arena, block_text(s->arena, &ipam->pools[i], held->blocks[i])));
+        words_add(s->arena, ranges, block_text(s->arena, &ipam->pools[i], held->blocks[i]));
     }
     val_set_str(s->arena, patch, "spec.podCIDR", val_str(val_first(ranges), ""));
     action_announce(act_patch(s, KUBE_RESOURCE(nodes), "", node, ACTION_MERGE_PATCH, patch),

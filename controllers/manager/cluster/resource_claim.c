@@ -90,8 +90,7 @@ static void reserve(struct sync *s, const struct val *pod, const struct val *cla
     }
     struct arena *a = s->arena;
     struct val *changed = val_clone(a, claim);
-    struct val *consumer =
-        val_push(val_ensure(a, changed, "status.reservedFor", VAL_LIST), val_new_map(a));
+    struct val *consumer = val_append_map(a, changed, "status.reservedFor");
     val_set_str(a, consumer, "resource", "pods");
     val_set_str(a, consumer, "name", meta_name(pod));
     val_set_str(a, consumer, "uid", meta_uid(pod));
@@ -118,8 +117,7 @@ static void sync_pod(struct sync *s, const struct val *pod)
             }
             continue;
         }
-        struct val *status = val_push(
-            val_ensure(a, patch, "status.resourceClaimStatuses", VAL_LIST), val_new_map(a));
+        struct val *status = val_append_map(a, patch, "status.resourceClaimStatuses");
         val_carry(a, status, entry, "name");
         val_set_str(a, status, "resourceClaimName", meta_name(claim));
     }

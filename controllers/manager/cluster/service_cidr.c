@@ -53,7 +53,7 @@ static void set_ready(struct sync *s, const struct val *service_cidr, const char
 static void patch_finalizer(struct sync *s, const struct val *service_cidr, const char *path)
 {
     struct val *patch = val_new_map(s->arena);
-    val_push(val_ensure(s->arena, patch, path, VAL_LIST), val_new_str(s->arena, FINALIZER));
+    val_append_str(s->arena, patch, path, FINALIZER);
     act_patch(s, KUBE_RESOURCE(servicecidrs), "", service_cidr, ACTION_STRATEGIC_PATCH, patch);
 }
 

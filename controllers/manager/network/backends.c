@@ -6,6 +6,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/pod.h"
+#include "api/kube/object/words.h"
 #include "base/mem.h"
 
 void *backends_create(const struct controller_settings *settings)
@@ -153,7 +154,7 @@ const char *backend_ports_key(struct arena *a, const struct val *ports)
         const char *text =
             str_printf(a, "%s %" PRId64 " %s %s", val_str(port, "name"), val_int(port, "port"),
                        val_str(port, "protocol"), val_str(port, "appProtocol"));
-        val_push(texts, val_new_str(a, text));
+        words_add(a, texts, text);
     }
     val_sort_strings(texts);
     return kube_json_text(a, texts);

@@ -3,6 +3,7 @@
  * A key is a Service. The state links each Service to its mirrored slices.
  */
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/network/slices.h"
 
@@ -26,8 +27,7 @@ static void mirror_addresses(struct arena *a, struct slice_plan *plan, const str
         if (ip_parse(val_slice(address, "ip"), &ip) && ++*n_seen <= plan->endpoints_max) {
             struct val *endpoint = val_clone(a, address);
             val_remove(endpoint, "ip");
-            val_push(val_add(endpoint, "addresses", val_new_list(a)),
-                     val_new_str(a, ip_text(a, &ip)));
+            words_add(a, val_add(endpoint, "addresses", val_new_list(a)), ip_text(a, &ip));
             val_set_bool(a, endpoint, "conditions.ready", ready);
             slices_want(plan, ip_family(&ip), val_at(subset, "ports"), endpoint);
         }

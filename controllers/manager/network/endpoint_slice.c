@@ -3,6 +3,7 @@
  * A key is a Service. The garbage collector removes the slices of a deleted one.
  */
 #include "api/kube/object/pod.h"
+#include "api/kube/object/words.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/network/hints.h"
 #include "controllers/manager/network/slices.h"
@@ -25,7 +26,7 @@ static struct val *endpoint_of(struct sync *s, const struct val *service, const 
     const bool serving = pod_is_ready(pod);
     const bool terminating = meta_is_deleting(pod);
     struct val *endpoint = backend_identity(a, service, pod);
-    val_push(val_add(endpoint, "addresses", val_new_list(a)), val_new_str(a, address));
+    words_add(a, val_add(endpoint, "addresses", val_new_list(a)), address);
     val_set_bool(a, endpoint, "conditions.ready", publish_all || (serving && !terminating));
     val_set_bool(a, endpoint, "conditions.serving", serving);
     val_set_bool(a, endpoint, "conditions.terminating", terminating);

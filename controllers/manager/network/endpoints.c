@@ -51,7 +51,7 @@ static struct val *subsets_by_port(struct arena *a, const struct val *service, s
                 dict_put(&index, slice_str(key), subset);
             }
             const char *list = address_lists[publish_all || pod_is_ready(pod) ? 0 : 1];
-            val_push(val_ensure(a, subset, list, VAL_LIST), val_clone(a, address));
+            val_append(a, subset, list, val_clone(a, address));
         } while (ports->len > 0);
     }
     return subsets;

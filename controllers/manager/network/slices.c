@@ -154,8 +154,7 @@ static void write_draft(struct sync *s, const struct slice_plan *plan, const str
         action = act_update(s, SLICES, "", draft->current, slice);
     } else if (!meta_is_deleting(plan->owner)) {
         val_set_str(a, slice, "metadata.generateName", str_printf(a, "%s-", s->name));
-        val_push(val_ensure(a, slice, "metadata.ownerReferences", VAL_LIST),
-                 meta_controller_reference(a, plan->owner));
+        val_append(a, slice, "metadata.ownerReferences", meta_controller_reference(a, plan->owner));
         action = act_create(s, SLICES, slice);
     }
     if (action != NULL) { /* a failure still keeps the spare slices, which may have to stand in */

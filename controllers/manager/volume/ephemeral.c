@@ -14,8 +14,7 @@ static void ensure_claim(struct sync *s, const struct val *pod, const struct val
         struct val *claim = val_clone(a, val_at(entry, "ephemeral.volumeClaimTemplate"));
         val_set_str(a, claim, "metadata.name", name);
         val_set_str(a, claim, "metadata.namespace", s->namespace);
-        val_push(val_ensure(a, claim, "metadata.ownerReferences", VAL_LIST),
-                 meta_controller_reference(a, pod));
+        val_append(a, claim, "metadata.ownerReferences", meta_controller_reference(a, pod));
         act_on_failure(s, action_set_apart(act_create(s, CLAIMS, claim)), pod, "FailedBinding",
                        "ephemeral volume %s: create PVC %s: ", val_str(entry, "name"), name);
     } else if (!meta_is_controlled_by(existing, pod)) {

@@ -3,6 +3,7 @@
  * Three controllers with one rule: an object has its finalizer until it is deleted and unused.
  */
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "base/url_escape.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/volume/volumes.h"
@@ -25,7 +26,7 @@ static void protect(struct sync *s, const struct kube_resource *resource, const 
     if (deleting) {
         val_detach(finalizers, val_find(finalizers, "", finalizer));
     } else {
-        val_push(finalizers, val_new_str(s->arena, finalizer));
+        words_add(s->arena, finalizers, finalizer);
     }
     act_update(s, resource, "", object, next);
 }

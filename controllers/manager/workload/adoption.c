@@ -29,7 +29,7 @@ static bool may_move(const struct adoption *adoption, const struct val *child)
 static void send_reference(struct sync *s, const struct adoption *adoption, const struct val *child,
                            struct val *patch, struct val *reference)
 {
-    val_push(val_ensure(s->arena, patch, "metadata.ownerReferences", VAL_LIST), reference);
+    val_append(s->arena, patch, "metadata.ownerReferences", reference);
     act_patch(s, adoption->child_resource, "", child, ACTION_STRATEGIC_PATCH, patch)
         ->with_previous = true;
 }
@@ -61,8 +61,7 @@ static void adopt(struct sync *s, const struct adoption *adoption, struct object
     for (size_t i = 0; i < orphans.n && sync_has_room(s); i++) {
         struct val *patch = val_new_map(a);
         if (adoption->finalizer != NULL) {
-            val_push(val_ensure(a, patch, "metadata.finalizers", VAL_LIST),
-                     val_new_str(a, adoption->finalizer));
+            val_append_str(a, patch, "metadata.finalizers", adoption->finalizer);
         }
         send_reference(s, adoption, orphans.items[i], patch,
                        meta_controller_reference(a, adoption->owner));
@@ -190,7 +189,6 @@ void adoption_enqueue(struct sync *s, const struct kube_resource *owners, const 
 struct val *adoption_finalizer_removal(struct arena *a, const char *finalizer)
 {
     struct val *patch = val_new_map(a);
-    val_push(val_ensure(a, patch, "metadata.$deleteFromPrimitiveList/finalizers", VAL_LIST),
-             val_new_str(a, finalizer));
+    val_append_str(a, patch, "metadata.$deleteFromPrimitiveList/finalizers", finalizer);
     return patch;
 }

@@ -51,8 +51,7 @@ struct val *workload_new_child(struct arena *a, const struct val *owner)
 {
     struct val *child = val_new_map(a);
     val_carry(a, child, owner, "metadata.namespace");
-    val_push(val_ensure(a, child, "metadata.ownerReferences", VAL_LIST),
-             meta_controller_reference(a, owner));
+    val_append(a, child, "metadata.ownerReferences", meta_controller_reference(a, owner));
     return child;
 }
 

@@ -72,10 +72,10 @@ struct val *daemon_pod_for(struct arena *a, const struct val *model, const char 
 {
     struct val *pod = val_clone(a, model);
     struct val *term = val_push(val_set(a, pod, NODE_TERMS, val_new_list(a)), val_new_map(a));
-    struct val *field = val_push(val_ensure(a, term, "matchFields", VAL_LIST), val_new_map(a));
+    struct val *field = val_append_map(a, term, "matchFields");
     val_set_str(a, field, "key", "metadata.name");
     val_set_str(a, field, "operator", "In");
-    val_push(val_ensure(a, field, "values", VAL_LIST), val_new_str(a, node));
+    val_append_str(a, field, "values", node);
     return pod;
 }
 

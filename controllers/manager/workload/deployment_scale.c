@@ -1,6 +1,7 @@
 /* deployment_scale.c - the sizes of a Deployment's ReplicaSets. */
 #include <stdlib.h>
 
+#include "api/kube/object/words.h"
 #include "controllers/manager/workload/adoption.h"
 #include "controllers/manager/workload/deployment.h"
 #include "controllers/manager/workload/pods.h"
@@ -30,7 +31,7 @@ void rollout_resize(const struct rollout *r, struct rollout_set *set, int64_t re
         const char *message = str_printf(a, "Scaled %s replica set %s from %" PRId64 " to %" PRId64,
                                          replicas > set->replicas ? "up" : "down", meta_name(draft),
                                          set->replicas, replicas);
-        val_push(set->messages, val_new_str(a, message));
+        words_add(a, set->messages, message);
     }
     set->replicas = replicas;
     val_set_int(a, draft, "spec.replicas", replicas);

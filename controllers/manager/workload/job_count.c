@@ -210,7 +210,7 @@ struct objects job_record(const struct job_run *run)
             if (n_listed++ >= LISTED_MAX) {
                 continue;
             }
-            val_push(val_ensure(a, run->draft, list, VAL_LIST), val_new_str(a, meta_uid(pod)));
+            val_append_str(a, run->draft, list, meta_uid(pod));
         }
         released.items[released.n++] = pod;
     }

@@ -47,8 +47,7 @@ static struct val *new_pod(const struct job_run *run)
     struct arena *a = run->sync->arena;
     struct val *pod = pods_from_template(a, run->job, val_at(run->job, "spec.template"));
     if (!job_pod_is_tracked(pod)) {
-        val_push(val_ensure(a, pod, "metadata.finalizers", VAL_LIST),
-                 val_new_str(a, JOB_FINALIZER));
+        val_append_str(a, pod, "metadata.finalizers", JOB_FINALIZER);
     }
     return pod;
 }

@@ -81,8 +81,7 @@ struct action *stateful_claims_create(struct sync *s, const struct val *set, con
             meta_set_label(a, claim, label->key, val_str(label, ""));
         }
         if (deletes_claims(set, "whenDeleted") && meta_controller(claim) == NULL) {
-            val_push(val_ensure(a, claim, "metadata.ownerReferences", VAL_LIST),
-                     meta_controller_reference(a, set));
+            val_append(a, claim, "metadata.ownerReferences", meta_controller_reference(a, set));
         }
         struct action *create = act_create(s, CLAIMS, claim);
         act_on_success(s, create, set, "SuccessfulCreate",

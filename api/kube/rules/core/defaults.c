@@ -1,6 +1,7 @@
 /* defaults.c - the defaults of core/v1.
  *
  * Fields that mirror each other, such as podIP and podIPs, are brought in line here too. */
+#include "api/kube/object/words.h"
 #include "api/kube/rules/core/core.h"
 
 #define AFFINITY_TIMEOUT_S 10800
@@ -35,7 +36,7 @@ static void mirror_first(struct arena *a, struct val *v, const char *single, con
     }
     struct val *replaced = val_put(a, v, list, val_new_list(a));
     if (inner[0] == '\0') {
-        val_push(replaced, val_new_str(a, given));
+        words_add(a, replaced, given);
     } else {
         val_set_str(a, val_push(replaced, val_new_map(a)), inner, given);
     }

@@ -1,4 +1,5 @@
 /* namespace.c - Namespaces, with the subresources status and finalize. */
+#include "api/kube/object/words.h"
 #include "api/kube/rules/core/core.h"
 
 void core_prepare_namespace(struct kube_change *change)
@@ -10,7 +11,7 @@ void core_prepare_namespace(struct kube_change *change)
     }
     struct val *finalizers = val_ensure(a, change->object, "spec.finalizers", VAL_LIST);
     if (!val_contains(finalizers, "kubernetes")) {
-        val_push(finalizers, val_new_str(a, "kubernetes"));
+        words_add(a, finalizers, "kubernetes");
     }
     /* The status has been reset, and a generated name was unknown when the label was set. */
     if (name_is_valid(NAME_DNS_LABEL, val_str(change->object, "metadata.name"))) {

@@ -15,8 +15,7 @@ static void merge_label_keys(struct arena *a, struct val *term, const struct dic
             if (value == NULL || value->len > LABEL_VALUE_BYTES_MAX) {
                 continue;
             }
-            struct val *requirement =
-                val_push(val_ensure(a, selector, "matchExpressions", VAL_LIST), val_new_map(a));
+            struct val *requirement = val_append_map(a, selector, "matchExpressions");
             val_add(requirement, "key", val_clone(a, key));
             val_add(requirement, "operator", val_new_str(a, lists[i][1]));
             val_push(val_add(requirement, "values", val_new_list(a)), val_clone(a, value));
@@ -44,8 +43,7 @@ static void merge_all_label_keys(struct arena *a, struct val *pod)
 static void mark_gated(struct kube_change *change)
 {
     struct arena *a = change->arena;
-    struct val *condition =
-        val_push(val_ensure(a, change->object, "status.conditions", VAL_LIST), val_new_map(a));
+    struct val *condition = val_append_map(a, change->object, "status.conditions");
     val_set_str(a, condition, "type", "PodScheduled");
     val_set_str(a, condition, "status", "False");
     val_set_str(a, condition, "reason", "SchedulingGated");

@@ -100,8 +100,7 @@ void prepare_api_service(struct kube_change *change)
 {
     if (change->old == NULL && !val_has(change->object, "spec.service")) {
         struct arena *a = change->arena;
-        struct val *condition =
-            val_push(val_ensure(a, change->object, "status.conditions", VAL_LIST), val_new_map(a));
+        struct val *condition = val_append_map(a, change->object, "status.conditions");
         val_set_str(a, condition, "type", "Available");
         val_set_str(a, condition, "status", "True");
         timestamp_set(a, condition, "lastTransitionTime", change->now_s * TIMESTAMP_SECOND,

@@ -10,8 +10,8 @@
 
 #include "api/kube/auth/token_file.h"
 #include "api/kube/identity/cache.h"
-#include "api/kube/identity/words.h"
 #include "api/kube/jws/jws.h"
+#include "api/kube/object/words.h"
 #include "base/assert.h"
 
 static void token_files_give_a_user_or_name_the_line(void **state)

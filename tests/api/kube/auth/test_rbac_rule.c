@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "api/kube/auth/rbac_rule.h"
-#include "api/kube/identity/words.h"
+#include "api/kube/object/words.h"
 #include "api/kube/object/yaml.h"
 #include "base/assert.h"
 

@@ -1,5 +1,5 @@
 /* words.c - lists of strings, and how refusals print them. */
-#include "api/kube/identity/words.h"
+#include "api/kube/object/words.h"
 
 #include "base/dict.h"
 
@@ -12,6 +12,16 @@ struct val *words_of(struct arena *a, const char *const *strings)
     return list;
 }
 
+const char **words_array(struct arena *a, const struct val *list)
+{
+    const char **strings = xarena_calloc(a, val_count(list, "") + 1, sizeof(*strings));
+    size_t n = 0;
+    VAL_EACH (word, list) {
+        strings[n++] = str_copy(a, val_str(word, ""));
+    }
+    return strings;
+}
+
 void words_add(struct arena *a, struct val *list, const char *word)
 {
     val_push(list, val_new_str(a, word));
@@ -19,10 +29,9 @@ void words_add(struct arena *a, struct val *list, const char *word)
 
 void words_addf(struct arena *a, struct val *list, const char *fmt, ...)
 {
-    va_list args;
-    va_start(args, fmt);
-    words_add(a, list, str_vprintf(a, fmt, args));
-    va_end(args);
+    const char *word = NULL;
+    STR_FORMAT_ARGUMENTS(word, a, fmt);
+    words_add(a, list, word);
 }
 
 struct val *words_sort_unique(struct val *list)
@@ -38,9 +47,15 @@ struct val *words_sort_unique(struct val *list)
 
 const char *words_join(struct arena *a, const struct val *list, const char *separator)
 {
+    return words_join_at(a, list, "", separator);
+}
+
+const char *words_join_at(struct arena *a, const struct val *list, const char *path,
+                          const char *separator)
+{
     struct bytes text = {0};
-    VAL_EACH (word, list) {
-        bytes_printf(&text, "%s%s", val_str(word, ""), word->next != NULL ? separator : "");
+    VAL_EACH (element, list) {
+        bytes_printf(&text, "%s%s", val_str(element, path), element->next != NULL ? separator : "");
     }
     return str_take_bytes(a, &text);
 }
