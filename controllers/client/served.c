@@ -1,6 +1,7 @@
 /* served.c - from discovery documents to descriptions of resources. */
 #include "controllers/client/served.h"
 
+#include "api/kube/object/meta.h"
 #include "base/dict.h"
 
 static void add_version(struct arena *a, const char *group, const struct val *version,
@@ -39,7 +40,7 @@ struct served served_resources(struct arena *a, const struct val *documents)
     VAL_EACH (document, documents) {
         VAL_EACH (group, val_get(document, "items")) {
             VAL_EACH (version, val_get(group, "versions")) {
-                add_version(a, val_str(group, "metadata.name"), version, &found, &failures);
+                add_version(a, meta_name(group), version, &found, &failures);
             }
         }
     }

@@ -114,8 +114,7 @@ static void add_series(struct bytes *out, const char *family, const struct val *
 /* A pod that has ended holds nothing, and one that is deleted before it has a node never will. */
 static bool counts(const struct val *pod)
 {
-    return !pod_has_ended(pod) &&
-           (val_has(pod, "spec.nodeName") || !val_has(pod, "metadata.deletionTimestamp"));
+    return !pod_has_ended(pod) && (val_has(pod, "spec.nodeName") || !meta_is_deleting(pod));
 }
 
 const char *control_pod_resources(struct task *task, struct kube_client *client, struct arena *a,

@@ -1,11 +1,12 @@
 /* default_ingress_class.c - DefaultIngressClass: an ingress without a class gets the default. */
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/well_known.h"
 
 static struct kube_status *set_class(struct kube_admission *ad)
 {
     if (val_has(ad->object, "spec.ingressClassName") ||
-        admit_annotation(ad->object, ANNOTATION_INGRESS_CLASS) != NULL) {
+        meta_annotation(ad->object, ANNOTATION_INGRESS_CLASS) != NULL) {
         return NULL;
     }
     return admit_set_default_class(ad, KUBE_RESOURCE(ingressclasses),

@@ -1,5 +1,6 @@
 /* limit_ranger.c - LimitRanger: defaults and bounds for the resources of pods and claims. */
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "base/dict.h"
@@ -91,8 +92,7 @@ static struct kube_status *apply_defaults(struct kube_admission *ad)
         if (notes->len > 0) {
             const char *text =
                 str_printf(a, "LimitRanger plugin set: %s", words_join(a, notes, "; "));
-            val_put(a, val_ensure(a, ad->object, "metadata.annotations", VAL_MAP),
-                    "kubernetes.io/limit-ranger", val_new_str(a, text));
+            meta_set_annotation(a, ad->object, "kubernetes.io/limit-ranger", text);
         }
     }
     return NULL;
@@ -179,7 +179,7 @@ static struct kube_status *check(struct kube_admission *ad)
 {
     bool is_pod = admit_is(ad, KUBE_RESOURCE(pods), ad->operation == ADMIT_CREATE ? "" : "resize");
     if ((!is_pod && !admit_is(ad, KUBE_RESOURCE(persistentvolumeclaims), "")) ||
-        val_has(ad->old, "metadata.deletionTimestamp")) {
+        meta_is_deleting(ad->old)) {
         return NULL;
     }
     struct arena *a = ad->arena;

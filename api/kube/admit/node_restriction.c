@@ -3,6 +3,7 @@
 #include "api/kube/auth/authz.h"
 #include "api/kube/identity/certificate.h"
 #include "api/kube/identity/identity.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/well_known.h"
 #include "base/dict.h"
@@ -116,7 +117,7 @@ static struct kube_status *check_new_pod(struct kube_admission *ad, const char *
     }
     if (!val_str_is(stored, "metadata.uid", val_str(owner, "uid"))) {
         return admit_forbid(ad, "node %s UID mismatch: expected %s got %s", node,
-                            val_str(owner, "uid"), val_str(stored, "metadata.uid"));
+                            val_str(owner, "uid"), meta_uid(stored));
     }
     const char *objects = referenced_objects(ad->arena, ad->object);
     return objects == NULL

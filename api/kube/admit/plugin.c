@@ -1,6 +1,7 @@
 /* plugin.c - what admission plugins share. */
 #include "api/kube/admit/plugin.h"
 
+#include "api/kube/object/meta.h"
 #include "base/dict.h"
 
 struct kube_status *admit_find(struct kube_admission *ad, const struct kube_resource *resource,
@@ -22,7 +23,7 @@ struct kube_status *admit_find(struct kube_admission *ad, const struct kube_reso
 static bool is_marked(const struct val *class, const char *const *annotations)
 {
     for (; *annotations != NULL; annotations++) {
-        const char *value = admit_annotation(class, *annotations);
+        const char *value = meta_annotation(class, *annotations);
         if (value != NULL && str_eq(value, "true")) {
             return true;
         }
@@ -34,8 +35,7 @@ static bool is_preferred(const struct val *x, const struct val *y)
 {
     int order =
         strcmp(val_str(x, "metadata.creationTimestamp"), val_str(y, "metadata.creationTimestamp"));
-    return order != 0 ? order > 0
-                      : strcmp(val_str(x, "metadata.name"), val_str(y, "metadata.name")) < 0;
+    return order != 0 ? order > 0 : strcmp(meta_name(x), meta_name(y)) < 0;
 }
 
 struct kube_status *admit_set_default_class(struct kube_admission *ad,
@@ -80,11 +80,6 @@ struct kube_status *admit_forbid(const struct kube_admission *ad, const char *fm
     va_end(args);
     return kube_forbidden(ad->arena, ad->group, ad->plural, *name != '\0' ? name : "Unknown", "%s",
                           text);
-}
-
-const char *admit_annotation(const struct val *object, const char *key)
-{
-    return val_get_str(val_at(object, "metadata.annotations"), key);
 }
 
 struct val *admit_toleration(struct arena *a, const char *key, const char *effect)

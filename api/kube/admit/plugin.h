@@ -65,8 +65,6 @@ bool admit_changes(const struct kube_admission *ad, const char *path);
 /* 403 `pods "x" is forbidden: ...`. */
 struct kube_status *admit_forbid(const struct kube_admission *ad, const char *fmt, ...)
     PRINTF_LIKE(2, 3);
-/* The value of an annotation; NULL when absent. */
-const char *admit_annotation(const struct val *object, const char *key);
 /* A new toleration with the operator Exists. */
 struct val *admit_toleration(struct arena *a, const char *key, const char *effect);
 /* Copy the labels that the map at `path` lacks. Returns the first one that it has with another

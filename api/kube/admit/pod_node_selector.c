@@ -1,5 +1,6 @@
 /* pod_node_selector.c - PodNodeSelector: a namespace's annotation confines its pods to nodes. */
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/selector.h"
 
 #define ANNOTATION "scheduler.alpha.kubernetes.io/node-selector"
@@ -10,7 +11,7 @@ static struct kube_status *find_labels(struct kube_admission *ad, struct val *la
     const struct val *namespace = NULL;
     struct kube_status *failure =
         admit_find(ad, KUBE_RESOURCE(namespaces), ad->namespace, &namespace);
-    const char *text = admit_annotation(namespace, ANNOTATION);
+    const char *text = meta_annotation(namespace, ANNOTATION);
     if (text == NULL) {
         return failure;
     }

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/well_known.h"
@@ -55,7 +56,7 @@ static struct kube_status *check_features(struct kube_admission *ad)
     }
     return admit_forbid(ad,
                         "pod update requires features %s which are not available on node \"%s\"",
-                        words_join(ad->arena, missing, ", "), val_str(node, "metadata.name"));
+                        words_join(ad->arena, missing, ", "), meta_name(node));
 }
 
 static struct kube_status *check_node(struct kube_admission *ad)
@@ -70,7 +71,7 @@ static struct kube_status *check_node(struct kube_admission *ad)
     if (system != NULL && !str_eq(system, "linux")) {
         failure =
             admit_forbid(ad, "pod resize is only supported on linux nodes, node \"%s\" is \"%s\"",
-                         val_str(node, "metadata.name"), system);
+                         meta_name(node), system);
         kube_causes_add(a, &failure->causes, "UnsupportedPlatform", "", "");
         return failure;
     }

@@ -7,6 +7,7 @@
 #include "api/kube/admit/policy_set.h"
 #include "api/kube/fields/fields.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/patch/patch.h"
 
 /* What lasts through both rounds. */
@@ -115,8 +116,8 @@ static struct kube_status *visit(struct policy_call *call)
         return NULL;
     }
     struct dict *repeatable = &history_of(ad)->repeatable;
-    struct slice id = slice_str(str_printf(ad->arena, "%s/%s", call->binding->key,
-                                           val_str(call->inputs.params, "metadata.name")));
+    struct slice id = slice_str(
+        str_printf(ad->arena, "%s/%s", call->binding->key, meta_name(call->inputs.params)));
     if (ad->is_reinvocation && dict_get(repeatable, id) == NULL) {
         return NULL;
     }

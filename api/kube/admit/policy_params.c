@@ -6,6 +6,7 @@
 #include "api/kube/admit/policy_set.h"
 #include "api/kube/auth/authz.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/selector.h"
 
 /* Group and version of a paramKind; everything for NULL. */
@@ -40,9 +41,8 @@ struct search {
 static void consider(const struct search *s, const struct val *object)
 {
     struct arena *a = s->request->arena;
-    bool selected = *s->name != '\0'
-                        ? val_str_is(object, "metadata.name", s->name)
-                        : selector_object_matches(s->selector, val_at(object, "metadata.labels"));
+    bool selected = *s->name != '\0' ? val_str_is(object, "metadata.name", s->name)
+                                     : selector_object_matches(s->selector, meta_labels(object));
     /* Past the limit, the walk refuses the request at the first parameter. */
     if (!selected || (s->found->len > 0 && arena_used(a) > POLICY_MEMORY_BYTES_MAX)) {
         return;
@@ -135,8 +135,8 @@ static struct kube_status *refuse(struct kube_request *r, const struct val *obje
     struct kube_causes causes = {0};
     kube_causes_add(r->arena, &causes, "FieldValueForbidden", field,
                     str_printf(r->arena, "Forbidden: user %s %s", r->user.name, lack));
-    return kube_invalid(r->arena, r->resource->group, r->resource->kind,
-                        val_str(object, "metadata.name"), &causes);
+    return kube_invalid(r->arena, r->resource->group, r->resource->kind, meta_name(object),
+                        &causes);
 }
 
 static struct kube_status *check_binding(struct kube_request *r, const struct val *binding)

@@ -5,6 +5,7 @@
 
 #include "api/kube/admit/plugin.h"
 #include "api/kube/fields/fields.h"
+#include "api/kube/object/meta.h"
 #include "base/mem.h"
 
 #define SET_ARENA_BYTES 16384u
@@ -119,7 +120,7 @@ static struct policy_set *take_snapshot(const struct policy_source *source, uint
     struct val *bindings = val_new_map(a);
     VIEW_EACH (binding, source->bindings, "") {
         if (view_get(source->policies, "", val_str(binding, "spec.policyName")) != NULL) {
-            val_add(bindings, str_copy(a, val_str(binding, "metadata.name")),
+            val_add(bindings, str_copy(a, meta_name(binding)),
                     val_copy(a, val_at(binding, "spec")));
         }
     }

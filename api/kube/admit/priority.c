@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/meta.h"
 
 /* Two classes can be the default after a race. The lower one counts. */
 static struct kube_status *find_default(struct kube_admission *ad, const struct val **out)
@@ -86,7 +87,7 @@ static struct kube_status *check_class(struct kube_admission *ad)
         (ad->operation == ADMIT_CREATE || !val_str_is(other, "metadata.name", ad->name))) {
         return admit_forbid(
             ad, "PriorityClass %s is already marked as default. Only one default can exist",
-            val_str(other, "metadata.name"));
+            meta_name(other));
     }
     return failure;
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/quota.h"
@@ -118,14 +119,13 @@ static struct kube_status *check_measurable(const struct kube_admission *ad,
                                ? unstated_amounts(ad->arena, ad->object, names)
                                : "";
     if (*unstated != '\0') {
-        return admit_forbid(ad, "failed quota: %s: must specify %s",
-                            val_str(quota, "metadata.name"), unstated);
+        return admit_forbid(ad, "failed quota: %s: must specify %s", meta_name(quota), unstated);
     }
     struct dict used = dict_of_members(ad->arena, val_at(quota, "status.used"));
     VAL_EACH (name, names) {
         if (dict_get(&used, val_slice(name, "")) == NULL) {
-            return admit_forbid(ad, "status unknown for quota: %s, resources: %s",
-                                val_str(quota, "metadata.name"), words_join(ad->arena, names, ","));
+            return admit_forbid(ad, "status unknown for quota: %s, resources: %s", meta_name(quota),
+                                words_join(ad->arena, names, ","));
         }
     }
     return NULL;
@@ -172,7 +172,7 @@ static struct kube_status *charge(const struct kube_admission *ad, struct val *q
         return NULL;
     }
     return admit_forbid(ad, "exceeded quota: %s, requested: %s, used: %s, limited: %s",
-                        val_str(quota, "metadata.name"), words_join(a, excess.requested, ","),
+                        meta_name(quota), words_join(a, excess.requested, ","),
                         words_join(a, excess.used, ","), words_join(a, excess.limited, ","));
 }
 
@@ -197,7 +197,7 @@ static struct kube_status *charge_all(const struct kube_admission *ad)
                 (struct storage_change){.action = STORAGE_PUT,
                                         .resource = resource,
                                         .namespace = ad->namespace,
-                                        .name = val_str(quota, "metadata.name"),
+                                        .name = meta_name(quota),
                                         .json = storage_encode(ad->arena, resource, quota)};
             str_to_int(val_str(quota, "metadata.resourceVersion"), &changes[n_changes++].revision);
         }

@@ -1,6 +1,7 @@
 /* service_account.c - ServiceAccount: each pod gets an account, its token and its pull secrets. */
 #include "api/kube/admit/plugin.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/well_known.h"
@@ -150,7 +151,7 @@ static struct kube_status *check_pull_secrets(struct kube_admission *ad, const s
             return admit_forbid(ad,
                                 "imagePullSecrets[%zu].name=\"%s\" is not allowed because service "
                                 "account %s does not reference that imagePullSecret",
-                                index, val_str(secret, "name"), val_str(account, "metadata.name"));
+                                index, val_str(secret, "name"), meta_name(account));
         }
         index++;
     }
@@ -159,7 +160,7 @@ static struct kube_status *check_pull_secrets(struct kube_admission *ad, const s
 
 static struct kube_status *check_secrets(struct kube_admission *ad, const struct val *account)
 {
-    const char *enforce = admit_annotation(account, ANNOTATION_MOUNTABLE_SECRETS);
+    const char *enforce = meta_annotation(account, ANNOTATION_MOUNTABLE_SECRETS);
     if (enforce == NULL || !str_in(enforce, STRINGS("1", "t", "T", "true", "TRUE", "True"))) {
         return NULL;
     }

@@ -1,5 +1,6 @@
 /* storage_protection.c - StorageObjectInUseProtection: a finalizer keeps storage that is in use. */
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/well_known.h"
 
 static const struct {
@@ -15,7 +16,7 @@ static struct kube_status *add_finalizer(struct kube_admission *ad)
 {
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         if (admit_is(ad, kinds[i].resource, "") &&
-            !val_contains(val_at(ad->object, "metadata.finalizers"), kinds[i].finalizer)) {
+            !meta_has_finalizer(ad->object, kinds[i].finalizer)) {
             words_add(ad->arena, val_ensure(ad->arena, ad->object, "metadata.finalizers", VAL_LIST),
                       kinds[i].finalizer);
         }

@@ -4,6 +4,7 @@
 
 #include "api/kube/aggregate/internal.h"
 #include "api/kube/connect/forward.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/request/reply.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/view.h"
@@ -30,7 +31,7 @@ static void on_changed(void *arg, const struct val *before, const struct val *af
     struct kube_aggregate *aggregate = arg;
     aggregate->n_changes++;
     if (is_remote(after)) {
-        aggregate_monitor(aggregate, val_str(after, "metadata.name"));
+        aggregate_monitor(aggregate, meta_name(after));
     }
 }
 

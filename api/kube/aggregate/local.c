@@ -4,6 +4,7 @@
  * objects. Those of custom groups come and go here, and carry a label that says so.
  */
 #include "api/kube/aggregate/internal.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/view.h"
@@ -26,8 +27,7 @@ static struct val *missing_services(const struct kube_aggregate *aggregate, stru
         }
         struct val *object = val_push(missing, val_new_map(a));
         val_set_str(a, object, "metadata.name", name);
-        val_add(val_ensure(a, object, "metadata.labels", VAL_MAP), LABEL_AUTOMANAGED,
-                val_new_str(a, "true"));
+        meta_set_label(a, object, LABEL_AUTOMANAGED, "true");
         val_set_str(a, object, "spec.group", resource->group);
         val_set_str(a, object, "spec.version", resource->version);
         val_set_int(a, object, "spec.groupPriorityMinimum", CUSTOM_GROUP_PRIORITY);
@@ -40,7 +40,7 @@ static struct kube_status *keep_or_delete(struct kube_request *r, const struct v
 {
     static const struct availability local = {true, "Local",
                                               "Local APIServices are always available"};
-    if (!val_str_is(val_get(val_at(object, "metadata.labels"), LABEL_AUTOMANAGED), "", "true") ||
+    if (!val_str_is(val_get(meta_labels(object), LABEL_AUTOMANAGED), "", "true") ||
         kube_registry_serves(r->server->registry, val_str(object, "spec.group"),
                              val_str(object, "spec.version"))) {
         return aggregate_set_available(r, object, local);
@@ -50,7 +50,7 @@ static struct kube_status *keep_or_delete(struct kube_request *r, const struct v
                 val_str(object, "metadata.resourceVersion"));
     const struct kube_write_call call = {.verb = KUBE_WRITE_DELETE,
                                          .resource = KUBE_RESOURCE(apiservices),
-                                         .name = val_str(object, "metadata.name"),
+                                         .name = meta_name(object),
                                          .body = options};
     return kube_write_call(r, &call, NULL);
 }

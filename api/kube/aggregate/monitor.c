@@ -8,6 +8,7 @@
 
 #include "api/kube/aggregate/internal.h"
 #include "api/kube/discovery/discovery.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/request/accept.h"
 #include "api/kube/schema/resource.h"
@@ -94,20 +95,8 @@ struct kube_status *aggregate_set_available(struct kube_request *r, const struct
 {
     struct arena *a = r->arena;
     struct val *changed = val_copy(a, api_service);
-    struct val *conditions = val_ensure(a, changed, "status.conditions", VAL_LIST);
-    struct val *condition = val_find(conditions, "type", "Available");
-    if (condition == NULL) {
-        condition = val_push(conditions, val_new_map(a));
-        val_set_str(a, condition, "type", "Available");
-    }
-    const char *status = state.available ? "True" : "False";
-    if (!val_str_is(condition, "status", status)) {
-        val_set_str(a, condition, "status", status);
-        timestamp_set(a, condition, "lastTransitionTime", kube_now_us(r->server),
-                      TIMESTAMP_SECONDS);
-    }
-    val_set_str(a, condition, "reason", state.reason);
-    val_set_str(a, condition, "message", state.message);
+    meta_set_condition(a, changed, kube_now_us(r->server), "Available",
+                       state.available ? "True" : "False", state.reason, state.message);
     const struct kube_write_call call = {.verb = KUBE_WRITE_UPDATE,
                                          .resource = KUBE_RESOURCE(apiservices),
                                          .subresource = "status",

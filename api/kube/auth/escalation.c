@@ -6,6 +6,7 @@
 #include "api/kube/auth/lookup.h"
 #include "api/kube/auth/rbac_rule.h"
 #include "api/kube/identity/identity.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/words.h"
 
 static struct val *without_collector_fields(struct arena *a, const struct val *object)
@@ -35,7 +36,7 @@ static struct kube_status *require_held(struct kube_request *r, const struct val
         return NULL;
     }
     return kube_forbidden(
-        a, RBAC_GROUP, r->target.plural, val_str(object, "metadata.name"),
+        a, RBAC_GROUP, r->target.plural, meta_name(object),
         "user %s (groups=%s) is attempting to grant RBAC permissions not currently held:\n%s%s",
         str_quote(a, r->user.name), words_quoted(a, r->user.groups), missing,
         errors->len == 0 ? ""
@@ -59,7 +60,7 @@ static struct kube_status *check_role(struct kube_request *r, const struct val *
     if (require_held(r, role, rbac_rules_everything(r->arena)) == NULL) {
         return NULL;
     }
-    return kube_forbidden(r->arena, RBAC_GROUP, r->target.plural, val_str(role, "metadata.name"),
+    return kube_forbidden(r->arena, RBAC_GROUP, r->target.plural, meta_name(role),
                           "must have cluster-admin privileges to use the aggregationRule");
 }
 

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "api/kube/auth/lookup.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/words.h"
 #include "base/dict.h"
@@ -37,8 +38,8 @@ static void add_edges(struct arena *a, struct val *edges, const struct val *pod,
     VAL_EACH (name, names) {
         if (name->len > 0) {
             words_add(a, edges,
-                      edge_key(a, val_str(pod, "spec.nodeName"), plural,
-                               val_str(pod, "metadata.namespace"), name->string));
+                      edge_key(a, val_str(pod, "spec.nodeName"), plural, meta_namespace(pod),
+                               name->string));
         }
     }
 }

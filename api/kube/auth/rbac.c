@@ -10,6 +10,7 @@
 #include "api/kube/auth/lookup.h"
 #include "api/kube/auth/rbac_rule.h"
 #include "api/kube/identity/identity.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/words.h"
 #include "base/dict.h"
@@ -65,8 +66,8 @@ static struct slice key_of(struct arena *a, const struct val *binding, const str
     if (val_str_is(subject, "kind", "ServiceAccount")) {
         name = kube_account_user(a, account_namespace(binding, subject), name);
     }
-    return subject_key(a, val_str_is(subject, "kind", "Group") ? 'G' : 'U',
-                       val_str(binding, "metadata.namespace"), name);
+    return subject_key(a, val_str_is(subject, "kind", "Group") ? 'G' : 'U', meta_namespace(binding),
+                       name);
 }
 
 /* Names in RBAC have no length limit, and this text is kept once for each subject. */
@@ -80,14 +81,13 @@ static const char *describe(struct arena *a, const struct val *binding, const st
 {
     const char *namespace = val_str(binding, "metadata.namespace");
     bool is_account = val_str_is(subject, "kind", "ServiceAccount");
-    return str_printf(a, "RBAC: allowed by %sRoleBinding %s of %s %s to %s %s",
-                      *namespace == '\0' ? "Cluster" : "",
-                      quoted_name(a, val_str(binding, "metadata.name"), namespace),
-                      val_str(binding, "roleRef.kind"),
-                      quoted_name(a, val_str(binding, "roleRef.name"), ""),
-                      val_str(subject, "kind"),
-                      quoted_name(a, val_str(subject, "name"),
-                                  is_account ? account_namespace(binding, subject) : ""));
+    return str_printf(
+        a, "RBAC: allowed by %sRoleBinding %s of %s %s to %s %s",
+        *namespace == '\0' ? "Cluster" : "", quoted_name(a, meta_name(binding), namespace),
+        val_str(binding, "roleRef.kind"), quoted_name(a, val_str(binding, "roleRef.name"), ""),
+        val_str(subject, "kind"),
+        quoted_name(a, val_str(subject, "name"),
+                    is_account ? account_namespace(binding, subject) : ""));
 }
 
 static void subject_free(struct subject *subject)

@@ -9,6 +9,7 @@
 #include "api/kube/auth/authn_internal.h"
 #include "api/kube/auth/lookup.h"
 #include "api/kube/identity/identity.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/words.h"
@@ -59,7 +60,7 @@ static const char *check_account(struct kube_request *r, struct token_check *che
     }
     if (!val_str_is(*account, "metadata.uid", uid)) {
         return str_printf(r->arena, "service account UID (%s) does not match claim (%s)",
-                          val_str(*account, "metadata.uid"), uid);
+                          meta_uid(*account), uid);
     }
     return is_past_deletion(r, *account)
                ? str_printf(r->arena, "service account %s/%s has been deleted", namespace, name)
@@ -77,7 +78,7 @@ static const char *check_binding(struct kube_request *r, struct token_check *che
         token_lookup(r, check, resource, val_str(own, "namespace"), val_str(reference, "name"));
     if (object != NULL && !val_str_is(object, "metadata.uid", val_str(reference, "uid"))) {
         return str_printf(r->arena, "%s UID (%s) does not match service account %s ref claim (%s)",
-                          resource->singular, val_str(object, "metadata.uid"), resource->singular,
+                          resource->singular, meta_uid(object), resource->singular,
                           val_str(reference, "uid"));
     }
     return object == NULL || is_past_deletion(r, object) ? INVALIDATED : NULL;
@@ -148,16 +149,14 @@ static const char *check_legacy_secret(struct kube_request *r, struct token_chec
 {
     const char *namespace = val_str(account, "metadata.namespace");
     struct val *secret = token_lookup(r, check, KUBE_RESOURCE(secrets), namespace, name);
-    if (secret == NULL || val_has(secret, "metadata.deletionTimestamp") ||
-        val_has(account, "metadata.deletionTimestamp")) {
+    if (secret == NULL || meta_is_deleting(secret) || meta_is_deleting(account)) {
         return "Token has been invalidated";
     }
     if (!token_equal(token_secret_value(r->arena, secret, "token"), check->token)) {
         return "Token does not match server's copy";
     }
     record_use(r, secret);
-    if (*val_str(val_get(val_at(secret, "metadata.labels"), LABEL_TOKEN_INVALID_SINCE), "") !=
-        '\0') {
+    if (*val_str(val_get(meta_labels(secret), LABEL_TOKEN_INVALID_SINCE), "") != '\0') {
         return str_printf(r->arena,
                           "the token in secret %s/%s has been marked invalid by the "
                           "label " LABEL_TOKEN_INVALID_SINCE,

@@ -4,6 +4,7 @@
  */
 #include "api/kube/auth/authn_internal.h"
 #include "api/kube/identity/identity.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/words.h"
@@ -38,8 +39,7 @@ static bool is_usable(struct kube_request *r, const struct val *secret)
         return false;
     }
     return kube_now_us(r->server) < expires_us &&
-           val_str_is(secret, "type", SECRET_TYPE_BOOTSTRAP_TOKEN) &&
-           !val_has(secret, "metadata.deletionTimestamp") &&
+           val_str_is(secret, "type", SECRET_TYPE_BOOTSTRAP_TOKEN) && !meta_is_deleting(secret) &&
            str_eq(token_secret_value(r->arena, secret, "usage-bootstrap-authentication"), "true");
 }
 

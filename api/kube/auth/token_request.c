@@ -4,6 +4,7 @@
 #include "api/kube/auth/authn_internal.h"
 #include "api/kube/auth/lookup.h"
 #include "api/kube/identity/identity.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/task/long_work.h"
 
@@ -47,7 +48,7 @@ struct kube_status *token_request_prepare(struct kube_request *r, struct val *re
         return kube_conflict(
             a, GROUP, KIND, r->name,
             "the UID in the token request (%s) does not match the UID of the service account (%s)",
-            uid, val_str(account, "metadata.uid"));
+            uid, meta_uid(account));
     }
     val_carry(a, request, account, "metadata.name");
     val_carry(a, request, account, "metadata.uid");

@@ -1,5 +1,6 @@
 /* check_definition.c - defaults and validation of a CustomResourceDefinition. */
 #include "api/kube/custom/definition.h"
+#include "api/kube/object/meta.h"
 #include "api/tls/pem.h"
 #include "base/url.h"
 
@@ -28,8 +29,7 @@ void custom_definition_defaults(struct arena *a, struct val *object)
 
 bool custom_condition_holds(const struct val *object, const char *type)
 {
-    return val_str_is(val_find(val_at(object, "status.conditions"), "type", type), "status",
-                      "True");
+    return meta_condition_is(object, type, "True");
 }
 
 const char *custom_ca_bundle_fault(struct arena *a, const struct val *object)

@@ -9,6 +9,7 @@
 
 #include "api/kube/custom/lifecycle.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/words.h"
 #include "api/kube/read/read.h"
 #include "api/kube/storage/view.h"
@@ -121,7 +122,7 @@ static void on_change(void *arg, const struct val *before, const struct val *aft
         d = install(all, after);
     }
     if (d != NULL) {
-        d->shared.terminating = val_has(after, "metadata.deletionTimestamp");
+        d->shared.terminating = meta_is_deleting(after);
     }
     all->changed = true;
     if (all->task != NULL) {
@@ -131,8 +132,7 @@ static void on_change(void *arg, const struct val *before, const struct val *aft
 
 static bool needs_cleanup(const struct val *object)
 {
-    return val_has(object, "metadata.deletionTimestamp") &&
-           val_contains(val_at(object, "metadata.finalizers"), CUSTOM_CLEANUP_FINALIZER);
+    return meta_is_deleting(object) && meta_has_finalizer(object, CUSTOM_CLEANUP_FINALIZER);
 }
 
 /* Write the status and the finalizers of `after`, if they differ from those of `before`. */
@@ -143,8 +143,8 @@ static struct kube_status *save(struct kube_request *r, const struct val *before
         return NULL;
     }
     struct val *object = NULL;
-    struct kube_status *failure = storage_get_tree(STORAGE_CALL(r), DEFINITIONS, "",
-                                                   val_str(after, "metadata.name"), &object);
+    struct kube_status *failure =
+        storage_get_tree(STORAGE_CALL(r), DEFINITIONS, "", meta_name(after), &object);
     if (failure != NULL || !same_at(object, before, "metadata.resourceVersion")) {
         return failure; /* the view will report the newer revision */
     }
@@ -217,7 +217,7 @@ static uint64_t attend_all(struct kube_definitions *all)
     struct val *names = val_new_list(a);
     VIEW_EACH (object, all->view, "") {
         if (needs_cleanup(object) || !custom_is_settled(a, object)) {
-            words_add(a, names, val_str(object, "metadata.name"));
+            words_add(a, names, meta_name(object));
         }
     }
     uint64_t pause_ms = NEVER;

@@ -1,6 +1,7 @@
 /* lifecycle.c - accepted names, conditions, and the deletion of objects. */
 #include "api/kube/custom/lifecycle.h"
 
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/storage/storage.h"
 
@@ -25,26 +26,14 @@ struct condition {
 static void set_condition(struct arena *a, struct val *object, struct condition wanted,
                           int64_t now_us)
 {
-    struct val *list = val_ensure(a, object, "status.conditions", VAL_LIST);
-    struct val *condition = val_find(list, "type", wanted.type);
-    const char *status = wanted.holds ? "True" : "False";
-    if (condition == NULL) {
-        condition = val_push(list, val_new_map(a));
-    }
-    if (!val_str_is(condition, "status", status)) {
-        timestamp_set(a, condition, "lastTransitionTime", now_us, TIMESTAMP_SECONDS);
-    }
-    val_set_str(a, condition, "type", wanted.type);
-    val_set_str(a, condition, "status", status);
-    val_set_str(a, condition, "reason", wanted.reason);
-    val_set_str(a, condition, "message", wanted.message);
+    meta_set_condition(a, object, now_us, wanted.type, wanted.holds ? "True" : "False",
+                       wanted.reason, wanted.message);
 }
 
 bool custom_is_settled(struct arena *a, const struct val *object)
 {
     const char *approval = custom_approval_of(a, object).message;
-    const struct val *condition =
-        val_find(val_at(object, "status.conditions"), "type", APPROVAL_CONDITION);
+    const struct val *condition = meta_condition(object, APPROVAL_CONDITION);
     return custom_condition_holds(object, "Established") &&
            custom_condition_holds(object, "NamesAccepted") &&
            val_equivalent(val_at(object, "spec.names"), val_at(object, "status.acceptedNames")) &&
@@ -205,7 +194,7 @@ struct kube_status *custom_sweep(struct kube_request *r, const struct kube_resou
     struct sweeper s = {.request = r, .resource = stored};
     s.guard = (struct storage_change){.action = STORAGE_CHECK,
                                       .resource = KUBE_RESOURCE(customresourcedefinitions),
-                                      .name = val_str(object, "metadata.name")};
+                                      .name = meta_name(object)};
     str_to_int(val_str(object, "metadata.resourceVersion"), &s.guard.revision);
     struct storage_scan scan = {.resource = stored, .visit = sweep_one, .arg = &s};
     struct kube_status *failure = storage_scan(STORAGE_CALL(r), &scan);

@@ -7,6 +7,7 @@
 #include "api/kube/discovery/cache.h"
 #include "api/kube/discovery/openapi.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/protobuf.h"
 #include "api/kube/object/words.h"
 #include "api/kube/object/yaml.h"
@@ -150,7 +151,7 @@ static struct val *list_groups(struct kube_request *r, bool core, bool with_reso
 /* The APIGroup for an APIGroupDiscovery. */
 static struct val *plain_group(struct arena *a, const struct val *aggregated)
 {
-    const char *name = val_str(aggregated, "metadata.name");
+    const char *name = meta_name(aggregated);
     struct val *group = val_new_map(a);
     val_add_nonempty(a, group, "name", name);
     struct val *versions = val_add(group, "versions", val_new_list(a));
@@ -325,7 +326,7 @@ void kube_discovery_paths(struct kube_request *r, struct val *paths)
         words_add(a, paths, *path);
     }
     VAL_EACH (group, list_groups(r, false, false)) {
-        const char *path = str_printf(a, "/apis/%s", val_str(group, "metadata.name"));
+        const char *path = str_printf(a, "/apis/%s", meta_name(group));
         words_add(a, paths, path);
         VAL_EACH (version, val_at(group, "versions")) {
             words_addf(a, paths, "%s/%s", path, val_str(version, "version"));

@@ -8,6 +8,7 @@
 
 #include "api/kube/fields/fields_internal.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/well_known.h"
 
@@ -23,8 +24,8 @@ const char *fields_kind_text(struct arena *a, const struct val *object)
 
 const char *fields_object_text(struct arena *a, const struct val *object)
 {
-    return str_printf(a, "%s/%s; %s", val_str(object, "metadata.namespace"),
-                      val_str(object, "metadata.name"), fields_kind_text(a, object));
+    return str_printf(a, "%s/%s; %s", meta_namespace(object), meta_name(object),
+                      fields_kind_text(a, object));
 }
 
 /* --- client-side apply --- */

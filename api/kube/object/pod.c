@@ -1,6 +1,7 @@
 /* pod.c - a pod's state, the nodes that it accepts and the objects that it refers to. */
 #include "api/kube/object/pod.h"
 
+#include "api/kube/object/meta.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/selector.h"
 #include "api/kube/object/words.h"
@@ -42,8 +43,7 @@ bool pod_has_ended(const struct val *pod)
 
 bool pod_is_ready(const struct val *pod)
 {
-    return val_str_is(val_find(val_at(pod, "status.conditions"), "type", "Ready"), "status",
-                      "True");
+    return meta_condition_is(pod, "Ready", "True");
 }
 
 static bool covers(const struct val *toleration, const struct val *taint, const char *field)
@@ -95,7 +95,7 @@ static bool holds(const struct val *requirement, const char *actual)
 
 bool node_term_matches(const struct val *term, const struct val *node)
 {
-    const struct val *labels = val_at(node, "metadata.labels");
+    const struct val *labels = meta_labels(node);
     VAL_EACH (requirement, val_get(term, "matchExpressions")) {
         if (!holds(requirement, val_get_str(labels, val_str(requirement, "key")))) {
             return false;
@@ -123,8 +123,7 @@ bool pod_selects_node(const struct val *pod, const struct val *node)
 {
     const struct val *required =
         val_at(pod, "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution");
-    return selector_map_matches(val_at(pod, "spec.nodeSelector"),
-                                val_at(node, "metadata.labels")) &&
+    return selector_map_matches(val_at(pod, "spec.nodeSelector"), meta_labels(node)) &&
            (required == NULL || node_selector_matches(required, node));
 }
 
@@ -173,8 +172,8 @@ struct val *pod_claim_names(struct arena *a, const struct val *pod)
     collect(a, names, val_at(pod, "spec.volumes"), "persistentVolumeClaim.claimName");
     VAL_EACH (volume, val_at(pod, "spec.volumes")) {
         if (val_has(volume, "ephemeral")) {
-            words_addf(a, names, "%.*s-%s", (int)NAME_SUBDOMAIN_BYTES_MAX,
-                       val_str(pod, "metadata.name"), val_str(volume, "name"));
+            words_addf(a, names, "%.*s-%s", (int)NAME_SUBDOMAIN_BYTES_MAX, meta_name(pod),
+                       val_str(volume, "name"));
         }
     }
     return names;

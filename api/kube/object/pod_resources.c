@@ -2,6 +2,7 @@
  *
  * Init containers run one after another, beside the sidecars that were started before them.
  * Then all sidecars and containers run together. The pod needs the peak of these phases. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
@@ -87,8 +88,7 @@ static void add_overhead(struct tally *t, const struct val *pod)
 
 static struct val *total(struct arena *a, const struct val *pod, unsigned options, bool limits)
 {
-    const struct val *resize =
-        val_find(val_at(pod, "status.conditions"), "type", "PodResizePending");
+    const struct val *resize = meta_condition(pod, "PodResizePending");
     struct tally t = {.arena = a,
                       .limits = limits,
                       .with_status = (options & POD_WITH_STATUS) != 0,

@@ -1,6 +1,7 @@
 /* quota.c - what an object counts against a ResourceQuota. */
 #include "api/kube/object/quota.h"
 
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/timestamp.h"
@@ -276,7 +277,6 @@ bool quota_in_scope(const struct val *quota, const char *group, const char *plur
 
 const char *quota_claim_class(const struct val *claim)
 {
-    const char *annotated =
-        val_get_str(val_at(claim, "metadata.annotations"), ANNOTATION_STORAGE_CLASS);
+    const char *annotated = meta_annotation(claim, ANNOTATION_STORAGE_CLASS);
     return annotated != NULL ? annotated : val_get_str(val_at(claim, "spec"), "storageClassName");
 }

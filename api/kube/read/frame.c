@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 
+#include "api/kube/object/meta.h"
 #include "api/kube/object/protobuf.h"
 #include "base/wire.h"
 
@@ -98,8 +99,7 @@ struct slice frame_of_bookmark(struct bytes *buffer, const struct render *render
     struct arena *a = xarena_create(0);
     struct val *tree = val_new_map(a);
     if (ends_initial_events) {
-        val_add(val_ensure(a, tree, "metadata.annotations", VAL_MAP), "k8s.io/initial-events-end",
-                val_new_str(a, "true"));
+        meta_set_annotation(a, tree, "k8s.io/initial-events-end", "true");
     }
     struct stored object = {.json = storage_encode(a, render->resource, tree),
                             .revision = revision};

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/normalize.h"
 #include "api/kube/rules/check.h"
 
@@ -134,7 +135,7 @@ static void annotate_list(struct arena *a, struct val *object, const char *key,
 static struct val *read_annotation(struct arena *a, const struct val *object, const char *key,
                                    struct kube_type type)
 {
-    const char *json = val_get_str(val_at(object, "metadata.annotations"), key);
+    const char *json = meta_annotation(object, key);
     struct val *v = json != NULL ? kube_json_parse(a, slice_str(json), NULL) : NULL;
     restore_case(v, &type);
     return v != NULL && kube_normalize(a, v, &type, NULL) == NULL && val_first(v) != NULL ? v

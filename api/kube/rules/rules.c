@@ -1,6 +1,7 @@
 /* rules.c - the preparation and validation that all kinds share, around each kind's hooks. */
 #include "api/kube/rules/rules.h"
 
+#include "api/kube/object/meta.h"
 #include "api/kube/rules/check.h"
 
 const struct kube_rules *kube_rules_find(const struct kube_resource *resource)
@@ -97,7 +98,7 @@ static void keep_all_but_status(struct kube_change *change)
 static void keep_identity(struct kube_change *change)
 {
     kube_change_keep(change, "metadata.creationTimestamp");
-    if (val_has(change->old, "metadata.deletionTimestamp")) {
+    if (meta_is_deleting(change->old)) {
         kube_change_keep(change, "metadata.deletionTimestamp");
     }
     /* Other values for these two are refused by validation. */
@@ -222,5 +223,5 @@ struct kube_status *kube_validate(struct kube_change *change)
         change->resource->custom != NULL ? val_str(change->object, "kind") : change->resource->kind;
     bool core_event = change->resource->id == KUBE_RESOURCE_events_v1_events;
     return kube_invalid(change->arena, core_event ? "" : change->resource->group, kind,
-                        val_str(change->object, "metadata.name"), &change->causes);
+                        meta_name(change->object), &change->causes);
 }

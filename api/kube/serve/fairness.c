@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "api/kube/object/meta.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/serve/match.h"
 #include "api/kube/storage/view.h"
@@ -77,8 +78,7 @@ static void share_seats(struct kube_fairness *f)
         all_shares += shares_of(level);
     }
     VIEW_EACH (level, f->levels, "") {
-        seats_level(&f->seats, val_str(level, "metadata.name"))->limits =
-            limits_of(level, f->n_seats, all_shares);
+        seats_level(&f->seats, meta_name(level))->limits = limits_of(level, f->n_seats, all_shares);
     }
     wake_seated(f);
 }
@@ -88,11 +88,11 @@ static struct route route_of(struct kube_fairness *f, const struct val *schema,
 {
     struct route route = {
         .schema = schema,
-        .name = val_str(schema, "metadata.name"),
-        .schema_uid = val_str(schema, "metadata.uid"),
-        .level_uid = val_str(level, "metadata.uid"),
+        .name = meta_name(schema),
+        .schema_uid = meta_uid(schema),
+        .level_uid = meta_uid(level),
         .distinguisher = val_str(schema, "spec.distinguisherMethod.type"),
-        .level = seats_level(&f->seats, val_str(level, "metadata.name")),
+        .level = seats_level(&f->seats, meta_name(level)),
     };
     struct bytes labels = {0};
     metrics_label(&labels, "flow_schema", route.name);

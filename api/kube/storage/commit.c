@@ -3,6 +3,7 @@
  * Events expire through leases. Events that are written close together share one lease, which is
  * granted for the time to live plus the time during which it is handed out.
  */
+#include "api/kube/object/meta.h"
 #include "api/kube/storage/encryption.h"
 #include "api/kube/storage/keyring.h"
 #include "api/kube/storage/storage_internal.h"
@@ -141,8 +142,8 @@ struct kube_status *storage_put(const struct storage_call *call,
 {
     struct storage_change change = {.action = STORAGE_PUT,
                                     .resource = resource,
-                                    .namespace = val_str(object, "metadata.namespace"),
-                                    .name = val_str(object, "metadata.name"),
+                                    .namespace = meta_namespace(object),
+                                    .name = meta_name(object),
                                     .revision = revision,
                                     .json = storage_encode(call->arena, resource, object)};
     struct kube_status *failure = storage_commit(call, &change, 1, &revision);

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "api/kube/object/meta.h"
 #include "api/kube/storage/view.h"
 #include "base/dict.h"
 #include "base/mem.h"
@@ -28,9 +29,7 @@ static struct val *project(void *arg, struct arena *scratch, struct val *pod)
     struct val *kept = val_new_map(scratch);
     val_set_str(scratch, kept, "node", val_str(pod, "spec.nodeName"));
     val_set_str(scratch, kept, "key",
-                str_join(scratch,
-                         STRINGS(val_str(pod, "metadata.namespace"), val_str(pod, "metadata.name")),
-                         "/"));
+                str_join(scratch, STRINGS(meta_namespace(pod), meta_name(pod)), "/"));
     return kept;
 }
 

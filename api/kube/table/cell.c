@@ -1,5 +1,6 @@
 /* cell.c - the formats that the columns of several kinds share. */
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/selector.h"
 #include "api/kube/object/words.h"
 #include "api/kube/table/column.h"
@@ -60,7 +61,7 @@ const char *cell_reference(const struct cell *c)
 
 const char *cell_class_name(const struct cell *c)
 {
-    const char *name = val_str(c->object, "metadata.name");
+    const char *name = meta_name(c->object);
     for (const char **key = str_split(c->arena, c->column->argument, ','); *key != NULL; key++) {
         if (val_str_is(val_get(val_at(c->object, "metadata.annotations"), *key), "", "true")) {
             return str_printf(c->arena, "%s (default)", name);
@@ -92,19 +93,4 @@ const char *cell_join_some(struct arena *a, const struct val *shown, const char 
 {
     const char *text = words_join(a, shown, separator);
     return n_all > shown->len ? str_printf(a, "%s + %zu more...", text, n_all - shown->len) : text;
-}
-
-const struct val *cell_condition(const struct cell *c, const char *type)
-{
-    return val_find(val_at(c->object, "status.conditions"), "type", type);
-}
-
-bool cell_condition_holds(const struct cell *c, const char *type)
-{
-    return val_str_is(cell_condition(c, type), "status", "True");
-}
-
-bool cell_is_deleted(const struct cell *c)
-{
-    return val_has(c->object, "metadata.deletionTimestamp");
 }

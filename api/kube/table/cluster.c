@@ -1,4 +1,5 @@
 /* cluster.c - the tables of access control, admission, flow control, devices and classes. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/table/column.h"
 
@@ -38,9 +39,10 @@ static const char *requested_duration(const struct cell *c)
 
 static const char *signing_state(const struct cell *c)
 {
-    const char *undenied = cell_condition(c, "Approved") != NULL ? "Approved" : "Pending";
-    return str_printf(c->arena, "%s%s%s", cell_condition(c, "Denied") != NULL ? "Denied" : undenied,
-                      cell_condition(c, "Failed") != NULL ? ",Failed" : "",
+    const char *undenied = meta_condition(c->object, "Approved") != NULL ? "Approved" : "Pending";
+    return str_printf(c->arena, "%s%s%s",
+                      meta_condition(c->object, "Denied") != NULL ? "Denied" : undenied,
+                      meta_condition(c->object, "Failed") != NULL ? ",Failed" : "",
                       *val_str(c->v, "certificate") != '\0' ? ",Issued" : "");
 }
 
@@ -56,7 +58,7 @@ static const struct column signing_requests[] = {
 
 static const char *availability(const struct cell *c)
 {
-    const struct val *condition = cell_condition(c, "Available");
+    const struct val *condition = meta_condition(c->object, "Available");
     const char *status = val_str(condition, "status");
     if (str_eq(status, "True") || !val_has(condition, "reason")) {
         return status;
@@ -119,7 +121,7 @@ static const struct column policy_bindings[] = {
 
 static const char *dangling(const struct cell *c)
 {
-    return val_str(cell_condition(c, "Dangling"), "status");
+    return val_str(meta_condition(c->object, "Dangling"), "status");
 }
 
 static const struct column flow_schemas[] = {
@@ -153,9 +155,9 @@ static const struct column priority_levels[] = {
 static const char *claim_state(const struct cell *c)
 {
     if (!val_has(c->v, "allocation")) {
-        return cell_is_deleted(c) ? "deleted" : "pending";
+        return meta_is_deleting(c->object) ? "deleted" : "pending";
     }
-    return str_printf(c->arena, "%sallocated%s", cell_is_deleted(c) ? "deleted," : "",
+    return str_printf(c->arena, "%sallocated%s", meta_is_deleting(c->object) ? "deleted," : "",
                       val_count(c->v, "reservedFor") > 0 ? ",reserved" : "");
 }
 

@@ -87,8 +87,5 @@ const char *cell_join_set(struct arena *a, struct val *strings);
 /* "a,b,c + 2 more..." */
 const char *cell_join_some(struct arena *a, const struct val *shown, const char *separator,
                            size_t n_all);
-const struct val *cell_condition(const struct cell *c, const char *type);
-bool cell_condition_holds(const struct cell *c, const char *type);
-bool cell_is_deleted(const struct cell *c);
 
 #endif

@@ -1,4 +1,5 @@
 /* core.c - the tables of nodes, events and the small kinds of core/v1. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/words.h"
 #include "api/kube/table/column.h"
 
@@ -6,8 +7,9 @@
 
 static const char *node_status(const struct cell *c)
 {
-    const char *known = cell_condition_holds(c, "Ready") ? "Ready" : "NotReady";
-    return str_printf(c->arena, "%s%s", cell_condition(c, "Ready") != NULL ? known : "Unknown",
+    const char *known = meta_condition_is(c->object, "Ready", "True") ? "Ready" : "NotReady";
+    return str_printf(c->arena, "%s%s",
+                      meta_condition(c->object, "Ready") != NULL ? known : "Unknown",
                       val_bool(c->object, "spec.unschedulable") ? ",SchedulingDisabled" : "");
 }
 

@@ -3,6 +3,7 @@
  * Init containers count in order, up to the first one that blocks the pod. After initialization
  * only the sidecars and the ordinary containers count.
  */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/table/column.h"
 
@@ -66,7 +67,7 @@ static struct progress progress_of(const struct cell *c)
         p.n_ready += !succeeded && val_bool(status, "ready");
         p.n_init_done++;
     }
-    if (p.blocking == NULL || cell_condition_holds(c, "Initialized")) {
+    if (p.blocking == NULL || meta_condition_is(c->object, "Initialized", "True")) {
         p.restarts = lasting;
         p.statuses = val_at(c->object, "status.containerStatuses");
     }
@@ -99,7 +100,7 @@ static const char *phase_status(const struct cell *c, const struct progress *p)
         }
         return str_printf(c->arena, "Init:%s", reason);
     }
-    if (val_str_is(cell_condition(c, "PodScheduled"), "reason", "SchedulingGated")) {
+    if (val_str_is(meta_condition(c->object, "PodScheduled"), "reason", "SchedulingGated")) {
         return "SchedulingGated";
     }
     return cell_first_of(val_str(c->object, "status.reason"), val_str(c->object, "status.phase"));
@@ -107,10 +108,10 @@ static const char *phase_status(const struct cell *c, const struct progress *p)
 
 static const char *pod_status(const struct cell *c)
 {
-    if (cell_is_deleted(c) && val_str_is(c->object, "status.reason", "NodeLost")) {
+    if (meta_is_deleting(c->object) && val_str_is(c->object, "status.reason", "NodeLost")) {
         return "Unknown";
     }
-    if (cell_is_deleted(c) && !pod_has_ended(c->object)) {
+    if (meta_is_deleting(c->object) && !pod_has_ended(c->object)) {
         return "Terminating";
     }
     struct progress p = progress_of(c);
@@ -125,7 +126,7 @@ static const char *pod_status(const struct cell *c)
     if (!str_eq(reason, "Completed")) {
         return cell_first_of(reason, phase_status(c, &p));
     }
-    if (p.running && cell_condition_holds(c, "Ready")) {
+    if (p.running && meta_condition_is(c->object, "Ready", "True")) {
         return "Running";
     }
     return cell_first_of(failure, p.running ? "NotReady" : reason);

@@ -1,11 +1,12 @@
 /* storage.c - the tables of volumes, claims and the storage group. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/words.h"
 #include "api/kube/table/column.h"
 
 static const char *phase(const struct cell *c)
 {
-    return cell_is_deleted(c) ? "Terminating" : val_str(c->v, "");
+    return meta_is_deleting(c->object) ? "Terminating" : val_str(c->v, "");
 }
 
 static const char *access_modes(const struct cell *c)
@@ -29,8 +30,7 @@ static const char *access_modes(const struct cell *c)
 
 static const char *storage_class(const struct cell *c)
 {
-    const char *annotated =
-        val_get_str(val_at(c->object, "metadata.annotations"), ANNOTATION_STORAGE_CLASS);
+    const char *annotated = meta_annotation(c->object, ANNOTATION_STORAGE_CLASS);
     return annotated != NULL ? annotated : val_str(c->v, "");
 }
 

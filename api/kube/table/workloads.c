@@ -1,4 +1,5 @@
 /* workloads.c - the tables of the kinds that create, scale and protect pods. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/status.h"
 #include "api/kube/object/words.h"
 #include "api/kube/table/column.h"
@@ -66,16 +67,14 @@ static const struct column daemon_sets[] = {
 static const char *controller(const struct cell *c)
 {
     struct arena *a = c->arena;
-    VAL_EACH (owner, c->v) {
-        if (val_bool(owner, "controller")) {
-            const char *version = val_str(owner, "apiVersion");
-            const char *group = strchr(version, '/') != NULL ? str_split(a, version, '/')[0] : "";
-            return str_printf(a, "%s/%s",
-                              str_lower(a, kube_qualified(a, val_str(owner, "kind"), group)),
-                              val_str(owner, "name"));
-        }
+    const struct val *owner = meta_controller(c->object);
+    if (owner == NULL) {
+        return NONE;
     }
-    return NONE;
+    const char *version = val_str(owner, "apiVersion");
+    const char *group = strchr(version, '/') != NULL ? str_split(a, version, '/')[0] : "";
+    return str_printf(a, "%s/%s", str_lower(a, kube_qualified(a, val_str(owner, "kind"), group)),
+                      val_str(owner, "name"));
 }
 
 static const struct column revisions[] = {
@@ -89,7 +88,7 @@ static const struct column revisions[] = {
 static const char *first_that_holds(const struct cell *c, const char *const *types,
                                     const char *fallback)
 {
-    while (*types != NULL && !cell_condition_holds(c, *types)) {
+    while (*types != NULL && !meta_condition_is(c->object, *types, "True")) {
         types++;
     }
     return *types != NULL ? *types : fallback;
@@ -100,7 +99,7 @@ static const char *job_status(const struct cell *c)
     const char *unfinished =
         first_that_holds(c, STRINGS("Suspended", "FailureTarget", "SuccessCriteriaMet"), "Running");
     return first_that_holds(c, STRINGS("Complete", "Failed"),
-                            cell_is_deleted(c) ? "Terminating" : unfinished);
+                            meta_is_deleting(c->object) ? "Terminating" : unfinished);
 }
 
 static const char *job_completions(const struct cell *c)

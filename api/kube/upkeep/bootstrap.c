@@ -5,6 +5,7 @@
  * from every change.
  */
 #include "api/kube/auth/rbac_rule.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/normalize.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/upkeep/internal.h"
@@ -63,12 +64,11 @@ static bool merge_binding(struct arena *a, struct val *current, const struct val
 /* Without the annotation, an object counts as protected once its spec has been changed. */
 static bool merge_flow_control(struct arena *a, struct val *current, const struct val *wanted)
 {
-    bool mandatory = str_in(val_str(current, "metadata.name"), STRINGS("exempt", "catch-all"));
+    bool mandatory = str_in(meta_name(current), STRINGS("exempt", "catch-all"));
     bool automatic = mandatory || is_annotated(current, FLOW_AUTOUPDATE, "true") ||
                      (!is_annotated(current, FLOW_AUTOUPDATE, "false") &&
                       val_int(current, "metadata.generation") == 1);
-    val_put(a, val_ensure(a, current, "metadata.annotations", VAL_MAP), FLOW_AUTOUPDATE,
-            val_new_str(a, automatic ? "true" : "false"));
+    meta_set_annotation(a, current, FLOW_AUTOUPDATE, automatic ? "true" : "false");
     /* The shares of the exempt level are the administrator's to choose. */
     if (automatic && !val_has(wanted, "spec.exempt")) {
         val_carry(a, current, wanted, "spec");
@@ -78,7 +78,7 @@ static bool merge_flow_control(struct arena *a, struct val *current, const struc
 
 static bool merge_api_service(struct arena *a, struct val *current, const struct val *wanted)
 {
-    const struct val *labels = val_at(current, "metadata.labels");
+    const struct val *labels = meta_labels(current);
     const struct val *managed = val_get(labels, LABEL_AUTOMANAGED);
     if (str_in(val_str(managed, ""), STRINGS("onstart", "true"))) {
         val_carry(a, current, wanted, "spec");

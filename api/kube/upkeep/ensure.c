@@ -1,4 +1,5 @@
 /* ensure.c - the steps that duties share. See internal.h. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/yaml.h"
 #include "api/kube/upkeep/internal.h"
@@ -22,8 +23,8 @@ struct kube_status *upkeep_delete(struct kube_request *r, const struct kube_reso
                 val_str(object, "metadata.resourceVersion"));
     const struct kube_write_call call = {.verb = KUBE_WRITE_DELETE,
                                          .resource = resource,
-                                         .namespace = val_str(object, "metadata.namespace"),
-                                         .name = val_str(object, "metadata.name"),
+                                         .namespace = meta_namespace(object),
+                                         .name = meta_name(object),
                                          .body = options};
     struct kube_status *failure = kube_write_call(r, &call, NULL);
     return kube_status_is(failure, "NotFound") ? NULL : failure;
@@ -33,9 +34,8 @@ static struct kube_status *ensure_once(struct kube_request *r, const struct kube
                                        const struct val *wanted, upkeep_merge *merge)
 {
     struct val *current = NULL;
-    struct kube_status *failure =
-        storage_get_tree(STORAGE_CALL(r), resource, val_str(wanted, "metadata.namespace"),
-                         val_str(wanted, "metadata.name"), &current);
+    struct kube_status *failure = storage_get_tree(
+        STORAGE_CALL(r), resource, meta_namespace(wanted), meta_name(wanted), &current);
     if (kube_status_is(failure, "NotFound")) {
         return put(r, KUBE_WRITE_CREATE, resource, wanted);
     }
@@ -107,7 +107,7 @@ static void work(struct task *task, void *arg)
         const struct kube_status *failure = crew->visit(r, item, crew->arg);
         if (failure != NULL) {
             crew->failure = kube_fail(crew->parent->arena, failure->code, "", "%s: %s",
-                                      val_str(item, "metadata.name"), failure->message);
+                                      meta_name(item), failure->message);
         }
         kube_request_release(&r);
     }

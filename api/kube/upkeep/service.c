@@ -4,6 +4,7 @@
  * those keys, so a server that dies drops out when its lease expires. Ports are written only by a
  * server's first pass: servers with different ports would otherwise overwrite each other for ever.
  */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/words.h"
 #include "api/kube/upkeep/internal.h"
 #include "base/ip.h"
@@ -40,7 +41,7 @@ struct kube_status *upkeep_service_cidr(const struct upkeep_pass *pass)
     if (failure == NULL) {
         failure = storage_get_tree(STORAGE_CALL(r), resource, "", "kubernetes", &current);
     }
-    if (failure != NULL || val_has(current, "metadata.deletionTimestamp")) {
+    if (failure != NULL || meta_is_deleting(current)) {
         return failure;
     }
     if (!val_equal(val_at(current, "spec"), val_at(wanted, "spec"))) {
@@ -50,7 +51,7 @@ struct kube_status *upkeep_service_cidr(const struct upkeep_pass *pass)
         }
         return NULL;
     }
-    if (val_find(val_at(current, "status.conditions"), "type", "Ready") != NULL) {
+    if (meta_condition(current, "Ready") != NULL) {
         return NULL;
     }
     struct val *ready = upkeep_yaml(

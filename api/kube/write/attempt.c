@@ -3,6 +3,7 @@
  * The first attempt uses the request's arena. Each further one has an arena of its own, so a
  * contended object costs time but no memory.
  */
+#include "api/kube/object/meta.h"
 #include "api/kube/write/service_internal.h"
 #include "base/assert.h"
 
@@ -126,8 +127,8 @@ void write_also(struct write *w, struct storage_change change)
 static bool adds_data(const struct write *w, struct slice json)
 {
     const size_t slack_bytes = 1024; /* for a condition or a field manager */
-    return w->current.revision == 0 || (json.len > w->current.json.len + slack_bytes &&
-                                        !val_has(w->object, "metadata.deletionTimestamp"));
+    return w->current.revision == 0 ||
+           (json.len > w->current.json.len + slack_bytes && !meta_is_deleting(w->object));
 }
 
 static struct kube_status *commit(struct write *w, enum storage_action action, struct slice json)

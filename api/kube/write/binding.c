@@ -1,4 +1,5 @@
 /* binding.c - assign a pod to a node; also the steps that bindings share with evictions. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/patch/patch.h"
 #include "api/kube/rules/check.h"
@@ -7,38 +8,22 @@
 struct val *write_set_condition(struct write *w, struct val *object, const char *type, bool holds,
                                 const char *reason, const char *message)
 {
-    struct arena *a = w->arena;
-    const char *state = holds ? "True" : "False";
-    struct val *conditions = val_ensure(a, object, "status.conditions", VAL_LIST);
-    struct val *earlier = val_find(conditions, "type", type);
-    struct val *condition = val_new_map(a);
-    val_add_nonempty(a, condition, "type", type);
-    val_add_nonempty(a, condition, "status", state);
-    val_add_nonempty(a, condition, "reason", reason);
-    val_add_nonempty(a, condition, "message", message);
-    if (val_str_is(earlier, "status", state)) {
-        val_carry(a, condition, earlier, "lastTransitionTime");
-    } else {
-        timestamp_set(a, condition, "lastTransitionTime", kube_now_us(w->request->server),
-                      TIMESTAMP_SECONDS);
-    }
-    if (earlier == NULL) {
-        return val_push(conditions, condition);
-    }
-    val_assign(earlier, condition);
-    return earlier;
+    struct val *condition = meta_set_condition(w->arena, object, kube_now_us(w->request->server),
+                                               type, holds ? "True" : "False", reason, message);
+    val_keep(condition, STRINGS("type", "status", "reason", "message", "lastTransitionTime"));
+    return condition;
 }
 
 struct kube_status *write_admit_pod_action(struct write *w)
 {
     w->seen = val_clone(w->arena, w->body);
     if (w->name[0] == '\0') {
-        w->name = val_str(w->seen, "metadata.name");
+        w->name = meta_name(w->seen);
     }
     struct kube_admission admission = write_admission(w, ADMIT_CREATE);
     struct kube_status *status = write_match_namespace(w, w->seen);
     status = status != NULL ? status : kube_admit_mutate(&admission);
-    if (status == NULL && !str_eq(val_str(w->seen, "metadata.name"), w->name)) {
+    if (status == NULL && !str_eq(meta_name(w->seen), w->name)) {
         return kube_bad_request(w->arena, "name in URL does not match name in %s object",
                                 val_str(w->seen, "kind"));
     }
@@ -66,7 +51,7 @@ static struct kube_status *validate_binding(struct write *w)
 /* Why the pod cannot be bound; NULL when it can. */
 static const char *obstacle(struct arena *a, const struct val *pod)
 {
-    if (val_has(pod, "metadata.deletionTimestamp")) {
+    if (meta_is_deleting(pod)) {
         return "is being deleted, cannot be assigned to a host";
     }
     if (val_has(pod, "spec.nodeName")) {
@@ -90,8 +75,7 @@ static struct kube_status *assign(struct write *w)
     struct arena *a = w->arena;
     struct kube_status *status = write_load(w);
     if (status == NULL && w->subresource[0] != '\0') {
-        status = write_require(w, val_str(w->seen, "metadata.uid"),
-                               val_str(w->seen, "metadata.resourceVersion"));
+        status = write_require(w, meta_uid(w->seen), val_str(w->seen, "metadata.resourceVersion"));
     }
     if (status != NULL) {
         return status;

@@ -5,6 +5,7 @@
  *
  * Namespaces and custom resource definitions are always marked first, for their content to go.
  */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/words.h"
@@ -96,7 +97,7 @@ static void propagate(struct write *w)
 {
     const char *policy = requested_policy(w);
     if (policy[0] == '\0' && w->resource->delete_orphans &&
-        !val_contains(val_at(w->old, "metadata.finalizers"), FOREGROUND_FINALIZER)) {
+        !meta_has_finalizer(w->old, FOREGROUND_FINALIZER)) {
         policy = "Orphan";
     }
     if (policy[0] != '\0' && w->resource->stored != KUBE_RESOURCE(events)) {
@@ -168,7 +169,7 @@ static struct kube_status *start_emptying(struct write *w)
 /* Remove a pod that was just marked. Its kubelet sees the mark and may be faster. */
 static struct kube_status *remove_marked(struct write *w)
 {
-    const char *uid = val_str(w->old, "metadata.uid");
+    const char *uid = meta_uid(w->old);
     w->current = w->outcome.object;
     struct kube_status *status = write_remove(w);
     for (unsigned n_lost = 0; w->lost_race && write_back_off(w, n_lost); n_lost++) {

@@ -5,6 +5,7 @@
  */
 #include <inttypes.h>
 
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/selector.h"
 #include "api/kube/object/timestamp.h"
@@ -18,9 +19,8 @@ static struct kube_status *violation(struct arena *a, const struct val *budget, 
     struct kube_status *status =
         kube_fail(a, 429, "TooManyRequests",
                   "Cannot evict pod as it would violate the pod's disruption budget.");
-    kube_causes_add(
-        a, &status->causes, "DisruptionBudget", "",
-        str_printf(a, "The disruption budget %s %s", val_str(budget, "metadata.name"), why));
+    kube_causes_add(a, &status->causes, "DisruptionBudget", "",
+                    str_printf(a, "The disruption budget %s %s", meta_name(budget), why));
     return status;
 }
 
@@ -54,7 +54,7 @@ static struct kube_status *check_budget(struct arena *a, const struct val *budge
     }
     if (val_count(status, "disruptedPods") > DISRUPTED_PODS_MAX) {
         return kube_forbidden(
-            a, "policy", "poddisruptionbudget", val_str(budget, "metadata.name"),
+            a, "policy", "poddisruptionbudget", meta_name(budget),
             "DisruptedPods map too big - too many evictions not confirmed by PDB controller");
     }
     return val_int(status, "disruptionsAllowed") > 0
@@ -82,7 +82,7 @@ static struct kube_status *charge(struct write *w, const struct val *old)
         .action = STORAGE_PUT,
         .resource = resource,
         .namespace = w->request->namespace,
-        .name = val_str(old, "metadata.name"),
+        .name = meta_name(old),
         .json = storage_encode(a, resource, budget),
     };
     (void)str_to_int(val_str(old, "metadata.resourceVersion"), &change.revision); /* our own text */
@@ -103,8 +103,7 @@ static bool goes_free(const struct val *pod, const struct val *budget)
 static struct kube_status *consult_budgets(struct write *w, bool *charged)
 {
     const struct val *pod = w->old;
-    if (pod_has_ended(pod) || val_str_is(pod, "status.phase", "Pending") ||
-        val_has(pod, "metadata.deletionTimestamp")) {
+    if (pod_has_ended(pod) || val_str_is(pod, "status.phase", "Pending") || meta_is_deleting(pod)) {
         return NULL;
     }
     struct val *budgets = NULL;
@@ -154,7 +153,7 @@ static struct kube_status *evict(struct write *w)
     /* A pod that goes without a charge must not have become healthy in the meantime. */
     struct val *options = val_clone(a, w->options);
     const char *version = str_printf(a, "%" PRId64, w->outcome.object.revision);
-    val_set_str(a, options, "preconditions.uid", val_str(w->old, "metadata.uid"));
+    val_set_str(a, options, "preconditions.uid", meta_uid(w->old));
     val_set(a, options, "preconditions.resourceVersion", charged ? NULL : val_new_str(a, version));
     removal.options = options;
     removal.admitted = true;

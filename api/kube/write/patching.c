@@ -5,6 +5,7 @@
  */
 #include "api/kube/object/json.h"
 #include "api/kube/object/limits.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/normalize.h"
 #include "api/kube/object/words.h"
 #include "api/kube/object/yaml.h"
@@ -223,7 +224,7 @@ static struct kube_status *run_apply(struct write *w, const struct fields_writer
         return kube_conflict(
             a, w->resource->group, w->resource->plural, w->name,
             "uid mismatch: the provided object specified uid %s, and no existing object was found",
-            val_str(w->seen, "metadata.uid"));
+            meta_uid(w->seen));
     }
     return NULL;
 }

@@ -4,6 +4,7 @@
  * client hears about, so it is upstream's.
  */
 #include "api/kube/auth/authz.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/rules/rules.h"
 #include "api/kube/write/service_internal.h"
@@ -32,7 +33,7 @@ static const struct kube_custom_hooks *hooks_of(const struct write *w)
 struct kube_status *write_match_namespace(struct write *w, struct val *object)
 {
     const char *namespace = w->request->namespace;
-    const char *claimed = val_str(object, "metadata.namespace");
+    const char *claimed = meta_namespace(object);
     if (!w->resource->namespaced) {
         val_unset(object, "metadata.namespace");
     } else if (claimed[0] == '\0') {
@@ -48,7 +49,7 @@ struct kube_status *write_match_namespace(struct write *w, struct val *object)
 static struct kube_status *match_url(struct write *w)
 {
     struct kube_status *status = write_match_namespace(w, w->seen);
-    const char *name = val_str(w->seen, "metadata.name");
+    const char *name = meta_name(w->seen);
     if (w->verb == KUBE_WRITE_CREATE) {
         w->name = name;
     }
@@ -155,7 +156,7 @@ static struct kube_status *load(struct write *w)
     if (status != NULL && !(may_create && kube_status_is(status, "NotFound"))) {
         return status;
     }
-    status = write_require(w, val_str(w->seen, "metadata.uid"), "");
+    status = write_require(w, meta_uid(w->seen), "");
     return status == NULL && is_scale(w) ? scale_extract(w) : status;
 }
 
@@ -317,7 +318,7 @@ static struct kube_status *refuse_taken_name(struct write *w, struct kube_status
             w->arena, "%s, the server was not able to generate a unique name for the object",
             status->message);
         status->retry_after_s = 1;
-    } else if (val_has(w->old, "metadata.deletionTimestamp")) {
+    } else if (meta_is_deleting(w->old)) {
         status->message = str_printf(w->arena, "object is being deleted: %s", status->message);
     }
     return status;
@@ -335,7 +336,7 @@ static struct kube_status *complete_deletion(struct write *w)
 static struct kube_status *store(struct write *w)
 {
     w->outcome.code = w->old != NULL ? 200 : 201;
-    if (val_has(w->old, "metadata.deletionTimestamp") && !write_is_held(w, w->object) &&
+    if (meta_is_deleting(w->old) && !write_is_held(w, w->object) &&
         val_int(w->old, "metadata.deletionGracePeriodSeconds") == 0) {
         return complete_deletion(w);
     }

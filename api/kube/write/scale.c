@@ -1,4 +1,5 @@
 /* scale.c - the subresource `scale`: a Scale made from an object, and folded back into it. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/normalize.h"
 #include "api/kube/object/selector.h"
 #include "api/kube/request/reply.h"
@@ -96,12 +97,12 @@ struct kube_status *scale_fold(struct write *w)
     if (change.causes.n > 0) {
         return kube_invalid(a, "autoscaling", "Scale", w->name, &change.causes);
     }
-    const char *uid = val_str(w->seen, "metadata.uid");
+    const char *uid = meta_uid(w->seen);
     if (uid[0] != '\0' && !val_str_is(w->old, "metadata.uid", uid)) {
         return kube_conflict(a, w->resource->group, str_printf(a, "%s/scale", w->resource->plural),
                              w->name,
                              "Precondition failed: UID in precondition: %s, UID in object meta: %s",
-                             uid, val_str(w->old, "metadata.uid"));
+                             uid, meta_uid(w->old));
     }
     const char *path = paths_of(w->request).spec_replicas;
     w->object = val_clone(a, w->old);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/words.h"
@@ -80,9 +81,9 @@ static struct val *usable_ranges(struct write *w, const char *family)
     struct val *ranges = val_new_list(w->arena);
     bool declared = false;
     VIEW_EACH (object, w->request->server->write->addresses->ranges, "") {
-        const struct val *ready = val_find(val_at(object, "status.conditions"), "type", "Ready");
-        bool usable = !val_has(object, "metadata.deletionTimestamp") &&
-                      (ready == NULL || val_str_is(ready, "status", "True"));
+        const struct val *ready = meta_condition(object, "Ready");
+        bool usable =
+            !meta_is_deleting(object) && (ready == NULL || val_str_is(ready, "status", "True"));
         VAL_EACH (range, val_at(object, "spec.cidrs")) {
             bool fits = str_eq(ip_family_of(range->string), family);
             declared = declared || fits;

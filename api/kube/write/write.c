@@ -1,6 +1,7 @@
 /* write.c - the two ways into a write: a client's request and a call inside the server. */
 #include <stdlib.h>
 
+#include "api/kube/object/meta.h"
 #include "api/kube/read/read.h"
 #include "api/kube/request/reply.h"
 #include "api/kube/write/service_internal.h"
@@ -75,7 +76,7 @@ static struct kube_status *read_request(struct write *w)
         w->verb = creates ? KUBE_WRITE_CREATE : KUBE_WRITE_UPDATE;
         status = kube_body_options(r, creates ? "CreateOptions" : "UpdateOptions", &options);
         status = status != NULL ? status : kube_body_decode(r, &object);
-        r->created_name = creates ? val_str(object, "metadata.name") : NULL;
+        r->created_name = creates ? meta_name(object) : NULL;
     }
     w->options = options;
     w->body = object;
@@ -116,7 +117,7 @@ static struct kube_status *answer_tree(struct write *w, struct val **out)
     struct kube_status *status = storage_decode(w->arena, w->resource, &outcome->object, out);
     if (status == NULL && outcome->answer == ANSWER_DELETED) {
         kube_status_about(w->arena, &success, w->resource->group, w->resource->plural, w->name);
-        success.uid = val_str(*out, "metadata.uid");
+        success.uid = meta_uid(*out);
         *out = kube_status_to_val(w->arena, &success);
         val_remove(*out, "code");
     }
@@ -198,8 +199,7 @@ static struct kube_request request_of_call(const struct kube_request *r,
     };
     const struct kube_resource *resource = call->resource;
     const char *subresource = call->subresource != NULL ? call->subresource : "";
-    const char *namespace =
-        call->namespace != NULL ? call->namespace : val_str(call->body, "metadata.namespace");
+    const char *namespace = call->namespace != NULL ? call->namespace : meta_namespace(call->body);
     struct kube_request own = *r;
     own.exchange = NULL;
     own.query = own.headers = own.warnings = own.annotations = NULL;
@@ -207,7 +207,7 @@ static struct kube_request request_of_call(const struct kube_request *r,
     own.resource = resource;
     own.subresource = kube_subresource_find(resource, subresource);
     own.namespace = resource->namespaced ? namespace : "";
-    own.name = call->name != NULL ? call->name : val_str(call->body, "metadata.name");
+    own.name = call->name != NULL ? call->name : meta_name(call->body);
     own.target = (struct kube_target){
         .is_resource = true,
         .verb = verbs[call->verb],

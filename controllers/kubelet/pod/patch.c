@@ -1,6 +1,7 @@
 /* patch.c - lists the fields and conditions that the kubelet owns. */
 #include "controllers/kubelet/pod/patch.h"
 
+#include "api/kube/object/meta.h"
 #include "api/kube/object/normalize.h"
 
 static const char *const own_fields[] = {"phase",
@@ -69,8 +70,7 @@ struct val *pod_status_patch(struct arena *a, const struct val *stored, const st
         clear_absent_texts(a, condition);
     }
     for (const char *const *type = passing_conditions; *type != NULL; type++) {
-        if (val_find(conditions, "type", *type) == NULL &&
-            val_find(val_at(stored, "status.conditions"), "type", *type) != NULL) {
+        if (val_find(conditions, "type", *type) == NULL && meta_condition(stored, *type) != NULL) {
             add_deletion(a, conditions, "type", *type);
         }
     }

@@ -1,5 +1,6 @@
 /* common.c - small checks that several kinds of core/v1 use. */
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/normalize.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/rules/core/core.h"
@@ -129,14 +130,9 @@ struct slice core_key_of(struct arena *a, const struct val *v, const char *const
     return slice_str(str_take_bytes(a, &key));
 }
 
-const char *core_annotation(const struct val *object, const char *key)
-{
-    return val_get_str(val_at(object, "metadata.annotations"), key);
-}
-
 void core_warn_annotation(const struct check *c, const char *key, const char *text)
 {
-    if (kube_change_can_warn(c->change) && core_annotation(c->v, key) != NULL) {
+    if (kube_change_can_warn(c->change) && meta_annotation(c->v, key) != NULL) {
         check_warn(CHECK_ANNOTATION(c, key), "", "%s", text);
     }
 }

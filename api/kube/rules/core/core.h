@@ -71,7 +71,6 @@ void core_check_json_annotation(const struct check *c, const char *key,
                                 const struct kube_type *type, check_fn *fn);
 /* A dict key that is equal for two structs when these fields are. */
 struct slice core_key_of(struct arena *a, const struct val *v, const char *const *fields);
-const char *core_annotation(const struct val *object, const char *key); /* NULL when absent */
 void core_warn_annotation(const struct check *c, const char *key, const char *text);
 void core_warn_long_name(const struct check *c, const char *used_in);
 void core_set_now(const struct kube_change *change, struct val *v, const char *path);

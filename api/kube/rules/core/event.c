@@ -1,4 +1,5 @@
 /* event.c - Events. One with an eventTime comes from a newer client, and more is asked of it. */
+#include "api/kube/object/meta.h"
 #include "api/kube/rules/core/core.h"
 
 #define WORD_BYTES_MAX 128u
@@ -13,7 +14,7 @@ static void check_length(const struct check *c, const char *path, size_t max)
 
 void check_event(const struct check *c)
 {
-    const char *own = val_str(c->v, "metadata.namespace");
+    const char *own = meta_namespace(c->v);
     const char *involved = val_str(c->v, "involvedObject.namespace");
     bool modern = val_has(c->v, "eventTime");
     bool placed = involved[0] != '\0'

@@ -1,4 +1,5 @@
 /* kinds.c - the kinds of core/v1 and their hooks. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
 
@@ -14,7 +15,7 @@ static void prepare_account(struct kube_change *change)
 
 static void warn_account(const struct check *c)
 {
-    if (core_annotation(c->old, ANNOTATION_MOUNTABLE_SECRETS) == NULL) {
+    if (meta_annotation(c->old, ANNOTATION_MOUNTABLE_SECRETS) == NULL) {
         core_warn_annotation(c, ANNOTATION_MOUNTABLE_SECRETS,
                              "deprecated in v1.32+; prefer separate namespaces to isolate access "
                              "to mounted secrets");
@@ -25,8 +26,7 @@ static void warn_account(const struct check *c)
 static void prepare_limit_range(struct kube_change *change)
 {
     if (change->old == NULL && !val_has(change->object, "metadata.name")) {
-        val_set_str(change->arena, change->object, "metadata.name",
-                    val_str(change->object, "metadata.uid"));
+        val_set_str(change->arena, change->object, "metadata.name", meta_uid(change->object));
     }
 }
 

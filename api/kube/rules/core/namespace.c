@@ -1,4 +1,5 @@
 /* namespace.c - Namespaces, with the subresources status and finalize. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/words.h"
 #include "api/kube/rules/core/core.h"
 
@@ -14,7 +15,7 @@ void core_prepare_namespace(struct kube_change *change)
         words_add(a, finalizers, "kubernetes");
     }
     /* The status has been reset, and a generated name was unknown when the label was set. */
-    if (name_is_valid(NAME_DNS_LABEL, val_str(change->object, "metadata.name"))) {
+    if (name_is_valid(NAME_DNS_LABEL, meta_name(change->object))) {
         kube_apply_defaults(a, change->resource->type, change->object);
     }
 }
@@ -41,7 +42,7 @@ void core_validate_namespace(const struct check *c)
 
 void core_validate_namespace_subresource(const struct check *c)
 {
-    bool deleted = val_has(c->v, "metadata.deletionTimestamp");
+    bool deleted = meta_is_deleting(c->v);
     const char *phase = deleted ? "Terminating" : "Active";
     if (str_eq(c->change->subresource, "finalize")) {
         check_all(c, "spec.finalizers", check_finalizer);

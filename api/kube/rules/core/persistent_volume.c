@@ -1,4 +1,5 @@
 /* persistent_volume.c - PersistentVolumes. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
 
@@ -180,7 +181,7 @@ void core_validate_volume(const struct check *c)
                                                   NULL};
     const struct check *spec = CHECK_AT(c, "spec");
     check_fields(spec, volume_spec);
-    if (core_annotation(c->v, MOUNT_OPTIONS_ANNOTATION) != NULL &&
+    if (meta_annotation(c->v, MOUNT_OPTIONS_ANNOTATION) != NULL &&
         check_count_set(spec, mounted_sources) == 0) {
         cause_forbidden(c, "metadata.annotations." MOUNT_OPTIONS_ANNOTATION,
                         "may not specify mount options for this volume type");

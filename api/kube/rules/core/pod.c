@@ -1,4 +1,5 @@
 /* pod.c - the hooks of pods, and what the server adds to a new one. */
+#include "api/kube/object/meta.h"
 #include "api/kube/rules/core/core.h"
 
 #define LABEL_VALUE_BYTES_MAX 63u
@@ -25,7 +26,7 @@ static void merge_label_keys(struct arena *a, struct val *term, const struct dic
 
 static void merge_all_label_keys(struct arena *a, struct val *pod)
 {
-    struct dict labels = dict_of_members(a, val_at(pod, "metadata.labels"));
+    struct dict labels = dict_of_members(a, meta_labels(pod));
     STRINGS_EACH (path, STRINGS("spec.affinity.podAffinity", "spec.affinity.podAntiAffinity")) {
         const struct val *affinity = val_at(pod, *path);
         VAL_EACH (term, val_get(affinity, REQUIRED_TERMS)) {
@@ -42,13 +43,9 @@ static void merge_all_label_keys(struct arena *a, struct val *pod)
 
 static void mark_gated(struct kube_change *change)
 {
-    struct arena *a = change->arena;
-    struct val *condition = val_append_map(a, change->object, "status.conditions");
-    val_set_str(a, condition, "type", "PodScheduled");
-    val_set_str(a, condition, "status", "False");
-    val_set_str(a, condition, "reason", "SchedulingGated");
-    val_set_str(a, condition, "message", "Scheduling is blocked due to non-empty scheduling gates");
-    core_set_now(change, condition, "lastTransitionTime");
+    meta_set_condition(change->arena, change->object, change->now_s * TIMESTAMP_SECOND,
+                       "PodScheduled", "False", "SchedulingGated",
+                       "Scheduling is blocked due to non-empty scheduling gates");
 }
 
 void core_prepare_pod(struct kube_change *change)

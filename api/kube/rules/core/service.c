@@ -1,4 +1,5 @@
 /* service.c - Services. Their addresses and node ports are allocated before these hooks run. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/rules/core/core.h"
 #include "base/ip.h"
@@ -218,8 +219,8 @@ static void check_external_traffic(const struct check *spec)
 
 static void check_topology_annotations(const struct check *c)
 {
-    const char *mode = core_annotation(c->v, ANNOTATION_TOPOLOGY_MODE);
-    const char *hints = core_annotation(c->v, ANNOTATION_TOPOLOGY_HINTS);
+    const char *mode = meta_annotation(c->v, ANNOTATION_TOPOLOGY_MODE);
+    const char *hints = meta_annotation(c->v, ANNOTATION_TOPOLOGY_HINTS);
     check_that(CHECK_ANNOTATION(c, ANNOTATION_TOPOLOGY_MODE), "",
                mode == NULL || hints == NULL || str_eq(mode, hints),
                "must match annotations[" ANNOTATION_TOPOLOGY_HINTS "] when both are specified");
@@ -311,7 +312,7 @@ void core_warn_service(const struct check *c)
     const struct val *spec = val_get(c->v, "spec");
     bool headless = core_service_is_headless(spec);
     bool external_ips = val_count(spec, "externalIPs") > 0;
-    warn_if(c, core_annotation(c->v, ANNOTATION_TOPOLOGY_HINTS) != NULL,
+    warn_if(c, meta_annotation(c->v, ANNOTATION_TOPOLOGY_HINTS) != NULL,
             "annotation " ANNOTATION_TOPOLOGY_HINTS
             " is deprecated, please use " ANNOTATION_TOPOLOGY_MODE " instead");
     CHECK_EACH (ip, c, "spec.clusterIPs") {

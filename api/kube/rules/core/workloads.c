@@ -1,4 +1,5 @@
 /* workloads.c - the two kinds of core/v1 that hold a pod template. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/selector.h"
 #include "api/kube/rules/core/core.h"
 
@@ -30,10 +31,9 @@ void core_validate_controller(const struct check *c)
     if (!check_required(template, "")) {
         return;
     }
-    check_that(
-        template, "metadata.labels",
-        selector_map_matches(val_at(c->v, "spec.selector"), val_at(template->v, "metadata.labels")),
-        "`selector` does not match template `labels`");
+    check_that(template, "metadata.labels",
+               selector_map_matches(val_at(c->v, "spec.selector"), meta_labels(template->v)),
+               "`selector` does not match template `labels`");
     check_pod_template(template);
     check_enum(template, "spec.restartPolicy", STRINGS("Always"));
     check_absent(template, "spec.activeDeadlineSeconds",

@@ -1,5 +1,6 @@
 /* admission_policy.c - validating and mutating admission policies, and their bindings. */
 #include "api/kube/object/jsonpath.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/rules/groups/groups.h"
 
 #define AUDIT_ANNOTATIONS_MAX 20
@@ -89,7 +90,7 @@ static const struct field_rule validation[] = {
 
 static void check_audit_key(const struct check *c)
 {
-    const char *policy = val_str(c->change->object, "metadata.name");
+    const char *policy = meta_name(c->change->object);
     if (*policy == '\0') {
         cause_invalid(c, "", "requires metadata.name be non-empty");
     } else {

@@ -1,4 +1,5 @@
 /* cluster.c - Lease, RuntimeClass, PriorityClass, APIService, and Event of events.k8s.io. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/timestamp.h"
 #include "api/kube/rules/groups/groups.h"
 #include "api/kube/schema/resource.h"
@@ -71,7 +72,7 @@ static const char *system_class_error(const struct check *c, const char *name)
 
 static void check_priority(const struct check *c)
 {
-    const char *name = val_str(c->v, "metadata.name");
+    const char *name = meta_name(c->v);
     if (str_starts(name, "system-")) {
         const char *error = system_class_error(c, name);
         if (error != NULL) {
@@ -99,14 +100,8 @@ const struct field_rule priority_class_fields[] = {
 void prepare_api_service(struct kube_change *change)
 {
     if (change->old == NULL && !val_has(change->object, "spec.service")) {
-        struct arena *a = change->arena;
-        struct val *condition = val_append_map(a, change->object, "status.conditions");
-        val_set_str(a, condition, "type", "Available");
-        val_set_str(a, condition, "status", "True");
-        timestamp_set(a, condition, "lastTransitionTime", change->now_s * TIMESTAMP_SECOND,
-                      TIMESTAMP_SECONDS);
-        val_set_str(a, condition, "reason", "Local");
-        val_set_str(a, condition, "message", "Local APIServices are always available");
+        meta_set_condition(change->arena, change->object, change->now_s * TIMESTAMP_SECOND,
+                           "Available", "True", "Local", "Local APIServices are always available");
     }
 }
 

@@ -1,5 +1,6 @@
 /* device_claim.c - DeviceClass, ResourceClaim and ResourceClaimTemplate. */
 #include "api/kube/object/json.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/rules/groups/groups.h"
 #include "base/ip.h"
@@ -279,7 +280,7 @@ static bool reserves_deleted_claim(const struct check *c)
     VAL_EACH (consumer, val_at(c->v, "reservedFor")) {
         grows |= dict_add(&before, key_of_fields(c->arena, consumer, CONSUMER_KEY));
     }
-    return grows && val_has(c->change->object, "metadata.deletionTimestamp");
+    return grows && meta_is_deleting(c->change->object);
 }
 
 static const struct field_rule result[] = {

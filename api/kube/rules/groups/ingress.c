@@ -1,4 +1,5 @@
 /* ingress.c - Ingress and IngressClass. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/rules/groups/groups.h"
 #include "base/ip.h"
@@ -109,7 +110,7 @@ static void check_has_route(const struct check *c)
 
 static const char *annotated_class(const struct check *c)
 {
-    return val_get_str(val_at(c->v, "metadata.annotations"), ANNOTATION_INGRESS_CLASS);
+    return meta_annotation(c->v, ANNOTATION_INGRESS_CLASS);
 }
 
 static void check_classes_agree(const struct check *c)

@@ -1,4 +1,5 @@
 /* job.c - the spec of a Job, and the labels that the server gives it. */
+#include "api/kube/object/meta.h"
 #include "api/kube/object/selector.h"
 #include "api/kube/rules/groups/groups.h"
 
@@ -41,8 +42,7 @@ void prepare_job(struct kube_change *change)
     const struct val *of_pods = val_first(val_at(change->object, TEMPLATE_LABELS));
     bool inherited = own != NULL && of_pods != NULL && own->string == of_pods->string;
     /* A name that is no label value is reported for the template alone. */
-    inherited |=
-        own == NULL && name_is_valid(NAME_LABEL_VALUE, val_str(change->object, "metadata.name"));
+    inherited |= own == NULL && name_is_valid(NAME_LABEL_VALUE, meta_name(change->object));
     for (const struct generated_label *label = generated_labels; label->key != NULL; label++) {
         add_label(change, TEMPLATE_LABELS, label->key, label->source);
         if (inherited) {

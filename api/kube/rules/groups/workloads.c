@@ -1,6 +1,7 @@
 /* workloads.c - the specs of the apps group, and disruption budgets. */
 #include <stdlib.h>
 
+#include "api/kube/object/meta.h"
 #include "api/kube/object/selector.h"
 #include "api/kube/rules/groups/groups.h"
 
@@ -180,8 +181,8 @@ void prepare_daemon_set(struct kube_change *change)
     }
     generation += generation < INT64_MAX && check_changed(&root, "spec.template");
     struct arena *a = change->arena;
-    val_put(a, val_ensure(a, change->object, "metadata.annotations", VAL_MAP), TEMPLATE_GENERATION,
-            val_new_str(a, str_printf(a, "%" PRId64, generation)));
+    meta_set_annotation(a, change->object, TEMPLATE_GENERATION,
+                        str_printf(a, "%" PRId64, generation));
 }
 
 static void check_one_pace(const struct check *c)
