@@ -90,6 +90,14 @@ void dict_deinit(struct dict *d)
     *d = (struct dict){.arena = d->arena};
 }
 
+void dict_clear(struct dict *d, void (*release)(void *value))
+{
+    DICT_EACH (entry, d) {
+        release(entry->value);
+    }
+    dict_deinit(d);
+}
+
 void *dict_get(const struct dict *d, struct slice key)
 {
     uint32_t link = d->n == 0 ? 0 : *find_link(d, key, hash_key(key));
@@ -109,6 +117,20 @@ void *dict_put(struct dict *d, struct slice key, const void *value)
 bool dict_add(struct dict *d, struct slice key)
 {
     return dict_put_new(d, key, "");
+}
+
+void *dict_ensure(struct dict *d, struct slice key, size_t size)
+{
+    char *value = dict_get(d, key);
+    if (value == NULL) {
+        size_t total = size + key.len + 1;
+        value = d->arena != NULL ? xarena_calloc(d->arena, 1, total) : xcalloc(1, total);
+        if (key.len > 0) {
+            memcpy(value + size, key.data, key.len);
+        }
+        dict_put(d, slice_of(value + size, key.len), value);
+    }
+    return value;
 }
 
 void *dict_remove(struct dict *d, struct slice key)

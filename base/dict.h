@@ -32,7 +32,20 @@ struct dict {
     for (struct dict_entry *entry = (dict)->entries;                                               \
          (entry) != NULL && (entry) < (dict)->entries + (dict)->n; (entry)++)
 
+/* The same for each value, as a pointer to `type`. */
+#define DICT_EACH_VALUE(type, value, dict)                                                         \
+    for (uint32_t value##_at = 0; value##_at == 0; value##_at = 1)                                 \
+        for (type * value; ((value) = dict_value_at(dict, value##_at++)) != NULL;)
+
+/* NULL behind the last entry. */
+static inline void *dict_value_at(const struct dict *d, uint32_t index)
+{
+    return index < d->n ? d->entries[index].value : NULL;
+}
+
 void dict_deinit(struct dict *d);
+/* Pass each value to `release`, such as free, and leave the table empty. */
+void dict_clear(struct dict *d, void (*release)(void *value));
 void *dict_get(const struct dict *d, struct slice key);
 /* Insert, or replace both key and value. Returns the previous value or NULL. */
 void *dict_put(struct dict *d, struct slice key, const void *value);
@@ -40,6 +53,9 @@ void *dict_put(struct dict *d, struct slice key, const void *value);
 bool dict_put_new(struct dict *d, struct slice key, const void *value);
 /* For sets: insert the key and return true, or return false when it is already there. */
 bool dict_add(struct dict *d, struct slice key);
+/* The key's value. A missing one is allocated where the table is: `size` zero bytes, followed by
+ * a copy of the key and a NUL. For a struct that ends with `char key[]`, `size` is its offset. */
+void *dict_ensure(struct dict *d, struct slice key, size_t size);
 /* Returns the removed value or NULL. */
 void *dict_remove(struct dict *d, struct slice key);
 

@@ -192,12 +192,8 @@ static struct account *account_for(struct sender *s, const char *name)
     if (!s->use_accounts || name == NULL) {
         return NULL;
     }
-    struct account *account = dict_get(&s->accounts, slice_str(name));
-    if (account == NULL) {
-        account = xcalloc(1, sizeof(*account));
-        account->name = name;
-        dict_put(&s->accounts, slice_str(name), account);
-    }
+    struct account *account = dict_ensure(&s->accounts, slice_str(name), sizeof(*account));
+    account->name = name;
     return account;
 }
 

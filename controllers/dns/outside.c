@@ -170,18 +170,14 @@ void dns_outside_prune(struct dns_server *server)
 void dns_outside_close(struct dns_server *server)
 {
     dns_outside_prune(server);
-    DICT_EACH (entry, &server->files) {
-        free(entry->value);
-    }
+    dict_clear(&server->files, free);
     dict_deinit(&server->clusters);
-    dict_deinit(&server->files);
 }
 
 bool dns_outside_changed(struct dns_server *server)
 {
     bool changed = false;
-    DICT_EACH (entry, &server->files) {
-        struct watched_file *file = entry->value;
+    DICT_EACH_VALUE (struct watched_file, file, &server->files) {
         uint64_t stamp = stamp_of(file->path);
         changed = changed || stamp != file->stamp;
         file->stamp = stamp;

@@ -190,8 +190,7 @@ void dns_ports_prune(struct task *task, struct dns_server *server)
 
 void dns_ports_serve(struct dns_server *server)
 {
-    DICT_EACH (entry, &server->listeners) {
-        struct dns_listener *listener = entry->value;
+    DICT_EACH_VALUE (struct dns_listener, listener, &server->listeners) {
         ASSERT(uv_poll_start(&listener->udp_poll, UV_READABLE, dns_udp_readable) == 0);
         ASSERT(uv_poll_start(&listener->tcp_poll, UV_READABLE, dns_tcp_acceptable) == 0);
     }

@@ -60,12 +60,7 @@ void dns_add_all(struct arena *a, struct dns_records *to, const struct dns_recor
 
 struct dns_records *dns_records_at(struct dict *names, const char *name)
 {
-    struct dns_records *records = dict_get(names, slice_str(name));
-    if (records == NULL) {
-        records = xarena_calloc(names->arena, 1, sizeof(*records));
-        dict_put(names, slice_str(name), records);
-    }
-    return records;
+    return dict_ensure(names, slice_str(name), sizeof(struct dns_records));
 }
 
 struct dns_record dns_address_record(struct arena *a, const char *name, uint32_t ttl,

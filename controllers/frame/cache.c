@@ -282,8 +282,7 @@ struct cache_table *kube_cache_init_one(struct kube_cache *cache,
 
 void kube_cache_deinit(struct kube_cache *cache)
 {
-    DICT_EACH (row, &cache->tables) {
-        struct cache_table *table = row->value;
+    DICT_EACH_VALUE (struct cache_table, table, &cache->tables) {
         DICT_EACH (bucket, &table->buckets) {
             dict_deinit(&((struct bucket *)bucket->value)->entries);
             free(bucket->value);
@@ -404,8 +403,7 @@ const struct kube_resource *cached_next_resource(const struct kube_cache *cache,
 const struct kube_resource *cached_resource_of(const struct kube_cache *cache,
                                                const char *api_version, const char *kind)
 {
-    DICT_EACH (row, &cache->tables) {
-        const struct cache_table *table = row->value;
+    DICT_EACH_VALUE (const struct cache_table, table, &cache->tables) {
         if (table->served && meta_is_kind_of(table->resource, api_version, kind)) {
             return table->resource;
         }

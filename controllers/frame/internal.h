@@ -126,7 +126,7 @@ void work_schedule(struct work *work, int64_t time_us);
 void work_move(struct work *work, struct heap *heap);
 /* Free the key if it is resting and has no debt. */
 void work_forget(struct work *work);
-void work_free(struct work *work);
+void work_free(void *work);
 
 /* round.c: sync a key and start its actions; release the keys whose writes the cache shows. */
 void round_begin(struct work *work);
@@ -135,7 +135,7 @@ void round_settle(struct manager *m);
 /* lane.c. Returns false, and parks the key, when its lane is full. Otherwise the key is busy. */
 bool lane_enter(struct work *work, const char *namespace);
 void lane_leave(struct work *work);
-void lane_free(struct lane *lane);
+void lane_free(void *lane);
 void lane_send(struct action *action);
 void lane_note_answer(struct manager *m, const struct action *action);
 /* When the limit on the rate lets the next waiting request go, or NEVER. */

@@ -64,8 +64,9 @@ void lane_leave(struct work *work)
     }
 }
 
-void lane_free(struct lane *lane)
+void lane_free(void *value)
 {
+    struct lane *lane = value;
     heap_deinit(&lane->parked);
     free(lane);
 }

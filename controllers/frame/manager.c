@@ -86,14 +86,8 @@ void manager_destroy(struct manager **manager)
         return;
     }
     EACH_WORKER (worker, m) {
-        DICT_EACH (entry, &worker->keys) {
-            work_free(entry->value);
-        }
-        DICT_EACH (entry, &worker->lanes) {
-            lane_free(entry->value);
-        }
-        dict_deinit(&worker->lanes);
-        dict_deinit(&worker->keys);
+        dict_clear(&worker->keys, work_free);
+        dict_clear(&worker->lanes, lane_free);
         heap_deinit(&worker->queue);
         if (worker->controller->destroy != NULL) {
             worker->controller->destroy(worker->state);
@@ -141,8 +135,7 @@ void manager_discover(struct manager *m, const struct kube_resource *resources, 
             table->detail = CACHE_METADATA;
         }
     }
-    DICT_EACH (row, &m->cache.tables) {
-        struct cache_table *table = row->value;
+    DICT_EACH_VALUE (struct cache_table, table, &m->cache.tables) {
         if (!table->served && table->loaded && table->detail == CACHE_OBJECTS) {
             table->served = true; /* a gap in discovery must not look like mass deletion */
         } else if (!table->served) {
@@ -183,8 +176,7 @@ const char *manager_awaited(const struct manager *m, size_t index, struct arena 
 {
     const struct worker *worker = &m->workers[index];
     struct bytes names = {0};
-    DICT_EACH (row, &m->cache.tables) {
-        const struct cache_table *table = row->value;
+    DICT_EACH_VALUE (const struct cache_table, table, &m->cache.tables) {
         if (!worker->started && awaits(worker->controller, table)) {
             bytes_printf(&names, "%s%s", names.len > 0 ? "," : "", table->resource->plural);
         }

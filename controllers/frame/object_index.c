@@ -5,31 +5,21 @@
 
 #include "base/mem.h"
 
-struct bucket {
-    struct objects objects;
-    uint8_t key[];
-};
+static void free_list(void *list)
+{
+    free(((struct objects *)list)->items);
+    free(list);
+}
 
 void object_index_deinit(struct object_index *index)
 {
-    DICT_EACH (entry, &index->buckets) {
-        struct bucket *bucket = entry->value;
-        free(bucket->objects.items);
-        free(bucket);
-    }
-    dict_deinit(&index->buckets);
+    dict_clear(&index->buckets, free_list);
 }
 
 void object_index_set(struct object_index *index, struct slice key, const struct val *object,
                       bool present)
 {
-    struct bucket *bucket = dict_get(&index->buckets, key);
-    if (bucket == NULL) {
-        bucket = xcalloc(1, sizeof(*bucket) + key.len);
-        dict_put(&index->buckets, slice_of(memcpy(bucket->key, key.data, key.len), key.len),
-                 bucket);
-    }
-    struct objects *list = &bucket->objects;
+    struct objects *list = dict_ensure(&index->buckets, key, sizeof(*list));
     size_t i = 0;
     while (i < list->n && list->items[i] != object) {
         i++;
@@ -41,14 +31,12 @@ void object_index_set(struct object_index *index, struct slice key, const struct
         list->items[i] = list->items[--list->n];
     }
     if (list->n == 0) {
-        dict_remove(&index->buckets, key);
-        free(list->items);
-        free(bucket);
+        free_list(dict_remove(&index->buckets, key));
     }
 }
 
 struct objects object_index_get(const struct object_index *index, struct slice key)
 {
-    const struct bucket *bucket = dict_get(&index->buckets, key);
-    return bucket != NULL ? bucket->objects : (struct objects){0};
+    const struct objects *list = dict_get(&index->buckets, key);
+    return list != NULL ? *list : (struct objects){0};
 }

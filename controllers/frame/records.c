@@ -12,13 +12,7 @@ void *records_find(const struct dict *records, const char *key)
 
 void *records_ensure(struct dict *records, const char *key, size_t size)
 {
-    char *record = records_find(records, key);
-    if (record == NULL) {
-        record = xcalloc(1, size + strlen(key) + 1);
-        stpcpy(record + size, key);
-        dict_put(records, slice_str(record + size), record);
-    }
-    return record;
+    return dict_ensure(records, slice_str(key), size);
 }
 
 void records_remove(struct dict *records, const char *key)
@@ -28,11 +22,7 @@ void records_remove(struct dict *records, const char *key)
 
 void records_clear(struct dict *records)
 {
-    DICT_EACH (entry, records) {
-        free(entry->value);
-    }
-    dict_deinit(records);
-    *records = (struct dict){0};
+    dict_clear(records, free);
 }
 
 void *records_create(const struct controller_settings *settings)

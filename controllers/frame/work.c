@@ -51,8 +51,9 @@ void work_forget(struct work *work)
     }
 }
 
-void work_free(struct work *work)
+void work_free(void *value)
 {
+    struct work *work = value;
     arena_destroy(&work->arena);
     arena_destroy(&work->bodies);
     free(work);
@@ -121,8 +122,7 @@ const struct val *sync_object(const struct sync *s, const struct kube_resource *
 
 const char *sync_unlisted_resource(const struct sync *s, bool only_namespaced)
 {
-    DICT_EACH (row, &s->cache->tables) {
-        const struct cache_table *table = row->value;
+    DICT_EACH_VALUE (const struct cache_table, table, &s->cache->tables) {
         if (table->served && table->detail != CACHE_NOTHING && (!table->loaded || table->failing) &&
             (table->resource->namespaced || !only_namespaced)) {
             return table->resource->plural;

@@ -127,15 +127,6 @@ static void update_service(struct svc_model *m, struct arena *a, const char *key
     }
 }
 
-static void free_values(struct dict *d)
-{
-    DICT_EACH (entry, d) {
-        free(entry->value);
-    }
-    dict_deinit(d);
-    *d = (struct dict){0};
-}
-
 void svc_model_init(struct svc_model *m, const struct svc_settings *settings, size_t n_families)
 {
     *m = (struct svc_model){.settings = settings,
@@ -164,8 +155,8 @@ void svc_model_deinit(struct svc_model *m)
     kube_cache_deinit(&m->cache);
     ruleset_destroy(&m->rules);
     object_index_deinit(&m->slices);
-    free_values(&m->marked);
-    free_values(&m->statuses);
+    dict_clear(&m->marked, free);
+    dict_clear(&m->statuses, free);
     free(m->node_facts);
     free(m->node_selector);
 }
@@ -189,7 +180,7 @@ size_t svc_model_update(struct svc_model *m)
         arena_reset(a);
         update_service(m, a, entry->value);
     }
-    free_values(&m->marked);
+    dict_clear(&m->marked, free);
     arena_destroy(&a);
     return n;
 }

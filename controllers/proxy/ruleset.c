@@ -206,11 +206,7 @@ void ruleset_destroy(struct ruleset **rules)
 
 void ruleset_claim(struct ruleset *rules, const char *owner, const struct ruleset_item *item)
 {
-    struct owner *o = dict_get(&rules->owners, slice_str(owner));
-    if (o == NULL) {
-        o = xcalloc(1, sizeof(*o) + strlen(owner) + 1);
-        dict_put(&rules->owners, slice_str(memcpy(o->name, owner, strlen(owner) + 1)), o);
-    }
+    struct owner *o = dict_ensure(&rules->owners, slice_str(owner), offsetof(struct owner, name));
     struct entry *e = touch(rules, item);
     e->kind = item->kind;
     if (e->head == NULL && item->head != NULL) {

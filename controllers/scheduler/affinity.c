@@ -167,8 +167,7 @@ bool affinity_can_refuse(const struct affinity *affinity)
 static int64_t sum_at(const struct dict *tallies, uint32_t slot)
 {
     int64_t sum = 0;
-    DICT_EACH (entry, tallies) {
-        const struct tally *tally = entry->value;
+    DICT_EACH_VALUE (const struct tally, tally, tallies) {
         sum += tally->sums[tally->topology->domain_of[slot]];
     }
     return sum;
@@ -178,8 +177,7 @@ enum verdict filter_pod_affinity(struct cycle *c, const struct sched_node *node)
 {
     const struct affinity *own = c->plan->affinity;
     bool founds_group = own->attracts_itself && own->n_friends == 0;
-    DICT_EACH (entry, &own->friends) {
-        const struct tally *tally = entry->value;
+    DICT_EACH_VALUE (const struct tally, tally, &own->friends) {
         uint32_t domain = tally->topology->domain_of[node->slot];
         if (domain == 0 || (tally->sums[domain] == 0 && !founds_group)) {
             return cycle_refuse(c, UNSUITED, "node(s) didn't match pod affinity rules");

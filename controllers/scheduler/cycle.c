@@ -35,11 +35,7 @@ static filter_fn *const filters[N_PLUGINS] = {
 enum verdict cycle_refuse(struct cycle *c, enum verdict verdict, const char *reason)
 {
     if (c->reasons != NULL) {
-        size_t *count = dict_get(c->reasons, slice_str(reason));
-        if (count == NULL) {
-            count = xarena_calloc(c->arena, 1, sizeof(*count));
-            dict_put(c->reasons, slice_str(reason), count);
-        }
+        size_t *count = dict_ensure(c->reasons, slice_str(reason), sizeof(*count));
         ++*count;
     }
     return verdict;
@@ -84,8 +80,7 @@ static enum verdict run_filters(struct cycle *c, uint32_t slot, unsigned plugins
 
 static void suppose_nominated(struct cycle *c, struct sched_node *node, int sign)
 {
-    DICT_EACH (entry, &node->nominated) {
-        const struct sched_pod *other = entry->value;
+    DICT_EACH_VALUE (const struct sched_pod, other, &node->nominated) {
         if (other != c->pod && other->priority >= c->pod->priority) {
             cycle_suppose(c, node, other, sign);
         }

@@ -79,8 +79,7 @@ static const char *read_options(struct cycle *c, struct device_request *request,
 static const char *read_requests(struct cycle *c, struct pod_devices *devices)
 {
     struct device_request **end = &devices->requests;
-    DICT_EACH (entry, &devices->claims) {
-        const struct val *claim = entry->value;
+    DICT_EACH_VALUE (const struct val, claim, &devices->claims) {
         if (val_count(claim, "status.reservedFor") >= CONSUMERS_MAX &&
             !is_reserved_for(claim, c->pod)) {
             return "resourceclaim in use";
@@ -194,8 +193,7 @@ enum verdict filter_devices(struct cycle *c, const struct sched_node *node)
                                                          : "cannot allocate all claims");
     }
     bool usable = true;
-    DICT_EACH (entry, &devices->claims) {
-        const struct val *claim = entry->value;
+    DICT_EACH_VALUE (const struct val, claim, &devices->claims) {
         if (!is_usable_on(c, claim, node)) {
             usable = false;
             size_t n_others =
@@ -289,8 +287,7 @@ bool devices_are_ready(struct sync *s, const struct sched_pod *pod, const char *
         *error = find_claims(s, pod, &claims);
     }
     bool ready = true;
-    DICT_EACH (entry, &claims) {
-        const struct val *claim = entry->value;
+    DICT_EACH_VALUE (const struct val, claim, &claims) {
         const struct val *selector = val_at(claim, "status.allocation.nodeSelector");
         bool failed = !is_reserved_for(claim, pod) ||
                       (selector != NULL && !node_selector_matches(selector, pod->node->object));

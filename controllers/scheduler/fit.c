@@ -141,8 +141,7 @@ static struct usage other_usage(const char *name, int64_t wanted, const struct s
         return (struct usage){0};
     }
     struct usage usage = {.wanted = wanted, .capacity = capacity_of(node, name)};
-    DICT_EACH (entry, &node->pods) {
-        const struct sched_pod *other = entry->value;
+    DICT_EACH_VALUE (const struct sched_pod, other, &node->pods) {
         usage.used += other_amount(&other->demand, name);
     }
     return usage;

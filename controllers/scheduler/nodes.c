@@ -23,13 +23,7 @@ static const struct {
 
 struct sched_node *sched_node_named(struct scheduler *sched, const char *name)
 {
-    struct sched_node *node = dict_get(&sched->nodes, slice_str(name));
-    if (node == NULL) {
-        node = xcalloc(1, sizeof(*node) + strlen(name) + 1);
-        stpcpy(node->name, name);
-        dict_put(&sched->nodes, slice_str(node->name), node);
-    }
-    return node;
+    return dict_ensure(&sched->nodes, slice_str(name), offsetof(struct sched_node, name));
 }
 
 void sched_node_release(struct scheduler *sched, struct sched_node *node)
@@ -86,14 +80,11 @@ static void read_images(struct scheduler *sched, struct sched_node *node)
     VAL_EACH (listed, val_at(node->object, "status.images")) {
         VAL_EACH (item, val_get(listed, "names")) {
             const char *name = val_str(item, "");
-            struct sched_image *image = dict_get(&sched->images, slice_str(name));
-            if (image == NULL) {
-                image = xcalloc(1, sizeof(*image) + strlen(name) + 1);
-                stpcpy(image->name, name);
+            struct sched_image *image =
+                dict_ensure(&sched->images, slice_str(name), offsetof(struct sched_image, name));
+            if (image->n_nodes++ == 0) {
                 image->bytes = val_int(listed, "sizeBytes");
-                dict_put(&sched->images, slice_str(image->name), image);
             }
-            image->n_nodes++;
             node->images[node->n_images++] = image;
         }
     }
@@ -185,8 +176,7 @@ void sched_layout_ensure(struct scheduler *sched)
     struct arena *a = xarena_create(0);
     *layout = (struct layout){.arena = a, .topologies = {.arena = a}};
     layout->nodes = xarena_calloc(a, sched->nodes.n + 1, sizeof(*layout->nodes));
-    DICT_EACH (entry, &sched->nodes) {
-        struct sched_node *node = entry->value;
+    DICT_EACH_VALUE (struct sched_node, node, &sched->nodes) {
         if (node->object != NULL) {
             layout->nodes[layout->n++] = node;
         }

@@ -40,8 +40,7 @@ static struct candidate lesser_pods(struct cycle *c, struct sched_node *node)
     if (c->pod->priority <= c->sched->lowest_priority) {
         return k;
     }
-    DICT_EACH (entry, &node->pods) {
-        const struct sched_pod *pod = entry->value;
+    DICT_EACH_VALUE (const struct sched_pod, pod, &node->pods) {
         if (pod->priority >= c->pod->priority) {
             continue;
         }
@@ -183,8 +182,7 @@ static bool awaits_victims(const struct sched_pod *pod, const enum verdict *verd
     if (node == NULL || node->object == NULL || verdicts[node->slot] == UNSUITED) {
         return false;
     }
-    DICT_EACH (entry, &node->pods) {
-        const struct sched_pod *other = entry->value;
+    DICT_EACH_VALUE (const struct sched_pod, other, &node->pods) {
         if (other->deleting && other->priority < pod->priority &&
             val_str_is(meta_condition(other->object, "DisruptionTarget"), "reason",
                        "PreemptionByScheduler")) {

@@ -64,8 +64,7 @@ static void on_supply(struct sync *s, const struct val *before, const struct val
     const char *namespace = meta_namespace(after != NULL ? after : before);
     sched_wake(s, str_eq(s->resource->group, "resource.k8s.io") ? PLUGIN(DEVICES)
                                                                 : PLUGINS_OF_VOLUMES);
-    DICT_EACH (entry, &sched->preparing) {
-        const struct sched_pod *pod = entry->value;
+    DICT_EACH_VALUE (const struct sched_pod, pod, &sched->preparing) {
         if (s->resource == KUBE_RESOURCE(persistentvolumes) || str_eq(namespace, pod->namespace)) {
             sync_enqueue(s, pod->uid);
         }
@@ -100,12 +99,9 @@ static void destroy(void *state)
     DICT_EACH (entry, &sched->nodes) {
         sched_node_free(entry->value);
     }
-    DICT_EACH (entry, &sched->images) {
-        free(entry->value);
-    }
+    dict_clear(&sched->images, free);
     dict_deinit(&sched->pods);
     dict_deinit(&sched->nodes);
-    dict_deinit(&sched->images);
     dict_deinit(&sched->plans);
     dict_deinit(&sched->tables);
     relations_deinit(sched);

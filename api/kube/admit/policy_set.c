@@ -35,8 +35,7 @@ static void unref(struct policy_set **set)
         DICT_EACH (entry, &(*set)->views) {
             view_close(&(struct kube_view *){entry->value});
         }
-        DICT_EACH (entry, &(*set)->policies) {
-            const struct policy *policy = entry->value;
+        DICT_EACH_VALUE (const struct policy, policy, &(*set)->policies) {
             arena_destroy(&(struct arena *){policy->scope != NULL ? policy->scope->arena : NULL});
         }
         arena_destroy(&(struct arena *){(*set)->arena});

@@ -102,12 +102,8 @@ static void collect(const struct policy_call *call, const char *name, struct sli
         return;
     }
     struct slice key = slice_str(str_printf(a, "%s/%s", call->policy->name, name));
-    struct dict *values = dict_get(&verdict->annotations, key);
-    if (values == NULL) {
-        values = xarena_alloc(a, sizeof *values);
-        *values = (struct dict){.arena = a};
-        dict_put(&verdict->annotations, key, values);
-    }
+    struct dict *values = dict_ensure(&verdict->annotations, key, sizeof(*values));
+    values->arena = a;
     dict_put(values, slice_str(value), value);
 }
 

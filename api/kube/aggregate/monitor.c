@@ -52,8 +52,7 @@ static void publish(struct kube_aggregate *aggregate)
 {
     struct arena *a = xarena_create(PUBLISH_ARENA_BYTES);
     struct val *versions = val_new_list(a);
-    DICT_EACH (entry, &aggregate->monitors) {
-        const struct monitor *m = entry->value;
+    DICT_EACH_VALUE (const struct monitor, m, &aggregate->monitors) {
         if (m->version != NULL) {
             val_push(versions, val_clone(a, m->version));
         }
@@ -234,8 +233,7 @@ void kube_aggregate_add_metrics(const struct kube_aggregate *aggregate, struct b
                        "# TYPE " UNAVAILABLE " gauge\n");
     bytes_add_str(&outages, "# HELP " UNAVAILABLE "_total How often such a server began to fail.\n"
                             "# TYPE " UNAVAILABLE "_total counter\n");
-    DICT_EACH (entry, &aggregate->monitors) {
-        const struct monitor *m = entry->value;
+    DICT_EACH_VALUE (const struct monitor, m, &aggregate->monitors) {
         struct bytes label = {0};
         metrics_label(&label, "name", m->name);
         bytes_add(&label, "", 1);

@@ -15,15 +15,10 @@
 #include "base/dict.h"
 #include "base/mem.h"
 
-struct edge {
-    size_t n_pods;
-    char key[];
-};
-
 struct node_graph {
     struct kube_view *pods;
     struct kube_view *volumes; /* only those with a claim and secrets */
-    struct dict edges;         /* key -> struct edge, owned */
+    struct dict edges;         /* key -> the number of pods, owned */
 };
 
 static const char *edge_key(struct arena *a, const char *node, const char *plural,
@@ -84,17 +79,12 @@ static void pod_changed(void *arg, const struct val *before, const struct val *a
 {
     struct node_graph *graph = arg;
     VAL_EACH (key, val_get(after, "edges")) {
-        struct edge *edge = dict_get(&graph->edges, val_slice(key, ""));
-        if (edge == NULL) {
-            edge = xcalloc(1, sizeof *edge + key->len);
-            memcpy(edge->key, val_slice(key, "").data, key->len);
-            dict_put(&graph->edges, slice_of(edge->key, key->len), edge);
-        }
-        edge->n_pods++;
+        size_t *n_pods = dict_ensure(&graph->edges, val_slice(key, ""), sizeof(*n_pods));
+        ++*n_pods;
     }
     VAL_EACH (key, val_get(before, "edges")) {
-        struct edge *edge = dict_get(&graph->edges, val_slice(key, ""));
-        if (--edge->n_pods == 0) {
+        size_t *n_pods = dict_get(&graph->edges, val_slice(key, ""));
+        if (--*n_pods == 0) {
             free(dict_remove(&graph->edges, val_slice(key, "")));
         }
     }
@@ -158,10 +148,7 @@ void node_graph_destroy(struct node_graph **graph)
     }
     view_close(&(*graph)->pods);
     view_close(&(*graph)->volumes);
-    DICT_EACH (entry, &(*graph)->edges) {
-        free(entry->value);
-    }
-    dict_deinit(&(*graph)->edges);
+    dict_clear(&(*graph)->edges, free);
     free(*graph);
     *graph = NULL;
 }

@@ -25,7 +25,6 @@ struct grant {
 
 struct subject {
     struct dict grants; /* binding name -> struct grant, owned */
-    char key[];
 };
 
 struct rbac {
@@ -90,24 +89,17 @@ static const char *describe(struct arena *a, const struct val *binding, const st
                     is_account ? account_namespace(binding, subject) : ""));
 }
 
-static void subject_free(struct subject *subject)
+static void subject_free(void *value)
 {
-    DICT_EACH (entry, &subject->grants) {
-        free(entry->value);
-    }
-    dict_deinit(&subject->grants);
+    struct subject *subject = value;
+    dict_clear(&subject->grants, free);
     free(subject);
 }
 
 static void add_grant(struct rbac *rbac, struct slice key, const struct val *binding,
                       const char *reason)
 {
-    struct subject *subject = dict_get(&rbac->subjects, key);
-    if (subject == NULL) {
-        subject = xcalloc(1, sizeof *subject + key.len);
-        memcpy(subject->key, key.data, key.len);
-        dict_put(&rbac->subjects, slice_of(subject->key, key.len), subject);
-    }
+    struct subject *subject = dict_ensure(&rbac->subjects, key, sizeof(*subject));
     struct grant *grant = xalloc(sizeof *grant + strlen(reason) + 1);
     grant->binding = binding;
     memcpy(grant->reason, reason, strlen(reason) + 1);
@@ -168,10 +160,7 @@ void rbac_destroy(struct rbac **rbac)
     for (size_t i = 0; i < N_VIEWS; i++) {
         view_close(&(*rbac)->views[i]);
     }
-    DICT_EACH (entry, &(*rbac)->subjects) {
-        subject_free(entry->value);
-    }
-    dict_deinit(&(*rbac)->subjects);
+    dict_clear(&(*rbac)->subjects, subject_free);
     free(*rbac);
     *rbac = NULL;
 }
@@ -227,8 +216,7 @@ static const struct grant *walk_subject(struct walk *w, char kind, const char *n
     if (subject == NULL) {
         return NULL;
     }
-    DICT_EACH (entry, &subject->grants) {
-        const struct grant *grant = entry->value;
+    DICT_EACH_VALUE (const struct grant, grant, &subject->grants) {
         if (w->access == NULL) {
             collect(w, grant->binding, namespace);
             continue;

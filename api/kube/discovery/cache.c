@@ -6,36 +6,19 @@
 #include "api/kube/schema/resource.h"
 #include "base/mem.h"
 
-struct document {
-    struct bytes content;
-    char name[];
-};
-
-static void drop_documents(struct kube_discovery *discovery)
+static void free_document(void *document)
 {
-    DICT_EACH (entry, &discovery->documents) {
-        struct document *document = entry->value;
-        bytes_deinit(&document->content);
-        free(document);
-    }
-    dict_deinit(&discovery->documents);
-    discovery->documents = (struct dict){0};
+    bytes_deinit(document);
+    free(document);
 }
 
 struct bytes *kube_discovery_document(struct kube_discovery *discovery, const char *name)
 {
     if (discovery->generation != kube_registry_generation(discovery->registry)) {
         discovery->generation = kube_registry_generation(discovery->registry);
-        drop_documents(discovery);
+        dict_clear(&discovery->documents, free_document);
     }
-    struct document *document = dict_get(&discovery->documents, slice_str(name));
-    if (document == NULL) {
-        size_t size = strlen(name) + 1;
-        document = xcalloc(1, sizeof(*document) + size);
-        memcpy(document->name, name, size);
-        dict_put(&discovery->documents, slice_str(document->name), document);
-    }
-    return &document->content;
+    return dict_ensure(&discovery->documents, slice_str(name), sizeof(struct bytes));
 }
 
 struct kube_discovery *kube_discovery_create(struct kube_server *server)
@@ -48,7 +31,7 @@ struct kube_discovery *kube_discovery_create(struct kube_server *server)
 void kube_discovery_destroy(struct kube_discovery **discovery)
 {
     if (*discovery != NULL) {
-        drop_documents(*discovery);
+        dict_clear(&(*discovery)->documents, free_document);
         free((*discovery)->remote);
         free(*discovery);
         *discovery = NULL;
@@ -60,6 +43,6 @@ void kube_discovery_set_remote(struct kube_discovery *discovery, const struct va
     if (!val_equivalent(discovery->remote, versions)) {
         free(discovery->remote);
         discovery->remote = val_freeze(versions);
-        drop_documents(discovery);
+        dict_clear(&discovery->documents, free_document);
     }
 }

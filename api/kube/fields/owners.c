@@ -134,8 +134,7 @@ void owners_cap(struct arena *a, struct owners *owners)
         append(a, group, owners->all[i]);
         owners->all[i].fields = NULL;
     }
-    DICT_EACH (entry, &groups) {
-        const struct owners *group = entry->value;
+    DICT_EACH_VALUE (const struct owners, group, &groups) {
         struct owner newest = group->all[group->n - 1];
         if (group->n > 1) {
             newest.manager = ANCIENT_MANAGER;

@@ -18,8 +18,9 @@ static struct slice key_of(const struct credential_digest *digest)
     return slice_of(digest->bytes, sizeof digest->bytes);
 }
 
-static void entry_free(struct entry *entry)
+static void entry_free(void *value)
 {
+    struct entry *entry = value;
     if (entry != NULL) {
         free(entry->value);
         free(entry);
@@ -55,8 +56,5 @@ void credential_cache_put(struct credential_cache *cache, struct credential_dige
 
 void credential_cache_deinit(struct credential_cache *cache)
 {
-    DICT_EACH (entry, &cache->entries) {
-        entry_free(entry->value);
-    }
-    dict_deinit(&cache->entries);
+    dict_clear(&cache->entries, entry_free);
 }

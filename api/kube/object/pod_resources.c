@@ -23,12 +23,7 @@ struct tally {
 
 static struct usage *usage_of(struct tally *t, const struct val *amount)
 {
-    struct usage *usage = dict_get(&t->usage, val_key(amount));
-    if (usage == NULL) {
-        usage = xarena_calloc(t->arena, 1, sizeof(*usage));
-        dict_put(&t->usage, val_key(amount), usage);
-    }
-    return usage;
+    return dict_ensure(&t->usage, val_key(amount), sizeof(struct usage));
 }
 
 /* The amounts in force for a container or a pod. */

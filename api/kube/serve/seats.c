@@ -14,8 +14,7 @@ struct seat_flow {
 
 void seats_deinit(struct seats *seats)
 {
-    DICT_EACH (entry, &seats->levels) {
-        struct seat_level *level = entry->value;
+    DICT_EACH_VALUE (struct seat_level, level, &seats->levels) {
         ASSERT(level->n_waiting == 0);
         dict_deinit(&level->flows);
         free(level->name);
@@ -40,8 +39,7 @@ struct seat_level *seats_level(struct seats *seats, const char *name)
 static int64_t spare_seats(const struct seats *seats)
 {
     int64_t spare = 0;
-    DICT_EACH (entry, &seats->levels) {
-        const struct seat_level *level = entry->value;
+    DICT_EACH_VALUE (const struct seat_level, level, &seats->levels) {
         int64_t idle = (int64_t)level->limits.seats - level->n_seated;
         spare += idle < level->limits.lendable ? idle : level->limits.lendable;
     }
@@ -117,8 +115,7 @@ void seats_leave(struct seat_ticket *ticket)
 
 struct seat_ticket *seats_next(struct seats *seats)
 {
-    DICT_EACH (entry, &seats->levels) {
-        struct seat_level *level = entry->value;
+    DICT_EACH_VALUE (struct seat_level, level, &seats->levels) {
         if (level->n_waiting > 0 && has_room(seats, level)) {
             struct seat_flow *flow = TAILQ_FIRST(&level->turns);
             TAILQ_REMOVE(&level->turns, flow, link);

@@ -124,13 +124,8 @@ static void join_group_in(struct feed_reader *reader, struct dict indexes[N_INDE
     size_t by = spec->name != NULL ? BY_NAME : spec->node != NULL ? BY_NODE : BY_NAMESPACE;
     struct dict *index = &indexes[by];
     struct slice key = slice_str(keys[by]);
-    struct group *group = dict_get(index, key);
-    if (group == NULL) {
-        group = xcalloc(1, sizeof(*group) + key.len + 1);
-        group->index = index;
-        memcpy(group->key, key.data, key.len);
-        dict_put(index, slice_str(group->key), group);
-    }
+    struct group *group = dict_ensure(index, key, offsetof(struct group, key));
+    group->index = index;
     LIST_INSERT_HEAD(&group->readers, reader, in_group);
     reader->group = group;
 }

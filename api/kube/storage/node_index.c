@@ -33,8 +33,9 @@ static struct val *project(void *arg, struct arena *scratch, struct val *pod)
     return kept;
 }
 
-static void free_pods(struct node_pods *pods)
+static void free_pods(void *value)
 {
+    struct node_pods *pods = value;
     dict_deinit(&pods->keys);
     free(pods);
 }
@@ -111,10 +112,7 @@ void node_index_destroy(struct node_index **index)
         return;
     }
     view_close(&(*index)->view);
-    DICT_EACH (entry, &(*index)->nodes) {
-        free_pods(entry->value);
-    }
-    dict_deinit(&(*index)->nodes);
+    dict_clear(&(*index)->nodes, free_pods);
     free(*index);
     *index = NULL;
 }

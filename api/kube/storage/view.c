@@ -90,12 +90,7 @@ static struct entry *add_entry(struct kube_view *view, struct slice key)
         return entry;
     }
     struct slice namespace = slice_of(entry->key, (size_t)(slash - entry->key));
-    struct space *space = dict_get(&view->spaces, namespace);
-    if (space == NULL) {
-        space = xcalloc(1, sizeof(*space) + namespace.len + 1);
-        memcpy(space->name, namespace.data, namespace.len);
-        dict_put(&view->spaces, slice_str(space->name), space);
-    }
+    struct space *space = dict_ensure(&view->spaces, namespace, offsetof(struct space, name));
     dict_put(&space->entries, slice_str(slash + 1), entry);
     return entry;
 }

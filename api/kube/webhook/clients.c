@@ -15,8 +15,7 @@ struct cached_client {
 
 static void close_all(struct kube_clients *clients)
 {
-    DICT_EACH (entry, &clients->by_bundle) {
-        struct cached_client *cached = entry->value;
+    DICT_EACH_VALUE (struct cached_client, cached, &clients->by_bundle) {
         fetch_client_destroy(&cached->client);
         free(cached->bundle);
         free(cached);

@@ -47,10 +47,7 @@ void kube_webhooks_destroy(struct kube_webhooks **webhooks)
             kube_credentials_close(&(*webhooks)->credentials[i]);
         }
         kube_services_deinit(&(*webhooks)->services);
-        DICT_EACH (label, &(*webhooks)->labels) {
-            free(label->value);
-        }
-        dict_deinit(&(*webhooks)->labels);
+        dict_clear(&(*webhooks)->labels, free);
         free(*webhooks);
         *webhooks = NULL;
     }

@@ -242,10 +242,7 @@ static void release(void *state)
 {
     struct cache *c = state;
     for (size_t i = 0; i < SHELVES; i++) {
-        DICT_EACH (entry, &c->shelves[i].entries) {
-            free(entry->value);
-        }
-        dict_deinit(&c->shelves[i].entries);
+        dict_clear(&c->shelves[i].entries, free);
     }
 }
 

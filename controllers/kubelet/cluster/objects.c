@@ -71,10 +71,7 @@ static void on_listed(void *arg)
 static void forget(struct node_objects *objects, struct watched *w)
 {
     dict_remove(&objects->watched, slice_str(w->key));
-    DICT_EACH (user, &w->users) {
-        free(user->value);
-    }
-    dict_deinit(&w->users);
+    dict_clear(&w->users, free);
     follower_stop(&w->follower);
     free(w->key);
     free(w);

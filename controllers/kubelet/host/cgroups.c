@@ -176,8 +176,7 @@ const char *cgroups_pod_parent(const struct kubelet *k, struct arena *a, const s
 static const char *weigh_burstable(struct kubelet *k, struct task *task, struct arena *a)
 {
     struct cgroup_limits sum = {0};
-    DICT_EACH (entry, &k->cgroups->pods) {
-        const struct applied *pod = entry->value;
+    DICT_EACH_VALUE (const struct applied, pod, &k->cgroups->pods) {
         sum.cpu_request_milli += pod->burstable ? pod->limits.cpu_request_milli : 0;
     }
     if (sum.cpu_request_milli == k->cgroups->burstable_milli) {

@@ -8,8 +8,7 @@
 static struct objects others_than(const struct pod_record *r, struct arena *a)
 {
     struct objects others = {.items = xarena_calloc(a, r->pods->records.n, sizeof(void *))};
-    DICT_EACH (entry, &r->pods->records) {
-        const struct pod_record *other = entry->value;
+    DICT_EACH_VALUE (const struct pod_record, other, &r->pods->records) {
         if (other != r && other->admitted && !other->gone && other->machine.stage < POD_STOPPED) {
             others.items[others.n++] = other->machine.pod;
         }
@@ -131,8 +130,7 @@ static void on_timer(struct loop *loop, struct loop_timer *timer)
         }
     }
     free(queue);
-    DICT_EACH (entry, &pods->records) {
-        struct pod_record *r = entry->value;
+    DICT_EACH_VALUE (struct pod_record, r, &pods->records) {
         if (r->wants_resize) {
             pods_judge_resize(r, pods_stored(pods, r->machine.pod));
         }

@@ -70,8 +70,7 @@ static void take(struct reading *in, struct val *pod, const char *path, const st
 {
     uint64_t content = val_hash(pod);
     struct pod_record *r = pod_record_find(in->pods, meta_uid(pod));
-    DICT_EACH (entry, &in->pods->records) {
-        struct pod_record *other = entry->value;
+    DICT_EACH_VALUE (struct pod_record, other, &in->pods->records) {
         r = other->file != NULL && other->content == content ? other : r;
     }
     if (r == NULL) {

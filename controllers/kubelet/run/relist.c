@@ -22,11 +22,7 @@ static void gather(struct dict *holdings, const struct cri_item *items)
         if (!pod_uid_is_plain(uid)) {
             continue; /* no kubelet made it */
         }
-        struct holding *holding = dict_get(holdings, slice_str(uid));
-        if (holding == NULL) {
-            holding = xarena_calloc(holdings->arena, 1, sizeof(*holding));
-            dict_put(holdings, slice_str(uid), holding);
-        }
+        struct holding *holding = dict_ensure(holdings, slice_str(uid), sizeof(*holding));
         holding->item = item;
         holding->fingerprint += pod_item_print(item);
     }

@@ -141,8 +141,7 @@ static struct val *mirror_changes(const struct node_pods *pods, struct arena *a)
             val_push(changes, val_copy(a, stored.items[i]));
         }
     }
-    DICT_EACH (entry, &pods->records) {
-        const struct pod_record *r = entry->value;
+    DICT_EACH_VALUE (const struct pod_record, r, &pods->records) {
         if (r->file != NULL && !r->gone && pods_stored(pods, r->machine.pod) == NULL) {
             val_push(changes, pod_mirror_of(a, r->machine.pod, pods->k->facts->node));
         }

@@ -62,10 +62,7 @@ void node_upkeep_start(struct kubelet *k)
 void node_upkeep_destroy(struct kubelet *k)
 {
     arena_destroy(&k->upkeep->image_uses.arena);
-    DICT_EACH (sample, &k->upkeep->cpu_samples) {
-        free(sample->value);
-    }
-    dict_deinit(&k->upkeep->cpu_samples);
+    dict_clear(&k->upkeep->cpu_samples, free);
     free(k->upkeep->image_directory);
     dict_deinit(&k->upkeep->claim_probes);
     free(k->upkeep);

@@ -131,8 +131,7 @@ void node_volumes_destroy(struct kubelet *k)
 
 void volumes_retry_all(struct kubelet *k)
 {
-    DICT_EACH (entry, &k->volumes->pods) {
-        const struct pod_volumes *record = entry->value;
+    DICT_EACH_VALUE (const struct pod_volumes, record, &k->volumes->pods) {
         if (record->pause_ms > 0) {
             pods_wake(k, record->uid);
         }

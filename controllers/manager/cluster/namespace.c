@@ -103,11 +103,7 @@ static void in_background(struct sync *s, struct action *deletion)
 static void count_finalizers(struct dict *counts, const struct val *object)
 {
     VAL_EACH (finalizer, val_at(object, "metadata.finalizers")) {
-        int64_t *count = dict_get(counts, val_slice(finalizer, ""));
-        if (count == NULL) {
-            count = xarena_calloc(counts->arena, 1, sizeof(*count));
-            dict_put(counts, val_slice(finalizer, ""), count);
-        }
+        int64_t *count = dict_ensure(counts, val_slice(finalizer, ""), sizeof(*count));
         ++*count;
     }
 }

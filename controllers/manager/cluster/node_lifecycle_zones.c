@@ -27,12 +27,8 @@ static struct zone *zone_of(struct dict *zones, const struct val *node)
     const char *key =
         str_printf(zones->arena, "%s/%s", either_label(node, LABEL_BETA_REGION, LABEL_REGION),
                    either_label(node, LABEL_BETA_ZONE, LABEL_ZONE));
-    struct zone *zone = dict_get(zones, slice_str(key));
-    if (zone == NULL) {
-        zone = xarena_calloc(zones->arena, 1, sizeof(*zone));
-        zone->key = key;
-        dict_put(zones, slice_str(key), zone);
-    }
+    struct zone *zone = dict_ensure(zones, slice_str(key), sizeof(*zone));
+    zone->key = key;
     return zone;
 }
 

@@ -61,12 +61,8 @@ void hints_set_preferred(struct arena *a, const struct val *service, struct val 
 
 static struct zone *zone_named(struct dict *zones, const char *name)
 {
-    struct zone *zone = dict_get(zones, slice_str(name));
-    if (zone == NULL) {
-        zone = xarena_calloc(zones->arena, 1, sizeof(*zone));
-        zone->name = name;
-        dict_put(zones, slice_str(name), zone);
-    }
+    struct zone *zone = dict_ensure(zones, slice_str(name), sizeof(*zone));
+    zone->name = name;
     return zone;
 }
 
@@ -92,8 +88,7 @@ static const char *compute_shares(struct sync *s, struct dict *zones, size_t n_r
         return "Nodes only ready in one zone";
     }
     size_t needed = 0;
-    DICT_EACH (entry, zones) {
-        struct zone *zone = entry->value;
+    DICT_EACH_VALUE (struct zone, zone, zones) {
         double share = zone->cpus / total * (double)n_ready;
         size_t least = (size_t)(share / OVERLOAD_MAX);
         least += (double)least < share / OVERLOAD_MAX;
@@ -114,8 +109,7 @@ static bool move_one(const struct dict *zones, struct val *const *ready, size_t 
 {
     struct zone *rich = zones->entries[0].value;
     struct zone *poor = rich;
-    DICT_EACH (entry, zones) {
-        struct zone *zone = entry->value;
+    DICT_EACH_VALUE (struct zone, zone, zones) {
         rich = zone->surplus > rich->surplus ? zone : rich;
         poor = zone->surplus < poor->surplus ? zone : poor;
     }

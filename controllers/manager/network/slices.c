@@ -176,8 +176,7 @@ void slices_apply(struct sync *s, struct slice_plan *plan, const struct dict *in
             spare.items[spare.n++] = slice;
         }
     }
-    DICT_EACH (entry, &plan->groups) {
-        struct group *group = entry->value;
+    DICT_EACH_VALUE (struct group, group, &plan->groups) {
         place_new(s->arena, group, plan->endpoints_max);
         for (struct draft *draft = group->drafts; draft != NULL; draft = draft->next) {
             if (draft->current == NULL) {

@@ -66,12 +66,7 @@ static void plan_creation(struct daemons *d, const struct site *site)
 
 static struct site *site_named(struct daemons *d, const char *node)
 {
-    struct site *site = dict_get(&d->sites, slice_str(node));
-    if (site == NULL) {
-        site = xarena_calloc(d->sync->arena, 1, sizeof(*site));
-        dict_put(&d->sites, slice_str(node), site);
-    }
-    return site;
+    return dict_ensure(&d->sites, slice_str(node), sizeof(struct site));
 }
 
 static void forget_failure(struct sync *s)
@@ -183,8 +178,7 @@ static void correct_sites(struct daemons *d, struct objects pods)
         d->n_wanted += site->fit == DAEMON_WANTED;
     }
     place_pods(d, pods);
-    DICT_EACH (entry, &d->sites) {
-        const struct site *site = entry->value;
+    DICT_EACH_VALUE (const struct site, site, &d->sites) {
         bool is_vacant =
             d->surges ? site->updated == NULL && site->outdated == NULL : site->first == NULL;
         if (is_vacant && site->fit == DAEMON_WANTED) {
@@ -206,13 +200,11 @@ static int64_t update_bound(const struct daemons *d, const char *name, int64_t t
 static void roll_by_deleting(struct daemons *d)
 {
     int64_t budget = larger_of(update_bound(d, "maxUnavailable", d->n_wanted), 1);
-    DICT_EACH (entry, &d->sites) {
-        const struct site *site = entry->value;
+    DICT_EACH_VALUE (const struct site, site, &d->sites) {
         bool counts = site->fit == DAEMON_WANTED || (site->node != NULL && site->first != NULL);
         budget -= counts && !is_available(d, site->updated) && !is_available(d, site->outdated);
     }
-    DICT_EACH (entry, &d->sites) {
-        const struct site *site = entry->value;
+    DICT_EACH_VALUE (const struct site, site, &d->sites) {
         if (site->outdated != NULL && (!is_available(d, site->outdated) || budget-- > 0)) {
             plan_deletion(d, site->outdated);
         }
@@ -223,13 +215,11 @@ static void roll_by_surging(struct daemons *d)
 {
     int64_t budget = update_bound(d, "maxSurge", d->n_wanted);
     int64_t n_spare = -d->n_wanted;
-    DICT_EACH (entry, &d->sites) {
-        const struct site *site = entry->value;
+    DICT_EACH_VALUE (const struct site, site, &d->sites) {
         budget -= site->updated != NULL && site->outdated != NULL;
         n_spare += is_available(d, site->updated) || is_available(d, site->outdated);
     }
-    DICT_EACH (entry, &d->sites) {
-        const struct site *site = entry->value;
+    DICT_EACH_VALUE (const struct site, site, &d->sites) {
         if (site->outdated == NULL || site->updated != NULL) {
             continue;
         }
@@ -249,8 +239,7 @@ static void report(const struct daemons *d)
     int64_t n_ready = 0;
     int64_t n_available = 0;
     int64_t n_updated = 0;
-    DICT_EACH (entry, &d->sites) {
-        const struct site *site = entry->value;
+    DICT_EACH_VALUE (const struct site, site, &d->sites) {
         if (site->first != NULL && site->fit == DAEMON_WANTED) {
             n_scheduled++;
             n_ready += pod_is_ready(site->first);

@@ -113,11 +113,7 @@ void deletion_order_count(struct dict *crowding, struct objects pods)
 {
     for (size_t i = 0; i < pods.n; i++) {
         struct slice node = val_slice(pods.items[i], "spec.nodeName");
-        int64_t *count = dict_get(crowding, node);
-        if (count == NULL) {
-            count = xarena_calloc(crowding->arena, 1, sizeof(*count));
-            dict_put(crowding, node, count);
-        }
+        int64_t *count = dict_ensure(crowding, node, sizeof(*count));
         *count += pods_is_active(pods.items[i]);
     }
 }

@@ -97,12 +97,8 @@ static void gather(const struct check *c, enum bound bound, struct dict *resourc
         } else {
             core_check_resource_name(amount);
         }
-        struct bounds *b = dict_get(resources, val_key(amount->v));
-        if (b == NULL) {
-            b = xarena_calloc(c->arena, 1, sizeof(*b));
-            b->resource = amount->name;
-            dict_put(resources, val_key(amount->v), b);
-        }
+        struct bounds *b = dict_ensure(resources, val_key(amount->v), sizeof(*b));
+        b->resource = amount->name;
         b->amount[bound] = amount->v;
     }
 }
