@@ -14,14 +14,9 @@
 
 #include "api/kube/object/val.h"
 #include "api/kube/schema/resource.h"
+#include "controllers/frame/objects.h"
 
 struct kube_cache; /* opaque */
-
-/* An array in the caller's arena. The caller may filter and sort it. */
-struct objects {
-    const struct val **items;
-    size_t n;
-};
 
 /* NULL when absent. The namespace of a cluster-wide object is "". */
 const struct val *cached_get(const struct kube_cache *cache, const struct kube_resource *resource,

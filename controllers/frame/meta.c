@@ -1,9 +1,5 @@
-/* meta.c - references to objects, and the order of objects. */
+/* meta.c - references to objects. */
 #include "controllers/frame/meta.h"
-
-#include <stdlib.h>
-
-#include "base/mem.h"
 
 bool meta_is_kind_of(const struct kube_resource *resource, const char *api_version,
                      const char *kind)
@@ -37,46 +33,4 @@ struct val *meta_object_reference(struct arena *a, const struct val *object)
     val_add_nonempty(a, reference, "namespace", meta_namespace(object));
     val_add_nonempty(a, reference, "resourceVersion", val_str(object, "metadata.resourceVersion"));
     return reference;
-}
-
-/* Finding a field costs more than comparing it, so a sort finds each only once. */
-struct sort_item {
-    const char *created, *name;
-    const struct val *object;
-};
-
-static int compare_items(const void *left, const void *right)
-{
-    const struct sort_item *x = left;
-    const struct sort_item *y = right;
-    int order = strcmp(x->created, y->created); /* canonical times sort as text */
-    return order != 0 ? order : strcmp(x->name, y->name);
-}
-
-static void sort_objects(struct objects objects, bool by_age)
-{
-    if (objects.n < 2) {
-        return;
-    }
-    struct sort_item *items = xcalloc(objects.n, sizeof(*items));
-    for (size_t i = 0; i < objects.n; i++) {
-        const struct val *object = objects.items[i];
-        items[i] = (struct sort_item){by_age ? val_str(object, "metadata.creationTimestamp") : "",
-                                      meta_name(object), object};
-    }
-    qsort(items, objects.n, sizeof(*items), compare_items);
-    for (size_t i = 0; i < objects.n; i++) {
-        objects.items[i] = items[i].object;
-    }
-    free(items);
-}
-
-void objects_sort_by_name(struct objects objects)
-{
-    sort_objects(objects, false);
-}
-
-void objects_sort_by_age(struct objects objects)
-{
-    sort_objects(objects, true);
 }

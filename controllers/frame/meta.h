@@ -1,4 +1,4 @@
-/* meta.h - references to objects, and the order of objects.
+/* meta.h - references to objects.
  *
  * What        What controllers need beyond api/kube/object/meta.h.
  * Callers     controllers and their framework.
@@ -17,9 +17,5 @@ bool meta_is_kind_of(const struct kube_resource *resource, const char *api_versi
 struct val *meta_controller_reference(struct arena *a, const struct val *owner);
 /* A core/v1 ObjectReference. */
 struct val *meta_object_reference(struct arena *a, const struct val *object);
-
-void objects_sort_by_name(struct objects objects);
-/* Oldest first, and by name within a second. */
-void objects_sort_by_age(struct objects objects);
 
 #endif

@@ -88,10 +88,9 @@ struct objects selection_holders(struct sync *s, const struct selection *selecti
     }
     found.items = xarena_alloc(s->arena, (n_max + 1) * sizeof(*found.items));
     for (const char **topic = topics; n_max > 0 && *topic != NULL; topic++) {
-        struct objects filed = object_index_get(&selection->holders, slice_str(*topic));
-        for (size_t i = 0; i < filed.n; i++) {
-            if (selects(selection, val_at(filed.items[i], "spec.selector"), pod)) {
-                found.items[found.n++] = filed.items[i];
+        OBJECTS_EACH (holder, object_index_get(&selection->holders, slice_str(*topic))) {
+            if (selects(selection, val_at(holder, "spec.selector"), pod)) {
+                found.items[found.n++] = holder;
             }
         }
     }
@@ -110,8 +109,7 @@ static void enqueue_holders(struct sync *s, const struct selection *selection,
 {
     struct objects holders = selection_holders(s, selection, pod);
     objects_sort_by_name(holders);
-    for (size_t i = 0; i < holders.n; i++) {
-        const struct val *holder = holders.items[i];
+    OBJECTS_EACH (holder, holders) {
         const char *namespace = meta_namespace(holder);
         struct anchor anchor =
             anchor_rarest(s->cache, namespace, anchors_of_holder(s->arena, selection, holder));
@@ -141,9 +139,9 @@ struct objects selection_pods(struct sync *s, const struct selection *selection)
     struct objects pods = anchor_pods(s->cache, s->arena, s->namespace,
                                       anchor_rarest(s->cache, s->namespace, anchors));
     struct objects selected = {.items = pods.items};
-    for (size_t i = 0; i < pods.n; i++) {
-        if (selects(selection, selector, pods.items[i])) {
-            selected.items[selected.n++] = pods.items[i];
+    OBJECTS_EACH (pod, pods) {
+        if (selects(selection, selector, pod)) {
+            selected.items[selected.n++] = pod;
         }
     }
     objects_sort_by_name(selected);

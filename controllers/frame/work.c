@@ -87,9 +87,8 @@ void sync_enqueue_name(struct sync *s, const char *namespace, const char *name)
 
 void sync_enqueue_all(struct sync *s, const struct kube_resource *resource, const char *namespace)
 {
-    struct objects all = cached_list(s->cache, s->arena, resource, namespace);
-    for (size_t i = 0; i < all.n; i++) {
-        sync_enqueue_object(s, NULL, all.items[i]);
+    OBJECTS_EACH (object, cached_list(s->cache, s->arena, resource, namespace)) {
+        sync_enqueue_object(s, NULL, object);
     }
 }
 

@@ -90,9 +90,8 @@ static bool take_node_facts(struct svc_model *m, struct arena *a)
 static void update_node(struct svc_model *m, struct arena *a)
 {
     if (take_node_facts(m, a)) {
-        struct objects all = cached_list(&m->cache, a, KUBE_RESOURCE(services), "");
-        for (size_t i = 0; i < all.n; i++) {
-            mark(m, meta_namespace(all.items[i]), meta_name(all.items[i]));
+        OBJECTS_EACH (service, cached_list(&m->cache, a, KUBE_RESOURCE(services), "")) {
+            mark(m, meta_namespace(service), meta_name(service));
         }
     }
     ruleset_release(m->rules, NODE_OWNER);

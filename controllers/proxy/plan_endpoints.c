@@ -58,13 +58,13 @@ static struct val *merge(const struct svc_plan *p, const struct val *port, struc
 {
     struct val *all = val_new_map(p->arena);
     struct dict seen = {.arena = p->arena};
-    for (size_t i = 0; i < slices.n; i++) {
-        int64_t number = target_port(slices.items[i], port);
+    OBJECTS_EACH (slice, slices) {
+        int64_t number = target_port(slice, port);
         if (number < 1 || number > UINT16_MAX ||
-            !val_str_is(slices.items[i], "addressType", p->family->name)) {
+            !val_str_is(slice, "addressType", p->family->name)) {
             continue;
         }
-        VAL_EACH (endpoint, val_at(slices.items[i], "endpoints")) {
+        VAL_EACH (endpoint, val_at(slice, "endpoints")) {
             const char *ip = svc_address(p, val_str(val_first(val_at(endpoint, "addresses")), ""));
             if (ip == NULL) {
                 continue;

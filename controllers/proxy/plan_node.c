@@ -100,8 +100,8 @@ static void claim_checks(const struct svc_plan *p, struct objects service_cidrs)
     claim_chain(p, "check-node-ports", &rules);
 
     bytes_printf(&rules, "%s daddr @cluster-ips goto refuse\n", p->family->nft);
-    for (size_t i = 0; i < service_cidrs.n; i++) {
-        VAL_EACH (text, val_at(service_cidrs.items[i], "spec.cidrs")) {
+    OBJECTS_EACH (service_cidr, service_cidrs) {
+        VAL_EACH (text, val_at(service_cidr, "spec.cidrs")) {
             const char *range = svc_range(p, val_str(text, ""));
             if (range != NULL) {
                 bytes_printf(&rules, "%s daddr %s drop\n", p->family->nft, range);

@@ -47,8 +47,8 @@ void devices_index_pools(struct cycle *c)
         cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(resourceslices), "");
     struct objects *roaming = &c->devices->roaming;
     roaming->items = slices.items;
-    for (size_t i = 0; i < slices.n; i++) {
-        const struct val *spec = val_get(slices.items[i], "spec");
+    OBJECTS_EACH (slice, slices) {
+        const struct val *spec = val_get(slice, "spec");
         struct device_pool *pool = pool_of(c, spec, "pool.name");
         int64_t generation = val_int(spec, "pool.generation");
         if (generation > pool->generation) {
@@ -61,15 +61,13 @@ void devices_index_pools(struct cycle *c)
             prepend(c->arena, &pool->slices, spec);
         }
         if (!val_has(spec, "nodeName")) {
-            roaming->items[roaming->n++] = slices.items[i];
+            roaming->items[roaming->n++] = slice;
         }
     }
     objects_sort_by_name(*roaming);
-    struct objects claims =
-        cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(resourceclaims), "");
-    for (size_t i = 0; i < claims.n; i++) {
-        VAL_EACH (result, val_at(sched_assumed(c->sched, claims.items[i]),
-                                 "status.allocation.devices.results")) {
+    OBJECTS_EACH (claim, cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(resourceclaims), "")) {
+        VAL_EACH (result,
+                  val_at(sched_assumed(c->sched, claim), "status.allocation.devices.results")) {
             if (!val_bool(result, "adminAccess")) {
                 prepend(c->arena, &pool_of(c, result, "pool")->results, result);
             }

@@ -130,9 +130,9 @@ enum verdict filter_ports(struct cycle *c, const struct sched_node *node)
     struct dict taken = {.arena = a}; /* each port with its address, and again without one */
     DICT_EACH (entry, &node->pods) {
         struct objects ports = host_ports(a, ((const struct sched_pod *)entry->value)->object);
-        for (size_t i = 0; i < ports.n; i++) {
-            dict_add(&taken, port_key(a, ports.items[i], address_of(ports.items[i])));
-            dict_add(&taken, port_key(a, ports.items[i], ""));
+        OBJECTS_EACH (port, ports) {
+            dict_add(&taken, port_key(a, port, address_of(port)));
+            dict_add(&taken, port_key(a, port, ""));
         }
     }
     for (size_t i = 0; i < wanted.n && taken.n > 0; i++) {

@@ -49,8 +49,8 @@ static void sign_rows(struct bytes *signature, const struct sched_pod *pod, stru
     sign_tree(signature, val_at(pod->object, "spec.nodeSelector"));
     sign_tree(signature, val_at(pod->object, "spec.affinity.nodeAffinity"));
     sign_tree(signature, val_at(pod->object, "spec.tolerations"));
-    for (size_t i = 0; i < ports.n; i++) {
-        sign_tree(signature, ports.items[i]);
+    OBJECTS_EACH (port, ports) {
+        sign_tree(signature, port);
     }
     sign_text(signature, "");
 }

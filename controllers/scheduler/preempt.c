@@ -82,8 +82,8 @@ static void charge_budgets(struct cycle *c, struct candidate *k)
         if (dict_add(&namespaces, slice_str(v->pod->namespace))) {
             struct objects budgets = cached_list(
                 c->sync->cache, c->arena, KUBE_RESOURCE(poddisruptionbudgets), v->pod->namespace);
-            for (size_t i = 0; i < budgets.n; i++) {
-                charge_budget(k, budgets.items[i]);
+            OBJECTS_EACH (budget, budgets) {
+                charge_budget(k, budget);
             }
         }
     }

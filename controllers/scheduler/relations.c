@@ -67,9 +67,8 @@ static void count_once(struct cycle *c, struct plan *plan, struct sched_pod *pod
 static void count_anchored(struct cycle *c, struct plan *plan, const char *namespace,
                            struct anchor anchor)
 {
-    struct objects pods = anchor_pods(c->sync->cache, c->arena, namespace, anchor);
-    for (size_t i = 0; i < pods.n; i++) {
-        count_once(c, plan, dict_get(&c->sched->pods, slice_str(meta_uid(pods.items[i]))));
+    OBJECTS_EACH (pod, anchor_pods(c->sync->cache, c->arena, namespace, anchor)) {
+        count_once(c, plan, dict_get(&c->sched->pods, slice_str(meta_uid(pod))));
     }
 }
 

@@ -61,9 +61,8 @@ struct val *spread_service_labels(struct cycle *c)
     if (val_count(c->pod->object, "spec.topologySpreadConstraints") > 0) {
         return labels;
     }
-    struct objects services = selection_holders(c->sync, &c->sched->services, c->pod->object);
-    for (size_t i = 0; i < services.n; i++) {
-        VAL_EACH (label, val_at(services.items[i], "spec.selector")) {
+    OBJECTS_EACH (service, selection_holders(c->sync, &c->sched->services, c->pod->object)) {
+        VAL_EACH (label, val_at(service, "spec.selector")) {
             val_put(c->arena, labels, label->key, val_clone(c->arena, label));
         }
     }

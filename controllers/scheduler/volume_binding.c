@@ -61,12 +61,9 @@ static bool is_on_offer(const struct val *volume, const struct val *claim)
            (selector == NULL || selector_object_matches(selector, meta_labels(volume)));
 }
 
-static int smallest_volume_first(const void *left, const void *right)
+static int smallest_volume_first(const struct val *x, const struct val *y)
 {
-    const struct val *x = *(const struct val *const *)left;
-    const struct val *y = *(const struct val *const *)right;
-    int order = quantity_cmp(size_of(x), size_of(y));
-    return order != 0 ? order : strcmp(meta_name(x), meta_name(y));
+    return quantity_cmp(size_of(x), size_of(y));
 }
 
 static struct objects list_offers(struct cycle *c, const struct pod_claim *k)
@@ -74,8 +71,8 @@ static struct objects list_offers(struct cycle *c, const struct pod_claim *k)
     struct objects all =
         cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(persistentvolumes), "");
     size_t n = 0;
-    for (size_t i = 0; i < all.n; i++) {
-        const struct val *volume = sched_assumed(c->sched, all.items[i]);
+    OBJECTS_EACH (object, all) {
+        const struct val *volume = sched_assumed(c->sched, object);
         if (is_marked_for(volume, k->claim) && can_hold(volume, k)) {
             all.items[0] = volume;
             return (struct objects){all.items, 1};
@@ -84,7 +81,7 @@ static struct objects list_offers(struct cycle *c, const struct pod_claim *k)
             all.items[n++] = volume;
         }
     }
-    qsort(all.items, n, sizeof(*all.items), smallest_volume_first);
+    objects_sort((struct objects){all.items, n}, smallest_volume_first);
     return (struct objects){all.items, n};
 }
 
@@ -93,8 +90,7 @@ static struct objects list_capacities(struct cycle *c, const struct pod_claim *k
     struct objects all =
         cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(csistoragecapacities), "");
     size_t n = 0;
-    for (size_t i = 0; i < all.n; i++) {
-        const struct val *item = all.items[i];
+    OBJECTS_EACH (item, all) {
         const char *limit = val_has(item, "maximumVolumeSize") ? "maximumVolumeSize" : "capacity";
         if (val_str_is(item, "storageClassName", meta_name(k->class)) &&
             quantity_cmp(quantity_of(val_at(item, limit)), k->size) >= 0) {
@@ -220,9 +216,8 @@ static bool can_provision(const struct pod_claim *k, const struct sched_node *no
 
 static bool has_room(const struct pod_claim *k, const struct sched_node *node)
 {
-    for (size_t i = 0; i < k->capacities.n; i++) {
-        if (selector_object_matches(val_at(k->capacities.items[i], "nodeTopology"),
-                                    meta_labels(node->object))) {
+    OBJECTS_EACH (capacity, k->capacities) {
+        if (selector_object_matches(val_at(capacity, "nodeTopology"), meta_labels(node->object))) {
             return true;
         }
     }
@@ -233,8 +228,7 @@ static bool has_room(const struct pod_claim *k, const struct sched_node *node)
 static const char *supply(struct pod_claim *k, const struct sched_node *node, struct dict *taken)
 {
     k->choice = NULL;
-    for (size_t i = 0; i < k->offers.n; i++) {
-        const struct val *offer = k->offers.items[i];
+    OBJECTS_EACH (offer, k->offers) {
         if (is_reachable(offer, node) && dict_add(taken, slice_str(meta_name(offer)))) {
             k->choice = offer;
             return NULL;

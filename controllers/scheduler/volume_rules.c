@@ -127,9 +127,8 @@ void volumes_prepare_rules(struct cycle *c)
     }
     struct objects pods =
         cached_list(c->sync->cache, c->arena, KUBE_RESOURCE(pods), c->pod->namespace);
-    for (size_t i = 0; i < pods.n; i++) {
-        const struct sched_pod *other =
-            dict_get(&c->sched->pods, slice_str(meta_uid(pods.items[i])));
+    OBJECTS_EACH (pod, pods) {
+        const struct sched_pod *other = dict_get(&c->sched->pods, slice_str(meta_uid(pod)));
         if (other != NULL && other->node != NULL) {
             volumes_count(c, other, 1);
         }
@@ -202,8 +201,8 @@ static bool exceeds_limit(struct cycle *c, const struct sched_node *node, const 
     /* A volume stays attached for a while after its pod has gone. */
     struct objects lingering =
         cached_on_node(c->sync->cache, c->arena, KUBE_RESOURCE(volumeattachments), node->name);
-    for (size_t i = 0; i < lingering.n; i++) {
-        add_volume(c, &attached, val_str(lingering.items[i], "spec.source.persistentVolumeName"));
+    OBJECTS_EACH (attachment, lingering) {
+        add_volume(c, &attached, val_str(attachment, "spec.source.persistentVolumeName"));
     }
     return n_new > 0 && n_new + count_of_driver(&attached, driver, NULL) > limit;
 }

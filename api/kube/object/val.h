@@ -168,8 +168,10 @@ struct val *val_detach(struct val *parent, struct val *child);
 /* In constant time: the child behind `previous`, or the first one when that is NULL. */
 struct val *val_detach_after(struct val *parent, struct val *previous);
 
+/* Negative when `x` comes first, 0 or positive. */
+typedef int val_order_fn(const struct val *x, const struct val *y);
 /* Stable sorts of the children. They accept NULL, and sorted input costs one pass. */
-void val_sort(struct val *parent, int (*compare)(const struct val *, const struct val *));
+void val_sort(struct val *parent, val_order_fn *compare);
 void val_sort_keys(struct val *map);
 void val_sort_strings(struct val *list);
 

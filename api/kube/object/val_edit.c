@@ -169,10 +169,8 @@ void val_assign(struct val *v, const struct val *from)
     *v = content;
 }
 
-typedef int compare_fn(const struct val *, const struct val *);
-
 /* Merge sort: take `n` values, at least one, off *rest and return them as a sorted chain. */
-static struct val *take_sorted(struct val **rest, size_t n, compare_fn *compare)
+static struct val *take_sorted(struct val **rest, size_t n, val_order_fn *compare)
 {
     struct val *head = *rest;
     if (n == 1) {
@@ -193,7 +191,7 @@ static struct val *take_sorted(struct val **rest, size_t n, compare_fn *compare)
     return head;
 }
 
-void val_sort(struct val *parent, int (*compare)(const struct val *, const struct val *))
+void val_sort(struct val *parent, val_order_fn *compare)
 {
     const struct val *v = val_first(parent);
     while (v != NULL && v->next != NULL && compare(v, v->next) <= 0) {

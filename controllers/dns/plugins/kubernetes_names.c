@@ -87,8 +87,8 @@ static struct objects slices_of(const struct cluster_names *k, const struct val 
 
 static bool has_ready_endpoint(struct objects slices)
 {
-    for (size_t i = 0; i < slices.n; i++) {
-        VAL_EACH (endpoint, val_at(slices.items[i], "endpoints")) {
+    OBJECTS_EACH (slice, slices) {
+        VAL_EACH (endpoint, val_at(slice, "endpoints")) {
             if (is_ready(endpoint)) {
                 return true;
             }
@@ -111,12 +111,11 @@ static void find_service(struct search *s, const char *namespace, const char *na
             s->found.exists = s->found.alias != NULL;
         }
     } else if (service != NULL && (s->host != NULL || val_contains(ips, "None"))) {
-        struct objects slices = slices_of(s->k, service);
-        for (size_t i = 0; i < slices.n; i++) {
-            VAL_EACH (endpoint, val_at(slices.items[i], "endpoints")) {
+        OBJECTS_EACH (slice, slices_of(s->k, service)) {
+            VAL_EACH (endpoint, val_at(slice, "endpoints")) {
                 target.endpoint = endpoint;
                 add_addresses(s, target, is_ready(endpoint) ? val_at(endpoint, "addresses") : NULL,
-                              val_at(slices.items[i], "ports"));
+                              val_at(slice, "ports"));
             }
         }
     } else if (!s->k->hides_empty_services || has_ready_endpoint(slices_of(s->k, service))) {
@@ -141,9 +140,8 @@ static void find_pod(struct search *s, const char *namespace, const char *label)
         return;
     }
     bool believed = !s->k->address.wants_pods;
-    struct objects pods = dns_view_at(s->k->view, DNS_PODS, &target.ip);
-    for (size_t i = 0; i < pods.n; i++) {
-        believed = believed || str_eq(meta_namespace(pods.items[i]), namespace);
+    OBJECTS_EACH (pod, dns_view_at(s->k->view, DNS_PODS, &target.ip)) {
+        believed = believed || str_eq(meta_namespace(pod), namespace);
     }
     if (believed) {
         add(s, target);
@@ -225,10 +223,8 @@ struct cluster_found cluster_find_servers(const struct cluster_names *k, struct 
     struct search s = own;
     add_addresses(&own, (struct cluster_target){0}, k->view->own_addresses, NULL);
     for (const struct cluster_target *t = own.found.first; t != NULL; t = t->next) {
-        struct objects slices = dns_view_at(k->view, DNS_SLICES, &t->ip);
-        for (size_t i = 0; i < slices.n; i++) {
-            find_service(&s, meta_namespace(slices.items[i]),
-                         meta_label(slices.items[i], LABEL_SERVICE_NAME));
+        OBJECTS_EACH (slice, dns_view_at(k->view, DNS_SLICES, &t->ip)) {
+            find_service(&s, meta_namespace(slice), meta_label(slice, LABEL_SERVICE_NAME));
         }
     }
     own.found.exists = true;

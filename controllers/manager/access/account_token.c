@@ -133,10 +133,10 @@ static void on_account(struct sync *s, const struct val *before, const struct va
     }
     struct objects secrets =
         cached_list(s->cache, s->arena, KUBE_RESOURCE(secrets), meta_namespace(before));
-    for (size_t i = 0; i < secrets.n; i++) {
-        const char *name = secret_account_name(secrets.items[i]);
+    OBJECTS_EACH (secret, secrets) {
+        const char *name = secret_account_name(secret);
         if (name != NULL && str_eq(name, meta_name(before))) {
-            sync_enqueue_object(s, NULL, secrets.items[i]);
+            sync_enqueue_object(s, NULL, secret);
         }
     }
 }

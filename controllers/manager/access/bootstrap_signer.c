@@ -72,11 +72,10 @@ static void sync_map(struct sync *s)
         }
     }
     const char *payload = str_base64(a, val_slice(data, "kubeconfig"), BASE64_URL_UNPADDED);
-    struct objects secrets = cached_list(s->cache, a, KUBE_RESOURCE(secrets), "kube-system");
-    for (size_t i = 0; i < secrets.n; i++) {
-        if (may_sign(s, secrets.items[i])) {
-            add_signature(a, data, secrets.items[i], payload);
-            sync_enqueue_at(s, s->key, secret_expires_us(a, secrets.items[i]));
+    OBJECTS_EACH (secret, cached_list(s->cache, a, KUBE_RESOURCE(secrets), "kube-system")) {
+        if (may_sign(s, secret)) {
+            add_signature(a, data, secret, payload);
+            sync_enqueue_at(s, s->key, secret_expires_us(a, secret));
         }
     }
     act_update(s, KUBE_RESOURCE(configmaps), "", map, changed);

@@ -40,9 +40,8 @@ static bool is_unused_since(const struct sync *s, const struct val *secret, int6
 
 static bool is_mounted(const struct sync *s)
 {
-    struct objects pods = cached_list(s->cache, s->arena, KUBE_RESOURCE(pods), s->namespace);
-    for (size_t i = 0; i < pods.n; i++) {
-        if (val_contains(pod_secret_names(s->arena, pods.items[i]), s->name)) {
+    OBJECTS_EACH (pod, cached_list(s->cache, s->arena, KUBE_RESOURCE(pods), s->namespace)) {
+        if (val_contains(pod_secret_names(s->arena, pod), s->name)) {
             return true;
         }
     }

@@ -25,10 +25,9 @@ static struct val *gather_rules(struct arena *a, const struct val *role, struct 
     struct val *rules = val_new_list(a);
     struct dict seen = {.arena = a};
     VAL_EACH (selector, val_at(role, "aggregationRule.clusterRoleSelectors")) {
-        for (size_t i = 0; i < all.n; i++) {
-            if (all.items[i] != role &&
-                selector_object_matches(selector, meta_labels(all.items[i]))) {
-                add_new_rules(rules, &seen, all.items[i]);
+        OBJECTS_EACH (other, all) {
+            if (other != role && selector_object_matches(selector, meta_labels(other))) {
+                add_new_rules(rules, &seen, other);
             }
         }
     }

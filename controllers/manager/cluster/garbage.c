@@ -60,10 +60,9 @@ static struct dependent *dependents_of(const struct sync *s, const struct val *o
     const char *uid = meta_uid(owner);
     size_t cursor = 0;
     for (const struct kube_resource *r; (r = cached_next_resource(s->cache, &cursor)) != NULL;) {
-        struct objects owned = cached_owned_by(s->cache, s->arena, r, uid);
-        for (size_t i = 0; i < owned.n; i++) {
+        OBJECTS_EACH (object, cached_owned_by(s->cache, s->arena, r, uid)) {
             struct dependent *dependent = xarena_alloc(s->arena, sizeof(*dependent));
-            *dependent = (struct dependent){first, r, owned.items[i]};
+            *dependent = (struct dependent){first, r, object};
             first = dependent;
         }
     }

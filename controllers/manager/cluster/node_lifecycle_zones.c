@@ -78,8 +78,7 @@ void node_zones_sync(struct sync *s)
     struct objects unready = {nodes.items, 0};
     struct dict zones = {.arena = s->arena};
     bool any_ready = false;
-    for (size_t i = 0; i < nodes.n; i++) {
-        const struct val *node = nodes.items[i];
+    OBJECTS_EACH (node, nodes) {
         bool ready = meta_condition_is(node, "Ready", "True");
         if (meta_label(node, EXCLUSION_LABEL) == NULL) {
             struct zone *zone = zone_of(&zones, node);
@@ -93,8 +92,8 @@ void node_zones_sync(struct sync *s)
     }
     set_all_down(s, zones.n > 0 && !any_ready);
     objects_sort_by_name(unready);
-    for (size_t i = 0; i < unready.n; i++) {
-        offer_turn(s, zone_of(&zones, unready.items[i]), unready.items[i]);
+    OBJECTS_EACH (node, unready) {
+        offer_turn(s, zone_of(&zones, node), node);
     }
     if (unready.n > 0 || ((struct node_lifecycle *)s->state)->all_down) {
         sync_enqueue_at(s, s->key, s->now_us + s->settings->nodes.period_us);

@@ -8,9 +8,8 @@ const struct val *node_of_pod(const struct sync *s, const struct val *pod)
 
 void node_enqueue_pods(struct sync *s, const struct val *node)
 {
-    struct objects pods = cached_on_node(s->cache, s->arena, KUBE_RESOURCE(pods), meta_name(node));
-    for (size_t i = 0; i < pods.n; i++) {
-        sync_enqueue_object(s, NULL, pods.items[i]);
+    OBJECTS_EACH (pod, cached_on_node(s->cache, s->arena, KUBE_RESOURCE(pods), meta_name(node))) {
+        sync_enqueue_object(s, NULL, pod);
     }
 }
 

@@ -49,9 +49,9 @@ static void limit_ended(struct sync *s)
 {
     struct objects pods = cached_list(s->cache, s->arena, KUBE_RESOURCE(pods), "");
     struct objects ended = {pods.items, 0};
-    for (size_t i = 0; i < pods.n; i++) {
-        if (pod_has_ended(pods.items[i]) && !waits_only_for_finalizers(pods.items[i])) {
-            ended.items[ended.n++] = pods.items[i];
+    OBJECTS_EACH (pod, pods) {
+        if (pod_has_ended(pod) && !waits_only_for_finalizers(pod)) {
+            ended.items[ended.n++] = pod;
         }
     }
     int64_t surplus = (int64_t)ended.n - s->settings->ended_pods_max;

@@ -70,12 +70,11 @@ static const struct val *find_generated(struct sync *s, const struct val *pod,
 {
     struct objects owned = cached_owned_by(s->cache, s->arena, CLAIMS, meta_uid(pod));
     objects_sort_by_age(owned);
-    for (size_t i = 0; i < owned.n; i++) {
-        const char *name = meta_annotation(owned.items[i], ENTRY_ANNOTATION);
-        if (name != NULL && val_str_is(entry, "name", name) &&
-            meta_is_controlled_by(owned.items[i], pod) &&
-            str_eq(meta_namespace(owned.items[i]), s->namespace)) {
-            return owned.items[i];
+    OBJECTS_EACH (claim, owned) {
+        const char *name = meta_annotation(claim, ENTRY_ANNOTATION);
+        if (name != NULL && val_str_is(entry, "name", name) && meta_is_controlled_by(claim, pod) &&
+            str_eq(meta_namespace(claim), s->namespace)) {
+            return claim;
         }
     }
     return NULL;
@@ -236,10 +235,9 @@ static void enqueue_users(struct sync *s, const struct val *object, const char *
 {
     struct objects pods =
         cached_list(s->cache, s->arena, KUBE_RESOURCE(pods), meta_namespace(object));
-    for (size_t i = 0; i < pods.n; i++) {
-        if (val_find(val_at(pods.items[i], "spec.resourceClaims"), field, meta_name(object)) !=
-            NULL) {
-            sync_enqueue_object(s, NULL, pods.items[i]);
+    OBJECTS_EACH (pod, pods) {
+        if (val_find(val_at(pod, "spec.resourceClaims"), field, meta_name(object)) != NULL) {
+            sync_enqueue_object(s, NULL, pod);
         }
     }
 }

@@ -43,10 +43,9 @@ static void count_resource(struct sync *s, const struct val *quota,
             dict_put(sums, val_key(limit), xarena_calloc(s->arena, 1, sizeof(struct quantity)));
         }
     }
-    struct objects objects = cached_list(s->cache, s->arena, resource, s->namespace);
     struct arena *scratch = xarena_create(0);
-    for (size_t i = 0; i < objects.n; i++) {
-        VAL_EACH (amount, usage_of(scratch, s->now_us, quota, resource, objects.items[i])) {
+    OBJECTS_EACH (object, cached_list(s->cache, s->arena, resource, s->namespace)) {
+        VAL_EACH (amount, usage_of(scratch, s->now_us, quota, resource, object)) {
             struct quantity *sum = dict_get(sums, val_key(amount));
             if (sum != NULL) {
                 *sum = quantity_add(*sum, quantity_of(amount));
@@ -116,8 +115,7 @@ static void on_content(struct sync *s, const struct val *before, const struct va
     struct arena *a = s->arena;
     struct objects quotas = cached_list(s->cache, a, KUBE_RESOURCE(resourcequotas),
                                         meta_namespace(after != NULL ? after : before));
-    for (size_t i = 0; i < quotas.n; i++) {
-        const struct val *quota = quotas.items[i];
+    OBJECTS_EACH (quota, quotas) {
         if (is_limited(quota, s->resource) &&
             (before == NULL || after == NULL ||
              !val_equal(usage_of(a, s->now_us, quota, s->resource, before),

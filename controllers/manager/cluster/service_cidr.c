@@ -18,8 +18,8 @@ static bool covers(const struct val *service_cidr, const struct ip *ip)
 
 static bool stays_covered(struct objects service_cidrs, const struct ip *ip)
 {
-    for (size_t i = 0; i < service_cidrs.n; i++) {
-        if (!meta_is_deleting(service_cidrs.items[i]) && covers(service_cidrs.items[i], ip)) {
+    OBJECTS_EACH (service_cidr, service_cidrs) {
+        if (!meta_is_deleting(service_cidr) && covers(service_cidr, ip)) {
             return true;
         }
     }
@@ -29,12 +29,11 @@ static bool stays_covered(struct objects service_cidrs, const struct ip *ip)
 static bool is_in_use(struct sync *s, const struct val *service_cidr)
 {
     struct objects all = cached_list(s->cache, s->arena, KUBE_RESOURCE(servicecidrs), "");
-    struct objects addresses = cached_list(s->cache, s->arena, KUBE_RESOURCE(ipaddresses), "");
-    for (size_t i = 0; i < addresses.n; i++) {
-        const char *manager = meta_label(addresses.items[i], LABEL_ADDRESS_MANAGER);
+    OBJECTS_EACH (address, cached_list(s->cache, s->arena, KUBE_RESOURCE(ipaddresses), "")) {
+        const char *manager = meta_label(address, LABEL_ADDRESS_MANAGER);
         struct ip ip;
         if (manager != NULL && str_eq(manager, "ipallocator.k8s.io") &&
-            ip_parse(slice_str(meta_name(addresses.items[i])), &ip) && covers(service_cidr, &ip) &&
+            ip_parse(slice_str(meta_name(address)), &ip) && covers(service_cidr, &ip) &&
             !stays_covered(all, &ip)) {
             return true;
         }

@@ -71,9 +71,8 @@ const char *backends_trigger_time(struct sync *s, const struct val *service, str
     int64_t *latest_us = records_ensure(&backends->triggers, s->key, sizeof(*latest_us));
     const int64_t known_us = *latest_us;
     int64_t earliest_us = INT64_MAX;
-    for (size_t i = 0; i < pods.n; i++) {
-        int64_t time_us =
-            timestamp_at(meta_condition(pods.items[i], "Ready"), "lastTransitionTime");
+    OBJECTS_EACH (pod, pods) {
+        int64_t time_us = timestamp_at(meta_condition(pod, "Ready"), "lastTransitionTime");
         earliest_us = time_us > known_us && time_us < earliest_us ? time_us : earliest_us;
         *latest_us = time_us > *latest_us ? time_us : *latest_us;
     }

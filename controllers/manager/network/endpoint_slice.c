@@ -61,10 +61,10 @@ static void plan_family(struct sync *s, struct slice_plan *plan, struct objects 
     struct val **ready = xarena_calloc(s->arena, pods.n, sizeof(*ready));
     size_t n_ready = 0;
     bool empty = true;
-    for (size_t i = 0; i < pods.n; i++) {
-        struct val *endpoint = endpoint_of(s, service, pods.items[i], family);
+    OBJECTS_EACH (pod, pods) {
+        struct val *endpoint = endpoint_of(s, service, pod, family);
         if (endpoint != NULL) {
-            slices_want(plan, family, backend_ports(s->arena, service, pods.items[i]), endpoint);
+            slices_want(plan, family, backend_ports(s->arena, service, pod), endpoint);
             empty = false;
         }
         if (val_bool(endpoint, "conditions.ready")) {
@@ -116,8 +116,8 @@ static void on_node(struct sync *s, const struct val *before, const struct val *
     if (before == NULL || after == NULL || !str_eq(hints_zone_of(before), hints_zone_of(after))) {
         struct objects pods = cached_on_node(s->cache, s->arena, KUBE_RESOURCE(pods),
                                              meta_name(after != NULL ? after : before));
-        for (size_t i = 0; i < pods.n; i++) {
-            selection_note_pod(s, &backends->selection, NULL, pods.items[i]);
+        OBJECTS_EACH (pod, pods) {
+            selection_note_pod(s, &backends->selection, NULL, pod);
         }
     }
     if (backends->balanced.n > 0 && hints_depend_on(before, after)) {

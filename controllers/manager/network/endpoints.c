@@ -28,8 +28,7 @@ static struct val *subsets_by_port(struct arena *a, const struct val *service, s
     const bool publish_all = val_bool(service, "spec.publishNotReadyAddresses");
     struct val *subsets = val_new_map(a);
     struct dict index = {.arena = a};
-    for (size_t i = 0; i < pods.n; i++) {
-        const struct val *pod = pods.items[i];
+    OBJECTS_EACH (pod, pods) {
         const char *ip = backend_address(a, pod, family);
         struct val *ports = backend_ports(a, service, pod);
         if (ip == NULL || (meta_is_deleting(pod) && !publish_all) ||

@@ -72,8 +72,7 @@ static const char *compute_shares(struct sync *s, struct dict *zones, size_t n_r
     struct objects nodes = cached_list(s->cache, s->arena, KUBE_RESOURCE(nodes), "");
     objects_sort_by_name(nodes);
     double total = 0;
-    for (size_t i = 0; i < nodes.n; i++) {
-        const struct val *node = nodes.items[i];
+    OBJECTS_EACH (node, nodes) {
         if (sends_traffic(node)) {
             double cpus = quantity_double(quantity_of(val_at(node, "status.allocatable.cpu")));
             if (cpus <= 0 || cpus > INT32_MAX || hints_zone_of(node)[0] == '\0') {

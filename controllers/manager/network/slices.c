@@ -170,8 +170,7 @@ void slices_apply(struct sync *s, struct slice_plan *plan, const struct dict *in
     meta_set_label(s->arena, plan->model, MANAGER_LABEL, plan->manager);
     struct objects existing = links_find(s, index, s->key, SLICES);
     struct objects spare = {.items = existing.items};
-    for (size_t i = 0; i < existing.n; i++) {
-        const struct val *slice = existing.items[i];
+    OBJECTS_EACH (slice, existing) {
         if (!meta_is_deleting(slice) && !keep_wanted(s->arena, plan, slice)) {
             spare.items[spare.n++] = slice;
         }
@@ -187,8 +186,8 @@ void slices_apply(struct sync *s, struct slice_plan *plan, const struct dict *in
             }
         }
     }
-    for (size_t i = 0; i < spare.n; i++) {
-        struct action *removal = act_delete_unchanged(s, SLICES, spare.items[i]);
+    OBJECTS_EACH (slice, spare) {
+        struct action *removal = act_delete_unchanged(s, SLICES, slice);
         removal->blocks_nothing = true;
         removal->news = NULL;
     }

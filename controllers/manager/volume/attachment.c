@@ -111,11 +111,10 @@ static const struct val *attachable_volume(struct sync *s, const struct val *pod
 static struct dict wanted_volumes(struct sync *s)
 {
     struct dict wanted = {.arena = s->arena};
-    struct objects pods = cached_on_node(s->cache, s->arena, KUBE_RESOURCE(pods), s->name);
-    for (size_t i = 0; i < pods.n; i++) {
-        VAL_EACH (entry, val_at(pods.items[i], "spec.volumes")) {
-            const struct val *volume = attachable_volume(s, pods.items[i], entry);
-            if (volume != NULL && needs_volumes(pods.items[i])) {
+    OBJECTS_EACH (pod, cached_on_node(s->cache, s->arena, KUBE_RESOURCE(pods), s->name)) {
+        VAL_EACH (entry, val_at(pod, "spec.volumes")) {
+            const struct val *volume = attachable_volume(s, pod, entry);
+            if (volume != NULL && needs_volumes(pod)) {
                 dict_put(&wanted, slice_str(attachment_name(s, disk_name(s->arena, volume))),
                          volume);
             }
@@ -133,10 +132,9 @@ static struct objects users_of(struct sync *s, const char *claim_key)
 static void tell_pods(struct sync *s, const struct val *volume, bool good, const char *what,
                       const char *detail)
 {
-    struct objects pods = users_of(s, volume_claim_key(s->arena, volume));
-    for (size_t i = 0; i < pods.n; i++) {
-        if (val_str_is(pods.items[i], "spec.nodeName", s->name)) {
-            act_event(s, pods.items[i], good ? "Normal" : "Warning",
+    OBJECTS_EACH (pod, users_of(s, volume_claim_key(s->arena, volume))) {
+        if (val_str_is(pod, "spec.nodeName", s->name)) {
+            act_event(s, pod, good ? "Normal" : "Warning",
                       good ? "SuccessfulAttachVolume" : "FailedAttachVolume",
                       "%s for volume \"%s\" %s", what, meta_name(volume), detail);
         }
@@ -147,12 +145,10 @@ static void report_conflict(struct sync *s, const struct val *volume, const char
 {
     struct objects pods = users_of(s, volume_claim_key(s->arena, volume));
     struct bytes detail = {0};
-    for (size_t i = 0; i < pods.n; i++) {
-        if (val_str_is(pods.items[i], "spec.nodeName", other_node) &&
-            needs_volumes(pods.items[i])) {
+    OBJECTS_EACH (pod, pods) {
+        if (val_str_is(pod, "spec.nodeName", other_node) && needs_volumes(pod)) {
             bytes_printf(&detail, "%s %s",
-                         detail.len > 0 ? "," : "Volume is already used by pod(s)",
-                         meta_name(pods.items[i]));
+                         detail.len > 0 ? "," : "Volume is already used by pod(s)", meta_name(pod));
         }
     }
     if (detail.len == 0) {
@@ -178,10 +174,8 @@ static bool reserve(struct sync *s, const struct val *volume)
     if (val_contains(modes, "ReadWriteMany") || val_contains(modes, "ReadOnlyMany")) {
         return true;
     }
-    struct objects twins = twins_of(s, volume);
-    for (size_t i = 0; i < twins.n; i++) {
-        struct objects others =
-            links_find(s, &attacher->attachments, meta_name(twins.items[i]), ATTACHMENTS);
+    OBJECTS_EACH (twin, twins_of(s, volume)) {
+        struct objects others = links_find(s, &attacher->attachments, meta_name(twin), ATTACHMENTS);
         if (others.n > 0) {
             report_conflict(s, volume, val_str(others.items[0], "spec.nodeName"));
             return false;
@@ -296,9 +290,9 @@ static void sync_node(struct sync *s)
     v.wanted = wanted_volumes(s);
     struct objects attachments = cached_on_node(s->cache, s->arena, ATTACHMENTS, s->name);
     size_t n_unwanted = 0;
-    for (size_t i = 0; i < attachments.n; i++) {
-        if (review(s, &v, attachments.items[i])) {
-            attachments.items[n_unwanted++] = attachments.items[i];
+    OBJECTS_EACH (attachment, attachments) {
+        if (review(s, &v, attachment)) {
+            attachments.items[n_unwanted++] = attachment;
         }
     }
     DICT_EACH (without_attachment, &v.listed) {
@@ -329,9 +323,8 @@ static void enqueue_node_of(struct sync *s, const struct val *object)
 
 static void enqueue_users(struct sync *s, const char *claim_key)
 {
-    struct objects pods = users_of(s, claim_key);
-    for (size_t i = 0; i < pods.n; i++) {
-        enqueue_node_of(s, pods.items[i]);
+    OBJECTS_EACH (pod, users_of(s, claim_key)) {
+        enqueue_node_of(s, pod);
     }
 }
 
@@ -398,9 +391,8 @@ static void on_attachment(struct sync *s, const struct val *before, const struct
         records_remove(&attacher->usages, meta_name(attachment));
         const struct val *source = cached_get(s->cache, VOLUMES, "", volume);
         records_remove(&attacher->creations, disk_name(s->arena, source));
-        struct objects twins = twins_of(s, source);
-        for (size_t i = 0; i < twins.n; i++) {
-            enqueue_users(s, volume_claim_key(s->arena, twins.items[i]));
+        OBJECTS_EACH (twin, twins_of(s, source)) {
+            enqueue_users(s, volume_claim_key(s->arena, twin));
         }
     }
 }

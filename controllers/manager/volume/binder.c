@@ -35,8 +35,7 @@ const char *binder_user_names(struct sync *s, const char *claim_key, bool unsche
     const struct binder *binder = s->state;
     struct objects pods = links_find(s, &binder->users, claim_key, KUBE_RESOURCE(pods));
     struct bytes names = {0};
-    for (size_t i = 0; i < pods.n; i++) {
-        const struct val *pod = pods.items[i];
+    OBJECTS_EACH (pod, pods) {
         if (!pod_has_ended(pod) && !(unscheduled_only && val_has(pod, "spec.nodeName"))) {
             bytes_printf(&names, "%s%s", names.len > 0 ? "," : "", meta_name(pod));
         }

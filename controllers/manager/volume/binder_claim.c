@@ -45,11 +45,9 @@ static const char *mismatch(const struct val *volume, const struct val *claim, b
 static const struct val *find_reserved(struct sync *s, const struct val *claim)
 {
     const struct binder *binder = s->state;
-    struct objects volumes = links_find(s, &binder->volumes, s->key, VOLUMES);
-    for (size_t i = 0; i < volumes.n; i++) {
-        if (volume_is_for(volumes.items[i], claim) &&
-            mismatch(volumes.items[i], claim, true) == NULL) {
-            return volumes.items[i];
+    OBJECTS_EACH (volume, links_find(s, &binder->volumes, s->key, VOLUMES)) {
+        if (volume_is_for(volume, claim) && mismatch(volume, claim, true) == NULL) {
+            return volume;
         }
     }
     return NULL;
@@ -74,8 +72,7 @@ static const struct val *take_free(struct sync *s, const struct val *claim)
     const struct val *selector = val_at(claim, "spec.selector");
     struct objects volumes = links_find(s, &binder->volumes, binder_pool(s->arena, claim), VOLUMES);
     const struct val *best = NULL;
-    for (size_t i = 0; i < volumes.n; i++) {
-        const struct val *volume = volumes.items[i];
+    OBJECTS_EACH (volume, volumes) {
         const int64_t *until_us = records_find(&binder->offers, meta_name(volume));
         bool is_free = (until_us == NULL || *until_us <= s->now_us) &&
                        !val_has(volume, "spec.claimRef") &&
@@ -152,10 +149,9 @@ static bool assign_default_class(struct sync *s, const struct val *claim)
     struct objects classes = cached_list(s->cache, s->arena, KUBE_RESOURCE(storageclasses), "");
     objects_sort_by_name(classes);
     const struct val *newest = NULL;
-    for (size_t i = 0; i < classes.n; i++) {
-        if (volume_class_is_default(classes.items[i]) &&
-            meta_created_us(classes.items[i]) > meta_created_us(newest)) {
-            newest = classes.items[i];
+    OBJECTS_EACH (class, classes) {
+        if (volume_class_is_default(class) && meta_created_us(class) > meta_created_us(newest)) {
+            newest = class;
         }
     }
     if (newest != NULL) {

@@ -47,9 +47,8 @@ static bool pod_uses(struct sync *s, const struct val *pod, const struct val *cl
 /* The cache may lack a new pod, so the server's pods are read too, one page in each sync. */
 static bool claim_is_unused(struct sync *s, const struct val *claim)
 {
-    struct objects known = links_find(s, s->state, s->key, KUBE_RESOURCE(pods));
-    for (size_t i = 0; i < known.n; i++) {
-        if (pod_uses(s, known.items[i], claim)) {
+    OBJECTS_EACH (pod, links_find(s, s->state, s->key, KUBE_RESOURCE(pods))) {
+        if (pod_uses(s, pod, claim)) {
             return false;
         }
     }

@@ -89,18 +89,17 @@ bool adoption_claim(struct sync *s, const struct adoption *adoption, struct obje
     bool settled = true;
     struct objects children = adoption_children(s, adoption->child_resource, adoption->owner);
     *out = (struct objects){.items = children.items};
-    for (size_t i = 0; i < children.n; i++) {
-        if (belongs(adoption, children.items[i])) {
-            out->items[out->n++] = children.items[i];
-        } else if (may_move(adoption, children.items[i])) {
-            release(s, adoption, children.items[i]);
+    OBJECTS_EACH (child, children) {
+        if (belongs(adoption, child)) {
+            out->items[out->n++] = child;
+        } else if (may_move(adoption, child)) {
+            release(s, adoption, child);
             settled = false;
         }
     }
     struct objects orphans = candidates(s, adoption, children.n);
     struct objects wanted = {.items = orphans.items};
-    for (size_t i = 0; i < orphans.n; i++) {
-        const struct val *orphan = orphans.items[i];
+    OBJECTS_EACH (orphan, orphans) {
         if (meta_controller(orphan) == NULL && belongs(adoption, orphan) &&
             !meta_is_deleting(orphan) && may_move(adoption, orphan)) {
             wanted.items[wanted.n++] = orphan;
@@ -119,10 +118,10 @@ struct objects adoption_children(const struct sync *s, const struct kube_resourc
     const char *namespace = meta_namespace(owner);
     struct objects owned = cached_owned_by(s->cache, s->arena, resource, uid);
     struct objects children = objects_with_room(s->arena, owned.n);
-    for (size_t i = 0; i < owned.n; i++) {
-        if (val_str_is(meta_controller(owned.items[i]), "uid", uid) &&
-            str_eq(meta_namespace(owned.items[i]), namespace)) {
-            children.items[children.n++] = owned.items[i];
+    OBJECTS_EACH (child, owned) {
+        if (val_str_is(meta_controller(child), "uid", uid) &&
+            str_eq(meta_namespace(child), namespace)) {
+            children.items[children.n++] = child;
         }
     }
     return children;
@@ -178,10 +177,9 @@ void adoption_enqueue(struct sync *s, const struct kube_resource *owners, const 
                                val_equal(meta_labels(before), meta_labels(after)))) {
         return;
     }
-    struct objects all = cached_list(s->cache, s->arena, owners, meta_namespace(orphan));
-    for (size_t i = 0; i < all.n; i++) {
-        if (selects(owners, all.items[i], orphan)) {
-            sync_enqueue_object(s, NULL, all.items[i]);
+    OBJECTS_EACH (owner, cached_list(s->cache, s->arena, owners, meta_namespace(orphan))) {
+        if (selects(owners, owner, orphan)) {
+            sync_enqueue_object(s, NULL, owner);
         }
     }
 }

@@ -139,17 +139,16 @@ static void resize(struct scaling *pass, int64_t size, const char *reason)
 static const struct val *find_rival(const struct scaling *pass)
 {
     struct sync *s = pass->sync;
-    struct objects all = cached_list(s->cache, s->arena, AUTOSCALERS, s->namespace);
-    for (size_t i = 0; i < all.n; i++) {
-        const struct scaling_record *other = records_find(s->state, meta_uid(all.items[i]));
+    OBJECTS_EACH (autoscaler, cached_list(s->cache, s->arena, AUTOSCALERS, s->namespace)) {
+        const struct scaling_record *other = records_find(s->state, meta_uid(autoscaler));
         struct selector selector;
         if (other == NULL || other == pass->record || other->selector == NULL ||
             selector_parse_labels(s->arena, val_str(other->selector, ""), &selector) != NULL) {
             continue;
         }
-        for (size_t k = 0; k < pass->pods.n; k++) {
-            if (selector_matches(&selector, meta_labels(pass->pods.items[k]))) {
-                return all.items[i];
+        OBJECTS_EACH (pod, pass->pods) {
+            if (selector_matches(&selector, meta_labels(pod))) {
+                return autoscaler;
             }
         }
     }
@@ -184,9 +183,9 @@ static bool select_pods(struct scaling *pass)
     }
     struct objects all = cached_list(s->cache, s->arena, KUBE_RESOURCE(pods), s->namespace);
     pass->pods = (struct objects){.items = all.items};
-    for (size_t i = 0; i < all.n; i++) {
-        if (selector_matches(&selector, meta_labels(all.items[i]))) {
-            pass->pods.items[pass->pods.n++] = all.items[i];
+    OBJECTS_EACH (pod, all) {
+        if (selector_matches(&selector, meta_labels(pod))) {
+            pass->pods.items[pass->pods.n++] = pod;
         }
     }
     const struct val *rival = find_rival(pass);

@@ -134,8 +134,7 @@ static const char *count_pods(const struct scaling *pass, const struct val *sour
     struct arena *a = pass->sync->arena;
     struct dict by_pod = dict_of_elements(
         a, items, val_probe(source, "metric") != NULL ? "describedObject.name" : "metadata.name");
-    for (size_t i = 0; i < pass->pods.n; i++) {
-        const struct val *pod = pass->pods.items[i];
+    OBJECTS_EACH (pod, pass->pods) {
         if (meta_is_deleting(pod) || val_str_is(pod, "status.phase", "Failed")) {
             continue;
         }
@@ -223,8 +222,7 @@ struct size_proposal autoscaler_size_by_total(const struct scaling *pass, const 
     out.current = current_of(a, "value", total);
     if (!is_tolerated(pass, ratio)) {
         size_t n_ready = 0;
-        for (size_t i = 0; i < pass->pods.n; i++) {
-            const struct val *pod = pass->pods.items[i];
+        OBJECTS_EACH (pod, pass->pods) {
             n_ready += val_str_is(pod, "status.phase", "Running") && pod_is_ready(pod);
         }
         out.replicas = autoscaler_round_up(ratio * (double)n_ready);

@@ -31,22 +31,6 @@ int64_t amount_of(struct arena *a, const struct val *amount, int64_t total, enum
     return smaller_of((hundredths + (rounding == ROUND_UP ? 99 : 0)) / 100, INT32_MAX);
 }
 
-struct objects objects_with_room(struct arena *a, size_t capacity)
-{
-    return (struct objects){.items = xarena_calloc(a, capacity + 1, sizeof(const struct val *))};
-}
-
-struct objects objects_where(struct arena *a, struct objects all, bool (*test)(const struct val *))
-{
-    struct objects passed = objects_with_room(a, all.n);
-    for (size_t i = 0; i < all.n; i++) {
-        if (test(all.items[i])) {
-            passed.items[passed.n++] = all.items[i];
-        }
-    }
-    return passed;
-}
-
 struct val *workload_new_child(struct arena *a, const struct val *owner)
 {
     struct val *child = val_new_map(a);

@@ -1,4 +1,4 @@
-/* common.h - counts, deadlines and lists as all workload controllers use them.
+/* common.h - counts and deadlines as all workload controllers use them.
  *
  * What        Small helpers without a subject of their own.
  * Callers     controllers/manager/workload.
@@ -38,11 +38,6 @@ const char *number_text(struct arena *a, int64_t number);
 enum rounding { ROUND_DOWN, ROUND_UP };
 /* A number as it is, or a percentage of `total`. NULL gives 0. */
 int64_t amount_of(struct arena *a, const struct val *amount, int64_t total, enum rounding rounding);
-
-/* An empty list that can take `capacity` objects. */
-struct objects objects_with_room(struct arena *a, size_t capacity);
-/* A new list of the objects that pass `test`. */
-struct objects objects_where(struct arena *a, struct objects all, bool (*test)(const struct val *));
 
 /* A new object in the namespace of `owner` and controlled by it. */
 struct val *workload_new_child(struct arena *a, const struct val *owner);

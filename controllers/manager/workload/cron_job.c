@@ -40,8 +40,7 @@ static void enter_jobs(struct sync *s, struct val *draft, struct objects jobs)
     struct val *active = val_ensure(a, draft, "status.active", VAL_LIST);
     struct dict known = dict_of_elements(a, active, "uid");
     int64_t last_us = timestamp_at(draft, "status.lastScheduleTime");
-    for (size_t i = 0; i < jobs.n; i++) {
-        const struct val *job = jobs.items[i];
+    OBJECTS_EACH (job, jobs) {
         if (meta_condition_is(job, "Complete", "True")) {
             raise_time(a, draft, "status.lastSuccessfulTime",
                        timestamp_at(job, "status.completionTime"));
@@ -132,12 +131,9 @@ static struct action *delete_job(struct sync *s, const struct val *cron_job, con
     return removal;
 }
 
-static int by_start(const void *left, const void *right)
+static int by_start(const struct val *x, const struct val *y)
 {
-    const struct val *x = *(const struct val *const *)left;
-    const struct val *y = *(const struct val *const *)right;
-    int order = strcmp(val_str(x, "status.startTime"), val_str(y, "status.startTime"));
-    return order != 0 ? order : strcmp(meta_name(x), meta_name(y));
+    return strcmp(val_str(x, "status.startTime"), val_str(y, "status.startTime"));
 }
 
 /* `jobs` is sorted by start. Old Jobs also go when a quota has just refused the new one. */
@@ -307,7 +303,7 @@ static void sync_cron_job(struct sync *s)
         return;
     }
     struct objects jobs = adoption_children(s, KUBE_RESOURCE(jobs), cron_job);
-    qsort(jobs.items, jobs.n, sizeof(*jobs.items), by_start);
+    objects_sort(jobs, by_start);
     if (update_status(s, cron_job, jobs) || meta_is_deleting(cron_job)) {
         return;
     }

@@ -131,13 +131,10 @@ static void place_pod(struct daemons *d, const struct val *pod)
     }
 }
 
-static int bound_and_old_first(const void *left, const void *right)
+static int bound_and_old_first(const struct val *x, const struct val *y)
 {
-    const struct val *x = *(const struct val *const *)left;
-    const struct val *y = *(const struct val *const *)right;
     int order = order_of(val_has(y, "spec.nodeName"), val_has(x, "spec.nodeName"));
-    order = order != 0 ? order : order_of(meta_created_us(x), meta_created_us(y));
-    return order != 0 ? order : strcmp(meta_name(x), meta_name(y));
+    return order != 0 ? order : order_of(meta_created_us(x), meta_created_us(y));
 }
 
 /* Only pods that share a node need sorting, and there are usually none. */
@@ -145,23 +142,23 @@ static void place_pods(struct daemons *d, struct objects pods)
 {
     struct dict seen = {.arena = d->sync->arena};
     struct dict shared = {.arena = d->sync->arena};
-    for (size_t i = 0; i < pods.n; i++) {
-        struct slice node = slice_str(daemon_pod_node(pods.items[i]));
+    OBJECTS_EACH (pod, pods) {
+        struct slice node = slice_str(daemon_pod_node(pod));
         if (!dict_add(&seen, node)) {
             dict_add(&shared, node);
         }
     }
     struct objects rivals = objects_with_room(d->sync->arena, pods.n);
-    for (size_t i = 0; i < pods.n; i++) {
-        if (dict_get(&shared, slice_str(daemon_pod_node(pods.items[i]))) != NULL) {
-            rivals.items[rivals.n++] = pods.items[i];
+    OBJECTS_EACH (pod, pods) {
+        if (dict_get(&shared, slice_str(daemon_pod_node(pod))) != NULL) {
+            rivals.items[rivals.n++] = pod;
         } else {
-            place_pod(d, pods.items[i]);
+            place_pod(d, pod);
         }
     }
-    qsort(rivals.items, rivals.n, sizeof(*rivals.items), bound_and_old_first);
-    for (size_t i = 0; i < rivals.n; i++) {
-        place_pod(d, rivals.items[i]);
+    objects_sort(rivals, bound_and_old_first);
+    OBJECTS_EACH (rival, rivals) {
+        place_pod(d, rival);
     }
 }
 
@@ -171,9 +168,9 @@ static void correct_sites(struct daemons *d, struct objects pods)
     struct objects nodes = cached_list(d->sync->cache, a, KUBE_RESOURCE(nodes), "");
     d->to_delete = objects_with_room(a, pods.n);
     d->to_fill = objects_with_room(a, nodes.n);
-    for (size_t i = 0; i < nodes.n; i++) {
-        struct site *site = site_named(d, meta_name(nodes.items[i]));
-        site->node = nodes.items[i];
+    OBJECTS_EACH (node, nodes) {
+        struct site *site = site_named(d, meta_name(node));
+        site->node = node;
         site->fit = daemon_pod_fit(d->model, site->node);
         d->n_wanted += site->fit == DAEMON_WANTED;
     }
@@ -322,15 +319,14 @@ static void on_node(struct sync *s, const struct val *before, const struct val *
         val_equal(val_at(before, "spec.taints"), val_at(after, "spec.taints"))) {
         return;
     }
-    struct objects sets = cached_list(s->cache, s->arena, KUBE_RESOURCE(daemonsets), "");
-    for (size_t i = 0; i < sets.n; i++) {
-        const struct val *model = daemon_pod_model(s->arena, sets.items[i]);
+    OBJECTS_EACH (set, cached_list(s->cache, s->arena, KUBE_RESOURCE(daemonsets), "")) {
+        const struct val *model = daemon_pod_model(s->arena, set);
         enum daemon_fit fit = daemon_pod_fit(model, after);
         /* As upstream, a healthy set leaves its status alone when only new pods are kept away. */
-        bool is_healthy = val_int(sets.items[i], "status.numberUnavailable") == 0 &&
-                          val_int(sets.items[i], "status.numberMisscheduled") == 0;
+        bool is_healthy = val_int(set, "status.numberUnavailable") == 0 &&
+                          val_int(set, "status.numberMisscheduled") == 0;
         if (fit != daemon_pod_fit(model, before) && (fit != DAEMON_MAY_STAY || !is_healthy)) {
-            sync_enqueue_object(s, NULL, sets.items[i]);
+            sync_enqueue_object(s, NULL, set);
         }
     }
 }

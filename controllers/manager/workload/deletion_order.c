@@ -111,10 +111,10 @@ void deletion_order_by_progress(const struct sync *s, struct objects pods)
 
 void deletion_order_count(struct dict *crowding, struct objects pods)
 {
-    for (size_t i = 0; i < pods.n; i++) {
-        struct slice node = val_slice(pods.items[i], "spec.nodeName");
+    OBJECTS_EACH (pod, pods) {
+        struct slice node = val_slice(pod, "spec.nodeName");
         int64_t *count = dict_ensure(crowding, node, sizeof(*count));
-        *count += pods_is_active(pods.items[i]);
+        *count += pods_is_active(pod);
     }
 }
 

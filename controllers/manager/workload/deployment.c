@@ -32,21 +32,17 @@ static int64_t revision_of(const struct val *set)
     return smaller_of(number_or(meta_annotation(set, REVISION_ANNOTATION), 0), INT64_MAX - 1);
 }
 
-static int by_revision(const void *left, const void *right)
+static int by_revision(const struct val *x, const struct val *y)
 {
-    const struct val *x = *(const struct val *const *)left;
-    const struct val *y = *(const struct val *const *)right;
     int order = order_of(revision_of(x), revision_of(y));
-    order = order != 0 ? order : order_of(meta_created_us(x), meta_created_us(y));
-    return order != 0 ? order : strcmp(meta_name(x), meta_name(y));
+    return order != 0 ? order : order_of(meta_created_us(x), meta_created_us(y));
 }
 
 /* Several rollouts fit into the one second that a creation time resolves. */
-static int by_age(const void *left, const void *right)
+static int by_age(const struct val *x, const struct val *y)
 {
-    int order = order_of(meta_created_us(*(const struct val *const *)left),
-                         meta_created_us(*(const struct val *const *)right));
-    return order != 0 ? order : by_revision(left, right);
+    int order = order_of(meta_created_us(x), meta_created_us(y));
+    return order != 0 ? order : by_revision(x, y);
 }
 
 static struct rollout_set *add_set(struct rollout *r, const struct val *set)
@@ -81,10 +77,10 @@ static struct rollout survey(struct sync *s, const struct val *deployment, struc
         r.surge_max = amount_of(a, val_at(bounds, "maxSurge"), r.replicas, ROUND_UP);
         r.unavailable_max = smaller_of(lack + r.surge_max > 0 ? lack : 1, r.replicas);
     }
-    qsort(sets.items, sets.n, sizeof(*sets.items), by_age);
+    objects_sort(sets, by_age);
     int64_t n_ready = 0;
-    for (size_t i = 0; i < sets.n; i++) {
-        struct rollout_set *set = add_set(&r, sets.items[i]);
+    OBJECTS_EACH (other, sets) {
+        struct rollout_set *set = add_set(&r, other);
         if (is_better_target(set->current, r.target) &&
             template_is_shared(a, deployment, set->current)) {
             r.target = set;
@@ -210,7 +206,7 @@ static void create_target(struct rollout *r)
 static void roll_back(const struct rollout *r, struct objects sets, int64_t revision)
 {
     struct sync *s = r->sync;
-    qsort(sets.items, sets.n, sizeof(*sets.items), by_revision);
+    objects_sort(sets, by_revision);
     size_t steps_back = r->target != NULL ? 2 : 1;
     if (revision == 0 && sets.n >= steps_back) {
         revision = revision_of(sets.items[sets.n - steps_back]);
@@ -250,7 +246,7 @@ static void trim_history(const struct rollout *r)
             old.items[old.n++] = set->draft != NULL ? set->draft : set->current;
         }
     }
-    qsort(old.items, old.n, sizeof(*old.items), by_revision);
+    objects_sort(old, by_revision);
     int64_t limit = val_int_or(r->deployment, "spec.revisionHistoryLimit", INT32_MAX);
     for (int64_t i = 0; i < (int64_t)old.n - limit; i++) {
         const struct val *set = old.items[i];

@@ -89,16 +89,16 @@ static const struct val *workload_of(struct sync *s, struct census *census,
 static void count_expected(struct sync *s, struct census *census, struct objects pods)
 {
     struct dict seen = {.arena = s->arena};
-    for (size_t i = 0; i < pods.n; i++) {
-        const struct val *reference = meta_controller(pods.items[i]);
+    OBJECTS_EACH (pod, pods) {
+        const struct val *reference = meta_controller(pod);
         census->has_unmanaged = census->has_unmanaged || reference == NULL;
         if (reference == NULL || !dict_add(&seen, val_slice(reference, "uid"))) {
             continue;
         }
         const struct val *workload = workload_of(s, census, reference);
         if (workload == NULL && census->error == NULL) {
-            census->error = str_printf(s->arena, "found no controllers for pod \"%s\"",
-                                       meta_name(pods.items[i]));
+            census->error =
+                str_printf(s->arena, "found no controllers for pod \"%s\"", meta_name(pod));
         } else if (dict_add(&census->counted, slice_str(meta_uid(workload)))) {
             census->expected += val_int(workload, "spec.replicas");
         }
@@ -117,8 +117,7 @@ static int64_t count_healthy(struct sync *s, struct val *budget, struct objects 
 {
     struct dict evicted = dict_of_members(s->arena, val_unset(budget, "status.disruptedPods"));
     int64_t healthy = 0;
-    for (size_t i = 0; i < pods.n; i++) {
-        const struct val *pod = pods.items[i];
+    OBJECTS_EACH (pod, pods) {
         if (meta_is_deleting(pod)) {
             continue;
         }
@@ -271,10 +270,9 @@ static void on_workload(struct sync *s, const struct val *before, const struct v
     }
     const struct val *workload = after != NULL ? after : before;
     const struct val *labels = meta_labels(val_at(workload, "spec.template"));
-    struct objects budgets = cached_list(s->cache, s->arena, BUDGETS, meta_namespace(workload));
-    for (size_t i = 0; i < budgets.n; i++) {
-        if (selector_object_matches(val_at(budgets.items[i], "spec.selector"), labels)) {
-            sync_enqueue_object(s, NULL, budgets.items[i]);
+    OBJECTS_EACH (budget, cached_list(s->cache, s->arena, BUDGETS, meta_namespace(workload))) {
+        if (selector_object_matches(val_at(budget, "spec.selector"), labels)) {
+            sync_enqueue_object(s, NULL, budget);
         }
     }
 }

@@ -235,8 +235,8 @@ static void on_job(struct sync *s, const struct val *before, const struct val *a
     records_remove(s->state, meta_uid(job));
     struct objects tracked =
         objects_where(s->arena, adoption_children(s, KUBE_RESOURCE(pods), job), job_pod_is_tracked);
-    for (size_t i = 0; i < tracked.n; i++) {
-        enqueue_pod(s, tracked.items[i]);
+    OBJECTS_EACH (pod, tracked) {
+        enqueue_pod(s, pod);
     }
 }
 

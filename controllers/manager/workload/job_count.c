@@ -30,8 +30,8 @@ struct index_set job_indexes_of(const struct job_run *run, struct objects pods)
 {
     struct arena *a = run->sync->arena;
     struct index_set set = {.ranges = xarena_calloc(a, pods.n + 1, sizeof(*set.ranges))};
-    for (size_t i = 0; i < pods.n; i++) {
-        int64_t index = job_pod_index(run, pods.items[i]);
+    OBJECTS_EACH (pod, pods) {
+        int64_t index = job_pod_index(run, pod);
         if (index >= 0) {
             set.ranges[set.n++] = (struct index_range){index, index};
         }
@@ -97,9 +97,9 @@ static void count_succeeded_indexes(struct job_run *run)
     struct arena *a = run->sync->arena;
     run->failed_indexes = recorded_indexes(run, "status.failedIndexes");
     struct objects pods = objects_with_room(a, run->new_successes.n);
-    for (size_t i = 0; i < run->new_successes.n; i++) {
-        if (!index_set_has(run->failed_indexes, job_pod_index(run, run->new_successes.items[i]))) {
-            pods.items[pods.n++] = run->new_successes.items[i];
+    OBJECTS_EACH (pod, run->new_successes) {
+        if (!index_set_has(run->failed_indexes, job_pod_index(run, pod))) {
+            pods.items[pods.n++] = pod;
         }
     }
     run->succeeded_indexes = index_set_union(a, recorded_indexes(run, "status.completedIndexes"),
@@ -115,8 +115,7 @@ static void count_failed_indexes(struct job_run *run)
     struct arena *a = run->sync->arena;
     int64_t limit = val_int(run->job, "spec.backoffLimitPerIndex");
     struct objects pods = objects_with_room(a, run->new_failures.n);
-    for (size_t i = 0; i < run->new_failures.n; i++) {
-        const struct val *pod = run->new_failures.items[i];
+    OBJECTS_EACH (pod, run->new_failures) {
         bool is_last_try = job_failure_means(run, pod, "FailIndex") ||
                            (job_pod_failures(pod, JOB_FAILURES_KEY) >= limit &&
                             !job_failure_means(run, pod, "Ignore"));
@@ -131,8 +130,7 @@ static void count_failed_indexes(struct job_run *run)
 static void find_predecessors(struct job_run *run, struct objects tracked)
 {
     struct index_set running = job_indexes_of(run, run->active);
-    for (size_t i = 0; i < tracked.n; i++) {
-        const struct val *pod = tracked.items[i];
+    OBJECTS_EACH (pod, tracked) {
         int64_t index = job_pod_index(run, pod);
         if (index < 0 || index_set_has(running, index) ||
             index_set_has(run->succeeded_indexes, index) ||
@@ -151,16 +149,15 @@ void job_count(struct job_run *run)
     struct arena *a = run->sync->arena;
     struct objects tracked = objects_where(a, run->pods, job_pod_is_tracked);
     struct dict tracked_uids = {.arena = a};
-    for (size_t i = 0; i < tracked.n; i++) {
-        dict_add(&tracked_uids, slice_str(meta_uid(tracked.items[i])));
+    OBJECTS_EACH (pod, tracked) {
+        dict_add(&tracked_uids, slice_str(meta_uid(pod)));
     }
     run->listed = run->predecessors = (struct dict){.arena = a};
     run->n_succeeded = settle_list(run, &tracked_uids, "succeeded");
     run->n_failed = settle_list(run, &tracked_uids, "failed");
     run->new_successes = objects_with_room(a, tracked.n);
     run->new_failures = objects_with_room(a, tracked.n);
-    for (size_t i = 0; i < tracked.n; i++) {
-        const struct val *pod = tracked.items[i];
+    OBJECTS_EACH (pod, tracked) {
         if (has_succeeded(pod) && is_countable(run, pod)) {
             run->new_successes.items[run->new_successes.n++] = pod;
             run->n_succeeded++;
@@ -198,8 +195,7 @@ struct objects job_record(const struct job_run *run)
     struct objects tracked = objects_where(a, run->pods, job_pod_is_tracked);
     struct objects released = objects_with_room(a, tracked.n);
     size_t n_listed = run->listed.n;
-    for (size_t i = 0; i < tracked.n; i++) {
-        const struct val *pod = tracked.items[i];
+    OBJECTS_EACH (pod, tracked) {
         if (!releases_all && !has_succeeded(pod) &&
             (!job_pod_has_failed(run, pod) ||
              job_predecessor(run, job_pod_index(run, pod)) == pod)) {

@@ -71,11 +71,11 @@ int64_t job_note_results(const struct job_run *run)
     }
     struct streak streak = run->new_successes.n > 0 ? (struct streak){0} : record->saved;
     int64_t last_success_us = TIMESTAMP_ZERO;
-    for (size_t i = 0; i < run->new_successes.n; i++) {
-        last_success_us = larger_of(last_success_us, job_pod_end_us(run->new_successes.items[i]));
+    OBJECTS_EACH (pod, run->new_successes) {
+        last_success_us = larger_of(last_success_us, job_pod_end_us(pod));
     }
-    for (size_t i = 0; i < run->new_failures.n; i++) {
-        int64_t end_us = job_pod_end_us(run->new_failures.items[i]);
+    OBJECTS_EACH (pod, run->new_failures) {
+        int64_t end_us = job_pod_end_us(pod);
         if (end_us > last_success_us) {
             streak.n_failures++;
             streak.last_failure_us = larger_of(streak.last_failure_us, end_us);

@@ -63,8 +63,7 @@ bool job_failure_means(const struct job_run *run, const struct val *pod, const c
 static const char *check_failure_policy(const struct job_run *run)
 {
     struct arena *a = run->sync->arena;
-    for (size_t i = 0; i < run->pods.n; i++) {
-        const struct val *pod = run->pods.items[i];
+    OBJECTS_EACH (pod, run->pods) {
         struct rule_match match = match_rule(run, pod);
         if (!str_eq(match.action, "FailJob") || !job_pod_has_failed(run, pod)) {
             continue;
@@ -84,9 +83,9 @@ static const char *check_failure_policy(const struct job_run *run)
 static int64_t count_restarts(struct objects pods)
 {
     int64_t n = 0;
-    for (size_t i = 0; i < pods.n; i++) {
+    OBJECTS_EACH (pod, pods) {
         for (size_t list = 0; list < ARRAY_LEN(status_lists); list++) {
-            VAL_EACH (container, val_at(pods.items[i], status_lists[list])) {
+            VAL_EACH (container, val_at(pod, status_lists[list])) {
                 n += val_int(container, "restartCount");
             }
         }

@@ -12,10 +12,8 @@ static void delete_surplus(struct sync *s, const struct kube_resource *resource,
     struct dict crowding = {.arena = s->arena};
     const struct val *owner = meta_controller(set);
     if (owner != NULL) {
-        struct objects sets = cached_owned_by(s->cache, s->arena, resource, val_str(owner, "uid"));
-        for (size_t i = 0; i < sets.n; i++) {
-            deletion_order_count(&crowding,
-                                 adoption_children(s, KUBE_RESOURCE(pods), sets.items[i]));
+        OBJECTS_EACH (other, cached_owned_by(s->cache, s->arena, resource, val_str(owner, "uid"))) {
+            deletion_order_count(&crowding, adoption_children(s, KUBE_RESOURCE(pods), other));
         }
     }
     deletion_order_of_replicas(s, active, &crowding);
@@ -28,11 +26,11 @@ static void count_pods(struct sync *s, struct val *set, struct objects active)
     int64_t n_labeled = 0;
     int64_t n_ready = 0;
     int64_t n_available = 0;
-    for (size_t i = 0; i < active.n; i++) {
-        n_labeled += selector_map_matches(labels, meta_labels(active.items[i]));
-        if (pod_is_ready(active.items[i])) {
+    OBJECTS_EACH (pod, active) {
+        n_labeled += selector_map_matches(labels, meta_labels(pod));
+        if (pod_is_ready(pod)) {
             n_ready++;
-            n_available += pods_check_available(s, set, active.items[i]);
+            n_available += pods_check_available(s, set, pod);
         }
     }
     val_set_int(s->arena, set, "status.replicas", (int64_t)active.n);

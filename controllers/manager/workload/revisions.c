@@ -86,13 +86,10 @@ static void add_revision(struct sync *s, const struct revisions *history, int64_
     act_create(s, KUBE_RESOURCE(controllerrevisions), revision);
 }
 
-static int by_number(const void *left, const void *right)
+static int by_number(const struct val *x, const struct val *y)
 {
-    const struct val *x = *(const struct val *const *)left;
-    const struct val *y = *(const struct val *const *)right;
     int order = order_of(val_int(x, "revision"), val_int(y, "revision"));
-    order = order != 0 ? order : order_of(meta_created_us(x), meta_created_us(y));
-    return order != 0 ? order : strcmp(meta_name(x), meta_name(y));
+    return order != 0 ? order : order_of(meta_created_us(x), meta_created_us(y));
 }
 
 bool revisions_load(struct sync *s, const struct kube_resource *resource, const struct val *owner,
@@ -104,12 +101,12 @@ bool revisions_load(struct sync *s, const struct kube_resource *resource, const 
     if (!adoption_claim(s, &adoption, &all)) {
         return false;
     }
-    qsort(all.items, all.n, sizeof(*all.items), by_number);
+    objects_sort(all, by_number);
     *out = (struct revisions){resource, owner, all, .up_to_date = {.arena = a}};
     const struct val *match = NULL;
     const struct val *highest = NULL;
-    for (size_t i = 0; i < all.n; i++) {
-        highest = all.items[i];
+    OBJECTS_EACH (revision, all) {
+        highest = revision;
         if (holds_template(a, highest, owner)) {
             match = highest;
             out->latest = label_for(out, match);
@@ -143,9 +140,9 @@ bool revisions_is_up_to_date(const struct revisions *history, const struct val *
 const struct val *revisions_template(struct arena *a, const struct revisions *history,
                                      const char *label)
 {
-    for (size_t i = 0; i < history->all.n; i++) {
-        if (str_eq(label_for(history, history->all.items[i]), label)) {
-            return template_of(a, history->all.items[i]);
+    OBJECTS_EACH (revision, history->all) {
+        if (str_eq(label_for(history, revision), label)) {
+            return template_of(a, revision);
         }
     }
     return NULL;
@@ -161,13 +158,13 @@ void revisions_trim(struct sync *s, const struct revisions *history, struct obje
     struct dict used = {.arena = s->arena};
     dict_add(&used, slice_str(history->latest));
     dict_add(&used, val_slice(history->owner, "status.currentRevision"));
-    for (size_t i = 0; i < pods.n; i++) {
-        dict_add(&used, slice_str(revisions_label_of(pods.items[i])));
+    OBJECTS_EACH (pod, pods) {
+        dict_add(&used, slice_str(revisions_label_of(pod)));
     }
     struct objects unused = objects_with_room(s->arena, history->all.n);
-    for (size_t i = 0; i < history->all.n; i++) {
-        if (dict_get(&used, slice_str(label_for(history, history->all.items[i]))) == NULL) {
-            unused.items[unused.n++] = history->all.items[i];
+    OBJECTS_EACH (revision, history->all) {
+        if (dict_get(&used, slice_str(label_for(history, revision))) == NULL) {
+            unused.items[unused.n++] = revision;
         }
     }
     /* Only a DaemonSet counts the revisions in use against its limit. */

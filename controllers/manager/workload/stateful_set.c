@@ -169,12 +169,12 @@ static bool fill_range(struct members *m)
 static bool remove_outside(struct members *m)
 {
     size_t n_unhealthy = 0;
-    for (size_t i = 0; i < m->outside.n; i++) {
+    OBJECTS_EACH (pod, m->outside) {
         if (!sync_has_room(m->sync)) {
             return false;
         }
-        set_claim_owners(m, m->outside.items[i], true);
-        n_unhealthy += !is_healthy(m, m->outside.items[i]);
+        set_claim_owners(m, pod, true);
+        n_unhealthy += !is_healthy(m, pod);
     }
     int64_t n_deleted_before = m->n_deleted;
     for (size_t i = m->outside.n; i > 0; i--) {
@@ -220,8 +220,7 @@ static struct val *with_status(const struct members *m, struct objects pods)
     int64_t n_available = 0;
     int64_t n_current = 0;
     int64_t n_updated = 0;
-    for (size_t i = 0; i < pods.n; i++) {
-        const struct val *pod = pods.items[i];
+    OBJECTS_EACH (pod, pods) {
         if (is_serving(pod)) {
             n_ready++;
             n_available += pods_check_available(m->sync, m->set, pod);
@@ -261,10 +260,10 @@ static void survey(struct members *m, struct objects pods)
     m->inside = objects_with_room(a, pods.n);
     m->outside = objects_with_room(a, pods.n);
     qsort(pods.items, pods.n, sizeof(*pods.items), by_ordinal);
-    for (size_t i = 0; i < pods.n; i++) {
-        int64_t ordinal = ordinal_of(pods.items[i]);
+    OBJECTS_EACH (pod, pods) {
+        int64_t ordinal = ordinal_of(pod);
         struct objects *list = ordinal >= m->first && ordinal < m->end ? &m->inside : &m->outside;
-        list->items[list->n++] = pods.items[i];
+        list->items[list->n++] = pod;
     }
 }
 
