@@ -25,7 +25,7 @@ struct sync {
     struct arena *arena;
     const struct kube_cache *cache;
     const struct controller_settings *settings;
-    void *state;    /* from the controller's `create` */
+    void *state;    /* of the controller's `state_bytes` */
     int64_t now_us; /* wall-clock time */
 
     const char *key;
@@ -77,8 +77,9 @@ struct controller {
     /* Optional: whether the settings call for this controller. */
     bool (*is_needed)(const struct controller_settings *settings);
     /* Optional: indexes and observations. A restart must be able to do without them. */
-    void *(*create)(const struct controller_settings *settings);
-    void (*destroy)(void *state);
+    size_t state_bytes; /* the frame owns the state, which starts zeroed */
+    void (*init)(void *state, const struct controller_settings *settings);
+    void (*deinit)(void *state);
 };
 
 /* Queue a key of this controller. Of several times the earliest counts, and a sync uses it up. */

@@ -29,9 +29,9 @@ void links_remove_key(struct dict *links, const char *key)
     }
 }
 
-void links_clear(struct dict *links)
+void links_clear(void *links)
 {
-    DICT_EACH (entry, links) {
+    DICT_EACH (entry, (struct dict *)links) {
         records_clear(entry->value);
     }
     records_clear(links);
@@ -67,10 +67,4 @@ void links_enqueue(struct sync *s, const struct dict *links, const char *key)
             sync_enqueue(s, str_of_slice(s->arena, member->key));
         }
     }
-}
-
-void links_destroy(void *state)
-{
-    links_clear(state);
-    records_destroy(state);
 }

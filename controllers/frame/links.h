@@ -14,15 +14,13 @@
 void links_add(struct sync *s, struct dict *links, const char *key, const struct val *object);
 void links_remove(struct sync *s, struct dict *links, const char *key, const struct val *object);
 void links_remove_key(struct dict *links, const char *key);
-void links_clear(struct dict *links);
+/* It also serves as the `deinit` of a controller whose whole state is one index. */
+void links_clear(void *links);
 
 /* The objects under `key`, sorted by name. */
 struct objects links_find(struct sync *s, const struct dict *links, const char *key,
                           const struct kube_resource *resource);
 /* Queue the objects under `key`. */
 void links_enqueue(struct sync *s, const struct dict *links, const char *key);
-
-/* `destroy` of a controller whose whole state is one index. Its `create` is records_create. */
-void links_destroy(void *state);
 
 #endif

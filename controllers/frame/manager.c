@@ -41,7 +41,10 @@ static void add_worker(struct manager *m, const struct controller *controller)
     TAILQ_INIT(&worker->busy);
     TAILQ_INIT(&worker->sendable);
     TAILQ_INIT(&worker->debtors);
-    worker->state = controller->create != NULL ? controller->create(m->settings) : NULL;
+    worker->state = controller->state_bytes > 0 ? xcalloc(1, controller->state_bytes) : NULL;
+    if (controller->init != NULL) {
+        controller->init(worker->state, m->settings);
+    }
     EACH_WATCH (watch, controller) {
         cache_table_of(&m->cache, watch->resource)->detail = CACHE_OBJECTS;
     }
@@ -89,9 +92,10 @@ void manager_destroy(struct manager **manager)
         dict_clear(&worker->keys, work_free);
         dict_clear(&worker->lanes, lane_free);
         heap_deinit(&worker->queue);
-        if (worker->controller->destroy != NULL) {
-            worker->controller->destroy(worker->state);
+        if (worker->controller->deinit != NULL) {
+            worker->controller->deinit(worker->state);
         }
+        free(worker->state);
     }
     kube_cache_deinit(&m->cache);
     recorder_destroy(&m->recorder);

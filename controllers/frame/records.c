@@ -20,19 +20,7 @@ void records_remove(struct dict *records, const char *key)
     free(dict_remove(records, slice_str(key)));
 }
 
-void records_clear(struct dict *records)
+void records_clear(void *records)
 {
     dict_clear(records, free);
-}
-
-void *records_create(const struct controller_settings *settings)
-{
-    (void)settings;
-    return xcalloc(1, sizeof(struct dict));
-}
-
-void records_destroy(void *state)
-{
-    records_clear(state);
-    free(state);
 }

@@ -15,11 +15,8 @@ void *records_find(const struct dict *records, const char *key);
 /* The same, but a missing record is added with `size` zero bytes. */
 void *records_ensure(struct dict *records, const char *key, size_t size);
 void records_remove(struct dict *records, const char *key);
-/* Free all records. The dict is empty and usable afterwards. */
-void records_clear(struct dict *records);
-
-/* `create` and `destroy` of a controller whose whole state is one such dict. */
-void *records_create(const struct controller_settings *settings);
-void records_destroy(void *state);
+/* Free all records. The dict is empty and usable afterwards. It also serves as the `deinit` of
+ * a controller whose whole state is one such dict. */
+void records_clear(void *records);
 
 #endif

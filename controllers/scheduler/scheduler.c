@@ -71,9 +71,9 @@ static void on_supply(struct sync *s, const struct val *before, const struct val
     }
 }
 
-static void *create(const struct controller_settings *settings)
+static void init(void *state, const struct controller_settings *settings)
 {
-    struct scheduler *sched = xcalloc(1, sizeof(*sched));
+    struct scheduler *sched = state;
     const char *error = NULL;
     sched->arena = xarena_create(0);
     sched->scratch = xarena_create(SCRATCH_BYTES);
@@ -83,10 +83,9 @@ static void *create(const struct controller_settings *settings)
     sched->lowest_priority = INT64_MAX;
     sched->metrics = sched_measure_create(sched->arena, sched->config);
     TAILQ_INIT(&sched->plans_by_use);
-    return sched;
 }
 
-static void destroy(void *state)
+static void deinit(void *state)
 {
     struct scheduler *sched = state;
     plans_drop(sched);
@@ -112,7 +111,6 @@ static void destroy(void *state)
     arena_destroy(&sched->layout.arena);
     arena_destroy(&sched->scratch);
     arena_destroy(&sched->arena);
-    free(sched);
 }
 
 static const struct controller_watch watches[] = {
@@ -143,6 +141,7 @@ const struct controller scheduler_controller = {
     .watches = watches,
     .sync = sync_key,
     .namespace_of = namespace_of,
-    .create = create,
-    .destroy = destroy,
+    .state_bytes = sizeof(struct scheduler),
+    .init = init,
+    .deinit = deinit,
 };

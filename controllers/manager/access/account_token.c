@@ -146,22 +146,20 @@ static bool is_needed(const struct controller_settings *settings)
     return settings->access.token_key.len > 0;
 }
 
-static void *create(const struct controller_settings *settings)
+static void init(void *state, const struct controller_settings *settings)
 {
-    struct issuer *issuer = xcalloc(1, sizeof(*issuer));
+    struct issuer *issuer = state;
     struct err_ctx ec = {{0}};
     issuer->arena = xarena_create(0);
     enum err e = jws_keys_add(&issuer->keys, issuer->arena, settings->access.token_key, true, &ec);
     ASSERT(e == OK); /* the program has checked the key */
-    return issuer;
 }
 
-static void destroy(void *state)
+static void deinit(void *state)
 {
     struct issuer *issuer = state;
     jws_keys_deinit(&issuer->keys);
     arena_destroy(&issuer->arena);
-    free(issuer);
 }
 
 static const struct controller_watch watches[] = {
@@ -176,6 +174,7 @@ const struct controller account_token_controller = {
     .watches = watches,
     .sync = sync_key,
     .is_needed = is_needed,
-    .create = create,
-    .destroy = destroy,
+    .state_bytes = sizeof(struct issuer),
+    .init = init,
+    .deinit = deinit,
 };

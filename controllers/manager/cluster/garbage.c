@@ -410,18 +410,11 @@ static bool is_needed(const struct controller_settings *settings)
     return !settings->keeps_garbage;
 }
 
-static void *create(const struct controller_settings *settings)
-{
-    (void)settings;
-    return xcalloc(1, sizeof(struct collector));
-}
-
-static void destroy(void *state)
+static void deinit(void *state)
 {
     struct collector *collector = state;
     records_clear(&collector->items);
     records_clear(&collector->gone);
-    free(collector);
 }
 
 const struct controller garbage_controller = {
@@ -432,6 +425,6 @@ const struct controller garbage_controller = {
     .sync = sync_item,
     .namespace_of = namespace_of,
     .is_needed = is_needed,
-    .create = create,
-    .destroy = destroy,
+    .state_bytes = sizeof(struct collector),
+    .deinit = deinit,
 };

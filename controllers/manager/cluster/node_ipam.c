@@ -162,10 +162,10 @@ static bool is_needed(const struct controller_settings *settings)
     return settings->nodes.n_pod_ranges > 0;
 }
 
-static void *create(const struct controller_settings *settings)
+static void init(void *state, const struct controller_settings *settings)
 {
     const struct node_settings *nodes = &settings->nodes;
-    struct ipam *ipam = xcalloc(1, sizeof(*ipam));
+    struct ipam *ipam = state;
     ipam->n_pools = nodes->n_pod_ranges;
     for (size_t i = 0; i < ipam->n_pools; i++) {
         struct pool *pool = &ipam->pools[i];
@@ -178,17 +178,15 @@ static void *create(const struct controller_settings *settings)
             count_range(pool, &nodes->service_ranges[k], 1);
         }
     }
-    return ipam;
 }
 
-static void destroy(void *state)
+static void deinit(void *state)
 {
     struct ipam *ipam = state;
     for (size_t i = 0; i < ipam->n_pools; i++) {
         free(ipam->pools[i].users);
     }
     records_clear(&ipam->reservations);
-    free(ipam);
 }
 
 static const struct controller_watch watches[] = {{KUBE_RESOURCE(nodes), on_node}, {0}};
@@ -201,6 +199,7 @@ const struct controller node_ipam_controller = {
     .watches = watches,
     .sync = sync_node,
     .is_needed = is_needed,
-    .create = create,
-    .destroy = destroy,
+    .state_bytes = sizeof(struct ipam),
+    .init = init,
+    .deinit = deinit,
 };

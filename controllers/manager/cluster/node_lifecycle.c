@@ -285,18 +285,17 @@ static void on_pod(struct sync *s, const struct val *before, const struct val *a
     }
 }
 
-static void *create(const struct controller_settings *settings)
+static void init(void *state, const struct controller_settings *settings)
 {
+    (void)state;
     ASSERT(settings->nodes.period_us > 0);
-    return xcalloc(1, sizeof(struct node_lifecycle));
 }
 
-static void destroy(void *arg)
+static void deinit(void *arg)
 {
     struct node_lifecycle *state = arg;
     records_clear(&state->nodes);
     records_clear(&state->last_turns);
-    free(state);
 }
 
 static const struct controller_watch watches[] = {
@@ -313,6 +312,7 @@ const struct controller node_lifecycle_controller = {
     .component = "node-controller",
     .watches = watches,
     .sync = sync_key,
-    .create = create,
-    .destroy = destroy,
+    .state_bytes = sizeof(struct node_lifecycle),
+    .init = init,
+    .deinit = deinit,
 };

@@ -40,12 +40,6 @@ static void sync_node(struct sync *s)
     }
 }
 
-static void *create(const struct controller_settings *settings)
-{
-    (void)settings;
-    return xcalloc(1, sizeof(size_t));
-}
-
 static const struct controller_watch watches[] = {{KUBE_RESOURCE(nodes), on_node}, {0}};
 
 const struct controller node_ttl_controller = {
@@ -54,6 +48,5 @@ const struct controller node_ttl_controller = {
     .account = "ttl-controller",
     .watches = watches,
     .sync = sync_node,
-    .create = create,
-    .destroy = free,
+    .state_bytes = sizeof(size_t),
 };

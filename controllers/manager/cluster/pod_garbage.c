@@ -149,6 +149,6 @@ const struct controller pod_garbage_controller = {
     .account = "pod-garbage-collector",
     .watches = watches,
     .sync = sync_key,
-    .create = records_create,
-    .destroy = records_destroy,
+    .state_bytes = sizeof(struct dict),
+    .deinit = records_clear,
 };

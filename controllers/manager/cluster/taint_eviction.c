@@ -106,6 +106,6 @@ const struct controller taint_eviction_controller = {
     .account = "node-controller",
     .watches = watches,
     .sync = sync_pod,
-    .create = records_create,
-    .destroy = records_destroy,
+    .state_bytes = sizeof(struct dict),
+    .deinit = records_clear,
 };

@@ -9,20 +9,13 @@
 #include "api/kube/object/words.h"
 #include "base/mem.h"
 
-void *backends_create(const struct controller_settings *settings)
-{
-    (void)settings;
-    return xcalloc(1, sizeof(struct backends));
-}
-
-void backends_destroy(void *state)
+void backends_deinit(void *state)
 {
     struct backends *backends = state;
     selection_deinit(&backends->selection);
     records_clear(&backends->triggers);
     links_clear(&backends->slices);
     records_clear(&backends->balanced);
-    free(backends);
 }
 
 void backends_on_service(struct sync *s, const struct val *before, const struct val *after)

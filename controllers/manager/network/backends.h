@@ -21,8 +21,7 @@ struct backends {
 };
 
 /* The parts of a controller whose state is a struct backends and whose keys are Services. */
-void *backends_create(const struct controller_settings *settings);
-void backends_destroy(void *state);
+void backends_deinit(void *state);
 controller_changed_fn backends_on_service;
 controller_changed_fn backends_on_pod;
 

@@ -92,6 +92,6 @@ const struct controller endpoint_mirror_controller = {
     .component = "endpoint-slice-mirroring-controller",
     .watches = watches,
     .sync = sync_service,
-    .create = records_create,
-    .destroy = links_destroy,
+    .state_bytes = sizeof(struct dict),
+    .deinit = links_clear,
 };

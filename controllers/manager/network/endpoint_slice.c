@@ -142,6 +142,6 @@ const struct controller endpoint_slice_controller = {
     .component = "endpoint-slice-controller",
     .watches = watches,
     .sync = sync_service,
-    .create = backends_create,
-    .destroy = backends_destroy,
+    .state_bytes = sizeof(struct backends),
+    .deinit = backends_deinit,
 };

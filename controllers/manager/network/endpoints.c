@@ -202,6 +202,6 @@ const struct controller endpoints_controller = {
     .watches = watches,
     .first_key = LEFTOVERS_KEY,
     .sync = sync_service,
-    .create = backends_create,
-    .destroy = backends_destroy,
+    .state_bytes = sizeof(struct backends),
+    .deinit = backends_deinit,
 };

@@ -381,20 +381,13 @@ static void on_node(struct sync *s, const struct val *before, const struct val *
     }
 }
 
-static void *create(const struct controller_settings *settings)
-{
-    (void)settings;
-    return xcalloc(1, sizeof(struct balancer));
-}
-
-static void destroy(void *state)
+static void deinit(void *state)
 {
     struct balancer *b = state;
     links_clear(&b->wishes);
     links_clear(&b->node_ports);
     links_clear(&b->host_ports);
     links_clear(&b->slices);
-    free(b);
 }
 
 static const struct controller_watch watches[] = {
@@ -411,6 +404,6 @@ const struct controller node_balancer_controller = {
     .off_by_default = true,
     .watches = watches,
     .sync = sync_service,
-    .create = create,
-    .destroy = destroy,
+    .state_bytes = sizeof(struct balancer),
+    .deinit = deinit,
 };

@@ -405,13 +405,7 @@ static void on_driver(struct sync *s, const struct val *before, const struct val
     }
 }
 
-static void *create(const struct controller_settings *settings)
-{
-    (void)settings;
-    return xcalloc(1, sizeof(struct attacher));
-}
-
-static void destroy(void *state)
+static void deinit(void *state)
 {
     struct attacher *attacher = state;
     links_clear(&attacher->users);
@@ -419,7 +413,6 @@ static void destroy(void *state)
     links_clear(&attacher->volumes);
     records_clear(&attacher->creations);
     records_clear(&attacher->usages);
-    free(attacher);
 }
 
 static const struct controller_watch watches[] = {
@@ -439,6 +432,6 @@ const struct controller volume_attachment_controller = {
     .component = "attachdetach-controller",
     .watches = watches,
     .sync = sync_node,
-    .create = create,
-    .destroy = destroy,
+    .state_bytes = sizeof(struct attacher),
+    .deinit = deinit,
 };

@@ -123,20 +123,13 @@ static void on_pod(struct sync *s, const struct val *before, const struct val *a
     }
 }
 
-static void *create(const struct controller_settings *settings)
-{
-    (void)settings;
-    return xcalloc(1, sizeof(struct binder));
-}
-
-static void destroy(void *state)
+static void deinit(void *state)
 {
     struct binder *binder = state;
     links_clear(&binder->volumes);
     links_clear(&binder->claims);
     links_clear(&binder->users);
     records_clear(&binder->offers);
-    free(binder);
 }
 
 static const struct controller_watch watches[] = {
@@ -154,6 +147,6 @@ const struct controller volume_binder_controller = {
     .component = "persistentvolume-controller",
     .watches = watches,
     .sync = sync_key,
-    .create = create,
-    .destroy = destroy,
+    .state_bytes = sizeof(struct binder),
+    .deinit = deinit,
 };

@@ -64,6 +64,6 @@ const struct controller ephemeral_volume_controller = {
     .component = "ephemeral_volume",
     .watches = watches,
     .sync = sync_pod,
-    .create = records_create,
-    .destroy = links_destroy,
+    .state_bytes = sizeof(struct dict),
+    .deinit = links_clear,
 };

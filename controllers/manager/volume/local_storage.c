@@ -301,6 +301,6 @@ const struct controller local_storage_controller = {
     .watches = watches,
     .first_key = CLASS_KEY,
     .sync = sync_key,
-    .create = records_create,
-    .destroy = links_destroy,
+    .state_bytes = sizeof(struct dict),
+    .deinit = links_clear,
 };

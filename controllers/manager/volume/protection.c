@@ -101,8 +101,8 @@ const struct controller claim_protection_controller = {
     .account = "pvc-protection-controller",
     .watches = claim_watches,
     .sync = sync_claim,
-    .create = records_create,
-    .destroy = links_destroy,
+    .state_bytes = sizeof(struct dict),
+    .deinit = links_clear,
 };
 
 static bool volume_is_unused(struct sync *s, const struct val *volume)
@@ -175,6 +175,6 @@ const struct controller attributes_protection_controller = {
     .account = "volumeattributesclass-protection-controller",
     .watches = class_watches,
     .sync = sync_class,
-    .create = records_create,
-    .destroy = records_destroy,
+    .state_bytes = sizeof(struct dict),
+    .deinit = records_clear,
 };

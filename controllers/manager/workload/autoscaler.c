@@ -335,13 +335,13 @@ static void on_autoscaler(struct sync *s, const struct val *before, const struct
     }
 }
 
-static void destroy(void *state)
+static void deinit(void *state)
 {
     const struct dict *records = state;
     DICT_EACH (entry, records) {
         deinit_record(entry->value);
     }
-    records_destroy(state);
+    records_clear(state);
 }
 
 static const struct controller_watch watches[] = {
@@ -357,6 +357,6 @@ const struct controller autoscaler_controller = {
     .component = "horizontal-pod-autoscaler",
     .watches = watches,
     .sync = sync_autoscaler,
-    .create = records_create,
-    .destroy = destroy,
+    .state_bytes = sizeof(struct dict),
+    .deinit = deinit,
 };

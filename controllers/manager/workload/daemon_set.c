@@ -345,6 +345,6 @@ const struct controller daemon_set_controller = {
     .account = "daemon-set-controller",
     .watches = watches,
     .sync = sync_set,
-    .create = records_create,
-    .destroy = records_destroy,
+    .state_bytes = sizeof(struct dict),
+    .deinit = records_clear,
 };

@@ -277,16 +277,9 @@ static void on_workload(struct sync *s, const struct val *before, const struct v
     }
 }
 
-static void *create(const struct controller_settings *settings)
-{
-    (void)settings;
-    return xcalloc(1, sizeof(struct selection));
-}
-
-static void destroy(void *state)
+static void deinit(void *state)
 {
     selection_deinit(state);
-    free(state);
 }
 
 static const struct controller_watch watches[] = {
@@ -306,6 +299,6 @@ const struct controller disruption_controller = {
     .component = "controllermanager",
     .watches = watches,
     .sync = sync_key,
-    .create = create,
-    .destroy = destroy,
+    .state_bytes = sizeof(struct selection),
+    .deinit = deinit,
 };

@@ -261,6 +261,6 @@ const struct controller job_controller = {
     .retry_max_us = 60 * TIMESTAMP_SECOND,
     .watches = watches,
     .sync = sync_key,
-    .create = records_create,
-    .destroy = records_destroy,
+    .state_bytes = sizeof(struct dict),
+    .deinit = records_clear,
 };
