@@ -171,6 +171,21 @@ char *str_join(struct arena *a, const char *const *list, const char *separator)
     return joined;
 }
 
+char *str_host_port(struct arena *a, const char *host, int64_t port)
+{
+    return str_printf(a, strchr(host, ':') != NULL ? "[%s]:%lld" : "%s:%lld", host,
+                      (long long)port);
+}
+
+char *str_hex(struct arena *a, struct slice data)
+{
+    struct bytes text = {0};
+    for (size_t i = 0; i < data.len; i++) {
+        bytes_printf(&text, "%02x", data.data[i]);
+    }
+    return str_take_bytes(a, &text);
+}
+
 char *str_base64(struct arena *a, struct slice data, enum base64_alphabet alphabet)
 {
     struct bytes out = {0};

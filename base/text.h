@@ -20,6 +20,9 @@
 
 /* A NULL-terminated list of strings that lives until the end of the enclosing block. */
 #define STRINGS(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* Visit such a list, which may be NULL. `*string` is the element. */
+#define STRINGS_EACH(string, list)                                                                 \
+    for (const char *const *string = (list); (string) != NULL && *(string) != NULL; (string)++)
 
 struct arena *xarena_create(size_t first_bytes);
 void *xarena_alloc(struct arena *a, size_t size) __attribute__((returns_nonnull));
@@ -36,6 +39,23 @@ static inline bool str_starts(const char *s, const char *prefix)
 }
 
 bool str_ends(const char *s, const char *suffix);
+
+static inline const char *str_or(const char *s, const char *fallback)
+{
+    return s != NULL ? s : fallback;
+}
+
+/* Take `prefix` off the front of *text, if it is there. */
+static inline bool str_skip(struct slice *text, const char *prefix)
+{
+    size_t len = strlen(prefix);
+    if (text->len < len || memcmp(text->data, prefix, len) != 0) {
+        return false;
+    }
+    *text = slice_of(text->data + len, text->len - len);
+    return true;
+}
+
 /* Lists of strings end with NULL. A NULL list is empty. */
 bool str_in(const char *s, const char *const *list);
 /* A whole decimal number with an optional sign and nothing else. */
@@ -63,6 +83,9 @@ char *str_quote_slice(struct arena *a, struct slice s);
 /* The parts between separators. "" has no parts. */
 const char **str_split(struct arena *a, const char *s, char separator);
 char *str_join(struct arena *a, const char *const *list, const char *separator);
+/* "host:port", with brackets around an IPv6 address. */
+char *str_host_port(struct arena *a, const char *host, int64_t port);
+char *str_hex(struct arena *a, struct slice data); /* lower case */
 
 enum base64_alphabet { BASE64_PADDED, BASE64_URL_UNPADDED };
 char *str_base64(struct arena *a, struct slice data, enum base64_alphabet alphabet);

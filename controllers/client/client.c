@@ -56,11 +56,6 @@ void kube_client_deinit(struct kube_client *client)
     records_clear(&client->series);
 }
 
-static const char *or_else(const char *text, const char *fallback)
-{
-    return text != NULL ? text : fallback;
-}
-
 static struct fetch_request request_of(struct kube_client *client, const struct kube_call *call,
                                        struct arena *a)
 {
@@ -69,15 +64,15 @@ static struct fetch_request request_of(struct kube_client *client, const struct 
         (void)read_token(client, NULL); /* the last token stays in use */
     }
     struct bytes lines = {0};
-    http_lines_add(&lines, "User-Agent", or_else(call->agent, client->agent));
-    http_lines_add(&lines, "Accept", or_else(call->accept, "application/json"));
+    http_lines_add(&lines, "User-Agent", str_or(call->agent, client->agent));
+    http_lines_add(&lines, "Accept", str_or(call->accept, "application/json"));
     if (call->body.len > 0) {
-        http_lines_add(&lines, "Content-Type", or_else(call->content_type, "application/json"));
+        http_lines_add(&lines, "Content-Type", str_or(call->content_type, "application/json"));
     }
     if (call->user != NULL) {
         http_lines_add(&lines, "Impersonate-User", call->user);
     }
-    const char *token = or_else(call->token, client->token);
+    const char *token = str_or(call->token, client->token);
     if (token != NULL) {
         http_lines_add(&lines, "Authorization", str_printf(a, "Bearer %s", token));
     }
@@ -157,7 +152,7 @@ void kube_client_measure(struct kube_client *client, const char *method,
 {
     if (client->metrics != NULL) {
         const struct series *series =
-            series_of(client, or_else(method, "GET"), result->err == OK ? result->status : 0);
+            series_of(client, str_or(method, "GET"), result->err == OK ? result->status : 0);
         counter_add(series->requests, 1);
         histogram_observe(series->durations,
                           (double)(loop_now_ms(client->loop) - started_ms) / 1000);
@@ -189,6 +184,6 @@ int kube_client_wait(struct kube_client *client, struct task *task, const struct
         return result.status;
     }
     *reply = val_new_map(a);
-    val_set_str(a, *reply, "message", or_else(fault, "the answer is no JSON object"));
+    val_set_str(a, *reply, "message", str_or(fault, "the answer is no JSON object"));
     return result.err == OK && fault != NULL ? result.status : 0;
 }

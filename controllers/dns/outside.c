@@ -115,18 +115,13 @@ static void before_change(void *view)
     ((struct dns_view *)view)->now_s = (uint32_t)(clock_wall_ns(clock_real()) / 1000000000u);
 }
 
-static const char *or_empty(const char *text)
-{
-    return text != NULL ? text : "";
-}
-
 static const struct dns_view *
 find_cluster(struct dns_host *host, const struct dns_cluster_address *address, struct err_ctx *ec)
 {
     struct dns_server *server = CONTAINER_OF(host, struct dns_server, host);
-    char *key =
-        xasprintf("%s\n%s\n%s\n%d %d", or_empty(address->kubeconfig), or_empty(address->endpoint),
-                  or_empty(address->labels), address->wants_slices, address->wants_pods);
+    char *key = xasprintf("%s\n%s\n%s\n%d %d", str_or(address->kubeconfig, ""),
+                          str_or(address->endpoint, ""), str_or(address->labels, ""),
+                          address->wants_slices, address->wants_pods);
     struct cluster *c = dict_get(&server->clusters, slice_str(key));
     c = c != NULL ? c : open_cluster(server, address, key, ec);
     free(key);

@@ -127,9 +127,8 @@ struct action *act_delete_unchanged(struct sync *s, const struct kube_resource *
 struct action *act_post(struct sync *s, const struct kube_resource *resource,
                         const char *subresource, const struct val *current, struct val *body)
 {
-    val_carry(s->arena, body, current, "metadata.name");
-    val_carry(s->arena, body, current, "metadata.namespace");
-    val_carry(s->arena, body, current, "metadata.uid");
+    val_carry_all(s->arena, body, current,
+                  STRINGS("metadata.name", "metadata.namespace", "metadata.uid"));
     return act_on(s, "POST", resource, subresource, current, body);
 }
 

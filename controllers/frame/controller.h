@@ -95,6 +95,8 @@ controller_changed_fn sync_enqueue_owner;
 
 /* The cached object that the key names, or NULL. */
 const struct val *sync_object(const struct sync *s, const struct kube_resource *resource);
+/* The first resource that the controller watches. */
+const struct kube_resource *sync_own_resource(const struct sync *s);
 /* State the key's goal: that of `object` in its present generation, which takes about `size`
  * dependents. `n_done` counts those that have become ready or have finished; each rise is progress.
  * It must not be something that the controller can raise by itself. */

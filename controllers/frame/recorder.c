@@ -261,12 +261,9 @@ void recorder_add(struct recorder *r, const struct controller *controller,
 /* Only the fields that a repeat changes: the server refuses changes of the others. */
 static const char *repeat_patch(struct arena *a, const char *json)
 {
-    static const char *const fields[] = {"count", "lastTimestamp", "message", "series"};
     const struct val *event = kube_json_parse_stored(a, slice_str(json), NULL);
     struct val *patch = val_new_map(a);
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
-        val_carry(a, patch, event, fields[i]);
-    }
+    val_carry_all(a, patch, event, STRINGS("count", "lastTimestamp", "message", "series"));
     return kube_json_text(a, patch);
 }
 

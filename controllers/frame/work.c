@@ -99,7 +99,7 @@ void sync_enqueue_object(struct sync *s, const struct val *before, const struct 
 
 static void enqueue_controller_of(struct sync *s, const struct val *object)
 {
-    const struct kube_resource *resource = s->worker->controller->watches[0].resource;
+    const struct kube_resource *resource = sync_own_resource(s);
     const struct val *owner = meta_controller(object);
     if (owner != NULL &&
         meta_is_kind_of(resource, val_str(owner, "apiVersion"), val_str(owner, "kind"))) {
@@ -117,6 +117,11 @@ void sync_enqueue_owner(struct sync *s, const struct val *before, const struct v
 const struct val *sync_object(const struct sync *s, const struct kube_resource *resource)
 {
     return cached_get(s->cache, resource, s->namespace, s->name);
+}
+
+const struct kube_resource *sync_own_resource(const struct sync *s)
+{
+    return s->worker->controller->watches[0].resource;
 }
 
 const char *sync_unlisted_resource(const struct sync *s, bool only_namespaced)

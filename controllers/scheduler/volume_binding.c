@@ -5,13 +5,13 @@
  */
 #include <stdlib.h>
 
+#include "api/kube/object/quota.h"
 #include "api/kube/object/well_known.h"
 #include "controllers/scheduler/volumes.h"
 
 const char *volumes_class_name(const struct val *claim_or_volume)
 {
-    const char *old = meta_annotation(claim_or_volume, ANNOTATION_STORAGE_CLASS);
-    return old != NULL ? old : val_str(claim_or_volume, "spec.storageClassName");
+    return str_or(quota_claim_class(claim_or_volume), "");
 }
 
 static bool is_bound(const struct val *claim)

@@ -9,11 +9,9 @@
 
 static void check_front_proxy(struct program *p, const struct kube_authn_config *c)
 {
-    for (const char *const *flag =
-             STRINGS("requestheader-allowed-names", "requestheader-username-headers",
-                     "requestheader-uid-headers", "requestheader-group-headers",
-                     "requestheader-extra-headers-prefix");
-         *flag != NULL; flag++) {
+    STRINGS_EACH (flag, STRINGS("requestheader-allowed-names", "requestheader-username-headers",
+                                "requestheader-uid-headers", "requestheader-group-headers",
+                                "requestheader-extra-headers-prefix")) {
         for (const char *const *v = option_list(p->flags, *flag); v != NULL && *v != NULL; v++) {
             if (*str_trim(p->arena, *v) == '\0') {
                 options_fail("--%s has an empty entry", *flag);

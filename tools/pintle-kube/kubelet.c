@@ -65,8 +65,7 @@ static void open_plain_port(struct program *p, struct kubelet_run *run, enum nod
 {
     const char *host = val_str(run->kubelet.settings->config, host_field);
     int port = (int)val_int(run->kubelet.settings->config, port_field);
-    const char *address =
-        str_printf(p->arena, strchr(host, ':') != NULL ? "[%s]:%d" : "%s:%d", host, port);
+    const char *address = str_host_port(p->arena, host, port);
     struct err_ctx ec = {{0}};
     if (port != 0) {
         options_require(plain_port_open(p->loop, STRINGS(address),

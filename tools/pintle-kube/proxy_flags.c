@@ -144,30 +144,6 @@ void service_proxy_read_config(struct program *p, struct slice text)
     }
 }
 
-static struct val *value_of(struct arena *a, enum flag_kind kind, const struct flag_value *value)
-{
-    char duration[32];
-    struct val *list = val_new_list(a);
-    switch (kind) {
-    case FLAG_BOOL:
-        return val_new_bool(a, value->yes);
-    case FLAG_INT:
-    case FLAG_INT64:
-    case FLAG_UINT:
-        return val_new_int(a, value->number);
-    case FLAG_STRING:
-        return val_new_str(a, value->text);
-    case FLAG_DURATION:
-        go_duration_format(value->number, duration, sizeof(duration));
-        return val_new_str(a, duration);
-    case FLAG_STRINGS:
-        for (size_t i = 0; i < value->n_list; i++) {
-            val_push(list, val_new_str(a, value->list[i]));
-        }
-    }
-    return list;
-}
-
 struct val *service_proxy_write_config(struct program *p)
 {
     struct val *document = val_new_map(p->arena);
@@ -177,7 +153,7 @@ struct val *service_proxy_write_config(struct program *p)
         size_t index = 0;
         ASSERT(flags_find(p->flags, fields[i].flag, &index));
         val_set(p->arena, document, path_of(p, i),
-                value_of(p->arena, p->flags->flags[index]->kind, &p->flags->values[index]));
+                option_value(p->arena, p->flags, p->flags->flags[index]->name));
     }
     return document;
 }

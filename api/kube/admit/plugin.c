@@ -74,10 +74,8 @@ struct kube_status *admit_forbid(const struct kube_admission *ad, const char *fm
 {
     const char *name = *ad->name != '\0' ? ad->name : val_str(ad->object, "metadata.name");
     name = *name != '\0' ? name : val_str(ad->object, "metadata.generateName");
-    va_list args;
-    va_start(args, fmt);
-    const char *text = str_vprintf(ad->arena, fmt, args);
-    va_end(args);
+    const char *text = NULL;
+    STR_FORMAT_ARGUMENTS(text, ad->arena, fmt);
     return kube_forbidden(ad->arena, ad->group, ad->plural, *name != '\0' ? name : "Unknown", "%s",
                           text);
 }

@@ -10,9 +10,7 @@
 static void set_kind_and_verbs(struct arena *a, struct val *entry, const struct val *listed)
 {
     struct val *kind = val_ensure(a, entry, "responseKind", VAL_MAP);
-    val_carry(a, kind, listed, "group");
-    val_carry(a, kind, listed, "version");
-    val_carry(a, kind, listed, "kind");
+    val_carry_all(a, kind, listed, STRINGS("group", "version", "kind"));
     val_carry(a, entry, listed, "verbs");
 }
 

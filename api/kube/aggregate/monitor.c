@@ -76,9 +76,7 @@ static void set_version(struct monitor *m, struct arena *a, const struct val *ap
     struct val *version = described != NULL ? described : val_new_map(a);
     const struct val *spec = val_at(api_service, "spec");
     val_set_str(a, version, "freshness", described != NULL ? "Current" : "Stale");
-    val_carry(a, version, spec, "group");
-    val_carry(a, version, spec, "version");
-    val_carry(a, version, spec, "versionPriority");
+    val_carry_all(a, version, spec, STRINGS("group", "version", "versionPriority"));
     val_set_int(a, version, "groupPriority", val_int(spec, "groupPriorityMinimum"));
     if (!val_equal(version, m->version)) {
         free(m->version);

@@ -32,17 +32,6 @@ static const struct number_option {
 
 /* --- options --- */
 
-static struct kube_status *parse_int(struct kube_request *r, const char *text, int64_t *out)
-{
-    if (str_to_int(text, out)) {
-        return NULL;
-    }
-    const char *digits = text[0] == '-' || text[0] == '+' ? text + 1 : text;
-    bool numeric = digits[0] != '\0' && digits[strspn(digits, "0123456789")] == '\0';
-    return kube_bad_request(r->arena, "strconv.ParseInt: parsing %s: %s", str_quote(r->arena, text),
-                            numeric ? "value out of range" : "invalid syntax");
-}
-
 static struct kube_status *add_number(struct kube_request *r, const struct number_option *option,
                                       struct kube_causes *causes, struct bytes *query)
 {
@@ -51,7 +40,7 @@ static struct kube_status *add_number(struct kube_request *r, const struct numbe
         return NULL;
     }
     int64_t number = 0;
-    struct kube_status *failure = parse_int(r, text, &number);
+    struct kube_status *failure = kube_parse_int(r, text, &number);
     if (number < option->least) {
         kube_causes_add(
             r->arena, causes, "FieldValueInvalid", option->name,

@@ -5,6 +5,7 @@
 
 #include "api/http/fields.h"
 #include "base/assert.h"
+#include "base/text.h"
 
 static const struct {
     const char *attribute;
@@ -29,22 +30,13 @@ static const struct {
 
 static const char *const raw_ends[] = {"</script", "</style", "</textarea", "</title"};
 
-static bool skip(struct slice *text, const char *prefix)
-{
-    size_t len = strlen(prefix);
-    if (text->len < len || memcmp(text->data, prefix, len) != 0) {
-        return false;
-    }
-    *text = slice_of(text->data + len, text->len - len);
-    return true;
-}
-
 void rewrite_url(const struct rewrite_rule *rule, struct slice url, struct bytes *out)
 {
     struct slice path = url;
-    bool has_host = skip(&path, "http://") || skip(&path, "https://") || skip(&path, "//");
-    if ((!has_host || skip(&path, rule->host)) && path.len > 0 && path.data[0] == '/') {
-        (void)skip(&path, rule->prefix); /* a server may know the prefix already */
+    bool has_host =
+        str_skip(&path, "http://") || str_skip(&path, "https://") || str_skip(&path, "//");
+    if ((!has_host || str_skip(&path, rule->host)) && path.len > 0 && path.data[0] == '/') {
+        (void)str_skip(&path, rule->prefix); /* a server may know the prefix already */
         bytes_add_str(out, rule->prefix);
         url = path;
     }

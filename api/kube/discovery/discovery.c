@@ -272,8 +272,7 @@ static struct kube_status *serve_root(struct kube_request *r, bool core)
     struct val *address = val_append_map(a, document, "serverAddressByClientCIDRs");
     val_add_nonempty(a, address, "clientCIDR", "0.0.0.0/0");
     val_add_nonempty(a, address, "serverAddress",
-                     str_printf(a, strchr(host, ':') == NULL ? "%s:%u" : "[%s]:%u", host,
-                                r->server->settings.secure_port));
+                     str_host_port(a, host, r->server->settings.secure_port));
     return reply_plain(r, KUBE_TYPE(meta_v1_APIVersions), document);
 }
 

@@ -30,10 +30,8 @@ static const struct page {
 
 struct val *openapi_literal(struct arena *a, const char *fmt, ...)
 {
-    va_list args;
-    va_start(args, fmt);
-    char *text = str_vprintf(a, fmt, args);
-    va_end(args);
+    char *text = NULL;
+    STR_FORMAT_ARGUMENTS(text, a, fmt);
     for (char *quote = strchr(text, '\''); quote != NULL; quote = strchr(quote, '\'')) {
         *quote = '"';
     }

@@ -223,22 +223,15 @@ static void add_standard_fields(struct openapi *doc, struct val *schema,
     val_sort_keys(properties);
 }
 
-static void remove_all(struct val *schema, const char *const *keys)
-{
-    for (; *keys != NULL; keys++) {
-        val_remove(schema, *keys);
-    }
-}
-
 /* Remove what version 2 cannot express, so that a client's validation refuses no valid object. */
 static void loosen_for_v2(struct arena *a, struct val *schema)
 {
     bool preserves = val_bool(schema, PRESERVE);
     if (val_bool(schema, "nullable") ||
         (preserves && str_in(val_str(schema, "type"), STRINGS("", "object", "array")))) {
-        remove_all(schema, STRINGS("type", "items", "properties"));
+        val_remove_all(schema, STRINGS("type", "items", "properties"));
     }
-    remove_all(schema, STRINGS("nullable", "default", "allOf", "anyOf", "oneOf", "not"));
+    val_remove_all(schema, STRINGS("nullable", "default", "allOf", "anyOf", "oneOf", "not"));
     struct dict properties = dict_of_members(a, val_at(schema, "properties"));
     bool all_nullable = val_bool(schema, "additionalProperties.nullable");
     VAL_EACH (name, val_remove(schema, "required")) {

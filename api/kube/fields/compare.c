@@ -5,6 +5,7 @@
  */
 #include "api/kube/fields/fields_internal.h"
 #include "api/kube/object/json.h"
+#include "api/kube/object/normalize.h"
 
 struct comparison {
     struct arena *arena;
@@ -50,27 +51,12 @@ static void compare_field(const struct comparison *c, struct open_delta *delta, 
     fieldset_add_field(c->arena, &delta->removed, name, below.removed);
 }
 
-/* Put each member of `v` at the index of its field, and return the bits of these indexes. */
-static uint64_t spread(const struct kube_type *type, const struct val *v,
-                       const struct val *by_index[KUBE_FIELDS_MAX])
-{
-    uint64_t present = 0;
-    VAL_EACH (member, v) {
-        const struct kube_field *field = kube_field_find(type, val_key(member));
-        if (field != NULL) {
-            by_index[field - type->fields] = member;
-            present |= UINT64_C(1) << (field - type->fields);
-        }
-    }
-    return present;
-}
-
 static void compare_structs(const struct comparison *c, struct open_delta *delta,
                             const struct kube_type *type, const struct val *x, const struct val *y)
 {
-    const struct val *xs[KUBE_FIELDS_MAX] = {0};
-    const struct val *ys[KUBE_FIELDS_MAX] = {0};
-    uint64_t pending = spread(type, x, xs) | spread(type, y, ys);
+    struct val *xs[KUBE_FIELDS_MAX] = {0};
+    struct val *ys[KUBE_FIELDS_MAX] = {0};
+    uint64_t pending = kube_fields_of(x, type, xs) | kube_fields_of(y, type, ys);
     pending |= x == NULL || y == NULL ? type->always_mask : 0;
     for (; pending != 0; pending &= pending - 1) {
         int i = __builtin_ctzll(pending);

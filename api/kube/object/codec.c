@@ -1,6 +1,7 @@
 /* codec.c - walks of a tree that several codecs need. */
 #include "api/kube/object/codec_internal.h"
 
+#include "api/kube/object/normalize.h"
 #include "base/mem.h"
 
 bool codec_is_zero(const struct val *v, const struct kube_field *field)
@@ -17,8 +18,8 @@ bool codec_is_zero(const struct val *v, const struct kube_field *field)
            (shape == KUBE_STRUCT && v->len == 0);
 }
 
-uint64_t codec_fields(const struct val *v, const struct kube_type *type,
-                      struct val *members[KUBE_FIELDS_MAX])
+uint64_t kube_fields_of(const struct val *v, const struct kube_type *type,
+                        struct val *members[KUBE_FIELDS_MAX])
 {
     uint64_t present = 0;
     VAL_EACH (member, v) {

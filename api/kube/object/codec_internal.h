@@ -98,9 +98,6 @@ static inline const uint8_t *codec_skip_separators(const uint8_t *at, const uint
 
 /* Does the field's value mean the same as its absence? */
 bool codec_is_zero(const struct val *v, const struct kube_field *field);
-/* Set members[i] for each field i that `v` has, and return the mask of these fields. */
-uint64_t codec_fields(const struct val *v, const struct kube_type *type,
-                      struct val *members[KUBE_FIELDS_MAX]);
 /* The first member of `map` in the order of keys. If that took sorting, the members are copies in
  * *copies, which the caller frees. */
 const struct val *codec_sorted(const struct val *map, struct val **copies);

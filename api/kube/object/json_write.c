@@ -203,7 +203,7 @@ static void write_struct(struct bytes *out, const struct val *v, const struct ku
         [KUBE_STRING] = "\"\"", [KUBE_INT32] = "0",        [KUBE_INT64] = "0",
         [KUBE_BOOL] = "false",  [KUBE_QUANTITY] = "\"0\"", [KUBE_INT_OR_STRING] = "0"};
     struct val *members[KUBE_FIELDS_MAX];
-    uint64_t present = codec_fields(v, type, members);
+    uint64_t present = kube_fields_of(v, type, members);
     codec_put(out, '{');
     for (uint64_t rest = present | type->always_mask; rest != 0; rest &= rest - 1) {
         int i = __builtin_ctzll(rest);

@@ -33,5 +33,8 @@ void kube_drop_zeros(struct val *v, const struct kube_type *type);
 
 /* The alternative of a KUBE_UNION type that `v` stands for. */
 const struct kube_field *kube_union_choice(const struct kube_type *type, const struct val *v);
+/* Set members[i] for each field i that `v` has, and return the mask of these fields. */
+uint64_t kube_fields_of(const struct val *v, const struct kube_type *type,
+                        struct val *members[KUBE_FIELDS_MAX]);
 
 #endif

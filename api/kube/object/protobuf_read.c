@@ -10,6 +10,7 @@
 #include "api/kube/object/codec_internal.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/limits.h"
+#include "api/kube/object/normalize.h"
 #include "api/kube/object/timestamp.h"
 #include "base/wire.h"
 
@@ -245,7 +246,7 @@ static struct val *read_struct(struct decoder *d, struct slice message,
 {
     struct members m;
     m.type = type;
-    m.present = codec_fields(earlier, type, m.values);
+    m.present = kube_fields_of(earlier, type, m.values);
     uint8_t path[KUBE_WIRE_PATH_MAX];
     read_members(d, message, &m, path, 0);
     if (type->shape == KUBE_UNION) { /* the last alternative that is set counts */

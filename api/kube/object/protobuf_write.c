@@ -196,7 +196,7 @@ void kube_protobuf_write_message(struct bytes *out, const struct val *v,
                                  const struct kube_type *type)
 {
     struct val *members[KUBE_FIELDS_MAX];
-    uint64_t present = codec_fields(v, type, members);
+    uint64_t present = kube_fields_of(v, type, members);
     struct embedding embedding = {0};
     for (uint32_t n = 0; n < type->n_fields; n++) {
         unsigned i = type->wire_order[n];

@@ -125,11 +125,6 @@ bool selector_map_matches(const struct val *map, const struct val *labels)
     return true;
 }
 
-bool selector_is_empty(const struct selector *s)
-{
-    return s->n_terms == 0 && !s->nothing;
-}
-
 const char *selector_exact(const struct selector *s, const char *key)
 {
     for (size_t i = 0; i < s->n_terms; i++) {

@@ -63,8 +63,6 @@ bool selector_object_matches(const struct val *object, const struct val *labels)
 /* Whether `labels` has every member of `map`. */
 bool selector_map_matches(const struct val *map, const struct val *labels);
 
-/* Whether it selects everything. */
-bool selector_is_empty(const struct selector *s);
 /* The one value that the selector allows for `key`, or NULL. */
 const char *selector_exact(const struct selector *s, const char *key);
 /* As label selector text: "app=web,!old,tier in (a,b)". */

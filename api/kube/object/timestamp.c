@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+#include "base/log.h"
+
 #define MINUTE INT64_C(60)
 #define HOUR (60 * MINUTE)
 #define DAY (24 * HOUR)
@@ -79,4 +81,12 @@ const char *timestamp_duration(struct arena *a, int64_t duration_us)
 const char *timestamp_age(struct arena *a, int64_t time_us, int64_t now_us)
 {
     return time_us == TIMESTAMP_ZERO ? "<unknown>" : timestamp_duration(a, now_us - time_us);
+}
+
+bool duration_parse_ms(const char *text, uint64_t *ms)
+{
+    int64_t ns = -1;
+    bool valid = text != NULL && go_duration_parse(text, &ns) == OK && ns >= 0;
+    *ms = valid ? (uint64_t)ns / 1000000u : 0;
+    return valid;
 }

@@ -25,5 +25,7 @@ void timestamp_set(struct arena *a, struct val *v, const char *path, int64_t tim
 const char *timestamp_duration(struct arena *a, int64_t duration_us);
 /* The duration since `time_us`, or "<unknown>" for TIMESTAMP_ZERO. */
 const char *timestamp_age(struct arena *a, int64_t time_us, int64_t now_us);
+/* A duration of Go, such as "1h30m". For NULL, a negative one or other text: false, and 0. */
+bool duration_parse_ms(const char *text, uint64_t *ms);
 
 #endif

@@ -146,6 +146,8 @@ void val_set_int(struct arena *a, struct val *v, const char *path, int64_t integ
 void val_set_bool(struct arena *a, struct val *v, const char *path, bool boolean);
 /* Make `path` in `to` a copy of `path` in `from`, or remove it when `from` lacks it. */
 void val_carry(struct arena *a, struct val *to, const struct val *from, const char *path);
+void val_carry_all(struct arena *a, struct val *to, const struct val *from,
+                   const char *const *paths);
 #define VAL_KEPT_PATHS_MAX 32u
 /* Remove every member that is on none of `paths`, and the maps that this leaves empty. Here a path
  * goes through each element of a list, and may name a key with dots. Lists keep their length. */
@@ -167,6 +169,8 @@ struct val *val_unset(struct val *v, const char *path);
 struct val *val_detach(struct val *parent, struct val *child);
 /* In constant time: the child behind `previous`, or the first one when that is NULL. */
 struct val *val_detach_after(struct val *parent, struct val *previous);
+/* Remove the members with these keys. */
+void val_remove_all(struct val *map, const char *const *keys);
 
 /* Negative when `x` comes first, 0 or positive. */
 typedef int val_order_fn(const struct val *x, const struct val *y);

@@ -77,6 +77,13 @@ struct val *val_remove(struct val *map, const char *key)
     return val_is(map, VAL_MAP) ? val_detach_after(map, member_before(map, slice_str(key))) : NULL;
 }
 
+void val_remove_all(struct val *map, const char *const *keys)
+{
+    STRINGS_EACH (key, keys) {
+        val_remove(map, *key);
+    }
+}
+
 struct val *val_unset(struct val *v, const char *path)
 {
     for (const char *dot = strchr(path, '.'); dot != NULL; dot = strchr(path, '.')) {
@@ -137,6 +144,14 @@ void val_set_bool(struct arena *a, struct val *v, const char *path, bool boolean
 void val_carry(struct arena *a, struct val *to, const struct val *from, const char *path)
 {
     val_set(a, to, path, val_copy(a, val_at(from, path)));
+}
+
+void val_carry_all(struct arena *a, struct val *to, const struct val *from,
+                   const char *const *paths)
+{
+    STRINGS_EACH (path, paths) {
+        val_carry(a, to, from, *path);
+    }
 }
 
 struct val *val_ensure(struct arena *a, struct val *v, const char *path, enum val_type type)

@@ -28,12 +28,9 @@ struct reader {
 
 static PRINTF_LIKE(2, 3) struct val *fail(struct reader *r, const char *fmt, ...)
 {
-    va_list args;
-    va_start(args, fmt);
     if (r->error == NULL) {
-        r->error = str_vprintf(r->arena, fmt, args);
+        STR_FORMAT_ARGUMENTS(r->error, r->arena, fmt);
     }
-    va_end(args);
     return NULL;
 }
 

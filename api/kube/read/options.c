@@ -6,8 +6,7 @@
 
 static const char *text_param(const struct kube_request *r, const char *name)
 {
-    const char *value = kube_param(r, name);
-    return value != NULL ? value : "";
+    return str_or(kube_param(r, name), "");
 }
 
 static bool is_digits(const char *text)
@@ -18,12 +17,7 @@ static bool is_digits(const char *text)
 static struct kube_status *parse_int(struct kube_request *r, const char *name, int64_t *out)
 {
     const char *text = kube_param(r, name);
-    if (text == NULL || str_to_int(text, out)) {
-        return NULL;
-    }
-    bool number = is_digits(text + (text[0] == '-' || text[0] == '+'));
-    return kube_bad_request(r->arena, "strconv.ParseInt: parsing %s: %s", str_quote(r->arena, text),
-                            number ? "value out of range" : "invalid syntax");
+    return text != NULL ? kube_parse_int(r, text, out) : NULL;
 }
 
 struct kube_status *read_parse_revision(struct kube_request *r, int64_t *out)

@@ -66,6 +66,17 @@ const char *kube_param(const struct kube_request *r, const char *name)
     return val_get_str(r->query, name);
 }
 
+struct kube_status *kube_parse_int(struct kube_request *r, const char *text, int64_t *out)
+{
+    if (str_to_int(text, out)) {
+        return NULL;
+    }
+    const char *digits = text[0] == '-' || text[0] == '+' ? text + 1 : text;
+    bool numeric = digits[0] != '\0' && digits[strspn(digits, "0123456789")] == '\0';
+    return kube_bad_request(r->arena, "strconv.ParseInt: parsing %s: %s", str_quote(r->arena, text),
+                            numeric ? "value out of range" : "invalid syntax");
+}
+
 bool kube_param_bool(const struct kube_request *r, const char *name)
 {
     const char *value = kube_param(r, name);

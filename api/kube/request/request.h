@@ -84,6 +84,8 @@ void kube_request_pause(void *request);
 const char *kube_header(const struct kube_request *r, const char *name);
 /* The first value of a query parameter; NULL when absent. */
 const char *kube_param(const struct kube_request *r, const char *name);
+/* The number in a parameter's text, or a 400 in the words of Go. */
+struct kube_status *kube_parse_int(struct kube_request *r, const char *text, int64_t *out);
 /* As upstream reads booleans: true when present and neither "0" nor "false". */
 bool kube_param_bool(const struct kube_request *r, const char *name);
 

@@ -255,18 +255,11 @@ void kube_convert(struct arena *a, struct val *object, const char *from, const c
 
 void kube_drop_conversion_annotations(struct val *autoscaler)
 {
-    static const char *const keys[] = {
-        ANNOTATION("metrics"),
-        ANNOTATION("current-metrics"),
-        ANNOTATION("behavior"),
-        ANNOTATION("conditions"),
-        ANNOTATION("scale-up-tolerance"),
-        ANNOTATION("scale-down-tolerance"),
-    };
     struct val *annotations = val_at(autoscaler, "metadata.annotations");
-    for (size_t i = 0; i < ARRAY_LEN(keys) && annotations != NULL; i++) {
-        val_remove(annotations, keys[i]);
-    }
+    val_remove_all(annotations,
+                   STRINGS(ANNOTATION("metrics"), ANNOTATION("current-metrics"),
+                           ANNOTATION("behavior"), ANNOTATION("conditions"),
+                           ANNOTATION("scale-up-tolerance"), ANNOTATION("scale-down-tolerance")));
     if (val_first(annotations) == NULL) {
         val_unset(autoscaler, "metadata.annotations");
     }

@@ -259,20 +259,16 @@ void kube_change_warn(struct kube_change *change, const char *fmt, ...)
     if (change->warnings == NULL) {
         change->warnings = val_new_list(change->arena);
     }
-    va_list args;
-    va_start(args, fmt);
-    struct val *warning = val_new_str(change->arena, str_vprintf(change->arena, fmt, args));
-    va_end(args);
-    change->warning_bytes += val_push(change->warnings, warning)->len;
+    const char *text = NULL;
+    STR_FORMAT_ARGUMENTS(text, change->arena, fmt);
+    change->warning_bytes += val_push(change->warnings, val_new_str(change->arena, text))->len;
 }
 
 void check_warn(const struct check *c, const char *path, const char *fmt, ...)
 {
     if (kube_change_can_warn(c->change)) {
-        va_list args;
-        va_start(args, fmt);
-        kube_change_warn(c->change, "%s: %s", check_path(c, path),
-                         str_vprintf(c->arena, fmt, args));
-        va_end(args);
+        const char *text = NULL;
+        STR_FORMAT_ARGUMENTS(text, c->arena, fmt);
+        kube_change_warn(c->change, "%s: %s", check_path(c, path), text);
     }
 }

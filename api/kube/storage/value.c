@@ -21,27 +21,16 @@
 
 #define JSON_BYTES_MAX ((size_t)1400 << 10) /* a store takes 1.5 MiB by default */
 
-/* Take `text` off the front of `rest`, if it stands there. */
-static inline bool take(struct slice *rest, const char *text)
-{
-    size_t len = strlen(text);
-    if (rest->len < len || memcmp(rest->data, text, len) != 0) {
-        return false;
-    }
-    *rest = slice_of(rest->data + len, rest->len - len);
-    return true;
-}
-
 /* Take a member that starts with `opening` and has a string value, and the comma behind it. */
 static inline bool take_string_member(struct slice *rest, const char *opening)
 {
     struct slice value = *rest;
-    if (!take(&value, opening)) {
+    if (!str_skip(&value, opening)) {
         return false;
     }
     size_t len = kube_scan_value(value).len;
     *rest = slice_of(value.data + len, value.len - len);
-    (void)take(rest, ",");
+    (void)str_skip(rest, ",");
     return true;
 }
 
@@ -56,11 +45,12 @@ static bool is_ready_to_serve(const struct kube_resource *resource, const struct
             return false;
         }
         value = kube_scan_member(value, slice_str("apiVersion"));
-    } else if (!take(&value, "{\"kind\":\"") || !take(&value, resource->kind) ||
-               !take(&value, "\",\"apiVersion\":")) {
+    } else if (!str_skip(&value, "{\"kind\":\"") || !str_skip(&value, resource->kind) ||
+               !str_skip(&value, "\",\"apiVersion\":")) {
         return false;
     }
-    return take(&value, "\"") && take(&value, resource->api_version) && take(&value, "\"");
+    return str_skip(&value, "\"") && str_skip(&value, resource->api_version) &&
+           str_skip(&value, "\"");
 }
 
 static struct val *parse_value(struct arena *a, const struct kube_resource *resource,
@@ -308,7 +298,7 @@ void stored_write(struct bytes *out, const struct stored *object, enum stored_pa
                     take_string_member(&content, "\"apiVersion\":");
     struct slice members = content;
     const uint8_t *place = NULL;
-    if (built_in && take(&members, "\"metadata\":{")) {
+    if (built_in && str_skip(&members, "\"metadata\":{")) {
         place = place_in_field_order(members);
     }
     if (place == NULL || part == STORED_METADATA) {

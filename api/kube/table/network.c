@@ -63,11 +63,7 @@ static const struct column services[] = {
 
 static const char *with_port(struct arena *a, const char *ip, const struct val *port)
 {
-    if (port == NULL) {
-        return ip;
-    }
-    return str_printf(a, strchr(ip, ':') != NULL ? "[%s]:%" PRId64 : "%s:%" PRId64, ip,
-                      val_int(port, "port"));
+    return port != NULL ? str_host_port(a, ip, val_int(port, "port")) : ip;
 }
 
 /* Each ready address with each port. */

@@ -18,11 +18,6 @@ static const struct column default_custom_columns[] = {
 };
 static const struct kube_table default_custom_table = {.columns = default_custom_columns};
 
-static const char *or_empty(const char *text)
-{
-    return text != NULL ? text : "";
-}
-
 static const char *custom_date(const struct cell *c, const struct val *text)
 {
     int64_t time_us = TIMESTAMP_ZERO;
@@ -64,7 +59,7 @@ static struct val *evaluate(const struct cell *c)
         return cell_number(c);
     }
     const char *text = column->text != NULL ? column->text(c) : val_str(c->v, "");
-    return val_new_str(c->arena, cell_first_of(text, or_empty(column->empty)));
+    return val_new_str(c->arena, cell_first_of(text, str_or(column->empty, "")));
 }
 
 static const char *describe(struct arena *a, const struct column *column)
@@ -124,11 +119,12 @@ const struct kube_table *kube_table_custom(struct arena *a, const struct val *co
 struct val *kube_table_columns(struct arena *a, const struct kube_table *table)
 {
     struct val *list = val_new_list(a);
-    for (const struct column *column = table->columns; *or_empty(column->name) != '\0'; column++) {
+    for (const struct column *column = table->columns; *str_or(column->name, "") != '\0';
+         column++) {
         struct val *definition = val_push(list, val_new_map(a));
         val_set_str(a, definition, "name", column->name);
         val_set_str(a, definition, "type", column->type != NULL ? column->type : "string");
-        val_set_str(a, definition, "format", or_empty(column->format));
+        val_set_str(a, definition, "format", str_or(column->format, ""));
         val_set_str(a, definition, "description", describe(a, column));
         val_set_int(a, definition, "priority", column->priority);
     }
@@ -141,7 +137,7 @@ struct val *kube_table_row(struct arena *a, const struct kube_table *table,
     struct val *row = val_new_map(a);
     struct val *cells = val_add(row, "cells", val_new_list(a));
     for (const struct column *column = table->columns; column->name != NULL; column++) {
-        struct cell cell = {a, column, object, val_at(object, or_empty(column->path)), now_us};
+        struct cell cell = {a, column, object, val_at(object, str_or(column->path, "")), now_us};
         val_push(cells, evaluate(&cell));
     }
     if (table->finish_row != NULL) {

@@ -43,9 +43,7 @@ static const char *lease_name(struct arena *a, const char *host)
 
 static bool merge_lease(struct arena *a, struct val *current, const struct val *wanted)
 {
-    val_carry(a, current, wanted, "metadata.labels");
-    val_carry(a, current, wanted, "metadata.annotations");
-    val_carry(a, current, wanted, "spec");
+    val_carry_all(a, current, wanted, STRINGS("metadata.labels", "metadata.annotations", "spec"));
     return true;
 }
 
@@ -68,13 +66,10 @@ struct kube_status *upkeep_identity(const struct upkeep_pass *pass)
                                     "spec: {holderIdentity: %s_%s, leaseDurationSeconds: %d}\n",
                                     name, name, uid, LEASE_DURATION_S);
     const char *address = server->settings.advertise_address;
-    if (strchr(address, ':') != NULL) {
-        address = str_printf(a, "[%s]", address);
-    }
     val_add_nonempty(a, val_at(lease, "metadata.labels"), LABEL_HOSTNAME, host);
     val_add_nonempty(a, val_ensure(a, lease, "metadata.annotations", VAL_MAP),
                      "kubernetes.io/peer-advertise-address",
-                     str_printf(a, "%s:%d", address, server->settings.secure_port));
+                     str_host_port(a, address, server->settings.secure_port));
     timestamp_set(a, lease, "spec.renewTime", kube_now_us(server), TIMESTAMP_MICROS);
     return upkeep_ensure(pass->r, KUBE_RESOURCE(leases), lease, merge_lease);
 }

@@ -19,10 +19,9 @@ static struct val *project_slice(void *arg, struct arena *a, struct val *slice)
         return NULL;
     }
     struct val *kept = val_new_map(a);
-    val_carry(a, kept, slice, "metadata.name");
-    val_carry(a, kept, slice, "metadata.namespace");
-    val_carry(a, kept, slice, "metadata.resourceVersion");
-    val_carry(a, kept, slice, "ports");
+    val_carry_all(
+        a, kept, slice,
+        STRINGS("metadata.name", "metadata.namespace", "metadata.resourceVersion", "ports"));
     val_set_str(a, kept, "service", owner);
     struct val *ready = val_ensure(a, kept, "ready", VAL_LIST);
     VAL_EACH (endpoint, val_at(slice, "endpoints")) {
@@ -147,5 +146,5 @@ const char *kube_service_origin(struct arena *a, const struct val *reference)
 
 const char *kube_host_port(struct arena *a, const char *host, int64_t port)
 {
-    return str_printf(a, strchr(host, ':') != NULL ? "[%s]:%" PRId64 : "%s:%" PRId64, host, port);
+    return str_host_port(a, host, port);
 }

@@ -121,12 +121,9 @@ static void drop_repeated_owners(struct write *w, const char *when)
 
 static void drop_system_fields(struct val *object)
 {
-    static const char *const names[] = {"uid", "creationTimestamp", "deletionTimestamp",
-                                        "deletionGracePeriodSeconds", "selfLink"};
     struct val *metadata = val_get(object, "metadata");
-    for (size_t i = 0; metadata != NULL && i < ARRAY_LEN(names); i++) {
-        val_remove(metadata, names[i]);
-    }
+    val_remove_all(metadata, STRINGS("uid", "creationTimestamp", "deletionTimestamp",
+                                     "deletionGracePeriodSeconds", "selfLink"));
 }
 
 /* --- the steps --- */

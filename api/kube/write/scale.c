@@ -29,16 +29,14 @@ static const char *selector_of(struct kube_request *r, const struct val *source)
 
 static struct val *scale_of(struct kube_request *r, const struct val *object)
 {
-    static const char *const shared[] = {"metadata.name", "metadata.namespace", "metadata.uid",
-                                         "metadata.resourceVersion", "metadata.creationTimestamp"};
     struct arena *a = r->arena;
     struct kube_scale_paths paths = paths_of(r);
     struct val *scale = val_new_map(a);
     val_set_str(a, scale, "kind", "Scale");
     val_set_str(a, scale, "apiVersion", "autoscaling/v1");
-    for (size_t i = 0; i < ARRAY_LEN(shared); i++) {
-        val_carry(a, scale, object, shared[i]);
-    }
+    val_carry_all(a, scale, object,
+                  STRINGS("metadata.name", "metadata.namespace", "metadata.uid",
+                          "metadata.resourceVersion", "metadata.creationTimestamp"));
     val_set_int(a, scale, "spec.replicas", val_int(object, paths.spec_replicas));
     val_set_int(a, scale, "status.replicas", val_int(object, paths.status_replicas));
     if (paths.selector != NULL) {

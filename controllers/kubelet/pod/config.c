@@ -74,9 +74,7 @@ const char *pod_sandbox_config(struct arena *a, const struct pod_host *host, con
                           "%s is too long (%u characters is the max, %zu characters requested)",
                           name, KERNEL_HOST_NAME_MAX, strlen(name));
     }
-    val_carry(a, config, pod, "metadata.name");
-    val_carry(a, config, pod, "metadata.uid");
-    val_carry(a, config, pod, "metadata.namespace");
+    val_carry_all(a, config, pod, STRINGS("metadata.name", "metadata.uid", "metadata.namespace"));
     val_set_int(a, config, "metadata.attempt", in->attempt);
     val_add_nonempty(a, config, "hostname", name);
     val_set_str(a, config, "log_directory", pod_log_directory(a, host->config, pod));

@@ -2,6 +2,7 @@
 #include "controllers/kubelet/pod/provider.h"
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/timestamp.h"
 #include "api/kube/object/yaml.h"
 #include "base/log.h"
 #include "controllers/kubelet/pod/image.h"
@@ -12,14 +13,6 @@ static bool is_version_of(const char *text, const char *group)
 {
     return str_starts(text, group) &&
            str_in(text + strlen(group), STRINGS("/v1", "/v1beta1", "/v1alpha1"));
-}
-
-static bool parse_ms(const char *text, uint64_t *ms)
-{
-    int64_t ns = 0;
-    bool valid = go_duration_parse(text, &ns) == OK && ns >= 0;
-    *ms = valid ? (uint64_t)ns / 1000000u : 0;
-    return valid;
 }
 
 static bool is_list_of(const struct val *list, enum val_type type)
@@ -46,7 +39,7 @@ static const char *read_provider(struct arena *a, const struct val *entry, const
     if (val_count(p->patterns, "") == 0 || !is_list_of(p->patterns, VAL_STRING)) {
         return "matchImages must list at least one pattern";
     }
-    if (!parse_ms(val_str(entry, "defaultCacheDuration"), &p->keep_ms)) {
+    if (!duration_parse_ms(val_str(entry, "defaultCacheDuration"), &p->keep_ms)) {
         return "defaultCacheDuration must be a duration such as 12h";
     }
     if (!is_list_of(val_at(entry, "args"), VAL_STRING) ||
@@ -140,7 +133,7 @@ const char *image_provider_read(struct arena *a, const struct image_provider *pr
         return "cacheKeyType must be Image, Registry or Global";
     }
     if (val_has(reply, "cacheDuration") &&
-        !parse_ms(val_str(reply, "cacheDuration"), &out->keep_ms)) {
+        !duration_parse_ms(val_str(reply, "cacheDuration"), &out->keep_ms)) {
         return "cacheDuration must be a duration";
     }
     const struct val *auth = val_at(reply, "auth");

@@ -36,8 +36,7 @@ static const char *address_of(const struct pod_job *job, const struct val *handl
     if (host[0] == '\0' || strchr(host, '/') != NULL || port <= 0 || port > UINT16_MAX) {
         return NULL;
     }
-    return str_printf(job->a, strchr(host, ':') != NULL ? "[%s]:%" PRId64 : "%s:%" PRId64, host,
-                      port);
+    return str_host_port(job->a, host, port);
 }
 
 static struct rpc_result execute(struct pod_job *job, const char *id, const struct val *words,

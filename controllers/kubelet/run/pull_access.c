@@ -27,11 +27,7 @@ static const char *sha256_text(struct arena *a, const char *text)
 {
     uint8_t sum[SHA256_DIGEST_LENGTH];
     SHA256((const uint8_t *)text, strlen(text), sum);
-    struct bytes out = {0};
-    for (size_t i = 0; i < sizeof(sum); i++) {
-        bytes_printf(&out, "%02x", sum[i]);
-    }
-    return str_take_bytes(a, &out);
+    return str_hex(a, slice_of(sum, sizeof(sum)));
 }
 
 /* `secret` is NULL for the node's own file. */

@@ -75,9 +75,8 @@ static struct val *with_status(struct arena *a, const struct pod_view *view)
 static struct val *as_running(struct arena *a, const struct pod_view *view)
 {
     struct val *pod = val_new_map(a);
-    val_carry(a, pod, view->object, "metadata.name");
-    val_carry(a, pod, view->object, "metadata.namespace");
-    val_carry(a, pod, view->object, "metadata.uid");
+    val_carry_all(a, pod, view->object,
+                  STRINGS("metadata.name", "metadata.namespace", "metadata.uid"));
     LINKED_EACH (run, view->seen.containers) {
         if (run->state == CRI_RUNNING) {
             struct val *container = val_append_map(a, pod, "spec.containers");

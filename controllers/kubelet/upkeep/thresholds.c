@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/quantity.h"
+#include "api/kube/object/timestamp.h"
 #include "base/log.h"
 
 #define POD_MEMORY_SIGNAL "allocatableMemory.available" /* replaces memory.available for all pods */
@@ -29,14 +30,6 @@ static bool parse_amount(const char *text, struct threshold_amount *out)
     struct quantity q;
     out->number = quantity_parse(slice_str(text), &q) == NULL ? quantity_value(q) : -1;
     return out->number >= 0 && out->number < INT64_MAX / 4;
-}
-
-static bool parse_ms(const char *text, uint64_t *ms)
-{
-    int64_t ns = -1;
-    bool valid = text != NULL && go_duration_parse(text, &ns) == OK && ns >= 0;
-    *ms = valid ? (uint64_t)ns / 1000000u : 0;
-    return valid;
 }
 
 static const char *check_amounts(struct arena *a, const struct val *config, const char *field)
@@ -72,7 +65,7 @@ static const char *add_row(struct arena *a, const struct val *config, struct thr
     if (limit == NULL || str_in(limit, STRINGS("0%", "100%"))) {
         return NULL;
     }
-    if (!row.hard && !parse_ms(grace, &row.grace_ms)) {
+    if (!row.hard && !duration_parse_ms(grace, &row.grace_ms)) {
         return str_printf(a, "evictionSoftGracePeriod needs a duration for %s", name);
     }
     parse_amount(limit, &row.limit);
@@ -84,7 +77,7 @@ static const char *add_row(struct arena *a, const struct val *config, struct thr
 const char *thresholds_parse(struct arena *a, const struct val *config, struct thresholds *out)
 {
     *out = (struct thresholds){0};
-    parse_ms(val_str(config, "evictionPressureTransitionPeriod"), &out->transition_ms);
+    duration_parse_ms(val_str(config, "evictionPressureTransitionPeriod"), &out->transition_ms);
     const char *fault = check_amounts(a, config, "evictionHard");
     fault = fault != NULL ? fault : check_amounts(a, config, "evictionSoft");
     fault = fault != NULL ? fault : check_amounts(a, config, "evictionMinimumReclaim");

@@ -68,12 +68,8 @@ struct session {
 static const char *digest(struct arena *a, const char *text)
 {
     uint8_t sum[SHA256_DIGEST_LENGTH];
-    struct bytes hex = {0};
     SHA256((const uint8_t *)text, strlen(text), sum);
-    for (size_t i = 0; i < sizeof(sum); i++) {
-        bytes_printf(&hex, "%02x", sum[i]);
-    }
-    return str_take_bytes(a, &hex);
+    return str_hex(a, slice_of(sum, sizeof(sum)));
 }
 
 static const char *unique_name(struct arena *a, const struct note *note)

@@ -19,9 +19,7 @@ static void ask(struct sync *s, const struct val *request, bool renewal)
     struct arena *a = s->arena;
     struct val *review = val_new_map(a);
     val_set_str(a, review, "spec.user", val_str(request, "spec.username"));
-    val_carry(a, review, request, "spec.uid");
-    val_carry(a, review, request, "spec.groups");
-    val_carry(a, review, request, "spec.extra");
+    val_carry_all(a, review, request, STRINGS("spec.uid", "spec.groups", "spec.extra"));
     struct val *right = val_ensure(a, review, "spec.resourceAttributes", VAL_MAP);
     val_set_str(a, right, "verb", "create");
     val_set_str(a, right, "group", REQUESTS->group);

@@ -38,10 +38,8 @@ static struct val *gather_rules(struct arena *a, const struct val *role, struct 
 static void apply_rules(struct sync *s, const struct val *role, struct val *rules)
 {
     struct val *patch = val_new_map(s->arena);
-    val_carry(s->arena, patch, role, "apiVersion");
-    val_carry(s->arena, patch, role, "kind");
-    val_carry(s->arena, patch, role, "metadata.name");
-    val_carry(s->arena, patch, role, "metadata.resourceVersion");
+    val_carry_all(s->arena, patch, role,
+                  STRINGS("apiVersion", "kind", "metadata.name", "metadata.resourceVersion"));
     val_put(s->arena, patch, "rules", rules->len > 0 ? rules : NULL);
     struct action *apply =
         act_patch(s, KUBE_RESOURCE(clusterroles), "", role, "application/apply-patch+yaml", patch);

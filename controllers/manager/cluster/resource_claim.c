@@ -53,9 +53,8 @@ static void create_claim(struct sync *s, const struct val *pod, const struct val
         return;
     }
     struct val *claim = val_new_map(a);
-    val_carry(a, claim, val_get(template, "spec"), "metadata.labels");
-    val_carry(a, claim, val_get(template, "spec"), "metadata.annotations");
-    val_carry(a, claim, val_get(template, "spec"), "spec");
+    val_carry_all(a, claim, val_get(template, "spec"),
+                  STRINGS("metadata.labels", "metadata.annotations", "spec"));
     val_set_str(a, claim, "metadata.namespace", s->namespace);
     val_set_str(a, claim, "metadata.generateName", name_prefix(a, s->name, name));
     meta_set_annotation(a, claim, ENTRY_ANNOTATION, name);

@@ -37,9 +37,8 @@ static void mirror_addresses(struct arena *a, struct slice_plan *plan, const str
 static void mirror(struct sync *s, struct slice_plan *plan)
 {
     struct arena *a = s->arena;
-    val_carry(a, plan->model, plan->owner, "metadata.namespace");
-    val_carry(a, plan->model, plan->owner, "metadata.labels");
-    val_carry(a, plan->model, plan->owner, "metadata.annotations");
+    val_carry_all(a, plan->model, plan->owner,
+                  STRINGS("metadata.namespace", "metadata.labels", "metadata.annotations"));
     meta_set_annotation(a, plan->model, ANNOTATION_TRIGGER_TIME, NULL);
     meta_set_annotation(a, plan->model, ANNOTATION_LAST_APPLIED, NULL);
     size_t n_skipped = 0;

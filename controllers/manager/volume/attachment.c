@@ -57,12 +57,7 @@ static const char *attachment_name(struct sync *s, const char *unique)
                                              (int)(separator - driver), driver, s->name));
     uint8_t digest[SHA256_DIGEST_LENGTH];
     SHA256(text.data, text.len, digest);
-    struct bytes name = {0};
-    bytes_add_str(&name, "csi-");
-    for (size_t i = 0; i < sizeof(digest); i++) {
-        bytes_printf(&name, "%02x", digest[i]);
-    }
-    return str_take_bytes(s->arena, &name);
+    return str_printf(s->arena, "csi-%s", str_hex(s->arena, slice_of(digest, sizeof(digest))));
 }
 
 static struct dict by_attachment(struct sync *s, const struct val *list, const char *path)

@@ -1,12 +1,12 @@
 /* volumes.c - references between pods, claims and volumes. */
 #include "controllers/manager/volume/volumes.h"
 
+#include "api/kube/object/quota.h"
 #include "api/kube/object/well_known.h"
 
 const char *volume_class_name(const struct val *object)
 {
-    const char *old = meta_annotation(object, ANNOTATION_STORAGE_CLASS);
-    return old != NULL ? old : val_str(object, "spec.storageClassName");
+    return str_or(quota_claim_class(object), "");
 }
 
 bool volume_class_is_default(const struct val *class)

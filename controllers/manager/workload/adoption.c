@@ -166,9 +166,9 @@ static void enqueue_owner(struct sync *s, const struct kube_resource *owners,
     }
 }
 
-void adoption_enqueue(struct sync *s, const struct kube_resource *owners, const struct val *before,
-                      const struct val *after)
+void adoption_enqueue(struct sync *s, const struct val *before, const struct val *after)
 {
+    const struct kube_resource *owners = sync_own_resource(s);
     enqueue_owner(s, owners, before);
     enqueue_owner(s, owners, after);
     /* An orphan that goes counts too, because an owner may be waiting to adopt it. */

@@ -29,9 +29,9 @@ struct objects adoption_children(const struct sync *s, const struct kube_resourc
 /* The cached object of `resource` that controls `child`, or NULL. */
 const struct val *adoption_owner(const struct sync *s, const struct kube_resource *resource,
                                  const struct val *child);
-/* For `changed`: queue the child's controller, or each of `owners` that could adopt it. */
-void adoption_enqueue(struct sync *s, const struct kube_resource *owners, const struct val *before,
-                      const struct val *after);
+/* For `changed`: queue the child's controller, or each of the controller's own objects that could
+ * adopt it. */
+controller_changed_fn adoption_enqueue;
 /* A strategic merge patch that removes one finalizer. */
 struct val *adoption_finalizer_removal(struct arena *a, const char *finalizer);
 

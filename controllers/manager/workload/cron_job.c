@@ -246,9 +246,7 @@ static void create_job(struct sync *s, const struct val *cron_job, const struct 
     const struct val *template = val_at(cron_job, "spec.jobTemplate");
     struct val *job = workload_new_child(a, cron_job);
     val_set_str(a, job, "metadata.name", job_name(s, time_s));
-    val_carry(a, job, template, "metadata.labels");
-    val_carry(a, job, template, "metadata.annotations");
-    val_carry(a, job, template, "spec");
+    val_carry_all(a, job, template, STRINGS("metadata.labels", "metadata.annotations", "spec"));
     meta_set_annotation(a, job, SCHEDULED_ANNOTATION, local_time_text(a, zone, time_s));
     struct action *create = act_create(s, KUBE_RESOURCE(jobs), job);
     create->harmless_code = 409;

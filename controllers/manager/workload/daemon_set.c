@@ -304,11 +304,6 @@ static void sync_set(struct sync *s)
     revisions_trim(s, &d.history, pods);
 }
 
-static void on_child(struct sync *s, const struct val *before, const struct val *after)
-{
-    adoption_enqueue(s, KUBE_RESOURCE(daemonsets), before, after);
-}
-
 static void on_node(struct sync *s, const struct val *before, const struct val *after)
 {
     if (before == NULL || after == NULL) {
@@ -333,8 +328,8 @@ static void on_node(struct sync *s, const struct val *before, const struct val *
 
 static const struct controller_watch watches[] = {
     {KUBE_RESOURCE(daemonsets), sync_enqueue_object},
-    {KUBE_RESOURCE(pods), on_child},
-    {KUBE_RESOURCE(controllerrevisions), on_child},
+    {KUBE_RESOURCE(pods), adoption_enqueue},
+    {KUBE_RESOURCE(controllerrevisions), adoption_enqueue},
     {KUBE_RESOURCE(nodes), on_node},
     {0},
 };

@@ -334,11 +334,6 @@ static void sync_deployment(struct sync *s)
     }
 }
 
-static void on_set(struct sync *s, const struct val *before, const struct val *after)
-{
-    adoption_enqueue(s, KUBE_RESOURCE(deployments), before, after);
-}
-
 /* The strategy Recreate waits for the end of the old pods. */
 static void on_pod(struct sync *s, const struct val *before, const struct val *after)
 {
@@ -354,7 +349,7 @@ static void on_pod(struct sync *s, const struct val *before, const struct val *a
 
 static const struct controller_watch watches[] = {
     {KUBE_RESOURCE(deployments), sync_enqueue_object},
-    {KUBE_RESOURCE(replicasets), on_set},
+    {KUBE_RESOURCE(replicasets), adoption_enqueue},
     {KUBE_RESOURCE(pods), on_pod},
     {0},
 };

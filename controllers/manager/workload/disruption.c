@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "controllers/frame/selection.h"
 #include "controllers/manager/all.h"
+#include "controllers/manager/workload/common.h"
 
 #define BUDGETS KUBE_RESOURCE(poddisruptionbudgets)
 #define DELETION_WAIT_US (120 * TIMESTAMP_SECOND) /* then an announced disruption is void */
@@ -105,13 +106,6 @@ static void count_expected(struct sync *s, struct census *census, struct objects
     }
 }
 
-/* A number, or a percentage of `total` rounded up. */
-static int64_t amount_of(const struct val *amount, int64_t total)
-{
-    return val_is(amount, VAL_STRING) ? (strtol(amount->string, NULL, 10) * total + 99) / 100
-                                      : val_int(amount, "");
-}
-
 /* Also drops the entries of status.disruptedPods that are settled or void. */
 static int64_t count_healthy(struct sync *s, struct val *budget, struct objects pods)
 {
@@ -149,9 +143,10 @@ static void set_allowed(struct sync *s, struct val *budget, int64_t allowed, con
 
 static void set_status(struct sync *s, struct val *budget, struct objects pods, int64_t expected)
 {
-    int64_t desired = amount_of(val_at(budget, "spec.minAvailable"), expected);
+    int64_t desired = amount_of(s->arena, val_at(budget, "spec.minAvailable"), expected, ROUND_UP);
     if (val_has(budget, "spec.maxUnavailable")) {
-        int64_t spare = amount_of(val_at(budget, "spec.maxUnavailable"), expected);
+        int64_t spare =
+            amount_of(s->arena, val_at(budget, "spec.maxUnavailable"), expected, ROUND_UP);
         desired = expected > spare ? expected - spare : 0;
     }
     int64_t healthy = count_healthy(s, budget, pods);

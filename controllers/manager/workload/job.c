@@ -242,7 +242,7 @@ static void on_job(struct sync *s, const struct val *before, const struct val *a
 
 static void on_pod(struct sync *s, const struct val *before, const struct val *after)
 {
-    adoption_enqueue(s, KUBE_RESOURCE(jobs), before, after);
+    adoption_enqueue(s, before, after);
     if (is_abandoned(s, after)) {
         enqueue_pod(s, after);
     }

@@ -94,14 +94,9 @@ static void sync_set(struct sync *s)
     sync_replicas(s, KUBE_RESOURCE(replicasets));
 }
 
-static void on_pod_of_set(struct sync *s, const struct val *before, const struct val *after)
-{
-    adoption_enqueue(s, KUBE_RESOURCE(replicasets), before, after);
-}
-
 static const struct controller_watch set_watches[] = {
     {KUBE_RESOURCE(replicasets), sync_enqueue_object},
-    {KUBE_RESOURCE(pods), on_pod_of_set},
+    {KUBE_RESOURCE(pods), adoption_enqueue},
     {0},
 };
 
@@ -118,14 +113,9 @@ static void sync_replication(struct sync *s)
     sync_replicas(s, KUBE_RESOURCE(replicationcontrollers));
 }
 
-static void on_pod_of_replication(struct sync *s, const struct val *before, const struct val *after)
-{
-    adoption_enqueue(s, KUBE_RESOURCE(replicationcontrollers), before, after);
-}
-
 static const struct controller_watch replication_watches[] = {
     {KUBE_RESOURCE(replicationcontrollers), sync_enqueue_object},
-    {KUBE_RESOURCE(pods), on_pod_of_replication},
+    {KUBE_RESOURCE(pods), adoption_enqueue},
     {0},
 };
 

@@ -294,11 +294,6 @@ static void sync_set(struct sync *s)
     revisions_trim(s, &m.history, pods);
 }
 
-static void on_child(struct sync *s, const struct val *before, const struct val *after)
-{
-    adoption_enqueue(s, KUBE_RESOURCE(statefulsets), before, after);
-}
-
 /* A pod may wait for this claim to go. The set's name is one of the runs of words before the
  * ordinal. */
 static void on_claim(struct sync *s, const struct val *before, const struct val *after)
@@ -317,8 +312,8 @@ static void on_claim(struct sync *s, const struct val *before, const struct val 
 
 static const struct controller_watch watches[] = {
     {KUBE_RESOURCE(statefulsets), sync_enqueue_object},
-    {KUBE_RESOURCE(pods), on_child},
-    {KUBE_RESOURCE(controllerrevisions), on_child},
+    {KUBE_RESOURCE(pods), adoption_enqueue},
+    {KUBE_RESOURCE(controllerrevisions), adoption_enqueue},
     {KUBE_RESOURCE(persistentvolumeclaims), on_claim},
     {0},
 };

@@ -28,9 +28,6 @@
 #define INCLUSIVE(min, max) BETWEEN(min, max, "must be between " #min " and " #max ", inclusive")
 #define UNIX_ID INCLUSIVE(0, 2147483647)
 
-/* Visit a list of strings that ends with NULL. */
-#define STRINGS_EACH(string, list)                                                                 \
-    for (const char *const *string = list; *(string) != NULL; (string)++)
 /* Visit the containers of all three lists of a pod spec. */
 #define CHECK_EACH_CONTAINER(container, spec)                                                      \
     STRINGS_EACH (container##_list, pod_container_lists)                                           \

@@ -86,15 +86,12 @@ static void default_pod_spec(struct arena *a, struct val *spec)
 /* Very old kubelets would start containers from these annotations. */
 static void drop_init_annotations(struct arena *a, struct val *pod)
 {
-    static const char *const keys[] = {"pod.beta.kubernetes.io/init-containers",
-                                       "pod.alpha.kubernetes.io/init-containers",
-                                       "pod.beta.kubernetes.io/init-container-statuses",
-                                       "pod.alpha.kubernetes.io/init-container-statuses"};
     (void)a;
     struct val *annotations = val_at(pod, "metadata.annotations");
-    for (size_t i = 0; annotations != NULL && i < ARRAY_LEN(keys); i++) {
-        val_remove(annotations, keys[i]);
-    }
+    val_remove_all(annotations, STRINGS("pod.beta.kubernetes.io/init-containers",
+                                        "pod.alpha.kubernetes.io/init-containers",
+                                        "pod.beta.kubernetes.io/init-container-statuses",
+                                        "pod.alpha.kubernetes.io/init-container-statuses"));
 }
 
 static void default_pod_resources(struct arena *a, struct val *pod)

@@ -68,9 +68,8 @@ static bool changes_more(const struct check *c)
     const struct check *resources = CHECK_AT(c, "resources");
     struct val *allowed =
         resources->old != NULL ? val_clone(c->arena, resources->old) : val_new_map(c->arena);
-    STRINGS_EACH (path, STRINGS("requests.cpu", "requests.memory", "limits.cpu", "limits.memory")) {
-        val_carry(c->arena, allowed, resources->v, *path);
-    }
+    val_carry_all(c->arena, allowed, resources->v,
+                  STRINGS("requests.cpu", "requests.memory", "limits.cpu", "limits.memory"));
     return check_changed(c, "resizePolicy") ||
            !check_same(c->arena, KUBE_TYPE(core_v1_ResourceRequirements), allowed, resources->v);
 }

@@ -114,9 +114,8 @@ void core_check_pod_update(const struct check *pod)
     }
     check_tolerations_kept(CHECK_AT(spec, "tolerations"));
     check_optional(spec, "schedulingGates", check_no_new_gates);
-    STRINGS_EACH (field, STRINGS("activeDeadlineSeconds", "tolerations", "schedulingGates")) {
-        val_carry(pod->arena, allowed, spec->v, *field);
-    }
+    val_carry_all(pod->arena, allowed, spec->v,
+                  STRINGS("activeDeadlineSeconds", "tolerations", "schedulingGates"));
     if (val_int(allowed, "terminationGracePeriodSeconds") < 0) {
         val_set_int(pod->arena, allowed, "terminationGracePeriodSeconds", 1);
     }
