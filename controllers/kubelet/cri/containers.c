@@ -106,15 +106,13 @@ static const struct rpc_field create_container_request[] = {
     {0},
 };
 
-static const struct rpc_field create_container_reply[] = {RPC_ONE(1, "container_id", STRING), {0}};
+static const struct rpc_field container_id[] = {RPC_ONE(1, "container_id", STRING), {0}};
 
 const struct rpc_method cri_create_container = {CRI_RUNTIME_SERVICE "CreateContainer",
-                                                create_container_request, create_container_reply};
+                                                create_container_request, container_id};
 
-static const struct rpc_field start_container_request[] = {RPC_ONE(1, "container_id", STRING), {0}};
-
-const struct rpc_method cri_start_container = {CRI_RUNTIME_SERVICE "StartContainer",
-                                               start_container_request, NULL};
+const struct rpc_method cri_start_container = {CRI_RUNTIME_SERVICE "StartContainer", container_id,
+                                               NULL};
 
 static const struct rpc_field stop_container_request[] = {
     RPC_ONE(1, "container_id", STRING),
@@ -125,11 +123,8 @@ static const struct rpc_field stop_container_request[] = {
 const struct rpc_method cri_stop_container = {CRI_RUNTIME_SERVICE "StopContainer",
                                               stop_container_request, NULL};
 
-static const struct rpc_field remove_container_request[] = {RPC_ONE(1, "container_id", STRING),
-                                                            {0}};
-
-const struct rpc_method cri_remove_container = {CRI_RUNTIME_SERVICE "RemoveContainer",
-                                                remove_container_request, NULL};
+const struct rpc_method cri_remove_container = {CRI_RUNTIME_SERVICE "RemoveContainer", container_id,
+                                                NULL};
 
 static const struct rpc_field container_status_request[] = {
     RPC_ONE(1, "container_id", STRING),
@@ -183,12 +178,8 @@ static const struct rpc_field container_status_reply[] = {
 const struct rpc_method cri_container_status = {CRI_RUNTIME_SERVICE "ContainerStatus",
                                                 container_status_request, container_status_reply};
 
-static const struct rpc_field container_state_value[] = {RPC_CHOICE(1, "state", container_state),
-                                                         {0}};
-
 static const struct rpc_field container_filter[] = {
     RPC_ONE(1, "id", STRING),
-    RPC_NESTED(2, "state", container_state_value),
     RPC_ONE(3, "pod_sandbox_id", STRING),
     RPC_ONE(4, "label_selector", STRING_MAP),
     {0},
@@ -225,18 +216,5 @@ static const struct rpc_field update_container_resources_request[] = {
 const struct rpc_method cri_update_container_resources = {
     CRI_RUNTIME_SERVICE "UpdateContainerResources", update_container_resources_request, NULL};
 
-static const struct rpc_field reopen_container_log_request[] = {RPC_ONE(1, "container_id", STRING),
-                                                                {0}};
-
 const struct rpc_method cri_reopen_container_log = {CRI_RUNTIME_SERVICE "ReopenContainerLog",
-                                                    reopen_container_log_request, NULL};
-
-static const struct rpc_field checkpoint_container_request[] = {
-    RPC_ONE(1, "container_id", STRING),
-    RPC_ONE(2, "location", STRING),
-    RPC_ONE(3, "timeout", INT),
-    {0},
-};
-
-const struct rpc_method cri_checkpoint_container = {CRI_RUNTIME_SERVICE "CheckpointContainer",
-                                                    checkpoint_container_request, NULL};
+                                                    container_id, NULL};

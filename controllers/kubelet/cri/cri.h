@@ -15,7 +15,6 @@
 #define CRI_LABEL_POD_NAME "io.kubernetes.pod.name"
 #define CRI_LABEL_POD_NAMESPACE "io.kubernetes.pod.namespace"
 #define CRI_LABEL_POD_UID "io.kubernetes.pod.uid"
-#define CRI_LABEL_CONTAINER_NAME "io.kubernetes.container.name"
 #define CRI_LABEL_CLUSTER "pintle.cluster" /* on the sandboxes of the command `node` */
 
 /* The runtime itself. */
@@ -29,7 +28,7 @@ extern const struct rpc_method cri_run_pod_sandbox, cri_stop_pod_sandbox, cri_re
 /* Containers. */
 extern const struct rpc_method cri_create_container, cri_start_container, cri_stop_container,
     cri_remove_container, cri_container_status, cri_list_containers, cri_update_container_resources,
-    cri_reopen_container_log, cri_checkpoint_container;
+    cri_reopen_container_log;
 
 /* Commands and streams. */
 extern const struct rpc_method cri_exec_sync, cri_exec, cri_attach, cri_port_forward;

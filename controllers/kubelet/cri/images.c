@@ -1,10 +1,6 @@
 /* images.c - the messages of CRI for the image service. */
 #include "controllers/kubelet/cri/types.h"
 
-static const struct rpc_field image_filter[] = {RPC_NESTED(1, "image", cri_type_image_spec), {0}};
-
-static const struct rpc_field list_images_request[] = {RPC_NESTED(1, "filter", image_filter), {0}};
-
 static const struct rpc_field image[] = {
     RPC_ONE(1, "id", STRING),
     RPC_MANY(2, "repo_tags", STRING),
@@ -18,8 +14,7 @@ static const struct rpc_field image[] = {
 
 static const struct rpc_field list_images_reply[] = {RPC_LIST(1, "images", image), {0}};
 
-const struct rpc_method cri_list_images = {CRI_IMAGE_SERVICE "ListImages", list_images_request,
-                                           list_images_reply};
+const struct rpc_method cri_list_images = {CRI_IMAGE_SERVICE "ListImages", NULL, list_images_reply};
 
 static const struct rpc_field image_status_request[] = {
     RPC_NESTED(1, "image", cri_type_image_spec),
@@ -66,7 +61,6 @@ const struct rpc_method cri_remove_image = {CRI_IMAGE_SERVICE "RemoveImage", rem
 
 static const struct rpc_field image_fs_info_reply[] = {
     RPC_LIST(1, "image_filesystems", cri_type_filesystem_usage),
-    RPC_LIST(2, "container_filesystems", cri_type_filesystem_usage),
     {0},
 };
 

@@ -104,18 +104,16 @@ static const struct rpc_field exec_request[] = {
     {0},
 };
 
-static const struct rpc_field exec_reply[] = {RPC_ONE(1, "url", STRING), {0}};
+static const struct rpc_field stream_url[] = {RPC_ONE(1, "url", STRING), {0}};
 
-const struct rpc_method cri_exec = {CRI_RUNTIME_SERVICE "Exec", exec_request, exec_reply};
+const struct rpc_method cri_exec = {CRI_RUNTIME_SERVICE "Exec", exec_request, stream_url};
 
 static const struct rpc_field attach_request[] = {
     RPC_ONE(1, "container_id", STRING), RPC_ONE(2, "stdin", BOOL),  RPC_ONE(3, "tty", BOOL),
     RPC_ONE(4, "stdout", BOOL),         RPC_ONE(5, "stderr", BOOL), {0},
 };
 
-static const struct rpc_field attach_reply[] = {RPC_ONE(1, "url", STRING), {0}};
-
-const struct rpc_method cri_attach = {CRI_RUNTIME_SERVICE "Attach", attach_request, attach_reply};
+const struct rpc_method cri_attach = {CRI_RUNTIME_SERVICE "Attach", attach_request, stream_url};
 
 static const struct rpc_field port_forward_request[] = {
     RPC_ONE(1, "pod_sandbox_id", STRING),
@@ -123,7 +121,5 @@ static const struct rpc_field port_forward_request[] = {
     {0},
 };
 
-static const struct rpc_field port_forward_reply[] = {RPC_ONE(1, "url", STRING), {0}};
-
 const struct rpc_method cri_port_forward = {CRI_RUNTIME_SERVICE "PortForward", port_forward_request,
-                                            port_forward_reply};
+                                            stream_url};

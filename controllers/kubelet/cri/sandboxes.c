@@ -132,22 +132,16 @@ static const struct rpc_field run_pod_sandbox_request[] = {
     {0},
 };
 
-static const struct rpc_field run_pod_sandbox_reply[] = {RPC_ONE(1, "pod_sandbox_id", STRING), {0}};
+static const struct rpc_field sandbox_id[] = {RPC_ONE(1, "pod_sandbox_id", STRING), {0}};
 
 const struct rpc_method cri_run_pod_sandbox = {CRI_RUNTIME_SERVICE "RunPodSandbox",
-                                               run_pod_sandbox_request, run_pod_sandbox_reply};
+                                               run_pod_sandbox_request, sandbox_id};
 
-static const struct rpc_field stop_pod_sandbox_request[] = {RPC_ONE(1, "pod_sandbox_id", STRING),
-                                                            {0}};
-
-const struct rpc_method cri_stop_pod_sandbox = {CRI_RUNTIME_SERVICE "StopPodSandbox",
-                                                stop_pod_sandbox_request, NULL};
-
-static const struct rpc_field remove_pod_sandbox_request[] = {RPC_ONE(1, "pod_sandbox_id", STRING),
-                                                              {0}};
+const struct rpc_method cri_stop_pod_sandbox = {CRI_RUNTIME_SERVICE "StopPodSandbox", sandbox_id,
+                                                NULL};
 
 const struct rpc_method cri_remove_pod_sandbox = {CRI_RUNTIME_SERVICE "RemovePodSandbox",
-                                                  remove_pod_sandbox_request, NULL};
+                                                  sandbox_id, NULL};
 
 static const struct rpc_field pod_sandbox_status_request[] = {
     RPC_ONE(1, "pod_sandbox_id", STRING),
@@ -191,12 +185,8 @@ static const struct rpc_field pod_sandbox_status_reply[] = {
 const struct rpc_method cri_pod_sandbox_status = {
     CRI_RUNTIME_SERVICE "PodSandboxStatus", pod_sandbox_status_request, pod_sandbox_status_reply};
 
-static const struct rpc_field pod_sandbox_state_value[] = {
-    RPC_CHOICE(1, "state", pod_sandbox_state), {0}};
-
 static const struct rpc_field pod_sandbox_filter[] = {
     RPC_ONE(1, "id", STRING),
-    RPC_NESTED(2, "state", pod_sandbox_state_value),
     RPC_ONE(3, "label_selector", STRING_MAP),
     {0},
 };

@@ -3,8 +3,6 @@
 
 static const struct rpc_field container_stats_filter[] = {
     RPC_ONE(1, "id", STRING),
-    RPC_ONE(2, "pod_sandbox_id", STRING),
-    RPC_ONE(3, "label_selector", STRING_MAP),
     {0},
 };
 
@@ -13,45 +11,28 @@ static const struct rpc_field list_container_stats_request[] = {
 
 static const struct rpc_field container_attributes[] = {
     RPC_ONE(1, "id", STRING),
-    RPC_NESTED(2, "metadata", cri_type_container_metadata),
-    RPC_ONE(3, "labels", STRING_MAP),
     {0},
 };
 
 static const struct rpc_field uint64_value[] = {RPC_ONE(1, "value", INT), {0}};
 
 static const struct rpc_field cpu_usage[] = {
-    RPC_ONE(1, "timestamp", INT),
     RPC_NESTED(2, "usage_core_nano_seconds", uint64_value),
-    RPC_NESTED(3, "usage_nano_cores", uint64_value),
     {0},
 };
 
 static const struct rpc_field memory_usage[] = {
-    RPC_ONE(1, "timestamp", INT),
-    RPC_NESTED(2, "working_set_bytes", uint64_value),
-    RPC_NESTED(3, "available_bytes", uint64_value),
-    RPC_NESTED(4, "usage_bytes", uint64_value),
-    RPC_NESTED(5, "rss_bytes", uint64_value),
-    RPC_NESTED(6, "page_faults", uint64_value),
-    RPC_NESTED(7, "major_page_faults", uint64_value),
-    {0},
+    RPC_NESTED(2, "working_set_bytes", uint64_value), RPC_NESTED(4, "usage_bytes", uint64_value),
+    RPC_NESTED(5, "rss_bytes", uint64_value),         RPC_NESTED(6, "page_faults", uint64_value),
+    RPC_NESTED(7, "major_page_faults", uint64_value), {0},
 };
 
 static const struct rpc_field filesystem_identifier[] = {RPC_ONE(1, "mountpoint", STRING), {0}};
 
 const struct rpc_field cri_type_filesystem_usage[] = {
-    RPC_ONE(1, "timestamp", INT),
     RPC_NESTED(2, "fs_id", filesystem_identifier),
     RPC_NESTED(3, "used_bytes", uint64_value),
     RPC_NESTED(4, "inodes_used", uint64_value),
-    {0},
-};
-
-static const struct rpc_field swap_usage[] = {
-    RPC_ONE(1, "timestamp", INT),
-    RPC_NESTED(2, "swap_available_bytes", uint64_value),
-    RPC_NESTED(3, "swap_usage_bytes", uint64_value),
     {0},
 };
 
@@ -60,7 +41,6 @@ static const struct rpc_field container_stats[] = {
     RPC_NESTED(2, "cpu", cpu_usage),
     RPC_NESTED(3, "memory", memory_usage),
     RPC_NESTED(4, "writable_layer", cri_type_filesystem_usage),
-    RPC_NESTED(5, "swap", swap_usage),
     {0},
 };
 
