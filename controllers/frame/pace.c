@@ -6,6 +6,8 @@
  * this: a later sync sees all changes. Its creations are slower still, and ever slower, because each
  * may stay in the store. The slowed keys of a controller share one rate of them.
  */
+#include <sys/param.h>
+
 #include "base/hash.h"
 #include "controllers/frame/internal.h"
 
@@ -13,20 +15,10 @@
 #define ACTION_BYTES 1024u                /* an action with its path and its events */
 #define REVIEW_US TIMESTAMP_SECOND
 
-static int64_t smaller(int64_t x, int64_t y)
-{
-    return x < y ? x : y;
-}
-
-static int64_t larger(int64_t x, int64_t y)
-{
-    return x > y ? x : y;
-}
-
 /* A clock that has jumped back cancels the debt, which would otherwise stand still. */
 int64_t debt_at(const struct debt *debt, int64_t now_us)
 {
-    return now_us < debt->at_us ? 0 : larger(debt->us - (now_us - debt->at_us), 0);
+    return now_us < debt->at_us ? 0 : MAX(debt->us - (now_us - debt->at_us), 0);
 }
 
 static int64_t allowance_us(const struct pace *pace)
@@ -48,13 +40,13 @@ void sync_pursue(struct sync *s, const struct val *object, int64_t size, int64_t
         pace->goal = goal;
         pace->debt.us = pace->size = pace->n_slow_rounds = 0;
     } else if (n_done > pace->n_done) {
-        int64_t n_new = smaller(n_done - pace->n_done, GOAL_SIZE_MAX);
-        int64_t debt_us = smaller(debt_at(&pace->debt, s->now_us), allowance_us(pace));
+        int64_t n_new = MIN(n_done - pace->n_done, GOAL_SIZE_MAX);
+        int64_t debt_us = MIN(debt_at(&pace->debt, s->now_us), allowance_us(pace));
         debt_us -= n_new * MANAGER_PACE_PER_DONE * MANAGER_PACE_STEP_US;
-        pace->debt = (struct debt){larger(debt_us, 0), s->now_us};
+        pace->debt = (struct debt){MAX(debt_us, 0), s->now_us};
         pace->n_slow_rounds = 0;
     }
-    pace->size = larger(pace->size, smaller(size, GOAL_SIZE_MAX));
+    pace->size = MAX(pace->size, MIN(size, GOAL_SIZE_MAX));
     pace->n_done = n_done;
 }
 
@@ -98,8 +90,8 @@ static int64_t next_creation_wait_us(struct work *work)
 {
     int64_t own_us =
         (1 + work->pace.n_slow_rounds++ / MANAGER_PACE_PATIENCE) * MANAGER_PACE_CREATION_US;
-    return larger(smaller(own_us, MANAGER_PACE_CREATION_MAX_US),
-                  (int64_t)work->worker->n_slowed * MANAGER_PACE_CREATION_US);
+    return MAX(MIN(own_us, MANAGER_PACE_CREATION_MAX_US),
+               (int64_t)work->worker->n_slowed * MANAGER_PACE_CREATION_US);
 }
 
 void pace_charge(struct work *work)
@@ -118,10 +110,10 @@ void pace_charge(struct work *work)
     struct pace *pace = &work->pace;
     int64_t now_us = worker->manager->now_us;
     int64_t before_us = debt_at(&pace->debt, now_us);
-    int64_t debt_us = before_us + larger(n_created, 1) * MANAGER_PACE_STEP_US;
+    int64_t debt_us = before_us + MAX(n_created, 1) * MANAGER_PACE_STEP_US;
     if (debt_us >= allowance_us(pace)) {
         int64_t wait_us = n_created > 0 ? next_creation_wait_us(work) : 0;
-        debt_us = larger(before_us, allowance_us(pace) + wait_us);
+        debt_us = MAX(before_us, allowance_us(pace) + wait_us);
         pace->held_until_us = now_us + MANAGER_PACE_STEP_US;
     }
     pace->debt = (struct debt){debt_us, now_us};

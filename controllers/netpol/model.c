@@ -87,11 +87,8 @@ void netpol_model_deinit(struct netpol_model *m)
         struct arena *own = ((struct netpol_group *)entry->value)->arena;
         arena_destroy(&own);
     }
-    DICT_EACH (entry, &m->marked) {
-        free(entry->value);
-    }
     dict_deinit(&m->groups);
-    dict_deinit(&m->marked);
+    dict_clear(&m->marked, free);
     kube_cache_deinit(&m->cache);
     kube_cache_deinit(&m->local);
     ruleset_destroy(&m->rules);

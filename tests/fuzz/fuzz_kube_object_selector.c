@@ -12,7 +12,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (selector_parse_labels(a, text, &s) == NULL) {
         const char *printed = selector_text(a, &s);
         ASSERT(selector_parse_labels(a, printed, &s) == NULL);
-        s = selector_copy(a, &s);
         ASSERT(str_eq(selector_text(a, &s), printed));
     }
     if (selector_parse_fields(a, text, &s) != NULL) {

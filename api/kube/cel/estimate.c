@@ -4,6 +4,8 @@
  * sound, because a definition that upstream accepts must be accepted here. Evaluation has its own
  * limits.
  */
+#include <sys/param.h>
+
 #include "api/kube/cel/tree.h"
 
 #define UNKNOWN UINT64_MAX
@@ -24,11 +26,6 @@ struct scope {
 };
 
 static struct estimate estimate(const struct cel_node *node, const struct scope *scope);
-
-static uint64_t larger(uint64_t x, uint64_t y)
-{
-    return x > y ? x : y;
-}
 
 static struct estimate of_size(uint64_t size)
 {
@@ -64,10 +61,10 @@ static struct estimate key_of(struct estimate whole, const struct scope *scope)
 
 static struct estimate either(struct estimate x, struct estimate y)
 {
-    return (struct estimate){.cost = larger(x.cost, y.cost),
-                             .size = larger(x.size, y.size),
-                             .key_size = larger(x.key_size, y.key_size),
-                             .item_size = larger(x.item_size, y.item_size)};
+    return (struct estimate){.cost = MAX(x.cost, y.cost),
+                             .size = MAX(x.size, y.size),
+                             .key_size = MAX(x.key_size, y.key_size),
+                             .item_size = MAX(x.item_size, y.item_size)};
 }
 
 static struct estimate plus(struct estimate e, uint64_t cost)
@@ -131,7 +128,7 @@ static uint64_t result_size(const struct cel_node *call, enum cel_cost model, co
         return literal_or(call, 2, sizes[0]);
     case COST_JOIN:
         return cel_cost_add(cel_cost_multiply(sizes[0], item),
-                            cel_cost_multiply(larger(sizes[0], 1) - 1, sizes[1]));
+                            cel_cost_multiply(MAX(sizes[0], 1) - 1, sizes[1]));
     case COST_NEW_LIST:
         if (call->n == 3) { /* slice */
             return literal_or(call, 2, sizes[0]) - literal_or(call, 1, 0);
@@ -177,7 +174,7 @@ static struct estimate estimate_call(const struct cel_node *call, const struct s
     struct estimate result = of_size(UNKNOWN);
     for (const struct cel_overload *o = call->overloads; o != NULL; o = o->next) {
         struct estimate e = estimate_overload(call, o->function->cost, args, scope);
-        uint64_t cost = larger(result.cost, e.cost);
+        uint64_t cost = MAX(result.cost, e.cost);
         if (result.size == UNKNOWN || (e.size != UNKNOWN && e.size > result.size)) {
             result = e;
         }
@@ -193,7 +190,7 @@ static struct estimate estimate_children(const struct cel_node *node, const stru
     for (uint32_t i = 0; i < node->n; i++) {
         struct estimate child = estimate(node->args[i], scope);
         uint64_t *size = keyed && i % 2 == 0 ? &e.key_size : &e.item_size;
-        *size = larger(*size, child.size);
+        *size = MAX(*size, child.size);
         e = plus(e, child.cost);
     }
     return e;

@@ -37,7 +37,7 @@ static struct kube_status *address_of(struct kube_request *r, const struct val *
     int64_t port = val_int(node, "status.daemonEndpoints.kubeletEndpoint.Port");
     *out = (struct kubelet_address){val_str(address, "address"), port > 0 ? port : config->port};
     /* A node writes its own address, which must not bring a path into the URL. */
-    const char *authority = kube_host_port(r->arena, out->host, out->port);
+    const char *authority = str_host_port(r->arena, out->host, out->port);
     if (!fetch_address_parse(slice_str(authority), 0, &(struct fetch_address){0})) {
         return kube_fail(r->arena, 500, "", "node %s has the invalid address %s",
                          val_str(node, "metadata.name"), str_quote(r->arena, authority));
@@ -60,8 +60,8 @@ struct kube_status *kube_kubelet_route(struct kube_request *r, const struct val 
     struct kubelet_address kubelet = {0};
     struct kube_status *failure = address_of(r, node, &kubelet);
     if (failure == NULL) {
-        *origin = str_printf(r->arena, "https://%s",
-                             kube_host_port(r->arena, kubelet.host, kubelet.port));
+        *origin =
+            str_printf(r->arena, "https://%s", str_host_port(r->arena, kubelet.host, kubelet.port));
         *client = connect_kubelet_client(r->server->connect, false);
     }
     return failure;
@@ -111,7 +111,7 @@ struct kube_status *connect_pod_url(struct kube_request *r, const char *endpoint
         return failure;
     }
     struct bytes url = {0};
-    bytes_printf(&url, "https://%s/%s/%s/%s", kube_host_port(r->arena, kubelet.host, kubelet.port),
+    bytes_printf(&url, "https://%s/%s/%s/%s", str_host_port(r->arena, kubelet.host, kubelet.port),
                  endpoint, r->namespace, r->name);
     if (container != NULL) {
         bytes_printf(&url, "/%s", container);

@@ -205,7 +205,7 @@ static const char *proxy_prefix(struct kube_request *r)
 static const char *authority_of(struct arena *a, const struct destination *to)
 {
     if (to->port != 0) {
-        return kube_host_port(a, to->host, to->port);
+        return str_host_port(a, to->host, to->port);
     }
     return strchr(to->host, ':') != NULL ? str_printf(a, "[%s]", to->host) : to->host;
 }

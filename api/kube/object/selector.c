@@ -66,22 +66,6 @@ static bool expression_holds(const struct val *expression, const struct val *lab
            str_eq(op, value != NULL ? "Exists" : "DoesNotExist");
 }
 
-struct selector selector_copy(struct arena *a, const struct selector *s)
-{
-    struct selector copy = *s;
-    copy.terms = xarena_calloc(a, s->n_terms, sizeof(*copy.terms));
-    for (size_t i = 0; i < s->n_terms; i++) {
-        struct selector_term *term = &copy.terms[i];
-        *term = s->terms[i];
-        term->key = str_copy(a, term->key);
-        term->values = xarena_calloc(a, term->n_values + 1, sizeof(*term->values));
-        for (size_t k = 0; k < term->n_values; k++) {
-            term->values[k] = str_copy(a, s->terms[i].values[k]);
-        }
-    }
-    return copy;
-}
-
 bool selector_matches(const struct selector *s, const struct val *labels)
 {
     return selector_matches_with(s, look_in_map, &labels);

@@ -50,7 +50,6 @@ MUST_CHECK const char *selector_from_node_requirements(struct arena *a, const st
                                                        struct selector *out);
 /* From a map of labels that must all be present, as a Service has. */
 struct selector selector_from_map(struct arena *a, const struct val *map);
-struct selector selector_copy(struct arena *a, const struct selector *s);
 
 /* Find the value under `key`, or return false. The value is used before the next lookup.
  * For field selectors an unset field is present, with the value "". */

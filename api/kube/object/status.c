@@ -1,6 +1,7 @@
 /* status.c - upstream's wording of failures, and their Status objects. */
 #include "api/kube/object/status.h"
 
+#include "api/kube/object/words.h"
 #include "base/dict.h"
 
 static bool is_set(const char *s)
@@ -35,16 +36,11 @@ void kube_causes_add(struct arena *a, struct kube_causes *causes, const char *re
 
 const char *kube_causes_text(struct arena *a, const struct kube_causes *causes)
 {
-    struct dict seen = {.arena = a};
-    struct bytes lines = {0};
+    struct val *lines = val_new_list(a);
     for (const struct kube_cause *cause = causes->first; cause != NULL; cause = cause->next) {
-        const char *line = str_printf(a, "%s: %s", cause->field, cause->message);
-        if (dict_add(&seen, slice_str(line))) {
-            bytes_printf(&lines, "%s%s", seen.n > 1 ? ", " : "", line);
-        }
+        words_addf(a, lines, "%s: %s", cause->field, cause->message);
     }
-    const char *text = str_take_bytes(a, &lines);
-    return seen.n > 1 ? str_printf(a, "[%s]", text) : text;
+    return words_aggregate(a, lines);
 }
 
 struct kube_status *kube_fail(struct arena *a, int code, const char *reason, const char *fmt, ...)

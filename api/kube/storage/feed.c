@@ -17,6 +17,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/kube/object/scan.h"
 #include "api/kube/storage/source.h"
@@ -82,15 +83,10 @@ struct feed_reader {
 
 static void attach(struct feed_reader *reader);
 
-static int64_t later(int64_t x, int64_t y)
-{
-    return x > y ? x : y;
-}
-
 static void remember_change(struct feed *feed, int64_t revision)
 {
     int64_t *slot = &feed->changes[feed->n_changes++ % CHANGES_REMEMBERED];
-    feed->known_since = later(feed->known_since, *slot);
+    feed->known_since = MAX(feed->known_since, *slot);
     *slot = revision;
     feed->floor = revision;
 }
@@ -105,7 +101,7 @@ static int64_t end_of_quiet(const struct feed *feed, int64_t position)
     for (size_t i = 0; i < CHANGES_REMEMBERED; i++) {
         end = feed->changes[i] > position && feed->changes[i] <= end ? feed->changes[i] - 1 : end;
     }
-    return later(position, end);
+    return MAX(position, end);
 }
 
 /* A private watch has shown no change up to `revision`, which may extend what the feed knows. */
@@ -317,13 +313,13 @@ static void on_shared_events(void *arg, const struct store_event *changes, size_
             }
         }
     }
-    feed->position = later(feed->position, feed->floor);
+    feed->position = MAX(feed->position, feed->floor);
 }
 
 static void on_shared_progress(void *arg, int64_t revision)
 {
     struct feed *feed = arg;
-    feed->position = later(feed->position, revision);
+    feed->position = MAX(feed->position, revision);
     const struct feed_reader *reader;
     LIST_FOREACH (reader, &feed->readers, in_feed) {
         report_progress(reader);
@@ -335,7 +331,7 @@ static void on_shared_failure(void *arg, enum err err, int64_t compact_revision)
 {
     struct feed *feed = arg;
     feed_source_close(&feed->watch);
-    feed->storage->revision_seen = later(feed->storage->revision_seen, compact_revision);
+    feed->storage->revision_seen = MAX(feed->storage->revision_seen, compact_revision);
     struct feed_reader *reader;
     LIST_FOREACH (reader, &feed->readers, in_feed) {
         if (reader->state == LIVE && err == ERR_COMPACTED) {
@@ -387,7 +383,7 @@ static void on_convoy_progress(void *arg, int64_t revision)
 {
     struct feed *feed = arg;
     struct convoy *convoy = &feed->convoy;
-    convoy->floor = convoy->position = later(convoy->floor, revision);
+    convoy->floor = convoy->position = MAX(convoy->floor, revision);
     if (convoy->position >= feed->floor) {
         end_convoy(feed);
     }
@@ -419,7 +415,7 @@ static void on_convoy_failure(void *arg, enum err err, int64_t compact_revision)
 {
     struct feed *feed = arg;
     int64_t doomed =
-        err == ERR_COMPACTED ? later(feed->convoy.position, compact_revision - 2) : INT64_MAX;
+        err == ERR_COMPACTED ? MAX(feed->convoy.position, compact_revision - 2) : INT64_MAX;
     struct feed_reader *reader;
     LIST_FOREACH (reader, &feed->readers, in_feed) {
         if (reader->state == RIDING && feed_position(reader) <= doomed) {
@@ -476,7 +472,7 @@ static void on_private_progress(void *arg, int64_t revision)
 {
     struct feed_reader *reader = arg;
     learn_quiet(reader, revision);
-    reader->position = later(reader->position, revision);
+    reader->position = MAX(reader->position, revision);
     if (reader->position >= reader->feed->floor) {
         park(reader);
         attach(reader);
@@ -659,9 +655,9 @@ void feed_resume(struct feed_reader *reader)
 int64_t feed_position(const struct feed_reader *reader)
 {
     if (reader->state == RIDING) {
-        return later(reader->position, reader->feed->convoy.position);
+        return MAX(reader->position, reader->feed->convoy.position);
     }
-    return later(reader->position, reader->state == LIVE ? reader->feed->position : 0);
+    return MAX(reader->position, reader->state == LIVE ? reader->feed->position : 0);
 }
 
 void feed_request_progress(struct feed_reader *reader)

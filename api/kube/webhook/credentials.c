@@ -104,8 +104,7 @@ struct kube_credential *kube_credentials_find(struct kube_credentials *credentia
     }
     const struct dict *by_name = &credentials->by_name;
     const struct fetch_address *server = &parts.address;
-    struct kube_credential *found =
-        match(by_name, a, kube_host_port(a, server->host, server->port));
+    struct kube_credential *found = match(by_name, a, str_host_port(a, server->host, server->port));
     if (found == NULL && server->port == KUBE_SERVICE_PORT_DEFAULT) {
         found = match(by_name, a, server->host);
     }

@@ -71,7 +71,7 @@ static void add_endpoints(struct arena *a, const struct val *slice, struct kube_
     VAL_EACH (port, val_at(slice, "ports")) {
         if (val_has(port, "port") && str_eq(val_str(port, "name"), val_str(out->port, "name"))) {
             VAL_EACH (ip, val_at(slice, "ready")) {
-                const char *address = kube_host_port(a, ip->string, val_int(port, "port"));
+                const char *address = str_host_port(a, ip->string, val_int(port, "port"));
                 val_push(out->ready, val_new_str(a, address));
             }
         }
@@ -117,7 +117,7 @@ const char *kube_service_resolve(struct kube_services *services, struct task *ta
     }
     const struct val *spec = val_at(state.service, "spec");
     if (val_str_is(spec, "type", "ExternalName")) {
-        *address = kube_host_port(a, val_str(spec, "externalName"), port_of(reference));
+        *address = str_host_port(a, val_str(spec, "externalName"), port_of(reference));
         return NULL;
     }
     if (!services->route_to_endpoints && val_str_is(spec, "clusterIP", "None")) {
@@ -128,7 +128,7 @@ const char *kube_service_resolve(struct kube_services *services, struct task *ta
                           name);
     }
     if (!services->route_to_endpoints) {
-        *address = kube_host_port(a, val_str(spec, "clusterIP"), port_of(reference));
+        *address = str_host_port(a, val_str(spec, "clusterIP"), port_of(reference));
         return NULL;
     }
     if (state.ready->len == 0) {
@@ -142,9 +142,4 @@ const char *kube_service_origin(struct arena *a, const struct val *reference)
 {
     return str_printf(a, "https://%s.%s.svc:%" PRId64, val_str(reference, "name"),
                       val_str(reference, "namespace"), port_of(reference));
-}
-
-const char *kube_host_port(struct arena *a, const char *host, int64_t port)
-{
-    return str_host_port(a, host, port);
 }

@@ -37,7 +37,5 @@ bool kube_service_inspect(struct kube_services *services, struct task *task, str
 
 /* "https://name.namespace.svc:port": its certificate has to be for that name. */
 const char *kube_service_origin(struct arena *a, const struct val *reference);
-/* "host:port", with brackets around an IPv6 address. */
-const char *kube_host_port(struct arena *a, const char *host, int64_t port);
 
 #endif

@@ -10,7 +10,7 @@ struct val *write_set_condition(struct write *w, struct val *object, const char 
 {
     struct val *condition = meta_set_condition(w->arena, object, kube_now_us(w->request->server),
                                                type, holds ? "True" : "False", reason, message);
-    val_keep(condition, STRINGS("type", "status", "reason", "message", "lastTransitionTime"));
+    val_remove_all(condition, STRINGS("lastProbeTime", "observedGeneration"));
     return condition;
 }
 

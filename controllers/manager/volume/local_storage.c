@@ -26,16 +26,6 @@ static bool is_annotated(const struct val *object, const char *key, const char *
     return found != NULL && str_eq(found, value);
 }
 
-static struct val *append(struct arena *a, struct val *parent, const char *list)
-{
-    return val_push(val_ensure(a, parent, list, VAL_LIST), val_new_map(a));
-}
-
-static void push_text(struct arena *a, struct val *parent, const char *list, const char *text)
-{
-    val_push(val_ensure(a, parent, list, VAL_LIST), val_new_str(a, text));
-}
-
 /* A class that exists belongs to the user. */
 static void sync_class(struct sync *s)
 {
@@ -47,9 +37,10 @@ static void sync_class(struct sync *s)
     val_set_str(a, class, "metadata.name", CLASS_NAME);
     val_set_str(a, class, "provisioner", LOCAL_STORAGE);
     val_set_str(a, class, "volumeBindingMode", "WaitForFirstConsumer");
-    struct val *term = append(a, append(a, class, "allowedTopologies"), "matchLabelExpressions");
+    struct val *term =
+        val_append_map(a, val_append_map(a, class, "allowedTopologies"), "matchLabelExpressions");
     val_set_str(a, term, "key", LOCAL_STORAGE);
-    push_text(a, term, "values", "true");
+    val_append_str(a, term, "values", "true");
     struct objects others = cached_list(s->cache, a, CLASSES, "");
     bool has_default = false;
     for (size_t i = 0; i < others.n; i++) {
@@ -111,7 +102,7 @@ static struct val *new_volume(struct arena *a, const struct val *claim, const st
     meta_set_label(a, volume, LOCAL_NODE_LABEL, node);
     meta_set_annotation(a, volume, ANNOTATION_PROVISIONED_BY, LOCAL_STORAGE);
     meta_set_annotation(a, volume, LOCAL_ORDER_ANNOTATION, LOCAL_ORDER_MAKE);
-    push_text(a, volume, "metadata.finalizers", LOCAL_STORAGE);
+    val_append_str(a, volume, "metadata.finalizers", LOCAL_STORAGE);
     struct val *spec = val_ensure(a, volume, "spec", VAL_MAP);
     val_set(a, spec, "claimRef", meta_object_reference(a, claim));
     val_set_str(a, spec, "capacity.storage", val_str(claim, "spec.resources.requests.storage"));
@@ -119,11 +110,11 @@ static struct val *new_volume(struct arena *a, const struct val *claim, const st
     val_carry(a, spec, class, "mountOptions");
     val_set_str(a, spec, "storageClassName", meta_name(class));
     val_set_str(a, spec, "persistentVolumeReclaimPolicy", val_str(class, "reclaimPolicy"));
-    struct val *term =
-        append(a, append(a, spec, "nodeAffinity.required.nodeSelectorTerms"), "matchExpressions");
+    struct val *term = val_append_map(
+        a, val_append_map(a, spec, "nodeAffinity.required.nodeSelectorTerms"), "matchExpressions");
     val_set_str(a, term, "key", LABEL_HOSTNAME);
     val_set_str(a, term, "operator", "In");
-    push_text(a, term, "values", node);
+    val_append_str(a, term, "values", node);
     return volume;
 }
 

@@ -79,8 +79,8 @@ static struct rollout survey(struct sync *s, const struct val *deployment, struc
     }
     objects_sort(sets, by_age);
     int64_t n_ready = 0;
-    OBJECTS_EACH (other, sets) {
-        struct rollout_set *set = add_set(&r, other);
+    OBJECTS_EACH (object, sets) {
+        struct rollout_set *set = add_set(&r, object);
         if (is_better_target(set->current, r.target) &&
             template_is_shared(a, deployment, set->current)) {
             r.target = set;

@@ -12,8 +12,8 @@ static void delete_surplus(struct sync *s, const struct kube_resource *resource,
     struct dict crowding = {.arena = s->arena};
     const struct val *owner = meta_controller(set);
     if (owner != NULL) {
-        OBJECTS_EACH (other, cached_owned_by(s->cache, s->arena, resource, val_str(owner, "uid"))) {
-            deletion_order_count(&crowding, adoption_children(s, KUBE_RESOURCE(pods), other));
+        OBJECTS_EACH (peer, cached_owned_by(s->cache, s->arena, resource, val_str(owner, "uid"))) {
+            deletion_order_count(&crowding, adoption_children(s, KUBE_RESOURCE(pods), peer));
         }
     }
     deletion_order_of_replicas(s, active, &crowding);

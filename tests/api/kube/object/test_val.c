@@ -98,6 +98,28 @@ static void a_dict_and_a_map_agree_after_random_changes(void **state)
     dict_deinit(&dict);
 }
 
+static void a_dict_makes_missing_values_and_keeps_their_keys(void **state)
+{
+    (void)state;
+    struct dict dict = {0};
+    char key[] = "a";
+    for (int i = 0; i < 6; i++) {
+        key[0] = "aabaac"[i];
+        ++*(int *)dict_ensure(&dict, slice_str(key), sizeof(int));
+    }
+    assert_int_equal(*(int *)dict_get(&dict, slice_str("a")), 4);
+    int n_visited = 0;
+    DICT_EACH_VALUE (const int, count, &dict) {
+        n_visited++;
+        if (*count == 1) {
+            break;
+        }
+    }
+    assert_int_equal(n_visited, 2);
+    dict_clear(&dict, free);
+    assert_null(dict_get(&dict, slice_str("a")));
+}
+
 static void text_is_quoted_and_converted(void **state)
 {
     assert_string_equal(str_quote(*state, "é\"\n\x01\xff\u00a0"), "\"é\\\"\\n\\x01\\xff\\u00a0\"");
@@ -154,6 +176,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(edits_leave_a_frozen_copy_alone, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_dict_and_a_map_agree_after_random_changes, set_up,
                                         tear_down),
+        cmocka_unit_test(a_dict_makes_missing_values_and_keeps_their_keys),
         cmocka_unit_test_setup_teardown(only_the_members_on_a_path_are_kept, set_up, tear_down),
         cmocka_unit_test_setup_teardown(no_reader_sees_a_text_end_at_its_nul, set_up, tear_down),
         cmocka_unit_test_setup_teardown(text_is_quoted_and_converted, set_up, tear_down),
