@@ -1,5 +1,4 @@
 /* udp.c - answer datagrams in batches: one system call reads many, and one sends their answers. */
-#include <stdlib.h>
 
 #include "controllers/dns/internal.h"
 

@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-#include "base/mem.h"
-
 void *records_find(const struct dict *records, const char *key)
 {
     return dict_get(records, slice_str(key));

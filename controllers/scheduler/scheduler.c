@@ -5,7 +5,6 @@
  */
 #include <stdlib.h>
 
-#include "base/mem.h"
 #include "controllers/frame/records.h"
 #include "controllers/scheduler/cycle.h"
 #include "controllers/scheduler/measure.h"

@@ -8,7 +8,6 @@
 
 #include "api/kube/admit/plugin.h"
 #include "api/kube/object/meta.h"
-#include "api/kube/object/pod.h"
 #include "api/kube/object/quantity.h"
 #include "api/kube/object/quota.h"
 #include "base/dict.h"

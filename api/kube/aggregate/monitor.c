@@ -9,7 +9,6 @@
 #include "api/kube/aggregate/internal.h"
 #include "api/kube/discovery/discovery.h"
 #include "api/kube/object/meta.h"
-#include "api/kube/object/timestamp.h"
 #include "api/kube/request/accept.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/webhook/service.h"

@@ -5,7 +5,6 @@
 #include "api/kube/auth/authn_internal.h"
 #include "api/kube/identity/identity.h"
 #include "api/kube/object/meta.h"
-#include "api/kube/object/timestamp.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/words.h"
 #include "api/kube/schema/resource.h"

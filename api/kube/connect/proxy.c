@@ -10,7 +10,6 @@
 #include "api/kube/connect/internal.h"
 #include "api/kube/request/reply.h"
 #include "api/kube/schema/resource.h"
-#include "api/kube/webhook/service.h"
 #include "base/url_escape.h"
 
 #define POD_ARENA_BYTES 16384u

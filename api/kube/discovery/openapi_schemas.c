@@ -1,7 +1,6 @@
 /* openapi_schemas.c - the definitions of built-in types and of custom resources. */
 #include "api/kube/discovery/openapi.h"
 
-#include "api/kube/object/json.h"
 #include "api/kube/object/words.h"
 #include "base/assert.h"
 

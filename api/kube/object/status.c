@@ -2,7 +2,6 @@
 #include "api/kube/object/status.h"
 
 #include "api/kube/object/words.h"
-#include "base/dict.h"
 
 static bool is_set(const char *s)
 {

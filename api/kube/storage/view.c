@@ -7,7 +7,6 @@
 
 #include <stdlib.h>
 
-#include "api/kube/object/json.h"
 #include "api/kube/object/scan.h"
 #include "api/kube/storage/feed.h"
 #include "api/kube/storage/storage_internal.h"

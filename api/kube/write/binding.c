@@ -1,6 +1,5 @@
 /* binding.c - assign a pod to a node; also the steps that bindings share with evictions. */
 #include "api/kube/object/meta.h"
-#include "api/kube/object/timestamp.h"
 #include "api/kube/patch/patch.h"
 #include "api/kube/rules/check.h"
 #include "api/kube/write/write_internal.h"

@@ -3,10 +3,8 @@
  *
  * A key is a Secret, or "namespace/account/secret" for a deleted Secret that its account lists.
  */
-#include <stdlib.h>
 
 #include "api/kube/jws/jws.h"
-#include "base/mem.h"
 #include "controllers/manager/access/secret.h"
 #include "controllers/manager/all.h"
 

@@ -5,10 +5,8 @@
  *     that the reference names. Upstream keeps the dependents of retired versions, so they exist.
  *   - Each write is on condition of the resourceVersion that the decision rests on.
  */
-#include <stdlib.h>
 
 #include "api/kube/object/names.h"
-#include "base/mem.h"
 #include "controllers/frame/records.h"
 #include "controllers/manager/all.h"
 

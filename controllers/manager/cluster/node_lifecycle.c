@@ -6,10 +6,7 @@
  */
 #include "controllers/manager/cluster/node_lifecycle.h"
 
-#include <stdlib.h>
-
 #include "api/kube/object/well_known.h"
-#include "base/mem.h"
 #include "base/url_escape.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/cluster/node_pods.h"

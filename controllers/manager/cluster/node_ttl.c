@@ -2,9 +2,7 @@
  *
  * The time grows with the cluster. The state is the index of the current size class.
  */
-#include <stdlib.h>
 
-#include "base/mem.h"
 #include "controllers/manager/all.h"
 
 #define TTL_ANNOTATION "node.alpha.kubernetes.io/ttl"

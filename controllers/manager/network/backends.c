@@ -2,12 +2,10 @@
 #include "controllers/manager/network/backends.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/words.h"
-#include "base/mem.h"
 
 void backends_deinit(void *state)
 {

@@ -5,11 +5,9 @@
  * node's resourceVersion, and only then is its VolumeAttachment deleted.
  */
 #include <openssl/sha.h>
-#include <stdlib.h>
 
 #include "api/kube/object/pod.h"
 #include "api/kube/object/well_known.h"
-#include "base/mem.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/volume/disk.h"
 #include "controllers/manager/volume/volumes.h"

@@ -1,11 +1,8 @@
 /* binder.c - the indexes and watches of the volume binder. A key is a claim or a volume. */
 #include "controllers/manager/volume/binder.h"
 
-#include <stdlib.h>
-
 #include "api/kube/object/pod.h"
 #include "api/kube/object/well_known.h"
-#include "base/mem.h"
 #include "controllers/manager/all.h"
 
 static const char *pool_named(struct arena *a, const char *class_name)

@@ -3,7 +3,6 @@
  * A sync first corrects the number of pods on each node. The rolling update takes a step only when
  * there is nothing to correct.
  */
-#include <stdlib.h>
 
 #include "controllers/frame/records.h"
 #include "controllers/manager/all.h"

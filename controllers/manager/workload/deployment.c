@@ -1,8 +1,6 @@
 /* deployment.c - give each template of a Deployment a ReplicaSet and a revision number. */
 #include "controllers/manager/workload/deployment.h"
 
-#include <stdlib.h>
-
 #include "api/kube/object/pod.h"
 #include "api/kube/object/well_known.h"
 #include "base/dict.h"

@@ -3,11 +3,9 @@
  * A key is a budget, or POD_KEY_PREFIX and a pod that was marked for a disruption. The status is
  * written on condition of the budget's resourceVersion, so no granted eviction is overlooked.
  */
-#include <stdlib.h>
 
 #include "api/kube/object/pod.h"
 #include "api/kube/object/selector.h"
-#include "base/mem.h"
 #include "controllers/frame/selection.h"
 #include "controllers/manager/all.h"
 #include "controllers/manager/workload/common.h"

@@ -1,8 +1,6 @@
 /* revisions.c - find, add and delete ControllerRevisions. */
 #include "controllers/manager/workload/revisions.h"
 
-#include <stdlib.h>
-
 #include "api/kube/object/json.h"
 #include "api/kube/object/normalize.h"
 #include "api/kube/rules/rules.h"

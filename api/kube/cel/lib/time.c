@@ -1,6 +1,5 @@
 /* time.c - timestamps and durations. */
 #include <ctype.h>
-#include <stdlib.h>
 
 #include "api/kube/cel/library.h"
 #include "api/kube/object/timestamp.h"

@@ -1,6 +1,5 @@
 /* cluster.c - Lease, RuntimeClass, PriorityClass, APIService, and Event of events.k8s.io. */
 #include "api/kube/object/meta.h"
-#include "api/kube/object/timestamp.h"
 #include "api/kube/rules/groups/groups.h"
 #include "api/kube/schema/resource.h"
 

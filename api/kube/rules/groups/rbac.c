@@ -1,7 +1,6 @@
 /* rbac.c - the form of roles and bindings. Privilege escalation is checked during admission. */
 #include "api/kube/object/selector.h"
 #include "api/kube/rules/groups/groups.h"
-#include "api/kube/schema/resource.h"
 
 static bool namespaced(const struct check *c)
 {
