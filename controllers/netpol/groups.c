@@ -170,8 +170,7 @@ void netpol_pods_mark(struct netpol_model *m, struct arena *a, const struct netp
     for (int local = query->local; local <= 1; local++) {
         struct objects pods = cached_list(local ? &m->local : &m->cache, a, KUBE_RESOURCE(pods),
                                           query->namespace != NULL ? query->namespace : "");
-        for (size_t i = 0; i < pods.n; i++) {
-            const struct val *pod = pods.items[i];
+        OBJECTS_EACH (pod, pods) {
             if (netpol_query_matches(m, query, meta_namespace(pod), meta_labels(pod))) {
                 netpol_pod_mark(m, pod, local);
             }
@@ -187,8 +186,7 @@ void netpol_pod_update(struct netpol_model *m, struct arena *a, const char *key)
     const struct val *pod =
         cached_get(local ? &m->local : &m->cache, KUBE_RESOURCE(pods), namespace, name);
     ruleset_release(m->rules, key);
-    DICT_EACH (entry, &m->groups) {
-        const struct netpol_group *group = entry->value;
+    DICT_EACH_VALUE (const struct netpol_group, group, &m->groups) {
         if (pod != NULL && (local || !group->query.local) &&
             netpol_query_matches(m, &group->query, namespace, meta_labels(pod))) {
             claim_elements(m, a, key, group, pod);

@@ -238,9 +238,9 @@ static const char *map_of(const struct plan *p)
 static void plan_address(struct plan *p, const char *address, struct objects policies)
 {
     struct bytes rules = {0};
-    for (size_t i = 0; i < policies.n; i++) {
-        if (val_contains(val_at(policies.items[i], "spec.policyTypes"), p->direction->type)) {
-            bytes_printf(&rules, "jump %s\n", plan_policy(p, policies.items[i]));
+    OBJECTS_EACH (policy, policies) {
+        if (val_contains(val_at(policy, "spec.policyTypes"), p->direction->type)) {
+            bytes_printf(&rules, "jump %s\n", plan_policy(p, policy));
         }
     }
     if (rules.len == 0) {
@@ -281,11 +281,11 @@ static void plan_direction(struct plan *p)
     const char *type = str_printf(p->a, "type %s : verdict;", p->family->address_type);
     claim(p, (struct ruleset_item){.kind = RULESET_MAP, .name = map_of(p), .head = type});
     struct objects pods = cached_list(&p->m->local, p->a, KUBE_RESOURCE(pods), "");
-    for (size_t i = 0; i < pods.n; i++) {
-        VAL_EACH (entry, val_at(pods.items[i], "status.podIPs")) {
+    OBJECTS_EACH (pod, pods) {
+        VAL_EACH (entry, val_at(pod, "status.podIPs")) {
             const char *address = netpol_address(p->a, p->family, val_str(entry, "ip"));
             if (address != NULL) {
-                plan_address(p, address, netpol_policies_of(p->m, p->a, pods.items[i]));
+                plan_address(p, address, netpol_policies_of(p->m, p->a, pod));
             }
         }
     }
@@ -297,10 +297,10 @@ struct objects netpol_policies_of(const struct netpol_model *m, struct arena *a,
     struct objects all =
         cached_list(&m->cache, a, KUBE_RESOURCE(networkpolicies), meta_namespace(pod));
     struct objects found = {.items = all.items};
-    for (size_t i = 0; i < all.n; i++) {
-        const struct val *selector = val_at(all.items[i], "spec.podSelector");
+    OBJECTS_EACH (policy, all) {
+        const struct val *selector = val_at(policy, "spec.podSelector");
         if (selector == NULL || selector_object_matches(selector, meta_labels(pod))) {
-            found.items[found.n++] = all.items[i];
+            found.items[found.n++] = policy;
         }
     }
     objects_sort_by_name(found);

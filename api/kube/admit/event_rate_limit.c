@@ -33,10 +33,7 @@ static void destroy(void *state)
 {
     for (struct limit *limit = state, *next; limit != NULL; limit = next) {
         next = limit->next;
-        DICT_EACH (entry, &limit->buckets) {
-            free(entry->value);
-        }
-        dict_deinit(&limit->buckets);
+        dict_clear(&limit->buckets, free);
         free(limit);
     }
 }

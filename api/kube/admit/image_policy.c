@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "api/kube/admit/plugin.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/webhook/hook.h"
 #include "base/mem.h"
 
@@ -69,9 +70,7 @@ static struct val *new_review(const struct kube_admission *ad, const char *const
     struct val *spec = val_ensure(a, review, "spec", VAL_MAP);
     for (; *lists != NULL; lists++) {
         VAL_EACH (container, val_at(ad->object, *lists)) {
-            struct val *entry =
-                val_push(val_ensure(a, spec, "containers", VAL_LIST), val_new_map(a));
-            val_carry(a, entry, container, "image");
+            val_carry(a, val_append_map(a, spec, "containers"), container, "image");
         }
     }
     VAL_EACH (annotation, val_at(ad->object, "metadata.annotations")) {
@@ -100,8 +99,7 @@ static struct kube_status *check(struct kube_admission *ad)
     const char *fault = kube_hook_review(policy->hook, ad->request, review, &status);
     if (fault != NULL && policy->allows_on_failure) {
         kube_annotate(ad->request, AUDIT_PREFIX "failed-open", "true");
-        val_put(a, val_ensure(a, ad->object, "metadata.annotations", VAL_MAP), FAILED_OPEN,
-                val_new_str(a, "true"));
+        meta_set_annotation(a, ad->object, FAILED_OPEN, "true");
         return NULL;
     }
     if (fault != NULL) {

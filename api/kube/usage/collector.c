@@ -8,6 +8,7 @@
 #include <sys/queue.h>
 
 #include "api/kube/connect/kubelet.h"
+#include "api/kube/object/meta.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/storage.h"
 #include "api/kube/webhook/webhook.h"
@@ -124,8 +125,7 @@ static const char *ask(struct question *q)
     if (failure != NULL) {
         return failure->message;
     }
-    const struct val *ready = val_find(val_at(node, "status.conditions"), "type", "Ready");
-    if (val_str_is(ready, "status", "Unknown")) {
+    if (meta_condition_is(node, "Ready", "Unknown")) {
         return "the kubelet has stopped posting its status";
     }
     const struct fetch_request request = {.url = str_printf(r->arena, "%s" SUMMARY_PATH, origin),
@@ -186,9 +186,7 @@ static void queue_if_due(struct collector *c, struct slice name)
         if (c->sources.n == 0) {
             loop_timer_set(c->server->loop, &c->sweep, now_ms(c) + SWEEP_MS);
         }
-        source = xcalloc(1, sizeof(*source) + name.len + 1);
-        dict_put(&c->sources, slice_of(memcpy(source->name, name.data, name.len), name.len),
-                 source);
+        source = dict_ensure(&c->sources, name, offsetof(struct source, name));
     } else if (!is_due(c, source)) {
         return;
     }

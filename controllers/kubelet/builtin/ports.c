@@ -80,8 +80,7 @@ static struct dict wanted_ports(const struct node_built_ins *all, struct arena *
     struct dict wanted = {.arena = a};
     struct objects services = follower_list(all->services, a, "");
     objects_sort_by_age(services);
-    for (size_t i = 0; i < services.n; i++) {
-        const struct val *service = services.items[i];
+    OBJECTS_EACH (service, services) {
         bool asks = meta_condition(service, BALANCER_CONDITION) != NULL &&
                     val_count(service, "spec.ports") <= BALANCER_PORTS_MAX;
         VAL_EACH (port, asks ? val_at(service, "spec.ports") : NULL) {

@@ -67,8 +67,7 @@ static void count(struct kubelet *k, struct arena *a)
     struct val *counts = val_new_map(a);
     struct val *capacity = val_add(counts, "capacity", val_new_map(a));
     struct val *allocatable = val_add(counts, "allocatable", val_new_map(a));
-    DICT_EACH (entry, &k->devices->resources) {
-        const struct device_resource *r = entry->value;
+    DICT_EACH_VALUE (const struct device_resource, r, &k->devices->resources) {
         size_t n_all = is_expired(r) ? 0 : val_count(r->devices, "");
         size_t n_healthy = device_resource_healthy_ids(a, r)->len;
         quantities_put(a, capacity, r->name, quantity_of_int((int64_t)n_all, QUANTITY_DECIMAL));
@@ -90,8 +89,7 @@ const char *device_ledger_save(struct kubelet *k, struct task *task, struct aren
     node_turn_begin(&k->turns, &turn, task, CHECKPOINT);
     if (!d->ledger_is_saved) {
         struct val *registered = val_new_map(a);
-        DICT_EACH (entry, &d->resources) {
-            const struct device_resource *r = entry->value;
+        DICT_EACH_VALUE (const struct device_resource, r, &d->resources) {
             val_put(a, registered, r->name, device_resource_healthy_ids(a, r));
         }
         d->ledger_is_saved = true;

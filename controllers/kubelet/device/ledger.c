@@ -19,7 +19,7 @@ static const char *const entry_names[] = {"PodUID", "ContainerName", "ResourceNa
 static void add_id(struct arena *a, struct val *entry, int64_t node, const char *id)
 {
     struct val *by_node = val_get(entry, "DeviceIDs");
-    val_push(val_ensure(a, by_node, str_printf(a, "%" PRId64, node), VAL_LIST), val_new_str(a, id));
+    val_append_str(a, by_node, str_printf(a, "%" PRId64, node), id);
 }
 
 static int64_t node_of(const struct val *ids)

@@ -47,8 +47,7 @@ bool pods_with_network(const struct kubelet *k, struct arena *a, struct objects 
             out->items[out->n++] = pod;
         }
     }
-    DICT_EACH (entry, &k->pods->records) {
-        const struct pod_record *r = entry->value;
+    DICT_EACH_VALUE (const struct pod_record, r, &k->pods->records) {
         if (!val_bool(r->machine.pod, "spec.hostNetwork")) {
             struct val *pod = val_clone(a, r->machine.pod);
             val_set(a, pod, "status.podIPs", addresses_of(r, a));

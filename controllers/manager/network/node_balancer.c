@@ -93,12 +93,12 @@ static const struct val *owner_of(struct sync *s, const struct val *service, con
     struct objects rivals = links_find(s, &b->wishes, key, SERVICES);
     objects_sort_by_age(rivals);
     const struct val *oldest = NULL;
-    for (size_t i = 0; i < rivals.n; i++) {
-        if (share_family(rivals.items[i], service)) {
-            if (holds(s->arena, rivals.items[i], key)) {
-                return rivals.items[i];
+    OBJECTS_EACH (rival, rivals) {
+        if (share_family(rival, service)) {
+            if (holds(s->arena, rival, key)) {
+                return rival;
             }
-            oldest = oldest != NULL ? oldest : rivals.items[i];
+            oldest = oldest != NULL ? oldest : rival;
         }
     }
     return oldest != NULL ? oldest : service;
@@ -141,17 +141,16 @@ static void survey(struct sync *s, struct choice *c)
     VAL_EACH (port, val_at(c->service, "spec.ports")) {
         const char *key = port_key(a, port, "port");
         struct objects pods = links_find(s, &b->host_ports, key, KUBE_RESOURCE(pods));
-        for (size_t i = 0; i < pods.n; i++) {
-            dict_put_new(&c->pod_ports, pair(a, val_str(pods.items[i], "spec.nodeName"), key),
-                         pods.items[i]);
+        OBJECTS_EACH (pod, pods) {
+            dict_put_new(&c->pod_ports, pair(a, val_str(pod, "spec.nodeName"), key), pod);
         }
     }
     struct objects slices = links_find(s, &b->slices, s->key, KUBE_RESOURCE(endpointslices));
-    for (size_t i = 0; i < slices.n; i++) {
-        VAL_EACH (endpoint, val_at(slices.items[i], "endpoints")) {
+    OBJECTS_EACH (slice, slices) {
+        VAL_EACH (endpoint, val_at(slice, "endpoints")) {
             if (val_bool_or(endpoint, "conditions.ready", true)) {
-                dict_add(&c->endpoints, pair(a, val_str(endpoint, "nodeName"),
-                                             val_str(slices.items[i], "addressType")));
+                dict_add(&c->endpoints,
+                         pair(a, val_str(endpoint, "nodeName"), val_str(slice, "addressType")));
             }
         }
     }

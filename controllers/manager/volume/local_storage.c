@@ -43,8 +43,8 @@ static void sync_class(struct sync *s)
     val_append_str(a, term, "values", "true");
     struct objects others = cached_list(s->cache, a, CLASSES, "");
     bool has_default = false;
-    for (size_t i = 0; i < others.n; i++) {
-        has_default = has_default || volume_class_is_default(others.items[i]);
+    OBJECTS_EACH (other, others) {
+        has_default = has_default || volume_class_is_default(other);
     }
     meta_set_annotation(a, class, ANNOTATION_DEFAULT_CLASS, has_default ? NULL : "true");
     act_create(s, CLASSES, class);
