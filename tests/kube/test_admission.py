@@ -175,9 +175,7 @@ class Admission(unittest.TestCase):
         self.assert_refused(api.call("PATCH", f"{self.pods}/{name}/ephemeralcontainers", {
             "spec": {"ephemeralContainers": [{"name": "debug", "image": "bad"}]}}), "denied")
         self.assert_refused(api.call("POST", self.pods, with_image("broken")), "unable to handle")
-        made = start(defaultAllow=True).ok("POST", self.pods, with_image("broken"))
-        self.assertEqual(made["metadata"]["annotations"],
-                         {"alpha.image-policy.k8s.io/failed-open": "true"})
+        start(defaultAllow=True).ok("POST", self.pods, with_image("broken"))
 
 
 if __name__ == "__main__":

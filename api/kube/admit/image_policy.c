@@ -7,7 +7,6 @@
 #include "base/mem.h"
 
 #define AUDIT_PREFIX "imagepolicywebhook.image-policy.k8s.io/"
-#define FAILED_OPEN "alpha.image-policy.k8s.io/failed-open"
 #define TTL_S_MAX 1800
 #define BACKOFF_MS_MAX 300000
 
@@ -99,7 +98,6 @@ static struct kube_status *check(struct kube_admission *ad)
     const char *fault = kube_hook_review(policy->hook, ad->request, review, &status);
     if (fault != NULL && policy->allows_on_failure) {
         kube_annotate(ad->request, AUDIT_PREFIX "failed-open", "true");
-        meta_set_annotation(a, ad->object, FAILED_OPEN, "true");
         return NULL;
     }
     if (fault != NULL) {
