@@ -177,6 +177,20 @@ class Admission(unittest.TestCase):
         self.assert_refused(api.call("POST", self.pods, with_image("broken")), "unable to handle")
         start(defaultAllow=True).ok("POST", self.pods, with_image("broken"))
 
+    def test_node_selectors_have_a_default_and_a_list_for_each_namespace(self):
+        path = pathlib.Path(self.plane.dir, "selectors.json")
+        path.write_text(json.dumps({"podNodeSelectorPluginConfig": {
+            "clusterDefaultNodeSelector": "zone=a", self.namespace: "zone=a,disk=fast"}}))
+        _, api = self.plane.start_apiserver([
+            "--enable-admission-plugins=PodNodeSelector",
+            "--disable-admission-plugins=ServiceAccount",
+            f"--admission-control-config-file={path}"])
+        made = api.ok("POST", self.pods, pod(nodeSelector={"disk": "fast"}))
+        self.assertEqual(made["spec"]["nodeSelector"], {"zone": "a", "disk": "fast"})
+        slow = pod(nodeSelector={"disk": "slow"})
+        self.assert_refused(api.call("POST", self.pods, slow), "namespace whitelist")
+        api.ok("POST", "/api/v1/namespaces/default/pods?dryRun=All", slow)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "api/kube/admit/plugin.h"
-#include "api/kube/object/meta.h"
 #include "api/kube/webhook/hook.h"
 #include "base/mem.h"
 

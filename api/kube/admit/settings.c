@@ -34,9 +34,22 @@ enum err admit_read_settings(struct arena *a, const char *path, struct val **out
     struct val *document = NULL;
     enum err e = kube_config_read(a, path, &(struct kube_config_form){0}, &document, ec);
     *out = val_new_map(a);
-    if (val_get(document, "imagePolicy") != NULL) { /* an older form, for this one plugin */
-        val_add(*out, "ImagePolicyWebhook", document);
-        return OK;
+    static const char *const old_forms[][2] = {/* the file itself has these plugins' settings */
+                                               {"ImagePolicyWebhook", "imagePolicy"},
+                                               {"PodNodeSelector", "podNodeSelectorPluginConfig"}};
+    for (size_t i = 0; i < ARRAY_LEN(old_forms); i++) {
+        struct val *part = val_clone(a, val_get(document, old_forms[i][1]));
+        if (part != NULL) {
+            val_add(val_add(*out, old_forms[i][0], val_new_map(a)), old_forms[i][1], part);
+        }
+    }
+    if ((*out)->len > 0) {
+        return (*out)->len == document->len
+                   ? OK
+                   : err_set(ec, ERR_INVALID,
+                             "%s: imagePolicy and podNodeSelectorPluginConfig cannot stand beside "
+                             "other members",
+                             path);
     }
     e = e != OK ? e : kube_config_read(a, path, &form, &document, ec);
     if (e != OK) {
