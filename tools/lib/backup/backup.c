@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "raft/member/space.h"
 #include "tools/lib/backup/archive.h"
+#include "tools/lib/backup/attachment.h"
 #include "tools/lib/backup/retention.h"
 
 #define TICK_MS 1000u
@@ -237,6 +238,18 @@ static enum err make_room(struct backup *b, struct err_ctx *ec)
         (unsigned)(FREE_BYTES_MIN / SPACE_MIB));
 }
 
+static enum err attach(struct backup *b, FILE *file, struct err_ctx *ec)
+{
+    if (b->config.attach == NULL) {
+        return OK;
+    }
+    struct bytes content = {0};
+    enum err e = b->config.attach(b->config.attach_arg, &content, ec);
+    e = e == OK ? attachment_write(file, bytes_slice(&content), ec) : e;
+    bytes_deinit(&content);
+    return e;
+}
+
 /* The store as `snapshot save` delivers it, with the SHA-256 at its end, and then the label. */
 static enum err copy_store(struct backup *b, FILE *file, struct backup_label label,
                            struct err_ctx *ec)
@@ -260,6 +273,7 @@ static enum err copy_store(struct backup *b, FILE *file, struct backup_label lab
     engine_snapshot_close(&snapshot);
     EVP_MD_CTX_free(sum);
     free(piece);
+    e = e == OK ? attach(b, file, ec) : e;
     return e == OK ? write_label(b, file, &label, ec) : e;
 }
 
