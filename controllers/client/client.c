@@ -76,9 +76,12 @@ static struct fetch_request request_of(struct kube_client *client, const struct 
     if (token != NULL) {
         http_lines_add(&lines, "Authorization", str_printf(a, "Bearer %s", token));
     }
+    const struct kube_servers *servers = client->servers;
     return (struct fetch_request){
         .method = call->method,
-        .url = str_printf(a, "%s%s", client->config.server, call->path),
+        .url = str_printf(a, "%s%s",
+                          servers != NULL ? servers->urls[servers->current] : client->config.server,
+                          call->path),
         .headers = str_take_bytes(a, &lines),
         .body = call->body,
         .timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : KUBE_CLIENT_TIMEOUT_MS,
@@ -150,6 +153,10 @@ void kube_client_count(struct kube_client *client, const char *method, int statu
 void kube_client_measure(struct kube_client *client, const char *method,
                          const struct fetch_result *result, uint64_t started_ms)
 {
+    if (client->servers != NULL) {
+        kube_servers_judge(client->servers, result->err == OK ? result->status : 0, started_ms,
+                           loop_now_ms(client->loop));
+    }
     if (client->metrics != NULL) {
         const struct series *series =
             series_of(client, str_or(method, "GET"), result->err == OK ? result->status : 0);

@@ -11,6 +11,7 @@
 #include "api/kube/kubeconfig/kubeconfig.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "controllers/client/servers.h"
 
 #define KUBE_CLIENT_TIMEOUT_MS 70000u /* of a call that sets none: beyond the server's own limit */
 #define KUBE_CLIENT_REPLY_BYTES_MAX ((size_t)1 << 30) /* a page of the largest objects */
@@ -21,9 +22,10 @@ struct kube_client {
     struct metrics *metrics; /* optional: for rest_client_* */
     const char *agent;       /* the server takes it for the field manager */
     struct kubeconfig config;
-    struct fetch_client *own;  /* owned */
-    struct fetch_client *bare; /* owned: without the client certificate; NULL in this process */
-    char *token;               /* owned; may be NULL */
+    struct kube_servers *servers; /* optional, borrowed: in place of config.server */
+    struct fetch_client *own;     /* owned */
+    struct fetch_client *bare;    /* owned: without the client certificate; NULL in this process */
+    char *token;                  /* owned; may be NULL */
     uint64_t token_read_at_ms;
     struct dict series; /* private: the metrics of each method and status */
 };
@@ -54,7 +56,8 @@ struct fetch_call *kube_client_start(struct kube_client *client, const struct ku
  * *reply is its JSON; a failure always has a "message". */
 int kube_client_wait(struct kube_client *client, struct task *task, const struct kube_call *call,
                      struct arena *a, struct val **reply);
-/* For the metrics: count an ended call, or also its duration. A status of 0 is no answer. */
+/* For the metrics: count an ended call, or also its duration. A status of 0 is no answer.
+ * The second also moves on from a server that fails. */
 void kube_client_count(struct kube_client *client, const char *method, int status);
 void kube_client_measure(struct kube_client *client, const char *method,
                          const struct fetch_result *result, uint64_t started_ms);

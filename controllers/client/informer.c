@@ -49,6 +49,7 @@ struct informer {
     void (*prepare)(void *arg);
     void *arg;
     enum state state;
+    struct server_user user; /* listed if the client has several servers */
     struct fetch_call *call; /* NULL during a pause */
     struct loop_timer timer; /* the end of a pause, or of the patience with a silent watch */
     uint64_t pause_ms;
@@ -285,6 +286,15 @@ static void give_up_watch(struct informer *i)
     retry(i, BEFORE_WATCH, "the watch is silent; connecting again");
 }
 
+static void leave_server(struct server_user *user)
+{
+    struct informer *i = CONTAINER_OF(user, struct informer, user);
+    if (i->call != NULL) {
+        fetch_client_close_idle(i->client->own);
+        retry(i, i->state == WATCHING ? BEFORE_WATCH : BEFORE_LIST, NULL);
+    }
+}
+
 static void on_timer(struct loop *loop, struct loop_timer *timer)
 {
     (void)loop;
@@ -309,6 +319,10 @@ struct informer *informer_start(struct kube_client *client, struct cache_table *
     *i = (struct informer){
         .client = client, .table = table, .prepare = prepare, .arg = arg, .state = BEFORE_LIST};
     i->timer.fire = on_timer;
+    if (client->servers != NULL) {
+        i->user.leave = leave_server;
+        LIST_INSERT_HEAD(&client->servers->users, &i->user, in_list);
+    }
     on_timer(client->loop, &i->timer);
     return i;
 }
@@ -318,6 +332,9 @@ void informer_stop(struct informer **informer)
     struct informer *i = *informer;
     *informer = NULL;
     if (i != NULL) {
+        if (i->user.leave != NULL) {
+            LIST_REMOVE(&i->user, in_list);
+        }
         fetch_cancel(&i->call);
         loop_timer_clear(i->client->loop, &i->timer);
         bytes_deinit(&i->partial);

@@ -1,0 +1,60 @@
+/* test_servers.c - when clients move on to another server. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "controllers/client/servers.h"
+
+struct watch {
+    struct server_user user;
+    int n_left;
+};
+
+static void leave(struct server_user *user)
+{
+    CONTAINER_OF(user, struct watch, user)->n_left++;
+}
+
+static void only_a_failure_of_the_current_server_counts(void **state)
+{
+    (void)state;
+    struct kube_servers servers = {0};
+    struct watch watch = {.user.leave = leave};
+    LIST_INSERT_HEAD(&servers.users, &watch.user, in_list);
+    kube_servers_set(&servers, STRINGS("a", "b", "c"), 3);
+    kube_servers_judge(&servers, 404, 10, 20);
+    assert_string_equal(servers.urls[servers.current], "a");
+    kube_servers_judge(&servers, 0, 10, 20);
+    kube_servers_judge(&servers, 0, 15, 25); /* another call to a */
+    assert_string_equal(servers.urls[servers.current], "b");
+    assert_int_equal(watch.n_left, 1);
+    kube_servers_judge(&servers, 503, 30, 31);
+    assert_string_equal(servers.urls[servers.current], "c");
+    assert_int_equal(watch.n_left, 1);
+    kube_servers_deinit(&servers);
+}
+
+static void a_new_list_keeps_the_current_server_if_it_can(void **state)
+{
+    (void)state;
+    struct kube_servers servers = {0};
+    kube_servers_set(&servers, STRINGS("a", "b"), 1);
+    kube_servers_set(&servers, STRINGS("b", "c", "d"), 1);
+    assert_string_equal(servers.urls[servers.current], "b");
+    kube_servers_set(&servers, STRINGS("e"), 7);
+    kube_servers_judge(&servers, 0, 1, 2);
+    assert_string_equal(servers.urls[servers.current], "e");
+    kube_servers_deinit(&servers);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_failure_of_the_current_server_counts),
+        cmocka_unit_test(a_new_list_keeps_the_current_server_if_it_can),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
