@@ -154,10 +154,22 @@ static struct kube_status *handle(struct kube_request *r)
     return failure;
 }
 
-/* The first failure is the reply. */
+static struct kube_status *filter_unauthenticated(struct kube_request *r)
+{
+    const struct kube_filters *f = &serve_of(r)->config.filters;
+    return f->unauthenticated != NULL ? f->unauthenticated(f->arg, r) : NULL;
+}
+
+static struct kube_status *filter_authenticated(struct kube_request *r)
+{
+    const struct kube_filters *f = &serve_of(r)->config.filters;
+    return f->authenticated != NULL ? f->authenticated(f->arg, r) : NULL;
+}
+
+/* The first failure or answer is the reply. */
 static struct kube_status *(*const steps[])(struct kube_request *r) = {
-    apply_timeout, await_loaded,   authenticate, kube_impersonate,
-    take_seat,     kube_authorize, check_size,   handle,
+    apply_timeout,    await_loaded, filter_unauthenticated, authenticate, filter_authenticated,
+    kube_impersonate, take_seat,    kube_authorize,         check_size,   handle,
 };
 
 static void run(struct task *task, void *arg)
@@ -167,7 +179,7 @@ static void run(struct task *task, void *arg)
     struct kube_serve *serve = serve_of(r);
     struct passage *p = r->owner;
     struct kube_status *failure = NULL;
-    for (size_t i = 0; failure == NULL && i < ARRAY_LEN(steps); i++) {
+    for (size_t i = 0; failure == NULL && r->code == 0 && i < ARRAY_LEN(steps); i++) {
         failure = steps[i](r);
     }
     kube_fairness_leave(serve->fairness, &p->ticket);

@@ -25,6 +25,13 @@
 #define KUBE_REQUESTS_MAX 8192u
 #define KUBE_PARAMETERS_MAX 10000u /* of one query; over: 400 */
 
+/* Steps of the program in the filter chain. Each may fail a request, answer it, or let it pass. */
+struct kube_filters {
+    struct kube_status *(*unauthenticated)(void *arg, struct kube_request *r); /* may be NULL */
+    struct kube_status *(*authenticated)(void *arg, struct kube_request *r);   /* may be NULL */
+    void *arg;
+};
+
 /* Copied. What it points to is borrowed until kube_serve_destroy. */
 struct kube_serve_config {
     struct loop *loop;
@@ -35,6 +42,7 @@ struct kube_serve_config {
     const struct val *flags; /* for /flagz */
     /* Why the store refuses writes, or NULL. The function may be NULL too. */
     const char *(*store_refusal)(struct store *store);
+    struct kube_filters filters;
 
     struct kube_settings settings;
     const char *prefix;              /* --etcd-prefix */
