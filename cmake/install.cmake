@@ -66,7 +66,7 @@ set(CPACK_DEBIAN_CLIENT_DESCRIPTION "The command-line client, the recovery tool 
 
 pintle_install_program(pintle-kube kube kube-apiserver kube-controller-manager kube-scheduler)
 pintle_install_program(pintle-node kube kubelet kube-proxy coredns)
-pintle_service_package(pintle-kube kube pintle-kube pintle-kube-node)
+pintle_service_package(pintle-kube kube pintle-kube pintle-kube-node pintle-kube-host)
 set(CPACK_DEBIAN_KUBE_PACKAGE_DEPENDS "passwd, tzdata")
 set(CPACK_DEBIAN_KUBE_PACKAGE_RECOMMENDS "pintle-client")
 set(CPACK_DEBIAN_KUBE_PACKAGE_SUGGESTS

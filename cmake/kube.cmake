@@ -142,11 +142,12 @@ pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS cri run host clu
   DEPS pintle_srv pintle_http pintle_grpc pintle_task pintle_fetch pintle_kube_rpc pintle_kube_schema pintle_kube_object
        pintle_kube_identity pintle_frame pintle_kube_client pintle_kubelet_pod pintle_kube_netpol PkgConfig::ZLIB)
 
-pintle_library(kube_commands  DIR tools/pintle-kube
+pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
   DEPS pintle_tls pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object
        pintle_kube_identity pintle_kube_request pintle_kube_jws pintle_kube_serve pintle_frame pintle_manager
        pintle_scheduler pintle_kube_client pintle_kube_proxy pintle_kube_dns pintle_kubelet
-       pintle_kubelet_pod pintle_fetch pintle_raft_member pintle_kube_inspect)
+       pintle_kubelet_pod pintle_fetch pintle_raft_member pintle_kube_inspect pintle_kube_schema
+       pintle_srv pintle_wal pintle_etcd pintle_client pintle_proto pintle_migrate pintle_backup pintle_utl)
 add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)

@@ -45,6 +45,13 @@ struct tls_subject tls_subject_of(EVP_PKEY *key, const char *organization, const
     return keep_if(whole, s);
 }
 
+void tls_subject_add_organization(struct tls_subject *subject, const char *organization)
+{
+    *subject = keep_if(subject->name != NULL &&
+                           add_attribute(subject->name, NID_organizationName, organization),
+                       *subject);
+}
+
 struct tls_subject tls_subject_of_request(X509_REQ *request)
 {
     static const int attributes[] = {

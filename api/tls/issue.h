@@ -26,6 +26,7 @@ struct tls_subject tls_subject_of(EVP_PKEY *key, const char *organization, const
 /* What Go keeps of a request: the standard attributes with only the last common name and serial
  * number, and alternative names of the types DNS, email, IP and URI. */
 struct tls_subject tls_subject_of_request(X509_REQ *request);
+void tls_subject_add_organization(struct tls_subject *subject, const char *organization);
 void tls_subject_deinit(struct tls_subject *subject);
 
 /* A certificate with its key. Both are owned. */

@@ -50,7 +50,11 @@ int dispatch_command(const char *program, const struct kube_command *const *comm
     const char *word = argc > 1 ? argv[1] : "help";
     command = find_command(commands, word);
     if (command != NULL) {
-        return program_run(program, command, argv + 2);
+        int status = program_run(program, command, argv + 2);
+        if (status == PROGRAM_AGAIN) {
+            program_become((const char *const *)argv);
+        }
+        return status;
     }
     if (str_in(word, STRINGS("version", "--version"))) {
         printf("Kubernetes %s\n", KUBE_BUILD_VERSION);

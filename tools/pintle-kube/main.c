@@ -1,5 +1,6 @@
 /* main.c - pintle-kube: every command. */
 #include "tools/pintle-kube/apiserver.h"
+#include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/dispatch.h"
 #include "tools/pintle-kube/dns.h"
@@ -10,6 +11,13 @@
 #include "tools/pintle-kube/server.h"
 
 static const struct kube_command *const commands[] = {
+    &up_command,
+    &invite_command,
+    &status_command,
+    &backup_command,
+    &restore_command,
+    &remove_command,
+    &reset_command,
     &server_command,
     &node_command,
     &apiserver_command,

@@ -1,12 +1,8 @@
-/* node.c - everything that a node needs, set up from the server's data directory. */
+/* node.c - everything that a node needs, set up from a host's data directory. */
 #include "tools/pintle-kube/node.h"
 
-#include <signal.h>
-#include <stdlib.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
-#include "api/tls/pem.h"
 #include "controllers/dns/dns.h"
 #include "controllers/kubelet/builtin/built_ins.h"
 #include "controllers/kubelet/cluster/objects.h"
@@ -16,10 +12,10 @@
 #include "controllers/kubelet/volume/volumes.h"
 #include "controllers/proxy/proxy.h"
 #include "tools/cli/flags.h"
+#include "tools/pintle-kube/cluster/link.h"
+#include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/kubelet.h"
-#include "tools/pintle-kube/pki.h"
 #include "tools/pintle-kube/proxy.h"
-#include "tools/pintle-kube/server.h"
 
 #define RESOLVED_FILE "/run/systemd/resolve/resolv.conf" /* has the servers behind the local stub */
 #define LOOK_MS 100u
@@ -29,21 +25,26 @@
 #define DNS_SPARE_PORT 10053
 
 static const struct flag flags[] = {
-    {"data-dir", 0, FLAG_STRING, "pintle-kube-data", "the server's; it is only read"},
-    {"cluster-cidr", 0, FLAG_STRINGS, POD_NETWORK_RANGE, "addresses of all pods, as the server's"},
-    {"cni-conf-dir", 0, FLAG_STRING, "/etc/cni/net.d", "empty: an add-on connects the pods"},
+    {"data-dir", 0, FLAG_STRING, "pintle-kube-data",
+     "data directory of this host's `server` or `up`"},
+    {"cluster-cidr", 0, FLAG_STRINGS, POD_NETWORK_RANGE,
+     "addresses of all pods, unless the cluster's record has them"},
+    {"cni-conf-dir", 0, FLAG_STRING, "/etc/cni/net.d",
+     "directory for the CNI configuration; empty if an add-on connects the pods"},
     {"network-policy", 0, FLAG_BOOL, NULL, "enforce NetworkPolicy with nftables"},
     {"vxlan", 0, FLAG_BOOL, NULL, "reach the pods of nodes in other subnets by UDP port 8472"},
-    {"corefile", 0, FLAG_STRING, NULL, "replaces the built-in configuration of DNS"},
+    {"corefile", 0, FLAG_STRING, NULL, "Corefile in place of the built-in DNS configuration"},
     {"dns-port", 0, FLAG_INT, NULL,
-     "of the pods' name server (default 53, or 10053 if that is taken)"},
-    {"nodeport-addresses", 0, FLAG_STRINGS, "0.0.0.0/0,::/0", "ranges with node ports, or primary"},
-    {"conntrack-max-per-core", 0, FLAG_INT, "32768", "flows; 0 keeps the kernel's limit"},
-    {"conntrack-min", 0, FLAG_INT, "131072", "flows, however few cores there are"},
+     "port of the pods' name server (default 53, or 10053 if that is taken)"},
+    {"nodeport-addresses", 0, FLAG_STRINGS, "0.0.0.0/0,::/0",
+     "CIDRs of the addresses that serve node ports, or primary"},
+    {"conntrack-max-per-core", 0, FLAG_INT, "32768",
+     "tracked connections per core; 0 keeps the kernel's limit"},
+    {"conntrack-min", 0, FLAG_INT, "131072", "lowest limit of tracked connections"},
     {"local-storage-dir", 0, FLAG_STRING, NULL,
      "directory for the volumes of the StorageClass local; empty: this node keeps none"},
     {"cleanup", 0, FLAG_BOOL, NULL, "remove all pods and the network from this host, and exit"},
-    {"take-over-pods", 0, FLAG_BOOL, NULL, "go on even if that removes another cluster's pods"},
+    {"take-over-pods", 0, FLAG_BOOL, NULL, "start even if that removes another cluster's pods"},
     {"end-with", 0, FLAG_INT, NULL, "stop when this parent process ends"},
     {0},
 };
@@ -52,13 +53,7 @@ static struct val *default_config(struct program *p)
 {
     struct arena *a = p->arena;
     struct val *config = val_new_map(a);
-    char *here = get_current_dir_name();
-    const char *ca = plane_path(p, "authority/ca.crt");
-    val_set_str(a, config, "authentication.x509.clientCAFile",
-                ca[0] == '/' || here == NULL ? ca : host_join(a, here, ca));
-    free(here);
     val_push(val_ensure(a, config, "clusterDNS", VAL_LIST), val_new_str(a, POD_NETWORK_DNS));
-    val_set_str(a, config, "clusterDomain", "cluster.local");
     val_set_bool(a, config, "failSwapOn", false);
     val_set_bool(a, config, "failCgroupV1", false);
     if (access(RESOLVED_FILE, R_OK) == 0) {
@@ -93,31 +88,6 @@ static const char *corefile(struct arena *a, const struct val *config, bool forw
                       "}\n",
                       val_str(config, "clusterDomain"),
                       forwards ? str_printf(a, "forward . \"%s\"", servers) : "");
-}
-
-/* The kubelet gets only a node's rights. Its certificate is issued at each start. */
-static void connect_clients(struct program *p, const char *node, struct kube_client *admin,
-                            struct kube_client *kubelet)
-{
-    struct arena *a = p->arena;
-    struct kubeconfig config;
-    struct err_ctx ec = {{0}};
-    options_require(kubeconfig_load(a, plane_path(p, "admin.kubeconfig"), NULL, &config, &ec), &ec);
-    options_require(kube_client_connect(admin, &config, &ec), &ec);
-    const struct pki_certificate wanted = {
-        .stem = host_join(a, option_text(p->flags, "cert-dir"), "node"),
-        .issuer_stem = plane_path(p, "authority/ca"),
-        .common_name = str_printf(a, "system:node:%s", node),
-        .organization = "system:nodes",
-        .usage = "clientAuth",
-    };
-    const char *certificate = str_printf(a, "%s.crt", wanted.stem);
-    (void)unlink(certificate); /* absent at the first start */
-    options_require(pki_ensure_certificate(a, &wanted, &ec), &ec);
-    config.token = config.token_file = NULL;
-    config.tls.cert_pem = host_read_bytes(a, certificate);
-    config.tls.key_pem = host_read_bytes(a, str_printf(a, "%s.key", wanted.stem));
-    options_require(kube_client_connect(kubelet, &config, &ec), &ec);
 }
 
 static void warn_of_loopback_api(struct program *p, struct kube_client *admin)
@@ -160,16 +130,13 @@ static void await_name_servers(struct program *p, const struct val *config, stru
     }
 }
 
-static void serve(struct program *p, const struct node_config *settings,
+static void serve(struct program *p, struct node_link *link, const struct node_config *settings,
                   struct pod_network_config network_config)
 {
-    struct kube_client admin = {.loop = p->loop, .log = p->log, .agent = "pintle-node"};
-    struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "kubelet"};
-    connect_clients(p, settings->name, &admin, &client);
-    network_config.client = &admin;
+    network_config.client = &link->reader;
     const char *const *ranges = option_list(p->flags, "nodeport-addresses");
     const struct service_proxy_config proxy_config = {
-        .client = &admin,
+        .client = &link->reader,
         .tasks = p->tasks,
         .metrics = p->metrics,
         .settings = {.node_name = settings->name,
@@ -182,7 +149,7 @@ static void serve(struct program *p, const struct node_config *settings,
         .tasks = p->tasks,
         .log = p->log,
         .metrics = p->metrics,
-        .client = &admin,
+        .client = &link->reader,
         .corefile_path = file,
         .corefile_text = file == NULL ? corefile(p->arena, settings->config, forwards) : NULL,
     };
@@ -190,17 +157,21 @@ static void serve(struct program *p, const struct node_config *settings,
     struct err_ctx ec = {{0}};
     const char *storage_dir = option_text(p->flags, "local-storage-dir");
     options_check(node_built_ins_check(storage_dir));
-    struct kubelet_run *kubelet = kubelet_run_start(p, settings, &client);
+    struct kubelet_run *kubelet = kubelet_run_start(p, settings, &link->kubelet_client);
     struct node_built_ins *built_ins = node_built_ins_start(&kubelet->kubelet, storage_dir);
+    node_link_follow(link, &kubelet->kubelet);
     struct dns_server *dns = start_dns(p, &dns_config);
     network_config.dns_port = dns_config.port;
     network_config.offers_dns =
-        val_contains(val_get(settings->config, "clusterDNS"), POD_NETWORK_DNS);
+        val_contains(val_get(settings->config, "clusterDNS"), POD_NETWORK_DNS) &&
+        (link->record == NULL || record_has(link->record, "kube-dns"));
     struct pod_network *network = pod_network_start(&network_config, &kubelet->kubelet);
     options_require(service_proxy_start(p->task, &proxy_config, &proxy, &ec), &ec);
     service_proxy_allow_flows(p, option_number(p->flags, "conntrack-max-per-core", 0, INT32_MAX),
                               option_number(p->flags, "conntrack-min", 0, INT32_MAX));
-    warn_of_loopback_api(p, &admin);
+    if (link->host.name == NULL) {
+        warn_of_loopback_api(p, &link->reader);
+    }
     if (!forwards) {
         await_name_servers(p, settings->config, dns);
     }
@@ -211,8 +182,6 @@ static void serve(struct program *p, const struct node_config *settings,
     kubelet_run_stop(p, kubelet);
     node_built_ins_destroy(&built_ins);
     pod_network_destroy(&network);
-    kube_client_deinit(&client);
-    kube_client_deinit(&admin);
 }
 
 static bool is_empty(const struct kubelet *k)
@@ -263,30 +232,14 @@ static const char *const *pod_ranges(struct program *p)
     return ranges;
 }
 
-/* The hash of the authority's public key, which outlasts a move and a renewal. NULL without one. */
-static const char *cluster_identity(struct program *p)
-{
-    X509 *authority =
-        tls_pem_certificate(host_read_bytes(p->arena, plane_path(p, "authority/ca.crt")));
-    uint8_t sum[EVP_MAX_MD_SIZE];
-    unsigned len = 0;
-    bool known = authority != NULL && X509_pubkey_digest(authority, EVP_sha256(), sum, &len) == 1;
-    X509_free(authority);
-    struct bytes hex = {0};
-    for (unsigned i = 0; known && i < len; i++) {
-        bytes_printf(&hex, "%02x", sum[i]);
-    }
-    return known ? str_take_bytes(p->arena, &hex) : NULL;
-}
-
 static void run_node(struct program *p)
 {
-    int64_t parent = option_number(p->flags, "end-with", 0, INT32_MAX);
-    if (parent != 0 && (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent)) {
-        options_fail("--end-with: process %d is not the parent", (int)parent);
-    }
+    program_end_with(option_number(p->flags, "end-with", 0, INT32_MAX));
     options_check(geteuid() != 0 ? "a node has to run as root" : NULL);
-    struct node_config *settings = kubelet_settings(p, default_config(p));
+    struct node_link link;
+    struct val *config = default_config(p);
+    node_link_open(&link, p, config);
+    struct node_config *settings = kubelet_settings(p, config);
     const struct pod_network_config network = {
         .tasks = p->tasks,
         .node_name = settings->name,
@@ -297,21 +250,14 @@ static void run_node(struct program *p)
     settings->enforces_policies = option_on(p->flags, "network-policy");
     settings->refuses_foreign_pods = !option_on(p->flags, "take-over-pods");
     if (option_on(p->flags, "cleanup")) {
-        settings->cluster = cluster_identity(p);
+        settings->cluster = node_link_cluster(&link);
         clean_up(p, settings, &network);
-        return;
+        node_link_forget(&link);
+    } else if (node_link_connect(&link, settings->name)) {
+        settings->cluster = node_link_cluster(&link);
+        serve(p, &link, settings, network);
     }
-    const char *kubeconfig = plane_path(p, "admin.kubeconfig");
-    if (access(kubeconfig, F_OK) != 0) {
-        log_info(p->log, "waiting for the server's first start", F_STR("path", kubeconfig));
-    }
-    while (access(kubeconfig, F_OK) != 0) {
-        if (task_await_for(p->task, &p->stopping, LOOK_MS)) {
-            return;
-        }
-    }
-    settings->cluster = cluster_identity(p);
-    serve(p, settings, network);
+    node_link_close(&link);
 }
 
 static const struct option_group own_options = {.flags = flags};

@@ -114,30 +114,50 @@ static void print_class(const struct flag_set *set, const char *class)
     printf("\n");
 }
 
-static _Noreturn void print_help(struct flag_set *set, const char *program, const char *command,
-                                 const char *summary)
+static _Noreturn void print_help(struct flag_set *set, const struct option_usage *usage)
 {
     usage_sort(set->flags, set->n);
+    const char *names = usage->groups[0]->first;
+    const char **firsts = str_split(set->arena, names != NULL ? names : "", ' ');
+    const struct flag *first[FLAGS_MAX];
     const struct flag *working[FLAGS_MAX];
+    size_t n_first = 0;
     size_t n = 0;
     for (size_t i = 0; i < set->n; i++) {
-        if (set->flags[i]->text != ignored && set->flags[i]->text != refused) {
+        if (str_in(set->flags[i]->name, firsts)) {
+            first[n_first++] = set->flags[i];
+        } else if (set->flags[i]->text != ignored && set->flags[i]->text != refused) {
             working[n++] = set->flags[i];
         }
     }
-    printf("%s\n\nUsage:\n  %s %s [flags]\n\nFlags:\n", summary, program, command);
-    usage_flags(working, n, command, stdout);
+    printf("%s\n\nUsage:\n  %s %s %s%s[flags]\n", usage->summary, usage->program, usage->command,
+           usage->argument != NULL ? usage->argument : "", usage->argument != NULL ? " " : "");
+    if (usage->example != NULL) {
+        printf("\nExamples:\n%s", usage->example);
+    }
+    if (n_first > 0) {
+        printf("\nCommon flags:\n");
+        usage_flags(first, n_first, NULL, stdout);
+    }
+    printf("\nFlags:\n");
+    usage_flags(working, n, usage->command, stdout);
     print_class(set, ignored);
     print_class(set, refused);
     end_program(0);
 }
 
-static void refuse_unusable(const struct flag_set *set, const char *command)
+static void refuse_unusable(const struct flag_set *set, const struct option_usage *usage)
 {
-    for (size_t i = 0; i < set->n_args; i++) {
+    const char *command = usage->command;
+    for (size_t i = 0; usage->argument == NULL && i < set->n_args; i++) {
         if (set->args[i][0] != '\0') { /* scripts pass unset variables as empty words */
             options_fail("\"%s\" does not take any arguments, got \"%s\"", command, set->args[i]);
         }
+    }
+    if (usage->argument != NULL &&
+        (set->n_args == 0 ? usage->argument[0] != '['
+                          : set->n_args > 1 || set->args[0][0] == '\0')) {
+        options_fail("usage: %s %s %s [flags]", usage->program, command, usage->argument);
     }
     for (size_t i = 0; i < set->n; i++) {
         if (set->flags[i]->text == refused && set->values[i].text[0] != '\0') {
@@ -146,10 +166,9 @@ static void refuse_unusable(const struct flag_set *set, const char *command)
     }
 }
 
-struct flag_set *options_parse(struct arena *a, const char *program, const char *command,
-                               const char *summary, const struct option_group *const *groups,
-                               char **words)
+struct flag_set *options_parse(struct arena *a, const struct option_usage *usage, char **words)
 {
+    const struct option_group *const *groups = usage->groups;
     struct flag_set *set = xarena_alloc(a, sizeof(*set));
     flags_init(set, a);
     for (size_t i = 0; groups[i] != NULL; i++) {
@@ -167,15 +186,23 @@ struct flag_set *options_parse(struct arena *a, const char *program, const char 
     struct err_ctx ec = {{0}};
     enum err e = flags_parse(set, (const char *const *)words, n_words, &ec);
     if (e == ERR_END) {
-        print_help(set, program, command, summary);
+        print_help(set, usage);
     }
     options_require(e, &ec);
     if (flag_yes(set, "version")) {
         printf("Kubernetes %s\n", KUBE_BUILD_VERSION);
         end_program(0);
     }
-    refuse_unusable(set, command);
+    if (groups[0]->read_files != NULL) {
+        groups[0]->read_files(set);
+    }
+    refuse_unusable(set, usage);
     return set;
+}
+
+const char *options_argument(const struct flag_set *flags)
+{
+    return flags->n_args > 0 ? flags->args[0] : NULL;
 }
 
 bool option_given(const struct flag_set *flags, const char *name)
@@ -190,6 +217,21 @@ void option_default(struct flag_set *flags, const char *name, const char *value)
         struct err_ctx ec = {{0}};
         options_require(flags_set(flags, (size_t)(current - flags->values), value, &ec), &ec);
     }
+}
+
+void option_give(struct flag_set *flags, const char *name, const char *value)
+{
+    option_default(flags, name, value);
+    flags->values[flag(flags, name) - flags->values].given = true;
+}
+
+void option_append(struct flag_set *flags, const char *name, const char *items)
+{
+    size_t index = 0;
+    struct err_ctx ec = {{0}};
+    ASSERT(flags_find(flags, name, &index));
+    flags->values[index].changed = true; /* so the default stays */
+    options_require(flags_set(flags, index, items, &ec), &ec);
 }
 
 bool option_on(const struct flag_set *flags, const char *name)

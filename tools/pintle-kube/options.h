@@ -22,13 +22,30 @@ struct option_group {
     const char *ignored;                               /* they take a value */
     const char *ignored_switches;                      /* they need no value */
     const char *refused;                               /* any value but "" ends the program */
+    const char *first;                                 /* the help lists them before the others */
+    void (*read_files)(struct flag_set *flags);        /* calls options_read_file */
+};
+
+/* What a command takes. */
+struct option_usage {
+    const char *program, *command, *summary;
+    const char *argument; /* "NAME" or "[FILE]": its one word beside the flags; NULL: none */
+    const char *example;  /* lines; may be NULL */
+    const struct option_group *const *groups; /* ends with NULL */
 };
 
 /* Parse the words behind the command's name. This function ends the program after --help,
- * --version and any mistake. `groups` ends with NULL. */
-struct flag_set *options_parse(struct arena *a, const char *program, const char *command,
-                               const char *summary, const struct option_group *const *groups,
-                               char **words);
+ * --version and any mistake. */
+struct flag_set *options_parse(struct arena *a, const struct option_usage *usage, char **words);
+/* The word beside the flags, or NULL. */
+const char *options_argument(const struct flag_set *flags);
+
+/* options_file.c. A file of flags is a YAML map from their names to values or lists. */
+struct val *options_load_file(struct arena *a, const char *path);
+/* Give the flags of that file, except those that are given already. */
+void options_read_file(struct flag_set *flags, const char *path);
+/* The flags that are given, as such a map. */
+struct val *options_given(struct arena *a, const struct flag_set *flags);
 
 /* Print "Error: ..." and end the program with status 1. */
 _Noreturn void options_fail(const char *fmt, ...) PRINTF_LIKE(1, 2);
@@ -40,6 +57,10 @@ void options_check(const char *fault);
 bool option_given(const struct flag_set *flags, const char *name);
 /* Set a flag, unless the command line did. `value` is borrowed as long as the flags. */
 void option_default(struct flag_set *flags, const char *name, const char *value);
+/* The same, and it counts as given from then on. */
+void option_give(struct flag_set *flags, const char *name, const char *value);
+/* Add items to a list, behind the given ones or the default. */
+void option_append(struct flag_set *flags, const char *name, const char *items);
 bool option_on(const struct flag_set *flags, const char *name);
 const char *option_text(const struct flag_set *flags, const char *name); /* NULL when empty */
 const char *const *option_list(const struct flag_set *flags, const char *name); /* likewise */

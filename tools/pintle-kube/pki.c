@@ -8,7 +8,6 @@
 #include "base/replace.h"
 
 #define CLOCK_SKEW_S 3600 /* a certificate is valid from this long before it was made */
-#define DAY_S INT64_C(86400)
 
 /* Empty when it cannot be read. */
 static struct slice read_pem(struct arena *a, const char *stem, const char *extension)
@@ -37,25 +36,28 @@ enum err pki_ensure_key(struct arena *a, const char *stem, struct err_ctx *ec)
                        : err_set(ec, ERR_IO, "cannot generate a key for %s", path);
 }
 
-static enum err issue(struct arena *a, const struct pki_certificate *wanted, struct slice *pem,
-                      struct err_ctx *ec)
+int64_t pki_now_s(void)
+{
+    return (int64_t)(clock_wall_ns(clock_real()) / 1000000000u);
+}
+
+enum err pki_sign(struct arena *a, const struct pki_certificate *wanted,
+                  const struct tls_subject *subject, struct slice *pem, struct err_ctx *ec)
 {
     const char *signer = wanted->issuer_stem;
     struct tls_pair issuer = {0};
     const char *fault = signer != NULL ? tls_pair_init(&issuer, read_pem(a, signer, "crt"),
                                                        read_pem(a, signer, "key"))
                                        : NULL;
-    int64_t now_s = (int64_t)(clock_wall_ns(clock_real()) / 1000000000u);
+    int64_t now_s = pki_now_s();
     const struct tls_terms terms = {
         .from_s = now_s - CLOCK_SKEW_S,
-        .until_s = now_s + PKI_VALID_DAYS * DAY_S,
+        .until_s = now_s + (wanted->days > 0 ? wanted->days : PKI_VALID_DAYS) * PKI_DAY_S,
         .key_usage = signer != NULL ? "digitalSignature" : "digitalSignature,keyCertSign",
         .extended_usage = wanted->usage,
     };
-    struct tls_subject subject = subject_of(a, wanted);
-    *pem = fault == NULL ? tls_issue(a, &subject, &terms, signer != NULL ? &issuer : NULL)
+    *pem = fault == NULL ? tls_issue(a, subject, &terms, signer != NULL ? &issuer : NULL)
                          : slice_str("");
-    tls_subject_deinit(&subject);
     tls_pair_deinit(&issuer);
     if (fault != NULL) {
         return err_set(ec, ERR_INVALID, "%s.crt and %s.key: %s", signer, signer, fault);
@@ -68,13 +70,19 @@ static enum err issue(struct arena *a, const struct pki_certificate *wanted, str
 enum err pki_ensure_certificate(struct arena *a, const struct pki_certificate *wanted,
                                 struct err_ctx *ec)
 {
+    bool exists = access(str_printf(a, "%s.crt", wanted->stem), F_OK) == 0;
+    return exists ? OK : pki_issue_certificate(a, wanted, ec);
+}
+
+enum err pki_issue_certificate(struct arena *a, const struct pki_certificate *wanted,
+                               struct err_ctx *ec)
+{
     const char *path = str_printf(a, "%s.crt", wanted->stem);
-    if (access(path, F_OK) == 0) {
-        return OK;
-    }
     struct slice pem = {0};
     enum err e = pki_ensure_key(a, wanted->stem, ec);
-    e = e != OK ? e : err_wrap(ec, issue(a, wanted, &pem, ec), "issue %s", path);
+    struct tls_subject subject = subject_of(a, wanted);
+    e = e != OK ? e : err_wrap(ec, pki_sign(a, wanted, &subject, &pem, ec), "issue %s", path);
+    tls_subject_deinit(&subject);
     return e != OK ? e : replace_file(path, pem, 0644, ec);
 }
 
@@ -93,4 +101,50 @@ struct pki_validity pki_validity_of(struct slice pem)
     struct pki_validity life = {usable ? pair.from_s : 0, usable ? pair.until_s : 0};
     tls_pair_deinit(&pair);
     return life;
+}
+
+struct pki_validity pki_validity_of_files(struct arena *a, const char *stem)
+{
+    return pki_validity_of(slice_str(
+        str_printf(a, "%s\n%s", read_pem(a, stem, "crt").data, read_pem(a, stem, "key").data)));
+}
+
+bool pki_is_due(struct pki_validity life)
+{
+    return life.until_s != 0 && life.until_s - pki_now_s() <= (life.until_s - life.from_s) / 3;
+}
+
+bool pki_authority_is_due(struct arena *a, const struct pki_certificate *wanted)
+{
+    struct slice rest = read_pem(a, wanted->stem, "crt");
+    X509 *first = tls_pem_next_certificate(&rest);
+    X509 *second = tls_pem_next_certificate(&rest);
+    struct tls_subject subject = subject_of(a, wanted);
+    bool is_own = first != NULL && second == NULL && subject.name != NULL &&
+                  X509_NAME_cmp(X509_get_subject_name(first), subject.name) == 0 &&
+                  X509_NAME_cmp(X509_get_issuer_name(first), subject.name) == 0;
+    tls_subject_deinit(&subject);
+    X509_free(first);
+    X509_free(second);
+    return is_own && pki_is_due(pki_validity_of_files(a, wanted->stem));
+}
+
+const char *pki_hex(struct arena *a, struct slice bytes)
+{
+    struct bytes hex = {0};
+    for (size_t i = 0; i < bytes.len; i++) {
+        bytes_printf(&hex, "%02x", bytes.data[i]);
+    }
+    return str_take_bytes(a, &hex);
+}
+
+const char *pki_fingerprint(struct arena *a, struct slice pem)
+{
+    X509 *certificate = tls_pem_certificate(pem);
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    bool known =
+        certificate != NULL && X509_pubkey_digest(certificate, EVP_sha256(), sum, &len) == 1;
+    X509_free(certificate);
+    return known ? pki_hex(a, slice_of(sum, len)) : NULL;
 }

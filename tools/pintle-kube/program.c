@@ -1,7 +1,9 @@
 /* program.c - the loop, the signals and the main task. */
 #include "tools/pintle-kube/program.h"
 
+#include <errno.h>
 #include <signal.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -40,6 +42,7 @@ static void on_signal(uv_signal_t *handle, int number)
 {
     struct program *p = handle->data;
     log_info(p->log, "shutting down", F_STR("signal", strsignal(number)));
+    p->exit_status = p->exit_status == PROGRAM_AGAIN ? 0 : p->exit_status;
     program_stop(p);
 }
 
@@ -83,11 +86,17 @@ int program_run(const char *name, const struct kube_command *command, char **wor
             *word = str_printf(p->arena, "-%s", *word);
         }
     }
-    p->flags =
-        options_parse(p->arena, name, command->name, command->summary, command->options, words);
+    const struct option_usage usage = {name,
+                                       command->name,
+                                       command->summary,
+                                       command->argument,
+                                       command->example,
+                                       command->options};
+    p->flags = options_parse(p->arena, &usage, words);
     p->log = open_log(p->flags);
-    log_info(p->log, "starting", F_STR("command", command->name),
-             F_STR("version", KUBE_BUILD_VERSION), F_STR("git-sha", pintle_commit));
+    LOG_AT(p->log, command->brief ? LOG_DEBUG : LOG_INFO, "starting",
+           F_STR("command", command->name), F_STR("version", KUBE_BUILD_VERSION),
+           F_STR("git-sha", pintle_commit));
     if (option_list(p->flags, "feature-gates") != NULL) {
         log_warn(p->log, "feature gates keep their defaults",
                  F_STRS("ignored", option_list(p->flags, "feature-gates")));
@@ -115,6 +124,37 @@ void program_stop(struct program *program)
 {
     program->stopping = true;
     task_wake(program->task);
+}
+
+void program_restart(struct program *program, const char *reason)
+{
+    if (!program->stopping) {
+        log_info(program->log, "restarting", F_STR("reason", reason));
+        program->exit_status = PROGRAM_AGAIN;
+        program_stop(program);
+    }
+}
+
+/* By the link's target a process keeps its name. */
+const char *program_path(char room[PATH_MAX])
+{
+    ssize_t len = readlink("/proc/self/exe", room, PATH_MAX - 1);
+    room[len > 0 ? len : 0] = '\0';
+    return access(room, X_OK) == 0 ? room : "/proc/self/exe";
+}
+
+void program_become(const char *const *words)
+{
+    char room[PATH_MAX];
+    (void)execv(program_path(room), (char *const *)(uintptr_t)words);
+    options_fail("cannot start again: %s", strerror(errno));
+}
+
+void program_end_with(int64_t parent)
+{
+    if (parent != 0 && (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent)) {
+        options_fail("--end-with: process %d is not the parent", (int)parent);
+    }
 }
 
 void program_drain_tasks(struct program *program)

@@ -8,12 +8,15 @@
 #ifndef TOOLS_PINTLE_KUBE_PROGRAM_H
 #define TOOLS_PINTLE_KUBE_PROGRAM_H
 
+#include <limits.h>
+
 #include "api/task/task.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "tools/pintle-kube/options.h"
 
 #define PROGRAM_DRAIN_MS 60000u /* for tasks to return at shutdown; over: exit with status 1 */
+#define PROGRAM_AGAIN (-1)
 
 struct program {
     struct arena *arena; /* lives as long as the program */
@@ -24,24 +27,34 @@ struct program {
     struct task_pool *tasks;
     struct task *task; /* the main task */
     bool stopping;     /* set by SIGTERM, SIGINT and program_stop; a second signal kills */
-    int exit_status;
+    int exit_status;   /* PROGRAM_AGAIN: the process starts over with the same arguments */
     struct program_cleanup *cleanups; /* private */
 };
 
 struct kube_command {
     const char *name;
     const char *summary;
+    const char *argument, *example;            /* as in struct option_usage */
     const struct option_group *const *options; /* ends with NULL */
     void (*run)(struct program *program);      /* in the main task */
     /* In place of `run`: provide the loop, the tasks and the signals, and return at the end. */
     void (*host)(struct program *program);
     bool single_dash; /* -name stands for --name, as with Go's package flag */
+    bool brief;       /* it does one thing and ends, so its start is not logged */
 };
 
 /* Parse `words`, run the command, and return the exit status. `name` is the program's. */
 int program_run(const char *name, const struct kube_command *command, char **words);
 /* Set `stopping` and wake the main task. */
 void program_stop(struct program *program);
+/* The same, and then start over, unless a signal comes first. */
+void program_restart(struct program *program, const char *reason);
+/* The path of this program, in `room`. It may be /proc/self/exe, after an upgrade. */
+const char *program_path(char room[PATH_MAX]);
+/* Run this program in place of the process. `words` begin with its name. */
+_Noreturn void program_become(const char *const *words);
+/* Stop at the end of the process `parent`, which has to be the parent. 0 has no effect. */
+void program_end_with(int64_t parent);
 /* In the main task: stop the pool and wait until all other tasks have returned. */
 void program_drain_tasks(struct program *program);
 /* Call `run` after the loop has been destroyed. The last one deferred runs first. */

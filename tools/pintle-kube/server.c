@@ -6,38 +6,56 @@
 #include "tools/pintle-kube/server.h"
 
 #include <signal.h>
+#include <unistd.h>
 
 #include "api/http/watchdog.h"
 #include "api/store/local.h"
 #include "base/ip.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
+#include "tools/pintle-kube/cluster/home.h"
+#include "tools/pintle-kube/cluster/keeper.h"
+#include "tools/pintle-kube/cluster/keys.h"
+#include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/node.h"
+#include "tools/pintle/dirs.h"
 #include "tools/pintle/run.h"
+#include "tools/pintle/sd_notify.h"
 
 static const struct flag flags[] = {
-    {"data-dir", 0, FLAG_STRING, "pintle-kube-data", "home of data, keys and admin.kubeconfig"},
+    {"data-dir", 0, FLAG_STRING, "pintle-kube-data",
+     "directory for data, keys and admin.kubeconfig"},
+    {"config", 0, FLAG_STRING, NULL, "YAML file of flags, with lines such as `node: true`"},
+    {"end-with", 0, FLAG_INT, NULL, "stop when this parent process ends"},
     {"name", 0, FLAG_STRING, "default", "this host's name in --initial-cluster"},
     {"initial-cluster", 0, FLAG_STRING, NULL, "all hosts: a=https://192.0.2.1:2380,b=..."},
-    {"initial-cluster-state", 0, FLAG_STRING, "new", "existing joins a running cluster"},
+    {"initial-cluster-state", 0, FLAG_STRING, "new",
+     "new, or existing to join running hosts of --initial-cluster"},
     {"create-authority", 0, FLAG_BOOL, NULL, "only create the keys that all hosts share"},
     {"api-only", 0, FLAG_BOOL, NULL, "run neither controllers nor scheduler"},
     {"scheduler-config", 0, FLAG_STRING, NULL, "a KubeSchedulerConfiguration file"},
-    {"controller-manager-port", 0, FLAG_INT, "10257", "its health and metrics; 0 for none"},
-    {"scheduler-port", 0, FLAG_INT, "10259", "its health and metrics; 0 for none"},
-    {"authorization-always-allow-paths", 0, FLAG_STRINGS, CONTROL_OPEN_PATHS, "on these two ports"},
+    {"controller-manager-port", 0, FLAG_INT, "10257",
+     "port for the controllers' health checks and metrics; 0 for none"},
+    {"scheduler-port", 0, FLAG_INT, "10259",
+     "port for the scheduler's health checks and metrics; 0 for none"},
+    {"authorization-always-allow-paths", 0, FLAG_STRINGS, CONTROL_OPEN_PATHS,
+     "paths that are open on the ports of controllers and scheduler"},
     {"store-port", 0, FLAG_INT, "2379", "port for etcdctl and pintlectl"},
     {"store-flag", 0, FLAG_STRINGS, NULL, "any flag of pintle, as in --store-flag=--wal-dir=DIR"},
 
     /* Flags of other commands that have other defaults here. */
-    {"bind-address", 0, FLAG_STRING, "127.0.0.1", "all addresses if another one is advertised"},
+    {"bind-address", 0, FLAG_STRING, "127.0.0.1",
+     "address to listen on; all addresses with nodes or --advertise-address"},
     {"authorization-mode", 0, FLAG_STRINGS, "Node,RBAC", "Node, RBAC, AlwaysAllow, AlwaysDeny"},
-    {"enable-admission-plugins", 0, FLAG_STRINGS, NULL, "beyond NodeRestriction and the defaults"},
+    {"enable-admission-plugins", 0, FLAG_STRINGS, NULL,
+     "admission plugins to run beside NodeRestriction and the default ones"},
     {"enable-bootstrap-token-auth", 0, FLAG_BOOL, "true", "accept bootstrap tokens"},
     {"allow-privileged", 0, FLAG_BOOL, "true", "allow privileged containers"},
-    {"service-cluster-ip-range", 0, FLAG_STRING, "10.96.0.0/12", "one CIDR for each IP family"},
-    {"controllers", 0, FLAG_STRINGS, "*,bootstrapsigner,tokencleaner", "-NAME leaves one out"},
+    {"service-cluster-ip-range", 0, FLAG_STRING, "10.96.0.0/12",
+     "addresses of Services: one CIDR for each IP family"},
+    {"controllers", 0, FLAG_STRINGS, "*,bootstrapsigner,tokencleaner",
+     "controllers to run; * is the default set, and -NAME leaves one out"},
     {0},
 };
 
@@ -45,6 +63,7 @@ struct guest {
     struct program *program;
     const struct plane_member *member;
     struct store_port *port;
+    struct keeper keeper;
     void (*stopped)(void *host);
     void *host;
 };
@@ -62,21 +81,43 @@ static const char *const *admission_plugins(struct program *p,
         ',');
 }
 
-static struct apiserver start_api(const struct guest *guest, struct store *store)
+static struct apiserver start_api(struct guest *guest)
 {
     struct program *p = guest->program;
-    struct kube_serve_config config = apiserver_config(p, store);
+    const struct val *record = guest->keeper.settings;
+    record_switch_features(p, record);
+    plane_ensure_certificates(p, guest->member, record, NULL);
+    struct kube_serve_config config = apiserver_config(p, guest->keeper.store);
     config.admit.enable = admission_plugins(p, &config.admit);
     config.store_refusal = store_local_refusal;
+    config.filters = keeper_filters(&guest->keeper);
     struct apiserver server = apiserver_create(&config);
     const struct http_handler api = kube_serve_handler(server.serve);
     const char *address = plane_service_address(p, api);
-    plane_cover_service(p, guest->member, address);
+    plane_ensure_certificates(p, guest->member, record, address);
     apiserver_open(p, &server);
     if (address == NULL && !p->stopping) { /* a large store may not have been loaded */
-        plane_cover_service(p, guest->member, plane_service_address(p, api));
+        plane_ensure_certificates(p, guest->member, record, plane_service_address(p, api));
     }
     return server;
+}
+
+static void serve(struct guest *guest)
+{
+    struct program *p = guest->program;
+    struct apiserver server = start_api(guest);
+    const struct http_handler api = kube_serve_handler(server.serve);
+    keeper_start(&guest->keeper, api);
+    struct server_node *node = server_node_start(p);
+    struct plane_control *control = plane_control_start(p, guest->port->member, api);
+    if (!p->stopping && !option_given(p->flags, "end-with")) {
+        sd_notify_ready(p->log);
+    }
+    task_await(p->task, &p->stopping);
+    plane_control_stop(control);
+    server_node_stop(node);
+    apiserver_stop(p, &server);
+    keeper_deinit(&guest->keeper);
 }
 
 static void run_main_task(struct task *task, void *arg)
@@ -86,19 +127,20 @@ static void run_main_task(struct task *task, void *arg)
     plane_check_members(p, guest->member, guest->port->member);
     struct store *store = store_local_create(guest->port);
     store_local_keep_space(store, p->tasks, p->log);
-    struct apiserver server = start_api(guest, store);
-    struct server_node *node = server_node_start(p);
-    struct plane_control *control =
-        plane_control_start(p, guest->port->member, kube_serve_handler(server.serve));
-    task_await(task, &p->stopping);
-    plane_control_stop(control);
-    server_node_stop(node);
-    apiserver_stop(p, &server);
+    guest->keeper =
+        (struct keeper){.program = p, .member = guest->member, .store = store, .port = guest->port};
+    if (keeper_open(&guest->keeper)) {
+        serve(guest);
+    } else {
+        program_drain_tasks(p);
+    }
     store_destroy(&store);
     if (guest->stopped == NULL) { /* a component called program_stop; the store has to follow */
+        int status = p->exit_status;
         p->stopping = false;
         (void)raise(SIGTERM);
         task_await(task, &p->stopping);
+        p->exit_status = status;
     }
     guest->stopped(guest->host);
 }
@@ -119,14 +161,25 @@ static void on_stop(void *arg, void (*stopped)(void *host), void *host)
     struct guest *guest = arg;
     guest->stopped = stopped;
     guest->host = host;
-    log_msg(guest->program->log, LOG_INFO, "shutting down");
-    program_stop(guest->program);
+    struct program *p = guest->program;
+    log_msg(p->log, LOG_INFO, "shutting down");
+    p->exit_status = p->exit_status == PROGRAM_AGAIN ? 0 : p->exit_status;
+    program_stop(p);
 }
 
 static void on_destroy(void *arg)
 {
     struct guest *guest = arg;
     task_pool_destroy(&guest->program->tasks);
+}
+
+static enum err attach_keys(void *arg, struct bytes *out, struct err_ctx *ec)
+{
+    struct arena *a = xarena_create(0);
+    const char *fault = keys_attachment(a, ((const struct guest *)arg)->program, out);
+    enum err e = fault != NULL ? err_set(ec, ERR_IO, "%s", fault) : OK;
+    arena_destroy(&a);
+    return e;
 }
 
 /* The API stays on the loopback address until a flag names another address. */
@@ -144,45 +197,76 @@ static void choose_addresses(struct program *p, const struct plane_member *membe
     }
 }
 
+/* The copy of the record refuses wrong flags before the store opens. The store's own follows. */
+static void prepare_files(struct program *p, const struct plane_member *member)
+{
+    struct err_ctx ec = {{0}};
+    struct val *record = home_record(p->arena, p);
+    record = record != NULL ? record : record_seed(p, "", false);
+    record_meet_flags(p, record);
+    choose_addresses(p, member);
+    server_node_set_defaults(p);
+    options_require(dirs_make(vfs_real(), plane_path(p, "store"), NULL, &ec), &ec);
+    plane_ensure_certificates(p, member, record, NULL);
+    plane_use_authority(p);
+}
+
 static void host(struct program *p)
 {
+    program_end_with(option_number(p->flags, "end-with", 0, INT32_MAX));
     const struct plane_member member = plane_member_of(p);
     bool only_authority = option_on(p->flags, "create-authority");
     int argc = 0;
     char **argv = plane_store_arguments(p, &member, &argc);
-    plane_lock(p);
-    plane_check_directory(p);
+    (void)plane_lock(p);
+    plane_check_directory(p, &member);
     plane_ensure_authority(p, member.alone || only_authority);
     if (only_authority) {
         log_info(p->log, "copy this folder to every host",
                  F_STR("path", plane_path(p, "authority")));
         return;
     }
-    choose_addresses(p, &member);
-    server_node_set_defaults(p);
-    plane_ensure_credentials(p, &member);
-    log_info(p->log, member.alone ? "opening the store" : "waiting for a majority of the hosts",
+    prepare_files(p, &member);
+    bool is_sole = member.alone && val_count(home_record(p->arena, p), "servers") < 2;
+    log_info(p->log, is_sole ? "opening the store" : "waiting for a majority of the hosts",
              F_STR("kubeconfig", plane_path(p, "admin.kubeconfig")));
     /* ETCD_ variables are meant for another program, and could weaken the store's TLS. */
     char *environment[] = {NULL};
     struct guest guest = {.program = p, .member = &member};
-    const struct server_guest hooks = {on_start, on_stop, on_destroy, &guest};
-    int status = server_main(argc, argv, environment, &hooks).status;
-    p->exit_status = status != 0 ? status : p->exit_status;
+    const struct server_guest hooks = {on_start, on_stop, on_destroy, &guest,
+                                       member.enrolled_name != NULL ? attach_keys : NULL};
+    const struct server_end end = server_main(argc, argv, environment, &hooks);
+    if (end.status != 0) {
+        p->exit_status = end.status;
+    } else if (end.signal == 0 && member.enrolled_name != NULL) {
+        p->exit_status = HOME_EXIT_REMOVED;
+    }
 }
 
-static const struct option_group server_options = {.flags = flags};
-static const struct option_group *const groups[] = {&server_options,
-                                                    &apiserver_options,
-                                                    &listener_options,
-                                                    &controller_options,
-                                                    &election_options,
-                                                    &server_node_options,
-                                                    NULL};
+void server_read_flag_files(struct flag_set *set)
+{
+    if (option_text(set, "config") != NULL) {
+        options_read_file(set, option_text(set, "config"));
+    }
+    const char *saved = str_printf(set->arena, "%s/" HOME_FLAGS, flag_text(set, "data-dir"));
+    if (access(saved, F_OK) == 0) {
+        options_read_file(set, saved);
+    }
+}
+
+const struct option_group server_options = {
+    .flags = flags,
+    .first = "data-dir config node expect-nodes advertise-address tls-san cluster-cidr "
+             "service-cluster-ip-range disable v",
+    .read_files = server_read_flag_files,
+};
+static const struct option_group *const groups[] = {SERVER_OPTIONS, NULL};
 
 const struct kube_command server_command = {
     .name = "server",
     .summary = "Run a control plane with its store in one process.",
+    .example = "  pintle-kube server --data-dir plane           only the control plane\n"
+               "  sudo pintle-kube server --node                also run pods on this host\n",
     .options = groups,
     .host = host,
 };

@@ -2,51 +2,81 @@
  *
  * What        server.c runs the two. server_store.c and server_files.c turn a few flags and a data
  *             directory into the settings of both.
- * Callers     main.c.
+ * Callers     main.c, and the folder cluster.
  * Thread      main. These functions end the program with a message when they fail.
  */
 #ifndef TOOLS_PINTLE_KUBE_SERVER_H
 #define TOOLS_PINTLE_KUBE_SERVER_H
 
 #include "api/http/exchange.h"
+#include "api/kube/object/val.h"
 #include "tools/pintle-kube/program.h"
+
+#define PLANE_SERVERS_MAX 9u /* that can join */
 
 struct member; /* raft/member/member.h */
 
 extern const struct kube_command server_command;
+extern const struct option_group server_options;
+/* --config, and then the flags that `up` has saved. */
+void server_read_flag_files(struct flag_set *set);
+/* All groups of `server`, which `up` takes too. */
+#define SERVER_OPTIONS                                                                             \
+    &server_options, &record_options, &apiserver_options, &listener_options, &controller_options,  \
+        &election_options, &server_node_options
 
 /* This host's place in the store's cluster. */
 struct plane_member {
     const char *peer_url;
     const char *host; /* of that URL, without brackets */
     const char *port;
-    bool alone;
+    bool alone;                /* the flags name no other host */
+    const char *enrolled_name; /* of the Node, on a host of `up`; else NULL */
 };
 
 struct plane_member plane_member_of(struct program *p);
+/* The address of a host of `up`. `record` may be NULL. */
+const char *plane_own_address(struct arena *a, const struct program *p, const struct val *record);
+const char *plane_peer_url(struct arena *a, const struct program *p, const char *address);
+const char *plane_backup_folder(struct arena *a, const struct program *p);
+bool plane_has_default_backups(const struct program *p, const struct plane_member *member);
 /* The store's command line, NULL-terminated. */
 char **plane_store_arguments(struct program *p, const struct plane_member *member, int *count);
 
 /* The path of `name` in the data directory. */
 const char *plane_path(struct program *p, const char *name);
-/* Create the data directory, and lock it until the program ends. */
-void plane_lock(struct program *p);
+/* Create the data directory, and lock it until the descriptor is closed. */
+int plane_lock(struct program *p);
 /* Create the authorities and keys that all hosts share. Unless `may_create`, they have to exist. */
 void plane_ensure_authority(struct program *p, bool may_create);
-/* Create this host's certificates and the kubeconfig, and make them the API server's defaults. */
-void plane_ensure_credentials(struct program *p, const struct plane_member *member);
-/* Issue the certificates again unless they have `address`, the Service's, which may be NULL. */
-void plane_cover_service(struct program *p, const struct plane_member *member, const char *address);
+/* The certificates of the cluster's CA. */
+const char *plane_public_authority(struct arena *a, const struct program *p);
+/* Make these keys the API server's defaults. */
+void plane_use_authority(struct program *p);
 
-/* server_check.c. Refuse a snapshot that was restored beside the store's folder. */
-void plane_check_directory(struct program *p);
+/* server_certificates.c. Issue this host's certificates and the kubeconfig, unless they fit the
+ * flags and the record. `service` is the address of the Service `kubernetes`, or NULL. */
+void plane_ensure_certificates(struct program *p, const struct plane_member *member,
+                               const struct val *record, const char *service);
+bool plane_credentials_are_due(struct arena *a, const struct program *p);
+/* Only pki/admin, which the commands need before the server has run. */
+void plane_ensure_administrator(struct arena *a, const struct program *p);
+/* The text of a kubeconfig for this cluster. */
+const char *plane_kubeconfig(struct program *p, const char *url, const char *user,
+                             struct slice certificate, struct slice key);
+
+/* server_check.c. Refuse a snapshot that was restored beside the store's folder, and the keys of
+ * a single host without its store. */
+void plane_check_directory(struct program *p, const struct plane_member *member);
 /* Refuse a list of hosts for the data of a single one. */
 void plane_check_members(struct program *p, const struct plane_member *flagged,
                          struct member *member);
 /* The stored address of the Service `kubernetes`; NULL when it has none yet. It suspends. */
 const char *plane_service_address(struct program *p, struct http_handler api);
 
-/* server_control.c. NULL with --api-only. Stopping suspends, and accepts NULL. */
+/* server_control.c. Refuse wrong flags of the controllers, before they get into the record. */
+void plane_control_check(struct program *p);
+/* NULL with --api-only. Stopping suspends, and accepts NULL. */
 struct plane_control *plane_control_start(struct program *p, struct member *member,
                                           struct http_handler api);
 void plane_control_stop(struct plane_control *control);

@@ -5,24 +5,43 @@
 #include "api/fetch/fetch.h"
 #include "api/kube/object/json.h"
 #include "raft/member/member.h"
+#include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/server.h"
 
 #define LONE_PEER_PREFIX "https://127.0.0.1:"
 #define SERVICE_PATH "/api/v1/namespaces/default/services/kubernetes"
 
-void plane_check_directory(struct program *p)
+/* An empty store would found a new cluster with the old keys, and its nodes would remove all pods.
+ * Directories from before the record show their past only by their certificates. */
+static void check_store_is_there(struct program *p)
+{
+    struct arena *a = p->arena;
+    bool has_run = home_has(a, p, HOME_RECORD) ||
+                   (home_has(a, p, "pki/issued-for") && !home_has(a, p, "store"));
+    if (has_run && !home_has_store(a, p)) {
+        options_fail("%s has the keys of a cluster, but no store. Mount its volume, or run "
+                     "`pintle-kube restore FILE`. To give the cluster up, run `pintle-kube reset "
+                     "--force`.",
+                     option_text(p->flags, "data-dir"));
+    }
+}
+
+void plane_check_directory(struct program *p, const struct plane_member *member)
 {
     const char *stray = plane_path(p, "member");
-    if (access(stray, F_OK) != 0) {
-        return;
-    }
-    if (access(plane_path(p, "store/member"), F_OK) != 0) {
+    bool has_stray = access(stray, F_OK) == 0;
+    if (has_stray && access(plane_path(p, "store/member"), F_OK) != 0) {
         options_fail("%s holds a store, but the server keeps its store in %s. Restore a snapshot "
                      "with --data-dir %s.",
                      stray, plane_path(p, "store"), plane_path(p, "store"));
     }
-    log_warn(p->log, "this store is not served; the server's is in the folder \"store\"",
-             F_STR("path", stray));
+    if (has_stray) {
+        log_warn(p->log, "this store is not served; the server's is in the folder \"store\"",
+                 F_STR("path", stray));
+    }
+    if (member->alone) {
+        check_store_is_there(p);
+    }
 }
 
 /* A store with one member and flags with several are also what `pintleutl recover` leaves. That
@@ -35,8 +54,8 @@ void plane_check_members(struct program *p, const struct plane_member *flagged,
     const char *url = n == 1 && members->peer_urls[0] != NULL ? members->peer_urls[0] : "";
     if (!flagged->alone && str_starts(url, LONE_PEER_PREFIX) && !str_eq(url, flagged->peer_url)) {
         options_fail("the data is that of a single host, and --initial-cluster adds no members to "
-                     "it. Stop the other hosts, which would found a second cluster, and see "
-                     "\"From one host to three\" in docs/kubernetes/server.md.");
+                     "it. Stop the other hosts, which would found a second cluster. Then run "
+                     "`pintle-kube up` here, and `pintle-kube invite --server` for them.");
     }
     if (!flagged->alone && n == 1) {
         log_warn(p->log, "the store has one member; add the others with `pintlectl member add`",

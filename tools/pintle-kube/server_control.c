@@ -65,6 +65,13 @@ static void run(struct program *p, void *arg)
     kube_client_deinit(&client);
 }
 
+void plane_control_check(struct program *p)
+{
+    if (!option_on(p->flags, "api-only")) {
+        controller_manager_configure(p, control_settings(p));
+    }
+}
+
 struct plane_control *plane_control_start(struct program *p, struct member *member,
                                           struct http_handler api)
 {

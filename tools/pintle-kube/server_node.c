@@ -6,7 +6,6 @@
 
 #include "api/task/child.h"
 #include "base/ip.h"
-#include "controllers/kubelet/cluster/pod_network.h"
 #include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/duty.h"
 #include "tools/cli/flags.h"
@@ -38,7 +37,6 @@ void server_node_set_defaults(struct program *p)
     }
     options_check(option_on(p->flags, "node") && geteuid() != 0 ? "--node needs root" : NULL);
     option_default(p->flags, "allocate-node-cidrs", "true");
-    option_default(p->flags, "cluster-cidr", POD_NETWORK_RANGE);
     if (option_text(p->flags, "advertise-address") != NULL ||
         option_given(p->flags, "bind-address")) {
         return;

@@ -5,33 +5,90 @@
  */
 #include "base/ip.h"
 #include "base/url.h"
+#include "controllers/kubelet/host/address.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/migrate/layout.h"
+#include "tools/pintle-kube/cluster/call.h"
+#include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/server.h"
 
 #define SCHEME "https://"
+#define BACKUP_SCHEDULE "12h"
+
+const char *plane_own_address(struct arena *a, const struct program *p, const struct val *record)
+{
+    for (const char *const *name = STRINGS("advertise-address", "bind-address"); *name != NULL;
+         name++) {
+        struct ip ip;
+        if (option_given(p->flags, *name) && ip_parse(slice_str(flag_text(p->flags, *name)), &ip) &&
+            !ip_is_unspecified(&ip)) {
+            return ip_text(a, &ip);
+        }
+    }
+    const char *ranges = record != NULL ? val_str(record, "serviceRanges")
+                                        : flag_text(p->flags, "service-cluster-ip-range");
+    return host_address(a, ranges[strcspn(ranges, ":,")] == ':');
+}
+
+const char *plane_peer_url(struct arena *a, const struct program *p, const char *address)
+{
+    return cluster_url_of(a, address, option_number(p->flags, "store-port", 1, UINT16_MAX - 1) + 1);
+}
+
+/* The value that --store-flag gives to a flag such as "--wal-dir="; NULL when it gives none. */
+static const char *store_flag(const struct program *p, const char *prefix)
+{
+    const char *value = NULL;
+    for (const char *const *word = option_list(p->flags, "store-flag");
+         word != NULL && *word != NULL; word++) {
+        value = str_starts(*word, prefix) ? *word + strlen(prefix) : value;
+    }
+    return value;
+}
+
+const char *plane_backup_folder(struct arena *a, const struct program *p)
+{
+    const char *given = store_flag(p, "--snapshot-dir=");
+    return given != NULL
+               ? given
+               : home_path(a, p,
+                           home_has(a, p, HOME_HOST) ? HOME_BACKUPS : "store/" LAYOUT_BACKUPS);
+}
+
+bool plane_has_default_backups(const struct program *p, const struct plane_member *member)
+{
+    return member->enrolled_name != NULL && store_flag(p, "--snapshot-schedule=") == NULL;
+}
 
 struct plane_member plane_member_of(struct program *p)
 {
     struct arena *a = p->arena;
+    const struct enrolment host = home_enrolment(a, p);
+    if (host.name != NULL) {
+        options_check(!host.is_server ? "this host is a worker; `pintle-kube up` starts it" : NULL);
+        option_default(p->flags, "name", host.name);
+        option_default(p->flags, "expect-nodes", "true");
+    }
     const char *cluster = option_text(p->flags, "initial-cluster");
     const char *name = flag_text(p->flags, "name");
     if (cluster == NULL) {
-        int port = (int)option_number(p->flags, "store-port", 1, UINT16_MAX - 1);
-        cluster = str_printf(a, "%s=" SCHEME "127.0.0.1:%d", name, port + 1);
+        const char *address =
+            host.name != NULL ? plane_own_address(a, p, home_record(a, p)) : "127.0.0.1";
+        cluster = str_printf(a, "%s=%s", name, plane_peer_url(a, p, address));
     }
     const char **entries = str_split(a, cluster, ',');
-    struct plane_member member = {.alone = entries[1] == NULL};
+    struct plane_member member = {.alone = entries[1] == NULL, .enrolled_name = host.name};
     for (; *entries != NULL; entries++) {
         const char *mark = strstr(*entries, "=" SCHEME);
         const char *address = mark != NULL ? mark + strlen("=" SCHEME) : "";
-        const struct url_host host = url_split_host(slice_str(address));
-        if (!host.has_port || host.name.len == 0) {
+        const struct url_host parts = url_split_host(slice_str(address));
+        if (!parts.has_port || parts.name.len == 0) {
             options_fail("--initial-cluster: \"%s\" is not NAME=https://HOST:PORT", *entries);
         }
         if (slice_eq(slice_of(*entries, (size_t)(mark - *entries)), slice_str(name))) {
             member.peer_url = mark + 1;
-            member.host = str_of_slice(a, host.name);
-            member.port = (const char *)host.port.data;
+            member.host = str_of_slice(a, parts.name);
+            member.port = (const char *)parts.port.data;
         }
     }
     if (member.peer_url == NULL) {
@@ -60,19 +117,28 @@ struct client_urls {
     const char *listened, *advertised;
 };
 
+/* A name, or the outer address of a NAT, is served on all addresses. */
+static bool binds_own_host(struct arena *a, const struct plane_member *member)
+{
+    struct ip ip;
+    return ip_parse(slice_str(member->host), &ip) &&
+           (member->enrolled_name == NULL || ip_is_loopback(&ip) ||
+            host_interface_of(a, member->host) != NULL);
+}
+
 /* Among several hosts each advertises its own address, so that `--cluster` reaches them all. */
 static struct client_urls client_urls_of(struct program *p, const struct plane_member *member)
 {
     struct arena *a = p->arena;
     int port = (int)option_number(p->flags, "store-port", 1, UINT16_MAX);
     const char *loopback = str_printf(a, SCHEME "127.0.0.1:%d", port);
-    if (member->alone || str_in(member->host, STRINGS("127.0.0.1", "localhost"))) {
+    if ((member->alone && member->enrolled_name == NULL) ||
+        str_in(member->host, STRINGS("127.0.0.1", "localhost"))) {
         return (struct client_urls){loopback, loopback};
     }
     int host_len = (int)(member->port - member->peer_url);
     const char *own = str_printf(a, "%.*s%d", host_len, member->peer_url, port);
-    struct ip ip;
-    return (struct client_urls){ip_parse(slice_str(member->host), &ip)
+    return (struct client_urls){binds_own_host(a, member)
                                     ? str_printf(a, "%s,%s", loopback, own)
                                     : str_printf(a, SCHEME "0.0.0.0:%d", port),
                                 own};
@@ -82,8 +148,8 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
 {
     struct arena *a = p->arena;
     const struct client_urls clients = client_urls_of(p, member);
-    struct ip ip;
-    const char *listen_url = ip_parse(slice_str(member->host), &ip)
+    bool enrolled = member->enrolled_name != NULL;
+    const char *listen_url = binds_own_host(a, member)
                                  ? member->peer_url
                                  : str_printf(a, SCHEME "0.0.0.0:%s", member->port);
     const char *const rows[][2] = {
@@ -103,6 +169,11 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"peer-trusted-ca-file", plane_path(p, "authority/store-ca.crt")},
         {"peer-cert-file", plane_path(p, "pki/store.crt")},
         {"peer-key-file", plane_path(p, "pki/store.key")},
+        /* Only servers have such certificates, and their packets may leave by another card. */
+        {"peer-skip-client-san-verification", enrolled ? "true" : NULL},
+        {"max-learners", enrolled ? str_printf(a, "%u", PLANE_SERVERS_MAX) : NULL},
+        {"snapshot-schedule", enrolled ? BACKUP_SCHEDULE : NULL},
+        {"snapshot-dir", enrolled ? plane_path(p, HOME_BACKUPS) : NULL},
         {"io-loops", "1"},
         {"log-level", log_enabled(p->log, LOG_DEBUG) ? "info" : "warn"},
         {"log-format", str_eq(flag_text(p->flags, "logging-format"), "json") ? "json" : "console"},

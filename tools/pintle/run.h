@@ -11,13 +11,15 @@
 #include "api/store/port.h"
 
 struct server_guest {
-    /* The member has reached a quorum. */
+    /* The member has reached a quorum. The guest tells systemd when it is ready. */
     void (*start)(void *arg, struct store_port *port);
     /* Only after `start`. The member goes on serving until the guest calls `stopped`. */
     void (*stop)(void *arg, void (*stopped)(void *host), void *host);
     /* Only after `stop`. The loop has ended and is about to be destroyed. */
     void (*destroy)(void *arg);
     void *arg;
+    /* As in struct backup_config, on the thread of scheduled backups. May be NULL. */
+    enum err (*attach)(void *arg, struct bytes *out, struct err_ctx *ec);
 };
 
 struct server_end {

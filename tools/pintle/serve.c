@@ -64,7 +64,9 @@ static void let_clients_in(struct server *s)
         s->guest->start(s->guest->arg, etcd_server_port(s->etcd, s->loops[0]));
     }
     backup_start(s->backup, s->member);
-    sd_notify_ready(s->config.log);
+    if (s->guest == NULL) {
+        sd_notify_ready(s->config.log);
+    }
 }
 
 /* Member loop: published, so there was a quorum. */
@@ -181,6 +183,8 @@ static void create_backup(struct server *s)
                    flag_get(flags, "snapshot-retention")->u},
         .store_dir = s->config.snap_dir,
         .archives_log = flag_get(flags, "snapshot-archive-log")->b,
+        .attach = s->guest != NULL ? s->guest->attach : NULL,
+        .attach_arg = s->guest != NULL ? s->guest->arg : NULL,
         .log = s->config.log,
         .metrics = s->metrics,
     };

@@ -40,7 +40,7 @@ const char *dns_service_create(struct kube_client *client, struct task *task, st
         val_unset(service, "spec.clusterIP");
         reply = node_call_as(client, task, a, "POST", path, service);
     }
-    return reply.code == 409 ? NULL : reply.fault;
+    return reply.code == 409 || reply.code == 403 ? NULL : reply.fault; /* 403: a server does it */
 }
 
 const char *dns_service_address(struct arena *a, const struct val *service)

@@ -1,0 +1,161 @@
+/* backup.c - the command `backup`: a packed snapshot of this host's member, with the keys attached. */
+#include <fcntl.h>
+#include <openssl/evp.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/client/client.h"
+#include "api/proto/rpc.pb-c.h"
+#include "tools/cli/flags.h"
+#include "tools/lib/backup/archive.h"
+#include "tools/lib/backup/attachment.h"
+#include "tools/lib/migrate/files.h"
+#include "tools/pintle-kube/cluster/call.h"
+#include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/cluster/keys.h"
+
+#define CONNECT_MS 5000u
+#define SILENCE_MS 120000u
+#define SUM_BYTES 32u /* the snapshot ends with its SHA-256 */
+
+static const struct flag flags[] = {
+    {"store-port", 0, FLAG_INT, "2379", "the port that `server` was given"},
+    {0},
+};
+
+struct download {
+    const char *path;
+    FILE *file;
+    EVP_MD_CTX *sum;
+    struct bytes pending;
+};
+
+/* The last bytes wait, since they may be the sum. */
+static enum err take(struct download *d, struct slice message, struct err_ctx *ec)
+{
+    Etcdserverpb__SnapshotResponse *piece =
+        etcdserverpb__snapshot_response__unpack(NULL, message.len, message.data);
+    if (piece == NULL) {
+        return err_set(ec, ERR_CORRUPT, "the store's answer is malformed");
+    }
+    bytes_add(&d->pending, piece->blob.data, piece->blob.len);
+    etcdserverpb__snapshot_response__free_unpacked(piece, NULL);
+    while (d->pending.len >= ARCHIVE_PIECE_BYTES + SUM_BYTES) {
+        ASSERT(EVP_DigestUpdate(d->sum, d->pending.data, ARCHIVE_PIECE_BYTES) == 1);
+        if (!archive_write_frame(d->file, slice_of(d->pending.data, ARCHIVE_PIECE_BYTES))) {
+            return files_fail("write", d->path, ec);
+        }
+        d->pending.len -= ARCHIVE_PIECE_BYTES;
+        memmove(d->pending.data, d->pending.data + ARCHIVE_PIECE_BYTES, d->pending.len);
+    }
+    return OK;
+}
+
+static enum err finish(struct download *d, struct err_ctx *ec)
+{
+    size_t len = d->pending.len >= SUM_BYTES ? d->pending.len - SUM_BYTES : 0;
+    uint8_t sum[SUM_BYTES];
+    ASSERT(EVP_DigestUpdate(d->sum, d->pending.data, len) == 1 &&
+           EVP_DigestFinal_ex(d->sum, sum, NULL) == 1);
+    if (d->pending.len < SUM_BYTES || memcmp(sum, d->pending.data + len, SUM_BYTES) != 0) {
+        return err_set(ec, ERR_CORRUPT, "the snapshot does not have the store's SHA-256");
+    }
+    return archive_write_frame(d->file, slice_of(d->pending.data, len)) &&
+                   archive_write_frame(d->file, slice_of(sum, SUM_BYTES))
+               ? OK
+               : files_fail("write", d->path, ec);
+}
+
+static enum err download(struct client *store, struct download *d, struct err_ctx *ec)
+{
+    struct client_stream *stream = NULL;
+    struct bytes message = {0};
+    enum err e = client_stream_open(store, "/etcdserverpb.Maintenance/Snapshot", &stream);
+    e = e == OK ? client_stream_send(stream, slice_str("")) : e;
+    e = e == OK ? client_stream_half_close(stream) : e;
+    while (e == OK && (e = client_stream_recv(stream, SILENCE_MS, &message)) == OK) {
+        e = take(d, bytes_slice(&message), ec);
+    }
+    bytes_deinit(&message);
+    if (e == ERR_END && client_stream_status(stream)->code != CLIENT_CODE_OK) {
+        e = err_set(ec, ERR_IO, "the store gave no snapshot: %s",
+                    client_stream_status(stream)->text);
+    }
+    client_stream_close(&stream);
+    return e == ERR_END ? finish(d, ec) : e;
+}
+
+static struct client *connect_store(struct program *p)
+{
+    struct arena *a = p->arena;
+    int64_t port = option_number(p->flags, "store-port", 1, UINT16_MAX);
+    port = option_given(p->flags, "store-port") ? port
+                                                : val_int_or(home_flags(a, p), "store-port", port);
+    const struct client_options options = {
+        .tls = {.ca_file = home_path(a, p, "authority/store-ca.crt"),
+                .cert_file = home_path(a, p, "pki/store.crt"),
+                .key_file = home_path(a, p, "pki/store.key")}};
+    struct client *store = NULL;
+    struct err_ctx ec = {{0}};
+    if (client_connect_ready(cluster_url_of(a, "127.0.0.1", port), &options, CONNECT_MS, &store,
+                             &ec) != OK) {
+        options_fail("this host's server does not answer: %s", ec.text);
+    }
+    return store;
+}
+
+static enum err save(struct client *store, const char *path, struct slice keys, struct err_ctx *ec)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    struct download d = {.path = path, .file = fd >= 0 ? fdopen(fd, "w") : NULL};
+    if (d.file == NULL) {
+        return files_fail("create", path, ec);
+    }
+    d.sum = EVP_MD_CTX_new();
+    ASSERT(d.sum != NULL && EVP_DigestInit_ex(d.sum, EVP_sha256(), NULL) == 1);
+    enum err e = download(store, &d, ec);
+    e = e == OK ? attachment_write(d.file, keys, ec) : e;
+    e = e == OK && fsync(fd) != 0 ? files_fail("sync", path, ec) : e;
+    (void)fclose(d.file); /* synced, or given up */
+    EVP_MD_CTX_free(d.sum);
+    bytes_deinit(&d.pending);
+    return e;
+}
+
+static void run_backup(struct program *p)
+{
+    struct arena *a = p->arena;
+    const char *path = options_argument(p->flags);
+    struct stat status;
+    if (lstat(path, &status) == 0 && !S_ISREG(status.st_mode)) {
+        options_fail("%s is no plain file", path);
+    }
+    if (!home_has(a, p, "authority")) {
+        options_fail("%s holds no server's data: run this on a server, as root",
+                     flag_text(p->flags, "data-dir"));
+    }
+    struct bytes keys = {0};
+    options_check(keys_attachment(a, p, &keys));
+    struct client *store = connect_store(p);
+    const char *partial = str_printf(a, "%s.%d.part", path, getpid());
+    struct err_ctx ec = {{0}};
+    enum err e = save(store, partial, bytes_slice(&keys), &ec);
+    e = e == OK ? files_move(partial, path, &ec) : e;
+    (void)unlink(partial); /* absent after a success */
+    options_require(e, &ec);
+    client_close(&store);
+    bytes_deinit(&keys);
+    printf("Saved %s. It holds the cluster's keys: keep it safe, and on another host.\n", path);
+}
+
+static const struct option_group own_options = {.flags = flags};
+static const struct option_group *const groups[] = {&own_options, &home_options, NULL};
+
+const struct kube_command backup_command = {
+    .name = "backup",
+    .summary = "Save the cluster's objects, keys and settings in one file.",
+    .argument = "FILE",
+    .options = groups,
+    .run = run_backup,
+    .brief = true,
+};

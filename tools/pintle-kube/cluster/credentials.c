@@ -1,0 +1,61 @@
+/* credentials.c - a host is known by one key, which never leaves it. */
+#include <openssl/err.h>
+
+#include "api/tls/pem.h"
+#include "tools/pintle-kube/cluster/call.h"
+#include "tools/pintle-kube/cluster/home.h"
+#include "tools/pintle-kube/pki.h"
+
+#define FINGERPRINT_BYTES 24u /* with its prefix it fits the 64 characters of an organization */
+
+struct val *credentials_request(struct arena *a, struct program *p, const char *name,
+                                const char *role, const char *addresses)
+{
+    const struct pki_certificate wanted = {.stem = home_path(a, p, HOME_KEY), .common_name = name};
+    struct err_ctx ec = {{0}};
+    options_require(pki_ensure_key(a, wanted.stem, &ec), &ec);
+    struct val *request = val_new_map(a);
+    val_set_str(a, request, "name", name);
+    val_set_str(a, request, "role", role);
+    val_set_str(a, request, "addresses", addresses);
+    val_add(request, "request", val_new_slice(a, pki_signing_request(a, &wanted)));
+    return request;
+}
+
+const char *credentials_keep(struct arena *a, struct program *p, const struct val *request,
+                             const struct val *answer)
+{
+    const struct {
+        const char *name;
+        struct slice content;
+    } files[] = {
+        {HOME_CA, val_slice(answer, "authority")},
+        {HOME_SERVING, val_slice(answer, "servingCertificate")},
+        {HOME_KEY ".crt", val_slice(answer, "certificate")},
+        {HOME_ADDRESSES, val_slice(request, "addresses")},
+    };
+    const char *fault = NULL;
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+        fault = files[i].content.len == 0 ? "the server's answer lacks a certificate" : fault;
+    }
+    for (size_t i = 0; fault == NULL && i < ARRAY_LEN(files); i++) {
+        fault = home_write(a, p, files[i].name, files[i].content);
+    }
+    return fault;
+}
+
+const char *credentials_fingerprint(struct arena *a, const struct val *request)
+{
+    X509_REQ *parsed = tls_pem_request(val_slice(request, "request"));
+    EVP_PKEY *key = parsed != NULL ? X509_REQ_get0_pubkey(parsed) : NULL;
+    uint8_t *der = NULL;
+    int len = key != NULL && EVP_PKEY_is_a(key, "EC") && X509_REQ_verify(parsed, key) == 1
+                  ? i2d_PUBKEY(key, &der)
+                  : 0;
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    bool known = len > 0 && EVP_Digest(der, (size_t)len, sum, NULL, EVP_sha256(), NULL) == 1;
+    OPENSSL_free(der);
+    X509_REQ_free(parsed);
+    ERR_clear_error();
+    return known ? pki_hex(a, slice_of(sum, FINGERPRINT_BYTES)) : NULL;
+}

@@ -1,0 +1,188 @@
+/* join.c - from a token to this host's credentials. The token is shown only to a server whose CA
+ * has the token's fingerprint, and is not kept. */
+#include <sys/socket.h>
+
+#include "api/fetch/url.h"
+#include "api/kube/object/timestamp.h"
+#include "api/srv/resolve.h"
+#include "api/tls/pem.h"
+#include "controllers/client/interfaces.h"
+#include "controllers/kubelet/host/address.h"
+#include "controllers/kubelet/host/files.h"
+#include "tools/cli/flags.h"
+#include "tools/pintle-kube/cluster/call.h"
+#include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/cluster/keys.h"
+#include "tools/pintle-kube/cluster/record.h"
+#include "tools/pintle-kube/cluster/token.h"
+#include "tools/pintle-kube/pki.h"
+#include "tools/pintle-kube/server.h"
+
+#define PATIENCE_MS 20000u /* with a server that is starting, or has no leader */
+#define RETRY_MS 200u
+
+/* The process list would show the token for as long as `up` runs. */
+static struct join_token take_token(struct program *p)
+{
+    struct join_token token;
+    char *word = (char *)(uintptr_t)flag_text(p->flags, "join");
+    options_check(join_token_parse(p->arena, word, &token));
+    memset(word, '*', strlen(word));
+    return token;
+}
+
+static struct node_reply call(struct program *p, struct kubeconfig config, const char *path,
+                              const struct val *body)
+{
+    struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "pintle-kube"};
+    struct err_ctx ec = {{0}};
+    options_require(kube_client_connect(&client, &config, &ec), &ec);
+    const struct node_reply reply = cluster_call(&client, p->task, p->arena, STRINGS(config.server),
+                                                 body != NULL ? "POST" : "GET", path, body);
+    kube_client_deinit(&client);
+    return reply;
+}
+
+/* Empty unless `bundle` has that CA. */
+static struct slice find_authority(struct arena *a, struct slice bundle, const char *fingerprint)
+{
+    for (X509 *next; (next = tls_pem_next_certificate(&bundle)) != NULL;) {
+        struct slice pem = tls_pem_of_certificate(a, next);
+        X509_free(next);
+        if (pem.len > 0 && str_eq(pki_fingerprint(a, pem), fingerprint)) {
+            return pem;
+        }
+    }
+    return slice_str("");
+}
+
+/* Returns NULL, or why this server is of no use. */
+static const char *trust(struct program *p, const struct join_token *token,
+                         struct kubeconfig *config)
+{
+    const struct kubeconfig stranger = {.server = config->server, .tls.insecure = true};
+    const struct node_reply reply = call(p, stranger, ROUTE_CA, NULL);
+    config->tls.ca_pem =
+        find_authority(p->arena, val_slice(reply.object, "authority"), token->fingerprint);
+    return reply.fault != NULL           ? reply.fault
+           : config->tls.ca_pem.len == 0 ? "its CA is not the token's"
+                                         : NULL;
+}
+
+/* With two network cards, the way to the server may not be the default route. */
+static void choose_address(struct program *p, const char *url)
+{
+    struct fetch_url parts;
+    struct host_address server;
+    if (!fetch_url_parse(url, &parts) ||
+        !resolve_literal(parts.address.host, parts.address.port, &server)) {
+        return;
+    }
+    struct sockaddr_storage own = {0};
+    socklen_t len = sizeof(own);
+    int fd = socket(server.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && connect(fd, &server.any, server.len) == 0 &&
+        getsockname(fd, (struct sockaddr *)&own, &len) == 0) {
+        const struct ip ip = ip_of_socket_address((const struct sockaddr *)&own);
+        const char *address = ip_text(p->arena, &ip);
+        if (!str_eq(address, host_address(p->arena, ip.len != 4))) {
+            option_give(p->flags, "advertise-address", address);
+        }
+    }
+    host_close(fd);
+}
+
+static const char *explain(struct arena *a, const struct join_token *token, struct node_reply reply)
+{
+    if (reply.code != 401) {
+        return reply.fault;
+    }
+    return token->expires_s <= pki_now_s()
+               ? str_printf(
+                     a, "the token expired at %s; make another with `pintle-kube invite`",
+                     timestamp_text(a, token->expires_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS))
+               : "the cluster does not know this token: it was revoked or altered";
+}
+
+/* Returns NULL and the answer, or the fault. */
+static const char *apply(struct program *p, const struct join_token *token, const char *name,
+                         struct val **request, struct val **answer)
+{
+    struct arena *a = p->arena;
+    const char *faults = "";
+    for (const char *const *url = token->urls; *url != NULL && !p->stopping; url++) {
+        struct kubeconfig config = {.server = *url, .token = token->secret};
+        struct node_reply reply = {.fault = trust(p, token, &config)};
+        if (reply.fault == NULL) {
+            choose_address(p, *url);
+            *request = credentials_request(a, p, name, token->role, plane_own_address(a, p, NULL));
+            uint64_t end_ms = loop_now_ms(p->loop) + PATIENCE_MS;
+            do {
+                reply = call(p, config, ROUTE_JOIN, *request);
+            } while (reply.code == 503 && loop_now_ms(p->loop) < end_ms &&
+                     !task_await_for(p->task, &p->stopping, RETRY_MS));
+        }
+        if (reply.code != 0 && reply.code < 500) {
+            *answer = reply.object;
+            return explain(a, token, reply);
+        }
+        faults = str_printf(a, "%s\n  %s: %s", faults, *url, reply.fault);
+    }
+    return str_printf(a, "no server has let this host in:%s", faults);
+}
+
+static void check_directory(struct program *p, const struct join_token *token,
+                            struct enrolment host)
+{
+    struct arena *a = p->arena;
+    const char *own = home_has(a, p, "authority/ca.crt") ? "authority/ca.crt" : HOME_CA;
+    struct slice bundle = host_read_bytes(a, home_path(a, p, own));
+    if ((bundle.len > 0 || home_has_store(a, p)) &&
+        find_authority(a, bundle, token->fingerprint).len == 0) {
+        options_fail("this host belongs to another cluster; `pintle-kube reset` takes it out");
+    }
+    if (str_eq(token->role, "worker") && (host.is_server || home_has(a, p, "authority"))) {
+        options_fail(
+            "this host is a server, and the token is for a worker; run `pintle-kube reset` first");
+    }
+}
+
+void join_follow_record(struct arena *a, struct program *p, const struct val *record)
+{
+    const struct val *copy = home_record(a, p);
+    if (copy != NULL && val_int(record, "epoch") > val_int(copy, "epoch") && home_has_store(a, p)) {
+        log_warn(p->log,
+                 "the cluster was restored; this server keeps its data aside and joins again",
+                 F_STR("path", home_set_store_aside(a, p)));
+    }
+    if (copy == NULL || record_is_newer(record, copy)) {
+        options_check(record_save(a, home_path(a, p, HOME_RECORD), record));
+    }
+}
+
+void join_cluster(struct program *p)
+{
+    struct arena *a = p->arena;
+    const struct join_token token = take_token(p);
+    const struct enrolment before = home_enrolment(a, p);
+    check_directory(p, &token, before);
+    const struct enrolment host = {
+        before.name != NULL ? before.name : up_choose_name(p, options_given(a, p->flags), true),
+        str_eq(token.role, "server")};
+    struct val *request = NULL;
+    struct val *answer = NULL;
+    const char *fault = apply(p, &token, host.name, &request, &answer);
+    if (fault != NULL && before.name != NULL && before.is_server == host.is_server) {
+        log_warn(p->log, "going on without the token, since this host has joined before",
+                 F_STR("error", fault));
+        return;
+    }
+    options_check(fault);
+    options_check(val_has(answer, "record.id") ? NULL : "the server's answer lacks the record");
+    options_check(credentials_keep(a, p, request, answer));
+    join_follow_record(a, p, val_at(answer, "record"));
+    options_check(host.is_server && !before.is_server ? keys_unpack(a, p, val_at(answer, "keys"))
+                                                      : NULL);
+    home_enrol(p, host);
+    log_info(p->log, "joined the cluster", F_STR("name", host.name), F_STR("role", token.role));
+}

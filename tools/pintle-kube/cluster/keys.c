@@ -1,0 +1,91 @@
+/* keys.c - see keys.h. */
+#include "tools/pintle-kube/cluster/keys.h"
+
+#include <sys/stat.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/names.h"
+#include "api/kube/object/yaml.h"
+#include "controllers/kubelet/host/files.h"
+#include "tools/pintle-kube/cluster/home.h"
+#include "tools/pintle-kube/cluster/record.h"
+
+#define LAST_KEY "sa.key" /* it stands for the whole folder */
+
+static const char *pack_file(struct arena *a, struct val *keys, const char *name, const char *path)
+{
+    struct slice text;
+    struct err_ctx ec = {{0}};
+    if (str_read_file(a, path, &text, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
+    val_put(a, keys, name, val_new_str(a, str_base64(a, text, BASE64_PADDED)));
+    return NULL;
+}
+
+const char *keys_pack(struct arena *a, const struct program *p, struct val **out)
+{
+    const char *folder = home_path(a, p, "authority");
+    const char *fault = NULL;
+    *out = val_new_map(a);
+    VAL_EACH (name, host_list(a, folder)) {
+        const char *path = host_join(a, folder, name->string);
+        struct stat status;
+        if (fault == NULL && name_is_valid(NAME_CONFIG_KEY, name->string) &&
+            stat(path, &status) == 0 && S_ISREG(status.st_mode)) {
+            fault = pack_file(a, *out, name->string, path);
+        }
+    }
+    const char *encryption = host_read(a, home_path(a, p, KEYS_ENCRYPTION_PATH));
+    if (fault == NULL && encryption[0] != '\0') {
+        fault = pack_file(a, *out, KEYS_ENCRYPTION_GIVEN, encryption);
+    }
+    return fault != NULL || val_get(*out, LAST_KEY) != NULL
+               ? fault
+               : str_printf(a, "%s lacks the cluster's keys", folder);
+}
+
+static const char *unpack_file(struct arena *a, const struct program *p, const struct val *file)
+{
+    struct slice text;
+    if (file == NULL || !name_is_valid(NAME_CONFIG_KEY, file->key) ||
+        !str_unbase64(a, val_slice(file, ""), BASE64_PADDED, &text)) {
+        return "the cluster's keys are malformed";
+    }
+    return home_write(a, p, host_join(a, "authority", file->key), text);
+}
+
+const char *keys_unpack(struct arena *a, const struct program *p, const struct val *keys)
+{
+    const char *fault = NULL;
+    VAL_EACH (file, val_is(keys, VAL_MAP) ? keys : NULL) {
+        fault = fault != NULL || str_eq(file->key, LAST_KEY) ? fault : unpack_file(a, p, file);
+    }
+    return fault != NULL ? fault : unpack_file(a, p, val_get(keys, LAST_KEY));
+}
+
+struct slice keys_authority(struct arena *a, const struct val *keys)
+{
+    struct slice text;
+    bool decoded = str_unbase64(a, val_slice(val_get(keys, "ca.crt"), ""), BASE64_PADDED, &text);
+    return decoded ? text : slice_str("");
+}
+
+/* A running server must not end because of a file that someone is editing. */
+const char *keys_attachment(struct arena *a, const struct program *p, struct bytes *out)
+{
+    struct val *keys = NULL;
+    const char *fault = keys_pack(a, p, &keys);
+    const char *path = home_path(a, p, HOME_RECORD);
+    struct val *record = record_parse(a, host_read_bytes(a, path));
+    if (fault != NULL || record == NULL) {
+        return fault != NULL ? fault : str_printf(a, "%s is missing or damaged", path);
+    }
+    struct val *whole = val_new_map(a);
+    val_add(whole, "keys", keys);
+    val_add(whole, "record", record);
+    val_put(a, whole, "flags",
+            kube_yaml_parse(a, host_read_bytes(a, home_path(a, p, HOME_FLAGS)), &fault));
+    kube_json_write(out, whole);
+    return NULL;
+}

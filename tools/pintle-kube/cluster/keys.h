@@ -1,0 +1,25 @@
+/* keys.h - the keys that all servers share, on their way to a new server or into a backup.
+ *
+ * What        The files of authority/ as a map from names to base64. An encryption configuration
+ *             that the operator has given goes along.
+ * Callers     the routes, join.c, backup.c, restore.c; `server` for its scheduled backups.
+ * Thread      the arena's owner. Each function returns NULL, or the fault.
+ */
+#ifndef TOOLS_PINTLE_KUBE_CLUSTER_KEYS_H
+#define TOOLS_PINTLE_KUBE_CLUSTER_KEYS_H
+
+#include "api/kube/object/val.h"
+#include "tools/pintle-kube/program.h"
+
+#define KEYS_ENCRYPTION_GIVEN "encryption-given.yaml" /* its name in authority/ of other hosts */
+#define KEYS_ENCRYPTION_PATH "pki/encryption-path"    /* has its path on this host */
+
+MUST_CHECK const char *keys_pack(struct arena *a, const struct program *p, struct val **out);
+MUST_CHECK const char *keys_unpack(struct arena *a, const struct program *p,
+                                   const struct val *keys);
+/* The certificate of the cluster's CA among them. */
+struct slice keys_authority(struct arena *a, const struct val *keys);
+/* What a backup holds beside the store: JSON with "keys", "record" and "flags". */
+MUST_CHECK const char *keys_attachment(struct arena *a, const struct program *p, struct bytes *out);
+
+#endif

@@ -1,0 +1,307 @@
+/* link.c - see link.h. */
+#include "tools/pintle-kube/cluster/link.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/hash.h"
+#include "base/ip.h"
+#include "controllers/kubelet/cluster/follow.h"
+#include "controllers/kubelet/host/address.h"
+#include "controllers/kubelet/host/facts.h"
+#include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/kubelet.h"
+#include "tools/cli/flags.h"
+#include "tools/pintle-kube/cluster/call.h"
+#include "tools/pintle-kube/cluster/record.h"
+#include "tools/pintle-kube/pki.h"
+
+#define COPY_FILE "pintle-cluster.json"
+#define VOLUMES_FOLDER "/var/lib/pintle-volumes"
+#define LOOK_MS 20u
+#define RENEWAL_LOOK_MS 2000u /* for a new address */
+#define RETRY_MAX_MS 30000u
+
+static const char *absolute_path(struct program *p, const char *name)
+{
+    char *here = get_current_dir_name();
+    const char *path = home_path(p->arena, p, name);
+    path = path[0] == '/' || here == NULL ? path : host_join(p->arena, here, path);
+    free(here);
+    return path;
+}
+
+static const char *cluster_of(struct arena *a, const struct node_link *link)
+{
+    return link->record != NULL
+               ? val_str(link->record, "id")
+               : pki_fingerprint(
+                     a, host_read_bytes(a, home_path(a, link->program, "authority/ca.crt")));
+}
+
+const char *node_link_cluster(const struct node_link *link)
+{
+    return cluster_of(link->program->arena, link);
+}
+
+static void give_defaults(struct program *p, const struct val *record, struct val *config)
+{
+    const char *ranges = val_get_str(record, "podRanges");
+    if (ranges != NULL) {
+        const char *given = str_join(p->arena, option_list(p->flags, "cluster-cidr"), ",");
+        if (option_given(p->flags, "cluster-cidr") && !option_on(p->flags, "cleanup") &&
+            !str_eq(given, ranges)) {
+            options_fail("--cluster-cidr is \"%s\", but the cluster has %s. Leave the flag out.",
+                         given, ranges);
+        }
+        option_default(p->flags, "cluster-cidr", ranges);
+    }
+    val_set_str(p->arena, config, "clusterDomain",
+                record != NULL ? val_str(record, "domain") : "cluster.local");
+    for (const char *const *name = STRINGS("network-policy", "vxlan"); *name != NULL; name++) {
+        option_default(p->flags, *name, record_has(record, *name) ? "true" : "false");
+    }
+    option_default(p->flags, "local-storage-dir",
+                   record_has(record, "local-storage") ? VOLUMES_FOLDER : "");
+}
+
+void node_link_open(struct node_link *link, struct program *p, struct val *config)
+{
+    struct arena *a = p->arena;
+    *link =
+        (struct node_link){.program = p, .host = home_enrolment(a, p), .record = home_record(a, p)};
+    link->copy = host_join(a, flag_text(p->flags, "root-dir"), COPY_FILE);
+    const char *id = node_link_cluster(link);
+    const struct val *own = record_parse(a, host_read_bytes(a, link->copy));
+    if (id != NULL && val_str_is(own, "id", id) && !record_is_newer(link->record, own)) {
+        link->record = own;
+    }
+    give_defaults(p, link->record, config);
+    val_set_str(a, config, "authentication.x509.clientCAFile",
+                absolute_path(p, link->host.name != NULL ? HOME_CA : "authority/ca.crt"));
+    if (link->host.name != NULL) {
+        option_default(p->flags, "hostname-override", link->host.name);
+        val_set_str(a, config, "tlsCertFile", absolute_path(p, HOME_SERVING));
+        val_set_str(a, config, "tlsPrivateKeyFile", absolute_path(p, HOME_KEY ".key"));
+    }
+}
+
+/* A server's own API comes first. Workers spread over the servers by their names. */
+static void set_servers(struct node_link *link, struct arena *a, const struct val *record)
+{
+    const char *const *urls = record_urls(a, record, link->first_url);
+    const char *name = link->host.name;
+    if (urls[0] != NULL) {
+        kube_servers_set(&link->servers, urls,
+                         link->first_url != NULL ? 0 : hash64(name, strlen(name)));
+    }
+}
+
+/* Returns NULL, or the fault. */
+static const char *certify(struct node_link *link, struct task *task, struct arena *a,
+                           struct kube_client *client, const char *addresses)
+{
+    struct program *p = link->program;
+    const struct val *request = credentials_request(a, p, link->host.name, "worker", addresses);
+    const char *const *urls =
+        str_split(a, str_join(a, link->servers.urls, " "), ' '); /* the list may change */
+    const struct node_reply reply =
+        cluster_call(client, task, a, urls, "POST", ROUTE_JOIN, request);
+    return reply.fault != NULL ? reply.fault : credentials_keep(a, p, request, reply.object);
+}
+
+/* Only a server can certify its node without a valid certificate. */
+static bool await_certificate(struct node_link *link)
+{
+    struct program *p = link->program;
+    if (pki_validity_of_files(p->arena, home_path(p->arena, p, HOME_KEY)).until_s > pki_now_s()) {
+        return true;
+    }
+    options_check(!link->host.is_server ? "this host's certificate has expired or is lost: run "
+                                          "`pintle-kube up --join` with a new token"
+                                        : NULL);
+    struct kube_client client = {0};
+    cluster_connect(p->arena, p, &client);
+    bool certified = false;
+    uint64_t pause_ms = 0;
+    do {
+        struct arena *a = xarena_create(0);
+        const char *fault = certify(link, p->task, a, &client, host_address(a, false));
+        certified = fault == NULL;
+        if (!certified && pause_ms == RENEWAL_LOOK_MS) {
+            log_warn(p->log, "waiting for the node's certificate", F_STR("reason", fault));
+        }
+        arena_destroy(&a);
+    } while (!certified && !task_await_for(p->task, &p->stopping,
+                                           node_back_off(&pause_ms, LOOK_MS, RENEWAL_LOOK_MS)));
+    kube_client_deinit(&client);
+    return certified;
+}
+
+/* Beside a plain server. The kubelet gets only a node's rights, by a certificate for each start. */
+static void connect_with_authority(struct node_link *link, const char *node)
+{
+    struct program *p = link->program;
+    struct arena *a = p->arena;
+    struct kubeconfig config;
+    struct err_ctx ec = {{0}};
+    options_require(kubeconfig_load(a, home_path(a, p, "admin.kubeconfig"), NULL, &config, &ec),
+                    &ec);
+    options_require(kube_client_connect(&link->reader, &config, &ec), &ec);
+    link->first_url = config.server;
+    const struct pki_certificate wanted = {
+        .stem = host_join(a, option_text(p->flags, "cert-dir"), "node"),
+        .issuer_stem = home_path(a, p, "authority/ca"),
+        .common_name = str_printf(a, "system:node:%s", node),
+        .organization = "system:nodes",
+        .usage = "clientAuth",
+    };
+    options_require(pki_issue_certificate(a, &wanted, &ec), &ec);
+    config = (struct kubeconfig){.server = config.server, .tls = config.tls};
+    config.tls.cert_pem = host_read_bytes(a, str_printf(a, "%s.crt", wanted.stem));
+    config.tls.key_pem = host_read_bytes(a, str_printf(a, "%s.key", wanted.stem));
+    options_require(kube_client_connect(&link->kubelet_client, &config, &ec), &ec);
+}
+
+static bool await_server(struct program *p)
+{
+    const char *path = home_path(p->arena, p, "admin.kubeconfig");
+    if (access(path, F_OK) != 0) {
+        log_info(p->log, "waiting for the server's first start", F_STR("path", path));
+    }
+    while (access(path, F_OK) != 0 && !p->stopping) {
+        task_await_for(p->task, &p->stopping, 5 * LOOK_MS);
+    }
+    return !p->stopping;
+}
+
+bool node_link_connect(struct node_link *link, const char *node)
+{
+    struct program *p = link->program;
+    bool enrolled = link->host.name != NULL;
+    if (enrolled && !str_eq(node, link->host.name)) {
+        options_fail("this host has joined as %s; to rename it, reset it and join again",
+                     link->host.name);
+    }
+    link->servers.log = p->log;
+    link->reader = (struct kube_client){
+        .loop = p->loop, .log = p->log, .agent = "pintle-node", .servers = &link->servers};
+    link->kubelet_client = link->reader;
+    link->kubelet_client.agent = "kubelet";
+    if ((!enrolled || (link->host.is_server && !home_has(p->arena, p, HOME_KEY ".crt"))) &&
+        !await_server(p)) {
+        return false;
+    }
+    if (enrolled) {
+        link->first_url = cluster_own_url(p->arena, p);
+    } else {
+        connect_with_authority(link, node);
+    }
+    set_servers(link, p->arena, link->record);
+    options_check(link->servers.n == 0 ? "no server's address is known: join again" : NULL);
+    if (enrolled && await_certificate(link)) {
+        cluster_connect_node(p, &link->reader);
+        cluster_connect_node(p, &link->kubelet_client);
+    }
+    return !p->stopping;
+}
+
+/* Without a copy on disk the process would restart again and again. */
+static void on_record(void *arg, const struct val *before, const struct val *after)
+{
+    (void)before;
+    struct node_link *link = arg;
+    struct program *p = link->program;
+    struct arena *a = xarena_create(0);
+    const struct val *record =
+        record_parse(a, val_slice(val_get(val_at(after, "data"), RECORD_CONFIG_KEY), ""));
+    const char *id = cluster_of(a, link);
+    if (id != NULL && val_str_is(record, "id", id) &&
+        (link->record == NULL || record_is_newer(record, link->record))) {
+        set_servers(link, a, record);
+        const char *fault = record_save(a, link->copy, record);
+        if (fault == NULL && link->host.name != NULL && !link->host.is_server) {
+            fault = record_save(a, home_path(a, p, HOME_RECORD), record); /* for the commands */
+        }
+        if (fault != NULL) {
+            log_warn(p->log, "cannot save the cluster's record", F_STR("error", fault));
+        } else if (!record_same_settings(record, link->record)) {
+            program_restart(p, "the cluster's settings have changed");
+        }
+    }
+    arena_destroy(&a);
+}
+
+/* With commas. A cloud's controller may have given the Node further ones. */
+static const char *addresses_of(struct arena *a, const struct node_facts *facts)
+{
+    const char *all[HOST_ADDRESSES_MAX + 1] = {facts->ips[0], facts->ips[1]};
+    size_t n = facts->ips[1] != NULL ? 2 : 1;
+    VAL_EACH (item, val_at(facts->node, "status.addresses")) {
+        const char *address = val_str(item, "address");
+        if (n < HOST_ADDRESSES_MAX && !str_in(address, all) &&
+            ip_parse(slice_str(address), &(struct ip){0})) {
+            all[n++] = address;
+        }
+    }
+    return str_join(a, all, ",");
+}
+
+/* The listener reads a new serving certificate by itself. The clients need a restart. */
+static uint64_t renew(void *arg, struct task *task, struct arena *a)
+{
+    struct node_link *link = arg;
+    struct program *p = link->program;
+    const struct fetch_config *tls = &link->reader.config.tls;
+    const char *addresses = addresses_of(a, link->kubelet->facts);
+    bool is_due = pki_is_due(link->life);
+    if (!is_due && str_eq(addresses, host_read(a, home_path(a, p, HOME_ADDRESSES)))) {
+        return RENEWAL_LOOK_MS;
+    }
+    struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "pintle-node"};
+    struct err_ctx ec = {{0}};
+    const char *fault = kube_client_connect(&client, &link->reader.config, &ec) == OK
+                            ? certify(link, task, a, &client, addresses)
+                            : ec.text;
+    kube_client_deinit(&client);
+    if (fault != NULL) {
+        log_warn(p->log, "cannot renew the node's certificates", F_STR("error", fault));
+        return node_back_off(&link->pause_ms, RENEWAL_LOOK_MS / 8, RETRY_MAX_MS);
+    }
+    link->pause_ms = 0;
+    bool trusts_others = !slice_eq(tls->ca_pem, host_read_bytes(a, home_path(a, p, HOME_CA)));
+    bool is_fresh = !pki_is_due(pki_validity_of_files(a, home_path(a, p, HOME_KEY)));
+    if (is_fresh && (is_due || trusts_others)) {
+        program_restart(p, "the node has a new certificate");
+    }
+    return is_fresh ? RENEWAL_LOOK_MS : RETRY_MAX_MS; /* the clocks may differ */
+}
+
+void node_link_follow(struct node_link *link, const struct kubelet *kubelet)
+{
+    struct program *p = link->program;
+    const struct follower_config config = {.resource = KUBE_RESOURCE(configmaps),
+                                           .namespace = "kube-system",
+                                           .fields = "metadata.name=" RECORD_CONFIG_MAP,
+                                           .changed = on_record,
+                                           .arg = link};
+    link->kubelet = kubelet;
+    link->follower = follower_start(&link->reader, &config);
+    if (link->host.name != NULL) {
+        link->life = pki_validity_of_files(p->arena, home_path(p->arena, p, HOME_KEY));
+        node_duty_start(&link->duty, p->tasks, renew, link);
+    }
+}
+
+void node_link_close(struct node_link *link)
+{
+    follower_stop(&link->follower);
+    kube_client_deinit(&link->kubelet_client);
+    kube_client_deinit(&link->reader);
+    kube_servers_deinit(&link->servers);
+}
+
+void node_link_forget(const struct node_link *link)
+{
+    (void)unlink(link->copy); /* it may be absent */
+}

@@ -1,0 +1,245 @@
+/* restore.c - the command `restore`: this host becomes the only server, from a file or its own store.
+ *
+ * The record gets a later epoch. Other servers that see it set their data aside and join again
+ * (supervise.c), and nodes restart. The revision jumps, so that all watches list again.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "controllers/kubelet/host/files.h"
+#include "tools/lib/backup/attachment.h"
+#include "tools/lib/migrate/layout.h"
+#include "tools/pintle-kube/cluster/call.h"
+#include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/cluster/keys.h"
+#include "tools/pintle-kube/cluster/record.h"
+#include "tools/pintle-kube/pki.h"
+#include "tools/pintle-kube/server.h"
+#include "tools/pintleutl/survivor.h"
+#include "tools/pintleutl/utl.h"
+
+#define BUMP_PER_S 1000000 /* more than a cluster writes */
+#define BUMP_MIN 1000000000
+#define LONE_PEER "https://127.0.0.1:2380" /* the server publishes its own address */
+
+static const struct flag flags[] = {
+    {"force", 0, FLAG_BOOL, NULL, "go on although other servers work; they go back in time too"},
+    {"name", 0, FLAG_STRING, NULL, "the name of a new host, if not its host name"},
+    {"foreground", 0, FLAG_BOOL, NULL, "then run here, although the systemd service is installed"},
+    {0},
+};
+
+/* Flags that describe one host, or name a file that went into authority/. */
+static const char *const local_flags[] = {"name", "advertise-address", "bind-address",
+                                          "encryption-provider-config", NULL};
+
+struct source {
+    const char *file; /* NULL: this host's store */
+    struct val *record;
+    const struct val *keys, *flags; /* NULL: this host's */
+    struct slice authority;
+};
+
+static struct source read_source(struct program *p)
+{
+    struct arena *a = p->arena;
+    struct source source = {.file = options_argument(p->flags), .record = home_record(a, p)};
+    source.authority = host_read_bytes(a, home_path(a, p, "authority/ca.crt"));
+    struct bytes text = {0};
+    struct err_ctx ec = {{0}};
+    enum err e = source.file != NULL ? attachment_read(source.file, &text, &ec) : ERR_NOT_FOUND;
+    options_require(e == ERR_NOT_FOUND ? OK : e, &ec);
+    const struct val *attached = kube_json_parse(a, slice_str(str_take_bytes(a, &text)), NULL);
+    struct val *record = record_parse(a, kube_json_encode(a, val_at(attached, "record"), NULL));
+    if (record == NULL && (source.record == NULL || source.authority.len == 0)) {
+        options_fail(source.file != NULL
+                         ? "%s holds no keys, and this host is no server: it is cut short, or is a "
+                           "plain snapshot, which needs a server's data directory"
+                         : "%s is no server's data directory: give the file of a backup",
+                     source.file != NULL ? source.file : flag_text(p->flags, "data-dir"));
+    }
+    if (record == NULL) {
+        return source;
+    }
+    if (source.record != NULL
+            ? !str_eq(val_str(record, "id"), val_str(source.record, "id"))
+            : home_has_store(a, p) &&
+                  !slice_eq(source.authority, keys_authority(a, val_at(attached, "keys")))) {
+        options_fail(
+            "this host belongs to another cluster than %s; `pintle-kube reset` takes it out",
+            source.file);
+    }
+    return (struct source){source.file, record, val_at(attached, "keys"), val_at(attached, "flags"),
+                           keys_authority(a, val_at(attached, "keys"))};
+}
+
+/* 401 is the answer of a server without anonymous access, which may work or not. */
+static void check_others_are_down(struct program *p, const struct source *source, const char *own)
+{
+    struct arena *a = p->arena;
+    struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "pintle-kube"};
+    struct err_ctx ec = {{0}};
+    options_require(
+        kube_client_connect(
+            &client, &(struct kubeconfig){.server = "", .tls.ca_pem = source->authority}, &ec),
+        &ec);
+    const struct val *copy = home_record(a, p);
+    VAL_EACH (server, val_at(copy != NULL ? copy : source->record, "servers")) {
+        if (own != NULL && val_str_is(server, "name", own)) {
+            continue;
+        }
+        const struct fetch_request request = {
+            .url = str_printf(a, "%s/readyz", val_str(server, "url")), .timeout_ms = CALL_GET_MS};
+        int status = fetch_wait(p->task, client.own, &request, a).status;
+        if (status != 0 && status < 500) {
+            options_fail(
+                "the server %s still works. To repair this host, run `pintle-kube reset` and "
+                "join again. To take the whole cluster back, add --force.",
+                val_str(server, "name"));
+        }
+    }
+    kube_client_deinit(&client);
+}
+
+static void restore_file(struct program *p, const char *file, uint64_t bump)
+{
+    struct arena *a = p->arena;
+    const char *const words[] = {
+        file[0] == '-' ? str_printf(a, "./%s", file) : file,
+        str_printf(a, "--data-dir=%s", home_path(a, p, "store")),
+        "--initial-cluster=default=" LONE_PEER,
+        "--initial-advertise-peer-urls=" LONE_PEER,
+        str_printf(a, "--initial-cluster-token=restored-%" PRIu64 "-%d",
+                   clock_wall_ns(clock_real()), getpid()),
+        str_printf(a, "--bump-revision=%" PRIu64, bump),
+        "--mark-compacted",
+    };
+    struct utl *utl = xarena_calloc(a, 1, sizeof(*utl));
+    struct err_ctx ec = {{0}};
+    utl->program = "pintle-kube";
+    utl->log = log_create(STDERR_FILENO, LOG_WARN, LOG_CONSOLE, clock_real());
+    flags_init(&utl->flags, a);
+    flags_add(&utl->flags, restore_flags);
+    options_require(flags_parse(&utl->flags, words, ARRAY_LEN(words), &ec), &ec);
+    const char *aside = home_set_store_aside(a, p);
+    if (restore_run(utl) != 0) {
+        options_require(
+            aside != NULL ? files_move(aside, home_path(a, p, "store/" LAYOUT_MEMBER), &ec) : OK,
+            &ec);
+        options_fail(
+            "nothing was restored. This host is stopped; `pintle-kube up` starts it as it was.");
+    }
+    log_destroy(&utl->log);
+    printf("Restored %s.%s\n", file,
+           aside != NULL ? str_printf(a, " The former store is in %s.", aside) : "");
+}
+
+static void restore_survivor(struct program *p, uint64_t bump)
+{
+    struct survivor *survivor = xarena_calloc(p->arena, 1, sizeof(*survivor));
+    struct err_ctx ec = {{0}};
+    uint64_t cluster_id = 0;
+    enum err e = survivor_open(survivor, home_path(p->arena, p, "store"), "", &ec);
+    e = e == OK ? survivor_found_cluster(survivor, bump, &cluster_id, &ec) : e;
+    if (e == OK) {
+        printf("The cluster goes on from this host's store, at revision %" PRId64
+               ". A copy is in %s.\n",
+               survivor->revision, survivor->swap.kept.snap.text);
+    }
+    survivor_close(survivor);
+    options_require(err_wrap(&ec, e, "this host's store cannot be used; restore a backup"), &ec);
+}
+
+static void take_flags(struct program *p, const struct val *attached)
+{
+    struct arena *a = p->arena;
+    if (!val_is(attached, VAL_MAP) || home_has(a, p, HOME_FLAGS)) {
+        return;
+    }
+    struct val *saved = val_clone(a, attached);
+    struct val *node_flags = home_node_flags(a, saved);
+    VAL_EACH (word, node_flags) {
+        if (str_starts(word->string, "--node-ip") ||
+            str_starts(word->string, "--hostname-override")) {
+            val_detach(node_flags, word);
+        }
+    }
+    val_put(a, saved, "node-flag", node_flags->len > 0 ? node_flags : NULL);
+    for (const char *const *name = local_flags; *name != NULL; name++) {
+        val_remove(saved, *name);
+    }
+    home_save_flags(a, p, saved);
+}
+
+static bool was_enrolled(const struct val *record)
+{
+    bool any = false;
+    VAL_EACH (server, val_at(record, "servers")) {
+        any = any || val_bool(server, "enrolled");
+    }
+    return any;
+}
+
+/* It is above the epoch of each earlier restore that this host can know of, whatever the clock. */
+static int64_t next_epoch(struct program *p, const struct val *record)
+{
+    int64_t known = val_int(home_record(p->arena, p), "epoch");
+    known = known > val_int(record, "epoch") ? known : val_int(record, "epoch");
+    return known < pki_now_s() ? pki_now_s() : known + 1;
+}
+
+/* A second restore of one backup has to land above all that was written since the first. */
+static uint64_t bump_for(const struct source *source, int64_t epoch)
+{
+    int64_t age_s = epoch - val_int_or(source->record, "epoch", val_int(source->record, "founded"));
+    return BUMP_MIN + (source->file != NULL && age_s > 0 ? (uint64_t)age_s * BUMP_PER_S : 0);
+}
+
+static void run_restore(struct program *p)
+{
+    struct arena *a = p->arena;
+    const struct source source = read_source(p);
+    struct enrolment host = home_enrolment(a, p);
+    if (!option_on(p->flags, "force")) {
+        check_others_are_down(p, &source, host.name);
+    }
+    bool runs_up = host.name != NULL || was_enrolled(source.record);
+    host.name = host.name != NULL || !runs_up ? host.name : up_choose_name(p, NULL, true);
+    service_stop(p, false);
+    (void)plane_lock(p);
+    int64_t epoch = next_epoch(p, source.record);
+    if (source.file != NULL) {
+        restore_file(p, source.file, bump_for(&source, epoch));
+    } else {
+        restore_survivor(p, bump_for(&source, epoch));
+    }
+    options_check(source.keys != NULL ? keys_unpack(a, p, source.keys) : NULL);
+    take_flags(p, source.flags);
+    (void)unlink(
+        home_path(a, p, HOME_KEY ".crt")); /* the node claims its name in the restored store */
+    val_set_int(a, source.record, "epoch", epoch);
+    val_set_bool(a, source.record, "restored", true);
+    options_check(record_save(a, home_path(a, p, HOME_RECORD), source.record));
+    if (!runs_up) {
+        printf("Start `pintle-kube server` with its usual flags, but without --initial-cluster.\n");
+        return;
+    }
+    home_enrol(p, (struct enrolment){host.name, true});
+    (void)fflush(stdout);
+    program_become(STRINGS("pintle-kube", "up", "--data-dir", flag_text(p->flags, "data-dir"),
+                           option_on(p->flags, "foreground") ? "--foreground" : NULL));
+}
+
+static const struct option_group own_options = {.flags = flags};
+static const struct option_group *const groups[] = {&own_options, &home_options, NULL};
+
+const struct kube_command restore_command = {
+    .name = "restore",
+    .summary = "Bring the cluster back from a backup or, without one, from this surviving server.",
+    .argument = "[FILE]",
+    .options = groups,
+    .run = run_restore,
+    .brief = true,
+};
