@@ -172,7 +172,7 @@ class WholeCluster(PodCase):
         flags = [*self.node_flags, f"--resolv-conf={resolv}", "--node-status-update-frequency=1s"]
         server = self.server("--node", *(f"--node-flag={flag}" for flag in flags))
         self.serve_and_visit()
-        self.assertEqual(self.shell("web", "cat /sys/class/net/eth0/mtu"), "1400\n")
+        self.assertEqual(self.shell("web", "cat /sys/class/net/eth0/mtu"), "1350\n")  # less VXLAN
         self.api.ok("PATCH", f"{DEFAULT}/services/shop", {"spec": {
             "type": "NodePort", "ports": [{"port": 8080, "targetPort": 80, "nodePort": 30080}]}})
         self.await_answer("198.51.100.1:30080", "Welcome to nginx")

@@ -9,12 +9,14 @@ import socket
 import ssl
 import subprocess
 import unittest
+import unittest.mock
 
 import kubernetes
-from harness import PATIENCE_S, PINTLE, Client, Plane, free_port, wait_for
+from harness import PATIENCE_S, PINTLE, ROOT, Client, Plane, free_port, wait_for
 from hosts import Host
 
 MAPS = "/api/v1/namespaces/default/configmaps"
+SECRETS = "/api/v1/namespaces/default/secrets"
 ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
 
 
@@ -79,7 +81,9 @@ class Server(unittest.TestCase):
     def test_the_certificate_keeps_the_address_of_the_service(self):
         host = self.host.start("--api-only").await_ready()
         host.process.stop()
-        host.start("--api-only", "--service-cluster-ip-range=10.43.0.0/16").await_ready()
+        self.assert_refused(["--service-cluster-ip-range=10.43.0.0/16"], "has 10.96.0.0/12")
+        host.start("--api-only", "--service-cluster-ip-range=10.43.0.0/16", "--change-cluster")
+        host.await_ready()
         context = ssl.create_default_context(cafile=f"{host.dir}/authority/ca.crt")
         connection = socket.create_connection(("127.0.0.1", host.port))
         context.wrap_socket(connection, server_hostname="10.96.0.1").close()
@@ -106,6 +110,24 @@ class Server(unittest.TestCase):
             other = {"metadata": {"name": "two"}}
             self.assertEqual(api.call("POST", "/api/v1/nodes", other, as_node)[0], status)
             self.host.process.stop()
+
+    def test_systemd_is_told_when_the_api_serves(self):
+        listener = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        listener.bind(f"{self.plane.dir}/notify")
+        listener.settimeout(PATIENCE_S)
+        with unittest.mock.patch.dict(os.environ, NOTIFY_SOCKET=listener.getsockname()):
+            self.host.start("--api-only")
+        self.assertEqual(listener.recv(64), b"READY=1")
+        self.assertTrue(Client(self.host.port, token=None).is_ready())
+
+    def test_the_directory_of_0463d11_opens_and_gets_a_record(self):
+        shutil.unpack_archive(f"{ROOT}/tests/system/released/0463d11-kube.tar.gz", self.host.dir)
+        host = self.host.start("--expect-nodes").await_ready()
+        self.assertEqual(host.api.ok("GET", f"{MAPS}/kept")["data"], {"key": "value"})
+        self.assertEqual(host.api.ok("GET", f"{SECRETS}/kept")["data"], {"key": "dmFsdWU="})
+        record = json.loads(pathlib.Path(host.dir, "cluster.json").read_text("utf-8"))
+        self.assertEqual(record["features"], ["kube-dns"])
+        self.assertFalse(os.path.exists(f"{host.dir}/authority/encryption.yaml"))
 
     def test_a_store_beside_its_folder_is_refused(self):
         os.makedirs(f"{self.host.dir}/member")

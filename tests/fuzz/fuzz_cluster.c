@@ -1,0 +1,34 @@
+/* fuzz_cluster.c - a join token, a record, the end of a backup, and a host's request. */
+#include "api/kube/object/json.h"
+#include "tools/lib/backup/attachment.h"
+#include "tools/pintle-kube/cluster/call.h"
+#include "tools/pintle-kube/cluster/record.h"
+#include "tools/pintle-kube/cluster/token.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct arena *a = xarena_create(0);
+    const struct slice input = slice_of(data, size);
+    const char *text = str_of_slice(a, input);
+    const char *encoded = str_base64(a, input, BASE64_URL_UNPADDED);
+    for (const char *const *form = STRINGS(text, str_printf(a, "pintle-worker-%s", encoded));
+         *form != NULL; form++) {
+        struct join_token token;
+        ASSERT(join_token_parse(a, *form, &token) != NULL || token.urls[0] != NULL);
+    }
+
+    const struct val *record = record_parse(a, input);
+    if (record != NULL) {
+        ASSERT(!record_is_newer(record, record) && record_same_settings(record, record));
+        for (const char *const *url = record_urls(a, record, NULL); *url != NULL; url++) {
+            ASSERT(strchr(*url, ' ') == NULL); /* the list of a client is split there */
+        }
+    }
+    struct slice content;
+    if (attachment_find(input, &content)) {
+        ASSERT(content.data > data && content.data + content.len < data + size);
+    }
+    (void)credentials_fingerprint(a, kube_json_parse(a, input, NULL));
+    arena_destroy(&a);
+    return 0;
+}
