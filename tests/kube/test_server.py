@@ -111,6 +111,23 @@ class Server(unittest.TestCase):
             self.assertEqual(api.call("POST", "/api/v1/nodes", other, as_node)[0], status)
             self.host.process.stop()
 
+    def test_the_default_key_still_reads_under_the_operators_own(self):
+        def stored():
+            return self.host.pintlectl("get", "/registry/secrets/default/s", "-w", "fields")
+
+        api = self.host.start("--api-only").await_ready().api
+        made = api.ok("POST", SECRETS, {"metadata": {"name": "s"}, "data": {"k": "dg=="}})
+        self.assertIn("k8s:enc:secretbox:v1:pintle:", stored())
+        self.host.process.stop()
+        own = pathlib.Path(self.plane.dir, "own.yaml")
+        own.write_text(json.dumps({
+            "apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
+            "resources": [{"resources": ["secrets"], "providers": [
+                {"aesgcm": {"keys": [{"name": "own", "secret": "A" * 43 + "="}]}}]}]}), "ascii")
+        self.host.start("--api-only", f"--encryption-provider-config={own}").await_ready()
+        api.ok("PUT", f"{SECRETS}/s", made)
+        self.assertIn("k8s:enc:aesgcm:v1:own:", stored())
+
     def test_systemd_is_told_when_the_api_serves(self):
         listener = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         listener.bind(f"{self.plane.dir}/notify")

@@ -89,6 +89,7 @@ static struct apiserver start_api(struct guest *guest)
     plane_ensure_certificates(p, guest->member, record, NULL);
     struct kube_serve_config config = apiserver_config(p, guest->keeper.store);
     config.admit.enable = admission_plugins(p, &config.admit);
+    config.encryption.older_file = plane_unused_encryption(p);
     config.store_refusal = store_local_refusal;
     config.filters = keeper_filters(&guest->keeper);
     struct apiserver server = apiserver_create(&config);

@@ -53,6 +53,8 @@ void plane_ensure_authority(struct program *p, bool may_create);
 const char *plane_public_authority(struct arena *a, const struct program *p);
 /* Make these keys the API server's defaults. */
 void plane_use_authority(struct program *p);
+/* The cluster's own encryption configuration, if another has taken its place; else NULL. */
+const char *plane_unused_encryption(struct program *p);
 
 /* server_certificates.c. Issue this host's certificates and the kubeconfig, unless they fit the
  * flags and the record. `service` is the address of the Service `kubernetes`, or NULL. */

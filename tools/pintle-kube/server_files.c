@@ -13,6 +13,8 @@
 
 #include "api/tls/pem.h"
 #include "controllers/kubelet/host/files.h"
+#include "tools/cli/flags.h"
+#include "tools/lib/migrate/files.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/pki.h"
@@ -163,6 +165,15 @@ static void use_encryption(struct program *p)
             option_default(p->flags, "encryption-provider-config", plane_path(p, *name));
         }
     }
+}
+
+const char *plane_unused_encryption(struct program *p)
+{
+    const char *own = plane_path(p, ENCRYPTION);
+    return exists(p, ENCRYPTION) &&
+                   !files_same(own, flag_text(p->flags, "encryption-provider-config"))
+               ? own
+               : NULL;
 }
 
 void plane_use_authority(struct program *p)

@@ -14,6 +14,7 @@ struct kube_encryption {
     struct kms_host host;
     struct keyring *keyring;   /* owned */
     struct keyring *candidate; /* owned; of a changed file, until its plugins are healthy */
+    struct keyring *older;     /* owned; may be NULL */
     uint64_t content_hash;     /* of the last text that was read, valid or not */
     uint64_t reload_ms;
 };
@@ -36,8 +37,25 @@ static enum err load(struct kube_encryption *encryption, struct keyring **out, b
     if (e == OK && *changed) {
         e = err_wrap(ec, keyring_create(text, &encryption->host, out, ec), "%s", path);
     }
+    if (e == OK && *changed) {
+        keyring_fall_back(*out, encryption->older);
+    }
     arena_destroy(&a);
     return err_wrap(ec, e, "--encryption-provider-config");
+}
+
+static enum err load_older(struct kube_encryption *encryption, struct err_ctx *ec)
+{
+    const char *path = encryption->config.older_file;
+    struct arena *a = xarena_create(0);
+    struct slice text;
+    enum err e = str_read_file(a, path, &text, ec);
+    e = e == OK ? keyring_create(text, &encryption->host, &encryption->older, ec) : e;
+    if (e == OK && keyring_plugin(encryption->older, 0) != NULL) {
+        e = err_set(ec, ERR_INVALID, "a KMS plugin works only in the file that is in use");
+    }
+    arena_destroy(&a);
+    return err_wrap(ec, e, "%s", path);
 }
 
 static bool plugins_are_healthy(const struct keyring *keyring)
@@ -102,7 +120,8 @@ enum err kube_encryption_open(const struct kube_encryption_config *config, struc
     struct kube_encryption *encryption = xalloc(sizeof(*encryption));
     *encryption = (struct kube_encryption){.config = *config, .host = {loop, tasks, log}};
     bool changed;
-    enum err e = load(encryption, &encryption->keyring, &changed, ec);
+    enum err e = config->older_file != NULL ? load_older(encryption, ec) : OK;
+    e = e == OK ? load(encryption, &encryption->keyring, &changed, ec) : e;
     if (e != OK) {
         kube_encryption_close(&encryption);
         return e;
@@ -123,6 +142,7 @@ void kube_encryption_close(struct kube_encryption **encryption)
     if (*encryption != NULL) {
         keyring_destroy(&(*encryption)->keyring);
         keyring_destroy(&(*encryption)->candidate);
+        keyring_destroy(&(*encryption)->older);
         free(*encryption);
         *encryption = NULL;
     }

@@ -20,8 +20,9 @@ struct kube_encryption; /* opaque */
 struct keyring;
 
 struct kube_encryption_config {
-    const char *file; /* may be NULL; borrowed until close */
-    bool reloads;     /* --encryption-provider-config-automatic-reload */
+    const char *file;       /* may be NULL; borrowed until close */
+    bool reloads;           /* --encryption-provider-config-automatic-reload */
+    const char *older_file; /* its keys only read; may be NULL */
 };
 
 /* *out is NULL without a file. Errors name the file and the fault in it. */

@@ -34,6 +34,7 @@ struct keyring {
     unsigned n_rows;
     struct kms *plugins[KEYRING_PLUGINS_MAX]; /* ref */
     size_t n_plugins;
+    const struct keyring *older; /* may be NULL */
 };
 
 static bool starts_with(struct slice text, struct slice prefix)
@@ -237,6 +238,11 @@ void keyring_destroy(struct keyring **keyring)
     *keyring = NULL;
 }
 
+void keyring_fall_back(struct keyring *keyring, const struct keyring *older)
+{
+    keyring->older = older;
+}
+
 struct kms *keyring_plugin(const struct keyring *keyring, size_t index)
 {
     return keyring != NULL && index < keyring->n_plugins ? keyring->plugins[index] : NULL;
@@ -328,6 +334,11 @@ const char *keyring_open(const struct keyring *keyring, struct task *task, struc
     if (!encrypted) {
         return "it is not encrypted, and --encryption-provider-config does not list the provider "
                "identity for its resource";
+    }
+    if (keyring != NULL && keyring->older != NULL &&
+        keyring_open(keyring->older, NULL, a, resource, store_key, value, stale) == NULL) {
+        *stale = true;
+        return NULL;
     }
     return str_printf(a, "it is encrypted with %s, and --encryption-provider-config %s",
                       quoted_prefix(a, *value),

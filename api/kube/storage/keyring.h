@@ -22,6 +22,8 @@ struct keyring; /* opaque */
 MUST_CHECK enum err keyring_create(struct slice text, const struct kms_host *host,
                                    struct keyring **out, struct err_ctx *ec);
 void keyring_destroy(struct keyring **keyring);
+/* Also read what `older` has encrypted. It is borrowed, and has no plugins. */
+void keyring_fall_back(struct keyring *keyring, const struct keyring *older);
 
 /* For the rest, a NULL `keyring` encrypts nothing. */
 
