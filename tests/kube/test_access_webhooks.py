@@ -78,7 +78,7 @@ class Tokens(Case):
         good, release = {"authenticated": True, "user": user}, threading.Event()
         answers = {
             "good": [good] * 2, "slow": [good], "vault": [{**good, "audiences": ["vault"]}] * 2,
-            "wrong": [{"user": user, "error": "revoked"}],
+            "wrong": [{"user": user}], "unsure": [{"error": "no directory"}, good],
             "shaky": [500, good], "away": [404, good],
             "typo": [{"authenticated": "true", "user": user}], "text": [b"ok"],
             "nameless": [{"authenticated": True}],
@@ -96,7 +96,7 @@ class Tokens(Case):
             self.assertEqual(self.review("good"), {
                 "authenticated": True, "audiences": [AUDIENCE],
                 "user": {**user, "groups": ["a", "system:authenticated"]}})
-            self.assertIn("revoked", self.review("wrong")["error"])
+            self.assertEqual(self.code("wrong", "/api"), 401)
         self.assertEqual(len(hook.calls), 2)
         first = hook.calls[0]
         self.assertEqual([first[key] for key in ("apiVersion", "path", "client", "spec")], [
@@ -106,7 +106,8 @@ class Tokens(Case):
         self.assertEqual(self.review("vault", audiences=["vault"])["audiences"], ["vault"])
         for token in ("vault", "away", "typo", "text", "other", "nameless"):
             self.assertEqual(self.code(token, "/api"), 401, token)
-        for token in ("away", "shaky"):
+        self.assertIn("no directory", self.review("unsure")["error"])
+        for token in ("away", "unsure", "shaky"):
             self.assertEqual(self.code(token, "/api"), 200, token)
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             codes = pool.map(self.code, ["slow"] * 8, ["/api"] * 8)
@@ -176,7 +177,7 @@ class Authorization(Case):
             return self.save("authorization", {
                 "apiVersion": "apiserver.config.k8s.io/v1beta1",
                 "kind": "AuthorizationConfiguration",
-                "authorizers": [*entries, {"type": last, "name": "last"}]})
+                "authorizers": [*entries, {"type": last, "name": last.lower()}]})
 
         def named(name):
             return "has(request.resourceAttributes)", f"request.resourceAttributes.name == '{name}'"

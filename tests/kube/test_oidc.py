@@ -144,7 +144,7 @@ class File(Case):
                     {"expression": "claims.exp - claims.iat <= 7200.0", "message": "too long"}],
                 "claimMappings": {
                     "username": {"expression": "claims.sub"},
-                    "groups": {"expression": "claims.roles.split(',')"},
+                    "groups": {"expression": "claims.roles.split(',').map(r, r.trim())"},
                     "uid": {"expression": "claims.acme__dot__io.user__dash__id"},
                     "extra": [
                         {"key": "acme.io/team", "valueExpression": "claims.?team.orValue('')"},

@@ -7,6 +7,9 @@
 #include "api/kube/object/config_file.h"
 #include "api/kube/object/normalize.h"
 
+/* Anyone can send tokens, so a stuck webhook must leave room for the other requests. */
+#define WEBHOOK_ASKERS_MAX 1024u
+
 static enum err use_issuers(struct kube_authn *authn, const struct val *jwt,
                             const char *const *algorithms, struct err_ctx *ec)
 {
@@ -63,6 +66,8 @@ static enum err open_webhook(struct kube_authn *authn, struct kube_server *serve
         .kubeconfig = c->webhook_file,
         .status_type = KUBE_TYPE(authentication_v1_TokenReviewStatus),
         .verdict = "authenticated",
+        .trouble = "error",
+        .askers_max = WEBHOOK_ASKERS_MAX,
         .yes_ttl_ms = c->webhook_ttl_ms,
         .no_ttl_ms = c->webhook_ttl_ms,
     };

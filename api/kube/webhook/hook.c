@@ -30,7 +30,7 @@ struct kube_hook {
     struct kube_hook_config config; /* `kubeconfig` is owned */
     struct link link;
     uint64_t reload_ms, log_ms;
-    size_t n_calls;
+    size_t n_calls, n_askers;
     struct credential_cache verdicts; /* review -> status */
     struct dict asking;               /* digest of a review -> its first struct asker */
 };
@@ -254,7 +254,9 @@ static void ask(struct kube_hook *hook, struct asker *first, const struct val *r
     const struct kube_hook_config *c = &hook->config;
     bool yes = c->verdict != NULL && val_bool(first->status, c->verdict);
     uint64_t ttl_ms = yes ? c->yes_ttl_ms : c->no_ttl_ms;
-    if (first->fault == NULL && ttl_ms > 0 && answer.len <= KUBE_HOOK_CACHED_BYTES) {
+    bool troubled =
+        first->fault != NULL || (c->trouble != NULL && val_has(first->status, c->trouble));
+    if (!troubled && ttl_ms > 0 && answer.len <= KUBE_HOOK_CACHED_BYTES) {
         credential_cache_put(&hook->verdicts, digest, first->status, loop_now_ms(loop) + ttl_ms);
     }
     for (struct asker *other = first->next; other != NULL; other = other->next) {
@@ -273,15 +275,24 @@ const char *kube_hook_review(struct kube_hook *hook, struct kube_request *r,
     struct credential_digest digest = credential_digest(body);
     const struct val *cached =
         credential_cache_get(&hook->verdicts, digest, loop_now_ms(hook->server->loop));
+    if (cached != NULL) {
+        *status = val_copy(r->arena, cached);
+        return NULL;
+    }
+    if (hook->config.askers_max != 0 && hook->n_askers >= hook->config.askers_max) {
+        return report(hook, "too many requests are waiting for the webhook");
+    }
     struct asker *first = dict_get(&hook->asking, slice_of(&digest, sizeof(digest)));
-    struct asker self = {.request = r, .status = val_copy(r->arena, cached)};
-    if (cached == NULL && first == NULL) {
+    struct asker self = {.request = r};
+    hook->n_askers++;
+    if (first == NULL) {
         ask(hook, &self, review, body, digest);
-    } else if (cached == NULL) {
+    } else {
         self.next = first->next;
         first->next = &self;
         task_await(r->task, &self.done);
     }
+    hook->n_askers--;
     *status = self.status;
     return self.fault;
 }

@@ -30,10 +30,12 @@ struct kube_hook_config {
     uint64_t backoff_ms; /* before the second try, then half as much more each time; 0: default */
     bool retries_all;    /* otherwise only after a reset connection, 429, and 5xx but 503 */
 
-    /* For kube_hook_review. Both pointers are constants. */
+    /* For kube_hook_review. The pointers are constants. */
     const struct kube_type *status_type; /* NULL: the status is not checked */
     const char *verdict;                 /* the status' boolean that chooses a time below */
-    uint64_t yes_ttl_ms, no_ttl_ms;      /* in the cache; 0: not cached */
+    const char *trouble;                 /* a status with this field is not cached; may be NULL */
+    size_t askers_max;              /* requests that wait at once; over: a failure; 0: no limit */
+    uint64_t yes_ttl_ms, no_ttl_ms; /* in the cache; 0: not cached */
 };
 
 /* Errors name the file. Close it only when no call is running. */
