@@ -10,8 +10,10 @@ import socket
 import ssl
 import subprocess
 import unittest
+import unittest.mock
 
 from harness import HERE, Client, make_certificate, upstream, wait_for
+from logind import Logind
 from node_host import DEFAULT, NODE, ROOT_DIR, KubeletCase, condition, enter, pod, read, run, write
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
@@ -181,6 +183,44 @@ class Agent(KubeletCase):
         self.restart()
         [stats] = wait_for(lambda: self.node.ok("GET", "/stats/summary")["pods"])
         self.assertGreaterEqual(stats["ephemeral-storage"]["usedBytes"], 500000)
+
+    def test_pods_end_by_priority_before_the_host_shuts_down(self):
+        run("mount", "-t", "tmpfs", "own", "/etc/systemd")
+        self.addCleanup(run, "umount", "/etc/systemd")
+        logind = Logind(self.plane.run, self.plane.dir)
+        self.addCleanup(logind.stop)
+        self.addCleanup(self.restart)
+        with unittest.mock.patch.dict(os.environ, DBUS_SYSTEM_BUS_ADDRESS=logind.address):
+            self.restart(shutdownGracePeriod="200s", shutdownGracePeriodCriticalPods="100s")
+        wait_for(logind.is_inhibited, "the lock")
+        self.assertEqual(logind.delay_s, 200)
+
+        logind.announce(True, receiver=logind.kubelet)  # any user could send this one
+        notes = os.path.dirname(write("/var/lib/notes/order", ""))
+        for name, priority in ("database", None), ("network", "system-node-critical"):
+            last_words = f"until [ -e /v/go ]; do usleep 20000; done; echo {name} >>/v/order; exit"
+            self.create(pod(name, f"trap '{last_words}' TERM; touch /v/{name}",
+                            {"v": {"hostPath": {"path": notes}}}, priorityClassName=priority,
+                            terminationGracePeriodSeconds=100))
+        wait_for(lambda: len(os.listdir(notes)) == 3, "the pods")
+
+        logind.announce(True)
+        self.await_event("database", "Stopping container")
+        wait_for(lambda: condition(self.api.ok("GET", NODE), "Ready") == "False")
+        self.create(pod("late"))
+        wait_for(lambda: self.get("late")["status"].get("reason") == "NodeShutdown")
+        self.assertTrue(logind.is_inhibited())
+        self.assertEqual(condition(self.get("network"), "Ready"), "True")
+        write(f"{notes}/go", "")
+        wait_for(lambda: not logind.is_inhibited(), "the lock to go")
+        self.assertEqual(read(f"{notes}/order").split(), ["database", "network"])
+        for name in "database", "network":
+            wait_for(lambda: self.get(name)["status"].get("reason") == "Terminated")
+            self.assertEqual(condition(self.get(name), "DisruptionTarget"), "True")
+
+        logind.announce(False)
+        wait_for(logind.is_inhibited, "a new lock")
+        wait_for(lambda: condition(self.api.ok("GET", NODE), "Ready") == "True")
 
     def test_only_unused_images_are_removed(self):
         def images():

@@ -2,6 +2,7 @@
 #include "api/kube/rpc/dial.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -24,9 +25,9 @@ static void finish(struct wait *wait)
     task_wake(wait->task);
 }
 
-static void on_writable(uv_poll_t *poll, int status, int events)
+static void on_ready(uv_poll_t *poll, int status, int events)
 {
-    (void)status; /* SO_ERROR has it */
+    (void)status; /* the next use of the socket tells */
     (void)events;
     finish(poll->data);
 }
@@ -43,22 +44,33 @@ static void free_handle(uv_handle_t *handle)
     free(handle);
 }
 
-/* Returns an errno. */
-static int await_connection(struct task *task, int fd, uint64_t timeout_ms)
+bool rpc_await_socket(struct task *task, int fd, int events, uint64_t timeout_ms)
 {
     struct wait wait = {.task = task};
     uv_poll_t *poll = xcalloc(1, sizeof(*poll));
-    int fault = -uv_poll_init(loop_uv(task_loop(task)), poll, fd);
-    if (fault != 0) {
+    if (uv_poll_init(loop_uv(task_loop(task)), poll, fd) != 0) {
         free(poll);
-        return fault;
+        return false;
     }
     poll->data = &wait;
-    uv_poll_start(poll, UV_WRITABLE, on_writable);
+    uv_poll_start(poll,
+                  ((events & POLLIN) != 0 ? UV_READABLE : 0) |
+                      ((events & POLLOUT) != 0 ? UV_WRITABLE : 0),
+                  on_ready);
     task_sleep_unless(task, &wait.done, timeout_ms);
     uv_close((uv_handle_t *)poll, free_handle);
+    return wait.done;
+}
+
+/* Returns an errno. */
+static int await_connection(struct task *task, int fd, uint64_t timeout_ms)
+{
+    int fault = 0;
     socklen_t len = sizeof(fault);
-    return wait.done && getsockopt(fd, SOL_SOCKET, SO_ERROR, &fault, &len) == 0 ? fault : ETIMEDOUT;
+    return rpc_await_socket(task, fd, POLLOUT, timeout_ms) &&
+                   getsockopt(fd, SOL_SOCKET, SO_ERROR, &fault, &len) == 0
+               ? fault
+               : ETIMEDOUT;
 }
 
 /* Returns the socket, or a negative errno. */

@@ -115,6 +115,9 @@ static uint64_t watch_runtime(void *arg, struct task *task, struct arena *a)
 
 static const char *why_not_ready(const struct kubelet *k, struct arena *a)
 {
+    if (k->facts->shutting_down) {
+        return "node is shutting down";
+    }
     if (loop_now_ms(k->loop) >= k->report->runtime_ready_until_ms) {
         return "container runtime is down";
     }

@@ -109,6 +109,9 @@ const struct setting node_config_fields[] = {
     FIELD("containerLogMaxFiles", "container-log-max-files", NUMBER, "5"),
     FIELD("containerLogMonitorInterval", NULL, DURATION, "10s"),
 
+    FIELD("shutdownGracePeriod", NULL, DURATION, "0s"),
+    FIELD("shutdownGracePeriodCriticalPods", NULL, DURATION, "0s"),
+    FIELD("shutdownGracePeriodByPodPriority", NULL, RECORDS, NULL),
     FIXED("cgroupsPerQOS", "cgroups-per-qos", SWITCH, "true"),
     FIXED("cpuManagerPolicy", "cpu-manager-policy", TEXT, "none"),
     FIXED("memoryManagerPolicy", "memory-manager-policy", TEXT, "None"),
@@ -131,8 +134,7 @@ static const char without_effect[] =
     "iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeReservedCgroup "
     "kubeletCgroups logging makeIPTablesUtilChains maxOpenFiles memoryReservationPolicy "
     "memoryThrottlingFactor protectKernelDefaults qosReserved registryBurst registryPullQPS "
-    "reservedMemory showHiddenMetricsForVersion shutdownGracePeriod "
-    "shutdownGracePeriodByPodPriority shutdownGracePeriodCriticalPods staticPodURLHeader "
+    "reservedMemory showHiddenMetricsForVersion staticPodURLHeader "
     "streamingConnectionIdleTimeout syncFrequency systemCgroups systemReservedCgroup "
     "topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces volumePluginDir "
     "volumeStatsAggPeriod";
@@ -149,6 +151,7 @@ static const struct {
     [SETTING_LIST] = {VAL_LIST, VAL_STRING, "a list of strings"},
     [SETTING_MAP] = {VAL_MAP, VAL_STRING, "a map of strings"},
     [SETTING_TAINTS] = {VAL_LIST, VAL_MAP, "a list of taints such as key=value:NoSchedule"},
+    [SETTING_RECORDS] = {VAL_LIST, VAL_MAP, "a list of maps"},
 };
 
 static const struct {

@@ -33,6 +33,7 @@ enum setting_kind {
     SETTING_LIST,     /* of strings */
     SETTING_MAP,      /* of strings */
     SETTING_TAINTS,
+    SETTING_RECORDS, /* a list of maps, without a flag */
 };
 
 struct setting {

@@ -38,6 +38,7 @@ struct node_facts {
     char network_fault[ERR_TEXT_MAX];  /* "" when pods can get a network */
 
     bool pressure[N_PRESSURES]; /* set by eviction */
+    bool shutting_down;         /* the host is */
     /* The "capacity" and "allocatable" of device plugins. May be NULL; valid until the task suspends. */
     const struct val *devices;
 };

@@ -253,6 +253,10 @@ struct pod_verdict pod_check_fit(struct arena *a, const struct pod_host *host,
                                  struct objects *victims)
 {
     *victims = (struct objects){0};
+    if (host->shutting_down) {
+        return (struct pod_verdict){"NodeShutdown",
+                                    "Pod was rejected as the node is shutting down."};
+    }
     struct pod_verdict pressure = check_pressure(a, host, pod);
     if (pressure.reason != NULL) {
         return pressure;

@@ -14,7 +14,7 @@
 /* What the node must be able and allowed to do: system, sysctls, AppArmor, groups. */
 struct pod_verdict pod_check_support(struct arena *a, const struct pod_host *host,
                                      const struct val *pod);
-/* Pressure, resources, affinity, ports and taints. A critical pod that only lacks resources passes
+/* Shutdown, pressure, resources, affinity, ports and taints. A critical pod that only lacks resources passes
  * if ending *victims makes room. */
 struct pod_verdict pod_check_fit(struct arena *a, const struct pod_host *host,
                                  const struct val *pod, struct objects others,

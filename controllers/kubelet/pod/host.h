@@ -27,7 +27,7 @@ struct pod_host {
     const char *const *ips;
     int64_t memory_bytes;
     bool cgroup_v2, swap_accounting, apparmor;
-    bool memory_pressure, disk_pressure, pid_pressure;
+    bool memory_pressure, disk_pressure, pid_pressure, shutting_down;
     const struct val *masked_paths; /* of this machine, beyond the usual ones; may be NULL */
 
     const char *runtime_name;

@@ -11,7 +11,6 @@
 #define SHARES_MAX 262144
 #define QUOTA_MIN_US 1000
 #define MILLI_MAX INT64_C(1000000000) /* a million CPUs; keeps the products in range */
-#define SYSTEM_PRIORITY 2000000000
 #define SCORE_PROTECTED (-997)
 #define SCORE_FIRST_VICTIM 1000
 
@@ -33,7 +32,7 @@ bool pod_is_static(const struct val *pod)
 
 bool pod_is_critical(const struct val *pod)
 {
-    return pod_is_static(pod) || val_int(pod, "spec.priority") >= SYSTEM_PRIORITY;
+    return pod_is_static(pod) || val_int(pod, "spec.priority") >= POD_SYSTEM_PRIORITY;
 }
 
 static struct val *find_in(const struct val *parent, const char *const *lists, const char *name)

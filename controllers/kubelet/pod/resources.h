@@ -9,6 +9,8 @@
 
 #include "controllers/kubelet/pod/host.h"
 
+#define POD_SYSTEM_PRIORITY 2000000000
+
 /* Thousandths of a CPU as shares, and as a quota for a period. No limit gives the quota 0. */
 int64_t cpu_shares_of(int64_t milli);
 int64_t cpu_quota_of(int64_t milli, int64_t period_us);

@@ -97,6 +97,8 @@ static struct pod_view view_of(const struct pod_record *r)
         .mirror_uid = r->file != NULL ? meta_uid(pods_stored(r->pods, m->pod)) : "",
         .active = r->admitted && m->stage < POD_STOPPED,
         .stopped = m->stage >= POD_STOPPED,
+        .released = m->stage >= POD_RELEASED,
+        .reported = r->pods->k->client == NULL || !(r->sync.dirty || r->sync.writing),
         .ending = m->stage != POD_ACTIVE,
         .critical = pod_is_critical(m->pod),
     };

@@ -20,6 +20,8 @@ struct pod_view {
     const char *mirror_uid;   /* "" unless it is a static pod with a mirror pod */
     bool active;              /* admitted, and containers run or may still run */
     bool stopped;             /* no container will run again */
+    bool released;            /* its volumes are gone too */
+    bool reported;            /* no status waits to be sent */
     bool ending;              /* deleted, evicted or finished */
     bool critical;            /* static, or of a system priority */
 };
@@ -31,7 +33,7 @@ struct pod_views {
 
 /* Why the node ends a pod. The pod becomes Failed. Texts are copied. */
 struct pod_eviction {
-    const char *reason; /* "Evicted", "Terminated" */
+    const char *reason; /* "Evicted", "Terminated"; NULL only hurries a pod that is ending */
     const char *message;
     int64_t grace_s; /* an upper bound for the pod's own period; negative: none */
     bool disruption; /* add the condition DisruptionTarget */

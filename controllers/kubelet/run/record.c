@@ -16,6 +16,7 @@ struct pod_host pods_host(const struct node_pods *pods, const struct pod_record 
     host.memory_pressure = facts->pressure[PRESSURE_MEMORY];
     host.disk_pressure = facts->pressure[PRESSURE_DISK];
     host.pid_pressure = facts->pressure[PRESSURE_PID];
+    host.shutting_down = facts->shutting_down;
     host.strict_groups = facts->runtime != NULL && facts->runtime->strict_groups;
     LINKED_EACH (handler, facts->runtime != NULL ? facts->runtime->handlers : NULL) {
         if (str_eq(handler->name, sandbox != NULL ? sandbox->runtime_handler : "")) {

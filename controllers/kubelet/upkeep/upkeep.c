@@ -9,6 +9,7 @@
 #include "controllers/kubelet/host/cgroups.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/run/pods.h"
+#include "controllers/kubelet/upkeep/shutdown.h"
 #include "controllers/kubelet/volume/volumes.h"
 
 #define SWEEP_PERIOD_MS 30000u
@@ -50,8 +51,8 @@ static uint64_t sweep(void *arg, struct task *task, struct arena *a)
 
 void node_upkeep_start(struct kubelet *k)
 {
-    static duty_fn *const duties[UPKEEP_DUTIES] = {upkeep_pressure, upkeep_storage_limits,
-                                                   upkeep_images, upkeep_logs, sweep};
+    static duty_fn *const duties[UPKEEP_DUTIES] = {
+        upkeep_pressure, upkeep_storage_limits, upkeep_images, upkeep_logs, upkeep_shutdown, sweep};
     k->upkeep = xcalloc(1, sizeof(*k->upkeep));
     k->upkeep->thresholds = thresholds_of(k->settings->config);
     for (size_t i = 0; i < UPKEEP_DUTIES; i++) {

@@ -1,6 +1,7 @@
 /* upkeep.h - the duties that keep a node usable.
  *
- * What        Eviction, removal of unused images, rotation of logs, removal of what pods left.
+ * What        Eviction, removal of unused images, rotation of logs, removal of what pods left,
+ *             and the end of all pods at a shutdown.
  * Callers     kubelet.c starts them. The rest is for this folder.
  * Thread      the loop's.
  */
@@ -13,7 +14,7 @@
 #include "controllers/kubelet/upkeep/stats.h"
 #include "controllers/kubelet/volume/volumes.h"
 
-#define UPKEEP_DUTIES 5u
+#define UPKEEP_DUTIES 6u
 
 struct node_upkeep {
     struct node_duty duties[UPKEEP_DUTIES];
@@ -22,6 +23,7 @@ struct node_upkeep {
     struct dict cpu_samples;  /* owned: by group or container, for rates */
     char *image_directory;    /* owned; NULL until the runtime has named it */
     struct dict claim_probes; /* by path: those that are running */
+    uint64_t logind_pause_ms;
 };
 
 void node_upkeep_start(struct kubelet *k);

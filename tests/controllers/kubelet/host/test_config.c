@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "controllers/kubelet/upkeep/shutdown.h"
 #include "controllers/kubelet/upkeep/thresholds.h"
 #include "tests/controllers/kubelet/host/scratch.h"
 
@@ -65,6 +66,27 @@ static void all_pods_can_have_a_memory_threshold_of_their_own(void **state)
     struct thresholds t = thresholds_of(config);
     assert_int_equal(thresholds_hard(&t, SIGNAL_MEMORY, 9), 1);
     assert_int_equal(thresholds_hard(&t, SIGNAL_POD_MEMORY, 9), 2);
+}
+
+static void a_shutdown_takes_the_pods_by_priority(void **state)
+{
+    static const char two[] = "shutdownGracePeriod: 30s\nshutdownGracePeriodCriticalPods: 10s";
+    static const char listed[] = "shutdownGracePeriodByPodPriority: ["
+                                 "{priority: 100, shutdownGracePeriodSeconds: 7},"
+                                 "{priority: 10, shutdownGracePeriodSeconds: 5}]";
+    static const struct {
+        const char *config;
+        int64_t priority, seconds;
+    } rows[] = {{two, -1, 20},  {two, 1000000000, 20}, {two, 2000001000, 10},
+                {listed, 0, 5}, {listed, 99, 5},       {listed, 100, 7}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct node_config settings = {0};
+        assert_null(load(*state, rows[i].config, &settings.config));
+        struct val *pod = val_new_map(*state);
+        val_set_int(*state, pod, "spec.priority", rows[i].priority);
+        const struct val *stage = shutdown_stage_of(shutdown_stages(*state, &settings), pod);
+        assert_int_equal(val_int(stage, "shutdownGracePeriodSeconds"), rows[i].seconds);
+    }
 }
 
 static void mistakes_are_named(void **state)
@@ -158,6 +180,8 @@ int main(void)
                                         scratch_close),
         cmocka_unit_test_setup_teardown(all_pods_can_have_a_memory_threshold_of_their_own,
                                         scratch_open, scratch_close),
+        cmocka_unit_test_setup_teardown(a_shutdown_takes_the_pods_by_priority, scratch_open,
+                                        scratch_close),
         cmocka_unit_test_setup_teardown(mistakes_are_named, scratch_open, scratch_close),
         cmocka_unit_test_setup_teardown(every_signal_goes_from_pressure_to_relief, scratch_open,
                                         scratch_close),
