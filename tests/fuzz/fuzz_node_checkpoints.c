@@ -1,7 +1,8 @@
-/* fuzz_node_checkpoints.c - a checkpoint of devices is refused, or reads back as it is written. */
+/* fuzz_node_checkpoints.c - a checkpoint or a list of IDs is refused, or reads back as it is written. */
 #include "api/kube/object/json.h"
 #include "controllers/kubelet/device/claim_list.h"
 #include "controllers/kubelet/device/ledger.h"
+#include "controllers/kubelet/pod/user_ids.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -37,11 +38,20 @@ static void check_claims(struct arena *a, struct slice text)
                               container);
 }
 
+static void check_user_ids(struct arena *a, struct slice text)
+{
+    struct id_range range = id_range_decode(a, text);
+    ASSERT(id_range_decode(a, slice_str(id_range_encode(a, range))).first == range.first);
+    const char *lines = str_of_slice(a, text);
+    ASSERT(id_pool_of(a, lines, lines, ID_RANGE_UNIT, &range) != NULL || range.first > 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena *a = xarena_create(0);
     check_ledger(a, slice_of(data, size));
     check_claims(a, slice_of(data, size));
+    check_user_ids(a, slice_of(data, size));
     arena_destroy(&a);
     return 0;
 }

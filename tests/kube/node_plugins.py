@@ -137,6 +137,11 @@ class Runtime(Server):
             context.abort(error.code(), error.details())
         return reply + self.additions.get(path.split("/")[-1], b"")
 
+    def sandboxes(self, pod_name):
+        """The PodSandboxConfig of each attempt."""
+        configs = [decode(request[1][0]) for request in self.requests("RunPodSandbox")]
+        return [config for config in configs if decode(config[1][0])[1] == [pod_name.encode()]]
+
     def container(self, pod_name):
         """The ContainerConfig of the pod's newest container."""
         return [decode(request[2][0]) for request in self.requests("CreateContainer")

@@ -1,4 +1,7 @@
-"""Devices of real containers, from device plugins and DRA drivers of the tests' own."""
+"""Devices of real containers, from device plugins and DRA drivers of the tests' own.
+
+The go-between for the runtime also lets these tests see requests, and add features to it.
+"""
 import os
 import threading
 import unittest
@@ -7,7 +10,7 @@ import grpc
 
 from csi_driver import decode, encode, string_map
 from harness import upstream, wait_for
-from node_host import NODE, ROOT_DIR, KubeletCase, enter, pod, read
+from node_host import NODE, ROOT_DIR, KubeletCase, enter, pod, read, write
 from node_plugins import PLUGIN_DIR, DevicePlugin, DraDriver, Runtime, call, texts
 
 SOAK = "PINTLE_SOAK" in os.environ
@@ -198,6 +201,44 @@ class Devices(DevicesCase):
         driver.error = ""
         wait_for(lambda: self.get("two")["status"]["phase"] in ("Succeeded", "Failed"))
         self.assertNotIn(driver.name, read(f"{ROOT_DIR}/dra_manager_state"))
+
+    def test_a_pod_gets_only_the_features_that_the_runtime_has(self):
+        network = write(f"{os.environ['CNI_DIR']}/pods.conf", {
+            "cniVersion": "1.0.0", "name": "pods", "type": "ptp",
+            "ipam": {"type": "host-local", "subnet": "10.244.0.0/24"}})
+        self.addCleanup(os.remove, network)
+        own_users = {"hostUsers": False, "hostNetwork": False}
+        self.create(pod("first", **own_users))
+        self.await_event("first", "runtime does not support user namespaces")
+        self.assertEqual(self.runtime.sandboxes("first"), [])
+
+        # containerd 1.6 has none of these and ignores them, so only the requests are checked.
+        self.runtime.additions["Status"] = encode(
+            (3, encode((2, encode((1, 1), (2, 1))))), (4, encode((1, 1))))
+        self.addCleanup(self.runtime.additions.clear)
+        self.runtime.hooks["CreateContainer"] = lambda call: call.abort(grpc.StatusCode.ABORTED, "")
+        self.addCleanup(self.runtime.hooks.clear)
+        self.restart()
+        wait_for(lambda: self.api.ok("GET", NODE)["status"].get("runtimeHandlers") == [
+            {"name": "", "features": {"recursiveReadOnlyMounts": True, "userNamespaces": True}}])
+        wait_for(lambda: self.runtime.sandboxes("first"))
+        mount = {"name": "v", "mountPath": "/r", "readOnly": True, "recursiveReadOnly": "Enabled"}
+        self.create(pod("second", volumes={"v": {"emptyDir": {}}}, mounts=[mount], **own_users,
+                        securityContext={"supplementalGroupsPolicy": "Strict"}))
+        container = wait_for(lambda: self.runtime.container("second"), despite=IndexError)
+
+        def security(linux):
+            return decode(decode(linux)[2][0])
+        ranges = [encode((1, first), (3, 65536)) for first in (65536, 131072)]
+        options = [decode(security(self.runtime.sandboxes(name)[0][8][0])[1][0])[5][0]
+                   for name in ("first", "second")]
+        self.assertEqual([decode(row) for row in options],
+                         [{1: [0], 2: [ids], 3: [ids]} for ids in ranges])
+        self.assertEqual(decode(security(container[15][0])[3][0])[5], options[1:])
+        self.assertEqual(security(container[15][0])[17], [1])
+        mounts = {row[1][0]: row for row in map(decode, container[7])}
+        self.assertEqual({(*row[6], *row[7]) for row in mounts.values()}, {(ranges[1], ranges[1])})
+        self.assertEqual(mounts[b"/r"][8], [1])
 
     @unittest.skipUnless(SOAK, "set PINTLE_SOAK=1")
     def test_a_driver_that_leaves_loses_its_slices_and_its_new_pods_can_be_deleted(self):

@@ -115,7 +115,7 @@ static void add_features(struct arena *a, struct val *status, const struct cri_r
         struct val *handler = append(a, status, "runtimeHandlers");
         val_set_str(a, handler, "name", offered->name);
         val_set_bool(a, handler, "features.recursiveReadOnlyMounts", offered->recursive_read_only);
-        val_set_bool(a, handler, "features.userNamespaces", false); /* the kubelet maps no users */
+        val_set_bool(a, handler, "features.userNamespaces", offered->user_namespaces);
     }
     if (runtime != NULL && runtime->has_features) {
         val_set_bool(a, status, "features.supplementalGroupsPolicy", runtime->strict_groups);

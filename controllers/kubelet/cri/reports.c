@@ -241,6 +241,7 @@ struct cri_runtime *cri_runtime_of(struct arena *a, const struct val *reply)
         LINKED_APPEND(handler, a, tail);
         handler->name = copy(a, val_str(m, "name"));
         handler->recursive_read_only = val_bool(m, "features.recursive_read_only_mounts");
+        handler->user_namespaces = val_bool(m, "features.user_namespaces");
     }
     return runtime;
 }

@@ -15,7 +15,7 @@
 struct cri_handler {
     struct cri_handler *next;
     const char *name;
-    bool recursive_read_only;
+    bool recursive_read_only, user_namespaces;
 };
 
 struct cri_runtime {

@@ -6,6 +6,7 @@
 #include "api/kube/object/yaml.h"
 #include "base/ip.h"
 #include "base/log.h"
+#include "controllers/kubelet/pod/user_ids.h"
 #include "controllers/kubelet/upkeep/thresholds.h"
 
 #define API_VERSION "kubelet.config.k8s.io/v1beta1"
@@ -67,6 +68,7 @@ const struct setting node_config_fields[] = {
     FIELD("clusterDomain", "cluster-domain", TEXT, NULL),
     FIELD("resolvConf", "resolv-conf", TEXT, "/etc/resolv.conf"),
     FIELD("allowedUnsafeSysctls", "allowed-unsafe-sysctls", LIST, NULL),
+    FIELD("userNamespaces.idsPerPod", NULL, COUNT, "65536"),
     FIELD("seccompDefault", "seccomp-default", SWITCH, "false"),
     FIELD("crashLoopBackOff.maxContainerRestartPeriod", NULL, DURATION, "5m0s"),
     FIELD("serializeImagePulls", "serialize-image-pulls", SWITCH, "true"),
@@ -136,7 +138,7 @@ static const char without_effect[] =
     "memoryThrottlingFactor protectKernelDefaults qosReserved registryBurst registryPullQPS "
     "reservedMemory showHiddenMetricsForVersion staticPodURLHeader "
     "streamingConnectionIdleTimeout syncFrequency systemCgroups systemReservedCgroup "
-    "topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces volumePluginDir "
+    "topologyManagerPolicyOptions topologyManagerScope tracing volumePluginDir "
     "volumeStatsAggPeriod";
 
 static const struct {
@@ -168,6 +170,7 @@ static const struct {
     {"imageGCHighThresholdPercent", 0, 100},
     {"imageGCLowThresholdPercent", 0, 100},
     {"containerLogMaxFiles", 2, INT32_MAX},
+    {"userNamespaces.idsPerPod", ID_RANGE_UNIT, INT32_MAX},
 };
 
 static const char *const choices[][2] = {
@@ -355,6 +358,9 @@ static const char *check_scalars(struct arena *a, const struct val *config)
     if (val_int(config, "imageGCLowThresholdPercent") >=
         val_int(config, "imageGCHighThresholdPercent")) {
         return "imageGCLowThresholdPercent must be less than imageGCHighThresholdPercent";
+    }
+    if (val_int(config, "userNamespaces.idsPerPod") % ID_RANGE_UNIT != 0) {
+        return "userNamespaces.idsPerPod must be a multiple of 65536";
     }
     if (val_has(config, "tlsCertFile") != val_has(config, "tlsPrivateKeyFile")) {
         return "give both tlsCertFile and tlsPrivateKeyFile, or neither";

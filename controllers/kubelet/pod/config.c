@@ -64,9 +64,6 @@ struct val *pod_port_mappings(struct arena *a, const struct val *pod)
 const char *pod_sandbox_config(struct arena *a, const struct pod_host *host, const struct val *pod,
                                const struct sandbox_inputs *in, struct val *config)
 {
-    if (!val_bool_or(pod, "spec.hostUsers", true)) {
-        return "this kubelet does not support user namespaces (spec.hostUsers: false)";
-    }
     const char *name = val_bool(pod, "spec.hostNetwork") ? "" : pod_kernel_host_name(a, host, pod);
     if (strlen(name) > KERNEL_HOST_NAME_MAX) {
         return str_printf(a,

@@ -40,7 +40,7 @@ const char *pod_log_directory(struct arena *a, const struct val *config, const s
 const char *pod_container_hash(struct arena *a, const struct val *container);
 /* CRI's PortMapping for each port of the containers and sidecars. */
 struct val *pod_port_mappings(struct arena *a, const struct val *pod);
-/* These two fill an empty map. A container's mounts and devices are left to the caller. */
+/* These two fill an empty map. Mounts, devices and the mapping of users are left to the caller. */
 MUST_CHECK const char *pod_sandbox_config(struct arena *a, const struct pod_host *host,
                                           const struct val *pod, const struct sandbox_inputs *in,
                                           struct val *config);

@@ -38,7 +38,8 @@ static struct val *namespaces(struct arena *a, const struct val *pod)
     val_set_str(a, out, "network", val_bool(pod, "spec.hostNetwork") ? "NODE" : "POD");
     val_set_str(a, out, "pid", val_bool(pod, "spec.hostPID") ? "NODE" : pid);
     val_set_str(a, out, "ipc", val_bool(pod, "spec.hostIPC") ? "NODE" : "POD");
-    val_set_str(a, out, "userns_options.mode", "NODE");
+    val_set_str(a, out, "userns_options.mode",
+                val_bool_or(pod, "spec.hostUsers", true) ? "NODE" : "POD");
     return out;
 }
 

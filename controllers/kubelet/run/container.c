@@ -51,6 +51,7 @@ static const char *configure(struct pod_job *job, const struct cri_image *image,
         val_carry(a, config, extras, *list);
     }
     fault = fault != NULL ? fault : pod_job_mounts(job, variables, request);
+    fault = fault != NULL ? fault : pod_job_map_users(job, config);
     return fault != NULL ? fault
                          : host_make_dirs(a, log_directory(job, job->action.container), 0755);
 }

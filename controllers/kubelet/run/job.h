@@ -65,6 +65,13 @@ MUST_CHECK const char *pod_job_remove_container(struct pod_job *job);
 /* Suspend until the network policies that select the pod are in force. A failure sets the reason. */
 MUST_CHECK const char *pod_job_await_policies(struct pod_job *job);
 
+/* users.c: these do nothing unless the pod has a user namespace. */
+/* Before a sandbox of that runtime handler: see that the pod has a range of IDs. */
+MUST_CHECK const char *pod_job_reserve_users(struct pod_job *job, const char *handler);
+/* Complete the configuration of a sandbox, or that of a container with its mounts. */
+MUST_CHECK const char *pod_job_map_users(struct pod_job *job, struct val *config);
+void pod_job_release_users(struct pod_job *job);
+
 /* inputs.c */
 MUST_CHECK const char *pod_job_variables(struct pod_job *job, struct val *variables);
 /* Add mounts and devices to a CreateContainerRequest. */

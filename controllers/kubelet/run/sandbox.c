@@ -31,6 +31,7 @@ const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt, struct 
         in.resolv_conf = str_of_slice(a, text);
     }
     const char *fault = pod_sandbox_config(a, &host, job->pod, &in, config);
+    fault = fault != NULL ? fault : pod_job_map_users(job, config);
     pod_job_add_groups(job, config);
     if (job->k->settings->cluster != NULL) {
         val_put(a, val_ensure(a, config, "labels", VAL_MAP), CRI_LABEL_CLUSTER,
@@ -99,7 +100,8 @@ static const char *run_sandbox(struct pod_job *job)
         val_set_str(a, request, "runtime_handler", val_str(reply.object, "handler"));
     }
     struct val *config = val_add(request, "config", val_new_map(a));
-    const char *fault = pod_job_sandbox_config(job, job->action.number, config);
+    const char *fault = pod_job_reserve_users(job, val_str(request, "runtime_handler"));
+    fault = fault != NULL ? fault : pod_job_sandbox_config(job, job->action.number, config);
     fault = fault != NULL ? fault : host_make_dirs(a, val_str(config, "log_directory"), 0755);
     return fault != NULL ? fault
                          : pod_job_call(job, &cri_run_pod_sandbox, request, SANDBOX_EXTRA_S).error;
@@ -181,7 +183,10 @@ const char *pod_job_release(struct pod_job *job)
 {
     const char *uid = job->record->uid;
     const char *fault = cgroups_pod_remove(job->k, job->task, job->a, uid);
-    fault = fault != NULL ? fault : node_volumes_tear_down(job->k, job->task, job->a, uid, false);
+    if (fault == NULL) { /* no process with its IDs is left */
+        pod_job_release_users(job);
+        fault = node_volumes_tear_down(job->k, job->task, job->a, uid, false);
+    }
     return fault != NULL ? fault : claims_release(job->k, job->task, job->a, uid);
 }
 

@@ -5,6 +5,7 @@
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/pod/manifest.h"
 #include "controllers/kubelet/pod/provider.h"
+#include "controllers/kubelet/pod/user_ids.h"
 #include "tests/controllers/kubelet/pod/simulation.h"
 
 #define MANIFEST                                                                                   \
@@ -248,6 +249,28 @@ static void only_a_critical_pod_preempts_and_no_more_than_it_needs(void **state)
     assert_ptr_equal(victims.items[0], pods[1]);
 }
 
+static void pods_get_user_ids_that_nobody_else_has(void **state)
+{
+    static const char *const unusable[] = {"kubelet:0:65536", "kubelet:70000:65536",
+                                           "kubelet:65536", "kubelet:4294901760:131072",
+                                           "kubelet:65536:65536\nkubelet:131072:65536"};
+    struct arena *a = *state;
+    struct id_range pool;
+    for (size_t i = 0; i < ARRAY_LEN(unusable); i++) {
+        assert_non_null(id_pool_of(a, unusable[i], unusable[i], 65536, &pool));
+    }
+    const char *given = "ann:100000:65536\r\nkubelet:131072:262144\r\n";
+    assert_non_null(id_pool_of(a, given, "", 65536, &pool));
+    assert_null(id_pool_of(a, given, given, 65536, &pool));
+    const struct id_range used[] = {{0}, {131072, 131072}, {327680, 65536}, {262144, 65536}};
+    struct id_range range = id_range_choose(pool, 65536, used, 3);
+    assert_int_equal(range.first, 262144);
+    assert_int_equal(id_range_choose(pool, 65536, used, 4).n, 0);
+    assert_int_equal(id_range_decode(a, slice_str(id_range_encode(a, range))).first, 262144);
+    const char *root = id_range_encode(a, (struct id_range){0, 65536});
+    assert_int_equal(id_range_decode(a, slice_str(root)).n, 0);
+}
+
 static const char *uid_of(struct arena *a, const char *text)
 {
     struct val *pod = NULL;
@@ -283,6 +306,7 @@ int main(void)
         cmocka_unit_test(run_as_non_root_needs_a_numeric_user),
         cmocka_unit_test(the_resolver_file_is_cut_to_its_limits),
         cmocka_unit_test(only_a_critical_pod_preempts_and_no_more_than_it_needs),
+        cmocka_unit_test(pods_get_user_ids_that_nobody_else_has),
         cmocka_unit_test(a_manifests_uid_follows_its_content_alone),
     };
     return cmocka_run_group_tests(tests, begin, end);
