@@ -7,6 +7,7 @@
 #include "controllers/kubelet/cluster/node_object.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/cluster/report.h"
+#include "controllers/kubelet/device/cpus.h"
 #include "controllers/kubelet/device/devices.h"
 #include "controllers/kubelet/host/cgroups.h"
 #include "controllers/kubelet/host/duty.h"
@@ -134,6 +135,7 @@ const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,
     }
     const char *fault = check_for_foreign_pods(k, task, a);
     fault = fault != NULL ? fault : cgroups_start(k, task, a, driver);
+    fault = fault != NULL ? fault : node_cpus_start(k, a, "/sys/devices/system/cpu");
     if (fault != NULL) {
         return fault;
     }
@@ -178,6 +180,7 @@ void kubelet_deinit(struct kubelet *k)
         plugins_destroy(k);
         node_volumes_destroy(k);
     }
+    node_cpus_destroy(k);
     cgroups_destroy(k);
     node_objects_destroy(k);
     node_events_destroy(k);

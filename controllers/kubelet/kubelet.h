@@ -30,6 +30,7 @@ struct kubelet {
     struct node_plugins *plugins;
     struct node_volumes *volumes;
     struct node_devices *devices;
+    struct node_cpus *cpus; /* NULL without the static CPU policy */
     struct node_cgroups *cgroups;
     struct node_report *report;
     struct node_upkeep *upkeep;

@@ -2,6 +2,7 @@
 #include "api/kube/object/json.h"
 #include "controllers/kubelet/device/claim_list.h"
 #include "controllers/kubelet/device/ledger.h"
+#include "controllers/kubelet/pod/cpu_set.h"
 #include "controllers/kubelet/pod/user_ids.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -52,6 +53,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_ledger(a, slice_of(data, size));
     check_claims(a, slice_of(data, size));
     check_user_ids(a, slice_of(data, size));
+    struct cpu_set cpus = cpu_set_of(a, str_of_slice(a, slice_of(data, size)));
+    struct cpu_set again = cpu_set_of(a, cpu_set_text(a, cpus));
+    ASSERT(memcmp(&cpus, &again, sizeof(cpus)) == 0);
     arena_destroy(&a);
     return 0;
 }

@@ -210,7 +210,8 @@ class Agent(KubeletCase):
         self.create(pod("late"))
         wait_for(lambda: self.get("late")["status"].get("reason") == "NodeShutdown")
         self.assertTrue(logind.is_inhibited())
-        self.assertEqual(condition(self.get("network"), "Ready"), "True")
+        self.assertNotIn("Stopping container", json.dumps(self.api.ok(
+            "GET", f"{DEFAULT}/events?fieldSelector=involvedObject.name%3Dnetwork")))
         write(f"{notes}/go", "")
         wait_for(lambda: not logind.is_inhibited(), "the lock to go")
         self.assertEqual(read(f"{notes}/order").split(), ["database", "network"])

@@ -72,8 +72,12 @@ class DevicesCase(KubeletCase):
         self.assertEqual(self.get(name)["status"]["reason"], "UnexpectedAdmissionError")
         self.assertIn(text, self.get(name)["status"]["message"])
 
-    def await_restart(self, name, count):
+    def end_container(self, name):
+        wait_for(lambda: self.shell(name, "echo up") == "up\n", f"the kubelet to know {name}")
         self.shell(name, "kill 1")
+
+    def await_restart(self, name, count):
+        self.end_container(name)
         wait_for(lambda: self.get(name)["status"]["containerStatuses"][0]["restartCount"] == count)
         self.await_ready(name)
 
@@ -195,7 +199,7 @@ class Devices(DevicesCase):
         wait_for(lambda: not self.has_slice(other.name), "the slice of the driver that is gone")
         self.assertTrue(self.has_slice(driver.name))
         driver.error = "busy"
-        self.shell("two", "kill 1")
+        self.end_container("two")
         self.await_event("two", "NodeUnprepareResources failed")
         self.assertEqual(self.get("two")["status"]["phase"], "Running")
         driver.error = ""
@@ -239,6 +243,36 @@ class Devices(DevicesCase):
         mounts = {row[1][0]: row for row in map(decode, container[7])}
         self.assertEqual({(*row[6], *row[7]) for row in mounts.values()}, {(ranges[1], ranges[1])})
         self.assertEqual(mounts[b"/r"][8], [1])
+
+    @unittest.skipUnless(SOAK, "set PINTLE_SOAK=1")
+    def test_a_guaranteed_container_has_its_cpu_to_itself(self):
+        *reserved, own = sorted(os.sched_getaffinity(0))
+        if not reserved or own + 1 != os.cpu_count() or len(reserved) != own:
+            self.skipTest("needs two or more CPUs, and all of them")
+        rest = "0" if own == 1 else f"0-{own - 1}"
+        settings = {"cpuManagerPolicy": "static", "reservedSystemCPUs": rest}
+        self.addCleanup(self.restart)
+        self.restart(**settings)
+
+        def cpus(name):
+            return self.shell(name, "grep Cpus_allowed_list /proc/1/status").split()[-1]
+        self.start(pod("sharing"))
+        self.assertEqual(cpus("sharing"), f"0-{own}")
+        self.start(pod("pinned", container={"resources": {"limits": {"cpu": 1, "memory": "64Mi"}}}))
+        self.assertEqual((cpus("pinned"), cpus("sharing")), (str(own), rest))
+        self.assertEqual(resources_of("pinned")[3], [own])
+        self.kubelet.stop()
+        theirs = self.plane.run([upstream("kubelet"), *self.kubelet.command[2:]])
+        self.addCleanup(theirs.kill)
+        ids = wait_for(lambda: theirs.check_alive() or resources_of("pinned").get(3),
+                       despite=grpc.RpcError)
+        self.assertEqual(ids, [bytes([own])])
+        theirs.kill()
+        self.restart(**settings)
+        self.assertEqual(lister("GetAllocatableResources")[2], [own])
+        self.assertEqual(wait_for(lambda: resources_of("pinned"), despite=grpc.RpcError)[3], [own])
+        self.delete("pinned")
+        wait_for(lambda: cpus("sharing") == f"0-{own}", "the CPU to be shared again")
 
     @unittest.skipUnless(SOAK, "set PINTLE_SOAK=1")
     def test_a_driver_that_leaves_loses_its_slices_and_its_new_pods_can_be_deleted(self):

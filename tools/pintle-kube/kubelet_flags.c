@@ -148,17 +148,15 @@ const struct option_group kubelet_options = {
     .flags = flags,
     .make_flags = flags_of_fields,
     .ignored = "application-metrics-count-limit boot-id-file container-hints containerd "
-               "containerd-namespace cpu-manager-policy-options cpu-manager-reconcile-period "
-               "event-burst event-qps event-storage-age-limit event-storage-event-limit "
-               "global-housekeeping-interval hairpin-mode housekeeping-interval "
-               "http-check-frequency kube-api-burst kube-api-content-type kube-api-qps "
-               "kube-reserved-cgroup kubelet-cgroups machine-id-file manifest-url-header "
-               "max-open-files maximum-dead-containers maximum-dead-containers-per-container "
+               "containerd-namespace event-burst event-qps event-storage-age-limit "
+               "event-storage-event-limit global-housekeeping-interval hairpin-mode "
+               "housekeeping-interval http-check-frequency kube-api-burst kube-api-content-type "
+               "kube-api-qps kubelet-cgroups machine-id-file manifest-url-header max-open-files "
+               "maximum-dead-containers maximum-dead-containers-per-container "
                "minimum-container-ttl-duration pod-infra-container-image qos-reserved "
                "registry-burst registry-qps reserved-memory runtime-cgroups "
-               "streaming-connection-idle-timeout system-cgroups system-reserved-cgroup "
-               "topology-manager-policy-options topology-manager-scope volume-plugin-dir "
-               "volume-stats-agg-period sync-frequency",
+               "streaming-connection-idle-timeout system-cgroups topology-manager-policy-options "
+               "topology-manager-scope volume-plugin-dir volume-stats-agg-period sync-frequency",
     .ignored_switches = "enable-load-reader kernel-memcg-notification log-cadvisor-usage "
                         "exit-on-lock-contention experimental-allocatable-ignore-eviction "
                         "make-iptables-util-chains protect-kernel-defaults",

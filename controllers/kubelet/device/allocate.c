@@ -49,13 +49,11 @@ static struct rpc_result ask(struct device_job *job, const struct device_resourc
     return result;
 }
 
-/* Whether a pod that is ending, or that may turn out to be gone, has some of the resource. */
 static bool some_will_be_free(const struct kubelet *k, const char *resource)
 {
     VAL_EACH (entry, k->devices->ledger) {
-        struct pod_view pod;
         if (val_str_is(entry, "ResourceName", resource) &&
-            (pods_find_uid(k, val_str(entry, "PodUID"), &pod) ? pod.ending : !pods_are_known(k))) {
+            devices_will_be_free(k, val_str(entry, "PodUID"))) {
             return true;
         }
     }

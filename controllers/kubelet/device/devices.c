@@ -8,6 +8,12 @@ void devices_keep(struct val **owned, const struct val *tree)
     *owned = copy;
 }
 
+bool devices_will_be_free(const struct kubelet *k, const char *uid)
+{
+    struct pod_view pod;
+    return pods_find_uid(k, uid, &pod) ? pod.ending : !pods_are_known(k);
+}
+
 bool devices_pod_asks(struct arena *a, const struct val *pod, const char *resource)
 {
     return val_get(pod_limits(a, pod, 0), resource) != NULL;

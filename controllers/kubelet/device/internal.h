@@ -58,6 +58,8 @@ struct node_devices {
 void devices_keep(struct val **owned, const struct val *tree);
 /* Let the pods that ask for `resource`, or with NULL those that have claims, try again. */
 void devices_wake_pods(struct kubelet *k, struct arena *a, const char *resource);
+/* Whether what a pod holds is worth waiting for: it is ending, or may turn out to be gone. */
+bool devices_will_be_free(const struct kubelet *k, const char *uid);
 bool devices_pod_asks(struct arena *a, const struct val *pod, const char *resource);
 
 /* device_plugins.c */

@@ -1,5 +1,6 @@
 /* pod_resources.c - the socket that tells monitors and network plugins who has which device. */
 #include "controllers/kubelet/device/claim_list.h"
+#include "controllers/kubelet/device/cpus.h"
 #include "controllers/kubelet/device/internal.h"
 #include "controllers/kubelet/device/ledger.h"
 
@@ -27,6 +28,7 @@ static struct val *describe_container(const struct kubelet *k, struct arena *a,
         const struct device_need need = {pod, container, limit->key, 0};
         add_devices(a, devices, ledger_find(k->devices->ledger, &need));
     }
+    val_set(a, out, "cpu_ids", cpus_exclusive(k, a, meta_uid(pod), val_str(container, "name")));
     val_add(out, "dynamic_resources", claims_of_container(a, k->devices->claims, pod, container));
     return out;
 }
@@ -74,13 +76,14 @@ static const char *on_get(void *arg, struct task *task, struct arena *a, const s
     return NULL;
 }
 
-/* The healthy devices, whether a pod has them or not. */
+/* The healthy devices and the CPUs, whether a pod has them or not. */
 static const char *on_allocatable(void *arg, struct task *task, struct arena *a,
                                   const struct val *request, struct val *reply)
 {
     (void)task;
     (void)request;
     const struct kubelet *k = arg;
+    val_set(a, reply, "cpu_ids", cpus_allocatable(k, a));
     struct val *list = val_add(reply, "devices", val_new_list(a));
     DICT_EACH (entry, &k->devices->resources) {
         const struct device_resource *r = entry->value;

@@ -44,6 +44,9 @@ static const char *number_or(struct arena *a, int64_t number, const char *unlimi
 /* v2 maps the shares 2 to 262144 onto the weights 1 to 10000. */
 static const char *weight(struct arena *a, const struct cgroup_limits *limits, bool v2)
 {
+    if (limits->partial && limits->cpu_request_milli <= 0) {
+        return NULL;
+    }
     int64_t shares = cpu_shares_of(limits->cpu_request_milli);
     return number_or(a, v2 ? 1 + (shares - 2) * 9999 / 262142 : shares, "");
 }
@@ -62,18 +65,27 @@ struct val *cgroup_files(struct arena *a, const struct cgroup_limits *limits, bo
         val_add_nonempty(a, files, "cpu.cfs_quota_us", quota);
     }
     val_add_nonempty(a, files, v2 ? "memory.max" : "memory.limit_in_bytes",
-                     number_or(a, limits->memory_bytes, unlimited));
+                     number_or(a, limits->memory_bytes, limits->partial ? NULL : unlimited));
     val_add_nonempty(a, files, "pids.max", number_or(a, limits->n_processes, NULL));
     return files;
+}
+
+static void add_property(struct bytes *words, const char *name, const char *value)
+{
+    if (value != NULL) {
+        bytes_printf(words, "%s%s=%s", words->len > 0 ? " " : "", name, value);
+    }
 }
 
 const char *cgroup_properties(struct arena *a, const struct cgroup_limits *limits, bool v2)
 {
     struct bytes words = {0};
-    bytes_printf(&words, "%s=%s %s=%s TasksMax=%s CPUQuota=", v2 ? "CPUWeight" : "CPUShares",
-                 weight(a, limits, v2), v2 ? "MemoryMax" : "MemoryLimit",
-                 number_or(a, limits->memory_bytes, "infinity"),
-                 number_or(a, limits->n_processes, "infinity"));
+    const char *unlimited = limits->partial ? NULL : "infinity";
+    add_property(&words, v2 ? "CPUWeight" : "CPUShares", weight(a, limits, v2));
+    add_property(&words, v2 ? "MemoryMax" : "MemoryLimit",
+                 number_or(a, limits->memory_bytes, unlimited));
+    add_property(&words, "TasksMax", number_or(a, limits->n_processes, unlimited));
+    add_property(&words, "CPUQuota", limits->partial ? NULL : "");
     if (limits->cpu_quota_us > 0) { /* systemd keeps whole percents */
         int64_t percent = (limits->cpu_quota_us - 1) / (limits->cpu_period_us / 100) + 1;
         bytes_printf(&words, "%" PRId64 "%% CPUQuotaPeriodSec=%" PRId64 "us", percent,

@@ -15,6 +15,7 @@ struct cgroup_limits {
     int64_t cpu_quota_us, cpu_period_us;
     int64_t memory_bytes;
     int64_t n_processes;
+    bool partial; /* what is 0 stays as the group has it; there is no quota */
 };
 
 /* CPU and memory. A pod has a limit if it sets one itself, or if each container does. */

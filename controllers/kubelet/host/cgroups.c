@@ -18,6 +18,7 @@
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/kubelet.h"
+#include "controllers/kubelet/pod/resources.h"
 
 static const char *const classes[] = {"", "/burstable", "/besteffort"};
 /* The runtime adds the groups of other v1 controllers. */
@@ -78,28 +79,38 @@ static const char *pass_controllers_down(const struct kubelet *k, struct arena *
     return fault;
 }
 
-static const char *apply(struct kubelet *k, struct task *task, struct arena *a, const char *group,
-                         struct cgroup_limits limits)
+static const char *tell_systemd(struct kubelet *k, struct task *task, struct arena *a,
+                                const char *group, struct cgroup_limits limits)
 {
-    bool v2 = k->facts->cgroup_v2;
-    const char *fault = NULL;
-    if (k->cgroups->systemd) {
-        fault =
-            systemctl(task, a, "set-property --runtime", group, cgroup_properties(a, &limits, v2));
-        fault = fault != NULL ? fault : systemctl(task, a, "start", group, "");
-    }
-    for (size_t i = 0; fault == NULL && i < ARRAY_LEN(controllers); i++) {
-        fault = host_make_dirs(a, directory_of(k, a, group, controllers[i]), 0755);
-    }
-    if (fault == NULL && v2) {
-        fault = pass_controllers_down(k, a, group);
-    }
-    VAL_EACH (file, cgroup_files(a, &limits, v2)) {
+    const char *properties = cgroup_properties(a, &limits, k->facts->cgroup_v2);
+    return k->cgroups->systemd && properties[0] != '\0'
+               ? systemctl(task, a, "set-property --runtime", group, properties)
+               : NULL;
+}
+
+static const char *write_limits(struct kubelet *k, struct arena *a, const char *group,
+                                struct cgroup_limits limits)
+{
+    const char *fault = k->facts->cgroup_v2 ? pass_controllers_down(k, a, group) : NULL;
+    VAL_EACH (file, cgroup_files(a, &limits, k->facts->cgroup_v2)) {
         fault = fault != NULL
                     ? fault
                     : host_write(a, path_of(k, a, group, file->key), slice_str(file->string), 0644);
     }
     return fault;
+}
+
+static const char *apply(struct kubelet *k, struct task *task, struct arena *a, const char *group,
+                         struct cgroup_limits limits)
+{
+    const char *fault = tell_systemd(k, task, a, group, limits);
+    if (fault == NULL && k->cgroups->systemd) {
+        fault = systemctl(task, a, "start", group, "");
+    }
+    for (size_t i = 0; fault == NULL && i < ARRAY_LEN(controllers); i++) {
+        fault = host_make_dirs(a, directory_of(k, a, group, controllers[i]), 0755);
+    }
+    return fault != NULL ? fault : write_limits(k, a, group, limits);
 }
 
 static struct cgroup_limits limits_of_all_pods(const struct kubelet *k, struct arena *a)
@@ -120,6 +131,34 @@ static struct cgroup_limits limits_of_all_pods(const struct kubelet *k, struct a
     };
 }
 
+/* Limit a group that the host has made for its daemons, in what is reserved for them. */
+static const char *reserve(struct kubelet *k, struct task *task, struct arena *a, const char *owner)
+{
+    const struct val *config = k->settings->config;
+    const struct val *levels = val_get(config, "enforceNodeAllocatable");
+    bool all = val_contains(levels, str_printf(a, "%s-reserved", owner));
+    if (!all && !val_contains(levels, str_printf(a, "%s-reserved-compressible", owner))) {
+        return NULL;
+    }
+    const struct val *amounts = val_get(config, str_printf(a, "%sReserved", owner));
+    const char *name = val_get_str(config, str_printf(a, "%sReservedCgroup", owner));
+    const char *group = name[0] == '/' ? name : host_join(a, "", name);
+    if (k->cgroups->systemd && strchr(basename(group), '.') == NULL) {
+        group = cgroup_slice_path(a, group);
+    }
+    if (access(directory_of(k, a, group, "memory"), F_OK) != 0) {
+        return str_printf(a, "%sReservedCgroup: the group %s does not exist", owner, group);
+    }
+    const struct cgroup_limits limits = {
+        .cpu_request_milli = quantity_milli(quantities_get(amounts, "cpu")),
+        .memory_bytes = all ? quantity_value(quantities_get(amounts, "memory")) : 0,
+        .n_processes = all ? quantity_value(quantities_get(amounts, "pid")) : 0,
+        .partial = true,
+    };
+    const char *fault = tell_systemd(k, task, a, group, limits);
+    return fault != NULL ? fault : write_limits(k, a, group, limits);
+}
+
 const char *cgroups_start(struct kubelet *k, struct task *task, struct arena *a, const char *driver)
 {
     k->cgroups = xcalloc(1, sizeof(*k->cgroups));
@@ -133,6 +172,8 @@ const char *cgroups_start(struct kubelet *k, struct task *task, struct arena *a,
     for (size_t i = 1; fault == NULL && i < ARRAY_LEN(classes); i++) {
         fault = apply(k, task, a, group_of(k, a, classes[i]), (struct cgroup_limits){0});
     }
+    fault = fault != NULL ? fault : reserve(k, task, a, "system");
+    fault = fault != NULL ? fault : reserve(k, task, a, "kube");
     const char *swap = k->facts->cgroup_v2 ? "memory.swap.max" : "memory.memsw.limit_in_bytes";
     k->facts->swap_accounting = access(path_of(k, a, all, swap), F_OK) == 0;
     return fault;
@@ -192,13 +233,15 @@ const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena
     int64_t period_us = (int64_t)setting_ms(k->settings, "cpuCFSQuotaPeriod") * 1000;
     struct cgroup_limits limits = cgroup_limits_of_pod(a, pod, period_us);
     limits.n_processes = val_int(k->settings->config, "podPidsLimit");
-    if (!val_bool(k->settings->config, "cpuCFSQuota")) {
+    if (!val_bool(k->settings->config, "cpuCFSQuota") ||
+        pod_has_exclusive_cpus(k->settings->config, pod)) {
         limits.cpu_quota_us = 0;
     }
     const char *uid = str_copy(a, meta_uid(pod));
     bool burstable = str_eq(pod_qos_class(pod), "Burstable");
     struct applied *known = dict_get(&k->cgroups->pods, slice_str(uid));
-    if (known != NULL && memcmp(&known->limits, &limits, sizeof(limits)) == 0) {
+    if (known != NULL &&
+        memcmp(&known->limits, &limits, offsetof(struct cgroup_limits, partial)) == 0) {
         return NULL;
     }
     const char *fault = apply(k, task, a, cgroups_pod_parent(k, a, pod), limits);

@@ -13,7 +13,7 @@
 
 struct kubelet;
 
-/* Make the three upper groups. `driver` is "cgroupfs" or "systemd". */
+/* Make the three upper groups, and limit the reserved ones. `driver` is "cgroupfs" or "systemd". */
 MUST_CHECK const char *cgroups_start(struct kubelet *k, struct task *task, struct arena *a,
                                      const char *driver);
 void cgroups_destroy(struct kubelet *k);

@@ -6,6 +6,8 @@
 #include "api/kube/object/yaml.h"
 #include "base/ip.h"
 #include "base/log.h"
+#include "controllers/kubelet/pod/cpu_set.h"
+#include "controllers/kubelet/pod/resources.h"
 #include "controllers/kubelet/pod/user_ids.h"
 #include "controllers/kubelet/upkeep/thresholds.h"
 
@@ -82,6 +84,13 @@ const struct setting node_config_fields[] = {
     FIELD("kubeReserved", "kube-reserved", MAP, NULL),
     FIELD("systemReserved", "system-reserved", MAP, NULL),
     FIELD("enforceNodeAllocatable", "enforce-node-allocatable", LIST, "pods"),
+    FIELD("kubeReservedCgroup", "kube-reserved-cgroup", TEXT, NULL),
+    FIELD("systemReservedCgroup", "system-reserved-cgroup", TEXT, NULL),
+    FIELD("reservedSystemCPUs", "reserved-cpus", TEXT, NULL),
+    FIELD("cpuManagerPolicy", "cpu-manager-policy", TEXT, "none"),
+    FIELD("cpuManagerPolicyOptions", "cpu-manager-policy-options", MAP, NULL),
+    FIELD("cpuManagerReconcilePeriod", "cpu-manager-reconcile-period", DURATION, "10s"),
+    FIELD("memorySwap.swapBehavior", NULL, TEXT, "NoSwap"),
     FIELD("cgroupDriver", "cgroup-driver", TEXT, "cgroupfs"),
     FIELD("cgroupRoot", "cgroup-root", TEXT, NULL),
     FIELD("cpuCFSQuota", "cpu-cfs-quota", SWITCH, "true"),
@@ -115,11 +124,8 @@ const struct setting node_config_fields[] = {
     FIELD("shutdownGracePeriodCriticalPods", NULL, DURATION, "0s"),
     FIELD("shutdownGracePeriodByPodPriority", NULL, RECORDS, NULL),
     FIXED("cgroupsPerQOS", "cgroups-per-qos", SWITCH, "true"),
-    FIXED("cpuManagerPolicy", "cpu-manager-policy", TEXT, "none"),
     FIXED("memoryManagerPolicy", "memory-manager-policy", TEXT, "None"),
     FIXED("topologyManagerPolicy", "topology-manager-policy", TEXT, "none"),
-    FIXED("reservedSystemCPUs", "reserved-cpus", TEXT, NULL),
-    FIXED("memorySwap.swapBehavior", NULL, TEXT, "NoSwap"),
     FIXED("enableControllerAttachDetach", "enable-controller-attach-detach", SWITCH, "true"),
     FIXED("staticPodURL", "manifest-url", TEXT, NULL),
     FIXED("runOnce", "runonce", SWITCH, "false"),
@@ -130,15 +136,13 @@ const struct setting node_config_fields[] = {
 /* Upstream's fields that have nothing to tune here. */
 static const char without_effect[] =
     "configMapAndSecretChangeDetectionStrategy containerLogMaxWorkers contentType "
-    "cpuManagerPolicyOptions cpuManagerReconcilePeriod enableContentionProfiling "
-    "enableDebugFlagsHandler enableProfilingHandler enableSystemLogQuery eventBurst "
-    "eventRecordQPS featureGates hairpinMode httpCheckFrequency iptablesDropBit "
-    "iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeReservedCgroup "
-    "kubeletCgroups logging makeIPTablesUtilChains maxOpenFiles memoryReservationPolicy "
-    "memoryThrottlingFactor protectKernelDefaults qosReserved registryBurst registryPullQPS "
-    "reservedMemory showHiddenMetricsForVersion staticPodURLHeader "
-    "streamingConnectionIdleTimeout syncFrequency systemCgroups systemReservedCgroup "
-    "topologyManagerPolicyOptions topologyManagerScope tracing volumePluginDir "
+    "enableContentionProfiling enableDebugFlagsHandler enableProfilingHandler enableSystemLogQuery "
+    "eventBurst eventRecordQPS featureGates hairpinMode httpCheckFrequency iptablesDropBit "
+    "iptablesMasqueradeBit kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeletCgroups logging "
+    "makeIPTablesUtilChains maxOpenFiles memoryReservationPolicy memoryThrottlingFactor "
+    "protectKernelDefaults qosReserved registryBurst registryPullQPS reservedMemory "
+    "showHiddenMetricsForVersion staticPodURLHeader streamingConnectionIdleTimeout syncFrequency "
+    "systemCgroups topologyManagerPolicyOptions topologyManagerScope tracing volumePluginDir "
     "volumeStatsAggPeriod";
 
 static const struct {
@@ -176,6 +180,8 @@ static const struct {
 static const char *const choices[][2] = {
     {"authorization.mode", "Webhook,AlwaysAllow"},
     {"cgroupDriver", "cgroupfs,systemd"},
+    {"cpuManagerPolicy", "none,static"},
+    {"memorySwap.swapBehavior", "NoSwap,LimitedSwap"},
     {"tlsMinVersion", "VersionTLS12,VersionTLS13"},
     {"imagePullCredentialsVerificationPolicy",
      "NeverVerify,NeverVerifyPreloadedImages,NeverVerifyAllowlistedImages,AlwaysVerify"},
@@ -384,11 +390,6 @@ static const char *check_collections(struct arena *a, const struct val *config)
             return str_printf(a, "clusterDNS: %s is no IP address", str_quote(a, server->string));
         }
     }
-    VAL_EACH (level, val_get(config, "enforceNodeAllocatable")) {
-        if (!str_in(level->string, STRINGS("pods", "none"))) {
-            return "enforceNodeAllocatable: only pods and none are implemented";
-        }
-    }
     for (const char *const *key = STRINGS("kubeReserved", "systemReserved"); *key != NULL; key++) {
         VAL_EACH (amount, val_get(config, *key)) {
             struct quantity q;
@@ -401,6 +402,47 @@ static const char *check_collections(struct arena *a, const struct val *config)
     }
     struct thresholds thresholds;
     return thresholds_parse(a, config, &thresholds);
+}
+
+static const char *check_enforcement(struct arena *a, const struct val *config)
+{
+    VAL_EACH (level, val_get(config, "enforceNodeAllocatable")) {
+        const char *name = level->string;
+        const char *group =
+            str_starts(name, "kube-") ? "kubeReservedCgroup" : "systemReservedCgroup";
+        if (str_in(name, STRINGS("pods", "none"))) {
+            continue;
+        }
+        if (!str_in(name, STRINGS("kube-reserved", "kube-reserved-compressible", "system-reserved",
+                                  "system-reserved-compressible"))) {
+            return str_printf(a, "enforceNodeAllocatable: %s is unknown", str_quote(a, name));
+        }
+        if (val_str_is(config, group, "")) {
+            return str_printf(a, "enforceNodeAllocatable: %s needs %s", name, group);
+        }
+    }
+    return NULL;
+}
+
+/* reservedSystemCPUs takes the place of the CPU in kubeReserved and systemReserved. */
+static const char *complete_cpus(struct arena *a, struct val *config)
+{
+    struct cpu_set reserved;
+    if (!cpu_set_parse(a, val_str(config, "reservedSystemCPUs"), &reserved)) {
+        return "reservedSystemCPUs must be a list such as 0-1,8";
+    }
+    if (cpu_set_count(reserved) > 0) {
+        val_remove(val_ensure(a, config, "kubeReserved", VAL_MAP), "cpu");
+        quantities_put(a, val_ensure(a, config, "systemReserved", VAL_MAP), "cpu",
+                       quantity_of_int(cpu_set_count(reserved), QUANTITY_DECIMAL));
+    }
+    VAL_EACH (option, val_get(config, "cpuManagerPolicyOptions")) {
+        if (cpu_policy_has_option(config, option->key) &&
+            !str_in(option->key, STRINGS("full-pcpus-only", "strict-cpu-reservation"))) {
+            return str_printf(a, "cpuManagerPolicyOptions: %s is not implemented", option->key);
+        }
+    }
+    return NULL;
 }
 
 const char *node_config_complete(struct arena *a, struct val *config,
@@ -419,5 +461,7 @@ const char *node_config_complete(struct arena *a, struct val *config,
         fault = complete_field(a, config, &node_config_fields[i]);
     }
     fault = fault != NULL ? fault : check_scalars(a, config);
+    fault = fault != NULL ? fault : check_enforcement(a, config);
+    fault = fault != NULL ? fault : complete_cpus(a, config);
     return fault != NULL ? fault : check_collections(a, config);
 }

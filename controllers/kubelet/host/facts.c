@@ -167,11 +167,15 @@ const char *node_facts_read(struct arena *a, const struct node_config *settings,
     const char *memory = host_read(a, "/proc/meminfo");
     struct statfs cgroups;
     facts->memory_bytes = host_number_in(memory, "MemTotal:") * KIB;
+    facts->swap_bytes = host_number_in(memory, "SwapTotal:") * KIB;
     facts->n_cpus = sysconf(_SC_NPROCESSORS_ONLN);
     facts->boot_time_us = host_number_in(host_read(a, "/proc/stat"), "btime ") * TIMESTAMP_SECOND;
     facts->cgroup_mount = CGROUPS;
     facts->cgroup_v2 = statfs(CGROUPS, &cgroups) == 0 && cgroups.f_type == CGROUP2_SUPER_MAGIC;
     facts->info = node_info(a, settings);
+    if (facts->swap_bytes > 0) {
+        val_set_int(a, facts->info, "swap.capacity", facts->swap_bytes);
+    }
     facts->capacity = capacity(a, settings, facts);
     if (!host_is_mount("/proc")) {
         return "a node needs Linux 5.8 or later";
@@ -179,7 +183,7 @@ const char *node_facts_read(struct arena *a, const struct node_config *settings,
     if (!facts->cgroup_v2 && val_bool(settings->config, "failCgroupV1")) {
         return "this machine has cgroup v1: switch to v2, or set failCgroupV1 to false";
     }
-    if (host_number_in(memory, "SwapTotal:") > 0 && val_bool(settings->config, "failSwapOn")) {
+    if (facts->swap_bytes > 0 && val_bool(settings->config, "failSwapOn")) {
         return "this machine has swap: turn it off, or set failSwapOn to false";
     }
     const char *fault = find_ips(a, settings, facts);

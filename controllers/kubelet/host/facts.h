@@ -18,7 +18,7 @@ struct node_facts {
     const char *ips[3]; /* one or two, then NULL; they point into `ip_texts` */
     char ip_texts[2][INET6_ADDRSTRLEN];
     bool ip_follows_host[2]; /* --node-ip does not name it */
-    int64_t memory_bytes;
+    int64_t memory_bytes, swap_bytes;
     int64_t n_cpus;
     int64_t boot_time_us;
     struct val *capacity, *allocatable; /* resource lists, with hugepages-* for each page size */

@@ -270,8 +270,18 @@ struct pod_verdict pod_check_fit(struct arena *a, const struct pod_host *host,
 }
 
 struct pod_verdict pod_check_resize(struct arena *a, const struct pod_host *host,
-                                    const struct val *pod, struct objects others)
+                                    const struct val *pod, const struct val *granted,
+                                    struct objects others)
 {
+    POD_EACH_CONTAINER (container, pod) {
+        const struct val *before = pod_container_named(granted, val_str(container, "name"));
+        if (pod_exclusive_cpus(host->config, pod, container) !=
+            pod_exclusive_cpus(host->config, granted, before)) {
+            return (struct pod_verdict){
+                "Infeasible",
+                "The static CPU policy cannot change the CPUs that a container has to itself"};
+        }
+    }
     const struct val *requests = pod_requests(a, pod, 0);
     struct val *demand = val_new_map(a);
     val_carry(a, demand, requests, "memory");

@@ -19,8 +19,9 @@ struct pod_verdict pod_check_support(struct arena *a, const struct pod_host *hos
 struct pod_verdict pod_check_fit(struct arena *a, const struct pod_host *host,
                                  const struct val *pod, struct objects others,
                                  struct objects *victims);
-/* The reason is "Deferred" or "Infeasible" when the new size does not fit. */
+/* `granted` is the pod in its present size. The reason is "Deferred" or "Infeasible" when the new size does not fit. */
 struct pod_verdict pod_check_resize(struct arena *a, const struct pod_host *host,
-                                    const struct val *pod, struct objects others);
+                                    const struct val *pod, const struct val *granted,
+                                    struct objects others);
 
 #endif

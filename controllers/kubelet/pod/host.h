@@ -25,7 +25,7 @@ struct pod_host {
     const struct val *allocatable;
     const struct val *devices; /* its keys are the resources of device plugins; may be NULL */
     const char *const *ips;
-    int64_t memory_bytes;
+    int64_t memory_bytes, swap_bytes;
     bool cgroup_v2, swap_accounting, apparmor;
     bool memory_pressure, disk_pressure, pid_pressure, shutting_down;
     const struct val *masked_paths; /* of this machine, beyond the usual ones; may be NULL */

@@ -134,6 +134,48 @@ bool pod_claims_resource(const struct val *pod, const char *name)
                     "resourceName", name) != NULL;
 }
 
+bool cpu_policy_has_option(const struct val *config, const char *name)
+{
+    return val_str_is(config, "cpuManagerPolicy", "static") &&
+           str_in(val_str(val_get(val_get(config, "cpuManagerPolicyOptions"), name), ""),
+                  STRINGS("true", "True", "TRUE", "t", "T", "1"));
+}
+
+int64_t pod_exclusive_cpus(const struct val *config, const struct val *pod,
+                           const struct val *container)
+{
+    struct quantity wish = quantity_of(val_at(container, "resources.requests.cpu"));
+    bool sized_as_pod = val_count(pod, "spec.resources.requests") > 0;
+    return val_str_is(config, "cpuManagerPolicy", "static") && quantity_is_whole(wish) &&
+                   !sized_as_pod && str_eq(pod_qos_class(pod), "Guaranteed")
+               ? quantity_value(wish)
+               : 0;
+}
+
+bool pod_has_exclusive_cpus(const struct val *config, const struct val *pod)
+{
+    POD_EACH_CONTAINER (container, pod) {
+        if (pod_exclusive_cpus(config, pod, container) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* With LimitedSwap, a container's share of the swap is its share of the memory. */
+static int64_t swap_limit(const struct pod_host *host, const struct val *pod,
+                          const struct val *container)
+{
+    int64_t request = memory_request(container);
+    if (!val_str_is(host->config, "memorySwap.swapBehavior", "LimitedSwap") ||
+        pod_is_critical(pod) || !str_eq(pod_qos_class(pod), "Burstable") ||
+        request == quantity_value(quantity_of(val_at(container, "resources.limits.memory"))) ||
+        request > host->memory_bytes) {
+        return 0;
+    }
+    return (int64_t)((double)request / (double)host->memory_bytes * (double)host->swap_bytes);
+}
+
 struct val *pod_container_resources(struct arena *a, const struct pod_host *host,
                                     const struct val *pod, const struct val *container)
 {
@@ -141,6 +183,10 @@ struct val *pod_container_resources(struct arena *a, const struct pod_host *host
     quantities_fill(a, limits, val_at(container, "resources.limits"));
     quantities_fill(a, limits, val_at(pod, "spec.resources.limits"));
     struct val *out = linux_resources(a, host, val_at(container, "resources.requests"), limits);
+    if (pod_exclusive_cpus(host->config, pod, container) > 0) {
+        val_remove(out,
+                   "cpu_quota"); /* its CPUs are its limit, and a quota would only throttle it */
+    }
     val_set_int(a, out, "oom_score_adj", oom_score(a, host, pod, container));
     VAL_EACH (resource, host->allocatable) {
         if (resource_is_huge_pages(resource->key)) {
@@ -154,7 +200,8 @@ struct val *pod_container_resources(struct arena *a, const struct pod_host *host
         val_add_nonempty(a, unified, "memory.oom.group", "1");
     }
     if (host->swap_accounting && host->cgroup_v2) {
-        val_add_nonempty(a, unified, "memory.swap.max", "0");
+        val_add_nonempty(a, unified, "memory.swap.max",
+                         str_printf(a, "%" PRId64, swap_limit(host, pod, container)));
     }
     if (host->swap_accounting) { /* memory and swap together */
         val_set_int(a, out, "memory_swap_limit_in_bytes", val_int(out, "memory_limit_in_bytes"));

@@ -26,6 +26,13 @@ bool pod_has_claims(const struct val *pod);
 /* Whether a ResourceClaim provides one of the pod's extended resources. */
 bool pod_claims_resource(const struct val *pod, const char *name);
 
+/* Under the static CPU policy: whether one of its options is on, and how many CPUs a container has
+ * to itself. `config` is the KubeletConfiguration. */
+bool cpu_policy_has_option(const struct val *config, const char *name);
+int64_t pod_exclusive_cpus(const struct val *config, const struct val *pod,
+                           const struct val *container);
+bool pod_has_exclusive_cpus(const struct val *config, const struct val *pod);
+
 struct val *pod_container_resources(struct arena *a, const struct pod_host *host,
                                     const struct val *pod, const struct val *container);
 /* Set the members "overhead" and "resources" of a sandbox's message. */

@@ -98,7 +98,8 @@ void pods_judge_resize(struct pod_record *r, const struct val *pod)
     }
     struct arena *a = xarena_create(0);
     struct pod_host host = pods_host(r->pods, r);
-    struct pod_verdict objection = pod_check_resize(a, &host, pod, others_than(r, a));
+    struct pod_verdict objection =
+        pod_check_resize(a, &host, pod, r->machine.pod, others_than(r, a));
     pod_machine_resize(&r->machine, a, pod, objection);
     r->wants_resize = objection.reason != NULL;
     arena_destroy(&a);

@@ -38,12 +38,15 @@ static const char *configure(struct pod_job *job, const struct cri_image *image,
     const char *fault = pod_job_variables(job, variables);
     fault = fault != NULL ? fault : devices_equip(&work, job->container, extras);
     fault = fault != NULL ? fault : claims_equip(&work, job->container, extras);
+    fault = fault != NULL ? fault : cpus_allocate(&work);
     quantities_fill(a, variables, val_get(extras, "envs"));
     struct pod_host host = pods_host(job->k->pods, job->record);
     struct val *config = val_add(request, "config", val_new_map(a));
     fault = fault != NULL ? fault
                           : pod_container_config(a, &host, job->pod, job->container, &in, config);
     pod_job_add_groups(job, config);
+    val_add_nonempty(a, val_ensure(a, config, "linux.resources", VAL_MAP), "cpuset_cpus",
+                     cpus_of_container(job->k, a, job->record->uid, job->action.container));
     quantities_fill(a, val_ensure(a, config, "annotations", VAL_MAP),
                     val_get(extras, "annotations"));
     for (const char *const *list = STRINGS("mounts", "devices", "CDI_devices"); *list != NULL;

@@ -7,7 +7,7 @@
 #ifndef CONTROLLERS_KUBELET_RUN_JOB_H
 #define CONTROLLERS_KUBELET_RUN_JOB_H
 
-#include "controllers/kubelet/device/devices.h"
+#include "controllers/kubelet/device/cpus.h"
 #include "controllers/kubelet/run/record.h"
 
 #define CONTAINER_LINKS_DIR "/var/log/containers" /* where log collectors look */

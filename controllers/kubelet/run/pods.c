@@ -36,6 +36,7 @@ void pods_start(struct kubelet *k)
         .root_dir = k->settings->root_dir,
         .ips = k->facts->ips,
         .memory_bytes = k->facts->memory_bytes,
+        .swap_bytes = k->facts->swap_bytes,
         .cgroup_v2 = k->facts->cgroup_v2,
         .swap_accounting = k->facts->swap_accounting,
         .apparmor = host_read(a, "/sys/module/apparmor/parameters/enabled")[0] == 'Y',

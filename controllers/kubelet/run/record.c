@@ -70,6 +70,7 @@ static void step(struct pod_record *r, struct arena *a)
     }
     if (held_resources && m->stage >= POD_STOPPED) {
         pods_admit_soon(r->pods);
+        node_cpus_wake(k);
     }
 }
 

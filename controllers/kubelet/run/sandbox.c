@@ -112,6 +112,7 @@ static const char *get_devices(struct pod_job *job)
 {
     struct device_job work = pod_job_for_devices(job);
     const char *fault = devices_allocate(&work);
+    fault = fault != NULL ? fault : cpus_allocate(&work);
     if (fault != NULL && work.refused) {
         const char *why =
             str_printf(job->a, "Allocate failed due to %s, which is unexpected", fault);

@@ -50,6 +50,32 @@ static void v2_groups_are_limited_and_measured(void **state)
     cgroups_destroy(&k);
 }
 
+static void a_reserved_group_is_limited_only_in_what_is_reserved(void **state)
+{
+    struct arena *a = *state;
+    struct node_config settings = {
+        .config = yaml(a, "{enforceNodeAllocatable: [system-reserved, kube-reserved-compressible],"
+                          " systemReservedCgroup: /host, systemReserved: {memory: 1k},"
+                          " kubeReservedCgroup: kube, kubeReserved: {cpu: '1', memory: 1k}}")};
+    struct node_facts facts = {.cgroup_mount = ".", .cgroup_v2 = true};
+    struct kubelet k = {.settings = &settings, .facts = &facts};
+    assert_null(node_config_complete(a, settings.config, &(struct config_remarks){0}));
+    put_file(a, "cgroup.procs", "");
+    put_file(a, "host/cpu.weight", "100");
+    assert_non_null(strstr(cgroups_start(&k, NULL, a, "cgroupfs"), "/kube does not exist"));
+    cgroups_destroy(&k);
+    put_file(a, "kube/memory.max", "5000");
+    assert_null(cgroups_start(&k, NULL, a, "cgroupfs"));
+    cgroups_destroy(&k);
+    assert_string_equal(host_read(a, "host/memory.max"), "1000");
+    assert_string_equal(host_read(a, "host/cpu.weight"), "100");
+    assert_string_equal(host_read(a, "kube/memory.max"), "5000");
+    assert_string_equal(host_read(a, "kube/cpu.weight"), "39");
+    assert_string_equal(
+        cgroup_properties(a, &(struct cgroup_limits){.memory_bytes = 9, .partial = true}, true),
+        "MemoryMax=9");
+}
+
 static void slices_carry_their_parents_names(void **state)
 {
     struct arena *a = *state;
@@ -68,6 +94,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(v2_groups_are_limited_and_measured, scratch_open,
                                         scratch_close),
+        cmocka_unit_test_setup_teardown(a_reserved_group_is_limited_only_in_what_is_reserved,
+                                        scratch_open, scratch_close),
         cmocka_unit_test_setup_teardown(slices_carry_their_parents_names, scratch_open,
                                         scratch_close),
     };

@@ -70,7 +70,7 @@ static void all_pods_can_have_a_memory_threshold_of_their_own(void **state)
 
 static void a_shutdown_takes_the_pods_by_priority(void **state)
 {
-    static const char two[] = "shutdownGracePeriod: 30s\nshutdownGracePeriodCriticalPods: 10s";
+    static const char two[] = "shutdownGracePeriod: 30s, shutdownGracePeriodCriticalPods: 10s";
     static const char listed[] = "shutdownGracePeriodByPodPriority: ["
                                  "{priority: 100, shutdownGracePeriodSeconds: 7},"
                                  "{priority: 10, shutdownGracePeriodSeconds: 5}]";
@@ -99,7 +99,12 @@ static void mistakes_are_named(void **state)
         {"port: 65536", "between 1 and 65535"},
         {"fileCheckFrequency: -1s", "a duration"},
         {"clusterDNS: [dns]", "no IP address"},
-        {"cpuManagerPolicy: static", "only the default"},
+        {"memoryManagerPolicy: Static", "only the default"},
+        {"reservedSystemCPUs: 3-1", "a list such as"},
+        {"enforceNodeAllocatable: [kube-reserved]", "needs kubeReservedCgroup"},
+        {"cpuManagerPolicy: static, cpuManagerPolicyOptions: {align-by-socket: 'true'}",
+         "not implemented"},
+        {"userNamespaces: {idsPerPod: 70000}", "a multiple"},
         {"kubeReserved: {memory: much}", "cannot reserve"},
         {"evictionHard: {memory.free: 1Gi}", "unknown signal"},
         {"evictionHard: {memory.available: nan%}", "a percentage"},

@@ -75,8 +75,9 @@ static void deliver(struct simulation *sim, struct sim_pod *p)
     }
     pod_machine_want(&p->machine, a, p->stored);
     if (pod_size_differs(p->stored, p->machine.pod)) {
-        pod_machine_resize(&p->machine, a, p->stored,
-                           pod_check_resize(a, &sim->host, p->stored, others_than(sim, p)));
+        pod_machine_resize(
+            &p->machine, a, p->stored,
+            pod_check_resize(a, &sim->host, p->stored, p->machine.pod, others_than(sim, p)));
     }
     p->wake_ms = 0;
 }

@@ -1,6 +1,7 @@
 /* test_rules.c - the rules around the state machine that no scenario shows. */
 #include "base/url_reference.h"
 #include "controllers/kubelet/pod/admission.h"
+#include "controllers/kubelet/pod/cpu_set.h"
 #include "controllers/kubelet/pod/environment.h"
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/pod/manifest.h"
@@ -271,6 +272,73 @@ static void pods_get_user_ids_that_nobody_else_has(void **state)
     assert_int_equal(id_range_decode(a, slice_str(root)).n, 0);
 }
 
+static void cpus_are_chosen_by_domain_and_by_core(void **state)
+{
+    static const struct {
+        const char *claim, *free;
+        int64_t n;
+        bool whole_cores;
+        const char *chosen;
+    } rows[] = {
+        {"a whole core comes first", "0-7", 2, false, "0,4"},
+        {"the fullest domain that has enough", "0-2,4-6", 2, false, "2,6"},
+        {"a core that is split already", "0-1,5", 1, false, "0"},
+        {"a whole core and a split one", "0-1,4-5,2-3,7", 3, false, "2-3,7"},
+        {"the emptiest domain when none has enough", "1-3,5-7", 5, false, "1-3,6-7"},
+        {"all that there is", "3,4", 3, false, "3-4"},
+        {"no core is split", "0-7", 3, true, "0,4"},
+        {"no split core is used", "0-3,7", 2, true, "3,7"},
+    };
+    struct arena *a = *state;
+    struct cpu_place cpus[8];
+    for (unsigned id = 0; id < ARRAY_LEN(cpus); id++) {
+        cpus[id] = (struct cpu_place){.id = id, .core = id % 4, .domain = id % 4 / 2};
+    }
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *chosen = cpu_set_text(
+            a, cpu_set_choose(a, (struct cpu_topology){cpus, ARRAY_LEN(cpus)},
+                              cpu_set_of(a, rows[i].free), rows[i].n, rows[i].whole_cores));
+        if (!str_eq(chosen, rows[i].chosen)) {
+            fail_msg("%s: %s", rows[i].claim, chosen);
+        }
+    }
+}
+
+static void swap_and_quota_follow_the_policies(void **state)
+{
+    static const struct {
+        const char *resources, *swap;
+        int64_t priority, quota;
+    } rows[] = {
+        {"{'requests':{'memory':'1k'},'limits':{'cpu':'1'}}", "250", 0, 100000},
+        {"{'requests':{'memory':'1k'}}", "0", 2000000000, 0},
+        {"{'requests':{'memory':'1k'},'limits':{'memory':'1k'}}", "0", 0, 0},
+        {"{'requests':{'cpu':'2','memory':'1k'},'limits':{'cpu':'2','memory':'1k'}}", "0", 0, 0},
+        {"{'requests':{'cpu':'1.5','memory':'1k'},'limits':{'cpu':'1.5','memory':'1k'}}", "0", 0,
+         150000},
+    };
+    struct arena *a = *state;
+    struct pod_host host = sim_host(a);
+    host.config =
+        sim_json(a, "{'cpuManagerPolicy':'static','memorySwap':{'swapBehavior':'LimitedSwap'}}");
+    host.cgroup_v2 = host.swap_accounting = true;
+    host.cpu_period_us = 100000;
+    host.memory_bytes = 4000;
+    host.swap_bytes = 1000;
+    const struct val *pods[ARRAY_LEN(rows)];
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        pods[i] =
+            sim_json(a, str_printf(a, "{'spec':{'priority':%d,'containers':[{'resources':%s}]}}",
+                                   (int)rows[i].priority, rows[i].resources));
+        const struct val *out = pod_container_resources(
+            a, &host, pods[i], val_first(val_at(pods[i], "spec.containers")));
+        assert_string_equal(val_get_str(val_get(out, "unified"), "memory.swap.max"), rows[i].swap);
+        assert_int_equal(val_int(out, "cpu_quota"), rows[i].quota);
+    }
+    assert_non_null(strstr(
+        pod_check_resize(a, &host, pods[4], pods[3], (struct objects){0}).message, "static"));
+}
+
 static const char *uid_of(struct arena *a, const char *text)
 {
     struct val *pod = NULL;
@@ -307,6 +375,8 @@ int main(void)
         cmocka_unit_test(the_resolver_file_is_cut_to_its_limits),
         cmocka_unit_test(only_a_critical_pod_preempts_and_no_more_than_it_needs),
         cmocka_unit_test(pods_get_user_ids_that_nobody_else_has),
+        cmocka_unit_test(cpus_are_chosen_by_domain_and_by_core),
+        cmocka_unit_test(swap_and_quota_follow_the_policies),
         cmocka_unit_test(a_manifests_uid_follows_its_content_alone),
     };
     return cmocka_run_group_tests(tests, begin, end);
