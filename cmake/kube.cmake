@@ -56,7 +56,8 @@ pintle_library(kube_webhook   DIR api/kube/webhook
        pintle_kube_kubeconfig)
 
 pintle_library(kube_oidc      DIR api/kube/oidc
-  DEPS pintle_fetch pintle_kube_object pintle_kube_cel pintle_kube_identity pintle_kube_request pintle_kube_jws)
+  DEPS pintle_fetch pintle_kube_object pintle_kube_cel pintle_kube_identity pintle_kube_request pintle_kube_jws
+       pintle_kube_webhook)
 
 pintle_library(kube_auth      DIR api/kube/auth
   DEPS pintle_task pintle_kube_schema pintle_kube_object pintle_kube_storage pintle_kube_identity pintle_kube_request

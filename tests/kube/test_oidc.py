@@ -7,6 +7,7 @@ import time
 import unittest
 
 from harness import Client, Plane, wait_for
+from mock_server import MockServer
 from openid_provider import ALGORITHMS, CURVES, Key, Provider, encode
 
 AUTHENTICATION = "/apis/authentication.k8s.io/v1"
@@ -123,7 +124,17 @@ class File(Case):
         cls.impostor.name = cls.provider.name
         cls.path = pathlib.Path(cls.plane.dir, "authentication")
         cls.write()
-        cls.server, cls.api = cls.plane.start_apiserver([f"--authentication-config={cls.path}"])
+        cls.tunnels = []
+        proxy = cls.enterClassContext(MockServer())
+        proxy.respond = lambda call: cls.tunnels.append(call.path) or call.tunnel()
+        egress = pathlib.Path(cls.plane.dir, "egress")
+        egress.write_text(json.dumps({
+            "apiVersion": "apiserver.k8s.io/v1beta1", "kind": "EgressSelectorConfiguration",
+            "egressSelections": [{"name": "cluster", "connection": {
+                "proxyProtocol": "HTTPConnect",
+                "transport": {"tcp": {"url": f"http://127.0.0.1:{proxy.port}"}}}}]}))
+        cls.server, cls.api = cls.plane.start_apiserver(
+            [f"--authentication-config={cls.path}", f"--egress-selector-config-file={egress}"])
         wait_for(lambda: cls.provider.fetches and cls.hidden.fetches)
 
     @classmethod
@@ -137,7 +148,7 @@ class File(Case):
             "jwt": [{"issuer": {**usual, "url": cls.provider.url}, "claimMappings": plain},
                     {"issuer": {**usual, "url": cls.impostor.url}, "claimMappings": plain}, {
                 "issuer": {**usual, "url": cls.hidden.name, "audiences": ["cluster", "ci"],
-                           "audienceMatchPolicy": "MatchAny",
+                           "audienceMatchPolicy": "MatchAny", "egressSelectorType": "cluster",
                            "discoveryURL": cls.hidden.url.replace("realm", "elsewhere")},
                 "claimValidationRules": [
                     {"claim": "hd", "requiredValue": "example.com"},
@@ -171,6 +182,9 @@ class File(Case):
         with concurrent.futures.ThreadPoolExecutor(len(tokens)) as pool:
             self.assertEqual(list(pool.map(self.name_of, tokens)), [None] * len(tokens))
         self.server.wait_said("calls itself")
+
+    def test_only_an_issuer_in_the_cluster_is_reached_through_the_egress_proxy(self):
+        self.assertEqual(set(self.tunnels), {f"127.0.0.1:{self.hidden.port}"})
 
     def test_expressions(self):
         def token(**changes):

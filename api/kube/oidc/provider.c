@@ -6,8 +6,10 @@
 
 #include "api/fetch/fetch.h"
 #include "api/kube/object/json.h"
+#include "api/kube/webhook/webhook.h"
 #include "base/mem.h"
 #include "base/url.h"
+#include "base/url_reference.h"
 
 /* It lives on its task's stack. */
 struct waiter {
@@ -48,6 +50,9 @@ static void get(struct oidc_provider *p, const char *url)
             "User-Agent: kube-apiserver/" KUBE_VERSION "\r\nAccept: application/json, */*\r\n",
         .timeout_ms = OIDC_FETCH_MS,
         .body_bytes_max = OIDC_DOCUMENT_BYTES_MAX,
+        .proxy = val_str_is(p->issuer, "egressSelectorType", "cluster")
+                     ? kube_webhooks_cluster_proxy(p->server->webhooks)
+                     : NULL,
         .may_use_proxy = true,
     };
     p->call = fetch_start(p->client, &request, &callbacks, p);
@@ -126,12 +131,7 @@ static const char *follow_redirect(struct oidc_provider *p, struct arena *a, con
         return "too many redirects";
     }
     const struct url from = url_split(slice_str(p->url));
-    const char *scheme = str_of_slice(a, from.scheme);
-    if (str_starts(location, "//")) {
-        location = str_printf(a, "%s:%s", scheme, location);
-    } else if (*location == '/') {
-        location = str_printf(a, "%s://%s%s", scheme, str_of_slice(a, from.host.whole), location);
-    }
+    location = url_reference_resolve(a, p->url, location);
     const struct url to = url_split(slice_str(location));
     if (!url_scheme_is(&to, "https") && !slice_eq(to.scheme, from.scheme)) {
         return str_printf(a, "a redirect to %s is not followed", str_quote(a, location));
@@ -195,7 +195,8 @@ enum err oidc_provider_open(struct kube_server *server, const struct val *issuer
 
 struct oidc_provider *oidc_provider_share(struct oidc_provider *provider, const struct val *issuer)
 {
-    for (const char *const *field = STRINGS("url", "discoveryURL", "certificateAuthority");
+    for (const char *const *field =
+             STRINGS("url", "discoveryURL", "certificateAuthority", "egressSelectorType");
          *field != NULL; field++) {
         if (!val_equal(val_get(issuer, *field), val_get(provider->issuer, *field))) {
             return NULL;
