@@ -164,6 +164,21 @@ class Record(Case):
         a.start("up", "--cluster-cidr=10.50.0.0/15,fd00::/56", "--enable=vxlan").ready()
         self.assertIn("vxlan", a.status()["features"])
 
+    def test_a_node_that_is_deleted_for_a_new_pod_range_keeps_its_server(self):
+        a = self.a.up()
+        b = self.host("b", 2).up("--join", a.invite("--server"))
+        a.ok("POST", "/api/v1/nodes", {"metadata": {"name": "b"}})
+        record = pathlib.Path(a.dir, "cluster.json")
+        wait_for(lambda: "nodeUID" in record.read_text())
+        b.process.stop()
+        a.process.stop()
+        a.start("up", "--cluster-cidr=10.70.0.0/16", "--change-cluster").ready()
+        a.ok("DELETE", "/api/v1/nodes/b")
+        wait_for(lambda: "nodeUID" not in record.read_text())
+        self.assertEqual(
+            [server.get("leaving", False) for server in json.loads(record.read_text())["servers"]],
+            [False, False])
+
     def test_keys_without_their_store_found_nothing(self):
         a = self.a.up()
         a.process.stop()
@@ -327,6 +342,8 @@ class Workers(Case):
         self.assertEqual((status, answer["message"]),
                          (403, "the token was made for a worker, not for a server"))
         self.assertEqual(call(a.address, "GET", SECRETS, token=secret_of(token))[0], 403)
+        request = self.request("b", "b", "server") | {"proof": "0" * 32}
+        self.assertEqual(call(a.address, "POST", JOIN, request, token=secret_of(token))[0], 403)
         wait_for(lambda: time.time() > int(fields_of(short)[1]) + 1)
         self.assertIn("expired", refusal(short))
         token = a.invite("--server")  # a server remembers for ten seconds a token that it has seen
@@ -364,9 +381,11 @@ class Servers(Case):
         b.crash()
         a.ok("POST", MAPS, {"metadata": {"name": "alone"}})
         b.start("up").ready()
+        os.makedirs(f"{a.dir}/store/backups")
         a.run("reset")
         a.process.wait_exit()
-        self.assertEqual(os.listdir(a.dir), [])
+        self.assertEqual(glob.glob("**", root_dir=a.dir, recursive=True),
+                         ["store", "store/backups"])
         b.await_roles(b="voter")
         self.assertEqual(b.maps(), {"kept", "second", "alone"})
         self.assertIn("--force", b.run("reset", status=1))
@@ -393,7 +412,8 @@ class Servers(Case):
                       a.ok("GET", "/api/v1/nodes/c")["metadata"]["labels"])
         a.ok("DELETE", "/api/v1/nodes/c")
         c.process.wait_exit(good=(3, ))
-        a.await_roles(a="voter", b="voter")
+        wait_for(lambda: [fault["fault"][:26]
+                          for fault in a.status()["faults"]] == ["the cluster has two voters"])
 
     def test_a_restore_on_one_server_takes_the_others_back(self):
         a, b, c = self.three()
@@ -403,11 +423,16 @@ class Servers(Case):
         self.assertEqual(os.stat(path).st_mode & 0o77, 0)
         subprocess.run([f"{PINTLE}utl", "check", path], check=True, capture_output=True)
         late = a.ok("POST", MAPS, {"metadata": {"name": "after"}})
+        key_file = pathlib.Path(b.dir, "authority/encryption.yaml")
+        key_file.write_text(rotated := key_file.read_text().replace("pintle", "rotated"))
         self.assertIn("still works", a.run("restore", path, status=1))
         old = a.process
         a.start("restore", path, "--force").ready()
         old.wait_exit(good=(0, ))
         a.await_roles(a="voter", b="voter", c="voter")
+        self.assertNotIn("rotated", key_file.read_text())
+        self.assertEqual([file.read_text() for file in pathlib.Path(b.dir).glob("authority.*/*")],
+                         [rotated])
         for host in b, c:
             self.assertEqual(host.maps(), {"before"})
             self.assertTrue(glob.glob(f"{host.dir}/store/member.*/snap/store.mdb"))
@@ -441,6 +466,10 @@ class Servers(Case):
                                  (whole[:99] + b"?!" + whole[101:], "nothing was restored")]:
             bad.write_bytes(content)
             self.assertIn(message, new.run("restore", str(bad), status=1))
+        os.makedirs(f"{new.dir}/authority/store-ca.key")  # the restore fails after the store
+        new.run("restore", path, "--name=new", status=1)
+        self.assertIn("was cut short", new.run("up", "--node=false", status=1))
+        os.rmdir(f"{new.dir}/authority/store-ca.key")
         new.start("restore", path, "--name=new").ready()
         self.assertEqual(new.ok("GET", f"{SECRETS}/s")["data"], made["data"])
         new.await_roles(new="voter")

@@ -42,7 +42,8 @@ static const struct flag flags[] = {
     {"authorization-always-allow-paths", 0, FLAG_STRINGS, CONTROL_OPEN_PATHS,
      "paths that are open on the ports of controllers and scheduler"},
     {"store-port", 0, FLAG_INT, "2379", "port for etcdctl and pintlectl"},
-    {"store-flag", 0, FLAG_STRINGS, NULL, "any flag of pintle, as in --store-flag=--wal-dir=DIR"},
+    {"store-flag", 0, FLAG_STRINGS, NULL,
+     "any flag of pintle, as in --store-flag=--snapshot-retention=10"},
 
     /* Flags of other commands that have other defaults here. */
     {"bind-address", 0, FLAG_STRING, "127.0.0.1",

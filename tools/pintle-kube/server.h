@@ -38,6 +38,8 @@ struct plane_member plane_member_of(struct program *p);
 /* The address of a host of `up`. `record` may be NULL. */
 const char *plane_own_address(struct arena *a, const struct program *p, const struct val *record);
 const char *plane_peer_url(struct arena *a, const struct program *p, const char *address);
+/* The value that --store-flag gives to a flag such as "--wal-dir="; NULL when it gives none. */
+const char *plane_store_flag(const struct program *p, const char *prefix);
 const char *plane_backup_folder(struct arena *a, const struct program *p);
 bool plane_has_default_backups(const struct program *p, const struct plane_member *member);
 /* The store's command line, NULL-terminated. */

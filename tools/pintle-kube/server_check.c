@@ -28,6 +28,7 @@ static void check_store_is_there(struct program *p)
 
 void plane_check_directory(struct program *p, const struct plane_member *member)
 {
+    home_check_restore(p);
     const char *stray = plane_path(p, "member");
     bool has_stray = access(stray, F_OK) == 0;
     if (has_stray && access(plane_path(p, "store/member"), F_OK) != 0) {
@@ -39,7 +40,7 @@ void plane_check_directory(struct program *p, const struct plane_member *member)
         log_warn(p->log, "this store is not served; the server's is in the folder \"store\"",
                  F_STR("path", stray));
     }
-    if (member->alone) {
+    if (member->alone && plane_store_flag(p, "--data-dir=") == NULL) {
         check_store_is_there(p);
     }
 }

@@ -35,8 +35,7 @@ const char *plane_peer_url(struct arena *a, const struct program *p, const char 
     return cluster_url_of(a, address, option_number(p->flags, "store-port", 1, UINT16_MAX - 1) + 1);
 }
 
-/* The value that --store-flag gives to a flag such as "--wal-dir="; NULL when it gives none. */
-static const char *store_flag(const struct program *p, const char *prefix)
+const char *plane_store_flag(const struct program *p, const char *prefix)
 {
     const char *value = NULL;
     for (const char *const *word = option_list(p->flags, "store-flag");
@@ -48,7 +47,7 @@ static const char *store_flag(const struct program *p, const char *prefix)
 
 const char *plane_backup_folder(struct arena *a, const struct program *p)
 {
-    const char *given = store_flag(p, "--snapshot-dir=");
+    const char *given = plane_store_flag(p, "--snapshot-dir=");
     return given != NULL
                ? given
                : home_path(a, p,
@@ -57,7 +56,7 @@ const char *plane_backup_folder(struct arena *a, const struct program *p)
 
 bool plane_has_default_backups(const struct program *p, const struct plane_member *member)
 {
-    return member->enrolled_name != NULL && store_flag(p, "--snapshot-schedule=") == NULL;
+    return member->enrolled_name != NULL && plane_store_flag(p, "--snapshot-schedule=") == NULL;
 }
 
 struct plane_member plane_member_of(struct program *p)

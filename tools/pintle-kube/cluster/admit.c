@@ -13,6 +13,7 @@
 #include "tools/pintle-kube/pki.h"
 
 #define CERTIFICATE_DAYS 365
+#define TOKEN_USER "system:bootstrap:"
 #define WRITES_MAX 5u
 
 struct applicant {
@@ -75,6 +76,20 @@ static struct kube_status *check_right(struct arena *a, const struct kube_user *
                               "without a token, a node can only renew its own certificates");
 }
 
+static struct kube_status *check_proof(struct keeper_pass *s, const struct kube_user *user,
+                                       struct slice given)
+{
+    const char *proof =
+        str_starts(user->name, TOKEN_USER)
+            ? keys_proof(s->arena, s->keeper->program, user->name + strlen(TOKEN_USER))
+            : NULL;
+    bool holds = proof != NULL && given.len == strlen(proof) &&
+                 CRYPTO_memcmp(proof, given.data, given.len) == 0;
+    return holds ? NULL
+                 : kube_fail(s->arena, 403, "Forbidden",
+                             "the token is not one of `pintle-kube invite --server`");
+}
+
 static bool is_running(struct keeper_pass *s, const struct val *server)
 {
     return val_str_is(server, "member",
@@ -108,9 +123,12 @@ static struct kube_status *claim_name(struct keeper_pass *s, const struct kube_u
     if (failure != NULL || (claim.key != NULL && str_eq(claim.key, host->key))) {
         return failure;
     }
+    if (claim.key != NULL && admit_key_of(user) != NULL) {
+        return kube_fail(s->arena, 401, "Unauthorized", "the host %s was removed or replaced",
+                         host->name);
+    }
     /* A node that has joined after the backup that was restored has a certificate and no claim. */
-    bool is_entitled = val_contains(user->groups, KUBE_MASTERS) ||
-                       (claim.key == NULL && admit_key_of(user) != NULL);
+    bool is_entitled = val_contains(user->groups, KUBE_MASTERS) || admit_key_of(user) != NULL;
     failure = is_entitled ? NULL : check_name_is_free(s, host);
     claim.key = host->key;
     return failure != NULL ? failure
@@ -169,7 +187,10 @@ struct kube_status *admit_host(struct keeper_pass *s, const struct kube_user *us
     struct applicant host;
     struct kube_status *failure = read_applicant(a, request, &host);
     failure = failure != NULL ? failure : check_right(a, user, &host);
-    failure = failure != NULL || !host.as_server ? failure : check_room(s, host.name);
+    if (failure == NULL && host.as_server) {
+        failure = check_proof(s, user, val_slice(request, "proof"));
+        failure = failure != NULL ? failure : check_room(s, host.name);
+    }
     failure = failure != NULL ? failure : claim_name(s, user, &host);
     if (failure != NULL) {
         return failure;
@@ -314,6 +335,9 @@ struct kube_status *admit_member(struct keeper_pass *s, const struct val *reques
     for (unsigned i = 1; fault != NULL && i < WRITES_MAX; i++) {
         fault = enter_server(s, request, id);
     }
+    struct val *keys = NULL;
+    fault = fault != NULL ? fault : keys_pack(a, s->keeper->program, &keys);
+    val_put(a, answer, "keys", keys);
     val_add(answer, "members", s->members);
     return keeper_unavailable(a, fault);
 }

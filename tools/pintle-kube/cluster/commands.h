@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "tools/pintle-kube/cluster/home.h"
+#include "tools/pintle-kube/cluster/token.h"
 
 extern const struct kube_command up_command, invite_command, status_command, backup_command,
     restore_command, remove_command, reset_command;
@@ -24,8 +25,10 @@ const char *up_choose_name(struct program *p, const struct val *saved_flags, boo
 
 /* --- join.c --- */
 
-/* Enrol this host by the token of --join. It may give --advertise-address. */
-void join_cluster(struct program *p);
+/* Read --join, and check that this host can use it. */
+const struct join_token *join_take_token(struct program *p);
+/* Enrol this host. It may give --advertise-address. */
+void join_cluster(struct program *p, const struct join_token *token);
 /* Make `record` the copy on a stopped server. A store from before a restore is set aside. */
 void join_follow_record(struct arena *a, struct program *p, const struct val *record);
 

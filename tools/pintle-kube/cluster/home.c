@@ -103,6 +103,14 @@ struct val *home_node_flags(struct arena *a, const struct val *flags)
     return words;
 }
 
+void home_check_restore(struct program *p)
+{
+    if (home_has(p->arena, p, HOME_RESTORING)) {
+        options_fail(
+            "a restore was cut short: run `pintle-kube restore` again, with the same file");
+    }
+}
+
 /* A start that fails early leaves folders, but neither a log nor a store. */
 bool home_has_store(struct arena *a, const struct program *p)
 {

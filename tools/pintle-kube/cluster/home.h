@@ -20,6 +20,7 @@
 #define HOME_RECORD "cluster.json"
 #define HOME_HOST "host.json"
 #define HOME_FLAGS "flags.yaml"
+#define HOME_RESTORING "restoring" /* while store, keys and record may not fit together */
 #define HOME_BACKUPS "backups"
 #define HOME_KEY "node/host" /* a stem: .key, and .crt for clients */
 #define HOME_SERVING "node/serving.crt"
@@ -52,6 +53,8 @@ void home_save_flags(struct arena *a, const struct program *p, const struct val 
 /* The words for the command `node` among such flags, as a list. */
 struct val *home_node_flags(struct arena *a, const struct val *flags);
 
+/* End the program if a restore was cut short. */
+void home_check_restore(struct program *p);
 /* Whether a member has stored anything here. */
 bool home_has_store(struct arena *a, const struct program *p);
 /* Move the stopped member's files aside. Returns their new path, or NULL if there are none. */

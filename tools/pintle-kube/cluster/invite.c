@@ -10,6 +10,7 @@
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/cluster/token.h"
 #include "tools/pintle-kube/pki.h"
@@ -72,10 +73,13 @@ static void invite_host(struct invitation *i, const char *role)
     const struct join_token token = {
         .role = role,
         .secret = str_printf(a, "%s.%s", id, secret),
+        .proof = str_eq(role, "server") ? keys_proof(a, p, id) : "-",
         .expires_s = pki_now_s() + life_s(p, str_eq(role, "server") ? HOUR_S : PKI_DAY_S),
         .fingerprint = pki_fingerprint(a, slice_str(plane_public_authority(a, p))),
         .urls = i->urls,
     };
+    options_check(token.proof == NULL || token.fingerprint == NULL ? "authority/ lacks the CA"
+                                                                   : NULL);
     const char *expiry = timestamp_text(a, token.expires_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS);
     const char *name = str_printf(a, "bootstrap-token-%s", id);
     const char *const data[][2] = {

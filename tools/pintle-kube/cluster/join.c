@@ -21,16 +21,6 @@
 #define PATIENCE_MS 20000u /* with a server that is starting, or has no leader */
 #define RETRY_MS 200u
 
-/* The process list would show the token for as long as `up` runs. */
-static struct join_token take_token(struct program *p)
-{
-    struct join_token token;
-    char *word = (char *)(uintptr_t)flag_text(p->flags, "join");
-    options_check(join_token_parse(p->arena, word, &token));
-    memset(word, '*', strlen(word));
-    return token;
-}
-
 static struct node_reply call(struct program *p, struct kubeconfig config, const char *path,
                               const struct val *body)
 {
@@ -116,6 +106,7 @@ static const char *apply(struct program *p, const struct join_token *token, cons
         if (reply.fault == NULL) {
             choose_address(p, *url);
             *request = credentials_request(a, p, name, token->role, plane_own_address(a, p, NULL));
+            val_set_str(a, *request, "proof", token->proof);
             uint64_t end_ms = loop_now_ms(p->loop) + PATIENCE_MS;
             do {
                 reply = call(p, config, ROUTE_JOIN, *request);
@@ -147,6 +138,17 @@ static void check_directory(struct program *p, const struct join_token *token,
     }
 }
 
+/* The process list would show the token for as long as `up` runs. */
+const struct join_token *join_take_token(struct program *p)
+{
+    struct join_token *token = xarena_alloc(p->arena, sizeof(*token));
+    const char *word = flag_text(p->flags, "join");
+    options_check(join_token_parse(p->arena, word, token));
+    memset((char *)(uintptr_t)word, '*', strlen(word));
+    check_directory(p, token, home_enrolment(p->arena, p));
+    return token;
+}
+
 void join_follow_record(struct arena *a, struct program *p, const struct val *record)
 {
     const struct val *copy = home_record(a, p);
@@ -160,29 +162,33 @@ void join_follow_record(struct arena *a, struct program *p, const struct val *re
     }
 }
 
-void join_cluster(struct program *p)
+void join_cluster(struct program *p, const struct join_token *token)
 {
     struct arena *a = p->arena;
-    const struct join_token token = take_token(p);
+
     const struct enrolment before = home_enrolment(a, p);
-    check_directory(p, &token, before);
+
     const struct enrolment host = {
         before.name != NULL ? before.name : up_choose_name(p, options_given(a, p->flags), true),
-        str_eq(token.role, "server")};
+        str_eq(token->role, "server")};
     struct val *request = NULL;
     struct val *answer = NULL;
-    const char *fault = apply(p, &token, host.name, &request, &answer);
+    const char *fault = apply(p, token, host.name, &request, &answer);
     if (fault != NULL && before.name != NULL && before.is_server == host.is_server) {
         log_warn(p->log, "going on without the token, since this host has joined before",
                  F_STR("error", fault));
         return;
     }
-    options_check(fault);
+    if (fault != NULL) {
+        options_fail("%s%s", fault,
+                     before.name != NULL ? "\n`pintle-kube up` starts this host as a worker again."
+                                         : "");
+    }
     options_check(val_has(answer, "record.id") ? NULL : "the server's answer lacks the record");
     options_check(credentials_keep(a, p, request, answer));
     join_follow_record(a, p, val_at(answer, "record"));
     options_check(host.is_server && !before.is_server ? keys_unpack(a, p, val_at(answer, "keys"))
                                                       : NULL);
     home_enrol(p, host);
-    log_info(p->log, "joined the cluster", F_STR("name", host.name), F_STR("role", token.role));
+    log_info(p->log, "joined the cluster", F_STR("name", host.name), F_STR("role", token->role));
 }

@@ -154,15 +154,18 @@ static bool promote(struct keeper_pass *s)
 }
 
 /* Only a Node that the record has seen counts as deleted. Both are in one store, so a restore
- * cannot set them apart. */
+ * cannot set them apart. A Node from before a change of the pods' range has to be deleted, and its
+ * server stays. */
 static void follow_node(struct keeper_pass *s, struct val *server)
 {
     struct arena *a = s->arena;
     const struct node_reply node = keeper_call_node(s, "GET", val_str(server, "name"), NULL);
     if (node.code == 404 && val_remove(server, "nodeUID") != NULL) {
-        val_set_bool(a, server, "leaving", true);
-    } else if (node.object != NULL) {
+        const char *ranges = val_str(s->record, "podRanges");
+        val_set_bool(a, server, "leaving", record_covers(a, ranges, val_str(server, "nodeRanges")));
+    } else if (node.object != NULL && !val_str_is(server, "nodeUID", meta_uid(node.object))) {
         val_set_str(a, server, "nodeUID", meta_uid(node.object));
+        val_set_str(a, server, "nodeRanges", val_str(s->record, "podRanges"));
     }
     if (node.object != NULL && meta_label(node.object, ROLE_LABEL) == NULL) {
         struct val *patch = val_new_map(a);

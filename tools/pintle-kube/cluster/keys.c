@@ -1,7 +1,10 @@
 /* keys.c - see keys.h. */
 #include "tools/pintle-kube/cluster/keys.h"
 
+#include <inttypes.h>
+#include <openssl/hmac.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "api/kube/object/json.h"
 #include "api/kube/object/names.h"
@@ -9,6 +12,7 @@
 #include "controllers/kubelet/host/files.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/cluster/record.h"
+#include "tools/pintle-kube/pki.h"
 
 #define LAST_KEY "sa.key" /* it stands for the whole folder */
 
@@ -45,6 +49,17 @@ const char *keys_pack(struct arena *a, const struct program *p, struct val **out
                : str_printf(a, "%s lacks the cluster's keys", folder);
 }
 
+/* A store that was set aside may need the old content. */
+static const char *keep_old(struct arena *a, const struct program *p, const char *name,
+                            struct slice next)
+{
+    struct slice old = host_read_bytes(a, home_path(a, p, host_join(a, "authority", name)));
+    return old.len == 0 || slice_eq(old, next)
+               ? NULL
+               : home_write(a, p, str_printf(a, KEYS_REPLACED "%" PRId64 "/%s", pki_now_s(), name),
+                            old);
+}
+
 static const char *unpack_file(struct arena *a, const struct program *p, const struct val *file)
 {
     struct slice text;
@@ -52,16 +67,36 @@ static const char *unpack_file(struct arena *a, const struct program *p, const s
         !str_unbase64(a, val_slice(file, ""), BASE64_PADDED, &text)) {
         return "the cluster's keys are malformed";
     }
-    return home_write(a, p, host_join(a, "authority", file->key), text);
+    const char *fault = keep_old(a, p, file->key, text);
+    return fault != NULL ? fault : home_write(a, p, host_join(a, "authority", file->key), text);
 }
 
 const char *keys_unpack(struct arena *a, const struct program *p, const struct val *keys)
 {
     const char *fault = NULL;
+    if (val_get(keys, LAST_KEY) != NULL && val_get(keys, KEYS_ENCRYPTION_GIVEN) == NULL) {
+        fault = keep_old(a, p, KEYS_ENCRYPTION_GIVEN, slice_str(""));
+        if (fault == NULL) {
+            (void)unlink(home_path(a, p, "authority/" KEYS_ENCRYPTION_GIVEN)); /* mostly absent */
+        }
+    }
     VAL_EACH (file, val_is(keys, VAL_MAP) ? keys : NULL) {
         fault = fault != NULL || str_eq(file->key, LAST_KEY) ? fault : unpack_file(a, p, file);
     }
     return fault != NULL ? fault : unpack_file(a, p, val_get(keys, LAST_KEY));
+}
+
+const char *keys_proof(struct arena *a, const struct program *p, const char *id)
+{
+    struct slice key = slice_str("");
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    if (str_read_file(a, home_path(a, p, "authority/ca.key"), &key, NULL) != OK) {
+        return NULL;
+    }
+    ASSERT(HMAC(EVP_sha256(), key.data, (int)key.len, (const uint8_t *)id, strlen(id), sum, &len) !=
+           NULL);
+    return pki_hex(a, slice_of(sum, len / 2));
 }
 
 struct slice keys_authority(struct arena *a, const struct val *keys)

@@ -3,7 +3,7 @@
  * What        The files of authority/ as a map from names to base64. An encryption configuration
  *             that the operator has given goes along.
  * Callers     the routes, join.c, backup.c, restore.c; `server` for its scheduled backups.
- * Thread      the arena's owner. Each function returns NULL, or the fault.
+ * Thread      the arena's owner. A MUST_CHECK function returns NULL, or the fault.
  */
 #ifndef TOOLS_PINTLE_KUBE_CLUSTER_KEYS_H
 #define TOOLS_PINTLE_KUBE_CLUSTER_KEYS_H
@@ -14,9 +14,14 @@
 #define KEYS_ENCRYPTION_GIVEN "encryption-given.yaml" /* its name in authority/ of other hosts */
 #define KEYS_ENCRYPTION_PATH "pki/encryption-path"    /* has its path on this host */
 
+#define KEYS_REPLACED "authority." /* and a time: a folder of the files that others have replaced */
+
 MUST_CHECK const char *keys_pack(struct arena *a, const struct program *p, struct val **out);
 MUST_CHECK const char *keys_unpack(struct arena *a, const struct program *p,
                                    const struct val *keys);
+/* A server's token needs this beside the bootstrap token `id`, so that access to Secrets does
+ * not give all keys. NULL without the CA's key. */
+const char *keys_proof(struct arena *a, const struct program *p, const char *id);
 /* The certificate of the cluster's CA among them. */
 struct slice keys_authority(struct arena *a, const struct val *keys);
 /* What a backup holds beside the store: JSON with "keys", "record" and "flags". */

@@ -4,10 +4,13 @@
 
 #include "api/kube/object/names.h"
 #include "api/task/child.h"
+#include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/migrate/files.h"
+#include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/server.h"
 
@@ -15,10 +18,9 @@
 #define LOOK_MS 100u
 #define CLEANUP_MS 180000u
 
-/* The store goes first, so a reset that is cut short leaves nothing that could serve. */
-static const char *const own_files[] = {"store",   "authority", "pki",       "admin.kubeconfig",
-                                        "node",    HOME_FLAGS,  HOME_RECORD, HOME_HOST,
-                                        "up.lock", NULL};
+static const char *const own_files[] = {
+    HOME_RESTORING, "authority", "pki",     "admin.kubeconfig", "node",
+    HOME_FLAGS,     HOME_RECORD, HOME_HOST, "up.lock",          NULL};
 
 /* Returns NULL once the host is gone. `proof` shows that the name is still the caller's. */
 static const char *remove_host(struct program *p, const char *name, const struct val *proof)
@@ -88,6 +90,28 @@ static void clean_node(struct program *p, const struct val *saved_flags)
     }
 }
 
+/* The store goes first, so a reset that is cut short leaves nothing that could serve. A plain
+ * server keeps its scheduled backups there. */
+static void remove_files(struct program *p)
+{
+    struct arena *a = p->arena;
+    const char *store = home_path(a, p, "store");
+    VAL_EACH (name, host_list(a, store)) {
+        if (!str_starts(name->string, LAYOUT_BACKUPS)) {
+            files_remove(host_join(a, store, name->string));
+        }
+    }
+    (void)rmdir(store); /* unless it has backups, or is a mount point */
+    for (const char *const *name = own_files; *name != NULL; name++) {
+        files_remove(home_path(a, p, *name));
+    }
+    VAL_EACH (name, host_list(a, home_path(a, p, ""))) {
+        if (str_starts(name->string, KEYS_REPLACED)) {
+            files_remove(home_path(a, p, name->string));
+        }
+    }
+}
+
 static void run_reset(struct program *p)
 {
     struct arena *a = p->arena;
@@ -96,7 +120,7 @@ static void run_reset(struct program *p)
     const struct val *record = home_record(a, p);
     const struct val *saved_flags = home_flags(a, p);
     if (host.name == NULL && record == NULL && !home_has(a, p, "authority/ca.crt") &&
-        !home_has(a, p, HOME_KEY ".key")) {
+        !home_has(a, p, HOME_KEY ".key") && !home_has(a, p, HOME_RESTORING)) {
         options_fail("%s belongs to no cluster, or needs sudo", directory);
     }
     leave(p, host, record);
@@ -105,9 +129,7 @@ static void run_reset(struct program *p)
     if (host.name != NULL && record != NULL && val_bool_or(saved_flags, "node", true)) {
         clean_node(p, saved_flags);
     }
-    for (const char *const *name = own_files; *name != NULL; name++) {
-        files_remove(home_path(a, p, *name));
-    }
+    remove_files(p);
     printf("This host is out of its cluster. Backups, local volumes and images were kept.\n");
 }
 

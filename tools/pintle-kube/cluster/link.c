@@ -20,6 +20,8 @@
 #define VOLUMES_FOLDER "/var/lib/pintle-volumes"
 #define LOOK_MS 20u
 #define RENEWAL_LOOK_MS 2000u /* for a new address */
+#define RECORD_LOOK_MS 300u
+#define RECORD_LOOKS_MAX 20u
 #define RETRY_MAX_MS 30000u
 
 static const char *absolute_path(struct program *p, const char *name)
@@ -206,30 +208,54 @@ bool node_link_connect(struct node_link *link, const char *node)
     return !p->stopping;
 }
 
-/* Without a copy on disk the process would restart again and again. */
-static void on_record(void *arg, const struct val *before, const struct val *after)
+/* Anyone who may write the ConfigMap could forge it, so it only prompts a call to a server. */
+static void on_published(void *arg, const struct val *before, const struct val *after)
 {
     (void)before;
     struct node_link *link = arg;
-    struct program *p = link->program;
     struct arena *a = xarena_create(0);
-    const struct val *record =
-        record_parse(a, val_slice(val_get(val_at(after, "data"), RECORD_CONFIG_KEY), ""));
+    struct slice text = val_slice(val_get(val_at(after, "data"), RECORD_CONFIG_KEY), "");
+    link->published_generation = val_int(record_parse(a, text), "generation");
+    link->looks_left = RECORD_LOOKS_MAX;
+    node_duty_wake(&link->record_duty);
+    arena_destroy(&a);
+}
+
+/* Without a copy on disk the process would restart again and again. */
+static void take_record(struct node_link *link, struct arena *a, const struct val *record)
+{
+    struct program *p = link->program;
+    set_servers(link, a, record);
+    const char *fault = record_save(a, link->copy, record);
+    if (fault == NULL && link->host.name != NULL && !link->host.is_server) {
+        fault = record_save(a, home_path(a, p, HOME_RECORD), record); /* for the commands */
+    }
+    if (fault != NULL) {
+        log_warn(p->log, "cannot save the cluster's record", F_STR("error", fault));
+    } else if (!record_same_settings(record, link->record)) {
+        program_restart(p, "the cluster's settings have changed");
+    }
+}
+
+/* A server's copy may be a moment behind the ConfigMap. */
+static uint64_t fetch_record(void *arg, struct task *task, struct arena *a)
+{
+    struct node_link *link = arg;
+    if (link->looks_left == 0) {
+        return DUTY_WHEN_WOKEN;
+    }
+    const struct val *status =
+        node_call_as(&link->reader, task, a, "GET", ROUTE_STATUS, NULL).object;
+    const struct val *record = val_at(status, "record");
     const char *id = cluster_of(a, link);
     if (id != NULL && val_str_is(record, "id", id) &&
         (link->record == NULL || record_is_newer(record, link->record))) {
-        set_servers(link, a, record);
-        const char *fault = record_save(a, link->copy, record);
-        if (fault == NULL && link->host.name != NULL && !link->host.is_server) {
-            fault = record_save(a, home_path(a, p, HOME_RECORD), record); /* for the commands */
-        }
-        if (fault != NULL) {
-            log_warn(p->log, "cannot save the cluster's record", F_STR("error", fault));
-        } else if (!record_same_settings(record, link->record)) {
-            program_restart(p, "the cluster's settings have changed");
-        }
+        take_record(link, a, record);
     }
-    arena_destroy(&a);
+    bool has_arrived =
+        record != NULL && val_int(record, "generation") >= link->published_generation;
+    link->looks_left = has_arrived ? 0 : link->looks_left - (record != NULL);
+    return status != NULL ? RECORD_LOOK_MS : RENEWAL_LOOK_MS;
 }
 
 /* With commas. A cloud's controller may have given the Node further ones. */
@@ -283,13 +309,14 @@ void node_link_follow(struct node_link *link, const struct kubelet *kubelet)
     const struct follower_config config = {.resource = KUBE_RESOURCE(configmaps),
                                            .namespace = "kube-system",
                                            .fields = "metadata.name=" RECORD_CONFIG_MAP,
-                                           .changed = on_record,
+                                           .changed = on_published,
                                            .arg = link};
     link->kubelet = kubelet;
+    node_duty_start(&link->record_duty, p->tasks, fetch_record, link);
     link->follower = follower_start(&link->reader, &config);
     if (link->host.name != NULL) {
         link->life = pki_validity_of_files(p->arena, home_path(p->arena, p, HOME_KEY));
-        node_duty_start(&link->duty, p->tasks, renew, link);
+        node_duty_start(&link->renewal_duty, p->tasks, renew, link);
     }
 }
 

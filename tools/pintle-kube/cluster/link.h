@@ -29,7 +29,9 @@ struct node_link {
     struct kube_servers servers;
     struct follower *follower;
     const struct kubelet *kubelet;
-    struct node_duty duty;
+    struct node_duty record_duty, renewal_duty;
+    int64_t published_generation;
+    unsigned looks_left;      /* for a record of that generation */
     struct pki_validity life; /* of the certificate that the clients have */
     uint64_t pause_ms;
 };

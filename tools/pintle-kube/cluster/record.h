@@ -10,7 +10,7 @@
  *               serviceRanges, podRanges, names    texts with commas; no podRanges: no nodes
  *               domain         of Services
  *               features       the built-ins that are on
- *               servers        name, url, peerURL, member (its id), version, nodeUID,
+ *               servers        name, url, peerURL, member (its id), version, nodeUID, nodeRanges,
  *                              enrolled (it runs under `up`), leaving
  *               restored       only in a copy: its epoch has yet to reach the store
  * Callers     the commands `server`, `node`, and those of this folder.
@@ -42,10 +42,12 @@ struct val *record_server(const struct val *record, const char *name);
 /* `first`, which may be NULL, and the URLs of the servers. The list ends with NULL. */
 const char *const *record_urls(struct arena *a, const struct val *record, const char *first);
 
-/* record_flags.c, for `server`. Both end the program with a message. */
+/* record_flags.c, for `server`. A wrong flag ends the program with a message. */
 
 extern const struct option_group record_options;
 
+/* Each of `ranges` is within the wider one in its place. A second IP family may follow. */
+bool record_covers(struct arena *a, const char *wider, const char *ranges);
 /* `is_new`: the cluster has no data yet, so the built-ins are on. */
 struct val *record_seed(struct program *p, const char *id, bool is_new);
 /* Change the record as the flags ask, or refuse them. Flags that are not given follow it. */

@@ -44,8 +44,7 @@ struct val *record_seed(struct program *p, const char *id, bool is_new)
     return record;
 }
 
-/* Each old range is within the new one in its place. A second IP family may follow. */
-static bool covers(struct arena *a, const char *wider, const char *ranges)
+bool record_covers(struct arena *a, const char *wider, const char *ranges)
 {
     const char **outer = str_split(a, wider, ',');
     for (const char **inner = str_split(a, ranges, ','); *inner != NULL; inner++, outer++) {
@@ -69,7 +68,7 @@ static void meet(struct program *p, struct val *record, const char *key, const c
         option_default(p->flags, name, kept);
     }
     const char *asked = flag_text(p->flags, name);
-    if (kept != NULL && !str_eq(kept, asked) && !covers(a, asked, kept) &&
+    if (kept != NULL && !str_eq(kept, asked) && !record_covers(a, asked, kept) &&
         !option_on(p->flags, "change-cluster")) {
         options_fail("--%s is %s, but the cluster has %s. Leave the flag out. To change it, add "
                      "--change-cluster: %s.",

@@ -65,7 +65,7 @@ static struct source read_source(struct program *p)
     }
     if (source.record != NULL
             ? !str_eq(val_str(record, "id"), val_str(source.record, "id"))
-            : home_has_store(a, p) &&
+            : home_has_store(a, p) && !home_has(a, p, HOME_RESTORING) &&
                   !slice_eq(source.authority, keys_authority(a, val_at(attached, "keys")))) {
         options_fail(
             "this host belongs to another cluster than %s; `pintle-kube reset` takes it out",
@@ -103,7 +103,7 @@ static void check_others_are_down(struct program *p, const struct source *source
     kube_client_deinit(&client);
 }
 
-static void restore_file(struct program *p, const char *file, uint64_t bump)
+static bool restore_file(struct program *p, const char *file, uint64_t bump)
 {
     struct arena *a = p->arena;
     const char *const words[] = {
@@ -124,19 +124,18 @@ static void restore_file(struct program *p, const char *file, uint64_t bump)
     flags_add(&utl->flags, restore_flags);
     options_require(flags_parse(&utl->flags, words, ARRAY_LEN(words), &ec), &ec);
     const char *aside = home_set_store_aside(a, p);
-    if (restore_run(utl) != 0) {
-        options_require(
-            aside != NULL ? files_move(aside, home_path(a, p, "store/" LAYOUT_MEMBER), &ec) : OK,
-            &ec);
-        options_fail(
-            "nothing was restored. This host is stopped; `pintle-kube up` starts it as it was.");
-    }
+    bool restored = restore_run(utl) == 0;
     log_destroy(&utl->log);
-    printf("Restored %s.%s\n", file,
-           aside != NULL ? str_printf(a, " The former store is in %s.", aside) : "");
+    if (restored) {
+        printf("Restored %s.%s\n", file,
+               aside != NULL ? str_printf(a, " The former store is in %s.", aside) : "");
+    } else if (aside != NULL) {
+        options_require(files_move(aside, home_path(a, p, "store/" LAYOUT_MEMBER), &ec), &ec);
+    }
+    return restored;
 }
 
-static void restore_survivor(struct program *p, uint64_t bump)
+static bool restore_survivor(struct program *p, uint64_t bump)
 {
     struct survivor *survivor = xarena_calloc(p->arena, 1, sizeof(*survivor));
     struct err_ctx ec = {{0}};
@@ -149,7 +148,34 @@ static void restore_survivor(struct program *p, uint64_t bump)
                survivor->revision, survivor->swap.kept.snap.text);
     }
     survivor_close(survivor);
-    options_require(err_wrap(&ec, e, "this host's store cannot be used; restore a backup"), &ec);
+    if (e != OK) {
+        (void)fprintf(stderr, "Error: this host's store cannot be used, so restore a backup: %s\n",
+                      ec.text);
+    }
+    return e == OK;
+}
+
+static void end_restore(struct program *p)
+{
+    const char *marker = home_path(p->arena, p, HOME_RESTORING);
+    struct err_ctx ec = {{0}};
+    options_require(unlink(marker) == 0 ? files_sync_parent(marker, &ec)
+                                        : files_fail("remove", marker, &ec),
+                    &ec);
+}
+
+static void restore_store(struct program *p, const char *file, uint64_t bump)
+{
+    bool repeats = home_has(p->arena, p, HOME_RESTORING);
+    options_check(home_write(p->arena, p, HOME_RESTORING, slice_str("")));
+    if (file != NULL ? restore_file(p, file, bump) : restore_survivor(p, bump)) {
+        return;
+    }
+    if (!repeats) {
+        end_restore(p);
+    }
+    options_fail(
+        "nothing was restored. This host is stopped; `pintle-kube up` starts it as it was.");
 }
 
 static void take_flags(struct program *p, const struct val *attached)
@@ -210,11 +236,7 @@ static void run_restore(struct program *p)
     service_stop(p, false);
     (void)plane_lock(p);
     int64_t epoch = next_epoch(p, source.record);
-    if (source.file != NULL) {
-        restore_file(p, source.file, bump_for(&source, epoch));
-    } else {
-        restore_survivor(p, bump_for(&source, epoch));
-    }
+    restore_store(p, source.file, bump_for(&source, epoch));
     options_check(source.keys != NULL ? keys_unpack(a, p, source.keys) : NULL);
     take_flags(p, source.flags);
     (void)unlink(
@@ -222,11 +244,14 @@ static void run_restore(struct program *p)
     val_set_int(a, source.record, "epoch", epoch);
     val_set_bool(a, source.record, "restored", true);
     options_check(record_save(a, home_path(a, p, HOME_RECORD), source.record));
+    if (runs_up) {
+        home_enrol(p, (struct enrolment){host.name, true});
+    }
+    end_restore(p);
     if (!runs_up) {
         printf("Start `pintle-kube server` with its usual flags, but without --initial-cluster.\n");
         return;
     }
-    home_enrol(p, (struct enrolment){host.name, true});
     (void)fflush(stdout);
     program_become(STRINGS("pintle-kube", "up", "--data-dir", flag_text(p->flags, "data-dir"),
                            option_on(p->flags, "foreground") ? "--foreground" : NULL));

@@ -169,6 +169,10 @@ static void add_servers(struct report *r)
                 "start it, or upgrade it if it runs an earlier release");
         }
     }
+    if (voters == 2) {
+        add_fault(r, "", "the cluster has two voters, and stops when either fails",
+                  "add a third server with `pintle-kube invite --server`");
+    }
     val_set_bool(a, r->tree, "quorum", r->serving_url != NULL);
     val_set_int(a, r->tree, "voters", voters);
     val_set_int(a, r->tree, "votersUp", voters_up);

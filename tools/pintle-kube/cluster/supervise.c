@@ -17,6 +17,7 @@
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/server.h"
 #include "tools/pintle/sd_notify.h"
@@ -173,7 +174,8 @@ static bool has_other_servers(const struct supervisor *s, const struct val *reco
     return val_count(record, "servers") > (record_server(record, s->host.name) != NULL ? 1u : 0u);
 }
 
-/* Returns --initial-cluster for a new learner, or NULL. Members are matched by their URLs. */
+/* Returns --initial-cluster for a new learner, or NULL. Members are matched by their URLs.
+ * The keys come along, since a restore may have brought back earlier ones. */
 static const char *become_member(struct supervisor *s, struct arena *a, const struct val *copy)
 {
     struct program *p = s->program;
@@ -198,6 +200,7 @@ static const char *become_member(struct supervisor *s, struct arena *a, const st
                  F_STR("reason", reply.fault));
         s->warn_ms = now_ms(s) + WARN_MS;
     }
+    options_check(reply.object != NULL ? keys_unpack(a, p, val_at(reply.object, "keys")) : NULL);
     const char *own =
         option_text(p->flags, "name") != NULL ? option_text(p->flags, "name") : s->host.name;
     const char *list = NULL;

@@ -6,12 +6,13 @@
 
 #include "base/hash.h"
 
-enum { SECRET, EXPIRY, FINGERPRINT, URLS, SUM, N_FIELDS };
+enum { SECRET, EXPIRY, FINGERPRINT, URLS, PROOF, SUM, N_FIELDS };
 
 const char *join_token_text(struct arena *a, const struct join_token *token)
 {
-    const char *fields = str_printf(a, "%s %" PRId64 " %s %s", token->secret, token->expires_s,
-                                    token->fingerprint, str_join(a, token->urls, ","));
+    const char *fields =
+        str_printf(a, "%s %" PRId64 " %s %s %s", token->secret, token->expires_s,
+                   token->fingerprint, str_join(a, token->urls, ","), token->proof);
     uint32_t sum = crc32c(crc32c(0, token->role, strlen(token->role)), fields, strlen(fields));
     const char *whole = str_printf(a, "%s %08" PRIx32, fields, sum);
     return str_printf(a, "pintle-%s-%s", token->role,
@@ -45,6 +46,7 @@ const char *join_token_parse(struct arena *a, const char *text, struct join_toke
     }
     if (whole && str_to_int(fields[EXPIRY], &out->expires_s)) {
         out->secret = fields[SECRET];
+        out->proof = fields[PROOF];
         out->fingerprint = fields[FINGERPRINT];
         out->urls = str_split(a, fields[URLS], ',');
         if (str_eq(join_token_text(a, out), text)) {

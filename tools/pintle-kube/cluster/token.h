@@ -1,9 +1,9 @@
 /* token.h - the one word that lets a host join.
  *
  * What        "pintle-ROLE-" and, in base64url, fields with spaces between them: a bootstrap token,
- *             its expiry, the CA's fingerprint, the servers' URLs, and a checksum of all that.
- *             The checksum only names a copying mistake. Servers believe nothing but the bootstrap
- *             token, whose Secret has the role and the expiry too.
+ *             its expiry, the CA's fingerprint, the servers' URLs, the proof, and a checksum of all
+ *             that. The checksum only names a copying mistake. Servers take role and expiry from
+ *             the bootstrap token's Secret.
  * Callers     invite.c, join.c.
  * Thread      the arena's owner.
  */
@@ -18,6 +18,7 @@
 struct join_token {
     const char *role; /* "server" or "worker" */
     const char *secret;
+    const char *proof; /* of keys_proof; "-" for a worker */
     int64_t expires_s; /* since 1970 */
     const char *fingerprint;
     const char *const *urls; /* at least one */

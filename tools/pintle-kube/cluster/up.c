@@ -81,6 +81,11 @@ static bool is_installed(struct arena *a, const char *program)
 
 static void check_host(struct program *p)
 {
+    home_check_restore(p);
+    if (plane_store_flag(p, "--wal-dir=") != NULL || plane_store_flag(p, "--data-dir=") != NULL) {
+        options_fail("restores and joins need the whole store in %s: mount a disk there instead",
+                     home_path(p->arena, p, "store"));
+    }
     if (!option_on(p->flags, "node")) {
         return;
     }
@@ -120,27 +125,26 @@ static void found_or_adopt(struct program *p)
     home_enrol(p, (struct enrolment){up_choose_name(p, flags_to_save(p), !has_node), true});
 }
 
-static void check_flags_fit_role(struct program *p, struct enrolment host)
+static void check_flags_fit_role(struct program *p, bool is_server)
 {
-    for (const char *const *name = up_cluster_flags; !host.is_server && *name != NULL; name++) {
+    for (const char *const *name = up_cluster_flags; !is_server && *name != NULL; name++) {
         if (option_given(p->flags, *name)) {
             options_fail("--%s changes the whole cluster: give it on a server", *name);
         }
     }
-    options_check(!host.is_server && !option_on(p->flags, "node") ? "a worker has to run pods"
-                                                                  : NULL);
+    options_check(!is_server && !option_on(p->flags, "node") ? "a worker has to run pods" : NULL);
 }
 
 /* A `server` may hold the directory, and has to stop first. */
-static void enrol(struct program *p)
+static void enrol(struct program *p, const struct join_token *token)
 {
     int lock = plane_lock(p);
-    if (option_text(p->flags, "join") != NULL) {
-        join_cluster(p);
+    if (token != NULL) {
+        join_cluster(p, token);
     } else if (!home_has(p->arena, p, HOME_HOST)) {
         found_or_adopt(p);
     }
-    check_flags_fit_role(p, home_enrolment(p->arena, p));
+
     (void)close(lock); /* only locked */
 }
 
@@ -166,18 +170,18 @@ static void run_up(struct program *p)
 {
     struct arena *a = p->arena;
     struct err_ctx ec = {{0}};
-    options_check(option_given(p->flags, "join") && option_text(p->flags, "join") == NULL
-                      ? "--join is empty"
-                      : NULL);
     options_check(option_on(p->flags, "create-authority")
                       ? "--create-authority is a flag of `server`"
                       : NULL);
     check_host(p);
     options_require(dirs_make(vfs_real(), home_path(a, p, ""), NULL, &ec), &ec);
+    const struct join_token *token = option_given(p->flags, "join") ? join_take_token(p) : NULL;
+    const struct enrolment host = home_enrolment(a, p);
+    check_flags_fit_role(p, token != NULL ? str_eq(token->role, "server")
+                                          : host.name == NULL || host.is_server);
     struct val *before = home_flags(a, p);
     bool by_service = !option_on(p->flags, "foreground") && service_is_installed(p);
-    if (by_service && home_has(a, p, HOME_HOST) && !option_given(p->flags, "join") &&
-        val_equal(before, flags_to_save(p))) {
+    if (by_service && host.name != NULL && token == NULL && val_equal(before, flags_to_save(p))) {
         run_service(p, before);
         return;
     }
@@ -185,7 +189,7 @@ static void run_up(struct program *p)
         service_stop(p, false);
     }
     int lock = service_lock(p);
-    enrol(p);
+    enrol(p, token);
     home_save_flags(a, p, flags_to_save(p));
     val_carry(a, before, flags_to_save(p), "advertise-address"); /* a join may have found it */
     if (by_service) {
