@@ -19,6 +19,8 @@
 #define ADDRESSES_MAX 64u /* of one Service; nodes with later names are left out */
 #define EVERY_PORT ""     /* the link that all Services of this controller have */
 #define CONFLICT "PortConflict"
+/* Its message lists the ports. They are in the status, because a tenant cannot write that. */
+#define HELD_CONDITION "pintle/PortsHeld"
 
 /* SSH, the store, the API, the parts of Kubernetes, and VXLAN. They count even while unused. */
 static const char *const reserved_ports[] = {
@@ -66,7 +68,7 @@ static bool is_eligible(const struct val *node)
 
 /* --- conflicts on all nodes --- */
 
-static bool holds(struct arena *a, const struct val *service, const char *key)
+static bool serves(struct arena *a, const struct val *service, const char *key)
 {
     VAL_EACH (port, val_at(val_first(val_at(service, "status.loadBalancer.ingress")), "ports")) {
         if (str_eq(port_key(a, port, "port"), key)) {
@@ -74,6 +76,12 @@ static bool holds(struct arena *a, const struct val *service, const char *key)
         }
     }
     return false;
+}
+
+static bool holds(struct arena *a, const struct val *service, const char *key)
+{
+    return http_list_has(val_str(meta_condition(service, HELD_CONDITION), "message"), key) ||
+           serves(a, service, key);
 }
 
 static bool share_family(const struct val *x, const struct val *y)
@@ -206,14 +214,20 @@ static const char *suitable(struct arena *a, const struct choice *c, const struc
     return reaches_pods ? ip_text(a, &ip) : NULL;
 }
 
-/* Behind NAT, packets for the external address arrive with the internal one, so both are listed. */
+/* Behind NAT, packets for the external address arrive with the internal one, so both are listed.
+ * A node writes its own addresses, so it gets only one of each type and family. */
 static void add_node(struct arena *a, struct choice *c, const struct val *node)
 {
     for (const char *const *type = STRINGS("ExternalIP", "InternalIP"); *type != NULL; type++) {
+        bool has_family[2] = {false, false};
         VAL_EACH (address, val_at(node, "status.addresses")) {
             bool counts = c->ingress->len < ADDRESSES_MAX && val_str_is(address, "type", *type);
             const char *ip = counts ? suitable(a, c, node, address) : NULL;
-            struct val *ports = ip != NULL ? ports_on(a, c, node) : NULL;
+            if (ip == NULL || has_family[strchr(ip, ':') != NULL]) {
+                continue;
+            }
+            has_family[strchr(ip, ':') != NULL] = true;
+            struct val *ports = ports_on(a, c, node);
             if (val_first(ports) != NULL && val_find(c->ingress, "ip", ip) == NULL) {
                 struct val *entry = val_push(c->ingress, val_new_map(a));
                 val_set_str(a, entry, "ip", ip);
@@ -258,6 +272,26 @@ static const char *choose(struct sync *s, struct choice *c, const char **message
     return c->awaits_check ? "CheckingPorts" : "NoNodes";
 }
 
+/* A port that was served once stays the Service's while its spec has it, even without an address. */
+static void record_ports(struct sync *s, const struct val *service, struct val *next)
+{
+    struct arena *a = s->arena;
+    struct bytes held = {0};
+    VAL_EACH (port, val_at(service, "spec.ports")) {
+        const char *key = port_key(a, port, "port");
+        if (serves(a, next, key) ||
+            (holds(a, service, key) && owner_of(s, service, key) == service)) {
+            bytes_printf(&held, "%s%s", held.len > 0 ? "," : "", key);
+        }
+    }
+    if (held.len > 0) {
+        meta_set_condition(a, next, s->now_us, HELD_CONDITION, "True", "Assigned",
+                           str_take_bytes(a, &held));
+    } else {
+        meta_remove_condition(next, HELD_CONDITION);
+    }
+}
+
 static void sync_service(struct sync *s)
 {
     struct arena *a = s->arena;
@@ -267,6 +301,7 @@ static void sync_service(struct sync *s)
     if (!is_ours(service)) {
         if (old != NULL) { /* the API server has cleared the addresses with the change of type */
             meta_remove_condition(next, BALANCER_CONDITION);
+            meta_remove_condition(next, HELD_CONDITION);
             act_update(s, SERVICES, "status", service, next);
         }
         return;
@@ -278,6 +313,7 @@ static void sync_service(struct sync *s)
     val_set(a, next, "status.loadBalancer.ingress", c.ingress);
     meta_set_condition(a, next, s->now_us, BALANCER_CONDITION,
                        c.ingress->len > 0 ? "True" : "False", reason, message);
+    record_ports(s, service, next);
     struct action *update = act_update(s, SERVICES, "status", service, next);
     if (update != NULL && !val_str_is(old, "message", message) &&
         !str_eq(reason, "CheckingPorts")) {

@@ -129,6 +129,36 @@ static void a_conflict_leaves_the_service_pending(void **state)
     assert_string_equal(addresses(w, "rival"), BOTH);
 }
 
+static void a_port_stays_with_a_service_that_has_no_address(void **state)
+{
+    struct world *w = *state;
+    put_service(w, "door", "IPv4", "ports: [{port: 443}]");
+    world_patch(w, "services/web", "{spec: {ports: [{$patch: replace}, {port: 443}]}}");
+    world_patch(w, "services/door", "{spec: {loadBalancerIP: 192.0.2.9}}");
+    assert_string_equal(addresses(w, "door"), "");
+    world_restart(w, 1);
+    assert_string_equal(addresses(w, "web"), "");
+    world_patch(w, "services/door", "{spec: {loadBalancerIP: null}}");
+    assert_string_equal(addresses(w, "door"), BOTH);
+    world_patch(w, "services/door", "{spec: {ports: [{$patch: replace}, {port: 444}]}}");
+    assert_string_equal(addresses(w, "web"), BOTH);
+}
+
+static void a_node_cannot_crowd_out_the_others(void **state)
+{
+    struct world *w = *state;
+    const char *list = "{type: ExternalIP, address: 203.0.113.1}";
+    for (int i = 1; i <= 64; i++) {
+        list =
+            str_printf(world_arena(w), "%s, {type: InternalIP, address: 198.51.100.%d}", list, i);
+    }
+    world_put(w,
+              "{kind: Node, metadata: {name: a}, status: {conditions: [{type: Ready, status: "
+              "'True'}], addresses: [%s]}}",
+              list);
+    assert_string_equal(addresses(w, "web"), "203.0.113.1 198.51.100.1 " BOTH);
+}
+
 static void a_node_is_listed_only_for_ports_that_it_has_free(void **state)
 {
     struct world *w = *state;
@@ -165,6 +195,8 @@ int main(void)
         CASE(addresses_follow_the_nodes),
         CASE(the_spec_narrows_the_addresses),
         CASE(a_conflict_leaves_the_service_pending),
+        CASE(a_port_stays_with_a_service_that_has_no_address),
+        CASE(a_node_cannot_crowd_out_the_others),
         CASE(a_node_is_listed_only_for_ports_that_it_has_free),
         CASE(the_addresses_of_another_program_stay),
     };
