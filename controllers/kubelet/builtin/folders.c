@@ -51,12 +51,25 @@ const char *folder_to_remove(struct arena *a, const char *directory, const struc
     return folder_with_order(a, directory, volume, str_printf(a, LOCAL_ORDER_REMOVE "%s", claim));
 }
 
+/* The directory may exist already and be open to all, as the root of a new file system is. */
+static const char *make_private(struct arena *a, const char *directory)
+{
+    const char *fault = host_make_dirs(a, directory, S_IRWXU);
+    struct stat status;
+    if (fault != NULL ||
+        (stat(directory, &status) == 0 &&
+         ((status.st_mode & (S_IRWXG | S_IRWXO)) == 0 || chmod(directory, S_IRWXU) == 0))) {
+        return fault;
+    }
+    return host_fault(a, "chmod", directory);
+}
+
 /* Any user of a pod may write to the folder, and no user of the host can reach it. The mode 0 marks
  * an unfinished one. It has to outlast a power cut, because it is not made twice. */
-static const char *make_folder(struct arena *a, const char *path)
+const char *folder_make(struct arena *a, const char *path)
 {
     const char *directory = dirname(str_copy(a, path));
-    const char *fault = host_make_dirs(a, directory, 0700);
+    const char *fault = make_private(a, directory);
     if (fault != NULL || (mkdir(path, 0) != 0 && errno != EEXIST)) {
         return fault != NULL ? fault : host_fault(a, "create", path);
     }
@@ -74,7 +87,7 @@ static const char *make_folder(struct arena *a, const char *path)
 static const char *make(struct node_built_ins *all, struct task *task, struct arena *a,
                         const struct val *volume)
 {
-    return host_aside(task, a, make_folder, folder_to_make(a, all->directory, volume));
+    return host_aside(task, a, folder_make, folder_to_make(a, all->directory, volume));
 }
 
 /* The watch may lag, so the server has to confirm the order. A node may only list its volumes. */

@@ -8,6 +8,7 @@
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
+#include <sys/stat.h>
 
 #include "controllers/kubelet/builtin/internal.h"
 #include "tests/controllers/kubelet/host/scratch.h"
@@ -56,6 +57,18 @@ static void the_directory_is_absolute_and_not_the_root(void **state)
          bad++) {
         assert_non_null(node_built_ins_check(*bad));
     }
+}
+
+static void a_directory_that_exists_becomes_private(void **state)
+{
+    struct stat status;
+    assert_int_equal(mkdir("disk", 0), 0);
+    assert_int_equal(chmod("disk", 0755), 0);
+    assert_null(folder_make(*state, "disk/pvc-1"));
+    assert_int_equal(stat("disk", &status), 0);
+    assert_int_equal(status.st_mode & ACCESSPERMS, 0700);
+    assert_int_equal(stat("disk/pvc-1", &status), 0);
+    assert_int_equal(status.st_mode & ACCESSPERMS, 0777);
 }
 
 /* A row of the kernel's table. */
@@ -108,6 +121,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_removal_needs_every_part_of_the_proof),
         cmocka_unit_test(the_directory_is_absolute_and_not_the_root),
+        cmocka_unit_test(a_directory_that_exists_becomes_private),
         cmocka_unit_test(a_waiting_socket_takes_its_port_on_the_nodes_addresses),
     };
     return cmocka_run_group_tests(tests, scratch_open, scratch_close);
