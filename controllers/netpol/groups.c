@@ -9,6 +9,7 @@
 #include "controllers/netpol/internal.h"
 
 #define GROUP_FIRST_BYTES 512u
+#define SCANS_MAX 8u   /* of the pods, in one plan; over: all pods are marked at once */
 #define LOCAL_MARK '.' /* the first letter of a pod's key */
 #define REMOTE_MARK '-'
 
@@ -129,14 +130,43 @@ bool netpol_query_matches(const struct netpol_model *m, const struct netpol_quer
            selector_object_matches(query->namespace_selector, meta_labels(object));
 }
 
-const char *netpol_group_use(struct netpol_model *m, struct arena *a,
-                             const struct netpol_query *query)
+static void mark_members(struct netpol_model *m, struct arena *a, const struct netpol_query *query)
+{
+    if (++m->n_groups_changed <= SCANS_MAX) {
+        netpol_pods_mark(m, a, m->n_groups_changed < SCANS_MAX ? query : &(struct netpol_query){0});
+    }
+}
+
+static bool fits_share(struct arena *a, struct dict *shares, const char *namespace, const char *key)
+{
+    struct dict *keys = dict_get(shares, slice_str(namespace));
+    if (keys == NULL) {
+        keys = xarena_alloc(a, sizeof(*keys));
+        *keys = (struct dict){.arena = a};
+        dict_put(shares, slice_str(namespace), keys);
+    }
+    if (keys->n < NETPOL_GROUPS_MAX) {
+        dict_add(keys, slice_str(key));
+    }
+    return dict_get(keys, slice_str(key)) != NULL;
+}
+
+const char *netpol_group_use(struct netpol_model *m, struct arena *a, struct dict *shares,
+                             const char *namespace, const struct netpol_query *query)
 {
     const char *key = key_of(a, query);
+    if (!fits_share(a, shares, namespace, key)) {
+        if (m->fault == NULL) {
+            m->fault = xasprintf("the policies of namespace %s have more than %u different "
+                                 "selectors and port names; the rest allow nothing",
+                                 namespace, NETPOL_GROUPS_MAX);
+        }
+        return NULL;
+    }
     struct netpol_group *group = dict_get(&m->groups, slice_str(key));
     if (group == NULL) {
         group = add_group(m, query, key);
-        netpol_pods_mark(m, a, query);
+        mark_members(m, a, query);
     }
     group->used = true;
     return group->name;
@@ -150,7 +180,7 @@ void netpol_groups_sweep(struct netpol_model *m, struct arena *a)
             group->used = false;
             continue;
         }
-        netpol_pods_mark(m, a, &group->query); /* a member that has changed since is marked too */
+        mark_members(m, a, &group->query); /* a member that has changed since is marked too */
         ruleset_release(m->rules, group->name);
         dict_remove(&m->groups, slice_str(group->key));
         struct arena *own = group->arena;

@@ -42,9 +42,10 @@ static inline const char *netpol_address(struct arena *a, const struct svc_famil
 const char *netpol_protocol(const struct val *port);
 bool netpol_query_matches(const struct netpol_model *m, const struct netpol_query *query,
                           const char *namespace, const struct val *labels);
-/* The name of the query's set, which outlasts the next sweep. The query is copied. */
-const char *netpol_group_use(struct netpol_model *m, struct arena *a,
-                             const struct netpol_query *query);
+/* The name of the query's set, which outlasts the next sweep. The query is copied. `shares` is a dict
+ * in `a` that counts for each namespace during one plan. NULL: `namespace` has used its share. */
+const char *netpol_group_use(struct netpol_model *m, struct arena *a, struct dict *shares,
+                             const char *namespace, const struct netpol_query *query);
 /* Drop the groups that were not used since the last sweep. */
 void netpol_groups_sweep(struct netpol_model *m, struct arena *a);
 void netpol_pod_mark(struct netpol_model *m, const struct val *pod, bool local);

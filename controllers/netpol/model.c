@@ -93,6 +93,7 @@ void netpol_model_deinit(struct netpol_model *m)
     kube_cache_deinit(&m->local);
     ruleset_destroy(&m->rules);
     free(m->pod_selector);
+    free(m->fault);
 }
 
 /* A pod that was deleted by force may still run beside its namesake, so the UID is the name.
@@ -120,10 +121,15 @@ bool netpol_model_update(struct netpol_model *m)
     struct arena *a = xarena_create(0);
     if (m->plan_marked) {
         m->plan_marked = false;
+        m->n_groups_changed = 0;
+        free(m->fault);
+        m->fault = NULL;
         netpol_plan(m, a);
         netpol_groups_sweep(m, a);
     }
-    for (unsigned n = 0; n < NETPOL_PODS_PER_UPDATE && m->marked.n > 0; n++) {
+    for (size_t n = 0; n < NETPOL_PODS_PER_UPDATE && n * m->groups.n < NETPOL_MATCHES_PER_UPDATE &&
+                       m->marked.n > 0;
+         n++) {
         char *key = dict_remove(&m->marked, m->marked.entries[m->marked.n - 1].key);
         arena_reset(a);
         netpol_pod_update(m, a, key);

@@ -15,7 +15,9 @@
 #include "controllers/proxy/ruleset.h"
 
 #define NETPOL_TABLE "pintle-policy"
-#define NETPOL_PODS_PER_UPDATE 1000u /* over: the rest waits for the next update */
+#define NETPOL_PODS_PER_UPDATE 1000u     /* over: the rest waits for the next update */
+#define NETPOL_MATCHES_PER_UPDATE 20000u /* pods times groups; likewise */
+#define NETPOL_GROUPS_MAX 256u /* for the policies of one namespace; further ones allow nothing */
 
 /* The pods are those of other nodes that have a network of their own and have not ended. */
 enum netpol_table { NETPOL_POLICIES, NETPOL_NAMESPACES, NETPOL_PODS, NETPOL_TABLES };
@@ -26,11 +28,13 @@ struct netpol_model {
     struct kube_cache cache;
     struct cache_table *tables[NETPOL_TABLES]; /* for informers to fill */
     struct ruleset *rules;                     /* owned */
+    char *fault;                               /* owned: what the rules leave out; may be NULL */
     /* Private. */
     struct kube_cache local; /* this node's pods, with their UIDs for names */
     struct dict groups;      /* owned: struct netpol_group by its key */
     uint64_t n_groups_made;
-    struct dict marked; /* owned keys of the pods whose elements are out of date */
+    unsigned n_groups_changed; /* by the latest plan */
+    struct dict marked;        /* owned keys of the pods whose elements are out of date */
     bool plan_marked;
     char *pod_selector;
 };

@@ -147,7 +147,7 @@ static void program(struct netpol *n)
     if (e == OK) {
         n->programmed_ticket = n->listed_ticket;
         n->retry_pause_ms = 0;
-        set_fault(n, NULL);
+        set_fault(n, n->model.fault);
     } else if (was_intact) { /* a foreign change may have been in the way */
         n->has_news = true;
     } else {

@@ -30,6 +30,7 @@ struct plan {
     const struct svc_family *family;
     const struct direction *direction;
     struct dict planned; /* the chains of policies */
+    struct dict *shares; /* of all directions and families; see netpol_group_use */
 };
 
 static void claim(const struct plan *p, struct ruleset_item item)
@@ -138,8 +139,11 @@ static void allow_port(const struct plan *p, const char *namespace, const struct
                                            .local = p->direction == &ingress,
                                            .port = val_str(port, "port"),
                                            .protocol = protocol};
-        bytes_printf(out, "meta l4proto %s %s daddr . th dport @%s accept\n", protocol,
-                     p->family->nft, netpol_group_use(p->m, p->a, &query));
+        const char *set = netpol_group_use(p->m, p->a, p->shares, namespace, &query);
+        if (set != NULL) {
+            bytes_printf(out, "meta l4proto %s %s daddr . th dport @%s accept\n", protocol,
+                         p->family->nft, set);
+        }
     } else if (first > 0 && first <= last && last <= UINT16_MAX) {
         bytes_printf(out, "meta l4proto %s th dport %d%s accept\n", protocol, (int)first,
                      last > first ? str_printf(p->a, "-%d", (int)last) : "");
@@ -190,8 +194,11 @@ static void allow_rule(const struct plan *p, const char *namespace, const struct
             allow_block(p, val_at(peer, "ipBlock"), str_printf(p->a, "%s/%u", chain, n++), verdict,
                         out);
         } else if (query.namespace_selector != NULL || query.pod_selector != NULL) {
-            bytes_printf(out, "%s %s @%s %s\n", p->family->nft, p->direction->other,
-                         netpol_group_use(p->m, p->a, &query), verdict);
+            const char *set = netpol_group_use(p->m, p->a, p->shares, namespace, &query);
+            if (set != NULL) {
+                bytes_printf(out, "%s %s @%s %s\n", p->family->nft, p->direction->other, set,
+                             verdict);
+            }
         }
     }
     if (p->direction == &egress && !is_ipv6(p)) {
@@ -309,10 +316,11 @@ struct objects netpol_policies_of(const struct netpol_model *m, struct arena *a,
 
 void netpol_plan(struct netpol_model *m, struct arena *a)
 {
+    struct dict shares = {.arena = a};
     ruleset_release(m->rules, OWNER);
     for (size_t i = 0; i < m->n_families && netpol_model_has_policies(m); i++) {
-        struct plan out = {m, a, &svc_families[i], &egress, {.arena = a}};
-        struct plan in = {m, a, &svc_families[i], &ingress, {.arena = a}};
+        struct plan out = {m, a, &svc_families[i], &egress, {.arena = a}, &shares};
+        struct plan in = {m, a, &svc_families[i], &ingress, {.arena = a}, &shares};
         plan_direction(&out);
         plan_direction(&in);
         plan_hook(&out, "input", 10); /* after the service proxy's refusals */

@@ -616,6 +616,40 @@ static void unreadable_text_enters_no_rule_and_allows_nothing(void **state)
     close_world(&w);
 }
 
+/* `n` different peers that match no pod, and then one that matches all. */
+static void put_wide_policy(struct world *w, unsigned n)
+{
+    struct bytes peers = {0};
+    for (unsigned i = 0; i < n; i++) {
+        bytes_printf(&peers, "{podSelector: {matchLabels: {k8s-app: c%u}}}, ", i);
+    }
+    put_policy(w, "web", str_printf(w->a, "%s{podSelector: {}}", str_take_bytes(w->a, &peers)));
+}
+
+static void peers_beyond_the_limit_allow_nothing(void **state)
+{
+    (void)state;
+    struct world w;
+    const struct packet packet = {.from = 2, .to = 1, .port = 80};
+    open_world(&w, 0);
+    put_pod(&w, 0,
+            (struct pod){.exists = true, .local = true, .label = 1, .host = 1, .number = 80});
+    put_pod(&w, 3, (struct pod){.exists = true, .host = 2, .number = 80});
+    put_wide_policy(&w, NETPOL_GROUPS_MAX - 1); /* the named port is a group too */
+    program(&w, true);
+    assert_false(hook_allows(&w, "ingress-forward", &packet));
+    assert_non_null(strstr(w.model.fault, "namespace x"));
+    put_wide_policy(&w, NETPOL_GROUPS_MAX - 2);
+    program(&w, false);
+    assert_true(hook_allows(&w, "ingress-forward", &packet));
+    assert_null(w.model.fault);
+    for (unsigned i = 0; i < NETPOL_PODS_PER_UPDATE / 10; i++) {
+        observe(&w, NETPOL_PODS, true, parse(&w, "y", str_printf(w.a, "q%u", i), 0, "spec: {}"));
+    }
+    assert_false(netpol_model_update(&w.model)); /* few pods, but each meets many groups */
+    close_world(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -623,6 +657,7 @@ int main(void)
         cmocka_unit_test(a_peer_costs_one_element),
         cmocka_unit_test(other_nodes_matter_only_to_a_selector_that_is_in_use_here),
         cmocka_unit_test(unreadable_text_enters_no_rule_and_allows_nothing),
+        cmocka_unit_test(peers_beyond_the_limit_allow_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
