@@ -145,12 +145,15 @@ class Case(unittest.TestCase):
 class Record(Case):
 
     def test_flags_are_kept_and_a_contradiction_is_refused(self):
-        a = self.a.up("--cluster-cidr=10.50.0.0/16", "--tls-san=Api.Example", "--disable=vxlan")
+        a = self.a.up("--cluster-cidr=10.50.0.0/16", "--tls-san=Api.Example",
+                      "--disable=vxlan,network-policy")
         self.assertIn("already runs", a.run("up", status=1))
         a.process.stop()
         self.assertIn("the cluster has 10.50.0.0/16",
                       a.run("up", "--cluster-cidr=10.60.0.0/16", status=1))
         self.assertIn("--change-cluster", a.run("up", "--cluster-domain=other", status=1))
+        self.assertIn("--enable=network-policy",
+                      a.run("node", "--network-policy", f"--root-dir={a.dir}/node", status=1))
         self.assertIn("is none of", a.run("up", "--enable=warp", status=1))
         a.start("up").ready()
         self.assertNotIn("vxlan", a.status()["features"])
@@ -287,7 +290,13 @@ class Workers(Case):
                         }]
                     }
                 })
+        for spec in {"podCIDR": "10.244.0.0/17"}, {"podCIDRs": ["10.244.0.0/17"]}:
+            greedy = {"metadata": {"name": "w"}, "spec": spec}
+            self.assertEqual(as_worker("POST", "/api/v1/nodes", greedy), 403)
         self.assertEqual(as_worker("POST", "/api/v1/nodes", {"metadata": {"name": "w"}}), 201)
+        wait_for(lambda: a.ok("GET", "/api/v1/nodes/w")["spec"].get("podCIDR"))
+        wait_for(
+            lambda: as_worker("PUT", "/api/v1/nodes/w", a.ok("GET", "/api/v1/nodes/w")) == 200)
         self.assertEqual(as_worker("GET", f"{SECRETS}/w"), 200)
         wait_for(lambda: as_worker("GET", "/apis/discovery.k8s.io/v1/endpointslices") == 200)
         for method, path, body in [("GET", f"{SECRETS}/other", None),

@@ -246,6 +246,7 @@ static void run_node(struct program *p)
         .ranges = pod_ranges(p),
         .cni_dir = option_text(p->flags, "cni-conf-dir"),
         .vxlan = option_on(p->flags, "vxlan"),
+        .has_joined = link.host.name != NULL,
     };
     settings->enforces_policies = option_on(p->flags, "network-policy");
     settings->refuses_foreign_pods = !option_on(p->flags, "take-over-pods");

@@ -213,6 +213,11 @@ static struct kube_status *check_node(struct kube_admission *ad, const char *nod
                           ? "is not allowed to create pods with a non-nil configSource"
                           : "is not allowed to update configSource to a new non-nil configSource");
     }
+    /* Other nodes route by these. Upstream lets a node choose them, so the rest still may. */
+    if (val_contains(ad->request->user.groups, KUBE_JOINED_HOSTS) &&
+        (admit_changes(ad, "spec.podCIDR") || admit_changes(ad, "spec.podCIDRs"))) {
+        return refuse(ad, node, "is not allowed to set or modify its pod CIDRs");
+    }
     if (!is_new && admit_changes(ad, "spec.taints")) {
         return refuse(ad, node, "is not allowed to modify taints");
     }

@@ -1,7 +1,7 @@
 /* identity.h - the user names and groups that have a meaning.
  *
  * What        Service accounts, nodes and the built-in groups.
- * Callers     api/kube/auth and api/kube/admit.
+ * Callers     api/kube/auth, api/kube/admit and the commands of a cluster.
  * Thread      any.
  */
 #ifndef API_KUBE_IDENTITY_IDENTITY_H
@@ -14,6 +14,7 @@
 #define KUBE_NODE_PREFIX "system:node:"
 #define KUBE_MASTERS "system:masters"
 #define KUBE_NODES "system:nodes"
+#define KUBE_JOINED_HOSTS "pintle:hosts" /* the group of all nodes that have joined a cluster */
 #define KUBE_AUTHENTICATED "system:authenticated"
 #define KUBE_UNAUTHENTICATED "system:unauthenticated"
 #define KUBE_EXTRA_PREFIX "authentication.kubernetes.io/"

@@ -36,8 +36,9 @@ struct pod_network {
     struct follower *nodes, *dns_service; /* owned; may be NULL */
     struct node_duty duty;
     uint64_t pause_ms;
-    struct netpol *netpol; /* owned; may be NULL */
-    bool policies_removed; /* those that an earlier process may have left */
+    uint64_t ranges_due_ms; /* of a joined node; 0 while it does not wait for any */
+    struct netpol *netpol;  /* owned; may be NULL */
+    bool policies_removed;  /* those that an earlier process may have left */
     bool policies_fail;
     struct node_problem network_problem, policy_problem;
 };
@@ -196,7 +197,16 @@ static uint64_t reconcile(void *arg, struct task *task, struct arena *a)
     const struct val *own = follower_get(n->nodes, "", n->config.node_name);
     bool knows_nodes = follower_is_loaded(n->nodes); /* until then the last process's routes stay */
     if (fault == NULL && knows_nodes && val_count(own, "spec.podCIDRs") > 0) {
+        n->ranges_due_ms = 0;
         fault = connect_pods(n, task, a, own);
+    } else if (fault == NULL && knows_nodes && own != NULL && n->config.has_joined) {
+        uint64_t now_ms = loop_now_ms(n->config.client->loop);
+        n->ranges_due_ms = n->ranges_due_ms != 0 ? n->ranges_due_ms : now_ms + REPAIR_PERIOD_MS;
+        if (now_ms < n->ranges_due_ms) {
+            return ALLOCATOR_WAIT_MS;
+        }
+        n->pause_ms = REPAIR_PERIOD_MS; /* the ranges wake the duty */
+        fault = "the servers have given the Node no pod range: --cluster-cidr may be used up";
     } else if (fault == NULL && knows_nodes && own != NULL) {
         if (n->pause_ms < ALLOCATOR_WAIT_MS) {
             return node_back_off(&n->pause_ms, RETRY_FIRST_MS, ALLOCATOR_WAIT_MS);

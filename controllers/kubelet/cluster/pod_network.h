@@ -26,6 +26,7 @@ struct pod_network_config {
     uint16_t dns_port;   /* where that server listens; questions to port 53 are led there */
     bool offers_dns;     /* pods use that server, so it gets the Service kube-dns */
     bool vxlan;          /* tunnel to the nodes outside this host's subnet */
+    bool has_joined;     /* only the servers may give this Node its ranges */
 };
 
 struct kubelet;

@@ -153,7 +153,7 @@ static const char *certify(struct keeper_pass *s, const struct val *request,
                                                 serving ? host->hosts : NULL);
     X509_REQ_free(parsed);
     if (!serving) {
-        tls_subject_add_organization(&subject, HOSTS_GROUP);
+        tls_subject_add_organization(&subject, KUBE_JOINED_HOSTS);
         tls_subject_add_organization(&subject, str_printf(a, HOST_KEY_GROUP "%s", host->key));
     }
     struct slice pem = {0};

@@ -22,7 +22,6 @@
 #include "controllers/kubelet/host/duty.h"
 #include "tools/pintle-kube/server.h"
 
-#define HOSTS_GROUP "pintle:hosts"   /* of all nodes that have joined */
 #define HOST_KEY_GROUP "pintle:key:" /* and the fingerprint of the host's key */
 
 /* Set the first group, and zero the rest. */

@@ -46,8 +46,10 @@ const char *node_link_cluster(const struct node_link *link)
     return cluster_of(link->program->arena, link);
 }
 
-static void give_defaults(struct program *p, const struct val *record, struct val *config)
+static void give_defaults(const struct node_link *link, struct val *config)
 {
+    struct program *p = link->program;
+    const struct val *record = link->record;
     const char *ranges = val_get_str(record, "podRanges");
     if (ranges != NULL) {
         const char *given = str_join(p->arena, option_list(p->flags, "cluster-cidr"), ",");
@@ -62,6 +64,12 @@ static void give_defaults(struct program *p, const struct val *record, struct va
                 record != NULL ? val_str(record, "domain") : "cluster.local");
     for (const char *const *name = STRINGS("network-policy", "vxlan"); *name != NULL; name++) {
         option_default(p->flags, *name, record_has(record, *name) ? "true" : "false");
+    }
+    if (link->host.name != NULL && option_on(p->flags, "network-policy") &&
+        !record_has(record, "network-policy") && !option_on(p->flags, "cleanup")) {
+        options_fail("--network-policy needs the right to read all pods, which this cluster does "
+                     "not give its nodes. Leave the flag out, and start a server with "
+                     "--enable=network-policy.");
     }
     option_default(p->flags, "local-storage-dir",
                    record_has(record, "local-storage") ? VOLUMES_FOLDER : "");
@@ -78,7 +86,7 @@ void node_link_open(struct node_link *link, struct program *p, struct val *confi
     if (id != NULL && val_str_is(own, "id", id) && !record_is_newer(link->record, own)) {
         link->record = own;
     }
-    give_defaults(p, link->record, config);
+    give_defaults(link, config);
     val_set_str(a, config, "authentication.x509.clientCAFile",
                 absolute_path(p, link->host.name != NULL ? HOME_CA : "authority/ca.crt"));
     if (link->host.name != NULL) {

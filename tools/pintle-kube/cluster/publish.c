@@ -1,4 +1,5 @@
 /* publish.c - the record as a ConfigMap, the role of joined nodes, and the Service kube-dns. */
+#include "api/kube/identity/identity.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/yaml.h"
 #include "controllers/frame/action.h"
@@ -24,7 +25,8 @@ static const char policy_rule_yaml[] = "- {verbs: *read, apiGroups: [''], resour
 static const char binding_yaml[] =
     "metadata: {name: '" ROLE_NAME "'}\n"
     "roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: '" ROLE_NAME "'}\n"
-    "subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: '" HOSTS_GROUP "'}]\n";
+    "subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: '" KUBE_JOINED_HOSTS
+    "'}]\n";
 
 static struct node_reply call(struct keeper_pass *s, const char *method, const char *path,
                               const struct val *body)
