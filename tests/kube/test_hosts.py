@@ -16,10 +16,11 @@ import subprocess
 import time
 import unittest
 
-from harness import PATIENCE_S, PINTLE, PINTLE_KUBE, Plane, isolate, wait_for
+from harness import PATIENCE_S, PINTLE, PINTLE_KUBE, Plane, isolate, upstream, wait_for
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 SECRETS = "/api/v1/namespaces/default/secrets"
+ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
 JOIN = "/pintle/v1/join"
 BROKEN = (OSError, http.client.HTTPException)
 
@@ -398,6 +399,53 @@ class Servers(Case):
         b.await_roles(b="voter")
         self.assertEqual(b.maps(), {"kept", "second", "alone"})
         self.assertIn("--force", b.run("reset", status=1))
+
+    def test_a_server_follows_its_new_address(self):
+        def move_to(address):
+            for line in ["address flush dev lan", f"address add {address}/24 dev lan",
+                         "route add default via 198.51.100.254"]:
+                subprocess.run(["ip", *line.split()], check=True)
+
+        subprocess.run("ip link add lan up type veth && ip link set veth0 up", shell=True,
+                       check=True)
+        self.addCleanup(subprocess.run, ["ip", "link", "delete", "lan"], check=True)
+        move_to("198.51.100.1")
+        a = self.a.start("up", "--name=a", "--node=false", "--secure-port=7443").ready()
+        b = self.host("b", 2).up("--join", a.invite("--server"))
+        move_to("198.51.100.7")
+        wait_for(lambda: "198.51.100.7:7443" in pathlib.Path(b.dir, "cluster.json").read_text())
+        b.await_roles(a="voter", b="learner")
+        b.ok("POST", MAPS, {"metadata": {"name": "moved"}})
+
+    def test_the_keys_and_the_data_of_kubeadm_are_taken_over(self):
+        a, pki, url = self.a, f"{self.plane.dir}/pki", "http://127.0.0.1:2379"
+        subprocess.run([upstream("kubeadm"), "init", "phase", "certs", "all", f"--cert-dir={pki}",
+                        "--kubernetes-version=v1.34.3",
+                        f"--apiserver-advertise-address={a.address}"],
+                       check=True, capture_output=True)
+        store = self.plane.run([
+            PINTLE, f"--data-dir={a.dir}/store", "--name=a",
+            f"--initial-advertise-peer-urls=https://{a.address}:2380",
+            f"--initial-cluster=a=https://{a.address}:2380"])
+        self.plane.endpoints = [url]
+        server, api = self.plane.start_apiserver([
+            f"--service-account-signing-key-file={pki}/sa.key",
+            f"--service-account-key-file={pki}/sa.pub", "--service-cluster-ip-range=10.96.0.0/12"])
+        api.ok("POST", ACCOUNTS, {"metadata": {"name": "kept"}})
+        token = api.ok("POST", f"{ACCOUNTS}/kept/token", {})["status"]["token"]
+        server.stop()
+        store.stop(good=None)
+        os.mkdir(f"{a.dir}/authority")
+        shutil.copy(f"{pki}/sa.key", f"{a.dir}/authority")
+        for old, new in ("ca", "ca"), ("front-proxy-ca", "front-proxy-ca"), ("etcd/ca", "store-ca"):
+            for extension in "crt", "key":
+                shutil.copy(f"{pki}/{old}.{extension}", f"{a.dir}/authority/{new}.{extension}")
+        a.up("--service-account-issuer=https://kubernetes.default.svc")
+        self.assertEqual(call(a.address, "GET", "/api", token=token)[0], 200)
+        self.assertEqual(call(a.address, "GET", "/api", stem=f"{pki}/apiserver-kubelet-client")[0],
+                         200)
+        b = self.host("b", 2).up("--join", a.invite("--server"))
+        b.ok("GET", f"{ACCOUNTS}/kept")
 
     def test_a_dead_server_is_replaced_and_a_deleted_node_takes_its_member(self):
         a, b, c = self.three()

@@ -18,6 +18,7 @@ from node_host import DEFAULT, condition, pod, require_containers
 
 MANUAL = pathlib.Path(ROOT, "docs/kubernetes/clusters.md").read_text("utf-8")
 HOME = "/var/lib/pintle-kube"
+LOG_BYTES_SHOWN = 6000  # of each host; ctest shows them after a failure
 RELEASE = "0463d11"
 CALLER = """while true; do
   if timeout 5 wget -qO- http://{address}/cgi-bin/hostname; then usleep 100000; else echo FAILED; fi
@@ -50,7 +51,7 @@ class Journey(unittest.TestCase):
         list(self.pool.map(Machine.power_off, self.machines))
         for machine in self.machines:
             log = machine.log()
-            print(f"--- {machine.name}\n{log[-int(os.environ.get('PINTLE_LOG_BYTES', 2500)):]}",
+            print(f"--- {machine.name}\n{log[-LOG_BYTES_SHOWN:]}",
                   file=sys.stderr)
             self.assertNotRegex(log, r"\wSanitizer: |runtime error: ")
 
