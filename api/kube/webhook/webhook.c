@@ -152,7 +152,10 @@ static struct fetch_result send_review(void *arg, const struct fetch_request *re
     const struct sender *s = arg;
     struct fetch_client *client = NULL;
     struct err_ctx ec;
-    struct kube_credential *credential = kube_credentials_find(s->credentials, s->arena, s->url);
+    bool is_redirected = !slice_eq(url_split(slice_str(request->url)).host.whole,
+                                   url_split(slice_str(s->url)).host.whole);
+    struct kube_credential *credential =
+        is_redirected ? NULL : kube_credentials_find(s->credentials, s->arena, s->url);
     struct kube_clients *clients =
         credential != NULL ? &credential->clients : &s->webhooks->clients;
     if (kube_clients_trusting(clients, s->bundle, &client, &ec) != OK) {
