@@ -227,6 +227,10 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
     (void)changed;
     for (size_t i = d->resources.n; i > 0; i--) { /* a removal moves the last entry */
         struct device_resource *r = d->resources.entries[i - 1].value;
+        if (!r->live && !pods_are_known(k)) { /* the plugin's own pod cannot have started yet */
+            r->lost_ms = loop_now_ms(k->loop);
+            wait_ms = LOOK_AGAIN_MS;
+        }
         if (r->channel != NULL && r->from_registry && plugin_named(registered, r->name) == NULL) {
             rpc_channel_stop(r->channel);
         } else if (device_resource_is_awaited(r)) {

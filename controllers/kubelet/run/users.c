@@ -30,8 +30,16 @@ static const char *take_range(struct pod_job *job)
     const struct val *uids = host_list(a, node_pod_dir(job->k, a, ""));
     struct id_range *used = xarena_calloc(a, uids->len + 1, sizeof(*used));
     size_t n_used = 0;
+    if (!val_contains(uids, job->record->uid)) {
+        return "cannot list the pods' directories, which hold their user namespaces";
+    }
     VAL_EACH (uid, uids) {
-        used[n_used++] = range_of(job, uid->string);
+        const char *path = path_of(job, uid->string);
+        used[n_used] = range_of(job, uid->string);
+        if (used[n_used++].n == 0 && !str_eq(uid->string, job->record->uid) &&
+            access(path, F_OK) == 0) {
+            return str_printf(a, "%s cannot be read, so no range of IDs is known to be free", path);
+        }
     }
     struct id_range range = id_range_choose(pool, per_pod, used, n_used);
     return range.n == 0
