@@ -1,5 +1,6 @@
 /* volume_rules.c - disks that pods cannot share, attachment limits, and zone labels. */
 #include "api/kube/object/well_known.h"
+#include "controllers/frame/in_tree.h"
 #include "controllers/scheduler/volumes.h"
 
 #define ZONE_SEPARATOR "__"
@@ -8,17 +9,15 @@
 static const struct disk_type {
     const char *field, *identity;
     enum { SHARED_FREELY, SHARED_BY_READERS, NOT_SHARED } sharing;
-    const char *provisioner, *driver;
+    const char *provisioner;
 } disk_types[] = {
-    {"gcePersistentDisk", "pdName", SHARED_BY_READERS, "kubernetes.io/gce-pd",
-     "pd.csi.storage.gke.io"},
-    {"awsElasticBlockStore", "volumeID", NOT_SHARED, "kubernetes.io/aws-ebs", "ebs.csi.aws.com"},
-    {"azureDisk", "diskURI", SHARED_FREELY, "kubernetes.io/azure-disk", "disk.csi.azure.com"},
-    {"cinder", "volumeID", SHARED_FREELY, "kubernetes.io/cinder", "cinder.csi.openstack.org"},
-    {"portworxVolume", "volumeID", SHARED_FREELY, "kubernetes.io/portworx-volume",
-     "pxd.portworx.com"},
-    {"iscsi", "iqn", SHARED_BY_READERS, "", ""},
-    {"rbd", "image", SHARED_BY_READERS, "", ""},
+    {"gcePersistentDisk", "pdName", SHARED_BY_READERS, "kubernetes.io/gce-pd"},
+    {"awsElasticBlockStore", "volumeID", NOT_SHARED, "kubernetes.io/aws-ebs"},
+    {"azureDisk", "diskURI", SHARED_FREELY, "kubernetes.io/azure-disk"},
+    {"cinder", "volumeID", SHARED_FREELY, "kubernetes.io/cinder"},
+    {"portworxVolume", "volumeID", SHARED_FREELY, "kubernetes.io/portworx-volume"},
+    {"iscsi", "iqn", SHARED_BY_READERS, ""},
+    {"rbd", "image", SHARED_BY_READERS, ""},
 };
 
 static const struct {
@@ -53,23 +52,21 @@ static void add_attachment(struct dict *attachments, const char *driver, const c
     }
 }
 
-static void add_disk(struct dict *attachments, const struct val *source)
+static void add_disk(struct dict *attachments, const struct val *volume)
 {
-    const struct disk_type *type = disk_type_of(source);
-    if (type != NULL) {
-        add_attachment(attachments, type->driver,
-                       val_str(val_get(source, type->field), type->identity));
-    }
+    add_attachment(attachments, val_str(volume, "spec.csi.driver"),
+                   val_str(volume, "spec.csi.volumeHandle"));
 }
 
 /* Returns whether the PersistentVolume exists. */
 static bool add_volume(struct cycle *c, struct dict *attachments, const char *name)
 {
-    const struct val *spec =
-        val_get(cached_get(c->sync->cache, KUBE_RESOURCE(persistentvolumes), "", name), "spec");
-    add_disk(attachments, spec);
-    add_attachment(attachments, val_str(spec, "csi.driver"), val_str(spec, "csi.volumeHandle"));
-    return spec != NULL;
+    const struct val *volume =
+        cached_get(c->sync->cache, KUBE_RESOURCE(persistentvolumes), "", name);
+    add_disk(attachments, volumes_is_disk(val_get(volume, "spec"))
+                              ? in_tree_translate(c->arena, volume).volume
+                              : volume);
+    return volume != NULL;
 }
 
 static const char *future_driver(struct cycle *c, const struct val *claim)
@@ -78,7 +75,7 @@ static const char *future_driver(struct cycle *c, const struct val *claim)
         cached_get(c->sync->cache, KUBE_RESOURCE(storageclasses), "", volumes_class_name(claim));
     for (size_t i = 0; i < ARRAY_LEN(disk_types); i++) {
         if (val_str_is(class, "provisioner", disk_types[i].provisioner)) {
-            return disk_types[i].driver;
+            return str_or(in_tree_driver(disk_types[i].provisioner), "");
         }
     }
     return val_str(class, "provisioner");
@@ -87,7 +84,10 @@ static const char *future_driver(struct cycle *c, const struct val *claim)
 static void add_pod(struct cycle *c, struct dict *attachments, const struct sched_pod *pod)
 {
     VAL_EACH (source, val_at(pod->object, "spec.volumes")) {
-        add_disk(attachments, source);
+        if (volumes_is_disk(source)) {
+            add_disk(attachments,
+                     in_tree_translate_inline(c->arena, pod->namespace, source).volume);
+        }
     }
     VAL_EACH (name, pod_claim_names(c->arena, pod->object)) {
         const struct val *claim = cached_get(c->sync->cache, KUBE_RESOURCE(persistentvolumeclaims),

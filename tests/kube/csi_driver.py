@@ -48,7 +48,6 @@ def string_map(entries):
 
 class Driver(grpc.GenericRpcHandler):
     ANSWERS = {
-        "GetInfo": encode((1, "CSIPlugin"), (2, NAME), (4, "1.0.0")),
         "NodeGetInfo": encode(
             (1, "id-1"), (2, 7), (3, encode((1, encode((1, f"{NAME}/rack"), (2, "r1")))))),
         "NodeGetCapabilities": encode(
@@ -57,8 +56,10 @@ class Driver(grpc.GenericRpcHandler):
                                      (1, encode((1, 7), (2, 10), (3, 3), (4, 2)))),
     }
 
-    def __init__(self, folder):
+    def __init__(self, folder, name=NAME):
         self.folder, self.calls = folder, []
+        info = encode((1, "CSIPlugin"), (2, name), (4, "1.0.0"))
+        self.answers = {**self.ANSWERS, "GetInfo": info}
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [self])
         self.server.add_insecure_port(f"unix://{ROOT_DIR}/plugins_registry/folders.sock")
         self.server.start()
@@ -81,7 +82,7 @@ class Driver(grpc.GenericRpcHandler):
         elif name.startswith("NodeUn") and self.is_bound(request[2][0]):
             run("umount", request[2][0])
         self.calls.append((name, request))
-        return self.ANSWERS.get(name, b"")
+        return self.answers.get(name, b"")
 
     def is_bound(self, path):
         return os.path.exists(path) and os.path.samefile(path, self.folder)

@@ -256,6 +256,39 @@ class Volumes(KubeletCase):
         driver.stop()
         wait_for(lambda: not drivers(), "the driver to leave the CSINode")
 
+    @unittest.skipUnless(importlib.util.find_spec("grpc"), "no python3-grpcio")
+    def test_in_tree_volumes_go_to_the_csi_driver(self):
+        from csi_driver import Driver, string_map
+        driver = Driver(self.folder(), "disk.csi.azure.com")
+        self.addCleanup(driver.stop)
+
+        def disk(name):
+            return {"azureDisk": {"kind": "Managed", "diskName": name,
+                                  "diskURI": f"/subscriptions/{name}"}}
+
+        def attachments():
+            return self.api.ok("GET", f"{STORAGE}/volumeattachments")["items"]
+
+        uid = self.create(pod("old", volumes={"a": self.claim("a", **disk("a")), "b": disk("b")}))
+        wait_for(lambda: len(attachments()) == 2)
+        for attachment in attachments():
+            self.api.ok(
+                "PATCH", f"{STORAGE}/volumeattachments/{attachment['metadata']['name']}/status",
+                {"status": {"attached": True}})
+        self.await_ready("old")
+        self.assertEqual(self.shell("old", "cat /a/precious /b/precious"), "keptkept")
+        self.assertEqual({request[1][0]: string_map(request[6])["kind"]
+                          for request in driver.requests("NodeStageVolume")},
+                         {b"/subscriptions/a": "Managed", b"/subscriptions/b": "Managed"})
+        self.assertEqual(sorted(os.listdir(f"{ROOT_DIR}/pods/{uid}/volumes/kubernetes.io~csi")),
+                         ["a", "~subscriptions~b"])
+        annotations = self.api.ok("GET", f"{STORAGE}/csinodes/node-1")["metadata"]["annotations"]
+        self.assertIn("kubernetes.io/azure-disk",
+                      annotations["storage.alpha.kubernetes.io/migrated-plugins"].split(","))
+        self.api.ok("DELETE", f"{DEFAULT}/pods/old?gracePeriodSeconds=0")
+        self.await_removal(uid)
+        wait_for(lambda: not attachments(), "the volumes to be detached")
+
 
 if __name__ == "__main__":
     enter()

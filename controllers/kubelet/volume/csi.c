@@ -449,7 +449,7 @@ const char *volume_csi(struct volume_job *job)
     fault = read_policy(&s);
     bool is_new = job->state->path == NULL;
     bool republishes = val_bool(s.policy, "requiresRepublish");
-    bool expands = job->pv != NULL && !job->read_only && driver_can(&s, CSI_EXPANDS);
+    bool expands = job->claim != NULL && !job->read_only && driver_can(&s, CSI_EXPANDS);
     if (fault == NULL && (is_new || republishes)) {
         fault = write_note(&s);
         fault = fault != NULL ? fault : check_attachment(&s, job);

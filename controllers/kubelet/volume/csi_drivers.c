@@ -3,6 +3,7 @@
 
 #include "api/kube/object/json.h"
 #include "controllers/frame/action.h"
+#include "controllers/frame/in_tree.h"
 #include "controllers/kubelet/cluster/node_object.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/volume/csi_calls.h"
@@ -66,6 +67,7 @@ static const char *write_csi_node(struct kubelet *k, struct task *task, struct a
         return reply.fault;
     }
     node_object_own(a, k->facts->node, object);
+    meta_set_annotation(a, object, IN_TREE_ANNOTATION, in_tree_plugins(a));
     val_set(a, object, "spec.drivers", val_clone(a, entries));
     reply = node_write(k, task, a, KUBE_RESOURCE(csinodes), object);
     if (reply.code == 422 &&

@@ -33,10 +33,11 @@ struct volume_job {
     struct task *task;
     struct arena *arena;
     const struct val *pod;
-    const struct val *claim, *pv; /* NULL unless the volume is a claim's */
-    const struct val *source;     /* the member of the volume or of pv.spec that names the kind */
-    int64_t group;                /* fsGroup; negative: none */
-    bool block;                   /* a raw device is wanted */
+    const struct val *claim;  /* NULL unless the volume is a claim's */
+    const struct val *pv;     /* the claim's, or the translation of an in-tree volume; else NULL */
+    const struct val *source; /* the member of the volume or of pv.spec that names the kind */
+    int64_t group;            /* fsGroup; negative: none */
+    bool block;               /* a raw device is wanted */
 
     /* A kind may change these. */
     const char *path; /* at first ROOT/pods/UID/volumes/FOLDER/NAME */

@@ -8,6 +8,7 @@
 
 #include "api/kube/object/pod.h"
 #include "base/mem.h"
+#include "controllers/frame/in_tree.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/plugins.h"
@@ -217,6 +218,12 @@ static const char *follow_claim(struct volume_job *job, const struct val *volume
     return NULL;
 }
 
+/* An inline Azure disk is named by its URI. Upstream's kubelet has a tilde for each slash. */
+static const char *folder_name(struct arena *a, const struct val *pv)
+{
+    return str_join(a, str_split(a, meta_name(pv), '/'), "~");
+}
+
 static const char *run_job(struct volume_job *job, const struct val *volume)
 {
     struct arena *a = job->arena;
@@ -228,11 +235,18 @@ static const char *run_job(struct volume_job *job, const struct val *volume)
     if (is_used(job->pod, job->block ? "volumeMounts" : "volumeDevices", val_str(volume, "name"))) {
         return "volumeDevices are for the volumeMode Block, and volumeMounts for Filesystem";
     }
-    const char *name = claimed ? meta_name(job->pv) : val_str(volume, "name");
+    const struct translation t =
+        claimed ? in_tree_translate(a, job->pv)
+                : in_tree_translate_inline(a, meta_namespace(job->pod), volume);
+    if (t.fault != NULL) {
+        return t.fault;
+    }
+    job->pv = t.volume;
+    const char *name = job->pv != NULL ? folder_name(a, job->pv) : val_str(volume, "name");
     const struct kind *kind = NULL;
     for (size_t i = 0; job->source == NULL && i < ARRAY_LEN(kinds); i++) {
         kind = &kinds[i];
-        job->source = val_probe(claimed ? val_get(job->pv, "spec") : volume, kind->field);
+        job->source = val_probe(job->pv != NULL ? val_get(job->pv, "spec") : volume, kind->field);
     }
     if (kind == NULL || job->source == NULL || !is_file_name(name)) {
         return "this kind of volume is not implemented: use its CSI driver";

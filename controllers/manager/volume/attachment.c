@@ -14,12 +14,13 @@
 
 #define ATTACHMENTS KUBE_RESOURCE(volumeattachments)
 #define SOURCE "spec.source.persistentVolumeName"
+#define INLINE_SOURCE "spec.source.inlineVolumeSpec"
 #define UNMOUNT_WAIT_US (360 * TIMESTAMP_SECOND) /* then an unhealthy node loses the volume */
 #define CREATION_WAIT_US (60 * TIMESTAMP_SECOND) /* for a new attachment to reach the cache */
 
 struct attacher {
-    struct dict users;       /* links from a claim's key to pods */
-    struct dict attachments; /* links from a volume's name */
+    struct dict users;       /* links to pods from a claim's key or an inline volume's disk */
+    struct dict attachments; /* links from their source_name */
     struct dict volumes;     /* links from a disk's name */
     struct dict creations;   /* records by a disk's name */
     struct dict usages;      /* records by an attachment's name */
@@ -82,23 +83,54 @@ static bool needs_volumes(const struct val *pod)
     return may_run && val_has(pod, "spec.nodeName") && !pod_has_ended(pod);
 }
 
+static struct translation inline_volume(struct sync *s, const struct val *pod,
+                                        const struct val *entry)
+{
+    return in_tree_translate_inline(s->arena, meta_namespace(pod), entry);
+}
+
+/* The result has a CSI source. It has a claimRef unless it stands for an inline volume. */
 static const struct val *attachable_volume(struct sync *s, const struct val *pod,
                                            const struct val *entry)
 {
     const struct val *claim = volume_claim_of_pod(s, pod, entry);
-    const struct val *volume = volume_of_claim(s, claim);
-    const char *name = disk_of(s->arena, volume).driver;
-    const char *old = disk_old_source(volume != NULL ? val_at(volume, "spec") : entry);
-    if (name[0] == '\0' && old != NULL && val_str_is(pod, "status.phase", "Pending")) {
+    const struct translation t = claim != NULL
+                                     ? in_tree_translate(s->arena, volume_of_claim(s, claim))
+                                     : inline_volume(s, pod, entry);
+    const char *old = disk_old_source(t.volume != NULL ? val_at(t.volume, "spec") : entry);
+    if (old != NULL && val_str_is(pod, "status.phase", "Pending")) {
         act_event(s, pod, "Warning", "FailedAttachVolume",
                   "Volume \"%s\" has the source %s, which this controller cannot attach. Use a "
                   "PersistentVolume of a CSI driver",
                   val_str(entry, "name"), old);
+    } else if (t.fault != NULL && val_str_is(pod, "status.phase", "Pending")) {
+        act_event(s, pod, "Warning", "FailedAttachVolume", "Volume \"%s\" cannot be attached: %s",
+                  val_str(entry, "name"), t.fault);
     }
+    const char *name = val_str(t.volume, "spec.csi.driver");
     const struct val *driver = cached_get(s->cache, KUBE_RESOURCE(csidrivers), "", name);
-    bool attachable = val_str_is(claim, "status.phase", "Bound") && volume_is_for(volume, claim) &&
-                      name[0] != '\0' && val_bool_or(driver, "spec.attachRequired", true);
-    return attachable ? volume : NULL;
+    bool is_own = claim == NULL ||
+                  (val_str_is(claim, "status.phase", "Bound") && volume_is_for(t.volume, claim));
+    return is_own && name[0] != '\0' && val_bool_or(driver, "spec.attachRequired", true) ? t.volume
+                                                                                         : NULL;
+}
+
+/* The cached PersistentVolume or a stand-in for an inline volume; NULL when it is gone. */
+static const struct val *source_of(struct sync *s, const struct val *attachment)
+{
+    if (!val_has(attachment, INLINE_SOURCE)) {
+        return cached_get(s->cache, VOLUMES, "", val_str(attachment, SOURCE));
+    }
+    struct val *volume = val_new_map(s->arena);
+    val_set(s->arena, volume, "spec", val_clone(s->arena, val_at(attachment, INLINE_SOURCE)));
+    return volume;
+}
+
+/* The name of the PersistentVolume, or of an inline volume's disk. */
+static const char *source_name(struct sync *s, const struct val *attachment)
+{
+    return val_has(attachment, INLINE_SOURCE) ? disk_name(s->arena, source_of(s, attachment))
+                                              : val_str(attachment, SOURCE);
 }
 
 static struct dict wanted_volumes(struct sync *s)
@@ -122,10 +154,15 @@ static struct objects users_of(struct sync *s, const char *claim_key)
     return links_find(s, &attacher->users, claim_key != NULL ? claim_key : "", KUBE_RESOURCE(pods));
 }
 
+static struct objects users_of_volume(struct sync *s, const struct val *volume)
+{
+    return users_of(s, str_or(volume_claim_key(s->arena, volume), disk_name(s->arena, volume)));
+}
+
 static void tell_pods(struct sync *s, const struct val *volume, bool good, const char *what,
                       const char *detail)
 {
-    OBJECTS_EACH (pod, users_of(s, volume_claim_key(s->arena, volume))) {
+    OBJECTS_EACH (pod, users_of_volume(s, volume)) {
         if (val_str_is(pod, "spec.nodeName", s->name)) {
             act_event(s, pod, good ? "Normal" : "Warning",
                       good ? "SuccessfulAttachVolume" : "FailedAttachVolume",
@@ -136,7 +173,7 @@ static void tell_pods(struct sync *s, const struct val *volume, bool good, const
 
 static void report_conflict(struct sync *s, const struct val *volume, const char *other_node)
 {
-    struct objects pods = users_of(s, volume_claim_key(s->arena, volume));
+    struct objects pods = users_of_volume(s, volume);
     struct bytes detail = {0};
     OBJECTS_EACH (pod, pods) {
         if (val_str_is(pod, "spec.nodeName", other_node) && needs_volumes(pod)) {
@@ -167,12 +204,16 @@ static bool reserve(struct sync *s, const struct val *volume)
     if (val_contains(modes, "ReadWriteMany") || val_contains(modes, "ReadOnlyMany")) {
         return true;
     }
+    struct objects others =
+        links_find(s, &attacher->attachments, disk_name(s->arena, volume), ATTACHMENTS);
     OBJECTS_EACH (twin, twins_of(s, volume)) {
-        struct objects others = links_find(s, &attacher->attachments, meta_name(twin), ATTACHMENTS);
-        if (others.n > 0) {
-            report_conflict(s, volume, val_str(others.items[0], "spec.nodeName"));
-            return false;
+        if (others.n == 0) {
+            others = links_find(s, &attacher->attachments, meta_name(twin), ATTACHMENTS);
         }
+    }
+    if (others.n > 0) {
+        report_conflict(s, volume, val_str(others.items[0], "spec.nodeName"));
+        return false;
     }
     struct creation *creation =
         records_ensure(&attacher->creations, disk_name(s->arena, volume), sizeof(*creation));
@@ -196,7 +237,11 @@ static void attach_missing(struct sync *s, const struct node_volumes *v)
             val_set_str(a, attachment, "metadata.name", name);
             val_set_str(a, attachment, "spec.attacher", disk_of(a, volume).driver);
             val_set_str(a, attachment, "spec.nodeName", s->name);
-            val_set_str(a, attachment, SOURCE, meta_name(volume));
+            if (val_has(volume, "spec.claimRef")) {
+                val_set_str(a, attachment, SOURCE, meta_name(volume));
+            } else {
+                val_set(a, attachment, INLINE_SOURCE, val_clone(a, val_at(volume, "spec")));
+            }
             act_create(s, ATTACHMENTS, attachment)->despite_failure = true;
         }
     }
@@ -219,10 +264,10 @@ static bool may_detach(struct sync *s, const struct val *node, struct usage *usa
     return s->now_us >= deadline_us;
 }
 
-/* Attachments that were made by hand, or for a pod's inline volume, are left alone. */
+/* Attachments that were made by hand are left alone. */
 static bool is_managed(struct sync *s, const struct val *attachment)
 {
-    const struct val *volume = cached_get(s->cache, VOLUMES, "", val_str(attachment, SOURCE));
+    const struct val *volume = source_of(s, attachment);
     const char *expected = attachment_name(s, disk_name(s->arena, volume));
     const char *name = meta_name(attachment);
     if (volume == NULL) {
@@ -299,7 +344,7 @@ static void sync_node(struct sync *s)
         struct action *removal = act_delete(s, ATTACHMENTS, attachments.items[i]);
         action_announce(
             removal, "detaching a volume",
-            str_printf(s->arena, "%s from %s", val_str(attachments.items[i], SOURCE), s->name))
+            str_printf(s->arena, "%s from %s", source_name(s, attachments.items[i]), s->name))
             ->blocks_nothing = true;
     }
     if (v.node != NULL) {
@@ -335,11 +380,26 @@ static void on_node(struct sync *s, const struct val *before, const struct val *
 static bool may_need_attachment(struct sync *s, const struct val *pod)
 {
     VAL_EACH (entry, val_at(pod, "spec.volumes")) {
-        if (volume_claim_name(s->arena, pod, entry) != NULL || disk_old_source(entry) != NULL) {
+        const struct translation t = inline_volume(s, pod, entry);
+        if (volume_claim_name(s->arena, pod, entry) != NULL || disk_old_source(entry) != NULL ||
+            t.volume != NULL || t.fault != NULL) {
             return true;
         }
     }
     return false;
+}
+
+static void note_inline_volumes(struct sync *s, const struct val *pod, bool present)
+{
+    struct attacher *attacher = s->state;
+    VAL_EACH (entry, val_at(pod, "spec.volumes")) {
+        const struct val *volume = inline_volume(s, pod, entry).volume;
+        if (volume != NULL && present) {
+            links_add(s, &attacher->users, disk_name(s->arena, volume), pod);
+        } else if (volume != NULL) {
+            links_remove(s, &attacher->users, disk_name(s->arena, volume), pod);
+        }
+    }
 }
 
 static void on_pod(struct sync *s, const struct val *before, const struct val *after)
@@ -347,6 +407,8 @@ static void on_pod(struct sync *s, const struct val *before, const struct val *a
     struct attacher *attacher = s->state;
     const struct val *pod = after != NULL ? after : before;
     volume_note_pod(s, &attacher->users, before, after);
+    note_inline_volumes(s, before, false);
+    note_inline_volumes(s, after, true);
     if (needs_volumes(before) != needs_volumes(after) && may_need_attachment(s, pod)) {
         enqueue_node_of(s, pod);
     }
@@ -376,14 +438,15 @@ static void on_attachment(struct sync *s, const struct val *before, const struct
 {
     struct attacher *attacher = s->state;
     const struct val *attachment = after != NULL ? after : before;
-    const char *volume = val_str(attachment, SOURCE);
+    const char *volume = source_name(s, attachment);
     enqueue_node_of(s, attachment);
     if (before == NULL || after == NULL) {
         links_remove(s, &attacher->attachments, volume, before);
         links_add(s, &attacher->attachments, volume, after);
         records_remove(&attacher->usages, meta_name(attachment));
-        const struct val *source = cached_get(s->cache, VOLUMES, "", volume);
+        const struct val *source = source_of(s, attachment);
         records_remove(&attacher->creations, disk_name(s->arena, source));
+        enqueue_users(s, disk_name(s->arena, source));
         OBJECTS_EACH (twin, twins_of(s, source)) {
             enqueue_users(s, volume_claim_key(s->arena, twin));
         }

@@ -44,7 +44,7 @@ const char *binder_user_names(struct sync *s, const char *claim_key, bool unsche
 static bool migrate(struct sync *s, const struct kube_resource *resource, const struct val *object,
                     const char *plugin_annotation)
 {
-    const char *driver = volume_migrated_driver(meta_annotation(object, plugin_annotation));
+    const char *driver = in_tree_driver(meta_annotation(object, plugin_annotation));
     if (driver == NULL) {
         return false;
     }

@@ -164,7 +164,7 @@ static bool assign_default_class(struct sync *s, const struct val *claim)
 
 static void provision(struct sync *s, const struct val *claim, const struct val *class)
 {
-    const char *driver = volume_migrated_driver(val_str(class, "provisioner"));
+    const char *driver = in_tree_driver(val_str(class, "provisioner"));
     driver = driver != NULL ? driver : val_str(class, "provisioner");
     if (class == NULL) {
         act_event(s, claim, "Warning", "ProvisioningFailed",

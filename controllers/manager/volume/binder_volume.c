@@ -112,7 +112,7 @@ static bool is_released(const struct val *volume)
 static bool has_deleter(const struct val *volume)
 {
     const char *provisioner = meta_annotation(volume, ANNOTATION_PROVISIONED_BY);
-    return val_has(volume, "spec.csi") || volume_migrated_driver(provisioner) != NULL ||
+    return val_has(volume, "spec.csi") || in_tree_driver(provisioner) != NULL ||
            (provisioner != NULL && !str_starts(provisioner, "kubernetes.io/"));
 }
 

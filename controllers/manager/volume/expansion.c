@@ -17,7 +17,7 @@ static void sync_claim(struct sync *s)
         return;
     }
     const char *plugin = meta_annotation(volume, ANNOTATION_PROVISIONED_BY);
-    const char *driver = volume_migrated_driver(plugin);
+    const char *driver = in_tree_driver(plugin);
     if (driver == NULL) {
         act_event(s, claim, "Normal", "ExternalExpanding",
                   "waiting for an external controller to expand this PVC");

@@ -37,27 +37,6 @@ bool volume_is_for(const struct val *volume, const struct val *claim)
            (!val_has(reference, "uid") || val_str_is(reference, "uid", meta_uid(claim)));
 }
 
-const char *volume_migrated_driver(const char *plugin)
-{
-    static const struct {
-        const char *plugin, *driver;
-    } migrations[] = {
-        {"kubernetes.io/aws-ebs", "ebs.csi.aws.com"},
-        {"kubernetes.io/azure-disk", "disk.csi.azure.com"},
-        {"kubernetes.io/azure-file", "file.csi.azure.com"},
-        {"kubernetes.io/cinder", "cinder.csi.openstack.org"},
-        {"kubernetes.io/gce-pd", "pd.csi.storage.gke.io"},
-        {"kubernetes.io/portworx-volume", "pxd.portworx.com"},
-        {"kubernetes.io/vsphere-volume", "csi.vsphere.vmware.com"},
-    };
-    for (size_t i = 0; plugin != NULL && i < ARRAY_LEN(migrations); i++) {
-        if (str_eq(plugin, migrations[i].plugin)) {
-            return migrations[i].driver;
-        }
-    }
-    return NULL;
-}
-
 const char *volume_claim_name(struct arena *a, const struct val *pod, const struct val *entry)
 {
     if (val_has(entry, "ephemeral")) {

@@ -7,6 +7,7 @@
 #ifndef CONTROLLERS_MANAGER_VOLUME_VOLUMES_H
 #define CONTROLLERS_MANAGER_VOLUME_VOLUMES_H
 
+#include "controllers/frame/in_tree.h"
 #include "controllers/frame/links.h"
 
 #define CLAIMS KUBE_RESOURCE(persistentvolumeclaims)
@@ -21,8 +22,6 @@ const struct val *volume_of_claim(const struct sync *s, const struct val *claim)
 const char *volume_claim_key(struct arena *a, const struct val *volume);
 /* Whether the claimRef means this claim. A reference without a UID matches by name. */
 bool volume_is_for(const struct val *volume, const struct val *claim);
-/* The CSI driver that replaces a former built-in plugin, or NULL. */
-const char *volume_migrated_driver(const char *plugin);
 
 /* The claim's name for an element of the pod's spec.volumes; NULL for other kinds of volume. */
 const char *volume_claim_name(struct arena *a, const struct val *pod, const struct val *entry);

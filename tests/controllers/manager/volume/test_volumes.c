@@ -249,9 +249,31 @@ static void old_sources_have_the_names_that_kubelets_give_them(void **state)
         assert_string_equal(disk_name(w->arena, volume) + strlen(DISK_PREFIX), rows[i].name);
     }
     world_put(w, "{kind: Pod, metadata: {name: p}, spec: {nodeName: n1, volumes: [{name: v, "
-                 "cinder: {volumeID: c}}]}}");
+                 "fc: {wwids: [w]}}]}}");
     world_advance(w, 1);
-    assert_non_null(strstr(world_event(w, "FailedAttachVolume"), "has the source cinder"));
+    assert_non_null(strstr(world_event(w, "FailedAttachVolume"), "has the source fc"));
+    world_destroy(&w);
+}
+
+static void an_inline_disk_follows_its_pods_from_node_to_node(void **state)
+{
+    (void)state;
+    struct world *w = world_with_volumes();
+    for (int i = 1; i <= 2; i++) {
+        world_put(w,
+                  "{kind: Pod, metadata: {name: p%d}, spec: {nodeName: n%d, volumes: [{name: v, "
+                  "cinder: {volumeID: c}}]}}",
+                  i, i);
+        world_advance(w, 100);
+    }
+    assert_string_equal(world_column(w, "volumeattachments", "", "spec.nodeName"), "n1");
+    assert_string_equal(
+        world_column(w, "volumeattachments", "", "spec.source.inlineVolumeSpec.csi.volumeHandle"),
+        "c");
+    assert_non_null(strstr(world_event(w, "FailedAttachVolume"), "already used by pod(s) p1"));
+    world_delete(w, "pods/p1", "{gracePeriodSeconds: 0}");
+    world_advance(w, 1);
+    assert_string_equal(world_column(w, "volumeattachments", "", "spec.nodeName"), "n2");
     world_destroy(&w);
 }
 
@@ -266,6 +288,7 @@ int main(void)
         cmocka_unit_test(a_volume_stays_on_a_healthy_node_until_it_is_unmounted),
         cmocka_unit_test(a_lost_node_loses_its_volume_after_six_minutes),
         cmocka_unit_test(a_disk_under_two_volumes_goes_to_one_node_at_a_time),
+        cmocka_unit_test(an_inline_disk_follows_its_pods_from_node_to_node),
         cmocka_unit_test(old_sources_have_the_names_that_kubelets_give_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,33 @@
+/* in_tree.h - volumes of the former built-in plugins, as the CSI drivers know them.
+ *
+ * What        Upstream's programs and external attachers translate too. All have to arrive at the
+ *             same handle, because attachments and staging paths are named after it.
+ * Callers     the volume controllers, the scheduler and the kubelet.
+ * Thread      any.
+ */
+#ifndef CONTROLLERS_FRAME_IN_TREE_H
+#define CONTROLLERS_FRAME_IN_TREE_H
+
+#include "api/kube/object/val.h"
+
+/* On a CSINode: the plugins whose volumes its kubelet hands to CSI drivers. */
+#define IN_TREE_ANNOTATION "storage.alpha.kubernetes.io/migrated-plugins"
+
+struct translation {
+    const struct val *volume; /* a PersistentVolume; NULL after a fault */
+    const char *fault;        /* NULL on success */
+};
+
+/* The CSI driver that replaces a plugin such as "kubernetes.io/cinder", or NULL. Accepts NULL. */
+const char *in_tree_driver(const char *plugin);
+/* The value of IN_TREE_ANNOTATION. */
+const char *in_tree_plugins(struct arena *a);
+/* A clone of the PersistentVolume with a CSI source in place of a migrated one. Any other volume,
+ * and NULL, comes back as it is. */
+struct translation in_tree_translate(struct arena *a, const struct val *volume);
+/* A PersistentVolume without a claimRef that stands for an element of a pod's spec.volumes. Its
+ * name may contain slashes. All NULL when the source is not a migrated one. */
+struct translation in_tree_translate_inline(struct arena *a, const char *namespace,
+                                            const struct val *entry);
+
+#endif
