@@ -135,7 +135,7 @@ pintle_library(kube_netpol    DIR controllers/netpol
   DEPS pintle_task pintle_kube_object pintle_frame pintle_kube_client pintle_kube_proxy)
 
 pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins
-  DEPS pintle_task pintle_kube_object pintle_frame pintle_kube_client)
+  DEPS pintle_tls pintle_task pintle_kube_object pintle_frame pintle_kube_client)
 
 pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_kube_object pintle_kube_rules pintle_frame)
 

@@ -5,11 +5,12 @@
 
 /* In the order of the chain, whatever the order in the file is. */
 static const struct dns_plugin *const plugins[] = {
-    &dns_root_plugin,     &dns_bind_plugin,        &dns_bufsize_plugin,    &dns_reload_plugin,
-    &dns_health_plugin,   &dns_ready_plugin,       &dns_prometheus_plugin, &dns_errors_plugin,
-    &dns_log_plugin,      &dns_loadbalance_plugin, &dns_cache_plugin,      &dns_rewrite_plugin,
-    &dns_autopath_plugin, &dns_template_plugin,    &dns_hosts_plugin,      &dns_kubernetes_plugin,
-    &dns_file_plugin,     &dns_loop_plugin,        &dns_forward_plugin,
+    &dns_root_plugin,    &dns_bind_plugin,         &dns_bufsize_plugin,     &dns_reload_plugin,
+    &dns_health_plugin,  &dns_ready_plugin,        &dns_prometheus_plugin,  &dns_errors_plugin,
+    &dns_log_plugin,     &dns_chaos_plugin,        &dns_loadbalance_plugin, &dns_cache_plugin,
+    &dns_rewrite_plugin, &dns_header_plugin,       &dns_autopath_plugin,    &dns_template_plugin,
+    &dns_hosts_plugin,   &dns_k8s_external_plugin, &dns_kubernetes_plugin,  &dns_file_plugin,
+    &dns_loop_plugin,    &dns_forward_plugin,
 };
 
 /* They tune or inspect CoreDNS's own process, and change no answer. */
@@ -46,6 +47,11 @@ static void build_chain(struct dns_setup *s, const struct directive *server)
                 *tail = arena_dup(s->arena, &link, sizeof(link));
                 tail = &(*tail)->next;
             }
+        }
+    }
+    DIRECTIVE_EACH (d, server) {
+        if (str_eq(d->words[0], dns_k8s_external_plugin.name) && s->block->view == NULL) {
+            dns_setup_fail(s, d, "it needs the plugin kubernetes in its block");
         }
     }
 }

@@ -66,7 +66,8 @@ struct dns_call {
     bool overloaded; /* no task can be had: refuse instead */
     /* Private. */
     struct dns_site *site;
-    const char *plugin; /* that was asked last */
+    const char *plugin;    /* that was asked last */
+    const char *tls_fault; /* why the last exchange refused a certificate, or NULL */
     unsigned n_lookups;
     size_t question_bytes;
 };

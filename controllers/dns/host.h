@@ -8,6 +8,7 @@
 #define CONTROLLERS_DNS_HOST_H
 
 #include "api/kube/object/val.h"
+#include "api/tls/context.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "controllers/dns/message.h"
@@ -19,6 +20,8 @@ struct dns_peer {
     struct ip ip;
     uint16_t port;
     const char *interface; /* of a link-local address; else NULL */
+    SSL_CTX *tls;          /* borrowed; NULL for plain DNS */
+    const char *tls_name;  /* that the certificate must have; NULL: the address */
 };
 
 /* With only NULLs, the cluster that the server runs in. */
@@ -32,8 +35,9 @@ struct dns_host {
     struct logger *log; /* may be NULL */
     struct metrics *metrics;
     const struct clock *clock;
-    uint64_t random;  /* state for dns_random */
-    size_t n_configs; /* that are loaded and not yet released */
+    char name[DNS_LABEL_BYTES_MAX + 2]; /* of the machine */
+    uint64_t random;                    /* state for dns_random */
+    size_t n_configs;                   /* that are loaded and not yet released */
 
     /* The text of a file, or NULL. A change of a `watched` file loads the configuration again. */
     const char *(*read)(struct dns_host *host, struct arena *a, const char *path, bool watched,
@@ -44,6 +48,8 @@ struct dns_host {
     const struct dns_view *(*cluster)(struct dns_host *host,
                                       const struct dns_cluster_address *address,
                                       struct err_ctx *ec);
+    /* As tls_context_create. */
+    enum err (*create_tls)(const struct tls_context_config *c, SSL_CTX **out, struct err_ctx *ec);
     /* Send the query's request and suspend its task until the matching reply has come.
      * NULL with errno set. */
     struct dns_message *(*exchange)(struct dns_host *host, const struct dns_query *query,

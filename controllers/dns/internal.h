@@ -74,6 +74,7 @@ struct dns_socket {
     struct task *task;
     int fd;
     uint64_t deadline_ms;
+    SSL *ssl; /* NULL without TLS */
 };
 
 union dns_socket_address dns_address_of_peer(const struct dns_peer *peer);

@@ -50,6 +50,7 @@ enum {
     DNS_AA = 0x400,
     DNS_TC = 0x200,
     DNS_RD = 0x100,
+    DNS_RA = 0x80,
     DNS_AD = 0x20,
     DNS_CD = 0x10
 };

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "api/kube/object/words.h"
 #include "base/hash.h"
@@ -144,7 +145,9 @@ void dns_outside_open(struct dns_server *server)
                               .read = read_file,
                               .find = find_files,
                               .cluster = find_cluster,
+                              .create_tls = tls_context_create,
                               .exchange = dns_exchange};
+    ASSERT(gethostname(host->name, sizeof(host->name)) == 0);
     ASSERT(getrandom(&host->random, sizeof(host->random), 0) == sizeof(host->random));
 }
 

@@ -53,7 +53,8 @@ extern const struct dns_plugin dns_root_plugin, dns_bind_plugin, dns_bufsize_plu
     dns_reload_plugin, dns_health_plugin, dns_ready_plugin, dns_prometheus_plugin,
     dns_errors_plugin, dns_log_plugin, dns_loadbalance_plugin, dns_cache_plugin, dns_rewrite_plugin,
     dns_autopath_plugin, dns_template_plugin, dns_hosts_plugin, dns_kubernetes_plugin,
-    dns_file_plugin, dns_loop_plugin, dns_forward_plugin;
+    dns_file_plugin, dns_loop_plugin, dns_forward_plugin, dns_chaos_plugin, dns_header_plugin,
+    dns_k8s_external_plugin;
 
 /* --- answer.c --- */
 
@@ -103,6 +104,8 @@ const char **dns_setup_zones_or_all(struct dns_setup *s, const struct directive 
 /* A regular expression with groups; NULL after dns_setup_fail. */
 const struct kube_regex *dns_setup_pattern(struct dns_setup *s, const struct directive *d,
                                            const char *text);
+/* A path of the Corefile, below its `root` if it is relative. */
+const char *dns_setup_path(const struct dns_setup *s, const char *path);
 /* The text of a file that is watched for changes, or NULL. */
 const char *dns_setup_read(struct dns_setup *s, const char *path, struct err_ctx *ec);
 /* The words of the next line of a hosts file or a resolv.conf; NULL at its end. */

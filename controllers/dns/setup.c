@@ -104,11 +104,14 @@ const struct kube_regex *dns_setup_pattern(struct dns_setup *s, const struct dir
     return pattern;
 }
 
+const char *dns_setup_path(const struct dns_setup *s, const char *path)
+{
+    return path[0] != '/' && s->root != NULL ? str_printf(s->arena, "%s/%s", s->root, path) : path;
+}
+
 const char *dns_setup_read(struct dns_setup *s, const char *path, struct err_ctx *ec)
 {
-    if (path[0] != '/' && s->root != NULL) {
-        path = str_printf(s->arena, "%s/%s", s->root, path);
-    }
+    path = dns_setup_path(s, path);
     return s->host->read(s->host, s->arena, path, true, ec);
 }
 

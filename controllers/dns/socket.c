@@ -4,6 +4,8 @@
  */
 #include <errno.h>
 #include <net/if.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/random.h>
@@ -56,8 +58,52 @@ static bool wait_for(const struct dns_socket *s, int events)
     return woken;
 }
 
+/* The first call also makes the handshake. */
+static bool transfer_tls(const struct dns_socket *s, uint8_t *data, size_t len, int direction)
+{
+    while (len > 0) {
+        ERR_clear_error();
+        errno = 0;
+        int n = direction == UV_READABLE ? SSL_read(s->ssl, data, (int)len)
+                                         : SSL_write(s->ssl, data, (int)len);
+        int reason = errno != 0 ? errno : ECONNRESET;
+        int need = SSL_get_error(s->ssl, n);
+        ERR_clear_error(); /* the thread's other connections read the same queue */
+        if (n > 0) {
+            data += n;
+            len -= (size_t)n;
+        } else if (need != SSL_ERROR_WANT_READ && need != SSL_ERROR_WANT_WRITE) {
+            errno = need == SSL_ERROR_SSL ? EPROTO : reason;
+            return false;
+        } else if (!wait_for(s, need == SSL_ERROR_WANT_READ ? UV_READABLE : UV_WRITABLE)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static SSL *start_tls(const struct dns_peer *peer, struct arena *a, int fd)
+{
+    const char *name = peer->tls_name != NULL ? peer->tls_name : ip_text(a, &peer->ip);
+    SSL *ssl = SSL_new(peer->tls);
+    ASSERT(ssl != NULL && SSL_set_fd(ssl, fd) == 1);
+    X509_VERIFY_PARAM *rules = SSL_get0_param(ssl);
+    X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
+                                               X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+    if (X509_VERIFY_PARAM_set1_ip_asc(rules, name) != 1) {
+        ASSERT(X509_VERIFY_PARAM_set1_host(rules, name, 0) == 1);
+        (void)SSL_set_tlsext_host_name(ssl, str_copy(a, name)); /* only a hint to the server */
+    }
+    SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
+    SSL_set_connect_state(ssl);
+    return ssl;
+}
+
 static bool transfer(const struct dns_socket *s, uint8_t *data, size_t len, int direction)
 {
+    if (s->ssl != NULL) {
+        return transfer_tls(s, data, len, direction);
+    }
     while (len > 0) {
         ssize_t n = direction == UV_READABLE ? recv(s->fd, data, len, 0)
                                              : send(s->fd, data, len, MSG_NOSIGNAL);
@@ -186,10 +232,16 @@ struct dns_message *dns_exchange(struct dns_host *host, const struct dns_query *
         return NULL;
     }
     const struct dns_socket s = {server, query->call->task, fd,
-                                 loop_now_ms(server->loop) + timeout_ms};
+                                 loop_now_ms(server->loop) + timeout_ms,
+                                 peer->tls != NULL ? start_tls(peer, query->arena, fd) : NULL};
     bool connecting = connect(fd, &address.any, sizeof(address)) == 0 || errno == EINPROGRESS;
     struct dns_message *reply = connecting ? converse(&s, query, tcp) : NULL;
     int reason = errno;
+    if (s.ssl != NULL && SSL_get_verify_result(s.ssl) != X509_V_OK) {
+        query->call->tls_fault = X509_verify_cert_error_string(SSL_get_verify_result(s.ssl));
+    }
+    SSL_free(s.ssl);
+    ERR_clear_error();
     (void)close(fd);
     errno = reason;
     return reply;

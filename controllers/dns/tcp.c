@@ -18,7 +18,7 @@ struct connection {
 static bool answer_one(struct task *task, const struct connection *c, struct arena *a)
 {
     struct dns_server *server = c->listener->server;
-    struct dns_socket s = {server, task, c->fd, loop_now_ms(server->loop) + IDLE_MS};
+    struct dns_socket s = {server, task, c->fd, loop_now_ms(server->loop) + IDLE_MS, NULL};
     struct slice question = {0};
     if (!dns_stream_read(&s, a, &question) || server->stopping) {
         return false;

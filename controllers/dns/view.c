@@ -9,8 +9,10 @@
 #define KEY_BYTES 128u /* a namespace and a Service have names of 63 bytes at most */
 
 static const char *const *const kept_paths[DNS_TABLES] = {
-    [DNS_SERVICES] = CACHE_KEEP("spec.clusterIPs", "spec.type", "spec.externalName",
-                                "spec.ports.name", "spec.ports.protocol", "spec.ports.port"),
+    [DNS_SERVICES] =
+        CACHE_KEEP("spec.clusterIPs", "spec.type", "spec.externalName", "spec.ports.name",
+                   "spec.ports.protocol", "spec.ports.port", "spec.externalIPs",
+                   "status.loadBalancer.ingress.ip", "status.loadBalancer.ingress.hostname"),
     [DNS_NAMESPACES] = CACHE_KEEP("metadata.labels"),
     [DNS_SLICES] =
         CACHE_KEEP("metadata.labels." LABEL_SERVICE_NAME, "ports", "endpoints.addresses",
@@ -40,6 +42,10 @@ static void index_object(struct dns_view *view, const struct val *object, bool p
 {
     index_addresses(&view->by_address[DNS_SERVICES], object, val_probe(object, "spec.clusterIPs"),
                     present);
+    index_addresses(&view->by_external_address, object, val_probe(object, "spec.externalIPs"),
+                    present);
+    index_addresses(&view->by_external_address, object,
+                    val_probe(object, "status.loadBalancer.ingress"), present);
     index_addresses(&view->by_address[DNS_PODS], object, val_probe(object, "status.podIPs"),
                     present);
     const char *service = val_get_str(val_probe(object, "metadata.labels"), LABEL_SERVICE_NAME);
@@ -90,6 +96,7 @@ void dns_view_deinit(struct dns_view *view)
 {
     kube_cache_deinit(&view->cache);
     object_index_deinit(&view->by_service);
+    object_index_deinit(&view->by_external_address);
     for (size_t i = 0; i < DNS_TABLES; i++) {
         object_index_deinit(&view->by_address[i]);
     }
@@ -114,4 +121,9 @@ struct objects dns_view_slices(const struct dns_view *view, const struct val *se
 struct objects dns_view_at(const struct dns_view *view, enum dns_table table, const struct ip *ip)
 {
     return object_index_get(&view->by_address[table], slice_of(ip->bytes, ip->len));
+}
+
+struct objects dns_view_at_external(const struct dns_view *view, const struct ip *ip)
+{
+    return object_index_get(&view->by_external_address, slice_of(ip->bytes, ip->len));
 }

@@ -19,7 +19,7 @@ struct dns_view {
     const struct val *own_addresses;        /* of the name server: a list of strings; borrowed */
     uint32_t now_s;                         /* the shell sets it before a change */
     uint32_t serial;                        /* now_s of the last change of Services or slices */
-    struct object_index by_service, by_address[DNS_TABLES]; /* private */
+    struct object_index by_service, by_address[DNS_TABLES], by_external_address; /* private */
 };
 
 void dns_view_init(struct dns_view *view);
@@ -30,5 +30,7 @@ bool dns_view_is_loaded(const struct dns_view *view);
 struct objects dns_view_slices(const struct dns_view *view, const struct val *service);
 /* The Services, slices or pods that have an address. */
 struct objects dns_view_at(const struct dns_view *view, enum dns_table table, const struct ip *ip);
+/* The Services that have an external IP or a load balancer at an address. */
+struct objects dns_view_at_external(const struct dns_view *view, const struct ip *ip);
 
 #endif

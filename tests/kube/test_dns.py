@@ -4,10 +4,13 @@ import contextlib
 import os
 import signal
 import socket
+import ssl
 import subprocess
+import threading
 import unittest
 
 from harness import HERE, PINTLE_KUBE, Plane, isolate, wait_for
+from fixtures.certificates import make_certificate
 from network import SERVICES, get, service
 
 KUBEADM = """.:53 {
@@ -34,7 +37,7 @@ KUBEADM = """.:53 {
     loadbalance
 }
 """
-NXDOMAIN, REFUSED = 3, 5
+SERVFAIL, NXDOMAIN, REFUSED = 2, 3, 5
 
 
 def question(name):
@@ -133,6 +136,39 @@ class Dns(unittest.TestCase):
         client.sendto(question("d.test"), ("127.0.0.1", 53))
         upstream.recv(999)
         dns.stop()
+
+    def test_an_upstream_with_tls_needs_the_right_certificate(self):
+        ca, stranger = self.plane.ca, make_certificate(f"{self.plane.dir}/stranger", "/CN=stranger")
+        leaf = make_certificate(f"{self.plane.dir}/leaf", "/CN=leaf", ca,
+                                ["subjectAltName=DNS:dns.test"])
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(f"{leaf}.crt", f"{leaf}.key")
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 853)))
+        listener.settimeout(60)
+
+        def serve():
+            while True:
+                try:
+                    plain = listener.accept()[0]
+                except OSError:
+                    return
+                with contextlib.suppress(OSError), plain, context.wrap_socket(plain, True) as peer:
+                    asked = peer.recv(999)
+                    peer.sendall(asked[:4] + b"\x81\3" + asked[6:])
+
+        server = threading.Thread(target=serve)
+        server.start()
+        self.addCleanup(server.join)
+        self.addCleanup(listener.shutdown, socket.SHUT_RDWR)
+        options = {"good": f"tls {ca}.crt\ntls_servername dns.test",
+                   "name": f"tls {ca}.crt\ntls_servername other.test",
+                   "address": f"tls {ca}.crt",
+                   "issuer": f"tls {stranger}.crt\ntls_servername dns.test"}
+        dns = self.start("".join(
+            f"{zone} {{\nerrors\nforward . tls://127.0.0.1 {{\n{lines}\n}}\n}}\n"
+            for zone, lines in options.items()))
+        self.assertEqual([ask(zone) for zone in options], [NXDOMAIN] + [SERVFAIL] * 3)
+        wait_for(lambda: "hostname mismatch" in dns.log())
 
     def test_it_is_not_ready_without_an_api_server(self):
         self.start("c {\nready\nkubernetes { endpoint http://127.0.0.1:1 }\n}")

@@ -13,9 +13,12 @@
 #define ROUNDS_MAX 3u
 #define REST_MS 5000u
 #define FAILS_DEFAULT 2u
+#define PLAIN_PORT 53
+#define TLS_PORT 853
 
 struct upstream {
     struct dns_peer peer;
+    bool uses_tls;
     uint32_t n_fails; /* in a row */
     uint64_t rests_until_ms;
 };
@@ -25,6 +28,9 @@ struct forward {
     struct upstream upstreams[UPSTREAMS_MAX];
     size_t n_upstreams, n_queries;
     const char *policy;
+    struct tls_context_config tls_files;
+    const char *tls_name;
+    SSL_CTX *tls; /* owned; NULL unless an upstream uses it */
     uint32_t fails_max, concurrent_max, n_waiting;
     uint32_t next_codes, failover_codes; /* a bit for each code */
     bool force_tcp, prefer_udp, fails_fast;
@@ -47,14 +53,16 @@ static struct dns_message *ask_one(const struct forward *f, struct upstream *u,
     struct dns_host *host = q->host;
     uint64_t start_ns = clock_now_ns(host->clock);
     const char *to = dns_peer_text(q->arena, &u->peer);
-    bool tcp = f->force_tcp || (q->call->tcp && !f->prefer_udp);
+    q->call->tls_fault = NULL;
+    bool tcp = u->uses_tls || f->force_tcp || (q->call->tcp && !f->prefer_udp);
     u->rests_until_ms = start_ns / 1000000 + timeout_ms + REST_MS;
     struct dns_message *reply = host->exchange(host, q, &u->peer, tcp, timeout_ms);
     if (reply != NULL && (reply->flags & DNS_TC) != 0 && !tcp && f->prefer_udp) {
         reply = host->exchange(host, q, &u->peer, true, timeout_ms);
     }
     if (reply == NULL) {
-        *reason = str_printf(q->arena, "ask %s: %s", to, strerror(errno));
+        *reason =
+            str_printf(q->arena, "ask %s: %s", to, str_or(q->call->tls_fault, strerror(errno)));
         u->n_fails++;
         return NULL;
     }
@@ -124,15 +132,16 @@ static struct dns_message *serve(const struct dns_link *link, const struct dns_q
     return has_code(f->next_codes, reply) && link->next != NULL ? dns_next(link, q) : reply;
 }
 
-/* "IP", "IPv4:PORT" or "[IPv6]:PORT"; an IPv6 address may end with %INTERFACE. */
+/* "IP", "IPv4:PORT" or "[IPv6]:PORT"; an IPv6 address may end with %INTERFACE. With TLS,
+ * the word after % is the name in the certificate. */
 static bool add_upstream(struct dns_setup *s, const struct directive *d, struct forward *f,
-                         const char *text)
+                         const char *text, bool uses_tls)
 {
     char *rest = str_copy(s->arena, text + (text[0] == '['));
     char *host = strsep(&rest, text[0] == '['                            ? "]"
                                : strchr(text, ':') == strrchr(text, ':') ? ":"
                                                                          : "");
-    int64_t port = 53;
+    int64_t port = uses_tls ? TLS_PORT : PLAIN_PORT;
     struct dns_peer peer = {0};
     if (!ip_parse(slice_str(strsep(&host, "%")), &peer.ip) ||
         (rest != NULL && rest[0] != '\0' && !str_to_int(rest + (rest[0] == ':'), &port)) ||
@@ -140,11 +149,11 @@ static bool add_upstream(struct dns_setup *s, const struct directive *d, struct 
         return false;
     }
     peer.port = (uint16_t)port;
-    peer.interface = host;
+    *(uses_tls ? &peer.tls_name : &peer.interface) = host;
     if (f->n_upstreams == UPSTREAMS_MAX) {
         dns_setup_fail(s, d, "more than %u upstreams", UPSTREAMS_MAX);
     } else {
-        f->upstreams[f->n_upstreams++].peer = peer;
+        f->upstreams[f->n_upstreams++] = (struct upstream){.peer = peer, .uses_tls = uses_tls};
     }
     return true;
 }
@@ -152,11 +161,17 @@ static bool add_upstream(struct dns_setup *s, const struct directive *d, struct 
 static void read_destination(struct dns_setup *s, const struct directive *d, struct forward *f,
                              const char *word)
 {
+    if (str_starts(word, "tls://")) {
+        if (!add_upstream(s, d, f, word + strlen("tls://"), true)) {
+            dns_setup_fail(s, d, "%s: not an IP address", word);
+        }
+        return;
+    }
     word += str_starts(word, "dns://") ? strlen("dns://") : 0;
     if (strstr(word, "://") != NULL) {
-        dns_setup_fail(s, d, "%s: only plain DNS is supported", word);
+        dns_setup_fail(s, d, "%s: only dns:// and tls:// are supported", word);
     }
-    if (s->error != NULL || add_upstream(s, d, f, word)) {
+    if (s->error != NULL || add_upstream(s, d, f, word, false)) {
         return;
     }
     struct err_ctx ec = {{0}};
@@ -166,7 +181,7 @@ static void read_destination(struct dns_setup *s, const struct directive *d, str
     }
     for (const char **line = NULL; (line = dns_take_line(s->arena, &text)) != NULL;) {
         if (str_eq(line[0], "nameserver") && line[1] != NULL) {
-            (void)add_upstream(s, d, f, line[1]); /* resolvers skip a bad line too */
+            (void)add_upstream(s, d, f, line[1], false); /* resolvers skip a bad line too */
         }
     }
 }
@@ -180,10 +195,64 @@ static uint32_t read_codes(struct dns_setup *s, const struct directive *d)
     return codes;
 }
 
+/* tls [CERT KEY] [CA] */
+static struct tls_context_config read_tls_files(const struct dns_setup *s,
+                                                const struct directive *d)
+{
+    bool has_pair = d->n_args >= 2;
+    return (struct tls_context_config){
+        .cert_file = has_pair ? dns_setup_path(s, d->words[1]) : NULL,
+        .key_file = has_pair ? dns_setup_path(s, d->words[2]) : NULL,
+        .ca_file = d->n_args % 2 == 1 ? dns_setup_path(s, d->words[d->n_args]) : NULL};
+}
+
+static void prepare_tls(struct dns_setup *s, const struct directive *d, struct forward *f)
+{
+    f->tls_files.trust = true;
+    for (size_t i = 0; i < f->n_upstreams && s->error == NULL; i++) {
+        struct dns_peer *peer = &f->upstreams[i].peer;
+        struct err_ctx ec = {{0}};
+        if (!f->upstreams[i].uses_tls) {
+            continue;
+        }
+        if (f->tls == NULL && s->host->create_tls(&f->tls_files, &f->tls, &ec) != OK) {
+            dns_setup_fail(s, d, "%s", ec.text);
+        }
+        peer->tls = f->tls;
+        peer->tls_name = str_or(peer->tls_name, f->tls_name);
+        /* OpenSSL takes an empty name for any name, and a leading dot for any subdomain. */
+        if (peer->tls_name != NULL && (peer->tls_name[0] == '\0' || peer->tls_name[0] == '.')) {
+            dns_setup_fail(s, d, "\"%s\" is not a server name", peer->tls_name);
+        }
+    }
+}
+
+/* The zones of all lines `except`; NULL without one. */
+static const char **read_exceptions(struct dns_setup *s, const struct directive *d)
+{
+    size_t n = 0;
+    DIRECTIVE_EACH (option, d) {
+        n += str_eq(option->words[0], "except") ? option->n_args : 0;
+    }
+    const char **words = xarena_calloc(s->arena, n + 1, sizeof(*words));
+    void *end = words;
+    DIRECTIVE_EACH (option, d) {
+        if (str_eq(option->words[0], "except")) {
+            end = mempcpy(end, option->words + 1, option->n_args * sizeof(*words));
+        }
+    }
+    return n > 0 ? dns_setup_zones(s, d, words) : NULL;
+}
+
 static void read_option(struct dns_setup *s, const struct directive *d, struct forward *f)
 {
-    if (directive_is(d, "except", 1, SIZE_MAX) && f->excepted == NULL) {
-        f->excepted = dns_setup_zones(s, d, d->words + 1);
+    if (directive_is(d, "except", 1, SIZE_MAX)) {
+        return; /* read_exceptions takes them all at once */
+    }
+    if (directive_is(d, "tls", 0, 3)) {
+        f->tls_files = read_tls_files(s, d);
+    } else if (directive_is(d, "tls_servername", 1, 1)) {
+        f->tls_name = d->words[1];
     } else if (directive_is(d, "policy", 1, 1) &&
                str_in(d->words[1], STRINGS("random", "round_robin", "sequential"))) {
         f->policy = d->words[1];
@@ -221,8 +290,16 @@ static void *setup(struct dns_setup *s, const struct directive *d)
     DIRECTIVE_EACH (option, d) {
         read_option(s, option, f);
     }
+    f->excepted = read_exceptions(s, d);
+    prepare_tls(s, d, f);
     s->block->takes_any_class = true;
     return f;
 }
 
-const struct dns_plugin dns_forward_plugin = {.name = "forward", .setup = setup, .serve = serve};
+static void release(void *state)
+{
+    SSL_CTX_free(((struct forward *)state)->tls);
+}
+
+const struct dns_plugin dns_forward_plugin = {
+    .name = "forward", .setup = setup, .serve = serve, .release = release};

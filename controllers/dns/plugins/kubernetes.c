@@ -3,8 +3,6 @@
 
 #include <arpa/inet.h>
 
-#define TTL_DEFAULT_S 5u
-#define TTL_MAX_S 3600u
 #define SOA_TTL_MAX_S 300u
 #define STARTUP_DEFAULT_MS 5000u
 #define ZONE_BYTES_MAX 200u /* leaves room for the names of the SOA record */
@@ -21,7 +19,8 @@ struct answer {
 
 static void add_soa(const struct answer *x, enum dns_section section)
 {
-    static const char server[] = "\2ns\3dns";
+    uint8_t server[DNS_NAME_BYTES_MAX];
+    size_t server_len = dns_name_encode(x->k->server, server) - 1; /* without the root */
     static const char mailbox[] = "\12hostmaster";
     const char *zone = x->q->request.name + x->labels.len; /* in the question's spelling */
     uint32_t ttl = x->k->ttl < SOA_TTL_MAX_S ? x->k->ttl : SOA_TTL_MAX_S;
@@ -29,9 +28,9 @@ static void add_soa(const struct answer *x, enum dns_section section)
                                 htonl(x->k->ttl)};
     uint8_t wire[DNS_NAME_BYTES_MAX];
     size_t len = dns_name_encode(zone, wire);
-    size_t data_bytes = strlen(server) + strlen(mailbox) + 2 * len + sizeof(numbers);
+    size_t data_bytes = server_len + strlen(mailbox) + 2 * len + sizeof(numbers);
     uint8_t *data = xarena_alloc(x->q->arena, data_bytes);
-    uint8_t *end = mempcpy(mempcpy(data, server, strlen(server)), wire, len);
+    uint8_t *end = mempcpy(mempcpy(data, server, server_len), wire, len);
     end = mempcpy(mempcpy(end, mailbox, strlen(mailbox)), wire, len);
     memcpy(end, numbers, sizeof(numbers));
     dns_add(x->q->arena, &x->reply->sections[section],
@@ -56,8 +55,9 @@ static void add_pointer(struct answer *x, const struct cluster_target *t, size_t
     struct arena *a = x->q->arena;
     uint16_t type = x->q->request.type;
     const char *zone = type == DNS_SRV ? x->zone : x->k->primary_zone;
-    const char *name = t->service != NULL ? cluster_target_name(x->k, a, t, zone)
-                                          : str_printf(a, "ns.dns.%s", zone);
+    const char *name = t->service != NULL && !(x->k->is_external && type == DNS_NS)
+                           ? cluster_target_name(x->k, a, t, zone)
+                           : str_printf(a, "%s%s", x->k->server, zone);
     int port = type == DNS_SRV ? (int)t->port : 0;
     uint8_t numbers[6] = {0}; /* priority, weight, port */
     dns_put16(numbers + 2, n_targets < 100 ? 100 / n_targets : 1);
@@ -121,13 +121,16 @@ static bool add_answers(struct answer *x)
     if (type == DNS_PTR && dns_name_to_address(q->name, &ip)) {
         return add_pointers(x, cluster_find_address(x->k, q->arena, &ip));
     }
-    if (type == DNS_TXT && slice_eq(x->labels, slice_str("dns-version."))) {
+    if (type == DNS_TXT && !x->k->is_external && slice_eq(x->labels, slice_str("dns-version."))) {
         dns_add(q->arena, &x->reply->sections[DNS_ANSWER],
                 (struct dns_record){q->request.name, DNS_TXT, DNS_CLASS_IN, x->k->ttl,
                                     slice_str(SPECIFICATION)});
         return true;
     }
-    struct cluster_found found = slice_eq(x->labels, slice_str("ns.dns."))
+    if (x->k->is_external && slice_eq(x->labels, slice_str(dns_name_parent(x->k->server)))) {
+        return true;
+    }
+    struct cluster_found found = slice_eq(x->labels, slice_str(x->k->server))
                                      ? cluster_find_servers(x->k, q->arena)
                                      : cluster_find_name(x->k, q->arena, x->labels);
     if (found.alias != NULL) {
@@ -137,12 +140,13 @@ static bool add_answers(struct answer *x)
     } else {
         add_addresses(x, &found);
     }
-    return found.exists && !(is_apex && type == DNS_TXT); /* as CoreDNS answers it */
+    return found.exists &&
+           !(is_apex && type == DNS_TXT && !x->k->is_external); /* as CoreDNS answers it */
 }
 
-static struct dns_message *serve(const struct dns_link *link, const struct dns_query *q)
+struct dns_message *cluster_answer(const struct cluster_names *k, const struct dns_link *link,
+                                   const struct dns_query *q)
 {
-    const struct cluster_names *k = link->state;
     const char *zone = dns_name_match(q->name, k->zones);
     if (zone == NULL) {
         return dns_next(link, q);
@@ -166,6 +170,25 @@ static struct dns_message *serve(const struct dns_link *link, const struct dns_q
     return x.reply;
 }
 
+static struct dns_message *serve(const struct dns_link *link, const struct dns_query *q)
+{
+    return cluster_answer(link->state, link, q);
+}
+
+void cluster_read_zones(struct dns_setup *s, const struct directive *d, struct cluster_names *k)
+{
+    k->zones = dns_setup_zones(s, d, d->words + 1);
+    for (const char **zone = k->zones; *zone != NULL; zone++) {
+        if (str_eq(*zone, ".") || strlen(*zone) > ZONE_BYTES_MAX) {
+            dns_setup_fail(s, d, "\"%s\" cannot be a cluster's zone", *zone);
+        }
+        if (k->primary_zone == NULL &&
+            dns_name_match(*zone, STRINGS("in-addr.arpa.", "ip6.arpa.")) == NULL) {
+            k->primary_zone = *zone;
+        }
+    }
+}
+
 static const char *read_selector(struct dns_setup *s, const struct directive *d,
                                  struct selector *out)
 {
@@ -185,7 +208,7 @@ static void read_option(struct dns_setup *s, const struct directive *d, struct c
         k->has_pod_names = !str_eq(value, "disabled");
         k->address.wants_pods = str_eq(value, "verified");
     } else if (directive_is(d, "ttl", 1, 1)) {
-        k->ttl = dns_setup_number(s, d, 1, TTL_MAX_S, 0);
+        k->ttl = dns_setup_number(s, d, 1, CLUSTER_TTL_MAX_S, 0);
     } else if (directive_is(d, "fallthrough", 0, SIZE_MAX)) {
         k->fallthrough = dns_setup_zones_or_all(s, d, 1);
     } else if (directive_is(d, "namespaces", 1, SIZE_MAX) && k->namespaces == NULL) {
@@ -214,21 +237,12 @@ static void read_option(struct dns_setup *s, const struct directive *d, struct c
 static void *setup(struct dns_setup *s, const struct directive *d)
 {
     struct cluster_names *k = xarena_alloc(s->arena, sizeof(*k));
-    *k = (struct cluster_names){.zones = dns_setup_zones(s, d, d->words + 1),
-                                .ttl = TTL_DEFAULT_S,
-                                .address.wants_slices = true};
+    *k = (struct cluster_names){
+        .ttl = CLUSTER_TTL_DEFAULT_S, .server = "ns.dns.", .address.wants_slices = true};
+    cluster_read_zones(s, d, k);
     s->config->startup_ms = STARTUP_DEFAULT_MS;
     DIRECTIVE_EACH (option, d) {
         read_option(s, option, k);
-    }
-    for (const char **zone = k->zones; *zone != NULL; zone++) {
-        if (str_eq(*zone, ".") || strlen(*zone) > ZONE_BYTES_MAX) {
-            dns_setup_fail(s, d, "\"%s\" cannot be a cluster's zone", *zone);
-        }
-        if (k->primary_zone == NULL &&
-            dns_name_match(*zone, STRINGS("in-addr.arpa.", "ip6.arpa.")) == NULL) {
-            k->primary_zone = *zone;
-        }
     }
     if (k->primary_zone == NULL || s->block->view != NULL) {
         dns_setup_fail(s, d, "use it once in a block, and with a zone such as cluster.local");

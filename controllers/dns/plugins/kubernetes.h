@@ -2,7 +2,7 @@
  *
  * What        kubernetes_names.c finds what a name stands for, by the Kubernetes DNS specification
  *             1.1.0. kubernetes.c reads the options and makes records.
- * Callers     those two files.
+ * Callers     those two files and k8s_external.c.
  * Thread      the loop's.
  */
 #ifndef CONTROLLERS_DNS_PLUGINS_KUBERNETES_H
@@ -12,6 +12,9 @@
 #include "controllers/dns/plugin.h"
 #include "controllers/dns/view.h"
 
+#define CLUSTER_TTL_DEFAULT_S 5u
+#define CLUSTER_TTL_MAX_S 3600u
+
 struct cluster_names {
     const struct dns_view *view;
     struct dns_cluster_address address;
@@ -19,8 +22,10 @@ struct cluster_names {
     const char *primary_zone;      /* the first that is no reverse zone */
     const char *const *namespaces; /* NULL: all */
     struct selector namespace_labels;
+    const char *server; /* the labels of the name server before a zone */
     uint32_t ttl;
-    bool has_pod_names; /* `pods insecure`, or `verified` with address.wants_pods */
+    bool is_external, shows_headless; /* of k8s_external */
+    bool has_pod_names;               /* `pods insecure`, or `verified` with address.wants_pods */
     bool endpoint_pod_names, hides_empty_services;
 };
 
@@ -39,6 +44,12 @@ struct cluster_found {
     struct cluster_target *first, *last;
     size_t n;
 };
+
+/* Set `zones` and `primary_zone` from a directive's arguments. */
+void cluster_read_zones(struct dns_setup *s, const struct directive *d, struct cluster_names *k);
+/* A name outside the zones goes to the plugins behind `link`. */
+struct dns_message *cluster_answer(const struct cluster_names *k, const struct dns_link *link,
+                                   const struct dns_query *q);
 
 /* `labels` is the name without its zone, in lower case: "web.shop.svc." or "". */
 struct cluster_found cluster_find_name(const struct cluster_names *k, struct arena *a,

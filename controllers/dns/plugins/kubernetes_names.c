@@ -1,6 +1,8 @@
 /* kubernetes_names.c - from a name to its addresses and ports, and back.
  *
  *     [HOST. | _PORT._PROTOCOL.]SERVICE.NAMESPACE.svc        ADDRESS.NAMESPACE.pod
+ *
+ * External names lack the label "svc".
  */
 #include <strings.h>
 
@@ -97,6 +99,29 @@ static bool has_ready_endpoint(struct objects slices)
     return false;
 }
 
+/* Returns whether the Service has any. A balancer with only a host name is an alias. */
+static bool add_external(struct search *s, struct cluster_target target, const struct val *service)
+{
+    struct val *addresses = val_new_list(s->arena);
+    const char *hostname = NULL;
+    VAL_EACH (address, val_at(service, "spec.externalIPs")) {
+        val_push(addresses, val_new_str(s->arena, val_str(address, "")));
+    }
+    VAL_EACH (ingress, val_at(service, "status.loadBalancer.ingress")) {
+        if (val_has(ingress, "ip")) {
+            val_push(addresses, val_new_str(s->arena, val_str(ingress, "ip")));
+        } else if (hostname == NULL) {
+            hostname = val_get_str(ingress, "hostname");
+        }
+    }
+    add_addresses(s, target, addresses, val_at(service, "spec.ports"));
+    if (addresses->len == 0 && hostname != NULL && s->host == NULL && s->port == NULL) {
+        s->found.alias = dns_name_parse(s->arena, hostname);
+        s->found.exists = s->found.alias != NULL;
+    }
+    return addresses->len > 0 || hostname != NULL;
+}
+
 static void find_service(struct search *s, const char *namespace, const char *name)
 {
     const struct val *service =
@@ -104,13 +129,18 @@ static void find_service(struct search *s, const char *namespace, const char *na
     const struct val *spec = val_get(service, "spec");
     const struct val *ips = val_get(spec, "clusterIPs");
     struct cluster_target target = {.namespace = namespace, .service = name};
+    bool wants_endpoints = service != NULL && (s->host != NULL || val_contains(ips, "None"));
+    if (s->k->is_external &&
+        (add_external(s, target, service) || !s->k->shows_headless || !wants_endpoints)) {
+        return;
+    }
     if (val_str_is(spec, "type", "ExternalName")) {
         if (s->host == NULL && s->port == NULL &&
             !ip_parse(val_slice(spec, "externalName"), &target.ip)) {
             s->found.alias = dns_name_parse(s->arena, val_str(spec, "externalName"));
             s->found.exists = s->found.alias != NULL;
         }
-    } else if (service != NULL && (s->host != NULL || val_contains(ips, "None"))) {
+    } else if (wants_endpoints) {
         OBJECTS_EACH (slice, slices_of(s->k, service)) {
             VAL_EACH (endpoint, val_at(slice, "endpoints")) {
                 target.endpoint = endpoint;
@@ -154,6 +184,9 @@ struct cluster_found cluster_find_name(const struct cluster_names *k, struct are
     const char *part[LABELS_MAX] = {0}; /* from the right */
     size_t n = 0;
     char *text = str_of_slice(a, labels);
+    if (k->is_external) {
+        part[n++] = "svc";
+    }
     for (size_t end = labels.len; end > 0; n++) {
         if (n == LABELS_MAX) {
             return (struct cluster_found){0};
@@ -202,14 +235,15 @@ struct cluster_found cluster_find_address(const struct cluster_names *k, struct 
                                           const struct ip *ip)
 {
     struct search s = {.k = k, .arena = a};
-    struct objects services = dns_view_at(k->view, DNS_SERVICES, ip);
+    struct objects services =
+        k->is_external ? dns_view_at_external(k->view, ip) : dns_view_at(k->view, DNS_SERVICES, ip);
     if (services.n > 0 && is_exposed(k, meta_namespace(services.items[0]))) {
         add(&s, (struct cluster_target){.namespace = meta_namespace(services.items[0]),
                                         .service = meta_name(services.items[0])});
         return s.found;
     }
     struct objects slices = dns_view_at(k->view, DNS_SLICES, ip);
-    for (size_t i = 0; i < slices.n && k->address.wants_slices; i++) {
+    for (size_t i = 0; i < slices.n && k->address.wants_slices && !k->is_external; i++) {
         if (is_exposed(k, meta_namespace(slices.items[i]))) {
             add_endpoints_at(&s, slices.items[i], ip);
         }
@@ -235,6 +269,7 @@ struct cluster_found cluster_find_servers(const struct cluster_names *k, struct 
 const char *cluster_target_name(const struct cluster_names *k, struct arena *a,
                                 const struct cluster_target *target, const char *zone)
 {
-    const char *name = str_printf(a, "%s.%s.svc.%s", target->service, target->namespace, zone);
+    const char *name = str_printf(a, "%s.%s.%s%s", target->service, target->namespace,
+                                  k->is_external ? "" : "svc.", zone);
     return target->endpoint != NULL ? str_printf(a, "%s.%s", host_of(k, a, target), name) : name;
 }

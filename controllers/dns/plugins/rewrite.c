@@ -3,12 +3,19 @@
  *     rewrite [stop|continue] name [exact|prefix|suffix|substring|regex] FROM TO
  *                                  [answer auto] [answer name|value REGEX TO]...
  *     rewrite [stop|continue] type|class FROM TO
+ *
+ * These change only the reply. MATCH is one of the five words above, and `exact` by default.
+ *
+ *     rewrite [stop|continue] ttl [MATCH] NAME SECONDS|[MIN]-[MAX]
+ *     rewrite [stop|continue] rcode [MATCH] NAME FROM TO
+ *     rewrite [stop|continue] cname [MATCH] FROM TO
  */
 #include <strings.h>
 
 #include "controllers/dns/plugin.h"
 
 #define ANSWER_RULES_MAX 8u
+#define CODE_MAX 15u /* what fits the header */
 
 enum match { EXACT, PREFIX, SUFFIX, SUBSTRING, REGEX, TYPE, CLASS };
 static const char *const match_names[] = {"exact", "prefix", "suffix", "substring", "regex"};
@@ -21,9 +28,12 @@ struct rule {
 };
 
 struct rewrite {
-    struct rule question, answers[ANSWER_RULES_MAX];
+    enum { QUESTION, TTLS, CODE, ALIAS } subject;
+    struct rule question; /* for ALIAS, it applies to the targets of CNAMEs */
+    struct rule answers[ANSWER_RULES_MAX];
     size_t n_answers;
-    uint16_t from, to; /* of TYPE and CLASS */
+    uint16_t from, to; /* of TYPE, CLASS and CODE */
+    uint32_t ttl_min, ttl_max;
     bool continues, renames_back;
 };
 
@@ -118,6 +128,60 @@ static void rename_records(const struct rewrite *w, const struct dns_query *q, c
     }
 }
 
+static struct dns_message *ask_next(const struct dns_link *link, const struct dns_query *q)
+{
+    const struct rewrite *w = link->state;
+    while (!w->continues && link->next != NULL && link->next->plugin == link->plugin) {
+        link = link->next;
+    }
+    return dns_next(link, q);
+}
+
+/* The first CNAME that matches gets the new target, and what follows it is looked up again. */
+static void redirect(const struct rewrite *w, const struct dns_query *q, struct dns_message *reply)
+{
+    struct arena *a = q->arena;
+    struct dns_records *answers = &reply->sections[DNS_ANSWER];
+    for (size_t i = 0; i < answers->n; i++) {
+        struct dns_record alias = answers->items[i];
+        const char *text =
+            alias.type == DNS_CNAME ? apply(a, &w->question, dns_target(a, &alias)) : NULL;
+        const char *target = text != NULL ? dns_name_parse(a, text) : NULL;
+        if (target != NULL) {
+            answers->n = i;
+            alias.data.len = 0;
+            dns_add_pointer(a, answers, alias, target);
+            if (q->request.type != DNS_CNAME) {
+                const struct dns_message *found = dns_lookup(q, target, reply);
+                reply->code = found->code;
+                reply->sections[DNS_AUTHORITY] = found->sections[DNS_AUTHORITY];
+            }
+            return;
+        }
+    }
+}
+
+static struct dns_message *change_reply(const struct dns_link *link, const struct dns_query *q)
+{
+    const struct rewrite *w = link->state;
+    if (w->subject != ALIAS && apply(q->arena, &w->question, q->name) == NULL) {
+        return dns_next(link, q);
+    }
+    struct dns_message *reply = ask_next(link, q);
+    if (w->subject == ALIAS) {
+        redirect(w, q, reply);
+    } else if (w->subject == CODE && reply->code == w->from) {
+        reply->code = w->to;
+    }
+    for (size_t section = 0; w->subject == TTLS && section < DNS_SECTIONS; section++) {
+        DNS_EACH (record, &reply->sections[section]) {
+            record->ttl = record->ttl < w->ttl_min ? w->ttl_min : record->ttl;
+            record->ttl = record->ttl > w->ttl_max ? w->ttl_max : record->ttl;
+        }
+    }
+    return reply;
+}
+
 static struct dns_message *serve_matched(const struct dns_link *link, const struct dns_query *q,
                                          const char *text)
 {
@@ -128,10 +192,7 @@ static struct dns_message *serve_matched(const struct dns_link *link, const stru
     }
     other.request.type = w->question.match == TYPE ? w->to : q->request.type;
     other.request.class = w->question.match == CLASS ? w->to : q->request.class;
-    while (!w->continues && link->next != NULL && link->next->plugin == link->plugin) {
-        link = link->next;
-    }
-    struct dns_message *reply = dns_next(link, &other);
+    struct dns_message *reply = ask_next(link, &other);
     for (size_t section = 0; section < DNS_SECTIONS; section++) {
         rename_records(w, q, other.name, &reply->sections[section]);
     }
@@ -141,6 +202,9 @@ static struct dns_message *serve_matched(const struct dns_link *link, const stru
 static struct dns_message *serve(const struct dns_link *link, const struct dns_query *q)
 {
     const struct rewrite *w = link->state;
+    if (w->subject != QUESTION) {
+        return change_reply(link, q);
+    }
     bool by_number = (w->question.match == TYPE && q->request.type == w->from) ||
                      (w->question.match == CLASS && q->request.class == w->from);
     const char *text = by_number ? q->name : apply(q->arena, &w->question, q->name);
@@ -168,16 +232,71 @@ static struct rule read_rule(struct dns_setup *s, const struct directive *d, siz
     return r;
 }
 
-static void read_names(struct dns_setup *s, const struct directive *d, size_t i, struct rewrite *w)
+/* Takes word *i if it names a kind of match and `n_after` words follow it. */
+static enum match read_match(const struct directive *d, size_t *i, size_t n_after)
 {
-    enum match match = EXACT;
-    for (size_t m = 0; m < ARRAY_LEN(match_names) && i + 2 <= d->n_args; m++) {
-        if (strcasecmp(d->words[i], match_names[m]) == 0) {
-            match = (enum match)m;
-            i++;
-            break;
+    for (size_t m = 0; m < ARRAY_LEN(match_names) && *i + n_after <= d->n_args; m++) {
+        if (strcasecmp(d->words[*i], match_names[m]) == 0) {
+            ++*i;
+            return (enum match)m;
         }
     }
+    return EXACT;
+}
+
+static bool parse_ttl(const char *text, uint32_t *out)
+{
+    int64_t number = 0;
+    bool valid = str_to_int(text, &number) && number >= 0 && number <= UINT32_MAX;
+    *out = (uint32_t)number;
+    return valid;
+}
+
+static void read_ttls(struct dns_setup *s, const struct directive *d, struct rewrite *w)
+{
+    const char *word = d->words[d->n_args];
+    const char *dash = strchr(word, '-');
+    const char *min =
+        dash != NULL ? str_of_slice(s->arena, slice_of(word, (size_t)(dash - word))) : word;
+    const char *max = dash != NULL ? dash + 1 : word;
+    w->ttl_max = UINT32_MAX;
+    if ((min[0] == '\0' && max[0] == '\0') || (min[0] != '\0' && !parse_ttl(min, &w->ttl_min)) ||
+        (max[0] != '\0' && !parse_ttl(max, &w->ttl_max)) || w->ttl_min > w->ttl_max) {
+        dns_setup_fail(s, d, "\"%s\" is neither a TTL nor a range of TTLs", word);
+    }
+}
+
+static uint16_t read_code(struct dns_setup *s, const struct directive *d, size_t i)
+{
+    return d->words[i][0] >= '0' && d->words[i][0] <= '9'
+               ? (uint16_t)dns_setup_number(s, d, i, CODE_MAX, 0)
+               : dns_setup_word(s, d, i, DNS_CODE_WORDS);
+}
+
+/* Word `i` is ttl, rcode or cname. */
+static void read_reply_rule(struct dns_setup *s, const struct directive *d, size_t i,
+                            struct rewrite *w)
+{
+    const char *subject = d->words[i++];
+    w->subject = str_eq(subject, "ttl") ? TTLS : str_eq(subject, "rcode") ? CODE : ALIAS;
+    size_t n_words = w->subject == CODE ? 3 : 2;
+    enum match match = read_match(d, &i, n_words);
+    if (i + n_words != d->n_args + 1) {
+        dns_setup_refuse(s, d);
+        return;
+    }
+    w->question = read_rule(s, d, i, match);
+    if (w->subject == TTLS) {
+        read_ttls(s, d, w);
+    } else if (w->subject == CODE) {
+        w->from = read_code(s, d, i + 1);
+        w->to = read_code(s, d, i + 2);
+    }
+}
+
+static void read_names(struct dns_setup *s, const struct directive *d, size_t i, struct rewrite *w)
+{
+    enum match match = read_match(d, &i, 2);
     w->question = read_rule(s, d, i, match);
     w->renames_back = match == EXACT;
     for (i += 2; i <= d->n_args; i++) {
@@ -220,6 +339,8 @@ static void *setup(struct dns_setup *s, const struct directive *directive)
     }
     if (i + 2 <= d.n_args && str_eq(d.words[i], "name")) {
         read_names(s, &d, i + 1, w);
+    } else if (i < d.n_args && str_in(d.words[i], STRINGS("ttl", "rcode", "cname"))) {
+        read_reply_rule(s, &d, i, w);
     } else if (i + 2 == d.n_args && str_in(d.words[i], STRINGS("type", "class"))) {
         w->question.match = str_eq(d.words[i], "type") ? TYPE : CLASS;
         enum dns_words words = w->question.match == TYPE ? DNS_TYPE_WORDS : DNS_CLASS_WORDS;

@@ -62,11 +62,22 @@ static inline struct dns_message *mock_exchange(struct dns_host *host, const str
     return peer->port != 1 && dns_message_read(q->arena, m->reply, reply) ? reply : NULL;
 }
 
+static inline enum err mock_create_tls(const struct tls_context_config *c, SSL_CTX **out,
+                                       struct err_ctx *ec)
+{
+    *out = NULL;
+    return c->ca_file == NULL ? OK : err_set(ec, ERR_IO, "no such file");
+}
+
 static inline void mock_host_init(struct mock_host *m)
 {
     static const char *const objects[DNS_TABLES] = {
         "[{metadata: {name: web, namespace: shop},"
         "  spec: {clusterIPs: [10.0.0.5], ports: [{name: http, port: 80, protocol: TCP}]}},"
+        " {metadata: {name: lb, namespace: shop}, spec: {clusterIPs: [10.0.0.6],"
+        "  externalIPs: [192.0.2.1]}, status: {loadBalancer: {ingress: [{ip: 192.0.2.2}]}}},"
+        " {metadata: {name: elb, namespace: shop}, spec: {clusterIPs: [10.0.0.7]},"
+        "  status: {loadBalancer: {ingress: [{hostname: a}]}}},"
         " {metadata: {name: ext, namespace: shop},"
         "  spec: {type: ExternalName, externalName: a.test}}]",
         "[{metadata: {name: shop, labels: {open: 'yes'}}}]",
@@ -80,6 +91,8 @@ static inline void mock_host_init(struct mock_host *m)
                  .read = mock_read,
                  .find = mock_find,
                  .cluster = mock_cluster,
+                 .name = "mock",
+                 .create_tls = mock_create_tls,
                  .exchange = mock_exchange},
         .clock = {mock_now_ns, mock_now_ns, m},
         .arena = xarena_create(0),

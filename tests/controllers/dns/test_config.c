@@ -29,6 +29,36 @@ static const struct {
      "1.1.1.1 b\n2.2.2.2 c", "a.", DNS_NOERROR, "a. A 1.1.1.1"},
     {"a rewrite can continue", "rewrite continue name a b\nrewrite name b c\nhosts file",
      "1.1.1.1 b\n2.2.2.2 c", "a.", DNS_NOERROR, "a. A 2.2.2.2"},
+    {"a TTL is replaced", "rewrite ttl a 7\nforward . ::1", NULL, "a.", DNS_NOERROR,
+     "a. 7 A 9.9.9.9"},
+    {"a TTL is raised", "rewrite ttl regex .* 90-\nforward . ::1", NULL, "a.", DNS_NOERROR,
+     "a. 90 A 9.9.9.9"},
+    {"a TTL within the range stays", "rewrite ttl prefix a -90\nforward . ::1", NULL, "a.",
+     DNS_NOERROR, "a. 60 A 9.9.9.9"},
+    {"so does that of another name", "rewrite ttl b 7\nforward . ::1", NULL, "a.", DNS_NOERROR,
+     "a. 60 A 9.9.9.9"},
+    {"a code is replaced", "rewrite rcode suffix .c NXDOMAIN 5\nkubernetes c", NULL, "x.c.",
+     DNS_REFUSED, ""},
+    {"another code is not", "rewrite rcode x.c SERVFAIL NOERROR\nkubernetes c", NULL, "x.c.",
+     DNS_NXDOMAIN, ""},
+    {"an alias is redirected", "rewrite cname a.test web.shop.svc.c\nkubernetes c\nforward . ::1",
+     NULL, "ext.shop.svc.c.", DNS_NOERROR,
+     "ext.shop.svc.c. 5 CNAME web.shop.svc.c.\nweb.shop.svc.c. 5 A 10.0.0.5"},
+    {"external addresses have names", "kubernetes c\nk8s_external e { ttl 9 }", NULL, "lb.shop.e.",
+     DNS_NOERROR, "lb.shop.e. 9 A 192.0.2.1\nlb.shop.e. 9 A 192.0.2.2"},
+    {"a balancer's host name is an alias", "kubernetes c\nk8s_external e\nforward . ::1", NULL,
+     "elb.shop.e.", DNS_NOERROR, "elb.shop.e. 5 CNAME a.\na. 60 A 9.9.9.9"},
+    {"a cluster IP is not external", "kubernetes c\nk8s_external e { headless }", NULL,
+     "web.shop.e.", DNS_NXDOMAIN, ""},
+    {"an endpoint is hidden", "kubernetes c\nk8s_external e", NULL, "10-1-0-1.web.shop.e.",
+     DNS_NXDOMAIN, ""},
+    {"unless it is asked for", "kubernetes c\nk8s_external e { headless }", NULL,
+     "10-1-0-1.web.shop.e.", DNS_NOERROR, "10-1-0-1.web.shop.e. 5 A 10.1.0.1"},
+    {"a hidden namespace is hidden outside", "kubernetes c { namespaces x }\nk8s_external e", NULL,
+     "lb.shop.e.", DNS_NXDOMAIN, ""},
+    {"the first of two exceptions holds", "forward . ::1 {\nexcept a\nexcept b\n}", NULL, "a.",
+     DNS_SERVFAIL, ""},
+    {"and the second", "forward . ::1 {\nexcept a\nexcept b\n}", NULL, "b.", DNS_SERVFAIL, ""},
     {"hosts takes lines of its block", "hosts {\n1.2.3.4 A.b\nttl 9\n}", NULL, "a.b.", DNS_NOERROR,
      "a.b. 9 A 1.2.3.4"},
     {"hosts ends the chain", "hosts\nforward . ::1", NULL, "a.", DNS_SERVFAIL, ""},
@@ -63,7 +93,14 @@ static const char *const refusals[][2] = {
     {". {\n}\n}", "C:3: unexpected '}'"},
     {". {\nlog \"x\n}", "C:3: a quote is not closed"},
     {". {\nacl\n}", "C:2: acl: this plugin is unknown or not supported"},
-    {". {\nforward . tls://::1\n}", "C:2: forward: tls://::1: only plain DNS is supported"},
+    {". {\nforward . grpc://::1\n}",
+     "C:2: forward: grpc://::1: only dns:// and tls:// are supported"},
+    {". {\nforward . tls://::1 { tls ca }\n}", "C:2: forward: no such file"},
+    {". {\nforward . tls://127.0.0.1%\n}", "C:2: forward: \"\" is not a server name"},
+    {". {\nrewrite ttl a 9-1\n}", "C:2: rewrite: \"9-1\" is neither a TTL nor a range of TTLs"},
+    {". {\nrewrite rcode a 1\n}", "C:2: rewrite: not supported, or not with these arguments"},
+    {". {\nheader { set tc }\n}", "C:2: set: \"tc\" is not aa, ra or rd"},
+    {". {\nk8s_external e\n}", "C:2: k8s_external: it needs the plugin kubernetes in its block"},
     {"tls://. {\n}", "C:1: tls://.: only plain DNS is served"},
     {"a {\n}\nA.:53 {\n}", "C:3: A.:53: the zone a. is already served at :53"},
     {"c {\nkubernetes {\nttl 3601\n}\n}", "C:3: ttl: \"3601\" is no number from 0 to 3600"},
@@ -164,10 +201,55 @@ static void no_name_is_denied_before_the_lists_are_complete(void **state)
     finish(&m, config);
 }
 
+static void an_external_zone_has_reverse_names_and_a_server(void **state)
+{
+    (void)state;
+    struct mock_host m;
+    struct dns_config *config =
+        start(&m, "kubernetes c\nk8s_external e in-addr.arpa { apex x }", NULL);
+    struct dns_message reply = mock_ask(&m, config, "2.2.0.192.in-addr.arpa.", DNS_PTR);
+    assert_string_equal(dns_target(m.arena, reply.sections[DNS_ANSWER].items), "lb.shop.e.");
+    assert_int_equal(mock_ask(&m, config, "1.0.1.10.in-addr.arpa.", DNS_PTR).code, DNS_NXDOMAIN);
+    reply = mock_ask(&m, config, "e.", DNS_SOA);
+    assert_string_equal(dns_target(m.arena, reply.sections[DNS_ANSWER].items), "ns1.x.e.");
+    assert_int_equal(mock_ask(&m, config, "x.e.", DNS_A).code, DNS_NOERROR);
+    finish(&m, config);
+}
+
+static void the_last_change_of_a_flag_counts(void **state)
+{
+    (void)state;
+    struct mock_host m;
+    struct dns_config *config =
+        start(&m, "header {\nset aa ra\nresponse clear aa\nquery set rd\n}\nkubernetes c", NULL);
+    assert_int_equal(mock_ask(&m, config, "web.shop.svc.c.", DNS_A).flags,
+                     DNS_QR | DNS_RA | DNS_RD);
+    finish(&m, config);
+}
+
+static void chaos_describes_the_server(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {"version.bind.", "\2v1"}, {"id.server.", "\4mock"}, {"authors.bind.", "\2me"}};
+    struct mock_host m;
+    struct dns_config *config = start(&m, "chaos v1 me", NULL);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct dns_message question = {.name = rows[i][0], .type = DNS_TXT, .class = 3};
+        struct dns_records found = mock_send(&m, config, mock_wire(&m, &question)).sections[0];
+        assert_true(found.n == 1 && slice_eq(found.items->data, slice_str(rows[i][1])));
+        assert_int_equal(mock_ask(&m, config, rows[i][0], DNS_TXT).code, DNS_SERVFAIL);
+    }
+    finish(&m, config);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(plugins_answer),
+        cmocka_unit_test(an_external_zone_has_reverse_names_and_a_server),
+        cmocka_unit_test(the_last_change_of_a_flag_counts),
+        cmocka_unit_test(chaos_describes_the_server),
         cmocka_unit_test(mistakes_name_their_line),
         cmocka_unit_test(the_cache_counts_down_expires_and_stands_in),
         cmocka_unit_test(a_dead_upstream_rests_and_is_tried_again),
