@@ -141,8 +141,10 @@ static _Noreturn void print_help(struct flag_set *set, const struct option_usage
     }
     printf("\nFlags:\n");
     usage_flags(working, n, usage->command, stdout);
-    print_class(set, ignored);
-    print_class(set, refused);
+    if (!usage->brief) {
+        print_class(set, ignored);
+        print_class(set, refused);
+    }
     end_program(0);
 }
 

@@ -32,6 +32,7 @@ struct option_usage {
     const char *argument; /* "NAME" or "[FILE]": its one word beside the flags; NULL: none */
     const char *example;  /* lines; may be NULL */
     const struct option_group *const *groups; /* ends with NULL */
+    bool brief; /* upstream has no such command, so its help leaves out upstream's flags */
 };
 
 /* Parse the words behind the command's name. This function ends the program after --help,

@@ -68,7 +68,9 @@ static void run_own_loop(struct launch *launch)
     struct program *p = &launch->program;
     p->loop = loop_create(0);
     p->tasks = task_pool_create(p->loop);
-    loop_watch(p->loop, launch->command->name, p->log, p->metrics);
+    if (!launch->command->brief) {
+        loop_watch(p->loop, launch->command->name, p->log, p->metrics);
+    }
     p->task = task_start(p->tasks, run_main_task, launch);
     loop_run(p->loop);
 
@@ -91,7 +93,8 @@ int program_run(const char *name, const struct kube_command *command, char **wor
                                        command->summary,
                                        command->argument,
                                        command->example,
-                                       command->options};
+                                       command->options,
+                                       command->brief};
     p->flags = options_parse(p->arena, &usage, words);
     p->log = open_log(p->flags);
     LOG_AT(p->log, command->brief ? LOG_DEBUG : LOG_INFO, "starting",

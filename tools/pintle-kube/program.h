@@ -40,7 +40,7 @@ struct kube_command {
     /* In place of `run`: provide the loop, the tasks and the signals, and return at the end. */
     void (*host)(struct program *program);
     bool single_dash; /* -name stands for --name, as with Go's package flag */
-    bool brief;       /* it does one thing and ends, so its start is not logged */
+    bool brief; /* it does one thing and ends, so neither its start nor a slow turn is logged */
 };
 
 /* Parse `words`, run the command, and return the exit status. `name` is the program's. */

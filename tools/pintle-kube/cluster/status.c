@@ -292,8 +292,11 @@ static void print_text(const struct report *r)
         }
         printf("\n");
     }
-    printf("\nVoters up: %d of %d\nBuilt in:", (int)val_int(r->tree, "votersUp"),
-           (int)val_int(r->tree, "voters"));
+    if (val_int(r->tree, "voters") > 0) { /* only a server that answers knows them */
+        printf("\nVoters up: %d of %d", (int)val_int(r->tree, "votersUp"),
+               (int)val_int(r->tree, "voters"));
+    }
+    printf("\nBuilt in:");
     VAL_EACH (feature, val_at(r->record, "features")) {
         printf(" %s", val_str(feature, ""));
     }
