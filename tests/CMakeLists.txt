@@ -130,7 +130,8 @@ include(kube.cmake)
 
 # The longest begin first, so that none of them runs alone at the end.
 set_tests_properties(system/test_kills system/test_cluster system/test_install system/test_instructions
-  system/test_bad_input kube/test_recorded_api PROPERTIES COST 500)
+  system/test_bad_input kube/test_recorded_api kube/test_hosts kube/test_journey
+  PROPERTIES COST 500)
 
 pintle_check_all_tests_are_built()
 
