@@ -25,8 +25,10 @@ def ip(line):
 def make_router():
     ip("link set lo up")
     subprocess.run(["sysctl", "-qw", "net.ipv4.ip_forward=1"], check=True)
-    for bridge, subnet in SUBNETS.items():
-        ip(f"link add {bridge} type bridge")
+    for number, (bridge, subnet) in enumerate(SUBNETS.items(), 1):
+        # A bridge without an address of its own uses that of a port, and changes it when the port
+        # goes. The other hosts would then lose their gateway for some seconds.
+        ip(f"link add {bridge} address 02:00:00:00:00:{number:02x} type bridge")
         ip(f"address add {subnet}.254/24 dev {bridge}")
         ip(f"link set {bridge} up")
 
