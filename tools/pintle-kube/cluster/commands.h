@@ -36,11 +36,9 @@ void join_follow_record(struct arena *a, struct program *p, const struct val *re
 
 /* Run server and node until the program stops. false: the server has failed at its first start. */
 bool supervise_host(struct program *p);
-/* The words of the command `node` for this host, with room for one more. */
-const char **supervise_node_words(struct arena *a, struct program *p,
-                                  const struct val *saved_flags);
-/* Start this program again as a child. */
-pid_t supervise_spawn(const char *const *words);
+/* Start the command `node` for this host as a child, with `flag` after the saved ones. */
+pid_t supervise_spawn_node(struct arena *a, struct program *p, const struct val *saved_flags,
+                           const char *flag);
 
 /* --- service.c --- */
 

@@ -58,6 +58,9 @@ bool keeper_open(struct keeper *k)
             }
             bool goes_on = fault == NULL || ++writes > val_count(s.members, "");
             k->settings = goes_on ? val_copy(p->arena, s.record) : NULL;
+            if (goes_on && fault != NULL) {
+                log_warn(p->log, "cannot store the cluster's record", F_STR("error", fault));
+            }
         }
         if (k->settings == NULL) {
             log_info(p->log, "waiting for the cluster's record", F_STR("reason", fault));
@@ -146,6 +149,7 @@ static bool promote(struct keeper_pass *s)
     if (chosen == NULL || n < 3) {
         return false;
     }
+    /* A learner that lags is refused, and the next pass tries again. */
     if (stored_change_member(s, MEMBER_PROMOTE, val_str(chosen, "member"), NULL) == OK) {
         log_info(s->keeper->program->log, "a server now votes",
                  F_STR("name", val_str(chosen, "name")));

@@ -77,14 +77,8 @@ static void leave(struct program *p, struct enrolment host, const struct val *re
 
 static void clean_node(struct program *p, const struct val *saved_flags)
 {
-    const char **words = supervise_node_words(p->arena, p, saved_flags);
-    const char **end = words;
-    while (*end != NULL) {
-        end++;
-    }
-    *end = "--cleanup";
-    if (task_reap(p->task, supervise_spawn(words), CLEANUP_MS) != 0 &&
-        !option_on(p->flags, "force")) {
+    pid_t pid = supervise_spawn_node(p->arena, p, saved_flags, "--cleanup");
+    if (task_reap(p->task, pid, CLEANUP_MS) != 0 && !option_on(p->flags, "force")) {
         options_fail("the pods were not removed. Repair that and reset again, or add --force to "
                      "leave them.");
     }
@@ -102,7 +96,7 @@ static void remove_files(struct program *p)
         }
     }
     (void)rmdir(store); /* unless it has backups, or is a mount point */
-    for (const char *const *name = own_files; *name != NULL; name++) {
+    STRINGS_EACH (name, own_files) {
         files_remove(home_path(a, p, *name));
     }
     VAL_EACH (name, host_list(a, home_path(a, p, ""))) {

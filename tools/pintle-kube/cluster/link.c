@@ -62,7 +62,7 @@ static void give_defaults(const struct node_link *link, struct val *config)
     }
     val_set_str(p->arena, config, "clusterDomain",
                 record != NULL ? val_str(record, "domain") : "cluster.local");
-    for (const char *const *name = STRINGS("network-policy", "vxlan"); *name != NULL; name++) {
+    STRINGS_EACH (name, STRINGS("network-policy", "vxlan")) {
         option_default(p->flags, *name, record_has(record, *name) ? "true" : "false");
     }
     if (link->host.name != NULL && option_on(p->flags, "network-policy") &&

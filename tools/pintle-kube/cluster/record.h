@@ -10,7 +10,7 @@
  *               serviceRanges, podRanges, names    texts with commas; no podRanges: no nodes
  *               domain         of Services
  *               features       the built-ins that are on
- *               servers        name, url, peerURL, member (its id), version, nodeUID, nodeRanges,
+ *               servers        name, url, member (its id), version, nodeUID, nodeRanges,
  *                              enrolled (it runs under `up`), leaving
  *               restored       only in a copy: its epoch has yet to reach the store
  * Callers     the commands `server`, `node`, and those of this folder.

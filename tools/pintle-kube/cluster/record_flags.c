@@ -38,7 +38,7 @@ struct val *record_seed(struct program *p, const char *id, bool is_new)
     const char *on = !is_new || !has_nodes(p)    ? "kube-dns"
                      : home_has(a, p, HOME_HOST) ? FEATURES
                                                  : BUILT_INS;
-    for (const char **name = str_split(a, on, ','); *name != NULL; name++) {
+    STRINGS_EACH (name, str_split(a, on, ',')) {
         val_push(features, val_new_str(a, *name));
     }
     return record;
@@ -82,8 +82,7 @@ static void meet_names(struct program *p, struct val *record)
     struct arena *a = p->arena;
     bool replaces = option_on(p->flags, "change-cluster") && option_given(p->flags, "tls-san");
     const char *names = replaces ? "" : val_str(record, "names");
-    for (const char *const *name = option_list(p->flags, "tls-san"); name != NULL && *name != NULL;
-         name++) {
+    STRINGS_EACH (name, option_list(p->flags, "tls-san")) {
         const char *lower = str_lower(a, str_trim(a, *name));
         if (!ip_parse(slice_str(lower), &(struct ip){0}) &&
             !name_is_valid(lower[0] == '*' ? NAME_DNS_WILDCARD : NAME_DNS_SUBDOMAIN, lower)) {
@@ -100,8 +99,7 @@ static void meet_features(struct program *p, struct val *record, const char *nam
 {
     struct arena *a = p->arena;
     struct val *features = val_ensure(a, record, "features", VAL_LIST);
-    for (const char *const *item = option_list(p->flags, name); item != NULL && *item != NULL;
-         item++) {
+    STRINGS_EACH (item, option_list(p->flags, name)) {
         if (!str_in(*item, str_split(a, FEATURES, ','))) {
             options_fail("--%s: %s is none of " FEATURES, name, str_quote(a, *item));
         }

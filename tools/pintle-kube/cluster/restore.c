@@ -193,7 +193,7 @@ static void take_flags(struct program *p, const struct val *attached)
         }
     }
     val_put(a, saved, "node-flag", node_flags->len > 0 ? node_flags : NULL);
-    for (const char *const *name = local_flags; *name != NULL; name++) {
+    STRINGS_EACH (name, local_flags) {
         val_remove(saved, *name);
     }
     home_save_flags(a, p, saved);

@@ -185,8 +185,7 @@ static void add_servers(struct report *r)
 
 static void check_network(struct report *r, const struct val *node)
 {
-    for (const char *const *type = STRINGS("PodNetworkProblem", "NetworkPolicyProblem");
-         *type != NULL; type++) {
+    STRINGS_EACH (type, STRINGS("PodNetworkProblem", "NetworkPolicyProblem")) {
         if (meta_condition_is(node, *type, "True")) {
             add_fault(r, meta_name(node), val_str(meta_condition(node, *type), "message"),
                       "see \"When it does not work\" in docs/kubernetes/network.md");

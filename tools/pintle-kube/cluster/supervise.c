@@ -46,7 +46,7 @@ struct supervisor {
     bool ready, failed;
 };
 
-pid_t supervise_spawn(const char *const *words)
+static pid_t spawn(const char *const *words)
 {
     char room[PATH_MAX];
     pid_t pid = 0;
@@ -57,7 +57,8 @@ pid_t supervise_spawn(const char *const *words)
     return pid;
 }
 
-const char **supervise_node_words(struct arena *a, struct program *p, const struct val *saved_flags)
+pid_t supervise_spawn_node(struct arena *a, struct program *p, const struct val *saved_flags,
+                           const char *flag)
 {
     const struct val *given = home_node_flags(a, saved_flags);
     const char *address = val_str(saved_flags, "advertise-address");
@@ -74,9 +75,10 @@ const char **supervise_node_words(struct arena *a, struct program *p, const stru
         names_address = names_address || str_starts(word->string, "--node-ip");
     }
     if (!names_address && host_interface_of(a, address) != NULL) {
-        words[n] = str_printf(a, "--node-ip=%s", address);
+        words[n++] = str_printf(a, "--node-ip=%s", address);
     }
-    return words;
+    words[n] = flag;
+    return spawn(words);
 }
 
 static uint64_t now_ms(const struct supervisor *s)
@@ -84,17 +86,9 @@ static uint64_t now_ms(const struct supervisor *s)
     return loop_now_ms(s->program->loop);
 }
 
-/* `words` has room for one more. */
-static void start(const struct supervisor *s, struct arena *a, struct child *child,
-                  const char **words)
+static const char *end_with_us(struct arena *a)
 {
-    const char **end = words;
-    while (*end != NULL) {
-        end++;
-    }
-    *end = str_printf(a, "--end-with=%d", getpid());
-    child->pid = supervise_spawn(words);
-    child->started_ms = now_ms(s);
+    return str_printf(a, "--end-with=%d", getpid());
 }
 
 static void postpone(const struct supervisor *s, struct child *child)
@@ -218,20 +212,17 @@ static void start_server(struct supervisor *s, struct arena *a)
     struct program *p = s->program;
     const struct val *copy = home_record(a, p);
     (void)snprintf(s->address, sizeof(s->address), "%s", plane_own_address(a, p, copy));
-    const char *words[] = {
-        "pintle-kube",  "server",
-        "--node=false", str_printf(a, "--data-dir=%s", flag_text(p->flags, "data-dir")),
-        NULL,           NULL,
-        NULL,           NULL};
-    if (!home_has_store(a, p) && has_other_servers(s, copy)) {
-        words[4] = become_member(s, a, copy);
-        words[5] = "--initial-cluster-state=existing";
-        if (words[4] == NULL) {
-            s->server.due_ms = now_ms(s) + LOOK_MS;
-            return;
-        }
+    bool joins = !home_has_store(a, p) && has_other_servers(s, copy);
+    const char *members = joins ? become_member(s, a, copy) : NULL;
+    if (joins && members == NULL) {
+        s->server.due_ms = now_ms(s) + LOOK_MS;
+        return;
     }
-    start(s, a, &s->server, words);
+    /* Without `members`, the list ends there. */
+    s->server.pid = spawn(STRINGS("pintle-kube", "server", "--node=false", end_with_us(a),
+                                  str_printf(a, "--data-dir=%s", flag_text(p->flags, "data-dir")),
+                                  members, "--initial-cluster-state=existing"));
+    s->server.started_ms = now_ms(s);
     s->survey_ms = now_ms(s) + (home_has_store(a, p) && s->ready ? 0 : SURVEY_MS);
 }
 
@@ -278,7 +269,8 @@ static void tend_node(struct supervisor *s, struct arena *a)
     struct program *p = s->program;
     (void)reap(s, &s->node, "node");
     if (s->node.pid == 0 && now_ms(s) >= s->node.due_ms && home_has(a, p, HOME_RECORD)) {
-        start(s, a, &s->node, supervise_node_words(a, p, home_flags(a, p)));
+        s->node.pid = supervise_spawn_node(a, p, home_flags(a, p), end_with_us(a));
+        s->node.started_ms = now_ms(s);
     }
 }
 
@@ -294,7 +286,7 @@ static void look_for_readiness(struct supervisor *s, struct arena *a)
         return;
     }
     struct val *saved = home_flags(a, p);
-    for (const char *const *name = up_cluster_flags; *name != NULL; name++) {
+    STRINGS_EACH (name, up_cluster_flags) {
         val_remove(saved, *name);
     }
     home_save_flags(a, p, saved);

@@ -61,7 +61,7 @@ const char *up_choose_name(struct program *p, const struct val *saved_flags, boo
 static struct val *flags_to_save(struct program *p)
 {
     struct val *saved = options_given(p->arena, p->flags);
-    for (const char *const *name = unsaved_flags; *name != NULL; name++) {
+    STRINGS_EACH (name, unsaved_flags) {
         val_remove(saved, *name);
     }
     return saved;
@@ -70,8 +70,7 @@ static struct val *flags_to_save(struct program *p)
 static bool is_installed(struct arena *a, const char *program)
 {
     const char *path = getenv("PATH");
-    for (const char **folder = str_split(a, path != NULL ? path : "", ':'); *folder != NULL;
-         folder++) {
+    STRINGS_EACH (folder, str_split(a, path != NULL ? path : "", ':')) {
         if (access(host_join(a, *folder, program), X_OK) == 0) {
             return true;
         }
@@ -94,8 +93,7 @@ static void check_host(struct program *p)
     const char *node_flags = str_join(p->arena, option_list(p->flags, "node-flag"), " ");
     bool has_runtime = strstr(node_flags, "--container-runtime-endpoint") != NULL ||
                        strstr(node_flags, "--config") != NULL;
-    for (const char *const *program = STRINGS("ip", "nft", has_runtime ? NULL : "containerd");
-         *program != NULL; program++) {
+    STRINGS_EACH (program, STRINGS("ip", "nft", has_runtime ? NULL : "containerd")) {
         if (!is_installed(p->arena, *program)) {
             options_fail("%s is missing: apt-get install " PACKAGES, *program);
         }
