@@ -243,6 +243,7 @@ bool kube_authn_recognizes(const struct kube_server *server, const struct http_e
         struct slice token = slice_of(text, strcspn(text, " "));
         struct credential_digest digest = credential_digest(token);
         uint64_t now_ms = clock_now_ms(server->clock);
+        /* The cache keeps expired entries until it is full, so it can answer for the past. */
         uint64_t since_ms = now_ms > RECOGNIZED_MS ? now_ms - RECOGNIZED_MS : 0;
         struct jws parsed;
         known = dict_get(&authn->static_tokens, slice_of(&digest, sizeof digest)) != NULL ||

@@ -32,7 +32,7 @@ struct kube_authn {
     uint64_t log_ms;                       /* the next invalid token is logged from then on */
 };
 
-/* Set `file` and the three members behind it. */
+/* Set `file`, `anonymous`, `oidc` and `webhook`. After a failure the caller destroys `authn`. */
 MUST_CHECK enum err authn_open_outside(struct kube_authn *authn, struct kube_server *server,
                                        struct err_ctx *ec);
 bool authn_allows_anonymous(const struct kube_authn *authn, const char *path);

@@ -123,7 +123,7 @@ static bool selects_node(struct arena *a, const char *text, const char *node)
 static bool selects_own_folders(struct arena *a, const char *text, const char *node)
 {
     struct selector selector;
-    if (text == NULL || selector_parse_labels(a, text, &selector) != NULL) {
+    if (selector_parse_labels(a, text, &selector) != NULL) {
         return false;
     }
     const char *selected = selector_exact(&selector, LOCAL_NODE_LABEL);

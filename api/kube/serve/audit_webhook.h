@@ -25,7 +25,7 @@ struct audit_webhook_config {
     uint64_t backoff_ms;
     size_t queue_events_max;
     size_t batch_events_max, batch_bytes_max;
-    size_t event_bytes_max; /* over: it loses its bodies, or else is dropped */
+    size_t event_bytes_max; /* <= batch_bytes_max; over: loses its bodies, or is dropped */
     uint64_t wait_ms;       /* of the oldest event for a full batch */
     double batches_per_s;   /* 0: no limit */
     uint32_t burst;

@@ -194,6 +194,7 @@ const char *kube_webhook_call(struct kube_webhooks *webhooks, enum kube_webhook_
     if (credential != NULL) {
         request.headers = str_printf(a, HEADERS "%s", credential->header);
     }
+    /* This only checks the bundle, whose fault is reported without the URL. */
     if (kube_clients_trusting(&webhooks->clients, sender.bundle, &client, &ec) != OK) {
         return str_copy(a, ec.text);
     }
