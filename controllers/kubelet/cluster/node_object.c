@@ -82,14 +82,9 @@ struct val *node_object_initial(struct arena *a, const struct node_config *setti
     return node;
 }
 
-static struct val *append(struct arena *a, struct val *status, const char *list)
-{
-    return val_push(val_ensure(a, status, list, VAL_LIST), val_new_map(a));
-}
-
 static void add_address(struct arena *a, struct val *status, const char *type, const char *text)
 {
-    struct val *address = append(a, status, "addresses");
+    struct val *address = val_append_map(a, status, "addresses");
     val_set_str(a, address, "type", type);
     val_set_str(a, address, "address", text);
 }
@@ -100,7 +95,7 @@ static void add_conditions(struct arena *a, struct val *status, const struct nod
     for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {
         bool holds = i < N_PRESSURES ? facts->pressure[i] : fault == NULL;
         const char *message = conditions[i].when[holds].message;
-        struct val *condition = append(a, status, "conditions");
+        struct val *condition = val_append_map(a, status, "conditions");
         val_set_str(a, condition, "type", conditions[i].type);
         val_set_str(a, condition, "status", holds ? "True" : "False");
         val_set_str(a, condition, "reason",
@@ -112,7 +107,7 @@ static void add_conditions(struct arena *a, struct val *status, const struct nod
 static void add_features(struct arena *a, struct val *status, const struct cri_runtime *runtime)
 {
     LINKED_EACH (offered, runtime != NULL ? runtime->handlers : NULL) {
-        struct val *handler = append(a, status, "runtimeHandlers");
+        struct val *handler = val_append_map(a, status, "runtimeHandlers");
         val_set_str(a, handler, "name", offered->name);
         val_set_bool(a, handler, "features.recursiveReadOnlyMounts", offered->recursive_read_only);
         val_set_bool(a, handler, "features.userNamespaces", offered->user_namespaces);
@@ -191,7 +186,7 @@ struct val *node_object_patch(struct arena *a, const struct val *status, const s
         }
     }
     if (val_has(changes, "addresses")) {
-        val_set_str(a, append(a, changes, "addresses"), "$patch", "replace");
+        val_set_str(a, val_append_map(a, changes, "addresses"), "$patch", "replace");
     }
     return patch;
 }
@@ -238,7 +233,7 @@ void node_object_own(struct arena *a, const struct val *node, struct val *object
 {
     val_set_str(a, object, "metadata.name", meta_name(node));
     val_unset(object, "metadata.ownerReferences");
-    struct val *owner = append(a, object, "metadata.ownerReferences");
+    struct val *owner = val_append_map(a, object, "metadata.ownerReferences");
     val_set_str(a, owner, "apiVersion", "v1");
     val_set_str(a, owner, "kind", "Node");
     val_set_str(a, owner, "name", meta_name(node));

@@ -38,6 +38,7 @@ static uint64_t report(void *arg, struct task *task, struct arena *a)
         val_remove(condition, "lastTransitionTime");
     }
     const char *node = kube_path_of(a, KUBE_RESOURCE(nodes), "", k->settings->name);
+    /* After a failure the Node still differs, so the next pass tries again. */
     (void)node_call(k, task, a, "PATCH", str_printf(a, "%s/status", node), patch);
     (void)task_sleep(task, RETRY_MS);
     return 0;

@@ -47,8 +47,7 @@ struct node_devices {
 
     struct val *claims; /* owned: see claim_list.h */
     bool claims_are_saved;
-    struct val
-        *drivers; /* owned: by name, the time since when it is gone, or 0 while it is there */
+    struct val *drivers; /* owned: by name, when it left; 0 while it is there */
     bool slices_are_listed;
     uint64_t slice_pause_ms;
 };

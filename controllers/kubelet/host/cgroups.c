@@ -240,6 +240,7 @@ const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena
     const char *uid = str_copy(a, meta_uid(pod));
     bool burstable = str_eq(pod_qos_class(pod), "Burstable");
     struct applied *known = dict_get(&k->cgroups->pods, slice_str(uid));
+    /* A pod's limits are never partial, and the padding after that field is undefined. */
     if (known != NULL &&
         memcmp(&known->limits, &limits, offsetof(struct cgroup_limits, partial)) == 0) {
         return NULL;

@@ -38,7 +38,7 @@ struct node_facts {
     char network_fault[ERR_TEXT_MAX];  /* "" when pods can get a network */
 
     bool pressure[N_PRESSURES]; /* set by eviction */
-    bool shutting_down;         /* the host is */
+    bool shutting_down;         /* logind has announced a shutdown of the host */
     /* The "capacity" and "allocatable" of device plugins. May be NULL; valid until the task suspends. */
     const struct val *devices;
 };

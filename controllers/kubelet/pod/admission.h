@@ -14,12 +14,13 @@
 /* What the node must be able and allowed to do: system, sysctls, AppArmor, groups. */
 struct pod_verdict pod_check_support(struct arena *a, const struct pod_host *host,
                                      const struct val *pod);
-/* Shutdown, pressure, resources, affinity, ports and taints. A critical pod that only lacks resources passes
- * if ending *victims makes room. */
+/* Shutdown, pressure, resources, affinity, ports and taints. A critical pod that only lacks
+ * resources passes if ending *victims makes room. */
 struct pod_verdict pod_check_fit(struct arena *a, const struct pod_host *host,
                                  const struct val *pod, struct objects others,
                                  struct objects *victims);
-/* `granted` is the pod in its present size. The reason is "Deferred" or "Infeasible" when the new size does not fit. */
+/* `granted` is the pod in its present size. The reason is "Deferred" or "Infeasible" when the new
+ * size does not fit. */
 struct pod_verdict pod_check_resize(struct arena *a, const struct pod_host *host,
                                     const struct val *pod, const struct val *granted,
                                     struct objects others);

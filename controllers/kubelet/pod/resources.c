@@ -184,8 +184,8 @@ struct val *pod_container_resources(struct arena *a, const struct pod_host *host
     quantities_fill(a, limits, val_at(pod, "spec.resources.limits"));
     struct val *out = linux_resources(a, host, val_at(container, "resources.requests"), limits);
     if (pod_exclusive_cpus(host->config, pod, container) > 0) {
-        val_remove(out,
-                   "cpu_quota"); /* its CPUs are its limit, and a quota would only throttle it */
+        /* Its CPUs are its limit, and a quota would only throttle it. */
+        val_remove(out, "cpu_quota");
     }
     val_set_int(a, out, "oom_score_adj", oom_score(a, host, pod, container));
     VAL_EACH (resource, host->allocatable) {
