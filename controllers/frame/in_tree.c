@@ -185,7 +185,7 @@ static const char *vsphere(struct draft *d)
 static const struct migration {
     const char *plugin, *driver;
     const char *source, *id;                /* the handle starts as this field of this source */
-    const char *(*finish)(struct draft *d); /* returns a fault; may be NULL */
+    const char *(*finish)(struct draft *d); /* optional; returns a fault or NULL */
 } migrations[] = {
     {"kubernetes.io/aws-ebs", "ebs.csi.aws.com", "awsElasticBlockStore", "volumeID", aws_disk},
     {"kubernetes.io/azure-disk", "disk.csi.azure.com", "azureDisk", "diskURI", azure_disk},

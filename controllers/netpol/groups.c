@@ -20,9 +20,9 @@ static const char *copy_or_null(struct arena *a, const char *text)
 
 static const char *key_of(struct arena *a, const struct netpol_query *q)
 {
-    return str_printf(a, "%d %s %s %s %s %s", q->local, q->namespace != NULL ? q->namespace : "",
+    return str_printf(a, "%d %s %s %s %s %s", q->local, str_or(q->namespace, ""),
                       kube_json_text(a, q->namespace_selector), kube_json_text(a, q->pod_selector),
-                      q->port != NULL ? q->protocol : "", q->port != NULL ? q->port : "");
+                      q->port != NULL ? q->protocol : "", str_or(q->port, ""));
 }
 
 static struct netpol_group *add_group(struct netpol_model *m, const struct netpol_query *q,
@@ -199,7 +199,7 @@ void netpol_pods_mark(struct netpol_model *m, struct arena *a, const struct netp
 {
     for (int local = query->local; local <= 1; local++) {
         struct objects pods = cached_list(local ? &m->local : &m->cache, a, KUBE_RESOURCE(pods),
-                                          query->namespace != NULL ? query->namespace : "");
+                                          str_or(query->namespace, ""));
         OBJECTS_EACH (pod, pods) {
             if (netpol_query_matches(m, query, meta_namespace(pod), meta_labels(pod))) {
                 netpol_pod_mark(m, pod, local);

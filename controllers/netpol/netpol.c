@@ -29,7 +29,7 @@ struct netpol {
 
 static void set_fault(struct netpol *n, const char *fault)
 {
-    if (str_eq(fault != NULL ? fault : "", n->fault != NULL ? n->fault : "")) {
+    if (str_eq(str_or(fault, ""), str_or(n->fault, ""))) {
         return;
     }
     if (fault != NULL) {

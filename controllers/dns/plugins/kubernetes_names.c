@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "api/kube/object/well_known.h"
+#include "api/kube/object/words.h"
 #include "controllers/dns/plugins/kubernetes.h"
 #include "controllers/frame/meta.h"
 
@@ -105,11 +106,11 @@ static bool add_external(struct search *s, struct cluster_target target, const s
     struct val *addresses = val_new_list(s->arena);
     const char *hostname = NULL;
     VAL_EACH (address, val_at(service, "spec.externalIPs")) {
-        val_push(addresses, val_new_str(s->arena, val_str(address, "")));
+        words_add(s->arena, addresses, val_str(address, ""));
     }
     VAL_EACH (ingress, val_at(service, "status.loadBalancer.ingress")) {
         if (val_has(ingress, "ip")) {
-            val_push(addresses, val_new_str(s->arena, val_str(ingress, "ip")));
+            words_add(s->arena, addresses, val_str(ingress, "ip"));
         } else if (hostname == NULL) {
             hostname = val_get_str(ingress, "hostname");
         }

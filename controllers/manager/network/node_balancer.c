@@ -4,13 +4,10 @@
  * host. A Service therefore gets no address if one of its ports is reserved or another Service's,
  * and no address of a node that uses the port itself. The condition asks the nodes to check.
  */
-#include <stdlib.h>
-
 #include "api/http/fields.h"
 #include "api/kube/object/built_ins.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/well_known.h"
-#include "base/mem.h"
 #include "controllers/frame/links.h"
 #include "controllers/manager/all.h"
 
@@ -180,7 +177,7 @@ static struct val *ports_on(struct arena *a, struct choice *c, const struct val 
             const char *user = pod != NULL ? str_printf(a, "pod %s", meta_key(a, pod)) : "the host";
             const char *text =
                 str_printf(a, "port %s of node %s is in use by %s", key, meta_name(node), user);
-            c->conflict = c->conflict != NULL ? c->conflict : text;
+            c->conflict = str_or(c->conflict, text);
             return NULL;
         }
         if (free_ports != NULL && !http_list_has(free_ports, key)) {
