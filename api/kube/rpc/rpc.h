@@ -47,7 +47,7 @@ struct rpc_result {
     const char *description; /* NULL, or the text behind "desc = " */
 };
 
-/* `target` is "unix:///path", "/path" or "IP:port". `timeout_ms` is the default of its calls. */
+/* `target` is as for rpc_dial. `timeout_ms` is the default of its calls. */
 struct rpc_channel *rpc_channel_create(struct loop *loop, const char *target, uint64_t timeout_ms);
 /* Shutdown: fail the running calls and all later ones. Call it while the loop still runs. */
 void rpc_channel_stop(struct rpc_channel *channel);

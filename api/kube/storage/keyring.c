@@ -131,7 +131,7 @@ static const char *add_provider(struct keyring *keyring, struct arena *a, struct
         struct kms *plugin = dict_get(plugins, val_slice(provider->first, "name"));
         return add_key(keyring, rule, (struct key){.prefix = kms_prefix(plugin), .plugin = plugin});
     }
-    size_t kind = 0;
+    size_t kind = 0; /* the schema admits no other provider, so the last name needs no test */
     while (kind + 1 < ARRAY_LEN(provider_names) && !str_eq(name, provider_names[kind])) {
         kind++;
     }

@@ -1,4 +1,5 @@
-/* source.c - the store's watch is paused while a task converts a copy of one batch of events. */
+/* source.c - the store's watch is paused while a task converts a copy of one batch of events, or
+ * fetches the batch's keys from a KMS plugin. */
 #include "api/kube/storage/source.h"
 
 #include <stdlib.h>
@@ -38,7 +39,9 @@ static struct kube_status *convert_batch(struct feed_source *source, struct task
     struct kube_status *failure =
         stored_from_values(source->storage->config.encryption, task, source->batch,
                            source->resource, kvs, 2 * source->n_events, objects);
-    if (!stored_needs_task(source->resource)) { /* the keys are known, or the feed fails too */
+    /* This only had to fill the cache of keys. The feed opens the values itself, and reports a
+     * failure to the readers that it concerns. */
+    if (!stored_needs_task(source->resource)) {
         if (failure != NULL) {
             log_warn(source->storage->config.log, "cannot decrypt the events of a watch",
                      F_STR("error", failure->message));
