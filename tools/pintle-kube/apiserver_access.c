@@ -13,11 +13,9 @@ static const char *review_version(struct program *p, const char *name)
 
 static bool has_oidc_flags(struct program *p)
 {
-    for (const char *const *name =
-             STRINGS("oidc-issuer-url", "oidc-client-id", "oidc-ca-file", "oidc-username-claim",
-                     "oidc-username-prefix", "oidc-groups-claim", "oidc-groups-prefix",
-                     "oidc-required-claim", "oidc-signing-algs");
-         *name != NULL; name++) {
+    STRINGS_EACH (name, STRINGS("oidc-issuer-url", "oidc-client-id", "oidc-ca-file",
+                                "oidc-username-claim", "oidc-username-prefix", "oidc-groups-claim",
+                                "oidc-groups-prefix", "oidc-required-claim", "oidc-signing-algs")) {
         if (option_given(p->flags, *name) && option_value(p->arena, p->flags, *name)->len > 0) {
             return true;
         }
@@ -43,8 +41,7 @@ static struct val *required_claims(struct program *p)
 {
     struct arena *a = p->arena;
     struct val *rules = val_new_list(a);
-    const char *const *item = option_list(p->flags, "oidc-required-claim");
-    for (; item != NULL && *item != NULL; item++) {
+    STRINGS_EACH (item, option_list(p->flags, "oidc-required-claim")) {
         char *value = str_copy(a, *item);
         const char *claim = str_trim(a, strsep(&value, "="));
         if (value == NULL || *claim == '\0') {

@@ -150,10 +150,8 @@ struct val *service_proxy_write_config(struct program *p)
     val_set_str(p->arena, document, "apiVersion", API_VERSION);
     val_set_str(p->arena, document, "kind", KIND);
     for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
-        size_t index = 0;
-        ASSERT(flags_find(p->flags, fields[i].flag, &index));
         val_set(p->arena, document, path_of(p, i),
-                option_value(p->arena, p->flags, p->flags->flags[index]->name));
+                option_value(p->arena, p->flags, fields[i].flag));
     }
     return document;
 }

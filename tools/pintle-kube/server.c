@@ -48,7 +48,8 @@ static const struct flag flags[] = {
     /* Flags of other commands that have other defaults here. */
     {"bind-address", 0, FLAG_STRING, "127.0.0.1",
      "address to listen on; all addresses with nodes or --advertise-address"},
-    {"authorization-mode", 0, FLAG_STRINGS, "Node,RBAC", "Node, RBAC, AlwaysAllow, AlwaysDeny"},
+    {"authorization-mode", 0, FLAG_STRINGS, "Node,RBAC",
+     "authorizers, in order: Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny"},
     {"enable-admission-plugins", 0, FLAG_STRINGS, NULL,
      "admission plugins to run beside NodeRestriction and the default ones"},
     {"enable-bootstrap-token-auth", 0, FLAG_BOOL, "true", "accept bootstrap tokens"},

@@ -159,8 +159,7 @@ static void use_encryption(struct program *p)
     if (!str_eq(noted, host_read(a, plane_path(p, KEYS_ENCRYPTION_PATH)))) {
         options_check(home_write(a, p, KEYS_ENCRYPTION_PATH, slice_str(noted)));
     }
-    for (const char *const *name = STRINGS(ENCRYPTION, "authority/" KEYS_ENCRYPTION_GIVEN);
-         *name != NULL; name++) {
+    STRINGS_EACH (name, STRINGS(ENCRYPTION, "authority/" KEYS_ENCRYPTION_GIVEN)) {
         if (exists(p, *name)) {
             option_default(p->flags, "encryption-provider-config", plane_path(p, *name));
         }

@@ -17,8 +17,7 @@
 
 const char *plane_own_address(struct arena *a, const struct program *p, const struct val *record)
 {
-    for (const char *const *name = STRINGS("advertise-address", "bind-address"); *name != NULL;
-         name++) {
+    STRINGS_EACH (name, STRINGS("advertise-address", "bind-address")) {
         struct ip ip;
         if (option_given(p->flags, *name) && ip_parse(slice_str(flag_text(p->flags, *name)), &ip) &&
             !ip_is_unspecified(&ip)) {
@@ -38,8 +37,7 @@ const char *plane_peer_url(struct arena *a, const struct program *p, const char 
 const char *plane_store_flag(const struct program *p, const char *prefix)
 {
     const char *value = NULL;
-    for (const char *const *word = option_list(p->flags, "store-flag");
-         word != NULL && *word != NULL; word++) {
+    STRINGS_EACH (word, option_list(p->flags, "store-flag")) {
         value = str_starts(*word, prefix) ? *word + strlen(prefix) : value;
     }
     return value;
