@@ -131,8 +131,8 @@ def start_unit(home):
 
 
 def systemctl(home, verb, *_):
-    if verb in ("stop", "disable", "restart") and running():
-        os.kill(running(), signal.SIGTERM)
+    if verb in ("stop", "disable", "restart") and (pid := running()):
+        os.kill(pid, signal.SIGTERM)
         wait_for(lambda: not running(), pause_max_s=0.01)
     if verb in ("enable", "restart") and not running():
         start_unit(home)
