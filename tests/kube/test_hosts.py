@@ -92,12 +92,8 @@ class Host:
 
         def found():
             report = self.status()
-            seen = {
-                host["name"]:
-                host["store"].replace("leader", "voter")
-                if host["store"] == "leader" else host["store"]
-                for host in report["hosts"] if "store" in host
-            }
+            seen = {host["name"]: "voter" if host["store"] == "leader" else host["store"]
+                    for host in report["hosts"] if "store" in host}
             assert seen == roles and ("down" in seen.values() or not report["faults"]), report
             return True
 
@@ -265,32 +261,10 @@ class Workers(Case):
             lambda: a.call("GET", "/api/v1/namespaces/default/serviceaccounts/default")[0] == 200)
         for node in "w", "other":
             a.ok("POST", SECRETS, {
-                "metadata": {
-                    "name": node
-                },
-                "stringData": {
-                    "key": "sesame-4711"
-                }
-            })
-            a.ok(
-                "POST", "/api/v1/namespaces/default/pods", {
-                    "metadata": {
-                        "name": node
-                    },
-                    "spec": {
-                        "nodeName":
-                        node,
-                        "containers": [{
-                            "name": "c",
-                            "image": "i",
-                            "envFrom": [{
-                                "secretRef": {
-                                    "name": node
-                                }
-                            }]
-                        }]
-                    }
-                })
+                "metadata": {"name": node}, "stringData": {"key": "sesame-4711"}})
+            a.ok("POST", "/api/v1/namespaces/default/pods", {"metadata": {"name": node}, "spec": {
+                "nodeName": node, "containers": [
+                    {"name": "c", "image": "i", "envFrom": [{"secretRef": {"name": node}}]}]}})
         for spec in {"podCIDR": "10.244.0.0/17"}, {"podCIDRs": ["10.244.0.0/17"]}:
             greedy = {"metadata": {"name": "w"}, "spec": spec}
             self.assertEqual(as_worker("POST", "/api/v1/nodes", greedy), 403)
@@ -302,11 +276,9 @@ class Workers(Case):
         wait_for(lambda: as_worker("GET", "/apis/discovery.k8s.io/v1/endpointslices") == 200)
         for method, path, body in [("GET", f"{SECRETS}/other", None),
                                    ("GET", "/api/v1/secrets", None),
-                                   ("POST", "/api/v1/namespaces/default/services", {
-                                       "metadata": {
-                                           "name": "s"
-                                       }
-                                   }), ("POST", JOIN, self.request("w", "w", "server")),
+                                   ("POST", "/api/v1/namespaces/default/services",
+                                    {"metadata": {"name": "s"}}),
+                                   ("POST", JOIN, self.request("w", "w", "server")),
                                    ("POST", JOIN, self.request("w", "other")),
                                    ("POST", JOIN, self.request("fresh", "w")),
                                    ("POST", "/pintle/v1/members", {}),

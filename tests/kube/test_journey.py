@@ -97,18 +97,8 @@ class Journey(unittest.TestCase):
         for node in web_nodes:
             self.start_pod(f"web-{node}", node, "nginx 2>/dev/null &", app="web")
         service = self.api(f"{DEFAULT}/services", "POST", {
-            "metadata": {
-                "name": "web"
-            },
-            "spec": {
-                "selector": {
-                    "app": "web"
-                },
-                "ports": [{
-                    "port": 80
-                }]
-            }
-        })
+            "metadata": {"name": "web"},
+            "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]}})
         first = "until timeout 2 wget -qO/dev/null web 2>/dev/null; do usleep 100000; done\n"
         self.start_pod("client", client_node,
                        first + CALLER.format(address=service["spec"]["clusterIP"]))
