@@ -129,15 +129,6 @@ bool pki_authority_is_due(struct arena *a, const struct pki_certificate *wanted)
     return is_own && pki_is_due(pki_validity_of_files(a, wanted->stem));
 }
 
-const char *pki_hex(struct arena *a, struct slice bytes)
-{
-    struct bytes hex = {0};
-    for (size_t i = 0; i < bytes.len; i++) {
-        bytes_printf(&hex, "%02x", bytes.data[i]);
-    }
-    return str_take_bytes(a, &hex);
-}
-
 const char *pki_fingerprint(struct arena *a, struct slice pem)
 {
     X509 *certificate = tls_pem_certificate(pem);
@@ -146,5 +137,5 @@ const char *pki_fingerprint(struct arena *a, struct slice pem)
     bool known =
         certificate != NULL && X509_pubkey_digest(certificate, EVP_sha256(), sum, &len) == 1;
     X509_free(certificate);
-    return known ? pki_hex(a, slice_of(sum, len)) : NULL;
+    return known ? str_hex(a, slice_of(sum, len)) : NULL;
 }

@@ -54,6 +54,5 @@ int64_t pki_now_s(void);
 
 /* The SHA-256 of the first certificate's public key, which outlasts a renewal; NULL without one. */
 const char *pki_fingerprint(struct arena *a, struct slice pem);
-const char *pki_hex(struct arena *a, struct slice bytes);
 
 #endif

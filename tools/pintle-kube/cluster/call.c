@@ -2,7 +2,6 @@
 #include "tools/pintle-kube/cluster/call.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
@@ -63,8 +62,7 @@ const char *const *cluster_urls(struct arena *a, const struct program *p)
 
 const char *cluster_url_of(struct arena *a, const char *host, int64_t port)
 {
-    bool v6 = strchr(host, ':') != NULL;
-    return str_printf(a, "https://%s%s%s:%" PRId64, v6 ? "[" : "", host, v6 ? "]" : "", port);
+    return str_printf(a, "https://%s", str_host_port(a, host, port));
 }
 
 struct node_reply cluster_call(struct kube_client *client, struct task *task, struct arena *a,

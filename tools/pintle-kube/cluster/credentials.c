@@ -57,5 +57,5 @@ const char *credentials_fingerprint(struct arena *a, const struct val *request)
     OPENSSL_free(der);
     X509_REQ_free(parsed);
     ERR_clear_error();
-    return known ? pki_hex(a, slice_of(sum, FINGERPRINT_BYTES)) : NULL;
+    return known ? str_hex(a, slice_of(sum, FINGERPRINT_BYTES)) : NULL;
 }

@@ -96,7 +96,7 @@ const char *keys_proof(struct arena *a, const struct program *p, const char *id)
     }
     ASSERT(HMAC(EVP_sha256(), key.data, (int)key.len, (const uint8_t *)id, strlen(id), sum, &len) !=
            NULL);
-    return pki_hex(a, slice_of(sum, len / 2));
+    return str_hex(a, slice_of(sum, len / 2));
 }
 
 struct slice keys_authority(struct arena *a, const struct val *keys)
