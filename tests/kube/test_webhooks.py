@@ -1,6 +1,7 @@
 """Admission webhooks that behave, and ones that are slow, dead, nonsensical or huge."""
 import base64
 import concurrent.futures
+import contextlib
 import json
 import pathlib
 import threading
@@ -125,6 +126,14 @@ class Webhooks(unittest.TestCase):
         self.assert_refused(self.create(), 400, "denied the request")
         self.assertEqual(self.calls, ["a", "a/"] * 3)
         self.assertEqual(self.requests, self.requests[:1] * 6)
+
+    def test_all_answers_of_a_call_share_one_size_limit(self):
+        def redirect(call):
+            with contextlib.suppress(OSError):  # the second answer is cut off
+                call.reply(b" " * (5 << 20), 307, {"Location": "/a"})
+        self.hook("validating", redirect)
+        self.assert_refused(self.create(), 500, "failed calling webhook")
+        self.assertEqual(self.calls, ["a", "a"])
 
     def test_a_url_is_called_through_the_proxy_of_the_environment(self):
         def relay(call):

@@ -44,13 +44,16 @@ static const char *redirect(struct arena *a, struct fetch_request *request, int 
     return NULL;
 }
 
+/* All answers stay in the arena, so they share *bytes_left. */
 static struct fetch_result try_once(struct loop *loop, struct arena *a,
-                                    struct fetch_request request, uint64_t end_ms, follow_send send,
-                                    void *arg)
+                                    struct fetch_request request, uint64_t end_ms,
+                                    size_t *bytes_left, follow_send send, void *arg)
 {
     for (unsigned n_redirects = 0;; n_redirects++) {
         request.timeout_ms = end_ms > loop_now_ms(loop) ? end_ms - loop_now_ms(loop) : 1;
+        request.body_bytes_max = *bytes_left;
         struct fetch_result result = send(arg, &request);
+        *bytes_left = *bytes_left > result.body.len ? *bytes_left - result.body.len : 1;
         int status = result.err == OK ? result.status : 0;
         const char *location = (status >= 301 && status <= 303) || status == 307 || status == 308
                                    ? http_fields_get(result.fields, "location")
@@ -85,8 +88,9 @@ struct fetch_result follow_call(struct task *task, struct arena *a,
 {
     struct loop *loop = task_loop(task);
     uint64_t end_ms = loop_now_ms(loop) + request->timeout_ms;
+    size_t bytes_left = request->body_bytes_max;
     for (unsigned n_retries = 0;; n_retries++) {
-        struct fetch_result result = try_once(loop, a, *request, end_ms, send, arg);
+        struct fetch_result result = try_once(loop, a, *request, end_ms, &bytes_left, send, arg);
         if (n_retries == FOLLOW_RETRIES_MAX || !pause_as_asked(task, &result, end_ms)) {
             return result;
         }
