@@ -170,8 +170,10 @@ static void try_once(struct kube_hook *hook, struct attempt *t, struct slice bod
             return;
         }
     }
-    if (loop_now_ms(loop) >= hook->reload_ms) {
-        (void)load(hook, NULL); /* half-written files are tried again later */
+    struct err_ctx ec = {{0}};
+    if (loop_now_ms(loop) >= hook->reload_ms && load(hook, &ec) != OK) {
+        log_warn(hook->server->log, "keeping a webhook's previous credentials",
+                 F_STR("error", ec.text));
     }
     t->url = str_copy(t->arena, hook->link.url);
     const struct fetch_request request = {

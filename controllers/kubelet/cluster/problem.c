@@ -13,11 +13,12 @@
 #include "controllers/kubelet/kubelet.h"
 
 #define RETRY_MS 1000u /* also lets the watched Node catch up with a patch */
+#define RETRY_MAX_MS 16000u
 #define LOOK_MS 60000u
 
 static uint64_t report(void *arg, struct task *task, struct arena *a)
 {
-    const struct node_problem *p = arg;
+    struct node_problem *p = arg;
     struct kubelet *k = p->k;
     if (!p->is_known) {
         return DUTY_WHEN_WOKEN;
@@ -38,9 +39,15 @@ static uint64_t report(void *arg, struct task *task, struct arena *a)
         val_remove(condition, "lastTransitionTime");
     }
     const char *node = kube_path_of(a, KUBE_RESOURCE(nodes), "", k->settings->name);
-    /* After a failure the Node still differs, so the next pass tries again. */
-    (void)node_call(k, task, a, "PATCH", str_printf(a, "%s/status", node), patch);
+    const char *fault =
+        node_call(k, task, a, "PATCH", str_printf(a, "%s/status", node), patch).fault;
     (void)task_sleep(task, RETRY_MS);
+    if (fault != NULL) {
+        log_warn(k->log, "cannot report a condition of the node", F_STR("type", p->type),
+                 F_STR("error", fault));
+        return node_back_off(&p->pause_ms, RETRY_MS, RETRY_MAX_MS);
+    }
+    p->pause_ms = 0;
     return 0;
 }
 

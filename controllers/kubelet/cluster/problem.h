@@ -17,8 +17,9 @@ struct kubelet;
 struct node_problem {
     struct kubelet *k;
     const char *type, *reason;
-    char *fault;   /* owned; NULL: none */
-    bool is_known; /* until then the condition of an earlier process stays */
+    char *fault;       /* owned; NULL: none */
+    bool is_known;     /* until then the condition of an earlier process stays */
+    uint64_t pause_ms; /* after a refused patch */
     struct node_duty duty;
 };
 

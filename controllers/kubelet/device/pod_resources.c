@@ -1,4 +1,4 @@
-/* pod_resources.c - the socket that tells monitors and network plugins who has which device. */
+/* pod_resources.c - the socket that tells monitors and network plugins the devices of each pod. */
 #include "controllers/kubelet/device/claim_list.h"
 #include "controllers/kubelet/device/cpus.h"
 #include "controllers/kubelet/device/internal.h"

@@ -72,7 +72,10 @@ enum err attachment_read(const char *path, struct bytes *out, struct err_ctx *ec
     if (found) {
         bytes_add(out, content.data, content.len);
     }
+    enum err e = found          ? OK
+                 : ferror(file) ? files_fail("read", path, ec)
+                                : err_set(ec, ERR_NOT_FOUND, "%s holds no keys", path);
     free(tail);
     (void)fclose(file); /* only read */
-    return found ? OK : err_set(ec, ERR_NOT_FOUND, "%s holds no keys", path);
+    return e;
 }
