@@ -303,6 +303,8 @@ class Network(unittest.TestCase):
              lambda _, *port: port[0] == "UDP" or port in [("SCTP", 81), ("TCP", 80)]),
             ([ingress({"from": self.blocks("y/a")})], lambda source, *_: source == "y/a"),
             ([ingress(), ingress({})], lambda *_: True),
+            ([ingress({"from": [pods("b")]}), ingress({"from": self.blocks("y/a")})],
+             lambda source, *_: source in ("x/b", "y/a")),
         ]:
             with self.subTest(specs=specs):
                 self.enforce(*specs)
@@ -320,6 +322,8 @@ class Network(unittest.TestCase):
             ([egress({"to": self.blocks("x/a", but="x/b")})], lambda target, *_: target != "x/b"),
             ([egress({"to": self.blocks("x/a", but="y/a")}), egress({"to": self.blocks("y/a")})],
              lambda *_: True),
+            ([egress({"to": self.blocks("x/b")}), egress({"to": self.blocks("y/a")})],
+             lambda target, *_: target in ("x/b", "y/a")),
         ]:
             with self.subTest(specs=specs):
                 self.enforce(*specs)

@@ -17,7 +17,7 @@ from test_snapshot import BoltFile, oracles, start_etcd
 UTL = os.path.join(BINARY_DIR, "bin", "pintleutl")
 ETCDUTL = os.environ.get("PINTLE_ETCDUTL") or shutil.which("etcdutl")
 FORMATS = ("simple", "json", "fields", "table")
-HELP_ROW = re.compile(r"^ {2,6}(-|[a-z]+  ).*\n", re.M)  # help texts are our own
+HELP_ROW = re.compile(r"^( {2,6}(?:-.*?|[a-z]+))  .*", re.M)  # the name stays; the text is our own
 
 
 def utl(*words, program=UTL, timeout=120):
@@ -362,7 +362,7 @@ class Status(Base):
             a, b = utl(*words, program=ETCDUTL), utl(*words, program=link)
             errors = [re.sub(r"^20\d\d-.*\n", "", x.stderr, flags=re.M) for x in (a, b)]  # without the lines of the log
             errors[0] = errors[0].replace("member/snap/db", "member/snap/store.mdb")
-            texts = [HELP_ROW.sub("", text) for text in (a.stdout, errors[0], b.stdout, errors[1])]
+            texts = [HELP_ROW.sub(r"\1", text) for text in (a.stdout, errors[0], b.stdout, errors[1])]
             self.assertEqual((a.returncode, *texts[:2]), (b.returncode, *texts[2:]), words)
 
 

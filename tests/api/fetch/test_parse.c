@@ -151,6 +151,7 @@ static void test_exceptions_from_a_proxy(void **state)
         {"", "127.0.0.2", true},
         {"", "[::1]", true},
         {"b, ,*", "a.example", true},
+        {"b, ,", "a.example", false},
         {"b, A.example ", "a.EXAMPLE", true},
         {"a.example", "b.a.example", true},
         {"a.example", "ba.example", false},
