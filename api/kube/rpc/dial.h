@@ -11,7 +11,7 @@
 #include "base/arena.h"
 
 /* `target` is "unix:///path", "/path" or "host:port". A path never suspends the task, and
- * "/@name" is an abstract socket. `timeout_ms` applies to the lookup, and anew to each address.
+ * "/@name" is an abstract socket. `timeout_ms` applies to the lookup, and again to each address.
  * Returns the socket, or -1 with *error in Go's words: "dial tcp 10.0.0.1:80: i/o timeout". */
 int rpc_dial(struct task *task, struct arena *a, const char *target, uint64_t timeout_ms,
              const char **error);

@@ -16,7 +16,8 @@
 /* Makes one request and suspends until its answer has come, as fetch_wait does. */
 typedef struct fetch_result (*follow_send)(void *arg, const struct fetch_request *request);
 
-/* The last answer. request->timeout_ms and body_bytes_max limit the whole, and must not be 0. The header Authorization and the address are kept only for the first host and port. */
+/* The last answer. request->timeout_ms and body_bytes_max limit the whole, and must not be 0.
+ * The header Authorization and the address are kept only for the first host and port. */
 struct fetch_result follow_call(struct task *task, struct arena *a,
                                 const struct fetch_request *request, follow_send send, void *arg);
 
