@@ -81,13 +81,13 @@ class BuiltIns(Cluster):
 
     def test_folders_go_only_with_the_policy_delete(self):
         names = {name: self.claim(name) for name in ("kept", "gone", "orphan")}
-        kept, gone, orphan = (f"{self.volumes}/{name}" for name in names.values())
+        kept, gone, orphan = (f"{self.volumes}/{name}/data" for name in names.values())
         outside = os.path.dirname(write(f"{self.data}/outside/file", "precious"))
         self.start(pod(
             "writer", "", {name: {"persistentVolumeClaim": {"claimName": name}} for name in names},
             nodeName=None, securityContext={"runAsUser": 1000}))
         self.shell("writer", f"echo data | tee /kept/file /orphan/file; ln -s {outside} /gone/link")
-        self.assertEqual(os.stat(self.volumes).st_mode & 0o777, 0o700)
+        self.assertEqual(os.stat(os.path.dirname(kept)).st_mode & 0o777, 0o700)
         self.delete("writer")
 
         os.mkdir(f"{gone}/mount")
@@ -100,7 +100,7 @@ class BuiltIns(Cluster):
         self.await_event("node-1", "something is still mounted there")
         run("umount", f"{gone}/mount")
         wait_for(lambda: self.api.call("GET", f"{VOLUMES}/{names['gone']}")[0] == 404)
-        self.assertFalse(os.path.exists(gone))
+        self.assertFalse(os.path.exists(os.path.dirname(gone)))
         self.assertEqual([read(f"{folder}/file") for folder in (kept, orphan, outside)],
                          ["data\n", "data\n", "precious"])
 

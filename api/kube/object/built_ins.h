@@ -17,6 +17,8 @@
 
 /* Local storage. This is the provisioner, the finalizer of its volumes, and a label of nodes. */
 #define LOCAL_STORAGE "pintle/local-storage"
+/* A volume's path is DIRECTORY/NAME/data. That of an older one is DIRECTORY/NAME. */
+#define LOCAL_CONTENT_FOLDER "data"
 /* The controller writes these on a PersistentVolume. */
 #define LOCAL_NODE_LABEL "pintle/local-storage-node"        /* that node may list and watch it */
 #define LOCAL_ORDER_ANNOTATION "pintle/local-storage-order" /* one of the next two, or absent */

@@ -1,6 +1,7 @@
 /* folders.c - carry out the orders that the controller has written on this node's volumes.
  *
- * The directory is never listed, so a folder without a volume is never touched.
+ * The directory is never listed, so a folder without a volume is never touched. It may be shared
+ * with other programs, so its mode is never changed: each volume's folder is private by itself.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -32,13 +33,15 @@ static const char *folder_with_order(struct arena *a, const char *directory,
     bool agrees = val_str_is(val_get(annotations, LOCAL_ORDER_ANNOTATION), "", order) &&
                   val_str_is(val_get(annotations, ANNOTATION_PROVISIONED_BY), "", LOCAL_STORAGE) &&
                   str_starts(name, "pvc-") && name_is_valid(NAME_DNS_SUBDOMAIN, name) &&
-                  val_str_is(volume, "spec.local.path", path);
+                  str_in(val_str(volume, "spec.local.path"),
+                         STRINGS(path, host_join(a, path, LOCAL_CONTENT_FOLDER)));
     return agrees ? path : NULL;
 }
 
 const char *folder_to_make(struct arena *a, const char *directory, const struct val *volume)
 {
-    return folder_with_order(a, directory, volume, LOCAL_ORDER_MAKE);
+    const char *path = folder_with_order(a, directory, volume, LOCAL_ORDER_MAKE);
+    return path != NULL && !val_str_is(volume, "spec.local.path", path) ? path : NULL;
 }
 
 const char *folder_to_remove(struct arena *a, const char *directory, const struct val *volume)
@@ -51,37 +54,49 @@ const char *folder_to_remove(struct arena *a, const char *directory, const struc
     return folder_with_order(a, directory, volume, str_printf(a, LOCAL_ORDER_REMOVE "%s", claim));
 }
 
-/* The directory may exist already and be open to all, as the root of a new file system is. */
-static const char *make_private(struct arena *a, const char *directory)
+/* Returns a descriptor of the folder, which is made unless it exists; or -1. */
+static int ensure_folder(int parent, const char *name, mode_t mode, struct stat *status)
 {
-    const char *fault = host_make_dirs(a, directory, S_IRWXU);
-    struct stat status;
-    if (fault != NULL ||
-        (stat(directory, &status) == 0 &&
-         ((status.st_mode & (S_IRWXG | S_IRWXO)) == 0 || chmod(directory, S_IRWXU) == 0))) {
-        return fault;
+    bool exists = parent >= 0 && (mkdirat(parent, name, mode) == 0 || errno == EEXIST);
+    int fd = exists ? openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+    if (fd >= 0 && (fstat(fd, status) != 0 || fsync(parent) != 0)) {
+        host_close(fd);
+        return -1;
     }
-    return host_fault(a, "chmod", directory);
+    return fd;
 }
 
-/* Any user of a pod may write to the folder, and no user of the host can reach it. The mode 0 marks
- * an unfinished one. It has to outlast a power cut, because it is not made twice. */
+/* Any user of a pod may write to it. The mode 0 marks an unfinished one. */
+static bool make_content(int folder)
+{
+    struct stat status;
+    int fd = ensure_folder(folder, LOCAL_CONTENT_FOLDER, 0, &status);
+    bool made = fd >= 0 && ((status.st_mode & ACCESSPERMS) != 0 || fchmod(fd, ACCESSPERMS) == 0) &&
+                fsync(fd) == 0;
+    host_close(fd);
+    return made;
+}
+
+/* It has to outlast a power cut, because it is not made twice. */
 const char *folder_make(struct arena *a, const char *path)
 {
     const char *directory = dirname(str_copy(a, path));
-    const char *fault = make_private(a, directory);
-    if (fault != NULL || (mkdir(path, 0) != 0 && errno != EEXIST)) {
-        return fault != NULL ? fault : host_fault(a, "create", path);
+    const char *fault = host_make_dirs(a, directory, S_IRWXU);
+    if (fault != NULL) {
+        return fault;
     }
     struct stat status;
     int parent = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    bool made = parent >= 0 && fd >= 0 && fstat(fd, &status) == 0 &&
-                ((status.st_mode & ACCESSPERMS) != 0 || fchmod(fd, ACCESSPERMS) == 0) &&
-                fsync(fd) == 0 && fsync(parent) == 0;
-    host_close(fd);
+    int folder = ensure_folder(parent, basename(str_copy(a, path)), S_IRWXU, &status);
+    if (folder >= 0 &&
+        (status.st_uid != geteuid() || (status.st_mode & (S_IRWXG | S_IRWXO)) != 0)) {
+        fault = str_printf(a, "%s is open to other users of the host", path);
+    } else if (folder < 0 || !make_content(folder)) {
+        fault = host_fault(a, "create", path);
+    }
+    host_close(folder);
     host_close(parent);
-    return made ? NULL : host_fault(a, "create", path);
+    return fault;
 }
 
 static const char *make(struct node_built_ins *all, struct task *task, struct arena *a,

@@ -46,7 +46,7 @@ duty_fn folders_make, folders_remove;
 /* The volume's folder if it has such an order, and all else about it agrees; else NULL. */
 const char *folder_to_make(struct arena *a, const char *directory, const struct val *volume);
 const char *folder_to_remove(struct arena *a, const char *directory, const struct val *volume);
-/* Make the folder, and close its parent to other users. It blocks. Returns NULL, or the fault. */
+/* Make the private folder, and in it the one for pods. It blocks. Returns NULL, or the fault. */
 const char *folder_make(struct arena *a, const char *path);
 
 /* ports.c */

@@ -50,8 +50,8 @@ static void sync_class(struct sync *s)
     act_create(s, CLASSES, class);
 }
 
-/* Where the node keeps the volume of this name; NULL when it keeps none. */
-static const char *path_on(struct arena *a, const struct val *node, const char *name)
+/* The folder in which the node keeps the volume of this name; NULL when it keeps none. */
+static const char *folder_on(struct arena *a, const struct val *node, const char *name)
 {
     const char *directory = meta_annotation(node, LOCAL_DIRECTORY_ANNOTATION);
     return directory != NULL && directory[0] == '/' ? str_printf(a, "%s/%s", directory, name)
@@ -135,8 +135,8 @@ static void sync_claim(struct sync *s, const struct val *claim)
     if (fault != NULL || node == NULL) {
         return;
     }
-    const char *path = path_on(a, cached_get(s->cache, KUBE_RESOURCE(nodes), "", node), name);
-    if (path == NULL) {
+    const char *folder = folder_on(a, cached_get(s->cache, KUBE_RESOURCE(nodes), "", node), name);
+    if (folder == NULL) {
         struct val *next = val_clone(a, claim); /* the scheduler then chooses again */
         meta_set_annotation(a, next, ANNOTATION_SELECTED_NODE, NULL);
         act_update(s, CLAIMS, "", claim, next);
@@ -144,6 +144,7 @@ static void sync_claim(struct sync *s, const struct val *claim)
                   "node %s does not run with --local-storage-dir", node);
         return;
     }
+    const char *path = str_printf(a, "%s/" LOCAL_CONTENT_FOLDER, folder);
     struct val *volume = new_volume(a, claim, class, node);
     val_set_str(a, volume, "metadata.name", name);
     val_set_str(a, volume, "spec.local.path", path);
@@ -190,8 +191,10 @@ static void sync_volume(struct sync *s, const struct val *volume, const char *no
 {
     struct arena *a = s->arena;
     const struct val *node = cached_get(s->cache, KUBE_RESOURCE(nodes), "", node_name);
-    const char *path = path_on(a, node, s->name);
-    bool is_kept = path != NULL && val_str_is(volume, "spec.local.path", path);
+    const char *folder = folder_on(a, node, s->name);
+    bool is_kept = folder != NULL &&
+                   str_in(val_str(volume, "spec.local.path"),
+                          STRINGS(folder, str_printf(a, "%s/" LOCAL_CONTENT_FOLDER, folder)));
     bool goes_with_claim = val_str_is(volume, "spec.persistentVolumeReclaimPolicy", "Delete") &&
                            val_has(volume, "spec.claimRef.uid") &&
                            !val_str_is(volume, "status.phase", "Failed");

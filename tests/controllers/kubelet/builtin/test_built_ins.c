@@ -20,14 +20,15 @@ static void a_removal_needs_every_part_of_the_proof(void **state)
         yaml(a, "{metadata: {name: pvc-1, annotations: {pv.kubernetes.io/provisioned-by: "
                 "pintle/local-storage, pintle/local-storage-order: remove 1}}, status: {phase: "
                 "Released}, spec: {persistentVolumeReclaimPolicy: Delete, claimRef: {uid: '1'}, "
-                "local: {path: /v/pvc-1}}}");
+                "local: {path: /v/pvc-1/data}}}");
     static const char *const spoilers[][4] = {
         {"status.phase", "Bound"},
         {"status.phase", "Available"},
         {"spec.persistentVolumeReclaimPolicy", "Retain"},
         {"spec.claimRef.uid", "2"},
         {"spec.claimRef.uid", ""},
-        {"spec.local.path", "/v/pvc-2"},
+        {"spec.local.path", "/v/pvc-2/data"},
+        {"spec.local.path", "/v/pvc-1/other"},
         {"spec.local.path", "/etc/pvc-1"},
         {"metadata.annotations.pintle/local-storage-order", "make"},
         {"metadata.name", "home", "spec.local.path", "/v/home"},
@@ -43,6 +44,9 @@ static void a_removal_needs_every_part_of_the_proof(void **state)
         }
         assert_null(folder_to_remove(a, "/v", volume));
     }
+    struct val *older = val_clone(a, released);
+    val_set_str(a, older, "spec.local.path", "/v/pvc-1");
+    assert_string_equal(folder_to_remove(a, "/v", older), "/v/pvc-1");
     struct val *foreign = val_clone(a, released);
     meta_set_annotation(a, foreign, "pv.kubernetes.io/provisioned-by", "other");
     assert_null(folder_to_remove(a, "/v", foreign));
@@ -59,16 +63,43 @@ static void the_directory_is_absolute_and_not_the_root(void **state)
     }
 }
 
-static void a_directory_that_exists_becomes_private(void **state)
+static mode_t mode_of(const char *path)
 {
     struct stat status;
-    assert_int_equal(mkdir("disk", 0), 0);
-    assert_int_equal(chmod("disk", 0755), 0);
-    assert_null(folder_make(*state, "disk/pvc-1"));
-    assert_int_equal(stat("disk", &status), 0);
-    assert_int_equal(status.st_mode & ACCESSPERMS, 0700);
-    assert_int_equal(stat("disk/pvc-1", &status), 0);
-    assert_int_equal(status.st_mode & ACCESSPERMS, 0777);
+    assert_int_equal(stat(path, &status), 0);
+    return status.st_mode & ALLPERMS;
+}
+
+static void make_with_mode(const char *path, mode_t mode)
+{
+    assert_int_equal(mkdir(path, 0), 0);
+    assert_int_equal(chmod(path, mode), 0);
+}
+
+static void a_volume_is_private_in_a_directory_that_keeps_its_mode(void **state)
+{
+    make_with_mode("shared", 01777);
+    assert_null(folder_make(*state, "shared/pvc-1"));
+    assert_int_equal(mode_of("shared"), 01777);
+    assert_int_equal(mode_of("shared/pvc-1"), 0700);
+    assert_int_equal(mode_of("shared/pvc-1/data"), 0777);
+
+    assert_int_equal(chmod("shared/pvc-1/data", 0750), 0); /* as a pod may */
+    assert_null(folder_make(*state, "shared/pvc-1"));
+    assert_int_equal(mode_of("shared/pvc-1/data"), 0750);
+}
+
+static void an_open_folder_or_a_link_does_not_become_a_volume(void **state)
+{
+    make_with_mode("pvc-open", 0755);
+    assert_non_null(folder_make(*state, "pvc-open"));
+    assert_int_equal(mode_of("pvc-open"), 0755);
+    assert_int_equal(host_list(*state, "pvc-open")->len, 0);
+
+    make_with_mode("private", 0700);
+    assert_int_equal(symlink("private", "pvc-link"), 0);
+    assert_non_null(folder_make(*state, "pvc-link"));
+    assert_int_equal(host_list(*state, "private")->len, 0);
 }
 
 /* A row of the kernel's table. */
@@ -121,7 +152,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_removal_needs_every_part_of_the_proof),
         cmocka_unit_test(the_directory_is_absolute_and_not_the_root),
-        cmocka_unit_test(a_directory_that_exists_becomes_private),
+        cmocka_unit_test(a_volume_is_private_in_a_directory_that_keeps_its_mode),
+        cmocka_unit_test(an_open_folder_or_a_link_does_not_become_a_volume),
         cmocka_unit_test(a_waiting_socket_takes_its_port_on_the_nodes_addresses),
     };
     return cmocka_run_group_tests(tests, scratch_open, scratch_close);

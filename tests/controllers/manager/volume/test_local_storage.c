@@ -93,7 +93,8 @@ static void the_class_is_the_default_unless_the_user_has_decided(void **state)
 static void each_order_waits_for_the_volumes_own_node(void **state)
 {
     struct world *w = *state;
-    assert_string_equal(world_column(w, "persistentvolumes", "", "spec.local.path"), "/v/pvc-1");
+    assert_string_equal(world_column(w, "persistentvolumes", "", "spec.local.path"),
+                        "/v/pvc-1/data");
     assert_string_equal(world_column(w, "persistentvolumeclaims", "", "status.phase"), "Bound");
     answer(w, "nodes/n2", LOCAL_MADE_ANNOTATION);
     assert_string_equal(order(w), "make");
@@ -140,6 +141,22 @@ static void a_volume_that_is_deleted_before_its_claim_still_loses_its_folder(voi
     assert_null(world_get(w, VOLUME));
 }
 
+static void a_volume_whose_path_is_its_whole_folder_still_loses_it(void **state)
+{
+    struct world *w = *state;
+    world_put(w, "{kind: PersistentVolume, metadata: {name: pvc-0, finalizers: [" LOCAL_STORAGE
+                 "], labels: {" LOCAL_NODE_LABEL ": n1}, annotations: {" ANNOTATION_PROVISIONED_BY
+                 ": " LOCAL_STORAGE "}}, spec: {local: {path: /v/pvc-0}, capacity: {storage: 1Gi}, "
+                 "accessModes: [ReadWriteOnce], persistentVolumeReclaimPolicy: Delete, claimRef: "
+                 "{namespace: default, name: gone, uid: '0'}, nodeAffinity: {required: "
+                 "{nodeSelectorTerms: [{matchExpressions: [{key: any, operator: Exists}]}]}}}}");
+    world_advance(w, 1);
+    drop(w, "persistentvolumes/pvc-0");
+    const struct val *volume = world_get(w, "persistentvolumes/pvc-0");
+    assert_non_null(volume);
+    assert_string_equal(meta_annotation(volume, LOCAL_ORDER_ANNOTATION), "remove 0");
+}
+
 static void the_volume_of_a_lost_node_stays_until_the_user_deletes_it(void **state)
 {
     struct world *w = *state;
@@ -181,6 +198,7 @@ int main(void)
         CASE(a_node_cannot_have_a_bound_volume_deleted),
         CASE(a_retained_volume_gets_no_order_even_when_it_changes_hands),
         CASE(a_volume_that_is_deleted_before_its_claim_still_loses_its_folder),
+        CASE(a_volume_whose_path_is_its_whole_folder_still_loses_it),
         CASE(the_volume_of_a_lost_node_stays_until_the_user_deletes_it),
         CASE(a_claim_that_no_folder_can_serve_is_told_why),
     };
