@@ -39,6 +39,10 @@ class Pages(unittest.TestCase):
         cls.clients["kube-apiserver"] = cls.api
         wait_for(lambda: cls.api.call("GET", f"{HOME}/serviceaccounts/default")[0] == 200)
 
+    def test_the_checks_of_the_start_have_upstreams_names(self):
+        for name in "storage-readiness", "start-kube-aggregator-informers", "bootstrap-controller":
+            self.assertEqual(text(self.api, f"/readyz/poststarthook/{name}"), "ok")
+
     def test_each_component_tells_about_itself(self):
         for name, client in self.clients.items():
             with self.subTest(name):
