@@ -184,7 +184,8 @@ class CloudProvider(Cluster):
             {"type": "NetworkUnavailable", "status": str(not routed)}]}})
 
     def test_it_initializes_the_node_routes_it_and_balances_a_service(self):
-        self.start_server([], ["--cloud-provider=external", "--node-status-update-frequency=1s"])
+        self.start_server(["--disable=load-balancer"],
+                          ["--cloud-provider=external", "--node-status-update-frequency=1s"])
         self.create_web("web")
         self.expose("web", 80)
         self.await_event("web", "untolerated taint")
