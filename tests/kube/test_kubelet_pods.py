@@ -185,7 +185,7 @@ class Pods(PodsCase):
         def answer(request):
             asked.append((request.path, request.headers.get_all("Host")))
             elsewhere = f"http://localhost:{port}/elsewhere"
-            return 302, {"Location": elsewhere if "next" in request.path else "next"}, b""
+            return 302, {"Location": elsewhere if "next" in request.path else "next"}, b"moved"
 
         port = self.serve(answer)
         get = {"host": "127.0.0.1", "port": port, "path": "/a b/c",
@@ -193,6 +193,14 @@ class Pods(PodsCase):
         probe = {"httpGet": get, "timeoutSeconds": 60, "periodSeconds": 600}
         self.start(pod("probed", container={"readinessProbe": probe}))
         self.assertEqual(asked, [("/a%20b/c", ["shop"]), ("/a%20b/next", ["shop"])])
+        self.await_event("probed", "Probe terminated redirects, Response body: moved")
+
+    def test_each_exit_of_a_container_is_counted_once(self):
+        once = "[ -e /v/again ] || { touch /v/again; exit 139; }; exit 0"
+        self.create(pod("exits", once, {"v": {"emptyDir": {}}}, restartPolicy="OnFailure"))
+        wait_for(lambda: self.get("exits")["status"]["phase"] == "Succeeded")
+        self.assertIn(b'kubelet_terminated_containers_total{container_type="container",'
+                      b'exit_code="139",reason="Error"} 1\n', self.node.ok("GET", "/metrics"))
 
     def test_a_body_that_breaks_off_fails_neither_a_hook_nor_a_probe(self):
         asked = []

@@ -64,6 +64,7 @@ struct pod_plan {
     struct pod_action *actions;
     uint64_t wake_ms; /* step again by then; may be POD_NEVER */
     bool status_changed;
+    struct val *exits; /* NULL, or the new "terminated" states, each with its container's "type" */
 };
 
 /* Why the node refuses or ends a pod. */

@@ -10,6 +10,13 @@ static const char *const status_lists[] = {
     [ROLE_EPHEMERAL] = "ephemeralContainerStatuses",
 };
 
+static const char *const container_types[] = {
+    [ROLE_INIT] = "init_container",
+    [ROLE_SIDECAR] = "init_container",
+    [ROLE_MAIN] = "container",
+    [ROLE_EPHEMERAL] = "ephemeral_container",
+};
+
 static bool had_ended(const struct step *s)
 {
     return str_in(val_str(s->m->status, "phase"), STRINGS("Succeeded", "Failed"));
@@ -158,12 +165,32 @@ static int by_name(const struct val *x, const struct val *y)
     return strcmp(val_str(x, "name"), val_str(y, "name"));
 }
 
-static void set_details(const struct step *s, struct val *status)
+static const struct val *newest_exit(const struct val *status)
+{
+    const struct val *end = val_at(status, "state.terminated");
+    return end != NULL ? end : val_at(status, "lastState.terminated");
+}
+
+/* A container that is restarted at once shows its exit only as "lastState". */
+static void note_exit(struct step *s, const struct slot *c, const struct val *status)
+{
+    const struct val *end = newest_exit(status);
+    if (val_has(end, "containerID") &&
+        !val_str_is(newest_exit(c->old), "containerID", val_str(end, "containerID"))) {
+        s->plan.exits = s->plan.exits != NULL ? s->plan.exits : val_new_list(s->a);
+        val_set_str(s->a, val_push(s->plan.exits, val_clone(s->a, end)), "type",
+                    container_types[c->role]);
+    }
+}
+
+static void set_details(struct step *s, struct val *status)
 {
     struct arena *a = s->a;
     bool settled = s->m->stage != POD_ACTIVE;
     EACH_SLOT (c, s) {
-        val_push(val_ensure(a, status, status_lists[c->role], VAL_LIST), container_status(s, c));
+        struct val *own = container_status(s, c);
+        note_exit(s, c, own);
+        val_push(val_ensure(a, status, status_lists[c->role], VAL_LIST), own);
         settled &= !c->running && (c->role != ROLE_MAIN || c->ended != NULL || step_is_finished(s));
     }
     val_sort(val_get(status, status_lists[ROLE_MAIN]), by_name);

@@ -122,8 +122,9 @@ static const char *probe_http(struct pod_job *job, const char *address, const st
     if (answer.status / 100 != 3) {
         return str_printf(job->a, "HTTP probe failed with statuscode: %d", answer.status);
     }
-    POD_JOB_EVENT(job, "Warning", "ProbeWarning", "%s probe warning: Probe terminated redirects",
-                  probe_titles[job->action.number]);
+    POD_JOB_EVENT(job, "Warning", "ProbeWarning",
+                  "%s probe warning: Probe terminated redirects, Response body: %s",
+                  probe_titles[job->action.number], answer.body);
     return NULL;
 }
 

@@ -14,7 +14,7 @@ struct get {
     struct fetch_call *call;
     struct pod_http_answer answer;
     const char *location;
-    size_t body_bytes;
+    struct bytes body;
     bool done;
 };
 
@@ -28,8 +28,8 @@ static void on_head(void *arg, int status, struct slice fields)
 static void on_data(void *arg, struct slice piece)
 {
     struct get *get = arg;
-    get->body_bytes += piece.len;
-    if (get->body_bytes >= BODY_BYTES_MAX) {
+    bytes_add(&get->body, piece.data, MIN(piece.len, BODY_BYTES_MAX - get->body.len));
+    if (get->body.len == BODY_BYTES_MAX) {
         fetch_cancel(&get->call);
         get->done = true;
         task_wake(get->job->task);
@@ -122,14 +122,15 @@ struct pod_http_answer pod_job_http_get(struct pod_job *job, const struct val *g
         task_await_either(job->task, &one.done, &job->canceled,
                           end_ms - MIN(end_ms, loop_now_ms(job->k->loop)));
         fetch_cancel(&one.call);
+        const char *body = str_take_bytes(a, &one.body);
         one.answer.fault = one.done ? one.answer.fault : "context deadline exceeded";
         if (one.answer.status == 0) {
             failure = one.answer;
             break;
         }
         if (!follow(a, &request, one.answer.status, one.location)) {
-            return (struct pod_http_answer){.status = one.answer.status,
-                                            .body_fault = one.answer.fault};
+            return (struct pod_http_answer){
+                .status = one.answer.status, .body_fault = one.answer.fault, .body = body};
         }
     }
     failure.fault = str_printf(a, "Get \"%s\": %s", request.url, failure.fault);

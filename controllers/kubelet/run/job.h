@@ -123,6 +123,7 @@ struct pod_http_answer {
     const char *fault;      /* there was no answer */
     bool lacks_tls;         /* because the server does not speak TLS */
     const char *body_fault; /* the answer broke off after its head */
+    const char *body;       /* its beginning; set with `status` */
 };
 struct pod_http_answer pod_job_http_get(struct pod_job *job, const struct val *get,
                                         const char *address, int64_t timeout_s);

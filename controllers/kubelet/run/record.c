@@ -45,6 +45,17 @@ static void retire(struct pod_record *r)
     }
 }
 
+static void count_exit(const struct kubelet *k, struct arena *a, const struct val *end)
+{
+    struct bytes labels = {0};
+    metrics_label(&labels, "container_type", val_str(end, "type"));
+    bytes_printf(&labels, ",exit_code=\"%d\"", (int)val_int(end, "exitCode"));
+    metrics_label(&labels, "reason", val_str(end, "reason"));
+    counter_add(metrics_counter(k->metrics, "kubelet_terminated_containers_total",
+                                "Containers that have ended", str_take_bytes(a, &labels)),
+                1);
+}
+
 static void step(struct pod_record *r, struct arena *a)
 {
     struct kubelet *k = r->pods->k;
@@ -60,6 +71,9 @@ static void step(struct pod_record *r, struct arena *a)
         } else {
             pod_job_start(r, action);
         }
+    }
+    VAL_EACH (end, plan.exits) {
+        count_exit(k, a, end);
     }
     if (plan.wake_ms != POD_NEVER) {
         loop_timer_set(k->loop, &r->step_timer, plan.wake_ms);
