@@ -117,6 +117,8 @@ class Operations(unittest.TestCase):
         self.assertEqual(sorted(call.result()[0] for call in calls), [200] * 3 + [429] * 5)
         self.assertRegex(api.ok("GET", "/metrics"),
                          rb'apiserver_request_terminations_total\{code="429",.*\} 5\n')
+        self.assertIn(b'_nominal_limit_seats{priority_level="narrow"} 1\n',
+                      api.ok("GET", "/metrics"))
 
     def test_shutdown_fails_readiness_first_and_ends_watches_cleanly(self):
         server, api = self.plane.start_apiserver(["--shutdown-delay-duration=4s"])

@@ -68,6 +68,18 @@ static void wake_seated(struct kube_fairness *f)
     }
 }
 
+static void show_seats(struct kube_fairness *f, const struct seat_level *level)
+{
+    bool limited =
+        level->limits.seats != UINT32_MAX && view_get(f->levels, "", level->name) != NULL;
+    struct bytes labels = {0};
+    metrics_label(&labels, "priority_level", level->name);
+    gauge_set(metrics_gauge(f->server->metrics, "apiserver_flowcontrol_nominal_limit_seats",
+                            "The seats of a level, before it lends or borrows any.",
+                            str_take_bytes(f->arena, &labels)),
+              limited ? level->limits.seats : 0);
+}
+
 static void share_seats(struct kube_fairness *f)
 {
     DICT_EACH (entry, &f->seats.levels) { /* a deleted level only drains its queue */
@@ -79,6 +91,9 @@ static void share_seats(struct kube_fairness *f)
     }
     VIEW_EACH (level, f->levels, "") {
         seats_level(&f->seats, meta_name(level))->limits = limits_of(level, f->n_seats, all_shares);
+    }
+    DICT_EACH_VALUE (const struct seat_level, level, &f->seats.levels) {
+        show_seats(f, level);
     }
     wake_seated(f);
 }
