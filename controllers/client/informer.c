@@ -291,6 +291,7 @@ static void leave_server(struct server_user *user)
     struct informer *i = CONTAINER_OF(user, struct informer, user);
     if (i->call != NULL) {
         fetch_client_close_idle(i->client->own);
+        i->pause_ms = i->state == WATCHING ? 0 : i->pause_ms; /* the watch itself has not failed */
         retry(i, i->state == WATCHING ? BEFORE_WATCH : BEFORE_LIST, NULL);
     }
 }

@@ -1,13 +1,25 @@
 /* servers.c - see servers.h. */
 #include "controllers/client/servers.h"
 
-void kube_servers_set(struct kube_servers *servers, const char *const *urls, uint64_t pick)
+/* A watch may go on without a sign on a server that has lost its cluster, so all of them move. */
+static void follow_move(struct kube_servers *servers, uint64_t now_ms)
+{
+    servers->moved_ms = now_ms + 1;
+    for (struct server_user *user = LIST_FIRST(&servers->users); user != NULL;
+         user = LIST_NEXT(user, in_list)) {
+        user->leave(user);
+    }
+}
+
+void kube_servers_set(struct kube_servers *servers, const char *const *urls, uint64_t pick,
+                      uint64_t now_ms)
 {
     struct arena *a = xarena_create(0);
     const char **copies = str_split(a, str_join(a, urls, " "), ' ');
     size_t n = 0;
+    const char *old = servers->n > 0 ? str_copy(a, servers->urls[servers->current]) : NULL;
     for (; copies[n] != NULL; n++) {
-        pick = servers->n > 0 && str_eq(copies[n], servers->urls[servers->current]) ? n : pick;
+        pick = old != NULL && str_eq(copies[n], old) ? n : pick;
     }
     ASSERT(n > 0);
     kube_servers_deinit(servers);
@@ -15,6 +27,9 @@ void kube_servers_set(struct kube_servers *servers, const char *const *urls, uin
     servers->urls = copies;
     servers->n = n;
     servers->current = pick % n;
+    if (old != NULL && !str_in(old, copies)) {
+        follow_move(servers, now_ms);
+    }
 }
 
 void kube_servers_deinit(struct kube_servers *servers)
@@ -22,7 +37,6 @@ void kube_servers_deinit(struct kube_servers *servers)
     arena_destroy(&servers->arena);
 }
 
-/* A server without a quorum answers with errors, and ends its watches itself. */
 void kube_servers_judge(struct kube_servers *servers, int status, uint64_t started_ms,
                         uint64_t now_ms)
 {
@@ -30,11 +44,7 @@ void kube_servers_judge(struct kube_servers *servers, int status, uint64_t start
         return;
     }
     servers->current = (servers->current + 1) % servers->n;
-    servers->moved_ms = now_ms + 1;
     log_debug(servers->log, "moving to another API server",
               F_STR("url", servers->urls[servers->current]), F_INT("status", status));
-    for (struct server_user *user = LIST_FIRST(&servers->users); status == 0 && user != NULL;
-         user = LIST_NEXT(user, in_list)) {
-        user->leave(user);
-    }
+    follow_move(servers, now_ms);
 }

@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "base/text.h"
 
-/* Something with a long call, which has to give it up when its server is silent. */
+/* Something with a long call, which has to give it up when the clients move on. */
 struct server_user {
     LIST_ENTRY(server_user) in_list;
     void (*leave)(struct server_user *user);
@@ -31,7 +31,8 @@ struct kube_servers {
 
 /* `urls` is copied, and is not empty. The current server stays if it is among them; else `pick`,
  * any number, chooses. */
-void kube_servers_set(struct kube_servers *servers, const char *const *urls, uint64_t pick);
+void kube_servers_set(struct kube_servers *servers, const char *const *urls, uint64_t pick,
+                      uint64_t now_ms);
 void kube_servers_deinit(struct kube_servers *servers);
 /* A call has ended with this status, or with 0 for no answer. */
 void kube_servers_judge(struct kube_servers *servers, int status, uint64_t started_ms,

@@ -24,7 +24,7 @@ static void only_a_failure_of_the_current_server_counts(void **state)
     struct kube_servers servers = {0};
     struct watch watch = {.user.leave = leave};
     LIST_INSERT_HEAD(&servers.users, &watch.user, in_list);
-    kube_servers_set(&servers, STRINGS("a", "b", "c"), 3);
+    kube_servers_set(&servers, STRINGS("a", "b", "c"), 3, 0);
     kube_servers_judge(&servers, 404, 10, 20);
     assert_string_equal(servers.urls[servers.current], "a");
     kube_servers_judge(&servers, 0, 10, 20);
@@ -33,7 +33,7 @@ static void only_a_failure_of_the_current_server_counts(void **state)
     assert_int_equal(watch.n_left, 1);
     kube_servers_judge(&servers, 503, 30, 31);
     assert_string_equal(servers.urls[servers.current], "c");
-    assert_int_equal(watch.n_left, 1);
+    assert_int_equal(watch.n_left, 2);
     kube_servers_deinit(&servers);
 }
 
@@ -41,12 +41,20 @@ static void a_new_list_keeps_the_current_server_if_it_can(void **state)
 {
     (void)state;
     struct kube_servers servers = {0};
-    kube_servers_set(&servers, STRINGS("a", "b"), 1);
-    kube_servers_set(&servers, STRINGS("b", "c", "d"), 1);
+    struct watch watch = {.user.leave = leave};
+    LIST_INSERT_HEAD(&servers.users, &watch.user, in_list);
+    kube_servers_set(&servers, STRINGS("a", "b"), 1, 0);
+    kube_servers_set(&servers, STRINGS("b", "c", "d"), 1, 10);
     assert_string_equal(servers.urls[servers.current], "b");
-    kube_servers_set(&servers, STRINGS("e"), 7);
-    kube_servers_judge(&servers, 0, 1, 2);
+    assert_int_equal(watch.n_left, 0);
+    kube_servers_set(&servers, STRINGS("c", "d"), 1, 20);
+    assert_int_equal(watch.n_left, 1);
+    kube_servers_judge(&servers, 0, 15, 25); /* a call to b */
+    assert_string_equal(servers.urls[servers.current], "d");
+    kube_servers_set(&servers, STRINGS("e"), 7, 30);
+    kube_servers_judge(&servers, 0, 40, 50);
     assert_string_equal(servers.urls[servers.current], "e");
+    assert_int_equal(watch.n_left, 2);
     kube_servers_deinit(&servers);
 }
 

@@ -103,7 +103,8 @@ static void set_servers(struct node_link *link, struct arena *a, const struct va
     const char *name = link->host.name;
     if (urls[0] != NULL) {
         kube_servers_set(&link->servers, urls,
-                         link->first_url != NULL ? 0 : hash64(name, strlen(name)));
+                         link->first_url != NULL ? 0 : hash64(name, strlen(name)),
+                         loop_now_ms(link->program->loop));
     }
 }
 
