@@ -1,7 +1,7 @@
 /* reload.h - a configuration file whose changes count without a restart.
  *
  * What        Looks at the file when its settings are needed. A text that its owner refuses is
- *             logged once, and the previous settings stay.
+ *             logged once and tried again at each look. Meanwhile the previous settings stay.
  * Callers     the files of api/kube/auth.
  * Thread      the server's loop.
  */
@@ -21,6 +21,8 @@ struct reload {
     void *owner;
 
     uint64_t content_hash; /* of the last text that was read, valid or not */
+    bool in_effect;        /* that text */
+    uint64_t failure_hash; /* of that text and its error, which is logged; else 0 */
     uint64_t next_ms;
 };
 
