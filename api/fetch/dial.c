@@ -103,8 +103,8 @@ static enum err system_failure(const struct dial *d, const char *action, const c
 {
     char room[ERR_TEXT_MAX];
     const char *text = strerror_r(code, room, sizeof(room));
-    return err_set(ec, ERR_IO, "%s tcp %s: %s: %c%s", action, d->peer, call, tolower(text[0]),
-                   text + 1);
+    return err_set(ec, code == ECONNRESET ? ERR_CLOSED : ERR_IO, "%s tcp %s: %s: %c%s", action,
+                   d->peer, call, tolower(text[0]), text + 1);
 }
 
 static enum err tls_failure(const struct dial *d, struct err_ctx *ec)

@@ -56,8 +56,8 @@ struct fetch_request {
 };
 
 struct fetch_result {
-    /* OK for a complete answer of any status. Otherwise ERR_DEADLINE, ERR_LIMIT, ERR_PERM,
-     * ERR_INVALID (the URL), ERR_CORRUPT (an https server does not speak TLS) or ERR_IO. */
+    /* OK for a complete answer of any status. Otherwise ERR_DEADLINE, ERR_LIMIT, ERR_PERM, ERR_IO,
+     * ERR_INVALID (the URL), ERR_CORRUPT (https meets no TLS) or ERR_CLOSED (a reset). */
     enum err err;
     const char *error;   /* in Go's words: "dial tcp 10.0.0.1:443: connect: connection refused" */
     int status;          /* 0 when no head has come */

@@ -41,8 +41,10 @@ enum err kube_aggregate_create(struct kube_server *server,
 {
     struct kube_aggregate *aggregate = xalloc(sizeof(*aggregate));
     *aggregate = (struct kube_aggregate){.server = server, .config = *config};
-    aggregate->clients = (struct kube_clients){
-        .loop = server->loop, .cert_file = config->cert_file, .key_file = config->key_file};
+    aggregate->clients = (struct kube_clients){.loop = server->loop,
+                                               .log = server->log,
+                                               .cert_file = config->cert_file,
+                                               .key_file = config->key_file};
     enum err e = kube_clients_load(&aggregate->clients, ec);
     if (e != OK) {
         kube_aggregate_destroy(&aggregate);

@@ -48,6 +48,7 @@ enum err kube_connect_create(struct kube_server *server, const struct kube_conne
     *connect = (struct kube_connect){
         .config = *config,
         .kubelets = {.loop = server->loop,
+                     .log = server->log,
                      .cert_file = config->cert_file,
                      .key_file = config->key_file},
         .others = {.loop = server->loop},

@@ -73,8 +73,11 @@ void kube_clients_deinit(struct kube_clients *clients)
 static struct fetch_config current_config(struct kube_clients *clients)
 {
     if (loop_now_ms(clients->loop) - clients->loaded_ms >= KUBE_CLIENTS_RELOAD_MS) {
-        enum err e = kube_clients_load(clients, NULL);
-        (void)e; /* a half-written pair is tried again later */
+        struct err_ctx ec = {{0}};
+        if (kube_clients_load(clients, &ec) != OK) {
+            log_warn(clients->log, "keeping the previous client certificate",
+                     F_STR("error", ec.text));
+        }
     }
     return (struct fetch_config){.cert_pem = clients->cert_pem, .key_pem = clients->key_pem};
 }

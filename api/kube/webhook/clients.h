@@ -10,13 +10,15 @@
 
 #include "api/fetch/fetch.h"
 #include "base/dict.h"
+#include "base/log.h"
 
 #define KUBE_CLIENTS_MAX 256u         /* over: all are closed and made again when needed */
 #define KUBE_CLIENTS_RELOAD_MS 60000u /* files that are unusable by then change nothing */
 
-/* Set the first three members and zero the rest. */
+/* Set the first four members and zero the rest. */
 struct kube_clients {
     struct loop *loop;
+    struct logger *log;               /* needed only with files */
     const char *cert_file, *key_file; /* borrowed; NULL or "": no certificate */
 
     struct arena *pair; /* owned; holds the next two */

@@ -11,6 +11,7 @@
 
 struct kube_credentials {
     struct loop *loop;
+    struct logger *log;
     char *path;          /* owned */
     struct dict by_name; /* of struct kube_credential; it owns its arena */
     uint64_t reload_ms;
@@ -43,6 +44,19 @@ static enum err add(struct loop *loop, struct dict *by_name, struct slice name,
     return err_wrap(ec, e, "user %s", str_quote_slice(by_name->arena, name));
 }
 
+/* A user whose certificate is the same keeps its clients, and so its connections. */
+static void inherit_clients(const struct dict *by_name, const struct dict *previous)
+{
+    DICT_EACH (entry, by_name) {
+        struct kube_credential *old = dict_get(previous, entry->key);
+        struct kube_clients *clients = &((struct kube_credential *)entry->value)->clients;
+        if (old != NULL && slice_eq(old->clients.cert_pem, clients->cert_pem)) {
+            clients->by_bundle = old->clients.by_bundle;
+            old->clients.by_bundle = (struct dict){0};
+        }
+    }
+}
+
 static enum err load(struct kube_credentials *credentials, struct err_ctx *ec)
 {
     struct dict by_name = {.arena = xarena_create(0)};
@@ -51,17 +65,21 @@ static enum err load(struct kube_credentials *credentials, struct err_ctx *ec)
     DICT_EACH (user, &users) {
         e = e != OK ? e : add(credentials->loop, &by_name, user->key, user->value, ec);
     }
+    if (e == OK) {
+        inherit_clients(&by_name, &credentials->by_name);
+    }
     clear(e == OK ? &credentials->by_name : &by_name);
     credentials->by_name = e == OK ? by_name : credentials->by_name;
     credentials->reload_ms = loop_now_ms(credentials->loop) + KUBE_CLIENTS_RELOAD_MS;
     return err_wrap(ec, e, "%s", credentials->path);
 }
 
-enum err kube_credentials_open(struct loop *loop, const char *path, struct kube_credentials **out,
-                               struct err_ctx *ec)
+enum err kube_credentials_open(struct kube_server *server, const char *path,
+                               struct kube_credentials **out, struct err_ctx *ec)
 {
     struct kube_credentials *credentials = xalloc(sizeof(*credentials));
-    *credentials = (struct kube_credentials){.loop = loop, .path = xstrdup(path)};
+    *credentials =
+        (struct kube_credentials){.loop = server->loop, .log = server->log, .path = xstrdup(path)};
     enum err e = load(credentials, ec);
     if (e != OK) {
         kube_credentials_close(&credentials);
@@ -99,8 +117,10 @@ struct kube_credential *kube_credentials_find(struct kube_credentials *credentia
     if (credentials == NULL || !fetch_url_parse(url, &parts)) {
         return NULL;
     }
-    if (loop_now_ms(credentials->loop) >= credentials->reload_ms) {
-        (void)load(credentials, NULL); /* half-written files are tried again later */
+    struct err_ctx ec = {{0}};
+    if (loop_now_ms(credentials->loop) >= credentials->reload_ms && load(credentials, &ec) != OK) {
+        log_warn(credentials->log, "keeping a webhook's previous credentials",
+                 F_STR("error", ec.text));
     }
     const struct dict *by_name = &credentials->by_name;
     const struct fetch_address *server = &parts.address;

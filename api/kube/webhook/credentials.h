@@ -9,6 +9,7 @@
 #ifndef API_KUBE_WEBHOOK_CREDENTIALS_H
 #define API_KUBE_WEBHOOK_CREDENTIALS_H
 
+#include "api/kube/request/server.h"
 #include "api/kube/webhook/clients.h"
 
 struct kube_credentials; /* opaque */
@@ -19,7 +20,7 @@ struct kube_credential {
 };
 
 /* Errors name the file. */
-MUST_CHECK enum err kube_credentials_open(struct loop *loop, const char *path,
+MUST_CHECK enum err kube_credentials_open(struct kube_server *server, const char *path,
                                           struct kube_credentials **out, struct err_ctx *ec);
 void kube_credentials_close(struct kube_credentials **credentials);
 /* For a valid URL. NULL when no user fits, and for NULL. Borrowed until the next call. */

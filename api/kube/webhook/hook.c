@@ -2,6 +2,7 @@
 #include "api/kube/webhook/hook.h"
 
 #include <stdlib.h>
+#include <sys/queue.h>
 
 #include "api/kube/identity/cache.h"
 #include "api/kube/kubeconfig/kubeconfig.h"
@@ -14,15 +15,22 @@
 
 #define REVIEW_RETRY_MS 30000u /* no try of a review begins later */
 #define SHUTDOWN_GRACE_MS 3000u
-#define PLACE_POLL_MS 10u
 #define LOG_PAUSE_MS 10000u
 
 /* What the files said when they were last read. */
 struct link {
     struct arena *arena;         /* owned; holds the strings */
     struct fetch_client *client; /* owned */
+    struct fetch_config tls;     /* of `client` */
     const char *url, *headers;
     bool has_plugin;
+};
+
+/* A task that waits for a place among the calls. It lives on that task's stack. */
+struct waiter {
+    TAILQ_ENTRY(waiter) link;
+    struct task *task;
+    bool admitted;
 };
 
 struct kube_hook {
@@ -31,6 +39,7 @@ struct kube_hook {
     struct link link;
     uint64_t reload_ms, log_ms;
     size_t n_calls, n_askers;
+    TAILQ_HEAD(, waiter) waiters;     /* the oldest first */
     struct credential_cache verdicts; /* review -> status */
     struct dict asking;               /* digest of a review -> its first struct asker */
 };
@@ -50,7 +59,15 @@ static void link_close(struct link *link)
     arena_destroy(&link->arena);
 }
 
-static enum err link_open(const struct kube_hook *hook, struct link *link, struct err_ctx *ec)
+static bool same_tls(const struct fetch_config *x, const struct fetch_config *y)
+{
+    return slice_eq(x->ca_pem, y->ca_pem) && slice_eq(x->cert_pem, y->cert_pem) &&
+           slice_eq(x->key_pem, y->key_pem) && x->insecure == y->insecure &&
+           str_eq(str_or(x->server_name, ""), str_or(y->server_name, ""));
+}
+
+/* On OK it may have taken the hook's client, with its connections. */
+static enum err link_open(struct kube_hook *hook, struct link *link, struct err_ctx *ec)
 {
     struct arena *a = link->arena = xarena_create(0);
     const char *path = hook->config.kubeconfig;
@@ -76,7 +93,14 @@ static enum err link_open(const struct kube_hook *hook, struct link *link, struc
     link->headers = str_take_bytes(a, &lines);
     link->url = kube_webhook_url(a, file.server, hook->config.timeout_ms);
     link->has_plugin = file.plugin != NULL;
-    e = e != OK ? e : kubeconfig_connect(hook->server->loop, &file, &link->client, ec);
+    link->tls = file.tls;
+    if (e == OK && hook->link.client != NULL && !link->has_plugin &&
+        same_tls(&hook->link.tls, &file.tls)) {
+        link->client = hook->link.client;
+        hook->link.client = NULL;
+    } else if (e == OK) {
+        e = kubeconfig_connect(hook->server->loop, &file, &link->client, ec);
+    }
     return err_wrap(ec, e, "%s", path);
 }
 
@@ -97,6 +121,7 @@ enum err kube_hook_open(struct kube_server *server, const struct kube_hook_confi
 {
     struct kube_hook *hook = xalloc(sizeof(*hook));
     *hook = (struct kube_hook){.server = server, .config = *config};
+    TAILQ_INIT(&hook->waiters);
     hook->config.kubeconfig = xstrdup(config->kubeconfig);
     hook->config.timeout_ms = config->timeout_ms != 0 ? config->timeout_ms : KUBE_HOOK_TIMEOUT_MS;
     hook->config.backoff_ms = config->backoff_ms != 0 ? config->backoff_ms : KUBE_HOOK_BACKOFF_MS;
@@ -147,7 +172,7 @@ static void on_done(void *arg, const struct fetch_result *result)
     struct arena *a = t->arena;
     if (result->err != OK) {
         t->fault = str_printf(a, "Post %s: %s", str_quote(a, t->url), result->error);
-        t->transient = strstr(result->error, "connection reset") != NULL;
+        t->transient = result->err == ERR_CLOSED;
     } else if (!kube_answer_succeeded(result->status)) {
         t->fault = kube_answer_failure(a, result->status, result->body)->message;
         t->transient = result->status == 429 || (result->status >= 500 && result->status != 503) ||
@@ -159,16 +184,42 @@ static void on_done(void *arg, const struct fetch_result *result)
     task_wake(t->task);
 }
 
+/* Returns false when the time is over, or the server stops. */
+static bool take_place(struct kube_hook *hook, struct task *task)
+{
+    if (hook->n_calls < KUBE_HOOK_CALLS_MAX) {
+        hook->n_calls++;
+        return true;
+    }
+    struct waiter self = {.task = task};
+    TAILQ_INSERT_TAIL(&hook->waiters, &self, link);
+    (void)task_sleep_unless(task, &self.admitted, hook->config.timeout_ms);
+    if (!self.admitted) {
+        TAILQ_REMOVE(&hook->waiters, &self, link);
+    }
+    return self.admitted;
+}
+
+/* The place goes straight to the oldest waiter, so that no newcomer takes it. */
+static void leave_place(struct kube_hook *hook)
+{
+    struct waiter *next = TAILQ_FIRST(&hook->waiters);
+    if (next == NULL) {
+        hook->n_calls--;
+        return;
+    }
+    TAILQ_REMOVE(&hook->waiters, next, link);
+    next->admitted = true;
+    task_wake(next->task);
+}
+
 static void try_once(struct kube_hook *hook, struct attempt *t, struct slice body)
 {
     static const struct fetch_callbacks callbacks = {.done = on_done};
     struct loop *loop = hook->server->loop;
-    uint64_t end_ms = loop_now_ms(loop) + hook->config.timeout_ms;
-    while (hook->n_calls >= KUBE_HOOK_CALLS_MAX) {
-        if (loop_now_ms(loop) >= end_ms || !task_sleep(t->task, PLACE_POLL_MS)) {
-            t->fault = "too many calls are waiting for the webhook";
-            return;
-        }
+    if (!take_place(hook, t->task)) {
+        t->fault = "too many calls are waiting for the webhook";
+        return;
     }
     struct err_ctx ec = {{0}};
     if (loop_now_ms(loop) >= hook->reload_ms && load(hook, &ec) != OK) {
@@ -187,13 +238,12 @@ static void try_once(struct kube_hook *hook, struct attempt *t, struct slice bod
         .may_use_proxy = true,
     };
     struct fetch_call *call = fetch_start(hook->link.client, &request, &callbacks, t);
-    hook->n_calls++;
     if (!task_sleep_unless(t->task, &t->done, UINT64_MAX) &&
         !task_await_for(t->task, &t->done, SHUTDOWN_GRACE_MS)) {
         fetch_cancel(&call);
         t->fault = "the server is shutting down";
     }
-    hook->n_calls--;
+    leave_place(hook);
 }
 
 const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,

@@ -16,7 +16,7 @@
 #define KUBE_HOOK_TRIES 5u
 #define KUBE_HOOK_TIMEOUT_MS 30000u
 #define KUBE_HOOK_BACKOFF_MS 500u
-#define KUBE_HOOK_CALLS_MAX 256u                  /* at once; further ones wait */
+#define KUBE_HOOK_CALLS_MAX 256u                  /* at once; others queue for up to a timeout */
 #define KUBE_HOOK_ANSWER_BYTES ((size_t)1 << 20)  /* beyond twice the request; over: a failure */
 #define KUBE_HOOK_CACHED_BYTES ((size_t)64 << 10) /* a longer answer is not cached */
 #define KUBE_HOOK_RELOAD_MS 60000u /* files that are unusable by then change nothing */

@@ -56,7 +56,7 @@ void kube_webhooks_destroy(struct kube_webhooks **webhooks)
 enum err kube_webhooks_use_credentials(struct kube_webhooks *webhooks, enum kube_webhook_kind kind,
                                        const char *path, struct err_ctx *ec)
 {
-    return kube_credentials_open(webhooks->clients.loop, path, &webhooks->credentials[kind], ec);
+    return kube_credentials_open(webhooks->services.server, path, &webhooks->credentials[kind], ec);
 }
 
 struct kube_services *kube_webhooks_services(struct kube_webhooks *webhooks)
