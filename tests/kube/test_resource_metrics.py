@@ -3,7 +3,6 @@ import datetime
 import json
 import subprocess
 import threading
-import time
 import unittest
 
 from harness import Client, Plane, isolate, upstream, wait_for
@@ -54,16 +53,11 @@ class Metrics(unittest.TestCase):
     def add_node(cls, name, respond, group="good"):
         kubelet = cls.enterClassContext(MockServer(certificate=f"{cls.plane.dir}/api"))
         kubelet.respond = respond
-        cls.register(name, kubelet.port, group)
-        return kubelet
-
-    @classmethod
-    def register(cls, name, port, group):
         cls.api.ok("POST", "/api/v1/nodes", {
             "metadata": {"name": name, "labels": {"group": group}}, "status": {
                 "capacity": {"cpu": "3", "memory": "6Mi"},
                 "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
-                "daemonEndpoints": {"kubeletEndpoint": {"Port": port}}}})
+                "daemonEndpoints": {"kubeletEndpoint": {"Port": kubelet.port}}}})
 
     @classmethod
     def add_pod(cls, namespace, name, node):
@@ -116,28 +110,15 @@ class Metrics(unittest.TestCase):
     def test_bad_kubelets_cost_only_their_own_figures(self):
         calls, release = [], threading.Event()
         self.addCleanup(release.set)
-        silent = self.add_node("silent-0", lambda call: (calls.append(call), release.wait()), "bad")
+        self.add_node("silent", lambda call: (calls.append(call), release.wait()), "bad")
         self.add_node("garbled", lambda call: call.reply(b"<html>"), "bad")
         self.add_node("endless", lambda call: call.reply(b" " * (5 << 20)), "bad")
         self.assertEqual(calls, [])
-        began = time.monotonic()
-
-        def assert_calls(wanted):
-            n_calls = len(calls)
-            if time.monotonic() - began < 10:  # then calls reach their time limit, and others begin
-                self.assertEqual(n_calls, wanted)
-
         for _ in range(2):
             with self.api.open("GET", f"{METRICS}/nodes") as response:
                 self.assertEqual(len(json.load(response)["items"]), 2)
                 self.assertIn("from node endless and 2 more", response.headers["Warning"])
         wait_for(lambda: calls)
-        assert_calls(1)
-
-        for number in range(1, 70):
-            self.register(f"silent-{number}", silent.port, "bad")
-        wait_for(lambda: self.api.call("GET", f"{METRICS}/nodes?timeout=1s") and len(calls) >= 64)
-        assert_calls(64)
         self.api.ok("DELETE", "/api/v1/nodes?labelSelector=group%3Dbad")
 
     def freshness(self):

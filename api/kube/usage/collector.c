@@ -1,21 +1,17 @@
-/* collector.c - a queue of nodes, and tasks that exist while it is not empty.
+/* collector.c - two queues of nodes, and tasks that exist while they are not empty.
  *
  *   resting ──a request finds it due──► queued ──► calling ──► resting ──unused──► forgotten
+ *
+ * Kubelets that have failed have their own queue, so they take turns at a few of the calls.
  */
 #include "api/kube/usage/collector.h"
 
 #include <stdlib.h>
 #include <sys/queue.h>
 
-#include "api/kube/connect/kubelet.h"
-#include "api/kube/object/meta.h"
-#include "api/kube/schema/resource.h"
-#include "api/kube/storage/storage.h"
-#include "api/kube/webhook/webhook.h"
 #include "api/task/long_work.h"
 #include "base/mem.h"
 
-#define SUMMARY_PATH "/stats/summary?only_cpu_and_memory=true"
 #define SWEEP_MS 10000u
 
 enum source_state { RESTING, QUEUED, CALLING };
@@ -29,14 +25,6 @@ struct source {
     char name[];
 };
 
-struct question {
-    struct kube_request *r;
-    const struct source *source;
-    struct usage_reading *reading;
-    const char *fault;
-    bool done;
-};
-
 struct waiter {
     LIST_ENTRY(waiter) link;
     struct task *task;
@@ -45,11 +33,12 @@ struct waiter {
 
 struct collector {
     struct kube_server *server;
-    struct dict sources; /* owned; by name */
-    STAILQ_HEAD(, source) queue;
+    collector_reader *read;
+    struct dict sources;                              /* owned; by name */
+    STAILQ_HEAD(source_queue, source) queue, retries; /* without a fault, and with one */
     LIST_HEAD(, waiter) waiters;
     unsigned n_workers;
-    unsigned n_retries; /* sources with a fault that are not resting */
+    unsigned n_retries; /* running calls to sources with a fault */
     struct loop_timer sweep;
 };
 
@@ -96,72 +85,38 @@ static void sweep(struct loop *loop, struct loop_timer *timer)
     }
 }
 
-static void on_answer(void *arg, const struct fetch_result *result)
-{
-    struct question *q = arg;
-    if (result->err != OK) {
-        q->fault = str_copy(q->r->arena, result->error);
-    } else if (result->status != 200) {
-        q->fault = str_printf(q->r->arena, "the kubelet answers with status %d", result->status);
-    } else {
-        q->reading = reading_parse(result->body, q->source->reading);
-        q->fault = q->reading == NULL ? "the kubelet's answer has no statistics" : NULL;
-    }
-    q->done = true;
-    task_wake(q->r->task);
-}
-
-/* Sets q->reading and returns NULL, or returns the failure. */
-static const char *ask(struct question *q)
-{
-    static const struct fetch_callbacks callbacks = {.done = on_answer};
-    struct kube_request *r = q->r;
-    struct val *node = NULL;
-    struct fetch_client *client = NULL;
-    const char *origin = NULL;
-    const struct kube_status *failure =
-        storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(nodes), "", q->source->name, &node);
-    failure = failure != NULL ? failure : kube_kubelet_route(r, node, &origin, &client);
-    if (failure != NULL) {
-        return failure->message;
-    }
-    if (meta_condition_is(node, "Ready", "Unknown")) {
-        return "the kubelet has stopped posting its status";
-    }
-    const struct fetch_request request = {.url = str_printf(r->arena, "%s" SUMMARY_PATH, origin),
-                                          .proxy = kube_webhooks_cluster_proxy(r->server->webhooks),
-                                          .timeout_ms = COLLECTOR_CALL_MS,
-                                          .body_bytes_max = COLLECTOR_ANSWER_BYTES_MAX};
-    struct fetch_call *call = fetch_start(client, &request, &callbacks, q);
-    (void)task_sleep_unless(r->task, &q->done, UINT64_MAX); /* `done` tells why it ended */
-    if (!q->done) {
-        fetch_cancel(&call);
-        return "the server is stopping";
-    }
-    return q->fault;
-}
-
 static void visit(struct collector *c, struct task *task, struct source *source)
 {
-    struct question q = {.r = kube_request_create(c->server, task), .source = source};
+    struct kube_request *r = kube_request_create(c->server, task);
+    struct usage_reading *reading = NULL;
     move(c, source, CALLING);
-    const char *fault = ask(&q);
+    c->n_retries += source->fault != NULL;
+    const char *fault = c->read(r, source->name, source->reading, &reading);
     c->n_retries -= source->fault != NULL;
     free(source->reading);
     free(source->fault);
-    source->reading = q.reading;
+    source->reading = reading;
     source->fault = fault != NULL ? xstrdup(fault) : NULL;
     move(c, source, RESTING);
-    kube_request_release(&q.r);
+    kube_request_release(&r);
+}
+
+static struct source *take_next(struct collector *c)
+{
+    bool may_retry = c->n_retries < COLLECTOR_RETRIES_MAX && !STAILQ_EMPTY(&c->retries);
+    struct source_queue *queue = may_retry ? &c->retries : &c->queue;
+    struct source *source = STAILQ_FIRST(queue);
+    if (source != NULL) {
+        STAILQ_REMOVE_HEAD(queue, link);
+    }
+    return source;
 }
 
 static void work(struct task *task, void *arg)
 {
     struct collector *c = arg;
     task_describe(task, "statistics of", "kubelets");
-    while (task_sleep(task, 0) && !STAILQ_EMPTY(&c->queue)) {
-        struct source *source = STAILQ_FIRST(&c->queue);
-        STAILQ_REMOVE_HEAD(&c->queue, link);
+    for (struct source *source; task_sleep(task, 0) && (source = take_next(c)) != NULL;) {
         visit(c, task, source);
     }
     c->n_workers--;
@@ -175,8 +130,7 @@ static bool is_provisional(const struct source *source)
 static bool is_due(const struct collector *c, const struct source *source)
 {
     uint64_t rest_ms = is_provisional(source) ? COLLECTOR_SECOND_MS : fresh_ms(c);
-    return source->state == RESTING && source->since_ms + rest_ms <= now_ms(c) &&
-           (source->fault == NULL || c->n_retries < COLLECTOR_RETRIES_MAX);
+    return source->state == RESTING && source->since_ms + rest_ms <= now_ms(c);
 }
 
 static void queue_if_due(struct collector *c, struct slice name)
@@ -190,9 +144,8 @@ static void queue_if_due(struct collector *c, struct slice name)
     } else if (!is_due(c, source)) {
         return;
     }
-    c->n_retries += source->fault != NULL;
     move(c, source, QUEUED);
-    STAILQ_INSERT_TAIL(&c->queue, source, link);
+    STAILQ_INSERT_TAIL(source->fault != NULL ? &c->retries : &c->queue, source, link);
     if (c->n_workers < COLLECTOR_CALLS_MAX) {
         c->n_workers++;
         task_start(c->server->tasks, work, c);
@@ -260,11 +213,12 @@ static void warn_of_gaps(const struct collector *c, struct kube_request *r,
     }
 }
 
-struct collector *collector_create(struct kube_server *server)
+struct collector *collector_create(struct kube_server *server, collector_reader *read)
 {
     struct collector *c = xalloc(sizeof(*c));
-    *c = (struct collector){.server = server, .sweep.fire = sweep};
+    *c = (struct collector){.server = server, .read = read, .sweep.fire = sweep};
     STAILQ_INIT(&c->queue);
+    STAILQ_INIT(&c->retries);
     return c;
 }
 

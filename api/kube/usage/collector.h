@@ -11,20 +11,23 @@
 #include "api/kube/request/request.h"
 #include "api/kube/usage/reading.h"
 
-#define COLLECTOR_CALLS_MAX 64u  /* at once; further nodes wait in a queue */
-#define COLLECTOR_RETRIES_MAX 8u /* of these, to kubelets that have failed; others wait a turn */
-#define COLLECTOR_CALL_MS 10000u /* then the kubelet has failed */
-#define COLLECTOR_ANSWER_BYTES_MAX ((size_t)4 << 20) /* over: likewise */
-#define COLLECTOR_PATIENCE_MS 2000u                  /* of requests with one call, from its start */
-#define COLLECTOR_WAIT_MS 20000u                     /* of one request with all its calls */
-#define COLLECTOR_FRESH_MS 5000u                     /* a reading is reused for so long, */
-#define COLLECTOR_SPACING_MS 10u                     /* and this much longer for each known node */
-#define COLLECTOR_KEEP_MS 60000u                     /* after that time; then it is forgotten */
-#define COLLECTOR_SECOND_MS 1000u /* between a provisional reading and the next one */
+#define COLLECTOR_CALLS_MAX 64u     /* at once; further nodes wait in a queue */
+#define COLLECTOR_RETRIES_MAX 8u    /* of these, to kubelets that have failed; others wait a turn */
+#define COLLECTOR_PATIENCE_MS 2000u /* of requests with one call, from its start */
+#define COLLECTOR_WAIT_MS 20000u    /* of one request with all its calls */
+#define COLLECTOR_FRESH_MS 5000u    /* a reading is reused for so long, */
+#define COLLECTOR_SPACING_MS 10u    /* and this much longer for each known node */
+#define COLLECTOR_KEEP_MS 60000u    /* after that time; then it is forgotten */
+#define COLLECTOR_SECOND_MS 1000u   /* between a provisional reading and the next one */
 
 struct collector; /* opaque */
 
-struct collector *collector_create(struct kube_server *server);
+/* As summary_read. */
+typedef const char *collector_reader(struct kube_request *r, const char *node,
+                                     const struct usage_reading *previous,
+                                     struct usage_reading **out);
+
+struct collector *collector_create(struct kube_server *server, collector_reader *read);
 /* After every task has returned. */
 void collector_destroy(struct collector **collector);
 

@@ -13,6 +13,7 @@
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/view.h"
 #include "api/kube/usage/collector.h"
+#include "api/kube/usage/summary.h"
 #include "base/mem.h"
 
 static const char *const no_names[] = {NULL};
@@ -159,7 +160,8 @@ static void on_api_service(void *arg, const struct val *before, const struct val
 struct kube_usage *kube_usage_create(struct kube_server *server)
 {
     struct kube_usage *usage = xalloc(sizeof(*usage));
-    *usage = (struct kube_usage){.server = server, .collector = collector_create(server)};
+    *usage =
+        (struct kube_usage){.server = server, .collector = collector_create(server, summary_read)};
     set_served(server->registry, true);
     const struct view_config view = {.resource = KUBE_RESOURCE(apiservices),
                                      .containing = METRICS_API_SERVICE,
