@@ -32,7 +32,7 @@ pintle_library(kube_fields    DIR api/kube/fields    DEPS pintle_kube_schema pin
 pintle_library(kube_table     DIR api/kube/table     DEPS pintle_kube_object)
 
 pintle_library(kube_rpc       DIR api/kube/rpc
-  DEPS pintle_srv pintle_task pintle_fetch pintle_client pintle_channel pintle_kube_object)
+  DEPS pintle_srv pintle_task pintle_fetch pintle_client pintle_channel pintle_grpc pintle_kube_object)
 
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pintle_library(kube_storage   DIR api/kube/storage

@@ -62,6 +62,12 @@ bool rpc_await_socket(struct task *task, int fd, int events, uint64_t timeout_ms
     return wait.done;
 }
 
+uint64_t rpc_time_left(const struct task *task, uint64_t began_ms, uint64_t timeout_ms)
+{
+    uint64_t spent_ms = timeout_ms != UINT64_MAX ? loop_now_ms(task_loop(task)) - began_ms : 0;
+    return spent_ms < timeout_ms ? timeout_ms - spent_ms : 0;
+}
+
 /* Returns an errno. */
 static int await_connection(struct task *task, int fd, uint64_t timeout_ms)
 {
@@ -109,6 +115,7 @@ static int dial_host(struct task *task, const char *target, uint64_t timeout_ms)
     if (!fetch_address_parse(slice_str(target), 0, &address)) {
         return -EINVAL;
     }
+    uint64_t began_ms = loop_now_ms(task_loop(task));
     struct resolved found = {0};
     struct wait wait = {.task = task, .found = &found};
     struct lookup *lookup =
@@ -120,7 +127,8 @@ static int dial_host(struct task *task, const char *target, uint64_t timeout_ms)
     }
     int fd = UV_EAI_NONAME;
     for (size_t i = 0; i < found.n && fd < 0 && fd != -ETIMEDOUT; i++) {
-        fd = connect_to(task, &found.addresses[i].any, found.addresses[i].len, timeout_ms);
+        fd = connect_to(task, &found.addresses[i].any, found.addresses[i].len,
+                        rpc_time_left(task, began_ms, timeout_ms));
     }
     return fd;
 }

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "api/channel/channel.h"
+#include "api/grpc/call.h"
 #include "api/kube/rpc/dial.h"
 #include "base/mem.h"
 
@@ -21,29 +22,30 @@ struct call {
     bool done;
 };
 
-struct rpc_channel {
+/* After the server's GOAWAY it takes no new calls, and lasts until its open ones have ended. */
+struct connection {
+    LIST_ENTRY(connection) link;
+    struct rpc_channel *channel;
     struct channel wire;
+    LIST_HEAD(, call) calls;
+};
+
+struct rpc_channel {
+    struct loop *loop;
     char *target; /* owned */
     uint64_t timeout_ms;
-    LIST_HEAD(, call) calls;
+    LIST_HEAD(, connection) connections; /* owned; the newest first */
     void (*lost)(void *arg);
     void *lost_arg;
     bool stopped;
 };
 
-static const char *const code_names[] = {
-    "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
-    "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
-    "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
-    "DataLoss", "Unauthenticated"};
-
 static struct rpc_result failure(struct arena *a, uint32_t code, const char *description)
 {
-    bool named = code < sizeof(code_names) / sizeof(code_names[0]);
+    const char *name = grpc_code_name(code < GRPC_CODE_N ? (enum grpc_code)code : GRPC_UNKNOWN);
     return (struct rpc_result){
         .code = code,
-        .error = str_printf(a, "rpc error: code = %s desc = %s",
-                            named ? code_names[code] : "Unknown", description),
+        .error = str_printf(a, "rpc error: code = %s desc = %s", name, description),
         .description = str_copy(a, description),
     };
 }
@@ -96,23 +98,41 @@ static void on_news(void *arg)
     }
 }
 
+static void close_connection(struct connection *c)
+{
+    while (!LIST_EMPTY(&c->calls)) {
+        end_call(LIST_FIRST(&c->calls), RPC_UNAVAILABLE, "the connection was closed");
+    }
+    channel_close(&c->wire);
+    LIST_REMOVE(c, link);
+    free(c);
+}
+
 static void disconnect(struct rpc_channel *channel)
 {
-    while (!LIST_EMPTY(&channel->calls)) {
-        end_call(LIST_FIRST(&channel->calls), RPC_UNAVAILABLE, "the connection was closed");
+    for (struct connection *c = LIST_FIRST(&channel->connections), *next; c != NULL; c = next) {
+        next = LIST_NEXT(c, link);
+        close_connection(c);
     }
-    channel_close(&channel->wire);
 }
 
 static void on_driven(struct channel *wire, bool broken)
 {
-    struct rpc_channel *channel = CONTAINER_OF(wire, struct rpc_channel, wire);
-    if (broken || (!client_usable(wire->client) && LIST_EMPTY(&channel->calls))) {
-        disconnect(channel);
+    struct connection *c = CONTAINER_OF(wire, struct connection, wire);
+    const struct rpc_channel *channel = c->channel;
+    if (broken || (!client_usable(wire->client) && LIST_EMPTY(&c->calls))) {
+        close_connection(c);
         if (channel->lost != NULL) {
             channel->lost(channel->lost_arg);
         }
     }
+}
+
+/* NULL when none takes new calls. */
+static struct connection *usable_connection(const struct rpc_channel *channel)
+{
+    struct connection *c = LIST_FIRST(&channel->connections);
+    return c != NULL && client_usable(c->wire.client) ? c : NULL;
 }
 
 /* Returns NULL, or the fault. */
@@ -124,7 +144,8 @@ static const char *connect_channel(struct rpc_channel *channel, struct task *tas
     if (fd < 0) {
         return str_printf(a, "connection error: %s", error);
     }
-    if (channel->wire.client != NULL || channel->stopped) { /* while this task was suspended */
+    if (usable_connection(channel) != NULL ||
+        channel->stopped) { /* while this task was suspended */
         close(fd);
         return NULL;
     }
@@ -134,22 +155,26 @@ static const char *connect_channel(struct rpc_channel *channel, struct task *tas
         return "cannot start an HTTP/2 session";
     }
     client_hold_max(client, RPC_HELD_BYTES_MAX);
-    channel_open(&channel->wire, client);
+    struct connection *c = xalloc(sizeof(*c));
+    *c = (struct connection){.channel = channel,
+                             .wire = {.loop = channel->loop, .driven = on_driven}};
+    LIST_INSERT_HEAD(&channel->connections, c, link);
+    channel_open(&c->wire, client);
     return NULL;
 }
 
-static void begin_call(struct rpc_channel *channel, struct call *call, const struct val *request)
+static void begin_call(struct connection *c, struct call *call, const struct val *request)
 {
     struct bytes message = {0};
     const char *unknown = rpc_encode(&message, call->method->request, request);
 #ifdef __SANITIZE_ADDRESS__ /* the tests' build: they notice even if the caller ignores a failure */
     ASSERT(unknown == NULL);
 #endif
-    LIST_INSERT_HEAD(&channel->calls, call, link);
+    LIST_INSERT_HEAD(&c->calls, call, link);
     if (unknown != NULL) {
         end_call(call, RPC_INTERNAL,
                  str_printf(call->a, "%s does not take \"%s\"", call->method->path, unknown));
-    } else if (client_stream_open(channel->wire.client, call->method->path, &call->stream) == OK &&
+    } else if (client_stream_open(c->wire.client, call->method->path, &call->stream) == OK &&
                client_stream_send(call->stream, bytes_slice(&message)) == OK &&
                client_stream_half_close(call->stream) == OK) {
         client_stream_on_news(call->stream, on_news, call);
@@ -157,13 +182,13 @@ static void begin_call(struct rpc_channel *channel, struct call *call, const str
         end_call(call, RPC_UNAVAILABLE, "the connection is closing");
     }
     bytes_deinit(&message);
-    channel_drive_soon(&channel->wire);
+    channel_drive_soon(&c->wire);
 }
 
 struct rpc_channel *rpc_channel_create(struct loop *loop, const char *target, uint64_t timeout_ms)
 {
     struct rpc_channel *channel = xcalloc(1, sizeof(*channel));
-    channel->wire = (struct channel){.loop = loop, .driven = on_driven};
+    channel->loop = loop;
     channel->target = xstrdup(target);
     channel->timeout_ms = timeout_ms;
     return channel;
@@ -202,21 +227,23 @@ struct rpc_result rpc_call_with(struct rpc_channel *channel, struct task *task, 
                                 struct rpc_options options)
 {
     uint64_t timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : channel->timeout_ms;
+    uint64_t began_ms = loop_now_ms(channel->loop);
     const char *fault = NULL;
-    if (channel->wire.client == NULL && !channel->stopped) {
+    if (usable_connection(channel) == NULL && !channel->stopped) {
         fault = connect_channel(channel, task, a, timeout_ms);
     }
-    if (channel->wire.client == NULL) {
+    struct connection *c = usable_connection(channel);
+    if (c == NULL) {
         return failure(a, RPC_UNAVAILABLE, fault != NULL ? fault : "the program is stopping");
     }
     struct call call = {.task = task, .a = a, .method = method, .options = options};
     const bool *cancel = options.cancel != NULL ? options.cancel : &call.done;
-    begin_call(channel, &call, request);
-    task_await_either(task, &call.done, cancel, timeout_ms);
-    if (!call.done) {
+    begin_call(c, &call, request);
+    task_await_either(task, &call.done, cancel, rpc_time_left(task, began_ms, timeout_ms));
+    if (!call.done) { /* so its connection still exists */
         end_call(&call, *cancel ? RPC_CANCELED : RPC_DEADLINE_EXCEEDED,
                  *cancel ? "context canceled" : "context deadline exceeded");
-        channel_drive_soon(&channel->wire);
+        channel_drive_soon(&c->wire);
     }
     return call.result;
 }

@@ -1,7 +1,7 @@
 /* rpc.h - gRPC calls from tasks.
  *
  * What        A channel to one server without TLS. It connects when a call needs it, and again
- *             after a failure. Any number of tasks may call at once.
+ *             after a failure or the server's GOAWAY. Any number of tasks may call at once.
  * Callers     controllers/kubelet (the runtime, its plugins, gRPC probes), api/kube/storage.
  * Thread      the loop's.
  */
@@ -31,7 +31,7 @@ struct rpc_method {
 };
 
 struct rpc_options {
-    uint64_t timeout_ms; /* 0: the channel's */
+    uint64_t timeout_ms; /* with connecting; 0: the channel's */
     const bool *cancel;  /* may be NULL; set it and wake the task to end the call */
     /* For a stream of replies; may be NULL. It is called outside the task, with a scratch arena,
      * and must not close the channel. The end of such a call is always a failure. */
@@ -54,7 +54,7 @@ void rpc_channel_stop(struct rpc_channel *channel);
 /* Running calls fail; one to a host must not be connecting. Unless the channel was stopped, the
  * loop has to run. */
 void rpc_channel_destroy(struct rpc_channel **channel);
-/* Call `lost` whenever a connection has broken. */
+/* Call `lost` whenever a connection has ended. */
 void rpc_channel_on_loss(struct rpc_channel *channel, void (*lost)(void *arg), void *arg);
 
 /* Suspend the task until the call has ended. `request` may be NULL. */
