@@ -55,8 +55,8 @@ class Client:
         if certificate:
             self.context.load_cert_chain(f"{certificate}.crt", f"{certificate}.key")
 
-    def open(self, method, path, body=None, headers=None):
-        """Returns the unread response. A body other than bytes is sent as JSON."""
+    def send(self, method, path, body=None, headers=None):
+        """Returns the connection once the request is out. A body other than bytes goes as JSON."""
         sent = {"Connection": "close"}
         if self.token:
             sent["Authorization"] = f"Bearer {self.token}"
@@ -68,6 +68,15 @@ class Client:
             "127.0.0.1", self.port, timeout=PATIENCE_S, context=self.context)
         try:
             connection.request(method, path, body, {**sent, **(headers or {})})
+        except (OSError, http.client.HTTPException):
+            connection.close()
+            raise
+        return connection
+
+    def open(self, method, path, body=None, headers=None):
+        """Returns the unread response."""
+        connection = self.send(method, path, body, headers)
+        try:
             return connection.getresponse()
         except (OSError, http.client.HTTPException):
             connection.close()

@@ -1,5 +1,4 @@
 """The webhooks that a kubeconfig names: for tokens, for authorization and for audit events."""
-import concurrent.futures
 import json
 import os
 import pathlib
@@ -77,7 +76,7 @@ class Tokens(Case):
         user = {"username": "eve", "uid": "1", "groups": ["a"], "extra": {"k": ["v"]}}
         good, release = {"authenticated": True, "user": user}, threading.Event()
         answers = {
-            "good": [good] * 2, "slow": [good], "vault": [{**good, "audiences": ["vault"]}] * 2,
+            "good": [good] * 2, "slow": [good] * 8, "vault": [{**good, "audiences": ["vault"]}] * 2,
             "wrong": [{"user": user}], "unsure": [{"error": "no directory"}, good],
             "shaky": [500, good], "away": [404, good],
             "typo": [{"authenticated": "true", "user": user}], "text": [b"ok"],
@@ -109,12 +108,14 @@ class Tokens(Case):
         self.assertIn("no directory", self.review("unsure")["error"])
         for token in ("away", "unsure", "shaky"):
             self.assertEqual(self.code(token, "/api"), 200, token)
-        with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            codes = pool.map(self.code, ["slow"] * 8, ["/api"] * 8)
-            wait_for(lambda: hook.calls[-1]["spec"]["token"] == "slow")
-            self.assertEqual(self.code("alice-token", "/api"), 200)
-            release.set()
-            self.assertEqual(list(codes), [200] * 8)
+        n_calls = len(hook.calls)
+        waiting = [Client(self.api.port, "slow").send("GET", "/api") for _ in range(8)]
+        self.assertEqual(self.code("alice-token", "/api"), 200)  # so the server has read all eight
+        release.set()
+        for connection in waiting:
+            with connection.getresponse() as answer:
+                self.assertEqual(answer.status, 200)
+        self.assertEqual(len(hook.calls), n_calls + 1)
 
     def test_a_plugin_gives_the_credentials_for_the_webhook(self):
         credential = {"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential",
