@@ -17,7 +17,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct slice key = slice_str("/key");
     struct slice value = len < size ? slice_of(data + len + 1, size - len - 1) : slice_str("");
     bool stale = false;
-    keyring_must_wait(keyring, a, secrets, value);
+    const struct kms *plugin = keyring_plugin_for(keyring, secrets, value);
+    if (plugin != NULL) {
+        kms_lacks_key(plugin, a, value);
+    }
     keyring_open(keyring, NULL, a, secrets, key, &value, &stale);
     struct slice object = slice_str(str_printf(a, "{\"a\":\"%*s\"}", (int)(size % 64), ""));
     value = object;

@@ -1,6 +1,5 @@
 """Encryption at rest: what the store holds, wrong keys, rotation, and kube-apiserver's formats."""
 import base64
-import concurrent.futures
 import json
 import os
 import pathlib
@@ -48,12 +47,15 @@ class Encryption(unittest.TestCase):
         pathlib.Path(f"{self.path}.new").write_text(text, encoding="utf-16")
         os.rename(f"{self.path}.new", self.path)
 
+    def ask_store(self, call, request):
+        url = f"{self.plane.endpoints[0]}/v3/kv/{call}"
+        with urllib.request.urlopen(url, json.dumps(request).encode(), PATIENCE_S) as answer:
+            return json.load(answer)
+
     def store(self, call, key, **fields):
         fields["key"] = f"/registry/{key}".encode()
-        body = json.dumps({name: base64.b64encode(part).decode() for name, part in fields.items()})
-        url = f"{self.plane.endpoints[0]}/v3/kv/{call}"
-        with urllib.request.urlopen(url, body.encode(), PATIENCE_S) as answer:
-            return json.load(answer)
+        return self.ask_store(
+            call, {name: base64.b64encode(part).decode() for name, part in fields.items()})
 
     def stored(self, key):
         return base64.b64decode(self.store("range", key)["kvs"][0]["value"])
@@ -147,19 +149,35 @@ class Encryption(unittest.TestCase):
         self.store("put", "secrets/default/moved", value=self.stored("secrets/default/one"))
         self.assertEqual(json.loads(events.readline())["object"]["code"], 500)
 
+    def test_a_bad_value_does_not_keep_a_watch_from_the_keys_of_later_ones(self):
+        self.plugin.start()
+        self.configure(("secrets", self.plugin.provider()))
+        api = self.plane.start_apiserver(self.flags)[1]
+        create(api, "one")
+        value = base64.b64encode(self.stored("secrets/default/one")).decode()
+        api.ok("DELETE", f"{SECRETS}/one")
+        api = self.plane.start_apiserver(self.flags)[1]
+        events = self.enterContext(api.open("GET", f"{SECRETS}?watch=true"))
+        create(api, "first")
+        self.assertEqual(json.loads(events.readline())["type"], "ADDED")
+        self.ask_store("txn", {"success": [
+            {"requestPut": {"key": base64.b64encode(key).decode(), "value": value}}
+            for key in (b"/registry/secrets/a/moved", b"/registry/secrets/default/one")]})
+        self.assertEqual(json.loads(events.readline())["object"].get("data"), DATA)
+
     def test_readers_share_one_call_to_a_slow_kms_plugin(self):
         self.plugin.start()
         self.configure(("secrets", self.plugin.provider(timeout="5m")))
         create(self.plane.start_apiserver(self.flags)[1], "one")
         self.plugin.may_decrypt.clear()
         server, api = self.plane.start_apiserver(self.flags)
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            lists = [pool.submit(api.ok, "GET", SECRETS) for _ in range(4)]
-            wait_for(lambda: "Decrypt" in self.plugin.calls)
-            create(api, "two")
-            self.plugin.may_decrypt.set()
-            for answer in lists:
-                self.assertEqual(answer.result()["items"][0]["data"], DATA)
+        lists = [api.send("GET", SECRETS) for _ in range(4)]
+        wait_for(lambda: "Decrypt" in self.plugin.calls)
+        create(api, "two")  # the store answers in order, so all four lists now need the key
+        self.plugin.may_decrypt.set()
+        for connection in lists:
+            with connection.getresponse() as answer:
+                self.assertEqual(json.load(answer)["items"][0]["data"], DATA)
         self.assertEqual(self.plugin.calls.count("Decrypt"), 1)
         self.plugin.stop()
         server.stop()

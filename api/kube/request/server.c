@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <sys/random.h>
 
+#include "base/uuid.h"
+
 #define NAME_PREFIX_MAX 58u
 #define NAME_SUFFIX_LEN 5u
 
@@ -29,18 +31,7 @@ uint64_t kube_random(struct kube_server *server)
 
 const char *kube_new_uid(struct kube_server *server, struct arena *a)
 {
-    char *uid = str_copy(a, "xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx");
-    uint64_t bits = kube_random(server);
-    for (char *c = uid; *c != '\0'; c++) {
-        if (*c == 'y') { /* the variant, which begins the second half */
-            bits = kube_random(server);
-            *c = "89ab"[bits >> 62];
-        } else if (*c == 'x') {
-            *c = "0123456789abcdef"[bits & 15];
-            bits >>= 4;
-        }
-    }
-    return uid;
+    return uuid_of_bits(a, kube_random(server), kube_random(server));
 }
 
 const char *kube_generate_name(struct kube_server *server, struct arena *a, const char *prefix)

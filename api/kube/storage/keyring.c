@@ -261,15 +261,15 @@ static const struct key *keys_of(const struct keyring *keyring,
     return rule != NULL ? rule->keys : &identity;
 }
 
-bool keyring_must_wait(const struct keyring *keyring, struct arena *a,
-                       const struct kube_resource *resource, struct slice value)
+struct kms *keyring_plugin_for(const struct keyring *keyring, const struct kube_resource *resource,
+                               struct slice value)
 {
     for (const struct key *key = keys_of(keyring, resource); key != NULL; key = key->next) {
         if (key->plugin != NULL && starts_with(value, key->prefix)) {
-            return kms_lacks_key(key->plugin, a, value);
+            return key->plugin;
         }
     }
-    return false;
+    return NULL;
 }
 
 const char *keyring_seal(const struct keyring *keyring, struct task *task, struct arena *a,

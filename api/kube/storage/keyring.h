@@ -29,9 +29,9 @@ void keyring_fall_back(struct keyring *keyring, const struct keyring *older);
 
 /* The KMS plugins of the file. NULL behind the last one. */
 struct kms *keyring_plugin(const struct keyring *keyring, size_t index);
-/* Whether keyring_open needs a task for `value`. */
-bool keyring_must_wait(const struct keyring *keyring, struct arena *a,
-                       const struct kube_resource *resource, struct slice value);
+/* The plugin that keyring_open uses for `value`, or NULL. */
+struct kms *keyring_plugin_for(const struct keyring *keyring, const struct kube_resource *resource,
+                               struct slice value);
 
 /* These two may wait for a KMS plugin. Meanwhile the keyring may be destroyed. */
 

@@ -1,6 +1,7 @@
 /* kms.c - see kms.h. The protocol is k8s.io/kms/apis/v2, and the times are kube-apiserver's. */
 #include "api/kube/storage/kms.h"
 
+#include <openssl/crypto.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
 #include <sys/queue.h>
@@ -10,6 +11,7 @@
 #include "base/mem.h"
 #include "base/url.h"
 #include "base/url_escape.h"
+#include "base/uuid.h"
 
 #define TIMEOUT_NS_DEFAULT INT64_C(3000000000)
 #define FIRST_PAUSE_MS 50u /* before a plugin that is away is tried again; it doubles */
@@ -132,13 +134,12 @@ static struct seed *find_seed(const struct kms *kms, struct slice source)
 
 /* --- calls --- */
 
-/* Plugins put it into their logs. */
-static const char *new_uid(struct arena *a)
+/* For a seed in a request or a reply, whose arena is freed without being cleared. */
+static void wipe(struct slice secret)
 {
-    uint16_t r[8];
-    ASSERT(RAND_bytes((uint8_t *)r, sizeof(r)) == 1);
-    return str_printf(a, "%04x%04x-%04x-4%03x-%04x-%04x%04x%04x", r[0], r[1], r[2], r[3] & 0xFFFu,
-                      (r[4] & 0x3FFFu) | 0x8000u, r[5], r[6], r[7]);
+    if (secret.len > 0) {
+        OPENSSL_cleanse((void *)secret.data, secret.len);
+    }
 }
 
 /* A plugin that is starting has until the end of the timeout. `request` may be NULL. */
@@ -146,7 +147,9 @@ static struct rpc_result call(struct kms *kms, struct task *task, struct arena *
                               const struct rpc_method *method, struct val *request)
 {
     if (request != NULL) {
-        val_set_str(a, request, "uid", new_uid(a));
+        uint64_t bits[2];
+        ASSERT(RAND_bytes((uint8_t *)bits, sizeof(bits)) == 1);
+        val_set_str(a, request, "uid", uuid_of_bits(a, bits[0], bits[1])); /* for plugins' logs */
     }
     uint64_t end_ms = now_ms(kms) + kms->timeout_ms;
     struct rpc_result result = rpc_call(kms->channel, task, a, method, request);
@@ -169,6 +172,7 @@ static const char *decrypt(struct kms *kms, struct task *task, struct arena *a,
         return str_printf(a, "Decrypt: %s", result.error);
     }
     struct seed *seed = seed_create(envelope, val_slice(result.reply, "plaintext"));
+    wipe(val_slice(result.reply, "plaintext"));
     if (seed == NULL) {
         return "Decrypt: the key has a wrong length";
     }
@@ -179,15 +183,19 @@ static const char *decrypt(struct kms *kms, struct task *task, struct arena *a,
 static const char *replace_writer(struct kms *kms, struct task *task, struct arena *a,
                                   struct slice key_id)
 {
-    uint8_t *secret = xarena_alloc(a, SEED_BYTES);
+    uint8_t secret[SEED_BYTES];
     ASSERT(RAND_priv_bytes(secret, SEED_BYTES) == 1);
     struct val *request = val_new_map(a);
     val_add(request, "plaintext", val_new_slice(a, slice_of(secret, SEED_BYTES)));
+    wipe(slice_of(secret, SEED_BYTES));
     struct rpc_result result = call(kms, task, a, &encrypt_method, request);
     struct envelope envelope = {0};
     const char *fault =
         result.error != NULL ? result.error : envelope_of_reply(a, result.reply, &envelope);
-    if (fault != NULL || !slice_eq(envelope.key_id, key_id)) {
+    bool is_good = fault == NULL && slice_eq(envelope.key_id, key_id);
+    struct seed *seed = is_good ? seed_create(&envelope, val_slice(request, "plaintext")) : NULL;
+    wipe(val_slice(request, "plaintext"));
+    if (seed == NULL) {
         return str_printf(a, "Encrypt: %s",
                           fault != NULL ? fault : "the key ID is not the one that Status reported");
     }
@@ -196,7 +204,7 @@ static const char *replace_writer(struct kms *kms, struct task *task, struct are
         log_info(kms->host.log, "writing with the new key of a KMS plugin",
                  F_STR("name", kms->name));
     }
-    kms->writer = seed_create(&envelope, slice_of(secret, SEED_BYTES));
+    kms->writer = seed;
     kms->writer->proven = true;
     return NULL;
 }
@@ -430,6 +438,25 @@ bool kms_lacks_key(const struct kms *kms, struct arena *a, struct slice value)
 {
     struct envelope envelope;
     return parse(kms, a, value, &envelope) == NULL && find_seed(kms, envelope.source) == NULL;
+}
+
+const char *kms_fetch_key(struct kms *kms, struct task *task, struct arena *a, struct slice value,
+                          struct dict *refused)
+{
+    struct envelope envelope;
+    if (parse(kms, a, value, &envelope) != NULL) {
+        return NULL; /* kms_open reports it */
+    }
+    const char *fault = dict_get(refused, envelope.source);
+    if (fault != NULL || find_seed(kms, envelope.source) != NULL) {
+        return fault;
+    }
+    kms->refs++;
+    fault = leave(kms, a, ask(kms, task, a, &envelope));
+    if (fault != NULL) {
+        dict_put(refused, envelope.source, fault);
+    }
+    return fault;
 }
 
 const char *kms_open(struct kms *kms, struct task *task, struct arena *a, struct slice store_key,

@@ -13,6 +13,7 @@
 
 #include "api/kube/object/val.h"
 #include "api/task/task.h"
+#include "base/dict.h"
 #include "base/log.h"
 
 #define KMS_SEEDS_MAX 4096u    /* in the cache; over: the oldest is dropped */
@@ -54,8 +55,12 @@ const char *kms_check(struct kms *kms, struct task *task, struct arena *a);
 /* Replace *value by its stored form. */
 const char *kms_seal(struct kms *kms, struct task *task, struct arena *a, struct slice store_key,
                      struct slice *value);
-/* The reverse, for a value with the prefix. Sets *stale if another key ID would write it.
- * Without a task, it fails for a seed that is not in the cache. */
+/* Get the key of a value with the prefix into the cache. `refused`, a table in the arena, keeps the
+ * failures of a series of calls, so that the plugin costs one timeout for each key. */
+const char *kms_fetch_key(struct kms *kms, struct task *task, struct arena *a, struct slice value,
+                          struct dict *refused);
+/* The reverse of kms_seal, for a value with the prefix. Sets *stale if another key ID would write
+ * it. Without a task, it fails for a seed that is not in the cache. */
 const char *kms_open(struct kms *kms, struct task *task, struct arena *a, struct slice store_key,
                      struct slice *value, bool *stale);
 

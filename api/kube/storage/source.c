@@ -27,6 +27,52 @@ static void free_if_unused(struct feed_source *source)
     }
 }
 
+/* It may be another one after each suspension. */
+static const struct keyring *keyring_of(const struct feed_source *source)
+{
+    return kube_encryption_keyring(source->storage->config.encryption);
+}
+
+/* NULL when the value needs no key that is missing. */
+static struct kms *plugin_to_ask(const struct feed_source *source, struct arena *a,
+                                 struct store_kv kv)
+{
+    struct kms *plugin = keyring_plugin_for(keyring_of(source), source->resource, kv.value);
+    return plugin != NULL && kms_lacks_key(plugin, a, kv.value) ? plugin : NULL;
+}
+
+/* Returns NULL, or the fault. A key counts once it has opened a value, so this tries that. */
+static const char *fetch_key(struct feed_source *source, struct task *task, struct store_kv kv,
+                             struct dict *refused)
+{
+    struct arena *a = source->batch;
+    struct kms *plugin = plugin_to_ask(source, a, kv);
+    if (plugin == NULL) {
+        return NULL;
+    }
+    bool stale = false;
+    const char *fault = kms_fetch_key(plugin, task, a, kv.value, refused);
+    return fault != NULL ? fault
+                         : keyring_open(keyring_of(source), NULL, a, source->resource, kv.key,
+                                        &kv.value, &stale);
+}
+
+/* The feed opens the values itself, and reports a failure to the readers that it concerns. So a bad
+ * value must not keep the keys of the others from being fetched. */
+static void fetch_keys(struct feed_source *source, struct task *task)
+{
+    struct dict refused = {.arena = source->batch};
+    const char *fault = NULL;
+    for (size_t i = 0; i < source->n_events; i++) {
+        fault = str_or(fetch_key(source, task, source->events[i].previous, &refused), fault);
+        fault = str_or(fetch_key(source, task, source->events[i].kv, &refused), fault);
+    }
+    if (fault != NULL) {
+        log_warn(source->storage->config.log, "cannot decrypt the events of a watch",
+                 F_STR("resource", source->resource->plural), F_STR("error", fault));
+    }
+}
+
 static struct kube_status *convert_batch(struct feed_source *source, struct task *task)
 {
     struct store_event *events = source->events;
@@ -39,15 +85,6 @@ static struct kube_status *convert_batch(struct feed_source *source, struct task
     struct kube_status *failure =
         stored_from_values(source->storage->config.encryption, task, source->batch,
                            source->resource, kvs, 2 * source->n_events, objects);
-    /* This only had to fill the cache of keys. The feed opens the values itself, and reports a
-     * failure to the readers that it concerns. */
-    if (!stored_needs_task(source->resource)) {
-        if (failure != NULL) {
-            log_warn(source->storage->config.log, "cannot decrypt the events of a watch",
-                     F_STR("error", failure->message));
-        }
-        return NULL;
-    }
     for (size_t i = 0; i < source->n_events; i++) {
         events[i].previous.value = objects[2 * i].json;
         events[i].kv.value = objects[2 * i + 1].json;
@@ -58,7 +95,12 @@ static struct kube_status *convert_batch(struct feed_source *source, struct task
 static void run_conversion(struct task *task, void *arg)
 {
     struct feed_source *source = arg;
-    const struct kube_status *failure = source->watch != NULL ? convert_batch(source, task) : NULL;
+    const struct kube_status *failure = NULL;
+    if (source->watch != NULL && stored_needs_task(source->resource)) {
+        failure = convert_batch(source, task);
+    } else if (source->watch != NULL) {
+        fetch_keys(source, task);
+    }
     if (source->watch != NULL && failure == NULL) {
         store_watch_resume(source->watch);
         source->spec.events(source->spec.arg, source->events, source->n_events);
@@ -81,12 +123,11 @@ static struct store_kv copy_kv(struct arena *a, struct store_kv kv)
 static bool lacks_keys(const struct feed_source *source, const struct store_event *events,
                        size_t n_events)
 {
-    const struct keyring *keyring = kube_encryption_keyring(source->storage->config.encryption);
     struct arena *a = source->storage->scratch;
-    for (size_t i = 0; i < n_events && keyring_plugin(keyring, 0) != NULL; i++) {
+    for (size_t i = 0; i < n_events && keyring_plugin(keyring_of(source), 0) != NULL; i++) {
         arena_reset(a);
-        if (keyring_must_wait(keyring, a, source->resource, events[i].kv.value) ||
-            keyring_must_wait(keyring, a, source->resource, events[i].previous.value)) {
+        if (plugin_to_ask(source, a, events[i].kv) != NULL ||
+            plugin_to_ask(source, a, events[i].previous) != NULL) {
             return true;
         }
     }
