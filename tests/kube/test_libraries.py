@@ -100,7 +100,8 @@ class Go(unittest.TestCase):
             os.symlink(PINTLE_KUBE, f"{assets}/kube-apiserver")
             env = {"KUBEBUILDER_ASSETS": assets, "HOME": assets, "TMPDIR": assets,
                    "KUBEBUILDER_ATTACH_CONTROL_PLANE_OUTPUT": "true", **settings}
-            result = subprocess.run([program, scenario], env=env, stderr=subprocess.PIPE, text=True)
+            result = subprocess.run([program, scenario], cwd=f"{ROOT}/tests/interop/kube", env=env,
+                                    stderr=subprocess.PIPE, text=True)
         self.assertEqual(result.returncode, 0, result.stderr)
         self.assertNotIn("Sanitizer", result.stderr)
 
@@ -112,6 +113,9 @@ class Go(unittest.TestCase):
 
     def test_an_operator(self):
         self.run_in_envtest("operator")
+
+    def test_admission_and_conversion_webhooks(self):
+        self.run_in_envtest("webhooks")
 
 
 if __name__ == "__main__":

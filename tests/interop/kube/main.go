@@ -1,5 +1,5 @@
 // Command kube uses the API server as Go projects do. It starts envtest with the programs in
-// KUBEBUILDER_ASSETS and runs one scenario: start, informer or operator.
+// KUBEBUILDER_ASSETS and runs one scenario: start, informer, operator or webhooks.
 package main
 
 import (
@@ -21,6 +21,7 @@ var scenarios = map[string]func(context.Context, *envtest.Environment){
 	"start":    func(_ context.Context, env *envtest.Environment) { start(env) },
 	"informer": runInformer,
 	"operator": runOperator,
+	"webhooks": runWebhooks,
 }
 
 // check panics, so that deferred calls still stop the servers.
@@ -49,9 +50,20 @@ func start(env *envtest.Environment) {
 	fmt.Printf("envtest is ready after %.3f s\n", time.Since(began).Seconds())
 }
 
+// run starts the manager. The result stops it.
+func run(ctx context.Context, manager ctrl.Manager) func() {
+	running, stop := context.WithCancel(ctx)
+	ended := make(chan error)
+	go func() { ended <- manager.Start(running) }()
+	return func() {
+		stop()
+		check(<-ended)
+	}
+}
+
 func main() {
 	if len(os.Args) != 2 || scenarios[os.Args[1]] == nil {
-		log.Fatal("usage: KUBEBUILDER_ASSETS=FOLDER kube start|informer|operator")
+		log.Fatal("usage: KUBEBUILDER_ASSETS=FOLDER kube start|informer|operator|webhooks")
 	}
 	ctrl.SetLogger(klog.Background())
 	env := &envtest.Environment{

@@ -91,13 +91,7 @@ func runOperator(ctx context.Context, env *envtest.Environment) {
 	}))
 	check(ctrl.NewControllerManagedBy(manager).For(newGreeting(key)).
 		Owns(&corev1.ConfigMap{}, builder.OnlyMetadata).Complete(greeter{manager.GetClient()}))
-	running, stop := context.WithCancel(ctx)
-	ended := make(chan error)
-	go func() { ended <- manager.Start(running) }()
-	defer func() {
-		stop()
-		check(<-ended)
-	}()
+	defer run(ctx, manager)()
 
 	user := must(client.New(env.Config, client.Options{}))
 	greeting, copied := newGreeting(key), newConfigMap(key)
