@@ -16,7 +16,8 @@
 #define ADDRESSES_MAX 64u /* of one Service; nodes with later names are left out */
 #define EVERY_PORT ""     /* the link that all Services of this controller have */
 #define CONFLICT "PortConflict"
-/* Its message lists the ports. They are in the status, because a tenant cannot write that. */
+/* Its message lists the ports, as in "TCP/80/IPv4". An older entry "TCP/80" stands for all families.
+ * They are in the status, because a tenant cannot write that. */
 #define HELD_CONDITION "pintle/PortsHeld"
 
 /* SSH, the store, the API, the parts of Kubernetes, and VXLAN. They count even while unused. */
@@ -75,32 +76,27 @@ static bool serves(struct arena *a, const struct val *service, const char *key)
     return false;
 }
 
-static bool holds(struct arena *a, const struct val *service, const char *key)
+static bool holds(struct arena *a, const struct val *service, const char *key, const char *family)
 {
-    return http_list_has(val_str(meta_condition(service, HELD_CONDITION), "message"), key) ||
-           serves(a, service, key);
+    const struct val *condition = meta_condition(service, HELD_CONDITION);
+    const char *held = val_str(condition, "message");
+    return condition == NULL ? serves(a, service, key)
+                             : http_list_has(held, str_printf(a, "%s/%s", key, family)) ||
+                                   http_list_has(held, key);
 }
 
-static bool share_family(const struct val *x, const struct val *y)
-{
-    VAL_EACH (family, val_at(x, "spec.ipFamilies")) {
-        if (val_contains(val_at(y, "spec.ipFamilies"), val_str(family, ""))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A port belongs to the oldest Service that holds it, or else to the oldest that wants it. */
-static const struct val *owner_of(struct sync *s, const struct val *service, const char *key)
+/* A port of an IP family belongs to the oldest Service that holds it, or else to the oldest that
+ * wants it. */
+static const struct val *owner_of(struct sync *s, const struct val *service, const char *key,
+                                  const char *family)
 {
     const struct balancer *b = s->state;
     struct objects rivals = links_find(s, &b->wishes, key, SERVICES);
     objects_sort_by_age(rivals);
     const struct val *oldest = NULL;
     OBJECTS_EACH (rival, rivals) {
-        if (share_family(rival, service)) {
-            if (holds(s->arena, rival, key)) {
+        if (val_contains(val_at(rival, "spec.ipFamilies"), family)) {
+            if (holds(s->arena, rival, key, family)) {
                 return rival;
             }
             oldest = oldest != NULL ? oldest : rival;
@@ -124,9 +120,11 @@ static const char *cluster_conflict(struct sync *s, const struct val *service)
             return str_printf(a, "port %s is a node port of Service %s", key,
                               meta_key(a, users.items[0]));
         }
-        const struct val *owner = owner_of(s, service, key);
-        if (owner != service) {
-            return str_printf(a, "port %s belongs to Service %s", key, meta_key(a, owner));
+        VAL_EACH (family, val_at(service, "spec.ipFamilies")) {
+            const struct val *owner = owner_of(s, service, key, val_str(family, ""));
+            if (owner != service) {
+                return str_printf(a, "port %s belongs to Service %s", key, meta_key(a, owner));
+            }
         }
     }
     return NULL;
@@ -276,9 +274,12 @@ static void record_ports(struct sync *s, const struct val *service, struct val *
     struct bytes held = {0};
     VAL_EACH (port, val_at(service, "spec.ports")) {
         const char *key = port_key(a, port, "port");
-        if (serves(a, next, key) ||
-            (holds(a, service, key) && owner_of(s, service, key) == service)) {
-            bytes_printf(&held, "%s%s", held.len > 0 ? "," : "", key);
+        VAL_EACH (entry, val_at(service, "spec.ipFamilies")) {
+            const char *family = val_str(entry, "");
+            if (serves(a, next, key) ||
+                (holds(a, service, key, family) && owner_of(s, service, key, family) == service)) {
+                bytes_printf(&held, "%s%s/%s", held.len > 0 ? "," : "", key, family);
+            }
         }
     }
     if (held.len > 0) {

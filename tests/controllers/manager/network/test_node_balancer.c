@@ -144,6 +144,32 @@ static void a_port_stays_with_a_service_that_has_no_address(void **state)
     assert_string_equal(addresses(w, "web"), BOTH);
 }
 
+static void a_port_is_held_only_in_the_families_that_were_served(void **state)
+{
+    struct world *w = *state;
+    put_service(w, "six", "IPv6", "ports: [{port: 80}]");
+    assert_string_equal(addresses(w, "six"), "2001:db8::1 2001:db8::2 ");
+    world_patch(w, "services/web", "{spec: {ipFamilies: [IPv4, IPv6]}}");
+    assert_string_equal(addresses(w, "six"), "2001:db8::1 2001:db8::2 ");
+    assert_string_equal(world_event(w, "PortConflict"),
+                        "port TCP/80 belongs to Service default/six");
+    put_service(w, "four", "IPv4", "ports: [{port: 80}]");
+    assert_string_equal(addresses(w, "four"), "");
+    world_delete(w, "services/six", "");
+    assert_string_equal(addresses(w, "web"), "192.0.2.1 2001:db8::1 192.0.2.2 2001:db8::2 ");
+}
+
+static void a_port_that_is_listed_without_a_family_is_held(void **state)
+{
+    struct world *w = *state;
+    put_service(w, "door", "IPv4", "loadBalancerIP: 192.0.2.9, ports: [{port: 443}]");
+    world_patch(w, "services/door:status",
+                "{status: {conditions: [{type: pintle/PortsHeld, status: 'True', reason: Assigned, "
+                "message: TCP/443, lastTransitionTime: '2020-01-01T00:00:00Z'}]}}");
+    world_patch(w, "services/web", "{spec: {ports: [{$patch: replace}, {port: 443}]}}");
+    assert_string_equal(addresses(w, "web"), "");
+}
+
 static void a_node_cannot_crowd_out_the_others(void **state)
 {
     struct world *w = *state;
@@ -196,6 +222,8 @@ int main(void)
         CASE(the_spec_narrows_the_addresses),
         CASE(a_conflict_leaves_the_service_pending),
         CASE(a_port_stays_with_a_service_that_has_no_address),
+        CASE(a_port_is_held_only_in_the_families_that_were_served),
+        CASE(a_port_that_is_listed_without_a_family_is_held),
         CASE(a_node_cannot_crowd_out_the_others),
         CASE(a_node_is_listed_only_for_ports_that_it_has_free),
         CASE(the_addresses_of_another_program_stay),
