@@ -506,6 +506,20 @@ class Servers(Case):
         other = self.host("other", 2).up()
         self.assertIn("another cluster", other.run("restore", path, status=1))
 
+    def test_a_scheduled_backup_keeps_the_store_when_the_keys_cannot_be_added(self):
+        a = self.a.up("--store-flag=--snapshot-schedule=1s", "--store-flag=--snapshot-retention=0")
+        pathlib.Path(a.dir, "authority", "large").write_bytes(bytes(1 << 20))
+        a.process.wait_said("the keys and settings have more than")
+        earlier = len(glob.glob(f"{a.dir}/backups/*.db.zst"))
+        a.ok("POST", SECRETS, {"metadata": {"name": "s"}})
+        wait_for(lambda: len(glob.glob(f"{a.dir}/backups/*.db.zst")) > earlier + 1)
+        a.crash()
+        os.remove(f"{a.dir}/authority/large")
+        path = max(glob.glob(f"{a.dir}/backups/*.db.zst"))
+        self.assertIn("holds no keys", self.host("new", 1).run("restore", path, status=1))
+        a.start("restore", path, "--force").ready()
+        a.ok("GET", f"{SECRETS}/s")
+
 
 if __name__ == "__main__":
     isolate()

@@ -238,6 +238,7 @@ static enum err make_room(struct backup *b, struct err_ctx *ec)
         (unsigned)(FREE_BYTES_MIN / SPACE_MIB));
 }
 
+/* A snapshot without its attachment is better than none, so only a failed write is an error. */
 static enum err attach(struct backup *b, FILE *file, struct err_ctx *ec)
 {
     if (b->config.attach == NULL) {
@@ -245,9 +246,15 @@ static enum err attach(struct backup *b, FILE *file, struct err_ctx *ec)
     }
     struct bytes content = {0};
     enum err e = b->config.attach(b->config.attach_arg, &content, ec);
-    e = e == OK ? attachment_write(file, bytes_slice(&content), ec) : e;
+    bool has_content = e == OK;
+    e = has_content ? attachment_write(file, bytes_slice(&content), ec) : e;
     bytes_deinit(&content);
-    return e;
+    if (has_content && e != ERR_LIMIT) {
+        return e;
+    }
+    counter_add(b->failures, 1);
+    log_error(b->config.log, "scheduled backup holds only the store", F_STR("error", ec->text));
+    return OK;
 }
 
 /* The store as `snapshot save` delivers it, with the SHA-256 at its end, and then the label. */

@@ -22,7 +22,8 @@ struct backup_config {
     struct backup_folder folder;
     const char *store_dir; /* of the member; may be NULL */
     bool archives_log;
-    /* Gives the attachment of each snapshot (attachment.h). May be NULL. */
+    /* Gives the attachment of each snapshot (attachment.h). May be NULL. A failure is logged and
+     * counted, and the snapshot is saved without it. */
     enum err (*attach)(void *arg, struct bytes *out, struct err_ctx *ec);
     void *attach_arg;
     struct logger *log;
