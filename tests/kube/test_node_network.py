@@ -435,11 +435,29 @@ class Network(unittest.TestCase):
         checksum = 0xffff - sum(struct.unpack("!9H", head + addresses)) % 0xffff
         frame = (bytes.fromhex(f"08000000 00007000 {mac} 020000000001 0800") + head
                  + struct.pack("!H8s4H", checksum, addresses, 9, 80, 24, 0))
-        for source in "router", "y/a", "node-2":
-            with self.places[source].socket(target, "UDP") as client:
-                client.sendto(frame + source.encode().ljust(16), ("10.1.0.2", 8472))
-        arrived = wait_for(lambda: [text for text in self.received() if text.endswith(b" " * 8)])
-        self.assertEqual(arrived, [b"node-2".ljust(16)])
+        sources = "router", "y/a", "node-2"
+
+        def arrivals():
+            """The frame of node-2 goes last, so none is under way when it has arrived."""
+            for source in sources:
+                with self.places[source].socket(target, "UDP") as client:
+                    client.sendto(frame + source.encode().ljust(16), ("10.1.0.2", 8472))
+            found = []
+            wait_for(lambda: found.extend(text.decode().strip() for text in self.received()
+                                          if text.endswith(b" " * 8)) or "node-2" in found)
+            return found
+
+        def arrivals_without_guards():
+            for node in self.nodes.values():  # each time, since a node repairs its rules
+                node.shell("nft flush table inet pintle-vxlan")
+            return arrivals()
+
+        self.assertEqual(arrivals(), ["node-2"])
+        for node in self.nodes.values():
+            rules = write(f"{self.folder}/{node.name}.nft", "flush table inet pintle-vxlan\n"
+                          + node.shell("nft list table inet pintle-vxlan"))
+            self.addCleanup(node.shell, f"nft -f {rules}")
+        wait_for(lambda: set(arrivals_without_guards()) == set(sources), "the forged frames")
 
     def test_with_other_nodes_addresses_and_flags_and_then_cleanup(self):
         """This ends the nodes, so its name comes last."""
