@@ -185,10 +185,13 @@ struct pod_routes pod_routes_plan(struct arena *a, const struct pod_network_conf
                               .owners = val_new_map(a)};
     struct origin origin = plan_own(&plan, a, own);
     struct dict routed = {.arena = a}; /* of two nodes with one range, the first by name gets it */
+    VAL_EACH (range, plan.own_ranges) {
+        dict_add(&routed, val_slice(range, ""));
+    }
     objects_sort_by_name(nodes);
     for (size_t i = 0; i < nodes.n && plan.own_ranges->len > 0; i++) {
         struct site site = site_of(&plan, nodes.items[i]);
-        for (size_t family = 0; family < 2 && nodes.items[i] != own; family++) {
+        for (size_t family = 0; family < 2; family++) {
             const struct cidr *range = &site.ranges[family];
             if (range->ip.len != 0 && dict_add(&routed, slice_str(cidr_text(a, range)))) {
                 plan_range(&plan, a, &origin, &site, family);
