@@ -43,7 +43,7 @@ static struct node_reply call_on_slices(struct kubelet *k, struct task *task, st
     return reply;
 }
 
-/* The drivers that the first look has not found have had their time. */
+/* The drivers that were not there at the start have had their time. */
 static const char *add_old_drivers(struct kubelet *k, struct task *task, struct arena *a,
                                    struct val *drivers)
 {
@@ -64,7 +64,7 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
     if (changed) {
         devices_wake_pods(k, a, NULL);
     }
-    if (!k->facts->node_is_known) {
+    if (!k->facts->node_is_known || !plugins_are_known(k)) {
         return DUTY_WHEN_WOKEN;
     }
     struct val *drivers = val_copy(a, d->drivers);

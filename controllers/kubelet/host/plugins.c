@@ -1,8 +1,9 @@
-/* plugins.c - a duty compares the sockets with the records whenever the directory changes. */
+/* plugins.c - a duty compares the sockets with the records whenever the directory changes.
+ *
+ * That duty never waits. Each new socket is greeted in a task, and each kind settles in a duty. */
 #include "controllers/kubelet/host/plugins.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 #include <sys/queue.h>
 #include <sys/stat.h>
 #include <uv.h>
@@ -13,7 +14,8 @@
 #include "controllers/kubelet/host/duty.h"
 
 #define CALL_TIMEOUT_MS 120000u
-#define GREETING_TIMEOUT_MS 10000u /* a mute socket holds up the others for so long */
+#define GREETING_TIMEOUT_MS 10000u
+#define GREETINGS_MAX 256u /* at a time; further sockets wait */
 #define RETRY_FIRST_MS 100u
 #define LOOK_PERIOD_MS 60000u /* in case inotify is not available */
 #define REGISTRATION "/pluginregistration.Registration/"
@@ -41,15 +43,36 @@ struct call {
     LIST_ENTRY(call) link;
 };
 
+/* A socket without a record. It belongs to its task, which tries until it has one or is gone. */
+struct greeting {
+    LIST_ENTRY(greeting) link;
+    struct kubelet *k;
+    struct task *task;
+    char *socket; /* owned */
+    int64_t made_us;
+    const struct plugin *attempt; /* what the running try has learned; NULL between tries */
+    bool has_failed, is_gone;
+};
+
+struct settler {
+    struct kubelet *k;
+    const struct plugin_kind *kind;
+    struct node_duty duty;
+    bool changed;
+};
+
 struct node_plugins {
     const struct plugin_kind *const *kinds;
+    struct settler *settlers; /* owned: one for each kind */
     struct plugin_list records;
     struct arena *arena; /* owned: for `records` */
-    bool stopped;
+    bool stopped, are_known;
+    uint64_t known_by_ms;
     struct node_duty duty;
-    uint64_t pause_ms;
     uv_fs_event_t watch;
     LIST_HEAD(calls, call) calls;
+    LIST_HEAD(greetings, greeting) greetings;
+    size_t n_greetings;
 };
 
 struct rpc_result plugin_call(struct kubelet *k, struct task *task, struct arena *a,
@@ -99,6 +122,23 @@ const struct plugin *plugin_named(struct plugin_list plugins, const char *name)
     return NULL;
 }
 
+bool plugins_are_known(const struct kubelet *k)
+{
+    return k->plugins->are_known;
+}
+
+bool plugin_is_being_greeted(const struct kubelet *k, const struct plugin_kind *kind,
+                             const char *name)
+{
+    const struct greeting *g = NULL;
+    LIST_FOREACH (g, &k->plugins->greetings, link) {
+        if (g->attempt != NULL && g->attempt->kind == kind && str_eq(g->attempt->name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Set the plugin's kind and version, or return why it is refused. */
 static const char *classify(const struct plugin_kind *const *kinds, struct arena *a,
                             const struct val *info, struct plugin *plugin)
@@ -126,9 +166,11 @@ static const char *classify(const struct plugin_kind *const *kinds, struct arena
 }
 
 /* Fill the record of a socket. Returns false when it is worth another try. */
-static bool greet(struct kubelet *k, struct task *task, struct arena *a, struct plugin *plugin)
+static bool greet(const struct greeting *g, struct arena *a, struct plugin *plugin)
 {
-    const struct rpc_options brief = {.timeout_ms = GREETING_TIMEOUT_MS};
+    struct kubelet *k = g->k;
+    struct task *task = g->task;
+    const struct rpc_options brief = {.timeout_ms = GREETING_TIMEOUT_MS, .cancel = &g->is_gone};
     const char *socket = plugin->socket;
     const struct val *info = plugin_call(k, task, a, socket, &get_info, NULL, brief).reply;
     if (info == NULL) {
@@ -162,66 +204,135 @@ static const char *registry(const struct kubelet *k, struct arena *a)
     return host_join(a, k->settings->root_dir, "plugins_registry");
 }
 
-static bool recall(struct plugin_list known, struct plugin *record)
+static struct plugin_list list_sockets(const struct kubelet *k, struct arena *a)
 {
-    for (size_t i = 0; i < known.n; i++) {
-        if (oldest_first(&known.items[i], record) == 0) {
-            *record = known.items[i];
+    const struct val *names = host_list(a, registry(k, a));
+    struct plugin_list found = {.items = xarena_calloc(a, names->len + 1, sizeof(*found.items))};
+    VAL_EACH (name, names) {
+        const char *path = host_join(a, registry(k, a), name->string);
+        struct stat status;
+        if (name->string[0] != '.' && stat(path, &status) == 0 && S_ISSOCK(status.st_mode)) {
+            found.items[found.n++] =
+                (struct plugin){.socket = path,
+                                .made_us = status.st_mtim.tv_sec * TIMESTAMP_SECOND +
+                                           status.st_mtim.tv_nsec / 1000};
+        }
+    }
+    return found;
+}
+
+/* Remove the entry with this one's socket from a list. Returns whether there was one. */
+static bool strike(struct plugin_list *sockets, const struct plugin *plugin)
+{
+    for (size_t i = 0; i < sockets->n; i++) {
+        if (oldest_first(&sockets->items[i], plugin) == 0) {
+            sockets->items[i] = sockets->items[--sockets->n];
             return true;
         }
     }
     return false;
 }
 
-static void replace_records(struct node_plugins *p, struct plugin_list found)
+/* `added` may be NULL. */
+static void replace_records(struct node_plugins *p, struct plugin_list kept,
+                            const struct plugin *added)
 {
     struct arena *arena = xarena_create(0);
-    p->records.items = xarena_calloc(arena, found.n + 1, sizeof(*found.items));
-    p->records.n = found.n;
-    for (size_t i = 0; i < found.n; i++) {
-        p->records.items[i] = copy_of(arena, found.items[i]);
+    struct plugin_list records = {xarena_calloc(arena, kept.n + 1, sizeof(*kept.items)),
+                                  kept.n + (added != NULL)};
+    for (size_t i = 0; i < records.n; i++) {
+        records.items[i] = copy_of(arena, i < kept.n ? kept.items[i] : *added);
     }
-    qsort(p->records.items, found.n, sizeof(*found.items), oldest_first);
+    qsort(records.items, records.n, sizeof(*records.items), oldest_first);
     arena_destroy(&p->arena);
     p->arena = arena;
+    p->records = records;
+    for (struct settler *s = p->settlers; s->kind != NULL; s++) {
+        s->changed = true;
+    }
+}
+
+static void keep_greeting(struct task *task, void *arg)
+{
+    struct greeting *g = arg;
+    struct node_plugins *p = g->k->plugins;
+    uint64_t pause_ms = 0;
+    do {
+        struct arena *a = xarena_create(0);
+        struct plugin record = {.socket = g->socket, .made_us = g->made_us};
+        g->attempt = &record;
+        g->has_failed = !greet(g, a, &record);
+        g->attempt = NULL;
+        if (!g->has_failed && !g->is_gone) {
+            replace_records(p, p->records, &record);
+        }
+        arena_destroy(&a);
+        node_duty_wake(&p->duty);
+    } while (g->has_failed &&
+             task_sleep_unless(task, &g->is_gone,
+                               node_back_off(&pause_ms, RETRY_FIRST_MS, LOOK_PERIOD_MS)) &&
+             !g->is_gone);
+    LIST_REMOVE(g, link);
+    p->n_greetings--;
+    free(g->socket);
+    free(g);
+}
+
+/* See that exactly these sockets are being greeted. Returns whether a first try is under way. */
+static bool greet_all(struct kubelet *k, struct plugin_list sockets)
+{
+    struct node_plugins *p = k->plugins;
+    struct greeting *g = NULL;
+    bool awaits_answer = false;
+    LIST_FOREACH (g, &p->greetings, link) {
+        if (!g->is_gone &&
+            !strike(&sockets, &(struct plugin){.socket = g->socket, .made_us = g->made_us})) {
+            g->is_gone = true;
+            task_wake(g->task);
+        }
+        awaits_answer |= !g->is_gone && !g->has_failed;
+    }
+    for (size_t i = 0; i < sockets.n && p->n_greetings < GREETINGS_MAX; i++) {
+        g = xalloc(sizeof(*g));
+        *g = (struct greeting){.k = k,
+                               .socket = xstrdup(sockets.items[i].socket),
+                               .made_us = sockets.items[i].made_us};
+        LIST_INSERT_HEAD(&p->greetings, g, link);
+        p->n_greetings++;
+        g->task = task_start(k->tasks, keep_greeting, g);
+    }
+    return awaits_answer || sockets.n > 0;
 }
 
 static uint64_t look(void *arg, struct task *task, struct arena *a)
 {
+    (void)task;
     struct kubelet *k = arg;
     struct node_plugins *p = k->plugins;
-    const struct val *names = host_list(a, registry(k, a));
-    struct plugin_list found = {.items = xarena_calloc(a, names->len + 1, sizeof(*found.items))};
-    bool complete = true;
-    bool changed = p->arena == NULL;
-    VAL_EACH (name, names) {
-        const char *path = host_join(a, registry(k, a), name->string);
-        struct stat status;
-        if (name->string[0] == '.' || stat(path, &status) != 0 || !S_ISSOCK(status.st_mode)) {
-            continue;
-        }
-        struct plugin record = {.socket = path,
-                                .made_us = status.st_mtim.tv_sec * TIMESTAMP_SECOND +
-                                           status.st_mtim.tv_nsec / 1000};
-        bool known = recall(p->records, &record);
-        if (known || greet(k, task, a, &record)) {
-            found.items[found.n++] = record;
-            changed |= !known;
-        } else {
-            complete = false;
+    struct plugin_list sockets = list_sockets(k, a);
+    struct plugin_list kept = {.items = xarena_calloc(a, p->records.n + 1, sizeof(*kept.items))};
+    for (size_t i = 0; i < p->records.n; i++) {
+        if (strike(&sockets, &p->records.items[i])) {
+            kept.items[kept.n++] = p->records.items[i];
         }
     }
-    changed |= found.n != p->records.n;
-    if (changed) {
-        replace_records(p, found);
+    if (kept.n != p->records.n) {
+        replace_records(p, kept, NULL);
     }
-    uint64_t wait_ms =
-        complete ? LOOK_PERIOD_MS : node_back_off(&p->pause_ms, RETRY_FIRST_MS, LOOK_PERIOD_MS);
-    for (const struct plugin_kind *const *kind = p->kinds; *kind != NULL && !p->stopped; kind++) {
-        uint64_t wanted_ms = (*kind)->settle(k, task, a, changed);
-        wait_ms = MIN(wait_ms, wanted_ms);
+    uint64_t now_ms = loop_now_ms(k->loop);
+    p->are_known |= !greet_all(k, sockets) || now_ms >= p->known_by_ms;
+    for (struct settler *s = p->settlers; s->kind != NULL; s++) {
+        node_duty_wake(&s->duty);
     }
-    return wait_ms;
+    return p->are_known ? LOOK_PERIOD_MS : p->known_by_ms - now_ms;
+}
+
+static uint64_t settle(void *arg, struct task *task, struct arena *a)
+{
+    struct settler *s = arg;
+    bool changed = s->changed;
+    s->changed = false;
+    return s->k->plugins->stopped ? DUTY_WHEN_WOKEN : s->kind->settle(s->k, task, a, changed);
 }
 
 static void on_registry_change(uv_fs_event_t *watch, const char *name, int events, int status)
@@ -229,9 +340,7 @@ static void on_registry_change(uv_fs_event_t *watch, const char *name, int event
     (void)name;
     (void)events;
     (void)status;
-    struct node_plugins *p = watch->data;
-    p->pause_ms = 0;
-    node_duty_wake(&p->duty);
+    node_duty_wake(&((struct node_plugins *)watch->data)->duty);
 }
 
 void plugins_start(struct kubelet *k, struct arena *a, const struct plugin_kind *const *kinds)
@@ -244,7 +353,17 @@ void plugins_start(struct kubelet *k, struct arena *a, const struct plugin_kind 
     if (error != 0) {
         log_warn(k->log, "new plugins are noticed late", F_STR("error", uv_strerror(error)));
     }
+    p->known_by_ms = loop_now_ms(k->loop) + GREETING_TIMEOUT_MS;
     node_duty_start(&p->duty, k->tasks, look, k);
+    size_t n = 0;
+    while (kinds[n] != NULL) {
+        n++;
+    }
+    p->settlers = xcalloc(n + 1, sizeof(*p->settlers));
+    for (size_t i = 0; i < n; i++) {
+        p->settlers[i] = (struct settler){.k = k, .kind = kinds[i], .changed = true};
+        node_duty_start(&p->settlers[i].duty, k->tasks, settle, &p->settlers[i]);
+    }
 }
 
 void plugins_stop(struct kubelet *k)
@@ -264,6 +383,7 @@ static void on_closed(uv_handle_t *watch)
 void plugins_destroy(struct kubelet *k)
 {
     arena_destroy(&k->plugins->arena);
+    free(k->plugins->settlers);
     uv_close((uv_handle_t *)&k->plugins->watch, on_closed);
     k->plugins = NULL;
 }

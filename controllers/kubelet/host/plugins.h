@@ -1,7 +1,7 @@
 /* plugins.h - the plugins that have registered with this kubelet.
  *
  * What        A plugin registers by a socket in ROOT/plugins_registry, and leaves by removing it.
- *             One duty greets the plugins, and then lets each kind act on what has changed.
+ *             Plugins are greeted side by side, and each kind acts on changes in its own duty.
  * Callers     kubelet.c; CSI, device plugins and dynamic resources.
  * Thread      the loop's.
  */
@@ -42,6 +42,12 @@ void plugins_destroy(struct kubelet *k);
 /* Look at the sockets soon. */
 void plugins_wake(struct kubelet *k);
 
+/* Whether the sockets that were there at the start have answered, or have had 10 seconds for it.
+ * Until then a missing plugin may only be slow. */
+bool plugins_are_known(const struct kubelet *k);
+/* Whether such a plugin has told its name, and is not among those of plugins_of yet. */
+bool plugin_is_being_greeted(const struct kubelet *k, const struct plugin_kind *kind,
+                             const char *name);
 /* Copies of the plugins of one kind. */
 struct plugin_list plugins_of(const struct kubelet *k, struct arena *a,
                               const struct plugin_kind *kind);

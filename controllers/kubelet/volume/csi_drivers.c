@@ -108,7 +108,7 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
         v->drivers_are_published = false;
         volumes_retry_all(k);
     }
-    if (v->drivers_are_published || !k->facts->node_is_known) {
+    if (v->drivers_are_published || !k->facts->node_is_known || !plugins_are_known(k)) {
         return DUTY_WHEN_WOKEN;
     }
     v->drivers_are_published = true;
