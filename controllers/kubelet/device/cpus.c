@@ -13,6 +13,8 @@
 #include "controllers/kubelet/pod/go_hash.h"
 
 #define STATE_FILE "cpu_manager_state"
+#define MOVE_TIMEOUT_MS 5000u
+#define UNMOVED "?" /* in place of a set that a container has failed to take */
 
 struct node_cpus {
     struct cpu_topology topology; /* owned */
@@ -133,7 +135,28 @@ static struct val *wanted_sets(const struct kubelet *k, struct arena *a)
     return wanted;
 }
 
-/* Write the file, and then move the containers. One that cannot be moved is tried again later. */
+static bool move(struct kubelet *k, struct task *task, struct arena *a, const char *id,
+                 const char *set)
+{
+    struct val *request = val_new_map(a);
+    val_set_str(a, request, "container_id", id);
+    val_set_str(a, request, "linux.cpuset_cpus", set);
+    const char *error = rpc_call_with(k->runtime, task, a, &cri_update_container_resources, request,
+                                      (struct rpc_options){.timeout_ms = MOVE_TIMEOUT_MS})
+                            .error;
+    if (error != NULL) {
+        log_warn(k->log, "cannot set the CPUs of a container", F_STR("id", id),
+                 F_STR("error", error));
+    }
+    return error == NULL;
+}
+
+static bool is_unmoved(const struct node_cpus *c, const char *id)
+{
+    return val_str_is(val_get(c->applied, id), "", UNMOVED);
+}
+
+/* Write the file, and then move the containers. One that has failed before is left to `retry`. */
 static const char *enforce(struct kubelet *k, struct task *task, struct arena *a)
 {
     struct node_cpus *c = k->cpus;
@@ -147,22 +170,29 @@ static const char *enforce(struct kubelet *k, struct task *task, struct arena *a
     }
     struct val *wanted = wanted_sets(k, a);
     VAL_EACH (set, wanted) {
-        struct val *request = val_new_map(a);
-        val_set_str(a, request, "container_id", set->key);
-        val_set_str(a, request, "linux.cpuset_cpus", set->string);
-        const char *error =
-            val_equal(set, val_get(c->applied, set->key))
-                ? NULL
-                : rpc_call(k->runtime, task, a, &cri_update_container_resources, request).error;
-        if (error != NULL) {
-            log_warn(k->log, "cannot set the CPUs of a container", F_STR("id", set->key),
-                     F_STR("error", error));
-            val_detach(wanted, set);
+        if (is_unmoved(c, set->key) || !(val_equal(set, val_get(c->applied, set->key)) ||
+                                         move(k, task, a, set->key, set->string))) {
+            val_assign(set, val_new_str(a, UNMOVED));
         }
     }
     devices_keep(&c->applied, wanted);
     node_turn_end(&k->turns, &turn);
     return fault;
+}
+
+/* A call outside the turn delays no start. If a start changes the sets meanwhile, the next pass
+ * finds the difference. */
+static void retry(struct kubelet *k, struct task *task, struct arena *a, const char *id)
+{
+    const char *set = val_get_str(wanted_sets(k, a), id);
+    if (set != NULL && move(k, task, a, id, set)) {
+        struct node_turn turn;
+        node_turn_begin(&k->turns, &turn, task, STATE_FILE);
+        struct val *applied = val_clone(a, k->cpus->applied);
+        val_put(a, applied, id, val_new_str(a, set));
+        devices_keep(&k->cpus->applied, applied);
+        node_turn_end(&k->turns, &turn);
+    }
 }
 
 static uint64_t reconcile(void *arg, struct task *task, struct arena *a)
@@ -172,6 +202,11 @@ static uint64_t reconcile(void *arg, struct task *task, struct arena *a)
     const char *fault = enforce(k, task, a);
     if (fault != NULL) {
         log_warn(k->log, "cannot write the checkpoint of CPUs", F_STR("error", fault));
+    }
+    VAL_EACH (set, val_copy(a, k->cpus->applied)) {
+        if (is_unmoved(k->cpus, set->key)) {
+            retry(k, task, a, set->key);
+        }
     }
     return setting_ms(k->settings, "cpuManagerReconcilePeriod");
 }
