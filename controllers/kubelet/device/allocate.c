@@ -28,9 +28,9 @@ static const char *refuse(struct device_job *job, const char *fault)
     return fault;
 }
 
-static const char *awaiting(struct device_job *job, const struct device_resource *r)
+static const char *awaiting(struct device_job *job, const char *resource)
 {
-    return str_printf(job->a, "waiting for the device plugin of %s", r->name);
+    return str_printf(job->a, "waiting for the device plugin of %s", resource);
 }
 
 /* A plugin's own error refuses the pod. A lost connection does not. */
@@ -39,7 +39,7 @@ static struct rpc_result ask(struct device_job *job, const struct device_resourc
                              uint64_t timeout_ms)
 {
     if (r->channel == NULL) {
-        return (struct rpc_result){.code = RPC_UNAVAILABLE, .error = awaiting(job, r)};
+        return (struct rpc_result){.code = RPC_UNAVAILABLE, .error = awaiting(job, r->name)};
     }
     struct rpc_result result =
         rpc_call_with(r->channel, job->task, job->a, method, request,
@@ -125,7 +125,7 @@ static const char *meet(struct device_job *job, const struct device_resource *r,
 {
     struct arena *a = job->a;
     if (device_resource_is_awaited(r)) {
-        return awaiting(job, r);
+        return awaiting(job, r->name);
     }
     struct dict healthy = dict_of_elements(a, device_resource_healthy_ids(a, r), "");
     const struct val *entry = ledger_find(job->k->devices->ledger, need);
@@ -152,16 +152,18 @@ static const char *meet_in_turn(struct device_job *job, const struct device_reso
     return fault;
 }
 
-/* For one of a container's limits. Returns NULL unless it asks something of a device plugin. */
-static const struct device_resource *read_need(const struct device_job *job,
-                                               const struct val *container, const struct val *limit,
-                                               struct device_need *need)
+/* For one of a container's limits. Sets *out to NULL unless it asks something of a device plugin.
+ * Returns a fault while that cannot be told. */
+static const char *read_need(struct device_job *job, const struct val *container,
+                             const struct val *limit, struct device_need *need,
+                             const struct device_resource **out)
 {
     *need =
         (struct device_need){job->pod, container, limit->key, quantity_value(quantity_of(limit))};
-    return need->n > 0 && !pod_claims_resource(job->pod, limit->key)
-               ? dict_get(&job->k->devices->resources, val_key(limit))
-               : NULL;
+    bool counts = need->n > 0 && !pod_claims_resource(job->pod, limit->key);
+    *out = counts ? dict_get(&job->k->devices->resources, val_key(limit)) : NULL;
+    return counts && device_resource_is_in_doubt(job->k, limit->key) ? awaiting(job, limit->key)
+                                                                     : NULL;
 }
 
 const char *devices_allocate(struct device_job *job)
@@ -169,8 +171,9 @@ const char *devices_allocate(struct device_job *job)
     POD_EACH_CONTAINER (container, job->pod) {
         VAL_EACH (limit, val_at(container, "resources.limits")) {
             struct device_need need;
-            const struct device_resource *r = read_need(job, container, limit, &need);
-            const char *fault = r != NULL ? meet_in_turn(job, r, &need) : NULL;
+            const struct device_resource *r = NULL;
+            const char *fault = read_need(job, container, limit, &need, &r);
+            fault = r != NULL ? meet_in_turn(job, r, &need) : fault;
             if (fault != NULL) {
                 return fault;
             }
@@ -188,7 +191,7 @@ static const char *equip_with(struct device_job *job, const struct device_resour
     if (ledger_find(job->k->devices->ledger, need) == NULL) {
         fault = meet_in_turn(job, r, need);
     } else if (r->devices == NULL && device_resource_is_awaited(r)) {
-        fault = awaiting(job, r); /* it may want a call before the start */
+        fault = awaiting(job, r->name); /* it may want a call before the start */
     }
     fault = fault != NULL ? fault : device_ledger_save(job->k, job->task, a);
     if (fault != NULL) {
@@ -209,11 +212,14 @@ static const char *equip_with(struct device_job *job, const struct device_resour
 
 const char *devices_equip(struct device_job *job, const struct val *container, struct val *extras)
 {
-    const char *fault = NULL;
     VAL_EACH (limit, val_at(container, "resources.limits")) {
         struct device_need need;
-        const struct device_resource *r = read_need(job, container, limit, &need);
-        fault = fault != NULL || r == NULL ? fault : equip_with(job, r, &need, extras);
+        const struct device_resource *r = NULL;
+        const char *fault = read_need(job, container, limit, &need, &r);
+        fault = r != NULL ? equip_with(job, r, &need, extras) : fault;
+        if (fault != NULL) {
+            return fault;
+        }
     }
-    return fault;
+    return NULL;
 }

@@ -3,7 +3,10 @@
  *     awaited ──a list──► live ──its stream ends──► awaited ──grace──► expired ──► forgotten
  *
  * A resource from the checkpoint begins as awaited. An expired one has the capacity 0, and is
- * forgotten once the Node shows that. */
+ * forgotten once the Node shows that.
+ *
+ * Without a usable checkpoint, any extended resource that the Node had at the start may be a
+ * plugin's. Such a resource is in doubt until its plugin registers or the grace period ends. */
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -29,6 +32,15 @@ struct watch {
 bool device_resource_is_awaited(const struct device_resource *r)
 {
     return !r->live && loop_now_ms(r->k->loop) - r->lost_ms < DEVICE_PLUGIN_GRACE_MS;
+}
+
+bool device_resource_is_in_doubt(const struct kubelet *k, const char *name)
+{
+    const struct node_devices *d = k->devices;
+    return d->doubts_until_ms != 0 && resource_is_extended(name) &&
+           dict_get(&d->resources, slice_str(name)) == NULL &&
+           (d->first_capacity == NULL ||
+            quantity_sign(quantities_get(d->first_capacity, name)) > 0);
 }
 
 static bool is_expired(const struct device_resource *r)
@@ -219,11 +231,40 @@ static bool is_needed(struct arena *a, const struct device_resource *r)
     return !pods_are_known(r->k) || quantity_sign(quantities_get(offered, r->name)) != 0;
 }
 
+/* The checkpoint that is written at their end spares the next start these doubts. */
+static uint64_t review_doubts(struct kubelet *k, struct arena *a)
+{
+    struct node_devices *d = k->devices;
+    uint64_t now_ms = loop_now_ms(k->loop);
+    bool is_first = d->first_capacity == NULL && k->facts->node_is_known;
+    if (is_first) {
+        const struct val *capacity = val_at(k->facts->node, "status.capacity");
+        devices_keep(&d->first_capacity, capacity != NULL ? capacity : val_new_map(a));
+    }
+    bool remain = d->first_capacity == NULL;
+    VAL_EACH (amount, d->first_capacity) {
+        remain |= device_resource_is_in_doubt(k, amount->key);
+    }
+    if (!pods_are_known(k)) { /* the plugin's own pod cannot have started yet */
+        d->doubts_until_ms = now_ms + DEVICE_PLUGIN_GRACE_MS;
+    }
+    if (!remain || now_ms >= d->doubts_until_ms) {
+        d->doubts_until_ms = 0;
+        d->ledger_is_saved = false;
+    }
+    struct pod_views pods =
+        is_first || d->doubts_until_ms == 0 ? pods_list(k, a) : (struct pod_views){0};
+    for (size_t i = 0; i < pods.n; i++) {
+        pods_wake(k, meta_uid(pods.items[i].object));
+    }
+    return d->doubts_until_ms != 0 ? LOOK_AGAIN_MS : DUTY_WHEN_WOKEN;
+}
+
 static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bool changed)
 {
     struct node_devices *d = k->devices;
     struct plugin_list registered = plugins_of(k, a, &device_plugin_kind);
-    uint64_t wait_ms = DUTY_WHEN_WOKEN;
+    uint64_t wait_ms = d->doubts_until_ms != 0 ? review_doubts(k, a) : DUTY_WHEN_WOKEN;
     (void)changed;
     for (size_t i = d->resources.n; i > 0; i--) { /* a removal moves the last entry */
         struct device_resource *r = d->resources.entries[i - 1].value;
@@ -231,7 +272,8 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
             r->lost_ms = loop_now_ms(k->loop);
             wait_ms = LOOK_AGAIN_MS;
         }
-        if (r->channel != NULL && r->from_registry && plugin_named(registered, r->name) == NULL) {
+        if (r->channel != NULL && r->from_registry && plugin_named(registered, r->name) == NULL &&
+            !plugin_is_being_greeted(k, &device_plugin_kind, r->name)) {
             rpc_channel_stop(r->channel);
         } else if (device_resource_is_awaited(r)) {
             wait_ms = MIN(wait_ms, r->lost_ms + DEVICE_PLUGIN_GRACE_MS - loop_now_ms(k->loop));
@@ -257,7 +299,10 @@ static void load(struct kubelet *k, struct arena *a)
     const struct val *ledger = ledger_decode(a, host_read_bytes(a, CHECKPOINT), &registered);
     if (ledger != NULL) {
         devices_keep(&k->devices->ledger, ledger);
-    } else if (access(CHECKPOINT, F_OK) == 0) {
+    } else {
+        k->devices->doubts_until_ms = loop_now_ms(k->loop) + DEVICE_PLUGIN_GRACE_MS;
+    }
+    if (ledger == NULL && access(CHECKPOINT, F_OK) == 0) {
         log_warn(k->log, "ignoring a damaged checkpoint: devices may be given to a second pod",
                  F_STR("path", CHECKPOINT));
     }

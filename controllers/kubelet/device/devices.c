@@ -77,6 +77,7 @@ void node_devices_destroy(struct kubelet *k)
     dict_deinit(&d->resources);
     free(d->counts);
     free(d->ledger);
+    free(d->first_capacity);
     free(d->claims);
     free(d->drivers);
     free(d);

@@ -44,6 +44,8 @@ struct node_devices {
     struct val *counts;    /* owned: facts->devices */
     struct val *ledger;    /* owned: see ledger.h */
     bool ledger_is_saved;
+    uint64_t doubts_until_ms;   /* 0 unless the checkpoint was missing or damaged */
+    struct val *first_capacity; /* owned: the Node's, during doubts; NULL until it is known */
 
     struct val *claims; /* owned: see claim_list.h */
     bool claims_are_saved;
@@ -65,6 +67,8 @@ bool devices_pod_asks(struct arena *a, const struct val *pod, const char *resour
 MUST_CHECK const char *device_plugins_start(struct kubelet *k, struct task *task, struct arena *a);
 /* Its plugin is away, and may still come back. */
 bool device_resource_is_awaited(const struct device_resource *r);
+/* It may be that of a plugin which a lost checkpoint had named. */
+bool device_resource_is_in_doubt(const struct kubelet *k, const char *name);
 struct val *device_resource_healthy_ids(struct arena *a, const struct device_resource *r);
 void device_resource_free(struct device_resource *r);
 MUST_CHECK const char *device_ledger_save(struct kubelet *k, struct task *task, struct arena *a);
