@@ -1,0 +1,209 @@
+/* test_runtime.c - pods on a runtime that fails, hangs and restarts in the middle of a call. */
+#include "controllers/kubelet/volume/volumes.h"
+#include "tests/controllers/kubelet/shell/rig.h"
+
+static const char *const starting_calls[] = {
+    "ListPodSandbox",   "ListContainers",  "RunPodSandbox",
+    "PodSandboxStatus", "ImageStatus",     "CreateContainer",
+    "StartContainer",   "ContainerStatus", NULL};
+static const char *const ending_calls[] = {"StopContainer", "StopPodSandbox", "RemoveContainer",
+                                           "RemovePodSandbox", NULL};
+
+/* What ends a call that has stalled. Each leaves runtime and kubelet running and sound. */
+static void runtime_answers_late(struct rig *r)
+{
+    rig_pass(r, 5);
+    fake_mend(r->runtime);
+}
+
+static void runtime_restarts(struct rig *r)
+{
+    fake_stop(r->runtime);
+    rig_pass(r, 2);
+    fake_start(r->runtime);
+}
+
+static void kubelet_restarts(struct rig *r)
+{
+    rig_stop(r);
+    fake_mend(r->runtime);
+    rig_start(r, "");
+}
+
+static const struct accident {
+    const char *name;
+    void (*happen)(struct rig *r);
+} accidents[] = {
+    {"late", runtime_answers_late}, {"runtime", runtime_restarts}, {"kubelet", kubelet_restarts}};
+
+static int64_t restart_count(struct rig *r, const char *name)
+{
+    const struct val *pod = api_get(r, KUBE_RESOURCE(pods), name);
+    return val_int(val_first(val_at(pod, "status.containerStatuses")), "restartCount");
+}
+
+static bool runs_once(struct rig *r, const char *name)
+{
+    return rig_phase_is(r, name, "Running") && runtime_running(r, name) != NULL &&
+           runtime_items(r, "sandboxes", name)->len == 1 &&
+           runtime_items(r, "containers", name)->len == 1 && restart_count(r, name) == 0;
+}
+
+static bool has_left_nothing(struct rig *r, const char *name)
+{
+    return rig_phase_is(r, name, "gone") && runtime_items(r, "sandboxes", name)->len == 0 &&
+           runtime_items(r, "containers", name)->len == 0 &&
+           !val_contains(host_list(r->a, RIG_ROOT "/pods"), name);
+}
+
+/* Returns a name for the pod of this case. */
+static const char *stall(struct rig *r, const char *call, enum fault_kind kind, const char *what)
+{
+    const char *name = str_lower(r->a, str_printf(r->a, "%s-%d-%s", call, kind, what));
+    r->subject = name;
+    fake_break(r->runtime, call, str_eq(call, "ImageStatus") ? "" : name, kind);
+    return name;
+}
+
+static void end_pod(struct rig *r, const char *name)
+{
+    rig_delete_pod(r, name);
+    RIG_AWAIT(r, 60, has_left_nothing(r, name));
+}
+
+/* The policy Never makes a pod fail if its start is counted as a run. */
+static void a_start_survives_an_accident_at_each_call(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    STRINGS_EACH (call, starting_calls) {
+        for (size_t i = 0; i < 2 * ARRAY_LEN(accidents); i++) {
+            const struct accident *accident = &accidents[i / 2];
+            const char *name =
+                stall(r, *call, i % 2 == 0 ? FAULT_STALLS : FAULT_LOSES_REPLY, accident->name);
+            rig_add_pod(r, name, "restartPolicy: Never", "");
+            RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) > 0);
+            accident->happen(r);
+            RIG_AWAIT(r, 15, runs_once(r, name));
+            end_pod(r, name);
+        }
+    }
+}
+
+static void a_deletion_survives_an_accident_at_each_call(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    STRINGS_EACH (call, ending_calls) {
+        for (size_t i = 0; i < 2 * ARRAY_LEN(accidents); i++) {
+            const struct accident *accident = &accidents[i / 2];
+            const char *name =
+                stall(r, *call, i % 2 == 0 ? FAULT_STALLS : FAULT_LOSES_REPLY, accident->name);
+            rig_add_pod(r, name, "", "");
+            RIG_AWAIT(r, 10, runs_once(r, name));
+            rig_delete_pod(r, name);
+            RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) > 0);
+            accident->happen(r);
+            RIG_AWAIT(r, 45, has_left_nothing(r, name));
+        }
+    }
+}
+
+static void a_start_is_repeated_after_a_failure_of_each_call(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    STRINGS_EACH (call, starting_calls) {
+        const char *name = stall(r, *call, FAULT_FAILS, "fails");
+        rig_add_pod(r, name, "", "");
+        rig_pass(r, 5);
+        assert_false(rig_phase_is(r, name, "Running"));
+        fake_mend(r->runtime);
+        RIG_AWAIT(r, 30, runs_once(r, name));
+        end_pod(r, name);
+    }
+}
+
+static void a_call_that_never_returns_times_out_and_holds_up_no_other_pod(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "runtimeRequestTimeout: 20s");
+    STRINGS_EACH (call, STRINGS("RunPodSandbox", "CreateContainer", "StartContainer")) {
+        const char *name = stall(r, *call, FAULT_LOSES_REPLY, "hangs");
+        const char *other = str_lower(r->a, *call);
+        rig_add_pod(r, name, "restartPolicy: Never", "");
+        RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) == 1);
+        rig_add_pod(r, other, "", "");
+        RIG_AWAIT(r, 5, runs_once(r, other));
+        RIG_AWAIT(r, 180, runs_once(r, name));
+        assert_int_equal(fake_count(r->runtime, *call, name), 1);
+    }
+}
+
+static void a_pod_that_is_deleted_during_a_call_of_its_start_leaves_nothing(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    STRINGS_EACH (call, starting_calls) {
+        const char *name = stall(r, *call, FAULT_STALLS, "deleted");
+        rig_add_pod(r, name, "", "");
+        RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) > 0);
+        rig_delete_pod(r, name);
+        runtime_answers_late(r);
+        RIG_AWAIT(r, 15, has_left_nothing(r, name));
+    }
+}
+
+static bool node_is_ready(struct rig *r)
+{
+    return meta_condition_is(api_get(r, KUBE_RESOURCE(nodes), "n1"), "Ready", "True");
+}
+
+static void a_long_outage_makes_the_node_unready_and_leaves_its_pods_alone(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "lasts", "", "");
+    rig_add_pod(r, "ends", "restartPolicy: Never", "");
+    RIG_AWAIT(r, 10, runs_once(r, "lasts") && runs_once(r, "ends") && node_is_ready(r));
+    fake_stop(r->runtime);
+    runtime_end_container(r, "ends");
+    RIG_AWAIT(r, 60, !node_is_ready(r));
+    assert_true(rig_phase_is(r, "lasts", "Running"));
+    fake_start(r->runtime);
+    RIG_AWAIT(r, 15, node_is_ready(r) && rig_phase_is(r, "ends", "Succeeded"));
+    assert_true(runs_once(r, "lasts"));
+    assert_int_equal(fake_count(r->runtime, "StartContainer", ""), 2);
+}
+
+static void a_container_that_cannot_be_stopped_keeps_its_pod_and_its_volume(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "p", "volumes: [{name: v, emptyDir: {}}]",
+                "volumeMounts: [{name: v, mountPath: /v}]");
+    RIG_AWAIT(r, 10, runs_once(r, "p"));
+    fake_break(r->runtime, "StopContainer", "", FAULT_FAILS);
+    fake_break(r->runtime, "StopPodSandbox", "", FAULT_FAILS);
+    rig_delete_pod(r, "p");
+    rig_pass(r, 60);
+    assert_true(rig_phase_is(r, "p", "Running"));
+    assert_int_equal(node_volumes_on_disk(&r->kubelet, r->a, "p")->len, 1);
+    fake_mend(r->runtime);
+    RIG_AWAIT(r, 60, has_left_nothing(r, "p"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RIG_CASE(a_start_survives_an_accident_at_each_call),
+        RIG_CASE(a_deletion_survives_an_accident_at_each_call),
+        RIG_CASE(a_start_is_repeated_after_a_failure_of_each_call),
+        RIG_CASE(a_call_that_never_returns_times_out_and_holds_up_no_other_pod),
+        RIG_CASE(a_pod_that_is_deleted_during_a_call_of_its_start_leaves_nothing),
+        RIG_CASE(a_long_outage_makes_the_node_unready_and_leaves_its_pods_alone),
+        RIG_CASE(a_container_that_cannot_be_stopped_keeps_its_pod_and_its_volume),
+    };
+    rig_isolate();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

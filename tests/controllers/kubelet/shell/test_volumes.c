@@ -1,0 +1,236 @@
+/* test_volumes.c - a CSI volume whose driver fails, hangs and restarts between its steps. */
+#include "tests/controllers/kubelet/shell/rig.h"
+
+static const char *const mounting_calls[] = {"NodeStageVolume", "NodePublishVolume", NULL};
+static const char *const unmounting_calls[] = {"NodeUnpublishVolume", "NodeUnstageVolume", NULL};
+
+/* What ends a call that has stalled. Each leaves driver and kubelet running and sound. */
+static void driver_answers_late(struct rig *r, struct fake *driver)
+{
+    rig_pass(r, 5);
+    fake_mend(driver);
+}
+
+static void driver_restarts(struct rig *r, struct fake *driver)
+{
+    fake_stop(driver);
+    rig_pass(r, 5);
+    fake_start(driver);
+}
+
+static void kubelet_restarts(struct rig *r, struct fake *driver)
+{
+    rig_stop(r);
+    fake_mend(driver);
+    rig_start(r, "");
+}
+
+static void call_times_out(struct rig *r, struct fake *driver)
+{
+    RIG_AWAIT(r, 130, fake_count_stalled(driver) == 0);
+    fake_mend(driver);
+}
+
+static void (*const accidents[])(struct rig *r, struct fake *driver) = {
+    driver_answers_late, driver_restarts, kubelet_restarts, call_times_out};
+
+static void add_volume(struct rig *r, const char *name)
+{
+    api_put(r, KUBE_RESOURCE(persistentvolumeclaims),
+            rig_yaml(r, "{metadata: {name: %s}, spec: {volumeName: %s}, status: {phase: Bound}}",
+                     name, name));
+    api_put(r, KUBE_RESOURCE(persistentvolumes),
+            rig_yaml(r,
+                     "{metadata: {name: %s}, spec: {claimRef: {uid: %s}, accessModes: "
+                     "[ReadWriteOnce], csi: {driver: disks, volumeHandle: %s}}}",
+                     name, name, name));
+}
+
+static struct fake *start_with_driver(struct rig *r)
+{
+    struct fake *driver = fake_csi_driver(r, "disks");
+    api_put(r, KUBE_RESOURCE(csidrivers),
+            rig_yaml(r, "{metadata: {name: disks}, spec: {attachRequired: false}}"));
+    add_volume(r, "data");
+    rig_start(r, "");
+    return driver;
+}
+
+static void add_pod(struct rig *r, const char *name, const char *claim)
+{
+    r->subject = name;
+    rig_add_pod(
+        r, name,
+        str_printf(r->a, "volumes: [{name: v, persistentVolumeClaim: {claimName: %s}}]", claim),
+        "volumeMounts: [{name: v, mountPath: /v}]");
+}
+
+static size_t count_in_use(struct rig *r)
+{
+    return val_count(api_get(r, KUBE_RESOURCE(nodes), "n1"), "status.volumesInUse");
+}
+
+static bool driver_has(const struct fake *driver, size_t n_staged, size_t n_published)
+{
+    return val_count(driver->state, "staged") == n_staged &&
+           val_count(driver->state, "published") == n_published;
+}
+
+static bool is_released(struct rig *r, const struct fake *driver, const char *pod)
+{
+    return rig_phase_is(r, pod, "gone") && driver_has(driver, 0, 0) && count_in_use(r) == 0 &&
+           host_list(r->a, RIG_ROOT "/pods")->len == 0;
+}
+
+/* Returns a name for the pod of this case. */
+static const char *stall(struct fake *driver, const char *call, size_t variant)
+{
+    fake_break(driver, call, "", variant % 2 == 0 ? FAULT_STALLS : FAULT_LOSES_REPLY);
+    return str_lower(driver->rig->a, str_printf(driver->rig->a, "%s-%zu", call, variant));
+}
+
+static void mounting_survives_an_accident_at_each_call(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    STRINGS_EACH (call, mounting_calls) {
+        for (size_t i = 0; i < 2 * ARRAY_LEN(accidents); i++) {
+            const char *name = stall(driver, *call, i);
+            add_pod(r, name, "data");
+            RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1 && count_in_use(r) == 1);
+            assert_int_equal(runtime_items(r, "sandboxes", name)->len, 0);
+            accidents[i / 2](r, driver);
+            RIG_AWAIT(r, 5, rig_phase_is(r, name, "Running"));
+            assert_true(driver_has(driver, 1, 1));
+            rig_delete_pod(r, name);
+            RIG_AWAIT(r, 10, is_released(r, driver, name));
+        }
+    }
+}
+
+static void a_pod_that_is_deleted_while_it_mounts_leaves_nothing(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    STRINGS_EACH (call, mounting_calls) {
+        for (size_t i = 0; i < 2 * ARRAY_LEN(accidents); i++) {
+            const char *name = stall(driver, *call, i);
+            add_pod(r, name, "data");
+            RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1);
+            rig_delete_pod(r, name);
+            accidents[i / 2](r, driver);
+            RIG_AWAIT(r, 30, is_released(r, driver, name));
+            assert_int_equal(fake_count(r->runtime, "RunPodSandbox", name), 0);
+        }
+    }
+}
+
+static void unmounting_survives_an_accident_at_each_call(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    STRINGS_EACH (call, unmounting_calls) {
+        for (size_t i = 0; i < 2 * ARRAY_LEN(accidents); i++) {
+            const char *name = stall(driver, *call, i);
+            add_pod(r, name, "data");
+            RIG_AWAIT(r, 10, rig_phase_is(r, name, "Running"));
+            rig_delete_pod(r, name);
+            RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1);
+            rig_pass(r, 1);
+            assert_int_equal(count_in_use(r), 1); /* or it would be detached while mounted */
+            accidents[i / 2](r, driver);
+            RIG_AWAIT(r, 30, is_released(r, driver, name));
+        }
+    }
+}
+
+static void a_volume_that_was_only_staged_is_unstaged(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    fake_break(driver, "NodePublishVolume", "", FAULT_FAILS);
+    add_pod(r, "p", "data");
+    RIG_AWAIT(r, 10, rig_has_event(r, "MountVolume.SetUp failed for volume \"v\" : rpc error"));
+    assert_true(driver_has(driver, 1, 0));
+    rig_delete_pod(r, "p");
+    RIG_AWAIT(r, 10, is_released(r, driver, "p"));
+}
+
+static void a_driver_that_loses_its_staging_in_a_restart_stages_again(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    fake_break(driver, "NodePublishVolume", "", FAULT_STALLS);
+    add_pod(r, "p", "data");
+    RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1);
+    val_remove(driver->state, "staged");
+    driver_restarts(r, driver);
+    RIG_AWAIT(r, 5, rig_phase_is(r, "p", "Running"));
+    assert_true(driver_has(driver, 1, 1));
+}
+
+static void a_successor_is_not_unstaged_by_the_pod_before_it(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    STRINGS_EACH (call, unmounting_calls) {
+        const char *old = stall(driver, *call, 0);
+        const char *next = str_printf(r->a, "%s-next", old);
+        add_pod(r, old, "data");
+        RIG_AWAIT(r, 10, rig_phase_is(r, old, "Running"));
+        rig_delete_pod(r, old);
+        RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1);
+        add_pod(r, next, "data");
+        driver_answers_late(r, driver);
+        RIG_AWAIT(r, 10, rig_phase_is(r, old, "gone") && rig_phase_is(r, next, "Running"));
+        assert_true(driver_has(driver, 1, 1));
+        rig_delete_pod(r, next);
+        RIG_AWAIT(r, 10, is_released(r, driver, next));
+    }
+}
+
+static void a_hung_volume_holds_up_no_other_one(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    add_volume(r, "hung");
+    fake_break(driver, "NodeStageVolume", "hung", FAULT_STALLS);
+    add_pod(r, "waits", "hung");
+    RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1);
+    add_pod(r, "runs", "data");
+    RIG_AWAIT(r, 5, rig_phase_is(r, "runs", "Running"));
+}
+
+static void a_running_pod_stays_while_its_driver_is_away_after_a_restart(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    add_pod(r, "p", "data");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    fake_stop(driver);
+    kubelet_restarts(r, driver);
+    rig_pass(r, 60);
+    assert_non_null(runtime_running(r, "p"));
+    rig_delete_pod(r, "p");
+    rig_pass(r, 60);
+    assert_false(rig_phase_is(r, "p", "gone"));
+    assert_int_equal(count_in_use(r), 1);
+    fake_start(driver);
+    RIG_AWAIT(r, 30, is_released(r, driver, "p"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RIG_CASE(mounting_survives_an_accident_at_each_call),
+        RIG_CASE(a_pod_that_is_deleted_while_it_mounts_leaves_nothing),
+        RIG_CASE(unmounting_survives_an_accident_at_each_call),
+        RIG_CASE(a_volume_that_was_only_staged_is_unstaged),
+        RIG_CASE(a_driver_that_loses_its_staging_in_a_restart_stages_again),
+        RIG_CASE(a_successor_is_not_unstaged_by_the_pod_before_it),
+        RIG_CASE(a_hung_volume_holds_up_no_other_one),
+        RIG_CASE(a_running_pod_stays_while_its_driver_is_away_after_a_restart),
+    };
+    rig_isolate();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
