@@ -6,6 +6,7 @@
 #include "controllers/kubelet/device/cpus.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "api/kube/object/json.h"
 #include "controllers/kubelet/device/internal.h"
@@ -308,6 +309,8 @@ const char *node_cpus_start(struct kubelet *k, struct arena *a, const char *sysf
 {
     const struct val *config = k->settings->config;
     if (!val_str_is(config, "cpuManagerPolicy", "static")) {
+        /* Upstream's kubelet would refuse to take over beside it. Mostly there is none. */
+        (void)unlink(host_join(a, k->settings->root_dir, STATE_FILE));
         return NULL;
     }
     struct node_cpus *c = k->cpus = xcalloc(1, sizeof(*c));

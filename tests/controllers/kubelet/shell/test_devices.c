@@ -181,6 +181,17 @@ static void a_hung_container_delays_only_one_start_with_its_own_cpus(void **stat
     RIG_AWAIT(r, 30, has_cpus(r, "hung", "0,3"));
 }
 
+/* Upstream's kubelet does not start beside the state of another policy. */
+static void the_state_of_the_static_policy_goes_with_it(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, STATIC_CPUS);
+    RIG_AWAIT(r, 5, val_contains(host_list(r->a, RIG_ROOT), "cpu_manager_state"));
+    rig_stop(r);
+    rig_start(r, "");
+    assert_false(val_contains(host_list(r->a, RIG_ROOT), "cpu_manager_state"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +202,7 @@ int main(void)
         RIG_CASE(a_claim_that_may_be_prepared_is_unprepared_after_a_restart),
         RIG_CASE(a_preparation_that_hangs_is_repeated),
         RIG_CASE(a_hung_container_delays_only_one_start_with_its_own_cpus),
+        RIG_CASE(the_state_of_the_static_policy_goes_with_it),
     };
     rig_isolate();
     return cmocka_run_group_tests(tests, NULL, NULL);
