@@ -1,4 +1,7 @@
-/* fairness.c - the shell around seats.c. Its routes are rebuilt after any change of the objects. */
+/* fairness.c - the shell around seats.c and turnstile.c.
+ *
+ * Its routes are rebuilt after any change of the objects.
+ */
 #include "api/kube/serve/fairness.h"
 
 #include <stdlib.h>
@@ -6,6 +9,7 @@
 #include "api/kube/object/meta.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/serve/match.h"
+#include "api/kube/serve/turnstile.h"
 #include "api/kube/storage/view.h"
 #include "base/mem.h"
 
@@ -23,6 +27,8 @@ struct kube_fairness {
     struct kube_server *server;
     uint32_t n_seats;
     struct seats seats;
+    struct turnstile turnstile;
+    struct loop_hook hook;
     struct kube_view *schemas, *levels; /* owned */
     bool stale;                         /* `routes` must be rebuilt before use */
     struct arena *arena;                /* owned: the routes */
@@ -154,10 +160,23 @@ static void on_change(void *arg, const struct val *before, const struct val *aft
     ((struct kube_fairness *)arg)->stale = true;
 }
 
+static void on_turn_end(struct loop *loop, void *arg)
+{
+    (void)loop;
+    struct turnstile *t = arg;
+    turnstile_turn(t);
+    for (struct turnstile_waiter *w = turnstile_next(t); w != NULL; w = turnstile_next(t)) {
+        task_wake(w->owner);
+    }
+}
+
 struct kube_fairness *kube_fairness_create(struct kube_server *server, uint32_t n_seats)
 {
     struct kube_fairness *f = xalloc(sizeof(*f));
     *f = (struct kube_fairness){.server = server, .n_seats = n_seats, .arena = xarena_create(0)};
+    turnstile_init(&f->turnstile);
+    f->hook = (struct loop_hook){.run = on_turn_end, .arg = &f->turnstile};
+    loop_hook_add(server->loop, &f->hook);
     struct view_config config = {.changed = on_change, .arg = f};
     config.resource = KUBE_RESOURCE(flowschemas);
     f->schemas = view_open(server->storage, &config);
@@ -173,6 +192,8 @@ void kube_fairness_destroy(struct kube_fairness **fairness)
     if (f != NULL) {
         view_close(&f->schemas);
         view_close(&f->levels);
+        loop_hook_remove(f->server->loop, &f->hook);
+        turnstile_deinit(&f->turnstile);
         seats_deinit(&f->seats);
         arena_destroy(&f->arena);
         free(f);
@@ -229,6 +250,9 @@ static struct kube_status *take_seat(struct kube_fairness *f, struct route route
         }
     }
     counter_add(route.dispatched, 1);
+    struct turnstile_waiter waiter = {.owner = r->task};
+    turnstile_enter(&f->turnstile, route.level->name, &waiter);
+    task_await(r->task, &waiter.passed);
     return NULL;
 }
 

@@ -1,0 +1,44 @@
+/* turnstile.h - keep the loop's turns short, however many requests have a seat.
+ *
+ * What        Only so many requests start in one turn. The others wait in the lane of their priority
+ *             level, and the lanes take turns. So a node's heartbeat needs a few short turns, and
+ *             does not wait for all the work that a rollout has queued.
+ *             A pure core: it has no clock and wakes nothing itself.
+ * Callers     fairness.c.
+ * Thread      its owner's.
+ * Invariants  A lane is in `busy` exactly while it has a waiter. Nobody overtakes within a lane.
+ */
+#ifndef API_KUBE_SERVE_TURNSTILE_H
+#define API_KUBE_SERVE_TURNSTILE_H
+
+#include <stdbool.h>
+#include <sys/queue.h>
+
+#include "base/dict.h"
+
+#define TURNSTILE_STARTS_MAX 12u /* in one turn: about 3 ms of writes of pods */
+
+/* One request. Keep it in place until it has passed. */
+struct turnstile_waiter {
+    void *owner;
+    bool passed;
+    STAILQ_ENTRY(turnstile_waiter) link;
+};
+
+struct turnstile {
+    unsigned n_started; /* in this turn */
+    struct dict lanes;  /* owned, by name */
+    STAILQ_HEAD(, turnstile_lane) busy;
+};
+
+void turnstile_init(struct turnstile *t);
+/* Nobody may be waiting. */
+void turnstile_deinit(struct turnstile *t);
+/* Let the waiter pass, or queue it in the lane of this name. */
+void turnstile_enter(struct turnstile *t, const char *name, struct turnstile_waiter *waiter);
+/* Begin a turn, then call turnstile_next until it returns NULL. */
+void turnstile_turn(struct turnstile *t);
+/* Let one queued waiter pass and return it, or NULL. */
+struct turnstile_waiter *turnstile_next(struct turnstile *t);
+
+#endif
