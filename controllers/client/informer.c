@@ -86,25 +86,11 @@ static void retry(struct informer *i, enum state pause, const char *fault)
     i->pause_ms = i->pause_ms < PAUSE_MAX_MS ? i->pause_ms : PAUSE_MAX_MS;
 }
 
-/* `json` without metadata.managedFields, which are about half of an object's values. */
-static struct slice without_managed_fields(struct arena *a, struct slice json)
-{
-    struct slice cut = kube_scan_path(json, "metadata.managedFields");
-    if (cut.len <= strlen("[]")) {
-        return json;
-    }
-    size_t head = (size_t)(cut.data - json.data);
-    size_t tail = json.len - head - cut.len;
-    uint8_t *copy = xarena_alloc(a, head + 2 + tail);
-    memcpy(mempcpy(mempcpy(copy, json.data, head), "[]", 2), cut.data + cut.len, tail);
-    return slice_of(copy, head + 2 + tail);
-}
-
 static struct val *decode(const struct informer *i, struct arena *a, struct slice json)
 {
     const struct kube_resource *resource = i->table->resource;
     const struct kube_type *type = i->table->detail == CACHE_OBJECTS ? resource->type : NULL;
-    struct val *object = kube_json_parse_stored(a, without_managed_fields(a, json), type);
+    struct val *object = kube_json_parse_stored(a, kube_scan_drop_managers(a, json), type);
     if (!val_has(object, "metadata")) {
         return NULL;
     }

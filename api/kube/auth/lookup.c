@@ -1,6 +1,8 @@
 /* lookup.c - the stored objects on which access decisions depend. */
 #include "api/kube/auth/lookup.h"
 
+#include "api/kube/object/scan.h"
+
 struct kube_status *kube_lookup(struct kube_request *r, const struct kube_resource *resource,
                                 const char *namespace, const char *name, struct val **out)
 {
@@ -8,7 +10,13 @@ struct kube_status *kube_lookup(struct kube_request *r, const struct kube_resour
     if (*name == '\0' || strchr(name, '/') != NULL || strchr(namespace, '/') != NULL) {
         return kube_not_found(r->arena, resource->group, resource->plural, name);
     }
-    return storage_get_tree(STORAGE_CALL(r), resource, namespace, name, out);
+    struct stored object;
+    struct kube_status *failure = storage_get(STORAGE_CALL(r), resource, namespace, name, &object);
+    if (failure != NULL) {
+        return failure;
+    }
+    object.json = kube_scan_drop_managers(r->arena, object.json);
+    return storage_decode(r->arena, resource, &object, out);
 }
 
 struct kube_status *kube_await_view(struct kube_request *r, struct kube_view *view)

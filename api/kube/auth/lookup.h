@@ -11,7 +11,8 @@
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/view.h"
 
-/* Read an object from the store into the request's arena. Fails with 404 when it is absent. */
+/* Read an object from the store into the request's arena, without its managed fields.
+ * Fails with 404 when it is absent. */
 struct kube_status *kube_lookup(struct kube_request *r, const struct kube_resource *resource,
                                 const char *namespace, const char *name, struct val **out);
 /* Wait for the first load of a view. Fails with 503 when the store does not answer. */

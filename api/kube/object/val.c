@@ -4,6 +4,7 @@
 #include "api/kube/object/val_check.h"
 #include "api/kube/object/val_internal.h"
 #include "base/mem.h"
+#include "base/short_text.h"
 
 struct val *val_get_slice(const struct val *map, struct slice key)
 {
@@ -11,7 +12,7 @@ struct val *val_get_slice(const struct val *map, struct slice key)
         return NULL;
     }
     for (struct val *member = map->first; member != NULL; member = member->next) {
-        if (member->key_len == key.len && slice_eq(val_key(member), key)) {
+        if (member->key_len == key.len && short_text_eq(val_key(member), key)) {
             return member;
         }
     }

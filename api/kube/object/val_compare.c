@@ -3,6 +3,7 @@
 
 #include "base/dict.h"
 #include "base/hash.h"
+#include "base/short_text.h"
 
 #define SCAN_MEMBERS_MAX 32u /* larger maps in different order are compared through an index */
 
@@ -61,7 +62,8 @@ static bool same_children(const struct val *x, const struct val *y, bool loose)
     }
     const struct val *left = x->first;
     const struct val *right = y->first;
-    while (left != NULL && right != NULL && (is_list || slice_eq(val_key(left), val_key(right)))) {
+    while (left != NULL && right != NULL &&
+           (is_list || short_text_eq(val_key(left), val_key(right)))) {
         if (!same(left, right, loose)) {
             return false;
         }

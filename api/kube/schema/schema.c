@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "base/short_text.h"
 
 /* Three bytes tell the names of a small struct apart. A large one needs a real hash. */
 static uint32_t first_slot(const struct kube_type *type, struct slice name)
@@ -69,7 +70,7 @@ const struct kube_field *kube_field_find(const struct kube_type *type, struct sl
     for (uint32_t at = first_slot(type, name); type->slots[at] != 0;
          at = (at + 1) & type->slot_mask) {
         const struct kube_field *field = &type->fields[type->slots[at] - 1];
-        if (slice_eq(slice_of(field->name, field->name_len), name)) {
+        if (short_text_eq(slice_of(field->name, field->name_len), name)) {
             return field;
         }
     }

@@ -1,0 +1,34 @@
+/* short_text.h - compare names without a call.
+ *
+ * What        For texts of a few words, memcmp's call costs more than the comparison.
+ * Callers     the lookups of members and fields in api/kube.
+ * Thread      values.
+ */
+#ifndef BASE_SHORT_TEXT_H
+#define BASE_SHORT_TEXT_H
+
+#include "base/slice.h"
+
+/* As slice_eq. The last word overlaps the one before it. */
+static inline bool short_text_eq(struct slice x, struct slice y)
+{
+    size_t len = x.len;
+    if (len != y.len) {
+        return false;
+    }
+    if (len >= 8) {
+        for (size_t at = 0; at + 8 < len; at += 8) {
+            if (memcmp(x.data + at, y.data + at, 8) != 0) {
+                return false;
+            }
+        }
+        return memcmp(x.data + len - 8, y.data + len - 8, 8) == 0;
+    }
+    if (len >= 4) {
+        return memcmp(x.data, y.data, 4) == 0 && memcmp(x.data + len - 4, y.data + len - 4, 4) == 0;
+    }
+    return len == 0 || (x.data[0] == y.data[0] && x.data[len / 2] == y.data[len / 2] &&
+                        x.data[len - 1] == y.data[len - 1]);
+}
+
+#endif
