@@ -36,6 +36,11 @@ class StoreSpace(unittest.TestCase):
                 return i
             self.assertLess(i, 40)
 
+    def test_the_default_quota_fits_a_cluster_of_full_size(self):
+        host = Host(self.plane).start("--api-only").await_ready()
+        status = host.store_client().ok("POST", "/v3/maintenance/status", {})
+        self.assertEqual(int(status["dbSizeQuota"]), 8 << 30)
+
     def test_history_never_fills_the_store(self):
         host = Host(self.plane).start("--api-only", QUOTA).await_ready()
         self.churn([host])

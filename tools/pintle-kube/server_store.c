@@ -13,6 +13,7 @@
 #include "tools/pintle-kube/server.h"
 
 #define SCHEME "https://"
+#define QUOTA_BYTES "8589934592" /* 150,000 small pods take 1.7 GB, and more with their history */
 #define BACKUP_SCHEDULE "12h"
 
 const char *plane_own_address(struct arena *a, const struct program *p, const struct val *record)
@@ -171,6 +172,7 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"max-learners", enrolled ? str_printf(a, "%u", PLANE_SERVERS_MAX) : NULL},
         {"snapshot-schedule", enrolled ? BACKUP_SCHEDULE : NULL},
         {"snapshot-dir", enrolled ? plane_path(p, HOME_BACKUPS) : NULL},
+        {"quota-backend-bytes", QUOTA_BYTES},
         {"io-loops", "1"},
         {"log-level", log_enabled(p->log, LOG_DEBUG) ? "info" : "warn"},
         {"log-format", str_eq(flag_text(p->flags, "logging-format"), "json") ? "json" : "console"},
