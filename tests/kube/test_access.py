@@ -1,7 +1,9 @@
 """Authentication and the Node mode, with real certificates and tokens signed by openssl."""
 import base64
+import http.client
 import json
 import pathlib
+import signal
 import subprocess
 import time
 import unittest
@@ -176,6 +178,25 @@ class Access(unittest.TestCase):
             self.assertEqual([node.call("GET", path)[0] for path in paths], [200, 200, 403])
             self.api.ok("DELETE", f"{CORE}/pods/{name}?gracePeriodSeconds=0")
         self.assertEqual([node.call("GET", path)[0] for path in paths], [403, 403, 403])
+
+    def test_a_node_gets_its_secret_from_a_server_that_lags(self):
+        process, other = self.plane.start_apiserver()
+        self.addCleanup(process.stop)
+        node = http.client.HTTPSConnection("127.0.0.1", other.port, context=other.context)
+        self.addCleanup(node.close)
+        request = "GET", f"{CORE}/secrets/pull", None, {"Authorization": "Bearer node1-token"}
+        self.create("secrets", "pull")
+        node.request(*request)
+        self.assertIn(b"no relationship", node.getresponse().read())
+        process.send_signal(signal.SIGSTOP)
+        spec = {"nodeName": "node-1", "containers": [{"name": "c", "image": "i"}]}
+        for i in range(10):
+            self.create("pods", f"large-{i}", spec={**spec, "containers": [
+                {"name": "c", "image": "i", "args": ["x" * 1_000_000]}]})
+        self.create("pods", "puller", spec={**spec, "imagePullSecrets": [{"name": "pull"}]})
+        node.request(*request)
+        process.send_signal(signal.SIGCONT)
+        self.assertEqual(node.getresponse().status, 200)
 
     def test_a_nul_does_not_shorten_a_name_in_a_role_or_binding(self):
         rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"

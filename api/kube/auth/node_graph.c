@@ -174,6 +174,34 @@ static bool reaches_volume_secret(const struct node_graph *graph, struct arena *
     return false;
 }
 
+static bool is_in_graph(const struct node_graph *graph, struct kube_request *r, const char *node,
+                        const struct kube_target *target)
+{
+    const char *plural = target->plural;
+    if (str_eq(plural, "pods")) {
+        return val_str_is(view_get(graph->pods, target->namespace, target->name), "node", node);
+    }
+    if (str_eq(plural, "persistentvolumes")) {
+        struct val *volume = NULL;
+        return kube_lookup(r, KUBE_RESOURCE(persistentvolumes), "", target->name, &volume) ==
+                   NULL &&
+               reaches_claim(graph, r->arena, node, val_at(volume, "spec.claimRef"));
+    }
+    const char *key = edge_key(r->arena, node, plural, target->namespace, target->name);
+    return dict_get(&graph->edges, slice_str(key)) != NULL ||
+           (str_eq(plural, "secrets") && reaches_volume_secret(graph, r->arena, node, target));
+}
+
+/* A kubelet can hear of a pod before the graph does, from this server or from another one. */
+static void catch_up(const struct node_graph *graph, struct kube_request *r)
+{
+    int64_t revision = 0;
+    if (storage_revision(STORAGE_CALL(r), &revision) == NULL &&
+        view_await_revision(graph->pods, r->task, revision)) {
+        (void)view_await_revision(graph->volumes, r->task, revision);
+    }
+}
+
 bool node_graph_reaches(struct node_graph *graph, struct kube_request *r, const char *node,
                         const struct kube_target *target)
 {
@@ -193,15 +221,9 @@ bool node_graph_reaches(struct node_graph *graph, struct kube_request *r, const 
         kube_await_view(r, graph->volumes) != NULL) {
         return false;
     }
-    if (str_eq(plural, "pods")) {
-        return val_str_is(view_get(graph->pods, target->namespace, target->name), "node", node);
+    if (is_in_graph(graph, r, node, target)) {
+        return true;
     }
-    if (str_eq(plural, "persistentvolumes")) {
-        return kube_lookup(r, KUBE_RESOURCE(persistentvolumes), "", target->name, &object) ==
-                   NULL &&
-               reaches_claim(graph, r->arena, node, val_at(object, "spec.claimRef"));
-    }
-    const char *key = edge_key(r->arena, node, plural, target->namespace, target->name);
-    return dict_get(&graph->edges, slice_str(key)) != NULL ||
-           (str_eq(plural, "secrets") && reaches_volume_secret(graph, r->arena, node, target));
+    catch_up(graph, r);
+    return is_in_graph(graph, r, node, target);
 }

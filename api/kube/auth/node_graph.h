@@ -5,6 +5,7 @@
  * Callers     node.c.
  * Thread      the server's loop.
  * Invariants  Pods are followed from the first question on. Without kubelets they cost nothing.
+ *             Before it says no, the graph catches up with the store.
  */
 #ifndef API_KUBE_AUTH_NODE_GRAPH_H
 #define API_KUBE_AUTH_NODE_GRAPH_H

@@ -52,8 +52,6 @@ struct slice storage_prefix_end(struct arena *a, const char *prefix);
 /* Wait until the views of the changed resource have reached `revision`. */
 void view_await_change(const struct storage_call *call, const struct storage_change *change,
                        int64_t revision);
-/* Wait for the view to reach `revision`. False if it does not, or was loaded behind it. */
-bool view_await_revision(struct kube_view *view, struct task *task, int64_t revision);
 /* The revision of the newest event that the view has applied, or is applying. */
 int64_t view_last_event(const struct kube_view *view);
 void feed_close_all(struct kube_storage *storage);

@@ -39,6 +39,8 @@ void view_close(struct kube_view **view);
 bool view_ready(const struct kube_view *view);
 /* Wait for the first load. False when the store does not answer in time. */
 bool view_await(struct kube_view *view, struct task *task);
+/* Wait for the view to reach `revision`. False if it does not, or was loaded behind it. */
+bool view_await_revision(struct kube_view *view, struct task *task, int64_t revision);
 /* Whether every open view has finished its first load. */
 bool view_all_ready(const struct kube_storage *storage);
 
