@@ -1,14 +1,7 @@
 /* device_allocation.c - the picked devices as a claim's status.allocation. */
 #include "controllers/scheduler/devices.h"
 
-static const char *random_uuid(struct cycle *c)
-{
-    char *text = str_copy(c->arena, "xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx");
-    for (char *digit = strchr(text, 'x'); digit != NULL; digit = strchr(digit, 'x')) {
-        *digit = "0123456789abcdef"[sync_random(c->sync) % 16];
-    }
-    return text;
-}
+#include "base/uuid.h"
 
 static void add_result(struct cycle *c, struct val *allocation, const struct device_pick *pick)
 {
@@ -23,7 +16,8 @@ static void add_result(struct cycle *c, struct val *allocation, const struct dev
     val_carry(a, result, pick->device->spec, "bindingConditions");
     val_carry(a, result, pick->device->spec, "bindingFailureConditions");
     if (pick->takes != NULL) {
-        val_set_str(a, result, "shareID", random_uuid(c));
+        uint64_t first = sync_random(c->sync);
+        val_set_str(a, result, "shareID", uuid_of_bits(a, first, sync_random(c->sync)));
         val_set(a, result, "consumedCapacity", val_clone(a, pick->takes));
     }
 }
