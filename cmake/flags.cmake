@@ -24,3 +24,12 @@ if(all_flags MATCHES "(^| )-O[^0]" AND NOT all_flags MATCHES "-fsanitize")
     add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
   endif()
 endif()
+
+# A sanitizer's build links hundreds of large tests (docs/decisions/0045-mold.md).
+if(all_flags MATCHES "-fsanitize" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
+  add_compile_options(-fno-var-tracking-assignments) # a sixth of the time to compile
+  find_program(MOLD mold)
+  if(MOLD AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
+    add_link_options(-fuse-ld=mold)
+  endif()
+endif()
