@@ -104,6 +104,11 @@ const char *device_ledger_save(struct kubelet *k, struct task *task, struct aren
         DICT_EACH_VALUE (const struct device_resource, r, &d->resources) {
             val_put(a, registered, r->name, device_resource_healthy_ids(a, r));
         }
+        VAL_EACH (amount, d->first_capacity) { /* or another restart would end the wait */
+            if (device_resource_is_in_doubt(k, amount->key)) {
+                val_put(a, registered, amount->key, val_new_list(a));
+            }
+        }
         d->ledger_is_saved = true;
         fault = host_save(task, a, CHECKPOINT, ledger_encode(a, d->ledger, registered));
         d->ledger_is_saved &= fault == NULL;
@@ -240,6 +245,8 @@ static uint64_t review_doubts(struct kubelet *k, struct arena *a)
     if (is_first) {
         const struct val *capacity = val_at(k->facts->node, "status.capacity");
         devices_keep(&d->first_capacity, capacity != NULL ? capacity : val_new_map(a));
+        /* A checkpoint that was written for an early plugin lacks the resources in doubt. */
+        d->ledger_is_saved &= d->resources.n == 0;
     }
     bool remain = d->first_capacity == NULL;
     VAL_EACH (amount, d->first_capacity) {

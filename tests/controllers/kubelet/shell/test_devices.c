@@ -67,6 +67,22 @@ static void a_new_pod_awaits_its_device_when_the_checkpoint_is_missing(void **st
     assert_string_equal(device_of(r, "new"), "d0");
 }
 
+static void a_second_restart_does_not_end_the_wait_for_a_plugin(void **state)
+{
+    struct rig *r = *state;
+    run_a_pod_with_a_device(r);
+    assert_int_equal(remove(CHECKPOINT), 0);
+    rig_delete_pod(r, "old");
+    fake_device_plugin(r, "example.com/other"); /* its arrival writes a checkpoint */
+    rig_start(r, "");
+    rig_pass(r, 5);
+    rig_stop(r);
+    rig_add_pod(r, "new", "", ONE_GPU);
+    rig_start(r, "");
+    RIG_AWAIT(r, 30, rig_has_event(r, "waiting for the device plugin of " GPU));
+    assert_null(runtime_running(r, "new"));
+}
+
 static void offer_by_hand(struct rig *r)
 {
     api_patch(r, KUBE_RESOURCE(nodes), "n1", rig_yaml(r, "{status: {capacity: {" GPU ": '9'}}}"));
@@ -197,6 +213,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RIG_CASE(a_container_awaits_its_device_when_the_checkpoint_is_damaged),
         RIG_CASE(a_new_pod_awaits_its_device_when_the_checkpoint_is_missing),
+        RIG_CASE(a_second_restart_does_not_end_the_wait_for_a_plugin),
         RIG_CASE(a_resource_without_a_plugin_is_awaited_only_after_a_loss),
         RIG_CASE(a_plugin_that_restarts_during_an_allocation_is_asked_again),
         RIG_CASE(a_claim_that_may_be_prepared_is_unprepared_after_a_restart),
