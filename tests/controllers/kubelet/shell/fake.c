@@ -162,6 +162,16 @@ void fake_mend(struct fake *f)
     f->own->stalled = NULL;
 }
 
+void fake_replay(struct fake *f, const char *method)
+{
+    struct open_call c = {.method = f->own->methods, .request = val_get(f->calls, method)->last};
+    while (!str_eq(basename(c.method->method->path), method)) {
+        c.method++;
+    }
+    act(f, &c);
+    assert_int_equal(c.code, 0);
+}
+
 size_t fake_count(const struct fake *f, const char *method, const char *about)
 {
     size_t n = 0;

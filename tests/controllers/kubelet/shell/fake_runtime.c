@@ -1,4 +1,5 @@
-/* fake_runtime.c - sandboxes and containers as records. Every image is present. */
+/* fake_runtime.c - sandboxes and containers as records. Every image is present, and every
+ * command succeeds. */
 #include "tests/controllers/kubelet/shell/rig.h"
 
 /* The kubelet's back-off follows the wall clock, which the rig does not skip. */
@@ -239,6 +240,8 @@ struct fake *fake_runtime_create(struct rig *r)
         {&cri_list_containers, list_containers, false},
         {&cri_image_status, image_status, false},
         {&cri_list_images, NULL, false},
+        {&cri_pull_image, NULL, false},
+        {&cri_exec_sync, NULL, false},
         {0},
     };
     return fake_create(r, RIG_RUNTIME, methods);

@@ -122,6 +122,8 @@ void fake_start(struct fake *f);
 void fake_break(struct fake *f, const char *method, const char *about, enum fault_kind kind);
 /* Behave again, and finish the stalled calls whose clients still wait. */
 void fake_mend(struct fake *f);
+/* Act on the last request of `method` once more, as a server does whose client has given up. */
+void fake_replay(struct fake *f, const char *method);
 size_t fake_count(const struct fake *f, const char *method, const char *about);
 /* The stalled calls whose clients still wait. */
 size_t fake_count_stalled(const struct fake *f);

@@ -193,6 +193,82 @@ static void a_container_that_cannot_be_stopped_keeps_its_pod_and_its_volume(void
     RIG_AWAIT(r, 60, has_left_nothing(r, "p"));
 }
 
+static void a_sandbox_that_appears_after_its_pod_has_gone_is_removed(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    const char *name = stall(r, "RunPodSandbox", FAULT_STALLS, "orphan");
+    rig_add_pod(r, name, "", "");
+    RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) == 1);
+    rig_delete_pod(r, name);
+    RIG_AWAIT(r, 300, has_left_nothing(r, name));
+    rig_pass(r, 5);
+    fake_replay(r->runtime, "RunPodSandbox");
+    RIG_AWAIT(r, 30, has_left_nothing(r, name));
+}
+
+/* --- pulls, hooks and probes --- */
+
+static void the_queue_of_pulls_moves_on_when_their_pods_are_deleted(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "serializeImagePulls: true");
+    fake_break(r->runtime, "PullImage", "endless", FAULT_STALLS);
+    STRINGS_EACH (name, STRINGS("endless", "impatient", "patient")) {
+        rig_add_pod(r, *name, "", "imagePullPolicy: Always");
+        rig_pass(r, 2);
+    }
+    rig_pass(r, 150); /* a pull has no time limit */
+    end_pod(r, "impatient");
+    assert_int_equal(fake_count(r->runtime, "PullImage", ""), 1);
+    end_pod(r, "endless");
+    RIG_AWAIT(r, 5, runs_once(r, "patient"));
+    assert_int_equal(fake_count_stalled(r->runtime), 0);
+}
+
+static void a_pull_that_a_restart_breaks_off_is_repeated_without_a_back_off(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    const char *name = stall(r, "PullImage", FAULT_STALLS, "runtime");
+    rig_add_pod(r, name, "", "imagePullPolicy: Always");
+    RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) == 1);
+    runtime_restarts(r);
+    RIG_AWAIT(r, 5, runs_once(r, name));
+}
+
+static void a_hook_that_hangs_does_not_outlast_the_grace_period(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    STRINGS_EACH (hook, STRINGS("postStart", "preStop")) {
+        const char *name = stall(r, "ExecSync", FAULT_STALLS, *hook);
+        rig_add_pod(r, name, "",
+                    str_printf(r->a, "lifecycle: {%s: {exec: {command: [wait]}}}", *hook));
+        RIG_AWAIT(r, 10, runtime_running(r, name) != NULL);
+        rig_pass(r, 1);
+        rig_delete_pod(r, name);
+        RIG_AWAIT(r, 35, has_left_nothing(r, name));
+        assert_int_equal(fake_count(r->runtime, "ExecSync", name), 1);
+        assert_int_equal(fake_count_stalled(r->runtime), 0);
+    }
+}
+
+static void a_probe_that_the_runtime_cannot_make_kills_nothing(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "p", "",
+                "livenessProbe: {exec: {command: [check]}, periodSeconds: 1, failureThreshold: 1}");
+    RIG_AWAIT(r, 10, fake_count(r->runtime, "ExecSync", "") > 0);
+    fake_break(r->runtime, "ExecSync", "", FAULT_FAILS);
+    rig_pass(r, 5);
+    runtime_restarts(r);
+    rig_pass(r, 15);
+    assert_true(runs_once(r, "p"));
+    assert_int_equal(fake_count(r->runtime, "StopContainer", ""), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -203,6 +279,11 @@ int main(void)
         RIG_CASE(a_pod_that_is_deleted_during_a_call_of_its_start_leaves_nothing),
         RIG_CASE(a_long_outage_makes_the_node_unready_and_leaves_its_pods_alone),
         RIG_CASE(a_container_that_cannot_be_stopped_keeps_its_pod_and_its_volume),
+        RIG_CASE(a_sandbox_that_appears_after_its_pod_has_gone_is_removed),
+        RIG_CASE(the_queue_of_pulls_moves_on_when_their_pods_are_deleted),
+        RIG_CASE(a_pull_that_a_restart_breaks_off_is_repeated_without_a_back_off),
+        RIG_CASE(a_hook_that_hangs_does_not_outlast_the_grace_period),
+        RIG_CASE(a_probe_that_the_runtime_cannot_make_kills_nothing),
     };
     rig_isolate();
     return cmocka_run_group_tests(tests, NULL, NULL);

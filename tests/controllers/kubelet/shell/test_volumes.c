@@ -189,6 +189,22 @@ static void a_successor_is_not_unstaged_by_the_pod_before_it(void **state)
     }
 }
 
+static void a_shared_volume_stays_staged_for_its_last_pod(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    add_pod(r, "first", "data");
+    add_pod(r, "last", "data");
+    RIG_AWAIT(r, 10, driver_has(driver, 1, 2));
+    rig_delete_pod(r, "first");
+    kubelet_restarts(r, driver);
+    RIG_AWAIT(r, 10, rig_phase_is(r, "first", "gone"));
+    assert_true(driver_has(driver, 1, 1));
+    assert_int_equal(count_in_use(r), 1);
+    rig_delete_pod(r, "last");
+    RIG_AWAIT(r, 10, is_released(r, driver, "last"));
+}
+
 static void a_hung_volume_holds_up_no_other_one(void **state)
 {
     struct rig *r = *state;
@@ -228,6 +244,7 @@ int main(void)
         RIG_CASE(a_volume_that_was_only_staged_is_unstaged),
         RIG_CASE(a_driver_that_loses_its_staging_in_a_restart_stages_again),
         RIG_CASE(a_successor_is_not_unstaged_by_the_pod_before_it),
+        RIG_CASE(a_shared_volume_stays_staged_for_its_last_pod),
         RIG_CASE(a_hung_volume_holds_up_no_other_one),
         RIG_CASE(a_running_pod_stays_while_its_driver_is_away_after_a_restart),
     };
