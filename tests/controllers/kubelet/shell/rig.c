@@ -2,6 +2,7 @@
 #include "tests/controllers/kubelet/shell/rig.h"
 
 #include <poll.h>
+#include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -39,17 +40,33 @@ void rig_isolate(void)
 
 /* --- time --- */
 
-/* The linker puts this in the place of uv_now, so only skipped time passes, however slow the host. */
-uint64_t rig_frozen_now(const uv_loop_t *loop) __asm__("__wrap_uv_now");
-uint64_t rig_frozen_now(const uv_loop_t *loop)
+/* The linker puts these in the place of the libraries' functions. Only skipped time passes, however
+ * slow the host is, and none while a thread does offloaded work. */
+uint64_t rig_now(const uv_loop_t *loop) __asm__("__wrap_uv_now");
+__typeof__(pthread_create) rig_create __asm__("__wrap_pthread_create");
+__typeof__(pthread_create) real_create __asm__("__real_pthread_create");
+__typeof__(pthread_join) rig_join __asm__("__wrap_pthread_join");
+__typeof__(pthread_join) real_join __asm__("__real_pthread_join");
+
+static unsigned n_threads; /* only the main thread makes and joins them */
+
+uint64_t rig_now(const uv_loop_t *loop)
 {
     (void)loop;
     return 1;
 }
 
-static size_t count_threads(struct arena *a)
+int rig_create(pthread_t *thread, const pthread_attr_t *how, void *(*run)(void *), void *arg)
 {
-    return host_list(a, "/proc/self/task")->len;
+    int error = real_create(thread, how, run, arg);
+    n_threads += error == 0;
+    return error;
+}
+
+int rig_join(pthread_t thread, void **result)
+{
+    n_threads--;
+    return real_join(thread, result);
 }
 
 /* The kernel removes a group's files with the group. */
@@ -63,24 +80,21 @@ static void empty_cgroups(struct arena *a, const char *group)
     }
 }
 
-static void settle(struct rig *r, struct arena *a)
+static void settle(struct rig *r)
 {
     struct pollfd events = {.fd = uv_backend_fd(loop_uv(r->loop)), .events = POLLIN};
     for (unsigned n_quiet = 0; n_quiet < QUIET_TURNS;) {
         (void)uv_run(loop_uv(r->loop), UV_RUN_NOWAIT);
         loop_skip(r->loop, 0);
-        n_quiet = poll(&events, 1, 0) != 0 ? 0 : n_quiet + 1;
-        if (n_quiet == QUIET_TURNS) {
-            bool waits = count_threads(a) > r->n_threads; /* for offloaded work */
-            n_quiet = poll(&events, 1, waits ? 1 : 0) != 0 || waits ? 0 : n_quiet;
-        }
+        bool waits = n_threads > 0;
+        n_quiet = poll(&events, 1, waits ? 1 : 0) != 0 || waits ? 0 : n_quiet + 1;
     }
 }
 
 void rig_tick(struct rig *r)
 {
     struct arena *a = xarena_create(0);
-    settle(r, a);
+    settle(r);
     empty_cgroups(a, CGROUPS "/kubepods");
     loop_skip(r->loop, RIG_TICK_MS);
     arena_destroy(&a);
@@ -173,7 +187,6 @@ int rig_open(void **state)
     r->log = log_create(STDERR_FILENO, level, LOG_CONSOLE, clock_real());
     r->metrics = metrics_create();
     r->loop = loop_create(0);
-    r->n_threads = count_threads(r->a);
     r->client = (struct kube_client){.loop = r->loop, .log = r->log, .agent = "kubelet"};
     r->api = fake_api_create(r);
     r->runtime = fake_runtime_create(r);

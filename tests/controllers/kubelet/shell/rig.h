@@ -34,7 +34,6 @@ struct rig {
     struct loop *loop;
     struct task_pool *pools[RIG_STARTS_MAX]; /* each lives as long as the loop */
     size_t n_starts;
-    size_t n_threads; /* without those of the kubelet */
     struct logger *log;
     struct metrics *metrics;
     struct kube_client client;
