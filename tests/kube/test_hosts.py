@@ -507,13 +507,18 @@ class Servers(Case):
         self.assertIn("another cluster", other.run("restore", path, status=1))
 
     def test_a_scheduled_backup_keeps_the_store_when_the_keys_cannot_be_added(self):
-        a = self.a.up("--store-flag=--snapshot-schedule=1s", "--store-flag=--snapshot-retention=0")
+        a = self.a.up("--store-flag=--snapshot-schedule=1s", "--store-flag=--snapshot-retention=1")
+        wait_for(lambda: glob.glob(f"{a.dir}/backups/*.db.zst"))
         pathlib.Path(a.dir, "authority", "large").write_bytes(bytes(1 << 20))
         a.process.wait_said("the keys and settings have more than")
-        earlier = len(glob.glob(f"{a.dir}/backups/*.db.zst"))
+        earlier = set(glob.glob(f"{a.dir}/backups/*.db.zst"))
         a.ok("POST", SECRETS, {"metadata": {"name": "s"}})
-        wait_for(lambda: len(glob.glob(f"{a.dir}/backups/*.db.zst")) > earlier + 1)
+        wait_for(lambda: a.process.log().count("holds only the store") > 4)
+        last = a.status()["hosts"][0]["lastBackup"]
+        wait_for(lambda: a.process.log().count("holds only the store") > 6)
+        self.assertEqual(a.status()["hosts"][0]["lastBackup"], last)
         a.crash()
+        self.assertLess(earlier, set(glob.glob(f"{a.dir}/backups/*.db.zst")), "whole ones stay")
         os.remove(f"{a.dir}/authority/large")
         path = max(glob.glob(f"{a.dir}/backups/*.db.zst"))
         self.assertIn("holds no keys", self.host("new", 1).run("restore", path, status=1))

@@ -43,6 +43,7 @@ struct backup {
     /* The thread's. */
     FILE *logs[N_LOGS];
     struct retention retention;
+    bool lacks_attachment; /* the newest snapshot does, so it replaces no older one */
     /* Shared. Flags are set before `news` is signalled under the lock. */
     atomic_bool stopping, flushed, has_gap;
     pthread_mutex_t lock;
@@ -249,7 +250,8 @@ static enum err attach(struct backup *b, FILE *file, struct err_ctx *ec)
     bool has_content = e == OK;
     e = has_content ? attachment_write(file, bytes_slice(&content), ec) : e;
     bytes_deinit(&content);
-    if (has_content && e != ERR_LIMIT) {
+    b->lacks_attachment = !has_content || e == ERR_LIMIT;
+    if (!b->lacks_attachment) {
         return e;
     }
     counter_add(b->failures, 1);
@@ -332,9 +334,11 @@ static bool back_up(struct backup *b, bool extra)
     struct file_path stem = backup_stem(&b->config.folder, wall_ms(), extra);
     bool had_gap = atomic_exchange(&b->has_gap, false);
     e = e == OK ? write_backup(b, stem.text, &ec) : e;
-    if (e == OK) {
+    if (e == OK && !b->lacks_attachment) {
         retention_prune(&b->retention, stem.text);
         gauge_set(b->last_success, (double)wall_ms() / 1e3);
+    }
+    if (e == OK) {
         struct file_path path = backup_file(stem.text, ARCHIVE_SNAPSHOT);
         log_info(b->config.log, "saved scheduled backup", F_STR("path", path.text));
         return true;

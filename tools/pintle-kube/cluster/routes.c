@@ -8,6 +8,7 @@
 #include "api/store/local.h"
 #include "controllers/kubelet/host/files.h"
 #include "tools/lib/backup/archive.h"
+#include "tools/lib/backup/attachment.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/cluster/internal.h"
 #include "tools/pintle-kube/cluster/record.h"
@@ -22,15 +23,22 @@ static int64_t changed_at_s(const char *path)
     return stat(path, &status) == 0 ? status.st_mtime : 0;
 }
 
+static bool holds_keys(const char *path)
+{
+    struct bytes keys = {0};
+    bool found = attachment_read(path, &keys, NULL) == OK;
+    bytes_deinit(&keys);
+    return found;
+}
+
 static int64_t last_backup_s(struct arena *a, const struct program *p)
 {
     const char *folder = plane_backup_folder(a, p);
     int64_t last_s = 0;
     VAL_EACH (name, host_list(a, folder)) {
-        int64_t at_s = str_ends(name->string, ARCHIVE_SNAPSHOT)
-                           ? changed_at_s(host_join(a, folder, name->string))
-                           : 0;
-        last_s = at_s > last_s ? at_s : last_s;
+        const char *path = host_join(a, folder, name->string);
+        int64_t at_s = str_ends(path, ARCHIVE_SNAPSHOT) ? changed_at_s(path) : 0;
+        last_s = at_s > last_s && holds_keys(path) ? at_s : last_s;
     }
     return last_s;
 }

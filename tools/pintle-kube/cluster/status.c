@@ -81,7 +81,7 @@ static void check_server(struct report *r, const struct val *server, const struc
     last_s = last_s > val_int(status, "backupsSince") ? last_s : val_int(status, "backupsSince");
     if (val_has(status, "backupsSince") && last_s < pki_now_s() - BACKUP_AGE_MAX_S) {
         add_fault(r, name, "the server has made no backup for a day",
-                  "look for \"scheduled backup failed\" in its log, and free some disk space");
+                  "look for \"scheduled backup\" in its log, and free some disk space");
     }
     check_expiry(r, name, val_int(status, "certificateExpiry"), "its certificate",
                  "restart the server");
