@@ -31,14 +31,15 @@ static bool holds_keys(const char *path)
     return found;
 }
 
-static int64_t last_backup_s(struct arena *a, const struct program *p)
+/* Only a server that `up` has started adds its keys. */
+static int64_t last_backup_s(struct arena *a, const struct program *p, bool adds_keys)
 {
     const char *folder = plane_backup_folder(a, p);
     int64_t last_s = 0;
     VAL_EACH (name, host_list(a, folder)) {
         const char *path = host_join(a, folder, name->string);
         int64_t at_s = str_ends(path, ARCHIVE_SNAPSHOT) ? changed_at_s(path) : 0;
-        last_s = at_s > last_s && holds_keys(path) ? at_s : last_s;
+        last_s = at_s > last_s && (!adds_keys || holds_keys(path)) ? at_s : last_s;
     }
     return last_s;
 }
@@ -55,7 +56,7 @@ static struct kube_status *describe(struct keeper_pass *s, struct val *answer)
     val_set_bool(a, answer, "leads", member.is_leader);
     val_set_bool(a, answer, "outdated", k->outdated_ms != 0);
     val_add_nonempty(a, answer, "refusal", store_local_refusal(k->store));
-    val_set_int(a, answer, "lastBackup", last_backup_s(a, p));
+    val_set_int(a, answer, "lastBackup", last_backup_s(a, p, k->member->enrolled_name != NULL));
     if (plane_has_default_backups(p, k->member)) {
         val_set_int(a, answer, "backupsSince", changed_at_s(home_path(a, p, HOME_HOST)));
     }
