@@ -8,7 +8,7 @@ import threading
 import unittest
 
 from harness import PATIENCE_S, PINTLE_KUBE, Client, Process, wait_for
-from node_host import DEFAULT, NODE, ROOT_DIR, PodCase, enter, pod, run, write
+from node_host import DEFAULT, NODE, ROOT_DIR, PodCase, enter, pod, read, run, write
 
 
 def answer_every_name(udp):
@@ -129,6 +129,8 @@ class WholeCluster(PodCase):
                                 os.devnull).kill)
         server = self.server("--node", *(f"--node-flag={flag}" for flag in self.node_flags))
         self.serve_and_visit()
+        self.assertEqual(read("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait"),
+                         "3600\n")
         self.await_answer("192.0.2.2", "404")  # it has no route to pods
         wait_for(lambda: self.shell("web", "nc -w 5 kubernetes.default 443 -e true && echo open")
                  == "open\n", "the API's service")

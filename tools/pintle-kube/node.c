@@ -38,9 +38,6 @@ static const struct flag flags[] = {
      "port of the pods' name server (default 53, or 10053 if that is taken)"},
     {"nodeport-addresses", 0, FLAG_STRINGS, "0.0.0.0/0,::/0",
      "CIDRs of the addresses that serve node ports, or primary"},
-    {"conntrack-max-per-core", 0, FLAG_INT, "32768",
-     "tracked connections per core; 0 keeps the kernel's limit"},
-    {"conntrack-min", 0, FLAG_INT, "131072", "lowest limit of tracked connections"},
     {"local-storage-dir", 0, FLAG_STRING, NULL,
      "directory for the volumes of the StorageClass local; empty: this node keeps none"},
     {"cleanup", 0, FLAG_BOOL, NULL, "remove all pods and the network from this host, and exit"},
@@ -167,8 +164,7 @@ static void serve(struct program *p, struct node_link *link, const struct node_c
         (link->record == NULL || record_has(link->record, "kube-dns"));
     struct pod_network *network = pod_network_start(&network_config, &kubelet->kubelet);
     options_require(service_proxy_start(p->task, &proxy_config, &proxy, &ec), &ec);
-    service_proxy_allow_flows(p, option_number(p->flags, "conntrack-max-per-core", 0, INT32_MAX),
-                              option_number(p->flags, "conntrack-min", 0, INT32_MAX));
+    service_proxy_tune_conntrack(p);
     if (link->host.name == NULL) {
         warn_of_loopback_api(p, &link->reader);
     }
@@ -262,7 +258,8 @@ static void run_node(struct program *p)
 }
 
 static const struct option_group own_options = {.flags = flags};
-static const struct option_group *const groups[] = {&own_options, &kubelet_options, NULL};
+static const struct option_group *const groups[] = {&own_options, &conntrack_options,
+                                                    &kubelet_options, NULL};
 
 const struct kube_command node_command = {
     .name = "node",

@@ -40,7 +40,7 @@ static void set_parameter(struct program *p, const char *path, int64_t value, bo
     }
 }
 
-void service_proxy_allow_flows(struct program *p, int64_t per_core, int64_t least)
+static void allow_flows(struct program *p, int64_t per_core, int64_t least)
 {
     int64_t flows = per_core * sysconf(_SC_NPROCESSORS_ONLN);
     if (flows > 0) {
@@ -51,7 +51,7 @@ void service_proxy_allow_flows(struct program *p, int64_t per_core, int64_t leas
     }
 }
 
-static void tune_kernel(struct program *p)
+void service_proxy_tune_conntrack(struct program *p)
 {
     static const char *const timeouts[][2] = {
         {CONNTRACK "tcp_timeout_established", "conntrack-tcp-timeout-established"},
@@ -65,10 +65,8 @@ static void tune_kernel(struct program *p)
     }
     set_parameter(p, CONNTRACK "tcp_be_liberal", option_on(p->flags, "conntrack-tcp-be-liberal"),
                   false);
-    service_proxy_allow_flows(p, option_number(p->flags, "conntrack-max-per-core", 0, INT32_MAX),
-                              option_number(p->flags, "conntrack-min", 0, INT32_MAX));
-    set_parameter(p, "/proc/self/oom_score_adj",
-                  option_number(p->flags, "oom-score-adj", -1000, 1000), false);
+    allow_flows(p, option_number(p->flags, "conntrack-max-per-core", 0, INT32_MAX),
+                option_number(p->flags, "conntrack-min", 0, INT32_MAX));
 }
 
 static void read_pod_detection(struct program *p, struct svc_settings *s)
@@ -172,7 +170,9 @@ static void serve(struct program *p, struct svc_settings settings, struct slice 
     };
     struct service_proxy *proxy = NULL;
     options_require(service_proxy_start(p->task, &config, &proxy, &ec), &ec);
-    tune_kernel(p);
+    service_proxy_tune_conntrack(p);
+    set_parameter(p, "/proc/self/oom_score_adj",
+                  option_number(p->flags, "oom-score-adj", -1000, 1000), false);
     wait_for_end(p, config_text);
     service_proxy_stop(p->task, &proxy);
     program_drain_tasks(p);
@@ -198,13 +198,14 @@ static void run(struct program *p)
     } else if (option_on(p->flags, "cleanup")) {
         options_require(service_proxy_cleanup(p->task, &ec), &ec);
     } else if (option_on(p->flags, "init-only")) {
-        tune_kernel(p);
+        service_proxy_tune_conntrack(p);
     } else {
         serve(p, settings, text);
     }
 }
 
-static const struct option_group *const groups[] = {&service_proxy_options, NULL};
+static const struct option_group *const groups[] = {&service_proxy_options, &conntrack_options,
+                                                    NULL};
 
 const struct kube_command service_proxy_command = {
     .name = "proxy",

@@ -13,10 +13,10 @@
 #define KUBE_PROXY_GROUP "kubeproxy.config.k8s.io"
 
 extern const struct kube_command service_proxy_command;
-extern const struct option_group service_proxy_options;
+extern const struct option_group service_proxy_options, conntrack_options;
 
-/* Raise the kernel's limit of tracked flows. A failure is logged. */
-void service_proxy_allow_flows(struct program *p, int64_t per_core, int64_t least);
+/* Give the kernel the limits and timeouts of conntrack_options. A failure is logged. */
+void service_proxy_tune_conntrack(struct program *p);
 /* Set the flags that were not given from the text of --config, or end the program. */
 void service_proxy_read_config(struct program *p, struct slice text);
 /* The flags as a KubeProxyConfiguration. */

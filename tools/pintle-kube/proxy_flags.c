@@ -41,6 +41,10 @@ static const struct flag flags[] = {
      "exit if the health or metrics address cannot be bound"},
     {"oom-score-adj", 0, FLAG_INT, "-999",
      "OOM score adjustment of this process, from -1000 to 1000"},
+    {0},
+};
+
+static const struct flag conntrack_flags[] = {
     {"conntrack-max-per-core", 0, FLAG_INT, "32768",
      "conntrack entries per core; 0 keeps the kernel's limit"},
     {"conntrack-min", 0, FLAG_INT, "131072",
@@ -57,6 +61,8 @@ static const struct flag flags[] = {
      "idle timeout of answered UDP flows; 0 keeps the kernel's"},
     {0},
 };
+
+const struct option_group conntrack_options = {.flags = conntrack_flags};
 
 const struct option_group service_proxy_options = {
     .flags = flags,
