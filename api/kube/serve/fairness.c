@@ -17,6 +17,7 @@
 struct route {
     const struct val *schema;
     const char *name, *schema_uid, *level_uid, *distinguisher;
+    int64_t precedence;
     struct seat_level *level;
     const char *labels;
     struct counter *dispatched;
@@ -113,6 +114,7 @@ static struct route route_of(struct kube_fairness *f, const struct val *schema,
         .schema_uid = meta_uid(schema),
         .level_uid = meta_uid(level),
         .distinguisher = val_str(schema, "spec.distinguisherMethod.type"),
+        .precedence = val_int(schema, "spec.matchingPrecedence"),
         .level = seats_level(&f->seats, meta_name(level)),
     };
     struct bytes labels = {0};
@@ -131,8 +133,7 @@ static int by_precedence(const void *left, const void *right)
 {
     const struct route *x = left;
     const struct route *y = right;
-    int64_t difference = val_int(x->schema, "spec.matchingPrecedence") -
-                         val_int(y->schema, "spec.matchingPrecedence");
+    int64_t difference = x->precedence - y->precedence;
     return difference != 0 ? (int)difference : strcmp(x->name, y->name);
 }
 
@@ -250,7 +251,7 @@ static struct kube_status *take_seat(struct kube_fairness *f, struct route route
         }
     }
     counter_add(route.dispatched, 1);
-    struct turnstile_waiter waiter = {.owner = r->task};
+    struct turnstile_waiter waiter = {.owner = r->task, .precedence = route.precedence};
     turnstile_enter(&f->turnstile, route.level->name, &waiter);
     task_await(r->task, &waiter.passed);
     return NULL;

@@ -1,8 +1,8 @@
 /* turnstile.h - keep the loop's turns short, however many requests have a seat.
  *
  * What        Only so many requests start in one turn. The others wait in the lane of their priority
- *             level, and the lanes take turns. So a node's heartbeat needs a few short turns, and
- *             does not wait for all the work that a rollout has queued.
+ *             level. Every second start goes to the most urgent lane, and the others go round, so
+ *             none starves. A node's heartbeat then does not wait for the work of a rollout.
  *             A pure core: it has no clock and wakes nothing itself.
  * Callers     fairness.c.
  * Thread      its owner's.
@@ -12,15 +12,17 @@
 #define API_KUBE_SERVE_TURNSTILE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/queue.h>
 
 #include "base/dict.h"
 
-#define TURNSTILE_STARTS_MAX 12u /* in one turn: about 3 ms of writes of pods */
+#define TURNSTILE_STARTS_MAX 20u /* in one turn: about 5 ms of writes of pods */
 
 /* One request. Keep it in place until it has passed. */
 struct turnstile_waiter {
     void *owner;
+    int64_t precedence; /* lower is more urgent; that of its first waiter counts for a lane */
     bool passed;
     STAILQ_ENTRY(turnstile_waiter) link;
 };
@@ -28,7 +30,7 @@ struct turnstile_waiter {
 struct turnstile {
     unsigned n_started; /* in this turn */
     struct dict lanes;  /* owned, by name */
-    STAILQ_HEAD(, turnstile_lane) busy;
+    TAILQ_HEAD(, turnstile_lane) busy;
 };
 
 void turnstile_init(struct turnstile *t);

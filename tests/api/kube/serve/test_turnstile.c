@@ -24,12 +24,12 @@ static void a_heartbeat_passes_a_flood(void **state)
     (void)state;
     struct turnstile t;
     turnstile_init(&t);
-    struct turnstile_waiter flood[3 * N];
+    struct turnstile_waiter flood[3 * N] = {0};
     for (unsigned i = 0; i < 3 * N; i++) {
         turnstile_enter(&t, "workload", &flood[i]);
         assert_int_equal(flood[i].passed, i < N);
     }
-    struct turnstile_waiter heartbeat;
+    struct turnstile_waiter heartbeat = {0};
     turnstile_enter(&t, "node", &heartbeat);
     assert_false(heartbeat.passed);
     assert_null(turnstile_next(&t));
@@ -49,7 +49,7 @@ static void released_waiters_count_towards_their_turn(void **state)
     (void)state;
     struct turnstile t;
     turnstile_init(&t);
-    struct turnstile_waiter waiters[2 * N + 1];
+    struct turnstile_waiter waiters[2 * N + 1] = {0};
     for (unsigned round = 0; round < 2; round++) { /* the second one reuses an emptied lane */
         for (unsigned i = 0; i < 2 * N - 1; i++) {
             turnstile_enter(&t, "level", &waiters[i]);
@@ -65,10 +65,38 @@ static void released_waiters_count_towards_their_turn(void **state)
     turnstile_deinit(&t);
 }
 
+static void the_most_urgent_lane_gets_half_and_starves_no_other(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"low", "middle", "urgent", "other"};
+    static const int64_t precedences[] = {9000, 800, 400, 500};
+    struct turnstile t;
+    turnstile_init(&t);
+    t.n_started = N;
+    unsigned n_passed[4] = {0};
+    struct turnstile_waiter waiters[4 * N];
+    for (unsigned i = 0; i < 4 * N; i++) {
+        waiters[i] =
+            (struct turnstile_waiter){.owner = &n_passed[i % 4], .precedence = precedences[i % 4]};
+        turnstile_enter(&t, names[i % 4], &waiters[i]);
+    }
+    turnstile_turn(&t);
+    for (struct turnstile_waiter *w = turnstile_next(&t); w != NULL; w = turnstile_next(&t)) {
+        ++*(unsigned *)w->owner;
+    }
+    for (unsigned i = 0; i < 4; i++) {
+        assert_in_range(n_passed[i], i == 2 ? N / 2 : N / 6, N / 2);
+    }
+    while (drain_turn(&t) > 0) {
+    }
+    turnstile_deinit(&t);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_heartbeat_passes_a_flood),
+        cmocka_unit_test(the_most_urgent_lane_gets_half_and_starves_no_other),
         cmocka_unit_test(released_waiters_count_towards_their_turn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
