@@ -455,14 +455,13 @@ static void next_request(struct h1 *h)
 
 static int status_of_fault(const struct h1 *h)
 {
+    if (h1_parser_lacks_method(&h->parser)) {
+        return 405; /* a word of capital letters, but no method that anything here serves */
+    }
     if (h->fault != 0) {
         return h->fault;
     }
-    unsigned e = llhttp_get_errno(&h->parser);
-    if (e == HPE_INVALID_METHOD) {
-        return 405; /* a word of capital letters, but no method that anything here serves */
-    }
-    return e == HPE_INVALID_VERSION ? 505 : 400;
+    return llhttp_get_errno(&h->parser) == HPE_INVALID_VERSION ? 505 : 400;
 }
 
 /* The parser knows a fixed list of methods. So the method is read here, and the parser is given

@@ -37,6 +37,12 @@ static inline int h1_parser_pause(llhttp_t *p)
     (void)p;
     return HPE_PAUSED;
 }
+
+/* Only llhttp knows the method that begins the preface of HTTP/2. */
+static inline bool h1_parser_lacks_method(const llhttp_t *p)
+{
+    return llhttp_get_errno(p) == HPE_INVALID_METHOD || p->method == HTTP_PRI;
+}
 #else
 #include <http_parser.h>
 
@@ -69,6 +75,11 @@ static inline int h1_parser_pause(llhttp_t *p)
 {
     http_parser_pause(p, 1);
     return 0;
+}
+
+static inline bool h1_parser_lacks_method(const llhttp_t *p)
+{
+    return HTTP_PARSER_ERRNO(p) == HPE_INVALID_METHOD;
 }
 #endif
 
