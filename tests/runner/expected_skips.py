@@ -50,6 +50,8 @@ EXPECTED = [
     # Not for this build or this kernel.
     (r": little_address_space_|a sanitizer of its own|^system/test_instructions: ", other_build),
     (r"^base/test_background: ", always),  # needs Linux 6.12 and the default scheduling policy
+    (r": an_absent_program_is_named",
+     lambda: os.environ.get("PINTLE_BINARY_DIR", "").endswith("/arm64")),
     (r"no IPv6", fails("grep -q ' lo$' /proc/net/if_inet6")),
     (r"seccomp notifications", fails("grep -q user_notif /proc/sys/kernel/seccomp/actions_avail")),
     (r"strace does not work", fails("strace true")),

@@ -109,7 +109,8 @@ static void a_handshake_without_an_answer_is_given_up(void **state)
     char url[URL_BYTES];
     listen_at(run.listener, "https", url);
     const struct net_ops ops = {.ended = stop_loop};
-    struct net *net = net_create(run.loop, NULL, 200);
+    const struct peer_tls tls = {.insecure = true}; /* the system may have no CA bundle */
+    struct net *net = net_create(run.loop, &tls, 200);
     struct call call = {.run = &run};
     net_start(net, &call.net, &ops,
               &(struct net_request){.method = "GET", .url = url, .path = "/"});

@@ -1,5 +1,6 @@
 /* test_child.c - real programs, run from a task on a running loop. */
 #include <setjmp.h>
+#include <spawn.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -52,6 +53,15 @@ static void each_ending_is_told_apart(void **state)
     expect(shell("echo one; echo two >&2; exit 3", 60000), ERR_INVALID, "sh failed: one\ntwo");
     expect(shell("exit 3", 60000), ERR_IO, "sh failed: no output");
     expect(shell("exec sleep 3600", 20), ERR_IO, "sh failed: no output");
+}
+
+static void an_absent_program_is_named(void **state)
+{
+    (void)state;
+    pid_t pid = 0;
+    if (posix_spawn(&pid, "/absent/tool", NULL, NULL, (char *[]){"tool", NULL}, NULL) == 0) {
+        skip(); /* qemu-user makes a fork of the vfork that would report it */
+    }
     expect((struct run){.words = STRINGS("/absent/tool"), .input = "", .timeout_ms = 60000},
            ERR_UNSUPPORTED, "run tool: No such file or directory");
 }
@@ -71,6 +81,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_ending_is_told_apart),
+        cmocka_unit_test(an_absent_program_is_named),
         cmocka_unit_test(a_child_gets_no_file_and_no_blocked_signal),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
