@@ -34,9 +34,12 @@ def make_router():
 
 
 class Machine:
-    """`folder` is shared by all machines. A program in its `bin` is found before the built one."""
+    """`folder` is shared by all machines. A program in its `bin` is found before the built one.
 
-    def __init__(self, folder, name, bridge, number):
+    `images` are values for real-node's --image.
+    """
+
+    def __init__(self, folder, name, bridge, number, images=()):
         self.name, self.bridge, self.number = name, bridge, number
         self.address = f"{SUBNETS[bridge]}.{number}"
         self.home = f"{folder}/{name}-{len(os.listdir(folder))}"
@@ -47,8 +50,9 @@ class Machine:
         os.chmod(file.name, 0o755)
         self.install(PINTLE_KUBE)
         self.process = Process([
-            "unshare", "--net", "--uts", sys.executable, f"{HERE}/tools/real-node", "--host",
-            sys.executable, __file__, "agent", self.home
+            "unshare", "--net", "--uts", sys.executable, f"{HERE}/tools/real-node",
+            *(f"--image={image}" for image in images),
+            "--host", sys.executable, __file__, "agent", self.home
         ], f"{self.home}/host.log")
 
     def install(self, program):
