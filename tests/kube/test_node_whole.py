@@ -131,6 +131,8 @@ class WholeCluster(PodCase):
         self.serve_and_visit()
         self.assertEqual(read("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait"),
                          "3600\n")
+        self.assertIn("lastUpdated", run(*"ip netns exec neighbour busybox wget -qO-".split(),
+                                         "http://192.0.2.1:10256/healthz"))
         self.await_answer("192.0.2.2", "404")  # it has no route to pods
         wait_for(lambda: self.shell("web", "nc -w 5 kubernetes.default 443 -e true && echo open")
                  == "open\n", "the API's service")

@@ -38,6 +38,10 @@ static const struct flag flags[] = {
      "port of the pods' name server (default 53, or 10053 if that is taken)"},
     {"nodeport-addresses", 0, FLAG_STRINGS, "0.0.0.0/0,::/0",
      "CIDRs of the addresses that serve node ports, or primary"},
+    {"proxy-healthz-address", 0, FLAG_STRING, "0.0.0.0:10256",
+     "where load balancers check the service proxy; empty: nowhere"},
+    {"proxy-metrics-address", 0, FLAG_STRING, "127.0.0.1:10249",
+     "address of the service proxy's metrics; empty: none"},
     {"local-storage-dir", 0, FLAG_STRING, NULL,
      "directory for the volumes of the StorageClass local; empty: this node keeps none"},
     {"cleanup", 0, FLAG_BOOL, NULL, "remove all pods and the network from this host, and exit"},
@@ -139,6 +143,8 @@ static void serve(struct program *p, struct node_link *link, const struct node_c
         .settings = {.node_name = settings->name,
                      .pod_ranges = network_config.ranges,
                      .node_port_ranges = str_in("primary", ranges) ? NULL : ranges},
+        .healthz_address = option_text(p->flags, "proxy-healthz-address"),
+        .metrics_address = option_text(p->flags, "proxy-metrics-address"),
     };
     const char *file = option_text(p->flags, "corefile");
     bool forwards = file != NULL || has_name_servers(settings->config);
