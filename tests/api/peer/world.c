@@ -670,7 +670,8 @@ struct slice ask_raw(struct node *n, const char *head, struct slice body, const 
     bytes_reset(out);
     for (;;) {
         uint8_t piece[4096];
-        ssize_t got = recv(fd, piece, sizeof(piece), 0);
+        /* The end of an earlier loop's io_uring interrupts a call that has a timeout. */
+        ssize_t got = TEMP_FAILURE_RETRY(recv(fd, piece, sizeof(piece), 0));
         if (got <= 0) {
             break;
         }
