@@ -43,7 +43,7 @@ struct backup {
     /* The thread's. */
     FILE *logs[N_LOGS];
     struct retention retention;
-    bool lacks_attachment; /* the newest snapshot does, so it replaces no older one */
+    bool lacks_attachment; /* of the newest snapshot */
     /* Shared. Flags are set before `news` is signalled under the lock. */
     atomic_bool stopping, flushed, has_gap;
     pthread_mutex_t lock;
@@ -335,10 +335,10 @@ static bool back_up(struct backup *b, bool extra)
     bool had_gap = atomic_exchange(&b->has_gap, false);
     e = e == OK ? write_backup(b, stem.text, &ec) : e;
     if (e == OK && !b->lacks_attachment) {
-        retention_prune(&b->retention, stem.text);
         gauge_set(b->last_success, (double)wall_ms() / 1e3);
     }
     if (e == OK) {
+        retention_prune(&b->retention, stem.text);
         struct file_path path = backup_file(stem.text, ARCHIVE_SNAPSHOT);
         log_info(b->config.log, "saved scheduled backup", F_STR("path", path.text));
         return true;
@@ -433,7 +433,8 @@ void backup_start(struct backup *b, struct member *member)
                                           .log = b->config.log,
                                           .engine = engine,
                                           .start_index = engine_applied_index(engine),
-                                          .start_revision = engine_revision(engine)};
+                                          .start_revision = engine_revision(engine),
+                                          .expects_attachment = b->config.attach != NULL};
         ASSERT(pthread_create(&b->thread, NULL, run, b) == 0);
         (void)pthread_setname_np(b->thread, "backup");
     }

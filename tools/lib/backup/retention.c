@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "engine/history_name.h"
 #include "tools/lib/backup/archive.h"
+#include "tools/lib/backup/attachment.h"
 
 #define SERIES_FILE "BACKUP-SERIES"
 #define SERIES_TEXT_BYTES 18u
@@ -95,6 +96,17 @@ static bool is_sound(struct retention *r, struct catalog_entry *entry)
                  F_STR("error", ec.text));
     }
     return sound;
+}
+
+static bool is_extra(const struct retention *r, const struct catalog_entry *entry)
+{
+    if (entry->name.is_extra || !r->expects_attachment) {
+        return entry->name.is_extra;
+    }
+    struct bytes content = {0};
+    enum err e = attachment_read(backup_file(entry->stem, ARCHIVE_SNAPSHOT).text, &content, NULL);
+    bytes_deinit(&content);
+    return e != OK;
 }
 
 static bool is_own(struct retention *r, struct catalog_entry *entry)
@@ -211,7 +223,7 @@ void retention_prune(struct retention *r, const char *stem)
     for (size_t i = r->catalog.n; i-- > 0;) {
         struct catalog_entry *entry = &r->catalog.entries[i];
         bool is_new = strcmp(entry->stem, stem) == 0;
-        bool extra = entry->name.is_extra;
+        bool extra = is_extra(r, entry);
         entry->health = is_new ? BACKUP_SOUND : entry->health;
         if (!is_own(r, entry)) {
             continue;
@@ -236,13 +248,14 @@ static uint64_t mark_spare(struct retention *r, bool *is_spare)
         if (!is_own(r, entry)) {
             continue;
         }
-        bool is_needed = n_sound < RETENTION_SOUND_MIN || (!has_scheduled && !entry->name.is_extra);
+        bool extra = is_extra(r, entry);
+        bool is_needed = n_sound < RETENTION_SOUND_MIN || (!has_scheduled && !extra);
         if (!is_needed) {
             is_spare[i] = true;
             bytes += bytes_of(entry);
         } else if (is_sound(r, entry)) {
             n_sound++;
-            has_scheduled = has_scheduled || !entry->name.is_extra;
+            has_scheduled = has_scheduled || !extra;
         }
     }
     return bytes;

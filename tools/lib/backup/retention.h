@@ -6,6 +6,7 @@
  * Thread      the backup's.
  * Invariants  Only own backups are removed, and only sound ones count as kept. Backups outside the
  *             schedule are counted apart, so that restarts cannot push the scheduled ones out.
+ *             So are those that lack an expected attachment.
  */
 #ifndef TOOLS_LIB_BACKUP_RETENTION_H
 #define TOOLS_LIB_BACKUP_RETENTION_H
@@ -23,6 +24,7 @@ struct retention {
     struct engine *engine;
     uint64_t start_index; /* where the store stood when the member began to serve */
     int64_t start_revision;
+    bool expects_attachment;
 
     struct catalog catalog;
     uint64_t series, sequence;

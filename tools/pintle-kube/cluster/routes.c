@@ -31,12 +31,19 @@ static bool holds_keys(const char *path)
     return found;
 }
 
+static int newest_first(const struct val *x, const struct val *y)
+{
+    return strcmp(y->string, x->string);
+}
+
 /* Only a server that `up` has started adds its keys. */
 static int64_t last_backup_s(struct arena *a, const struct program *p, bool adds_keys)
 {
     const char *folder = plane_backup_folder(a, p);
     int64_t last_s = 0;
-    VAL_EACH (name, host_list(a, folder)) {
+    struct val *names = host_list(a, folder);
+    val_sort(names, newest_first); /* so that few files are read */
+    VAL_EACH (name, names) {
         const char *path = host_join(a, folder, name->string);
         int64_t at_s = str_ends(path, ARCHIVE_SNAPSHOT) ? changed_at_s(path) : 0;
         last_s = at_s > last_s && (!adds_keys || holds_keys(path)) ? at_s : last_s;
