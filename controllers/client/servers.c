@@ -40,7 +40,9 @@ void kube_servers_deinit(struct kube_servers *servers)
 void kube_servers_judge(struct kube_servers *servers, int status, uint64_t started_ms,
                         uint64_t now_ms)
 {
-    if ((status != 0 && status < 500) || servers->n < 2 || started_ms < servers->moved_ms) {
+    bool has_stayed = servers->moved_ms == 0 || now_ms >= servers->moved_ms + KUBE_SERVERS_STAY_MS;
+    bool has_failed = status == 0 || (status >= 500 && has_stayed);
+    if (!has_failed || servers->n < 2 || started_ms < servers->moved_ms) {
         return;
     }
     servers->current = (servers->current + 1) % servers->n;

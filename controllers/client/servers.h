@@ -13,6 +13,9 @@
 #include "base/log.h"
 #include "base/text.h"
 
+/* So long after a move, a 5xx causes no other. Its cause may be common to all servers. */
+#define KUBE_SERVERS_STAY_MS 15000u
+
 /* Something with a long call, which has to give it up when the clients move on. */
 struct server_user {
     LIST_ENTRY(server_user) in_list;

@@ -31,7 +31,9 @@ static void only_a_failure_of_the_current_server_counts(void **state)
     kube_servers_judge(&servers, 0, 15, 25); /* another call to a */
     assert_string_equal(servers.urls[servers.current], "b");
     assert_int_equal(watch.n_left, 1);
-    kube_servers_judge(&servers, 503, 30, 31);
+    kube_servers_judge(&servers, 500, 30, 31); /* as a dead webhook causes on every server */
+    assert_int_equal(watch.n_left, 1);
+    kube_servers_judge(&servers, 503, 30, 31 + KUBE_SERVERS_STAY_MS);
     assert_string_equal(servers.urls[servers.current], "c");
     assert_int_equal(watch.n_left, 2);
     kube_servers_deinit(&servers);
