@@ -22,6 +22,13 @@ def texts(values):
     return [value.decode() for value in values]
 
 
+def without(message, number, *inner):
+    """Leaves out the field at a path of numbers."""
+    return encode(*((field, without(value, *inner) if field == number else value)
+                    for field, values in decode(message).items() for value in values
+                    if field != number or inner))
+
+
 class Server(grpc.GenericRpcHandler):
     """Answers with the method of the call's name. `hooks` has functions to run before that."""
 
@@ -131,6 +138,8 @@ class Runtime(Server):
         self.channel, self.additions = grpc.insecure_channel(f"unix://{CONTAINERD}"), {}
 
     def answer(self, path, data, context):
+        if path.endswith("/RunPodSandbox"):
+            data = without(data, 1, 8, 2, 1, 5)  # the user namespace, which containerd 1.7 tries
         try:
             reply = self.channel.unary_unary(path)(data, wait_for_ready=True)
         except grpc.RpcError as error:

@@ -216,7 +216,7 @@ class Devices(DevicesCase):
         self.await_event("first", "runtime does not support user namespaces")
         self.assertEqual(self.runtime.sandboxes("first"), [])
 
-        # containerd 1.6 has none of these and ignores them, so only the requests are checked.
+        # Debian's containerd lacks these, so only the requests are checked.
         self.runtime.additions["Status"] = encode(
             (3, encode((2, encode((1, 1), (2, 1))))), (4, encode((1, 1))))
         self.addCleanup(self.runtime.additions.clear)
