@@ -261,16 +261,19 @@ static void on_prepare(uv_prepare_t *h)
     arm_alarm(l);
 }
 
-static void run_inbox(struct loop *l)
+/* Returns whether there was an item. */
+static bool run_inbox(struct loop *l)
 {
     l->posted = false;
     struct qnode *n = queue_take_all(&l->inbox);
+    bool had_items = n != NULL;
     while (n != NULL) {
         struct qnode *next = n->next;
         struct loop_item *item = CONTAINER_OF(n, struct loop_item, node);
         item->run(l, item);
         n = next;
     }
+    return had_items;
 }
 
 static void on_check(uv_check_t *h)
@@ -409,7 +412,9 @@ void loop_destroy(struct loop **lp)
     uv_close((uv_handle_t *)&l->check, NULL);
     uv_close((uv_handle_t *)&l->idle, NULL);
     uv_close((uv_handle_t *)&l->alarm, NULL);
-    (void)uv_run(&l->uv, UV_RUN_DEFAULT);
+    do { /* a job that ends only now may post an item, and that may start a job */
+        (void)uv_run(&l->uv, UV_RUN_DEFAULT);
+    } while (run_inbox(l));
     ASSERT(uv_loop_close(&l->uv) == 0);
     (void)close(l->bell_fd);
     queue_deinit(&l->inbox);

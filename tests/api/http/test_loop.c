@@ -1,5 +1,6 @@
 /* The loop: timers, inbox, hooks, and stopping. */
 #include "api/http/loop.h"
+#include "api/http/work.h"
 
 #include <pthread.h>
 #include <setjmp.h>
@@ -193,6 +194,46 @@ static void test_items_posted_after_the_end_still_run(void **state)
     assert_int_equal(n_late, 3);
 }
 
+/* A job and an item that lead to each other, as the steps of a corruption check do. */
+struct chase {
+    struct loop *loop;
+    uv_work_t work;
+    struct loop_item item;
+    unsigned n_left;
+};
+
+static void work_nothing(uv_work_t *work)
+{
+    (void)work;
+}
+
+static void chase_job(uv_work_t *work, int status)
+{
+    (void)status;
+    struct chase *r = CONTAINER_OF(work, struct chase, work);
+    loop_post(r->loop, &r->item);
+}
+
+static void chase_item(struct loop *l, struct loop_item *item)
+{
+    struct chase *r = CONTAINER_OF(item, struct chase, item);
+    if (--r->n_left > 0) {
+        loop_queue_work(l, &r->work, work_nothing, chase_job);
+    }
+}
+
+static void test_what_late_work_posts_still_runs(void **state)
+{
+    (void)state;
+    struct loop *l = loop_create(0);
+    loop_stop(l);
+    loop_run(l);
+    struct chase chase = {.loop = l, .item.run = chase_item, .n_left = 3};
+    loop_post(l, &chase.item);
+    loop_destroy(&l);
+    assert_int_equal(chase.n_left, 0);
+}
+
 static void fired_and_done(struct loop *l, struct loop_timer *t)
 {
     fired(l, t);
@@ -269,6 +310,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_timers_fire_in_order_and_not_when_cleared),
+        cmocka_unit_test(test_what_late_work_posts_still_runs),
         cmocka_unit_test(test_posts_of_many_threads),
         cmocka_unit_test(test_hooks_in_order_and_again),
         cmocka_unit_test(test_items_posted_after_the_end_still_run),
