@@ -2,7 +2,6 @@
 #include "api/kube/webhook/hook.h"
 
 #include <stdlib.h>
-#include <sys/queue.h>
 
 #include "api/kube/identity/cache.h"
 #include "api/kube/kubeconfig/kubeconfig.h"
@@ -10,6 +9,7 @@
 #include "api/kube/object/normalize.h"
 #include "api/kube/webhook/failure.h"
 #include "api/kube/webhook/webhook.h"
+#include "api/task/semaphore.h"
 #include "base/mem.h"
 #include "base/url.h"
 
@@ -26,20 +26,13 @@ struct link {
     bool has_plugin;
 };
 
-/* A task that waits for a place among the calls. It lives on that task's stack. */
-struct waiter {
-    TAILQ_ENTRY(waiter) link;
-    struct task *task;
-    bool admitted;
-};
-
 struct kube_hook {
     struct kube_server *server;
     struct kube_hook_config config; /* `kubeconfig` is owned */
     struct link link;
     uint64_t reload_ms, log_ms;
-    size_t n_calls, n_askers;
-    TAILQ_HEAD(, waiter) waiters;     /* the oldest first */
+    size_t n_askers;
+    struct task_semaphore calls;
     struct credential_cache verdicts; /* review -> status */
     struct dict asking;               /* digest of a review -> its first struct asker */
 };
@@ -121,7 +114,7 @@ enum err kube_hook_open(struct kube_server *server, const struct kube_hook_confi
 {
     struct kube_hook *hook = xalloc(sizeof(*hook));
     *hook = (struct kube_hook){.server = server, .config = *config};
-    TAILQ_INIT(&hook->waiters);
+    task_semaphore_init(&hook->calls);
     hook->config.kubeconfig = xstrdup(config->kubeconfig);
     hook->config.timeout_ms = config->timeout_ms != 0 ? config->timeout_ms : KUBE_HOOK_TIMEOUT_MS;
     hook->config.backoff_ms = config->backoff_ms != 0 ? config->backoff_ms : KUBE_HOOK_BACKOFF_MS;
@@ -184,40 +177,12 @@ static void on_done(void *arg, const struct fetch_result *result)
     task_wake(t->task);
 }
 
-/* Returns false when the time is over, or the server stops. */
-static bool take_place(struct kube_hook *hook, struct task *task)
-{
-    if (hook->n_calls < KUBE_HOOK_CALLS_MAX) {
-        hook->n_calls++;
-        return true;
-    }
-    struct waiter self = {.task = task};
-    TAILQ_INSERT_TAIL(&hook->waiters, &self, link);
-    (void)task_sleep_unless(task, &self.admitted, hook->config.timeout_ms);
-    if (!self.admitted) {
-        TAILQ_REMOVE(&hook->waiters, &self, link);
-    }
-    return self.admitted;
-}
-
-/* The place goes straight to the oldest waiter, so that no newcomer takes it. */
-static void leave_place(struct kube_hook *hook)
-{
-    struct waiter *next = TAILQ_FIRST(&hook->waiters);
-    if (next == NULL) {
-        hook->n_calls--;
-        return;
-    }
-    TAILQ_REMOVE(&hook->waiters, next, link);
-    next->admitted = true;
-    task_wake(next->task);
-}
-
 static void try_once(struct kube_hook *hook, struct attempt *t, struct slice body)
 {
     static const struct fetch_callbacks callbacks = {.done = on_done};
     struct loop *loop = hook->server->loop;
-    if (!take_place(hook, t->task)) {
+    if (!task_semaphore_take(&hook->calls, KUBE_HOOK_CALLS_MAX, t->task, NULL,
+                             hook->config.timeout_ms)) {
         t->fault = "too many calls are waiting for the webhook";
         return;
     }
@@ -243,7 +208,7 @@ static void try_once(struct kube_hook *hook, struct attempt *t, struct slice bod
         fetch_cancel(&call);
         t->fault = "the server is shutting down";
     }
-    leave_place(hook);
+    task_semaphore_give(&hook->calls);
 }
 
 const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct arena *a,

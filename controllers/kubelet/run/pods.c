@@ -45,7 +45,7 @@ void pods_start(struct kubelet *k)
         .network_fault = k->facts->network_fault,
     };
     pods->started_ms = pods->relisted_ms = loop_now_ms(k->loop);
-    TAILQ_INIT(&pods->pull_queue);
+    task_semaphore_init(&pods->pulls);
     node_duty_start(&pods->manifest_reader, k->tasks, pods_read_manifests, pods);
     node_duty_start(&pods->relister, k->tasks, pods_relist, pods);
     rpc_channel_on_loss(k->runtime, on_runtime_lost, &pods->relister);

@@ -5,12 +5,6 @@
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/run/job.h"
 
-struct pull_waiter {
-    TAILQ_ENTRY(pull_waiter) link;
-    struct task *task;
-    bool its_turn;
-};
-
 struct pull {
     struct pod_job *job;
     const char *name;
@@ -68,29 +62,8 @@ static bool await_turn(struct pod_job *job)
     int64_t n_max = val_bool(pods->host.config, "serializeImagePulls")
                         ? 1
                         : val_int(pods->host.config, "maxParallelImagePulls");
-    if (n_max <= 0 || pods->n_pulls < (size_t)n_max) {
-        pods->n_pulls++;
-        return true;
-    }
-    struct pull_waiter waiter = {.task = job->task};
-    TAILQ_INSERT_TAIL(&pods->pull_queue, &waiter, link);
-    task_await_either(job->task, &waiter.its_turn, &job->canceled, UINT64_MAX);
-    if (!waiter.its_turn) {
-        TAILQ_REMOVE(&pods->pull_queue, &waiter, link);
-    }
-    return waiter.its_turn;
-}
-
-static void pass_turn(struct node_pods *pods)
-{
-    struct pull_waiter *next = TAILQ_FIRST(&pods->pull_queue);
-    if (next == NULL) {
-        pods->n_pulls--;
-        return;
-    }
-    TAILQ_REMOVE(&pods->pull_queue, next, link);
-    next->its_turn = true;
-    task_wake(next->task);
+    return task_semaphore_take(&pods->pulls, n_max > 0 ? (size_t)n_max : SIZE_MAX, job->task,
+                               &job->canceled, UINT64_MAX);
 }
 
 /* `credential` may be NULL. */
@@ -180,7 +153,7 @@ static const char *obtain(struct pull *p, const char *policy)
     }
     fault = always ? NULL : look_up(p); /* an earlier pull in the queue may have brought it */
     fault = fault != NULL || p->image != NULL ? fault : pull_now(p, queued_ms);
-    pass_turn(job->k->pods);
+    task_semaphore_give(&job->k->pods->pulls);
     return fault;
 }
 

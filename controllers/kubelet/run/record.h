@@ -14,6 +14,7 @@
 #include <sys/queue.h>
 
 #include "api/kube/object/pod.h"
+#include "api/task/semaphore.h"
 #include "base/dict.h"
 #include "base/mem.h"
 #include "controllers/frame/meta.h"
@@ -95,8 +96,7 @@ struct node_pods {
     struct netpol *netpol;     /* may be NULL */
     struct fetch_client *http; /* owned: for probes and hooks; made at its first use */
     struct dict provided;      /* owned: the answers of credential providers */
-    size_t n_pulls;
-    TAILQ_HEAD(, pull_waiter) pull_queue;
+    struct task_semaphore pulls;
 };
 
 /* record.c */

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "api/task/task.h"
+#include "api/task/semaphore.h"
 
 struct scene {
     struct loop *loop;
@@ -106,6 +106,46 @@ static void a_yield_lasts_until_the_next_turn(void **state)
     }
 }
 
+struct applicant {
+    struct task_semaphore *semaphore;
+    const bool *give_up;
+    enum { WAITS, HOLDS, GAVE_UP } state;
+};
+
+static void apply_for_an_hour(struct task *task, void *arg)
+{
+    struct applicant *a = arg;
+    a->state = task_semaphore_take(a->semaphore, 1, task, a->give_up, 3600000) ? HOLDS : GAVE_UP;
+}
+
+static void a_place_goes_to_the_oldest_task_that_still_waits(void **state)
+{
+    struct scene *s = *state;
+    struct task_semaphore semaphore;
+    task_semaphore_init(&semaphore);
+    struct applicant first = {.semaphore = &semaphore};
+    struct applicant quitter = {.semaphore = &semaphore, .give_up = &s->done};
+    struct applicant second = first;
+    struct applicant late = first;
+    task_start(s->pool, apply_for_an_hour, &first);
+    struct task *quitting = task_start(s->pool, apply_for_an_hour, &quitter);
+    task_start(s->pool, apply_for_an_hour, &second);
+    loop_skip(s->loop, 0);
+    s->done = true;
+    task_wake(quitting);
+    loop_skip(s->loop, 0);
+    assert_true(first.state == HOLDS && quitter.state == GAVE_UP && second.state == WAITS);
+
+    task_start(s->pool, apply_for_an_hour, &late); /* it runs before `second` wakes up */
+    task_semaphore_give(&semaphore);
+    loop_skip(s->loop, 0);
+    assert_true(second.state == HOLDS && late.state == WAITS);
+    loop_skip(s->loop, 3600000);
+    assert_int_equal(late.state, GAVE_UP);
+    task_semaphore_give(&semaphore);
+    assert_int_equal(semaphore.n_held, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -113,6 +153,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_wait_times_out, set_up, tear_down),
         cmocka_unit_test_setup_teardown(stopping_ends_every_sleep, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_yield_lasts_until_the_next_turn, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_place_goes_to_the_oldest_task_that_still_waits, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,27 @@
+/* semaphore.h - a bound on the tasks that do one thing at a time.
+ *
+ * What        Tasks get a place in the order in which they asked.
+ * Callers     calls to webhooks, image pulls.
+ * Thread      the loop's.
+ * Invariants  While a task waits, all places are held. Each caller names the same bound.
+ */
+#ifndef API_TASK_SEMAPHORE_H
+#define API_TASK_SEMAPHORE_H
+
+#include <sys/queue.h>
+
+#include "api/task/task.h"
+
+struct task_semaphore {
+    size_t n_held;
+    TAILQ_HEAD(, task_waiter) waiters; /* the oldest first */
+};
+
+void task_semaphore_init(struct task_semaphore *semaphore);
+/* Wait for one of `n_places`. Returns false, without a place, after `timeout_ms` or when *give_up
+ * is true. With a NULL `give_up`, the pool's stop ends the wait. UINT64_MAX sets no time limit. */
+bool task_semaphore_take(struct task_semaphore *semaphore, size_t n_places, struct task *task,
+                         const bool *give_up, uint64_t timeout_ms);
+void task_semaphore_give(struct task_semaphore *semaphore);
+
+#endif
