@@ -186,9 +186,13 @@ static const char *connect_plugin(struct kubelet *k, struct task *task, struct a
     if (r == NULL) {
         return "this node has too many resources of device plugins";
     }
+    if (r->channel != NULL && plugin->kind != NULL && plugin->made_us < r->made_us) {
+        return NULL; /* its successor has answered first */
+    }
     if (r->channel != NULL) {
         rpc_channel_stop(r->channel);
     }
+    r->made_us = plugin->made_us;
     r->channel = rpc_channel_create(k->loop, plugin->endpoint, CALL_TIMEOUT_MS);
     r->from_registry = plugin->kind != NULL;
     r->wants_pre_start = val_bool(options.reply, "pre_start_required");

@@ -31,6 +31,7 @@ struct device_resource {
     char *name;                  /* owned */
     struct rpc_channel *channel; /* owned by the task that watches it; NULL: there is no plugin */
     bool from_registry, wants_pre_start, has_preferences;
+    int64_t made_us;     /* of the plugin's socket in the registry; else 0 */
     struct val *devices; /* owned: the last list; NULL until one has come */
     bool live;           /* a plugin stands behind that list; otherwise no device is healthy */
     uint64_t lost_ms;    /* since when it is not live */

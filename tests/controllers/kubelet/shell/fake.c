@@ -162,8 +162,29 @@ void fake_mend(struct fake *f)
     f->own->stalled = NULL;
 }
 
+void fake_answer_late(struct fake *f)
+{
+    rig_pass(f->rig, 5);
+    fake_mend(f);
+}
+
+void fake_restart(struct fake *f)
+{
+    fake_stop(f);
+    rig_pass(f->rig, 5);
+    fake_start(f);
+}
+
+void fake_restart_client(struct fake *f)
+{
+    rig_stop(f->rig);
+    fake_mend(f);
+    rig_start(f->rig, "");
+}
+
 void fake_replay(struct fake *f, const char *method)
 {
+    ASSERT(val_get(f->calls, method) != NULL);
     struct open_call c = {.method = f->own->methods, .request = val_get(f->calls, method)->last};
     while (!str_eq(basename(c.method->method->path), method)) {
         c.method++;

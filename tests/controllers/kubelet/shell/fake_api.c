@@ -93,6 +93,16 @@ void api_ignore(struct rig *r, const struct kube_resource *resource)
     r->api->ignored = resource;
 }
 
+bool api_has_unanswered(struct rig *r)
+{
+    LINKED_EACH (request, r->api->open) {
+        if (request->watched == NULL && request->exchange != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void api_mend(struct rig *r)
 {
     r->api->ignored = NULL;
@@ -106,7 +116,9 @@ void api_mend(struct rig *r)
 static void watch(struct rig *r, struct http_exchange *x, const struct kube_resource *resource,
                   const char *query)
 {
-    int64_t after = host_number_in(strstr(query, "resourceVersion="), "resourceVersion=");
+    const char *version = strstr(query, "resourceVersion=");
+    ASSERT(version != NULL);
+    int64_t after = host_number_in(version, "resourceVersion=");
     http_stream_begin(x, 200, "application/json", NULL);
     VAL_EACH (change, r->api->changes[resource->id]) {
         if (meta_revision(val_get(change, "object")) > after) {
@@ -157,6 +169,7 @@ static void serve(void *arg, struct http_exchange *x, const struct http_request 
     const struct kube_resource *resource = kube_resources;
     while (!str_eq(resource->plural, words[0])) {
         resource++;
+        ASSERT(resource < kube_resources + KUBE_RESOURCE_COUNT);
     }
     if (resource == r->api->ignored) {
         keep_open(r, x, NULL);

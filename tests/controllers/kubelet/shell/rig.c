@@ -40,8 +40,8 @@ void rig_isolate(void)
 
 /* --- time --- */
 
-/* The linker puts these in the place of the libraries' functions. Only skipped time passes, however
- * slow the host is, and none while a thread does offloaded work. */
+/* The linker puts these in the place of the libraries' functions. On the loop's clock only skipped
+ * time passes, however slow the host is, and none while a thread does offloaded work. */
 uint64_t rig_now(const uv_loop_t *loop) __asm__("__wrap_uv_now");
 __typeof__(pthread_create) rig_create __asm__("__wrap_pthread_create");
 __typeof__(pthread_create) real_create __asm__("__real_pthread_create");
@@ -109,11 +109,19 @@ void rig_pass(struct rig *r, unsigned seconds)
 
 /* --- the kubelet --- */
 
+static void require_no(const char *fault)
+{
+    if (fault != NULL) {
+        print_error("the kubelet does not start: %s\n", fault);
+    }
+    ASSERT(fault == NULL);
+}
+
 static void start(struct task *task, void *arg)
 {
     static const bool never = false;
     struct rig *r = arg;
-    ASSERT(kubelet_start(&r->kubelet, task, r->a, &never) == NULL);
+    require_no(kubelet_start(&r->kubelet, task, r->a, &never));
     r->task_is_done = true;
 }
 
@@ -147,7 +155,7 @@ void rig_start(struct rig *r, const char *config)
         .root_dir = RIG_ROOT,
         .node_ips = addresses,
     };
-    assert_null(node_config_complete(r->a, r->settings.config, &remarks));
+    require_no(node_config_complete(r->a, r->settings.config, &remarks));
     ASSERT(r->n_starts < RIG_STARTS_MAX);
     r->pools[r->n_starts] = task_pool_create(r->loop);
     r->kubelet = (struct kubelet){.loop = r->loop,
@@ -156,7 +164,7 @@ void rig_start(struct rig *r, const char *config)
                                   .metrics = r->metrics,
                                   .client = &r->client,
                                   .settings = &r->settings};
-    assert_null(kubelet_init(&r->kubelet, r->a));
+    require_no(kubelet_init(&r->kubelet, r->a));
     r->kubelet.facts->cgroup_v2 = true;
     val_set_str(r->a, r->kubelet.facts->allocatable, "cpu", "4");
     r->runs = true;

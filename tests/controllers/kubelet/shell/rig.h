@@ -1,7 +1,8 @@
 /* rig.h - a whole kubelet in this process, between a fake API server, runtime and plugins.
  *
- * What        The test turns the loop and skips the time. The kubelet's fixed paths are in a mount
- *             namespace of the test's own, where /var/lib, /var/log, /run and /sys begin empty.
+ * What        The test turns the loop and skips its time; the wall clock is real. The kubelet's
+ *             fixed paths are in a mount namespace of the test's own, where /var/lib, /var/log,
+ *             /run and /sys begin empty.
  *             The node has four CPUs. PINTLE_TEST_LOG=1 shows the kubelet's log.
  * Callers     the tests of this folder. cmocka's state is the rig.
  * Thread      main.
@@ -26,6 +27,7 @@
 #define RIG_ROOT "/var/lib/kubelet"
 #define RIG_REGISTRY RIG_ROOT "/plugins_registry/"
 #define RIG_RUNTIME "/run/runtime.sock"
+#define GPU "example.com/gpu"
 #define RIG_TICK_MS 250u
 #define RIG_STARTS_MAX 32u /* of the kubelet in one test */
 
@@ -77,7 +79,7 @@ void rig_delete_pod(struct rig *r, const char *name);
 bool rig_phase_is(struct rig *r, const char *name, const char *phase);
 bool rig_has_event(struct rig *r, const char *text);
 
-/* fake_api.c: it has one namespace, and ignores selectors. */
+/* fake_api.c: it has one namespace, and ignores selectors and preconditions. */
 struct fake_api *fake_api_create(struct rig *r);
 /* Create or replace an object. It gets its defaults. */
 void api_put(struct rig *r, const struct kube_resource *resource, struct val *object);
@@ -87,6 +89,7 @@ const struct val *api_get(struct rig *r, const struct kube_resource *resource, c
 const struct val *api_list(struct rig *r, const struct kube_resource *resource);
 /* Leave requests for this resource unanswered from now on. */
 void api_ignore(struct rig *r, const struct kube_resource *resource);
+bool api_has_unanswered(struct rig *r);
 /* Fail the unanswered requests, and answer again. */
 void api_mend(struct rig *r);
 
@@ -121,6 +124,10 @@ void fake_start(struct fake *f);
 void fake_break(struct fake *f, const char *method, const char *about, enum fault_kind kind);
 /* Behave again, and finish the stalled calls whose clients still wait. */
 void fake_mend(struct fake *f);
+/* Three ways to end a stalled call. Each leaves the fake and the kubelet running and sound. */
+void fake_answer_late(struct fake *f);
+void fake_restart(struct fake *f);
+void fake_restart_client(struct fake *f);
 /* Act on the last request of `method` once more, as a server does whose client has given up. */
 void fake_replay(struct fake *f, const char *method);
 size_t fake_count(const struct fake *f, const char *method, const char *about);
@@ -136,7 +143,7 @@ struct val *runtime_running(struct rig *r, const char *pod);
 void runtime_end_container(struct rig *r, const char *pod);
 
 /* fake_plugins.c: each has its socket in the registry. */
-/* Its state has the sets "staged" and "published". A call out of CSI's order fails the test. */
+/* Its state has the sets "staged" and "published". A call out of CSI's order aborts the test. */
 struct fake *fake_csi_driver(struct rig *r, const char *name);
 /* It has one device, and gives a container the variable DEVICE. */
 struct fake *fake_device_plugin(struct rig *r, const char *resource);

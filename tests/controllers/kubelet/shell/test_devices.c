@@ -1,9 +1,9 @@
 /* test_devices.c - devices and CPUs, when checkpoints are lost and plugins or containers hang. */
 #include <stdio.h>
+#include <utime.h>
 
 #include "tests/controllers/kubelet/shell/rig.h"
 
-#define GPU "example.com/gpu"
 #define ONE_GPU "resources: {limits: {" GPU ": '1'}}"
 #define ONE_CPU "resources: {limits: {cpu: '1', memory: 10Mi}}"
 #define STATIC_CPUS "cpuManagerPolicy: static, reservedSystemCPUs: '0'"
@@ -126,6 +126,24 @@ static void a_plugin_that_restarts_during_an_allocation_is_asked_again(void **st
     assert_string_equal(device_of(r, "p"), "d0");
 }
 
+static void of_two_plugins_the_newer_counts_though_it_answers_first(void **state)
+{
+    struct rig *r = *state;
+    struct fake *older = fake_device_plugin(r, "example.com/older");
+    val_set_str(r->a, older->state, "info.name", GPU);
+    assert_int_equal(utime(RIG_REGISTRY "older", &(struct utimbuf){.modtime = 1}), 0);
+    fake_break(older, "GetDevicePluginOptions", "", FAULT_STALLS);
+    struct fake *newer = fake_device_plugin(r, GPU);
+    rig_start(r, "");
+    RIG_AWAIT(r, 5, fake_count_stalled(older) == 1 && fake_count(newer, "ListAndWatch", "") == 1);
+    fake_mend(older);
+    RIG_AWAIT(r, 5, fake_count(older, "NotifyRegistrationStatus", "") == 1);
+    rig_add_pod(r, "p", "", ONE_GPU);
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    assert_int_equal(fake_count(newer, "Allocate", ""), 1);
+    assert_int_equal(fake_count(older, "Allocate", ""), 0);
+}
+
 /* --- dynamic resources --- */
 
 static void add_pod_with_claim(struct rig *r)
@@ -216,6 +234,7 @@ int main(void)
         RIG_CASE(a_second_restart_does_not_end_the_wait_for_a_plugin),
         RIG_CASE(a_resource_without_a_plugin_is_awaited_only_after_a_loss),
         RIG_CASE(a_plugin_that_restarts_during_an_allocation_is_asked_again),
+        RIG_CASE(of_two_plugins_the_newer_counts_though_it_answers_first),
         RIG_CASE(a_claim_that_may_be_prepared_is_unprepared_after_a_restart),
         RIG_CASE(a_preparation_that_hangs_is_repeated),
         RIG_CASE(a_hung_container_delays_only_one_start_with_its_own_cpus),

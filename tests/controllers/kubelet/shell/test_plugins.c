@@ -3,8 +3,6 @@
 
 #include "tests/controllers/kubelet/shell/rig.h"
 
-#define GPU "example.com/gpu"
-
 static bool csi_node_has(struct rig *r, const char *driver)
 {
     const struct val *node = api_get(r, KUBE_RESOURCE(csinodes), "n1");
@@ -43,7 +41,7 @@ static void a_silent_api_server_holds_up_no_plugin(void **state)
     struct rig *r = *state;
     api_ignore(r, KUBE_RESOURCE(resourceslices));
     rig_start(r, "");
-    rig_pass(r, 1);
+    RIG_AWAIT(r, 5, api_has_unanswered(r));
     fake_csi_driver(r, "disks");
     RIG_AWAIT(r, 5, csi_node_has(r, "disks"));
 }

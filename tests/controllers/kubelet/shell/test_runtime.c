@@ -9,32 +9,11 @@ static const char *const starting_calls[] = {
 static const char *const ending_calls[] = {"StopContainer", "StopPodSandbox", "RemoveContainer",
                                            "RemovePodSandbox", NULL};
 
-/* What ends a call that has stalled. Each leaves runtime and kubelet running and sound. */
-static void runtime_answers_late(struct rig *r)
-{
-    rig_pass(r, 5);
-    fake_mend(r->runtime);
-}
-
-static void runtime_restarts(struct rig *r)
-{
-    fake_stop(r->runtime);
-    rig_pass(r, 2);
-    fake_start(r->runtime);
-}
-
-static void kubelet_restarts(struct rig *r)
-{
-    rig_stop(r);
-    fake_mend(r->runtime);
-    rig_start(r, "");
-}
-
 static const struct accident {
     const char *name;
-    void (*happen)(struct rig *r);
+    void (*happen)(struct fake *f);
 } accidents[] = {
-    {"late", runtime_answers_late}, {"runtime", runtime_restarts}, {"kubelet", kubelet_restarts}};
+    {"late", fake_answer_late}, {"runtime", fake_restart}, {"kubelet", fake_restart_client}};
 
 static int64_t restart_count(struct rig *r, const char *name)
 {
@@ -83,7 +62,7 @@ static void a_start_survives_an_accident_at_each_call(void **state)
                 stall(r, *call, i % 2 == 0 ? FAULT_STALLS : FAULT_LOSES_REPLY, accident->name);
             rig_add_pod(r, name, "restartPolicy: Never", "");
             RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) > 0);
-            accident->happen(r);
+            accident->happen(r->runtime);
             RIG_AWAIT(r, 15, runs_once(r, name));
             end_pod(r, name);
         }
@@ -103,7 +82,7 @@ static void a_deletion_survives_an_accident_at_each_call(void **state)
             RIG_AWAIT(r, 10, runs_once(r, name));
             rig_delete_pod(r, name);
             RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) > 0);
-            accident->happen(r);
+            accident->happen(r->runtime);
             RIG_AWAIT(r, 45, has_left_nothing(r, name));
         }
     }
@@ -149,7 +128,7 @@ static void a_pod_that_is_deleted_during_a_call_of_its_start_leaves_nothing(void
         rig_add_pod(r, name, "", "");
         RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) > 0);
         rig_delete_pod(r, name);
-        runtime_answers_late(r);
+        fake_answer_late(r->runtime);
         RIG_AWAIT(r, 15, has_left_nothing(r, name));
     }
 }
@@ -233,7 +212,7 @@ static void a_pull_that_a_restart_breaks_off_is_repeated_without_a_back_off(void
     const char *name = stall(r, "PullImage", FAULT_STALLS, "runtime");
     rig_add_pod(r, name, "", "imagePullPolicy: Always");
     RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) == 1);
-    runtime_restarts(r);
+    fake_restart(r->runtime);
     RIG_AWAIT(r, 5, runs_once(r, name));
 }
 
@@ -248,7 +227,9 @@ static void a_hook_that_hangs_does_not_outlast_the_grace_period(void **state)
         RIG_AWAIT(r, 10, runtime_running(r, name) != NULL);
         rig_pass(r, 1);
         rig_delete_pod(r, name);
-        RIG_AWAIT(r, 35, has_left_nothing(r, name));
+        rig_pass(r, 20);
+        assert_true(runtime_running(r, name) != NULL || str_eq(*hook, "postStart"));
+        RIG_AWAIT(r, 15, has_left_nothing(r, name));
         assert_int_equal(fake_count(r->runtime, "ExecSync", name), 1);
         assert_int_equal(fake_count_stalled(r->runtime), 0);
     }
@@ -262,9 +243,12 @@ static void a_probe_that_the_runtime_cannot_make_kills_nothing(void **state)
                 "livenessProbe: {exec: {command: [check]}, periodSeconds: 1, failureThreshold: 1}");
     RIG_AWAIT(r, 10, fake_count(r->runtime, "ExecSync", "") > 0);
     fake_break(r->runtime, "ExecSync", "", FAULT_FAILS);
-    rig_pass(r, 5);
-    runtime_restarts(r);
+    size_t n_probes = fake_count(r->runtime, "ExecSync", "");
+    RIG_AWAIT(r, 10, fake_count(r->runtime, "ExecSync", "") >= n_probes + 10);
+    fake_restart(r->runtime);
+    n_probes = fake_count(r->runtime, "ExecSync", "");
     rig_pass(r, 15);
+    assert_true(fake_count(r->runtime, "ExecSync", "") > n_probes);
     assert_true(runs_once(r, "p"));
     assert_int_equal(fake_count(r->runtime, "StopContainer", ""), 0);
 }

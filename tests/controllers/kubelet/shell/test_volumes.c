@@ -4,35 +4,14 @@
 static const char *const mounting_calls[] = {"NodeStageVolume", "NodePublishVolume", NULL};
 static const char *const unmounting_calls[] = {"NodeUnpublishVolume", "NodeUnstageVolume", NULL};
 
-/* What ends a call that has stalled. Each leaves driver and kubelet running and sound. */
-static void driver_answers_late(struct rig *r, struct fake *driver)
+static void time_out(struct fake *driver)
 {
-    rig_pass(r, 5);
+    RIG_AWAIT(driver->rig, 130, fake_count_stalled(driver) == 0);
     fake_mend(driver);
 }
 
-static void driver_restarts(struct rig *r, struct fake *driver)
-{
-    fake_stop(driver);
-    rig_pass(r, 5);
-    fake_start(driver);
-}
-
-static void kubelet_restarts(struct rig *r, struct fake *driver)
-{
-    rig_stop(r);
-    fake_mend(driver);
-    rig_start(r, "");
-}
-
-static void call_times_out(struct rig *r, struct fake *driver)
-{
-    RIG_AWAIT(r, 130, fake_count_stalled(driver) == 0);
-    fake_mend(driver);
-}
-
-static void (*const accidents[])(struct rig *r, struct fake *driver) = {
-    driver_answers_late, driver_restarts, kubelet_restarts, call_times_out};
+static void (*const accidents[])(struct fake *driver) = {fake_answer_late, fake_restart,
+                                                         fake_restart_client, time_out};
 
 static void add_volume(struct rig *r, const char *name)
 {
@@ -99,7 +78,7 @@ static void mounting_survives_an_accident_at_each_call(void **state)
             add_pod(r, name, "data");
             RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1 && count_in_use(r) == 1);
             assert_int_equal(runtime_items(r, "sandboxes", name)->len, 0);
-            accidents[i / 2](r, driver);
+            accidents[i / 2](driver);
             RIG_AWAIT(r, 5, rig_phase_is(r, name, "Running"));
             assert_true(driver_has(driver, 1, 1));
             rig_delete_pod(r, name);
@@ -118,7 +97,7 @@ static void a_pod_that_is_deleted_while_it_mounts_leaves_nothing(void **state)
             add_pod(r, name, "data");
             RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1);
             rig_delete_pod(r, name);
-            accidents[i / 2](r, driver);
+            accidents[i / 2](driver);
             RIG_AWAIT(r, 30, is_released(r, driver, name));
             assert_int_equal(fake_count(r->runtime, "RunPodSandbox", name), 0);
         }
@@ -138,7 +117,7 @@ static void unmounting_survives_an_accident_at_each_call(void **state)
             RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1);
             rig_pass(r, 1);
             assert_int_equal(count_in_use(r), 1); /* or it would be detached while mounted */
-            accidents[i / 2](r, driver);
+            accidents[i / 2](driver);
             RIG_AWAIT(r, 30, is_released(r, driver, name));
         }
     }
@@ -164,7 +143,7 @@ static void a_driver_that_loses_its_staging_in_a_restart_stages_again(void **sta
     add_pod(r, "p", "data");
     RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1);
     val_remove(driver->state, "staged");
-    driver_restarts(r, driver);
+    fake_restart(driver);
     RIG_AWAIT(r, 5, rig_phase_is(r, "p", "Running"));
     assert_true(driver_has(driver, 1, 1));
 }
@@ -181,7 +160,7 @@ static void a_successor_is_not_unstaged_by_the_pod_before_it(void **state)
         rig_delete_pod(r, old);
         RIG_AWAIT(r, 10, fake_count_stalled(driver) == 1);
         add_pod(r, next, "data");
-        driver_answers_late(r, driver);
+        fake_answer_late(driver);
         RIG_AWAIT(r, 10, rig_phase_is(r, old, "gone") && rig_phase_is(r, next, "Running"));
         assert_true(driver_has(driver, 1, 1));
         rig_delete_pod(r, next);
@@ -197,7 +176,7 @@ static void a_shared_volume_stays_staged_for_its_last_pod(void **state)
     add_pod(r, "last", "data");
     RIG_AWAIT(r, 10, driver_has(driver, 1, 2));
     rig_delete_pod(r, "first");
-    kubelet_restarts(r, driver);
+    fake_restart_client(driver);
     RIG_AWAIT(r, 10, rig_phase_is(r, "first", "gone"));
     assert_true(driver_has(driver, 1, 1));
     assert_int_equal(count_in_use(r), 1);
@@ -224,7 +203,7 @@ static void a_running_pod_stays_while_its_driver_is_away_after_a_restart(void **
     add_pod(r, "p", "data");
     RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
     fake_stop(driver);
-    kubelet_restarts(r, driver);
+    fake_restart_client(driver);
     rig_pass(r, 60);
     assert_non_null(runtime_running(r, "p"));
     rig_delete_pod(r, "p");
