@@ -12,6 +12,7 @@
 #include "controllers/kubelet/host/cgroups.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/host/timing.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/upkeep/upkeep.h"
 #include "controllers/kubelet/volume/csi_drivers.h"
@@ -41,6 +42,8 @@ const char *kubelet_init(struct kubelet *k, struct arena *a)
     const char *images = val_str(k->settings->config, "imageServiceEndpoint");
     k->runtime = rpc_channel_create(k->loop, runtime, timeout_ms);
     k->images = rpc_channel_create(k->loop, images[0] != '\0' ? images : runtime, timeout_ms);
+    node_timing_watch(k, k->runtime);
+    node_timing_watch(k, k->images);
     node_events_start(k);
     node_objects_start(k);
     return NULL;

@@ -9,6 +9,7 @@ import re
 import socket
 import ssl
 import subprocess
+import time
 import unittest
 import unittest.mock
 
@@ -154,7 +155,20 @@ class Agent(KubeletCase):
         self.assertRegex(self.node.ok("GET", "/metrics/resource").decode(), re.escape(
             'container_cpu_usage_seconds_total{container="main",namespace="default",pod="sized"}')
             + r" \d\.\d+ \d{13}\n")
-        self.assertIn(b"container_memory_rss{", self.node.ok("GET", "/metrics/cadvisor"))
+        for family in "container_memory_rss", "container_cpu_cfs_periods_total":
+            self.assertGreater(self.sample("/metrics/cadvisor", family + '{container="main"'), 0)
+        for series in (
+                "kubelet_pod_start_duration_seconds_sum",
+                "kubelet_pleg_relist_duration_seconds_sum",
+                'kubelet_pod_worker_duration_seconds_sum{operation_type="create"',
+                'kubelet_runtime_operations_total{operation_type="run_podsandbox"',
+                'kubelet_cgroup_manager_duration_seconds_sum{operation_type="create"',
+                'storage_operation_duration_seconds_sum{operation_name="volume_mount"'):
+            self.assertGreater(self.sample("/metrics", series), 0)
+        for state in "actual", "desired":  # with the token's
+            self.assertEqual(
+                self.sample("/metrics", f'volume_manager_total_volumes{{state="{state}'), 2)
+        self.assertEqual(self.sample("/metrics/slis", 'kubernetes_healthcheck{name="ping"'), 1)
         self.delete("sized")
         wait_for(lambda: not glob.glob(group.replace("memory", "*")), "the cgroups to go")
 
@@ -171,6 +185,7 @@ class Agent(KubeletCase):
         wait_for(lambda: self.get("greedy")["status"].get("reason") == "Evicted")
         self.await_event("greedy", "low on resource: ephemeral-storage. Threshold quantity: 5Mi")
         self.await_event("node-1", "NodeHasDiskPressure")
+        self.assertEqual(self.sample("/metrics", 'kubelet_evictions{eviction_signal="nodefs.av'), 1)
         wait_for(lambda: condition(self.api.ok("GET", NODE), "DiskPressure") == "False")
         self.assertEqual(self.get("modest")["status"]["phase"], "Running")
 
@@ -267,6 +282,16 @@ class Agent(KubeletCase):
         self.await_log("a new certificate is in use")
         [renewal] = requests("system:node:node-1", "client-kubelet")
         self.assertIn(base64.b64decode(renewal["status"]["certificate"]).decode(), read(current))
+        end = run("openssl", "x509", "-noout", "-enddate", "-in", current).split("=")[1].strip()
+        ttl = "kubelet_certificate_manager_client_ttl_seconds"
+        wait_for(lambda: abs(
+            time.time() + self.sample("/metrics", ttl) - ssl.cert_time_to_seconds(end)) < 5)
+
+    def sample(self, path, start):
+        """The value of the first series that begins so."""
+        page = self.node.ok("GET", path).decode()
+        self.assertIn(f"\n{start}", page)
+        return float(re.search(rf"^{re.escape(start)}\S* (\S+)", page, re.MULTILINE)[1])
 
     def aged_certificate(self):
         """One that has been valid since 2001 and ends tomorrow, with its key."""

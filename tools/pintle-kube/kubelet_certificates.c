@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <limits.h>
+#include <math.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -34,6 +35,8 @@ struct renewal {
     struct pki_certificate wanted; /* its stem is that of the next key */
     const char *file;
     bool rotates;
+    int64_t until_s; /* when the certificate expires; 0: there is none */
+    struct counter *failures;
     uint64_t pause_ms;
     struct kubeconfig bootstrap; /* for a client without a valid certificate; no server: none */
 };
@@ -120,6 +123,7 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
     struct renewal *r = arg;
     struct slice pem = host_read_bytes(a, r->file);
     struct pki_validity life = pki_validity_of(pem);
+    r->until_s = life.until_s;
     int64_t percent = r->rotates ? 70 + (int64_t)(hash64(pem.data, pem.len) % 21) : 100;
     int64_t wait_s = life.from_s + (life.until_s - life.from_s) * percent / 100 - now_s();
     if (wait_s > 0) {
@@ -133,12 +137,34 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
     enum err e = starts_over ? kube_client_connect(&bootstrap, &r->bootstrap, &ec) : OK;
     e = e != OK ? e : advance(r, starts_over ? &bootstrap : r->client, task, a, &ec);
     kube_client_deinit(&bootstrap);
+    counter_add(r->failures, e != OK && e != ERR_BUSY);
     if (e == OK) {
         log_info(r->program->log, "a new certificate is in use", F_STR("path", r->file));
     } else {
         log_warn(r->program->log, "waiting for a certificate", F_STR("reason", ec.text));
     }
     return node_back_off(&r->pause_ms, ASK_FIRST_MS, ASK_MAX_MS);
+}
+
+static double seconds_left(void *arg)
+{
+    const struct renewal *r = arg;
+    return r->until_s != 0 ? (double)(r->until_s - now_s()) : INFINITY;
+}
+
+static void start_renewal(struct renewal *r)
+{
+    struct program *p = r->program;
+    metrics_callback(p->metrics,
+                     is_serving(r) ? "kubelet_certificate_manager_server_ttl_seconds"
+                                   : "kubelet_certificate_manager_client_ttl_seconds",
+                     "Time until the certificate expires", NULL, false, seconds_left, r);
+    r->failures = metrics_counter(
+        p->metrics,
+        is_serving(r) ? "kubelet_server_expiration_renew_errors"
+                      : "kubelet_certificate_manager_client_expiration_renew_errors",
+        "Failed attempts to renew the certificate", NULL);
+    node_duty_start(&r->duty, p->tasks, renew, r);
 }
 
 static struct renewal *new_renewal(struct program *p, const char *node, const char *use,
@@ -232,7 +258,7 @@ void kubelet_connect(struct program *p, const struct node_config *settings,
     r->rotates = val_bool(settings->config, "rotateCertificates");
     if (r->rotates || r->bootstrap.server != NULL) {
         use_newer_certificate(r, &config);
-        node_duty_start(&r->duty, p->tasks, renew, r);
+        start_renewal(r);
     }
     options_require(kube_client_connect(client, &config, &ec), &ec);
 }
@@ -243,7 +269,7 @@ const char *kubelet_serving_certificate(struct program *p, const struct kubelet 
     const char *hosts[] = {k->settings->name, k->facts->ips[0], k->facts->ips[1], NULL};
     r->wanted.hosts = arena_dup(p->arena, hosts, sizeof(hosts));
     r->rotates = true;
-    node_duty_start(&r->duty, p->tasks, renew, r);
+    start_renewal(r);
     while (!p->stopping && access(r->file, F_OK) != 0) {
         task_await_for(p->task, &p->stopping, r->pause_ms + ASK_FIRST_MS);
     }

@@ -8,6 +8,7 @@
 #include "api/channel/channel.h"
 #include "api/grpc/call.h"
 #include "api/kube/rpc/dial.h"
+#include "base/clock.h"
 #include "base/mem.h"
 
 /* Lives on the calling task's stack. */
@@ -37,6 +38,8 @@ struct rpc_channel {
     LIST_HEAD(, connection) connections; /* owned; the newest first */
     void (*lost)(void *arg);
     void *lost_arg;
+    rpc_ended_fn *ended;
+    void *ended_arg;
     bool stopped;
 };
 
@@ -216,15 +219,15 @@ void rpc_channel_on_loss(struct rpc_channel *channel, void (*lost)(void *arg), v
     channel->lost_arg = arg;
 }
 
-struct rpc_result rpc_call(struct rpc_channel *channel, struct task *task, struct arena *a,
-                           const struct rpc_method *method, const struct val *request)
+void rpc_channel_on_call(struct rpc_channel *channel, rpc_ended_fn *ended, void *arg)
 {
-    return rpc_call_with(channel, task, a, method, request, (struct rpc_options){0});
+    channel->ended = ended;
+    channel->ended_arg = arg;
 }
 
-struct rpc_result rpc_call_with(struct rpc_channel *channel, struct task *task, struct arena *a,
-                                const struct rpc_method *method, const struct val *request,
-                                struct rpc_options options)
+static struct rpc_result make_call(struct rpc_channel *channel, struct task *task, struct arena *a,
+                                   const struct rpc_method *method, const struct val *request,
+                                   struct rpc_options options)
 {
     uint64_t timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : channel->timeout_ms;
     uint64_t began_ms = loop_now_ms(channel->loop);
@@ -246,4 +249,24 @@ struct rpc_result rpc_call_with(struct rpc_channel *channel, struct task *task, 
         channel_drive_soon(&c->wire);
     }
     return call.result;
+}
+
+struct rpc_result rpc_call(struct rpc_channel *channel, struct task *task, struct arena *a,
+                           const struct rpc_method *method, const struct val *request)
+{
+    return rpc_call_with(channel, task, a, method, request, (struct rpc_options){0});
+}
+
+struct rpc_result rpc_call_with(struct rpc_channel *channel, struct task *task, struct arena *a,
+                                const struct rpc_method *method, const struct val *request,
+                                struct rpc_options options)
+{
+    rpc_ended_fn *ended = channel->ended; /* the channel may be destroyed during the call */
+    void *arg = channel->ended_arg;
+    uint64_t began_ns = clock_now_ns(clock_real());
+    struct rpc_result result = make_call(channel, task, a, method, request, options);
+    if (ended != NULL) {
+        ended(arg, a, method, result.code, began_ns);
+    }
+    return result;
 }

@@ -56,6 +56,10 @@ void rpc_channel_stop(struct rpc_channel *channel);
 void rpc_channel_destroy(struct rpc_channel **channel);
 /* Call `lost` whenever a connection has ended. */
 void rpc_channel_on_loss(struct rpc_channel *channel, void (*lost)(void *arg), void *arg);
+/* Tell `ended` of each call, with the caller's arena and the monotonic time of its start. */
+typedef void rpc_ended_fn(void *arg, struct arena *a, const struct rpc_method *method,
+                          uint32_t code, uint64_t began_ns);
+void rpc_channel_on_call(struct rpc_channel *channel, rpc_ended_fn *ended, void *arg);
 
 /* Suspend the task until the call has ended. `request` may be NULL. */
 struct rpc_result rpc_call(struct rpc_channel *channel, struct task *task, struct arena *a,

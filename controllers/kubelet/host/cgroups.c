@@ -1,4 +1,4 @@
-/* cgroups.c - make, measure and remove control groups.
+/* cgroups.c - make and remove control groups.
  *
  * Limits are always written to the groups' files. With the systemd driver, systemd first gets the
  * same limits for the slice, so that it does not undo them.
@@ -17,7 +17,7 @@
 #include "controllers/kubelet/host/cgroup_limits.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/host/files.h"
-#include "controllers/kubelet/kubelet.h"
+#include "controllers/kubelet/host/timing.h"
 #include "controllers/kubelet/pod/resources.h"
 
 static const char *const classes[] = {"", "/burstable", "/besteffort"};
@@ -45,9 +45,8 @@ static const char *group_of(const struct kubelet *k, struct arena *a, const char
     return k->cgroups->systemd ? cgroup_slice_path(a, path) : path;
 }
 
-/* `file` begins with its controller's name. */
-static const char *directory_of(const struct kubelet *k, struct arena *a, const char *group,
-                                const char *file)
+const char *cgroups_directory(const struct kubelet *k, struct arena *a, const char *group,
+                              const char *file)
 {
     int controller_len = k->facts->cgroup_v2 ? 0 : (int)strcspn(file, ".");
     return str_printf(a, "%s/%.*s%s", k->facts->cgroup_mount, controller_len, file, group);
@@ -56,7 +55,7 @@ static const char *directory_of(const struct kubelet *k, struct arena *a, const 
 static const char *path_of(const struct kubelet *k, struct arena *a, const char *group,
                            const char *file)
 {
-    return host_join(a, directory_of(k, a, group, file), file);
+    return host_join(a, cgroups_directory(k, a, group, file), file);
 }
 
 static const char *systemctl(struct task *task, struct arena *a, const char *verb,
@@ -108,7 +107,7 @@ static const char *apply(struct kubelet *k, struct task *task, struct arena *a, 
         fault = systemctl(task, a, "start", group, "");
     }
     for (size_t i = 0; fault == NULL && i < ARRAY_LEN(controllers); i++) {
-        fault = host_make_dirs(a, directory_of(k, a, group, controllers[i]), 0755);
+        fault = host_make_dirs(a, cgroups_directory(k, a, group, controllers[i]), 0755);
     }
     return fault != NULL ? fault : write_limits(k, a, group, limits);
 }
@@ -146,7 +145,7 @@ static const char *reserve(struct kubelet *k, struct task *task, struct arena *a
     if (k->cgroups->systemd && strchr(basename(group), '.') == NULL) {
         group = cgroup_slice_path(a, group);
     }
-    if (access(directory_of(k, a, group, "memory"), F_OK) != 0) {
+    if (access(cgroups_directory(k, a, group, "memory"), F_OK) != 0) {
         return str_printf(a, "%sReservedCgroup: the group %s does not exist", owner, group);
     }
     const struct cgroup_limits limits = {
@@ -245,7 +244,10 @@ const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena
         memcmp(&known->limits, &limits, offsetof(struct cgroup_limits, partial)) == 0) {
         return NULL;
     }
+    const char *label = known == NULL ? "operation_type=\"create\"" : "operation_type=\"update\"";
+    uint64_t began_ns = node_timing_begin();
     const char *fault = apply(k, task, a, cgroups_pod_parent(k, a, pod), limits);
+    node_timing_end(k, TIMING_CGROUP, label, began_ns);
     forget(k->cgroups, slice_str(uid));
     if (fault != NULL) {
         return fault;
@@ -286,10 +288,10 @@ static const char *remove_everywhere(struct kubelet *k, struct task *task, struc
     /* A pod's group is found by its memory directory, so that one goes last. */
     VAL_EACH (hierarchy, k->facts->cgroup_v2 ? NULL : host_list(a, k->facts->cgroup_mount)) {
         if (fault == NULL && !str_eq(hierarchy->string, "memory")) {
-            fault = remove_group(a, directory_of(k, a, group, hierarchy->string));
+            fault = remove_group(a, cgroups_directory(k, a, group, hierarchy->string));
         }
     }
-    return fault != NULL ? fault : remove_group(a, directory_of(k, a, group, "memory"));
+    return fault != NULL ? fault : remove_group(a, cgroups_directory(k, a, group, "memory"));
 }
 
 const char *cgroups_pod_remove(struct kubelet *k, struct task *task, struct arena *a,
@@ -299,8 +301,11 @@ const char *cgroups_pod_remove(struct kubelet *k, struct task *task, struct aren
     forget(k->cgroups, slice_str(uid));
     for (size_t i = 0; fault == NULL && i < ARRAY_LEN(classes); i++) {
         const char *group = group_of(k, a, str_printf(a, "%s/pod%s", classes[i], uid));
-        if (strchr(uid, '/') == NULL && access(directory_of(k, a, group, "memory"), F_OK) == 0) {
+        if (strchr(uid, '/') == NULL &&
+            access(cgroups_directory(k, a, group, "memory"), F_OK) == 0) {
+            uint64_t began_ns = node_timing_begin();
             fault = remove_everywhere(k, task, a, group);
+            node_timing_end(k, TIMING_CGROUP, "operation_type=\"destroy\"", began_ns);
         }
     }
     return fault != NULL ? fault : weigh_burstable(k, task, a);
@@ -310,7 +315,8 @@ struct val *cgroups_pod_uids(const struct kubelet *k, struct arena *a)
 {
     struct val *uids = val_new_list(a);
     for (size_t i = 0; i < ARRAY_LEN(classes); i++) {
-        VAL_EACH (name, host_list(a, directory_of(k, a, group_of(k, a, classes[i]), "memory"))) {
+        VAL_EACH (name,
+                  host_list(a, cgroups_directory(k, a, group_of(k, a, classes[i]), "memory"))) {
             const char *uid = cgroup_pod_uid(a, name->string);
             if (uid != NULL) {
                 val_push(uids, val_new_str(a, uid));
@@ -318,27 +324,4 @@ struct val *cgroups_pod_uids(const struct kubelet *k, struct arena *a)
         }
     }
     return uids;
-}
-
-struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, const char *group)
-{
-    bool v2 = k->facts->cgroup_v2;
-    const char *cpu = host_read(a, path_of(k, a, group, v2 ? "cpu.stat" : "cpuacct.usage"));
-    const char *used =
-        host_read(a, path_of(k, a, group, v2 ? "memory.current" : "memory.usage_in_bytes"));
-    const char *memory = host_read(a, path_of(k, a, group, "memory.stat"));
-    struct cgroup_usage usage = {
-        .cpu_ns = v2 ? host_number_in(cpu, "usage_usec ") * 1000 : host_number_in(cpu, ""),
-        .memory_bytes = host_number_in(used, ""),
-        .rss_bytes = host_number_in(memory, v2 ? "anon " : "total_rss "),
-        .n_faults = host_number_in(memory, v2 ? "pgfault " : "total_pgfault "),
-        .n_major_faults = host_number_in(memory, v2 ? "pgmajfault " : "total_pgmajfault "),
-        .n_processes = host_number_in(host_read(a, path_of(k, a, group, "pids.current")), ""),
-    };
-    if (used[0] == '\0') { /* the top of v2 has no memory.current */
-        usage.memory_bytes = usage.rss_bytes + host_number_in(memory, "file ");
-    }
-    int64_t inactive = host_number_in(memory, v2 ? "inactive_file " : "total_inactive_file ");
-    usage.working_set_bytes = usage.memory_bytes > inactive ? usage.memory_bytes - inactive : 0;
-    return usage;
 }

@@ -18,6 +18,7 @@ MUST_CHECK const char *cgroups_start(struct kubelet *k, struct task *task, struc
                                      const char *driver);
 void cgroups_destroy(struct kubelet *k);
 
+const char *cgroups_of_all_pods(const struct kubelet *k, struct arena *a);
 /* The sandbox's cgroup_parent. */
 const char *cgroups_pod_parent(const struct kubelet *k, struct arena *a, const struct val *pod);
 /* Make the pod's group, or set its limits to those of `pod`, as a resize needs. */
@@ -28,6 +29,11 @@ MUST_CHECK const char *cgroups_pod_remove(struct kubelet *k, struct task *task, 
                                           const char *uid);
 /* The UIDs of the pods that have a group. */
 struct val *cgroups_pod_uids(const struct kubelet *k, struct arena *a);
+/* The directory of a group that has `file`, whose name begins with that of its controller. */
+const char *cgroups_directory(const struct kubelet *k, struct arena *a, const char *group,
+                              const char *file);
+
+/* --- cgroup_usage.c --- */
 
 struct cgroup_usage {
     int64_t cpu_ns;
@@ -37,6 +43,21 @@ struct cgroup_usage {
 };
 /* `group` is "/" for the machine, cgroups_of_all_pods or a cgroups_pod_parent. */
 struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, const char *group);
-const char *cgroups_of_all_pods(const struct kubelet *k, struct arena *a);
+
+struct cgroup_io {
+    struct cgroup_io *next;
+    const char *device;
+    int64_t read_bytes, written_bytes, n_reads, n_writes;
+};
+
+/* What the runtime's statistics leave out. */
+struct cgroup_details {
+    int64_t n_periods, n_throttled_periods; /* of the CPU limit */
+    int64_t cache_bytes, swap_bytes;
+    struct cgroup_io *io;
+};
+/* All zero if the container has no group of its own, as in a virtual machine. */
+struct cgroup_details cgroups_container_details(const struct kubelet *k, struct arena *a,
+                                                const char *pod_group, const char *id);
 
 #endif

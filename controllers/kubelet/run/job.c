@@ -22,12 +22,36 @@ static const struct {
     [POD_PROBE] = {"probe", pod_job_probe, false},
 };
 
+static bool starts(enum pod_action_kind kind)
+{
+    return kind == POD_RUN_SANDBOX || kind == POD_START_CONTAINER;
+}
+
+static void record_times(const struct pod_job *job, uint64_t began_ns)
+{
+    enum pod_action_kind kind = job->action.kind;
+    if (kind <= POD_PURGE) {
+        node_timing_end(job->k, TIMING_POD_ACTION,
+                        starts(kind) ? "operation_type=\"create\"" : "operation_type=\"sync\"",
+                        began_ns);
+    }
+    struct pod_record *r = job->record;
+    if (kind == POD_START_CONTAINER && job->outcome.fault == NULL && r->arrived_ns != 0) {
+        if (job->action.number == 0) { /* else the pod ran before this kubelet did */
+            node_timing_end(job->k, TIMING_POD_START, NULL, r->arrived_ns);
+        }
+        r->arrived_ns = 0;
+    }
+}
+
 static void run(struct task *task, void *arg)
 {
     struct pod_job *job = arg;
     struct pod_record *r = job->record;
     enum pod_action_kind kind = job->action.kind;
+    uint64_t began_ns = node_timing_begin();
     job->outcome.fault = kinds[kind].run(job);
+    record_times(job, began_ns);
     if (job->outcome.fault != NULL && kind != POD_PROBE && !job->canceled) {
         log_warn(job->k->log, "an action for a pod failed",
                  F_STR("pod", meta_key(job->a, job->pod)), F_STR("action", kinds[kind].name),
@@ -79,8 +103,7 @@ void pod_jobs_cancel(struct pod_record *r)
     struct pod_job *job = NULL;
     LIST_FOREACH (job, &r->jobs, link) {
         enum pod_action_kind kind = job->action.kind;
-        bool starts = kind == POD_RUN_SANDBOX || kind == POD_START_CONTAINER;
-        if (r->pods->stopping || (starts && r->machine.stage >= POD_ENDING) ||
+        if (r->pods->stopping || (starts(kind) && r->machine.stage >= POD_ENDING) ||
             (kind > POD_PURGE && r->machine.stage >= POD_STOPPED)) {
             job->canceled = true;
             task_wake(job->task);

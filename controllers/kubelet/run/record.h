@@ -24,6 +24,7 @@
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/host/timing.h"
 #include "controllers/kubelet/pod/config.h"
 #include "controllers/kubelet/pod/machine.h"
 #include "controllers/kubelet/pod/manifest.h"
@@ -47,7 +48,8 @@ struct pod_record {
     char *file;       /* owned: the manifest of a static pod */
     uint64_t content; /* the hash of that manifest */
     struct pod_machine machine;
-    uint64_t arrival; /* its place in the order of admission */
+    uint64_t arrival;    /* its place in the order of admission */
+    uint64_t arrived_ns; /* 0 once this kubelet has started one of its containers */
     bool admitted;
     uint64_t second_look_ms; /* when a refused pod is judged for good */
     bool wants_resize;
@@ -84,6 +86,7 @@ struct node_pods {
 
     struct node_duty relister;
     uint64_t started_ms, relisted_ms;
+    uint64_t relist_began_ns;     /* 0 before the first */
     bool static_known, all_known; /* every such pod in the runtime has a record */
 
     struct node_duty manifest_reader, mirror_keeper;

@@ -80,8 +80,13 @@ uint64_t pods_relist(void *arg, struct task *task, struct arena *a)
     struct node_pods *pods = arg;
     struct kubelet *k = pods->k;
     pods_trim_when_quiet(pods);
+    if (pods->relist_began_ns != 0) {
+        node_timing_end(k, TIMING_RELIST_INTERVAL, NULL, pods->relist_began_ns);
+    }
+    pods->relist_began_ns = node_timing_begin();
     struct rpc_result sandboxes = rpc_call(k->runtime, task, a, &cri_list_pod_sandbox, NULL);
     struct rpc_result containers = rpc_call(k->runtime, task, a, &cri_list_containers, NULL);
+    node_timing_end(k, TIMING_RELIST, NULL, pods->relist_began_ns);
     if (sandboxes.code != 0 || containers.code != 0 || pods->stopping) {
         return EAGER_MS;
     }

@@ -4,8 +4,10 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/timestamp.h"
 #include "base/metrics.h"
+#include "controllers/frame/meta.h"
 #include "controllers/kubelet/serve/visit.h"
 #include "controllers/kubelet/upkeep/stats.h"
+#include "controllers/kubelet/volume/volumes.h"
 
 #define PROBES "prober_"
 
@@ -14,9 +16,10 @@
 #define POD(field) OF_POD, offsetof(struct pod_stats, field)
 #define LINK(field) OF_LINK, offsetof(struct link_stats, field)
 #define CONTAINER(field) OF_CONTAINER, offsetof(struct container_stats, field)
+#define DEVICE(field) OF_DEVICE, offsetof(struct cgroup_io, field)
 #define CLAIM(field) OF_CLAIM, offsetof(struct disk_stats, field)
 
-enum level { OF_NODE, OF_POD, OF_LINK, OF_CONTAINER, OF_CLAIM };
+enum level { OF_NODE, OF_POD, OF_LINK, OF_CONTAINER, OF_DEVICE, OF_CLAIM };
 
 struct family {
     const char *name; /* a counter's ends with _total */
@@ -37,15 +40,28 @@ static const struct family resource_families[] = {
 };
 
 static const struct family cadvisor_families[] = {
+    {"container_cpu_cfs_periods_total", CONTAINER(details.n_periods), "Periods of the CPU limit"},
+    {"container_cpu_cfs_throttled_periods_total", CONTAINER(details.n_throttled_periods),
+     "Periods in which the limit was reached"},
     {"container_cpu_usage_seconds_total", CONTAINER(load.usage.cpu_ns), "CPU time used"},
+    {"container_fs_reads_bytes_total", DEVICE(read_bytes), "Bytes read"},
+    {"container_fs_reads_total", DEVICE(n_reads), "Reads"},
     {"container_fs_usage_bytes", CONTAINER(layer.used.bytes), "Size of the writable layer"},
+    {"container_fs_writes_bytes_total", DEVICE(written_bytes), "Bytes written"},
+    {"container_fs_writes_total", DEVICE(n_writes), "Writes"},
+    {"container_memory_cache", CONTAINER(details.cache_bytes), "Page cache"},
     {"container_memory_rss", CONTAINER(load.usage.rss_bytes), "Anonymous memory"},
+    {"container_memory_swap", CONTAINER(details.swap_bytes), "Swap in use"},
     {"container_memory_usage_bytes", CONTAINER(load.usage.memory_bytes), "Memory with caches"},
     {"container_memory_working_set_bytes", CONTAINER(load.usage.working_set_bytes), "Working set"},
     {"container_network_receive_bytes_total", LINK(rx_bytes), "Bytes received"},
     {"container_network_receive_errors_total", LINK(rx_errors), "Receive errors"},
+    {"container_network_receive_packets_dropped_total", LINK(rx_drops), "Dropped on receipt"},
+    {"container_network_receive_packets_total", LINK(rx_packets), "Packets received"},
     {"container_network_transmit_bytes_total", LINK(tx_bytes), "Bytes sent"},
     {"container_network_transmit_errors_total", LINK(tx_errors), "Send errors"},
+    {"container_network_transmit_packets_dropped_total", LINK(tx_drops), "Dropped on sending"},
+    {"container_network_transmit_packets_total", LINK(tx_packets), "Packets sent"},
     {"container_start_time_seconds", CONTAINER(load.start_us), "Start, since 1970"},
     {0},
 };
@@ -81,13 +97,17 @@ static void add_gauge(struct page *p, const char *name, const char *help, const 
     bytes_printf(&p->text, "%s%s %" PRId64 "\n", name, labels, value);
 }
 
-/* metrics-server expects the labels in this order. `container` and `claim` may be NULL. */
+/* metrics-server expects the labels in this order. The last three may be NULL. */
 static const char *labels_of(const struct page *p, const struct pod_stats *pod,
-                             const struct container_stats *container, const char *claim)
+                             const struct container_stats *container, const char *device,
+                             const char *claim)
 {
     struct bytes labels = {0};
     if (container != NULL) {
         metrics_label(&labels, "container", container->name);
+    }
+    if (device != NULL) {
+        metrics_label(&labels, "device", device);
     }
     if (container != NULL && p->with_images) {
         metrics_label(&labels, "image", container->image);
@@ -124,16 +144,21 @@ static void add_sample(struct page *p, const struct family *f, const char *label
 static void add_pod(struct page *p, const struct family *f, const struct pod_stats *pod)
 {
     if (f->level == OF_POD) {
-        add_sample(p, f, labels_of(p, pod, NULL, NULL), pod);
+        add_sample(p, f, labels_of(p, pod, NULL, NULL, NULL), pod);
     } else if (f->level == OF_LINK && pod->network.main != NULL) {
-        add_sample(p, f, labels_of(p, pod, NULL, NULL), pod->network.main);
+        add_sample(p, f, labels_of(p, pod, NULL, NULL, NULL), pod->network.main);
     }
-    LINKED_EACH (container, f->level == OF_CONTAINER ? pod->containers : NULL) {
-        add_sample(p, f, labels_of(p, pod, container, NULL), container);
+    LINKED_EACH (container, pod->containers) {
+        if (f->level == OF_CONTAINER) {
+            add_sample(p, f, labels_of(p, pod, container, NULL, NULL), container);
+        }
+        LINKED_EACH (io, f->level == OF_DEVICE ? container->details.io : NULL) {
+            add_sample(p, f, labels_of(p, pod, container, io->device, NULL), io);
+        }
     }
     LINKED_EACH (volume, f->level == OF_CLAIM ? pod->volumes : NULL) {
         if (volume->disk.has_size) {
-            add_sample(p, f, labels_of(p, pod, NULL, volume->claim), &volume->disk);
+            add_sample(p, f, labels_of(p, pod, NULL, NULL, volume->claim), &volume->disk);
         }
     }
 }
@@ -191,7 +216,8 @@ void visit_resource_metrics(struct node_visit *v)
 void visit_cadvisor_metrics(struct node_visit *v)
 {
     struct page p = {.visit = v, .with_images = true};
-    bool failed = add_families(&p, cadvisor_families, STATS_CONTAINERS | STATS_NETWORK) == NULL;
+    bool failed = add_families(&p, cadvisor_families,
+                               STATS_CONTAINERS | STATS_DETAILS | STATS_NETWORK) == NULL;
     add_gauge(&p, "container_scrape_error", "1 if the runtime gave no statistics", "", failed);
     add_gauge(&p, "machine_cpu_cores", "Logical processors", "", v->kubelet->facts->n_cpus);
     add_gauge(&p, "machine_memory_bytes", "Installed memory", "", v->kubelet->facts->memory_bytes);
@@ -205,10 +231,16 @@ void visit_metrics(struct node_visit *v)
     struct pod_views pods = pods_list(v->kubelet, v->arena);
     int64_t n_pods = 0;
     int64_t n_containers = 0;
+    int64_t n_wanted_volumes = 0;
+    int64_t n_volumes = 0;
     for (size_t i = 0; i < pods.n; i++) {
         n_pods += cri_running(pods.items[i].seen.sandboxes) != NULL;
         LINKED_EACH (container, pods.items[i].seen.containers) {
             n_containers += container->state == CRI_RUNNING;
+        }
+        LINKED_EACH (volume, node_volumes_of(v->kubelet, meta_uid(pods.items[i].object))) {
+            n_wanted_volumes += volume->wanted;
+            n_volumes += volume->path != NULL;
         }
     }
     add_gauge(&p, "kubelet_node_name", "Always 1",
@@ -216,6 +248,13 @@ void visit_metrics(struct node_visit *v)
     add_gauge(&p, "kubelet_running_pods", "Pods with a running sandbox", "", n_pods);
     add_gauge(&p, "kubelet_running_containers", "Containers", "{container_state=\"running\"}",
               n_containers);
+    add_gauge(&p, "volume_manager_total_volumes", "Volumes that are set up, and that are wanted",
+              "{state=\"actual_state_of_world\"}", n_volumes);
+    bytes_printf(&p.text,
+                 "volume_manager_total_volumes{state=\"desired_state_of_world\"} %" PRId64 "\n",
+                 n_wanted_volumes);
+    add_gauge(&p, "kubernetes_build_info", "Always 1",
+              str_printf(v->arena, "{git_version=\"%s\"}", v->kubelet->settings->version), 1);
     add_registry(&p, false);
     send_page(&p);
 }
@@ -224,5 +263,16 @@ void visit_probe_metrics(struct node_visit *v)
 {
     struct page p = {.visit = v};
     add_registry(&p, true);
+    send_page(&p);
+}
+
+/* The checks of /healthz pass whenever the loop answers. */
+void visit_health_metrics(struct node_visit *v)
+{
+    struct page p = {.visit = v};
+    add_head(&p, "kubernetes_healthcheck", "1 while the check passes");
+    STRINGS_EACH (check, STRINGS("log", "ping", "syncloop")) {
+        bytes_printf(&p.text, "kubernetes_healthcheck{name=\"%s\",type=\"healthz\"} 1\n", *check);
+    }
     send_page(&p);
 }

@@ -130,6 +130,7 @@ static const struct route {
     {"/metrics/resource", "GET", "metrics", NODE_PORT_READ_ONLY, visit_resource_metrics},
     {"/metrics/cadvisor", "GET", "metrics", NODE_PORT_READ_ONLY, visit_cadvisor_metrics},
     {"/metrics/probes", "GET", "metrics", NODE_PORT_READ_ONLY, visit_probe_metrics},
+    {"/metrics/slis", "GET", "metrics", NODE_PORT_READ_ONLY, visit_health_metrics},
     {"/configz", "GET", "configz proxy", NODE_PORT_SECURE, visit_config},
     {"/runningpods", "GET", "pods proxy", NODE_PORT_SECURE, visit_pods},
     {"/logs/", "GET", "log", NODE_PORT_SECURE, visit_system_logs},

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "api/kube/object/pod.h"
+#include "base/metrics.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/report.h"
 #include "controllers/kubelet/host/files.h"
@@ -16,6 +17,11 @@
 #define START_PERIOD_MS 2000u /* until the pods are known */
 #define CLEANUP_WAIT_S 30     /* beyond the grace period; then the next pod may be evicted */
 #define STORAGE "ephemeral-storage"
+
+/* A pod's own limits, by their names in the metrics. */
+#define VOLUME_LIMIT "emptydirfs.limit"
+#define POD_LIMIT "ephemeralpodfs.limit"
+#define CONTAINER_LIMIT "ephemeralcontainerfs.limit"
 
 static const char *bytes_text(struct arena *a, int64_t bytes)
 {
@@ -32,8 +38,28 @@ static bool find_pod(const struct kubelet *k, const struct pod_stats *stats, str
     return stats != NULL && pods_find_uid(k, stats->uid, pod) && is_evictable(pod);
 }
 
-static void evict(struct kubelet *k, const struct pod_view *pod, struct pod_eviction eviction)
+static struct counter *evictions(const struct kubelet *k, struct arena *a, const char *signal)
 {
+    return metrics_counter(k->metrics, "kubelet_evictions", "Evicted pods",
+                           str_printf(a, "eviction_signal=\"%s\"", signal));
+}
+
+void upkeep_declare_evictions(const struct kubelet *k)
+{
+    struct arena *a = xarena_create(0);
+    for (size_t i = 0; i < N_SIGNALS; i++) {
+        evictions(k, a, eviction_signals[i].name);
+    }
+    STRINGS_EACH (limit, STRINGS(VOLUME_LIMIT, POD_LIMIT, CONTAINER_LIMIT)) {
+        evictions(k, a, *limit);
+    }
+    arena_destroy(&a);
+}
+
+static void evict(struct kubelet *k, struct arena *a, const struct pod_view *pod,
+                  const char *signal, struct pod_eviction eviction)
+{
+    counter_add(evictions(k, a, signal), 1);
     eviction.reason = "Evicted";
     pod_event(k, pod->object, NULL, "Warning", eviction.reason, "%s", eviction.message);
     pods_evict(k, val_str(pod->object, "metadata.uid"), &eviction);
@@ -182,7 +208,7 @@ uint64_t upkeep_pressure(void *arg, struct task *task, struct arena *a)
         return pause_ms;
     }
     int64_t grace_s = met->hard ? 0 : val_int(k->settings->config, "evictionMaxPodGracePeriod");
-    evict(k, &pod,
+    evict(k, a, &pod, eviction_signals[signal].name,
           (struct pod_eviction){.message = explain(a, pod.object, stats, met, levels[signal]),
                                 .grace_s = grace_s != 0 ? grace_s : 1,
                                 .disruption = true});
@@ -210,20 +236,22 @@ static bool exceeds(int64_t used, const struct val *limit)
     return bytes_max > 0 && used > bytes_max;
 }
 
-/* NULL for a pod within its limits. */
+/* Returns the message and sets *signal; NULL for a pod within its limits. */
 static const char *broken_limit(struct arena *a, const struct val *pod,
-                                const struct pod_stats *stats)
+                                const struct pod_stats *stats, const char **signal)
 {
     LINKED_EACH (volume, stats->volumes) {
         const struct val *limit = val_at(
             val_find(val_at(pod, "spec.volumes"), "name", volume->name), "emptyDir.sizeLimit");
         if (exceeds(volume->disk.used.bytes, limit)) {
+            *signal = VOLUME_LIMIT;
             return str_printf(a, "Usage of EmptyDir volume \"%s\" exceeds the limit \"%s\". ",
                               volume->name, val_str(limit, ""));
         }
     }
     const struct val *total = val_get(pod_limits(a, pod, 0), STORAGE);
     if (exceeds(stats->storage.used.bytes, total)) {
+        *signal = POD_LIMIT;
         return str_printf(
             a, "Pod ephemeral local storage usage exceeds the total limit of containers %s. ",
             val_str(total, ""));
@@ -232,6 +260,7 @@ static const char *broken_limit(struct arena *a, const struct val *pod,
         const char *name = val_str(container, "name");
         const struct val *limit = val_at(container, "resources.limits." STORAGE);
         if (exceeds(container_usage(stats, name, STORAGE), limit)) {
+            *signal = CONTAINER_LIMIT;
             return str_printf(a, "Container %s exceeded its local ephemeral storage limit \"%s\". ",
                               name, val_str(limit, ""));
         }
@@ -255,9 +284,11 @@ uint64_t upkeep_storage_limits(void *arg, struct task *task, struct arena *a)
                : NULL;
     LINKED_EACH (stats, node != NULL ? node->pods : NULL) {
         struct pod_view pod;
-        const char *message = find_pod(k, stats, &pod) ? broken_limit(a, pod.object, stats) : NULL;
+        const char *signal = NULL;
+        const char *message =
+            find_pod(k, stats, &pod) ? broken_limit(a, pod.object, stats, &signal) : NULL;
         if (message != NULL) {
-            evict(k, &pod, (struct pod_eviction){.message = message, .grace_s = 1});
+            evict(k, a, &pod, signal, (struct pod_eviction){.message = message, .grace_s = 1});
         }
     }
     return PERIOD_MS;

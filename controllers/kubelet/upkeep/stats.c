@@ -142,12 +142,20 @@ static struct network_stats network_of(struct arena *a, const char *process)
         if (numbers == NULL || str_eq(name, "lo") || str_starts(name, "veth")) {
             continue;
         }
-        int64_t columns[11];
+        int64_t columns[12];
         for (size_t i = 0; i < ARRAY_LEN(columns); i++) {
             columns[i] = strtoll(numbers, &numbers, 10);
         }
         LINKED_APPEND(link, a, tail);
-        *link = (struct link_stats){NULL, name, columns[0], columns[2], columns[8], columns[10]};
+        *link = (struct link_stats){.name = name,
+                                    .rx_bytes = columns[0],
+                                    .rx_packets = columns[1],
+                                    .rx_errors = columns[2],
+                                    .rx_drops = columns[3],
+                                    .tx_bytes = columns[8],
+                                    .tx_packets = columns[9],
+                                    .tx_errors = columns[10],
+                                    .tx_drops = columns[11]};
         network.main = str_eq(name, "eth0") ? link : network.main;
     }
     return network;
@@ -250,6 +258,10 @@ static void describe_containers(struct survey *s, const struct pod_view *view,
         container->image = str_copy(a, run->image);
         container->load =
             load_of(s, run->id, run->started_us, stats->usage, quantity_value(quantity_of(limit)));
+        if ((s->parts & STATS_DETAILS) != 0) {
+            const char *group = cgroups_pod_parent(s->kubelet, a, view->object);
+            container->details = cgroups_container_details(s->kubelet, a, group, run->id);
+        }
         add_used(&container->layer, stats->layer.used);
         if ((s->parts & STATS_DISK) != 0) {
             const char *log = run->log_path;

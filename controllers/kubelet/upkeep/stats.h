@@ -14,8 +14,9 @@
 enum stats_part {
     STATS_CONTAINERS = 1,
     STATS_NETWORK = 2,
-    STATS_DISK = 4,   /* walks logs and the pods' own volumes */
-    STATS_CLAIMS = 8, /* persistent volumes; one that does not answer has no size */
+    STATS_DISK = 4,     /* walks logs and the pods' own volumes */
+    STATS_CLAIMS = 8,   /* persistent volumes; one that does not answer has no size */
+    STATS_DETAILS = 16, /* of containers; reads their cgroups */
 };
 
 struct load_stats {
@@ -28,7 +29,8 @@ struct load_stats {
 struct link_stats {
     struct link_stats *next;
     const char *name;
-    int64_t rx_bytes, rx_errors, tx_bytes, tx_errors;
+    int64_t rx_bytes, rx_packets, rx_errors, rx_drops;
+    int64_t tx_bytes, tx_packets, tx_errors, tx_drops;
 };
 
 struct network_stats {
@@ -40,6 +42,7 @@ struct container_stats {
     struct container_stats *next;
     const char *name, *id, *image;
     struct load_stats load;
+    struct cgroup_details details;
     struct disk_stats layer, logs;
 };
 

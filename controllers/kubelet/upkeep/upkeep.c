@@ -55,6 +55,7 @@ void node_upkeep_start(struct kubelet *k)
         upkeep_pressure, upkeep_storage_limits, upkeep_images, upkeep_logs, upkeep_shutdown, sweep};
     k->upkeep = xcalloc(1, sizeof(*k->upkeep));
     k->upkeep->thresholds = thresholds_of(k->settings->config);
+    upkeep_declare_evictions(k);
     for (size_t i = 0; i < UPKEEP_DUTIES; i++) {
         node_duty_start(&k->upkeep->duties[i], k->tasks, duties[i], k);
     }

@@ -42,4 +42,7 @@ int64_t upkeep_free_images(struct kubelet *k, struct task *task, struct arena *a
 struct claim_probe *claim_probe_begin(struct kubelet *k, const struct volume_state *volume);
 struct disk_stats claim_probe_end(struct claim_probe *probe, struct task *task);
 
+/* eviction.c: start its counters at 0. Prometheus sees no rise in a series that begins at 1. */
+void upkeep_declare_evictions(const struct kubelet *k);
+
 #endif

@@ -12,6 +12,7 @@
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/plugins.h"
+#include "controllers/kubelet/host/timing.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/volume/internal.h"
 #include "controllers/kubelet/volume/sub_path.h"
@@ -224,6 +225,18 @@ static const char *folder_name(struct arena *a, const struct val *pv)
     return str_join(a, str_split(a, meta_name(pv), '/'), "~");
 }
 
+static const char *set_up_timed(struct volume_job *job, const struct kind *kind)
+{
+    uint64_t began_ns = node_timing_begin();
+    const char *fault = kind->set_up(job);
+    const char *labels = str_printf(
+        job->arena,
+        "operation_name=\"volume_mount\",status=\"%s\",volume_plugin=\"kubernetes.io/%s\"",
+        fault == NULL ? "success" : "fail-unknown", strchr(kind->folder, '~') + 1);
+    node_timing_end(job->kubelet, TIMING_VOLUME, labels, began_ns);
+    return fault;
+}
+
 static const char *run_job(struct volume_job *job, const struct val *volume)
 {
     struct arena *a = job->arena;
@@ -257,7 +270,7 @@ static const char *run_job(struct volume_job *job, const struct val *volume)
     if (kind->set_up == volume_csi) {
         keep_text(&job->state->csi_directory, job->path);
     }
-    fault = kind->set_up(job);
+    fault = set_up_timed(job, kind);
     if (fault == NULL) {
         keep_text(&job->state->path, job->path);
         job->state->read_only = job->read_only;
@@ -277,6 +290,7 @@ static const char *set_up_one(struct volume_job *job, const struct val *volume)
         !(is_used(job->pod, "volumeMounts", name) || is_used(job->pod, "volumeDevices", name))) {
         return NULL;
     }
+    job->state->wanted = true;
     if (job->state->due_us > kubelet_now_us()) {
         job->renew_at_us = job->state->due_us;
         return NULL;

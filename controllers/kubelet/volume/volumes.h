@@ -21,6 +21,7 @@ struct volume_state {
     char *path;          /* NULL until it is set up */
     char *claim;         /* its name; NULL for other volumes */
     char *csi_directory; /* NULL unless a CSI driver has the volume */
+    bool wanted;         /* a container uses it */
     bool read_only, relabel;
     bool projected; /* the kubelet writes its files */
     bool block;
