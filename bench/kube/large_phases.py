@@ -33,6 +33,7 @@ class Phases:
         self.team_pods = sum(self.sizes)
         self.teams = [f"team-{i}" for i in range(plane.arguments.pods // self.team_pods)]
         self.deadline = 0.0
+        self.version = 1
         self.failures: list[str] = []  # of the administrator's requests
 
     def until(self, is_done: Callable[[], bool]) -> None:
@@ -69,6 +70,10 @@ class Phases:
         self.nodes.ask(f"join {self.n_nodes}")
         self.until_all_watch()
 
+    def add_namespace(self, name: str) -> None:
+        self.write("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
+        self.until(lambda: self.exists(f"/api/v1/namespaces/{name}/serviceaccounts", "default"))
+
     def fill(self, team: str) -> None:
         """Every second Deployment has a Service."""
         def add(i: int) -> None:
@@ -79,8 +84,7 @@ class Phases:
                 self.write("POST", f"/api/v1/namespaces/{team}/services", {
                     "metadata": {"name": name},
                     "spec": {"selector": {"app": name}, "ports": [{"port": 8080}]}})
-        self.write("POST", "/api/v1/namespaces", {"metadata": {"name": team}})
-        self.until(lambda: self.exists(f"/api/v1/namespaces/{team}/serviceaccounts", "default"))
+        self.add_namespace(team)
         self.for_each_app(add)
 
     def deploy(self) -> None:
@@ -115,7 +119,8 @@ class Phases:
     def roll(self) -> None:
         before = self.nodes.ask()
         path = f"/apis/apps/v1/namespaces/{self.teams[0]}/deployments"
-        patch = {"spec": {"template": {"metadata": {"labels": {"version": "2"}}}}}
+        self.version += 1
+        patch = {"spec": {"template": {"metadata": {"labels": {"version": str(self.version)}}}}}
         self.for_each_app(lambda i: self.write("PATCH", f"{path}/app-{i}", patch))
         self.until_started(before.started + self.team_pods)
         self.until(lambda: self.nodes.ask().stopped >= before.stopped + self.team_pods)
