@@ -103,7 +103,8 @@ class Go(unittest.TestCase):
             result = subprocess.run([program, scenario], cwd=f"{ROOT}/tests/interop/kube", env=env,
                                     stderr=subprocess.PIPE, text=True)
         self.assertEqual(result.returncode, 0, result.stderr)
-        self.assertNotIn("Sanitizer", result.stderr)
+        # envtest repeats a failed start, and ignores how a server ends.
+        self.assertNotRegex(result.stderr, "Sanitizer|assertion failed|unable to start the control")
 
     def test_an_informer_that_starts_with_a_list(self):
         self.run_in_envtest("informer", KUBE_FEATURE_WatchListClient="false")

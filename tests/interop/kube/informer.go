@@ -6,7 +6,6 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/errors"
@@ -18,9 +17,6 @@ import (
 	"k8s.io/client-go/util/connrotation"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 )
-
-// A reflector lists again after a watch that ends within a second.
-const shortWatch = 1100 * time.Millisecond
 
 // observer is an informer of ConfigMaps that records its events.
 type observer struct {
@@ -44,7 +40,9 @@ func (o *observer) expect(ctx context.Context, claim, events string) {
 	eventually(ctx, claim, func() bool {
 		o.lock.Lock()
 		defer o.lock.Unlock()
-		if strings.Join(o.events, ", ") != events {
+		if seen := strings.Join(o.events, ", "); !strings.HasPrefix(events, seen) {
+			panic(claim + ": saw " + seen + " in place of " + events)
+		} else if seen != events {
 			return false
 		}
 		o.events = nil
@@ -53,7 +51,6 @@ func (o *observer) expect(ctx context.Context, claim, events string) {
 }
 
 func (o *observer) whileCutOff(work func()) {
-	time.Sleep(shortWatch)
 	o.network.Lock()
 	defer o.network.Unlock()
 	o.dialer.CloseAll()

@@ -72,7 +72,7 @@ func main() {
 		ControlPlaneStopTimeout:  patience,
 	}
 	defer func() { check(env.Stop()) }()
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithTimeout(context.Background(), 5*patience)
 	defer cancel()
 	scenarios[os.Args[1]](ctx, env)
 }

@@ -99,7 +99,9 @@ func runOperator(ctx context.Context, env *envtest.Environment) {
 		return func() bool {
 			check(user.Get(ctx, key, greeting))
 			seen, _, _ := unstructured.NestedInt64(greeting.Object, "status", "observedGeneration")
-			return seen == generation && user.Get(ctx, key, copied) == nil && copied.Data["text"] == text
+			err := user.Get(ctx, key, copied)
+			check(client.IgnoreNotFound(err))
+			return seen == generation && err == nil && copied.Data["text"] == text
 		}
 	}
 	check(user.Create(ctx, greeting))

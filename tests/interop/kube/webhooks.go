@@ -101,19 +101,19 @@ func checkConversion(ctx context.Context, user, cache client.Client) {
 	}
 	eventually(ctx, "an informer of v2 lists an object of v1", cached(specV2{"c", "z", 7}))
 
-	apply := func(version, field string, options ...client.ApplyOption) error {
+	apply := func(version, field string, value int64, options ...client.ApplyOption) error {
 		wanted := &unstructured.Unstructured{Object: map[string]any{
 			"metadata": map[string]any{"namespace": "default", "name": "weekly"},
-			"spec":     map[string]any{field: int64(len(field))},
+			"spec":     map[string]any{field: value},
 		}}
 		wanted.SetGroupVersionKind(backupKind.WithVersion(version))
 		options = append(options, client.FieldOwner(version))
 		return user.Apply(ctx, client.ApplyConfigurationFromUnstructured(wanted), options...)
 	}
-	check(apply("v1", "keep"))
+	check(apply("v1", "keep", 4))
 	eventually(ctx, "it follows an apply to v1", cached(specV2{"c", "z", 4}))
-	refused("a renamed field keeps its owner", apply("v2", "copies"), errors.IsConflict, ".spec.keep")
-	check(apply("v2", "copies", client.ForceOwnership))
+	refused("a renamed field keeps its owner", apply("v2", "copies", 6), errors.IsConflict, ".spec.keep")
+	check(apply("v2", "copies", 6, client.ForceOwnership))
 	check(user.Get(ctx, client.ObjectKeyFromObject(weekly), weekly))
 	same("an apply to v2 shows in v1", weekly.Spec.Keep, 6)
 
@@ -143,6 +143,7 @@ func runWebhooks(ctx context.Context, env *envtest.Environment) {
 	defer run(ctx, manager)()
 	serves := manager.GetWebhookServer().StartedChecker()
 	eventually(ctx, "the webhooks are served", func() bool { return serves(nil) == nil })
+	same("the cache has started", manager.GetCache().WaitForCacheSync(ctx), true)
 
 	var heard warnings
 	config := rest.CopyConfig(env.Config)
