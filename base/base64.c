@@ -30,32 +30,52 @@ void base64url_encode(struct slice data, struct bytes *out)
     encode(url, false, data, out);
 }
 
-static int value_of(const char *alphabet, char c)
+/* One more than each character's value; 0 for a character that is not in the alphabet. A table
+ * spares the branches, which random data would mispredict. */
+// clang-format off
+#define TEN(first, value) \
+    [(first)] = (value), (value) + 1, (value) + 2, (value) + 3, (value) + 4, (value) + 5, \
+    (value) + 6, (value) + 7, (value) + 8, (value) + 9
+#define LETTERS(first, value) \
+    TEN(first, value), TEN((first) + 10, (value) + 10), (value) + 20, (value) + 21, (value) + 22, \
+    (value) + 23, (value) + 24, (value) + 25
+#define COMMON LETTERS('A', 1), LETTERS('a', 27), TEN('0', 53)
+// clang-format on
+static const uint8_t standard_values[256] = {COMMON, ['+'] = 63, ['/'] = 64};
+static const uint8_t url_values[256] = {COMMON, ['-'] = 63, ['_'] = 64};
+
+/* Decode groups of four characters for as long as all are in the alphabet. Returns their length. */
+static size_t decode_groups(const uint8_t *values, struct slice text, uint8_t *to)
 {
-    if (c >= 'A' && c <= 'Z') {
-        return c - 'A';
+    size_t i = 0;
+    for (; text.len - i >= 4; i += 4, to += 3) {
+        const uint8_t *from = text.data + i;
+        uint32_t a = values[from[0]] - 1u, b = values[from[1]] - 1u;
+        uint32_t c = values[from[2]] - 1u, d = values[from[3]] - 1u;
+        if ((a | b | c | d) > 63u) {
+            break;
+        }
+        to[0] = (uint8_t)(a << 2 | b >> 4);
+        to[1] = (uint8_t)(b << 4 | c >> 2);
+        to[2] = (uint8_t)(c << 6 | d);
     }
-    if (c >= 'a' && c <= 'z') {
-        return c - 'a' + 26;
-    }
-    if (c >= '0' && c <= '9') {
-        return c - '0' + 52;
-    }
-    return c == alphabet[62] ? 62 : c == alphabet[63] ? 63 : -1;
+    return i;
 }
 
 enum form { PADDED, UNPADDED, STRICT };
 
 /* Bits gather from the left; a byte goes out for each eight. */
-static enum err decode(const char *alphabet, enum form form, struct slice text, struct bytes *out)
+static enum err decode(const uint8_t *values, enum form form, struct slice text, struct bytes *out)
 {
     uint8_t *to = bytes_reserve(out, text.len / 4 * 3 + 2);
+    size_t n_done = decode_groups(values, text, to);
+    to += n_done / 4 * 3;
     uint32_t bits = 0;
     unsigned n_bits = 0;
     size_t n_pads = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        char c = (char)text.data[i];
-        int v = value_of(alphabet, c);
+    for (size_t i = n_done; i < text.len; i++) {
+        uint8_t c = text.data[i];
+        int v = values[c] - 1;
         if (v >= 0 && n_pads == 0) {
             bits = bits << 6 | (uint32_t)v;
             n_bits += 6;
@@ -79,17 +99,18 @@ static enum err decode(const char *alphabet, enum form form, struct slice text, 
 
 enum err base64_decode(struct slice text, struct bytes *out)
 {
-    return decode(standard, PADDED, text, out);
+    return decode(standard_values, PADDED, text, out);
 }
 
 enum err base64url_decode(struct slice text, struct bytes *out)
 {
-    return decode(url, STRICT, text, out);
+    return decode(url_values, STRICT, text, out);
 }
 
 enum err base64_decode_any(struct slice text, struct bytes *out)
 {
     bool is_url = text.len > 0 && (memchr(text.data, '-', text.len) != NULL ||
                                    memchr(text.data, '_', text.len) != NULL);
-    return decode(is_url ? url : standard, text.len % 4 == 0 ? PADDED : UNPADDED, text, out);
+    return decode(is_url ? url_values : standard_values, text.len % 4 == 0 ? PADDED : UNPADDED,
+                  text, out);
 }
