@@ -18,6 +18,12 @@ def await_event(phases: Phases, reason: str) -> None:
 
 
 @contextmanager
+def nothing(_: Phases) -> Iterator[None]:
+    """For comparison: how a second rollout differs from a first one."""
+    yield
+
+
+@contextmanager
 def large_templates(phases: Phases) -> Iterator[None]:
     """Three Deployments of 500 pods of 900 kB, under a quota of two pods."""
     phases.write("POST", f"{CORE}/resourcequotas",
@@ -86,4 +92,4 @@ def silent_webhook(phases: Phases) -> Iterator[None]:
 
 TENANTS: dict[str, Callable[[Phases], AbstractContextManager[None]]] = {
     tenant.__name__: tenant
-    for tenant in (large_templates, device_search, endless_evictions, silent_webhook)}
+    for tenant in (nothing, large_templates, device_search, endless_evictions, silent_webhook)}
