@@ -1,4 +1,4 @@
-/* semaphore.h - a bound on the tasks that do one thing at a time.
+/* semaphore.h - limits how many tasks do the same thing at once.
  *
  * What        Tasks get a place in the order in which they asked.
  * Callers     calls to webhooks, image pulls.
@@ -18,8 +18,8 @@ struct task_semaphore {
 };
 
 void task_semaphore_init(struct task_semaphore *semaphore);
-/* Wait for one of `n_places`. Returns false, without a place, after `timeout_ms` or when *give_up
- * is true. With a NULL `give_up`, the pool's stop ends the wait. UINT64_MAX sets no time limit. */
+/* Take one of `n_places`, or wait for it. The wait fails after `timeout_ms` (UINT64_MAX: never) or
+ * when *give_up is true. With a NULL `give_up` it fails when the pool stops. */
 bool task_semaphore_take(struct task_semaphore *semaphore, size_t n_places, struct task *task,
                          const bool *give_up, uint64_t timeout_ms);
 void task_semaphore_give(struct task_semaphore *semaphore);
