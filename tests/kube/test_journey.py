@@ -130,6 +130,9 @@ class Journey(unittest.TestCase):
         self.start_workload("de", "d")
         before = self.containers(d, e)
         self.assertNotRegex(d.sh(f"grep -rl 'PRIVATE KEY' {HOME} /var/lib/kubelet").strip(), r"\n")
+        ttl = re.search(r"\nkubelet_certificate_manager_client_ttl_seconds (\S+)",
+                        self.api("/api/v1/nodes/d/proxy/metrics"))
+        self.assertAlmostEqual(float(ttl[1]) / 86400, 365, delta=1)
 
         a.power_off()
         self.admin = b

@@ -22,7 +22,6 @@
 #include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/host/files.h"
-#include "tools/pintle-kube/pki.h"
 
 #define ASK_FIRST_MS 100u
 #define ASK_MAX_MS 10000u
@@ -35,7 +34,7 @@ struct renewal {
     struct pki_certificate wanted; /* its stem is that of the next key */
     const char *file;
     bool rotates;
-    int64_t until_s; /* when the certificate expires; 0: there is none */
+    struct pki_validity life; /* as last read */
     struct counter *failures;
     uint64_t pause_ms;
     struct kubeconfig bootstrap; /* for a client without a valid certificate; no server: none */
@@ -122,8 +121,7 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
 {
     struct renewal *r = arg;
     struct slice pem = host_read_bytes(a, r->file);
-    struct pki_validity life = pki_validity_of(pem);
-    r->until_s = life.until_s;
+    struct pki_validity life = r->life = pki_validity_of(pem);
     int64_t percent = r->rotates ? 70 + (int64_t)(hash64(pem.data, pem.len) % 21) : 100;
     int64_t wait_s = life.from_s + (life.until_s - life.from_s) * percent / 100 - now_s();
     if (wait_s > 0) {
@@ -148,23 +146,27 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
 
 static double seconds_left(void *arg)
 {
-    const struct renewal *r = arg;
-    return r->until_s != 0 ? (double)(r->until_s - now_s()) : INFINITY;
+    const struct pki_validity *life = arg;
+    return life->until_s != 0 ? (double)(life->until_s - now_s()) : INFINITY;
+}
+
+struct counter *kubelet_certificate_metrics(struct metrics *metrics, bool serving,
+                                            struct pki_validity *life)
+{
+    metrics_callback(metrics,
+                     serving ? "kubelet_certificate_manager_server_ttl_seconds"
+                             : "kubelet_certificate_manager_client_ttl_seconds",
+                     "Time until the certificate expires", NULL, false, seconds_left, life);
+    return metrics_counter(metrics,
+                           serving ? "kubelet_server_expiration_renew_errors"
+                                   : "kubelet_certificate_manager_client_expiration_renew_errors",
+                           "Failed attempts to renew the certificate", NULL);
 }
 
 static void start_renewal(struct renewal *r)
 {
-    struct program *p = r->program;
-    metrics_callback(p->metrics,
-                     is_serving(r) ? "kubelet_certificate_manager_server_ttl_seconds"
-                                   : "kubelet_certificate_manager_client_ttl_seconds",
-                     "Time until the certificate expires", NULL, false, seconds_left, r);
-    r->failures = metrics_counter(
-        p->metrics,
-        is_serving(r) ? "kubelet_server_expiration_renew_errors"
-                      : "kubelet_certificate_manager_client_expiration_renew_errors",
-        "Failed attempts to renew the certificate", NULL);
-    node_duty_start(&r->duty, p->tasks, renew, r);
+    r->failures = kubelet_certificate_metrics(r->program->metrics, is_serving(r), &r->life);
+    node_duty_start(&r->duty, r->program->tasks, renew, r);
 }
 
 static struct renewal *new_renewal(struct program *p, const char *node, const char *use,

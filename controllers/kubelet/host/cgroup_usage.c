@@ -109,6 +109,7 @@ struct cgroup_details cgroups_container_details(const struct kubelet *k, struct 
     const char *cpu = read_file(k, a, group, "cpu.stat");
     const char *memory = read_file(k, a, group, "memory.stat");
     return (struct cgroup_details){
+        .measured = true,
         .n_periods = host_number_in(cpu, "nr_periods "),
         .n_throttled_periods = host_number_in(cpu, "nr_throttled "),
         .cache_bytes = host_number_in(memory, v2 ? "file " : "total_cache "),

@@ -52,11 +52,11 @@ struct cgroup_io {
 
 /* What the runtime's statistics leave out. */
 struct cgroup_details {
-    int64_t n_periods, n_throttled_periods; /* of the CPU limit */
+    bool measured; /* false if the container has no group of its own, as in a virtual machine */
+    int64_t n_periods, n_throttled_periods; /* 0 without a CPU limit */
     int64_t cache_bytes, swap_bytes;
     struct cgroup_io *io;
 };
-/* All zero if the container has no group of its own, as in a virtual machine. */
 struct cgroup_details cgroups_container_details(const struct kubelet *k, struct arena *a,
                                                 const char *pod_group, const char *id);
 

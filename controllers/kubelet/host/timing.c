@@ -5,10 +5,8 @@
 
 #include "base/metrics.h"
 
-/* From 5 ms to 5 minutes. */
-#define BUCKET_FIRST_S 0.005
-#define BUCKET_FACTOR 2.5
-#define BUCKETS 13u
+/* The thresholds of alerts, 10 and 60 s, have to be bounds: a quantile is interpolated. */
+static const double bounds_s[] = {0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300};
 
 static const struct {
     const char *name, *help;
@@ -33,8 +31,8 @@ uint64_t node_timing_begin(void)
 void node_timing_end(const struct kubelet *k, enum node_timing what, const char *labels,
                      uint64_t began_ns)
 {
-    histogram_observe_ns(metrics_histogram(k->metrics, families[what].name, families[what].help,
-                                           labels, BUCKET_FIRST_S, BUCKET_FACTOR, BUCKETS),
+    histogram_observe_ns(metrics_histogram_of(k->metrics, families[what].name, families[what].help,
+                                              labels, bounds_s, ARRAY_LEN(bounds_s)),
                          node_timing_begin() - began_ns);
 }
 

@@ -36,10 +36,13 @@ static void record_times(const struct pod_job *job, uint64_t began_ns)
                         began_ns);
     }
     struct pod_record *r = job->record;
-    if (kind == POD_START_CONTAINER && job->outcome.fault == NULL && r->arrived_ns != 0) {
-        if (job->action.number == 0) { /* else the pod ran before this kubelet did */
-            node_timing_end(job->k, TIMING_POD_START, NULL, r->arrived_ns);
+    LINKED_EACH (container, job->seen.containers) {
+        if (container->started_us != 0) { /* perhaps under an earlier kubelet */
+            r->arrived_ns = 0;
         }
+    }
+    if (kind == POD_START_CONTAINER && job->outcome.fault == NULL && r->arrived_ns != 0) {
+        node_timing_end(job->k, TIMING_POD_START, NULL, r->arrived_ns);
         r->arrived_ns = 0;
     }
 }

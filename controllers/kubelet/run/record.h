@@ -49,7 +49,7 @@ struct pod_record {
     uint64_t content; /* the hash of that manifest */
     struct pod_machine machine;
     uint64_t arrival;    /* its place in the order of admission */
-    uint64_t arrived_ns; /* 0 once this kubelet has started one of its containers */
+    uint64_t arrived_ns; /* 0 once one of its containers has started */
     bool admitted;
     uint64_t second_look_ms; /* when a refused pod is judged for good */
     bool wants_resize;

@@ -16,10 +16,21 @@
 #define POD(field) OF_POD, offsetof(struct pod_stats, field)
 #define LINK(field) OF_LINK, offsetof(struct link_stats, field)
 #define CONTAINER(field) OF_CONTAINER, offsetof(struct container_stats, field)
+#define DETAIL(field) OF_DETAILS, offsetof(struct cgroup_details, field)
+#define CPU_LIMIT(field) OF_CPU_LIMIT, offsetof(struct cgroup_details, field)
 #define DEVICE(field) OF_DEVICE, offsetof(struct cgroup_io, field)
 #define CLAIM(field) OF_CLAIM, offsetof(struct disk_stats, field)
 
-enum level { OF_NODE, OF_POD, OF_LINK, OF_CONTAINER, OF_DEVICE, OF_CLAIM };
+enum level {
+    OF_NODE,
+    OF_POD,
+    OF_LINK,
+    OF_CONTAINER,
+    OF_DETAILS,
+    OF_CPU_LIMIT,
+    OF_DEVICE,
+    OF_CLAIM
+};
 
 struct family {
     const char *name; /* a counter's ends with _total */
@@ -40,8 +51,8 @@ static const struct family resource_families[] = {
 };
 
 static const struct family cadvisor_families[] = {
-    {"container_cpu_cfs_periods_total", CONTAINER(details.n_periods), "Periods of the CPU limit"},
-    {"container_cpu_cfs_throttled_periods_total", CONTAINER(details.n_throttled_periods),
+    {"container_cpu_cfs_periods_total", CPU_LIMIT(n_periods), "Periods of the CPU limit"},
+    {"container_cpu_cfs_throttled_periods_total", CPU_LIMIT(n_throttled_periods),
      "Periods in which the limit was reached"},
     {"container_cpu_usage_seconds_total", CONTAINER(load.usage.cpu_ns), "CPU time used"},
     {"container_fs_reads_bytes_total", DEVICE(read_bytes), "Bytes read"},
@@ -49,9 +60,9 @@ static const struct family cadvisor_families[] = {
     {"container_fs_usage_bytes", CONTAINER(layer.used.bytes), "Size of the writable layer"},
     {"container_fs_writes_bytes_total", DEVICE(written_bytes), "Bytes written"},
     {"container_fs_writes_total", DEVICE(n_writes), "Writes"},
-    {"container_memory_cache", CONTAINER(details.cache_bytes), "Page cache"},
+    {"container_memory_cache", DETAIL(cache_bytes), "Page cache"},
     {"container_memory_rss", CONTAINER(load.usage.rss_bytes), "Anonymous memory"},
-    {"container_memory_swap", CONTAINER(details.swap_bytes), "Swap in use"},
+    {"container_memory_swap", DETAIL(swap_bytes), "Swap in use"},
     {"container_memory_usage_bytes", CONTAINER(load.usage.memory_bytes), "Memory with caches"},
     {"container_memory_working_set_bytes", CONTAINER(load.usage.working_set_bytes), "Working set"},
     {"container_network_receive_bytes_total", LINK(rx_bytes), "Bytes received"},
@@ -151,6 +162,9 @@ static void add_pod(struct page *p, const struct family *f, const struct pod_sta
     LINKED_EACH (container, pod->containers) {
         if (f->level == OF_CONTAINER) {
             add_sample(p, f, labels_of(p, pod, container, NULL, NULL), container);
+        } else if ((f->level == OF_DETAILS && container->details.measured) ||
+                   (f->level == OF_CPU_LIMIT && container->details.n_periods > 0)) {
+            add_sample(p, f, labels_of(p, pod, container, NULL, NULL), &container->details);
         }
         LINKED_EACH (io, f->level == OF_DEVICE ? container->details.io : NULL) {
             add_sample(p, f, labels_of(p, pod, container, io->device, NULL), io);

@@ -229,6 +229,9 @@ static const char *set_up_timed(struct volume_job *job, const struct kind *kind)
 {
     uint64_t began_ns = node_timing_begin();
     const char *fault = kind->set_up(job);
+    if (fault != NULL && job->waiting) {
+        return fault;
+    }
     const char *labels = str_printf(
         job->arena,
         "operation_name=\"volume_mount\",status=\"%s\",volume_plugin=\"kubernetes.io/%s\"",

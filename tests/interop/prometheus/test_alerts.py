@@ -75,6 +75,7 @@ def scraper_token(api):
 
 class Prometheus:
     def __init__(self, case, api, ports):
+        self.case = case
         folder, token = case.enterContext(tempfile.TemporaryDirectory()), scraper_token(api)
         targets = [row for job, port in ports.items() for row in scrapes(job, port, token)]
         config = write(f"{folder}/config.json", {
@@ -100,7 +101,8 @@ class Prometheus:
         return {alert["labels"]["alertname"] for alert in self.get("alerts")["alerts"]}
 
     def await_alerts(self, expected):
-        wait_for(lambda: self.alerts() == expected, f"the alerts {expected or None}")
+        wait_for(lambda: self.case.assertEqual(self.alerts(), expected) or True, "the alerts",
+                 despite=AssertionError)
 
     def await_samples(self, expression):
         wait_for(lambda: self.get("query", query=expression)["result"], expression)
@@ -118,7 +120,7 @@ class Server(Cluster):
     def test_alerts(self):
         prometheus = Prometheus(self, self.api, {job: row[1] for job, row in JOBS.items()})
         for i in range(5):
-            self.start(pod(f"pod-{i}", nodeName=None, container={
+            self.start(pod(f"pod-{i}", "head -c 1000000 /dev/zero >/f", nodeName=None, container={
                 "readinessProbe": {"exec": {"command": ["true"]}, "periodSeconds": 1}}))
             for _ in range(3):
                 time.sleep(PERIOD_S)
@@ -143,6 +145,13 @@ class Server(Cluster):
             finally:
                 os.kill(pid, signal.SIGCONT)
             prometheus.await_alerts(set())
+
+        self.start(pod("busy", "yes >/dev/null &",
+                       container={"resources": {"limits": {"cpu": "100m"}}}))
+        prometheus.await_alerts({"CPUThrottlingHigh"})
+        self.create(pod("greedy", "head -c 2000000 /dev/zero >/v/f",
+                        {"v": {"emptyDir": {"sizeLimit": "1M"}}}))
+        prometheus.await_alerts({"CPUThrottlingHigh", "KubeNodeEviction"})
 
 
 class SeparatePrograms(unittest.TestCase):

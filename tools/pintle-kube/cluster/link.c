@@ -14,7 +14,7 @@
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/record.h"
-#include "tools/pintle-kube/pki.h"
+#include "tools/pintle-kube/kubelet_certificates.h"
 
 #define COPY_FILE "pintle-cluster.json"
 #define VOLUMES_FOLDER "/var/lib/pintle-volumes"
@@ -300,6 +300,7 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
                             : ec.text;
     kube_client_deinit(&client);
     if (fault != NULL) {
+        counter_add(link->failed_renewals, 1);
         log_warn(p->log, "cannot renew the node's certificates", F_STR("error", fault));
         return node_back_off(&link->pause_ms, RENEWAL_LOOK_MS / 8, RETRY_MAX_MS);
     }
@@ -325,6 +326,7 @@ void node_link_follow(struct node_link *link, const struct kubelet *kubelet)
     link->follower = follower_start(&link->reader, &config);
     if (link->host.name != NULL) {
         link->life = pki_validity_of_files(p->arena, home_path(p->arena, p, HOME_KEY));
+        link->failed_renewals = kubelet_certificate_metrics(p->metrics, false, &link->life);
         node_duty_start(&link->renewal_duty, p->tasks, renew, link);
     }
 }

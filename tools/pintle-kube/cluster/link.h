@@ -33,6 +33,7 @@ struct node_link {
     int64_t published_generation;
     unsigned looks_left;      /* for a record of that generation */
     struct pki_validity life; /* of the certificate that the clients have */
+    struct counter *failed_renewals;
     uint64_t pause_ms;
 };
 

@@ -65,7 +65,8 @@ static void assert_details(struct arena *a, bool v2)
         assert_int_equal(found[i], i + 1);
     }
     assert_string_equal(io->device, "0:1"); /* no disk has this number */
-    assert_null(cgroups_container_details(&k, a, "/pod", "other").io);
+    assert_true(d.measured);
+    assert_false(cgroups_container_details(&k, a, "/pod", "other").measured);
 }
 
 static void a_container_is_measured_on_both_versions(void **state)
