@@ -392,6 +392,9 @@ class Twins(unittest.TestCase):
             self.assertEqual(first.wait(SECONDS), 0)
             self.assertRegex(listener.stdout.readline(), rb"^e/[0-9a-f]+\n$")
             self.assertEqual(listener.stdout.readline(), b"two\n")
+            # The listener may hear of it first, and a signal during the campaign is an error.
+            self.assertRegex(second.stdout.readline(), rb"^e/[0-9a-f]+\n$")
+            self.assertEqual(second.stdout.readline(), b"two\n")
             for p in (listener, second):
                 p.terminate()
                 self.assertEqual(p.wait(SECONDS), 0)
