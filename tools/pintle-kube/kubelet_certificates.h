@@ -17,7 +17,8 @@ void kubelet_connect(struct program *p, const struct node_config *settings,
                      struct kube_client *client);
 /* The file of the serving certificate. Waits until it exists or the program is stopping. */
 const char *kubelet_serving_certificate(struct program *p, const struct kubelet *k);
-/* Publish the time left of `life`, which is borrowed. Returns the counter of failed renewals. */
+/* Publish the time left of `life`, which is borrowed for as long as `metrics` is rendered.
+ * Returns the counter of failed renewals. */
 struct counter *kubelet_certificate_metrics(struct metrics *metrics, bool serving,
                                             struct pki_validity *life);
 

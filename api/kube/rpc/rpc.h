@@ -56,7 +56,8 @@ void rpc_channel_stop(struct rpc_channel *channel);
 void rpc_channel_destroy(struct rpc_channel **channel);
 /* Call `lost` whenever a connection has ended. */
 void rpc_channel_on_loss(struct rpc_channel *channel, void (*lost)(void *arg), void *arg);
-/* Tell `ended` of each call, with the caller's arena and the monotonic time of its start. */
+/* Tell `ended` of each call, with the caller's arena and the monotonic time of its start.
+ * `arg` is borrowed until the last call has returned, which may be after the channel's end. */
 typedef void rpc_ended_fn(void *arg, struct arena *a, const struct rpc_method *method,
                           uint32_t code, uint64_t began_ns);
 void rpc_channel_on_call(struct rpc_channel *channel, rpc_ended_fn *ended, void *arg);
