@@ -3,7 +3,8 @@
  * Leases are found by id and keys by their bytes, each through a hash table with open addressing.
  * The keys of a lease form a list, sorted only when somebody asks for them. While promoted, every
  * lease stands in a binary heap by the time at which it is due to be reported: its deadline, or a
- * while after it was last reported. Nothing depends on hash order.
+ * while after it was last reported. A renewal does not move a lease in the heap; the lease moves
+ * when its old time comes. Nothing depends on hash order.
  */
 #include "engine/lease.h"
 
@@ -35,7 +36,7 @@ struct lease {
     int64_t ttl_s;
     int64_t checkpoint_s;
     uint64_t deadline_ms; /* while promoted */
-    uint64_t due_ms;      /* while promoted: the next report */
+    uint64_t due_ms;      /* while promoted: the next report, or an earlier deadline */
     size_t heap_i;        /* place in the heap, or NOT_IN_HEAP */
     struct lease_key *keys;
     size_t n_keys;
@@ -209,10 +210,11 @@ static void heap_remove(struct lease_table *t, struct lease *l)
 static void set_deadline(struct lease_table *t, struct lease *l, uint64_t deadline_ms)
 {
     l->deadline_ms = deadline_ms;
-    l->due_ms = deadline_ms;
     if (l->heap_i == NOT_IN_HEAP) {
+        l->due_ms = deadline_ms;
         heap_add(t, l);
-    } else {
+    } else if (deadline_ms < l->due_ms) {
+        l->due_ms = deadline_ms;
         heap_fix(t, l->heap_i);
     }
 }
@@ -538,9 +540,13 @@ size_t lease_expired(struct lease_table *t, uint64_t now_ms, uint64_t retry_ms, 
     size_t n = 0;
     while (n < n_max && t->n_heap > 0 && t->heap[0]->due_ms <= now_ms) {
         struct lease *l = t->heap[0];
-        ids[n++] = l->id;
-        /* At least a millisecond later, so that one call never reports a lease twice. */
-        l->due_ms = now_ms + (retry_ms > 0 ? retry_ms : 1u);
+        if (l->due_ms < l->deadline_ms) {
+            l->due_ms = l->deadline_ms; /* it was renewed */
+        } else {
+            ids[n++] = l->id;
+            /* At least a millisecond later, so that one call never reports a lease twice. */
+            l->due_ms = now_ms + (retry_ms > 0 ? retry_ms : 1u);
+        }
         heap_fix(t, 0);
     }
     return n;
