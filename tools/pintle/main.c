@@ -10,7 +10,7 @@
 
 /* Read by jemalloc (docs/decisions/0028-allocator.md). Freed memory returns within a second. */
 const char *const malloc_conf =
-    "background_thread:true,max_background_threads:1,dirty_decay_ms:1000,thp:never";
+    "background_thread:true,max_background_threads:1,dirty_decay_ms:1000,thp:never,narenas:4";
 
 int main(int argc, char **argv)
 {
