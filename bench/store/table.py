@@ -26,4 +26,5 @@ def print_table(labels: dict[str, tuple[str, str]], samples: Samples) -> None:
             rounds = [better_by(unit, *pair) for pair in zip(*sides)]
             print(f"| {label} | {unit} | {show(theirs)} | {show(ours)} "
                   f"| {show(better_by(unit, theirs, ours))}x "
-                  f"| {show(min(rounds))} to {show(max(rounds))} |", flush=True)
+                  f"| {show(min(rounds))} to {show(max(rounds))}, "
+                  f"median {show(statistics.median(rounds))} |", flush=True)
