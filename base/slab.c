@@ -5,6 +5,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/prefetch.h"
 
@@ -24,6 +26,16 @@ struct slab_block {
 static struct slab_block *block_of(void *p)
 {
     return (struct slab_block *)(void *)((unsigned char *)p - HEAD_BYTES);
+}
+
+/* Give the whole pages of a new block back to the system, until they are written. */
+static void release_pages(void *data, size_t bytes)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    size_t skip = (page - (uintptr_t)data % page) % page;
+    if (bytes >= skip + page) {
+        (void)madvise((char *)data + skip, (bytes - skip) / page * page, MADV_DONTNEED);
+    }
 }
 
 void *slab_malloc(size_t size, void *slab)
@@ -48,6 +60,9 @@ void *slab_malloc(size_t size, void *slab)
     }
     b->class = class;
     b->bytes = bytes;
+    if (bytes >= SLAB_SPARSE_BYTES_MIN) {
+        release_pages(&b->u, bytes);
+    }
     return &b->u;
 }
 

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -66,12 +68,28 @@ static void test_what_is_kept_is_bounded(void **state)
     assert_int_equal(s.free_bytes, 0);
 }
 
+static void test_a_large_block_is_resident_only_where_it_is_written(void **state)
+{
+    (void)state;
+    struct slab s = {0};
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    for (int round = 0; round < 3; round++) { /* later ones get the pages of the one before */
+        uint8_t *p = slab_malloc(8 * page, &s);
+        unsigned char resident = 1;
+        assert_int_equal(mincore(p + 4 * page - (uintptr_t)p % page, page, &resident), 0);
+        assert_int_equal(resident & 1, 0);
+        memset(p, 1, 8 * page);
+        slab_free(p, &s);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_blocks_are_reused_by_class),
         cmocka_unit_test(test_growing_keeps_the_bytes),
         cmocka_unit_test(test_what_is_kept_is_bounded),
+        cmocka_unit_test(test_a_large_block_is_resident_only_where_it_is_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
