@@ -17,7 +17,7 @@ pintle_library(kube_object    DIR api/kube/object
   DEPS pintle_base pintle_kube_schema PkgConfig::YAML PkgConfig::PCRE2 m)
 option(PINTLE_CHECK_PATHS "end the process at a read of a field that the object's type lacks" OFF)
 if(PINTLE_CHECK_PATHS)
-  target_compile_definitions(pintle_kube_object PRIVATE PINTLE_CHECK_PATHS)
+  add_compile_definitions(PINTLE_CHECK_PATHS) # everywhere, because it adds a member to struct val
 endif()
 
 pintle_library(kube_cel       DIR api/kube/cel       SUBDIRS lib DEPS pintle_kube_schema pintle_kube_object)

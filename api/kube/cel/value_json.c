@@ -145,8 +145,7 @@ static struct val *export_collection(struct cel_run *run, struct cel_value v, co
             return NULL;
         }
         if (v.kind != CEL_LIST) {
-            child->key = val_text_copy(run->arena, c->keys[i].text);
-            child->key_len = (uint32_t)c->keys[i].text.len;
+            val_name(run->arena, child, c->keys[i].text);
         }
         val_push(out, child);
     }

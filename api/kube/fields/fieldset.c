@@ -49,8 +49,7 @@ static struct val *new_step(struct arena *a, struct slice step, const struct val
     struct val *node = xarena_alloc(a, sizeof *node);
     *node = *below;
     bool has_nul = strlen((const char *)step.data) < step.len;
-    node->key = has_nul ? val_text_copy(a, step) : (const char *)step.data;
-    node->key_len = (uint32_t)step.len;
+    val_borrow_key(node, has_nul ? val_text_copy(a, step) : (const char *)step.data, step.len);
     return node;
 }
 

@@ -233,9 +233,12 @@ static inline bool parse_key(struct parser *p, struct val *member)
     if (peek(p) != '"') {
         return unexpected(p, "looking for beginning of object key string");
     }
-    if (!parse_string(p, &member->key, &member->key_len)) {
+    const char *key;
+    uint32_t len;
+    if (!parse_string(p, &key, &len)) {
         return false;
     }
+    val_borrow_key(member, key, len);
     if (peek(p) != ':') {
         return unexpected(p, "after object key");
     }

@@ -182,9 +182,7 @@ const char *val_text_copy(struct arena *a, struct slice text)
 
 struct val *val_name(struct arena *a, struct val *member, struct slice key)
 {
-    ASSERT(key.len <= UINT32_MAX);
-    member->key = val_text_copy(a, key);
-    member->key_len = (uint32_t)key.len;
+    val_borrow_key(member, val_text_copy(a, key), key.len);
     return member;
 }
 

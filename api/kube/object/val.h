@@ -20,10 +20,12 @@
 #include <stdint.h>
 
 #include "base/arena.h"
+#include "base/assert.h"
 #include "base/dict.h"
 #include "base/slice.h"
 #include "base/text.h"
 
+#define VAL_KEY_BYTES_MAX ((1u << 29) - 1) /* far above the limit of any input */
 #define VAL_NUL "\xC0\x80" /* the overlong form, which no valid UTF-8 contains */
 
 enum val_type { VAL_NULL, VAL_BOOL, VAL_INT, VAL_DOUBLE, VAL_STRING, VAL_LIST, VAL_MAP };
@@ -31,10 +33,12 @@ enum val_type { VAL_NULL, VAL_BOOL, VAL_INT, VAL_DOUBLE, VAL_STRING, VAL_LIST, V
 struct val {
     struct val *next; /* the next child of the same parent */
     const char *key;  /* of a map's member */
-    uint32_t key_len;
-    uint32_t len; /* STRING: bytes; LIST, MAP: children */
-    enum val_type type;
-    uint32_t origin; /* of a decoded map, for val_check.h; it fills what would be padding */
+    enum val_type type : 3;
+    uint32_t key_len : 29; /* caches hold millions of values, so the two share a word */
+    uint32_t len;          /* STRING: bytes; LIST, MAP: children */
+#ifdef PINTLE_CHECK_PATHS
+    uint32_t origin; /* of a decoded map, for val_check.h */
+#endif
     union {
         bool boolean;
         int64_t integer;
@@ -68,6 +72,14 @@ static inline struct slice val_text(const char *text, uint32_t len)
 static inline struct slice val_key(const struct val *member)
 {
     return val_text(member->key, member->key_len);
+}
+
+/* Name a value that is not in a map yet. `key` is borrowed, and has the form of val_text_copy. */
+static inline void val_borrow_key(struct val *member, const char *key, size_t len)
+{
+    ASSERT(len <= VAL_KEY_BYTES_MAX);
+    member->key = key;
+    member->key_len = len & VAL_KEY_BYTES_MAX;
 }
 
 /* Visit the children of a list or map. The body must not move `child` to another parent. */

@@ -23,8 +23,7 @@ struct val *val_push(struct val *parent, struct val *child)
 
 struct val *val_add(struct val *map, const char *key, struct val *child)
 {
-    child->key = key;
-    child->key_len = (uint32_t)strlen(key);
+    val_borrow_key(child, key, strlen(key));
     return val_push(map, child);
 }
 
@@ -101,8 +100,7 @@ struct val *val_put_slice(struct arena *a, struct val *map, struct slice key, st
     if (child == NULL) {
         return NULL;
     }
-    child->key = replaced != NULL ? replaced->key : val_text_copy(a, key);
-    child->key_len = (uint32_t)key.len;
+    val_borrow_key(child, replaced != NULL ? replaced->key : val_text_copy(a, key), key.len);
     return val_insert(map, previous, child);
 }
 

@@ -107,10 +107,7 @@ static struct val *decode_entry(struct arena *a, struct slice data)
         key = wire.number == MAP_KEY ? wire.bytes : key;
         value = wire.number == MAP_VALUE ? wire.bytes : value;
     }
-    struct val *entry = val_new_slice(a, value);
-    entry->key = str_of_slice(a, key);
-    entry->key_len = (uint32_t)key.len;
-    return entry;
+    return val_name(a, val_new_slice(a, value), key);
 }
 
 static bool store(struct decoder *d, struct val *message, const struct rpc_field *field,

@@ -28,8 +28,7 @@ struct passage {
 static void add_pair(struct arena *a, struct val *map, struct slice key, struct slice value)
 {
     struct val *member = val_push(map, val_new_slice(a, value));
-    member->key = (const char *)key.data;
-    member->key_len = (uint32_t)key.len;
+    val_borrow_key(member, (const char *)key.data, key.len);
 }
 
 static void copy_headers(struct kube_request *r, struct slice fields)

@@ -62,7 +62,8 @@ void core_check_container_resource_name(const struct check *c)
 
 void check_container_resource_name(const struct check *c)
 {
-    struct val member = {.key = val_str(c->v, ""), .key_len = (uint32_t)val_slice(c->v, "").len};
+    struct val member = {0};
+    val_borrow_key(&member, val_str(c->v, ""), val_slice(c->v, "").len);
     core_check_container_resource_name(CHECK_VALUE(c, "", &member));
 }
 
