@@ -266,14 +266,17 @@ class Agent(KubeletCase):
 
         self.addCleanup(self.restart)
         self.launch(*flags, serverTLSBootstrap=True)
-        [serving] = wait_for(lambda: requests("system:node:node-1", "serving"))
-        serving["status"] = {"conditions": [{"type": "Approved", "status": "True"}]}
-        self.api.ok("PUT", f"{REQUESTS}/{serving['metadata']['name']}/approval", serving)
+        for verdict in "Denied", "Approved":
+            [serving] = wait_for(lambda: [row for row in requests("system:node:node-1", "serving")
+                                          if not row["status"].get("conditions")])
+            serving["status"] = {"conditions": [{"type": verdict, "status": "True"}]}
+            self.api.ok("PUT", f"{REQUESTS}/{serving['metadata']['name']}/approval", serving)
         self.await_log("Serving securely")
         checking = Client(10250)
         checking.context = ssl.create_default_context(cafile=f"{self.plane.ca}.crt")
         checking.context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # our authority has no key usage
         self.assertEqual(checking.ok("GET", "/healthz"), b"ok")
+        self.assertEqual(self.sample("/metrics", "kubelet_server_expiration_renew_errors"), 1)
 
         os.remove(bootstrap)
         current = f"{ROOT_DIR}/pki/kubelet-client-current.pem"

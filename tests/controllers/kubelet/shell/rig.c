@@ -268,3 +268,11 @@ bool rig_has_event(struct rig *r, const char *text)
     }
     return false;
 }
+
+int64_t rig_metric(struct rig *r, const char *start)
+{
+    struct bytes page = {0};
+    metrics_render(r->metrics, &page);
+    const char *series = strstr(str_take_bytes(r->a, &page), str_printf(r->a, "\n%s", start));
+    return series != NULL ? strtoll(strchr(series, ' '), NULL, 10) : 0;
+}

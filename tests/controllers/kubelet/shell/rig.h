@@ -78,6 +78,8 @@ void rig_delete_pod(struct rig *r, const char *name);
 /* As the API server has it; "gone" when it is deleted. */
 bool rig_phase_is(struct rig *r, const char *name, const char *phase);
 bool rig_has_event(struct rig *r, const char *text);
+/* The value of the first series that begins so; 0 when there is none. It outlasts restarts. */
+int64_t rig_metric(struct rig *r, const char *start);
 
 /* fake_api.c: it has one namespace, and ignores selectors and preconditions. */
 struct fake_api *fake_api_create(struct rig *r);

@@ -186,6 +186,19 @@ static void a_sandbox_that_appears_after_its_pod_has_gone_is_removed(void **stat
     RIG_AWAIT(r, 30, has_left_nothing(r, name));
 }
 
+static void a_pod_of_an_earlier_kubelet_counts_as_no_start(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "p", "", "");
+    RIG_AWAIT(r, 10, runs_once(r, "p"));
+    assert_int_equal(rig_metric(r, "kubelet_pod_start_duration_seconds_count"), 1);
+    fake_restart_client(r->runtime);
+    runtime_end_container(r, "p");
+    RIG_AWAIT(r, 30, restart_count(r, "p") == 1 && runtime_running(r, "p") != NULL);
+    assert_int_equal(rig_metric(r, "kubelet_pod_start_duration_seconds_count"), 1);
+}
+
 /* --- pulls, hooks and probes --- */
 
 static void the_queue_of_pulls_moves_on_when_their_pods_are_deleted(void **state)
@@ -264,6 +277,7 @@ int main(void)
         RIG_CASE(a_long_outage_makes_the_node_unready_and_leaves_its_pods_alone),
         RIG_CASE(a_container_that_cannot_be_stopped_keeps_its_pod_and_its_volume),
         RIG_CASE(a_sandbox_that_appears_after_its_pod_has_gone_is_removed),
+        RIG_CASE(a_pod_of_an_earlier_kubelet_counts_as_no_start),
         RIG_CASE(the_queue_of_pulls_moves_on_when_their_pods_are_deleted),
         RIG_CASE(a_pull_that_a_restart_breaks_off_is_repeated_without_a_back_off),
         RIG_CASE(a_hook_that_hangs_does_not_outlast_the_grace_period),

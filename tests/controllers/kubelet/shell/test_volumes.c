@@ -214,6 +214,22 @@ static void a_running_pod_stays_while_its_driver_is_away_after_a_restart(void **
     RIG_AWAIT(r, 30, is_released(r, driver, "p"));
 }
 
+static void only_a_fault_counts_as_a_failed_mount(void **state)
+{
+    const char *failures = "storage_operation_duration_seconds_count{"
+                           "operation_name=\"volume_mount\",status=\"fail";
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    const struct kube_resource *drivers = KUBE_RESOURCE(csidrivers);
+    api_patch(r, drivers, "disks", rig_yaml(r, "{spec: {attachRequired: true}}"));
+    add_pod(r, "p", "data");
+    RIG_AWAIT(r, 150, rig_has_event(r, "not attached to this node yet"));
+    assert_int_equal(rig_metric(r, failures), 0);
+    fake_break(driver, "NodePublishVolume", "", FAULT_FAILS);
+    api_patch(r, drivers, "disks", rig_yaml(r, "{spec: {attachRequired: false}}"));
+    RIG_AWAIT(r, 150, rig_metric(r, failures) > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +242,7 @@ int main(void)
         RIG_CASE(a_shared_volume_stays_staged_for_its_last_pod),
         RIG_CASE(a_hung_volume_holds_up_no_other_one),
         RIG_CASE(a_running_pod_stays_while_its_driver_is_away_after_a_restart),
+        RIG_CASE(only_a_fault_counts_as_a_failed_mount),
     };
     rig_isolate();
     return cmocka_run_group_tests(tests, NULL, NULL);
