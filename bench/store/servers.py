@@ -86,9 +86,17 @@ class Server:
         self.process.kill()
         self.process.wait()
 
-    def leads(self) -> bool:
+    def metrics(self) -> str:
         with urllib.request.urlopen(f"{self.url}/metrics") as reply:
-            return b"\netcd_server_is_leader 1" in reply.read()
+            return str(reply.read(), "utf-8")
+
+    def leads(self) -> bool:
+        return "\netcd_server_is_leader 1" in self.metrics()
+
+    def log_sync_ms(self) -> float:
+        """The time of all syncs of the log since the start."""
+        return 1000 * float(
+            re.findall(r"\netcd_disk_wal_fsync_duration_seconds_sum (\S+)", self.metrics())[0])
 
     def launch(self, words: str) -> "subprocess.Popen[str]":
         return subprocess.Popen(
