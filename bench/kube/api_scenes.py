@@ -25,6 +25,7 @@ RATES = {
 }
 RATE_ROWS = ["ready", "memory-empty", "store-put", *RATES]
 POD_COUNTS = {"list-3000": 3000, "memory-6000": 6000, "list-30000": 30000}
+CONFIG_MAP_COUNT = 10000
 
 
 def measure_rate(stage: Stage, plane: Plane, name: str) -> None:
@@ -54,15 +55,24 @@ def rates(stage: Stage) -> None:
             measure_rate(stage, plane, name)
 
 
-def measure_lists(stage: Stage, plane: Plane, count: int) -> None:
-    if (listed := plane.count("/api/v1/pods")) != count:
-        raise Failure(f"the list has {listed} of {count} pods")
+def measure_lists(stage: Stage, plane: Plane, plural: str, count: int) -> None:
+    path, title = f"/api/v1/{plural.lower()}", f"list {count:,} {plural}"
+    if (listed := plane.count(path)) < count:
+        raise Failure(f"the list has {listed} of {count} {plural}")
     for _ in range(stage.arguments.rounds):
         plane.reset_peak()
         for encoding, media_type in ENCODINGS.items():
-            load = plane.load("get", "/api/v1/pods", accept=media_type, milliseconds=300)
-            stage.add_load(f"list {count:,} pods, {encoding}", "ms", load)
-        stage.add(f"list {count:,} pods, peak memory", "MiB", plane.memory_mib("VmHWM"))
+            load = plane.get_over_http2(path, media_type, 5 if count < 10000 else 1)
+            stage.add_load(f"{title}, {encoding}", "ms", load)
+        stage.add(f"{title}, peak memory", "MiB", plane.memory_mib("VmHWM"))
+
+
+def config_map_lists(stage: Stage) -> None:
+    with stage.plane() as plane:
+        count = stage.sized(CONFIG_MAP_COUNT)
+        plane.fill(f"{plane.add_namespace('shop')}/configmaps", CONFIG_MAP, count)
+        time.sleep(SETTLE_S)
+        measure_lists(stage, plane, "ConfigMaps", count)
 
 
 def lists(stage: Stage) -> None:
@@ -76,6 +86,6 @@ def lists(stage: Stage) -> None:
             present = count
             time.sleep(SETTLE_S)
             if name.startswith("list"):
-                measure_lists(stage, plane, count)
+                measure_lists(stage, plane, "pods", count)
             else:
                 stage.add(f"memory, {count:,} pods", "MiB", plane.memory_mib())

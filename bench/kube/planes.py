@@ -8,6 +8,7 @@ import ctypes
 import http.client
 import json
 import os
+import re
 import secrets
 import select
 import socket
@@ -273,6 +274,20 @@ class Plane:
         before = self.cpu_seconds()
         result = json.loads(output_of(command))
         return Load(**result, cpu_seconds=self.cpu_seconds() - before)
+
+    def get_over_http2(self, path: str, accept: str, requests: int) -> Load:
+        """One request at a time, with the windows of Go's client. The handshake is not timed."""
+        before = self.cpu_seconds()
+        report = output_of(["h2load", "--npn-list=h2", "-w22", "-W30", "-n", requests,
+                            "-H", f"Authorization: Bearer {self.token}", "-H", f"Accept: {accept}",
+                            self.url + path])
+        mean = re.search(r"time for request: +\S+ +\S+ +([\d.]+)([mu]?)s", report)
+        size = re.search(r"\((\d+)\) data", report)
+        if f"status codes: {requests} 2xx" not in report or " 0 failed" not in report \
+                or mean is None or size is None:
+            raise Failure(f"h2load: {report}")
+        seconds = requests * float(mean[1]) * {"": 1, "m": 1e-3, "u": 1e-6}[mean[2]]
+        return Load(requests, int(size[1]), seconds, self.cpu_seconds() - before)
 
     def fill(self, path: str, body: object, count: int, clients: int = 16) -> Load:
         return self.load("create", path, body=body, clients=clients, requests=count,
