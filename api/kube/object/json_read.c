@@ -238,6 +238,10 @@ static inline bool parse_key(struct parser *p, struct val *member)
     if (!parse_string(p, &key, &len)) {
         return false;
     }
+    if (len > VAL_KEY_BYTES_MAX) {
+        p->error = "an object key is too long";
+        return false;
+    }
     val_borrow_key(member, key, len);
     if (peek(p) != ':') {
         return unexpected(p, "after object key");

@@ -9,7 +9,7 @@
 
 /* Nested lists and maps. Upstream takes 10,000; trees are walked recursively on a task's stack. */
 #define KUBE_DEPTH_MAX 200u
-/* Values in one document; each takes 48 bytes. */
+/* Values in one document; each takes 40 bytes. */
 #define KUBE_VALUES_MAX 500000u
 /* The server wraps objects (managedFields, lists, reviews) and adds defaults. Its own JSON is
  * therefore read with this depth and without a bound on the number of values. */

@@ -25,8 +25,8 @@
 #include "base/slice.h"
 #include "base/text.h"
 
-#define VAL_KEY_BYTES_MAX ((1u << 29) - 1) /* far above the limit of any input */
-#define VAL_NUL "\xC0\x80" /* the overlong form, which no valid UTF-8 contains */
+#define VAL_KEY_BYTES_MAX ((1u << 29) - 1) /* the JSON parser refuses longer ones */
+#define VAL_NUL "\xC0\x80"                 /* the overlong form, which no valid UTF-8 contains */
 
 enum val_type { VAL_NULL, VAL_BOOL, VAL_INT, VAL_DOUBLE, VAL_STRING, VAL_LIST, VAL_MAP };
 

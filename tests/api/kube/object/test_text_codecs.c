@@ -114,6 +114,19 @@ static void input_past_a_limit_is_refused(void **state)
         "yaml: document contains excessive aliasing");
 }
 
+/* The controllers accept answers of this size from aggregated servers. */
+static void a_key_too_long_for_a_tree_is_refused(void **state)
+{
+    size_t len = VAL_KEY_BYTES_MAX + 1 + strlen("{\"\":0}");
+    char *text = xarena_alloc(*state, len + 1);
+    memset(stpcpy(text, "{\""), 'k', VAL_KEY_BYTES_MAX + 1);
+    memcpy(text + len - 4, "\":0}", 5);
+    const char *error = NULL;
+    assert_null(kube_json_parse(*state, slice_of(text, len), &error));
+    assert_string_equal(error, "an object key is too long");
+    arena_reset(*state);
+}
+
 static void normalization_follows_go(void **state)
 {
     static const char *const rows[][3] = {
@@ -153,6 +166,7 @@ int main(void)
         cmocka_unit_test(yaml_follows_version_1_1),
         cmocka_unit_test(yaml_output_quotes_what_would_change_its_type),
         cmocka_unit_test(input_past_a_limit_is_refused),
+        cmocka_unit_test(a_key_too_long_for_a_tree_is_refused),
         cmocka_unit_test(normalization_follows_go),
     };
     return cmocka_run_group_tests(tests, arena_setup, arena_teardown);
