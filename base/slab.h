@@ -15,7 +15,7 @@
 #define SLAB_CLASSES 16u /* the largest pooled block has SLAB_STEP * SLAB_CLASSES bytes */
 #define SLAB_FREE_BYTES_MAX ((size_t)8 << 20) /* beyond: given back to malloc */
 /* Such a block takes memory only where it is written. nghttp2 has one for each connection's
- * frames, and only heads of frames go into it. */
+ * frames, and a server's data does not pass through it. */
 #define SLAB_SPARSE_BYTES_MIN 16384u
 
 struct slab_block;

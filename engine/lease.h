@@ -72,7 +72,7 @@ size_t lease_count(const struct lease_table *t);
 
 /* Up to n_max expired leases, each reported once per `retry_ms` until revoked. Those that have
  * waited longest for their report come first: by deadline, or by when the report is due again;
- * equal times by id. */
+ * equal times by id. The call also re-sorts each renewed lease whose former deadline has passed. */
 size_t lease_expired(struct lease_table *t, uint64_t now_ms, uint64_t retry_ms, int64_t *ids,
                      size_t n_max);
 

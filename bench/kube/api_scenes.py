@@ -56,8 +56,8 @@ def rates(stage: Stage) -> None:
 
 
 def measure_lists(stage: Stage, plane: Plane, plural: str, count: int) -> None:
-    path, title = f"/api/v1/{plural.lower()}", f"list {count:,} {plural}"
-    if (listed := plane.count(path)) < count:
+    path, title = f"/api/v1/namespaces/shop/{plural.lower()}", f"list {count:,} {plural}"
+    if (listed := plane.count(path)) != count:
         raise Failure(f"the list has {listed} of {count} {plural}")
     for _ in range(stage.arguments.rounds):
         plane.reset_peak()

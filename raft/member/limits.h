@@ -25,7 +25,7 @@
 #define MEMBER_DUTY_RETRY_MS 500u       /* until a refused proposal of the member's own is made again */
 #define MEMBER_VERSION_MS 4000u         /* how often a leader compares the members' versions, as etcd */
 #define MEMBER_VERSION_LOOK_MS 100u     /* how often a member looks whether the cluster's version has changed, for its log */
-#define MEMBER_LEASE_SCAN_MS 100u       /* how often expired leases are looked for */
+#define MEMBER_LEASE_SCAN_MS 100u       /* between scans for expired leases; an idle leader waits for its next tick */
 #define MEMBER_LEASE_REVOKE_MAX 1000u   /* revocations proposed at once; the rest follows when they are applied */
 #define MEMBER_REQUEST_BASE_MS 5000u    /* ReqTimeout = this + 2 election timeouts, as etcd */
 #define MEMBER_APPLIED_WAIT_MS 1000u    /* of MEMBER_WAIT_APPLIED, as etcd */

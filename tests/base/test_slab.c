@@ -73,7 +73,8 @@ static void test_a_large_block_is_resident_only_where_it_is_written(void **state
     (void)state;
     struct slab s = {0};
     size_t page = (size_t)sysconf(_SC_PAGESIZE);
-    for (int round = 0; round < 3; round++) { /* later ones get the pages of the one before */
+    /* Without a sanitizer, each round gets the pages of the one before. */
+    for (int round = 0; round < 3; round++) {
         uint8_t *p = slab_malloc(8 * page, &s);
         unsigned char resident = 1;
         assert_int_equal(mincore(p + 4 * page - (uintptr_t)p % page, page, &resident), 0);
