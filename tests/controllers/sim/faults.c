@@ -67,6 +67,7 @@ static void delay_requests(struct sim *s)
 {
     s->world->faults.delayed = sim_below(s, 1000);
     s->world->faults.delay_us_max = 1 + sim_below(s, DELAY_US_MAX);
+    s->had_delays = true;
 }
 
 static struct world_obstacle any_obstacle(struct sim *s)

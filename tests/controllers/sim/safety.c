@@ -78,7 +78,8 @@ static void check_pod(struct sim *s, const struct val *before, const struct val 
     past->n_pods += before == NULL;
     past->n_succeeded += !pod_has_ended(before) && val_str_is(pod, "status.phase", "Succeeded");
     if (str_eq(meta_name(owner), SIM_PINNED)) {
-        sim_require(s, past->n_pods <= SIM_PINNED_PODS_MAX * (s->had_two_leaders ? 2 : 1), owner,
+        int64_t n_max = s->had_delays ? SIM_PINNED_DELAYED_PODS_MAX : SIM_PINNED_PODS_MAX;
+        sim_require(s, past->n_pods <= n_max * (s->had_two_leaders ? 2 : 1), owner,
                     "pods that never run are replaced slowly");
     }
     if (s->had_two_leaders || s->had_lost_answers) {

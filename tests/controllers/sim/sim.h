@@ -20,6 +20,8 @@
 #define SIM_PINNED "pinned"       /* a ReplicaSet whose pods are evicted at once */
 #define SIM_PINNED_S 20           /* its life */
 #define SIM_PINNED_PODS_MAX 250   /* that one leader makes in this time */
+/* Late answers can keep it from using up its allowance of 112. It then makes up to 10 a second. */
+#define SIM_PINNED_DELAYED_PODS_MAX (112 + 10 * SIM_PINNED_S)
 
 /* One of the given strings, at random. */
 #define SIM_ONE_OF(s, ...) sim_choose(s, STRINGS(__VA_ARGS__))
@@ -45,6 +47,7 @@ struct sim {
     uint64_t fault_kinds;  /* a bit for each kind of fault that this seed uses */
     bool had_two_leaders;  /* they cannot know of each other's writes */
     bool had_lost_answers; /* a create may have been repeated */
+    bool had_delays;
     bool had_pinned_pods;
     bool must_be_quiet;
     struct dict pasts; /* by UID, or by the name of a node */
