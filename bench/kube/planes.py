@@ -56,8 +56,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Adds the arguments that Plane reads."""
     upstream = Path(os.environ.get("PINTLE_UPSTREAM", ROOT / "build/upstream"))
     parser.add_argument("build", type=Path, help="a release build directory")
-    for program in ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"):
-        parser.add_argument(f"--{program}", type=Path, default=upstream / program,
+    defaults = {program: upstream / program for program in
+                ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")}
+    if not defaults["etcd"].exists():
+        defaults["etcd"] = ROOT / "build/release/oracle/etcd-go"
+    for program, default in defaults.items():
+        parser.add_argument(f"--{program}", type=Path, default=default,
                             metavar="PROGRAM", help="default: the one of tools/setup-upstream")
     parser.add_argument("--directory", type=Path, help="for data; default: the build directory")
 
