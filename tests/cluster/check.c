@@ -92,9 +92,20 @@ static int by_key_rev(const void *a, const void *b)
     return (x->op == NULL) - (y->op == NULL);
 }
 
+/* Watchers tell the fate of every write up to this revision. An unanswered one may come later. */
+static int64_t watched_until(const struct history *h)
+{
+    int64_t until = 0;
+    for (size_t i = 0; i < h->n_watches; i++) {
+        int64_t end = h->watches[i].end;
+        until = end != OPEN_END && end > until ? end : until;
+    }
+    return until;
+}
+
 /* Someone saw `value` at `key` with mod revision `rev`: there must have been such a write. */
-static void add_seen(struct key_log *log, const struct value_index *values, uint32_t key,
-                     int64_t rev, uint64_t value, struct check_report *report)
+static void add_seen(const struct history *h, struct key_log *log, const struct value_index *values,
+                     uint32_t key, int64_t rev, uint64_t value, struct check_report *report)
 {
     const struct op *o = find_value(values, value);
     bool cannot = o == NULL || o->result == RESULT_FAILED ||
@@ -106,6 +117,10 @@ static void add_seen(struct key_log *log, const struct value_index *values, uint
         return;
     }
     log->entries[log->n++] = (struct log_entry){key, rev, value, o};
+    if (o->kind == OP_PAIR && rev > watched_until(h)) {
+        uint32_t other = key == o->key ? o->key2 : o->key; /* reads have to agree with this half */
+        log->entries[log->n++] = (struct log_entry){other, rev, value, o};
+    }
 }
 
 static void add_all(const struct history *h, const struct value_index *values, struct key_log *log,
@@ -120,7 +135,7 @@ static void add_all(const struct history *h, const struct value_index *values, s
                 log->entries[log->n++] = (struct log_entry){o->key2, o->rev, value, o};
             }
         } else if (o->result == RESULT_OK && o->seen_mod > 0) {
-            add_seen(log, values, o->key, o->seen_mod, o->seen_value, report);
+            add_seen(h, log, values, o->key, o->seen_mod, o->seen_value, report);
         }
     }
     for (size_t i = 0; i < h->n_events; i++) {
@@ -129,7 +144,7 @@ static void add_all(const struct history *h, const struct value_index *values, s
             continue;
         }
         if (e->type == 'p') {
-            add_seen(log, values, e->key, e->rev, e->value, report);
+            add_seen(h, log, values, e->key, e->rev, e->value, report);
         } else {
             log->entries[log->n++] = (struct log_entry){e->key, e->rev, 0, NULL};
         }
@@ -146,20 +161,8 @@ static int by_op_rev(const void *a, const void *b)
     return (x->rev > y->rev) - (x->rev < y->rev);
 }
 
-/* A watcher that reached the end tells the fate of every deletion. */
-static bool fully_watched(const struct history *h)
-{
-    for (size_t i = 0; i < h->n_watches; i++) {
-        if (h->watches[i].end != OPEN_END) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* One operation has one revision, and a pair has both halves. */
-static void check_once(const struct history *h, const struct key_log *log,
-                       struct check_report *report)
+static void check_once(const struct key_log *log, struct check_report *report)
 {
     struct log_entry *sorted = xcalloc(log->n + 1, sizeof(*sorted));
     if (log->n > 0) {
@@ -177,8 +180,7 @@ static void check_once(const struct history *h, const struct key_log *log,
         }
     }
     free(sorted);
-    bool watched = fully_watched(h);
-    for (size_t i = 0; i < log->n && watched; i++) {
+    for (size_t i = 0; i < log->n; i++) {
         const struct log_entry *e = &log->entries[i];
         if (e->op == NULL || e->op->kind != OP_PAIR) {
             continue;
@@ -220,11 +222,11 @@ void check_log(const struct history *h, struct key_log *log, struct check_report
 {
     struct value_index values = {0};
     index_values(h, &values);
-    *log = (struct key_log){xcalloc(h->n_ops * 2 + h->n_events + 1, sizeof(*log->entries)), 0};
+    *log = (struct key_log){xcalloc((h->n_ops + h->n_events) * 2 + 1, sizeof(*log->entries)), 0};
     add_all(h, &values, log, report);
     qsort(log->entries, log->n, sizeof(*log->entries), by_key_rev);
     unify(log, report);
-    check_once(h, log, report);
+    check_once(log, report);
     report->n_writes = log->n;
     free(values.ops);
 }
@@ -420,10 +422,10 @@ void check_revisions(const struct history *h, const struct key_log *log,
 {
     check_unique(h, report);
     check_real_time(h, log, report);
-    bool watched = fully_watched(h);
+    int64_t until = watched_until(h);
     for (size_t i = 0; i < h->n_ops; i++) {
         const struct op *o = &h->ops[i];
-        if (o->result == RESULT_OK && (watched || !is_vague(h, o->key))) {
+        if (o->result == RESULT_OK && (o->rev <= until || !is_vague(h, o->key))) {
             check_op_state(o, log, report);
         }
     }

@@ -183,6 +183,21 @@ static const struct row rows[] = {
      "op t 1 7 8 10 20 u 0 100 0 0 0 0\n"
      "watch 1 1 2 2\nev 1 2 p 7 100\n",
      TORN_TXN},
+    {"an unanswered pair comes after the watchers' end, and half of it is overwritten",
+     "op t 1 7 8 10 20 u 0 100 0 0 0 0\nop p 2 8 0 10 20 u 0 101 0 0 0 0\n"
+     "op p 3 9 0 30 40 o 2 102 0 0 0 0\nwatch 1 1 2 2\nev 1 2 p 9 102\n"
+     "op g 3 7 0 50 60 o 4 0 0 3 100 0\nop g 3 8 0 70 80 o 4 0 0 4 101 0\n",
+     GOOD},
+    {"half of a pair after the watchers' end is missing",
+     "op t 1 7 8 10 20 u 0 100 0 0 0 0\n"
+     "op p 3 9 0 30 40 o 2 102 0 0 0 0\nwatch 1 1 2 2\nev 1 2 p 9 102\n"
+     "op g 3 7 0 50 60 o 3 0 0 3 100 0\nop g 3 8 0 70 80 o 3 0 0 0 0 0\n",
+     WRONG_READ},
+    {"an unanswered deletion comes after the watchers' end",
+     "op d 1 7 0 10 20 u 0 0 0 0 0 0\n"
+     "op p 3 7 0 30 40 o 2 102 0 0 0 0\nwatch 1 1 2 2\nev 1 2 p 7 102\n"
+     "op g 3 7 0 50 60 o 3 0 0 0 0 0\n",
+     GOOD},
     {"watchers see what was written",
      "op p 1 7 0 10 20 o 2 100 0 0 0 0\nop t 1 7 8 30 40 o 3 101 0 0 0 0\n"
      "op p 1 8 0 50 60 u 0 102 0 0 0 0\n"
