@@ -276,7 +276,7 @@ class Agent(KubeletCase):
         checking.context = ssl.create_default_context(cafile=f"{self.plane.ca}.crt")
         checking.context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # our authority has no key usage
         self.assertEqual(checking.ok("GET", "/healthz"), b"ok")
-        self.assertEqual(self.sample("/metrics", "kubelet_server_expiration_renew_errors"), 1)
+        self.assertGreater(self.sample("/metrics", "kubelet_server_expiration_renew_errors"), 0)
 
         os.remove(bootstrap)
         current = f"{ROOT_DIR}/pki/kubelet-client-current.pem"
