@@ -119,7 +119,7 @@ static struct action *set_status(struct sync *s, const struct val *claim, const 
 static void bind_next_step(struct sync *s, const struct val *claim, const struct val *volume)
 {
     struct arena *a = s->arena;
-    if (!val_str_is(volume, "spec.claimRef.uid", meta_uid(claim))) {
+    if (!val_has(volume, "spec.claimRef.uid") || !volume_is_for(volume, claim)) {
         struct val *next = val_clone(a, volume);
         val_set(a, next, "spec.claimRef", meta_object_reference(a, claim));
         if (!val_has(volume, "spec.claimRef")) {

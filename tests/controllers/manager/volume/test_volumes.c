@@ -96,6 +96,20 @@ static void a_claim_that_the_cache_lacks_keeps_its_volume(void **state)
     world_destroy(&w);
 }
 
+static void a_reference_that_lost_its_name_is_repaired(void **state)
+{
+    (void)state;
+    struct world *w = world_with_volumes();
+    add_volume(w, "v", 2, CSI);
+    add_claim(w, "a");
+    world_advance(w, 1);
+    world_patch(w, VOLUMES "/v", "{spec: {claimRef: {name: null}}}");
+    world_advance(w, 60);
+    assert_string_equal(world_column(w, VOLUMES, "", "spec.claimRef.name"), "a");
+    assert_string_equal(world_column(w, VOLUMES, "", "status.phase"), "Bound");
+    world_destroy(&w);
+}
+
 static void a_pod_that_the_cache_lacks_protects_its_claim(void **state)
 {
     (void)state;
@@ -282,6 +296,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(competing_claims_get_different_volumes),
         cmocka_unit_test(a_claim_that_the_cache_lacks_keeps_its_volume),
+        cmocka_unit_test(a_reference_that_lost_its_name_is_repaired),
         cmocka_unit_test(a_pod_that_the_cache_lacks_protects_its_claim),
         cmocka_unit_test(a_volume_is_reused_only_after_its_recycler_succeeds),
         cmocka_unit_test(an_attributes_class_outlives_its_volumes),
