@@ -18,12 +18,14 @@
 #include "controllers/frame/action.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/report.h"
+#include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/volume/csi_calls.h"
 #include "controllers/kubelet/volume/csi_drivers.h"
 #include "controllers/kubelet/volume/internal.h"
 
 #define NOTE "vol_data.json"
 #define PLUGIN_DIR "/plugins/kubernetes.io/csi"
+#define NO_NODE_EXPANSION "volume.kubernetes.io/node-expansion-not-required"
 #define BUSY_PAUSE_MS 50u
 #define REVISIT_US (60 * TIMESTAMP_SECOND) /* for expansion and for requiresRepublish */
 
@@ -184,12 +186,26 @@ void csi_count_in_use(struct kubelet *k, struct arena *a)
     node_report_wake(k);
 }
 
-static const char *write_note(const struct session *s)
+/* The scheduler checks this too, but not for a pod that names its node or was deleted by force. */
+static bool is_taken(const struct session *s, const struct volume_job *job)
+{
+    const char *unreadable = NULL;
+    return val_contains(val_at(job->pv, "spec.accessModes"), "ReadWriteOncePod") &&
+           val_contains(noted_volumes(s->kubelet, s->arena, s->directory, &unreadable),
+                        unique_name(s->arena, s->note));
+}
+
+static const char *write_note(const struct session *s, struct volume_job *job)
 {
     struct arena *a = s->arena;
     if (read_note(a, s->directory) != NULL) {
         return NULL;
     }
+    if (is_taken(s, job)) {
+        job->waiting = true;
+        return "the volume is ReadWriteOncePod, and another pod uses it";
+    }
+    dict_ensure(&s->kubelet->volumes->untouched, slice_str(s->directory), 1);
     const char *fault = host_make_dirs(a, s->directory, 0750);
     fault = fault != NULL
                 ? fault
@@ -205,6 +221,16 @@ static bool driver_can(const struct session *s, enum csi_ability ability)
     return (val_int(s->driver->details, "abilities") & 1 << ability) != 0;
 }
 
+static const char *staging_path(const struct session *s)
+{
+    const char *root = s->kubelet->settings->root_dir;
+    return s->note->block_pod != NULL
+               ? str_printf(s->arena, "%s" PLUGIN_DIR "/volumeDevices/staging/%s", root,
+                            s->note->name)
+               : str_printf(s->arena, "%s" PLUGIN_DIR "/%s/%s/globalmount", root, s->note->driver,
+                            digest(s->arena, s->note->handle));
+}
+
 /* Find the driver and the volume's paths. */
 static const char *session_locate(struct session *s)
 {
@@ -215,22 +241,16 @@ static const char *session_locate(struct session *s)
         return str_printf(a, "driver name %s not found in the list of registered CSI drivers",
                           driver);
     }
-    const char *root = s->kubelet->settings->root_dir;
-    const char *handle = s->note->handle;
     const char *target = host_join(a, s->directory, "mount");
-    const char *staging =
-        str_printf(a, "%s" PLUGIN_DIR "/%s/%s/globalmount", root, driver, digest(a, handle));
     if (s->note->block_pod != NULL) {
-        const char *name = s->note->name;
-        staging = str_printf(a, "%s" PLUGIN_DIR "/volumeDevices/staging/%s", root, name);
-        target = str_printf(a, "%s" PLUGIN_DIR "/volumeDevices/publish/%s/%s", root, name,
-                            s->note->block_pod);
+        target = str_printf(a, "%s" PLUGIN_DIR "/volumeDevices/publish/%s/%s",
+                            s->kubelet->settings->root_dir, s->note->name, s->note->block_pod);
     }
     s->fields = val_new_map(a);
-    val_set_str(a, s->fields, "volume_id", handle);
+    val_set_str(a, s->fields, "volume_id", s->note->handle);
     val_set_str(a, s->fields, "target_path", target);
     if (s->note->persistent && driver_can(s, CSI_STAGES)) {
-        val_set_str(a, s->fields, "staging_target_path", staging);
+        val_set_str(a, s->fields, "staging_target_path", staging_path(s));
     }
     return NULL;
 }
@@ -257,6 +277,7 @@ static void session_end(const struct session *s)
 
 static struct rpc_result call(const struct session *s, const struct rpc_method *method)
 {
+    free(dict_remove(&s->kubelet->volumes->untouched, slice_str(s->directory)));
     return csi_call(s->kubelet, s->task, s->arena, s->driver, method, s->fields);
 }
 
@@ -283,12 +304,30 @@ static const char *read_policy(struct session *s)
         node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(csidrivers), "", s->note->driver);
     const char *mode = lifecycle_mode(s->note);
     s->policy = val_get(reply.object, "spec");
+    if (val_has(s->policy, CSI_REFRESH_PERIOD) && s->kubelet->volumes->refresh_at_ms == 0) {
+        csi_drivers_refresh(s->kubelet); /* the period was set after the driver had registered */
+    }
     if (reply.fault != NULL) {
         return reply.code == 404 && s->note->persistent ? NULL : reply.fault;
     }
     return val_contains(val_get(s->policy, "volumeLifecycleModes"), mode)
                ? NULL
                : str_printf(s->arena, "volume mode \"%s\" not supported by the driver", mode);
+}
+
+/* A driver whose limit changes may find the node full. The pod fails, to be replaced elsewhere. */
+static void give_up_if_full(const struct session *s, const struct volume_job *job)
+{
+    struct node_reply reply = node_read(s->kubelet, s->task, s->arena,
+                                        KUBE_RESOURCE(volumeattachments), "", attachment_name(s));
+    if (!val_bool(reply.object, "status.attached") &&
+        val_int(reply.object, "status.attachError.errorCode") == RPC_RESOURCE_EXHAUSTED) {
+        const struct pod_eviction full = {.reason = "VolumeAttachmentLimitExceeded",
+                                          .message = "The node can attach no more volumes.",
+                                          .grace_s = -1};
+        csi_drivers_refresh(s->kubelet);
+        pods_evict(s->kubelet, meta_uid(job->pod), &full);
+    }
 }
 
 /* Once the Node shows the volume in use, the controller does not detach it. */
@@ -306,6 +345,9 @@ static const char *check_attachment(const struct session *s, struct volume_job *
                           attachment_name(s));
     }
     job->waiting = !val_bool(reply.object, "status.attached") || meta_is_deleting(reply.object);
+    if (job->waiting && val_has(s->policy, CSI_REFRESH_PERIOD)) {
+        give_up_if_full(s, job);
+    }
     val_set(s->arena, s->fields, "publish_context",
             val_clone(s->arena, val_at(reply.object, "status.attachmentMetadata")));
     return reply.fault == NULL && job->waiting ? "the volume is not attached to this node yet"
@@ -337,12 +379,25 @@ static void describe_use(const struct session *s, const struct volume_job *job)
 
 static const char *stage(const struct session *s, const struct volume_job *job)
 {
-    if (!val_has(s->fields, "staging_target_path")) {
+    const char *path = val_get_str(s->fields, "staging_target_path");
+    if (path == NULL || dict_get(&s->kubelet->volumes->staged, slice_str(path)) != NULL) {
         return NULL;
     }
-    const char *fault = host_make_dirs(s->arena, val_str(s->fields, "staging_target_path"), 0750);
-    fault = fault != NULL ? fault : load_secret(s, job, "nodeStageSecretRef");
+    const char *fault = load_secret(s, job, "nodeStageSecretRef");
+    fault = fault != NULL ? fault : host_make_dirs(s->arena, path, 0750);
     return fault != NULL ? fault : call(s, &csi_stage).error;
+}
+
+/* Only a successful publish proves that the driver still has the volume staged. */
+static void remember_staged(const struct session *s, bool is_staged)
+{
+    struct dict *staged = &s->kubelet->volumes->staged;
+    const char *path = val_get_str(s->fields, "staging_target_path");
+    if (path != NULL && is_staged) {
+        dict_ensure(staged, slice_str(path), 1);
+    } else if (path != NULL) {
+        free(dict_remove(staged, slice_str(path)));
+    }
 }
 
 static const char *publish(const struct session *s, struct volume_job *job)
@@ -372,7 +427,11 @@ static const char *publish(const struct session *s, struct volume_job *job)
                 val_new_str(a, kube_json_text(a, tokens)));
     }
     fault = fault != NULL ? fault : host_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
-    return fault != NULL ? fault : call(s, &csi_publish).error;
+    if (fault == NULL) {
+        fault = call(s, &csi_publish).error;
+        remember_staged(s, fault == NULL);
+    }
+    return fault;
 }
 
 static bool kubelet_applies_group(const struct session *s, const struct volume_job *job)
@@ -405,18 +464,26 @@ static const char *report_size(const struct session *s, const struct volume_job 
     return node_call(s->kubelet, s->task, a, "PATCH", host_join(a, claim, "status"), patch).fault;
 }
 
-/* A failure leaves the volume usable at its old size. */
+/* A failure leaves the volume usable at its old size. Each node expands a shared volume, also after
+ * another one has reported the new size. */
 static void expand(const struct session *s, const struct volume_job *job)
 {
-    struct quantity size = quantity_of(val_at(job->pv, "spec.capacity.storage"));
-    if (quantity_cmp(size, quantity_of(val_at(job->claim, "status.capacity.storage"))) <= 0) {
+    int64_t bytes = quantity_value(quantity_of(val_at(job->pv, "spec.capacity.storage")));
+    int64_t reported = quantity_value(quantity_of(val_at(job->claim, "status.capacity.storage")));
+    if (job->state->bytes == 0 ||
+        !val_contains(val_at(job->claim, "spec.accessModes"), "ReadWriteMany") ||
+        meta_annotation(job->claim, NO_NODE_EXPANSION) != NULL) {
+        job->state->bytes = reported;
+    }
+    if (bytes <= reported && bytes <= job->state->bytes) {
         return;
     }
     val_set_str(s->arena, s->fields, "volume_path", job->path);
-    val_set_int(s->arena, s->fields, "capacity_range.required_bytes", quantity_value(size));
+    val_set_int(s->arena, s->fields, "capacity_range.required_bytes", bytes);
     const char *fault = load_secret(s, job, "nodeExpandSecretRef");
     fault = fault != NULL ? fault : call(s, &csi_expand).error;
-    fault = fault != NULL ? fault : report_size(s, job);
+    job->state->bytes = fault == NULL ? bytes : job->state->bytes;
+    fault = fault != NULL || bytes <= reported ? fault : report_size(s, job);
     if (fault != NULL) {
         pod_event(s->kubelet, job->pod, NULL, "Warning", "VolumeResizeFailed",
                   "NodeExpandVolume failed for volume \"%s\" : %s", meta_name(job->pv), fault);
@@ -451,7 +518,7 @@ const char *volume_csi(struct volume_job *job)
     bool republishes = val_bool(s.policy, "requiresRepublish");
     bool expands = job->claim != NULL && !job->read_only && driver_can(&s, CSI_EXPANDS);
     if (fault == NULL && (is_new || republishes)) {
-        fault = write_note(&s);
+        fault = write_note(&s, job);
         fault = fault != NULL ? fault : check_attachment(&s, job);
         fault = fault != NULL || !is_new ? fault : stage(&s, job);
         fault = fault != NULL ? fault : publish(&s, job);
@@ -505,11 +572,13 @@ static const char *unstage_if_unused(const struct session *s)
     if (unreadable != NULL) {
         return str_printf(a, "the volume stays staged, because %s cannot be read", unreadable);
     }
+    remember_staged(s, false);
     return release(s, &csi_unstage, val_str(s->fields, "staging_target_path"));
 }
 
 static const char *remove_note(struct kubelet *k, struct arena *a, const char *directory)
 {
+    free(dict_remove(&k->volumes->untouched, slice_str(directory)));
     (void)unlink(host_join(a, directory, NOTE)); /* rmdir reports what is left */
     (void)rmdir(host_join(a, directory, "mount"));
     csi_count_in_use(k, a);
@@ -523,6 +592,10 @@ const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a,
         return host_is_mount(host_join(a, path, "mount"))
                    ? str_printf(a, "%s is mounted, and its " NOTE " cannot be read", path)
                    : remove_note(k, a, path);
+    }
+    if (dict_get(&k->volumes->untouched, slice_str(path)) != NULL &&
+        !host_is_mount(staging_path(&s)) && access(staging_path(&s), F_OK) != 0) {
+        return remove_note(k, a, path); /* the driver may be gone, and has nothing to undo */
     }
     const char *fault = session_begin(&s);
     if (fault != NULL) {

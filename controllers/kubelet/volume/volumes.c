@@ -18,6 +18,7 @@
 #include "controllers/kubelet/volume/sub_path.h"
 
 #define GROUP_ANNOTATION "pv.beta.kubernetes.io/gid"
+#define NFS_FOLDER "kubernetes.io~nfs"
 #define RETRY_FIRST_MS 500u
 #define RETRY_MAX_MS 120000u
 #define PATIENCE_MS 8000u /* of the pause, before an expected wait becomes an event */
@@ -44,7 +45,7 @@ static const struct kind {
     {"projected", "kubernetes.io~projected", volume_projection, true},
     {"hostPath", "kubernetes.io~host-path", volume_host_path, false},
     {"local", "kubernetes.io~local-volume", volume_local, false},
-    {"nfs", "kubernetes.io~nfs", volume_nfs, false},
+    {"nfs", NFS_FOLDER, volume_nfs, false},
     {"csi", CSI_FOLDER, volume_csi, false},
 };
 
@@ -126,6 +127,9 @@ void node_volumes_destroy(struct kubelet *k)
     }
     dict_deinit(&k->volumes->pods);
     dict_deinit(&k->volumes->busy);
+    dict_clear(&k->volumes->untouched, free);
+    dict_clear(&k->volumes->staged, free);
+    free(k->volumes->entries);
     free(k->volumes->in_use);
     free(k->volumes);
     k->volumes = NULL;
@@ -419,12 +423,21 @@ static const char *remove_volume(struct arena *a, const char *folder, const char
     return fault != NULL || rmdir(path) == 0 ? fault : host_fault(a, "remove", path);
 }
 
+/* umount2 may wait forever for a server that is gone, whereas a program has a time limit. Force is
+ * only the second try, because it fails other pods' requests to that export. */
+static const char *unmount_nfs(struct task *task, struct arena *a, const char *path)
+{
+    return host_is_mount(path) && host_run(task, a, STRINGS("umount", "-c", path)) != NULL
+               ? host_run(task, a, STRINGS("umount", "-c", "-f", path))
+               : NULL;
+}
+
 /* Everything but CSI volumes. */
 static const char *remove_volumes(struct arena *a, const char *pod_dir)
 {
-    const char *fault = sub_paths_release(a, host_join(a, pod_dir, "volume-subpaths"));
+    const char *fault = NULL;
     const char *top = host_join(a, pod_dir, "volumes");
-    VAL_EACH (folder, fault == NULL ? host_list(a, top) : NULL) {
+    VAL_EACH (folder, host_list(a, top)) {
         const char *directory = host_join(a, top, folder->string);
         VAL_EACH (name, str_eq(folder->string, CSI_FOLDER) ? NULL : host_list(a, directory)) {
             const char *failure =
@@ -444,12 +457,26 @@ const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct 
     if (!is_file_name(uid) || (access(pod_dir, F_OK) != 0 && errno == ENOENT)) {
         return NULL;
     }
-    const char *fault = host_aside(task, a, remove_volumes, pod_dir);
+    const char *fault =
+        host_aside(task, a, sub_paths_release, host_join(a, pod_dir, "volume-subpaths"));
+    if (fault != NULL) {
+        return fault;
+    }
+    /* CSI comes first, so that a mount which hangs keeps no disk from moving to another node. */
     const char *csi = host_join(a, pod_dir, "volumes/" CSI_FOLDER);
-    VAL_EACH (name, fault == NULL ? host_list(a, csi) : NULL) {
+    VAL_EACH (name, host_list(a, csi)) {
         const char *failure = csi_tear_down(k, task, a, host_join(a, csi, name->string));
         fault = fault != NULL ? fault : failure;
     }
+    const char *nfs = host_join(a, pod_dir, "volumes/" NFS_FOLDER);
+    VAL_EACH (name, host_list(a, nfs)) {
+        const char *failure = unmount_nfs(task, a, host_join(a, nfs, name->string));
+        if (failure != NULL) {
+            return failure; /* remove_volumes would hang */
+        }
+    }
+    const char *failure = host_aside(task, a, remove_volumes, pod_dir);
+    fault = fault != NULL ? fault : failure;
     return fault == NULL && whole ? host_remove_tree_aside(task, a, pod_dir) : fault;
 }
 

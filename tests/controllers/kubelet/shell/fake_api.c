@@ -15,6 +15,8 @@ struct fake_api {
     struct val *changes[KUBE_RESOURCE_COUNT]; /* lists of watch events */
     int64_t revision;
     const struct kube_resource *ignored;
+    const char *refused_text;
+    int refusal;
     struct open_request *open;
 };
 
@@ -93,6 +95,12 @@ void api_ignore(struct rig *r, const struct kube_resource *resource)
     r->api->ignored = resource;
 }
 
+void api_refuse(struct rig *r, const char *text, int code)
+{
+    r->api->refused_text = text;
+    r->api->refusal = code;
+}
+
 bool api_has_unanswered(struct rig *r)
 {
     LINKED_EACH (request, r->api->open) {
@@ -134,6 +142,10 @@ static const struct val *answer(struct rig *r, const struct http_request *reques
 {
     struct val *all = r->api->objects[resource->id];
     struct val *body = val_copy(r->a, kube_json_parse(r->a, request->body, NULL));
+    if (r->api->refused_text != NULL &&
+        strstr(str_of_slice(r->a, request->body), r->api->refused_text) != NULL) {
+        return rig_yaml(r, "{code: %d, message: refused}", r->api->refusal);
+    }
     if (str_in(request->method, STRINGS("POST", "PUT"))) {
         bool conflicts = name == NULL && val_get(all, meta_name(body)) != NULL;
         if (!conflicts) {

@@ -45,7 +45,8 @@ static struct val *set_of(struct fake *f, const char *name)
 static uint32_t capabilities(struct fake *f, const struct val *request, struct val *reply)
 {
     (void)request;
-    val_add(reply, "capabilities", rig_yaml(f->rig, "[{rpc: {type: %d}}]", CSI_STAGES));
+    val_add(reply, "capabilities",
+            rig_yaml(f->rig, "[{rpc: {type: %d}}, {rpc: {type: %d}}]", CSI_STAGES, CSI_EXPANDS));
     return 0;
 }
 
@@ -53,6 +54,9 @@ static uint32_t node_info(struct fake *f, const struct val *request, struct val 
 {
     (void)request;
     val_set_str(f->rig->a, reply, "node_id", "id-1");
+    if (val_has(f->state, "node_info")) {
+        val_assign(reply, val_clone(f->rig->a, val_get(f->state, "node_info")));
+    }
     return 0;
 }
 
@@ -102,6 +106,7 @@ struct fake *fake_csi_driver(struct rig *r, const char *name)
         {&csi_get_info, node_info, false},
         {&csi_stage, stage, false},
         {&csi_publish, publish, false},
+        {&csi_expand, NULL, false},
         {&csi_unpublish, unpublish, false},
         {&csi_unstage, unstage, false},
         {0},

@@ -91,6 +91,8 @@ const struct val *api_get(struct rig *r, const struct kube_resource *resource, c
 const struct val *api_list(struct rig *r, const struct kube_resource *resource);
 /* Leave requests for this resource unanswered from now on. */
 void api_ignore(struct rig *r, const struct kube_resource *resource);
+/* From now on, answer with `code` to requests whose body contains `text`. */
+void api_refuse(struct rig *r, const char *text, int code);
 bool api_has_unanswered(struct rig *r);
 /* Fail the unanswered requests, and answer again. */
 void api_mend(struct rig *r);
@@ -145,7 +147,8 @@ struct val *runtime_running(struct rig *r, const char *pod);
 void runtime_end_container(struct rig *r, const char *pod);
 
 /* fake_plugins.c: each has its socket in the registry. */
-/* Its state has the sets "staged" and "published". A call out of CSI's order aborts the test. */
+/* Its state has the sets "staged" and "published". A call out of CSI's order aborts the test.
+ * "node_info" in its state replaces its answer to NodeGetInfo. */
 struct fake *fake_csi_driver(struct rig *r, const char *name);
 /* It has one device, and gives a container the variable DEVICE. */
 struct fake *fake_device_plugin(struct rig *r, const char *resource);

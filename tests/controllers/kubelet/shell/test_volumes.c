@@ -1,4 +1,8 @@
 /* test_volumes.c - a CSI volume whose driver fails, hangs and restarts between its steps. */
+#include <stdlib.h>
+#include <sys/mount.h>
+
+#include "controllers/kubelet/volume/volumes.h"
 #include "tests/controllers/kubelet/shell/rig.h"
 
 static const char *const mounting_calls[] = {"NodeStageVolume", "NodePublishVolume", NULL};
@@ -230,6 +234,165 @@ static void only_a_fault_counts_as_a_failed_mount(void **state)
     RIG_AWAIT(r, 150, rig_metric(r, failures) > 0);
 }
 
+static void only_one_pod_at_a_time_gets_a_volume_for_one_pod(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    api_patch(r, KUBE_RESOURCE(persistentvolumes), "data",
+              rig_yaml(r, "{spec: {accessModes: [ReadWriteOncePod]}}"));
+    add_pod(r, "first", "data");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "first", "Running"));
+    add_pod(r, "second", "data");
+    RIG_AWAIT(r, 60, rig_has_event(r, "another pod uses it"));
+    fake_restart_client(driver);
+    rig_pass(r, 10);
+    assert_true(driver_has(driver, 1, 1));
+    rig_delete_pod(r, "first");
+    RIG_AWAIT(r, 30, rig_phase_is(r, "second", "Running"));
+}
+
+static void a_second_pod_does_not_stage_again(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    add_pod(r, "first", "data");
+    add_pod(r, "second", "data");
+    RIG_AWAIT(r, 10, driver_has(driver, 1, 2));
+    assert_int_equal(fake_count(driver, "NodeStageVolume", ""), 1);
+}
+
+static void a_volume_that_was_never_attached_is_released_without_its_driver(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    api_patch(r, KUBE_RESOURCE(csidrivers), "disks", rig_yaml(r, "{spec: {attachRequired: true}}"));
+    add_pod(r, "p", "data");
+    RIG_AWAIT(r, 10, count_in_use(r) == 1);
+    fake_stop(driver);
+    rig_delete_pod(r, "p");
+    RIG_AWAIT(r, 30, is_released(r, driver, "p"));
+}
+
+/* A mount of the given kind in the directory of the running pod "p". */
+static const char *add_mount(struct rig *r, const char *below_volumes)
+{
+    const char *path = host_join(r->a, RIG_ROOT "/pods/p/volumes", below_volumes);
+    add_pod(r, "p", "data");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    assert_null(host_make_dirs(r->a, path, 0750));
+    assert_int_equal(mount("none", path, "tmpfs", 0, NULL), 0);
+    return path;
+}
+
+static void a_volume_that_cannot_be_removed_keeps_no_disk_on_the_node(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    const char *leftover = add_mount(r, "kubernetes.io~empty-dir/e/leftover");
+    rig_delete_pod(r, "p");
+    RIG_AWAIT(r, 30, driver_has(driver, 0, 0) && count_in_use(r) == 0);
+    assert_int_equal(umount(leftover), 0);
+    RIG_AWAIT(r, 150, is_released(r, driver, "p"));
+}
+
+static void an_nfs_mount_is_forced_off_only_after_a_plain_try(void **state)
+{
+    static const char program[] = "#!/bin/sh\necho $1 $2 >>/run/tries\n[ $2 = -f ]\n";
+    struct rig *r = *state;
+    const char *path = str_copy(r->a, getenv("PATH"));
+    struct fake *driver = start_with_driver(r);
+    const char *mounted = add_mount(r, "kubernetes.io~nfs/n");
+    assert_null(host_write(r->a, "/run/umount", slice_str(program), 0755));
+    assert_int_equal(setenv("PATH", "/run", 1), 0);
+    rig_delete_pod(r, "p");
+    RIG_AWAIT(r, 150, is_released(r, driver, "p"));
+    assert_int_equal(setenv("PATH", path, 1), 0);
+    assert_string_equal(host_read(r->a, "/run/tries"), str_printf(r->a, "-c %s\n-c -f\n", mounted));
+}
+
+static void set_size(struct rig *r, const char *size)
+{
+    api_patch(r, KUBE_RESOURCE(persistentvolumes), "data",
+              rig_yaml(r, "{spec: {capacity: {storage: %s}}}", size));
+    api_patch(r, KUBE_RESOURCE(persistentvolumeclaims), "data",
+              rig_yaml(r,
+                       "{spec: {accessModes: [ReadWriteMany]}, status: {capacity: {storage: %s}}}",
+                       size));
+}
+
+static void a_shared_volume_is_expanded_here_too(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    set_size(r, "1k");
+    add_pod(r, "p", "data");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    assert_int_equal(fake_count(driver, "NodeExpandVolume", ""), 0);
+    set_size(r, "2k"); /* as after another node's report */
+    for (int i = 0; i < 2; i++) {
+        ((struct volume_state *)node_volumes_of(&r->kubelet, "p"))->due_us = 0; /* wall clock */
+        rig_pass(r, 65);
+        assert_int_equal(fake_count(driver, "NodeExpandVolume", "2000"), 1);
+    }
+}
+
+static const struct val *entry_of(struct rig *r, const char *driver)
+{
+    return val_find(val_at(api_get(r, KUBE_RESOURCE(csinodes), "n1"), "spec.drivers"), "name",
+                    driver);
+}
+
+static void a_driver_that_is_refused_keeps_no_other_out_of_the_csi_node(void **state)
+{
+    static const char *const infos[] = {"{node_id: bad}",
+                                        "{node_id: x, accessible_topology: {segments: {a: bad}}}"};
+    struct rig *r = *state;
+    start_with_driver(r);
+    RIG_AWAIT(r, 10, entry_of(r, "disks") != NULL);
+    for (size_t i = 0; i < ARRAY_LEN(infos); i++) {
+        const char *later = str_printf(r->a, "later-%zu", i);
+        api_refuse(r, i == 0 ? "\"nodeID\":\"bad" : "\"a\":\"bad", i == 0 ? 422 : 403);
+        struct fake *broken = fake_csi_driver(r, "broken");
+        val_add(broken->state, "node_info", rig_yaml(r, "%s", infos[i]));
+        rig_pass(r, 5);
+        assert_non_null(entry_of(r, "disks"));
+        fake_csi_driver(r, later);
+        RIG_AWAIT(r, 70, entry_of(r, later) != NULL);
+        assert_null(entry_of(r, "broken"));
+        fake_stop(broken);
+        rig_pass(r, 5);
+    }
+}
+
+static void a_limit_that_changes_is_followed_and_a_pod_over_it_fails(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    RIG_AWAIT(r, 10, entry_of(r, "disks") != NULL);
+    api_patch(
+        r, KUBE_RESOURCE(csidrivers), "disks",
+        rig_yaml(r, "{spec: {attachRequired: true, nodeAllocatableUpdatePeriodSeconds: 10}}"));
+    add_pod(r, "p", "data");
+    for (int n = 3; n > 0; n--) {
+        val_set(r->a, driver->state, "node_info",
+                rig_yaml(r, "{node_id: id-1, max_volumes_per_node: %d}", n));
+        RIG_AWAIT(r, 12, val_int(entry_of(r, "disks"), "allocatable.count") == n);
+    }
+    fake_break(driver, "NodeGetInfo", "", FAULT_FAILS);
+    rig_pass(r, 30);
+    assert_int_equal(val_int(entry_of(r, "disks"), "allocatable.count"), 1);
+    assert_true(rig_phase_is(r, "p", "Pending"));
+
+    const char *note = RIG_ROOT "/pods/p/volumes/kubernetes.io~csi/data/vol_data.json";
+    const struct val *file = kube_json_parse(r->a, host_read_bytes(r->a, note), NULL);
+    api_put(r, KUBE_RESOURCE(volumeattachments),
+            rig_yaml(r, "{metadata: {name: %s}, status: {attachError: {errorCode: 8}}}",
+                     val_str(file, "attachmentID")));
+    RIG_AWAIT(r, 130, rig_phase_is(r, "p", "Failed") && count_in_use(r) == 0);
+    assert_string_equal(val_str(api_get(r, KUBE_RESOURCE(pods), "p"), "status.reason"),
+                        "VolumeAttachmentLimitExceeded");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -243,6 +406,14 @@ int main(void)
         RIG_CASE(a_hung_volume_holds_up_no_other_one),
         RIG_CASE(a_running_pod_stays_while_its_driver_is_away_after_a_restart),
         RIG_CASE(only_a_fault_counts_as_a_failed_mount),
+        RIG_CASE(only_one_pod_at_a_time_gets_a_volume_for_one_pod),
+        RIG_CASE(a_second_pod_does_not_stage_again),
+        RIG_CASE(a_volume_that_was_never_attached_is_released_without_its_driver),
+        RIG_CASE(a_volume_that_cannot_be_removed_keeps_no_disk_on_the_node),
+        RIG_CASE(an_nfs_mount_is_forced_off_only_after_a_plain_try),
+        RIG_CASE(a_shared_volume_is_expanded_here_too),
+        RIG_CASE(a_driver_that_is_refused_keeps_no_other_out_of_the_csi_node),
+        RIG_CASE(a_limit_that_changes_is_followed_and_a_pod_over_it_fails),
     };
     rig_isolate();
     return cmocka_run_group_tests(tests, NULL, NULL);
