@@ -190,7 +190,7 @@ static const char *update_status(struct kubelet *k, struct task *task, struct ar
 
 static void follow_address(struct kubelet *k, struct arena *a)
 {
-    if (!node_facts_follow_address(a, k->facts)) {
+    if (!node_facts_follow_address(a, k->settings, k->facts)) {
         return;
     }
     log_info(k->log, "the node's address has changed",

@@ -130,6 +130,17 @@ static void set_ip(struct node_facts *facts, size_t i, const char *text)
     facts->ips[i] = facts->ip_texts[i];
 }
 
+/* For a node that was given no address: IPv6 serves as long as the host has no IPv4. */
+static const char *in_either_family(struct arena *a, const char *address)
+{
+    if (strchr(address, ':') == NULL && !str_starts(address, "127.")) {
+        return address;
+    }
+    const char *ipv4 = host_address_after(a, "127.0.0.1");
+    const char *ipv6 = host_address_after(a, strchr(address, ':') != NULL ? address : "::1");
+    return str_starts(ipv4, "127.") && !str_eq(ipv6, "::1") ? ipv6 : ipv4;
+}
+
 static const char *find_ips(struct arena *a, const struct node_config *settings,
                             struct node_facts *facts)
 {
@@ -144,21 +155,49 @@ static const char *find_ips(struct arena *a, const struct node_config *settings,
         facts->ip_follows_host[i] = ip_is_unspecified(&ip);
         set_ip(facts, i, ip_is_unspecified(&ip) ? host_address(a, ip.len != 4) : ip_text(a, &ip));
     }
+    if (settings->node_ips == NULL) {
+        set_ip(facts, 0, in_either_family(a, str_copy(a, facts->ips[0])));
+    }
     return NULL;
 }
 
-bool node_facts_follow_address(struct arena *a, struct node_facts *facts)
+/* The Node's first address, and the first of the other family. Internal ones come first. */
+static void take_from_node(struct arena *a, const struct val *node, const char *ips[2])
 {
-    bool changed = false;
-    for (size_t i = 0; facts->ips[i] != NULL; i++) {
-        const char *now =
-            facts->ip_follows_host[i] ? host_address_after(a, facts->ips[i]) : facts->ips[i];
-        if (!str_eq(now, facts->ips[i])) {
-            set_ip(facts, i, now);
-            changed = true;
+    size_t n = 0;
+    STRINGS_EACH (type, STRINGS("InternalIP", "ExternalIP")) {
+        VAL_EACH (address, val_at(node, "status.addresses")) {
+            struct ip ip;
+            if (n < 2 && val_str_is(address, "type", *type) &&
+                ip_parse(val_slice(address, "address"), &ip) &&
+                (n == 0 || !str_eq(ip_family(&ip), ip_family_of(ips[0])))) {
+                ips[n++] = ip_text(a, &ip);
+            }
         }
     }
-    return changed;
+}
+
+bool node_facts_follow_address(struct arena *a, const struct node_config *settings,
+                               struct node_facts *facts)
+{
+    const char *now[3] = {NULL};
+    if (settings->external_cloud) {
+        take_from_node(a, facts->node, now);
+    }
+    const bool is_from_cloud = now[0] != NULL;
+    for (size_t i = 0; !is_from_cloud && facts->ips[i] != NULL; i++) {
+        const char *old = str_copy(a, facts->ips[i]);
+        now[i] = facts->ip_follows_host[i] ? host_address_after(a, old) : old;
+        now[i] = settings->node_ips == NULL ? in_either_family(a, now[i]) : now[i];
+    }
+    if (str_eq(str_join(a, now, ","), str_join(a, facts->ips, ","))) {
+        return false;
+    }
+    facts->ips[1] = NULL;
+    for (size_t i = 0; now[i] != NULL; i++) {
+        set_ip(facts, i, now[i]);
+    }
+    return true;
 }
 
 const char *node_facts_read(struct arena *a, const struct node_config *settings,

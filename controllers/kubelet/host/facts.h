@@ -46,8 +46,10 @@ struct node_facts {
 /* Fill the fields of the first group. Returns NULL, or why this machine cannot be a node. */
 MUST_CHECK const char *node_facts_read(struct arena *a, const struct node_config *settings,
                                        struct node_facts *facts);
-/* Look at the host's addresses again. Returns whether `ips` has changed. */
-bool node_facts_follow_address(struct arena *a, struct node_facts *facts);
+/* Look at the host's addresses again, or at those that a cloud's controller has given the Node.
+ * Returns whether `ips` has changed. */
+bool node_facts_follow_address(struct arena *a, const struct node_config *settings,
+                               struct node_facts *facts);
 /* `capacity` less kubeReserved and systemReserved. */
 struct quantity node_unreserved(const struct val *config, const char *resource,
                                 struct quantity capacity);
