@@ -6,6 +6,7 @@
 #include "controllers/kubelet/host/cgroups.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -67,13 +68,13 @@ static const char *systemctl(struct task *task, struct arena *a, const char *ver
 
 /* On v2 a group has the controllers that all groups above it pass down. */
 static const char *pass_controllers_down(const struct kubelet *k, struct arena *a,
-                                         const char *group)
+                                         const char *group, const char *names)
 {
     const char *fault = NULL;
     for (const char *end = group; fault == NULL && end != NULL; end = strchr(end + 1, '/')) {
         const char *above = str_of_slice(a, slice_of(group, (size_t)(end - group)));
-        fault = host_write(a, path_of(k, a, above, "cgroup.subtree_control"),
-                           slice_str("+cpu +memory +pids"), 0644);
+        fault =
+            host_write(a, path_of(k, a, above, "cgroup.subtree_control"), slice_str(names), 0644);
     }
     return fault;
 }
@@ -90,7 +91,8 @@ static const char *tell_systemd(struct kubelet *k, struct task *task, struct are
 static const char *write_limits(struct kubelet *k, struct arena *a, const char *group,
                                 struct cgroup_limits limits)
 {
-    const char *fault = k->facts->cgroup_v2 ? pass_controllers_down(k, a, group) : NULL;
+    const char *fault =
+        k->facts->cgroup_v2 ? pass_controllers_down(k, a, group, "+cpu +memory +pids") : NULL;
     VAL_EACH (file, cgroup_files(a, &limits, k->facts->cgroup_v2)) {
         fault = fault != NULL
                     ? fault
@@ -226,6 +228,34 @@ static const char *weigh_burstable(struct kubelet *k, struct task *task, struct 
     return apply(k, task, a, group_of(k, a, "/burstable"), sum);
 }
 
+static bool limits_huge_pages(const struct kubelet *k, struct arena *a)
+{
+    return k->facts->cgroup_v2
+               ? strstr(host_read(a, path_of(k, a, "", "cgroup.controllers")), "hugetlb") != NULL
+               : access(cgroups_directory(k, a, "", "hugetlb"), F_OK) == 0;
+}
+
+/* The containers' limits alone would miss their sum, and the files that an ended one has left. */
+static const char *limit_huge_pages(struct kubelet *k, struct arena *a, const struct val *pod)
+{
+    const bool v2 = k->facts->cgroup_v2;
+    const char *group = cgroups_pod_parent(k, a, pod);
+    const char *fault = NULL;
+    VAL_EACH (limit, pod_limits(a, pod, 0)) {
+        if (fault != NULL || !resource_is_huge_pages(limit->key) || !limits_huge_pages(k, a)) {
+            continue;
+        }
+        const char *file = str_printf(a, "hugetlb.%s.%s", huge_page_size_name(a, limit->key),
+                                      v2 ? "max" : "limit_in_bytes");
+        const char *bytes = str_printf(a, "%" PRId64, quantity_value(quantity_of(limit)));
+        fault = v2 ? pass_controllers_down(k, a, group, "+hugetlb")
+                   : host_make_dirs(a, cgroups_directory(k, a, group, file), 0755);
+        fault = fault != NULL ? fault
+                              : host_write(a, path_of(k, a, group, file), slice_str(bytes), 0644);
+    }
+    return fault;
+}
+
 const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena *a,
                               const struct val *pod)
 {
@@ -247,6 +277,7 @@ const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena
     const char *label = known == NULL ? "operation_type=\"create\"" : "operation_type=\"update\"";
     uint64_t began_ns = node_timing_begin();
     const char *fault = apply(k, task, a, cgroups_pod_parent(k, a, pod), limits);
+    fault = fault != NULL ? fault : limit_huge_pages(k, a, pod);
     node_timing_end(k, TIMING_CGROUP, label, began_ns);
     forget(k->cgroups, slice_str(uid));
     if (fault != NULL) {

@@ -156,6 +156,9 @@ static const char *define_from_file(struct scope *s, const struct environment_in
         return str_printf(s->a, "environment variable key \"%s\" not found in file \"%s\"", key,
                           path);
     }
+    if (value != NULL && value[0] == '\0' && val_bool(reference, "optional")) {
+        return NULL; /* an earlier value, or the image's, stays */
+    }
     return value != NULL ? define(s, name, slice_str(value)) : fault;
 }
 

@@ -112,7 +112,7 @@ static struct val *linux_resources(struct arena *a, const struct pod_host *host,
 }
 
 /* "hugepages-2Mi" is "2MB" to the kernel. */
-static const char *page_size_name(struct arena *a, const char *resource)
+const char *huge_page_size_name(struct arena *a, const char *resource)
 {
     const char *units = "KMGT";
     int64_t size = quantity_value(quantity_of(val_new_str(a, strchr(resource, '-') + 1))) / 1024;
@@ -181,6 +181,11 @@ struct val *pod_container_resources(struct arena *a, const struct pod_host *host
 {
     struct val *limits = val_new_map(a);
     quantities_fill(a, limits, val_at(container, "resources.limits"));
+    STRINGS_EACH (name, STRINGS("cpu", "memory")) {
+        if (quantity_sign(quantities_get(limits, *name)) == 0) {
+            val_remove(limits, *name); /* 0 is no limit, so the pod's applies */
+        }
+    }
     quantities_fill(a, limits, val_at(pod, "spec.resources.limits"));
     struct val *out = linux_resources(a, host, val_at(container, "resources.requests"), limits);
     if (pod_exclusive_cpus(host->config, pod, container) > 0) {
@@ -191,7 +196,7 @@ struct val *pod_container_resources(struct arena *a, const struct pod_host *host
     VAL_EACH (resource, host->allocatable) {
         if (resource_is_huge_pages(resource->key)) {
             struct val *page = val_append_map(a, out, "hugepage_limits");
-            val_set_str(a, page, "page_size", page_size_name(a, resource->key));
+            val_set_str(a, page, "page_size", huge_page_size_name(a, resource->key));
             val_set_int(a, page, "limit", quantity_value(quantities_get(limits, resource->key)));
         }
     }

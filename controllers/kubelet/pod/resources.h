@@ -14,6 +14,8 @@
 /* Thousandths of a CPU as shares, and as a quota for a period. No limit gives the quota 0. */
 int64_t cpu_shares_of(int64_t milli);
 int64_t cpu_quota_of(int64_t milli, int64_t period_us);
+/* "hugepages-2Mi" as the kernel writes it: "2MB". */
+const char *huge_page_size_name(struct arena *a, const char *resource);
 
 bool pod_is_static(const struct val *pod);
 /* Static, or of a system priority. */

@@ -52,6 +52,27 @@ static void v2_groups_are_limited_and_measured(void **state)
     metrics_destroy(&k.metrics);
 }
 
+static void the_huge_pages_of_a_pod_are_limited_where_the_kernel_can(void **state)
+{
+    static const char text[] = "{metadata: {uid: %s}, spec: {resources: {limits: {hugepages-2Mi: "
+                               "4Mi}}, containers: [{}, {}]}}";
+    struct arena *a = *state;
+    struct node_config settings = {.config = yaml(a, "{}")};
+    struct node_facts facts = {.cgroup_mount = ".", .cgroup_v2 = true};
+    struct kubelet k = {.settings = &settings, .facts = &facts, .metrics = metrics_create()};
+    assert_null(node_config_complete(a, settings.config, &(struct config_remarks){0}));
+    put_file(a, "cgroup.procs", "");
+    assert_null(cgroups_start(&k, NULL, a, "cgroupfs"));
+    assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, str_printf(a, text, "a"))));
+    assert_string_equal(host_read(a, "kubepods/besteffort/poda/hugetlb.2MB.max"), "");
+    put_file(a, "cgroup.controllers", "cpu memory hugetlb pids\n");
+    assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, str_printf(a, text, "b"))));
+    assert_string_equal(host_read(a, "kubepods/besteffort/podb/hugetlb.2MB.max"), "4194304");
+    assert_string_equal(host_read(a, "kubepods/besteffort/cgroup.subtree_control"), "+hugetlb");
+    cgroups_destroy(&k);
+    metrics_destroy(&k.metrics);
+}
+
 static void assert_details(struct arena *a, bool v2)
 {
     struct node_facts facts = {.cgroup_mount = ".", .cgroup_v2 = v2};
@@ -132,6 +153,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(v2_groups_are_limited_and_measured, scratch_open,
                                         scratch_close),
+        cmocka_unit_test_setup_teardown(the_huge_pages_of_a_pod_are_limited_where_the_kernel_can,
+                                        scratch_open, scratch_close),
         cmocka_unit_test_setup_teardown(a_reserved_group_is_limited_only_in_what_is_reserved,
                                         scratch_open, scratch_close),
         cmocka_unit_test_setup_teardown(a_container_is_measured_on_both_versions, scratch_open,

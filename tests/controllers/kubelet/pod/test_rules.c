@@ -6,6 +6,7 @@
 #include "controllers/kubelet/pod/image.h"
 #include "controllers/kubelet/pod/manifest.h"
 #include "controllers/kubelet/pod/provider.h"
+#include "controllers/kubelet/pod/resources.h"
 #include "controllers/kubelet/pod/user_ids.h"
 #include "tests/controllers/kubelet/pod/simulation.h"
 
@@ -198,6 +199,36 @@ static void env_files_have_quoted_values(void **state)
     assert_non_null(pod_env_file_value(*state, "K='v", "K", &value));
 }
 
+static struct variable_source empty_variable(void *arg, const char *volume, const char *path)
+{
+    (void)volume;
+    (void)path;
+    return (struct variable_source){.content = val_new_str(arg, "K=''")};
+}
+
+static void an_optional_variable_that_is_empty_in_its_file_replaces_nothing(void **state)
+{
+    struct arena *a = *state;
+    const struct environment_inputs in = {.file = empty_variable, .arg = a};
+    const struct val *container =
+        sim_json(a, "{'env':[{'name':'A','value':'1'},{'name':'A',"
+                    "'valueFrom':{'fileKeyRef':{'key':'K','optional':true}}}]}");
+    struct val *variables = val_new_map(a);
+    assert_null(pod_environment(a, val_new_map(a), container, &in, variables));
+    assert_string_equal(val_get_str(variables, "A"), "1");
+}
+
+static void a_limit_of_zero_leaves_the_limit_of_the_pod(void **state)
+{
+    struct arena *a = *state;
+    struct pod_host host = sim_host(a);
+    const struct val *pod = sim_json(a, "{'spec':{'resources':{'limits':{'memory':'2k'}},"
+                                        "'containers':[{'resources':{'limits':{'memory':'0'}}}]}}");
+    const struct val *out =
+        pod_container_resources(a, &host, pod, val_first(val_at(pod, "spec.containers")));
+    assert_int_equal(val_int(out, "memory_limit_in_bytes"), 2000);
+}
+
 static void run_as_non_root_needs_a_numeric_user(void **state)
 {
     static const char *const images[] = {"{'uid':{'value':7}}", "{}", "{'uid':{}}",
@@ -371,6 +402,8 @@ int main(void)
         cmocka_unit_test(variables_that_double_are_refused),
         cmocka_unit_test(a_sub_path_stays_in_its_volume),
         cmocka_unit_test(env_files_have_quoted_values),
+        cmocka_unit_test(an_optional_variable_that_is_empty_in_its_file_replaces_nothing),
+        cmocka_unit_test(a_limit_of_zero_leaves_the_limit_of_the_pod),
         cmocka_unit_test(run_as_non_root_needs_a_numeric_user),
         cmocka_unit_test(the_resolver_file_is_cut_to_its_limits),
         cmocka_unit_test(only_a_critical_pod_preempts_and_no_more_than_it_needs),

@@ -68,7 +68,7 @@ static struct val *add(struct fake *f, const char *name, const struct val *reque
     struct arena *a = f->rig->a;
     struct val *item = val_clone(a, request);
     val_carry_all(a, item, val_get(request, "config"),
-                  STRINGS("metadata", "labels", "annotations", "image"));
+                  STRINGS("metadata", "labels", "annotations", "image", "mounts"));
     VAL_EACH (other, items(f, name)) {
         if (str_eq(pod_of(other), pod_of(item)) &&
             val_equal(val_get(other, "metadata"), val_get(item, "metadata"))) {

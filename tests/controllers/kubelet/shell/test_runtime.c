@@ -266,6 +266,23 @@ static void a_probe_that_the_runtime_cannot_make_kills_nothing(void **state)
     assert_int_equal(fake_count(r->runtime, "StopContainer", ""), 0);
 }
 
+static void a_termination_message_is_found_at_a_relative_path(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "p", "restartPolicy: Never", "terminationMessagePath: tmp/end");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    const struct val *mount =
+        val_find(val_at(runtime_running(r, "p"), "config.mounts"), "container_path", "/tmp/end");
+    assert_null(host_write(r->a, val_str(mount, "host_path"), slice_str("bye"), 0644));
+    runtime_end_container(r, "p");
+    RIG_AWAIT(r, 70, rig_phase_is(r, "p", "Succeeded"));
+    const struct val *pod = api_get(r, KUBE_RESOURCE(pods), "p");
+    assert_string_equal(
+        val_str(val_first(val_at(pod, "status.containerStatuses")), "state.terminated.message"),
+        "bye");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -282,6 +299,7 @@ int main(void)
         RIG_CASE(a_pull_that_a_restart_breaks_off_is_repeated_without_a_back_off),
         RIG_CASE(a_hook_that_hangs_does_not_outlast_the_grace_period),
         RIG_CASE(a_probe_that_the_runtime_cannot_make_kills_nothing),
+        RIG_CASE(a_termination_message_is_found_at_a_relative_path),
     };
     rig_isolate();
     return cmocka_run_group_tests(tests, NULL, NULL);
