@@ -228,7 +228,7 @@ static const char *weigh_burstable(struct kubelet *k, struct task *task, struct 
     return apply(k, task, a, group_of(k, a, "/burstable"), sum);
 }
 
-static bool limits_huge_pages(const struct kubelet *k, struct arena *a)
+static bool has_hugetlb(const struct kubelet *k, struct arena *a)
 {
     return k->facts->cgroup_v2
                ? strstr(host_read(a, path_of(k, a, "", "cgroup.controllers")), "hugetlb") != NULL
@@ -242,7 +242,8 @@ static const char *limit_huge_pages(struct kubelet *k, struct arena *a, const st
     const char *group = cgroups_pod_parent(k, a, pod);
     const char *fault = NULL;
     VAL_EACH (limit, pod_limits(a, pod, 0)) {
-        if (fault != NULL || !resource_is_huge_pages(limit->key) || !limits_huge_pages(k, a)) {
+        if (fault != NULL || !resource_is_huge_pages(limit->key) ||
+            val_get(k->facts->capacity, limit->key) == NULL || !has_hugetlb(k, a)) {
             continue;
         }
         const char *file = str_printf(a, "hugetlb.%s.%s", huge_page_size_name(a, limit->key),

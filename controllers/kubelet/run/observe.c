@@ -71,8 +71,8 @@ static bool read_status(struct pod_record *r, struct task *task, struct arena *a
         result = rpc_call(r->pods->k->runtime, task, a, kind->status, request);
     }
     const struct val *container = pod_container_named(r->machine.pod, listed->name);
-    const char *message = val_str(container, "terminationMessagePath");
-    *out = cri_item_of(a, result.reply, message[0] == '/' ? message : host_join(a, "", message));
+    const char *path = val_str(container, "terminationMessagePath");
+    *out = cri_item_of(a, result.reply, path[0] == '/' ? path : host_join(a, "", path));
     if (*out == NULL) {
         return result.code == RPC_NOT_FOUND;
     }

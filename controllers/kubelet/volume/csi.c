@@ -205,7 +205,9 @@ static const char *write_note(const struct session *s, struct volume_job *job)
         job->waiting = true;
         return "the volume is ReadWriteOncePod, and another pod uses it";
     }
-    dict_ensure(&s->kubelet->volumes->untouched, slice_str(s->directory), 1);
+    if (access(s->directory, F_OK) != 0) { /* else it may be a mounted volume's damaged note */
+        dict_ensure(&s->kubelet->volumes->untouched, slice_str(s->directory), 1);
+    }
     const char *fault = host_make_dirs(a, s->directory, 0750);
     fault = fault != NULL
                 ? fault
@@ -388,7 +390,7 @@ static const char *stage(const struct session *s, const struct volume_job *job)
     return fault != NULL ? fault : call(s, &csi_stage).error;
 }
 
-/* Only a successful publish proves that the driver still has the volume staged. */
+/* Only a publish to a new target proves that the driver still has the volume staged. */
 static void remember_staged(const struct session *s, bool is_staged)
 {
     struct dict *staged = &s->kubelet->volumes->staged;
@@ -429,7 +431,9 @@ static const char *publish(const struct session *s, struct volume_job *job)
     fault = fault != NULL ? fault : host_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
     if (fault == NULL) {
         fault = call(s, &csi_publish).error;
-        remember_staged(s, fault == NULL);
+        if (fault != NULL || job->state->path == NULL) {
+            remember_staged(s, fault == NULL);
+        }
     }
     return fault;
 }

@@ -2,6 +2,7 @@
 #include "controllers/kubelet/volume/csi_drivers.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/kube/object/json.h"
 #include "controllers/frame/action.h"
@@ -46,7 +47,8 @@ static const char *greet(struct kubelet *k, struct task *task, struct arena *a,
 
 /* --- the CSINode's entries --- */
 
-/* Whether the driver's limit can change. If so, the next look at it is planned. */
+/* Whether the driver's limit may change, which it also may if the CSIDriver cannot be read. If so,
+ * the next look at it is planned. */
 static bool plan_refresh(struct kubelet *k, struct task *task, struct arena *a, const char *driver)
 {
     struct node_reply reply = node_read(k, task, a, KUBE_RESOURCE(csidrivers), "", driver);
@@ -64,7 +66,7 @@ static bool plan_refresh(struct kubelet *k, struct task *task, struct arena *a, 
     return true;
 }
 
-/* 0 for none. While the driver does not answer, the published limit stands. */
+/* 0 for none. While the driver does not answer, the last limit stands. */
 static int64_t volume_limit(struct kubelet *k, struct task *task, struct arena *a,
                             const struct plugin *driver)
 {
@@ -73,9 +75,9 @@ static int64_t volume_limit(struct kubelet *k, struct task *task, struct arena *
         struct rpc_result result =
             plugin_call(k, task, a, driver->endpoint, &csi_get_info, val_new_map(a),
                         (struct rpc_options){.timeout_ms = REFRESH_TIMEOUT_MS});
-        const struct val *published = val_find(k->volumes->entries, "name", driver->name);
-        if (result.error != NULL && published != NULL) {
-            return val_int(published, "allocatable.count");
+        const struct val *last = val_find(k->volumes->entries, "name", driver->name);
+        if (result.error != NULL && last != NULL) {
+            return val_int(last, "allocatable.count");
         }
         info = result.error == NULL ? result.reply : info;
     }
@@ -249,15 +251,16 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
     const struct val *entries = describe_all(k, task, a, drivers);
     bool is_same = was_published && val_equal(entries, v->entries);
     const char *fault = is_same ? NULL : publish(k, task, a, drivers, entries);
+    free(v->entries);
+    v->entries = val_freeze(entries);
     if (fault == NULL) {
-        free(v->entries);
-        v->entries = val_freeze(entries);
         v->publish_pause_ms = 0;
         return ms_until_refresh(k);
     }
     log_warn(k->log, "cannot update the CSINode", F_STR("error", fault));
     v->drivers_are_published = false;
-    return node_back_off(&v->publish_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+    uint64_t pause_ms = node_back_off(&v->publish_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+    return v->refresh_at_ms > loop_now_ms(k->loop) ? MIN(pause_ms, ms_until_refresh(k)) : pause_ms;
 }
 
 static const char *const versions[] = {"1.", "v1.", NULL};

@@ -18,19 +18,18 @@
 #define CSI_FOLDER "kubernetes.io~csi"
 
 struct node_volumes {
-    struct dict pods; /* owned: volumes.c's records by UID */
-    struct dict busy; /* the CSI volumes that a task is working on */
-    struct dict
-        untouched;      /* owned: directories with a note, about which no driver has been called */
-    struct dict staged; /* owned: staging paths that further pods can publish from */
-    struct val *in_use; /* owned */
-    bool stopped;       /* failures from now on are caused by the shutdown */
-    bool lacks_noswap;  /* the kernel's tmpfs */
+    struct dict pods;           /* owned: volumes.c's records by UID */
+    struct dict busy;           /* the CSI volumes that a task is working on */
+    struct dict untouched;      /* owned: directories that no driver has been told of */
+    struct dict staged;         /* owned: staging paths that further pods can publish from */
+    struct val *in_use;         /* owned */
+    bool stopped;               /* failures from now on are caused by the shutdown */
+    bool lacks_noswap;          /* the kernel's tmpfs */
     unsigned n_token_requests;  /* that await their answer */
     bool drivers_are_published; /* in the CSINode */
     uint64_t publish_pause_ms;
     uint64_t refresh_at_ms; /* when to ask drivers for their limits again; 0: none wants that */
-    struct val *entries;    /* owned: the CSINode's drivers, as last published */
+    struct val *entries;    /* owned: the CSINode's drivers, as last described */
 };
 
 struct volume_job {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "api/kube/object/pod.h"
+#include "api/task/child.h"
 #include "base/mem.h"
 #include "controllers/frame/in_tree.h"
 #include "controllers/kubelet/cluster/events.h"
@@ -19,6 +20,7 @@
 
 #define GROUP_ANNOTATION "pv.beta.kubernetes.io/gid"
 #define NFS_FOLDER "kubernetes.io~nfs"
+#define NFS_PATIENCE_MS 60000u
 #define RETRY_FIRST_MS 500u
 #define RETRY_MAX_MS 120000u
 #define PATIENCE_MS 8000u /* of the pause, before an expected wait becomes an event */
@@ -423,27 +425,50 @@ static const char *remove_volume(struct arena *a, const char *folder, const char
     return fault != NULL || rmdir(path) == 0 ? fault : host_fault(a, "remove", path);
 }
 
-/* umount2 may wait forever for a server that is gone, whereas a program has a time limit. Force is
- * only the second try, because it fails other pods' requests to that export. */
-static const char *unmount_nfs(struct task *task, struct arena *a, const char *path)
-{
-    return host_is_mount(path) && host_run(task, a, STRINGS("umount", "-c", path)) != NULL
-               ? host_run(task, a, STRINGS("umount", "-c", "-f", path))
-               : NULL;
-}
-
-/* Everything but CSI volumes. */
+/* Everything but CSI and NFS volumes. */
 static const char *remove_volumes(struct arena *a, const char *pod_dir)
 {
-    const char *fault = NULL;
+    const char *fault = sub_paths_release(a, host_join(a, pod_dir, "volume-subpaths"));
     const char *top = host_join(a, pod_dir, "volumes");
-    VAL_EACH (folder, host_list(a, top)) {
+    VAL_EACH (folder, fault == NULL ? host_list(a, top) : NULL) {
         const char *directory = host_join(a, top, folder->string);
-        VAL_EACH (name, str_eq(folder->string, CSI_FOLDER) ? NULL : host_list(a, directory)) {
+        bool is_remote = str_in(folder->string, STRINGS(CSI_FOLDER, NFS_FOLDER));
+        VAL_EACH (name, is_remote ? NULL : host_list(a, directory)) {
             const char *failure =
                 remove_volume(a, folder->string, host_join(a, directory, name->string));
             fault = fault != NULL ? fault : failure;
         }
+    }
+    return fault;
+}
+
+/* umount2 may wait forever for a server that is gone, whereas a program can be killed. Force is used
+ * only then, because it fails other pods' requests to that export. */
+static const char *nfs_tear_down(struct kubelet *k, struct task *task, struct arena *a,
+                                 const char *path)
+{
+    struct err_ctx ec = {{0}};
+    uint64_t end_ms = loop_now_ms(k->loop) + NFS_PATIENCE_MS;
+    const char *fault = NULL;
+    if (host_is_mount(path) && task_run_program(task, STRINGS("umount", "-c", path), slice_str(""),
+                                                NFS_PATIENCE_MS, &ec) != OK) {
+        fault = loop_now_ms(k->loop) < end_ms
+                    ? str_copy(a, ec.text)
+                    : host_run(task, a, STRINGS("umount", "-c", "-f", path));
+    }
+    return fault != NULL || rmdir(path) == 0 ? fault : host_fault(a, "remove", path);
+}
+
+typedef const char *tear_down_fn(struct kubelet *k, struct task *task, struct arena *a,
+                                 const char *path);
+
+static const char *tear_down_each(struct kubelet *k, struct task *task, struct arena *a,
+                                  const char *folder, tear_down_fn *tear_down)
+{
+    const char *fault = NULL;
+    VAL_EACH (name, host_list(a, folder)) {
+        const char *failure = tear_down(k, task, a, host_join(a, folder, name->string));
+        fault = fault != NULL ? fault : failure;
     }
     return fault;
 }
@@ -457,25 +482,14 @@ const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct 
     if (!is_file_name(uid) || (access(pod_dir, F_OK) != 0 && errno == ENOENT)) {
         return NULL;
     }
-    const char *fault =
-        host_aside(task, a, sub_paths_release, host_join(a, pod_dir, "volume-subpaths"));
+    const char *fault = host_aside(task, a, remove_volumes, pod_dir);
     if (fault != NULL) {
-        return fault;
+        return fault; /* a mount that is left may be a copy of a disk's */
     }
-    /* CSI comes first, so that a mount which hangs keeps no disk from moving to another node. */
-    const char *csi = host_join(a, pod_dir, "volumes/" CSI_FOLDER);
-    VAL_EACH (name, host_list(a, csi)) {
-        const char *failure = csi_tear_down(k, task, a, host_join(a, csi, name->string));
-        fault = fault != NULL ? fault : failure;
-    }
-    const char *nfs = host_join(a, pod_dir, "volumes/" NFS_FOLDER);
-    VAL_EACH (name, host_list(a, nfs)) {
-        const char *failure = unmount_nfs(task, a, host_join(a, nfs, name->string));
-        if (failure != NULL) {
-            return failure; /* remove_volumes would hang */
-        }
-    }
-    const char *failure = host_aside(task, a, remove_volumes, pod_dir);
+    /* NFS comes last, so that a dead server keeps no disk from moving to another node. */
+    fault = tear_down_each(k, task, a, host_join(a, pod_dir, "volumes/" CSI_FOLDER), csi_tear_down);
+    const char *failure =
+        tear_down_each(k, task, a, host_join(a, pod_dir, "volumes/" NFS_FOLDER), nfs_tear_down);
     fault = fault != NULL ? fault : failure;
     return fault == NULL && whole ? host_remove_tree_aside(task, a, pod_dir) : fault;
 }

@@ -55,10 +55,11 @@ static void v2_groups_are_limited_and_measured(void **state)
 static void the_huge_pages_of_a_pod_are_limited_where_the_kernel_can(void **state)
 {
     static const char text[] = "{metadata: {uid: %s}, spec: {resources: {limits: {hugepages-2Mi: "
-                               "4Mi}}, containers: [{}, {}]}}";
+                               "4Mi, hugepages-1Gi: 0}}, containers: [{}, {}]}}";
     struct arena *a = *state;
     struct node_config settings = {.config = yaml(a, "{}")};
-    struct node_facts facts = {.cgroup_mount = ".", .cgroup_v2 = true};
+    struct node_facts facts = {
+        .cgroup_mount = ".", .cgroup_v2 = true, .capacity = yaml(a, "hugepages-2Mi: 8Mi")};
     struct kubelet k = {.settings = &settings, .facts = &facts, .metrics = metrics_create()};
     assert_null(node_config_complete(a, settings.config, &(struct config_remarks){0}));
     put_file(a, "cgroup.procs", "");
@@ -68,6 +69,7 @@ static void the_huge_pages_of_a_pod_are_limited_where_the_kernel_can(void **stat
     put_file(a, "cgroup.controllers", "cpu memory hugetlb pids\n");
     assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, str_printf(a, text, "b"))));
     assert_string_equal(host_read(a, "kubepods/besteffort/podb/hugetlb.2MB.max"), "4194304");
+    assert_string_equal(host_read(a, "kubepods/besteffort/podb/hugetlb.1GB.max"), "");
     assert_string_equal(host_read(a, "kubepods/besteffort/cgroup.subtree_control"), "+hugetlb");
     cgroups_destroy(&k);
     metrics_destroy(&k.metrics);

@@ -5,6 +5,8 @@
 #include "controllers/kubelet/volume/volumes.h"
 #include "tests/controllers/kubelet/shell/rig.h"
 
+#define NOTE RIG_ROOT "/pods/p/volumes/kubernetes.io~csi/data/vol_data.json"
+
 static const char *const mounting_calls[] = {"NodeStageVolume", "NodePublishVolume", NULL};
 static const char *const unmounting_calls[] = {"NodeUnpublishVolume", "NodeUnstageVolume", NULL};
 
@@ -284,20 +286,23 @@ static const char *add_mount(struct rig *r, const char *below_volumes)
     return path;
 }
 
-static void a_volume_that_cannot_be_removed_keeps_no_disk_on_the_node(void **state)
+static void a_leftover_mount_keeps_the_disks_on_the_node(void **state)
 {
     struct rig *r = *state;
     struct fake *driver = start_with_driver(r);
     const char *leftover = add_mount(r, "kubernetes.io~empty-dir/e/leftover");
     rig_delete_pod(r, "p");
-    RIG_AWAIT(r, 30, driver_has(driver, 0, 0) && count_in_use(r) == 0);
+    rig_pass(r, 30);
+    assert_true(driver_has(driver, 1, 1));
     assert_int_equal(umount(leftover), 0);
     RIG_AWAIT(r, 150, is_released(r, driver, "p"));
 }
 
-static void an_nfs_mount_is_forced_off_only_after_a_plain_try(void **state)
+static void an_nfs_mount_keeps_no_disk_and_is_forced_off_only_when_it_hangs(void **state)
 {
-    static const char program[] = "#!/bin/sh\necho $1 $2 >>/run/tries\n[ $2 = -f ]\n";
+    static const char program[] = "#!/bin/sh\nPATH=/usr/bin:/bin\n"
+                                  "[ $2 = -f ] && exec umount $3\n"
+                                  "[ -e /run/dead ] && exec sleep 600\nexit 1\n";
     struct rig *r = *state;
     const char *path = str_copy(r->a, getenv("PATH"));
     struct fake *driver = start_with_driver(r);
@@ -305,9 +310,27 @@ static void an_nfs_mount_is_forced_off_only_after_a_plain_try(void **state)
     assert_null(host_write(r->a, "/run/umount", slice_str(program), 0755));
     assert_int_equal(setenv("PATH", "/run", 1), 0);
     rig_delete_pod(r, "p");
-    RIG_AWAIT(r, 150, is_released(r, driver, "p"));
+    RIG_AWAIT(r, 60, driver_has(driver, 0, 0) && count_in_use(r) == 0);
+    rig_pass(r, 20);
+    assert_true(host_is_mount(mounted));
+    assert_null(host_write(r->a, "/run/dead", slice_str(""), 0644));
+    RIG_AWAIT(r, 3000, is_released(r, driver, "p"));
     assert_int_equal(setenv("PATH", path, 1), 0);
-    assert_string_equal(host_read(r->a, "/run/tries"), str_printf(r->a, "-c %s\n-c -f\n", mounted));
+}
+
+static void a_damaged_note_does_not_hide_that_the_volume_is_published(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    add_pod(r, "p", "data");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    assert_null(host_write(r->a, NOTE, slice_str("{"), 0644));
+    assert_null(host_remove_tree(r->a, RIG_ROOT "/plugins/kubernetes.io")); /* no sign of staging */
+    api_patch(r, KUBE_RESOURCE(csidrivers), "disks", rig_yaml(r, "{spec: {attachRequired: true}}"));
+    fake_restart_client(driver);
+    RIG_AWAIT(r, 10, strlen(host_read(r->a, NOTE)) > 1);
+    rig_delete_pod(r, "p");
+    RIG_AWAIT(r, 30, is_released(r, driver, "p"));
 }
 
 static void set_size(struct rig *r, const char *size)
@@ -383,8 +406,7 @@ static void a_limit_that_changes_is_followed_and_a_pod_over_it_fails(void **stat
     assert_int_equal(val_int(entry_of(r, "disks"), "allocatable.count"), 1);
     assert_true(rig_phase_is(r, "p", "Pending"));
 
-    const char *note = RIG_ROOT "/pods/p/volumes/kubernetes.io~csi/data/vol_data.json";
-    const struct val *file = kube_json_parse(r->a, host_read_bytes(r->a, note), NULL);
+    const struct val *file = kube_json_parse(r->a, host_read_bytes(r->a, NOTE), NULL);
     api_put(r, KUBE_RESOURCE(volumeattachments),
             rig_yaml(r, "{metadata: {name: %s}, status: {attachError: {errorCode: 8}}}",
                      val_str(file, "attachmentID")));
@@ -409,8 +431,9 @@ int main(void)
         RIG_CASE(only_one_pod_at_a_time_gets_a_volume_for_one_pod),
         RIG_CASE(a_second_pod_does_not_stage_again),
         RIG_CASE(a_volume_that_was_never_attached_is_released_without_its_driver),
-        RIG_CASE(a_volume_that_cannot_be_removed_keeps_no_disk_on_the_node),
-        RIG_CASE(an_nfs_mount_is_forced_off_only_after_a_plain_try),
+        RIG_CASE(a_leftover_mount_keeps_the_disks_on_the_node),
+        RIG_CASE(a_damaged_note_does_not_hide_that_the_volume_is_published),
+        RIG_CASE(an_nfs_mount_keeps_no_disk_and_is_forced_off_only_when_it_hangs),
         RIG_CASE(a_shared_volume_is_expanded_here_too),
         RIG_CASE(a_driver_that_is_refused_keeps_no_other_out_of_the_csi_node),
         RIG_CASE(a_limit_that_changes_is_followed_and_a_pod_over_it_fails),
