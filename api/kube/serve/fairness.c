@@ -227,6 +227,14 @@ static const char *flow_of(const struct route *route, struct kube_request *r)
     return str_printf(r->arena, "%s/%s", route->name, part);
 }
 
+/* The renewal of a node's or a leader's Lease. Tenants may not write in these namespaces. */
+static bool is_heartbeat(const struct kube_target *t)
+{
+    return t->is_resource && str_eq(t->plural, "leases") &&
+           str_eq(t->group, "coordination.k8s.io") && str_in(t->verb, STRINGS("update", "patch")) &&
+           str_in(t->namespace, STRINGS("kube-node-lease", "kube-system"));
+}
+
 /* `route` is a copy, because the routes can be rebuilt during the wait. */
 static struct kube_status *take_seat(struct kube_fairness *f, struct route route,
                                      struct kube_request *r, struct seat_ticket *ticket)
@@ -251,7 +259,8 @@ static struct kube_status *take_seat(struct kube_fairness *f, struct route route
         }
     }
     counter_add(route.dispatched, 1);
-    struct turnstile_waiter waiter = {.owner = r->task, .precedence = route.precedence};
+    struct turnstile_waiter waiter = {
+        .owner = r->task, .precedence = route.precedence, .is_heartbeat = is_heartbeat(&r->target)};
     turnstile_enter(&f->turnstile, route.level->name, &waiter);
     task_await(r->task, &waiter.passed);
     return NULL;

@@ -25,9 +25,10 @@ void turnstile_deinit(struct turnstile *t)
 
 void turnstile_enter(struct turnstile *t, const char *name, struct turnstile_waiter *waiter)
 {
-    waiter->passed = t->n_started < TURNSTILE_STARTS_MAX; /* then nobody waits */
+    bool has_room = t->n_started < TURNSTILE_STARTS_MAX; /* then nobody waits */
+    waiter->passed = has_room || waiter->is_heartbeat;
     if (waiter->passed) {
-        t->n_started++;
+        t->n_started += has_room;
         return;
     }
     struct turnstile_lane *lane =

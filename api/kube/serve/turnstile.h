@@ -2,7 +2,8 @@
  *
  * What        Only so many requests start in one turn. The others wait in the lane of their priority
  *             level. Every second start goes to the most urgent lane, and the others go round, so
- *             none starves. A node's heartbeat then does not wait for the work of a rollout.
+ *             none starves. Heartbeats pass at once: they are cheap, their number in a turn grows
+ *             with its length, and those that are turned away come back and make it longer still.
  *             A pure core: it has no clock and wakes nothing itself.
  * Callers     fairness.c.
  * Thread      its owner's.
@@ -23,6 +24,7 @@
 struct turnstile_waiter {
     void *owner;
     int64_t precedence; /* lower is more urgent; that of its first waiter counts for a lane */
+    bool is_heartbeat;
     bool passed;
     STAILQ_ENTRY(turnstile_waiter) link;
 };

@@ -19,7 +19,7 @@ static unsigned drain_turn(struct turnstile *t)
     return n;
 }
 
-static void a_heartbeat_passes_a_flood(void **state)
+static void another_lane_passes_a_flood(void **state)
 {
     (void)state;
     struct turnstile t;
@@ -29,17 +29,34 @@ static void a_heartbeat_passes_a_flood(void **state)
         turnstile_enter(&t, "workload", &flood[i]);
         assert_int_equal(flood[i].passed, i < N);
     }
-    struct turnstile_waiter heartbeat = {0};
-    turnstile_enter(&t, "node", &heartbeat);
-    assert_false(heartbeat.passed);
+    struct turnstile_waiter other = {0};
+    turnstile_enter(&t, "node", &other);
+    assert_false(other.passed);
     assert_null(turnstile_next(&t));
 
     assert_int_equal(drain_turn(&t), N);
-    assert_true(heartbeat.passed);
+    assert_true(other.passed);
     for (unsigned i = 0; i < 3 * N; i++) {
         assert_int_equal(flood[i].passed, i < 2 * N - 1);
     }
     assert_int_equal(drain_turn(&t), N);
+    assert_int_equal(drain_turn(&t), 1);
+    turnstile_deinit(&t);
+}
+
+static void heartbeats_never_wait_and_starve_nobody(void **state)
+{
+    (void)state;
+    struct turnstile t;
+    turnstile_init(&t);
+    struct turnstile_waiter other = {0};
+    for (unsigned i = 0; i < 10 * N; i++) {
+        struct turnstile_waiter heartbeat = {.is_heartbeat = true};
+        turnstile_enter(&t, "node", &heartbeat);
+        assert_true(heartbeat.passed);
+    }
+    turnstile_enter(&t, "workload", &other);
+    assert_null(turnstile_next(&t));
     assert_int_equal(drain_turn(&t), 1);
     turnstile_deinit(&t);
 }
@@ -95,7 +112,8 @@ static void the_most_urgent_lane_gets_half_and_starves_no_other(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_heartbeat_passes_a_flood),
+        cmocka_unit_test(another_lane_passes_a_flood),
+        cmocka_unit_test(heartbeats_never_wait_and_starve_nobody),
         cmocka_unit_test(the_most_urgent_lane_gets_half_and_starves_no_other),
         cmocka_unit_test(released_waiters_count_towards_their_turn),
     };
