@@ -84,7 +84,7 @@ static bool names_name_server(const struct plan *p, const char *namespace, const
     VAL_EACH (peer, peers) {
         struct netpol_query query = query_of(namespace, peer);
         if (val_has(peer, "ipBlock")
-                ? block_contains(val_at(peer, "ipBlock"), p->m->settings->dns_address)
+                ? block_contains(val_at(peer, "ipBlock"), p->m->settings->dns_addresses[is_ipv6(p)])
                 : netpol_query_matches(p->m, &query, NETPOL_DNS_NAMESPACE, labels)) {
             return true;
         }
@@ -115,8 +115,8 @@ static void allow_name_server(const struct plan *p, const char *namespace, const
     for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
         if (names_dns_port(val_at(rule, "ports"), ports[i][0], ports[i][1]) &&
             names_name_server(p, namespace, val_at(rule, "to"))) {
-            bytes_printf(out, "ip daddr %s meta l4proto %s th dport %u accept\n",
-                         settings->dns_address, ports[i][0], settings->dns_port);
+            bytes_printf(out, "%s daddr %s meta l4proto %s th dport %u accept\n", p->family->nft,
+                         settings->dns_addresses[is_ipv6(p)], ports[i][0], settings->dns_port);
         }
     }
 }
@@ -201,7 +201,7 @@ static void allow_rule(const struct plan *p, const char *namespace, const struct
             }
         }
     }
-    if (p->direction == &egress && !is_ipv6(p)) {
+    if (p->direction == &egress) {
         allow_name_server(p, namespace, rule, out);
     }
 }

@@ -11,8 +11,9 @@
 
 struct netpol_settings {
     const char *node_name;
-    const char *dns_address; /* IPv4: the node's name server, which counts as a pod of kube-dns */
-    uint16_t dns_port;       /* its port 53, after translation */
+    /* Of the node's name server, which counts as a pod of kube-dns: IPv4, then IPv6. */
+    const char *dns_addresses[2];
+    uint16_t dns_port; /* its port 53, after translation */
     /* A pattern for the routed links of pods, whose source addresses are checked; may be NULL. */
     const char *pod_links;
 };

@@ -15,6 +15,7 @@ from harness import HERE, PATIENCE_S, PINTLE_KUBE, Process, wait_for
 
 UNIT = f"{HERE}/../../tools/systemd/pintle-kube-host.service"
 SUBNETS = {"lan": "192.0.2", "far": "198.51.100"}
+SUBNETS6 = {"lan": "2001:db8:1:", "far": "2001:db8:2:"}
 PID_FILE = "/run/unit.pid"
 
 
@@ -24,24 +25,27 @@ def ip(line):
 
 def make_router():
     ip("link set lo up")
-    subprocess.run(["sysctl", "-qw", "net.ipv4.ip_forward=1"], check=True)
+    subprocess.run(["sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1"],
+                   check=True)
     for number, (bridge, subnet) in enumerate(SUBNETS.items(), 1):
         # A bridge without an address of its own uses that of a port, and changes it when the port
         # goes. The other hosts would then lose their gateway for some seconds.
         ip(f"link add {bridge} address 02:00:00:00:00:{number:02x} type bridge")
         ip(f"address add {subnet}.254/24 dev {bridge}")
+        ip(f"address add {SUBNETS6[bridge]}:fe/64 dev {bridge} nodad")
         ip(f"link set {bridge} up")
 
 
 class Machine:
     """`folder` is shared by all machines. A program in its `bin` is found before the built one.
 
-    `images` are values for real-node's --image.
+    `images` are values for real-node's --image. `families` has 4, 6 or both, the main one first.
     """
 
-    def __init__(self, folder, name, bridge, number, images=()):
-        self.name, self.bridge, self.number = name, bridge, number
+    def __init__(self, folder, name, bridge, number, images=(), families="4"):
+        self.name, self.bridge, self.number, self.families = name, bridge, number, families
         self.address = f"{SUBNETS[bridge]}.{number}"
+        self.address6 = f"{SUBNETS6[bridge]}:{number}"
         self.home = f"{folder}/{name}-{len(os.listdir(folder))}"
         self.link = f"to-{os.path.basename(self.home)}"
         os.makedirs(f"{self.home}/bin")
@@ -63,8 +67,12 @@ class Machine:
         self.process.wait_until(lambda: os.path.exists(f"{self.home}/agent"))
         ip(f"link add {self.link} type veth peer name eth0 netns {self.process.pid}")
         ip(f"link set {self.link} master {self.bridge} up")
-        self.sh(f"""set -e; hostname {self.name}; ip address add {self.address}/24 dev eth0
-            ip link set eth0 up; ip route add default via {SUBNETS[self.bridge]}.254
+        ways = {"4": (f"{self.address}/24", f"{SUBNETS[self.bridge]}.254"),
+                "6": (f"{self.address6}/64 nodad", f"{SUBNETS6[self.bridge]}:fe")}
+        for address, gateway in map(ways.get, self.families):
+            self.sh(f"""set -e; ip address add {address} dev eth0; ip link set eth0 up
+                ip route add default via {gateway}""")
+        self.sh(f"""set -e; hostname {self.name}
             mkdir -p /run/systemd/system /var/lib/pintle-kube
             echo "node-flag: [--cni-conf-dir=$CNI_DIR, --resolv-conf=, --eviction-hard=,
               --image-gc-high-threshold=100]" >/var/lib/pintle-kube/flags.yaml""")

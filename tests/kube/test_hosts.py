@@ -164,6 +164,10 @@ class Record(Case):
         a.start("up", "--cluster-cidr=10.50.0.0/15,fd00::/56", "--enable=vxlan").ready()
         self.assertIn("vxlan", a.status()["features"])
 
+    def test_pods_and_services_of_different_families_are_refused(self):
+        self.assertIn("the same IP families", self.a.run("up", "--cluster-cidr=fd00::/56", status=1))
+        self.a.up()
+
     def test_a_node_that_is_deleted_for_a_new_pod_range_keeps_its_server(self):
         a = self.a.up()
         b = self.host("b", 2).up("--join", a.invite("--server"))

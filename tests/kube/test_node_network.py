@@ -27,7 +27,7 @@ from node_host import ON_HOST, condition, pod, read, require_containers, run, wr
 
 RANGES = "--cluster-cidr=10.244.0.0/16,fd00:244::/56"
 ROUTER = "10.1.0.1"
-DNS = "169.254.20.10"
+DNS, DNS6 = "169.254.20.10", "fd69:254:20::10"
 PODS = {"x/a": 1, "x/b": 1, "y/b": 1, "y/a": 2}  # with their nodes
 LIBC = ctypes.CDLL(None)
 SCTP = 132
@@ -288,6 +288,12 @@ class Network(unittest.TestCase):
         return [{"ipBlock": {"cidr": "::/0" if ":" in own else "0.0.0.0/0",
                              "except": [single(own)]}} for own in self.places[but].addresses]
 
+    def test_forwarding_leaves_router_advertisements_on_except_from_pods(self):
+        settings = self.nodes[1].shell("cd /proc/sys/net/ipv6/conf; grep . */accept_ra").split()
+        self.assertIn("uplink/accept_ra:2", settings)
+        self.assertIn("default/accept_ra:1", settings)
+        self.assertNotRegex(" ".join(settings), r"veth\S*:2")
+
     def test_ingress(self):
         not_x = {"namespaceSelector": {"matchExpressions": [
             {"key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": ["x"]}]}}
@@ -383,12 +389,12 @@ class Network(unittest.TestCase):
         self.await_passing([*by_tcp, other_port])
         self.enforce(egress({"to": [kube_dns], "ports": [{"port": 53, "protocol": "UDP"}]}))
         self.await_passing([], [*by_tcp, other_port])
-        wait_for(lambda: self.resolves(DNS) and self.resolves("10.96.0.10"))
+        wait_for(lambda: all(map(self.resolves, (DNS, DNS6, "10.96.0.10"))))
         self.enforce(egress({"to": [namespace("kube-system")]}))
         self.await_passing(by_tcp, [other_port])
         self.enforce(egress({"to": [namespace("y")]}))
         self.await_passing([], by_tcp)
-        wait_for(lambda: not self.resolves(DNS))
+        wait_for(lambda: not self.resolves(DNS) and not self.resolves(DNS6))
 
     def test_rules_outlast_a_restart_and_a_flush(self):
         node = self.nodes[1]
@@ -488,7 +494,7 @@ class Network(unittest.TestCase):
         second.stop()
         run(*second.command("--cleanup"))
         self.assertNotRegex(second.shell("ip address; ip route; ip -6 route; nft list ruleset"),
-                            "pintle|veth|10.244|fd00")
+                            "pintle|veth|10.244|fd00|fd69")
 
 
 if __name__ == "__main__":

@@ -3,10 +3,12 @@
 
 #include <unistd.h>
 
+#include "base/ip.h"
 #include "controllers/dns/dns.h"
 #include "controllers/kubelet/builtin/built_ins.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/cluster/pod_network.h"
+#include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/volume/volumes.h"
@@ -54,13 +56,18 @@ static struct val *default_config(struct program *p)
 {
     struct arena *a = p->arena;
     struct val *config = val_new_map(a);
-    val_push(val_ensure(a, config, "clusterDNS", VAL_LIST), val_new_str(a, POD_NETWORK_DNS));
     val_set_bool(a, config, "failSwapOn", false);
     val_set_bool(a, config, "failCgroupV1", false);
     if (access(RESOLVED_FILE, R_OK) == 0) {
         val_set_str(a, config, "resolvConf", RESOLVED_FILE);
     }
     return config;
+}
+
+/* The address that pods query. */
+static const char *name_server_of(const char *const *ranges)
+{
+    return pod_network_has_family(ranges, false) ? POD_NETWORK_DNS : POD_NETWORK_DNS6;
 }
 
 static bool has_name_servers(const struct val *config)
@@ -72,12 +79,14 @@ static bool has_name_servers(const struct val *config)
     return found;
 }
 
-static const char *corefile(struct arena *a, const struct val *config, bool forwards)
+static const char *corefile(struct program *p, const struct val *config, bool forwards)
 {
+    struct arena *a = p->arena;
+    bool has_ipv6 = pod_network_has_family(option_list(p->flags, "cluster-cidr"), true);
     const char *servers = val_str(config, "resolvConf");
     return str_printf(a,
                       ". {\n"
-                      "    bind " POD_NETWORK_DNS "\n"
+                      "    bind " POD_NETWORK_DNS " %s\n"
                       "    errors\n"
                       "    kubernetes %s in-addr.arpa ip6.arpa {\n"
                       "        pods insecure\n"
@@ -87,15 +96,16 @@ static const char *corefile(struct arena *a, const struct val *config, bool forw
                       "    loadbalance\n"
                       "    %s\n"
                       "}\n",
-                      val_str(config, "clusterDomain"),
+                      has_ipv6 ? POD_NETWORK_DNS6 : "", val_str(config, "clusterDomain"),
                       forwards ? str_printf(a, "forward . \"%s\"", servers) : "");
 }
 
 static void warn_of_loopback_api(struct program *p, struct kube_client *admin)
 {
     const struct val *api = node_call_as(admin, p->task, p->arena, "GET", "/api", NULL).object;
-    if (str_starts(val_str(val_first(val_get(api, "serverAddressByClientCIDRs")), "serverAddress"),
-                   "127.")) {
+    const char *address =
+        val_str(val_first(val_get(api, "serverAddressByClientCIDRs")), "serverAddress");
+    if (str_starts(address, "127.") || str_starts(address, "[::1]")) {
         log_msg(p->log, LOG_WARN,
                 "pods cannot reach the API: start the server with --expect-nodes");
     }
@@ -125,7 +135,7 @@ static void await_name_servers(struct program *p, const struct val *config, stru
     while (val_str(config, "resolvConf")[0] != '\0' &&
            !task_await_for(p->task, &p->stopping, RESOLVER_LOOK_MS)) {
         if (has_name_servers(config)) {
-            dns_server_replace(dns, corefile(p->arena, config, true));
+            dns_server_replace(dns, corefile(p, config, true));
             return;
         }
     }
@@ -154,7 +164,7 @@ static void serve(struct program *p, struct node_link *link, const struct node_c
         .metrics = p->metrics,
         .client = &link->reader,
         .corefile_path = file,
-        .corefile_text = file == NULL ? corefile(p->arena, settings->config, forwards) : NULL,
+        .corefile_text = file == NULL ? corefile(p, settings->config, forwards) : NULL,
     };
     struct service_proxy *proxy = NULL;
     struct err_ctx ec = {{0}};
@@ -165,9 +175,9 @@ static void serve(struct program *p, struct node_link *link, const struct node_c
     node_link_follow(link, &kubelet->kubelet);
     struct dns_server *dns = start_dns(p, &dns_config);
     network_config.dns_port = dns_config.port;
-    network_config.offers_dns =
-        val_contains(val_get(settings->config, "clusterDNS"), POD_NETWORK_DNS) &&
-        (link->record == NULL || record_has(link->record, "kube-dns"));
+    network_config.offers_dns = val_contains(val_get(settings->config, "clusterDNS"),
+                                             name_server_of(network_config.ranges)) &&
+                                (link->record == NULL || record_has(link->record, "kube-dns"));
     struct pod_network *network = pod_network_start(&network_config, &kubelet->kubelet);
     options_require(service_proxy_start(p->task, &proxy_config, &proxy, &ec), &ec);
     service_proxy_tune_conntrack(p);
@@ -234,6 +244,30 @@ static const char *const *pod_ranges(struct program *p)
     return ranges;
 }
 
+/* The Node gets an address for each family of the pods, in their order, as far as the host has one.
+ * A single given address is completed from its interface. */
+static const char *const *node_ips(struct arena *a, const char *const *given,
+                                   const char *const *ranges)
+{
+    if (!pod_network_has_family(ranges, true) || (given != NULL && given[1] != NULL)) {
+        return given;
+    }
+    const char **ips = xarena_calloc(a, 3, sizeof(*ips));
+    size_t n = 0;
+    STRINGS_EACH (range, ranges) {
+        bool ipv6 = str_eq(ip_family_of(*range), "IPv6");
+        if (given == NULL) {
+            ips[n] = !host_is_connected(a, ipv6) ? NULL : ipv6 ? "::" : "0.0.0.0";
+        } else if (str_eq(ip_family_of(given[0]), ip_family_of(*range))) {
+            ips[n] = given[0];
+        } else {
+            ips[n] = ranges[1] != NULL ? host_address_beside(a, given[0]) : NULL;
+        }
+        n += ips[n] != NULL;
+    }
+    return n > 0 ? ips : given;
+}
+
 static void run_node(struct program *p)
 {
     program_end_with(option_number(p->flags, "end-with", 0, INT32_MAX));
@@ -241,11 +275,16 @@ static void run_node(struct program *p)
     struct node_link link;
     struct val *config = default_config(p);
     node_link_open(&link, p, config);
+    const char *const *ranges = pod_ranges(p);
+    val_append(p->arena, config, "clusterDNS", val_new_str(p->arena, name_server_of(ranges)));
     struct node_config *settings = kubelet_settings(p, config);
+    if (!settings->external_cloud) {
+        settings->node_ips = node_ips(p->arena, settings->node_ips, ranges);
+    }
     const struct pod_network_config network = {
         .tasks = p->tasks,
         .node_name = settings->name,
-        .ranges = pod_ranges(p),
+        .ranges = ranges,
         .cni_dir = option_text(p->flags, "cni-conf-dir"),
         .vxlan = option_on(p->flags, "vxlan"),
         .has_joined = link.host.name != NULL,

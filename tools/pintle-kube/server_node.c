@@ -43,11 +43,15 @@ void server_node_set_defaults(struct program *p)
     }
     option_default(p->flags, "bind-address", "0.0.0.0");
     /* A host without a network still is its pods' gateway. */
-    struct cidr pods;
-    if (str_starts(host_address(p->arena, false), "127.") &&
-        cidr_parse(slice_str(flag_text(p->flags, "cluster-cidr")), &pods)) {
-        struct ip gateway = cidr_address(&pods, 1);
-        option_default(p->flags, "advertise-address", ip_text(p->arena, &gateway));
+    const char *services = flag_text(p->flags, "service-cluster-ip-range");
+    bool ipv6 = services[strcspn(services, ":,")] == ':';
+    STRINGS_EACH (range, str_split(p->arena, flag_text(p->flags, "cluster-cidr"), ',')) {
+        struct cidr pods;
+        if (cidr_parse(slice_str(*range), &pods) && (pods.ip.len == 16) == ipv6 &&
+            !host_is_connected(p->arena, ipv6)) {
+            struct ip gateway = cidr_address(&pods, 1);
+            option_default(p->flags, "advertise-address", ip_text(p->arena, &gateway));
+        }
     }
 }
 

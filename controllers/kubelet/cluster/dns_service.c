@@ -24,10 +24,11 @@ const char *dns_service_create(struct kube_client *client, struct task *task, st
     struct node_reply api = node_call_as(client, task, a, "GET",
                                          kube_path_of(a, services, "default", "kubernetes"), NULL);
     struct ip ip;
-    if (!ip_parse(val_slice(api.object, "spec.clusterIP"), &ip) || ip.len != 4) {
+    if (!ip_parse(val_slice(api.object, "spec.clusterIP"), &ip)) {
         return api.fault;
     }
-    ip.bytes[3] = (uint8_t)(ip.bytes[3] + PLACE_IN_RANGE - 1); /* the API has the first address */
+    uint8_t *last = &ip.bytes[ip.len - 1];
+    *last = (uint8_t)(*last + PLACE_IN_RANGE - 1); /* the API has the first address */
     struct val *service = val_new_map(a);
     val_set_str(a, service, "metadata.name", DNS_SERVICE_NAME);
     meta_set_label(a, service, OWNER_LABEL, OWNER);
@@ -48,6 +49,6 @@ const char *dns_service_address(struct arena *a, const struct val *service)
     const char *owner = meta_label(service, OWNER_LABEL);
     struct ip ip;
     bool ours = owner != NULL && str_eq(owner, OWNER) && val_count(service, "spec.selector") == 0 &&
-                ip_parse(val_slice(service, "spec.clusterIP"), &ip) && ip.len == 4;
+                ip_parse(val_slice(service, "spec.clusterIP"), &ip);
     return ours ? ip_text(a, &ip) : NULL;
 }

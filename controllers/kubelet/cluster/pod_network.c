@@ -1,6 +1,7 @@
 /* pod_network.c - a duty turns the Nodes into rules, routes and one CNI file. */
 #include "controllers/kubelet/cluster/pod_network.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -28,6 +29,7 @@
 #define RETRY_FIRST_MS 500u
 #define DNS_PRIORITY "-102" /* before the service proxy, and before the host ports of pods */
 #define ALLOCATOR_WAIT_MS 2000u
+#define IPV6_SETTINGS "/proc/sys/net/ipv6/conf"
 #define BRIDGE_FILTER "/proc/sys/net/bridge/bridge-nf-call-iptables"
 
 struct pod_network {
@@ -50,13 +52,23 @@ static bool is_ipv6(const char *text)
     return strchr(text, ':') != NULL;
 }
 
+bool pod_network_has_family(const char *const *ranges, bool ipv6)
+{
+    return is_ipv6(ranges[0]) == ipv6 || ranges[1] != NULL;
+}
+
 static void lead_to_name_server(const struct pod_network *n, struct bytes *script,
                                 const char *address)
 {
+    const char *family = is_ipv6(address) ? "ip6" : "ip";
+    if (is_ipv6(address) && !pod_network_has_family(n->config.ranges, true)) {
+        return;
+    }
     bytes_printf(script,
-                 "; add rule " TABLE " names ip daddr %s meta l4proto { tcp, udp } th dport 53 "
-                 "dnat ip to " POD_NETWORK_DNS ":%u",
-                 address, n->config.dns_port);
+                 "; add rule " TABLE " names %s daddr %s meta l4proto { tcp, udp } th dport 53 "
+                 "dnat %s to %s:%u",
+                 family, address, family,
+                 is_ipv6(address) ? "[" POD_NETWORK_DNS6 "]" : POD_NETWORK_DNS, n->config.dns_port);
 }
 
 static const char *write_rules(const struct pod_network *n, struct task *task, struct arena *a)
@@ -70,6 +82,7 @@ static const char *write_rules(const struct pod_network *n, struct task *task, s
         "; add chain " TABLE " out { type nat hook postrouting priority 110; }; flush table " TABLE
         "; add rule " TABLE " from-pods jump names; add rule " TABLE " from-host jump names");
     lead_to_name_server(n, &script, POD_NETWORK_DNS);
+    lead_to_name_server(n, &script, POD_NETWORK_DNS6);
     const char *service = dns_service_address(
         a, follower_get(n->dns_service, DNS_SERVICE_NAMESPACE, DNS_SERVICE_NAME));
     if (service != NULL) {
@@ -107,12 +120,30 @@ static const char *write_cni_file(const struct pod_network *n, struct arena *a, 
                : str_copy(a, ec.text);
 }
 
+/* A host that forwards ignores router advertisements, and drops the routes that it has from them,
+ * unless accept_ra is 2. Pods must not be able to announce routes. */
+static void keep_router_advertisements(struct arena *a)
+{
+    VAL_EACH (link, host_list(a, IPV6_SETTINGS)) {
+        const char *path = str_printf(a, IPV6_SETTINGS "/%s/accept_ra", link->string);
+        if (!str_in(link->string, STRINGS("all", "default", "lo")) &&
+            fnmatch(POD_LINKS, link->string, 0) != 0 && str_starts(host_read(a, path), "1")) {
+            (void)!host_write(a, path, slice_str("2"), 0644); /* the link may have gone */
+        }
+    }
+}
+
 /* ptp does this only for the first pod, but a node without pods forwards its node ports. */
 static const char *allow_forwarding(struct arena *a, bool ipv6)
 {
-    const char *path =
-        ipv6 ? "/proc/sys/net/ipv6/conf/all/forwarding" : "/proc/sys/net/ipv4/ip_forward";
-    return str_starts(host_read(a, path), "0") ? host_write(a, path, slice_str("1"), 0644) : NULL;
+    const char *path = ipv6 ? IPV6_SETTINGS "/all/forwarding" : "/proc/sys/net/ipv4/ip_forward";
+    if (!str_starts(host_read(a, path), "0")) {
+        return NULL;
+    }
+    if (ipv6) {
+        keep_router_advertisements(a);
+    }
+    return host_write(a, path, slice_str("1"), 0644);
 }
 
 static const char *configure_runtime(const struct pod_network *n, struct arena *a,
@@ -158,6 +189,12 @@ static const char *prepare_host(struct pod_network *n, struct task *task, struct
     const char *fault = host_run(
         task, a,
         STRINGS("ip", "address", "replace", POD_NETWORK_DNS, "dev", "lo", "scope", "host"));
+    if (fault == NULL && pod_network_has_family(n->config.ranges, true)) {
+        /* Deprecated, so that it is neither the source of a connection nor the host's address. */
+        fault = host_run(task, a,
+                         STRINGS("ip", "address", "replace", POD_NETWORK_DNS6, "dev", "lo",
+                                 "preferred_lft", "0"));
+    }
     if (n->netpol == NULL && !n->policies_removed) {
         n->policies_removed = netpol_remove(task, &(struct err_ctx){{0}}) == OK;
     }
@@ -269,7 +306,7 @@ static void start_policies(struct pod_network *n)
         .client = n->config.client,
         .tasks = n->config.tasks,
         .settings = {.node_name = n->config.node_name,
-                     .dns_address = POD_NETWORK_DNS,
+                     .dns_addresses = {POD_NETWORK_DNS, POD_NETWORK_DNS6},
                      .dns_port = n->config.dns_port,
                      .pod_links = n->config.cni_dir != NULL ? POD_LINKS : NULL},
         .list_pods = list_pods,
@@ -324,8 +361,9 @@ void pod_network_destroy(struct pod_network **network)
 void pod_network_remove(const struct pod_network_config *config, struct task *task, struct arena *a)
 {
     struct err_ctx ec = {{0}};
-    const char *address = POD_NETWORK_DNS "/32";
-    (void)!host_run(task, a, STRINGS("ip", "address", "delete", address, "dev", "lo"));
+    STRINGS_EACH (address, STRINGS(POD_NETWORK_DNS "/32", POD_NETWORK_DNS6 "/128")) {
+        (void)!host_run(task, a, STRINGS("ip", "address", "delete", *address, "dev", "lo"));
+    }
     (void)!host_run(task, a, STRINGS("nft", "delete table " TABLE));
     (void)!netpol_remove(task, &ec);
     pod_routes_remove(task, a);

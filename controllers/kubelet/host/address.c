@@ -2,9 +2,11 @@
 #include "controllers/kubelet/host/address.h"
 
 #include <ifaddrs.h>
+#include <linux/if_addr.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/ioctl.h>
 
 #include "base/linked.h"
@@ -17,6 +19,7 @@ struct address {
     struct address *next;
     const char *interface, *text;
     bool ipv6, has_neighbors;
+    bool is_passing; /* temporary or deprecated */
     struct cidr subnet;
 };
 
@@ -30,6 +33,18 @@ static unsigned count_bits(const struct sockaddr *mask)
     return n;
 }
 
+/* A line of /proc/net/if_inet6 has the address, and three numbers before the flags. */
+static bool is_passing(struct arena *a, const char *table, const struct ip *ip)
+{
+    const char *line = ip->len == 16 ? strstr(table, str_hex(a, slice_of(ip->bytes, 16))) : NULL;
+    char *at = line != NULL ? strchr(line, ' ') : NULL;
+    unsigned long number = 0;
+    for (int i = 0; at != NULL && i < 4; i++) {
+        number = strtoul(at, &at, 16);
+    }
+    return (number & (IFA_F_TEMPORARY | IFA_F_DEPRECATED | IFA_F_DADFAILED)) != 0;
+}
+
 /* Of the interfaces that are up, without loopback and link-local addresses. */
 static const struct address *addresses(struct arena *a)
 {
@@ -39,6 +54,7 @@ static const struct address *addresses(struct arena *a)
     if (getifaddrs(&all) != 0) {
         return NULL;
     }
+    const char *ipv6_table = host_read(a, "/proc/net/if_inet6");
     for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
         int family = i->ifa_addr != NULL ? i->ifa_addr->sa_family : AF_UNSPEC;
         if ((family != AF_INET && family != AF_INET6) || (i->ifa_flags & IFF_UP) == 0) {
@@ -52,6 +68,7 @@ static const struct address *addresses(struct arena *a)
                 .text = ip_text(a, &ip),
                 .ipv6 = family == AF_INET6,
                 .has_neighbors = (i->ifa_flags & (IFF_BROADCAST | IFF_NOARP)) == IFF_BROADCAST,
+                .is_passing = is_passing(a, ipv6_table, &ip),
                 .subnet = {ip, count_bits(i->ifa_netmask)}};
         }
     }
@@ -84,7 +101,8 @@ static const char *default_interface(struct arena *a)
 static const char *first_address(struct arena *a, const char *interface, bool ipv6)
 {
     LINKED_EACH (address, addresses(a)) {
-        if (address->ipv6 == ipv6 && (interface == NULL || str_eq(address->interface, interface))) {
+        if (address->ipv6 == ipv6 && !address->is_passing &&
+            (interface == NULL || str_eq(address->interface, interface))) {
             return address->text;
         }
     }
@@ -125,6 +143,17 @@ const char *host_interface_of(struct arena *a, const char *address)
 {
     const struct address *own = find_address(a, address);
     return own != NULL ? own->interface : NULL;
+}
+
+const char *host_address_beside(struct arena *a, const char *address)
+{
+    const struct address *own = find_address(a, address);
+    return own != NULL ? first_address(a, own->interface, !own->ipv6) : NULL;
+}
+
+bool host_is_connected(struct arena *a, bool ipv6)
+{
+    return first_address(a, NULL, ipv6) != NULL;
 }
 
 bool host_segment_of(struct arena *a, const char *address, struct cidr *out)

@@ -1,6 +1,7 @@
 /* address.h - this host's own IP address and link.
  *
  * What        Chosen from the interface of the default route. No name server is asked.
+ *             A temporary or deprecated IPv6 address is never chosen.
  * Callers     facts.c, report.c, the pod network, tools/pintle-kube.
  * Thread      the arena's owner.
  */
@@ -16,6 +17,10 @@ const char *host_address(struct arena *a, bool ipv6);
 const char *host_address_after(struct arena *a, const char *address);
 /* The name of the interface that has an address; NULL when there is none. */
 const char *host_interface_of(struct arena *a, const char *address);
+/* The address of the other family on the same interface; NULL when there is none. */
+const char *host_address_beside(struct arena *a, const char *address);
+/* Whether host_address finds more than the loopback address. */
+bool host_is_connected(struct arena *a, bool ipv6);
 /* The subnet in which an address of this host reaches others without a router. False if there is
  * no such address, or if its link has no neighbors, as that of a VPN. */
 bool host_segment_of(struct arena *a, const char *address, struct cidr *out);

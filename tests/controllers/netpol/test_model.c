@@ -22,6 +22,7 @@
 #define N_HOSTS 16u /* host h has the addresses 10.0.0.h and fd00::1h */
 #define DNS_HOST N_HOSTS
 #define DNS_ADDRESS "169.254.20.10"
+#define DNS_ADDRESS6 "fd00::53"
 #define DNS_PORT 10053u
 
 static const char *const namespaces[N_NAMESPACES] = {"x", "y", "kube-system"};
@@ -90,7 +91,10 @@ static unsigned draw(struct world *w, size_t n)
 
 static const char *address_of(struct arena *a, unsigned host, bool ipv6)
 {
-    return host == DNS_HOST ? DNS_ADDRESS : str_printf(a, ipv6 ? "fd00::1%x" : "10.0.0.%u", host);
+    if (host == DNS_HOST) {
+        return ipv6 ? DNS_ADDRESS6 : DNS_ADDRESS;
+    }
+    return str_printf(a, ipv6 ? "fd00::1%x" : "10.0.0.%u", host);
 }
 
 /* --- the naive reading --- */
@@ -462,7 +466,7 @@ static void change_policy(struct world *w, unsigned i)
 static void open_world(struct world *w, uint64_t seed)
 {
     static const struct netpol_settings settings = {
-        .node_name = "here", .dns_address = DNS_ADDRESS, .dns_port = DNS_PORT};
+        .node_name = "here", .dns_addresses = {DNS_ADDRESS, DNS_ADDRESS6}, .dns_port = DNS_PORT};
     *w = (struct world){.a = xarena_create(0), .random = seed};
     w->kernel = val_new_map(w->a);
     netpol_model_init(&w->model, &settings, 2);
@@ -483,7 +487,7 @@ static bool send_packet(struct world *w, uint64_t seed)
     struct packet p = {.from = draw(w, N_HOSTS)};
     p.to = draw(w, 6) == 0 ? DNS_HOST : draw(w, N_HOSTS);
     bool asks_name = p.to == DNS_HOST;
-    p.ipv6 = !asks_name && draw(w, 2) == 0;
+    p.ipv6 = draw(w, 2) == 0;
     p.protocol = draw(w, asks_name ? 2 : ARRAY_LEN(protocols));
     p.port = asks_name ? 53 : numbers[draw(w, ARRAY_LEN(numbers))];
     bool passes =

@@ -1,6 +1,9 @@
 /* join.c - from a token to this host's credentials. The token is shown only to a server whose CA
  * has the token's fingerprint, and is not kept. */
+#include <netinet/in.h>
 #include <sys/socket.h>
+
+#include <linux/in6.h> /* after netinet/in.h */
 
 #include "api/fetch/url.h"
 #include "api/kube/object/timestamp.h"
@@ -71,6 +74,10 @@ static void choose_address(struct program *p, const char *url)
     struct sockaddr_storage own = {0};
     socklen_t len = sizeof(own);
     int fd = socket(server.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && server.any.sa_family == AF_INET6) { /* a temporary address would expire */
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &(int){IPV6_PREFER_SRC_PUBLIC},
+                         sizeof(int));
+    }
     if (fd >= 0 && connect(fd, &server.any, server.len) == 0 &&
         getsockname(fd, (struct sockaddr *)&own, &len) == 0) {
         const struct ip ip = ip_of_socket_address((const struct sockaddr *)&own);

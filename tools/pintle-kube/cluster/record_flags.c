@@ -113,6 +113,18 @@ static void meet_features(struct program *p, struct val *record, const char *nam
     val_sort_strings(features);
 }
 
+static void require_common_family(struct program *p)
+{
+    const char *pods = flag_text(p->flags, "cluster-cidr");
+    const char *services = apiserver_settings(p).service_ranges[0];
+    const char *family = ip_family_of(pods); /* "" for two ranges */
+    if (family[0] != '\0' && !str_eq(family, ip_family_of(services))) {
+        options_fail("pods with only %s addresses could not reach the Services in %s. Give "
+                     "--cluster-cidr and --service-cluster-ip-range the same IP families.",
+                     family, services);
+    }
+}
+
 void record_meet_flags(struct program *p, struct val *record)
 {
     (void)apiserver_settings(p); /* a malformed range is named as such */
@@ -120,6 +132,9 @@ void record_meet_flags(struct program *p, struct val *record)
          "Services keep their addresses until they are created again");
     if (has_nodes(p)) {
         option_default(p->flags, "cluster-cidr", POD_NETWORK_RANGE);
+        if (!val_has(record, "podRanges")) {
+            require_common_family(p);
+        }
         meet(p, record, "podRanges", "cluster-cidr",
              "each Node then has to be deleted and its host restarted");
     }

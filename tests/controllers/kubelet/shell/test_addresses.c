@@ -1,6 +1,7 @@
 /* test_addresses.c - which addresses the node takes for its own, in the test's network namespace. */
 #include <stdlib.h>
 
+#include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/facts.h"
 #include "tests/controllers/kubelet/shell/rig.h"
 
@@ -45,6 +46,8 @@ static void a_host_without_ipv4_uses_ipv6_until_it_has_it(void **state)
         !ip(r, "address add 2001:db8::5/64 dev eth0 nodad")) {
         skip();
     }
+    assert_true(
+        ip(r, "address add 2001:db8::6/64 dev eth0 nodad preferred_lft 0")); /* listed first */
     assert_true(ip(r, "-6 route add default dev eth0"));
     assert_null(node_facts_read(r->a, &settings, &facts));
     assert_string_equal(facts.ips[0], "2001:db8::5");
@@ -53,6 +56,7 @@ static void a_host_without_ipv4_uses_ipv6_until_it_has_it(void **state)
     assert_true(ip(r, "address add 192.0.2.5/24 dev eth0"));
     assert_true(node_facts_follow_address(r->a, &settings, &facts));
     assert_string_equal(str_join(r->a, facts.ips, ","), "192.0.2.5");
+    assert_string_equal(host_address_beside(r->a, "192.0.2.5"), "2001:db8::5");
     assert_true(ip(r, "link delete eth0"));
 }
 
