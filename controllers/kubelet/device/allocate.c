@@ -166,6 +166,7 @@ static const char *read_need(struct device_job *job, const struct val *container
                                                                      : NULL;
 }
 
+/* A network plugin may move a device into the sandbox, so the checkpoint has to come first. */
 const char *devices_allocate(struct device_job *job)
 {
     POD_EACH_CONTAINER (container, job->pod) {
@@ -173,7 +174,10 @@ const char *devices_allocate(struct device_job *job)
             struct device_need need;
             const struct device_resource *r = NULL;
             const char *fault = read_need(job, container, limit, &need, &r);
-            fault = r != NULL ? meet_in_turn(job, r, &need) : fault;
+            if (r != NULL) {
+                fault = meet_in_turn(job, r, &need);
+                fault = fault != NULL ? fault : device_ledger_save(job->k, job->task, job->a);
+            }
             if (fault != NULL) {
                 return fault;
             }

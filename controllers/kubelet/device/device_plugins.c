@@ -322,6 +322,11 @@ static void load(struct kubelet *k, struct arena *a)
             resource_ensure(k, resource->key);
         }
     }
+    VAL_EACH (entry, ledger) { /* upstream unlists a plugin that has been away for long */
+        if (resource_is_extended(val_str(entry, "ResourceName"))) {
+            resource_ensure(k, val_str(entry, "ResourceName"));
+        }
+    }
     count(k, a);
 }
 

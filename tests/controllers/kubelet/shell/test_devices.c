@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <utime.h>
 
+#include "controllers/kubelet/device/ledger.h"
 #include "tests/controllers/kubelet/shell/rig.h"
 
 #define ONE_GPU "resources: {limits: {" GPU ": '1'}}"
@@ -50,6 +51,32 @@ static void a_container_awaits_its_device_when_the_checkpoint_is_damaged(void **
     fake_start(plugin);
     RIG_AWAIT(r, 5, runtime_running(r, "old") != NULL);
     assert_string_equal(device_of(r, "old"), "d0");
+}
+
+static void a_container_keeps_its_device_though_the_checkpoint_lists_no_plugin(void **state)
+{
+    struct rig *r = *state;
+    run_a_pod_with_a_device(r);
+    const struct val *registered = NULL;
+    struct val *ledger = ledger_decode(r->a, host_read_bytes(r->a, CHECKPOINT), &registered);
+    const char *text = ledger_encode(r->a, ledger, val_new_map(r->a));
+    assert_null(host_write(r->a, CHECKPOINT, slice_str(text), 0600));
+    runtime_end_container(r, "old");
+    rig_start(r, "");
+    RIG_AWAIT(r, 400, runtime_running(r, "old") != NULL);
+    assert_string_equal(device_of(r, "old"), "d0");
+}
+
+static void a_device_is_in_the_checkpoint_before_its_sandbox_is_made(void **state)
+{
+    struct rig *r = *state;
+    fake_device_plugin(r, GPU);
+    rig_start(r, "");
+    rig_pass(r, 2);
+    fake_break(r->runtime, "RunPodSandbox", "", FAULT_STALLS);
+    rig_add_pod(r, "p", "", ONE_GPU);
+    RIG_AWAIT(r, 10, fake_count_stalled(r->runtime) == 1);
+    assert_non_null(strstr(host_read(r->a, CHECKPOINT), "\"PodUID\":\"p\""));
 }
 
 static void a_new_pod_awaits_its_device_when_the_checkpoint_is_missing(void **state)
@@ -230,6 +257,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_CASE(a_container_awaits_its_device_when_the_checkpoint_is_damaged),
+        RIG_CASE(a_container_keeps_its_device_though_the_checkpoint_lists_no_plugin),
+        RIG_CASE(a_device_is_in_the_checkpoint_before_its_sandbox_is_made),
         RIG_CASE(a_new_pod_awaits_its_device_when_the_checkpoint_is_missing),
         RIG_CASE(a_second_restart_does_not_end_the_wait_for_a_plugin),
         RIG_CASE(a_resource_without_a_plugin_is_awaited_only_after_a_loss),
