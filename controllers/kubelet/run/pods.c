@@ -168,6 +168,15 @@ void pods_wake(struct kubelet *k, const char *uid)
     }
 }
 
+void pods_discard(struct kubelet *k, const char *uid)
+{
+    struct pod_record *r = pod_record_find(k->pods, uid);
+    if (r != NULL) {
+        pod_machine_discard(&r->machine);
+        pod_record_wake(r);
+    }
+}
+
 void pods_evict(struct kubelet *k, const char *uid, const struct pod_eviction *eviction)
 {
     struct pod_record *r = pod_record_find(k->pods, uid);

@@ -63,5 +63,7 @@ const char *pods_fault(const struct kubelet *k, struct arena *a);
 void pods_wake(struct kubelet *k, const char *uid);
 /* Returns at once. The pod has stopped when it is no longer `active`. */
 void pods_evict(struct kubelet *k, const char *uid, const struct pod_eviction *eviction);
+/* Begin to remove the dead containers and the logs of a pod that is `released`. */
+void pods_discard(struct kubelet *k, const char *uid);
 
 #endif

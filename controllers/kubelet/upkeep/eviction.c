@@ -6,16 +6,20 @@
 
 #include "api/kube/object/pod.h"
 #include "base/metrics.h"
+#include "controllers/frame/meta.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/report.h"
 #include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/pod/resources.h"
 #include "controllers/kubelet/upkeep/stats.h"
 #include "controllers/kubelet/upkeep/upkeep.h"
 #include "controllers/kubelet/volume/volumes.h"
 
 #define PERIOD_MS 10000u
 #define START_PERIOD_MS 2000u /* until the pods are known */
-#define CLEANUP_WAIT_S 30     /* beyond the grace period; then the next pod may be evicted */
+#define REPORT_WAIT_S 3
+#define REMOVAL_WAIT_S 10
+#define CLEANUP_WAIT_S 30 /* beyond the grace period; then the next pod may be evicted */
 #define STORAGE "ephemeral-storage"
 
 /* A pod's own limits, by their names in the metrics. */
@@ -173,11 +177,34 @@ static void await_cleanup(struct kubelet *k, struct task *task, struct arena *a,
 {
     const char *scratch = host_join(a, node_pod_dir(k, a, uid), "volumes/kubernetes.io~empty-dir");
     struct pod_view pod;
+    int n_looks_released = 0;
     for (int64_t i = -CLEANUP_WAIT_S; i < grace_s && task_sleep(task, 1000); i++) {
         if (!pods_find_uid(k, uid, &pod) ||
             (!pod.active && pod.seen.containers == NULL && host_list(a, scratch)->len == 0)) {
             return;
         }
+        /* The API server may be unable to take its status until the disk has room. */
+        if (pod.released && ++n_looks_released > REPORT_WAIT_S) {
+            pods_discard(k, uid);
+        }
+    }
+}
+
+/* Their layers and logs go before any image or running pod does. A static pod would run again. */
+static void remove_finished_pods(struct kubelet *k, struct task *task, struct arena *a)
+{
+    bool some_remain = true;
+    for (int i = 0; some_remain && i < REMOVAL_WAIT_S; i++) {
+        struct pod_views pods = pods_list(k, a);
+        some_remain = false;
+        for (const struct pod_view *pod = pods.items; pod < pods.items + pods.n; pod++) {
+            if (pod->released && pod->reported && pod->seen.containers != NULL &&
+                !pod_is_static(pod->object)) {
+                pods_discard(k, meta_uid(pod->object));
+                some_remain = true;
+            }
+        }
+        some_remain = some_remain && task_sleep(task, 1000);
     }
 }
 
@@ -194,6 +221,9 @@ uint64_t upkeep_pressure(void *arg, struct task *task, struct arena *a)
     bool on_disk = eviction_signals[signal].pressure == PRESSURE_DISK;
     node_event(k, "Warning", "EvictionThresholdMet", "Attempting to reclaim %s",
                eviction_signals[signal].resource);
+    if (on_disk) {
+        remove_finished_pods(k, task, a);
+    }
     if (on_disk && (is_about_images(signal) || !images_are_apart(k))) {
         upkeep_free_images(k, task, a, INT64_MAX);
     }

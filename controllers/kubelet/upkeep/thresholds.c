@@ -68,6 +68,9 @@ static const char *add_row(struct arena *a, const struct val *config, struct thr
     if (!row.hard && !duration_parse_ms(grace, &row.grace_ms)) {
         return str_printf(a, "evictionSoftGracePeriod needs a duration for %s", name);
     }
+    if (row.signal == SIGNAL_POD_MEMORY && row.grace_ms > 0 && !str_eq(name, POD_MEMORY_SIGNAL)) {
+        return NULL; /* only a threshold that acts at once also protects the group of all pods */
+    }
     parse_amount(limit, &row.limit);
     parse_amount(reclaim != NULL ? reclaim : "0", &row.reclaim);
     t->rows[t->n++] = row;

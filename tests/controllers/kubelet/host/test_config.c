@@ -66,6 +66,13 @@ static void all_pods_can_have_a_memory_threshold_of_their_own(void **state)
     struct thresholds t = thresholds_of(config);
     assert_int_equal(thresholds_hard(&t, SIGNAL_MEMORY, 9), 1);
     assert_int_equal(thresholds_hard(&t, SIGNAL_POD_MEMORY, 9), 2);
+
+    assert_null(load(*state,
+                     "evictionHard: {}, evictionSoft: {memory.available: '1'}, "
+                     "evictionSoftGracePeriod: {memory.available: 1m}",
+                     &config));
+    t = thresholds_of(config);
+    assert_true(t.n == 1 && t.rows[0].signal == SIGNAL_MEMORY);
 }
 
 static void a_shutdown_takes_the_pods_by_priority(void **state)
@@ -140,7 +147,8 @@ static void every_signal_goes_from_pressure_to_relief(void **state)
         {"a hard limit does not wait", 400, 99, true, "hard"},
     };
     for (size_t signal = 0; signal < N_SIGNALS; signal++) {
-        const char *name = eviction_signals[signal].name;
+        const char *name = signal == SIGNAL_POD_MEMORY ? "allocatableMemory.available"
+                                                       : eviction_signals[signal].name;
         struct val *config = NULL;
         assert_null(load(*state,
                          str_printf(*state,

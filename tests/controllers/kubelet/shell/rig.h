@@ -91,7 +91,7 @@ const struct val *api_get(struct rig *r, const struct kube_resource *resource, c
 const struct val *api_list(struct rig *r, const struct kube_resource *resource);
 /* Leave requests for this resource unanswered from now on. */
 void api_ignore(struct rig *r, const struct kube_resource *resource);
-/* From now on, answer with `code` to requests whose body contains `text`. */
+/* From now on, answer with `code` to requests whose body contains `text`; NULL ends that. */
 void api_refuse(struct rig *r, const char *text, int code);
 bool api_has_unanswered(struct rig *r);
 /* Fail the unanswered requests, and answer again. */

@@ -1,0 +1,59 @@
+/* test_eviction.c - what a node without room gives up, and in which order. */
+#include "tests/controllers/kubelet/shell/rig.h"
+
+static void restart_without_room(struct rig *r)
+{
+    rig_stop(r);
+    rig_start(r, "evictionHard: {nodefs.inodesFree: 1Pi}");
+}
+
+static const char *container_state(struct rig *r)
+{
+    const struct val *pod = api_get(r, KUBE_RESOURCE(pods), "p");
+    return kube_json_text(r->a,
+                          val_get(val_first(val_at(pod, "status.containerStatuses")), "state"));
+}
+
+static void a_full_disk_loses_the_containers_of_finished_pods(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "p", "restartPolicy: Never", "");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    runtime_end_container(r, "p");
+    RIG_AWAIT(r, 70, rig_phase_is(r, "p", "Succeeded"));
+    rig_pass(r, 30);
+    assert_int_equal(runtime_items(r, "containers", "p")->len, 1);
+    const char *ended = container_state(r);
+    restart_without_room(r);
+    RIG_AWAIT(r, 30, runtime_items(r, "containers", "p")->len == 0);
+    rig_pass(r, 30);
+    assert_true(rig_phase_is(r, "p", "Succeeded"));
+    assert_non_null(strstr(ended, "finishedAt"));
+    assert_string_equal(container_state(r), ended);
+}
+
+static void an_evicted_pod_frees_its_disk_though_its_status_is_refused(void **state)
+{
+    struct rig *r = *state;
+    rig_start(r, "");
+    rig_add_pod(r, "p", "", "");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    api_refuse(r, "containerStatuses", 500);
+    restart_without_room(r);
+    RIG_AWAIT(r, 30, runtime_items(r, "containers", "p")->len == 0);
+    assert_true(rig_phase_is(r, "p", "Running"));
+    api_refuse(r, NULL, 0);
+    RIG_AWAIT(r, 70, rig_phase_is(r, "p", "Failed"));
+    assert_string_equal(val_str(api_get(r, KUBE_RESOURCE(pods), "p"), "status.reason"), "Evicted");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RIG_CASE(a_full_disk_loses_the_containers_of_finished_pods),
+        RIG_CASE(an_evicted_pod_frees_its_disk_though_its_status_is_refused),
+    };
+    rig_isolate();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
