@@ -3,6 +3,7 @@
 
 #include "api/kube/object/pod.h"
 #include "api/kube/object/well_known.h"
+#include "base/ip.h"
 #include "controllers/frame/meta.h"
 
 #define IMAGE_NAMES_MAX 5u
@@ -35,6 +36,31 @@ static const char *const declared_features[] = {
     "RestartAllContainersOnContainerExits",
 };
 
+/* They describe the machine, so they follow it when it comes back under its old name. */
+static const char *const machine_labels[] = {
+    "topology.kubernetes.io/zone",
+    "topology.kubernetes.io/region",
+    "node.kubernetes.io/instance-type",
+    "failure-domain.beta.kubernetes.io/zone",
+    "failure-domain.beta.kubernetes.io/region",
+    "beta.kubernetes.io/instance-type",
+    NULL,
+};
+
+/* For a cloud's controller, which refuses a Node with a wildcard there. NULL: none. */
+static const char *provided_ips(struct arena *a, const struct node_config *settings)
+{
+    const char *text = NULL;
+    STRINGS_EACH (given, settings->external_cloud ? settings->node_ips : NULL) {
+        struct ip ip;
+        if (!ip_parse(slice_str(*given), &ip) || ip_is_unspecified(&ip)) {
+            break;
+        }
+        text = text != NULL ? str_printf(a, "%s,%s", text, *given) : *given;
+    }
+    return text;
+}
+
 static struct val *metadata(struct arena *a, const struct node_config *settings,
                             const struct node_facts *facts, bool is_new)
 {
@@ -45,14 +71,15 @@ static struct val *metadata(struct arena *a, const struct node_config *settings,
     meta_set_label(a, patch, LABEL_BETA_OS, "linux");
     meta_set_label(a, patch, LABEL_BETA_ARCH, val_str(facts->info, "architecture"));
     VAL_EACH (label, settings->labels) {
-        if (is_new || meta_label(patch, label->key) != NULL) {
+        if (is_new || meta_label(patch, label->key) != NULL || str_in(label->key, machine_labels)) {
             meta_set_label(a, patch, label->key, label->string);
         }
     }
     meta_set_annotation(a, patch, ANNOTATION_CONTROLLER_ATTACHES, "true");
-    if (settings->external_cloud && settings->node_ips != NULL) {
-        meta_set_annotation(a, patch, "alpha.kubernetes.io/provided-node-ip",
-                            str_join(a, settings->node_ips, ","));
+    const char *ips = provided_ips(a, settings);
+    if (ips != NULL || !is_new) {
+        val_add(val_at(patch, "metadata.annotations"), "alpha.kubernetes.io/provided-node-ip",
+                ips != NULL ? val_new_str(a, ips) : val_new(a, VAL_NULL));
     }
     return patch;
 }

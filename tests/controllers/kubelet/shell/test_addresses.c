@@ -1,6 +1,7 @@
 /* test_addresses.c - which addresses the node takes for its own, in the test's network namespace. */
 #include <stdlib.h>
 
+#include "controllers/kubelet/cluster/node_object.h"
 #include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/facts.h"
 #include "tests/controllers/kubelet/shell/rig.h"
@@ -27,6 +28,27 @@ static void pods_have_the_addresses_that_a_cloud_gives_the_node(void **state)
             "{type: ExternalIP, address: '2001:db8::1'}, {type: InternalIP, address: 10.0.0.1}]"));
     api_put(r, KUBE_RESOURCE(nodes), node);
     RIG_AWAIT(r, 10, str_eq(host_ips(r), "[{\"ip\":\"10.0.0.1\"},{\"ip\":\"2001:db8::1\"}]"));
+}
+
+static void a_node_that_exists_gets_its_zone_and_no_wildcard_for_the_cloud(void **state)
+{
+    static const char *const addresses[][3] = {{"10.0.0.1", "::"}, {"::"}};
+    static const char *const provided[] = {"\"10.0.0.1\"", "null"};
+    struct rig *r = *state;
+    rig_start(r, "");
+    struct node_config settings = r->settings;
+    settings.external_cloud = true;
+    settings.labels = rig_yaml(r, "{topology.kubernetes.io/zone: b, team: x}");
+    for (size_t i = 0; i < ARRAY_LEN(addresses); i++) {
+        settings.node_ips = addresses[i];
+        const struct val *patch = node_object_adoption(r->a, &settings, r->kubelet.facts);
+        const struct val *value =
+            val_get(val_at(patch, "metadata.annotations"), "alpha.kubernetes.io/provided-node-ip");
+        assert_non_null(value);
+        assert_string_equal(kube_json_text(r->a, value), provided[i]);
+        assert_non_null(meta_label(patch, "topology.kubernetes.io/zone"));
+        assert_null(meta_label(patch, "team"));
+    }
 }
 
 static bool ip(struct rig *r, const char *words)
@@ -64,6 +86,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_CASE(pods_have_the_addresses_that_a_cloud_gives_the_node),
+        RIG_CASE(a_node_that_exists_gets_its_zone_and_no_wildcard_for_the_cloud),
         RIG_CASE(a_host_without_ipv4_uses_ipv6_until_it_has_it),
     };
     rig_isolate();
