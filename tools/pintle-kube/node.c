@@ -64,10 +64,15 @@ static struct val *default_config(struct program *p)
     return config;
 }
 
-/* The address that pods query. */
+static bool is_ipv6(const char *text)
+{
+    return str_eq(ip_family_of(text), "IPv6");
+}
+
+/* The address that pods query. A Node from before a second family has only the first. */
 static const char *name_server_of(const char *const *ranges)
 {
-    return pod_network_has_family(ranges, false) ? POD_NETWORK_DNS : POD_NETWORK_DNS6;
+    return is_ipv6(ranges[0]) ? POD_NETWORK_DNS6 : POD_NETWORK_DNS;
 }
 
 static bool has_name_servers(const struct val *config)
@@ -82,7 +87,8 @@ static bool has_name_servers(const struct val *config)
 static const char *corefile(struct program *p, const struct val *config, bool forwards)
 {
     struct arena *a = p->arena;
-    bool has_ipv6 = pod_network_has_family(option_list(p->flags, "cluster-cidr"), true);
+    bool has_ipv6 = pod_network_has_ipv6(option_list(p->flags, "cluster-cidr")) &&
+                    access("/proc/net/if_inet6", F_OK) == 0;
     const char *servers = val_str(config, "resolvConf");
     return str_printf(a,
                       ". {\n"
@@ -175,8 +181,9 @@ static void serve(struct program *p, struct node_link *link, const struct node_c
     node_link_follow(link, &kubelet->kubelet);
     struct dns_server *dns = start_dns(p, &dns_config);
     network_config.dns_port = dns_config.port;
-    network_config.offers_dns = val_contains(val_get(settings->config, "clusterDNS"),
-                                             name_server_of(network_config.ranges)) &&
+    const struct val *name_servers = val_get(settings->config, "clusterDNS");
+    network_config.offers_dns = (val_contains(name_servers, POD_NETWORK_DNS) ||
+                                 val_contains(name_servers, POD_NETWORK_DNS6)) &&
                                 (link->record == NULL || record_has(link->record, "kube-dns"));
     struct pod_network *network = pod_network_start(&network_config, &kubelet->kubelet);
     options_require(service_proxy_start(p->task, &proxy_config, &proxy, &ec), &ec);
@@ -244,28 +251,38 @@ static const char *const *pod_ranges(struct program *p)
     return ranges;
 }
 
-/* The Node gets an address for each family of the pods, in their order, as far as the host has one.
- * A single given address is completed from its interface. */
+/* The gateway of this node's pods does not count. */
+static bool host_has_family(struct arena *a, const char *const *ranges, bool ipv6)
+{
+    struct ip ip;
+    bool found = ip_parse(slice_str(host_address(a, ipv6)), &ip) && !ip_is_loopback(&ip);
+    STRINGS_EACH (text, ranges) {
+        struct cidr range;
+        found = found && !(cidr_parse(slice_str(*text), &range) && cidr_contains(&range, &ip));
+    }
+    return found;
+}
+
+/* With IPv6 pods the Node also gets the host's IPv6 address. It never loses or gains IPv4 by that,
+ * because both ends of a tunnel have to choose the same family. */
 static const char *const *node_ips(struct arena *a, const char *const *given,
                                    const char *const *ranges)
 {
-    if (!pod_network_has_family(ranges, true) || (given != NULL && given[1] != NULL)) {
+    static const char *const ipv4_first[] = {"0.0.0.0", "::", NULL};
+    static const char *const ipv6_first[] = {"::", "0.0.0.0", NULL};
+    static const char *const ipv6_only[] = {"::", NULL};
+    if (!pod_network_has_ipv6(ranges) || !host_has_family(a, ranges, true)) {
         return given;
     }
-    const char **ips = xarena_calloc(a, 3, sizeof(*ips));
-    size_t n = 0;
-    STRINGS_EACH (range, ranges) {
-        bool ipv6 = str_eq(ip_family_of(*range), "IPv6");
-        if (given == NULL) {
-            ips[n] = !host_is_connected(a, ipv6) ? NULL : ipv6 ? "::" : "0.0.0.0";
-        } else if (str_eq(ip_family_of(given[0]), ip_family_of(*range))) {
-            ips[n] = given[0];
-        } else {
-            ips[n] = ranges[1] != NULL ? host_address_beside(a, given[0]) : NULL;
-        }
-        n += ips[n] != NULL;
+    if (given != NULL) {
+        bool lacks_ipv6 = given[1] == NULL && !is_ipv6(given[0]);
+        const char *const both[] = {given[0], host_address_beside(a, given[0]), NULL};
+        return lacks_ipv6 ? arena_dup(a, both, sizeof(both)) : given;
     }
-    return n > 0 ? ips : given;
+    if (host_has_family(a, ranges, false)) {
+        return is_ipv6(ranges[0]) ? ipv6_first : ipv4_first;
+    }
+    return ranges[1] == NULL ? ipv6_only : NULL; /* the default takes IPv4 when it arrives */
 }
 
 static void run_node(struct program *p)

@@ -52,16 +52,16 @@ static bool is_ipv6(const char *text)
     return strchr(text, ':') != NULL;
 }
 
-bool pod_network_has_family(const char *const *ranges, bool ipv6)
+bool pod_network_has_ipv6(const char *const *ranges)
 {
-    return is_ipv6(ranges[0]) == ipv6 || ranges[1] != NULL;
+    return is_ipv6(ranges[0]) || ranges[1] != NULL;
 }
 
 static void lead_to_name_server(const struct pod_network *n, struct bytes *script,
                                 const char *address)
 {
     const char *family = is_ipv6(address) ? "ip6" : "ip";
-    if (is_ipv6(address) && !pod_network_has_family(n->config.ranges, true)) {
+    if (is_ipv6(address) && !pod_network_has_ipv6(n->config.ranges)) {
         return;
     }
     bytes_printf(script,
@@ -189,11 +189,12 @@ static const char *prepare_host(struct pod_network *n, struct task *task, struct
     const char *fault = host_run(
         task, a,
         STRINGS("ip", "address", "replace", POD_NETWORK_DNS, "dev", "lo", "scope", "host"));
-    if (fault == NULL && pod_network_has_family(n->config.ranges, true)) {
+    if (fault == NULL && pod_network_has_ipv6(n->config.ranges)) {
         /* Deprecated, so that it is neither the source of a connection nor the host's address. */
-        fault = host_run(task, a,
-                         STRINGS("ip", "address", "replace", POD_NETWORK_DNS6, "dev", "lo",
-                                 "preferred_lft", "0"));
+        const char *failure = host_run(task, a,
+                                       STRINGS("ip", "address", "replace", POD_NETWORK_DNS6, "dev",
+                                               "lo", "preferred_lft", "0"));
+        fault = is_ipv6(n->config.ranges[0]) ? failure : NULL; /* else the host may have IPv6 off */
     }
     if (n->netpol == NULL && !n->policies_removed) {
         n->policies_removed = netpol_remove(task, &(struct err_ctx){{0}}) == OK;

@@ -15,8 +15,8 @@
 
 #define POD_NETWORK_RANGE "10.244.0.0/16"
 #define POD_NETWORK_DNS "169.254.20.10" /* each host's name server, as with NodeLocal DNSCache */
-#define POD_NETWORK_DNS6                                                                           \
-    "fd69:254:20::10" /* also, if a range is IPv6; pods cannot route to fe80:: */
+/* Its second address, if a range is IPv6. Pods could not route to a link-local one. */
+#define POD_NETWORK_DNS6 "fd69:254:20::10"
 
 /* What it points to is borrowed until pod_network_destroy. */
 struct pod_network_config {
@@ -34,7 +34,8 @@ struct pod_network_config {
 struct kubelet;
 struct pod_network; /* opaque */
 
-bool pod_network_has_family(const char *const *ranges, bool ipv6);
+/* Of ranges as in the configuration. */
+bool pod_network_has_ipv6(const char *const *ranges);
 
 /* `k` has been started. It is used until the pool's tasks have returned. */
 struct pod_network *pod_network_start(const struct pod_network_config *config, struct kubelet *k);

@@ -19,7 +19,7 @@ struct address {
     struct address *next;
     const char *interface, *text;
     bool ipv6, has_neighbors;
-    bool is_passing; /* temporary or deprecated */
+    bool is_unstable; /* temporary, deprecated, or a duplicate */
     struct cidr subnet;
 };
 
@@ -34,7 +34,7 @@ static unsigned count_bits(const struct sockaddr *mask)
 }
 
 /* A line of /proc/net/if_inet6 has the address, and three numbers before the flags. */
-static bool is_passing(struct arena *a, const char *table, const struct ip *ip)
+static bool is_unstable(struct arena *a, const char *table, const struct ip *ip)
 {
     const char *line = ip->len == 16 ? strstr(table, str_hex(a, slice_of(ip->bytes, 16))) : NULL;
     char *at = line != NULL ? strchr(line, ' ') : NULL;
@@ -68,7 +68,7 @@ static const struct address *addresses(struct arena *a)
                 .text = ip_text(a, &ip),
                 .ipv6 = family == AF_INET6,
                 .has_neighbors = (i->ifa_flags & (IFF_BROADCAST | IFF_NOARP)) == IFF_BROADCAST,
-                .is_passing = is_passing(a, ipv6_table, &ip),
+                .is_unstable = is_unstable(a, ipv6_table, &ip),
                 .subnet = {ip, count_bits(i->ifa_netmask)}};
         }
     }
@@ -101,7 +101,7 @@ static const char *default_interface(struct arena *a)
 static const char *first_address(struct arena *a, const char *interface, bool ipv6)
 {
     LINKED_EACH (address, addresses(a)) {
-        if (address->ipv6 == ipv6 && !address->is_passing &&
+        if (address->ipv6 == ipv6 && !address->is_unstable &&
             (interface == NULL || str_eq(address->interface, interface))) {
             return address->text;
         }
