@@ -66,33 +66,41 @@ void conn_pause(struct conn *c)
 
 static void leave_line(struct conn *c)
 {
-    struct hub *h = c->hub;
     c->waits = false;
     *c->prev_waiting = c->next_paused;
     if (c->next_paused != NULL) {
         c->next_paused->prev_waiting = c->prev_waiting;
-    } else {
-        h->waiting_last = c->prev_waiting;
     }
 }
 
+static struct conn *first_in_line(const struct hub *h)
+{
+    return h->begun != NULL ? h->begun : h->waiting;
+}
+
+/* Handshakes that have begun come first, and then the newest. In the order of arrival, a crowd would make each one
+ * run out of time halfway, and come back. */
 bool conn_may_shake(struct conn *c)
 {
     struct hub *h = c->hub;
     if (c->called) {
         c->called = false; /* counted when it was called */
+        c->n_shakes++;
         return true;
     }
-    if (h->n_shakes < SHAKES_PER_TURN && h->waiting == NULL) {
+    if (h->n_shakes < SHAKES_PER_TURN && first_in_line(h) == NULL) {
         h->n_shakes++;
+        c->n_shakes++;
         return true;
     }
     ASSERT(!c->waits && !c->paused);
     c->waits = true;
-    c->next_paused = NULL;
-    c->prev_waiting = h->waiting_last;
-    *h->waiting_last = c;
-    h->waiting_last = &c->next_paused;
+    c->prev_waiting = c->n_shakes > 0 && c->n_shakes < SHAKES_USUAL_MAX ? &h->begun : &h->waiting;
+    c->next_paused = *c->prev_waiting;
+    *c->prev_waiting = c;
+    if (c->next_paused != NULL) {
+        c->next_paused->prev_waiting = &c->next_paused;
+    }
     return false;
 }
 
@@ -112,13 +120,13 @@ static void unpause(struct hub *h)
         c->paused = false;
         read_again(c);
     }
-    for (h->n_shakes = 0; h->waiting != NULL && h->n_shakes < SHAKES_PER_TURN; h->n_shakes++) {
-        struct conn *c = h->waiting;
+    for (h->n_shakes = 0; first_in_line(h) != NULL && h->n_shakes < SHAKES_PER_TURN; h->n_shakes++) {
+        struct conn *c = first_in_line(h);
         leave_line(c);
         c->called = true;
         read_again(c);
     }
-    if (h->waiting != NULL) {
+    if (first_in_line(h) != NULL) {
         loop_again(h->loop); /* those that were called may be gone */
     }
 }
@@ -480,7 +488,6 @@ void hub_init(struct hub *h, struct loop *l, const struct http_config *cfg)
 {
     *h = (struct hub){.loop = l, .cfg = cfg, .held_max = HELD_BYTES, .share = CONN_READ_BYTES};
     h->dirty_last = &h->dirty;
-    h->waiting_last = &h->waiting;
     TAILQ_INIT(&h->pulled);
     h->in = xalloc(CONN_READ_BYTES);
     h2_options_create(h);

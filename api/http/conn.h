@@ -67,6 +67,7 @@ struct conn {
     bool paused;             /* has had its share of this turn; reads again in the next */
     bool waits;              /* in the hub's line for a step of a handshake */
     bool called;             /* it was first in that line: its next step is free */
+    unsigned n_shakes;       /* steps that it has had */
     struct conn *next_paused; /* or in the line */
     struct conn **prev_waiting;
     struct h1 *h1;           /* owned; H1 */
@@ -97,7 +98,7 @@ struct hub {
     uint8_t *plain;      /* TLS_RECORD_BYTES, once there is TLS: scratch of what came in */
     unsigned n_shakes;   /* steps of TLS handshakes in this turn, or called for the next; SHAKES_PER_TURN */
     struct conn *waiting; /* the line of those that wait for such a step */
-    struct conn **waiting_last;
+    struct conn *begun;   /* the same for those that have had one */
     unsigned n_asks;     /* questions to name servers that are under way */
     struct slab slab; /* of the sessions */
     TAILQ_HEAD(, web_stream) pulled; /* HTTP/2 exchanges whose `written` callback is due */

@@ -34,6 +34,7 @@
 #define LISTEN_BACKLOG 4096
 #define SHAKES_PER_TURN                                                                            \
     8u /* steps of TLS handshakes, each up to some ms of CPU; the others wait a turn */
+#define SHAKES_USUAL_MAX 4u /* of one handshake; for further steps it waits like a new one */
 #define ACCEPTS_PER_TURN 64u /* connections taken from one listener before others get their turn   \
                               */
 #define ACCEPT_RETRY_MS 100u /* after EMFILE and its kin */

@@ -223,6 +223,29 @@ static void test_handshakes_stand_in_line(void **state)
             (void)close(fds[i]);
         }
     }
+    /* In a crowd, one that has begun goes on, and then the newest is served: it can still finish. */
+    int crowd[CLIENTS];
+    int begun = connect_to(w, tls);
+    assert_int_equal(write(begun, first, len - 1), len - 1);
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        turn(w); /* and those that were closed are gone */
+    }
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        crowd[i] = connect_to(w, tls);
+        assert_int_equal(write(crowd[i], first, len), len);
+    }
+    assert_int_equal(write(begun, first + len - 1, 1), 1);
+    int newest = connect_to(w, tls);
+    assert_int_equal(write(newest, first, len), len);
+    turn(w);
+    turn(w);
+    assert_int_equal(poll((struct pollfd[]){{begun, POLLIN, 0}, {newest, POLLIN, 0}}, 2, 0), 2);
+    assert_true(n_answered(crowd) < CLIENTS);
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        (void)close(crowd[i]);
+    }
+    (void)close(begun);
+    (void)close(newest);
     /* The deadline of those in line is that of all. */
     int late[CLIENTS];
     for (unsigned i = 0; i < CLIENTS; i++) {
