@@ -227,12 +227,12 @@ static const char *flow_of(const struct route *route, struct kube_request *r)
     return str_printf(r->arena, "%s/%s", route->name, part);
 }
 
-/* The renewal of a node's or a leader's Lease. Tenants may not write in these namespaces. */
-static bool is_heartbeat(const struct kube_target *t)
+/* About a node's or a leader's Lease. The level vouches for the caller, who is not authorized yet. */
+static bool is_heartbeat(const struct route *route, const struct kube_target *t)
 {
     return t->is_resource && str_eq(t->plural, "leases") &&
-           str_eq(t->group, "coordination.k8s.io") && str_in(t->verb, STRINGS("update", "patch")) &&
-           str_in(t->namespace, STRINGS("kube-node-lease", "kube-system"));
+           str_in(t->verb, STRINGS("get", "update", "patch")) &&
+           str_in(route->level->name, STRINGS("node-high", "leader-election"));
 }
 
 /* `route` is a copy, because the routes can be rebuilt during the wait. */
@@ -259,8 +259,9 @@ static struct kube_status *take_seat(struct kube_fairness *f, struct route route
         }
     }
     counter_add(route.dispatched, 1);
-    struct turnstile_waiter waiter = {
-        .owner = r->task, .precedence = route.precedence, .is_heartbeat = is_heartbeat(&r->target)};
+    struct turnstile_waiter waiter = {.owner = r->task,
+                                      .precedence = route.precedence,
+                                      .is_heartbeat = is_heartbeat(&route, &r->target)};
     turnstile_enter(&f->turnstile, route.level->name, &waiter);
     task_await(r->task, &waiter.passed);
     return NULL;
