@@ -181,8 +181,13 @@ void election_run(struct task *task, const struct election_config *config,
                           "1 while this process leads.", str_take_bytes(e.arena, &labels));
     }
     while (!*stop) {
-        bool holds = is_eligible(&e) && attempt(&e, work);
-        task_await_for(task, stop, is_member && !holds ? GUARD_PERIOD_MS : config->retry_ms);
+        uint64_t next_ms = loop_now_ms(e.client->loop) + config->retry_ms;
+        uint64_t pause_ms = is_member ? GUARD_PERIOD_MS : config->retry_ms;
+        if (is_eligible(&e) && attempt(&e, work)) { /* a slow renewal has used up its pause */
+            uint64_t now_ms = loop_now_ms(e.client->loop);
+            pause_ms = next_ms > now_ms ? next_ms - now_ms : 0;
+        }
+        task_await_for(task, stop, pause_ms);
     }
     /* Another member needs no release, and the last one would wait for a majority. */
     bool releases = e.runner != NULL && !is_member;

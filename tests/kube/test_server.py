@@ -1,5 +1,6 @@
 """`pintle-kube server`: its files and safe defaults. Also the store under the name `etcd`."""
 import base64
+import concurrent.futures
 import http.client
 import json
 import os
@@ -18,6 +19,20 @@ from hosts import Host
 MAPS = "/api/v1/namespaces/default/configmaps"
 SECRETS = "/api/v1/namespaces/default/secrets"
 ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
+
+
+def open_waiting_requests(api, count):
+    """Returns an HTTP/2 connection with lists that wait for a revision of the far future."""
+    def frame(kind, flags, stream, body=b""):
+        return len(body).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + body
+
+    path = f"{MAPS}?resourceVersion=999999999".encode()
+    fields = b"\x82\x87\x01\x01a\x04" + bytes([len(path)]) + path  # GET, https, authority, path
+    api.context.set_alpn_protocols(["h2"])
+    connection = api.context.wrap_socket(socket.create_connection(("127.0.0.1", api.port)))
+    connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0)
+                       + b"".join(frame(1, 5, 2 * i + 1, fields) for i in range(count)))
+    return connection
 
 
 class Server(unittest.TestCase):
@@ -44,6 +59,27 @@ class Server(unittest.TestCase):
             for certificate in (None, f"{host.dir}/pki/admin"):
                 with self.assertRaises((OSError, http.client.HTTPException)):
                     Client(port, None, certificate).call("GET", "/version")
+
+    def test_the_controllers_are_served_while_all_others_are_turned_away(self):
+        host = self.host.start().await_ready()
+        flooder = Client(host.port, token=None, certificate=f"{host.dir}/pki/admin")
+        lease = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-scheduler"
+        wait_for(lambda: host.api.call("GET", lease)[0] == 200, "a leader")
+        query = "?watch=1&fieldSelector=metadata.name%3Dkube-scheduler"
+        watch = self.enterContext(host.api.open("GET", lease.rpartition("/")[0] + query))
+        reader = self.enterContext(concurrent.futures.ThreadPoolExecutor())
+
+        def is_full():
+            if host.api.call("GET", MAPS)[0] == 429:
+                return True
+            self.enterContext(open_waiting_requests(flooder, 1000))
+            return False
+
+        wait_for(is_full, "a refusal", pause_max_s=0.01)
+        renewals = reader.submit(lambda: [watch.readline() for _ in range(4)])
+        wait_for(lambda: is_full() and renewals.done(), "renewals", pause_max_s=0.05)
+        self.assertIn(b"MODIFIED", renewals.result()[-1])
+        self.assertNotIn("Too many requests", host.process.said())
 
     def test_a_separate_api_server_reaches_the_store_with_tls(self):
         host = self.host.start().await_ready()

@@ -247,7 +247,7 @@ static struct kube_request *request_of(struct kube_serve *serve, struct http_exc
 /* The refusals that need no task. */
 static struct kube_status *screen(struct kube_request *r)
 {
-    if (serve_of(r)->n_requests >= KUBE_REQUESTS_MAX) {
+    if (serve_of(r)->n_requests >= KUBE_REQUESTS_MAX && !http_exchange_is_local(r->exchange)) {
         ((struct passage *)r->owner)->turned_away = true;
         return kube_too_many_requests(r->arena);
     }

@@ -24,7 +24,7 @@ struct kube_serve {
     struct kube_inspector *inspector;       /* owned */
     struct arena *cors_arena;               /* owned */
     const struct kube_regex **cors_origins; /* ends with NULL */
-    size_t n_requests;                      /* in tasks; at most KUBE_REQUESTS_MAX */
+    size_t n_requests;                      /* in tasks; see KUBE_REQUESTS_MAX */
     bool loaded; /* the views that access control reads have loaded; it stays true */
     bool withdrawn;
 };

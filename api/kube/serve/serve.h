@@ -21,7 +21,9 @@
 #include "api/kube/upkeep/upkeep.h"
 #include "api/kube/webhook/webhook.h"
 
-/* Requests in tasks, waiting ones included; over: 429. Established watches do not count. */
+/* Requests in tasks, waiting ones included; over: 429. Established watches do not count.
+ * The controllers of this process pass all the same: they have a bound of their own, and would
+ * lose their Lease. */
 #define KUBE_REQUESTS_MAX 8192u
 #define KUBE_PARAMETERS_MAX 10000u /* of one query; over: 400 */
 
