@@ -165,7 +165,8 @@ class Record(Case):
         self.assertIn("vxlan", a.status()["features"])
 
     def test_pods_and_services_of_different_families_are_refused(self):
-        self.assertIn("the same IP families", self.a.run("up", "--cluster-cidr=fd00::/56", status=1))
+        self.assertIn("the same IP families",
+                      self.a.run("up", "--cluster-cidr=fd00::/56", status=1))
         self.a.up()
 
     def test_a_node_that_is_deleted_for_a_new_pod_range_keeps_its_server(self):

