@@ -317,6 +317,7 @@ void damage_roll_back(struct node *n, bool only_fault)
     }
     bool whole_directory = only_fault && damage_is_quiet(n->sim);
     bool leads = member_status(n->m).is_leader;
+    bool is_credited = engine_applied_term(member_engine(n->m)) >= n->promised_term;
     wound(n);
     set_store(n, w->store_copy);
     w->store_copy = NULL;
@@ -327,8 +328,9 @@ void damage_roll_back(struct node *n, bool only_fault)
     set_disk(n, w->disk_copy);
     w->disk_copy = NULL;
     w->silent = true;
-    /* A restored disk image keeps the stamp. Only a running leader can show that it is old. */
-    n->directory_stamp += leads || rng_chance(&n->sim->rng, 500) ? 1u : 0u;
+    /* A restored disk image keeps the stamp. Only a running leader can show that it is old, and only
+     * one that has had an acknowledgment from it. */
+    n->directory_stamp += leads || rng_chance(&n->sim->rng, 500) || !is_credited ? 1u : 0u;
 }
 
 bool damage_follow_advice(struct node *n, const char *refusal)

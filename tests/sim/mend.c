@@ -102,10 +102,12 @@ static void look_after(struct node *n)
 {
     struct sim *s = n->sim;
     bool foreign = lineage_of(n) != s->wanted;
+    /* One that is still at the start of the wanted history reports the others too. */
+    bool is_told = n->state == NODE_UP && n->reported && lineage_of(n) != s->wanted->start;
     if (foreign && !is_wanted_member(n)) {
         node_stop(n, STOP_GRACEFUL);
         n->stay_down = true;
-    } else if (foreign && (n->forked || (n->state == NODE_UP && n->reported))) {
+    } else if (foreign && (n->forked || is_told)) {
         directory_empty(n, true);
         s->stats.advice_followed++;
         node_start(n);
