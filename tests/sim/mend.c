@@ -7,6 +7,7 @@
 #include "tests/sim/lineage.h"
 #include "tests/sim/mistakes.h"
 
+#define JOIN_MS 5000u
 #define WATCH_MS 50u
 
 static bool is_of(const struct sim *s, const struct directory *d, uint64_t owner,
@@ -102,8 +103,9 @@ static void look_after(struct node *n)
 {
     struct sim *s = n->sim;
     bool foreign = lineage_of(n) != s->wanted;
-    /* One that is still at the start of the wanted history reports the others too. */
-    bool is_told = n->state == NODE_UP && n->reported && lineage_of(n) != s->wanted->start;
+    /* One that is still at the start of the wanted history reports the others too, and may yet join. */
+    bool may_join = lineage_of(n) == s->wanted->start && s->now < s->wanted_at + JOIN_MS * MS;
+    bool is_told = n->state == NODE_UP && n->reported && !may_join;
     if (foreign && !is_wanted_member(n)) {
         node_stop(n, STOP_GRACEFUL);
         n->stay_down = true;
@@ -137,6 +139,7 @@ void mistakes_mend(struct sim *s)
         return;
     }
     choose(s);
+    s->wanted_at = s->now;
     for (size_t i = 0; i < SIM_SLOTS; i++) {
         struct node *n = &s->nodes[i];
         struct directory *d = n->state == NODE_FREE ? NULL : shelved(n, s->wanted);

@@ -380,6 +380,7 @@ struct sim {
     struct sim_history *histories; /* owned; the newest first */
     struct sim_history *empty;     /* the start of a founding */
     struct sim_history *wanted;    /* that the cluster has to end in */
+    uint64_t wanted_at; /* when that was decided */
     struct directory *shelf;   /* owned; directories that are not mounted */
     struct asked_lease leases[SIM_LEASES];
     struct watching watches[SIM_WATCHES];
