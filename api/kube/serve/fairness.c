@@ -227,7 +227,8 @@ static const char *flow_of(const struct route *route, struct kube_request *r)
     return str_printf(r->arena, "%s/%s", route->name, part);
 }
 
-/* About a node's or a leader's Lease. The level vouches for the caller, who is not authorized yet. */
+/* A node's or a leader's request for its Lease. Authorization comes later, so the priority level
+ * has to show who the caller is. */
 static bool is_heartbeat(const struct route *route, const struct kube_target *t)
 {
     return t->is_resource && str_eq(t->plural, "leases") &&
