@@ -111,7 +111,6 @@ static struct val *linux_resources(struct arena *a, const struct pod_host *host,
     return out;
 }
 
-/* "hugepages-2Mi" is "2MB" to the kernel. */
 const char *huge_page_size_name(struct arena *a, const char *resource)
 {
     const char *units = "KMGT";
