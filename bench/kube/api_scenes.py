@@ -59,6 +59,8 @@ def measure_lists(stage: Stage, plane: Plane, plural: str, count: int) -> None:
     path, title = f"/api/v1/namespaces/shop/{plural.lower()}", f"list {count:,} {plural}"
     if (listed := plane.count(path)) != count:
         raise Failure(f"the list has {listed} of {count} {plural}")
+    first = plane.get_over_http2(path, ENCODINGS["protobuf"], 1)  # later ones reuse its items
+    stage.add_load(f"{title}, protobuf, first time", "ms", first)
     for _ in range(stage.arguments.rounds):
         plane.reset_peak()
         for encoding, media_type in ENCODINGS.items():

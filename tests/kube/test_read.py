@@ -116,6 +116,32 @@ class Reads(unittest.TestCase):
         self.assertEqual(names(rest["items"]), NAMES[400:550])
         self.assertEqual(rest["metadata"]["remainingItemCount"], 50)
 
+    def test_repeated_protobuf_lists_show_each_change_even_past_the_shared_items(self):
+        path, _ = self.collection("repeated")
+        self.addCleanup(self.api.ok, "DELETE", path)
+        texts = {name: name + TEXT * 10 for name in NAMES[:3]} | {name: name for name in NAMES[3:9]}
+        for name, text in texts.items():
+            self.create(path, name, text)
+
+        def check():
+            items = fields(field(self.api.ok("GET", path, None, PROTOBUF)[4:], 2), 2)
+            listed = [(field(i, 1, 1).decode(), field(i, 2, 2).decode()) for i in items]
+            self.assertTrue(listed == list(texts.items()))
+
+        for name in NAMES[1], NAMES[5], NAMES[2]:
+            check()
+            texts[name] += " changed"
+            self.api.ok("PUT", f"{path}/{name}",
+                        {"metadata": {"name": name}, "data": {"text": texts[name]}})
+        check()
+        accept = PROTOBUF["Accept"] + ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+        self.assertLess(len(self.api.ok("GET", path, None, {"Accept": accept})), len(TEXT))
+        for name in NAMES[9:79]:  # more than the server shares
+            texts[name] = name + TEXT * 25
+            self.create(path, name, texts[name])
+        check()
+        check()
+
     def test_stalled_lists_hold_little_memory_and_keep_their_revision(self):
         before = self.plane.server.memory_mb("VmRSS")
         with ExitStack() as stack:

@@ -3,10 +3,12 @@
  * A list's head holds its continue token and, in protobuf, its size. A first pass therefore gathers
  * the leading items and only surveys the rest, or stops if the head needs nothing more. If items
  * are left, a second pass at the same revision sends them as fast as the client reads.
+ * A protobuf list without a limit gathers into the server's transcripts, as far as they have room.
  */
 #include "api/kube/read/read_internal.h"
 #include "api/kube/request/gzip.h"
 #include "api/kube/table/table.h"
+#include "base/hash.h"
 
 #define GATHER_BYTES ((size_t)4 << 20) /* when the rest has to be surveyed */
 #define PIECE_BYTES ((size_t)64 << 10)
@@ -18,6 +20,10 @@ struct listing {
     struct bytes items; /* owned; rendered and not yet sent */
     /* The first pass. */
     bool surveys;
+    bool may_share;
+    struct transcripts *transcripts; /* held; may be NULL */
+    struct bytes runs;               /* owned; slices of the transcripts, which follow `items` */
+    size_t run_bytes;
     int64_t n_gathered;
     struct slice rest; /* the key of the first item that was not gathered */
     size_t rest_bytes; /* protobuf only */
@@ -35,11 +41,58 @@ static bool add_item(struct listing *list, struct arena *scratch, const struct s
     return list->failure == NULL;
 }
 
+/* The object's item in the transcripts. Empty if they are full, or after a failure. */
+static struct slice transcript_of(struct listing *list, struct arena *scratch,
+                                  const struct stored *object)
+{
+    const struct kube_form *form = &list->render->form;
+    struct transcript_key key = {object->revision, hash64(object->json.data, object->json.len),
+                                 list->render->type, (uint64_t)form->shape * 2 + form->beta};
+    struct slice item = transcripts_find(list->transcripts, &key);
+    size_t start = list->items.len;
+    if (item.len == 0 && add_item(list, scratch, object)) {
+        item = transcripts_add(list->transcripts, &key,
+                               slice_of(list->items.data + start, list->items.len - start));
+    }
+    list->items.len = start;
+    return item;
+}
+
+static bool gather_shared(struct listing *list, struct arena *scratch, const struct stored *object)
+{
+    struct transcripts *shared = read_transcripts(list->r->server->read);
+    if (list->transcripts == NULL && transcripts_hold(shared)) {
+        list->transcripts = shared;
+    }
+    struct slice item =
+        list->transcripts != NULL ? transcript_of(list, scratch, object) : (struct slice){0};
+    if (item.len == 0) {
+        return false;
+    }
+    struct slice *last =
+        list->runs.len > 0 ? (struct slice *)(void *)(list->runs.data + list->runs.len) - 1 : NULL;
+    if (last != NULL && last->data + last->len == item.data) {
+        last->len += item.len;
+    } else {
+        bytes_add(&list->runs, &item, sizeof(item));
+    }
+    list->run_bytes += item.len;
+    list->n_gathered++;
+    return true;
+}
+
 static bool gather(void *arg, struct arena *scratch, const struct storage_item *item)
 {
     struct listing *list = arg;
     size_t gathered_bytes = list->items.len;
-    if (gathered_bytes <= (list->surveys ? GATHER_BYTES : REPLY_GZIP_BYTES_MIN)) {
+    if (list->may_share && gathered_bytes > READ_QUEUE_BYTES) {
+        list->may_share = gather_shared(list, scratch, &item->object);
+        if (list->may_share || list->failure != NULL) {
+            return list->may_share;
+        }
+    }
+    if (list->run_bytes == 0 &&
+        gathered_bytes <= (list->surveys ? GATHER_BYTES : REPLY_GZIP_BYTES_MIN)) {
         bool ok = add_item(list, scratch, &item->object);
         list->n_gathered++;
         return ok;
@@ -87,16 +140,46 @@ static void send_piece(struct listing *list, struct slice piece, bool last)
     }
 }
 
-static void flush(struct listing *list)
+static void send_all(struct listing *list, struct slice text)
 {
     size_t sent = 0;
-    while (sent < list->items.len && await_room(list)) {
-        size_t left = list->items.len - sent;
+    while (sent < text.len && await_room(list)) {
+        size_t left = text.len - sent;
         size_t len = left < 2 * PIECE_BYTES ? left : PIECE_BYTES;
-        send_piece(list, slice_of(list->items.data + sent, len), false);
+        send_piece(list, slice_of(text.data + sent, len), false);
         sent += len;
     }
+}
+
+static void flush(struct listing *list)
+{
+    send_all(list, bytes_slice(&list->items));
     bytes_reset(&list->items);
+}
+
+static void send_runs(struct listing *list)
+{
+    const struct slice *runs = (const void *)list->runs.data;
+    for (size_t i = 0; i < list->runs.len / sizeof(*runs); i++) {
+        bool is_long = runs[i].len >= PIECE_BYTES;
+        if (is_long || list->items.len >= PIECE_BYTES) {
+            flush(list);
+        }
+        if (is_long) {
+            send_all(list, runs[i]);
+        } else {
+            bytes_add(&list->items, runs[i].data, runs[i].len);
+        }
+    }
+}
+
+static void drop_runs(struct listing *list)
+{
+    bytes_deinit(&list->runs);
+    if (list->transcripts != NULL) {
+        transcripts_release(list->transcripts);
+        list->transcripts = NULL;
+    }
 }
 
 static bool stream_item(void *arg, struct arena *scratch, const struct storage_item *item)
@@ -113,8 +196,8 @@ static void stream(struct listing *list, struct selection *selection, struct lis
     struct kube_request *r = list->r;
     struct slice head;
     struct slice tail;
-    render_frame(r->arena, list->render, &metadata, list->items.len + list->rest_bytes, &head,
-                 &tail);
+    render_frame(r->arena, list->render, &metadata,
+                 list->items.len + list->run_bytes + list->rest_bytes, &head, &tail);
     list->gzip = kube_gzip_create(r, list->items.len);
     http_stream_begin(r->exchange, 200, accept_media_type(list->render->form.encoding),
                       kube_reply_head(r, 200, NULL));
@@ -123,6 +206,8 @@ static void stream(struct listing *list, struct selection *selection, struct lis
     send_piece(list, head, false);
     flush(list);
     bytes_deinit(&list->items);
+    send_runs(list);
+    drop_runs(list);
 
     struct kube_status *failure = NULL;
     if (list->rest.len > 0) {
@@ -179,10 +264,12 @@ struct kube_status *read_list(struct kube_request *r, const struct list_options 
         return failure;
     }
     bool sorted = render->table != NULL && kube_table_is_sorted(render->table);
+    bool protobuf = render->form.encoding == KUBE_AS_PROTOBUF;
     struct listing list = {.r = r,
                            .render = render,
-                           .surveys =
-                               selection.limit > 0 || render->form.encoding == KUBE_AS_PROTOBUF};
+                           .surveys = selection.limit > 0 || protobuf,
+                           .may_share =
+                               protobuf && selection.limit <= 0 && selection.derivation == NULL};
     struct list_metadata metadata;
     selection.scan.visit = sorted ? gather_unsorted : gather;
     selection.scan.arg = &list;
@@ -196,6 +283,7 @@ struct kube_status *read_list(struct kube_request *r, const struct list_options 
     } else if (failure == NULL) {
         stream(&list, &selection, metadata);
     }
+    drop_runs(&list);
     bytes_deinit(&list.items);
     return failure;
 }

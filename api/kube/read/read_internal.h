@@ -9,6 +9,7 @@
 
 #include "api/kube/read/filter.h"
 #include "api/kube/read/read.h"
+#include "api/kube/read/transcripts.h"
 #include "api/kube/request/render.h"
 #include "api/kube/request/reply.h"
 
@@ -60,6 +61,7 @@ struct kube_status *read_list(struct kube_request *r, const struct list_options 
                               const struct render *render);
 struct kube_status *read_watch(struct kube_request *r, const struct list_options *options,
                                const struct render *render);
+struct transcripts *read_transcripts(struct kube_read *read);
 struct kube_status *read_component(struct kube_request *r);
 struct kube_status *read_components(struct kube_request *r, const struct filter *filter);
 

@@ -21,6 +21,7 @@ struct kube_read {
     LIST_HEAD(, api_watch) watches;
     struct bytes frame; /* owned; the one that is being sent */
     struct outbox_line outboxes;
+    struct transcripts transcripts;
     bool stopping;
 };
 
@@ -323,7 +324,13 @@ struct kube_read *kube_read_create(struct kube_server *server)
     struct kube_read *read = xcalloc(1, sizeof(*read));
     read->loop = server->loop;
     outbox_line_init(&read->outboxes, server->loop);
+    transcripts_init(&read->transcripts, server->loop);
     return read;
+}
+
+struct transcripts *read_transcripts(struct kube_read *read)
+{
+    return &read->transcripts;
 }
 
 void kube_read_stop(struct kube_read *read)
@@ -344,6 +351,7 @@ void kube_read_destroy(struct kube_read **read)
         end_now(LIST_FIRST(&(*read)->watches));
     }
     outbox_line_deinit(&(*read)->outboxes);
+    transcripts_deinit(&(*read)->transcripts);
     bytes_deinit(&(*read)->frame);
     free(*read);
     *read = NULL;

@@ -1,0 +1,88 @@
+/* transcripts.c - one large allocation, of which only the used pages take memory. */
+#include "api/kube/read/transcripts.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+
+struct transcript {
+    struct transcript_key key;
+    struct slice item;
+};
+
+/* What one item adds to the index. A dict may be half empty. */
+#define INDEX_BYTES (sizeof(struct transcript) + 2 * (sizeof(struct dict_entry) + sizeof(uint32_t)))
+
+static void clear(struct transcripts *t)
+{
+    dict_deinit(&t->index);
+    free(t->block);
+    t->block = NULL;
+    t->item_bytes = 0;
+    t->expired = false;
+}
+
+static void on_expiry(struct loop *loop, struct loop_timer *timer)
+{
+    (void)loop;
+    struct transcripts *t = (struct transcripts *)timer;
+    t->expired = true;
+    if (t->n_holds == 0) {
+        clear(t);
+    }
+}
+
+void transcripts_init(struct transcripts *t, struct loop *loop)
+{
+    *t = (struct transcripts){.expiry.fire = on_expiry, .loop = loop};
+}
+
+void transcripts_deinit(struct transcripts *t)
+{
+    ASSERT(t->n_holds == 0);
+    loop_timer_clear(t->loop, &t->expiry);
+    clear(t);
+}
+
+bool transcripts_hold(struct transcripts *t)
+{
+    if (t->block == NULL) {
+        t->block = malloc(TRANSCRIPTS_BYTES_MAX); /* lists also work without it */
+        loop_timer_set(t->loop, &t->expiry, loop_now_ms(t->loop) + TRANSCRIPTS_LIFE_MS);
+    }
+    bool granted = t->block != NULL && !t->expired;
+    t->n_holds += granted;
+    return granted;
+}
+
+void transcripts_release(struct transcripts *t)
+{
+    ASSERT(t->n_holds > 0);
+    if (--t->n_holds == 0 && t->expired) {
+        clear(t);
+    }
+}
+
+struct slice transcripts_find(const struct transcripts *t, const struct transcript_key *key)
+{
+    const struct transcript *found = dict_get(&t->index, slice_of(key, sizeof(*key)));
+    return found != NULL ? found->item : (struct slice){0};
+}
+
+struct slice transcripts_add(struct transcripts *t, const struct transcript_key *key,
+                             struct slice item)
+{
+    ASSERT(t->n_holds > 0 && item.len > 0);
+    size_t n_items = (size_t)t->index.n + 1;
+    if (t->item_bytes + item.len + n_items * INDEX_BYTES > TRANSCRIPTS_BYTES_MAX) {
+        return (struct slice){0};
+    }
+    struct slice copy = slice_of(memcpy(t->block + t->item_bytes, item.data, item.len), item.len);
+    t->item_bytes += item.len;
+    struct transcript *added =
+        (struct transcript *)(void *)(t->block + TRANSCRIPTS_BYTES_MAX) - n_items;
+    *added = (struct transcript){*key, copy};
+    bool is_new = dict_put_new(&t->index, slice_of(&added->key, sizeof(*key)), added);
+    ASSERT(is_new);
+    return copy;
+}

@@ -1,0 +1,52 @@
+/* transcripts.h - list items that were recently transcoded to protobuf.
+ *
+ * What        A protobuf list starts with its size, so all of its items are needed before the first
+ *             can be sent. They are collected here, in one block for the whole server. Later lists
+ *             reuse the items of unchanged objects. The block is freed a short time after it was
+ *             made, so nothing is evicted or invalidated.
+ * Callers     list.c.
+ * Thread      the server's loop.
+ * Invariants  An item stays in place until every hold is released.
+ *             Items that were added one after another are adjacent.
+ */
+#ifndef API_KUBE_READ_TRANSCRIPTS_H
+#define API_KUBE_READ_TRANSCRIPTS_H
+
+#include "api/http/loop.h"
+#include "base/dict.h"
+
+#define TRANSCRIPTS_BYTES_MAX ((size_t)64 << 20) /* the index included */
+#define TRANSCRIPTS_LIFE_MS 30000u
+
+/* All that an item depends on. It is compared as bytes. */
+struct transcript_key {
+    int64_t revision;
+    uint64_t json_hash; /* a revision can have several objects, and others after a restore */
+    const void *type;
+    uint64_t form;
+};
+
+struct transcripts {
+    struct loop_timer expiry; /* first, so that the timer leads here */
+    struct loop *loop;
+    uint8_t *block; /* owned; may be NULL. Items fill it from the start, the index from the end */
+    size_t item_bytes;
+    struct dict index;
+    unsigned n_holds;
+    bool expired; /* the last release frees the block */
+};
+
+void transcripts_init(struct transcripts *t, struct loop *loop);
+/* Nobody may have a hold. */
+void transcripts_deinit(struct transcripts *t);
+
+/* False while slow clients keep an expired block alive. */
+bool transcripts_hold(struct transcripts *t);
+void transcripts_release(struct transcripts *t);
+
+/* These need a hold. They return an empty slice if the item is unknown, or does not fit. */
+struct slice transcripts_find(const struct transcripts *t, const struct transcript_key *key);
+struct slice transcripts_add(struct transcripts *t, const struct transcript_key *key,
+                             struct slice item);
+
+#endif

@@ -1,0 +1,90 @@
+/* test_transcripts.c - reuse, the bound and the expiry. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "api/kube/read/transcripts.h"
+
+static struct transcripts t;
+
+static int set_up(void **state)
+{
+    (void)state;
+    transcripts_init(&t, loop_create(0));
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    transcripts_deinit(&t);
+    loop_destroy(&t.loop);
+    return 0;
+}
+
+static void items_are_adjacent_and_outlive_their_list(void **state)
+{
+    (void)state;
+    const struct transcript_key one = {.revision = 7, .json_hash = 1};
+    const struct transcript_key two = {.revision = 7, .json_hash = 2};
+    assert_true(transcripts_hold(&t));
+    struct slice first = transcripts_add(&t, &one, slice_str("one"));
+    assert_int_equal(transcripts_find(&t, &two).len, 0);
+    assert_ptr_equal(transcripts_add(&t, &two, slice_str("two")).data, first.data + first.len);
+    transcripts_release(&t);
+    assert_true(transcripts_hold(&t));
+    assert_true(slice_eq(transcripts_find(&t, &two), slice_str("two")));
+    transcripts_release(&t);
+}
+
+static void a_full_block_refuses_items_and_keeps_the_others(void **state)
+{
+    (void)state;
+    uint8_t item[1000];
+    struct transcript_key key = {0};
+    assert_true(transcripts_hold(&t));
+    do {
+        memset(item, (uint8_t)++key.revision, sizeof(item));
+    } while (transcripts_add(&t, &key, slice_of(item, sizeof(item))).len > 0);
+    assert_in_range(key.revision * 1000, TRANSCRIPTS_BYTES_MAX * 8 / 10, TRANSCRIPTS_BYTES_MAX);
+    while (--key.revision > 0) {
+        memset(item, (uint8_t)key.revision, sizeof(item));
+        assert_true(slice_eq(transcripts_find(&t, &key), slice_of(item, sizeof(item))));
+    }
+    transcripts_release(&t);
+}
+
+static void the_block_expires_but_waits_for_its_readers(void **state)
+{
+    (void)state;
+    const struct transcript_key key = {.revision = 7};
+    assert_true(transcripts_hold(&t));
+    struct slice item = transcripts_add(&t, &key, slice_str("item"));
+    loop_skip(t.loop, TRANSCRIPTS_LIFE_MS);
+    assert_false(transcripts_hold(&t));
+    assert_true(slice_eq(item, slice_str("item")));
+    transcripts_release(&t);
+    assert_null(t.block);
+
+    assert_true(transcripts_hold(&t));
+    assert_int_equal(transcripts_find(&t, &key).len, 0);
+    transcripts_release(&t);
+    loop_skip(t.loop, TRANSCRIPTS_LIFE_MS);
+    assert_null(t.block);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(items_are_adjacent_and_outlive_their_list),
+        TEST(a_full_block_refuses_items_and_keeps_the_others),
+        TEST(the_block_expires_but_waits_for_its_readers),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
