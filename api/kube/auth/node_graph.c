@@ -1,8 +1,8 @@
 /* node_graph.c - the objects that each node needs.
  *
  * An edge is the text "node/plural/namespace/name" with the number of pods that account for it.
- * The view of pods keeps only each pod's node and edges. Rarely asked objects are read from the
- * store.
+ * The view of pods keeps a list for each pod: its node, then its edges. Rarely asked objects are
+ * read from the store.
  */
 #include "api/kube/auth/node_graph.h"
 
@@ -69,20 +69,18 @@ static struct val *project_pod(void *arg, struct arena *a, struct val *pod)
         add_edges(a, edges, pod, "serviceaccounts",
                   words_of(a, STRINGS(val_str(pod, "spec.serviceAccountName"))));
     }
-    struct val *kept = val_new_map(a);
-    val_set_str(a, kept, "node", node);
-    val_add(kept, "edges", words_sort_unique(edges));
-    return kept;
+    val_insert(words_sort_unique(edges), NULL, val_new_str(a, node));
+    return edges;
 }
 
 static void pod_changed(void *arg, const struct val *before, const struct val *after)
 {
     struct node_graph *graph = arg;
-    VAL_EACH (key, val_get(after, "edges")) {
+    for (const struct val *key = val_index(after, 1); key != NULL; key = key->next) {
         size_t *n_pods = dict_ensure(&graph->edges, val_slice(key, ""), sizeof(*n_pods));
         ++*n_pods;
     }
-    VAL_EACH (key, val_get(before, "edges")) {
+    for (const struct val *key = val_index(before, 1); key != NULL; key = key->next) {
         size_t *n_pods = dict_get(&graph->edges, val_slice(key, ""));
         if (--*n_pods == 0) {
             free(dict_remove(&graph->edges, val_slice(key, "")));
@@ -179,7 +177,8 @@ static bool is_in_graph(const struct node_graph *graph, struct kube_request *r, 
 {
     const char *plural = target->plural;
     if (str_eq(plural, "pods")) {
-        return val_str_is(view_get(graph->pods, target->namespace, target->name), "node", node);
+        const struct val *pod = view_get(graph->pods, target->namespace, target->name);
+        return pod != NULL && val_str_is(pod->first, "", node);
     }
     if (str_eq(plural, "persistentvolumes")) {
         struct val *volume = NULL;

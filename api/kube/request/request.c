@@ -6,7 +6,7 @@
 #include "api/kube/object/words.h"
 #include "api/task/long_work.h"
 
-#define ARENA_FIRST_BYTES 6144u /* holds all of a get or a watch */
+#define ARENA_FIRST_BYTES 4608u /* holds all of a get or a watch */
 
 struct kube_request *kube_request_create(struct kube_server *server, struct task *task)
 {
