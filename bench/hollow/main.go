@@ -17,11 +17,15 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"runtime/debug"
 	"slices"
 	"sync"
 )
 
-const joinsAtOnce = 16
+const (
+	joinsAtOnce = 16
+	memoryLimit = 8 << 30
+)
 
 type counters struct {
 	Watching int `json:"watching"` // watches that are open
@@ -80,6 +84,9 @@ func main() {
 	if len(os.Args) != 4 {
 		log.Fatal("usage: hollow URL CA-FILE TOKEN-PREFIX")
 	}
+	// Collect only at the limit: a collection delays all nodes at once, unlike on real nodes.
+	debug.SetGCPercent(-1)
+	debug.SetMemoryLimit(memoryLimit)
 	pem, err := os.ReadFile(os.Args[2])
 	if err != nil {
 		log.Fatal(err)
