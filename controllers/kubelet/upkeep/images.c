@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/dict.h"
+#include "controllers/frame/meta.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/upkeep/stats.h"
 #include "controllers/kubelet/upkeep/upkeep.h"
@@ -21,9 +22,10 @@ struct image_uses {
 };
 
 /* The names of images that are in use although no container names them: those of image volumes, and
- * that of sandboxes, which containerd 1.6 does not pin. */
+ * that of sandboxes, which containerd 1.6 does not pin. Pods with such volumes are added to
+ * `mounting`, by UID. */
 static struct val *needed_names(const struct kubelet *k, struct arena *a,
-                                const struct cri_runtime *runtime)
+                                const struct cri_runtime *runtime, struct dict *mounting)
 {
     struct val *names = val_new_list(a);
     if (runtime != NULL && runtime->sandbox_image[0] != '\0') {
@@ -34,10 +36,25 @@ static struct val *needed_names(const struct kubelet *k, struct arena *a,
         VAL_EACH (volume, val_at(pods.items[i].object, "spec.volumes")) {
             if (val_has(volume, "image.reference")) {
                 val_push(names, val_new_str(a, val_str(volume, "image.reference")));
+                dict_add(mounting, slice_str(str_copy(a, meta_uid(pods.items[i].object))));
             }
         }
     }
     return names;
+}
+
+/* The tag of an image volume may have moved on, so the container is asked which images it has.
+ * Returns false when the runtime has not told. */
+static bool add_mounted(struct kubelet *k, struct task *task, struct arena *a, const char *id,
+                        struct dict *used)
+{
+    struct val *request = val_new_map(a);
+    val_set_str(a, request, "container_id", id);
+    struct rpc_result found = rpc_call(k->runtime, task, a, &cri_container_status, request);
+    VAL_EACH (mount, val_at(found.reply, "status.mounts")) {
+        dict_add(used, val_slice(mount, "image.image"));
+    }
+    return found.code == 0 || found.code == RPC_NOT_FOUND;
 }
 
 /* Add the ids and digests of all images in use, also by dead containers.
@@ -47,7 +64,8 @@ static bool find_used(struct kubelet *k, struct task *task, struct arena *a, str
     struct val *request = val_new_map(a);
     val_set_bool(a, request, "verbose", true);
     const struct val *status = rpc_call(k->runtime, task, a, &cri_status, request).reply;
-    VAL_EACH (name, needed_names(k, a, cri_runtime_of(a, status))) {
+    struct dict mounting = {.arena = a};
+    VAL_EACH (name, needed_names(k, a, cri_runtime_of(a, status), &mounting)) {
         request = val_new_map(a);
         val_set_str(a, request, "image.image", name->string);
         struct rpc_result found = rpc_call(k->images, task, a, &cri_image_status, request);
@@ -64,6 +82,10 @@ static bool find_used(struct kubelet *k, struct task *task, struct arena *a, str
         dict_add(used, slice_str(container->image_id));
         dict_add(used, slice_str(container->image_ref));
         dict_add(used, slice_str(container->image));
+        if (dict_get(&mounting, slice_str(container->labels.pod_uid)) != NULL &&
+            !add_mounted(k, task, a, container->id, used)) {
+            return false;
+        }
     }
     return status != NULL && listed != NULL;
 }

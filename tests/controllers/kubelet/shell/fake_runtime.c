@@ -216,8 +216,15 @@ static uint32_t status(struct fake *f, const struct val *request, struct val *re
 
 static uint32_t image_status(struct fake *f, const struct val *request, struct val *reply)
 {
+    const char *id = val_get_str(val_get(f->state, "tags"), val_str(request, "image.image"));
+    val_add(reply, "image", rig_yaml(f->rig, "{id: '%s', size: 1}", id != NULL ? id : "sha256:1"));
+    return 0;
+}
+
+static uint32_t list_images(struct fake *f, const struct val *request, struct val *reply)
+{
     (void)request;
-    val_add(reply, "image", rig_yaml(f->rig, "{id: 'sha256:1', size: 1}"));
+    val_carry(f->rig->a, reply, f->state, "images");
     return 0;
 }
 
@@ -239,7 +246,8 @@ struct fake *fake_runtime_create(struct rig *r)
         {&cri_container_status, container_status, false},
         {&cri_list_containers, list_containers, false},
         {&cri_image_status, image_status, false},
-        {&cri_list_images, NULL, false},
+        {&cri_list_images, list_images, false},
+        {&cri_remove_image, NULL, false},
         {&cri_pull_image, NULL, false},
         {&cri_exec_sync, NULL, false},
         {0},

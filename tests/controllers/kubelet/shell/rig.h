@@ -138,7 +138,8 @@ size_t fake_count(const struct fake *f, const char *method, const char *about);
 /* The stalled calls whose clients still wait. */
 size_t fake_count_stalled(const struct fake *f);
 
-/* fake_runtime.c: as containerd, it refuses a second sandbox or container of one name. */
+/* fake_runtime.c: as containerd, it refuses a second sandbox or container of one name.
+ * In its state, "tags" has the ids of images by name, and "images" is its answer to ListImages. */
 struct fake *fake_runtime_create(struct rig *r);
 /* A pod's "sandboxes" or "containers". Each has its "config". */
 const struct val *runtime_items(struct rig *r, const char *list, const char *pod);

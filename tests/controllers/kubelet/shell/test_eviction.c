@@ -48,11 +48,27 @@ static void an_evicted_pod_frees_its_disk_though_its_status_is_refused(void **st
     assert_string_equal(val_str(api_get(r, KUBE_RESOURCE(pods), "p"), "status.reason"), "Evicted");
 }
 
+static void a_mounted_image_is_kept_after_its_tag_has_moved(void **state)
+{
+    struct rig *r = *state;
+    val_set_str(r->a, r->runtime->state, "tags.model:1", "old");
+    rig_start(r, "imageMinimumGCAge: 1s, imageMaximumGCAge: 2s");
+    rig_add_pod(r, "p", "volumes: [{name: v, image: {reference: 'model:1'}}]",
+                "volumeMounts: [{name: v, mountPath: /v}]");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
+    val_set_str(r->a, r->runtime->state, "tags.model:1", "new");
+    val_set(r->a, r->runtime->state, "images", rig_yaml(r, "[{id: old}, {id: new}, {id: spare}]"));
+    RIG_AWAIT(r, 700, fake_count(r->runtime, "RemoveImage", "spare") > 0);
+    rig_pass(r, 1);
+    assert_int_equal(fake_count(r->runtime, "RemoveImage", ""), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_CASE(a_full_disk_loses_the_containers_of_finished_pods),
         RIG_CASE(an_evicted_pod_frees_its_disk_though_its_status_is_refused),
+        RIG_CASE(a_mounted_image_is_kept_after_its_tag_has_moved),
     };
     rig_isolate();
     return cmocka_run_group_tests(tests, NULL, NULL);
