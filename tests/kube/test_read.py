@@ -116,6 +116,19 @@ class Reads(unittest.TestCase):
         self.assertEqual(names(rest["items"]), NAMES[400:550])
         self.assertEqual(rest["metadata"]["remainingItemCount"], 50)
 
+    def test_protobuf_lists_of_the_same_objects_keep_their_own_shapes(self):
+        path, _ = self.collection("shapes")
+        for name in NAMES[:5]:
+            self.api.ok("POST", path, {"metadata": {"name": name, "annotations": {"a": TEXT * 5}},
+                                       "data": {"text": name}})
+        as_metadata = ";as=PartialObjectMetadataList;g=meta.k8s.io;v="
+        for shape, number in ("", 2), (as_metadata + "v1", 2), (as_metadata + "v1beta1", 1):
+            headers = {"Accept": PROTOBUF["Accept"] + shape, "Accept-Encoding": "gzip"}
+            with self.api.open("GET", path, None, headers) as reply:
+                items = fields(field(gzip.decompress(reply.read())[4:], 2), number)
+            self.assertEqual([field(item, 1, 1).decode() for item in items], NAMES[:5])
+            self.assertEqual([len(fields(item, 2)) for item in items], [0 if shape else 1] * 5)
+
     def test_repeated_protobuf_lists_show_each_change_even_past_the_shared_items(self):
         path, _ = self.collection("repeated")
         self.addCleanup(self.api.ok, "DELETE", path)
@@ -134,13 +147,17 @@ class Reads(unittest.TestCase):
             self.api.ok("PUT", f"{path}/{name}",
                         {"metadata": {"name": name}, "data": {"text": texts[name]}})
         check()
-        accept = PROTOBUF["Accept"] + ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
-        self.assertLess(len(self.api.ok("GET", path, None, {"Accept": accept})), len(TEXT))
         for name in NAMES[9:79]:  # more than the server shares
             texts[name] = name + TEXT * 25
-            self.create(path, name, texts[name])
+            self.api.ok("POST", path, {"metadata": {"name": name, "labels": {"long": ""}},
+                                       "data": {"text": texts[name]}})
+        texts["last"] = TEXT * 25
+        self.create(path, "last", texts["last"])
         check()
         check()
+        short = f"{path}?labelSelector=!long"  # only its last item finds no room
+        items = fields(field(self.api.ok("GET", short, None, PROTOBUF)[4:], 2), 2)
+        self.assertEqual([field(item, 1, 1).decode() for item in items], [*NAMES[:9], "last"])
 
     def test_stalled_lists_hold_little_memory_and_keep_their_revision(self):
         before = self.plane.server.memory_mb("VmRSS")

@@ -69,7 +69,7 @@ static struct val *project_pod(void *arg, struct arena *a, struct val *pod)
         add_edges(a, edges, pod, "serviceaccounts",
                   words_of(a, STRINGS(val_str(pod, "spec.serviceAccountName"))));
     }
-    val_insert(words_sort_unique(edges), NULL, val_new_str(a, node));
+    val_insert(words_sort_unique(edges), NULL, val_new_str(a, node)); /* edges start at 1 */
     return edges;
 }
 

@@ -20,7 +20,7 @@ struct listing {
     struct bytes items; /* owned; rendered and not yet sent */
     /* The first pass. */
     bool surveys;
-    bool may_share;
+    bool may_share; /* not a page, which is seldom read again, nor objects without a revision */
     struct transcripts *transcripts; /* held; may be NULL */
     struct bytes runs;               /* owned; slices of the transcripts, which follow `items` */
     size_t run_bytes;
@@ -46,10 +46,13 @@ static struct slice transcript_of(struct listing *list, struct arena *scratch,
                                   const struct stored *object)
 {
     const struct kube_form *form = &list->render->form;
-    struct transcript_key key = {object->revision, hash64(object->json.data, object->json.len),
-                                 list->render->type, (uint64_t)form->shape * 2 + form->beta};
+    struct transcript_key key = {.revision = object->revision,
+                                 .json_hash = hash64(object->json.data, object->json.len),
+                                 .type = list->render->type,
+                                 .shape = form->shape,
+                                 .is_beta = form->beta};
     struct slice item = transcripts_find(list->transcripts, &key);
-    size_t start = list->items.len;
+    size_t start = list->items.len; /* a new item is rendered behind them, and moved */
     if (item.len == 0 && add_item(list, scratch, object)) {
         item = transcripts_add(list->transcripts, &key,
                                slice_of(list->items.data + start, list->items.len - start));
@@ -81,16 +84,41 @@ static bool gather_shared(struct listing *list, struct arena *scratch, const str
     return true;
 }
 
+static void drop_runs(struct listing *list)
+{
+    bytes_deinit(&list->runs);
+    if (list->transcripts != NULL) {
+        transcripts_release(list->transcripts);
+        list->transcripts = NULL;
+    }
+}
+
+/* The transcripts take no more. A list that is still short goes on alone, to finish in one pass. */
+static void stop_sharing(struct listing *list)
+{
+    list->may_share = false;
+    if (list->items.len + list->run_bytes > GATHER_BYTES) {
+        return;
+    }
+    const struct slice *runs = (const void *)list->runs.data;
+    for (size_t i = 0; i < list->runs.len / sizeof(*runs); i++) {
+        bytes_add(&list->items, runs[i].data, runs[i].len);
+    }
+    list->run_bytes = 0;
+    drop_runs(list);
+}
+
 static bool gather(void *arg, struct arena *scratch, const struct storage_item *item)
 {
     struct listing *list = arg;
-    size_t gathered_bytes = list->items.len;
-    if (list->may_share && gathered_bytes > READ_QUEUE_BYTES) {
-        list->may_share = gather_shared(list, scratch, &item->object);
-        if (list->may_share || list->failure != NULL) {
-            return list->may_share;
+    /* Short lists are sent as one reply, and leave the transcripts alone. */
+    if (list->may_share && list->items.len > READ_QUEUE_BYTES) {
+        if (gather_shared(list, scratch, &item->object) || list->failure != NULL) {
+            return list->failure == NULL;
         }
+        stop_sharing(list);
     }
+    size_t gathered_bytes = list->items.len;
     if (list->run_bytes == 0 &&
         gathered_bytes <= (list->surveys ? GATHER_BYTES : REPLY_GZIP_BYTES_MIN)) {
         bool ok = add_item(list, scratch, &item->object);
@@ -170,15 +198,6 @@ static void send_runs(struct listing *list)
         } else {
             bytes_add(&list->items, runs[i].data, runs[i].len);
         }
-    }
-}
-
-static void drop_runs(struct listing *list)
-{
-    bytes_deinit(&list->runs);
-    if (list->transcripts != NULL) {
-        transcripts_release(list->transcripts);
-        list->transcripts = NULL;
     }
 }
 
@@ -278,7 +297,8 @@ struct kube_status *read_list(struct kube_request *r, const struct list_options 
         render_sorted(&list);
     }
     failure = failure != NULL ? failure : list.failure;
-    if (failure == NULL && list.rest.len == 0 && list.items.len <= READ_QUEUE_BYTES) {
+    if (failure == NULL && list.rest.len == 0 && list.run_bytes == 0 &&
+        list.items.len <= READ_QUEUE_BYTES) {
         kube_reply_items(r, render, &metadata, &list.items);
     } else if (failure == NULL) {
         stream(&list, &selection, metadata);

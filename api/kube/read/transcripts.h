@@ -2,8 +2,8 @@
  *
  * What        A protobuf list starts with its size, so all of its items are needed before the first
  *             can be sent. They are collected here, in one block for the whole server. Later lists
- *             reuse the items of unchanged objects. The block is freed a short time after it was
- *             made, so nothing is evicted or invalidated.
+ *             reuse the items of unchanged objects. A changed object has another key, so nothing
+ *             is invalidated. The whole block is freed a short time after it was made.
  * Callers     list.c.
  * Thread      the server's loop.
  * Invariants  An item stays in place until every hold is released.
@@ -23,7 +23,7 @@ struct transcript_key {
     int64_t revision;
     uint64_t json_hash; /* a revision can have several objects, and others after a restore */
     const void *type;
-    uint64_t form;
+    uint32_t shape, is_beta;
 };
 
 struct transcripts {
@@ -44,7 +44,8 @@ void transcripts_deinit(struct transcripts *t);
 bool transcripts_hold(struct transcripts *t);
 void transcripts_release(struct transcripts *t);
 
-/* These need a hold. They return an empty slice if the item is unknown, or does not fit. */
+/* These need a hold. They return an empty slice if the item is unknown, or does not fit.
+ * The key of an added item must be new. */
 struct slice transcripts_find(const struct transcripts *t, const struct transcript_key *key);
 struct slice transcripts_add(struct transcripts *t, const struct transcript_key *key,
                              struct slice item);
