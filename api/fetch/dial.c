@@ -23,7 +23,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-#define ATTEMPT_MS 5000u /* for an address that is not the last one */
+#define ATTEMPT_MS 5000u       /* for an address that is not the last one */
+#define FIRST_ATTEMPT_MS 1000u /* when an address of the other IP family is next */
 
 enum dial_state { RESOLVING, CONNECTING, TUNNELING, SHAKING, OPEN, FAILED };
 
@@ -38,6 +39,7 @@ struct dial {
     struct lookup *lookup;          /* owned */
     struct host_address *addresses; /* owned */
     size_t n_addresses, n_tried;
+    bool both_families;
     char peer[HTTP_REMOTE_BYTES]; /* the address being tried */
     int fd;                       /* valid with `poll` */
     uv_poll_t *poll;              /* owned */
@@ -232,7 +234,8 @@ static void try_next_address(struct dial *d, enum err e)
     }
     d->state = CONNECTING;
     watch(d, UV_WRITABLE);
-    uint64_t soon_ms = loop_now_ms(d->loop) + ATTEMPT_MS;
+    uint64_t soon_ms = loop_now_ms(d->loop) +
+                       (d->both_families && d->n_tried == 1 ? FIRST_ATTEMPT_MS : ATTEMPT_MS);
     bool hurry = d->n_tried < d->n_addresses && soon_ms < d->deadline_ms;
     loop_timer_set(d->loop, &d->timer, hurry ? soon_ms : d->deadline_ms);
 }
@@ -258,9 +261,19 @@ static void try_addresses(struct dial *d, const struct host_address *addresses, 
         pin_address(d, &addresses[0]);
         return;
     }
-    d->addresses = xcalloc(n, sizeof(*addresses));
+    d->addresses = xcalloc(n + 1, sizeof(*addresses));
     memcpy(d->addresses, addresses, n * sizeof(*addresses));
-    d->n_addresses = n;
+    /* Many hosts have a route for IPv6 that leads nowhere. So the other family comes second, and
+     * the first address gets its full time at the end. */
+    for (size_t i = 1; i < n && !d->both_families; i++) {
+        if (addresses[i].any.sa_family != addresses[0].any.sa_family) {
+            d->addresses[i] = addresses[1];
+            d->addresses[1] = addresses[i];
+            d->addresses[n] = addresses[0];
+            d->both_families = true;
+        }
+    }
+    d->n_addresses = n + d->both_families;
     try_next_address(d, ERR_IO);
 }
 
@@ -310,9 +323,14 @@ static void start_tls(struct dial *d, SSL_CTX *context, const char *name)
     X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
                                                X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
     if (X509_VERIFY_PARAM_set1_ip_asc(rules, name) != 1) {
-        ASSERT(X509_VERIFY_PARAM_set1_host(rules, name, 0) == 1);
-        (void)SSL_set_tlsext_host_name(d->ssl,
-                                       (char *)name); /* too long a name is not verified either */
+        char *host = xstrdup(name);
+        size_t len = strlen(host);
+        if (len > 1 && host[len - 1] == '.') {
+            host[len - 1] = '\0'; /* only DNS knows the final dot */
+        }
+        ASSERT(X509_VERIFY_PARAM_set1_host(rules, host, 0) == 1);
+        (void)SSL_set_tlsext_host_name(d->ssl, host); /* too long a name is not verified either */
+        free(host);
     }
     shake(d);
 }

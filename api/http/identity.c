@@ -19,6 +19,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
+#define VERDICT_LIFE_S 600
 #define VERDICTS_MAX 4u /* of one connection; over: the oldest is forgotten */
 
 struct http_authorities {
@@ -144,7 +145,9 @@ static void verify(SSL *ssl, const struct http_authorities *authorities, int64_t
     X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check), SSL_get_security_level(ssl));
     if (tls_chain_verify(check, NULL) == 1) {
         out->fault = X509_V_OK;
-        out->until_s = first_expiry_s(X509_STORE_CTX_get0_chain(check));
+        /* The chain may hold a namesake of the real signer, which expires at another time. */
+        int64_t expiry_s = first_expiry_s(X509_STORE_CTX_get0_chain(check));
+        out->until_s = expiry_s < now_s + VERDICT_LIFE_S ? expiry_s : now_s + VERDICT_LIFE_S;
     } else if (X509_STORE_CTX_get_error(check) != X509_V_OK) {
         out->fault = X509_STORE_CTX_get_error(check);
     }

@@ -88,7 +88,9 @@ static int on_verdict(int ok, X509_STORE_CTX *x)
     X509 *cert = X509_STORE_CTX_get_current_cert(x);
     int fault = X509_STORE_CTX_get_error(x);
     bool fine = ok == 1;
-    if (fault == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT && !fine) {
+    /* Of two authorities with one name OpenSSL tries only the first, unless the certificate names its signer's key. */
+    bool other_signer = fault == X509_V_ERR_CERT_SIGNATURE_FAILURE && X509_STORE_CTX_get_error_depth(x) == 0;
+    if ((fault == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT || other_signer) && !fine) {
         fine = is_strong(x, cert) && has_trusted_signer(x, cert);
     } else if (fault == X509_V_ERR_INVALID_PURPOSE && !fine) {
         bool leaf = X509_STORE_CTX_get_error_depth(x) == 0;

@@ -1,8 +1,8 @@
 /* chain.h - is a certificate signed by somebody who is trusted?
  *
- * What        OpenSSL's verification, and two things in which Go is milder. A certificate may bear its authority's very name: when it does not say
+ * What        OpenSSL's verification, and three things in which Go is milder. A certificate may bear its authority's very name: when it does not say
  *             which key signed it, either, OpenSSL takes it for one that signed itself, although its signature says otherwise. And its extended key
- *             usage may be "anything", and its plain key usage any.
+ *             usage may be "anything", and its plain key usage any. And a leaf may be signed by either of two trusted authorities of one name, as in a rotation.
  * Callers     api/http's sessions, api/peer's and api/client's connections, from within a handshake.
  * Thread      the handshake's.
  */
