@@ -29,7 +29,7 @@ class Aggregate(unittest.TestCase):
         cls.bundle = base64.b64encode(pathlib.Path(f"{plane.ca}.crt").read_bytes()).decode()
         _, cls.api = plane.start_apiserver([
             f"--proxy-client-cert-file={proxy}.crt", f"--proxy-client-key-file={proxy}.key",
-            "--enable-aggregator-routing"])
+            "--enable-aggregator-routing", "--request-timeout=1h"])
         cls.make_service("shop")
         cls.make_slice("shop", True)
         cls.register("shop")
@@ -39,11 +39,13 @@ class Aggregate(unittest.TestCase):
     def respond(call):
         if call.path == "/openapi/v3":
             call.reply({"paths": {"apis/shop.test/v1": {"serverRelativeURL": "/x?hash=1"}}})
-        elif call.path.count("/") == 3:
+        elif call.path.endswith("/v8"):
+            call.reply(b" " * (9 << 20))
+        elif call.path.count("/") == 3 and "slow" not in call.path:
             call.reply({"resources": "nonsense" if call.path.endswith("v9") else RESOURCES})
         elif "/moved" in call.path:
             call.reply(b"", 302, {"Location": "/elsewhere"})
-        elif "/slow" in call.path:
+        elif "slow" in call.path:
             call.wait_for_hangup()
         elif "watch=" in call.path:
             call.begin(200)
@@ -116,6 +118,21 @@ class Aggregate(unittest.TestCase):
             "subresources": [{"subresource": "status", "responseKind": kind, "verbs": ["get"]}]}])
         self.assertEqual(self.api.ok("GET", "/apis/shop.test")["preferredVersion"]["version"], "v1")
 
+    def test_a_huge_discovery_document_leaves_the_api_available(self):
+        self.register("shop", "v8")
+        self.await_reason("v8.shop.test", "Passed")
+        self.assertIn({"version": "v8", "freshness": "Stale"}, self.versions("shop.test"))
+        self.api.ok("DELETE", f"{API_SERVICES}/v8.shop.test")
+        wait_for(lambda: all(row["version"] != "v8" for row in self.versions("shop.test")))
+
+    def test_the_primary_ip_family_is_preferred(self):
+        self.api.ok("POST", SLICES, {
+            "metadata": {"name": "other", "labels": {"kubernetes.io/service-name": "shop"}},
+            "addressType": "IPv6", "ports": [{"port": self.mock.port}],
+            "endpoints": [{"addresses": [f"2001:db8::{n}"]} for n in range(1, 9)]})
+        self.addCleanup(self.api.ok, "DELETE", f"{SLICES}/other")
+        self.assertEqual({self.api.call("GET", ORDERS)[0] for _ in range(20)}, {200})
+
     def test_openapi_is_listed_and_passed_on(self):
         path = "/openapi/v3/apis/shop.test/v1"
         self.assertIn(f"{path}?hash=".encode(), self.api.ok("GET", "/openapi/v3"))
@@ -145,6 +162,7 @@ class Aggregate(unittest.TestCase):
     def test_redirects_and_silence_are_failures(self):
         self.assertEqual(self.api.call("GET", f"{ORDERS}/moved")[0], 502)
         self.assertEqual(self.api.call("GET", f"{ORDERS}/slow?timeout=200ms")[0], 504)
+        self.assertIn(self.api.call("GET", "/apis/shop.test/v1?slow")[0], (503, 504))
 
 
 if __name__ == "__main__":

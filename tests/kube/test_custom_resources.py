@@ -119,7 +119,7 @@ class CustomResources(unittest.TestCase):
             self.assertEqual(status, 500)
             self.assertIn(message, answer["message"])
         self.webhook.meddle = lambda r: r["convertedObjects"][0]["metadata"].update(
-            generation=9, labels={"a": "b"})
+            generation=9, labels={"a": "b"}, creationTimestamp=1767323045)
         metadata = self.api.ok("GET", f"{v2}/a")["metadata"]
         self.assertEqual((metadata["generation"], metadata["labels"]), (1, {"a": "b"}))
 

@@ -16,7 +16,7 @@
 #define OPENAPI_ROOT "/openapi/v3"
 #define OWN_IDENTITY "X-Remote-User: system:kube-aggregator\r\nX-Remote-Group: system:masters\r\n"
 #define DOCUMENT_TIMEOUT_MS 5000u
-#define DOCUMENT_BYTES_MAX ((size_t)8 << 20) /* over: the check fails */
+#define DOCUMENT_BYTES_MAX ((size_t)8 << 20) /* over: discovery is stale */
 
 /* The two groups that it takes to repair a broken APIService are never given away. */
 static bool is_remote(const struct val *api_service)
@@ -104,23 +104,31 @@ const struct val *kube_aggregate_find(struct kube_request *r)
     return val_copy(r->arena, aggregate_remote(r->server->aggregate, name));
 }
 
+/* Returns NULL or the failure. The client is valid until the task is suspended. */
+static const char *client_for(struct kube_request *r, const struct val *api_service,
+                              struct fetch_client **client)
+{
+    struct kube_clients *clients = &r->server->aggregate->clients;
+    if (val_bool(api_service, "spec.insecureSkipTLSVerify")) {
+        *client = kube_clients_unverified(clients);
+        return NULL;
+    }
+    struct err_ctx ec;
+    enum err e =
+        kube_clients_trusting(clients, val_slice(api_service, "spec.caBundle"), client, &ec);
+    return e == OK ? NULL : str_copy(r->arena, ec.text);
+}
+
 /* Set the client, the URL and the address. Returns NULL or the failure. */
 static const char *route(struct kube_request *r, const struct val *api_service, const char *target,
                          struct kube_forward *to)
 {
-    struct kube_clients *clients = &r->server->aggregate->clients;
     const struct val *service = val_at(api_service, "spec.service");
     to->call.url = str_printf(r->arena, "%s%s", kube_service_origin(r->arena, service), target);
     const char *fault = kube_service_resolve(kube_webhooks_services(r->server->webhooks), r->task,
                                              r->arena, service, &to->call.address);
-    struct slice bundle = val_slice(api_service, "spec.caBundle");
-    struct err_ctx ec;
-    if (val_bool(api_service, "spec.insecureSkipTLSVerify")) {
-        to->client = kube_clients_unverified(clients);
-    } else if (kube_clients_trusting(clients, bundle, &to->client, &ec) != OK) {
-        fault = str_copy(r->arena, ec.text);
-    }
-    return fault;
+    const char *unusable = client_for(r, api_service, &to->client);
+    return unusable != NULL ? unusable : fault;
 }
 
 struct fetch_result aggregate_get(struct kube_request *r, const struct val *api_service,
@@ -138,8 +146,15 @@ struct fetch_result aggregate_get(struct kube_request *r, const struct val *api_
         return (struct fetch_result){.err = ERR_IO, .error = fault};
     }
     struct fetch_result result = fetch_wait(r->task, to.client, &to.call, a);
-    if (result.err == OK && result.status / 100 == 2) {
+    if (result.status / 100 == 2) {
+        result.body = result.err == OK ? result.body : slice_str("");
+        result.err = OK;
         return result;
+    }
+    /* Kept connections may lead to the same lost pod. The wait may have replaced the client. */
+    struct fetch_client *client = NULL;
+    if (result.status == 0 && client_for(r, api_service, &client) == NULL) {
+        fetch_client_close_idle(client);
     }
     const char *url = str_printf(a, "https://%s%s", to.call.address, path);
     fault = result.err == OK ? str_printf(a, "bad status from %s: %d", url, result.status)
@@ -222,6 +237,11 @@ struct kube_status *kube_aggregate_handle(struct kube_request *r, const struct v
     if (!long_running && !r->upgrade) {
         uint64_t now_ms = loop_now_ms(r->server->loop);
         to.call.timeout_ms = r->deadline_ms > now_ms ? r->deadline_ms - now_ms : 1;
+    }
+    /* One silent server must not hold up every client that asks for all groups. */
+    if (!r->target.is_resource && str_starts(r->path, "/apis/") &&
+        to.call.timeout_ms > DOCUMENT_TIMEOUT_MS) {
+        to.call.timeout_ms = DOCUMENT_TIMEOUT_MS;
     }
     return kube_forward(r, &to);
 }

@@ -31,7 +31,7 @@ struct availability {
 const struct val *aggregate_remote(const struct kube_aggregate *aggregate, const char *name);
 bool aggregate_is_available(const struct val *api_service);
 /* GET a document as the aggregator's own user. Any failure, and a status outside 2xx, is worded in
- * result.error. */
+ * result.error. The status alone decides: a body that is too large or too slow comes as empty. */
 struct fetch_result aggregate_get(struct kube_request *r, const struct val *api_service,
                                   const char *path, const char *accept);
 /* Write the Available condition unless it is so already. */

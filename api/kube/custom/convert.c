@@ -109,6 +109,9 @@ static const char *adopt(struct arena *a, const struct kube_resource *to, struct
             return str_printf(a, "must have the same %s: %s != %s", fixed[i][1], before, after);
         }
     }
+    if (val_is(val_get(converted, "metadata"), VAL_MAP)) {
+        val_keep(val_get(converted, "metadata"), STRINGS("labels", "annotations"));
+    }
     const char *fault =
         custom_normalize_metadata(a, custom_version_of(to)->schema, converted, NULL);
     if (fault != NULL) {

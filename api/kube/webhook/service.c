@@ -7,8 +7,8 @@
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/view.h"
 
-static const char *const service_paths[] = {"spec.type", "spec.clusterIP", "spec.externalName",
-                                            "spec.ports", NULL};
+static const char *const service_paths[] = {"spec.type",  "spec.clusterIP",  "spec.externalName",
+                                            "spec.ports", "spec.ipFamilies", NULL};
 
 /* A slice keeps its service's name, its ports and its ready addresses. */
 static struct val *project_slice(void *arg, struct arena *a, struct val *slice)
@@ -19,9 +19,9 @@ static struct val *project_slice(void *arg, struct arena *a, struct val *slice)
         return NULL;
     }
     struct val *kept = val_new_map(a);
-    val_carry_all(
-        a, kept, slice,
-        STRINGS("metadata.name", "metadata.namespace", "metadata.resourceVersion", "ports"));
+    val_carry_all(a, kept, slice,
+                  STRINGS("metadata.name", "metadata.namespace", "metadata.resourceVersion",
+                          "addressType", "ports"));
     val_set_str(a, kept, "service", owner);
     struct val *ready = val_ensure(a, kept, "ready", VAL_LIST);
     VAL_EACH (endpoint, val_at(slice, "endpoints")) {
@@ -93,9 +93,14 @@ bool kube_service_inspect(struct kube_services *services, struct task *task, str
         !await_view(services, task, &services->slices, config)) {
         return false;
     }
-    VIEW_EACH (slice, services->slices, val_str(reference, "namespace")) {
-        if (out->port != NULL && val_str_is(slice, "service", val_str(reference, "name"))) {
-            add_endpoints(a, slice, out);
+    /* A server often listens in the primary family only, so the other one is a last resort. */
+    const char *primary = val_str(val_first(val_at(out->service, "spec.ipFamilies")), "");
+    for (int pass = 0; pass < 2 && out->port != NULL && out->ready->len == 0; pass++) {
+        VIEW_EACH (slice, services->slices, val_str(reference, "namespace")) {
+            if (val_str_is(slice, "service", val_str(reference, "name")) &&
+                val_str_is(slice, "addressType", primary) == (pass == 0)) {
+                add_endpoints(a, slice, out);
+            }
         }
     }
     return true;
