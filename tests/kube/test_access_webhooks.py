@@ -166,6 +166,20 @@ class Authorization(Case):
             "POST", f"{REVIEWS}/selfsubjectrulesreviews", {"spec": {"namespace": "default"}})
         self.assertTrue(rules["status"]["incomplete"])
 
+    def test_derived_checks_name_a_version(self):
+        hook = self.hook(lambda _: {"allowed": True})
+        self.start("--authorization-mode=Webhook",
+                   f"--authorization-webhook-config-file={hook.kubeconfig}")
+        alice = Client(self.api.port, "alice-token")
+        rbac, named = "/apis/rbac.authorization.k8s.io/v1", {"metadata": {"name": "a"}}
+        alice.ok("POST", f"{rbac}/clusterroles", named)
+        alice.ok("POST", f"{rbac}/clusterrolebindings",
+                 {**named, "roleRef": {"kind": "ClusterRole", "name": "a"}})
+        alice.ok("GET", PODS, headers={"Impersonate-User": "eve"})
+        asked = [call["spec"]["resourceAttributes"] for call in hook.calls]
+        self.assertLessEqual({("escalate", "*"), ("bind", "*"), ("impersonate:user-info", "v1")},
+                             {(row["verb"], row.get("version")) for row in asked})
+
     def test_by_a_file(self):
         def entry(name, hook, *conditions, **fields):
             return {"type": "Webhook", "name": name, "webhook": {
@@ -208,6 +222,7 @@ class Authorization(Case):
             "resourceAttributes": {"namespace": "kube-system", "labelSelector": labels}}})
         self.assertEqual(answer["status"], {"allowed": False, "denied": True, "reason": "no"})
         self.assertEqual(guard.calls[-1]["spec"]["resourceAttributes"]["labelSelector"], labels)
+        self.assertEqual(guard.calls[-1]["spec"]["resourceAttributes"]["version"], "*")
 
         save(last="RBAC")
         wait_for(lambda: self.code("bob-token", PODS) and "without a restart" in self.server.log())

@@ -72,6 +72,7 @@ class Flags(Case):
             ({"tenant": "a"}, "tenant"), ({"paid": ...}, "paid"), ({"paid": 0}, "paid"),
             ({"_claim_names": {"roles": "s"}, "_claim_sources": {"s": {"endpoint": provider.url}}},
              "distributed"),
+            ({"_claim_names": {"roles": "s"}}, "distributed"),
         ]:
             with self.subTest(changes):
                 self.assert_refused(token(**changes), message)

@@ -95,7 +95,7 @@ static struct kube_status *check(struct kube_admission *ad)
                                 : STRINGS("spec.ephemeralContainers"));
     struct val *status = NULL;
     const char *fault = kube_hook_review(policy->hook, ad->request, review, &status);
-    if (fault != NULL && policy->allows_on_failure) {
+    if (fault != NULL && policy->allows_on_failure && !str_eq(fault, KUBE_HOOK_CROWDED)) {
         kube_annotate(ad->request, AUDIT_PREFIX "failed-open", "true");
         return NULL;
     }

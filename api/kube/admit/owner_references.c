@@ -16,9 +16,9 @@ static struct kube_status *check_blocking(struct kube_admission *ad, const struc
         slash != NULL
             ? str_of_slice(ad->arena, slice_of(api_version, (size_t)(slash - api_version)))
             : "";
+    const char *version = slash != NULL ? slash + 1 : api_version;
     const struct kube_resource *owner = kube_registry_find_kind(
-        ad->request->server->registry, group, slash != NULL ? slash + 1 : api_version,
-        val_str(reference, "kind"));
+        ad->request->server->registry, group, version, val_str(reference, "kind"));
     if (owner == NULL) {
         return admit_forbid(ad,
                             "cannot set blockOwnerDeletion in this case because cannot find "
@@ -27,6 +27,7 @@ static struct kube_status *check_blocking(struct kube_admission *ad, const struc
     }
     struct kube_target finalizers = {.verb = "update",
                                      .group = group,
+                                     .version = version,
                                      .plural = str_copy(ad->arena, owner->plural),
                                      .subresource = "finalizers",
                                      .namespace = owner->namespaced ? ad->namespace : "",
@@ -44,6 +45,7 @@ static struct kube_status *check(struct kube_admission *ad)
     }
     struct kube_target deletion = {.verb = "delete",
                                    .group = ad->group,
+                                   .version = ad->request->target.version,
                                    .plural = ad->plural,
                                    .subresource = ad->subresource,
                                    .namespace = ad->namespace,

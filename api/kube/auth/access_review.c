@@ -124,7 +124,7 @@ struct kube_status *access_review_answer(struct kube_request *r, struct val *rev
         .target = {.is_resource = resource != NULL,
                    .verb = val_str(resource != NULL ? resource : path, "verb"),
                    .group = val_str(resource, "group"),
-                   .version = val_str(resource, "version"),
+                   .version = val_has(resource, "version") ? val_str(resource, "version") : "*",
                    .plural = val_str(resource, "resource"),
                    .subresource = val_str(resource, "subresource"),
                    .namespace = val_str(resource, "namespace"),

@@ -193,5 +193,6 @@ struct kube_status *kube_authz_require(struct kube_request *r, const struct kube
 bool kube_authz_allows(struct kube_request *r, struct kube_target target)
 {
     target.is_resource = true;
+    target.version = str_or(target.version, "*");
     return kube_authz_decide(r, &(struct kube_access){.user = &r->user, .target = target}).allowed;
 }

@@ -54,7 +54,7 @@ struct kube_status *kube_authorize(struct kube_request *r);
 struct kube_decision kube_authz_decide(struct kube_request *r, const struct kube_access *access);
 /* The same, with upstream's 403 for a refusal. */
 struct kube_status *kube_authz_require(struct kube_request *r, const struct kube_access *access);
-/* May r->user do this to a resource? `is_resource` need not be set. */
+/* May r->user do this to a resource? `is_resource` need not be set. No version means all. */
 bool kube_authz_allows(struct kube_request *r, struct kube_target target);
 
 /* Refuse a role or binding that grants more than r->user holds. `old` is NULL on create.

@@ -125,7 +125,8 @@ struct kube_decision authz_decide_webhook(struct kube_request *r,
         error = kube_hook_review(authorizer->hook, r, review_of(r->arena, version, spec), &status);
     }
     if (error != NULL) {
-        bool denies = val_str_is(authorizer->webhook, "failurePolicy", "Deny");
+        bool denies = val_str_is(authorizer->webhook, "failurePolicy", "Deny") ||
+                      str_eq(error, KUBE_HOOK_CROWDED);
         return (struct kube_decision){.denied = denies, .reason = "", .error = error};
     }
     bool allowed = val_bool(status, "allowed");

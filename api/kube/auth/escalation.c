@@ -48,6 +48,7 @@ static struct kube_status *check_role(struct kube_request *r, const struct val *
 {
     struct kube_target escalate = r->target;
     escalate.verb = "escalate";
+    escalate.version = "*";
     if (kube_authz_allows(r, escalate)) {
         return NULL;
     }

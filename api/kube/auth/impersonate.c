@@ -62,6 +62,7 @@ static void require(struct attempt *t, struct kube_target part, const char *obje
     struct kube_request *r = t->request;
     bool constrained = t->mode != UNCONSTRAINED;
     part.is_resource = true;
+    part.version = "v1";
     part.verb =
         constrained ? str_printf(r->arena, "impersonate:%s", mode_names[t->mode]) : "impersonate";
     part.group = constrained ? GROUP : part.group;

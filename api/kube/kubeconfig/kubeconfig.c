@@ -82,11 +82,12 @@ static enum err read_context(struct arena *a, const char *path, const struct val
     const struct val *context = entry(a, file, "context", val_str(file, "current-context"));
     const struct val *cluster = entry(a, file, "cluster", val_str(context, "cluster"));
     const struct val *user = entry(a, file, "user", val_str(context, "user"));
-    if (context == NULL || cluster == NULL) {
+    if ((context == NULL && !val_str_is(file, "current-context", "")) || cluster == NULL) {
         return err_set(ec, ERR_INVALID, "current-context \"%s\" names no context with a cluster",
                        val_str(file, "current-context"));
     }
-    if (user == NULL && !val_str_is(context, "user", "")) {
+    /* Files for webhooks often name a user and list none. With others listed it is a typo. */
+    if (user == NULL && !val_str_is(context, "user", "") && val_count(file, "users") > 0) {
         return err_set(ec, ERR_INVALID, "there is no user \"%s\"", val_str(context, "user"));
     }
     static const char *const refused[] = {"auth-provider", "proxy-url", "username", "as",
@@ -200,6 +201,11 @@ enum err kubeconfig_load(struct arena *a, const char *path, const char *server,
         return e;
     }
     const char *url = server != NULL ? server : config.server;
+    const struct fetch_config *tls = &config.tls;
+    if (*url != '\0' && strstr(url, "://") == NULL &&
+        (tls->insecure || tls->ca_pem.len + tls->cert_pem.len > 0)) {
+        url = str_printf(a, "https://%s", url);
+    }
     const struct url parts = url_split(slice_str(url));
     bool plain = url_scheme_is(&parts, "http");
     if ((!plain && !url_scheme_is(&parts, "https")) || parts.host.whole.data == NULL) {

@@ -134,8 +134,8 @@ static struct val *map_groups(struct mapping *m, const struct oidc_issuer *issue
     const char *name = val_str(choice, "claim");
     const struct val *claim = *name != '\0' ? val_get(m->claims, name) : NULL;
     const char *source = val_get_str(val_get(m->claims, "_claim_names"), name);
-    if (claim == NULL && source != NULL &&
-        val_has(val_get(val_get(m->claims, "_claim_sources"), source), "endpoint")) {
+    const struct val *entry = val_get(val_get(m->claims, "_claim_sources"), str_or(source, ""));
+    if (claim == NULL && source != NULL && (entry == NULL || val_has(entry, "endpoint"))) {
         /* Without its groups the user might pass a rule that excludes one of them. */
         refuse(m, "the groups are a distributed claim, which is not implemented");
     }

@@ -14,6 +14,7 @@
 #include "base/url.h"
 
 #define REVIEW_RETRY_MS 30000u /* no try of a review begins later */
+#define RETRY_AFTER_S_MAX 25u  /* a longer delay is cut to this */
 #define SHUTDOWN_GRACE_MS 3000u
 #define LOG_PAUSE_MS 10000u
 
@@ -32,6 +33,7 @@ struct kube_hook {
     struct link link;
     uint64_t reload_ms, log_ms;
     size_t n_askers;
+    uint64_t n_answers;
     struct task_semaphore calls;
     struct credential_cache verdicts; /* review -> status */
     struct dict asking;               /* digest of a review -> its first struct asker */
@@ -156,6 +158,7 @@ struct attempt {
     const char *url;
     struct slice answer;
     const char *fault;
+    uint64_t retry_after_ms;
     bool transient, done;
 };
 
@@ -168,8 +171,11 @@ static void on_done(void *arg, const struct fetch_result *result)
         t->transient = result->err == ERR_CLOSED;
     } else if (!kube_answer_succeeded(result->status)) {
         t->fault = kube_answer_failure(a, result->status, result->body)->message;
+        const char *delay = http_fields_get(result->fields, "retry-after");
         t->transient = result->status == 429 || (result->status >= 500 && result->status != 503) ||
-                       *http_fields_get(result->fields, "retry-after") != '\0';
+                       *delay != '\0';
+        uint64_t delay_s = *delay != '-' ? strtoull(delay, NULL, 10) : 0;
+        t->retry_after_ms = 1000 * (delay_s < RETRY_AFTER_S_MAX ? delay_s : RETRY_AFTER_S_MAX);
     } else {
         t->answer = slice_of(str_of_slice(a, result->body), result->body.len);
     }
@@ -181,9 +187,10 @@ static void try_once(struct kube_hook *hook, struct attempt *t, struct slice bod
 {
     static const struct fetch_callbacks callbacks = {.done = on_done};
     struct loop *loop = hook->server->loop;
+    uint64_t n_answers = hook->n_answers;
     if (!task_semaphore_take(&hook->calls, KUBE_HOOK_CALLS_MAX, t->task, NULL,
                              hook->config.timeout_ms)) {
-        t->fault = "too many calls are waiting for the webhook";
+        t->fault = hook->n_answers > n_answers ? KUBE_HOOK_CROWDED : "the webhook does not answer";
         return;
     }
     struct err_ctx ec = {{0}};
@@ -208,6 +215,7 @@ static void try_once(struct kube_hook *hook, struct attempt *t, struct slice bod
         fetch_cancel(&call);
         t->fault = "the server is shutting down";
     }
+    hook->n_answers += t->fault == NULL;
     task_semaphore_give(&hook->calls);
 }
 
@@ -222,6 +230,7 @@ const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct are
             *answer = t.answer;
         }
         uint64_t pause_ms = backoff_ms + kube_random(hook->server) % (backoff_ms / 5 + 1);
+        pause_ms = pause_ms > t.retry_after_ms ? pause_ms : t.retry_after_ms;
         if (report(hook, t.fault) == NULL || n_tries == KUBE_HOOK_TRIES ||
             !(t.transient || hook->config.retries_all) ||
             loop_now_ms(hook->server->loop) + pause_ms > deadline_ms ||
@@ -231,8 +240,8 @@ const char *kube_hook_post(struct kube_hook *hook, struct task *task, struct are
     }
 }
 
-static const char *read_status(const struct kube_hook *hook, struct arena *a,
-                               const struct val *review, struct slice text, struct val **status)
+const char *kube_hook_read_status(struct arena *a, const struct kube_type *type,
+                                  const struct val *review, struct slice text, struct val **status)
 {
     const char *fault = "it is not an object";
     const struct val *answer = kube_json_parse(a, text, &fault);
@@ -246,7 +255,7 @@ static const char *read_status(const struct kube_hook *hook, struct arena *a,
         return str_printf(a, "the webhook's answer is no %s of %s", kind, version);
     }
     struct val *found = val_at(answer, "status");
-    fault = found != NULL ? kube_normalize(a, found, hook->config.status_type, NULL) : NULL;
+    fault = found != NULL ? kube_normalize(a, found, type, NULL) : NULL;
     if (fault != NULL) {
         return str_printf(a, "the webhook's answer is malformed: %s", fault);
     }
@@ -266,7 +275,8 @@ static void ask(struct kube_hook *hook, struct asker *first, const struct val *r
         kube_hook_post(hook, r->task, r->arena, body, loop_now_ms(loop) + REVIEW_RETRY_MS, &answer);
     dict_remove(&hook->asking, slice_of(&digest, sizeof(digest)));
     if (first->fault == NULL) {
-        first->fault = report(hook, read_status(hook, r->arena, review, answer, &first->status));
+        first->fault = report(hook, kube_hook_read_status(r->arena, hook->config.status_type,
+                                                          review, answer, &first->status));
     }
     const struct kube_hook_config *c = &hook->config;
     bool yes = c->verdict != NULL && val_bool(first->status, c->verdict);

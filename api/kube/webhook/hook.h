@@ -21,6 +21,10 @@
 #define KUBE_HOOK_CACHED_BYTES ((size_t)64 << 10) /* a longer answer is not cached */
 #define KUBE_HOOK_RELOAD_MS 60000u /* files that are unusable by then change nothing */
 
+/* The failure of a call that never left the queue of a working webhook. Any client can cause it,
+ * so it must refuse the request also where failures are ignored. */
+#define KUBE_HOOK_CROWDED "too many calls are waiting for the webhook"
+
 struct kube_hook;
 
 /* Copied. Only `kubeconfig` is required. */
@@ -54,5 +58,10 @@ MUST_CHECK const char *kube_hook_post(struct kube_hook *hook, struct task *task,
  * Equal reviews share one call, and then the cache. */
 MUST_CHECK const char *kube_hook_review(struct kube_hook *hook, struct kube_request *r,
                                         const struct val *review, struct val **status);
+
+/* The part of kube_hook_review that reads the answer `text`. It does not suspend. */
+MUST_CHECK const char *kube_hook_read_status(struct arena *a, const struct kube_type *type,
+                                             const struct val *review, struct slice text,
+                                             struct val **status);
 
 #endif

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "api/kube/kubeconfig/kubeconfig.h"
 #include "api/kube/webhook/credentials.h"
 #include "api/kube/webhook/hook.h"
 #include "tests/api/task/stage.h"
@@ -21,7 +22,7 @@ struct world {
     struct stage stage;
     struct kube_server server;
     struct kube_hook *hook;
-    unsigned n_posted, n_answered, n_failed;
+    unsigned n_posted, n_answered, n_failed, n_crowded;
 };
 
 /* `word` is the path and the token. */
@@ -63,7 +64,9 @@ static void run_post(struct task *task, void *arg)
     struct world *w = arg;
     struct arena *a = w->stage.arena;
     struct slice body = slice_str(str_printf(a, "{%u}", w->n_posted++));
-    bool failed = kube_hook_post(w->hook, task, a, body, UINT64_MAX, NULL) != NULL;
+    const char *fault = kube_hook_post(w->hook, task, a, body, UINT64_MAX, NULL);
+    bool failed = fault != NULL;
+    w->n_crowded += failed && str_eq(fault, KUBE_HOOK_CROWDED);
     w->n_failed += failed;
     w->n_answered += !failed;
 }
@@ -111,6 +114,81 @@ static void calls_over_the_limit_go_in_the_order_of_their_arrival(void **state)
     assert_int_equal(w->n_failed, KUBE_HOOK_CALLS_MAX + 2);
     for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
         close(fds[i]);
+    }
+}
+
+static void a_full_queue_is_told_from_a_silent_webhook(void **state)
+{
+    struct world *w = *state;
+    post(w, 2 * KUBE_HOOK_CALLS_MAX + 1);
+    int fds[KUBE_HOOK_CALLS_MAX];
+    for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
+        fds[i] = stage_accept(&w->stage);
+        assert_true(next_request_has(w, fds[i], "POST"));
+    }
+    loop_skip(w->stage.loop, HOUR_MS / 2);
+    for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
+        answer(w, fds[i]);
+        assert_true(next_request_has(w, fds[i], "POST"));
+    }
+    loop_skip(w->stage.loop, HOUR_MS / 2);
+    STAGE_UNTIL(&w->stage, w->n_failed == 1);
+    assert_int_equal(w->n_crowded, 1);
+
+    post(w, KUBE_HOOK_CALLS_MAX + 1);
+    STAGE_UNTIL(&w->stage, w->n_posted == 3 * KUBE_HOOK_CALLS_MAX + 2);
+    loop_skip(w->stage.loop, HOUR_MS / 2);
+    for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
+        close(fds[i]);
+        fds[i] = stage_accept(&w->stage);
+        assert_true(next_request_has(w, fds[i], "POST"));
+    }
+    loop_skip(w->stage.loop, HOUR_MS / 2);
+    STAGE_UNTIL(&w->stage, w->n_failed == KUBE_HOOK_CALLS_MAX + 2);
+    assert_int_equal(w->n_crowded, 1);
+    for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
+        close(fds[i]);
+    }
+}
+
+static void retry_after_delays_the_next_try(void **state)
+{
+    static const char text[] = "HTTP/1.1 429 No\r\nRetry-After: 20\r\nContent-Length: 0\r\n\r\n";
+    struct world *w = *state;
+    post(w, 1);
+    int fd = stage_accept(&w->stage);
+    assert_true(next_request_has(w, fd, "{0}"));
+    uint64_t refused_ms = loop_now_ms(w->stage.loop);
+    assert_int_equal(write(fd, text, strlen(text)), strlen(text));
+    while (!stage_is_readable(fd)) {
+        loop_skip(w->stage.loop, 100);
+        stage_turn(&w->stage);
+    }
+    assert_true(loop_now_ms(w->stage.loop) >= refused_ms + 20000);
+    assert_true(next_request_has(w, fd, "{0}"));
+    answer(w, fd);
+    close(fd);
+}
+
+static void short_forms_of_a_kubeconfig_are_read(void **state)
+{
+    static const char *const rows[][2] = {
+        {"clusters: [{cluster: {server: 'http://a'}}]", "http://a"},
+        {"clusters: [{cluster: {server: 'a:1', insecure-skip-tls-verify: true}}]", "https://a:1"},
+        {"clusters: [{cluster: {server: 'a:1'}}]", NULL},
+        {"{clusters: [{cluster: {server: 'http://a'}}], current-context: c}", NULL},
+        {"{clusters: [{cluster: {server: 'http://a'}}], contexts: [{context: {user: u}}]}",
+         "http://a"},
+        {"{clusters: [{cluster: {server: 'http://a'}}], contexts: [{context: {user: u}}], "
+         "users: [{name: v}]}",
+         NULL},
+    };
+    struct stage *s = &((struct world *)*state)->stage;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct kubeconfig file = {.server = "refused"};
+        stage_save(s, rows[i][0]);
+        (void)!kubeconfig_load(s->arena, s->file, NULL, &file, NULL);
+        assert_string_equal(file.server, str_or(rows[i][1], "refused"));
     }
 }
 
@@ -201,6 +279,9 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         CASE(calls_over_the_limit_go_in_the_order_of_their_arrival),
+        CASE(a_full_queue_is_told_from_a_silent_webhook),
+        CASE(retry_after_delays_the_next_try),
+        CASE(short_forms_of_a_kubeconfig_are_read),
         CASE(a_reset_connection_is_tried_again_and_a_closed_one_is_not),
         CASE(only_new_tls_settings_cost_the_connections),
         CASE(the_users_of_admission_webhooks_keep_their_clients),
