@@ -16,5 +16,7 @@
  * content or the new one. Errors: those of base/vfs.h. */
 MUST_CHECK enum err replace_file(const char *path, struct slice content, mode_t mode,
                                  struct err_ctx *ec);
+/* Make the missing folders above `path`, with mode 0700 and durably. */
+MUST_CHECK enum err make_parents(const char *path, struct err_ctx *ec);
 
 #endif

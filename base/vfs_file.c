@@ -89,14 +89,14 @@ enum err vfs_write_file(struct vfs *v, const char *path, struct slice content, s
     return e;
 }
 
-/* Make the missing folders above `path`, durably. */
-static enum err make_parents(struct vfs *v, const char *path, struct err_ctx *ec)
+enum err make_parents(const char *path, struct err_ctx *ec)
 {
+    struct vfs *v = vfs_real();
     char *folder = parent_of(path);
     char *above = parent_of(folder);
     enum err e = OK;
     if (access(folder, F_OK) != 0 && strcmp(folder, above) != 0) {
-        e = make_parents(v, folder, ec);
+        e = make_parents(folder, ec);
         e = e != OK ? e : v->ops->mkdir(v, folder, ec);
         e = e != OK && e != ERR_EXISTS ? e : v->ops->sync_dir(v, above, ec);
     }
@@ -109,7 +109,7 @@ enum err replace_file(const char *path, struct slice content, mode_t mode, struc
 {
     char *temporary = xasprintf("%s.%d.tmp", path, (int)getpid()); /* programs may share a folder */
     (void)unlink(temporary); /* what a crash has left may be readable by others */
-    enum err e = make_parents(vfs_real(), path, ec);
+    enum err e = make_parents(path, ec);
     e = e != OK ? e : replace(vfs_real(), path, temporary, content, mode, ec);
     if (e != OK) {
         (void)unlink(temporary); /* the failure above is the one to report */

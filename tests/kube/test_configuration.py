@@ -7,6 +7,7 @@ import unittest
 from harness import PATIENCE_S, PINTLE_KUBE, Client, Plane, free_port, wait_for
 
 CONFIG = "apiserver.config.k8s.io/v1"
+JWKS = "/openid/v1/jwks"
 NO_PROVIDER = f"https://127.0.0.1:{free_port()}"
 OIDC = f"--oidc-issuer-url={NO_PROVIDER}", "--oidc-client-id=a"
 AUDIT_HOOK = "--audit-webhook-config-file=DIR/hook"
@@ -215,6 +216,10 @@ REFUSED = [
     (("requestheader-group-headers", "X-Remote-Group, "), "has an empty entry"),
     (("requestheader-uid-headers", "Uid"), "must include X-Remote-Uid"),
     (("strict-transport-security-directives", "max-age=1,always"), '"always" is none of'),
+    (("cors-allowed-origins", "dash.example.com"), "would match other hosts too"),
+    (("runtime-config", "batch/v2=false"), "batch/v2 is no served version"),
+    (("runtime-config", "batch/v1/CronJobs=false"), "not in lower case"),
+    (("tls-cipher-suites", "TLS_AES_128_GCM_SHA256"), "none of the cipher suites"),
     (("kubernetes-service-node-port", "443"), "must be within"),
 ]
 
@@ -262,17 +267,35 @@ class Configuration(unittest.TestCase):
             self.assertEqual(Client(api.port, "alice-token").call("GET", "/api")[0], 403)
 
     def test_good_forms_start(self):
-        server, _ = self.plane.start_apiserver([self.flag(*setting) for setting in [
+        server, api = self.plane.start_apiserver([self.flag(*setting) for setting in [
             audit({"resources": [{"group": "*"}], "users": None}, {"nonResourceURLs": ["*"]},
                   metadata={"name": "mine"}, omitStage=[]),
             pod_security(defaults={"enforce": "", "warn": "baseline"},
                          exemptions={"usernames": [], "namespaces": ["kube-system"]}),
             egress("master", "cluster"),
-            ("audit-log-path", f"{self.plane.dir}/audit.log"),
+            ("audit-log-path", f"{self.plane.dir}/new/folder/audit.log"),
+            ("tls-min-version", "VersionTLS13"),
+            ("tls-cipher-suites", "TLS_AES_128_GCM_SHA256"),
+            ("runtime-config", "batch/v2alpha1=false,api/all=true,other.example/v9=true"),
+            ("external-hostname", "api.example.com"),
             ("service-account-max-token-expiration", "1h"),
             ("requestheader-client-ca-file", f"{self.plane.ca}.crt"),
             ("requestheader-allowed-names", "proxy")]])
         self.assertIn("omitStage", server.log())
+        self.assertIn("never deleted", server.log())
+        document = api.ok("GET", "/.well-known/openid-configuration")
+        self.assertEqual(document["jwks_uri"], f"https://api.example.com:{api.port}{JWKS}")
+
+    def test_server_takes_the_tokens_of_a_signing_key_that_is_given_alone(self):
+        plane = self.enterContext(Plane(members=0, serve=False))
+        usual = plane.apiserver_flags
+        plane.apiserver_flags = lambda port: [
+            flag for flag in usual(port) if not flag.startswith("--service-account-key-file")]
+        _, api = plane.start_apiserver()
+        accounts = "/api/v1/namespaces/default/serviceaccounts"
+        api.ok("POST", accounts, {"metadata": {"name": "a"}})
+        token = api.ok("POST", f"{accounts}/a/token", {"spec": {}})["status"]["token"]
+        self.assertEqual(len(json.loads(Client(api.port, token).ok("GET", JWKS))["keys"]), 2)
 
     def test_the_modes_of_authorization_can_come_from_a_file(self):
         flag = self.flag(*authorization("Node", "RBAC"))

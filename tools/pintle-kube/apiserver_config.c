@@ -35,6 +35,7 @@ static struct kube_authn_config authn_config(struct program *p, const char *cons
         .key_files = option_list(f, "service-account-key-file"),
         .signing_key_file = option_text(f, "service-account-signing-key-file"),
         .jwks_uri = option_text(f, "service-account-jwks-uri"),
+        .external_host = option_text(f, "external-hostname"),
         .token_lifetime_max_s =
             (int64_t)option_duration_ms(f, "service-account-max-token-expiration") / 1000,
         .extend_tokens = option_on(f, "service-account-extend-token-expiration"),

@@ -71,7 +71,9 @@ static struct tls *open_tls(struct program *p, const struct listener_config *por
     }
     char *ciphers = NULL;
     if (port->suites != NULL) {
-        options_require(tls_ciphers(port->suites, &ciphers, &ec), &ec);
+        enum err e = tls_ciphers(port->suites, &ciphers, &ec);
+        /* As in Go, the list does not apply to TLS 1.3. */
+        options_require(e == ERR_UNSUPPORTED && str_eq(version, "VersionTLS13") ? OK : e, &ec);
     }
     struct tls_config config = {
         .cert_file = port->cert_file,

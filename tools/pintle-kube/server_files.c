@@ -178,6 +178,11 @@ const char *plane_unused_encryption(struct program *p)
 void plane_use_authority(struct program *p)
 {
     use_encryption(p);
+    /* The cluster's own key, which is added below, cannot verify what another one signs. */
+    const char *signer = option_text(p->flags, "service-account-signing-key-file");
+    if (signer != NULL && !files_same(signer, plane_path(p, "authority/sa.key"))) {
+        option_default(p->flags, "service-account-key-file", signer);
+    }
     for (size_t i = 0; i < ARRAY_LEN(default_files); i++) {
         option_default(p->flags, default_files[i][0], plane_path(p, default_files[i][1]));
     }

@@ -32,6 +32,7 @@ struct kube_authn_config {
     const char *const *key_files; /* --service-account-key-file */
     const char *signing_key_file; /* --service-account-signing-key-file */
     const char *jwks_uri;         /* --service-account-jwks-uri */
+    const char *external_host;    /* --external-hostname, with or without a port */
     int64_t token_lifetime_max_s; /* --service-account-max-token-expiration; 0: no limit */
     bool extend_tokens;           /* --service-account-extend-token-expiration */
     bool lookup_legacy_tokens;    /* --service-account-lookup */

@@ -41,10 +41,12 @@ static const char *keys_url(struct kube_request *r)
     if (configured != NULL && *configured != '\0') {
         return configured;
     }
-    const char *host = r->server->settings.advertise_address;
-    return str_printf(r->arena, "https://%s:%u/openid/v1/jwks",
-                      strchr(host, ':') != NULL ? str_printf(r->arena, "[%s]", host) : host,
-                      r->server->settings.secure_port);
+    const struct kube_settings *settings = &r->server->settings;
+    const char *host = str_or(r->server->authn->config.external_host, settings->advertise_address);
+    const char *colon = strrchr(host, ':');
+    bool has_port = colon != NULL && (colon == strchr(host, ':') || colon[-1] == ']');
+    return str_printf(r->arena, "https://%s/openid/v1/jwks",
+                      has_port ? host : str_host_port(r->arena, host, settings->secure_port));
 }
 
 static struct kube_status *reply(struct kube_request *r, const char *content_type,

@@ -11,6 +11,7 @@
 #include "base/ip.h"
 #include "base/log_output.h"
 #include "base/mem.h"
+#include "base/replace.h"
 
 #define SCRATCH_BYTES 8192u /* holds an event without bodies */
 
@@ -116,7 +117,13 @@ enum err kube_audit_open(struct kube_server *server, const struct kube_audit_con
         struct log_rotation rotation = config->rotation;
         rotation.file_bytes_max = rotation.file_bytes_max > 0 ? rotation.file_bytes_max : INT64_MAX;
         const char *name = str_eq(config->log_path, "-") ? "stdout" : config->log_path;
-        e = log_output_open(&audit->output, name, &rotation, ec);
+        e = make_parents(name, ec);
+        e = e != OK ? e : log_output_open(&audit->output, name, &rotation, ec);
+        if (e == OK && name == config->log_path && rotation.age_max_days == 0 &&
+            rotation.backups_max == 0) {
+            log_warn(config->log, "rotated audit logs are never deleted; "
+                                  "see --audit-log-maxage and --audit-log-maxbackup");
+        }
         audit->has_output = e == OK;
     }
     if (e != OK) {

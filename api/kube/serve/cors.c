@@ -18,6 +18,12 @@ enum err serve_cors_init(struct kube_serve *serve, struct err_ctx *ec)
         const char *fault = patterns[i][0] == '\0' ? "a pattern is empty"
                                                    : kube_regex_compile(a, slice_str(patterns[i]),
                                                                         &serve->cors_origins[i]);
+        const char *p = patterns[i];
+        if (fault == NULL &&
+            !((strchr(p, '^') != NULL || strstr(p, "//") != NULL) && strpbrk(p, "$:") != NULL)) {
+            fault = str_printf(a, "%s would match other hosts too; use the form //HOST(:|$)",
+                               str_quote(a, p));
+        }
         if (fault != NULL) {
             return err_set(ec, ERR_INVALID, "--cors-allowed-origins: %s", fault);
         }

@@ -27,7 +27,17 @@ static enum err parse_switch(struct kube_serve *serve, struct arena *a, const ch
     if (!on && !str_in(value, STRINGS("false", "0"))) {
         return err_set(ec, ERR_INVALID, "--runtime-config: %s must be true or false", name);
     }
-    if (on && (strstr(name, "alpha") != NULL || strstr(name, "beta") != NULL)) {
+    bool stable = strstr(name, "alpha") == NULL && strstr(name, "beta") == NULL;
+    const char **parts = str_split(a, name, '/');
+    const struct kube_registry *registry = serve->server.registry;
+    if (stable && parts[0] != NULL && parts[1] != NULL &&
+        kube_registry_serves(registry, parts[0], NULL) &&
+        (!kube_registry_serves(registry, parts[0], parts[1]) ||
+         !str_eq(name, str_lower(a, name)))) {
+        return err_set(ec, ERR_INVALID,
+                       "--runtime-config: %s is no served version, or is not in lower case", name);
+    }
+    if (on && !stable) {
         log_warn(serve->server.log, "only stable API versions are served",
                  F_STR("runtime-config", item));
     }
