@@ -155,7 +155,9 @@ void revisions_trim(struct sync *s, const struct revisions *history, struct obje
     }
     struct dict used = {.arena = s->arena};
     dict_add(&used, slice_str(history->latest));
-    dict_add(&used, val_slice(history->owner, "status.currentRevision"));
+    if (!is_of_daemons(history)) {
+        dict_add(&used, val_slice(history->owner, "status.currentRevision"));
+    }
     OBJECTS_EACH (pod, pods) {
         dict_add(&used, slice_str(revisions_label_of(pod)));
     }

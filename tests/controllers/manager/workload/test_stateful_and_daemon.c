@@ -94,6 +94,9 @@ static void a_daemon_update_reaches_its_bounds_and_keeps_them(void **state)
     expect_extremes(w, 5, 3);
     assert_string_equal(images(w), "v1 v1 v1");
     assert_int_equal(world_list(w, "controllerrevisions", "").n, 2);
+    world_patch(w, set, "{spec: {revisionHistoryLimit: 0}}");
+    world_advance(w, 5);
+    assert_int_equal(world_list(w, "controllerrevisions", "").n, 1);
 }
 
 /* Fail the only pod, and count the seconds until its deletion. */
