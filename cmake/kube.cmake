@@ -37,7 +37,7 @@ pintle_library(kube_rpc       DIR api/kube/rpc
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pintle_library(kube_storage   DIR api/kube/storage
   DEPS pintle_task pintle_store pintle_kube_schema pintle_kube_object pintle_kube_rules pintle_kube_rpc
-       PkgConfig::CRYPTO PkgConfig::SODIUM)
+       pintle_http PkgConfig::CRYPTO PkgConfig::SODIUM)
 
 pintle_library(kube_identity  DIR api/kube/identity  DEPS pintle_tls pintle_http pintle_kube_object PkgConfig::CRYPTO)
 

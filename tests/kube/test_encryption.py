@@ -125,6 +125,14 @@ class Encryption(unittest.TestCase):
         self.assertEqual(api.ok("GET", f"{SECRETS}/rewritten")["data"], DATA)
         self.assertIn("it is not encrypted", str(api.call("GET", f"{SECRETS}/forgotten")))
 
+        others = "/api/v1/namespaces/kube-system/secrets"
+        api.ok("POST", others, {"metadata": {"name": "listed"}, "data": DATA})
+        for _ in range(2):
+            self.assertEqual([item["data"] for item in api.ok("GET", others)["items"]], [DATA])
+        self.configure(("secrets", provider("secretbox", "c")))
+        wait_for(lambda: api.call("GET", f"{others}/listed")[0] == 500)
+        self.assertIn("has no such key", str(api.call("GET", others)))
+
     def test_servers_share_a_kms_plugin_through_an_outage_and_a_new_key(self):
         self.plugin.start(path="@kms")
         self.configure(("*.*", self.plugin.provider(timeout="1m")))

@@ -47,10 +47,9 @@ static struct slice transcript_of(struct listing *list, struct arena *scratch,
 {
     const struct kube_form *form = &list->render->form;
     struct transcript_key key = {.revision = object->revision,
-                                 .json_hash = hash64(object->json.data, object->json.len),
+                                 .hash = hash64(object->json.data, object->json.len),
                                  .type = list->render->type,
-                                 .shape = form->shape,
-                                 .is_beta = form->beta};
+                                 .variant = 2 * (uint64_t)form->shape + form->beta};
     struct slice item = transcripts_find(list->transcripts, &key);
     size_t start = list->items.len; /* a new item is rendered behind them, and moved */
     if (item.len == 0 && add_item(list, scratch, object)) {

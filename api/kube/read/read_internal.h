@@ -9,9 +9,9 @@
 
 #include "api/kube/read/filter.h"
 #include "api/kube/read/read.h"
-#include "api/kube/read/transcripts.h"
 #include "api/kube/request/render.h"
 #include "api/kube/request/reply.h"
+#include "api/kube/storage/transcripts.h"
 
 /* A list or watch produces nothing more while so many bytes wait for its client. */
 #define READ_QUEUE_BYTES ((size_t)256 << 10)

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "api/kube/storage/keyring.h"
+#include "api/kube/storage/transcripts.h"
+#include "api/store/store.h"
 #include "base/hash.h"
 #include "base/mem.h"
 
@@ -17,6 +19,8 @@ struct kube_encryption {
     struct keyring *older;     /* owned; may be NULL */
     uint64_t content_hash;     /* of the last text that was read, valid or not */
     uint64_t reload_ms;
+    uint64_t n_reloads;
+    struct transcripts listed; /* plain texts of values that are not stale */
 };
 
 /* Sets *changed unless the file is as it was. One that cannot be read counts as empty. */
@@ -83,6 +87,7 @@ static void reload(struct kube_encryption *encryption)
         keyring_destroy(&encryption->keyring);
         encryption->keyring = encryption->candidate;
         encryption->candidate = NULL;
+        encryption->n_reloads++;
         log_msg(log, LOG_INFO, "reloaded the encryption keys");
     }
 }
@@ -119,6 +124,7 @@ enum err kube_encryption_open(const struct kube_encryption_config *config, struc
     }
     struct kube_encryption *encryption = xalloc(sizeof(*encryption));
     *encryption = (struct kube_encryption){.config = *config, .host = {loop, tasks, log}};
+    transcripts_init(&encryption->listed, loop);
     bool changed;
     enum err e = config->older_file != NULL ? load_older(encryption, ec) : OK;
     e = e == OK ? load(encryption, &encryption->keyring, &changed, ec) : e;
@@ -143,6 +149,7 @@ void kube_encryption_close(struct kube_encryption **encryption)
         keyring_destroy(&(*encryption)->keyring);
         keyring_destroy(&(*encryption)->candidate);
         keyring_destroy(&(*encryption)->older);
+        transcripts_deinit(&(*encryption)->listed);
         free(*encryption);
         *encryption = NULL;
     }
@@ -151,6 +158,37 @@ void kube_encryption_close(struct kube_encryption **encryption)
 const struct keyring *kube_encryption_keyring(const struct kube_encryption *encryption)
 {
     return encryption != NULL ? encryption->keyring : NULL;
+}
+
+const char *kube_encryption_open_listed(struct kube_encryption *encryption, struct task *task,
+                                        struct arena *a, const struct kube_resource *resource,
+                                        struct store_kv *kv, bool *stale)
+{
+    if (encryption == NULL || !keyring_is_encrypted(kv->value) ||
+        !transcripts_hold(&encryption->listed)) {
+        return keyring_open(kube_encryption_keyring(encryption), task, a, resource, kv->key,
+                            &kv->value, stale);
+    }
+    struct transcripts *listed = &encryption->listed;
+    const struct transcript_key key = {.revision = kv->mod_revision,
+                                       .hash = hash64(kv->key.data, kv->key.len) ^
+                                               hash64(kv->value.data, kv->value.len),
+                                       .variant = encryption->n_reloads};
+    struct slice known = transcripts_find(listed, &key);
+    const char *fault = NULL;
+    if (known.len > 0) {
+        kv->value = slice_of(memcpy(xarena_alloc(a, known.len), known.data, known.len), known.len);
+        *stale = false;
+    } else {
+        fault = keyring_open(encryption->keyring, task, a, resource, kv->key, &kv->value, stale);
+        /* Another list may have added it while a KMS plugin was called. */
+        if (fault == NULL && !*stale && kv->value.len > 0 &&
+            transcripts_find(listed, &key).len == 0) {
+            (void)transcripts_add(listed, &key, kv->value);
+        }
+    }
+    transcripts_release(listed);
+    return fault;
 }
 
 bool kube_encryption_may_use_kms(const struct kube_encryption *encryption)

@@ -18,6 +18,8 @@
 
 struct kube_encryption; /* opaque */
 struct keyring;
+struct kube_resource;
+struct store_kv;
 
 struct kube_encryption_config {
     const char *file;       /* may be NULL; borrowed until close */
@@ -35,6 +37,11 @@ void kube_encryption_start(struct kube_encryption *encryption);
 void kube_encryption_close(struct kube_encryption **encryption);
 /* Not valid across a suspension. NULL for NULL. */
 const struct keyring *kube_encryption_keyring(const struct kube_encryption *encryption);
+/* keyring_open of kv->value for a list, which reuses what recent lists have decrypted with the same
+ * keys. Accepts NULL. */
+const char *kube_encryption_open_listed(struct kube_encryption *encryption, struct task *task,
+                                        struct arena *a, const struct kube_resource *resource,
+                                        struct store_kv *kv, bool *stale);
 /* Whether the file names a KMS plugin, or may do so after a reload. Accepts NULL. */
 bool kube_encryption_may_use_kms(const struct kube_encryption *encryption);
 /* Returns NULL, or why a KMS plugin is not healthy. It may suspend the task. */

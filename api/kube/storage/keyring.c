@@ -304,11 +304,16 @@ static const char *quoted_prefix(struct arena *a, struct slice value)
     return str_quote_slice(a, slice_of(value.data, len));
 }
 
+bool keyring_is_encrypted(struct slice value)
+{
+    return starts_with(value, slice_str(ENCRYPTED_PREFIX));
+}
+
 const char *keyring_open(const struct keyring *keyring, struct task *task, struct arena *a,
                          const struct kube_resource *resource, struct slice store_key,
                          struct slice *value, bool *stale)
 {
-    bool encrypted = starts_with(*value, slice_str(ENCRYPTED_PREFIX));
+    bool encrypted = keyring_is_encrypted(*value);
     const struct key *first = keys_of(keyring, resource);
     uint8_t *text = NULL;
     for (const struct key *key = first; key != NULL; key = key->next) {

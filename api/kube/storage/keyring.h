@@ -44,5 +44,6 @@ const char *keyring_seal(const struct keyring *keyring, struct task *task, struc
 const char *keyring_open(const struct keyring *keyring, struct task *task, struct arena *a,
                          const struct kube_resource *resource, struct slice store_key,
                          struct slice *value, bool *stale);
+bool keyring_is_encrypted(struct slice value);
 
 #endif

@@ -63,16 +63,22 @@ static struct val *parse_value(struct arena *a, const struct kube_resource *reso
     return kube_json_parse_stored(a, value, NULL);
 }
 
-static void upgrade_built_in(struct arena *a, const struct kube_resource *resource,
-                             struct val *object)
+/* Returns NULL or the fault. Defaults and conversions rely on the types of the fields, which only
+ * the protobuf reader has `checked`. */
+static const char *upgrade_built_in(struct arena *a, const struct kube_resource *resource,
+                                    struct val *object, bool checked)
 {
     if (val_str_is(object, "apiVersion", OLD_DEFINITION_VERSION)) {
         old_definition_upgrade(a, object);
     }
     const struct kube_type *type = kube_type_of_kind(val_str(object, "apiVersion"), resource->kind);
     type = type != NULL ? type : resource->stored->type;
-    kube_drop_zeros(object, type);
-    kube_apply_defaults(a, type, object);
+    const char *fault = checked ? NULL : kube_normalize(a, val_clone(a, object), type, NULL);
+    if (fault == NULL) {
+        kube_drop_zeros(object, type);
+        kube_apply_defaults(a, type, object);
+    }
+    return fault;
 }
 
 static struct kube_status *unreadable(struct arena *a, struct slice key, const char *why)
@@ -94,10 +100,13 @@ static struct kube_status *add_tree(struct arena *a, const struct kube_resource 
         (resource->custom == NULL && !val_str_is(object, "kind", resource->kind))) {
         return unreadable(a, kv->key, str_printf(a, "it is not a %s", resource->kind));
     }
-    if (resource->custom == NULL) {
-        upgrade_built_in(a, resource, object);
-    } else {
+    if (resource->custom != NULL) {
         resource->custom->as_read(a, resource, object);
+    } else {
+        error = upgrade_built_in(a, resource, object, kube_protobuf_is(kv->value));
+        if (error != NULL) {
+            return unreadable(a, kv->key, error);
+        }
     }
     val_unset(object, "metadata.selfLink");
     val_push(objects, object);
@@ -121,18 +130,22 @@ bool stored_needs_task(const struct kube_resource *resource)
     return resource->custom != NULL && resource->custom->calls_webhook;
 }
 
-struct kube_status *stored_from_values(struct kube_encryption *encryption, struct task *task,
-                                       struct arena *a, const struct kube_resource *resource,
+static struct kube_status *from_values(struct kube_encryption *encryption, bool listed,
+                                       struct task *task, struct arena *a,
+                                       const struct kube_resource *resource,
                                        const struct store_kv *kvs, size_t n_kvs, struct stored *out)
 {
     struct val objects = {.type = VAL_LIST};
     for (size_t i = 0; i < n_kvs; i++) {
         struct store_kv kv = kvs[i];
         bool old_key = false;
-        const char *error = kv.mod_revision == 0
-                                ? NULL
-                                : keyring_open(kube_encryption_keyring(encryption), task, a,
-                                               resource, kv.key, &kv.value, &old_key);
+        const char *error = NULL;
+        if (listed) {
+            error = kube_encryption_open_listed(encryption, task, a, resource, &kv, &old_key);
+        } else if (kv.mod_revision != 0) {
+            error = keyring_open(kube_encryption_keyring(encryption), task, a, resource, kv.key,
+                                 &kv.value, &old_key);
+        }
         if (error != NULL) {
             return unreadable(a, kv.key, error);
         }
@@ -158,6 +171,20 @@ struct kube_status *stored_from_values(struct kube_encryption *encryption, struc
         }
     }
     return failure;
+}
+
+struct kube_status *stored_from_values(struct kube_encryption *encryption, struct task *task,
+                                       struct arena *a, const struct kube_resource *resource,
+                                       const struct store_kv *kvs, size_t n_kvs, struct stored *out)
+{
+    return from_values(encryption, false, task, a, resource, kvs, n_kvs, out);
+}
+
+struct kube_status *stored_from_page(struct kube_encryption *encryption, struct task *task,
+                                     struct arena *a, const struct kube_resource *resource,
+                                     const struct store_kv *kvs, size_t n_kvs, struct stored *out)
+{
+    return from_values(encryption, true, task, a, resource, kvs, n_kvs, out);
 }
 
 /* Names of fields, base64 and escapes make JSON longer, so a valid object may fit only as protobuf.

@@ -1,16 +1,16 @@
-/* transcripts.h - list items that were recently transcoded to protobuf.
+/* transcripts.h - list items that were recently decrypted, or transcoded to protobuf.
  *
- * What        A protobuf list starts with its size, so all of its items are needed before the first
- *             can be sent. They are collected here, in one block for the whole server. Later lists
- *             reuse the items of unchanged objects. A changed object has another key, so nothing
- *             is invalidated. The whole block is freed a short time after it was made.
- * Callers     list.c.
+ * What        They are collected in one block, and later lists reuse the items of unchanged objects.
+ *             A changed object has another key, so nothing is invalidated. The whole block is freed
+ *             a short time after it was made.
+ * Callers     encryption.c; read/list.c, which needs all items of a protobuf list before it can send
+ *             the first, because the list starts with its size.
  * Thread      the server's loop.
  * Invariants  An item stays in place until every hold is released.
  *             Items that were added one after another are adjacent.
  */
-#ifndef API_KUBE_READ_TRANSCRIPTS_H
-#define API_KUBE_READ_TRANSCRIPTS_H
+#ifndef API_KUBE_STORAGE_TRANSCRIPTS_H
+#define API_KUBE_STORAGE_TRANSCRIPTS_H
 
 #include "api/http/loop.h"
 #include "base/dict.h"
@@ -21,9 +21,9 @@
 /* All that an item depends on. It is compared as bytes. */
 struct transcript_key {
     int64_t revision;
-    uint64_t json_hash; /* a revision can have several objects, and others after a restore */
+    uint64_t hash; /* of its source: a revision can have several, and others after a restore */
     const void *type;
-    uint32_t shape, is_beta;
+    uint64_t variant;
 };
 
 struct transcripts {

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "api/kube/read/transcripts.h"
+#include "api/kube/storage/transcripts.h"
 
 static struct transcripts t;
 
@@ -29,8 +29,8 @@ static int tear_down(void **state)
 static void items_are_adjacent_and_outlive_their_list(void **state)
 {
     (void)state;
-    const struct transcript_key one = {.revision = 7, .json_hash = 1};
-    const struct transcript_key two = {.revision = 7, .json_hash = 2};
+    const struct transcript_key one = {.revision = 7, .hash = 1};
+    const struct transcript_key two = {.revision = 7, .hash = 2};
     assert_true(transcripts_hold(&t));
     struct slice first = transcripts_add(&t, &one, slice_str("one"));
     assert_int_equal(transcripts_find(&t, &two).len, 0);

@@ -1,5 +1,5 @@
 /* transcripts.c - one large allocation, of which only the used pages take memory. */
-#include "api/kube/read/transcripts.h"
+#include "api/kube/storage/transcripts.h"
 
 #include <stdlib.h>
 
