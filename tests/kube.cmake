@@ -12,6 +12,7 @@ foreach(test rpc_test_rpc webhook_test_hook auth_test_reload usage_test_collecto
   target_sources(api_kube_${test} PRIVATE api/task/stage.c)
 endforeach()
 target_sources(api_fetch_test_fetch PRIVATE api/http/tls_certs.c)
+target_link_options(api_fetch_test_fetch PRIVATE LINKER:--wrap=resolve_host)
 pintle_fuzz(fetch DEPS pintle_fetch)
 pintle_program(cel-evaluate DIR tests/api/kube/cel/conformance DEPS pintle_kube_cel)
 pintle_fuzz(controllers_csr DEPS pintle_manager)
@@ -53,6 +54,22 @@ foreach(source ${harnesses})
   string(REGEX MATCH "^fuzz_((kube_[a-z]+).*)\\.c$" matched ${source})
   pintle_fuzz(${CMAKE_MATCH_1} DEPS pintle_${CMAKE_MATCH_2})
 endforeach()
+target_link_libraries(fuzz_kube_rules_kinds PRIVATE pintle_kube_table)
+target_link_options(fuzz_kube_serve_files PRIVATE LINKER:--wrap=str_read_file,--wrap=view_open)
+
+# Harnesses that read JSON or YAML. Other builds only compile their mutator.
+add_library(fuzz-trees OBJECT fuzz/mutate_tree.c)
+pintle_settings(fuzz-trees)
+target_compile_options(fuzz-trees PRIVATE -Wno-missing-prototypes)
+target_link_libraries(fuzz-trees PRIVATE pintle_kube_object)
+if(PINTLE_FUZZ)
+  foreach(name kube_admit_webhook kube_custom_schema kube_fields_apply kube_kubeconfig_plugin
+      kube_object_json kube_oidc_claims kube_oidc_keys kube_patch_kinds kube_rules_kinds
+      kube_serve_files kube_storage_keyring kube_storage_value kube_usage_summary node_checkpoints
+      node_config node_pod scheduler_config)
+    target_link_libraries(fuzz_${name} PRIVATE fuzz-trees)
+  endforeach()
+endif()
 
 pintle_program(example-controller DIR tests/example DEPS pintle_frame pintle_kube_client)
 set_target_properties(example-controller PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)

@@ -1,7 +1,23 @@
 /* fuzz_kube_admit_webhook.c - a webhook's answer. Only "allowed": true lets a request pass. */
 #include "api/kube/admit/webhook_review.h"
 #include "api/kube/object/json.h"
+#include "api/kube/webhook/failure.h"
+#include "api/kube/webhook/hook.h"
 #include "base/assert.h"
+
+/* The same bytes from a webhook for tokens, for authorization and for images. */
+static void read_reviews(struct arena *a, const struct val *answer, struct slice text)
+{
+    const struct kube_type *const types[] = {KUBE_TYPE(authentication_v1_TokenReviewStatus),
+                                             KUBE_TYPE(authorization_v1_SubjectAccessReviewStatus),
+                                             KUBE_TYPE(config_admission_ImageReviewStatus)};
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        struct val *status = NULL;
+        ASSERT(kube_hook_read_status(a, types[i], answer, text, &status) != NULL ||
+               val_is(status, VAL_MAP));
+    }
+    ASSERT(kube_answer_failure(a, 403, text)->message != NULL);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -16,6 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT(review.patch == NULL || (passes && review.mutating));
         ASSERT(review.refusal == NULL || review.refusal->code >= 400);
     }
+    read_reviews(a, answer, slice_of(data, size));
     arena_destroy(&a);
     return 0;
 }

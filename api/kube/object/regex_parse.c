@@ -72,7 +72,7 @@ uint32_t regex_take_character(struct regex_parser *p)
     uint32_t value = UINT32_MAX;
     if (c == '0' || (is_octal(c) && is_octal((uint8_t)*p->at))) {
         for (value = c - '0'; p->at < start + 4 && is_octal((uint8_t)*p->at); p->at++) {
-            value = value * 8 + (*p->at & 7u);
+            value = value * 8 + (uint32_t)(*p->at - '0');
         }
     } else if (c == 'x') {
         value = take_hexadecimal(p);

@@ -14,8 +14,10 @@
 #include "api/fetch/fetch.h"
 #include "api/http/identity.h"
 #include "api/http/server.h"
+#include "api/srv/resolve.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/text.h"
 #include "tests/api/http/tls_certs.h"
 
 #define LONG_BYTES ((size_t)48 << 20) /* more than the sockets' buffers hold */
@@ -299,6 +301,12 @@ static void verify_server(struct world *w)
     ASSERT(strstr(get(w, "/echo"), "not valid for common.test") != NULL);
     use_client(w, (struct fetch_config){.ca_pem = ca, .server_name = "hook.test"});
     ASSERT(get(w, "/echo")[0] == '\0');
+    use_client(w, (struct fetch_config){.ca_pem = ca, .server_name = "hook.test."});
+    ASSERT(get(w, "/echo")[0] == '\0');
+    use_client(w, (struct fetch_config){.ca_pem = file_text(w, "rotation.pem")});
+    ASSERT(get(w, "/echo")[0] == '\0');
+    use_client(w, (struct fetch_config){.ca_pem = file_text(w, "namesake.pem")});
+    ASSERT(strstr(get(w, "/echo"), "x509: certificate signature failure") != NULL);
     use_client(w, (struct fetch_config){.insecure = true});
     ASSERT(get(w, "/echo")[0] == '\0');
     ASSERT(ask(w, (struct fetch_request){.url = "/echo", .allows = refuse_all}).err == ERR_PERM);
@@ -308,6 +316,57 @@ static void test_the_server_is_verified(void **state)
 {
     (void)state;
     play(verify_server, false);
+}
+
+/* Every name has three IPv6 addresses where nobody answers, and then the real one. */
+static struct {
+    uint16_t silent_port;
+    resolve_done_fn *done;
+} resolver;
+
+static void on_resolved(void *arg, const struct resolved *real)
+{
+    struct resolved all = {.addresses[3] = real->addresses[0], .n = 4};
+    for (size_t i = 0; i < 3; i++) {
+        ASSERT(resolve_literal("::ffff:127.0.0.1", resolver.silent_port, &all.addresses[i]));
+    }
+    resolver.done(arg, &all);
+}
+
+__typeof__(resolve_host) real_resolve_host __asm__("__real_resolve_host");
+__typeof__(resolve_host) wrapped_resolve_host __asm__("__wrap_resolve_host");
+
+struct lookup *wrapped_resolve_host(struct uv_loop_s *loop, const char *host, uint16_t port,
+                                    resolve_done_fn *done, void *arg)
+{
+    (void)host;
+    resolver.done = done;
+    return real_resolve_host(loop, "127.0.0.1", port, on_resolved, arg);
+}
+
+static void fall_back(struct world *w)
+{
+    struct host_address address;
+    ASSERT(resolve_literal("127.0.0.1", 0, &address));
+    int listener = socket(AF_INET, SOCK_STREAM, 0);
+    int filler = socket(AF_INET, SOCK_STREAM, 0); /* with a full queue the listener is silent */
+    ASSERT(bind(listener, &address.any, address.len) == 0 && listen(listener, 0) == 0);
+    ASSERT(getsockname(listener, &address.any, &address.len) == 0);
+    ASSERT(connect(filler, &address.any, address.len) == 0);
+    resolver.silent_port = ntohs(address.v4.sin_port);
+    const struct fetch_request request = {
+        .url = "/echo",
+        .address = str_host_port(w->arena, "hook.test", http_server_port(w->server, 0)),
+        .timeout_ms = 10000}; /* a webhook's default */
+    ASSERT(ask(w, request).status == 418);
+    close(filler);
+    close(listener);
+}
+
+static void test_a_silent_ip_family_gives_way_to_the_other(void **state)
+{
+    (void)state;
+    play(fall_back, false);
 }
 
 static void verify_client(struct world *w)
@@ -321,6 +380,7 @@ static void verify_client(struct world *w)
         {NULL, NULL, "ca.pem", 0, "no client certificate"},
         {"alice.pem", "alice.key", "ca.pem", 0, "alice"},
         {NULL, NULL, "other.pem", 0, "x509: unable to get local issuer"},
+        {NULL, NULL, "namesake.pem", 0, "x509: certificate signature failure"},
         {NULL, NULL, "ca.pem", 3, "x509: certificate has expired"},
         {NULL, NULL, "ca.pem", -3, "x509: certificate is not yet valid"},
         {NULL, NULL, "ca.pem", 0, "alice"},
@@ -355,6 +415,10 @@ static int make_certificates(void **state)
     const struct cert_spec server = {
         .name = "common.test", .sans = "IP:127.0.0.1,DNS:hook.test", .usage = "serverAuth"};
     certs_write_authority(dir, "ca", &ca, NULL);
+    struct authority namesake = certs_authority("ca", NULL);
+    certs_write_authority(dir, "namesake", &namesake, NULL);
+    certs_write_authority(dir, "rotation", &namesake, &ca);
+    certs_authority_free(&namesake);
     certs_write_authority(dir, "other", &other, NULL);
     certs_make(dir, "server", &server, &ca, NULL);
     certs_make(dir, "alice", &(struct cert_spec){.name = "alice"}, &between, between.cert);
@@ -387,6 +451,7 @@ int main(void)
         cmocka_unit_test(test_a_callback_may_cancel_its_call),
         cmocka_unit_test(test_connections_are_kept_and_only_safe_requests_are_repeated),
         cmocka_unit_test(test_the_server_is_verified),
+        cmocka_unit_test(test_a_silent_ip_family_gives_way_to_the_other),
         cmocka_unit_test(test_a_client_certificate_is_judged_by_bundle_time_and_purpose),
     };
     return cmocka_run_group_tests(tests, make_certificates, remove_certificates);

@@ -81,8 +81,8 @@ static inline void mock_host_init(struct mock_host *m)
         " {metadata: {name: ext, namespace: shop},"
         "  spec: {type: ExternalName, externalName: a.test}}]",
         "[{metadata: {name: shop, labels: {open: 'yes'}}}]",
-        "[{metadata: {name: w, namespace: shop, labels: {kubernetes.io/service-name: web}},"
-        "  endpoints: [{addresses: [10.1.0.1]}]}]",
+        ("[{metadata: {name: w, namespace: shop, labels: {kubernetes.io/service-name: web}},"
+         "  endpoints: [{addresses: [10.1.0.1]}]}]"),
         "[{metadata: {name: p, namespace: shop}, status: {podIPs: [{ip: 10.1.0.1}]}}]",
     };
     *m = (struct mock_host){
