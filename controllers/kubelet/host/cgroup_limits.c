@@ -28,8 +28,11 @@ static struct quantity pod_limit(struct arena *a, const struct val *pod, const c
 struct cgroup_limits cgroup_limits_of_pod(struct arena *a, const struct val *pod,
                                           int64_t cpu_period_us)
 {
+    /* The overhead of a runtime gives a BestEffort pod no weight. */
+    bool weighs = !str_eq(pod_qos_class(pod), "BestEffort");
     return (struct cgroup_limits){
-        .cpu_request_milli = quantity_milli(quantities_get(pod_requests(a, pod, 0), "cpu")),
+        .cpu_request_milli =
+            quantity_milli(quantities_get(weighs ? pod_requests(a, pod, 0) : NULL, "cpu")),
         .cpu_quota_us = cpu_quota_of(quantity_milli(pod_limit(a, pod, "cpu")), cpu_period_us),
         .cpu_period_us = cpu_period_us,
         .memory_bytes = quantity_value(pod_limit(a, pod, "memory")),

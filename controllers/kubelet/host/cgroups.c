@@ -235,26 +235,53 @@ static bool has_hugetlb(const struct kubelet *k, struct arena *a)
                : access(cgroups_directory(k, a, "", "hugetlb"), F_OK) == 0;
 }
 
-/* The containers' limits alone would miss their sum, and the files that an ended one has left. */
-static const char *limit_huge_pages(struct kubelet *k, struct arena *a, const struct val *pod)
+/* With a limit on reservations, a mapping that is too large fails at once, and not with SIGBUS. */
+static const char *limit_page_size(struct kubelet *k, struct arena *a, const char *group,
+                                   const char *resource, int64_t bytes)
 {
     const bool v2 = k->facts->cgroup_v2;
-    const char *group = cgroups_pod_parent(k, a, pod);
+    const char *size = huge_page_size_name(a, resource);
+    const char *ending = v2 ? "max" : "limit_in_bytes";
+    const char *file = str_printf(a, "hugetlb.%s.%s", size, ending);
+    const char *reserved = path_of(k, a, group, str_printf(a, "hugetlb.%s.rsvd.%s", size, ending));
+    struct slice text = slice_str(str_printf(a, "%" PRId64, bytes));
+    const char *fault = v2 ? pass_controllers_down(k, a, group, "+hugetlb")
+                           : host_make_dirs(a, cgroups_directory(k, a, group, file), 0755);
+    fault = fault != NULL ? fault : host_write(a, path_of(k, a, group, file), text, 0644);
+    return fault == NULL && access(reserved, F_OK) == 0 ? host_write(a, reserved, text, 0644)
+                                                        : fault;
+}
+
+/* The containers' limits alone would miss their sum, and the files that an ended one has left.
+ * A pod that asks for no pages gets none of those that the host has set aside. */
+static const char *limit_huge_pages(struct kubelet *k, struct arena *a, const struct val *pod)
+{
+    const struct val *limits = pod_limits(a, pod, 0);
     const char *fault = NULL;
-    VAL_EACH (limit, pod_limits(a, pod, 0)) {
-        if (fault != NULL || !resource_is_huge_pages(limit->key) ||
-            val_get(k->facts->capacity, limit->key) == NULL || !has_hugetlb(k, a)) {
-            continue;
+    VAL_EACH (pool, k->facts->capacity) {
+        if (fault == NULL && resource_is_huge_pages(pool->key) &&
+            (quantity_sign(quantity_of(pool)) > 0 || val_get(limits, pool->key) != NULL) &&
+            has_hugetlb(k, a)) {
+            fault = limit_page_size(k, a, cgroups_pod_parent(k, a, pod), pool->key,
+                                    quantity_value(quantities_get(limits, pool->key)));
         }
-        const char *file = str_printf(a, "hugetlb.%s.%s", huge_page_size_name(a, limit->key),
-                                      v2 ? "max" : "limit_in_bytes");
-        const char *bytes = str_printf(a, "%" PRId64, quantity_value(quantity_of(limit)));
-        fault = v2 ? pass_controllers_down(k, a, group, "+hugetlb")
-                   : host_make_dirs(a, cgroups_directory(k, a, group, file), 0755);
-        fault = fault != NULL ? fault
-                              : host_write(a, path_of(k, a, group, file), slice_str(bytes), 0644);
     }
     return fault;
+}
+
+/* A limit below the usage would call the OOM killer. Files in memory count only here, once the
+ * container that wrote them has ended. */
+static const char *check_memory(struct kubelet *k, struct arena *a, const char *group,
+                                int64_t bytes)
+{
+    int64_t used = bytes > 0 ? cgroups_usage(k, a, group).working_set_bytes : 0;
+    if (used <= bytes) {
+        return NULL;
+    }
+    return str_printf(a,
+                      "cannot decrease memory limits: attempting to set pod memory limit "
+                      "(%" PRId64 ") below current usage (%" PRId64 ")",
+                      bytes, used);
 }
 
 const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena *a,
@@ -275,9 +302,14 @@ const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena
         memcmp(&known->limits, &limits, offsetof(struct cgroup_limits, partial)) == 0) {
         return NULL;
     }
+    const char *group = cgroups_pod_parent(k, a, pod);
+    const char *fault = check_memory(k, a, group, limits.memory_bytes);
+    if (fault != NULL) {
+        return fault;
+    }
     const char *label = known == NULL ? "operation_type=\"create\"" : "operation_type=\"update\"";
     uint64_t began_ns = node_timing_begin();
-    const char *fault = apply(k, task, a, cgroups_pod_parent(k, a, pod), limits);
+    fault = apply(k, task, a, group, limits);
     fault = fault != NULL ? fault : limit_huge_pages(k, a, pod);
     node_timing_end(k, TIMING_CGROUP, label, began_ns);
     forget(k->cgroups, slice_str(uid));

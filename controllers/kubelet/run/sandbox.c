@@ -43,31 +43,10 @@ const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt, struct 
     return fault;
 }
 
-/* A limit below the usage would call the OOM killer. */
-static const char *check_pod_memory(struct pod_job *job, const struct val *pod)
-{
-    const struct val *limit = val_at(pod, "spec.resources.limits.memory");
-    const struct val *present = val_at(job->record->machine.status, "resources.limits.memory");
-    if (limit == NULL || val_equal(limit, present)) {
-        return NULL;
-    }
-    int64_t bytes = quantity_value(quantity_of(limit));
-    int64_t used =
-        cgroups_usage(job->k, job->a, cgroups_pod_parent(job->k, job->a, pod)).working_set_bytes;
-    if (used <= bytes) {
-        return NULL;
-    }
-    return str_printf(job->a,
-                      "cannot decrease memory limits: attempting to set pod memory limit "
-                      "(%" PRId64 ") below current usage (%" PRId64 ")",
-                      bytes, used);
-}
-
 const char *pod_job_size_cgroup(struct pod_job *job)
 {
     const struct val *pod = job->action.object;
-    const char *fault = check_pod_memory(job, pod);
-    fault = fault != NULL ? fault : cgroups_pod_apply(job->k, job->task, job->a, pod);
+    const char *fault = cgroups_pod_apply(job->k, job->task, job->a, pod);
     const struct cri_item *sandbox = job->seen.sandboxes;
     if (fault != NULL) {
         POD_JOB_EVENT(job, "Warning", "FailedCreatePodContainer",

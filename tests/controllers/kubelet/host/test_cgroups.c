@@ -48,6 +48,15 @@ static void v2_groups_are_limited_and_measured(void **state)
     put_file(a, "cpu.stat", "usage_usec 5\n");
     assert_int_equal(cgroups_usage(&k, a, "/").working_set_bytes, 130);
     assert_int_equal(cgroups_usage(&k, a, "/").cpu_ns, 5000);
+
+    static const char sized[] =
+        "{metadata: {uid: c}, spec: {containers: [{resources: {limits: {memory: %s}}}]}}";
+    assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, str_printf(a, sized, "2k"))));
+    put_file(a, "kubepods/burstable/podc/memory.current", "1500\n");
+    put_file(a, "kubepods/burstable/podc/memory.stat", "inactive_file 100\n");
+    const char *fault = cgroups_pod_apply(&k, NULL, a, yaml(a, str_printf(a, sized, "1k")));
+    assert_true(fault != NULL && str_ends(fault, "(1000) below current usage (1400)"));
+    assert_string_equal(host_read(a, "kubepods/burstable/podc/memory.max"), "2000");
     cgroups_destroy(&k);
     metrics_destroy(&k.metrics);
 }
@@ -71,6 +80,13 @@ static void the_huge_pages_of_a_pod_are_limited_where_the_kernel_can(void **stat
     assert_string_equal(host_read(a, "kubepods/besteffort/podb/hugetlb.2MB.max"), "4194304");
     assert_string_equal(host_read(a, "kubepods/besteffort/podb/hugetlb.1GB.max"), "");
     assert_string_equal(host_read(a, "kubepods/besteffort/cgroup.subtree_control"), "+hugetlb");
+    put_file(a, "kubepods/besteffort/podc/hugetlb.2MB.rsvd.max", "max");
+    assert_null(cgroups_pod_apply(
+        &k, NULL, a,
+        yaml(a, "{metadata: {uid: c}, spec: {overhead: {cpu: 1}, containers: [{}]}}")));
+    assert_string_equal(host_read(a, "kubepods/besteffort/podc/hugetlb.2MB.max"), "0");
+    assert_string_equal(host_read(a, "kubepods/besteffort/podc/hugetlb.2MB.rsvd.max"), "0");
+    assert_string_equal(host_read(a, "kubepods/besteffort/podc/cpu.weight"), "1");
     cgroups_destroy(&k);
     metrics_destroy(&k.metrics);
 }
