@@ -367,6 +367,15 @@ class HostRecordings(PodsCase):
         os.remove(path)
         self.await_empty_node()
 
+    def test_a_mirror_pod_stays_until_its_containers_have_stopped(self):
+        manifest = pod("slow", "sleep 777", terminationGracePeriodSeconds=4)
+        path = write(f"{MANIFESTS}/slow.yaml", manifest)
+        wait_for(lambda: self.container_id("slow-node-1") and "777" in sleepers())
+        os.remove(path)
+        wait_for(lambda: self.api.call("GET", f"{DEFAULT}/pods/slow-node-1")[0] == 404)
+        self.assertEqual(sleepers(), [])
+        self.await_empty_node()
+
     def test_log_rotation(self):
         recorded = self.recording("log-rotation")
         folder = f"/var/log/pods/default_talks_{self.start(recorded['pod'])}/main"

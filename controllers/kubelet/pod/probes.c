@@ -79,7 +79,7 @@ void step_probe(struct step *s, struct slot *c)
     bool up = cri_is(c->latest, CRI_RUNNING) && !step_start_failed_with(c->memory, POD_HOOK_ERROR);
     c->started = up && run->probes[POD_STARTUP_PROBE].verdict == PROBE_PASSED;
     if (c->role == ROLE_INIT) {
-        c->ready = c->ended != NULL && val_int(c->ended, "exitCode") == 0 && !run->must_restart;
+        c->ready = c->ended != NULL && !step_has_failed(s, c) && !run->must_restart;
     } else if (c->role != ROLE_EPHEMERAL) {
         c->ready =
             c->started && c->current && run->probes[POD_READINESS_PROBE].verdict == PROBE_PASSED;

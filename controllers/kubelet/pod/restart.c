@@ -37,10 +37,18 @@ const char *step_restart_policy(const struct step *s, const struct slot *c)
                    "restartPolicy");
 }
 
+bool step_has_failed(const struct step *s, const struct slot *c)
+{
+    /* A script may go on after the kernel has killed one of its commands. */
+    return val_int(c->ended, "exitCode") != 0 ||
+           (c->role == ROLE_INIT && val_str_is(c->ended, "reason", "OOMKilled") &&
+            str_eq(step_restart_policy(s, c), "Always"));
+}
+
 bool step_policy_restarts(const struct step *s, const struct slot *c)
 {
     const char *policy = step_restart_policy(s, c);
-    bool failed = val_int(c->ended, "exitCode") != 0;
+    bool failed = step_has_failed(s, c);
     if (c->role == ROLE_INIT && !failed) {
         return false;
     }

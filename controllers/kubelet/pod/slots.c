@@ -67,7 +67,7 @@ struct val *step_lost_state(struct arena *a)
 
 bool step_is_outdated(const struct step *s, const struct slot *c)
 {
-    return c->latest->hash[0] != '\0' && c->role != ROLE_EPHEMERAL &&
+    return c->latest->hash[0] != '\0' && (c->role == ROLE_MAIN || c->role == ROLE_SIDECAR) &&
            !str_eq(c->latest->hash, pod_container_hash(s->a, c->spec));
 }
 

@@ -12,6 +12,9 @@ static void check_running(struct step *s, struct slot *c)
     if (step_start_failed_with(c->memory, POD_HOOK_ERROR)) {
         step_stop(s, c, step_grace_s(s), "FailedPostStartHook");
     } else if (!c->current || c->latest->state != CRI_RUNNING) {
+        /* Its work is not done, even if it answers the signal with the exit code 0. */
+        c->memory->run.must_restart =
+            c->role == ROLE_MAIN && !c->current && !str_eq(step_restart_policy(s, c), "Never");
         step_stop(s, c, step_grace_s(s), NULL);
     } else if (step_is_outdated(s, c)) {
         c->memory->run.must_restart = true;

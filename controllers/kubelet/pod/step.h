@@ -160,13 +160,16 @@ void step_read_slots(struct step *s);
 /* The state of a container that the runtime does not know. */
 struct val *step_lost_state(struct arena *a);
 
-/* Whether the newest run was made from another image than the spec names. */
+/* Whether the newest run was made from another image than the spec names, and has to be replaced.
+ * An init container may finish its work. */
 bool step_is_outdated(const struct step *s, const struct slot *c);
 
 /* restart.c */
 /* The action of the first restart rule that matches the ended run; "" when none does. */
 const char *step_restart_rule(const struct slot *c);
 const char *step_restart_policy(const struct step *s, const struct slot *c);
+/* Whether the ended run counts as a failure. */
+bool step_has_failed(const struct step *s, const struct slot *c);
 bool step_policy_restarts(const struct step *s, const struct slot *c);
 bool step_will_restart(const struct step *s, const struct slot *c);
 bool step_can_restart_all(const struct step *s);

@@ -35,10 +35,11 @@ void step_stop(struct step *s, struct slot *c, int64_t grace_s, const char *why)
     }
 }
 
-/* In a pod that ends, a sidecar outlives the containers that were started after it. */
+/* When the pod or its sandbox ends, a sidecar outlives the containers that were started after it. */
 static bool is_its_turn(const struct step *s, const struct slot *c)
 {
-    if (c->role != ROLE_SIDECAR || s->m->stage == POD_ACTIVE) {
+    bool goes_on = s->m->stage == POD_ACTIVE && (s->sandbox_usable || s->memory->restarting_all);
+    if (c->role != ROLE_SIDECAR || goes_on) {
         return true;
     }
     EACH_SLOT (other, s) {

@@ -86,6 +86,9 @@ static void step(struct pod_record *r, struct arena *a)
         pods_admit_soon(r->pods);
         node_cpus_wake(k);
     }
+    if (r->file != NULL && r->gone && m->stage >= POD_STOPPED) {
+        node_duty_wake(&r->pods->mirror_keeper);
+    }
 }
 
 static void on_step_timer(struct loop *loop, struct loop_timer *timer)

@@ -128,6 +128,22 @@ void pod_status_forget_reply(struct pod_record *r)
     r->sync.reply = NULL;
 }
 
+/* A mirror pod stays until the containers of its static pod have stopped. */
+static bool is_orphan(const struct node_pods *pods, const char *uid)
+{
+    const struct pod_record *r = pod_record_find(pods, uid);
+    return r == NULL || (r->gone && r->machine.stage >= POD_STOPPED);
+}
+
+/* Whether the name of a static pod is taken by a mirror that is to stay: its own, or that of its
+ * predecessor. */
+static bool is_mirrored(const struct node_pods *pods, const struct val *pod)
+{
+    const struct val *stored = follower_get(pods->bound, meta_namespace(pod), meta_name(pod));
+    const char *uid = meta_annotation(stored, POD_MIRROR_ANNOTATION);
+    return uid != NULL && !is_orphan(pods, uid);
+}
+
 /* Copies of the mirror pods to delete, which have a UID, and then of those to create. */
 static struct val *mirror_changes(const struct node_pods *pods, struct arena *a)
 {
@@ -135,14 +151,13 @@ static struct val *mirror_changes(const struct node_pods *pods, struct arena *a)
     struct objects stored = follower_list(pods->bound, a, "");
     for (size_t i = 0; i < stored.n; i++) {
         const char *uid = meta_annotation(stored.items[i], POD_MIRROR_ANNOTATION);
-        const struct pod_record *r = uid != NULL ? pod_record_find(pods, uid) : NULL;
         if (uid != NULL && !pods_is_held(pods->k, uid) &&
-            (r == NULL || r->gone || meta_is_deleting(stored.items[i]))) {
+            (is_orphan(pods, uid) || meta_is_deleting(stored.items[i]))) {
             val_push(changes, val_copy(a, stored.items[i]));
         }
     }
     DICT_EACH_VALUE (const struct pod_record, r, &pods->records) {
-        if (r->file != NULL && !r->gone && pods_stored(pods, r->machine.pod) == NULL) {
+        if (r->file != NULL && !r->gone && !is_mirrored(pods, r->machine.pod)) {
             val_push(changes, pod_mirror_of(a, r->machine.pod, pods->k->facts->node));
         }
     }

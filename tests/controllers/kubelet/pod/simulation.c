@@ -304,6 +304,13 @@ static void play(struct simulation *sim, struct val *line)
         }
     } else if (val_str_is(line, "node", "memory pressure")) {
         sim->host.memory_pressure = true;
+    } else if (val_str_is(line, "node", "lose sandboxes")) {
+        for (size_t i = 0; i < sim->n_pods; i++) {
+            VAL_EACH (sandbox, val_get(sim->pods[i].runtime, "sandboxes")) {
+                val_set_str(sim->a, sandbox, "state", "SANDBOX_NOTREADY");
+            }
+            sim->pods[i].wake_ms = sim->host.now_ms;
+        }
     } else if (val_has(line, "node")) {
         set_down(sim, !val_str_is(line, "node", "start"));
         for (size_t i = 0; i < sim->n_pods; i++) {
