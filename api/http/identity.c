@@ -30,6 +30,7 @@ struct http_authorities {
 struct verdict {
     uint8_t bundle[SHA256_DIGEST_LENGTH];
     int64_t from_s, until_s; /* it holds from the first second and before the last */
+    int64_t expires_s;       /* of the chain */
     int fault;               /* X509_V_OK or the reason */
 };
 
@@ -146,8 +147,9 @@ static void verify(SSL *ssl, const struct http_authorities *authorities, int64_t
     if (tls_chain_verify(check, NULL) == 1) {
         out->fault = X509_V_OK;
         /* The chain may hold a namesake of the real signer, which expires at another time. */
-        int64_t expiry_s = first_expiry_s(X509_STORE_CTX_get0_chain(check));
-        out->until_s = expiry_s < now_s + VERDICT_LIFE_S ? expiry_s : now_s + VERDICT_LIFE_S;
+        out->expires_s = first_expiry_s(X509_STORE_CTX_get0_chain(check));
+        out->until_s =
+            out->expires_s < now_s + VERDICT_LIFE_S ? out->expires_s : now_s + VERDICT_LIFE_S;
     } else if (X509_STORE_CTX_get_error(check) != X509_V_OK) {
         out->fault = X509_STORE_CTX_get_error(check);
     }
@@ -187,7 +189,7 @@ enum err http_exchange_identity(const struct http_exchange *x,
     if (verdict->fault != X509_V_OK) {
         return err_set(ec, ERR_PERM, "x509: %s", X509_verify_cert_error_string(verdict->fault));
     }
-    (*client)->identity.expires_s = verdict->until_s;
+    (*client)->identity.expires_s = verdict->expires_s;
     *out = &(*client)->identity;
     return OK;
 }
