@@ -100,7 +100,7 @@ static struct val *total(struct arena *a, const struct val *pod, unsigned option
     struct val *list = val_new_map(a);
     DICT_EACH (entry, &t.usage) {
         const struct usage *usage = entry->value;
-        val_add(list, str_of_slice(a, entry->key), val_new_str(a, quantity_text(a, usage->peak)));
+        val_push(list, val_name(a, val_new_str(a, quantity_text(a, usage->peak)), entry->key));
     }
     return list;
 }

@@ -371,7 +371,7 @@ static void merge(struct arena *a, struct val *list, const struct val *other, en
             result = val_copy(a, given);
         }
         if (member == NULL) {
-            val_add(list, str_copy(a, given->key), result);
+            val_push(list, val_name(a, result, val_key(given)));
         } else if (result != NULL) {
             val_assign(member, result);
         }

@@ -104,7 +104,7 @@ static void default_pod_resources(struct arena *a, struct val *pod)
     struct val *limits = val_new_map(a);
     VAL_EACH (amount, pod_limits(a, pod, POD_CONTAINERS_ONLY)) {
         if (resource_is_huge_pages(amount->key) && dict_get(&requested, val_key(amount)) == NULL) {
-            val_add(limits, amount->key, val_clone(a, amount));
+            val_push(limits, val_name(a, val_clone(a, amount), val_key(amount)));
         }
     }
     fill_amounts(a, resources, "limits", limits);
@@ -114,7 +114,7 @@ static void default_pod_resources(struct arena *a, struct val *pod)
     struct val *requests = val_new_map(a);
     VAL_EACH (amount, val_get(resources, "limits")) {
         if (resource_is_pod_level(amount->key)) {
-            val_add(requests, amount->key, val_clone(a, amount));
+            val_push(requests, val_name(a, val_clone(a, amount), val_key(amount)));
         }
     }
     VAL_EACH (amount, pod_requests(a, pod, POD_CONTAINERS_ONLY)) {
