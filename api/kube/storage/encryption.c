@@ -10,6 +10,7 @@
 #include "base/mem.h"
 
 #define TICK_MS 500u
+#define END_BYTES 128u /* at each end of a value, which tell it from others */
 
 struct kube_encryption {
     struct kube_encryption_config config;
@@ -160,34 +161,43 @@ const struct keyring *kube_encryption_keyring(const struct kube_encryption *encr
     return encryption != NULL ? encryption->keyring : NULL;
 }
 
-const char *kube_encryption_open_listed(struct kube_encryption *encryption, struct task *task,
-                                        struct arena *a, const struct kube_resource *resource,
-                                        struct store_kv *kv, bool *stale)
+bool kube_encryption_hold(struct kube_encryption *encryption, struct slice value)
 {
-    if (encryption == NULL || !keyring_is_encrypted(kv->value) ||
-        !transcripts_hold(&encryption->listed)) {
-        return keyring_open(kube_encryption_keyring(encryption), task, a, resource, kv->key,
-                            &kv->value, stale);
-    }
+    return encryption != NULL && keyring_is_encrypted(value) &&
+           transcripts_hold(&encryption->listed);
+}
+
+void kube_encryption_release(struct kube_encryption *encryption)
+{
+    transcripts_release(&encryption->listed);
+}
+
+const char *kube_encryption_open_held(struct kube_encryption *encryption, struct task *task,
+                                      struct arena *a, const struct kube_resource *resource,
+                                      struct store_kv *kv, bool *stale)
+{
+    /* Key and revision name a value, except after a restore. Then its random nonce differs, which
+     * is near its start and changes its end. */
     struct transcripts *listed = &encryption->listed;
+    struct slice value = kv->value;
+    size_t n = value.len < END_BYTES ? value.len : END_BYTES;
     const struct transcript_key key = {.revision = kv->mod_revision,
-                                       .hash = hash64(kv->key.data, kv->key.len) ^
-                                               hash64(kv->value.data, kv->value.len),
+                                       .hash = hash64(kv->key.data, kv->key.len) +
+                                               hash64(value.data, n) +
+                                               hash64(value.data + value.len - n, n),
                                        .variant = encryption->n_reloads};
     struct slice known = transcripts_find(listed, &key);
-    const char *fault = NULL;
     if (known.len > 0) {
-        kv->value = slice_of(memcpy(xarena_alloc(a, known.len), known.data, known.len), known.len);
+        kv->value = known;
         *stale = false;
-    } else {
-        fault = keyring_open(encryption->keyring, task, a, resource, kv->key, &kv->value, stale);
-        /* Another list may have added it while a KMS plugin was called. */
-        if (fault == NULL && !*stale && kv->value.len > 0 &&
-            transcripts_find(listed, &key).len == 0) {
-            (void)transcripts_add(listed, &key, kv->value);
-        }
+        return NULL;
     }
-    transcripts_release(listed);
+    const char *fault =
+        keyring_open(encryption->keyring, task, a, resource, kv->key, &kv->value, stale);
+    /* Another list may have added it while a KMS plugin was called. */
+    if (fault == NULL && !*stale && kv->value.len > 0 && transcripts_find(listed, &key).len == 0) {
+        (void)transcripts_add(listed, &key, kv->value);
+    }
     return fault;
 }
 

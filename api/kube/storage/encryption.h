@@ -13,6 +13,7 @@
 #include "base/arena.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/slice.h"
 
 #define ENCRYPTION_RELOAD_MS 5000u /* the file is read again after this time */
 
@@ -37,11 +38,14 @@ void kube_encryption_start(struct kube_encryption *encryption);
 void kube_encryption_close(struct kube_encryption **encryption);
 /* Not valid across a suspension. NULL for NULL. */
 const struct keyring *kube_encryption_keyring(const struct kube_encryption *encryption);
-/* keyring_open of kv->value for a list, which reuses what recent lists have decrypted with the same
- * keys. Accepts NULL. */
-const char *kube_encryption_open_listed(struct kube_encryption *encryption, struct task *task,
-                                        struct arena *a, const struct kube_resource *resource,
-                                        struct store_kv *kv, bool *stale);
+/* Lists reuse what recent ones have decrypted with the same keys. A hold keeps those texts in place.
+ * There is none if `value`, the first of a page, is not encrypted. Accepts NULL. */
+bool kube_encryption_hold(struct kube_encryption *encryption, struct slice value);
+void kube_encryption_release(struct kube_encryption *encryption);
+/* keyring_open of kv->value, with a hold. The result is valid until the release. */
+const char *kube_encryption_open_held(struct kube_encryption *encryption, struct task *task,
+                                      struct arena *a, const struct kube_resource *resource,
+                                      struct store_kv *kv, bool *stale);
 /* Whether the file names a KMS plugin, or may do so after a reload. Accepts NULL. */
 bool kube_encryption_may_use_kms(const struct kube_encryption *encryption);
 /* Returns NULL, or why a KMS plugin is not healthy. It may suspend the task. */

@@ -4,6 +4,7 @@
  * size of the objects in the previous page. Pages shrink when many scans run at once.
  * A scan for the pods of one node goes on key by key if its first page shows a large range.
  */
+#include "api/kube/storage/encryption.h"
 #include "api/kube/storage/node_index.h"
 #include "api/kube/storage/value.h"
 
@@ -55,14 +56,15 @@ static void aim_behind(struct walk *walk, const struct store_call *page)
 }
 
 /* Convert `n_kvs` values of the page together, and visit them. */
-static struct kube_status *visit_batch(struct walk *walk, const struct store_kv *kvs, size_t n_kvs)
+static struct kube_status *visit_batch(struct walk *walk, const struct store_kv *kvs, size_t n_kvs,
+                                       bool held)
 {
     struct storage_scan *scan = walk->scan;
     arena_reset(walk->scratch);
     struct stored *objects = xarena_alloc(walk->scratch, n_kvs * sizeof(*objects));
-    const struct kube_status *failure =
-        stored_from_page(walk->call->storage->config.encryption, walk->call->task, walk->scratch,
-                         scan->resource, kvs, n_kvs, objects);
+    const struct kube_status *failure = (held ? stored_from_held : stored_from_values)(
+        walk->call->storage->config.encryption, walk->call->task, walk->scratch, scan->resource,
+        kvs, n_kvs, objects);
     if (failure != NULL) {
         return kube_fail(walk->call->arena, 500, "StorageReadError", "%s", failure->message);
     }
@@ -85,11 +87,17 @@ static struct kube_status *visit_page(struct walk *walk, const struct store_call
     }
     scan->remaining = page->count + walk->n_listed;
     size_t n_together = stored_needs_task(scan->resource) ? page->n_kvs : 1;
-    for (size_t i = 0; i < page->n_kvs && !walk->over; i += n_together) {
-        struct kube_status *failure = visit_batch(walk, &page->kvs[i], n_together);
-        if (failure != NULL) {
-            return failure;
-        }
+    struct kube_encryption *encryption = walk->call->storage->config.encryption;
+    bool held = page->n_kvs > 0 && kube_encryption_hold(encryption, page->kvs[0].value);
+    struct kube_status *failure = NULL;
+    for (size_t i = 0; i < page->n_kvs && !walk->over && failure == NULL; i += n_together) {
+        failure = visit_batch(walk, &page->kvs[i], n_together, held);
+    }
+    if (held) {
+        kube_encryption_release(encryption);
+    }
+    if (failure != NULL) {
+        return failure;
     }
     if (page->more && page->n_kvs > 0) {
         aim_behind(walk, page);

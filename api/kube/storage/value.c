@@ -130,7 +130,7 @@ bool stored_needs_task(const struct kube_resource *resource)
     return resource->custom != NULL && resource->custom->calls_webhook;
 }
 
-static struct kube_status *from_values(struct kube_encryption *encryption, bool listed,
+static struct kube_status *from_values(struct kube_encryption *encryption, bool held,
                                        struct task *task, struct arena *a,
                                        const struct kube_resource *resource,
                                        const struct store_kv *kvs, size_t n_kvs, struct stored *out)
@@ -140,8 +140,8 @@ static struct kube_status *from_values(struct kube_encryption *encryption, bool 
         struct store_kv kv = kvs[i];
         bool old_key = false;
         const char *error = NULL;
-        if (listed) {
-            error = kube_encryption_open_listed(encryption, task, a, resource, &kv, &old_key);
+        if (held) {
+            error = kube_encryption_open_held(encryption, task, a, resource, &kv, &old_key);
         } else if (kv.mod_revision != 0) {
             error = keyring_open(kube_encryption_keyring(encryption), task, a, resource, kv.key,
                                  &kv.value, &old_key);
@@ -180,7 +180,7 @@ struct kube_status *stored_from_values(struct kube_encryption *encryption, struc
     return from_values(encryption, false, task, a, resource, kvs, n_kvs, out);
 }
 
-struct kube_status *stored_from_page(struct kube_encryption *encryption, struct task *task,
+struct kube_status *stored_from_held(struct kube_encryption *encryption, struct task *task,
                                      struct arena *a, const struct kube_resource *resource,
                                      const struct store_kv *kvs, size_t n_kvs, struct stored *out)
 {

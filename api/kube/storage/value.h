@@ -21,8 +21,8 @@ struct kube_status *stored_from_values(struct kube_encryption *encryption, struc
                                        struct arena *a, const struct kube_resource *resource,
                                        const struct store_kv *kvs, size_t n_kvs,
                                        struct stored *out);
-/* The same for the values of a list, whose plain texts are kept for the next one. */
-struct kube_status *stored_from_page(struct kube_encryption *encryption, struct task *task,
+/* The same for a list, between kube_encryption_hold and its release. */
+struct kube_status *stored_from_held(struct kube_encryption *encryption, struct task *task,
                                      struct arena *a, const struct kube_resource *resource,
                                      const struct store_kv *kvs, size_t n_kvs, struct stored *out);
 /* The value to store for JSON in the version of `resource`, before any encryption. */
