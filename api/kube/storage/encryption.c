@@ -176,6 +176,9 @@ const char *kube_encryption_open_held(struct kube_encryption *encryption, struct
                                       struct arena *a, const struct kube_resource *resource,
                                       struct store_kv *kv, bool *stale)
 {
+    if (!keyring_is_encrypted(kv->value)) {
+        return keyring_open(encryption->keyring, task, a, resource, kv->key, &kv->value, stale);
+    }
     /* Key and revision name a value, except after a restore. Then its random nonce differs, which
      * is near its start and changes its end. */
     struct transcripts *listed = &encryption->listed;

@@ -269,11 +269,11 @@ static const char *limit_huge_pages(struct kubelet *k, struct arena *a, const st
     return fault;
 }
 
-/* A limit below the usage would call the OOM killer. Files in memory count only here, once the
- * container that wrote them has ended. */
-static const char *check_memory(struct kubelet *k, struct arena *a, const char *group,
-                                int64_t bytes)
+const char *cgroups_pod_check_memory(const struct kubelet *k, struct arena *a,
+                                     const struct val *pod)
 {
+    const char *group = cgroups_pod_parent(k, a, pod);
+    int64_t bytes = cgroup_limits_of_pod(a, pod, 0).memory_bytes;
     int64_t used = bytes > 0 ? cgroups_usage(k, a, group).working_set_bytes : 0;
     if (used <= bytes) {
         return NULL;
@@ -302,14 +302,9 @@ const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena
         memcmp(&known->limits, &limits, offsetof(struct cgroup_limits, partial)) == 0) {
         return NULL;
     }
-    const char *group = cgroups_pod_parent(k, a, pod);
-    const char *fault = check_memory(k, a, group, limits.memory_bytes);
-    if (fault != NULL) {
-        return fault;
-    }
     const char *label = known == NULL ? "operation_type=\"create\"" : "operation_type=\"update\"";
     uint64_t began_ns = node_timing_begin();
-    fault = apply(k, task, a, group, limits);
+    const char *fault = apply(k, task, a, cgroups_pod_parent(k, a, pod), limits);
     fault = fault != NULL ? fault : limit_huge_pages(k, a, pod);
     node_timing_end(k, TIMING_CGROUP, label, began_ns);
     forget(k->cgroups, slice_str(uid));

@@ -21,6 +21,10 @@ void cgroups_destroy(struct kubelet *k);
 const char *cgroups_of_all_pods(const struct kubelet *k, struct arena *a);
 /* The sandbox's cgroup_parent. */
 const char *cgroups_pod_parent(const struct kubelet *k, struct arena *a, const struct val *pod);
+/* NULL, or why the limit of `pod` would call the OOM killer. The group's usage includes the files in
+ * memory that ended containers have left. */
+MUST_CHECK const char *cgroups_pod_check_memory(const struct kubelet *k, struct arena *a,
+                                                const struct val *pod);
 /* Make the pod's group, or set its limits to those of `pod`, as a resize needs. */
 MUST_CHECK const char *cgroups_pod_apply(struct kubelet *k, struct task *task, struct arena *a,
                                          const struct val *pod);

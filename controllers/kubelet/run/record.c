@@ -86,7 +86,7 @@ static void step(struct pod_record *r, struct arena *a)
         pods_admit_soon(r->pods);
         node_cpus_wake(k);
     }
-    if (r->file != NULL && r->gone && m->stage >= POD_STOPPED) {
+    if (r->gone && m->stage >= POD_STOPPED && pod_uid_is_static(r->uid)) {
         node_duty_wake(&r->pods->mirror_keeper);
     }
 }

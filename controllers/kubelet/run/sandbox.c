@@ -46,8 +46,12 @@ const char *pod_job_sandbox_config(struct pod_job *job, int64_t attempt, struct 
 const char *pod_job_size_cgroup(struct pod_job *job)
 {
     const struct val *pod = job->action.object;
-    const char *fault = cgroups_pod_apply(job->k, job->task, job->a, pod);
     const struct cri_item *sandbox = job->seen.sandboxes;
+    const char *fault = cgroups_pod_check_memory(job->k, job->a, pod);
+    if (fault != NULL && !cri_is(sandbox, CRI_RUNNING)) {
+        return NULL; /* the wider limit stays, since only a container can free the memory */
+    }
+    fault = fault != NULL ? fault : cgroups_pod_apply(job->k, job->task, job->a, pod);
     if (fault != NULL) {
         POD_JOB_EVENT(job, "Warning", "FailedCreatePodContainer",
                       "unable to ensure pod container exists: %s", fault);
