@@ -1,9 +1,11 @@
 """An aggregated API server: availability, discovery, OpenAPI and proxied requests."""
 import base64
+import concurrent.futures
 import pathlib
+import threading
 import unittest
 
-from harness import Client, Plane, isolate, make_certificate, wait_for
+from harness import PATIENCE_S, Client, Plane, isolate, make_certificate, wait_for
 from mock_server import POD_IP, Call, MockServer, add_address
 
 API_SERVICES = "/apis/apiregistration.k8s.io/v1/apiservices"
@@ -14,6 +16,7 @@ RESOURCES = [
     {"name": "orders/status", "namespaced": True, "kind": "Order", "verbs": ["get"]},
     {"name": "orders", "namespaced": True, "kind": "Order", "verbs": ["list"], "shortNames": ["o"]},
 ]
+TOGETHER = threading.Barrier(12)  # requests that need a connection each
 
 
 class Aggregate(unittest.TestCase):
@@ -43,6 +46,9 @@ class Aggregate(unittest.TestCase):
             call.reply(b" " * (9 << 20))
         elif call.path.count("/") == 3 and "slow" not in call.path:
             call.reply({"resources": "nonsense" if call.path.endswith("v9") else RESOURCES})
+        elif "/together" in call.path:
+            TOGETHER.wait(PATIENCE_S)
+            call.reply({"port": call.client_address[1]})
         elif "/moved" in call.path:
             call.reply(b"", 302, {"Location": "/elsewhere"})
         elif "slow" in call.path:
@@ -124,6 +130,19 @@ class Aggregate(unittest.TestCase):
         self.assertIn({"version": "v8", "freshness": "Stale"}, self.versions("shop.test"))
         self.api.ok("DELETE", f"{API_SERVICES}/v8.shop.test")
         wait_for(lambda: all(row["version"] != "v8" for row in self.versions("shop.test")))
+
+    def test_no_connection_is_reused_after_a_check_without_an_answer(self):
+        def ports():
+            with concurrent.futures.ThreadPoolExecutor(TOGETHER.parties) as pool:
+                return set(pool.map(lambda _: self.api.ok("GET", f"{ORDERS}/together")["port"],
+                                    range(TOGETHER.parties)))
+        kept = ports()
+        self.assertTrue(kept & ports())
+        self.register("shop", "slow")
+        self.await_reason("slow.shop.test", "FailedDiscoveryCheck")
+        self.api.ok("DELETE", f"{API_SERVICES}/slow.shop.test")
+        self.assertFalse(kept & ports())
+        wait_for(lambda: all(row["version"] != "slow" for row in self.versions("shop.test")))
 
     def test_the_primary_ip_family_is_preferred(self):
         self.api.ok("POST", SLICES, {
