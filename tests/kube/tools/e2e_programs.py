@@ -1,0 +1,235 @@
+"""Kubernetes' end-to-end test program, and the programs and images that its tests run."""
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+VERSION = "1.36.3"
+SUITE = """package judge
+
+import (
+    "flag"
+    "os"
+    "testing"
+
+    conformance "k8s.io/kubernetes/test/conformance/testdata"
+    "k8s.io/kubernetes/test/e2e"
+    "k8s.io/kubernetes/test/e2e/framework"
+    "k8s.io/kubernetes/test/e2e/framework/config"
+    "k8s.io/kubernetes/test/e2e/framework/testfiles"
+    manifests "k8s.io/kubernetes/test/e2e/testing-manifests"
+    fixtures "k8s.io/kubernetes/test/fixtures"
+%s)
+
+func TestMain(m *testing.M) {
+    config.CopyFlags(config.Flags, flag.CommandLine)
+    framework.RegisterCommonFlags(flag.CommandLine)
+    framework.RegisterClusterFlags(flag.CommandLine)
+    flag.Parse()
+    testfiles.AddFileSource(manifests.GetE2ETestingManifestsFS())
+    testfiles.AddFileSource(fixtures.GetTestFixturesFS())
+    testfiles.AddFileSource(conformance.GetConformanceTestdataFS())
+    framework.AfterReadingAllFlags(&framework.TestContext)
+    os.Exit(m.Run())
+}
+
+func TestE2E(t *testing.T) { e2e.RunE2ETests(t) }
+"""
+FOLDERS = (
+    "apimachinery apps architecture auth common dra feature framework/metrics/init"
+    " framework/node/init instrumentation kubectl network node scheduling storage storage/csimock"
+)
+TOOLS = {
+    "/usr/bin/nc": "nc.openbsd",
+    "/usr/bin/dig": "dig",
+    "/usr/bin/nslookup": "nslookup",
+    "/usr/bin/curl": "curl",
+    "/usr/bin/wget": "wget",  # Debian's busybox crashes on wget -T
+    "/usr/bin/ip": "ip",
+    "/usr/bin/getent": "getent",
+    "/usr/bin/printenv": "printenv",
+    "/usr/bin/nsenter": "nsenter",  # busybox's would run its own applets on the host
+    "/usr/bin/findmnt": "findmnt",
+    "/usr/bin/fallocate": "fallocate",
+    "/usr/sbin/losetup": "losetup",
+    "/usr/bin/dd": "dd",
+    "/usr/bin/mount": "mount",
+    "/usr/bin/umount": "umount",
+    "/bin/bash": "bash",
+    "/bin/sh": "dash",
+}
+GO_PROGRAMS = (
+    "test/images/agnhost",
+    "test/images/regression-issue-74839",
+    "test/images/sample-device-plugin",
+    "cmd/kubectl",
+)
+CSI = "github.com/kubernetes-csi"
+SIDECARS = (
+    f"{CSI}/external-attacher/v4/cmd/csi-attacher@v4.12.0",
+    f"{CSI}/external-provisioner/v6/cmd/csi-provisioner@v6.3.0",
+    f"{CSI}/external-resizer/v2/cmd/csi-resizer@v2.2.0",
+    f"{CSI}/node-driver-registrar/cmd/csi-node-driver-registrar"
+    "@v1.3.1-0.20261123145223-94d9281501c9",
+    f"{CSI}/livenessprobe/cmd/livenessprobe@v1.1.1-0.20261123145223-11bc0d8e45f8",
+)
+RUNTIME = (
+    "github.com/containerd/containerd/v2/cmd/containerd@v2.2.10",
+    "github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2@v2.2.10",
+)
+C_PROGRAMS = {
+    "nnp": 'int main(void) { return printf("Effective uid: %d\\n", geteuid()) < 0; }',
+    "pause": """void end(int number) { _exit(0); }
+        int main(void) {
+            signal(SIGCHLD, SIG_IGN), signal(SIGINT, end), signal(SIGTERM, end);
+            for (;;) pause();
+        }""",
+}
+
+
+def program_of(package: str) -> str:
+    return os.path.basename(package.partition("@")[0])
+
+
+def build(folder: str) -> None:
+    """Builds e2e.test and the other programs in a folder, unless they are there."""
+    names = "e2e.test", *map(program_of, GO_PROGRAMS + SIDECARS + RUNTIME), "coredns/coredns"
+    if all(os.path.exists(f"{folder}/{name}") for name in names):
+        return
+    source = f"{folder}/source"
+    os.makedirs(source, exist_ok=True)
+
+    def go(*words: str, **env: str) -> str:
+        return subprocess.run(
+            ["go", *words],
+            cwd=source,
+            env={**os.environ, "CGO_ENABLED": "0", **env},
+            check=True,
+            text=True,
+            stdout=subprocess.PIPE,
+        ).stdout
+
+    with open(f"{source}/go.mod", "w", encoding="utf-8") as file:
+        file.write("module judge\n")
+    module = json.loads(go("mod", "download", "-json", f"k8s.io/kubernetes@v{VERSION}"))
+    with open(module["GoMod"], encoding="utf-8") as file:
+        needs = dict(re.findall(r"^\t(\S+) (v\S+)", file.read(), re.M))
+    # All programs get Kubernetes' versions of its dependencies, so each is compiled only once.
+    with open(f"{source}/go.mod", "w", encoding="utf-8") as file:
+        file.write(f"module judge\n\ngo 1.26\n\nrequire k8s.io/kubernetes v{VERSION}\n\n")
+        for name, version in needs.items():
+            version = f"v0{VERSION[1:]}" if version == "v0.0.0" else version
+            file.write(f"replace {name} => {name} {version}\n")
+    with open(f"{source}/judge_test.go", "w", encoding="utf-8") as file:
+        file.write(
+            SUITE
+            % "".join(f'\t_ "k8s.io/kubernetes/test/e2e/{name}"\n' for name in FOLDERS.split())
+        )
+    go("mod", "tidy")
+    go("test", "-vet=off", "-c", "-ldflags=-s -w", "-o", f"{folder}/e2e.test", ".")
+    flags = f"-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=v{VERSION}"
+    for package in GO_PROGRAMS:
+        go("build", "-mod=mod", flags, "-o", folder, f"k8s.io/kubernetes/{package}")
+    for package in SIDECARS + RUNTIME:
+        go("get", package)
+        go("build", "-mod=mod", "-ldflags=-s -w", "-o", folder, package.partition("@")[0])
+    for name, part in {"porter": "agnhost/porter", "nautilus": "nautilus/html"}.items():
+        shutil.rmtree(f"{folder}/{name}", ignore_errors=True)
+        shutil.copytree(f"{module['Dir']}/test/images/{part}", f"{folder}/{name}")
+    os.link(f"{folder}/agnhost", f"{folder}/nautilus/agnhost")
+    go(
+        "install",
+        "-ldflags=-s -w",
+        "github.com/coredns/coredns@v1.12.4",
+        GOBIN=f"{folder}/coredns",
+        GOFLAGS="",
+    )
+
+
+def provide_runc(folder: str) -> None:
+    """Debian 12's runc has no user namespaces and no recursive read-only mounts."""
+    if not os.path.exists(f"{folder}/runc") and shutil.which("micromamba"):
+        command = f"micromamba create -y -q -c conda-forge runc -p {folder}/conda".split()
+        subprocess.run(command, check=True, stdout=sys.stderr)
+        os.symlink("conda/bin/runc", f"{folder}/runc")
+
+
+def images(folder: str) -> str:
+    """Makes images like the published ones, and returns a file with real-node's arguments."""
+    root = f"{folder}/image"
+    shutil.rmtree(root, ignore_errors=True)
+
+    def put(source: str, target: str) -> None:
+        os.makedirs(os.path.dirname(root + target), exist_ok=True)
+        if not os.path.exists(root + target):
+            shutil.copy(source, root + target)
+
+    for target, program in TOOLS.items():
+        path = shutil.which(program) or sys.exit(
+            f"conformance: no {program}: install netcat-openbsd bind9-dnsutils curl wget iproute2"
+        )
+        put(path, target)
+        for library in re.findall(
+            r"(/\S+) \(0x",
+            subprocess.run(["ldd", path], text=True, check=True, stdout=subprocess.PIPE).stdout,
+        ):
+            put(library, library)
+    # The tests of DRA use this image for its shell, so it is made without the driver too.
+    shutil.rmtree(f"{folder}/driver", ignore_errors=True)
+    shutil.copytree(root, f"{folder}/driver")
+    if os.path.exists(f"{folder}/hostpathplugin"):
+        shutil.copy(f"{folder}/hostpathplugin", f"{folder}/driver")
+    for name in "agnhost", "agnhost-2":
+        put(f"{folder}/agnhost", "/" + name)
+    put(f"{folder}/coredns/coredns", "/coredns")
+    put(f"{folder}/regression-issue-74839", "/regression-issue-74839")
+    os.makedirs(root + "/uploads")
+    put("/etc/ssl/certs/ca-certificates.crt", "/etc/ssl/certs/ca-certificates.crt")
+    for name in "crt", "key":
+        put(f"{folder}/porter/localhost.{name}", f"/localhost.{name}")
+    for name, text in {
+        "passwd": "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"
+        "user-defined-in-image:x:1000:1000::/:/bin/sh\n",
+        "group": (
+            "root:x:0:\nnogroup:x:65534:\ngroup-defined-in-image:x:50000:user-defined-in-image\n"
+        ),
+        "nsswitch.conf": "hosts: files dns\n",
+        "wgetrc": "tries = 1\n",
+    }.items():
+        with open(f"{root}/etc/{name}", "w", encoding="utf-8") as file:
+            file.write(text)
+    # Debian's busybox sh loses variables such as data-1, so bash takes its place. The one test that
+    # compares a message of that shell ("read only busybox") has to run without --images.
+    shutil.rmtree(f"{folder}/shell", ignore_errors=True)
+    for name in "bin", "lib", "lib64":
+        if os.path.exists(f"{root}/{name}"):
+            shutil.copytree(f"{root}/{name}", f"{folder}/shell/{name}")
+    shutil.copy(f"{folder}/shell/bin/bash", f"{folder}/shell/bin/sh")
+    headers = "".join(f"#include <{name}.h>\n" for name in ("signal", "stdio", "unistd"))
+    for name, text in C_PROGRAMS.items():
+        os.makedirs(f"{folder}/{name}", exist_ok=True)
+        command = ["cc", "-static", "-x", "c", "-", "-o", f"{folder}/{name}/{name}"]
+        subprocess.run(command, check=True, text=True, input=headers + text)
+    os.chmod(f"{folder}/nnp/nnp", 0o4755)
+    shutil.rmtree(f"{folder}/single", ignore_errors=True)
+    with open(f"{folder}/images", "w", encoding="utf-8") as file:
+        for name in "sample-device-plugin", *map(program_of, SIDECARS):
+            os.makedirs(f"{folder}/single/{name}")
+            os.link(f"{folder}/{name}", f"{folder}/single/{name}/{name}")
+            file.write(f"{name}={folder}/single/{name} /{name}\n")
+        file.write(f"""agnhost={root} /agnhost pause
+glibc-dns-testing={root} /agnhost pause
+distroless-iptables={root}
+regression-issue-74839={root} /regression-issue-74839
+nautilus={folder}/nautilus /agnhost test-webserver
+coredns={folder}/coredns /coredns
+busybox={folder}/shell
+hostpathplugin={folder}/driver /hostpathplugin
+csi-snapshotter={folder}/pause /pause
+nonroot:1234={folder}/shell
+nonewprivs={folder}/nnp /nnp
+pause={folder}/pause /pause
+""")
+    return f"{folder}/images"
