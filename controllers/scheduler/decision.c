@@ -205,6 +205,9 @@ static void bind_pod(struct sync *s, struct sched_pod *pod)
 static void prepare(struct sync *s, struct sched_pod *pod)
 {
     send_writes(s, pod->decision);
+    if (pod->decision->new_claim != NULL) {
+        act_create(s, KUBE_RESOURCE(resourceclaims), val_clone(s->arena, pod->decision->new_claim));
+    }
     struct action *status = send_status(s, pod, val_new_map(s->arena), pod->node);
     if (status != NULL) {
         status->harmless_code = 409;
@@ -241,6 +244,16 @@ static void bind_when_prepared(struct sync *s, struct sched_pod *pod)
     }
 }
 
+/* The nomination keeps the pod's room meanwhile. */
+static void try_again(struct sync *s, struct sched_pod *pod)
+{
+    const char *name = str_copy(s->arena, pod->node->name);
+    sched_place(s, pod, NULL);
+    sched_decision_drop(s->state, pod);
+    sched_nominate(s, pod, sched_node_named(s->state, name));
+    sched_move(s, pod, STAGE_ACTIVE);
+}
+
 static bool resumes_search(const struct sched_pod *pod)
 {
     return pod->resume_slot != 0 && pod->n_attempts < RESUMED_ATTEMPTS_MAX;
@@ -265,10 +278,13 @@ void sched_carry_out(struct sync *s, struct sched_pod *pod)
         break;
     case STAGE_PREPARING:
         if (failed != NULL) {
-            bool of_devices = failed->resource == KUBE_RESOURCE(resourceclaims);
+            bool of_devices = failed->resource == KUBE_RESOURCE(resourceclaims) ||
+                              failed->resource == KUBE_RESOURCE(pods);
             give_up(s, pod,
                     str_printf(s->arena, "running PreBind plugin \"%s\": %s",
                                of_devices ? "DynamicResources" : "VolumeBinding", failed->error));
+        } else if (pod->decision->new_claim != NULL) {
+            try_again(s, pod);
         } else {
             bind_when_prepared(s, pod);
         }

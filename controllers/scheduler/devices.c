@@ -5,6 +5,23 @@
 
 #define SUBREQUESTS_MAX 8 /* the API's limits */
 #define CONSUMERS_MAX 256u
+#define EXTENDED_STATUS "status.extendedResourceClaimStatus"
+
+static const char *find_claim(struct sync *s, const struct sched_pod *pod, const char *name,
+                              bool generated, struct dict *claims)
+{
+    const struct val *claim =
+        cached_get(s->cache, KUBE_RESOURCE(resourceclaims), pod->namespace, name);
+    if (claim == NULL || meta_is_deleting(claim)) {
+        return str_printf(claims->arena, "resourceclaim \"%s\" %s", name,
+                          claim == NULL ? "not found" : "is being deleted");
+    }
+    if (generated && !meta_is_controlled_by(claim, pod->object)) {
+        return str_printf(claims->arena, "resourceclaim \"%s\" was not created for the pod", name);
+    }
+    dict_put(claims, slice_str(name), claim);
+    return NULL;
+}
 
 /* Fill `claims`. Returns NULL, or what is wrong with one. */
 static const char *find_claims(struct sync *s, const struct sched_pod *pod, struct dict *claims)
@@ -19,20 +36,12 @@ static const char *find_claims(struct sync *s, const struct sched_pod *pod, stru
             return "ResourceClaim not created yet";
         }
         const char *name = val_str(source, "resourceClaimName");
-        if (name[0] == '\0') { /* the pod turned out not to need one */
-            continue;
+        const char *fault = name[0] != '\0' /* else the pod turned out not to need one */
+                                ? find_claim(s, pod, name, generated, claims)
+                                : NULL;
+        if (fault != NULL) {
+            return fault;
         }
-        const struct val *claim =
-            cached_get(s->cache, KUBE_RESOURCE(resourceclaims), pod->namespace, name);
-        if (claim == NULL || meta_is_deleting(claim)) {
-            return str_printf(claims->arena, "resourceclaim \"%s\" %s", name,
-                              claim == NULL ? "not found" : "is being deleted");
-        }
-        if (generated && !meta_is_controlled_by(claim, pod->object)) {
-            return str_printf(claims->arena, "resourceclaim \"%s\" was not created for the pod",
-                              name);
-        }
-        dict_put(claims, slice_str(name), claim);
     }
     return NULL;
 }
@@ -76,29 +85,28 @@ static const char *read_options(struct cycle *c, struct device_request *request,
     return NULL;
 }
 
-static const char *read_requests(struct cycle *c, struct pod_devices *devices)
+/* Append the requests of a claim without an allocation, and move *end behind them. */
+static const char *read_requests(struct cycle *c, const struct val *claim,
+                                 struct device_request ***end)
 {
-    struct device_request **end = &devices->requests;
-    DICT_EACH_VALUE (const struct val, claim, &devices->claims) {
-        if (val_count(claim, "status.reservedFor") >= CONSUMERS_MAX &&
-            !is_reserved_for(claim, c->pod)) {
-            return "resourceclaim in use";
-        }
-        if (val_has(claim, "status.allocation")) {
-            continue;
-        }
-        if (sched_assumed(c->sched, claim) != claim) {
-            return str_printf(c->arena, "resource claim %s is in the process of being allocated",
-                              meta_key(c->arena, claim));
-        }
-        VAL_EACH (source, val_at(claim, "spec.devices.requests")) {
-            struct device_request *request = *end = xarena_alloc(c->arena, sizeof(*request));
-            *request = (struct device_request){.claim = claim, .name = val_str(source, "name")};
-            end = &request->next;
-            const char *obstacle = read_options(c, request, source);
-            if (obstacle != NULL) {
-                return obstacle;
-            }
+    if (val_count(claim, "status.reservedFor") >= CONSUMERS_MAX &&
+        !is_reserved_for(claim, c->pod)) {
+        return "resourceclaim in use";
+    }
+    if (val_has(claim, "status.allocation")) {
+        return NULL;
+    }
+    if (sched_assumed(c->sched, claim) != claim) {
+        return str_printf(c->arena, "resource claim %s is in the process of being allocated",
+                          meta_key(c->arena, claim));
+    }
+    VAL_EACH (source, val_at(claim, "spec.devices.requests")) {
+        struct device_request *request = **end = xarena_alloc(c->arena, sizeof(*request));
+        *request = (struct device_request){.claim = claim, .name = val_str(source, "name")};
+        *end = &request->next;
+        const char *obstacle = read_options(c, request, source);
+        if (obstacle != NULL) {
+            return obstacle;
         }
     }
     return NULL;
@@ -106,27 +114,80 @@ static const char *read_requests(struct cycle *c, struct pod_devices *devices)
 
 const char *devices_prepare(struct cycle *c)
 {
-    if (val_count(c->pod->object, "spec.resourceClaims") == 0 ||
-        (c->profile->filters & PLUGIN(DEVICES)) == 0) {
+    if ((c->profile->filters & PLUGIN(DEVICES)) == 0) {
         return NULL;
     }
-    struct pod_devices *devices = xarena_calloc(c->arena, 1, sizeof(*devices));
-    devices->claims = devices->pools = devices->programs = (struct dict){.arena = c->arena};
-    const char *obstacle = find_claims(c->sync, c->pod, &devices->claims);
-    obstacle = obstacle != NULL ? obstacle : read_requests(c, devices);
-    if (obstacle != NULL || devices->claims.n == 0) {
+    struct dict claims = {.arena = c->arena};
+    struct dict classes = extended_classes(c);
+    const char *obstacle = find_claims(c->sync, c->pod, &claims);
+    if (obstacle != NULL ||
+        (claims.n == 0 && classes.n == 0 && !val_has(c->pod->object, EXTENDED_STATUS))) {
         return obstacle;
+    }
+    struct pod_devices *devices = xarena_calloc(c->arena, 1, sizeof(*devices));
+    devices->needs = devices->pools = devices->programs = (struct dict){.arena = c->arena};
+    devices->claims = claims;
+    devices->classes = classes;
+    devices->tail = &devices->requests;
+    DICT_EACH_VALUE (const struct val, claim, &claims) {
+        obstacle = read_requests(c, claim, &devices->tail);
+        if (obstacle != NULL) {
+            return obstacle;
+        }
     }
     devices->points = xarena_calloc(c->arena, c->sched->layout.n, sizeof(*devices->points));
     devices->outcomes = xarena_calloc(c->arena, c->sched->layout.n, sizeof(*devices->outcomes));
     devices->n_spare_steps = DEVICE_STEPS_OF_CYCLE;
     c->devices = devices;
     c->filters |= PLUGIN(DEVICES);
-    if (devices->requests != NULL) {
+    if (devices->requests != NULL || classes.n > 0) {
         devices_find_twins(devices->requests);
         devices_index_pools(c);
     }
     return NULL;
+}
+
+static struct extended_need *make_need(struct cycle *c, const struct sched_node *node)
+{
+    struct extended_need *need = xarena_calloc(c->arena, 1, sizeof(*need));
+    const struct val *draft = extended_draft(c, node, &need->mappings);
+    if (draft == NULL) {
+        return need;
+    }
+    const struct val *claim = cached_get(c->sync->cache, KUBE_RESOURCE(resourceclaims),
+                                         c->pod->namespace, meta_name(draft));
+    need->is_draft = claim == NULL;
+    need->claim = claim != NULL ? claim : draft;
+    struct device_request **end = &need->requests;
+    need->obstacle =
+        claim != NULL && (meta_is_deleting(claim) || !meta_is_controlled_by(claim, c->pod->object))
+            ? str_printf(c->arena, "resourceclaim \"%s\" is in the way", meta_name(claim))
+            : read_requests(c, need->claim, &end);
+    devices_find_twins(need->requests);
+    return need;
+}
+
+/* Also makes its requests part of the next search. */
+static const struct extended_need *need_on(struct cycle *c, const struct sched_node *node)
+{
+    static const struct extended_need none = {0};
+    struct pod_devices *devices = c->devices;
+    if (devices->classes.n == 0) {
+        return &none;
+    }
+    struct slice key = slice_of(NULL, devices->classes.n);
+    uint8_t *is_claimed = xarena_alloc(c->arena, key.len);
+    key.data = is_claimed;
+    DICT_EACH (entry, &devices->classes) {
+        *is_claimed++ = extended_is_claimed(c, node, str_of_slice(c->arena, entry->key));
+    }
+    struct extended_need *need = dict_get(&devices->needs, key);
+    if (need == NULL) {
+        need = make_need(c, node);
+        dict_put(&devices->needs, key, need);
+    }
+    *devices->tail = need->requests;
+    return need;
 }
 
 /* How many of the condition types in the list `key` of a result are true for its device. */
@@ -183,23 +244,31 @@ static enum device_outcome outcome_on(struct cycle *c, const struct sched_node *
     return devices->outcomes[node->slot];
 }
 
+static bool check_place(struct cycle *c, const struct val *claim, const struct sched_node *node)
+{
+    bool usable = is_usable_on(c, claim, node);
+    if (!usable && val_count(claim, "status.reservedFor") == is_reserved_for(claim, c->pod)) {
+        c->devices->misplaced = claim;
+    }
+    return usable;
+}
+
 enum verdict filter_devices(struct cycle *c, const struct sched_node *node)
 {
     struct pod_devices *devices = c->devices;
+    const struct extended_need *need = need_on(c, node);
+    if (need->obstacle != NULL) {
+        return cycle_refuse(c, UNSUITED, need->obstacle);
+    }
     enum device_outcome outcome = devices->requests != NULL ? outcome_on(c, node) : DEVICES_FOUND;
     if (outcome != DEVICES_FOUND) {
         return cycle_refuse(c, UNSUITED,
                             outcome == DEVICES_ABANDONED ? "timed out trying to allocate devices"
                                                          : "cannot allocate all claims");
     }
-    bool usable = true;
+    bool usable = need->claim == NULL || check_place(c, need->claim, node);
     DICT_EACH_VALUE (const struct val, claim, &devices->claims) {
-        if (!is_usable_on(c, claim, node)) {
-            usable = false;
-            size_t n_others =
-                val_count(claim, "status.reservedFor") - is_reserved_for(claim, c->pod);
-            devices->misplaced = n_others == 0 ? claim : devices->misplaced;
-        }
+        usable &= check_place(c, claim, node);
     }
     return usable ? FITS : cycle_refuse(c, UNSUITED, "resourceclaim not available on the node");
 }
@@ -266,9 +335,32 @@ static void reserve_claim(struct cycle *c, const struct val *claim, const struct
     }
 }
 
+/* The kubelet learns of the claim from the pod's status. An earlier attempt may have left one. */
+static void announce(struct cycle *c, const struct extended_need *need)
+{
+    if (need->claim == NULL && !val_has(c->pod->object, EXTENDED_STATUS)) {
+        return;
+    }
+    struct arena *a = sched_decision(c->pod)->arena;
+    struct val *patch = sched_write(c->pod, KUBE_RESOURCE(pods), "status", c->pod->object)->patch;
+    if (need->claim == NULL) {
+        val_set(a, patch, EXTENDED_STATUS, val_new(a, VAL_NULL));
+        return;
+    }
+    val_set_str(a, patch, EXTENDED_STATUS ".resourceClaimName",
+                str_copy(a, meta_name(need->claim)));
+    val_set(a, patch, EXTENDED_STATUS ".requestMappings", val_copy(a, need->mappings));
+}
+
 void devices_reserve(struct cycle *c, const struct sched_node *node)
 {
     if (c->devices == NULL) {
+        return;
+    }
+    const struct extended_need *need = need_on(c, node);
+    if (need->is_draft) {
+        struct decision *decision = sched_decision(c->pod);
+        decision->new_claim = val_copy(decision->arena, need->claim);
         return;
     }
     if (c->devices->requests != NULL) {
@@ -278,6 +370,10 @@ void devices_reserve(struct cycle *c, const struct sched_node *node)
     DICT_EACH (entry, &c->devices->claims) {
         reserve_claim(c, entry->value, node);
     }
+    if (need->claim != NULL) {
+        reserve_claim(c, need->claim, node);
+    }
+    announce(c, need);
 }
 
 bool devices_are_ready(struct sync *s, const struct sched_pod *pod, const char **error)
@@ -285,6 +381,10 @@ bool devices_are_ready(struct sync *s, const struct sched_pod *pod, const char *
     struct dict claims = {.arena = s->arena};
     if ((pod->profile->filters & PLUGIN(DEVICES)) != 0) {
         *error = find_claims(s, pod, &claims);
+        const char *name = val_get_str(val_at(pod->object, EXTENDED_STATUS), "resourceClaimName");
+        if (*error == NULL && name != NULL) {
+            *error = find_claim(s, pod, name, true, &claims);
+        }
     }
     bool ready = true;
     DICT_EACH_VALUE (const struct val, claim, &claims) {

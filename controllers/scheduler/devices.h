@@ -54,9 +54,21 @@ struct device_pick {
     const struct val *takes;
 };
 
+/* What the pod's extended resources need on some of the nodes. */
+struct extended_need {
+    const struct val *claim; /* NULL: these nodes list all the resources */
+    bool is_draft;           /* the claim does not exist yet */
+    struct val *mappings;    /* for the pod's status */
+    struct device_request *requests;
+    const char *obstacle;
+};
+
 struct pod_devices {
     struct dict claims;               /* by name */
     struct device_request *requests;  /* of the claims without an allocation */
+    struct device_request **tail;     /* where those of an extended_need are joined to them */
+    struct dict classes;              /* by the extended resource that they provide */
+    struct dict needs;                /* struct extended_need by the resources that it covers */
     const struct val *misplaced;      /* a claim in the way whose allocation no other pod uses */
     struct dict pools;                /* by driver/name */
     struct objects roaming;           /* slices that name no node */
@@ -79,7 +91,7 @@ struct pod_devices {
 
 /* Whether all claims of the pod exist and may be used by it. */
 bool devices_are_claimed(struct cycle *c);
-/* Set c->devices and add the filter, if the pod has claims. Returns NULL or an obstacle. */
+/* Set c->devices and add the filter, if the pod needs claims. Returns NULL or an obstacle. */
 MUST_CHECK const char *devices_prepare(struct cycle *c);
 filter_fn filter_devices;
 scorer_fn devices_score;
@@ -91,6 +103,16 @@ const char *devices_release(struct cycle *c);
 void devices_reserve(struct cycle *c, const struct sched_node *node);
 /* Whether the binding conditions of all devices hold. It sets *error when waiting cannot help. */
 bool devices_are_ready(struct sync *s, const struct sched_pod *pod, const char **error);
+
+/* --- device_extended.c --- */
+
+/* For pod_devices.classes. */
+struct dict extended_classes(struct cycle *c);
+/* Whether the pod gets a resource through a claim on this node. */
+bool extended_is_claimed(const struct cycle *c, const struct sched_node *node,
+                         const char *resource);
+/* A ResourceClaim for those resources; NULL when there are none. */
+struct val *extended_draft(struct cycle *c, const struct sched_node *node, struct val **mappings);
 
 /* --- device_pools.c --- */
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "controllers/scheduler/cycle.h"
+#include "controllers/scheduler/devices.h"
 
 static const struct {
     const char *name, *shortage;
@@ -176,7 +176,8 @@ enum verdict filter_fit(struct cycle *c, const struct sched_node *node)
     }
     for (const struct other_request *r = c->pod->demand.others; r != NULL; r = r->next) {
         enum verdict verdict = judge(other_usage(r->name, r->amount, node));
-        if (verdict != FITS && !is_ignored(c->profile, r->name)) {
+        if (verdict != FITS && !is_ignored(c->profile, r->name) &&
+            !extended_is_claimed(c, node, r->name)) {
             worst = cycle_refuse(c, MAX(worst, verdict),
                                  str_printf(c->arena, "Insufficient %s", r->name));
         }

@@ -70,6 +70,13 @@ static void on_supply(struct sync *s, const struct val *before, const struct val
     }
 }
 
+static void on_device_class(struct sync *s, const struct val *before, const struct val *after)
+{
+    plans_drop(s->state); /* their rows know which resources a class provides */
+    sched_wake(s, PLUGIN(FIT));
+    on_supply(s, before, after);
+}
+
 static void init(void *state, const struct controller_settings *settings)
 {
     struct scheduler *sched = state;
@@ -130,7 +137,7 @@ static const struct controller_watch watches[] = {
     {KUBE_RESOURCE(volumeattachments), on_supply},
     {KUBE_RESOURCE(resourceclaims), on_supply},
     {KUBE_RESOURCE(resourceslices), on_supply},
-    {KUBE_RESOURCE(deviceclasses), on_supply},
+    {KUBE_RESOURCE(deviceclasses), on_device_class},
     {0},
 };
 

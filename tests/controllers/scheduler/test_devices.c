@@ -220,6 +220,81 @@ static void binding_waits_for_the_conditions_of_a_device(void **state)
     expect_outcome(w, "p", "n1");
 }
 
+#define GPU_CLASS                                                                                  \
+    "{kind: DeviceClass, metadata: {name: gpu}, spec: {extendedResourceName: example.com/gpu}}"
+#define WITH_GPUS(name, count, more)                                                               \
+    "{name: " name ", image: i, resources: {limits: {example.com/gpu: " count "}}, " more "}"
+#define GPU_CLAIM "status.extendedResourceClaimStatus"
+
+static const struct val *gpu_pod(struct world *w, const char *name, const char *spec)
+{
+    world_put(w, "{kind: Pod, metadata: {name: %s}, spec: {%s}}", name, spec);
+    world_advance(w, 1);
+    return world_get(w, str_printf(world_arena(w), "pods/%s", name));
+}
+
+static void a_class_provides_an_extended_resource_where_no_node_lists_it(void **state)
+{
+    struct world *w = *state;
+    const char *spec = "containers: [" WITH_GPUS("c", "2", "") "]";
+    publish(w, "n2", NUMBERED);
+    gpu_pod(w, "first", spec);
+    expect_outcome(w, "first", "2 Insufficient example.com/gpu");
+    world_put(w, GPU_CLASS);
+    world_advance(w, 15);
+    expect_outcome(w, "first", "n2");
+    assert_string_equal(world_column(w, "pods", "", GPU_CLAIM ".resourceClaimName"),
+                        world_column(w, "resourceclaims", "", "metadata.name"));
+
+    gpu_pod(w, "second", spec);
+    expect_outcome(w, "second", "2 cannot allocate all claims");
+    assert_string_equal(allocations(w), "ab;");
+    world_patch(w, "nodes/n1:status", "{status: {allocatable: {example.com/gpu: 2}}}");
+    world_advance(w, 15);
+    expect_outcome(w, "second", "n1");
+    assert_int_equal(world_count(w, "POST", "resourceclaims"), 1);
+
+    world_delete(w, "pods/first", "{gracePeriodSeconds: 0}");
+    world_advance(w, 15);
+    assert_string_equal(allocations(w), "");
+}
+
+static void init_containers_borrow_the_devices_of_later_containers(void **state)
+{
+    struct world *w = *state;
+    publish(w, "n1", "{name: a}, {name: b}, {name: c}, {name: d}");
+    world_put(w, GPU_CLASS);
+    const struct val *pod = gpu_pod(
+        w, "p",
+        "initContainers: [" WITH_GPUS("side", "1", "restartPolicy: Always") "," WITH_GPUS(
+            "small", "2", "") "," WITH_GPUS("big", "3",
+                                            "") "], containers: [" WITH_GPUS("main", "1", "") "]");
+    struct bytes text = {0};
+    VAL_EACH (mapping, val_at(pod, GPU_CLAIM ".requestMappings")) {
+        bytes_printf(&text, "%s%c ", val_str(mapping, "containerName"),
+                     val_str(mapping, "requestName")[strlen("container-")]);
+    }
+    assert_string_equal(str_take_bytes(world_arena(w), &text),
+                        "side0 small3 small1 big3 big1 main3 ");
+    assert_string_equal(allocations(w), "abcd;");
+}
+
+static void a_pod_waits_while_its_claim_is_refused_and_keeps_the_claim(void **state)
+{
+    struct world *w = *state;
+    publish(w, "n1", "{name: a}");
+    world_put(w, "{kind: DeviceClass, metadata: {name: any}}");
+    world_fail(w, "POST", "resourceclaims", 403, 1);
+    world_fail(w, "POST", "pods:binding", 500, 1);
+    gpu_pod(w, "p",
+            "containers: [{name: c, image: i, resources: {limits: "
+            "{deviceclass.resource.kubernetes.io/any: 1}}}]");
+    world_advance(w, 30);
+    expect_outcome(w, "p", "n1");
+    assert_int_equal(world_count(w, "POST", "pods:binding"), 2);
+    assert_string_equal(allocations(w), "a;");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -231,6 +306,9 @@ int main(void)
         SCENE_TEST(a_shared_claim_is_freed_after_its_last_pod),
         SCENE_TEST(a_generated_claim_goes_when_its_pod_ends),
         SCENE_TEST(binding_waits_for_the_conditions_of_a_device),
+        SCENE_TEST(a_class_provides_an_extended_resource_where_no_node_lists_it),
+        SCENE_TEST(init_containers_borrow_the_devices_of_later_containers),
+        SCENE_TEST(a_pod_waits_while_its_claim_is_refused_and_keeps_the_claim),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
