@@ -264,6 +264,15 @@ static bool may_detach(struct sync *s, const struct val *node, struct usage *usa
     return s->now_us >= deadline_us;
 }
 
+/* It was made before its CSIDriver said that nothing has to be attached, and never took effect. */
+static bool is_needless(struct sync *s, const struct val *attachment)
+{
+    const struct val *driver =
+        cached_get(s->cache, KUBE_RESOURCE(csidrivers), "", val_str(attachment, "spec.attacher"));
+    return !val_bool_or(driver, "spec.attachRequired", true) &&
+           !val_bool(attachment, "status.attached");
+}
+
 /* Attachments that were made by hand are left alone. */
 static bool is_managed(struct sync *s, const struct val *attachment)
 {
@@ -289,7 +298,8 @@ static bool review(struct sync *s, struct node_volumes *v, const struct val *att
     struct usage *usage = records_ensure(&attacher->usages, meta_name(attachment), sizeof(*usage));
     usage->mounted = v->node != NULL ? dict_get(&v->mounted, name) != NULL : usage->mounted;
     const struct val *volume = dict_get(&v->wanted, name);
-    if (meta_is_deleting(attachment) || (volume == NULL && may_detach(s, v->node, usage))) {
+    if (meta_is_deleting(attachment) ||
+        (volume == NULL && (is_needless(s, attachment) || may_detach(s, v->node, usage)))) {
         val_detach(v->attached, entry);
         return !meta_is_deleting(attachment);
     }

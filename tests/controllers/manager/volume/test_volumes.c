@@ -269,6 +269,27 @@ static void old_sources_have_the_names_that_kubelets_give_them(void **state)
     world_destroy(&w);
 }
 
+static void an_attachment_that_no_driver_needs_goes_unless_it_took_effect(void **state)
+{
+    (void)state;
+    for (size_t attached = 0; attached <= 1; attached++) {
+        struct world *w = world_with_volumes();
+        add_volume(w, "v", 2, CSI);
+        add_claim(w, "a");
+        add_pod(w, "p", "n1");
+        world_patch(w, "nodes/n1:status", "{status: {volumesInUse: ['" UNIQUE_NAME "']}}");
+        world_advance(w, 30);
+        const char *path = world_path(w, world_list(w, "volumeattachments", "").items[0]);
+        world_patch(w, str_printf(world_arena(w), "%s:status", path), "{status: {attached: %s}}",
+                    attached ? "true" : "false");
+        world_put(w, "{kind: CSIDriver, metadata: {name: csi.example.com}, spec: "
+                     "{attachRequired: false}}");
+        world_advance(w, 30);
+        assert_int_equal(world_list(w, "volumeattachments", "").n, attached);
+        world_destroy(&w);
+    }
+}
+
 static void an_inline_disk_follows_its_pods_from_node_to_node(void **state)
 {
     (void)state;
@@ -303,6 +324,7 @@ int main(void)
         cmocka_unit_test(a_volume_stays_on_a_healthy_node_until_it_is_unmounted),
         cmocka_unit_test(a_lost_node_loses_its_volume_after_six_minutes),
         cmocka_unit_test(a_disk_under_two_volumes_goes_to_one_node_at_a_time),
+        cmocka_unit_test(an_attachment_that_no_driver_needs_goes_unless_it_took_effect),
         cmocka_unit_test(an_inline_disk_follows_its_pods_from_node_to_node),
         cmocka_unit_test(old_sources_have_the_names_that_kubelets_give_them),
     };
