@@ -58,6 +58,7 @@ class Driver(grpc.GenericRpcHandler):
 
     def __init__(self, folder, name=NAME):
         self.folder, self.calls = folder, []
+        self.refusals = {}  # names of status codes, by method
         info = encode((1, "CSIPlugin"), (2, name), (4, "1.0.0"))
         self.answers = {**self.ANSWERS, "GetInfo": info}
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [self])
@@ -72,9 +73,13 @@ class Driver(grpc.GenericRpcHandler):
 
     def service(self, details):
         name = details.method.split("/")[-1]
-        return grpc.unary_unary_rpc_method_handler(lambda data, _: self.answer(name, decode(data)))
+        return grpc.unary_unary_rpc_method_handler(
+            lambda data, context: self.answer(name, decode(data), context))
 
-    def answer(self, name, request):
+    def answer(self, name, request, context):
+        if code := self.refusals.get(name):
+            self.calls.append((name, request))
+            context.abort(grpc.StatusCode[code], f"refused with {code}")
         if name == "NodeStageVolume":
             self.bind(self.folder, request[3][0])
         elif name == "NodePublishVolume":

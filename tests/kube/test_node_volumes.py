@@ -5,6 +5,7 @@ import ctypes
 import importlib.util
 import json
 import os
+import shutil
 import tempfile
 import unittest
 import unittest.mock
@@ -14,6 +15,7 @@ from node_host import DEFAULT, NODE, ROOT_DIR, KubeletCase, enter, pod, read, ru
 
 STORAGE = "/apis/storage.k8s.io/v1"
 MNT_DETACH = 2
+HAS_DISKS = os.path.exists("/dev/loop-control") and shutil.which("mkfs.ext4")
 
 
 @contextlib.contextmanager
@@ -54,6 +56,20 @@ class Volumes(KubeletCase):
         term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
         return self.claim(name, local={"path": path}, **spec,
                           nodeAffinity={"required": {"nodeSelectorTerms": [term]}})
+
+    def driver(self, name):
+        from csi_driver import Driver
+        self.post(f"{STORAGE}/csidrivers", name, spec={"attachRequired": False})
+        driver = Driver(self.folder(), name)
+        self.addCleanup(driver.stop)
+        return driver
+
+    def loop_device(self, mebibytes):
+        file = f"{self.folder()}/disk"
+        run("truncate", f"--size={mebibytes}M", file)
+        device = run("losetup", "--find", "--show", file).strip()
+        self.addCleanup(run, "losetup", "--detach", device)
+        return device
 
     def await_removal(self, uid):
         wait_for(lambda: not os.path.exists(f"{ROOT_DIR}/pods/{uid}"), "the pod's folder to go")
@@ -255,6 +271,70 @@ class Volumes(KubeletCase):
         wait_for(lambda: not self.api.ok("GET", NODE)["status"].get("volumesInUse"))
         driver.stop()
         wait_for(lambda: not drivers(), "the driver to leave the CSINode")
+
+    @unittest.skipUnless(importlib.util.find_spec("grpc"), "no python3-grpcio")
+    def test_a_refused_volume_is_released_only_if_the_driver_may_have_begun(self):
+        driver = self.driver("refuses.example.com")
+        volume = self.claim("refused", csi={"driver": "refuses.example.com", "volumeHandle": "h"})
+        for name, code, undone in ("final", "INVALID_ARGUMENT", 0), ("open", "ABORTED", 1):
+            driver.refusals["NodeStageVolume"] = code
+            uid = self.create(pod(name, volumes={"v": volume}))
+            self.await_event(name, f"refused with {code}")
+            self.api.ok("DELETE", f"{DEFAULT}/pods/{name}")
+            self.await_removal(uid)
+            self.assertEqual(len(driver.requests("NodeUnstageVolume")), undone)
+
+    @unittest.skipUnless(importlib.util.find_spec("grpc"), "no python3-grpcio")
+    def test_a_claim_shows_the_resizer_how_its_expansion_went(self):
+        from csi_driver import decode
+        driver = self.driver("grows.example.com")
+        volume = self.claim("grows", csi={"driver": "grows.example.com", "volumeHandle": "h"})
+        claim = f"{DEFAULT}/persistentvolumeclaims/grows"
+        wait_for(lambda: self.api.ok("GET", claim)["status"]["phase"] == "Bound")
+        self.api.ok("PATCH", "/api/v1/persistentvolumes/grows",
+                    {"spec": {"capacity": {"storage": "9Gi"}}})
+        for name, state, size, code, outcome in (
+            ("early", "ControllerResizeInProgress", 9, None, "ControllerResizeInProgress"),
+            ("slow", "NodeResizePending", 9, "ABORTED", "NodeResizeInProgress"),
+            ("huge", "NodeResizePending", 9, "OUT_OF_RANGE", "NodeResizeInfeasible"),
+            ("smaller", "NodeResizePending", 5, None, None),
+        ):
+            driver.refusals["NodeExpandVolume"] = code
+            self.api.ok("PATCH", f"{claim}/status", {"status": {
+                "allocatedResources": {"storage": f"{size}Gi"},
+                "allocatedResourceStatuses": {"storage": state}}})
+            uid = self.start(pod(name, volumes={"v": volume}))
+            status = self.api.ok("GET", claim)["status"]
+            self.assertEqual(status.get("allocatedResourceStatuses", {}).get("storage"), outcome)
+            self.assertEqual([condition["type"] for condition in status.get("conditions", [])],
+                             ["NodeResizeError"] * (name == "huge"))
+            self.api.ok("DELETE", f"{DEFAULT}/pods/{name}?gracePeriodSeconds=0")
+            self.await_removal(uid)
+        self.assertEqual(status["capacity"], {"storage": "5Gi"})
+        self.assertEqual([decode(request[3][0])[1][0] >> 30
+                          for request in driver.requests("NodeExpandVolume")], [9, 9, 5])
+
+    @unittest.skipUnless(HAS_DISKS, "no loop devices, or no e2fsprogs")
+    def test_a_blank_disk_is_formatted_once(self):
+        device = self.loop_device(32)
+        volume = self.local_claim("blank", device)
+        first = self.start(pod("formats", volumes={"v": volume}))
+        self.shell("formats", "echo -n kept >/v/precious")
+        self.api.ok("DELETE", f"{DEFAULT}/pods/formats?gracePeriodSeconds=0")
+        self.await_removal(first)
+        second = self.start(pod("finds", volumes={"v": volume}))
+        self.assertEqual(self.shell("finds", "cat /v/precious"), "kept")
+        self.api.ok("DELETE", f"{DEFAULT}/pods/finds?gracePeriodSeconds=0")
+        self.await_removal(second)
+
+    @unittest.skipUnless(HAS_DISKS, "no loop devices, or no e2fsprogs")
+    def test_a_disk_with_other_content_is_not_formatted(self):
+        device = self.loop_device(32)
+        run("mkswap", device)
+        before = run("sha256sum", device)
+        self.create(pod("swapped", volumes={"v": self.local_claim("swap", device)}))
+        self.await_event("swapped", "swap'")
+        self.assertEqual(run("sha256sum", device), before)
 
     @unittest.skipUnless(importlib.util.find_spec("grpc"), "no python3-grpcio")
     def test_in_tree_volumes_go_to_the_csi_driver(self):

@@ -17,9 +17,12 @@
 /* The status codes that callers tell apart. */
 #define RPC_CANCELED 1u
 #define RPC_UNKNOWN 2u
+#define RPC_INVALID_ARGUMENT 3u
 #define RPC_DEADLINE_EXCEEDED 4u
 #define RPC_NOT_FOUND 5u
 #define RPC_RESOURCE_EXHAUSTED 8u
+#define RPC_ABORTED 10u
+#define RPC_OUT_OF_RANGE 11u
 #define RPC_UNIMPLEMENTED 12u
 #define RPC_INTERNAL 13u
 #define RPC_UNAVAILABLE 14u

@@ -131,7 +131,8 @@ static const char *prepare_in_turn(struct device_job *job, const struct val *cla
 {
     struct arena *a = job->a;
     if (!val_str_is(record, "ClaimUID", meta_uid(claim))) {
-        return str_printf(a, "an old ResourceClaim %s with the UID %s is still prepared",
+        return str_printf(a,
+                          "old ResourceClaim with same name %s and different UID %s still exists",
                           meta_name(claim), val_str(record, "ClaimUID"));
     }
     struct plugin_list drivers = dra_drivers(job->k, job->task, a);

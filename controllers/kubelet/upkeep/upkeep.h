@@ -23,11 +23,13 @@ struct node_upkeep {
     struct dict cpu_samples;  /* owned: by group or container, for rates */
     char *image_directory;    /* owned; NULL until the runtime has named it */
     struct dict claim_probes; /* by path: those that are running */
-    uint64_t logind_pause_ms;
+    uint64_t logind_pause_ms, sweep_pause_ms;
 };
 
 void node_upkeep_start(struct kubelet *k);
 void node_upkeep_destroy(struct kubelet *k);
+/* Clean up after pods that are gone, without waiting for the next round. */
+void node_upkeep_sweep_soon(struct kubelet *k);
 
 /* The argument of a duty is the kubelet. */
 duty_fn upkeep_pressure, upkeep_storage_limits; /* eviction.c */

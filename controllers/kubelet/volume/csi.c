@@ -19,15 +19,14 @@
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/report.h"
 #include "controllers/kubelet/run/pods.h"
+#include "controllers/kubelet/upkeep/upkeep.h"
 #include "controllers/kubelet/volume/csi_calls.h"
 #include "controllers/kubelet/volume/csi_drivers.h"
 #include "controllers/kubelet/volume/internal.h"
 
 #define NOTE "vol_data.json"
 #define PLUGIN_DIR "/plugins/kubernetes.io/csi"
-#define NO_NODE_EXPANSION "volume.kubernetes.io/node-expansion-not-required"
 #define BUSY_PAUSE_MS 50u
-#define REVISIT_US (60 * TIMESTAMP_SECOND) /* for expansion and for requiresRepublish */
 
 /* The second column is for drivers that know SINGLE_NODE_MULTI_WRITER. */
 static const char *const access_modes[][3] = {
@@ -186,13 +185,18 @@ void csi_count_in_use(struct kubelet *k, struct arena *a)
     node_report_wake(k);
 }
 
+static bool has_other_pod(const struct session *s, const char **unreadable)
+{
+    return val_contains(noted_volumes(s->kubelet, s->arena, s->directory, unreadable),
+                        unique_name(s->arena, s->note));
+}
+
 /* The scheduler checks this too, but not for a pod that names its node or was deleted by force. */
 static bool is_taken(const struct session *s, const struct volume_job *job)
 {
     const char *unreadable = NULL;
     return val_contains(val_at(job->pv, "spec.accessModes"), "ReadWriteOncePod") &&
-           val_contains(noted_volumes(s->kubelet, s->arena, s->directory, &unreadable),
-                        unique_name(s->arena, s->note));
+           has_other_pod(s, &unreadable);
 }
 
 static const char *write_note(const struct session *s, struct volume_job *job)
@@ -203,7 +207,7 @@ static const char *write_note(const struct session *s, struct volume_job *job)
     }
     if (is_taken(s, job)) {
         job->waiting = true;
-        return "the volume is ReadWriteOncePod, and another pod uses it";
+        return "volume uses the ReadWriteOncePod access mode and is already in use by another pod";
     }
     if (access(s->directory, F_OK) != 0) { /* else it may be a mounted volume's damaged note */
         dict_ensure(&s->kubelet->volumes->untouched, slice_str(s->directory), 1);
@@ -284,6 +288,23 @@ static struct rpc_result call(const struct session *s, const struct rpc_method *
 }
 
 /* --- setting up --- */
+
+/* A driver that has only refused a volume has nothing to undo. It might refuse that too, and so
+ * keep the pod from being deleted. `path` is what the call was to mount. */
+static const char *call_to_mount(const struct session *s, const struct rpc_method *method,
+                                 const char *path)
+{
+    struct dict *untouched = &s->kubelet->volumes->untouched;
+    bool was_untouched = dict_get(untouched, slice_str(s->directory)) != NULL;
+    struct rpc_result result = call(s, method);
+    const char *unreadable = NULL;
+    if (was_untouched && csi_is_final(result) && !has_other_pod(s, &unreadable) &&
+        unreadable == NULL && (rmdir(path) == 0 || errno == ENOENT)) {
+        (void)rmdir(dirname(str_copy(s->arena, path))); /* unless it holds the note */
+        dict_ensure(untouched, slice_str(s->directory), 1);
+    }
+    return result.error;
+}
 
 static const char *load_secret(const struct session *s, const struct volume_job *job,
                                const char *field)
@@ -387,7 +408,7 @@ static const char *stage(const struct session *s, const struct volume_job *job)
     }
     const char *fault = load_secret(s, job, "nodeStageSecretRef");
     fault = fault != NULL ? fault : host_make_dirs(s->arena, path, 0750);
-    return fault != NULL ? fault : call(s, &csi_stage).error;
+    return fault != NULL ? fault : call_to_mount(s, &csi_stage, path);
 }
 
 /* Only a publish to a new target proves that the driver still has the volume staged. */
@@ -430,7 +451,7 @@ static const char *publish(const struct session *s, struct volume_job *job)
     }
     fault = fault != NULL ? fault : host_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
     if (fault == NULL) {
-        fault = call(s, &csi_publish).error;
+        fault = call_to_mount(s, &csi_publish, job->path);
         if (fault != NULL || job->state->path == NULL) {
             remember_staged(s, fault == NULL);
         }
@@ -448,53 +469,17 @@ static bool kubelet_applies_group(const struct session *s, const struct volume_j
            (str_eq(policy, "File") || (exclusive && !val_str_is(job->source, "fsType", "")));
 }
 
-static const char *report_size(const struct session *s, const struct volume_job *job)
+static struct growth grow(struct volume_job *job, const void *session, int64_t bytes)
 {
-    struct arena *a = s->arena;
-    struct val *patch = val_new_map(a);
-    val_carry(a, patch, job->claim, "metadata.resourceVersion");
-    val_set_str(a, patch, "status.capacity.storage", val_str(job->pv, "spec.capacity.storage"));
-    val_set(a, patch, "status.allocatedResourceStatuses", val_new(a, VAL_NULL));
-    VAL_EACH (condition, val_at(job->claim, "status.conditions")) {
-        if (str_in(val_str(condition, "type"),
-                   STRINGS("Resizing", "FileSystemResizePending", "NodeResizeError"))) {
-            struct val *removal = val_append_map(a, patch, "status.conditions");
-            val_carry(a, removal, condition, "type");
-            val_set_str(a, removal, "$patch", "delete");
-        }
-    }
-    const char *claim = kube_path_of(a, KUBE_RESOURCE(persistentvolumeclaims),
-                                     meta_namespace(job->claim), meta_name(job->claim));
-    return node_call(s->kubelet, s->task, a, "PATCH", host_join(a, claim, "status"), patch).fault;
-}
-
-/* A failure leaves the volume usable at its old size. Each node expands a shared volume, also after
- * another one has reported the new size. */
-static void expand(const struct session *s, const struct volume_job *job)
-{
-    int64_t bytes = quantity_value(quantity_of(val_at(job->pv, "spec.capacity.storage")));
-    int64_t reported = quantity_value(quantity_of(val_at(job->claim, "status.capacity.storage")));
-    if (job->state->bytes == 0 ||
-        !val_contains(val_at(job->claim, "spec.accessModes"), "ReadWriteMany") ||
-        meta_annotation(job->claim, NO_NODE_EXPANSION) != NULL) {
-        job->state->bytes = reported;
-    }
-    if (bytes <= reported && bytes <= job->state->bytes) {
-        return;
-    }
+    const struct session *s = session;
     val_set_str(s->arena, s->fields, "volume_path", job->path);
     val_set_int(s->arena, s->fields, "capacity_range.required_bytes", bytes);
     const char *fault = load_secret(s, job, "nodeExpandSecretRef");
-    fault = fault != NULL ? fault : call(s, &csi_expand).error;
-    job->state->bytes = fault == NULL ? bytes : job->state->bytes;
-    fault = fault != NULL || bytes <= reported ? fault : report_size(s, job);
     if (fault != NULL) {
-        pod_event(s->kubelet, job->pod, NULL, "Warning", "VolumeResizeFailed",
-                  "NodeExpandVolume failed for volume \"%s\" : %s", meta_name(job->pv), fault);
-    } else {
-        pod_event(s->kubelet, job->pod, NULL, "Normal", "FileSystemResizeSuccessful",
-                  "MountVolume.NodeExpandVolume succeeded for volume \"%s\"", meta_name(job->pv));
+        return (struct growth){.fault = fault};
     }
+    struct rpc_result result = call(s, &csi_expand);
+    return (struct growth){result.error, csi_is_final(result), csi_is_infeasible(result)};
 }
 
 /* The path of a mount is not resolved itself, because its file system may hang. */
@@ -529,10 +514,10 @@ const char *volume_csi(struct volume_job *job)
         fault = fault != NULL || !kubelet_applies_group(&s, job) ? fault : volume_share(job);
     }
     if (fault == NULL && expands) {
-        expand(&s, job);
+        volume_expand(job, grow, &s);
     }
     job->relabel = takes_labels(s.arena, job->path);
-    job->renew_at_us = republishes || expands ? kubelet_now_us() + REVISIT_US : INT64_MAX;
+    job->renew_at_us = republishes || expands ? kubelet_now_us() + VOLUME_REVISIT_US : INT64_MAX;
     session_end(&s);
     return fault;
 }
@@ -565,19 +550,44 @@ static const char *release(const struct session *s, const struct rpc_method *met
     return NULL;
 }
 
+/* Where the note of a volume is kept that is staged for no pod. */
+static const char *orphan_directory(const struct session *s)
+{
+    struct arena *a = s->arena;
+    const char *owner = str_printf(a, "unstage-%.32s", digest(a, unique_name(a, s->note)));
+    return str_printf(a, "%s/volumes/" CSI_FOLDER "/%s", node_pod_dir(s->kubelet, a, owner),
+                      s->note->name);
+}
+
+/* A pod need not wait until its volume is unstaged. A copy of its note keeps the volume in use, and
+ * the sweep for orphans tries again. */
+static bool leave_to_sweep(const struct session *s, const char *fault)
+{
+    struct arena *a = s->arena;
+    const char *directory = orphan_directory(s);
+    if (str_eq(directory, s->directory) || host_make_dirs(a, directory, 0750) != NULL ||
+        host_save(s->task, a, host_join(a, directory, NOTE), note_text(s)) != NULL) {
+        return false;
+    }
+    node_upkeep_sweep_soon(s->kubelet);
+    log_warn(s->kubelet->log, "cannot unstage a volume", F_STR("volume", s->note->name),
+             F_STR("error", fault));
+    return true;
+}
+
 static const char *unstage_if_unused(const struct session *s)
 {
     struct arena *a = s->arena;
     const char *unreadable = NULL;
-    const struct val *others = noted_volumes(s->kubelet, a, s->directory, &unreadable);
-    if (val_contains(others, unique_name(a, s->note))) {
+    if (has_other_pod(s, &unreadable)) {
         return NULL;
     }
     if (unreadable != NULL) {
         return str_printf(a, "the volume stays staged, because %s cannot be read", unreadable);
     }
     remember_staged(s, false);
-    return release(s, &csi_unstage, val_str(s->fields, "staging_target_path"));
+    const char *fault = release(s, &csi_unstage, val_str(s->fields, "staging_target_path"));
+    return fault != NULL && leave_to_sweep(s, fault) ? NULL : fault;
 }
 
 static const char *remove_note(struct kubelet *k, struct arena *a, const char *directory)
@@ -605,7 +615,9 @@ const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a,
     if (fault != NULL) {
         return fault;
     }
-    fault = release(&s, &csi_unpublish, val_str(s.fields, "target_path"));
+    if (!str_eq(path, orphan_directory(&s))) {
+        fault = release(&s, &csi_unpublish, val_str(s.fields, "target_path"));
+    }
     if (fault == NULL && val_has(s.fields, "staging_target_path")) {
         fault = unstage_if_unused(&s);
     }

@@ -155,6 +155,19 @@ unsigned csi_abilities_of(const struct val *reply)
     return bits;
 }
 
+bool csi_is_final(struct rpc_result result)
+{
+    return result.error != NULL && result.code != RPC_CANCELED &&
+           result.code != RPC_DEADLINE_EXCEEDED && result.code != RPC_RESOURCE_EXHAUSTED &&
+           result.code != RPC_ABORTED && result.code != RPC_UNAVAILABLE;
+}
+
+bool csi_is_infeasible(struct rpc_result result)
+{
+    return result.code == RPC_INVALID_ARGUMENT || result.code == RPC_NOT_FOUND ||
+           result.code == RPC_OUT_OF_RANGE;
+}
+
 const struct rpc_method csi_get_info = {NODE "NodeGetInfo", NULL, node_info};
 const struct rpc_method csi_get_capabilities = {NODE "NodeGetCapabilities", NULL,
                                                 node_capabilities};

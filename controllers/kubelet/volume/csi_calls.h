@@ -25,6 +25,11 @@ unsigned csi_abilities_of(const struct val *reply);
 /* The reply of csi_get_stats, which may be NULL. */
 struct disk_stats csi_stats_of(const struct val *reply);
 
+/* Whether a call has failed, and the driver is no longer working on it. */
+bool csi_is_final(struct rpc_result result);
+/* Whether the same request would fail again. */
+bool csi_is_infeasible(struct rpc_result result);
+
 extern const struct rpc_method csi_get_info, csi_get_capabilities, csi_get_stats;
 extern const struct rpc_method csi_stage, csi_publish, csi_expand, csi_unpublish, csi_unstage;
 

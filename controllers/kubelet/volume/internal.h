@@ -16,11 +16,12 @@
 #include "controllers/kubelet/volume/volumes.h"
 
 #define CSI_FOLDER "kubernetes.io~csi"
+#define VOLUME_REVISIT_US (60 * TIMESTAMP_SECOND) /* for expansion and for requiresRepublish */
 
 struct node_volumes {
     struct dict pods;           /* owned: volumes.c's records by UID */
-    struct dict busy;           /* the CSI volumes that a task is working on */
-    struct dict untouched;      /* owned: directories that no driver has been told of */
+    struct dict busy;           /* the CSI volumes and disks that a task is working on */
+    struct dict untouched;      /* owned: directories for which no driver has done anything */
     struct dict staged;         /* owned: staging paths that further pods can publish from */
     struct val *in_use;         /* owned */
     bool stopped;               /* failures from now on are caused by the shutdown */
@@ -66,6 +67,21 @@ MUST_CHECK const char *volume_make_directory(struct volume_job *job, const char 
                                              int64_t bytes_max);
 /* plain.c: apply fsGroup to a persistent volume. */
 MUST_CHECK const char *volume_share(struct volume_job *job);
+
+struct growth {
+    const char *fault; /* NULL: the volume has the size */
+    bool final;        /* nothing is working on it any more */
+    bool infeasible;   /* this size will never work */
+};
+typedef struct growth volume_grow_fn(struct volume_job *job, const void *arg, int64_t bytes);
+/* expansion.c: grow a mounted volume if its claim is waiting for that. A failure becomes an event,
+ * and leaves the volume usable at its old size. */
+void volume_expand(struct volume_job *job, volume_grow_fn *grow, const void *arg);
+
+/* disk.c: make a file system on a device that has no signature of any kind. */
+MUST_CHECK const char *disk_prepare(struct volume_job *job, const char *device);
+/* disk.c: its argument is the mounted device; NULL where there is no file system to grow. */
+volume_grow_fn disk_grow;
 
 /* projection.c: the decoded entries of a ConfigMap or Secret. */
 struct val *volume_data_of(struct arena *a, const struct val *object);

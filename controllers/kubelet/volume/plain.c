@@ -191,6 +191,18 @@ static void check_local_path(void *arg)
     }
 }
 
+/* `disk` is NULL for a directory. */
+static const char *mount_local(struct volume_job *job, const char *disk)
+{
+    job->relabel = true;
+    bool in_use = is_in_use(job); /* then a new group could lock its user out */
+    const char *fault = disk != NULL && !host_is_mount(job->path) ? disk_prepare(job, disk) : NULL;
+    fault = fault != NULL
+                ? fault
+                : mount_once(job, disk != NULL ? "auto" : "none", val_str(job->source, "path"));
+    return fault != NULL || in_use ? fault : volume_share(job);
+}
+
 const char *volume_local(struct volume_job *job)
 {
     const char *path = val_str(job->source, "path");
@@ -199,14 +211,17 @@ const char *volume_local(struct volume_job *job)
     if (errand.fault != NULL) {
         return errand.fault;
     }
-    if (job->block) {
-        job->path = path;
-        return errand.is_device ? NULL : str_printf(job->arena, "%s is not a block device", path);
+    if (job->block && !errand.is_device) {
+        return str_printf(job->arena, "%s is not a block device", path);
     }
-    job->relabel = true;
-    bool in_use = is_in_use(job); /* then a new group could lock its user out */
-    const char *fault = mount_once(job, errand.is_device ? "auto" : "none", path);
-    return fault != NULL || in_use ? fault : volume_share(job);
+    const char *disk = errand.is_device && !job->block ? path : NULL;
+    job->path = job->block ? path : job->path;
+    const char *fault = job->block ? NULL : mount_local(job, disk);
+    if (fault == NULL) {
+        volume_expand(job, disk_grow, disk);
+    }
+    job->renew_at_us = errand.is_device ? kubelet_now_us() + VOLUME_REVISIT_US : INT64_MAX;
+    return fault;
 }
 
 const char *volume_nfs(struct volume_job *job)

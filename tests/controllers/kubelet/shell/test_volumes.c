@@ -12,7 +12,11 @@ static const char *const unmounting_calls[] = {"NodeUnpublishVolume", "NodeUnsta
 
 static void time_out(struct fake *driver)
 {
-    RIG_AWAIT(driver->rig, 130, fake_count_stalled(driver) == 0);
+    size_t n_unstagings =
+        fake_count(driver, "NodeUnstageVolume", ""); /* the next follows at once */
+    RIG_AWAIT(driver->rig, 130,
+              fake_count_stalled(driver) == 0 ||
+                  fake_count(driver, "NodeUnstageVolume", "") > n_unstagings);
     fake_mend(driver);
 }
 
@@ -141,6 +145,26 @@ static void a_volume_that_was_only_staged_is_unstaged(void **state)
     RIG_AWAIT(r, 10, is_released(r, driver, "p"));
 }
 
+static void a_volume_that_stays_staged_is_in_use_and_holds_no_pod(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = start_with_driver(r);
+    fake_break(driver, "NodeUnstageVolume", "", FAULT_FAILS);
+    STRINGS_EACH (name, STRINGS("first", "second")) {
+        add_pod(r, *name, "data");
+        RIG_AWAIT(r, 10, rig_phase_is(r, *name, "Running"));
+        rig_pass(r, 40);
+        rig_delete_pod(r, *name);
+        RIG_AWAIT(r, 10, rig_phase_is(r, *name, "gone"));
+        rig_pass(r, 40);
+        assert_true(driver_has(driver, 1, 0));
+        assert_int_equal(count_in_use(r), 1);
+    }
+    assert_int_equal(fake_count(driver, "NodeUnpublishVolume", ""), 2);
+    fake_restart_client(driver);
+    RIG_AWAIT(r, 10, is_released(r, driver, "second"));
+}
+
 static void a_driver_that_loses_its_staging_in_a_restart_stages_again(void **state)
 {
     struct rig *r = *state;
@@ -245,7 +269,7 @@ static void only_one_pod_at_a_time_gets_a_volume_for_one_pod(void **state)
     add_pod(r, "first", "data");
     RIG_AWAIT(r, 10, rig_phase_is(r, "first", "Running"));
     add_pod(r, "second", "data");
-    RIG_AWAIT(r, 60, rig_has_event(r, "another pod uses it"));
+    RIG_AWAIT(r, 60, rig_has_event(r, "in use by another pod"));
     fake_restart_client(driver);
     rig_pass(r, 10);
     assert_true(driver_has(driver, 1, 1));
@@ -422,6 +446,7 @@ int main(void)
         RIG_CASE(a_pod_that_is_deleted_while_it_mounts_leaves_nothing),
         RIG_CASE(unmounting_survives_an_accident_at_each_call),
         RIG_CASE(a_volume_that_was_only_staged_is_unstaged),
+        RIG_CASE(a_volume_that_stays_staged_is_in_use_and_holds_no_pod),
         RIG_CASE(a_driver_that_loses_its_staging_in_a_restart_stages_again),
         RIG_CASE(a_successor_is_not_unstaged_by_the_pod_before_it),
         RIG_CASE(a_shared_volume_stays_staged_for_its_last_pod),
