@@ -64,6 +64,7 @@ GO_PROGRAMS = (
     "test/images/agnhost",
     "test/images/regression-issue-74839",
     "test/images/sample-device-plugin",
+    "test/e2e/dra/test-driver",
     "cmd/kubectl",
 )
 CSI = "github.com/kubernetes-csi"
