@@ -244,10 +244,15 @@ static const char *decide(struct cycle *c)
         return c->error;
     }
     if (node != NULL) {
-        volumes_reserve(c, node);
-        devices_reserve(c, node);
+        if (!devices_draft(c, node)) {
+            volumes_reserve(c, node);
+            devices_reserve(c, node);
+        }
         sched_place(c->sync, c->pod, node);
         return NULL;
+    }
+    if (c->follows_draft) {
+        sched_nominate(c->sync, c->pod, NULL);
     }
     message = explain(c, NULL);
     if (depends_only_on_plan(c)) {
@@ -274,6 +279,8 @@ size_t cycle_run(struct sync *s, struct sched_pod *pod)
         .sync = s, .sched = sched, .arena = sched->scratch, .pod = pod, .profile = pod->profile};
     c.resume_slot = pod->resume_slot;
     pod->resume_slot = 0;
+    c.follows_draft = pod->has_drafted;
+    pod->has_drafted = false;
     pod->edited = false;
     pod->tried_at_us = s->now_us;
     pod->tried_at_change = sched->n_changes;

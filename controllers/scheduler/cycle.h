@@ -95,6 +95,7 @@ struct cycle {
     struct pod_devices *devices;
     struct dict *reasons; /* when set, refusals are counted here */
     uint32_t resume_slot; /* taken from the pod */
+    bool follows_draft;   /* likewise */
     size_t effort;        /* nodes that were filtered, and steps of the search for devices */
     const char *error;    /* the cycle cannot decide */
 };

@@ -251,6 +251,7 @@ static void try_again(struct sync *s, struct sched_pod *pod)
     sched_place(s, pod, NULL);
     sched_decision_drop(s->state, pod);
     sched_nominate(s, pod, sched_node_named(s->state, name));
+    pod->has_drafted = true;
     sched_move(s, pod, STAGE_ACTIVE);
 }
 

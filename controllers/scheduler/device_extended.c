@@ -177,7 +177,7 @@ struct val *extended_draft(struct cycle *c, const struct sched_node *node, struc
     val_put(a, val_ensure(a, claim, "metadata.annotations", VAL_MAP),
             "resource.kubernetes.io/extended-resource-claim", val_new_str(a, "true"));
     struct val *owner = meta_controller_reference(a, pod);
-    val_remove(owner, "blockOwnerDeletion"); /* the scheduler may not update a pod's finalizers */
+    val_remove(owner, "blockOwnerDeletion"); /* as upstream */
     val_append(a, claim, "metadata.ownerReferences", owner);
     return claim;
 }

@@ -294,18 +294,22 @@ void devices_end_search(struct cycle *c)
     }
 }
 
+static void deallocate(struct cycle *c, const struct val *claim)
+{
+    struct arena *a = sched_decision(c->pod)->arena;
+    struct sched_write *write = sched_write(c->pod, KUBE_RESOURCE(resourceclaims), "status", claim);
+    val_carry(a, write->patch, write->object, "metadata.resourceVersion");
+    val_set(a, write->patch, "status.allocation", val_new(a, VAL_NULL));
+    val_set(a, write->patch, "status.reservedFor", val_new(a, VAL_NULL));
+    val_set(a, write->patch, "status.devices", val_new(a, VAL_NULL));
+}
+
 const char *devices_release(struct cycle *c)
 {
     if (c->devices == NULL || c->devices->misplaced == NULL) {
         return c->devices == NULL ? "no new claims to deallocate" : "still not schedulable";
     }
-    struct arena *a = sched_decision(c->pod)->arena;
-    struct sched_write *write =
-        sched_write(c->pod, KUBE_RESOURCE(resourceclaims), "status", c->devices->misplaced);
-    val_carry(a, write->patch, write->object, "metadata.resourceVersion");
-    val_set(a, write->patch, "status.allocation", val_new(a, VAL_NULL));
-    val_set(a, write->patch, "status.reservedFor", val_new(a, VAL_NULL));
-    val_set(a, write->patch, "status.devices", val_new(a, VAL_NULL));
+    deallocate(c, c->devices->misplaced);
     return "deallocation of ResourceClaim completed";
 }
 
@@ -341,6 +345,13 @@ static void announce(struct cycle *c, const struct extended_need *need)
     if (need->claim == NULL && !val_has(c->pod->object, EXTENDED_STATUS)) {
         return;
     }
+    const struct val *earlier =
+        cached_get(c->sync->cache, KUBE_RESOURCE(resourceclaims), c->pod->namespace,
+                   val_str(c->pod->object, EXTENDED_STATUS ".resourceClaimName"));
+    if (is_reserved_for(earlier, c->pod) && meta_is_controlled_by(earlier, c->pod->object) &&
+        !str_eq(meta_name(earlier), meta_name(need->claim))) {
+        deallocate(c, earlier);
+    }
     struct arena *a = sched_decision(c->pod)->arena;
     struct val *patch = sched_write(c->pod, KUBE_RESOURCE(pods), "status", c->pod->object)->patch;
     if (need->claim == NULL) {
@@ -352,17 +363,23 @@ static void announce(struct cycle *c, const struct extended_need *need)
     val_set(a, patch, EXTENDED_STATUS ".requestMappings", val_copy(a, need->mappings));
 }
 
+bool devices_draft(struct cycle *c, const struct sched_node *node)
+{
+    const struct extended_need *need = c->devices != NULL ? need_on(c, node) : NULL;
+    if (need == NULL || !need->is_draft) {
+        return false;
+    }
+    struct decision *decision = sched_decision(c->pod);
+    decision->new_claim = val_copy(decision->arena, need->claim);
+    return true;
+}
+
 void devices_reserve(struct cycle *c, const struct sched_node *node)
 {
     if (c->devices == NULL) {
         return;
     }
     const struct extended_need *need = need_on(c, node);
-    if (need->is_draft) {
-        struct decision *decision = sched_decision(c->pod);
-        decision->new_claim = val_copy(decision->arena, need->claim);
-        return;
-    }
     if (c->devices->requests != NULL) {
         c->devices->n_spare_steps = DEVICE_STEPS_OF_CYCLE;
         (void)devices_search(c, node); /* it passed before; this sets the picks */

@@ -99,6 +99,8 @@ scorer_fn devices_score;
 void devices_end_search(struct cycle *c);
 /* When no node fits: give up an allocation that is in the way. Returns a remark. */
 const char *devices_release(struct cycle *c);
+/* Whether the pod needs a new claim on this node. It is then the whole of the pod's decision. */
+bool devices_draft(struct cycle *c, const struct sched_node *node);
 /* Add the writes that allocate and reserve the claims to the pod's decision. */
 void devices_reserve(struct cycle *c, const struct sched_node *node);
 /* Whether the binding conditions of all devices hold. It sets *error when waiting cannot help. */

@@ -114,7 +114,9 @@ struct sched_pod {
     unsigned refused_by;       /* a set of plugins */
     unsigned n_attempts;
     uint32_t resume_slot; /* not 0: the last search was cut short, and the next one starts here */
-    bool edited;          /* since the last attempt */
+    bool
+        has_drafted; /* its last attempt made a claim, and its nomination is for the next one only */
+    bool edited;     /* since the last attempt */
     uint64_t tried_at_change; /* scheduler.n_changes at the last attempt */
     int64_t tried_at_us;
     uint64_t told_hash; /* of the last event's message */

@@ -295,6 +295,51 @@ static void a_pod_waits_while_its_claim_is_refused_and_keeps_the_claim(void **st
     assert_string_equal(allocations(w), "a;");
 }
 
+static void the_loser_of_a_device_holds_neither_a_volume_nor_room_there(void **state)
+{
+    struct world *w = *state;
+    world_put(w, GPU_CLASS);
+    world_put(w, "{kind: PriorityClass, metadata: {name: meek}, preemptionPolicy: Never}");
+    world_put(w, "{kind: StorageClass, metadata: {name: late}, provisioner: d.example, "
+                 "volumeBindingMode: WaitForFirstConsumer}");
+    STRINGS_EACH (name, STRINGS("p", "q")) {
+        world_put(w,
+                  "{kind: PersistentVolumeClaim, metadata: {name: %s}, spec: {storageClassName: "
+                  "late, accessModes: [ReadWriteOnce], resources: {requests: {storage: 5}}}}",
+                  *name);
+        gpu_pod(w, *name,
+                str_printf(world_arena(w),
+                           "priorityClassName: meek, volumes: [{name: v, persistentVolumeClaim: "
+                           "{claimName: %s}}], containers: [" WITH_GPUS("c", "1", "") "]",
+                           *name));
+    }
+    world_advance(w, 15);
+    publish(w, "n1", "{name: a}");
+    world_advance(w, 15);
+    assert_string_equal(allocations(w), "a;");
+    assert_int_equal(world_count(w, "POST", "resourceclaims"), 2);
+    assert_int_equal(world_count(w, "PATCH", "persistentvolumeclaims"), 1);
+    assert_int_equal(val_has(world_get(w, "pods/p"), "status.nominatedNodeName") +
+                         val_has(world_get(w, "pods/q"), "status.nominatedNodeName"),
+                     1);
+}
+
+static void a_pod_that_moves_to_a_device_plugin_frees_its_claim(void **state)
+{
+    struct world *w = *state;
+    publish(w, "n2", "{name: a}");
+    world_put(w, GPU_CLASS);
+    world_fail(w, "POST", "pods:binding", 500, 1000);
+    gpu_pod(w, "p", "containers: [" WITH_GPUS("c", "1", "") "]");
+    assert_string_equal(allocations(w), "a;");
+    world_patch(w, "nodes/n1:status", "{status: {allocatable: {example.com/gpu: 1}}}");
+    world_patch(w, "nodes/n2", "{spec: {unschedulable: true}}");
+    world_fail(w, "POST", "pods:binding", 500, 0);
+    world_advance(w, 30);
+    expect_outcome(w, "p", "n1");
+    assert_string_equal(allocations(w), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -309,6 +354,8 @@ int main(void)
         SCENE_TEST(a_class_provides_an_extended_resource_where_no_node_lists_it),
         SCENE_TEST(init_containers_borrow_the_devices_of_later_containers),
         SCENE_TEST(a_pod_waits_while_its_claim_is_refused_and_keeps_the_claim),
+        SCENE_TEST(the_loser_of_a_device_holds_neither_a_volume_nor_room_there),
+        SCENE_TEST(a_pod_that_moves_to_a_device_plugin_frees_its_claim),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
