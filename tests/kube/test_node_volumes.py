@@ -336,6 +336,20 @@ class Volumes(KubeletCase):
         self.await_event("swapped", "swap'")
         self.assertEqual(run("sha256sum", device), before)
 
+    @unittest.skipUnless(HAS_DISKS, "no loop devices, or no e2fsprogs")
+    def test_a_disk_that_only_seems_blank_or_is_read_only_is_not_formatted(self):
+        used, blank = self.loop_device(32), self.loop_device(32)
+        run("mkfs.ext4", "-q", "-L", "precious", used)
+        run("mount", "--bind", shutil.which("true"), shutil.which("wipefs"))  # as on a read error
+        self.addCleanup(run, "umount", shutil.which("wipefs"))
+        uid = self.start(pod("used", volumes={"v": self.local_claim("used", used)}))
+        self.assertEqual(run("e2label", used), "precious\n")
+        self.api.ok("DELETE", f"{DEFAULT}/pods/used?gracePeriodSeconds=0")
+        self.await_removal(uid)
+        volume = self.local_claim("read-only", blank, mountOptions=["noatime,ro"])
+        self.create(pod("read-only", volumes={"v": volume}))
+        self.await_event("read-only", "is blank, and is to be read-only")
+
     @unittest.skipUnless(importlib.util.find_spec("grpc"), "no python3-grpcio")
     def test_in_tree_volumes_go_to_the_csi_driver(self):
         from csi_driver import Driver, string_map

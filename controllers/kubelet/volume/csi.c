@@ -191,12 +191,22 @@ static bool has_other_pod(const struct session *s, const char **unreadable)
                         unique_name(s->arena, s->note));
 }
 
+/* Where the note of a volume is kept that is staged for no pod. */
+static const char *orphan_directory(const struct session *s)
+{
+    struct arena *a = s->arena;
+    const char *owner = str_printf(a, "unstage-%.32s", digest(a, unique_name(a, s->note)));
+    return str_printf(a, "%s/volumes/" CSI_FOLDER "/%s", node_pod_dir(s->kubelet, a, owner),
+                      s->note->name);
+}
+
 /* The scheduler checks this too, but not for a pod that names its node or was deleted by force. */
 static bool is_taken(const struct session *s, const struct volume_job *job)
 {
     const char *unreadable = NULL;
     return val_contains(val_at(job->pv, "spec.accessModes"), "ReadWriteOncePod") &&
-           has_other_pod(s, &unreadable);
+           val_contains(noted_volumes(s->kubelet, s->arena, orphan_directory(s), &unreadable),
+                        unique_name(s->arena, s->note));
 }
 
 static const char *write_note(const struct session *s, struct volume_job *job)
@@ -550,23 +560,14 @@ static const char *release(const struct session *s, const struct rpc_method *met
     return NULL;
 }
 
-/* Where the note of a volume is kept that is staged for no pod. */
-static const char *orphan_directory(const struct session *s)
-{
-    struct arena *a = s->arena;
-    const char *owner = str_printf(a, "unstage-%.32s", digest(a, unique_name(a, s->note)));
-    return str_printf(a, "%s/volumes/" CSI_FOLDER "/%s", node_pod_dir(s->kubelet, a, owner),
-                      s->note->name);
-}
-
-/* A pod need not wait until its volume is unstaged. A copy of its note keeps the volume in use, and
+/* A pod need not wait until its volume is unstaged. Its note, which moves in one step, keeps the volume in use, and
  * the sweep for orphans tries again. */
 static bool leave_to_sweep(const struct session *s, const char *fault)
 {
     struct arena *a = s->arena;
     const char *directory = orphan_directory(s);
     if (str_eq(directory, s->directory) || host_make_dirs(a, directory, 0750) != NULL ||
-        host_save(s->task, a, host_join(a, directory, NOTE), note_text(s)) != NULL) {
+        rename(s->directory, directory) != 0) {
         return false;
     }
     node_upkeep_sweep_soon(s->kubelet);
@@ -596,7 +597,7 @@ static const char *remove_note(struct kubelet *k, struct arena *a, const char *d
     (void)unlink(host_join(a, directory, NOTE)); /* rmdir reports what is left */
     (void)rmdir(host_join(a, directory, "mount"));
     csi_count_in_use(k, a);
-    return rmdir(directory) == 0 ? NULL : host_fault(a, "remove", directory);
+    return rmdir(directory) == 0 || errno == ENOENT ? NULL : host_fault(a, "remove", directory);
 }
 
 const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a, const char *path)

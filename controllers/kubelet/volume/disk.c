@@ -7,8 +7,25 @@
 #include "controllers/kubelet/volume/internal.h"
 
 #define PROBE_MS_MAX 120000u
-#define WORK_MS_MAX 3600000u           /* mkfs discards the whole device */
-#define HEAD_BYTES ((size_t)128 << 10) /* the superblocks of ext4, XFS and btrfs are within */
+#define WORK_MS_MAX 3600000u /* mkfs discards the whole device */
+#define END_BYTES (1 << 20)  /* signatures are so near to either end of a device */
+
+/* wipefs takes a read error for the end of its search, so these are looked for twice. */
+static const struct {
+    size_t offset;
+    const char *bytes;
+} signatures[] = {
+    {1080, "\x53\xef"}, /* ext2 to ext4 */
+    {510, "\x55\xaa"},  /* a partition table, FAT or NTFS */
+    {0, "XFSB"},        {0, "LUKS"}, {512, "LABELONE"}, {65600, "_BHRfS_M"},
+};
+
+struct inspection {
+    struct arena *arena;
+    const char *device;
+    const char *fault;
+    bool has_signature;
+};
 
 static const char *run(struct volume_job *job, const char *const *words)
 {
@@ -18,8 +35,7 @@ static const char *run(struct volume_job *job, const char *const *words)
                : str_copy(job->arena, ec.text);
 }
 
-/* Sets *types to a line for each file system, partition table, RAID or LUKS header. Unlike blkid,
- * wipefs has different exit codes for a blank device and for a failure. */
+/* Sets *types to a line for each file system, partition table, RAID or LUKS header. */
 static const char *read_signatures(struct volume_job *job, const char *device, const char **types)
 {
     struct bytes output = {0};
@@ -36,26 +52,37 @@ static const char *read_signatures(struct volume_job *job, const char *device, c
 }
 
 /* A disk that cannot be read shows no signature either. O_EXCL fails while the kernel uses it. */
-static const char *check_readable(struct arena *a, const char *device)
+static void inspect(void *arg)
 {
-    int fd = open(device, O_RDONLY | O_EXCL | O_CLOEXEC);
+    struct inspection *look = arg;
+    char *head = xarena_calloc(look->arena, 2, END_BYTES);
+    int fd = open(look->device, O_RDONLY | O_EXCL | O_CLOEXEC);
     errno = fd < 0 ? errno : EIO;
-    bool is_readable = fd >= 0 && read(fd, xarena_alloc(a, HEAD_BYTES), HEAD_BYTES) == HEAD_BYTES;
+    if (fd < 0 || read(fd, head, END_BYTES) != END_BYTES || lseek(fd, -END_BYTES, SEEK_END) < 0 ||
+        read(fd, head + END_BYTES, END_BYTES) != END_BYTES) {
+        look->fault = host_fault(look->arena, "read", look->device);
+    }
     host_close(fd);
-    return is_readable ? NULL : host_fault(a, "read", device);
+    for (size_t i = 0; i < ARRAY_LEN(signatures); i++) {
+        look->has_signature |= str_starts(head + signatures[i].offset, signatures[i].bytes);
+    }
 }
 
 static const char *format_if_blank(struct volume_job *job, const char *device)
 {
     struct arena *a = job->arena;
-    const char *fault = host_aside(job->task, a, check_readable, device);
+    struct inspection look = {.arena = a, .device = device};
+    host_offload(job->task, inspect, &look);
     const char *types = NULL;
     const char *failure = read_signatures(job, device, &types);
-    if (failure != NULL || types[0] != '\0') {
+    if (failure != NULL || types[0] != '\0' || look.has_signature) {
         return failure;
     }
-    if (fault != NULL || job->read_only) {
-        return fault != NULL ? fault : str_printf(a, "%s is blank, and is to be read-only", device);
+    if (look.fault != NULL) {
+        return look.fault;
+    }
+    if (strstr(str_printf(a, ",%s,", volume_mount_options(job, "defaults")), ",ro,") != NULL) {
+        return str_printf(a, "%s is blank, and is to be read-only", device);
     }
     const char *type = val_str(job->source, "fsType");
     type = type[0] != '\0' ? type : "ext4";

@@ -65,6 +65,8 @@ void volumes_retry_all(struct kubelet *k);
 /* plain.c: make job->path as the EmptyDirVolumeSource says. */
 MUST_CHECK const char *volume_make_directory(struct volume_job *job, const char *medium,
                                              int64_t bytes_max);
+/* plain.c: `options`, followed by the volume's own, for mount -o. */
+const char *volume_mount_options(const struct volume_job *job, const char *options);
 /* plain.c: apply fsGroup to a persistent volume. */
 MUST_CHECK const char *volume_share(struct volume_job *job);
 

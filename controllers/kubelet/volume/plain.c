@@ -141,14 +141,9 @@ const char *volume_host_path(struct volume_job *job)
     return errand.fault;
 }
 
-/* mount(8) knows the options and the helpers of each file system. */
-static const char *mount_once(struct volume_job *job, const char *type, const char *what)
+const char *volume_mount_options(const struct volume_job *job, const char *options)
 {
     struct arena *a = job->arena;
-    if (host_is_mount(job->path)) {
-        return NULL;
-    }
-    const char *options = str_eq(type, "none") ? "bind" : "defaults";
     const char *annotated = meta_annotation(job->pv, OPTIONS_ANNOTATION);
     if (annotated != NULL && annotated[0] != '\0') {
         options = str_printf(a, "%s,%s", options, annotated);
@@ -156,7 +151,17 @@ static const char *mount_once(struct volume_job *job, const char *type, const ch
     VAL_EACH (option, annotated == NULL ? val_at(job->pv, "spec.mountOptions") : NULL) {
         options = str_printf(a, "%s,%s", options, val_str(option, ""));
     }
-    options = job->read_only ? str_printf(a, "%s,ro", options) : options;
+    return job->read_only ? str_printf(a, "%s,ro", options) : options;
+}
+
+/* mount(8) knows the options and the helpers of each file system. */
+static const char *mount_once(struct volume_job *job, const char *type, const char *what)
+{
+    struct arena *a = job->arena;
+    if (host_is_mount(job->path)) {
+        return NULL;
+    }
+    const char *options = volume_mount_options(job, str_eq(type, "none") ? "bind" : "defaults");
     const char *fault = host_make_dirs(a, job->path, 0750);
     return fault != NULL
                ? fault

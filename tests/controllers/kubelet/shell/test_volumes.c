@@ -275,6 +275,12 @@ static void only_one_pod_at_a_time_gets_a_volume_for_one_pod(void **state)
     assert_true(driver_has(driver, 1, 1));
     rig_delete_pod(r, "first");
     RIG_AWAIT(r, 30, rig_phase_is(r, "second", "Running"));
+
+    fake_break(driver, "NodeUnstageVolume", "", FAULT_FAILS);
+    rig_delete_pod(r, "second");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "second", "gone"));
+    add_pod(r, "third", "data");
+    RIG_AWAIT(r, 30, rig_phase_is(r, "third", "Running"));
 }
 
 static void a_second_pod_does_not_stage_again(void **state)
