@@ -120,6 +120,23 @@ const struct rpc_method dra_unprepare[DRA_N_VERSIONS] = {
     {DRA("v1beta1") "NodeUnprepareResources", claim_request, unprepare_reply},
 };
 
+static const char *const healths[] = {"Unknown", "Healthy", "Unhealthy", NULL};
+static const struct rpc_field device_name[] = {
+    RPC_ONE(1, "PoolName", STRING), RPC_ONE(2, "DeviceName", STRING), {0}};
+
+static const struct rpc_field device_health[] = {
+    RPC_NESTED(1, "device", device_name),
+    RPC_CHOICE(2, "health", healths),
+    RPC_ONE(4, "timeout_seconds", INT),
+    RPC_ONE(5, "message", STRING),
+    {0},
+};
+
+static const struct rpc_field health_reply[] = {RPC_LIST(1, "devices", device_health), {0}};
+
+const struct rpc_method dra_watch_health = {"/v1alpha1.DRAResourceHealth/NodeWatchResources", NULL,
+                                            health_reply};
+
 /* --- the pod-resources socket --- */
 
 static const struct rpc_field container_devices[] = {

@@ -128,13 +128,12 @@ static struct val *resource_of(struct arena *a, const char *driver, const struct
     return resource;
 }
 
-static void add_request(struct arena *a, struct val *out, const struct val *record,
-                        const char *request)
+static struct val *claim_of_request(struct arena *a, const struct val *record, const char *request)
 {
     if (record == NULL) {
-        return;
+        return NULL;
     }
-    struct val *claim = val_push(out, val_new_map(a));
+    struct val *claim = val_new_map(a);
     val_set_str(a, claim, "claim_name", val_str(record, "ClaimName"));
     val_set_str(a, claim, "claim_namespace", val_str(record, "Namespace"));
     struct val *resources = val_add(claim, "claim_resources", val_new_list(a));
@@ -145,25 +144,35 @@ static void add_request(struct arena *a, struct val *out, const struct val *reco
             }
         }
     }
+    return claim;
+}
+
+struct val *claim_of_use(struct arena *a, const struct val *list, const struct val *pod,
+                         const struct val *use)
+{
+    const char *name =
+        name_of(pod, val_find(val_at(pod, "spec.resourceClaims"), "name", val_str(use, "name")));
+    return claim_of_request(a,
+                            name != NULL ? claim_list_find(list, meta_namespace(pod), name) : NULL,
+                            val_str(use, "request"));
 }
 
 struct val *claims_of_container(struct arena *a, const struct val *list, const struct val *pod,
                                 const struct val *container)
 {
     struct val *out = val_new_list(a);
-    const char *namespace = meta_namespace(pod);
     VAL_EACH (use, val_at(container, "resources.claims")) {
-        const char *name = name_of(
-            pod, val_find(val_at(pod, "spec.resourceClaims"), "name", val_str(use, "name")));
-        add_request(a, out, name != NULL ? claim_list_find(list, namespace, name) : NULL,
-                    val_str(use, "request"));
+        struct val *claim = claim_of_use(a, list, pod, use);
+        if (claim != NULL) {
+            val_push(out, claim);
+        }
     }
     const struct val *extended = val_at(pod, "status.extendedResourceClaimStatus");
-    VAL_EACH (mapping, val_get(extended, "requestMappings")) {
+    const struct val *record =
+        claim_list_find(list, meta_namespace(pod), val_str(extended, "resourceClaimName"));
+    VAL_EACH (mapping, record != NULL ? val_get(extended, "requestMappings") : NULL) {
         if (val_str_is(mapping, "containerName", val_str(container, "name"))) {
-            add_request(a, out,
-                        claim_list_find(list, namespace, val_str(extended, "resourceClaimName")),
-                        val_str(mapping, "requestName"));
+            val_push(out, claim_of_request(a, record, val_str(mapping, "requestName")));
         }
     }
     return out;

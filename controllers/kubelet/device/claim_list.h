@@ -22,7 +22,11 @@ struct val *claim_record_of(struct arena *a, const struct val *claim);
 /* Fill the empty map `claims`: the names of the pod's ResourceClaims, each with whether the pod has
  * to own it. Returns NULL, or the fault if one has not been generated yet. */
 MUST_CHECK const char *claims_of_pod(struct arena *a, const struct val *pod, struct val *claims);
-/* The container's devices, as a list of DynamicResource of the pod-resources socket. */
+/* The devices of an element of a container's resources.claims, as a DynamicResource of the
+ * pod-resources socket. NULL: the claim has no record. */
+struct val *claim_of_use(struct arena *a, const struct val *list, const struct val *pod,
+                         const struct val *use);
+/* A list of those for all of the container's devices. */
 struct val *claims_of_container(struct arena *a, const struct val *list, const struct val *pod,
                                 const struct val *container);
 

@@ -129,11 +129,14 @@ static void on_list(void *arg, struct arena *a, const struct val *reply)
     DICT_EACH (entry, &by_id) {
         val_push(devices, val_clone(a, entry->value));
     }
+    bool is_news = !r->live || !val_equal(devices, r->devices);
     devices_keep(&r->devices, devices);
     if (!r->live) {
         r->live = true;
         r->k->devices->ledger_is_saved = false;
         plugins_wake(r->k);
+    }
+    if (is_news) {
         devices_wake_pods(r->k, a, r->name);
     }
     count(r->k, a);
@@ -157,6 +160,7 @@ static void watch_plugin(struct task *task, void *arg)
         log_warn(k->log, "a device plugin is gone", F_STR("resource", r->name),
                  F_STR("error", end.error));
         count(k, a);
+        devices_wake_pods(k, a, r->name);
         plugins_wake(k);
     }
     rpc_channel_destroy(&w->channel);

@@ -75,6 +75,7 @@ void node_devices_destroy(struct kubelet *k)
         device_resource_free(d->resources.entries[0].value);
     }
     dict_deinit(&d->resources);
+    dra_health_destroy(k);
     free(d->counts);
     free(d->ledger);
     free(d->first_capacity);

@@ -33,6 +33,9 @@ void node_devices_destroy(struct kubelet *k);
 /* Take the devices back that pods have kept beyond their end. */
 void node_devices_sweep(struct kubelet *k, struct task *task, struct arena *a);
 
+/* The allocatedResourcesStatus of the pod's containers, by their names. May be NULL. */
+const struct val *devices_health(const struct kubelet *k, struct arena *a, const struct val *pod);
+
 /* Before a sandbox: give each container its healthy devices of device plugins. */
 MUST_CHECK const char *devices_allocate(struct device_job *job);
 /* Before a container: add its "envs", "annotations", "mounts", "devices" and "CDI_devices" to the

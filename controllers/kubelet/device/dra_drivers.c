@@ -70,6 +70,7 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
     struct val *drivers = val_copy(a, d->drivers);
     const char *fault = d->slices_are_listed ? NULL : add_old_drivers(k, task, a, drivers);
     struct plugin_list present = dra_drivers(k, task, a);
+    dra_health_review(k, a, present);
     for (size_t i = 0; i < present.n; i++) {
         val_put(a, drivers, present.items[i].name, val_new_int(a, 0));
     }

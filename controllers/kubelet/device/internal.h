@@ -50,7 +50,8 @@ struct node_devices {
 
     struct val *claims; /* owned: see claim_list.h */
     bool claims_are_saved;
-    struct val *drivers; /* owned: by name, when it left; 0 while it is there */
+    struct val *drivers;        /* owned: by name, when it left; 0 while it is there */
+    struct dict health_watches; /* owned, by driver: see dra_health.c */
     bool slices_are_listed;
     uint64_t slice_pause_ms;
 };
@@ -83,6 +84,13 @@ void claims_sweep(struct kubelet *k, struct task *task, struct arena *a);
 
 /* dra_drivers.c: those that accept connections. */
 struct plugin_list dra_drivers(struct kubelet *k, struct task *task, struct arena *a);
+
+/* dra_health.c: follow these drivers, and let old reports expire. */
+void dra_health_review(struct kubelet *k, struct arena *a, struct plugin_list drivers);
+/* For an element of claim_resources: its "health" and "message", or NULL. */
+const struct val *dra_health_of(const struct kubelet *k, struct arena *a, const struct val *device);
+/* After the kubelet's tasks have ended. */
+void dra_health_destroy(struct kubelet *k);
 
 /* pod_resources.c */
 MUST_CHECK const char *pod_resources_start(struct kubelet *k, struct arena *a);

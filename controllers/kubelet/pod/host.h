@@ -23,7 +23,8 @@ struct pod_host {
 
     const struct val *node;
     const struct val *allocatable;
-    const struct val *devices; /* its keys are the resources of device plugins; may be NULL */
+    const struct val *devices;       /* its keys are the resources of device plugins; may be NULL */
+    const struct val *device_health; /* of the stepped pod's containers, by name; may be NULL */
     const char *const *ips;
     int64_t memory_bytes, swap_bytes;
     bool cgroup_v2, swap_accounting, apparmor;

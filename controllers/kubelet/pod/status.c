@@ -113,6 +113,8 @@ static struct val *container_status(const struct step *s, const struct slot *c)
         val_set_bool(a, c->status, "started", c->started);
     }
     val_set(a, c->status, "volumeMounts", mount_statuses(s, c));
+    val_set(a, c->status, "allocatedResourcesStatus",
+            val_clone(a, val_get(s->host->device_health, c->name)));
     if (c->latest != NULL) {
         val_set(a, c->status, "resources",
                 val_clone(a, c->running ? c->memory->applied.own : val_at(c->spec, "resources")));

@@ -119,7 +119,8 @@ struct fake *fake_csi_driver(struct rig *r, const char *name)
 static uint32_t list_devices(struct fake *f, const struct val *request, struct val *reply)
 {
     (void)request;
-    val_add(reply, "devices", rig_yaml(f->rig, "[{ID: d0, health: Healthy}]"));
+    const char *health = val_has(f->state, "is_ill") ? "Unhealthy" : "Healthy";
+    val_add(reply, "devices", rig_yaml(f->rig, "[{ID: d0, health: %s}]", health));
     return 0;
 }
 
@@ -166,6 +167,16 @@ static uint32_t unprepare(struct fake *f, const struct val *request, struct val 
     return 0;
 }
 
+static uint32_t report_health(struct fake *f, const struct val *request, struct val *reply)
+{
+    (void)request;
+    if (!val_has(f->state, "health")) {
+        return RPC_UNIMPLEMENTED;
+    }
+    val_add(reply, "devices", val_clone(f->rig->a, val_get(f->state, "health")));
+    return 0;
+}
+
 struct fake *fake_dra_driver(struct rig *r, const char *name)
 {
     static const struct fake_method methods[] = {
@@ -173,6 +184,7 @@ struct fake *fake_dra_driver(struct rig *r, const char *name)
         {&notify, NULL, false},
         {&dra_prepare[0], prepare, false},
         {&dra_unprepare[0], unprepare, false},
+        {&dra_watch_health, report_health, true},
         {0},
     };
     return create(r, name, "DRAPlugin", "v1.DRAPlugin", methods);

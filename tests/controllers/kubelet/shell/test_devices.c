@@ -21,6 +21,19 @@ static bool has_cpus(struct rig *r, const char *pod, const char *set)
     return val_str_is(runtime_running(r, pod), "config.linux.resources.cpuset_cpus", set);
 }
 
+static const struct val *health_in(struct rig *r, const char *pod, const char *resource)
+{
+    const struct val *status =
+        val_first(val_at(api_get(r, KUBE_RESOURCE(pods), pod), "status.containerStatuses"));
+    return val_first(val_get(
+        val_find(val_get(status, "allocatedResourcesStatus"), "name", resource), "resources"));
+}
+
+static bool has_health(struct rig *r, const char *pod, const char *resource, const char *health)
+{
+    return val_str_is(health_in(r, pod, resource), "health", health);
+}
+
 /* --- device plugins --- */
 
 /* Leaves the kubelet and the plugin stopped. */
@@ -65,6 +78,23 @@ static void a_container_keeps_its_device_though_the_checkpoint_lists_no_plugin(v
     rig_start(r, "");
     RIG_AWAIT(r, 400, runtime_running(r, "old") != NULL);
     assert_string_equal(device_of(r, "old"), "d0");
+}
+
+static void a_pod_shows_the_health_of_its_device(void **state)
+{
+    struct rig *r = *state;
+    struct fake *plugin = fake_device_plugin(r, GPU);
+    rig_start(r, "");
+    rig_pass(r, 2);
+    rig_add_pod(r, "p", "", "resources: {limits: {" GPU ": '1'}, requests: {" GPU ": '1'}}");
+    RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running") && has_health(r, "p", GPU, "Healthy"));
+    assert_string_equal(val_str(health_in(r, "p", GPU), "resourceID"), "d0");
+    fake_stop(plugin);
+    RIG_AWAIT(r, 2, has_health(r, "p", GPU, "Unknown"));
+    val_set_bool(r->a, plugin->state, "is_ill", true);
+    fake_start(plugin);
+    RIG_AWAIT(r, 5, has_health(r, "p", GPU, "Unhealthy"));
+    assert_non_null(runtime_running(r, "p"));
 }
 
 static void a_device_is_in_the_checkpoint_before_its_sandbox_is_made(void **state)
@@ -201,6 +231,38 @@ static void a_claim_that_may_be_prepared_is_unprepared_after_a_restart(void **st
     assert_int_equal(val_count(driver->state, "prepared"), 0);
 }
 
+static void the_health_of_a_claim_lasts_as_long_as_its_report(void **state)
+{
+    struct rig *r = *state;
+    struct fake *driver = fake_dra_driver(r, "cards");
+    rig_start(r, "");
+    add_pod_with_claim(r);
+    rig_pass(r, 60);
+    assert_true(has_health(r, "p", "claim:c", "Unknown"));
+    assert_string_equal(val_str(health_in(r, "p", "claim:c"), "resourceID"), "example.com/card=d0");
+    assert_int_equal(fake_count(driver, "NodeWatchResources", ""), 1);
+
+    fake_stop(driver);
+    rig_pass(r, 2);
+    val_add(driver->state, "health",
+            rig_yaml(r,
+                     "[{device: {PoolName: p, DeviceName: d0}, health: Unhealthy, "
+                     "timeout_seconds: 100, message: '%01023d\u00e9'}]",
+                     0));
+    fake_start(driver);
+    RIG_AWAIT(r, 5, has_health(r, "p", "claim:c", "Unhealthy"));
+    assert_int_equal(val_slice(health_in(r, "p", "claim:c"), "message").len, 1023);
+    rig_pass(r, 90);
+    assert_true(has_health(r, "p", "claim:c", "Unhealthy"));
+    RIG_AWAIT(r, 30, has_health(r, "p", "claim:c", "Unknown"));
+    assert_false(val_has(health_in(r, "p", "claim:c"), "message"));
+
+    fake_restart(driver);
+    RIG_AWAIT(r, 15, has_health(r, "p", "claim:c", "Unhealthy"));
+    fake_stop(driver);
+    RIG_AWAIT(r, 2, has_health(r, "p", "claim:c", "Unknown"));
+}
+
 static void a_preparation_that_hangs_is_repeated(void **state)
 {
     struct rig *r = *state;
@@ -258,6 +320,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         RIG_CASE(a_container_awaits_its_device_when_the_checkpoint_is_damaged),
         RIG_CASE(a_container_keeps_its_device_though_the_checkpoint_lists_no_plugin),
+        RIG_CASE(a_pod_shows_the_health_of_its_device),
         RIG_CASE(a_device_is_in_the_checkpoint_before_its_sandbox_is_made),
         RIG_CASE(a_new_pod_awaits_its_device_when_the_checkpoint_is_missing),
         RIG_CASE(a_second_restart_does_not_end_the_wait_for_a_plugin),
@@ -265,6 +328,7 @@ int main(void)
         RIG_CASE(a_plugin_that_restarts_during_an_allocation_is_asked_again),
         RIG_CASE(of_two_plugins_the_newer_counts_though_it_answers_first),
         RIG_CASE(a_claim_that_may_be_prepared_is_unprepared_after_a_restart),
+        RIG_CASE(the_health_of_a_claim_lasts_as_long_as_its_report),
         RIG_CASE(a_preparation_that_hangs_is_repeated),
         RIG_CASE(a_hung_container_delays_only_one_start_with_its_own_cpus),
         RIG_CASE(the_state_of_the_static_policy_goes_with_it),
