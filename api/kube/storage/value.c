@@ -63,6 +63,25 @@ static struct val *parse_value(struct arena *a, const struct kube_resource *reso
     return kube_json_parse_stored(a, value, NULL);
 }
 
+static bool holds_null(const struct val *v)
+{
+    VAL_EACH (child, v) {
+        if (child->type == VAL_NULL || holds_null(child)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A copy is checked, because the check drops the fields whose feature gate is off. kube-apiserver
+ * stores no null element in a kind that has such fields, so a tree with one is mended in place. */
+static const char *check_types(struct arena *a, struct val *object, const struct kube_type *type)
+{
+    (void)!kube_normalize(a, object, NULL, NULL); /* resolves repeated keys, and cannot fail */
+    kube_drop_zeros(object, type);
+    return kube_normalize(a, holds_null(object) ? object : val_clone(a, object), type, NULL);
+}
+
 /* Returns NULL or the fault. Defaults and conversions rely on the types of the fields, which only
  * the protobuf reader has `checked`. */
 static const char *upgrade_built_in(struct arena *a, const struct kube_resource *resource,
@@ -73,7 +92,7 @@ static const char *upgrade_built_in(struct arena *a, const struct kube_resource 
     }
     const struct kube_type *type = kube_type_of_kind(val_str(object, "apiVersion"), resource->kind);
     type = type != NULL ? type : resource->stored->type;
-    const char *fault = checked ? NULL : kube_normalize(a, val_clone(a, object), type, NULL);
+    const char *fault = checked ? NULL : check_types(a, object, type);
     if (fault == NULL) {
         kube_drop_zeros(object, type);
         kube_apply_defaults(a, type, object);
