@@ -202,6 +202,16 @@ static void hear_candidate(struct raft *r, const struct raft_message *m)
     end_if_all_heard(r);
 }
 
+/* The log that was heard of may belong to another history, and then no leader up to its term sends
+ * it. Any entry of a later term satisfies the bound, so such a leader is made to start one. */
+static void outbid_heard_log(struct raft *r, const struct raft_message *m)
+{
+    if (r->lost_index != 0 && is_from_leader(m) && m->term <= r->lost_term &&
+        r->term <= r->lost_term) {
+        raft_become_follower(r, r->lost_term + 1, RAFT_NONE);
+    }
+}
+
 void raft_doubt_followed(struct raft *r, uint64_t commit)
 {
     if (r->doubt.kind == RAFT_DOUBT_UNPROVEN && raft_log_matches(&r->log, commit, r->term)) {
@@ -307,6 +317,8 @@ bool raft_doubt_admits(struct raft *r, const struct raft_message *m)
     }
     switch (r->doubt.kind) {
     case RAFT_DOUBT_NONE:
+        outbid_heard_log(r, m);
+        return true;
     case RAFT_DOUBT_FOUNDER:
         return true;
     case RAFT_DOUBT_UNPROVEN:

@@ -204,6 +204,22 @@ static void an_unproven_member_votes_for_the_longest_log_or_after_a_wait(void **
     stop(&f);
 }
 
+static void a_leader_that_may_lack_the_longest_log_starts_a_later_term(void **state)
+{
+    (void)state;
+    struct fixture f = start(RAFT_DOUBT_UNPROVEN, 2, 3);
+    struct raft_message longer = vote(4, 3, 59, 0);
+    longer.from = THIRD;
+    assert_false(promises(&f, longer));
+    assert_false(promises(&f, vote(3, 2, 4, 0)));
+    (void)promises(&f, heartbeat(3, 0));
+    struct raft_status status;
+    raft_status(f.raft, &status);
+    assert_int_equal(status.hard_state.term, 4);
+    assert_true(promises(&f, append(4, 2, 4)));
+    stop(&f);
+}
+
 static void a_heartbeat_does_not_commit_the_tail_of_an_older_copy(void **state)
 {
     (void)state;
@@ -226,6 +242,7 @@ int main(void)
         cmocka_unit_test(one_message_decides),
         cmocka_unit_test(a_lost_member_heals_above_the_confirmed_term),
         cmocka_unit_test(an_unproven_member_votes_for_the_longest_log_or_after_a_wait),
+        cmocka_unit_test(a_leader_that_may_lack_the_longest_log_starts_a_later_term),
         cmocka_unit_test(a_heartbeat_does_not_commit_the_tail_of_an_older_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
