@@ -202,6 +202,12 @@ class Pods(PodsCase):
         self.assertIn(b'kubelet_terminated_containers_total{container_type="container",'
                       b'exit_code="139",reason="Error"} 1\n', self.node.ok("GET", "/metrics"))
 
+    def test_a_start_that_fails_is_counted_with_its_reason(self):
+        self.create(pod("bogus", container={"command": ["bogus"]}, restartPolicy="Never"))
+        wait_for(lambda: self.get("bogus")["status"]["phase"] == "Failed")
+        self.assertIn(b'kubelet_started_containers_errors_total{code="RunContainerError",'
+                      b'container_type="container"} ', self.node.ok("GET", "/metrics"))
+
     def test_a_body_that_breaks_off_fails_neither_a_hook_nor_a_probe(self):
         asked = []
 

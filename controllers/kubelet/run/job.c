@@ -47,6 +47,46 @@ static void record_times(const struct pod_job *job, uint64_t began_ns)
     }
 }
 
+static void count(const struct pod_job *job, const char *what, const char *help, const char *labels,
+                  bool happened)
+{
+    const char *name = str_printf(job->a, "kubelet_started_%s_total", what);
+    counter_add(metrics_counter(job->k->metrics, name, help, labels), happened);
+}
+
+static const char *type_label(const struct pod_job *job)
+{
+    const char *name = job->action.container;
+    return val_find(val_at(job->pod, "spec.containers"), "name", name) != NULL ? "container"
+           : val_find(val_at(job->pod, "spec.initContainers"), "name", name) != NULL
+               ? "init_container"
+               : "ephemeral_container";
+}
+
+static void count_start(const struct pod_job *job)
+{
+    bool failed = job->outcome.fault != NULL && !job->canceled;
+    bool is_pod = job->action.kind == POD_RUN_SANDBOX;
+    if (is_pod) {
+        count(job, "pods", "Attempts to start a sandbox", NULL, true);
+        count(job, "pods_errors", "Sandboxes that failed to start", NULL, failed);
+    } else {
+        const char *type = str_printf(job->a, "container_type=\"%s\"", type_label(job));
+        count(job, "containers", "Attempts to start a container", type, true);
+        if (failed) {
+            count(job, "containers_errors", "Containers that failed to start",
+                  str_printf(job->a, "code=\"%s\",%s", str_or(job->outcome.reason, ""), type),
+                  true);
+        }
+    }
+    if (!val_bool_or(job->pod, "spec.hostUsers", true)) {
+        count(job, "user_namespaced_pods", "Attempts to start a sandbox with a user namespace",
+              NULL, is_pod);
+        count(job, "user_namespaced_pods_errors", "Failed starts in pods with a user namespace",
+              NULL, failed);
+    }
+}
+
 static void run(struct task *task, void *arg)
 {
     struct pod_job *job = arg;
@@ -55,6 +95,9 @@ static void run(struct task *task, void *arg)
     uint64_t began_ns = node_timing_begin();
     job->outcome.fault = kinds[kind].run(job);
     record_times(job, began_ns);
+    if (starts(kind)) {
+        count_start(job);
+    }
     if (job->outcome.fault != NULL && kind != POD_PROBE && !job->canceled) {
         log_warn(job->k->log, "an action for a pod failed",
                  F_STR("pod", meta_key(job->a, job->pod)), F_STR("action", kinds[kind].name),
