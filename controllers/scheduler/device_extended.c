@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "api/kube/object/json.h"
+#include "api/kube/object/quota.h"
 #include "base/hash.h"
 #include "controllers/scheduler/devices.h"
 
@@ -174,8 +175,8 @@ struct val *extended_draft(struct cycle *c, const struct sched_node *node, struc
                 str_printf(a, "%.*s-extended-resources-%08" PRIx32, stem, meta_name(pod),
                            (uint32_t)hash64(text, strlen(text))));
     val_set_str(a, claim, "metadata.namespace", c->pod->namespace);
-    val_put(a, val_ensure(a, claim, "metadata.annotations", VAL_MAP),
-            "resource.kubernetes.io/extended-resource-claim", val_new_str(a, "true"));
+    val_put(a, val_ensure(a, claim, "metadata.annotations", VAL_MAP), ANNOTATION_EXTENDED_CLAIM,
+            val_new_str(a, "true"));
     struct val *owner = meta_controller_reference(a, pod);
     val_remove(owner, "blockOwnerDeletion"); /* as upstream */
     val_append(a, claim, "metadata.ownerReferences", owner);

@@ -116,6 +116,33 @@ class Admission(unittest.TestCase):
         self.assertEqual(collections.Counter(codes), {201: 20, 403: 30})
         self.assertEqual(self.api.ok("GET", f"{quotas}/q")["status"]["used"], hard)
 
+    def test_a_claim_cannot_get_around_the_quota_of_an_extended_resource(self):
+        devices, quotas = "/apis/resource.k8s.io/v1", f"{self.core}/resourcequotas"
+        claims = f"{devices}/namespaces/{self.namespace}/resourceclaims"
+        name = "requests.example.com/gpu"
+        self.api.ok("POST", f"{devices}/deviceclasses", {
+            "metadata": {"name": "gpu"}, "spec": {"extendedResourceName": "example.com/gpu"}})
+        self.api.ok("POST", quotas, {"metadata": {"name": "q"}, "spec": {"hard": {name: "3"}}})
+        self.api.ok("PATCH", f"{quotas}/q/status",
+                    {"status": {"hard": {name: "3"}, "used": {name: "0"}}})
+
+        def claim(count, **metadata):
+            request = {"name": "r", "exactly": {"deviceClassName": "gpu", "count": count}}
+            return {"metadata": metadata, "spec": {"devices": {"requests": [request]}}}
+
+        dry_run = f"{claims}?dryRun=All"
+        wait_for(lambda: self.api.call("POST", dry_run, claim(4, name="c"))[0] == 403)
+        container = {"name": "c", "image": "i", "resources": {"limits": {"example.com/gpu": "2"}}}
+        owner = self.api.ok("POST", self.pods, pod(containers=[container]))["metadata"]
+        of_pod = {"annotations": {"resource.kubernetes.io/extended-resource-claim": "true"},
+                  "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "controller": True,
+                                       "name": owner["name"], "uid": owner["uid"]}]}
+        self.api.ok("POST", claims, claim(2, name="first", **of_pod))
+        self.assert_refused(self.api.call("POST", claims, claim(2, name="second", **of_pod)),
+                            f"requested: {name}=2, used: {name}=2, limited: {name}=3")
+        self.api.ok("POST", claims, claim(1, name="plain"))
+        self.assertEqual(self.api.ok("GET", f"{quotas}/q")["status"]["used"], {name: "3"})
+
     def test_events_are_limited_for_each_key(self):
         path = pathlib.Path(self.plane.dir, "events.json")
         limits = [{"type": "Server", "qps": 10000, "burst": 10000},

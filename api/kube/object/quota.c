@@ -11,6 +11,7 @@
 #define STORAGE_CLASS ".storageclass.storage.k8s.io/"
 #define DEVICES ".deviceclass.resource.k8s.io/devices"
 #define DEVICE_CLASS_RESOURCE "deviceclass.resource.kubernetes.io/"
+#define CLAIM_OF_POD "status.extendedResourceClaimStatus.resourceClaimName"
 #define DEVICES_OF_MODE_ALL 32 /* the most that one claim can be given */
 
 static const char *const compute_resources[] = {"cpu", "memory", "ephemeral-storage", NULL};
@@ -176,7 +177,8 @@ static bool claim_in_scope(const struct val *claim, const char *scope, const str
 
 static bool devices_count(const char *name)
 {
-    return str_ends(name, DEVICES);
+    const char *resource = behind(name, "requests.");
+    return str_ends(name, DEVICES) || (is_counted_request(resource) && !has_short_name(resource));
 }
 
 static struct val *devices_of(struct arena *a, const struct val *request)
@@ -254,6 +256,71 @@ struct val *quota_usage(struct arena *a, const char *group, const char *plural,
         evaluator->add_usage(a, object, usage);
     }
     return usage;
+}
+
+void quota_add_class(struct dict *provided, const struct val *class)
+{
+    const struct val *resource = val_at(class, "spec.extendedResourceName");
+    if (resource != NULL) {
+        dict_put(provided, val_slice(class, "metadata.name"), (void *)resource->string);
+    }
+}
+
+struct val *quota_extended_usage(struct arena *a, const struct val *claim,
+                                 const struct dict *provided, const struct val *payer,
+                                 int64_t now_us)
+{
+    struct val *devices = val_new_map(a);
+    add_devices(a, claim, devices);
+    struct val *usage = val_new_map(a);
+    VAL_EACH (amount, devices) {
+        struct slice class = slice_of(amount->key, val_key(amount).len - strlen(DEVICES));
+        const char *resource = dict_get(provided, class);
+        if (resource != NULL) {
+            struct val *both = val_new_map(a);
+            quantities_put(a, both, str_printf(a, "requests.%s", resource), quantity_of(amount));
+            quantities_put(
+                a, both,
+                str_printf(a, "requests." DEVICE_CLASS_RESOURCE "%s", str_of_slice(a, class)),
+                quantity_of(amount));
+            quantities_add(a, usage, both);
+        }
+    }
+    if (payer != NULL) {
+        quantities_sub(a, usage, quota_usage(a, "", "pods", payer, now_us));
+    }
+    struct val *unpaid = val_new_map(a);
+    VAL_EACH (amount, usage) {
+        if (quantity_sign(quantity_of(amount)) > 0) {
+            val_add(unpaid, amount->key, val_clone(a, amount));
+        }
+    }
+    return unpaid;
+}
+
+const char *quota_claim_pod(const struct val *claim)
+{
+    bool is_extended =
+        str_eq(str_or(meta_annotation(claim, ANNOTATION_EXTENDED_CLAIM), ""), "true");
+    const struct val *owner = is_extended ? meta_controller(claim) : NULL;
+    return val_str_is(owner, "kind", "Pod") ? val_str(owner, "name") : NULL;
+}
+
+bool quota_pod_may_pay(const struct val *pod, const struct val *claim)
+{
+    return pod != NULL && meta_is_controlled_by(claim, pod) &&
+           (!val_has(pod, CLAIM_OF_POD) || val_str_is(pod, CLAIM_OF_POD, meta_name(claim)));
+}
+
+bool quota_pod_prefers(const struct val *pod, const struct val *other, const struct val *claim)
+{
+    if (val_has(pod, CLAIM_OF_POD) || quota_claim_pod(other) == NULL ||
+        !meta_is_controlled_by(other, pod)) {
+        return false;
+    }
+    int64_t lead = timestamp_at(claim, "metadata.creationTimestamp") -
+                   timestamp_at(other, "metadata.creationTimestamp");
+    return lead > 0 || (lead == 0 && strcmp(meta_name(other), meta_name(claim)) < 0);
 }
 
 bool quota_in_scope(const struct val *quota, const char *group, const char *plural,

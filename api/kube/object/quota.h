@@ -9,6 +9,9 @@
 #define API_KUBE_OBJECT_QUOTA_H
 
 #include "api/kube/object/val.h"
+#include "base/dict.h"
+
+#define ANNOTATION_EXTENDED_CLAIM "resource.kubernetes.io/extended-resource-claim"
 
 /* Do objects of this resource count against the quota name? */
 bool quota_counts(const char *group, const char *plural, const char *name);
@@ -16,6 +19,19 @@ bool quota_counts(const char *group, const char *plural, const char *name);
  * deletion is overdue at `now_us`, uses only count/pods. */
 struct val *quota_usage(struct arena *a, const char *group, const char *plural,
                         const struct val *object, int64_t now_us);
+/* Note the extended resource that a DeviceClass provides, if any. `provided` borrows from it. */
+void quota_add_class(struct dict *provided, const struct val *class);
+/* What a ResourceClaim uses beyond quota_usage: the extended resources that its classes provide.
+ * The requests of `payer`, a pod or NULL, are counted already. */
+struct val *quota_extended_usage(struct arena *a, const struct val *claim,
+                                 const struct dict *provided, const struct val *payer,
+                                 int64_t now_us);
+/* The name of the pod for whose extended resources the claim says it was made, or NULL. */
+const char *quota_claim_pod(const struct val *claim);
+/* Is `pod`, which may be NULL, the claim's controller, with no other claim in its status? */
+bool quota_pod_may_pay(const struct val *pod, const struct val *claim);
+/* A pod pays for one claim. Until its status names one, does `other` come before `claim`? */
+bool quota_pod_prefers(const struct val *pod, const struct val *other, const struct val *claim);
 /* Is the object within every scope of the ResourceQuota? True for a quota without scopes. */
 bool quota_in_scope(const struct val *quota, const char *group, const char *plural,
                     const struct val *object);

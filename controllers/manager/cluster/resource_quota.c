@@ -33,6 +33,32 @@ static struct val *usage_of(struct arena *a, int64_t now_us, const struct val *q
                : NULL;
 }
 
+static const struct val *payer_of(struct sync *s, struct arena *a, const struct val *claim)
+{
+    const char *name = quota_claim_pod(claim);
+    const struct val *pod =
+        name != NULL ? cached_get(s->cache, KUBE_RESOURCE(pods), s->namespace, name) : NULL;
+    if (!quota_pod_may_pay(pod, claim)) {
+        return NULL;
+    }
+    OBJECTS_EACH (other,
+                  cached_owned_by(s->cache, a, KUBE_RESOURCE(resourceclaims), meta_uid(pod))) {
+        if (quota_pod_prefers(pod, other, claim)) {
+            return NULL;
+        }
+    }
+    return pod;
+}
+
+static struct dict provided_resources(struct sync *s)
+{
+    struct dict provided = {.arena = s->arena};
+    OBJECTS_EACH (class, cached_list(s->cache, s->arena, KUBE_RESOURCE(deviceclasses), "")) {
+        quota_add_class(&provided, class);
+    }
+    return provided;
+}
+
 /* `sums` holds a struct quantity for each name of the quota that some resource counts against. */
 static void count_resource(struct sync *s, const struct val *quota,
                            const struct kube_resource *resource, struct dict *sums)
@@ -43,9 +69,17 @@ static void count_resource(struct sync *s, const struct val *quota,
             dict_put(sums, val_key(limit), xarena_calloc(s->arena, 1, sizeof(struct quantity)));
         }
     }
+    bool are_claims = resource == KUBE_RESOURCE(resourceclaims);
+    struct dict provided = are_claims ? provided_resources(s) : (struct dict){0};
     struct arena *scratch = xarena_create(0);
     OBJECTS_EACH (object, cached_list(s->cache, s->arena, resource, s->namespace)) {
-        VAL_EACH (amount, usage_of(scratch, s->now_us, quota, resource, object)) {
+        struct val *usage = usage_of(scratch, s->now_us, quota, resource, object);
+        if (are_claims && usage != NULL) {
+            quantities_add(scratch, usage,
+                           quota_extended_usage(scratch, object, &provided,
+                                                payer_of(s, scratch, object), s->now_us));
+        }
+        VAL_EACH (amount, usage) {
             struct quantity *sum = dict_get(sums, val_key(amount));
             if (sum != NULL) {
                 *sum = quantity_add(*sum, quantity_of(amount));
@@ -107,6 +141,19 @@ static void on_quota(struct sync *s, const struct val *before, const struct val 
     }
 }
 
+static void on_device_class(struct sync *s, const struct val *before, const struct val *after)
+{
+    const char *path = "spec.extendedResourceName";
+    if (val_equal(val_at(before, path), val_at(after, path))) {
+        return;
+    }
+    OBJECTS_EACH (quota, cached_list(s->cache, s->arena, KUBE_RESOURCE(resourcequotas), "")) {
+        if (is_limited(quota, KUBE_RESOURCE(resourceclaims))) {
+            sync_enqueue_at(s, meta_key(s->arena, quota), s->now_us + BATCH_US);
+        }
+    }
+}
+
 static void on_content(struct sync *s, const struct val *before, const struct val *after)
 {
     if (!s->resource->namespaced) {
@@ -129,9 +176,13 @@ static void on_content(struct sync *s, const struct val *before, const struct va
 
 /* Objects of other resources are only counted, so their metadata is enough. */
 static const struct controller_watch watches[] = {
-    {KUBE_RESOURCE(resourcequotas), on_quota}, {KUBE_RESOURCE(pods), NULL},
-    {KUBE_RESOURCE(services), NULL},           {KUBE_RESOURCE(persistentvolumeclaims), NULL},
-    {KUBE_RESOURCE(resourceclaims), NULL},     {0},
+    {KUBE_RESOURCE(resourcequotas), on_quota},
+    {KUBE_RESOURCE(pods), NULL},
+    {KUBE_RESOURCE(services), NULL},
+    {KUBE_RESOURCE(persistentvolumeclaims), NULL},
+    {KUBE_RESOURCE(resourceclaims), NULL},
+    {KUBE_RESOURCE(deviceclasses), on_device_class},
+    {0},
 };
 
 const struct controller resource_quota_controller = {

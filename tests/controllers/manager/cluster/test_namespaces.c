@@ -108,6 +108,40 @@ static void a_new_object_does_not_undo_what_admission_has_reserved(void **state)
     assert_string_equal(world_column(w, "resourcequotas", "", "status.used.pods"), "0");
 }
 
+static void put_claim_of_web(struct world *w, const char *name)
+{
+    world_put(
+        w,
+        "{kind: ResourceClaim, metadata: {name: %s, ownerReferences: [{apiVersion: v1, kind: Pod,"
+        " name: web, uid: web, controller: true}],"
+        " annotations: {resource.kubernetes.io/extended-resource-claim: 'true'}},"
+        " spec: {devices: {requests: [{name: r, exactly: {deviceClassName: gpu, count: 3}}]}}}",
+        name);
+}
+
+static void a_claim_uses_the_extended_resource_that_its_pod_has_not_paid_for(void **state)
+{
+    struct world *w = *state;
+    world_put(w,
+              "{kind: DeviceClass, metadata: {name: gpu}, spec: {extendedResourceName: a.io/g}}");
+    world_put(w, "{kind: Pod, metadata: {name: web, uid: web},"
+                 " spec: {containers: [{name: c, image: i, resources: {limits: {a.io/g: '2'}}}]}}");
+    world_put(w,
+              "{kind: ResourceQuota, metadata: {name: q}, spec: {hard: {requests.a.io/g: '9'}}}");
+    put_claim_of_web(w, "first");
+    world_advance(w, 1);
+    assert_string_equal(world_column(w, "resourcequotas", "", "status.used"),
+                        "{\"requests.a.io/g\":\"3\"}");
+    put_claim_of_web(w, "second");
+    world_advance(w, 1);
+    assert_string_equal(world_column(w, "resourcequotas", "", "status.used"),
+                        "{\"requests.a.io/g\":\"6\"}");
+    world_patch(w, "deviceclasses/gpu", "{spec: {extendedResourceName: a.io/other}}");
+    world_advance(w, 1);
+    assert_string_equal(world_column(w, "resourcequotas", "", "status.used"),
+                        "{\"requests.a.io/g\":\"2\"}");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -116,6 +150,7 @@ int main(void)
         WORLD_TEST(a_failure_holds_the_namespace_and_is_reported_once),
         WORLD_TEST(a_new_namespace_of_the_same_name_is_not_emptied),
         WORLD_TEST(a_new_object_does_not_undo_what_admission_has_reserved),
+        WORLD_TEST(a_claim_uses_the_extended_resource_that_its_pod_has_not_paid_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
