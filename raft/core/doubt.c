@@ -183,7 +183,7 @@ static void end_if_all_heard(struct raft *r)
     }
     if (all) {
         announce(r);
-        (void)raft_require_log(r, d->longest_term, d->longest_index);
+        r->lost_is_heard = raft_require_log(r, d->longest_term, d->longest_index);
         end(r);
     }
 }

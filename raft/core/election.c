@@ -134,6 +134,7 @@ void raft_check_recovered(struct raft *r)
     if (r->lost_index != 0 && raft_log_term(&r->log, last, &term) && reaches(term, last, r)) {
         r->lost_index = 0;
         r->lost_term = 0;
+        r->lost_is_heard = false;
     }
 }
 

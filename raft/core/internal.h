@@ -250,7 +250,7 @@ struct raft_doubt_state {
 };
 
 struct raft {
-    struct buf *first_entry; /* owned; see raft_set_first_entry */
+    struct buf *first_entry;   /* owned; see raft_set_first_entry */
     struct raft_config config; /* pointers to borrowed start state are cleared */
     uint64_t id;
     uint64_t term;
@@ -261,6 +261,7 @@ struct raft {
     uint64_t transferee;
     uint64_t lost_term; /* suspect: the log once reached this far; lost_index 0: it is sound */
     uint64_t lost_index;
+    bool lost_is_heard; /* that end is another voter's, and no file holds it */
     struct raft_doubt_state doubt;
     uint64_t credited;           /* the leader counts on this log at least up to here */
     uint64_t pending_conf_index; /* no conf change is proposed while it is above applied */

@@ -130,51 +130,7 @@ static struct kube_status *check_measurable(const struct kube_admission *ad,
     return NULL;
 }
 
-/* The store is read, because the pod and its other claims may be newer than any view. */
-static struct kube_status *find_payer(const struct kube_admission *ad, struct val **out)
-{
-    const char *name = quota_claim_pod(ad->object);
-    struct val *pod = NULL;
-    struct kube_status *failure =
-        name == NULL ? NULL
-                     : storage_get_tree(STORAGE_CALL(ad->request), KUBE_RESOURCE(pods),
-                                        ad->namespace, name, &pod);
-    if (failure != NULL || !quota_pod_may_pay(pod, ad->object)) {
-        return kube_status_is(failure, "NotFound") ? NULL : failure;
-    }
-    struct val *claims = NULL;
-    failure =
-        storage_list(STORAGE_CALL(ad->request), ad->request->resource, ad->namespace, &claims);
-    VAL_EACH (other, claims) {
-        if (quota_pod_prefers(pod, other, ad->object)) {
-            return NULL;
-        }
-    }
-    *out = pod;
-    return failure;
-}
-
-static struct kube_status *extended_usage(const struct kube_admission *ad, struct val **out)
-{
-    if (!admit_is(ad, KUBE_RESOURCE(resourceclaims), "")) {
-        return NULL;
-    }
-    struct val *classes = NULL;
-    struct val *payer = NULL;
-    struct kube_status *failure =
-        storage_list(STORAGE_CALL(ad->request), KUBE_RESOURCE(deviceclasses), "", &classes);
-    failure = failure != NULL ? failure : find_payer(ad, &payer);
-    struct dict provided = {.arena = ad->arena};
-    VAL_EACH (class, classes) {
-        quota_add_class(&provided, class);
-    }
-    *out = quota_extended_usage(ad->arena, ad->object, &provided, payer,
-                                kube_now_us(ad->request->server));
-    return failure;
-}
-
-static struct dict added_usage(const struct kube_admission *ad, const struct val *quota,
-                               const struct val *extended)
+static struct dict added_usage(const struct kube_admission *ad, const struct val *quota)
 {
     int64_t now_us = kube_now_us(ad->request->server);
     struct val *usage = quota_usage(ad->arena, ad->group, ad->plural, ad->object, now_us);
@@ -182,16 +138,14 @@ static struct dict added_usage(const struct kube_admission *ad, const struct val
         quantities_sub(ad->arena, usage,
                        quota_usage(ad->arena, ad->group, ad->plural, ad->old, now_us));
     }
-    quantities_add(ad->arena, usage, extended);
     return dict_of_members(ad->arena, usage);
 }
 
 /* Raise status.used of a quota that has passed check_measurable. */
-static struct kube_status *charge(const struct kube_admission *ad, struct val *quota,
-                                  const struct val *extended, bool *changed)
+static struct kube_status *charge(const struct kube_admission *ad, struct val *quota, bool *changed)
 {
     struct arena *a = ad->arena;
-    struct dict added = added_usage(ad, quota, extended);
+    struct dict added = added_usage(ad, quota);
     struct dict all_used = dict_of_members(a, val_at(quota, "status.used"));
     struct dict all_hard = dict_of_members(a, val_at(quota, "status.hard"));
     struct {
@@ -225,11 +179,8 @@ static struct kube_status *charge_all(const struct kube_admission *ad)
 {
     const struct kube_resource *resource = KUBE_RESOURCE(resourcequotas);
     struct val *quotas = NULL;
-    struct val *extended = NULL;
-    struct kube_status *failure = extended_usage(ad, &extended);
-    failure = failure != NULL
-                  ? failure
-                  : storage_list(STORAGE_CALL(ad->request), resource, ad->namespace, &quotas);
+    struct kube_status *failure =
+        storage_list(STORAGE_CALL(ad->request), resource, ad->namespace, &quotas);
     VAL_EACH (quota, quotas) {
         failure = failure != NULL ? failure : check_measurable(ad, quota, limited_names(ad, quota));
     }
@@ -239,7 +190,7 @@ static struct kube_status *charge_all(const struct kube_admission *ad)
     for (struct val *quota = val_first(quotas); quota != NULL && failure == NULL;
          quota = quota->next) {
         bool changed = false;
-        failure = charge(ad, quota, extended, &changed);
+        failure = charge(ad, quota, &changed);
         if (changed) {
             changes[n_changes] =
                 (struct storage_change){.action = STORAGE_PUT,

@@ -194,6 +194,15 @@ static void an_unproven_member_votes_for_the_longest_log_or_after_a_wait(void **
     assert_false(promises(&f, longer));
     assert_false(promises(&f, vote(3, 2, 4, 0)));
     assert_true(promises(&f, longer));
+    /* After a restart it listens again, unless it has that log by then. */
+    assert_int_equal(raft_doubt_of_vote(f.stored_vote), RAFT_DOUBT_UNPROVEN);
+    struct raft_entry entry = {.index = 5, .term = 4};
+    struct raft_message rest = append(4, 2, 4);
+    rest.from = THIRD;
+    rest.entries = &entry;
+    rest.n_entries = 1;
+    assert_true(promises(&f, rest));
+    assert_int_equal(f.stored_vote, THIRD);
     stop(&f);
 
     f = start(RAFT_DOUBT_UNPROVEN, 2, 3);
