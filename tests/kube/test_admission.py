@@ -138,7 +138,9 @@ class Admission(unittest.TestCase):
                   "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "controller": True,
                                        "name": owner["name"], "uid": owner["uid"]}]}
         self.api.ok("POST", claims, claim(2, name="first", **of_pod))
-        self.assert_refused(self.api.call("POST", claims, claim(2, name="second", **of_pod)),
+        second = claim(2, name="second", **of_pod)
+        wait_for(lambda: self.api.call("POST", dry_run, second)[0] == 403)
+        self.assert_refused(self.api.call("POST", claims, second),
                             f"requested: {name}=2, used: {name}=2, limited: {name}=3")
         self.api.ok("POST", claims, claim(1, name="plain"))
         self.assertEqual(self.api.ok("GET", f"{quotas}/q")["status"]["used"], {name: "3"})

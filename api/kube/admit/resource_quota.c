@@ -61,13 +61,26 @@ static bool can_raise_usage(const struct kube_admission *ad)
            admit_is(ad, KUBE_RESOURCE(persistentvolumeclaims), "");
 }
 
+/* For a ResourceClaim, the result of quota_extended_usage. NULL while that is unknown. */
+static const struct val *extended_usage(const struct kube_admission *ad)
+{
+    return *ad->memo;
+}
+
+static bool counts(const struct kube_admission *ad, const struct val *hard)
+{
+    return extended_usage(ad) != NULL && str_starts(hard->key, "requests.")
+               ? val_get(extended_usage(ad), hard->key) != NULL
+               : quota_counts(ad->group, ad->plural, hard->key);
+}
+
 /* The sorted names in status.hard that the object counts against. */
 static struct val *limited_names(const struct kube_admission *ad, const struct val *quota)
 {
     struct val *names = val_new_list(ad->arena);
     if (quota_in_scope(quota, ad->group, ad->plural, ad->object)) {
         VAL_EACH (hard, val_at(quota, "status.hard")) {
-            if (quota_counts(ad->group, ad->plural, hard->key)) {
+            if (counts(ad, hard)) {
                 words_add(ad->arena, names, hard->key);
             }
         }
@@ -138,6 +151,7 @@ static struct dict added_usage(const struct kube_admission *ad, const struct val
         quantities_sub(ad->arena, usage,
                        quota_usage(ad->arena, ad->group, ad->plural, ad->old, now_us));
     }
+    quantities_add(ad->arena, usage, extended_usage(ad));
     return dict_of_members(ad->arena, usage);
 }
 
@@ -238,6 +252,54 @@ static struct kube_status *charge_in_turn(const struct kube_admission *ad)
     return failure;
 }
 
+/* The pod comes from the store, because a view of all pods is large. */
+static struct kube_status *find_payer(struct kube_admission *ad, struct val **out)
+{
+    const char *name = quota_claim_pod(ad->object);
+    struct val *pod = NULL;
+    struct kube_status *failure =
+        name == NULL ? NULL
+                     : storage_get_tree(STORAGE_CALL(ad->request), KUBE_RESOURCE(pods),
+                                        ad->namespace, name, &pod);
+    if (failure != NULL || !quota_pod_may_pay(pod, ad->object)) {
+        return kube_status_is(failure, "NotFound") ? NULL : failure;
+    }
+    struct kube_view *claims = NULL;
+    failure = admit_view(ad, KUBE_RESOURCE(resourceclaims), &claims);
+    VIEW_EACH (other, claims, ad->namespace) {
+        if (quota_pod_prefers(pod, other, ad->object)) {
+            return NULL;
+        }
+    }
+    *out = pod;
+    return failure;
+}
+
+static struct kube_status *find_extended_usage(struct kube_admission *ad)
+{
+    struct val *payer = NULL;
+    struct kube_view *classes = NULL;
+    struct kube_status *failure = find_payer(ad, &payer);
+    failure = failure != NULL ? failure : admit_view(ad, KUBE_RESOURCE(deviceclasses), &classes);
+    struct dict provided = {.arena = ad->arena};
+    VIEW_EACH (class, classes, "") {
+        quota_add_class(&provided, class);
+    }
+    *ad->memo = quota_extended_usage(ad->arena, ad->object, &provided, payer,
+                                     kube_now_us(ad->request->server));
+    return failure;
+}
+
+static bool is_limited(const struct kube_admission *ad, const struct kube_view *quotas)
+{
+    VIEW_EACH (quota, quotas, ad->namespace) {
+        if (limited_names(ad, quota)->len > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static struct kube_status *check(struct kube_admission *ad)
 {
     if (!can_raise_usage(ad)) {
@@ -245,11 +307,11 @@ static struct kube_status *check(struct kube_admission *ad)
     }
     struct kube_view *quotas = NULL;
     struct kube_status *failure = admit_view(ad, KUBE_RESOURCE(resourcequotas), &quotas);
-    bool is_limited = false;
-    VIEW_EACH (quota, quotas, ad->namespace) {
-        is_limited = is_limited || limited_names(ad, quota)->len > 0;
+    if (failure == NULL && admit_is(ad, KUBE_RESOURCE(resourceclaims), "") &&
+        is_limited(ad, quotas)) {
+        failure = find_extended_usage(ad);
     }
-    return failure == NULL && is_limited ? charge_in_turn(ad) : failure;
+    return failure == NULL && is_limited(ad, quotas) ? charge_in_turn(ad) : failure;
 }
 
 const struct admit_plugin admit_resource_quota = {
