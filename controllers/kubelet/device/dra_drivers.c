@@ -91,7 +91,9 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
     devices_keep(&d->drivers, drivers);
     if (fault != NULL) {
         log_warn(k->log, "cannot remove old ResourceSlices", F_STR("error", fault));
-        return node_back_off(&d->slice_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+        /* The health reports of present drivers must still expire. */
+        return node_back_off(&d->slice_pause_ms, RETRY_FIRST_MS,
+                             present.n > 0 ? LOOK_MS : RETRY_MAX_MS);
     }
     d->slice_pause_ms = 0;
     return drivers->len > 0 ? LOOK_MS : DUTY_WHEN_WOKEN;

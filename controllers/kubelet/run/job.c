@@ -82,8 +82,9 @@ static void count_start(const struct pod_job *job)
     if (!val_bool_or(job->pod, "spec.hostUsers", true)) {
         count(job, "user_namespaced_pods", "Attempts to start a sandbox with a user namespace",
               NULL, is_pod);
-        count(job, "user_namespaced_pods_errors", "Failed starts in pods with a user namespace",
-              NULL, failed);
+        count(job, "user_namespaced_pods_errors",
+              "Failed starts of such a sandbox, or of a container's first run in it", NULL,
+              failed && (is_pod || job->action.number == 0));
     }
 }
 
