@@ -280,7 +280,10 @@ static struct kube_status *find_extended_usage(struct kube_admission *ad)
     struct val *payer = NULL;
     struct kube_view *classes = NULL;
     struct kube_status *failure = find_payer(ad, &payer);
-    failure = failure != NULL ? failure : admit_view(ad, KUBE_RESOURCE(deviceclasses), &classes);
+    if (failure != NULL) {
+        return failure;
+    }
+    failure = admit_view(ad, KUBE_RESOURCE(deviceclasses), &classes);
     struct dict provided = {.arena = ad->arena};
     VIEW_EACH (class, classes, "") {
         quota_add_class(&provided, class);
