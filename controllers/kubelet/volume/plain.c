@@ -225,7 +225,7 @@ const char *volume_local(struct volume_job *job)
     if (fault == NULL) {
         volume_expand(job, disk_grow, disk);
     }
-    job->renew_at_us = errand.is_device ? kubelet_now_us() + VOLUME_REVISIT_US : INT64_MAX;
+    job->renew_at_us = kubelet_now_us() + VOLUME_REVISIT_US;
     return fault;
 }
 
