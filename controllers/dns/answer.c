@@ -60,12 +60,10 @@ static struct dns_edns echo_edns(struct arena *a, struct dns_edns edns)
 
 static struct slice encode(const struct dns_query *q, const struct dns_message *reply)
 {
-    uint8_t wire[DNS_MESSAGE_BYTES_MAX];
     size_t limit =
         q->request.edns.udp_bytes > DNS_UDP_BYTES ? q->request.edns.udp_bytes : DNS_UDP_BYTES;
     limit = limit < UDP_PAYLOAD_BYTES_MAX ? limit : UDP_PAYLOAD_BYTES_MAX;
-    size_t len = dns_message_write(reply, wire, q->call->tcp ? sizeof(wire) : limit);
-    return slice_of(arena_dup(q->arena, wire, len), len);
+    return dns_message_encode(q->arena, reply, q->call->tcp ? DNS_MESSAGE_BYTES_MAX : limit);
 }
 
 /* Returns the code that refuses the question, or DNS_NOERROR. */

@@ -1,6 +1,10 @@
 /* message_write.c - write a message with compressed names, up to a limit. */
+#include <stdlib.h>
+
+#include "base/mem.h"
 #include "controllers/dns/message.h"
 
+#define USUAL_BYTES 2048u /* a longer message is written twice */
 #define SUFFIXES_MAX 256u /* that later names can point to; over: those are longer */
 #define POINTER_MAX 0x3fffu
 #define OPT_BYTES 11u
@@ -140,4 +144,18 @@ size_t dns_message_write(const struct dns_message *message, uint8_t *out, size_t
         put(&w, edns->options.data, options_bytes);
     }
     return w.len;
+}
+
+struct slice dns_message_encode(struct arena *a, const struct dns_message *message, size_t limit)
+{
+    uint8_t usual[USUAL_BYTES];
+    size_t len = dns_message_write(message, usual, limit < USUAL_BYTES ? limit : USUAL_BYTES);
+    if (limit <= USUAL_BYTES || (dns_get16(usual + 2) & DNS_TC) == 0) {
+        return slice_of(arena_dup(a, usual, len), len);
+    }
+    uint8_t *large = xalloc(limit);
+    len = dns_message_write(message, large, limit);
+    struct slice wire = slice_of(arena_dup(a, large, len), len);
+    free(large);
+    return wire;
 }

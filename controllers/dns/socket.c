@@ -123,11 +123,11 @@ static bool transfer(const struct dns_socket *s, uint8_t *data, size_t len, int 
 static bool read_datagram(const struct dns_socket *s, struct arena *a, struct slice *out)
 {
     while (wait_for(s, UV_READABLE)) {
-        uint8_t wire[DNS_MESSAGE_BYTES_MAX];
-        ssize_t n = recv(s->fd, wire, sizeof(wire), 0);
-        if (n >= 0) {
-            *out = slice_of(arena_dup(a, wire, (size_t)n), (size_t)n);
-            return true;
+        ssize_t len = recv(s->fd, NULL, 0, MSG_PEEK | MSG_TRUNC);
+        if (len >= 0) {
+            uint8_t *wire = xarena_alloc(a, (size_t)len);
+            *out = slice_of(wire, (size_t)len);
+            return recv(s->fd, wire, out->len, 0) == len;
         }
         if (errno != EAGAIN) {
             break;

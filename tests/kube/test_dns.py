@@ -137,6 +137,25 @@ class Dns(unittest.TestCase):
         upstream.recv(999)
         dns.stop()
 
+    def test_a_large_reply_is_forwarded_and_cached_whole(self):
+        upstream, client = self.enterContext(datagrams()), self.enterContext(datagrams())
+        upstream.bind(("127.0.0.1", 5301))
+        self.start(". {\nforward . 127.0.0.1:5301\ncache\n}")
+        query = question("many.test")
+        client.sendto(query, ("127.0.0.1", 53))
+        asked, source = upstream.recvfrom(999)
+        addresses = [bytes([10, 0, *i.to_bytes(2)]) for i in range(3000)]
+        records = b"".join(bytes.fromhex("c00c 0001 0001 0000003c 0004") + a for a in addresses)
+        upstream.sendto(b"", source)
+        upstream.sendto(asked[:2] + bytes.fromhex("8180 0001 0bb8 0000 0000") + query[12:]
+                        + records, source)
+        self.assertTrue(client.recv(999)[2] & 2, "the reply to UDP is marked as truncated")
+        with socket.create_connection(("127.0.0.1", 53), 60) as tcp, tcp.makefile("rb") as stream:
+            tcp.sendall(len(query).to_bytes(2) + query)
+            reply = stream.read(int.from_bytes(stream.read(2)))
+        self.assertEqual([reply[i:i + 4] for i in range(len(query) + 12, len(reply), 16)],
+                         addresses)
+
     def test_an_upstream_with_tls_needs_the_right_certificate(self):
         ca, stranger = self.plane.ca, make_certificate(f"{self.plane.dir}/stranger", "/CN=stranger")
         leaf = make_certificate(f"{self.plane.dir}/leaf", "/CN=leaf", ca,

@@ -115,22 +115,18 @@ static void drop(struct shelf *shelf, struct slice key)
     gauge_set(shelf->size, shelf->entries.n);
 }
 
-/* Not inlined: its buffer would stay on the stack of every waiting query. */
-__attribute__((noinline)) static void store(struct shelf *shelf, struct dns_host *host,
-                                            struct slice key, const struct dns_message *reply,
-                                            uint32_t ttl_s)
+static void store(struct shelf *shelf, struct dns_host *host, struct slice key, struct slice wire,
+                  uint32_t ttl_s)
 {
     while (shelf->entries.n >= shelf->capacity ||
            shelf->bytes > (size_t)shelf->capacity * ENTRY_BYTES_MEAN_MAX) {
         drop(shelf, shelf->entries.entries[dns_random(host, shelf->entries.n)].key);
     }
-    uint8_t wire[DNS_MESSAGE_BYTES_MAX];
-    size_t len = dns_message_write(reply, wire, sizeof(wire));
-    struct entry *e = xalloc(sizeof(*e) + key.len + len);
-    *e = (struct entry){clock_now_ms(host->clock), ttl_s, (uint16_t)key.len, (uint16_t)len};
-    memcpy(mempcpy(e->bytes, key.data, key.len), wire, len);
+    struct entry *e = xalloc(sizeof(*e) + key.len + wire.len);
+    *e = (struct entry){clock_now_ms(host->clock), ttl_s, (uint16_t)key.len, (uint16_t)wire.len};
+    memcpy(mempcpy(e->bytes, key.data, key.len), wire.data, wire.len);
     dict_put(&shelf->entries, slice_of(e->bytes, key.len), e);
-    shelf->bytes += len;
+    shelf->bytes += wire.len;
     gauge_set(shelf->size, shelf->entries.n);
 }
 
@@ -167,7 +163,8 @@ static void remember(struct cache *c, const struct dns_query *q, struct slice ke
         q->call->n_lookups <= DNS_LOOKUPS_MAX && dns_name_match(q->name, shelf->disabled) == NULL) {
         drop(&c->shelves[SUCCESS], key);
         drop(&c->shelves[DENIAL], key);
-        store(shelf, q->host, key, reply, ttl_s);
+        struct slice wire = dns_message_encode(q->arena, reply, DNS_MESSAGE_BYTES_MAX);
+        store(shelf, q->host, key, wire, ttl_s);
     }
 }
 
