@@ -56,7 +56,7 @@ struct seat {
 
 struct http_server {
     struct http_config cfg;
-    struct listener listeners[LISTENERS_MAX];
+    struct listener *listeners[LISTENERS_MAX]; /* owned */
     unsigned n_listeners;
     struct tls *tls; /* of listeners that are bound from now on */
     bool plain;
@@ -270,7 +270,7 @@ static bool place_is_free(struct http_server *s)
         return true;
     }
     for (unsigned i = 0; i < s->n_listeners; i++) {
-        listener_rest(&s->listeners[i]);
+        listener_rest(s->listeners[i]);
     }
     warn_full(s, "too many open files");
     return false;
@@ -311,7 +311,7 @@ static void listeners_poll(struct http_server *s)
         return;
     }
     for (unsigned i = 0; i < s->n_listeners; i++) {
-        struct listener *li = &s->listeners[i];
+        struct listener *li = s->listeners[i];
         if (!li->polling) {
             li->polling = true;
             ASSERT(uv_poll_start(&li->poll, UV_READABLE, on_connections) == 0);
@@ -343,8 +343,8 @@ static void stop_listening(struct http_server *s)
     s->shutting_down = true;
     loop_timer_clear(s->first, &s->retry);
     for (unsigned i = 0; i < s->n_listeners; i++) {
-        listener_rest(&s->listeners[i]);
-        uv_close((uv_handle_t *)&s->listeners[i].poll, on_listener_closed);
+        listener_rest(s->listeners[i]);
+        uv_close((uv_handle_t *)&s->listeners[i]->poll, on_listener_closed);
     }
 }
 
@@ -361,7 +361,7 @@ void http_server_serve(struct http_server *s, struct loop *const *loops, unsigne
 {
     ASSERT(n_loops > 0 && n_loops <= LOOPS_MAX && s->seats == NULL);
     for (unsigned i = 0, n = s->n_listeners; i < n; i++) {
-        bind_other_family(s, &s->listeners[i]);
+        bind_other_family(s, s->listeners[i]);
     }
     struct rlimit files;
     s->descriptors_max = getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : UINT64_MAX;
@@ -385,7 +385,7 @@ void http_server_serve(struct http_server *s, struct loop *const *loops, unsigne
     s->stop_hook = (struct loop_hook){.run = on_first_stop, .arg = s};
     loop_hook_add_stop(s->first, &s->stop_hook);
     for (unsigned i = 0; i < s->n_listeners; i++) {
-        struct listener *li = &s->listeners[i];
+        struct listener *li = s->listeners[i];
         ASSERT(uv_poll_init(loop_uv(s->first), &li->poll, li->fd) == 0);
         li->poll.data = li;
     }
@@ -485,7 +485,7 @@ void http_server_destroy(struct http_server **sp)
     }
     *sp = NULL;
     for (unsigned i = 0; i < s->n_listeners; i++) {
-        struct listener *li = &s->listeners[i];
+        struct listener *li = s->listeners[i];
         if (li->fd >= 0) { /* never served */
             (void)close(li->fd);
             if (li->path != NULL) {
@@ -493,6 +493,7 @@ void http_server_destroy(struct http_server **sp)
             }
         }
         free(li->path);
+        free(li);
     }
     free(s->seats);
     free(s);
@@ -522,12 +523,12 @@ static enum err add_listener(struct http_server *s, int fd, const char *path, ui
         (void)close(fd);
         return err_set(ec, ERR_LIMIT, "more than %u listeners", LISTENERS_MAX);
     }
-    struct listener *li = &s->listeners[s->n_listeners];
+    struct listener *li = xalloc(sizeof(*li));
     *li = (struct listener){.fd = fd, .is_unix = path != NULL, .port = port, .server = s};
     li->tls = s->tls;
     li->plain = s->plain;
     li->path = path == NULL ? NULL : xstrdup(path);
-    s->n_listeners++;
+    s->listeners[s->n_listeners++] = li;
     return OK;
 }
 
@@ -662,5 +663,5 @@ enum err http_server_bind_unix(struct http_server *s, const char *path, struct e
 uint16_t http_server_port(const struct http_server *s, unsigned i)
 {
     ASSERT(i < s->n_listeners);
-    return s->listeners[i].port;
+    return s->listeners[i]->port;
 }
