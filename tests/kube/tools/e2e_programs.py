@@ -1,4 +1,5 @@
 """Kubernetes' end-to-end test program, and the programs and images that its tests run."""
+import functools
 import json
 import os
 import re
@@ -7,6 +8,10 @@ import subprocess
 import sys
 
 VERSION = "1.36.3"
+STAMP = "-ldflags=-s -w" + "".join(
+    f" -X k8s.io/component-base/version.git{name}={value}"
+    for name, value in zip(("Version", "Major", "Minor"), (f"v{VERSION}", *VERSION.split(".")))
+)
 SUITE = """package judge
 
 import (
@@ -67,6 +72,8 @@ GO_PROGRAMS = (
     "test/e2e/dra/test-driver",
     "cmd/kubectl",
 )
+SERVERS = "kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubeadm".split()
+INTEROP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../interop")
 CSI = "github.com/kubernetes-csi"
 SIDECARS = (
     f"{CSI}/external-attacher/v4/cmd/csi-attacher@v4.12.0",
@@ -87,11 +94,31 @@ C_PROGRAMS = {
             signal(SIGCHLD, SIG_IGN), signal(SIGINT, end), signal(SIGTERM, end);
             for (;;) pause();
         }""",
+    # Debian's busybox sh loses variables such as data-1. With those, bash takes its place.
+    "sh": """int main(int n, char **words, char **env) {
+            const char *shell = "/bin/busybox";
+            for (; *env; env++)
+                if (isdigit(**env)) shell = "/bin/bash";
+                else for (char *c = *env; *c && *c != '='; c++)
+                    if (!isalnum(*c) && *c != '_') shell = "/bin/bash";
+            return execv(shell, words);
+        }""",
 }
 
 
 def program_of(package: str) -> str:
     return os.path.basename(package.partition("@")[0])
+
+
+def run_go(folder: str, *words: str, **env: str) -> str:
+    return subprocess.run(
+        ["go", *words],
+        cwd=folder,
+        env={**os.environ, "CGO_ENABLED": "0", **env},
+        check=True,
+        text=True,
+        stdout=subprocess.PIPE,
+    ).stdout
 
 
 def build(folder: str) -> None:
@@ -101,17 +128,7 @@ def build(folder: str) -> None:
         return
     source = f"{folder}/source"
     os.makedirs(source, exist_ok=True)
-
-    def go(*words: str, **env: str) -> str:
-        return subprocess.run(
-            ["go", *words],
-            cwd=source,
-            env={**os.environ, "CGO_ENABLED": "0", **env},
-            check=True,
-            text=True,
-            stdout=subprocess.PIPE,
-        ).stdout
-
+    go = functools.partial(run_go, source)
     with open(f"{source}/go.mod", "w", encoding="utf-8") as file:
         file.write("module judge\n")
     module = json.loads(go("mod", "download", "-json", f"k8s.io/kubernetes@v{VERSION}"))
@@ -130,9 +147,8 @@ def build(folder: str) -> None:
         )
     go("mod", "tidy")
     go("test", "-vet=off", "-c", "-ldflags=-s -w", "-o", f"{folder}/e2e.test", ".")
-    flags = f"-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=v{VERSION}"
     for package in GO_PROGRAMS:
-        go("build", "-mod=mod", flags, "-o", folder, f"k8s.io/kubernetes/{package}")
+        go("build", "-mod=mod", STAMP, "-o", folder, f"k8s.io/kubernetes/{package}")
     for package in SIDECARS + RUNTIME:
         go("get", package)
         go("build", "-mod=mod", "-ldflags=-s -w", "-o", folder, package.partition("@")[0])
@@ -147,6 +163,18 @@ def build(folder: str) -> None:
         GOBIN=f"{folder}/coredns",
         GOFLAGS="",
     )
+
+
+def build_servers(folder: str) -> None:
+    """Builds upstream's control plane, node programs and etcd in `upstream`, after build()."""
+    target = os.path.abspath(f"{folder}/upstream")
+    os.makedirs(target, exist_ok=True)
+    for name in SERVERS:
+        if not os.path.exists(f"{target}/{name}"):
+            package = f"k8s.io/kubernetes/cmd/{name}"
+            run_go(f"{folder}/source", "build", "-mod=mod", STAMP, "-o", target, package)
+    if not os.path.exists(f"{target}/etcd"):
+        run_go(INTEROP, "build", "-mod=readonly", "-o", f"{target}/etcd", ".")
 
 
 def provide_runc(folder: str) -> None:
@@ -201,18 +229,16 @@ def images(folder: str) -> str:
     }.items():
         with open(f"{root}/etc/{name}", "w", encoding="utf-8") as file:
             file.write(text)
-    # Debian's busybox sh loses variables such as data-1, so bash takes its place. The one test that
-    # compares a message of that shell ("read only busybox") has to run without --images.
     shutil.rmtree(f"{folder}/shell", ignore_errors=True)
     for name in "bin", "lib", "lib64":
         if os.path.exists(f"{root}/{name}"):
             shutil.copytree(f"{root}/{name}", f"{folder}/shell/{name}")
-    shutil.copy(f"{folder}/shell/bin/bash", f"{folder}/shell/bin/sh")
-    headers = "".join(f"#include <{name}.h>\n" for name in ("signal", "stdio", "unistd"))
+    headers = "".join(f"#include <{name}.h>\n" for name in ("ctype", "signal", "stdio", "unistd"))
     for name, text in C_PROGRAMS.items():
         os.makedirs(f"{folder}/{name}", exist_ok=True)
         command = ["cc", "-static", "-x", "c", "-", "-o", f"{folder}/{name}/{name}"]
         subprocess.run(command, check=True, text=True, input=headers + text)
+    shutil.copy(f"{folder}/sh/sh", f"{folder}/shell/bin/sh")
     os.chmod(f"{folder}/nnp/nnp", 0o4755)
     shutil.rmtree(f"{folder}/single", ignore_errors=True)
     with open(f"{folder}/images", "w", encoding="utf-8") as file:
