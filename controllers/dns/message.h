@@ -109,7 +109,7 @@ bool dns_message_read(struct arena *a, struct slice wire, struct dns_message *ou
 /* Returns the length. `limit` is DNS_UDP_BYTES at least. Records that do not fit are left out,
  * and DNS_TC is set. */
 size_t dns_message_write(const struct dns_message *message, uint8_t *out, size_t limit);
-/* The same into an arena. It needs little stack, of which each waiting query has its own. */
+/* The same into an arena. Uses little stack, because every waiting query keeps its own. */
 struct slice dns_message_encode(struct arena *a, const struct dns_message *message, size_t limit);
 
 /* --- record.c --- */

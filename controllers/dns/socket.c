@@ -123,7 +123,7 @@ static bool transfer(const struct dns_socket *s, uint8_t *data, size_t len, int 
 static bool read_datagram(const struct dns_socket *s, struct arena *a, struct slice *out)
 {
     while (wait_for(s, UV_READABLE)) {
-        ssize_t len = recv(s->fd, NULL, 0, MSG_PEEK | MSG_TRUNC);
+        ssize_t len = recv(s->fd, NULL, 0, MSG_PEEK | MSG_TRUNC); /* of the next datagram */
         if (len >= 0) {
             uint8_t *wire = xarena_alloc(a, (size_t)len);
             *out = slice_of(wire, (size_t)len);
