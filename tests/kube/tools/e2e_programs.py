@@ -169,7 +169,7 @@ def build_servers(folder: str) -> None:
     """Builds upstream's control plane, node programs and etcd in `upstream`, after build()."""
     target = os.path.abspath(f"{folder}/upstream")
     os.makedirs(target, exist_ok=True)
-    for name in SERVERS:
+    for name in *SERVERS, "kubectl":  # `cluster --bin` looks for kubectl beside them
         if not os.path.exists(f"{target}/{name}"):
             package = f"k8s.io/kubernetes/cmd/{name}"
             run_go(f"{folder}/source", "build", "-mod=mod", STAMP, "-o", target, package)
