@@ -121,7 +121,7 @@ static void apply_conf_change(struct member *m, const struct raft_entry *e, enum
         m->cfg.transport->members_changed(m->cfg.transport->arg);
     }
     if (conf.voters.n > 0 && !is_listed(&conf, m->cfg.member_id) && engine_member_removed(m->engine, m->cfg.member_id)) {
-        follow_removed(m);
+        removal_applied(m);
     }
 }
 

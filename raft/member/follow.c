@@ -1,10 +1,4 @@
-/* follow.c - what comes from other members and from the links to them.
- *
- * A member that was removed does not go at once. Its own log may be what made the removal's quorum, and until those who stay have heard of the
- * commit they go by the configuration before, in which its vote counts: of two members the one that stays could do nothing without it, for ever. Who
- * has applied the removal refuses its messages and says why (LINK_NEWS_REMOVED). Once a majority of the new configuration has said so, every
- * election there is won by one who knows, and the removed member ends; or when its patience is over.
- */
+/* follow.c - what comes from other members and from the links to them. */
 #include "raft/member/internal.h"
 
 #include "base/assert.h"
@@ -27,57 +21,6 @@ uint64_t follow_best_voter(const struct member *m)
         }
     }
     return best;
-}
-
-static void tell_removed(struct member *m)
-{
-    if (!m->removed_told) {
-        m->removed_told = true;
-        if (m->cfg.removed != NULL) {
-            m->cfg.removed(m->cfg.arg);
-        }
-    }
-}
-
-static bool majority_knows(const struct member *m, const struct raft_ids *voters)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < voters->n; i++) {
-        n += raft_ids_has(&m->know_removal, voters->id[i]) ? 1u : 0u;
-    }
-    return voters->n == 0 || n >= voters->n / 2 + 1;
-}
-
-void follow_removed(struct member *m)
-{
-    if (m->leave_by_ms == 0) {
-        m->leave_by_ms = m->now_ms + MEMBER_REMOVAL_WAIT_MS;
-    }
-}
-
-static void heard_removed(struct member *m, uint64_t id)
-{
-    log_warn(m->cfg.log, "another member says that this one was removed", F_HEX("from", id));
-    if (m->leave_by_ms == 0) { /* it may never get the entry that says so */
-        tell_removed(m);
-    } else if (m->know_removal.n < ARRAY_LEN(m->know_removal.id)) {
-        raft_ids_add(&m->know_removal, id);
-    }
-}
-
-static void mind_removal(struct member *m)
-{
-    if (m->leave_by_ms == 0 || m->removed_told) {
-        return;
-    }
-    const struct raft_conf_state *conf = raft_conf(m->raft);
-    bool known = majority_knows(m, &conf->voters) && majority_knows(m, &conf->voters_outgoing);
-    if (!known && m->now_ms >= m->leave_by_ms) {
-        log_warn(m->cfg.log, "this member was removed, and those who stay may not know it yet", F_HEX("local-member-id", m->cfg.member_id));
-    }
-    if (known || m->now_ms >= m->leave_by_ms) {
-        tell_removed(m);
-    }
 }
 
 /* --- messages ------------------------------------------------------------------------------------------- */
@@ -206,7 +149,7 @@ void follow_link(struct member *m, uint64_t id, enum link_news news)
         note_loss(m, id); /* with what the last connection had taken */
         return;
     case LINK_NEWS_REMOVED:
-        heard_removed(m, id);
+        removal_heard(m, id);
         return;
     }
     UNREACHABLE();
@@ -291,5 +234,5 @@ void follow_turn(struct member *m)
         fast_forward(m);
     }
     mind_the_disk(m);
-    mind_removal(m);
+    removal_turn(m);
 }

@@ -272,10 +272,14 @@ void change_context(struct bytes *out, uint64_t id, const char *name, const char
 void follow_message(struct member *m, struct raft_message *message); /* taken */
 void follow_link(struct member *m, uint64_t id, enum link_news news);
 void follow_turn(struct member *m); /* failover, start-up, a hung disk */
-void follow_removed(struct member *m); /* the own removal is applied */
 bool follow_disk_hangs(const struct member *m); /* the log has taken nothing for an election timeout */
 /* The voter other than this one whose link has been active longest; 0: none is. */
 uint64_t follow_best_voter(const struct member *m);
+
+/* --- removal.c --- */
+void removal_applied(struct member *m);            /* of this member */
+void removal_heard(struct member *m, uint64_t id); /* `id` says that this member was removed */
+void removal_turn(struct member *m);
 
 /* --- measure.c --- */
 struct measure *measure_create(struct metrics *m);

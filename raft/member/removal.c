@@ -1,0 +1,62 @@
+/* removal.c - when a member that was removed ends.
+ *
+ * It does not go at once. Its own log may be what made the removal's quorum. Until those who stay
+ * have heard of the commit they use the previous configuration, in which its vote counts: of two
+ * members, the one that stays could never elect itself. A member that has applied the removal
+ * refuses its messages and says why (LINK_NEWS_REMOVED). Once a majority of the new configuration
+ * has done so, every election there is won by one who knows, and the removed member ends. It also
+ * ends after MEMBER_REMOVAL_WAIT_MS.
+ */
+#include "raft/member/internal.h"
+
+static void tell_removed(struct member *m)
+{
+    if (!m->removed_told) {
+        m->removed_told = true;
+        if (m->cfg.removed != NULL) {
+            m->cfg.removed(m->cfg.arg);
+        }
+    }
+}
+
+static bool majority_knows(const struct member *m, const struct raft_ids *voters)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < voters->n; i++) {
+        n += raft_ids_has(&m->know_removal, voters->id[i]) ? 1u : 0u;
+    }
+    return voters->n == 0 || n >= voters->n / 2 + 1;
+}
+
+void removal_applied(struct member *m)
+{
+    if (m->leave_by_ms == 0) {
+        m->leave_by_ms = m->now_ms + MEMBER_REMOVAL_WAIT_MS;
+    }
+}
+
+void removal_heard(struct member *m, uint64_t id)
+{
+    log_warn(m->cfg.log, "another member says that this one was removed", F_HEX("from", id));
+    if (m->leave_by_ms == 0) { /* it may never get the entry that says so */
+        tell_removed(m);
+    } else if (m->know_removal.n < ARRAY_LEN(m->know_removal.id)) {
+        raft_ids_add(&m->know_removal, id);
+    }
+}
+
+void removal_turn(struct member *m)
+{
+    if (m->leave_by_ms == 0 || m->removed_told) {
+        return;
+    }
+    const struct raft_conf_state *conf = raft_conf(m->raft);
+    bool known = majority_knows(m, &conf->voters) && majority_knows(m, &conf->voters_outgoing);
+    if (!known && m->now_ms >= m->leave_by_ms) {
+        log_warn(m->cfg.log, "this member was removed, and those who stay may not know it yet",
+                 F_HEX("local-member-id", m->cfg.member_id));
+    }
+    if (known || m->now_ms >= m->leave_by_ms) {
+        tell_removed(m);
+    }
+}
