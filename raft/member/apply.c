@@ -263,7 +263,7 @@ void apply_some(struct member *m)
     }
     raft_applied(m->raft, last);
     set_witness(m);
-    if (members) { /* who was removed goes when the others know it (follow.c), and a crash must not make them forget */
+    if (members) { /* who was removed goes when the others know it (removal.c), and a crash must not make them forget */
         act_write_held(m);
         history_members_changed(m);
     }

@@ -9,6 +9,8 @@
  */
 #include "raft/member/internal.h"
 
+#include "base/assert.h"
+
 static void tell_removed(struct member *m)
 {
     if (!m->removed_told) {
