@@ -34,6 +34,7 @@ target_sources(fuzz_jwt PRIVATE ${auth_sources})
 
 pintle_tests(DIR bench       DEPS pintle_base)
 target_sources(bench_test_histogram PRIVATE ${PROJECT_SOURCE_DIR}/bench/histogram.c)
+pintle_python_tests(bench)
 
 pintle_tests(DIR tools/lib/migrate DEPS pintle_migrate)
 pintle_fuzz(etcd_wal     DEPS pintle_migrate)
