@@ -122,6 +122,9 @@ foreach(source check.c check_events.c check_search.c history.c)
   target_sources(cluster-check PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/${source})
 endforeach()
 target_sources(cluster-workload PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/history.c)
+pintle_python_tests(cluster)
+pintle_add_test(cluster/locks 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/cluster/locks.py --faults 4 --clusters 2)
+set_tests_properties(cluster/locks PROPERTIES LABELS "system;release")
 
 # Whole clusters on simulated disks, clocks and networks.
 add_subdirectory(sim)
