@@ -63,6 +63,25 @@ void auth_set_events(struct auth *a, const struct auth_events *events, void *arg
     a->events_arg = arg;
 }
 
+void auth_on_revocation(struct auth *a, void (*revoked)(void *arg), void *arg)
+{
+    a->revoked = revoked;
+    a->revoked_arg = arg;
+}
+
+void auth_count_revocation(struct auth *a)
+{
+    atomic_fetch_add_explicit(&a->revocations, 1, memory_order_release);
+    if (a->revoked != NULL) {
+        a->revoked(a->revoked_arg);
+    }
+}
+
+uint64_t auth_revocations(const struct auth *a)
+{
+    return atomic_load_explicit(&a->revocations, memory_order_acquire);
+}
+
 bool auth_enabled(const struct auth *a)
 {
     return atomic_load_explicit(&a->enabled, memory_order_acquire);
@@ -184,4 +203,5 @@ void auth_replace(struct auth *a, struct auth **from)
     if (a->events != NULL) {
         a->events->all_changed(a->events_arg);
     }
+    auth_count_revocation(a);
 }

@@ -53,6 +53,9 @@ struct auth *auth_create(void);
 void auth_destroy(struct auth **a);
 void auth_set_events(struct auth *a, const struct auth_events *events,
                      void *arg); /* before the first apply */
+/* `revoked` is called after auth_revocations has grown. [member], without any lock. Set it before
+ * the first apply. */
+void auth_on_revocation(struct auth *a, void (*revoked)(void *arg), void *arg);
 
 /* --- restoring [member], or before the first use
  * ---------------------------------------------------- */
@@ -91,6 +94,11 @@ MUST_CHECK enum err auth_apply(struct auth *a, const Etcdserverpb__InternalRaftR
 
 bool auth_enabled(const struct auth *a);
 uint64_t auth_revision(const struct auth *a); /* at least 1 */
+/* Counts the changes that may have taken a permission or a login away. It grows before the next
+ * entry is applied, so whoever holds a later change of keys sees the new count. */
+uint64_t auth_revocations(const struct auth *a);
+/* Changes with the user's password, also when the same one is set again. 0: no such user. */
+uint64_t auth_password_mark(struct auth *a, const char *user);
 
 /* One range. ERR_USER_EMPTY, ERR_AUTH_OLD_REVISION, ERR_PERMISSION_DENIED. */
 MUST_CHECK enum err auth_check(struct auth *a, const struct auth_identity *id,

@@ -531,6 +531,15 @@ static void tell(struct auth *a, const Etcdserverpb__InternalRaftRequest *r,
     }
 }
 
+/* A grant counts too: it replaces the permission for the same range, perhaps by a smaller one. */
+static bool may_revoke(const Etcdserverpb__InternalRaftRequest *r)
+{
+    return r->auth_enable != NULL || r->auth_user_delete != NULL ||
+           r->auth_user_change_password != NULL || r->auth_user_revoke_role != NULL ||
+           r->auth_role_delete != NULL || r->auth_role_grant_permission != NULL ||
+           r->auth_role_revoke_permission != NULL;
+}
+
 enum err auth_apply(struct auth *a, const Etcdserverpb__InternalRaftRequest *r, uint64_t index,
                     struct rows *rows, struct bytes *body)
 {
@@ -542,6 +551,9 @@ enum err auth_apply(struct auth *a, const Etcdserverpb__InternalRaftRequest *r, 
     auth_unlock(a);
     if (err == OK) {
         tell(a, r, &token);
+    }
+    if (err == OK && may_revoke(r)) {
+        auth_count_revocation(a);
     }
     bytes_deinit(&token);
     return err;

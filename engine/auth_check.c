@@ -5,6 +5,8 @@
  */
 #include "engine/auth_internal.h"
 
+#include "base/hash.h"
+
 /* --- one range
  * --------------------------------------------------------------------------------------- */
 
@@ -139,6 +141,18 @@ enum err auth_password_of(struct auth *a, const char *user, char hash[AUTH_HASH_
     }
     auth_unlock(a);
     return err;
+}
+
+uint64_t auth_password_mark(struct auth *a, const char *user)
+{
+    auth_lock_read(a);
+    const struct user *u = user_find(&a->users, user);
+    uint64_t mark = u == NULL ? 0 : 1;
+    if (u != NULL && u->password.len > 0) {
+        mark |= hash64(u->password.data, u->password.len); /* which has a random salt */
+    }
+    auth_unlock(a);
+    return mark;
 }
 
 /* --- whole requests

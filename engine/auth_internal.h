@@ -66,14 +66,18 @@ struct auth {
     /* Any thread; written under the lock. */
     _Atomic bool enabled;
     _Atomic uint64_t revision;
+    _Atomic uint64_t revocations; /* grows after the lock is released */
     /* Member loop only. */
     const struct auth_events *events; /* borrowed; may be NULL */
     void *events_arg;
+    void (*revoked)(void *arg); /* may be NULL */
+    void *revoked_arg;
 };
 
 void auth_lock_read(struct auth *a);
 void auth_lock_write(struct auth *a);
 void auth_unlock(struct auth *a);
+void auth_count_revocation(struct auth *a);
 
 static inline struct slice permission_key(const struct permission *p)
 {

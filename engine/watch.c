@@ -532,6 +532,13 @@ void *watcher_arg(const struct watcher *w)
     return w->arg;
 }
 
+void watcher_range(const struct watcher *w, struct slice *key, struct slice *range_end)
+{
+    const struct watch_group *g = w->group;
+    *key = slice_of(g->data, g->key_len);
+    *range_end = g->endless ? slice_of("\0", 1) : slice_of(g->data + g->key_len, g->end_len);
+}
+
 void watch_resume(struct watch_hub *h, struct watcher *w)
 {
     ASSERT(!w->removed);

@@ -77,6 +77,8 @@ void watch_hub_destroy(struct watch_hub **h);
 struct watcher *watch_add(struct watch_hub *h, const struct watch_spec *spec, int64_t *live_revision);
 void watch_remove(struct watch_hub *h, struct watcher **w);
 void *watcher_arg(const struct watcher *w);
+/* As in its spec; borrowed until watch_remove. */
+void watcher_range(const struct watcher *w, struct slice *key, struct slice *range_end);
 /* Room again after deliver said false. */
 void watch_resume(struct watch_hub *h, struct watcher *w);
 

@@ -10,7 +10,7 @@
 
 #include "api/etcd/auth_tokens.h"
 
-enum auth_source { AUTH_BY_NOTHING, AUTH_BY_TOKEN, AUTH_BY_CERTIFICATE };
+enum auth_source { AUTH_BY_NOTHING, AUTH_BY_TOKEN, AUTH_BY_CERTIFICATE, AUTH_BY_LOGIN /* a token that was good earlier in the call */ };
 
 /* What the call brings; slices without data are absent. */
 struct auth_evidence {

@@ -1,7 +1,11 @@
 /* caller.c - see caller.h. */
 #include "api/etcd/caller.h"
 
+#include <stdlib.h>
+
 #include "api/etcd/auth_method.h"
+#include "api/grpc/local.h"
+#include "base/mem.h"
 
 /* --- identity ------------------------------------------------------------------------------------------------ */
 
@@ -52,10 +56,24 @@ static enum err identify_now(struct etcd_server *s, const struct auth_evidence *
     return OK;
 }
 
+static enum err resume(struct etcd_server *s, const struct caller_login *login, struct auth_who *out)
+{
+    struct auth *a = engine_auth(s->engine);
+    memcpy(out->user, login->user, strlen(login->user) + 1);
+    out->revision = auth_revision(a);
+    out->source = AUTH_BY_LOGIN;
+    uint64_t password = auth_password_mark(a, login->user);
+    return password == 0 ? ERR_PERMISSION_DENIED : password == login->password ? OK : ERR_AUTH_TOKEN;
+}
+
 enum err caller_identify(struct grpc_call *c, struct auth_who *out)
 {
     if (is_anonymous(server_of(c), out)) {
         return OK;
+    }
+    const struct caller_login *login = grpc_local_context(c);
+    if (login != NULL && login->user != NULL) {
+        return resume(server_of(c), login, out);
     }
     const struct auth_evidence ev = evidence_of(c);
     return identify_now(server_of(c), &ev, out);
@@ -65,6 +83,36 @@ enum err caller_identify_token(struct etcd_server *s, struct slice token, struct
 {
     const struct auth_evidence ev = {.token = token};
     return is_anonymous(s, out) ? OK : identify_now(s, &ev, out);
+}
+
+enum err caller_login_identify(struct grpc_call *c, struct caller_login *login, struct auth_who *out)
+{
+    struct etcd_server *s = server_of(c);
+    if (login->user != NULL) {
+        return is_anonymous(s, out) ? OK : resume(s, login, out);
+    }
+    /* The password must be the one that the token was good for, so nothing may change in between. */
+    for (unsigned tries = 0; tries < CALLER_TRIES_MAX; tries++) {
+        enum err e = caller_identify(c, out);
+        if (e != OK || out->source == AUTH_BY_NOTHING || out->source == AUTH_BY_CERTIFICATE) {
+            return e;
+        }
+        uint64_t password = auth_password_mark(engine_auth(s->engine), out->user);
+        if (out->revision >= auth_revision(engine_auth(s->engine))) {
+            *login = (struct caller_login){.user = xstrdup(out->user), .password = password};
+            return OK;
+        }
+        if (out->source == AUTH_BY_TOKEN && auth_tokens_kind(s->cfg.tokens) == AUTH_TOKENS_JWT) {
+            break;
+        }
+    }
+    return ERR_AUTH_OLD_REVISION;
+}
+
+void caller_login_deinit(struct caller_login *login)
+{
+    free(login->user);
+    login->user = NULL;
 }
 
 bool caller_is_ahead(struct grpc_call *c)

@@ -27,6 +27,16 @@ MUST_CHECK enum err caller_identify(struct grpc_call *c, struct auth_who *out);
 /* The same for a token that comes without a call, over the peer port. Any thread. */
 MUST_CHECK enum err caller_identify_token(struct etcd_server *s, struct slice token, struct auth_who *out);
 
+/* Who a long call's token stood for. The call goes on as that user when the token has expired, until the user is deleted or gets a new password.
+ * The steps of a waiter find it through grpc_local_context. Zero-initialise. */
+struct caller_login {
+    char *user;        /* owned; NULL: the call has shown no good token */
+    uint64_t password; /* auth_password_mark */
+};
+/* As caller_identify, but a token is looked at only until `login` has its user. Also ERR_AUTH_OLD_REVISION; ERR_PERMISSION_DENIED: the user is gone. */
+MUST_CHECK enum err caller_login_identify(struct grpc_call *c, struct caller_login *login, struct auth_who *out);
+void caller_login_deinit(struct caller_login *login);
+
 /* A local read that demands `d`: asked before `read` runs, and asked after it whether anything about users has changed meanwhile; then `undo` (may be
  * NULL) runs, and all of it again. Without `read` it is only asked. The error is what is to be answered. `who` gets the identity that it was done for. */
 struct caller_read {

@@ -52,6 +52,7 @@ struct etcd_loop {
     struct loop_timer led_timer;  /* set while there are any */
     unsigned no_leader_checks;    /* in a row */
     struct leader_ask *asks;      /* waiting for their next try */
+    struct watch_stream *watch_streams; /* borrowed: each goes with its call */
     unsigned n_password_work;     /* hashes and comparisons of passwords under way */
     int64_t timed_revision;       /* of the last watch response whose sending was timed */
     uint64_t untimed_sends;       /* watch responses that the next timed one stands for */
@@ -106,6 +107,9 @@ struct call_note {
 
 /* A read of KV is answered: say so when it took longer than applying may (slow.c). `n` is how many pairs a range gives; -1: a txn. */
 void slow_read(struct grpc_call *c, const ProtobufCMessage *request, uint64_t now_ns, int64_t n, uint64_t bytes, enum err e);
+
+/* For auth_on_revocation: every loop ends the watches that are not permitted any more. */
+void watches_on_revocation(void *server);
 
 struct etcd_server *server_of(const struct grpc_call *c);
 struct etcd_loop *loop_of(const struct etcd_server *s, const struct loop *l);

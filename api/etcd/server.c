@@ -84,6 +84,7 @@ void etcd_server_attach(struct etcd_server *s, struct member *m)
         store_port_watch(&s->loops[i].port, s->cfg.metrics);
         loop_hook_add_stop(s->loops[i].loop, &s->loops[i].stop_hook);
     }
+    auth_on_revocation(engine_auth(s->engine), watches_on_revocation, s);
     server_metrics(s);
 }
 

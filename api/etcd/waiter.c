@@ -40,6 +40,10 @@ struct waiter *waiter_create(struct grpc_call *c, struct slice prefix_of)
     w->common_name = common_name.len > 0 ? xstrndup((const char *)common_name.data, common_name.len) : NULL;
     w->from_gateway = grpc_call_metadata(c, GRPC_KEY_GATEWAY_ACCEPT).data != NULL;
     w->local.ready = on_ready;
+    struct auth_who who;
+    if (caller_login_identify(c, &w->login, &who) == OK) { /* otherwise the first step reports the fault */
+        w->local.context = &w->login;
+    }
     bytes_add(&w->prefix, prefix_of.data, prefix_of.len);
     bytes_add(&w->prefix, "/", 1);
     *grpc_call_state(c) = w;
@@ -56,6 +60,7 @@ static void destroy(struct waiter *w)
     bytes_deinit(&w->name);
     bytes_deinit(&w->value);
     bytes_deinit(&w->header);
+    caller_login_deinit(&w->login);
     free(w->token);
     free(w->authorization);
     free(w->common_name);

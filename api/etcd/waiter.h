@@ -17,7 +17,7 @@
 #ifndef API_ETCD_WAITER_H
 #define API_ETCD_WAITER_H
 
-#include "api/etcd/internal.h"
+#include "api/etcd/caller.h"
 #include "api/grpc/local.h"
 
 #define WAITER_LEASE_TTL_S 60            /* of the lease that is granted to a caller who names none */
@@ -33,6 +33,7 @@ struct waiter {
     char *token, *authorization, *common_name; /* owned, for the steps; NULL: none */
     size_t token_len, authorization_len;
     bool from_gateway;
+    struct caller_login login; /* so that a long wait outlasts the token */
     /* The step. */
     struct grpc_local local;
     struct bytes in; /* its answer as it comes */

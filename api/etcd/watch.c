@@ -3,6 +3,9 @@
  * A stream multiplexes watchers by id. The hub of the stream's loop decides what each is given and when; this file speaks the protocol:
  * creation and its refusals, cancellation, progress, fragments. A stream whose client reads slowly refuses deliveries above
  * WATCH_QUEUE_BYTES; its watchers keep their places in history and go on when the socket has drained.
+ *
+ * A watch ends when its user may not read its range any more. Each revocation has the loops check all their streams. A delivery may come before
+ * that check, so it compares the count of revocations first.
  */
 #include "api/etcd/caller.h"
 
@@ -46,6 +49,10 @@ struct watch_stream {
     struct bytes held; /* each behind its length, four bytes */
     struct loop_timer timer;
     uint64_t interval_ms;
+    struct watch_stream *next, **prev; /* the loop's */
+    const struct auth *auth;
+    struct caller_login login;
+    uint64_t revocations; /* auth_revocations when its watches were last checked */
 };
 
 /* --- ids ------------------------------------------------------------------------------------------------- */
@@ -186,6 +193,70 @@ static void send_fragments(struct watch_stream *s, struct response *r, const str
     }
 }
 
+/* --- revocations ----------------------------------------------------------------------------------------------- */
+
+static enum err check_watch(const struct stream_watch *w, const struct auth_who *who)
+{
+    /* The user is known, and the question is about the permissions as they are now. */
+    const struct auth_identity id = {.user = who->user, .revision = who->revision == 0 ? 0 : UINT64_MAX};
+    struct slice key, end;
+    watcher_range(w->watcher, &key, &end);
+    return auth_check(engine_auth(w->stream->loop->server->engine), &id, DEMAND_READ, key, end);
+}
+
+static void end_revoked(struct watch_stream *s)
+{
+    uint64_t revocations = auth_revocations(s->auth);
+    if (s->revocations == revocations) {
+        return;
+    }
+    s->revocations = revocations;
+    if (!auth_enabled(s->auth)) {
+        return;
+    }
+    struct auth_who who;
+    enum err login = s->n == 0 ? OK : caller_login_identify(s->call, &s->login, &who);
+    for (size_t i = 0; i < s->n_slots; i++) {
+        for (struct stream_watch *w = s->slots[i], *next; w != NULL; w = next) {
+            next = w->next;
+            enum err e = w->dead ? OK : login != OK ? login : check_watch(w, &who);
+            if (e != OK) {
+                send_control(s, &(struct response){.revision = engine_revision(s->loop->server->engine), .id = w->id, .canceled = true,
+                                                   .reason = status_of(e).text});
+                delete(s, w);
+            }
+        }
+    }
+    if (s->n == 0 || login != OK) {
+        caller_login_deinit(&s->login);
+    }
+}
+
+struct revocation_item {
+    struct loop_item item;
+    struct etcd_loop *loop;
+};
+
+static void run_revocation(struct loop *loop, struct loop_item *item)
+{
+    (void)loop;
+    struct revocation_item *r = CONTAINER_OF(item, struct revocation_item, item);
+    for (struct watch_stream *s = r->loop->watch_streams; s != NULL; s = s->next) {
+        end_revoked(s);
+    }
+    free(r);
+}
+
+void watches_on_revocation(void *server)
+{
+    struct etcd_server *s = server;
+    for (unsigned i = 0; i < s->n_loops; i++) {
+        struct revocation_item *r = xalloc(sizeof(*r));
+        *r = (struct revocation_item){.item.run = run_revocation, .loop = &s->loops[i]};
+        loop_post(s->loops[i].loop, &r->item);
+    }
+}
+
 /* --- what the hub says ----------------------------------------------------------------------------------------- */
 
 static void on_drained(struct grpc_call *c)
@@ -237,6 +308,13 @@ static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_de
     struct stream_watch *w = arg;
     struct watch_stream *s = w->stream;
     (void)watcher;
+    if (s->revocations != auth_revocations(s->auth)) {
+        int64_t id = w->id;
+        end_revoked(s);
+        if (find(s, id) == NULL) {
+            return false;
+        }
+    }
     if (grpc_call_queued_bytes(s->call) >= WATCH_QUEUE_BYTES) {
         w->blocked = true;
         w->blocked_next = s->blocked;
@@ -279,13 +357,15 @@ static void refuse_caller(struct watch_stream *s, enum err e)
     refuse(s, reason);
 }
 
-/* Asked once: a watch goes on whatever happens to its user later, as in etcd. */
-static enum err check_caller(const struct watch_stream *s, const Etcdserverpb__WatchCreateRequest *q)
+/* A new watch needs a token that is still good, as in etcd. */
+static enum err check_caller(struct watch_stream *s, const Etcdserverpb__WatchCreateRequest *q)
 {
     const struct demand_request demands = {.kind = DEMAND_OF_WATCH, .of.watch = q};
     const struct caller_read only_asked = {.demands = &demands};
     struct auth_who who;
-    return caller_read(s->call, &only_asked, &who);
+    end_revoked(s);
+    enum err e = caller_read(s->call, &only_asked, &who);
+    return e == OK && s->login.user == NULL ? caller_login_identify(s->call, &s->login, &who) : e;
 }
 
 static bool range_is_empty(struct slice key, struct slice end)
@@ -473,6 +553,13 @@ static void watch_started(struct grpc_call *c)
     s->interval_ms = server->cfg.progress_interval_ms + jitter % (server->cfg.progress_interval_ms / 10u + 1u);
     s->timer.fire = on_progress_tick;
     loop_timer_set(s->loop->loop, &s->timer, loop_now_ms(s->loop->loop) + s->interval_ms);
+    s->auth = engine_auth(server->engine);
+    s->prev = &s->loop->watch_streams;
+    s->next = *s->prev;
+    if (s->next != NULL) {
+        s->next->prev = &s->next;
+    }
+    *s->prev = s;
     *grpc_call_state(c) = s;
     gauge_add(server->watch_streams, 1);
 }
@@ -491,6 +578,11 @@ static void watch_ended(struct grpc_call *c)
             delete(s, s->slots[i]);
         }
     }
+    *s->prev = s->next;
+    if (s->next != NULL) {
+        s->next->prev = s->prev;
+    }
+    caller_login_deinit(&s->login);
     free(s->slots);
     bytes_deinit(&s->held);
     free(s);

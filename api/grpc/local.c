@@ -119,6 +119,11 @@ bool grpc_local_is_open(const struct grpc_local *l)
     return l->call != NULL;
 }
 
+const void *grpc_local_context(const struct grpc_call *c)
+{
+    return c->inner && c->local != NULL ? c->local->context : NULL;
+}
+
 void grpc_local_send(struct grpc_local *l, struct slice message)
 {
     struct grpc_call *c = l->call;

@@ -249,14 +249,11 @@ class WhoMayWhat(Case):
                                   (b"b", b"a", False)):
             s.send(watch(key, end))
             self.assertEqual(4 not in s.get(), allowed, (key, end))
-        # Created is created, whatever becomes of its user.
         self.client.call(KV + "Put", put(b"a"), tokens["root"])
         self.assertIn(11, s.get())
         self.assertIn(11, s.get())
-        self.client.auth("UserRevokeRole", "al", "letters", token=tokens["root"])
         self.client.auth("UserDelete", "al", token=tokens["root"])
-        self.client.call(KV + "Put", put(b"ab"), tokens["root"])
-        self.assertIn(11, s.get())
+        self.assertEqual([s.get()[6] for _ in range(3)], [[DENIED[1].encode()]] * 3)
         s.send(watch(b"a"))
         self.assertIn(b"invalid auth token", s.get()[6][0])
         s.send(None)
