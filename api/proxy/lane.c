@@ -10,13 +10,14 @@
 #include <stdlib.h>
 
 #include "api/proxy/limits.h"
+#include "api/proxy/watch_view.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/wire.h"
 
 #define BUCKETS 64u
 
-enum { CANCEL = 2, CANCEL_ID = 1 };                            /* of WatchRequest and WatchCancelRequest */
+enum { CANCEL = 2, PROGRESS = 3, CANCEL_ID = 1 };              /* of WatchRequest and WatchCancelRequest */
 enum { ANSWER_ID = 2, ANSWER_CREATED = 3, ANSWER_CANCELED = 4 }; /* of WatchResponse */
 
 struct lane {
@@ -32,20 +33,34 @@ struct lane {
     size_t n;    /* of all its watches */
     bool asking; /* the next `created` is the answer */
     bool busy;   /* its news are being told */
+    /* The last progress request. */
+    uint64_t progress_ticket, progress_ms;
+    bool progress_unanswered;
+    bool progress_again; /* somebody has asked since it was sent */
 };
 
 struct lanes {
     struct upstream *up;
     struct loop *loop;
     struct lane *first;
+    uint64_t ticket;
+    void (*progressed)(void *arg, struct slice header);
+    void *arg;
 };
 
-struct lanes *lanes_create(struct upstream *up, struct loop *loop)
+struct lanes *lanes_create(struct upstream *up, struct loop *loop, void (*progressed)(void *arg, struct slice header), void *arg)
 {
     struct lanes *all = xcalloc(1, sizeof(*all));
     all->up = up;
     all->loop = loop;
+    all->progressed = progressed;
+    all->arg = arg;
     return all;
+}
+
+uint64_t lanes_ticket(struct lanes *all)
+{
+    return ++all->ticket;
 }
 
 /* --- who is where -------------------------------------------------------------------------------------------------- */
@@ -131,6 +146,18 @@ static void send_cancel(struct lane *l, int64_t id)
     bytes_deinit(&b);
 }
 
+static void send_progress(struct lane *l)
+{
+    struct bytes b = {0};
+    wire_add_message_head(&b, PROGRESS, 0);
+    l->progress_ticket = lanes_ticket(l->all);
+    l->progress_ms = loop_now_ms(l->all->loop);
+    l->progress_unanswered = true;
+    l->progress_again = false;
+    send(l, bytes_slice(&b));
+    bytes_deinit(&b);
+}
+
 static void open_stream(struct lane *l, struct slice request)
 {
     const struct up_head head = {.path = "/etcdserverpb.Watch/Watch", .token = bytes_slice(&l->token), .stays_open = true};
@@ -196,6 +223,7 @@ static struct lane_watch *receiver(struct lane *l, const struct answer *a)
         unlist(w);
         w->state = LANE_OPEN;
         w->id = a->id;
+        w->opened = l->all->ticket;
         list(w, bucket(l, w->id));
     } else if (!a->canceled) {
         send_cancel(l, a->id);
@@ -203,9 +231,34 @@ static struct lane_watch *receiver(struct lane *l, const struct answer *a)
     return w;
 }
 
+/* etcd may send it behind the creation of a watch that it did not count, so it is only for those that are older than the request. */
+static void take_progress(struct lane *l, struct slice message)
+{
+    struct watch_view v;
+    l->progress_unanswered = false;
+    if (watch_view_read(message, &v) == OK && watch_view_is_progress(&v)) {
+        for (size_t i = 0; i < BUCKETS; i++) {
+            for (struct lane_watch *w = l->open[i]; w != NULL; w = w->next) {
+                if (w->opened < l->progress_ticket) {
+                    w->progressed(w, v.header_revision, l->progress_ticket);
+                }
+            }
+        }
+        l->all->progressed(l->all->arg, v.header);
+    }
+    watch_view_deinit(&v);
+    if (l->progress_again) {
+        send_progress(l);
+    }
+}
+
 static void take_answer(struct lane *l, struct slice message)
 {
     const struct answer a = read_answer(message);
+    if (a.id == -1 && !a.created && !a.canceled) {
+        take_progress(l, message);
+        return;
+    }
     struct lane_watch *w = receiver(l, &a);
     if (w == NULL) {
         return;
@@ -303,6 +356,19 @@ void lane_watch_open(struct lanes *all, struct lane_watch *w, struct slice token
     bytes_add(&w->request, request.data, request.len);
     list_waiting(l, w);
     ask_next(l);
+}
+
+void lane_watch_ask_progress(struct lane_watch *w, uint64_t ticket)
+{
+    struct lane *l = w->lane;
+    if (l == NULL || w->state != LANE_OPEN) {
+        return;
+    }
+    if (!l->progress_unanswered || loop_now_ms(l->all->loop) - l->progress_ms >= PROXY_PROGRESS_RETRY_MS) {
+        send_progress(l);
+    } else if (l->progress_ticket < ticket || l->progress_ticket <= w->opened) {
+        l->progress_again = true;
+    }
 }
 
 void lane_watch_close(struct lane_watch *w)

@@ -19,17 +19,25 @@ struct lane_watch {
     void (*answer)(struct lane_watch *w, struct slice message);
     /* Its stream has ended, and it is closed. Neither is called from within a function of this header. */
     void (*ended)(struct lane_watch *w, const struct client_status *status);
+    /* It has been given all events up to `revision`, says the answer to a request that was sent after lanes_ticket gave `ticket`. */
+    void (*progressed)(struct lane_watch *w, int64_t revision, uint64_t ticket);
     /* Private. */
     struct lane *lane; /* NULL: it is not open */
     struct lane_watch *next, **prev;
     struct bytes request; /* owned; its creation, until it is asked for */
     int64_t id;           /* the server's */
+    uint64_t opened;      /* the newest ticket when it was created */
     enum { LANE_WAITS, LANE_ASKED, LANE_OPEN } state;
 };
 
-struct lanes *lanes_create(struct upstream *up, struct loop *loop);
+/* `progressed` is called with the header of an answer to a progress request, after that of each watch on its stream. */
+struct lanes *lanes_create(struct upstream *up, struct loop *loop, void (*progressed)(void *arg, struct slice header), void *arg);
+/* A number above all earlier ones, to tell which progress requests were sent after now. */
+uint64_t lanes_ticket(struct lanes *all);
 /* `request`: a whole WatchRequest that creates it; copied. */
 void lane_watch_open(struct lanes *all, struct lane_watch *w, struct slice token, struct slice request);
 void lane_watch_close(struct lane_watch *w); /* also when it is not open */
+/* Have its stream ask for progress, if the watch has been created. The request may stay unanswered: ask again after PROXY_PROGRESS_RETRY_MS. */
+void lane_watch_ask_progress(struct lane_watch *w, uint64_t ticket);
 
 #endif

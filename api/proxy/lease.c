@@ -1,8 +1,9 @@
 /* lease.c - Lease: grants and the like forwarded, renewals of one lease made once for all who ask at a time.
  *
- *   client stream ──< wait >── renewal ── one upstream stream for all
+ *   client stream ──< wait >── renewal ── one upstream stream for all with the same token (struct keeper)
  *
- * A renewal is sent when the first client asks and is answered to all who asked until then. When the upstream stream breaks, another is opened
+ * A renewal is sent when the first client asks, and its answer goes to all who had asked by then. Those who ask while it is under way share the
+ * next one: they count the lease's time from their own request. When the upstream stream breaks, another is opened
  * and what has no answer is sent again.
  */
 #include <stdlib.h>
@@ -13,6 +14,7 @@
 #include "base/wire.h"
 
 #define BUCKETS 4096u
+#define TOKEN_BUCKETS 256u /* a token is usually one client's */
 #define RESUME_MS 100u
 
 enum { ASK_ID = 1, ANSWER_ID = 2 };
@@ -26,6 +28,7 @@ struct wait {
     struct renewal *renewal;
     struct keep_stream *stream;
     unsigned n;
+    unsigned n_late; /* of those, asked after the renewal was sent */
 };
 
 struct renewal {
@@ -36,7 +39,7 @@ struct renewal {
 };
 
 struct keep_stream {
-    struct proxy *proxy;
+    struct keeper *keeper;
     struct grpc_call *call; /* borrowed: `ended` frees this */
     struct led led;
     struct wait *waits;
@@ -44,17 +47,22 @@ struct keep_stream {
     bool half_closed; /* ends with the last answer */
 };
 
+/* The first is for streams without a token, and stays. The others go with their last stream. */
 struct keeper {
     struct proxy *proxy;
+    struct keeper *next;
+    struct bytes token; /* owned */
+    size_t n_streams;
     struct up_call up;
     struct loop_timer timer; /* to open it again */
-    struct renewal *buckets[BUCKETS];
     struct renewal *unsent, **unsent_last;
+    size_t n_buckets;
+    struct renewal *buckets[];
 };
 
 static struct renewal **bucket_of(struct keeper *k, int64_t id)
 {
-    return &k->buckets[(((uint64_t)id * UINT64_C(0x9E3779B97F4A7C15)) >> 32) % BUCKETS];
+    return &k->buckets[(((uint64_t)id * UINT64_C(0x9E3779B97F4A7C15)) >> 32) % k->n_buckets];
 }
 
 /* --- upstream -------------------------------------------------------------------------------------------------- */
@@ -67,6 +75,9 @@ static void encode(int64_t id, struct bytes *out)
 
 static void put_unsent(struct keeper *k, struct renewal *r)
 {
+    for (struct wait *w = r->waits; w != NULL; w = w->next_peer) {
+        w->n_late = 0;
+    }
     r->next_unsent = NULL;
     r->prev_unsent = k->unsent_last;
     *k->unsent_last = r;
@@ -88,7 +99,7 @@ static void send_unsent(struct keeper *k)
 {
     struct bytes b = {0};
     if (k->unsent != NULL && !up_is_open(&k->up) && k->timer.heap_pos == 0) {
-        const struct up_head head = {.path = "/etcdserverpb.Lease/LeaseKeepAlive", .stays_open = true};
+        const struct up_head head = {.path = "/etcdserverpb.Lease/LeaseKeepAlive", .token = bytes_slice(&k->token), .stays_open = true};
         encode(k->unsent->id, &b);
         take_unsent(k, k->unsent);
         up_open(k->proxy->up, &k->up, &head, bytes_slice(&b));
@@ -133,25 +144,31 @@ static void on_answer(struct keeper *k, struct slice message)
     if (r == NULL || r->prev_unsent != NULL) {
         return;
     }
-    *p = r->next;
-    while (r->waits != NULL) {
-        struct wait *w = r->waits;
-        for (unsigned i = 0; i < w->n; i++) {
-            grpc_send(w->stream->call, &message, 1);
-        }
+    for (struct wait *w = r->waits, *next; w != NULL; w = next) {
         struct keep_stream *s = w->stream;
-        part(w);
+        next = w->next_peer;
+        for (; w->n > w->n_late; w->n--, s->n--) {
+            grpc_send(s->call, &message, 1);
+        }
+        if (w->n == 0) {
+            part(w);
+        }
         if (s->half_closed && s->n == 0) {
             grpc_finish(s->call, GRPC_OK, NULL);
         }
     }
+    if (r->waits != NULL) {
+        put_unsent(k, r);
+        return;
+    }
+    *p = r->next;
     free(r);
 }
 
 /* All who wait end with it; their streams go with `ended`. */
 static void fail(struct keeper *k, const struct client_status *status)
 {
-    for (size_t i = 0; i < BUCKETS; i++) {
+    for (size_t i = 0; i < k->n_buckets; i++) {
         for (struct renewal *r = k->buckets[i]; r != NULL; r = r->next) {
             for (struct wait *w = r->waits; w != NULL; w = w->next_peer) {
                 finish_like(w->stream->call, status);
@@ -164,7 +181,7 @@ static void send_again(struct keeper *k)
 {
     k->unsent = NULL;
     k->unsent_last = &k->unsent;
-    for (size_t i = 0; i < BUCKETS; i++) {
+    for (size_t i = 0; i < k->n_buckets; i++) {
         for (struct renewal **p = &k->buckets[i]; *p != NULL;) {
             struct renewal *r = *p;
             if (r->waits == NULL) {
@@ -206,9 +223,10 @@ static void on_resume(struct loop *l, struct loop_timer *t)
     send_unsent(CONTAINER_OF(t, struct keeper, timer));
 }
 
-struct keeper *keeper_create(struct proxy *p)
+static struct keeper *create(struct proxy *p, size_t n_buckets)
 {
-    struct keeper *k = xcalloc(1, sizeof(*k));
+    struct keeper *k = xcalloc(1, sizeof(*k) + n_buckets * sizeof(struct renewal *));
+    k->n_buckets = n_buckets;
     k->proxy = p;
     k->up.news = on_news;
     k->timer.fire = on_resume;
@@ -216,12 +234,48 @@ struct keeper *keeper_create(struct proxy *p)
     return k;
 }
 
+struct keeper *keeper_create(struct proxy *p)
+{
+    return create(p, BUCKETS);
+}
+
+static struct keeper *keeper_ref(struct proxy *p, struct slice token)
+{
+    struct keeper **place = &p->keeper;
+    while (*place != NULL && !slice_eq(bytes_slice(&(*place)->token), token)) {
+        place = &(*place)->next;
+    }
+    if (*place == NULL) {
+        *place = create(p, TOKEN_BUCKETS);
+        bytes_add(&(*place)->token, token.data, token.len);
+    }
+    (*place)->n_streams++;
+    return *place;
+}
+
+static void keeper_unref(struct keeper *k)
+{
+    struct keeper **place = &k->proxy->keeper;
+    if (--k->n_streams > 0 || k == *place) {
+        return;
+    }
+    while (*place != k) {
+        place = &(*place)->next;
+    }
+    *place = k->next;
+    up_close(&k->up);
+    loop_timer_clear(k->proxy->cfg.loop, &k->timer);
+    send_again(k); /* which frees them all, since nobody waits */
+    bytes_deinit(&k->token);
+    free(k);
+}
+
 /* --- clients -------------------------------------------------------------------------------------------------------- */
 
 static void on_started(struct grpc_call *c)
 {
     struct keep_stream *s = xcalloc(1, sizeof(*s));
-    s->proxy = proxy_of(c);
+    s->keeper = keeper_ref(proxy_of(c), head_for(c, "").token);
     s->call = c;
     *grpc_call_state(c) = s;
     led_join(&s->led, c);
@@ -272,7 +326,7 @@ static struct wait *wait_of(struct keep_stream *s, struct renewal *r)
 static void on_message(struct grpc_call *c, struct slice message)
 {
     struct keep_stream *s = *grpc_call_state(c);
-    struct keeper *k = s->proxy->keeper;
+    struct keeper *k = s->keeper;
     struct wire_field f;
     int64_t id = 0;
     while (wire_next(&message, &f) == OK) {
@@ -282,7 +336,9 @@ static void on_message(struct grpc_call *c, struct slice message)
         grpc_finish(c, GRPC_RESOURCE_EXHAUSTED, "too many keepalive requests");
         return;
     }
-    wait_of(s, renewal_of(k, id))->n++;
+    struct wait *w = wait_of(s, renewal_of(k, id));
+    w->n++;
+    w->n_late += w->renewal->prev_unsent == NULL;
     s->n++;
     send_unsent(k);
 }
@@ -317,9 +373,10 @@ static void on_ended(struct grpc_call *c)
         struct renewal *r = s->waits->renewal;
         part(s->waits);
         if (r->waits == NULL && r->prev_unsent != NULL) {
-            forget(s->proxy->keeper, r); /* else clients that come and go while the cluster is away would fill the memory */
+            forget(s->keeper, r); /* else clients that come and go while the cluster is away would fill the memory */
         }
     }
+    keeper_unref(s->keeper);
     free(s);
 }
 

@@ -5,26 +5,26 @@
  * A group watches one range from one revision on. A watcher joins a group that has not yet passed what it wants, else it gets one of its own; a
  * group that has caught up with another of the same range gives its receivers to that one and ends. Where a group stands is told by the events
  * it has delivered, not by the header of an answer, which may be ahead of events that are still to come.
+ * All receivers of a group have the same token, so the cluster, which ends a watch whose user may not read any more, decides for them all.
  *
  * When an upstream watch breaks, the group opens another from where it stood; receivers do not notice. If that has been compacted meanwhile, those
  * of them that have less far to go back than the group go on in another. Before a watch is created the client's right to the range is tried with a
- * read, since it may join a watch that somebody else was allowed; and, when it would join one, whether its revision is compacted, which the cluster
+ * read, since the token may have expired; and, when it would join one, whether its revision is compacted, which the cluster
  * then says in answer to a watch of its own. Requests of a stream are taken in order, so those behind these reads wait.
+ *
+ * A member ignores a progress request while any watch of the stream starts after the current revision. So that one client's watch does not silence
+ * the others', an upstream watch starts at a revision that exists: one before the group's next. Receivers skip what they do not want.
  */
 #include <stdlib.h>
 
 #include "api/proxy/internal.h"
-#include "api/proxy/lane.h"
-#include "api/proxy/watch_view.h"
+#include "api/proxy/watch_internal.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/wire.h"
 
-#define BUCKETS 4096u
 #define RESUME_MS 100u /* before a broken upstream watch is opened again */
-#define HEADER_KEPT_BYTES 64u
-#define INVALID_WATCH_ID (-1)
 
 enum { CREATE = 1, CANCEL = 2, PROGRESS = 3 }; /* of WatchRequest */
 enum { C_KEY = 1, C_END, C_REVISION, C_PROGRESS, C_FILTERS, C_BEFORE }; /* of WatchCreateRequest */
@@ -35,56 +35,11 @@ enum { FILTER_NOPUT = 0, FILTER_NODELETE = 1 };
 static const char compacted[] = "etcdserver: mvcc: required revision has been compacted";
 static const char too_many[] = "etcdserver: too many requests";
 
-struct watcher {
-    struct stream *stream;
-    struct group *group;
-    struct watcher *next, **prev;           /* the stream's */
-    struct watcher *next_peer, **prev_peer; /* the group's */
-    struct watch_want want;
-    bool told; /* that it is created */
-    uint8_t header[HEADER_KEPT_BYTES]; /* the last that it was sent */
-    size_t n_header;
-};
-
-struct stream {
-    struct proxy *proxy;
-    struct grpc_call *call; /* borrowed: `ended` frees this */
-    struct led led;
-    struct watcher *watchers;
-    int64_t next_id;
-    struct up_call check; /* the read before a creation */
-    bool looks_back; /* that read is about its revision, not its right any more */
-    struct bytes creating; /* owned; the WatchCreateRequest that waits for it */
-    struct bytes waiting; /* owned; requests behind it, each behind its length */
-    size_t waiting_at, n_waiting;
-    size_t held; /* of what is queued for the client */
-};
-
-struct group {
-    struct watch_groups *all;
-    struct group *next; /* of the bucket */
-    struct bytes range; /* owned; key and end */
-    size_t n_key;
-    struct lane_watch up;
-    struct loop_timer timer;
-    struct watcher *receivers;
-    size_t n;
-    int64_t next_revision; /* every event below it was delivered; 0: not known, from now on */
-    bool answered;         /* its creation was confirmed once */
-    bool alone;            /* it is for one that is too late: nobody joins it, and it joins no other */
-};
-
-struct watch_groups {
-    struct proxy *proxy;
-    struct lanes *lanes;
-    struct group *buckets[BUCKETS];
-};
-
 struct watch_groups *watch_groups_create(struct proxy *p)
 {
     struct watch_groups *all = xcalloc(1, sizeof(*all));
     all->proxy = p;
-    all->lanes = lanes_create(p->up, p->cfg.loop);
+    all->lanes = lanes_create(p->up, p->cfg.loop, progress_of_lane, all);
     return all;
 }
 
@@ -111,7 +66,7 @@ static void on_drained(struct grpc_call *c)
 }
 
 /* A client that does not read loses its stream, and opens another from where it stood. */
-static void post(struct stream *s, const struct bytes *message)
+void watch_post(struct stream *s, const struct bytes *message)
 {
     struct slice piece = bytes_slice(message);
     if (grpc_call_ended(s->call)) {
@@ -145,7 +100,7 @@ static void post_verdict(struct stream *s, const struct verdict *v)
     wire_add_bool(&b, W_CREATED, v->created);
     wire_add_bool(&b, W_CANCELED, v->canceled);
     wire_add_bytes(&b, W_REASON, slice_str(v->reason));
-    post(s, &b);
+    watch_post(s, &b);
     bytes_deinit(&b);
 }
 
@@ -161,9 +116,20 @@ static struct slice end_of(const struct group *g)
     return slice_of(g->range.data + g->n_key, g->range.len - g->n_key);
 }
 
-static struct group **bucket_of(struct watch_groups *all, struct slice key, struct slice end)
+static struct slice token_of(const struct stream *s)
 {
-    return &all->buckets[(hash64(key.data, key.len) * 31u + hash64(end.data, end.len)) % BUCKETS];
+    return head_for(s->call, "").token;
+}
+
+static struct group **bucket_of(struct watch_groups *all, struct slice key, struct slice end, struct slice token)
+{
+    uint64_t hash = hash64(key.data, key.len) * 31u + hash64(end.data, end.len) + (token.len > 0 ? hash64(token.data, token.len) : 0);
+    return &all->buckets[hash % GROUP_BUCKETS];
+}
+
+static bool is_for(const struct group *g, struct slice key, struct slice end, struct slice token)
+{
+    return slice_eq(key_of(g), key) && slice_eq(end_of(g), end) && slice_eq(bytes_slice(&g->token), token);
 }
 
 static void join(struct watcher *w, struct group *g)
@@ -196,7 +162,7 @@ static void part(struct watcher *w)
 static void free_group(struct group *g)
 {
     ASSERT(g->n == 0);
-    struct group **p = bucket_of(g->all, key_of(g), end_of(g));
+    struct group **p = bucket_of(g->all, key_of(g), end_of(g), bytes_slice(&g->token));
     while (*p != g) {
         p = &(*p)->next;
     }
@@ -204,6 +170,7 @@ static void free_group(struct group *g)
     lane_watch_close(&g->up);
     loop_timer_clear(g->all->proxy->cfg.loop, &g->timer);
     bytes_deinit(&g->range);
+    bytes_deinit(&g->token);
     free(g);
 }
 
@@ -240,7 +207,7 @@ static void cancel_all(struct group *g, const char *reason)
     free_group(g);
 }
 
-static void open_group(struct group *g)
+static void open_group(struct group *g, bool overlap)
 {
     struct proxy *p = g->all->proxy;
     struct bytes create = {0};
@@ -250,12 +217,12 @@ static void open_group(struct group *g)
     prefix_range(p->prefix, key_of(g), end_of(g), &key, &end);
     wire_add_bytes(&create, C_KEY, bytes_slice(&key));
     wire_add_bytes(&create, C_END, bytes_slice(&end));
-    wire_add_int(&create, C_REVISION, g->next_revision);
+    g->overlaps = overlap && g->next_revision > 1;
+    wire_add_int(&create, C_REVISION, g->next_revision - g->overlaps);
     wire_add_bool(&create, C_PROGRESS, true);
     wire_add_bool(&create, C_BEFORE, true);
     wire_add_message(&request, CREATE, bytes_slice(&create));
-    /* In the name of one who still has it: who had it opened may have left, and its login may be gone. */
-    lane_watch_open(g->all->lanes, &g->up, head_for(g->receivers->stream->call, "").token, bytes_slice(&request));
+    lane_watch_open(g->all->lanes, &g->up, bytes_slice(&g->token), bytes_slice(&request));
     bytes_deinit(&create);
     bytes_deinit(&request);
     bytes_deinit(&key);
@@ -265,7 +232,7 @@ static void open_group(struct group *g)
 static void on_resume(struct loop *l, struct loop_timer *t)
 {
     (void)l;
-    open_group(CONTAINER_OF(t, struct group, timer));
+    open_group(CONTAINER_OF(t, struct group, timer), true);
 }
 
 /* Give all receivers to a group of the same range that will deliver all that they have not had; many of them only to one that has even more,
@@ -275,9 +242,9 @@ static void coalesce(struct group *g)
     if (g->alone) {
         return;
     }
-    for (struct group *o = *bucket_of(g->all, key_of(g), end_of(g)); o != NULL; o = o->next) {
+    for (struct group *o = *bucket_of(g->all, key_of(g), end_of(g), bytes_slice(&g->token)); o != NULL; o = o->next) {
         bool fits = o->answered && !o->alone && o->next_revision <= g->next_revision && (g->n < PROXY_COALESCE_RECEIVERS_MAX || o->n >= g->n);
-        if (o != g && fits && slice_eq(key_of(o), key_of(g)) && slice_eq(end_of(o), end_of(g))) {
+        if (o != g && fits && is_for(o, key_of(g), end_of(g), bytes_slice(&g->token))) {
             while (g->receivers != NULL) {
                 struct watcher *w = g->receivers;
                 part(w);
@@ -310,7 +277,7 @@ static void broadcast(struct group *g, const struct watch_view *v)
         if (watch_view_write(&its, &w->want, &b)) {
             w->told = true;
             keep_header(w, v->header);
-            post(w->stream, &b);
+            watch_post(w->stream, &b);
         }
     }
     bytes_deinit(&b);
@@ -334,7 +301,7 @@ static struct watcher *part_ahead(struct group *g, int64_t revision)
     return ahead;
 }
 
-static void add_watcher(struct watch_groups *all, struct watcher *w, struct slice key, struct slice end, bool alone);
+static void add_watcher(struct watch_groups *all, struct watcher *w, struct slice key, struct slice end, int64_t known_revision, bool alone);
 
 /* The cluster has ended the watch. The group is gone. */
 static void take_end(struct group *g, const struct watch_view *v)
@@ -353,7 +320,7 @@ static void take_end(struct group *g, const struct watch_view *v)
     free_group(g);
     for (struct watcher *next; ahead != NULL; ahead = next) {
         next = ahead->next_peer;
-        add_watcher(all, ahead, slice_of(range.data, n_key), slice_of(range.data + n_key, range.len - n_key), false);
+        add_watcher(all, ahead, slice_of(range.data, n_key), slice_of(range.data + n_key, range.len - n_key), v->compact_revision, false);
     }
     bytes_deinit(&range);
 }
@@ -361,6 +328,11 @@ static void take_end(struct group *g, const struct watch_view *v)
 /* The group may be gone then. */
 static void take(struct group *g, const struct watch_view *v)
 {
+    if (g->overlaps && v->compact_revision == g->next_revision) { /* only the revision that nobody needs is gone */
+        lane_watch_close(&g->up);
+        open_group(g, false);
+        return;
+    }
     if (v->canceled || v->compact_revision > 0) {
         take_end(g, v);
         return;
@@ -370,7 +342,8 @@ static void take(struct group *g, const struct watch_view *v)
         return;
     }
     if (v->n_events > 0) {
-        g->next_revision = v->events[v->n_events - 1].revision + 1;
+        int64_t last = v->events[v->n_events - 1].revision;
+        g->next_revision = last >= g->next_revision ? last + 1 : g->next_revision;
     } else if (g->next_revision == 0 || (watch_view_is_progress(v) && v->header_revision >= g->next_revision)) {
         g->next_revision = v->header_revision + 1;
     }
@@ -444,11 +417,13 @@ static bool accept(struct group *g, struct watcher *w)
     return true;
 }
 
-static void add_watcher(struct watch_groups *all, struct watcher *w, struct slice key, struct slice end, bool alone)
+/* `known_revision` is one that the cluster has reached; 0: none is known. */
+static void add_watcher(struct watch_groups *all, struct watcher *w, struct slice key, struct slice end, int64_t known_revision, bool alone)
 {
-    struct group **bucket = bucket_of(all, key, end);
+    struct slice token = token_of(w->stream);
+    struct group **bucket = bucket_of(all, key, end, token);
     for (struct group *g = *bucket; g != NULL && !alone; g = g->next) {
-        if (slice_eq(key_of(g), key) && slice_eq(end_of(g), end) && accept(g, w)) {
+        if (is_for(g, key, end, token) && accept(g, w)) {
             return;
         }
     }
@@ -457,15 +432,17 @@ static void add_watcher(struct watch_groups *all, struct watcher *w, struct slic
     keep(&g->range, key);
     keep(&g->range, end);
     g->n_key = key.len;
-    g->next_revision = w->want.next_revision;
+    keep(&g->token, token);
+    g->next_revision = known_revision > 0 && w->want.next_revision > known_revision ? known_revision + 1 : w->want.next_revision;
     g->alone = alone;
     g->timer.fire = on_resume;
     g->up.answer = on_answer;
     g->up.ended = on_stream_ended;
+    g->up.progressed = progress_of_group;
     g->next = *bucket;
     *bucket = g;
     join(w, g);
-    open_group(g);
+    open_group(g, true);
 }
 
 struct creation {
@@ -526,7 +503,7 @@ static void create(struct stream *s, bool alone)
         w->next->prev = &w->next;
     }
     s->watchers = w;
-    add_watcher(s->proxy->groups, w, c.key, c.end, alone);
+    add_watcher(s->proxy->groups, w, c.key, c.end, s->known_revision, alone);
 }
 
 static void refuse(struct stream *s, const char *reason)
@@ -569,8 +546,8 @@ static bool check_revision(struct stream *s)
 {
     struct creation c;
     read_creation(bytes_slice(&s->creating), &c);
-    struct group *g = *bucket_of(s->proxy->groups, c.key, c.end);
-    while (g != NULL && !(slice_eq(key_of(g), c.key) && slice_eq(end_of(g), c.end) && has_room(g, c.want.next_revision))) {
+    struct group *g = *bucket_of(s->proxy->groups, c.key, c.end, token_of(s));
+    while (g != NULL && !(is_for(g, c.key, c.end, token_of(s)) && has_room(g, c.want.next_revision))) {
         g = g->next;
     }
     if (g == NULL || c.want.next_revision == 0) {
@@ -626,6 +603,9 @@ static void request(struct stream *s, struct slice message)
         }
         cancel(s, (int64_t)id.value);
         return;
+    case PROGRESS:
+        progress_request(s);
+        return;
     default:
         log_msg(s->proxy->cfg.log, LOG_ERROR, "not supported request type by gRPC proxy");
         return;
@@ -658,6 +638,10 @@ static void on_checked(struct up_call *u)
     bool looked_back = s->looks_back;
     bool right = looked_back || status->code == CLIENT_CODE_OK;
     bool late = looked_back && strcmp(status->text, compacted) == 0;
+    struct slice reply;
+    if (up_front(u, &reply)) {
+        s->known_revision = answer_revision(reply);
+    }
     if (!right) {
         refuse(s, status->text);
     }
@@ -707,6 +691,7 @@ static void on_ended(struct grpc_call *c)
     struct stream *s = *grpc_call_state(c);
     *grpc_call_state(c) = NULL;
     led_leave(&s->led);
+    progress_forget(s);
     while (s->watchers != NULL) {
         remove_watcher(s->watchers);
     }

@@ -142,7 +142,7 @@ static bool add_events(const struct watch_view *v, const struct watch_want *w, s
 
 bool watch_view_write(const struct watch_view *v, struct watch_want *w, struct bytes *out)
 {
-    if (watch_view_is_progress(v) && !w->progress) {
+    if (watch_view_is_progress(v) && (!w->progress || v->header_revision < w->next_revision - 1)) {
         return false;
     }
     if (w->next_revision == 0) {

@@ -590,6 +590,64 @@ class Coalesced(Case):
             self.assertEqual(w.verdicts(x), [CREATED] if x % 7 else [CREATED, (None, [1], None, None)])
 
 
+class Progress(Case):
+    @staticmethod
+    def progress(w):
+        """The revision of the answer to a request for it."""
+        before = len(w.told.get(-1, []))
+        w.connection.data(w.stream, message(wire.field(3, b"")), end=False)
+        w.until(lambda: len(w.told.get(-1, [])) > before)
+        return wire.fields(w.told[-1][-1][1][0])[3][0]
+
+    def test_it_follows_all_events(self):
+        server = self.serve()
+        w = self.watching(self.proxy([server.endpoint], "--namespace", "n/"))
+        written = [self.revision(server, "put", "n/k", "v" * 100000) for _ in range(30)]
+        quiet = w.create("quiet")
+        w.connection.data(w.stream, message(wire.field(1, wire.field(1, "k") + wire.field(3, 1))), end=False)
+        self.assertEqual(self.progress(w), written[-1])
+        self.assertEqual([e[0] for e in w.events(quiet + 1)], written)
+        later = self.revision(server, "put", "elsewhere", "v")
+        self.assertEqual(self.progress(w), later)
+
+    def test_others_do_not_silence_it(self):
+        """Watches that start in the future would, as would all after a reconnect."""
+        server = self.serve()
+        p = self.proxy([server.endpoint])
+        now = self.revision(server, "put", "k", "old")
+        w, other = self.watching(p), self.watching(p)
+        mine = w.create("k", revision=now + 1)
+        future = other.create("f", revision=now + 3)
+        self.assertEqual(self.progress(w), now)
+        self.assertEqual(server.stop(), -signal.SIGTERM)
+        server.start()
+        self.assertEqual(self.progress(w), now)
+        for key in "kff":
+            self.ctl(server, "put", key, "new")
+        self.assertEqual((self.progress(w), self.progress(other)), (now + 3, now + 3))
+        self.assertEqual((w.events(mine), other.events(future)), ([(now + 1, b"k", b"new")], [(now + 3, b"f", b"new")]))
+        self.assertEqual(len(other.told[-1]), 1)
+
+    def test_watch_from_the_compacted_revision(self):
+        server = self.serve()
+        written = [self.revision(server, "put", "k", v) for v in "abc"]
+        self.ctl(server, "compaction", str(written[1]))
+        w = self.watching(self.proxy([server.endpoint]))
+        mine = w.create("k", revision=written[1])
+        self.assertEqual(self.progress(w), written[2])
+        self.assertEqual(([e[0] for e in w.events(mine)], w.verdicts(mine)), (written[1:], [([1], None, None, None)]))
+
+    def test_several_upstream_streams(self):
+        members = self.serve_cluster(3)
+        w = self.watching(self.proxy([m.endpoint for m in members]))
+        ids = [w.create(f"k{i}") for i in range(300)]
+        last = [self.revision(members[0], "put", key, "v") for key in ("k0", "k299", "elsewhere")][-1]
+        w.until(lambda: w.events(ids[0]) and w.events(ids[-1]))
+        for m in members:
+            self.ctl(m, "get", "k0")  # which has it apply all
+        self.assertEqual(self.progress(w), last)
+
+
 class Leader(Case):
     def test_watch_ends_without_one(self):
         """etcdctl's watch wants a leader: of two members, the one that is left has none."""
