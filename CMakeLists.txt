@@ -64,7 +64,7 @@ pintle_library(grpc           DIR api/grpc     DEPS pintle_base pintle_proto pin
 pintle_library(peer           DIR api/peer
   DEPS pintle_base pintle_raft_peer pintle_engine pintle_raft_member pintle_tls pintle_srv pintle_http
        PkgConfig::CURL)
-pintle_library(client         DIR api/client   DEPS pintle_base pintle_tls pintle_srv PkgConfig::NGHTTP2)
+pintle_library(client         DIR api/client   DEPS pintle_base pintle_tls pintle_srv pintle_fetch PkgConfig::NGHTTP2)
 pintle_library(channel        DIR api/channel  DEPS pintle_http pintle_client)
 pintle_library(store          DIR api/store
   DEPS pintle_base pintle_engine pintle_raft_member pintle_http pintle_task pintle_client pintle_channel)

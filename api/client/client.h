@@ -70,9 +70,17 @@ struct client_tls {
     const char *ciphers; /* of TLS 1.2, from tls_ciphers (api/http/tls.h); NULL: the usual */
 };
 
+/* What becomes of HTTPS_PROXY and NO_PROXY. Go's gRPC clients follow them with and without TLS, but never for loopback or a unix socket. */
+enum client_proxy {
+    CLIENT_PROXY_IGNORED,
+    CLIENT_PROXY_OFFERED, /* ignored too, but a failure to connect mentions the flag --use-https-proxy */
+    CLIENT_PROXY_USED,
+};
+
 /* Used until the connecting function returns; all zero is what client_connect does. */
 struct client_options {
     struct client_tls tls;
+    enum client_proxy proxy;
     bool secure; /* "host:port" and "unix:" mean TLS too; "http://" never does */
     /* While calls or streams are open and nothing has come for `keepalive_ms`, ask the server for a
      * sign of life, and take the connection for dead when none comes in `keepalive_timeout_ms`. It

@@ -1,4 +1,4 @@
-/* client_internal.h - what connect.c, wire.c, session.c and call.c share.
+/* client_internal.h - what connect.c, tunnel.c, wire.c, session.c and call.c share.
  *
  * What        The connection and its exchanges. An exchange is one HTTP/2 stream, unary or not:
  *             bytes to send on one side, received bytes on the other, a status at the end.
@@ -93,6 +93,9 @@ struct client {
 MUST_CHECK enum err client_dial(struct client *c, const char *target,
                                 const struct client_options *o, uint32_t timeout_ms,
                                 struct err_ctx *ec);
+
+/* tunnel.c: ask the HTTP proxy at the other end of `fd` for a tunnel to "host:port". `lines` are further header lines. */
+MUST_CHECK enum err client_tunnel(int fd, const char *host_port, const char *lines, uint64_t deadline_ms, struct err_ctx *ec);
 
 /* wire.c */
 /* Shake hands for TLS over c->fd, the server being `host`. */

@@ -12,6 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "api/fetch/proxy.h"
 #include "api/srv/resolve.h"
 #include "base/clock.h"
 
@@ -137,6 +138,36 @@ static enum err dial_tcp(const char *host_port, uint64_t deadline_ms, int *fd, s
     return race(&found, deadline_ms, fd, ec);
 }
 
+/* The proxy resolves the server's name. */
+static enum err dial_by_proxy(const char *host_port, uint64_t deadline_ms, int *fd, struct err_ctx *ec)
+{
+    struct fetch_url server = {.secure = true};
+    struct fetch_proxy proxy;
+    if (!fetch_address_parse(slice_str(host_port), 0, &server.address) || server.address.port == 0) {
+        return err_set(ec, ERR_INVALID, "no host and port in \"%s\"", host_port);
+    }
+    const char *fault = fetch_proxy_from_environment(&server, &proxy);
+    if (fault != NULL) {
+        return err_set(ec, ERR_INVALID, "HTTPS_PROXY: %s", fault);
+    }
+    if (!fetch_proxy_is_set(&proxy)) {
+        return dial_tcp(host_port, deadline_ms, fd, ec);
+    }
+    char address[FETCH_HOST_BYTES + sizeof("[]:65535")];
+    (void)snprintf(address, sizeof(address), strchr(proxy.address.host, ':') != NULL ? "[%s]:%u" : "%s:%u", proxy.address.host, proxy.address.port);
+    enum err e = dial_tcp(address, deadline_ms, fd, ec);
+    if (e == OK) {
+        e = client_tunnel(*fd, host_port, proxy.lines, deadline_ms, ec);
+    }
+    return err_wrap(ec, e, "through the proxy %s", address);
+}
+
+static bool is_set(const char *variable)
+{
+    const char *value = getenv(variable);
+    return value != NULL && value[0] != '\0';
+}
+
 struct scheme {
     const char *prefix;
     bool is_unix, secure, plain;
@@ -186,7 +217,12 @@ enum err client_dial(struct client *c, const char *target, const struct client_o
         return err_set(ec, ERR_INVALID, "target of %zu bytes", n);
     }
     (void)snprintf(c->authority, sizeof(c->authority), "%s", s->is_unix ? "localhost" : rest);
-    e = s->is_unix ? dial_unix(rest, &c->fd, ec) : dial_tcp(rest, deadline_ms, &c->fd, ec);
+    e = s->is_unix                       ? dial_unix(rest, &c->fd, ec)
+        : o->proxy == CLIENT_PROXY_USED ? dial_by_proxy(rest, deadline_ms, &c->fd, ec)
+                                        : dial_tcp(rest, deadline_ms, &c->fd, ec);
+    if (e != OK && !s->is_unix && o->proxy == CLIENT_PROXY_OFFERED && (is_set("HTTPS_PROXY") || is_set("https_proxy"))) {
+        return err_wrap(ec, e, "connect to %s directly (HTTPS_PROXY is ignored without --use-https-proxy)", target);
+    }
     if (e == OK && !s->plain && (s->secure || o->secure)) {
         char host[NAME_MAX_BYTES];
         host_of(rest, s->is_unix, host);

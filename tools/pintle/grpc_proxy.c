@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/process.h"
+#include "base/reread.h"
 #include "base/url.h"
 #include "base/vfs.h"
 #include "tools/pintle/grpc_proxy_flags.h"
@@ -39,6 +40,7 @@ struct grpc_proxy {
     struct loop *loop;
     struct tls *tls; /* NULL: plain */
     struct client_options upstream;
+    struct reread pipes;
     struct srv_endpoints found;
     const char *const *endpoints; /* NULL-terminated; of `found` or `o` */
     size_t n_endpoints;
@@ -261,6 +263,18 @@ static const char *text_or_null(const char *text)
     return is_set(text) ? text : NULL;
 }
 
+/* The files are read for each connection, so a pipe gives way to a copy. */
+static void copy_pipes(struct grpc_proxy *g)
+{
+    const char **const paths[] = {&g->o.ca, &g->o.cert, &g->o.key, &g->o.listen_ca, &g->o.listen_cert, &g->o.listen_key, &g->o.listen_crl};
+    struct err_ctx ec = {{0}};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        if (reread_path(&g->pipes, paths[i], TLS_FILE_BYTES_MAX, &ec) != OK) {
+            die(ec.text);
+        }
+    }
+}
+
 static void choose_upstream(struct grpc_proxy *g)
 {
     const struct proxy_options *o = &g->o;
@@ -269,6 +283,7 @@ static void choose_upstream(struct grpc_proxy *g)
     bool tls = is_set(o->ca) || is_set(o->cert) || is_set(o->key);
     g->upstream = (struct client_options){
         .secure = tls || o->skip_verify,
+        .proxy = o->use_https_proxy ? CLIENT_PROXY_USED : CLIENT_PROXY_OFFERED,
         .tls = {.ca_file = text_or_null(o->ca), .cert_file = text_or_null(o->cert), .key_file = text_or_null(o->key), .insecure_skip_verify = o->skip_verify},
         .keepalive_ms = keepalive == 0 ? 0 : keepalive < CLIENT_KEEPALIVE_MIN_MS ? CLIENT_KEEPALIVE_MIN_MS : keepalive > UINT32_MAX ? UINT32_MAX : (uint32_t)keepalive,
         .keepalive_timeout_ms = timeout > UINT32_MAX ? UINT32_MAX : (uint32_t)timeout,
@@ -348,6 +363,7 @@ static void create_proxy(struct grpc_proxy *g)
         .cert = o->cert,
         .key = o->key,
         .skip_verify = o->skip_verify,
+        .use_proxy = o->use_https_proxy,
     };
     const struct grpc_server_config gc = {
         .limits =
@@ -408,6 +424,7 @@ int grpc_proxy_main(int argc, char **argv)
     }
     g->metrics = metrics_create();
     g->loop = loop_create(0);
+    copy_pipes(g);
     open_tls(g);
     choose_upstream(g);
     find_endpoints(g);

@@ -63,6 +63,7 @@ static const struct row rows[] = {
     {"tls-max-version", TEXT, AT(tls_max), "", "TLS1.2 or TLS1.3 for clients (empty: the newest)"},
     {"tls-min-version", TEXT, AT(tls_min), "TLS1.2", "TLS1.2 or TLS1.3 for clients"},
     {"trusted-ca-file", TEXT, AT(listen_ca), "", "authorities of clients' certificates, which they need then"},
+    {"use-https-proxy", BOOL, AT(use_https_proxy), "false", "connect through the proxy in HTTPS_PROXY, except to hosts in NO_PROXY"},
 };
 
 void proxy_options_usage(void)

@@ -26,7 +26,7 @@ struct proxy_options {
     struct proxy_list endpoints, ciphers;
     int64_t sync_ns, dial_keepalive_ns, dial_keepalive_timeout_ns, min_ns, interval_ns, timeout_ns;
     int64_t resolver_ttl, send_bytes_max, recv_bytes_max, years, streams_max;
-    bool skip_verify, auto_tls, permit_without_stream, pprof, ordering, log_calls, debug, insecure_discovery;
+    bool skip_verify, auto_tls, permit_without_stream, pprof, ordering, log_calls, debug, insecure_discovery, use_https_proxy;
 };
 
 /* argv[1] is "grpc-proxy". The exit status when that was all, with the reason or the help printed; -1: go on. */

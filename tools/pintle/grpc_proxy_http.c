@@ -84,7 +84,7 @@ static void metrics_of_server(struct proxy_pages *p, struct http_exchange *x)
     *f = (struct fetch){p, x};
     p->n_fetches++;
     const struct fetch_request request = {
-        .url = url, .timeout_ms = FETCH_MS, .body_bytes_max = FETCH_BYTES_MAX};
+        .url = url, .timeout_ms = FETCH_MS, .body_bytes_max = FETCH_BYTES_MAX, .may_use_proxy = p->use_proxy};
     (void)fetch_start(client, &request, &callbacks, f);
     fetch_client_destroy(&client);
     free(url);

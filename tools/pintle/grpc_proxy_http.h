@@ -17,6 +17,7 @@ struct proxy_pages {
     const char *endpoint;          /* that /metrics is asked of */
     const char *ca, *cert, *key;   /* for https; "": none */
     bool skip_verify;
+    bool use_proxy; /* of the environment */
     unsigned n_fetches; /* under way */
     struct counter *success, *failures;
 };

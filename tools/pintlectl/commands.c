@@ -29,6 +29,8 @@ const struct flag global_flags[] = {
     {"max-recv-bytes", 0, FLAG_INT, NULL, "largest response to accept; 0 means 2147483647"},
     {"max-request-bytes", 0, FLAG_INT, NULL, "largest request to send; 0 means 2097152"},
     {"password", 0, FLAG_STRING, NULL, "password; --user then holds only the name"},
+    {"use-https-proxy", 0, FLAG_BOOL, NULL,
+     "connect through the proxy in HTTPS_PROXY, except to hosts in NO_PROXY"},
     {"user", 0, FLAG_STRING, NULL, "NAME or NAME:PASSWORD; prompts for a missing password"},
     {"write-out", 'w', FLAG_STRING, "simple",
      "output format: fields, json, protobuf, simple or table"},

@@ -124,14 +124,19 @@ static void set_tls_flags(struct ctl *ctl)
     t->insecure_skip_verify = flag_yes(&ctl->flags, "insecure-skip-tls-verify");
 }
 
-static void must_read(struct ctl *ctl, const char *file)
+/* The file is read for each connection, so a pipe gives way to a copy. */
+static void must_read(struct ctl *ctl, const char **file)
 {
-    if (file == NULL) {
+    struct err_ctx ec = {{0}};
+    if (*file == NULL) {
         return;
     }
-    int fd = open(file, O_RDONLY | O_CLOEXEC);
+    if (reread_path(&ctl->pipes, file, TLS_FILE_BYTES_MAX, &ec) != OK) {
+        ctl_fail(EXIT_BAD_ARGS, "%s", ec.text);
+    }
+    int fd = open(*file, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        ctl_fail(EXIT_BAD_ARGS, "open %s: %s", file, ctl_errno(ctl->arena, errno));
+        ctl_fail(EXIT_BAD_ARGS, "open %s: %s", *file, ctl_errno(ctl->arena, errno));
     }
     (void)close(fd);
 }
@@ -139,15 +144,15 @@ static void must_read(struct ctl *ctl, const char *file)
 /* What makes endpoints without a scheme use TLS; its files have to be usable in any case. */
 void ctl_check_tls(struct ctl *ctl, struct client_options *o, bool insecure_transport)
 {
-    const struct client_tls *t = &o->tls;
+    struct client_tls *t = &o->tls;
     bool any = t->cert_file != NULL || t->key_file != NULL || t->ca_file != NULL;
     if ((t->cert_file == NULL) != (t->key_file == NULL)) {
         ctl_fail(EXIT_BAD_ARGS, "KeyFile and CertFile must both be present[key: %s, cert: %s]",
                  t->key_file == NULL ? "" : t->key_file, t->cert_file == NULL ? "" : t->cert_file);
     }
-    must_read(ctl, t->cert_file);
-    must_read(ctl, t->key_file);
-    must_read(ctl, t->ca_file);
+    must_read(ctl, &t->cert_file);
+    must_read(ctl, &t->key_file);
+    must_read(ctl, &t->ca_file);
     if (any) {
         SSL_CTX *trial = NULL;
         struct err_ctx ec = {{0}};
@@ -158,6 +163,7 @@ void ctl_check_tls(struct ctl *ctl, struct client_options *o, bool insecure_tran
                                              .min = t->min,
                                              .max = t->max};
         if (tls_context_create(&c, &trial, &ec) != OK) {
+            reread_name_original(&ctl->pipes, &ec);
             ctl_fail(EXIT_BAD_ARGS, "%s", ec.text);
         }
         SSL_CTX_free(trial);
@@ -229,11 +235,14 @@ static void set_limits(const struct ctl *ctl, struct conn_options *o)
         o->client.keepalive_ms = CLIENT_KEEPALIVE_MIN_MS;
     }
     o->client.keepalive_timeout_ms = keepalive_ms(ctl, "keepalive-timeout");
+    o->client.proxy = flag_yes(&ctl->flags, "use-https-proxy") ? CLIENT_PROXY_USED
+                                                               : CLIENT_PROXY_OFFERED;
 }
 
-struct conn_options ctl_base_options(const struct ctl *ctl)
+struct conn_options ctl_base_options(struct ctl *ctl)
 {
     struct conn_options o = {0};
+    environment_apply(ctl);
     set_limits(ctl, &o);
     return o;
 }

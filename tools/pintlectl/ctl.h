@@ -10,6 +10,7 @@
 #define TOOLS_PINTLECTL_CTL_H
 
 #include "base/assert.h"
+#include "base/reread.h"
 #include "base/slice.h"
 #include "tools/cli/flags.h"
 #include "tools/pintlectl/conn.h"
@@ -38,6 +39,8 @@ struct ctl {
     bool value_only;             /* simple: no keys */
     struct conn_options options; /* from ctl_configure on */
     struct conn *conn;           /* owned; from ctl_connect on */
+    struct reread pipes;         /* among the TLS files */
+    bool environment_applied;
 };
 
 /* Print "Error: ..." and end. */
@@ -51,8 +54,8 @@ void ctl_configure(struct ctl *ctl);
 void ctl_connect(struct ctl *ctl);
 /* Options for one of the endpoints alone. */
 struct conn_options ctl_options_for(const struct ctl *ctl, const char *const *endpoint);
-/* Time and size limits alone, for a connection to somebody else. */
-struct conn_options ctl_base_options(const struct ctl *ctl);
+/* Limits and the use of a proxy alone, for a connection to somebody else. */
+struct conn_options ctl_base_options(struct ctl *ctl);
 struct conn *ctl_open(const struct conn_options *o);
 /* User and password from their flags, asking for a password that is missing. */
 void ctl_split_user(struct ctl *ctl, const char *user, const char *password, const char *prompt,

@@ -148,6 +148,10 @@ static void print_value(const struct flag *f, const struct flag_value *v)
 
 void environment_apply(struct ctl *ctl)
 {
+    if (ctl->environment_applied) {
+        return;
+    }
+    ctl->environment_applied = true;
     for (size_t i = 0; i < ctl->flags.n_inherited; i++) {
         char name[NAME_BYTES];
         variable_name(ctl->flags.flags[i]->name, name);
