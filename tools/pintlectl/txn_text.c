@@ -1,6 +1,7 @@
 /* txn_text.c - target("key") op "value", as Go's Sscanf with "%q) %s %q" reads it. */
 #include "tools/pintlectl/txn_text.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -116,6 +117,17 @@ static bool set_target(struct arena *a, const struct parts *p, Etcdserverpb__Com
     return true;
 }
 
+/* `-w json` shows lease IDs in decimal. */
+static void explain_lease(struct arena *a, const struct parts *p, struct bytes *why)
+{
+    int64_t id = 0;
+    bytes_add_str(why, " (a lease ID must be hexadecimal");
+    if (text_int(cli_dup(a, p->value.data, p->value.len), 10, &id, NULL) == OK && id > 0) {
+        bytes_printf(why, "; this decimal one is \"%" PRIx64 "\"", id);
+    }
+    bytes_add_str(why, ")");
+}
+
 static enum err compare_parts(struct arena *a, const char *line, const struct parts *p,
                               Etcdserverpb__Compare *out, struct bytes *why)
 {
@@ -131,6 +143,9 @@ static enum err compare_parts(struct arena *a, const char *line, const struct pa
     }
     if (e != OK) {
         bytes_printf(why, "invalid txn compare request: %s", line);
+        if (out->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE) {
+            explain_lease(a, p, why);
+        }
         return ERR_INVALID;
     }
     if (!set_result(bytes_slice(&p->op), out)) {

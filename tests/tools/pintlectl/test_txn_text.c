@@ -29,6 +29,10 @@ static void comparisons(void **state)
         {"mod(\"k\") > \"7\"", NULL, 7},
         {"ver( `k`)  != \"-1\" rest", NULL, -1},
         {"lease(\"k\") = \"1f\"", NULL, 31},
+        {"lease(\"k\") = \"7587869753155634437\"",
+         "invalid txn compare request: lease(\"k\") = \"7587869753155634437\" (a lease ID must be "
+         "hexadecimal; this decimal one is \"694d875696c5c505\")",
+         0},
         {"garbage", "malformed comparison: garbage", 0},
         {"mod(foo) > \"0\"", "malformed comparison: mod(foo) > \"0\"; got mod(\"\")  \"\"", 0},
         {"mod(\"k\")>\"0\"", "malformed comparison: mod(\"k\")>\"0\"; got mod(\"k\")  \"\"", 0},
