@@ -57,6 +57,22 @@ void advice_for_unreachable(const char *reasons)
            "scheme (http or https), and --cacert, --cert and --key");
 }
 
+void advice_for_overdue_lease(void)
+{
+    advise("the lease may have expired", "no renewal was answered within its TTL",
+           "check that the endpoints can be reached and that the cluster has a leader");
+}
+
+void advice_for_lost_key(const char *error)
+{
+    advise("the lock is lost", error, "stop the work that it protects: another client may hold it");
+}
+
+void advice_for_kept_key(const char *error)
+{
+    advise("the lock could not be released", error, "wait for its lease to expire");
+}
+
 const char *advice_for_command(const char *word)
 {
     for (size_t i = 0; i < ARRAY_LEN(old_commands); i++) {

@@ -2,7 +2,7 @@
  *
  * What        Scripts match the "Error:" line, so it keeps etcdctl's text. The advice goes into a
  *             log line on standard error before it, where etcdctl writes its own warnings.
- * Callers     ctl.c, conn.c, main.c.
+ * Callers     ctl.c, conn.c, lease.c, lock.c, main.c, session.c.
  * Thread      any.
  */
 #ifndef TOOLS_PINTLECTL_ADVICE_H
@@ -13,6 +13,13 @@ void advice_for_error(const char *error);
 
 /* Log why no endpoint could be reached. */
 void advice_for_unreachable(const char *reasons);
+
+/* Log that a lease could not be renewed in time. */
+void advice_for_overdue_lease(void);
+
+/* Log why the key of a lock or an election was lost, or could not be deleted. */
+void advice_for_lost_key(const char *error);
+void advice_for_kept_key(const char *error);
 
 /* The command that replaces one of older etcdctl versions; NULL for any other word. */
 const char *advice_for_command(const char *word);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +12,9 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "tools/pintlectl/conn.h"
+
+#define LOOK_MS 10u
 
 static bool same_name(const char *a, const char *b)
 {
@@ -60,13 +64,13 @@ static void start_failed(const char *program, int errnum, struct bytes *why)
 }
 
 bool child_start(const char *const *words, size_t n, const char *const *variables,
-                 size_t n_variables, bool ours_win, pid_t *out, struct bytes *why)
+                 size_t n_variables, unsigned options, pid_t *out, struct bytes *why)
 {
     char **argv = xcalloc(n + 1, sizeof(*argv));
     for (size_t i = 0; i < n; i++) {
         argv[i] = (char *)(uintptr_t)words[i];
     }
-    char **all = environment_with(variables, n_variables, ours_win);
+    char **all = environment_with(variables, n_variables, (options & CHILD_OURS_WIN) != 0);
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t none;
@@ -75,7 +79,9 @@ bool child_start(const char *const *words, size_t n, const char *const *variable
     (void)posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
     (void)posix_spawnattr_init(&attributes);
     (void)posix_spawnattr_setsigmask(&attributes, &none);
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    (void)posix_spawnattr_setflags(
+        &attributes,
+        POSIX_SPAWN_SETSIGMASK | ((options & CHILD_OWN_GROUP) != 0 ? POSIX_SPAWN_SETPGROUP : 0));
     (void)fflush(stdout);
     int failed = posix_spawnp(out, words[0], &files, &attributes, argv, all);
     (void)posix_spawn_file_actions_destroy(&files);
@@ -100,6 +106,24 @@ int child_status(int status, struct bytes *why)
         bytes_printf(why, "exit status %d", WEXITSTATUS(status));
     }
     return WEXITSTATUS(status);
+}
+
+int child_end_group(pid_t pid, unsigned grace_ms)
+{
+    int status = 0;
+    bool reaped = false;
+    deadline_ns deadline = now_ns() + (uint64_t)grace_ms * 1000000u;
+    while (kill(-pid, 0) == 0) {
+        if (now_ns() >= deadline) {
+            (void)kill(-pid, SIGKILL);
+            break;
+        }
+        sleep_ms(LOOK_MS);
+        reaped = reaped || waitpid(pid, &status, WNOHANG) == pid;
+    }
+    while (!reaped && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+    }
+    return status;
 }
 
 int child_wait(pid_t pid, struct bytes *why)

@@ -1,6 +1,7 @@
 /* conn.c - fail-over, repetition and tokens around one api/client connection. */
 #include "tools/pintlectl/conn.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "tools/pintlectl/advice.h"
 #include "tools/pintlectl/failure_texts.h"
 
@@ -21,6 +23,7 @@
 #define PAUSES 40u
 #define ATTEMPTS_MAX 100u
 #define RENEWALS_MAX 10u
+#define LOGIN_PAUSE_MS 200u
 
 struct conn {
     struct conn_options o; /* borrows its texts */
@@ -31,6 +34,7 @@ struct conn {
     struct bytes reasons;  /* why each endpoint failed in the first round */
     bool explained;        /* the reasons were logged, or an endpoint has answered */
     unsigned generation;   /* connections given up */
+    int interrupt_fd;      /* -1: none */
 };
 
 uint64_t now_ns(void)
@@ -86,8 +90,7 @@ void failure_from(struct failure *f, const struct client_status *status)
 
 /* ---- connections ---- */
 
-/* Milliseconds to a deadline, at most `most`; 0 when it has passed. */
-static uint32_t left_ms(deadline_ns deadline, uint32_t most)
+uint32_t left_ms(deadline_ns deadline, uint32_t most)
 {
     uint64_t now = now_ns();
     if (deadline == 0) {
@@ -102,6 +105,37 @@ void conn_drop(struct conn *c)
     client_close(&c->client);
     c->generation++;
     c->at = (c->at + 1) % c->o.n_endpoints;
+}
+
+void conn_try_another(struct conn *c)
+{
+    if (c->client != NULL && c->o.n_endpoints > 1) {
+        conn_drop(c);
+    }
+}
+
+void conn_interrupt_by(struct conn *c, int fd)
+{
+    c->interrupt_fd = fd;
+}
+
+bool conn_poll(struct conn *c, int fd, uint32_t timeout_ms)
+{
+    struct pollfd fds[2] = {{.fd = fd, .events = POLLIN}, {.fd = -1}};
+    if (c->client != NULL && !client_usable(c->client)) {
+        conn_drop(c);
+        timeout_ms = 0; /* its streams have to be opened again */
+    }
+    if (c->client != NULL) {
+        fds[1].fd = client_fd(c->client);
+        fds[1].events = client_wants_write(c->client) ? POLLIN | POLLOUT : POLLIN;
+    }
+    (void)poll(fds, 2, (int)timeout_ms);
+    if (fds[1].revents != 0) {
+        enum err e = client_pump(c->client, 0);
+        (void)e; /* a failure shows in the streams, and at the next call */
+    }
+    return fds[0].revents != 0;
 }
 
 unsigned conn_generation(const struct conn *c)
@@ -155,9 +189,11 @@ bool conn_client(struct conn *c, deadline_ns deadline, struct client **out, stru
             break;
         }
         c->at = (c->at + 1) % c->o.n_endpoints;
-        if (tried % c->o.n_endpoints == 0) {
-            sleep_ms(
-                left_ms(deadline, tried / c->o.n_endpoints < PAUSES ? PAUSE_MS : PAUSE_LONG_MS));
+        uint32_t pause_ms = tried / c->o.n_endpoints < PAUSES ? PAUSE_MS : PAUSE_LONG_MS;
+        if (tried % c->o.n_endpoints == 0 &&
+            conn_poll(c, c->interrupt_fd, left_ms(deadline, pause_ms))) {
+            failure_canceled(f);
+            return false;
         }
     }
     *out = c->client;
@@ -246,6 +282,12 @@ static bool authenticate(struct conn *c, deadline_ns deadline, struct failure *f
     struct bytes request = {0};
     struct bytes answer = {0};
     pack(&r.base, &request);
+    /* Older etcd versions refuse even this call for a token that has expired. */
+    free(c->token);
+    c->token = NULL;
+    if (c->client != NULL && client_metadata(c->client, "token", NULL) != OK) {
+        conn_drop(c);
+    }
     Etcdserverpb__AuthenticateResponse *reply = NULL;
     enum err e = ERR_CLOSED;
     struct client_status status;
@@ -260,7 +302,6 @@ static bool authenticate(struct conn *c, deadline_ns deadline, struct failure *f
         done = unpack(c, &etcdserverpb__authenticate_response__descriptor, &answer, &reply, f);
     }
     if (done) {
-        free(c->token);
         c->token = xstrdup(reply->token);
         done = c->client == NULL || client_metadata(c->client, "token", c->token) == OK;
         etcdserverpb__authenticate_response__free_unpacked(reply, NULL);
@@ -270,21 +311,31 @@ static bool authenticate(struct conn *c, deadline_ns deadline, struct failure *f
     return done;
 }
 
-bool conn_renew(struct conn *c, const struct failure *why, deadline_ns deadline)
+/* The reason for a refused watch has gRPC's code in front of the text. */
+bool conn_login_helps(const struct conn *c, const char *refusal)
 {
-    if (c->o.token != NULL) {
-        return false;
-    }
-    bool stale = failure_is(why, "etcdserver: invalid auth token") ||
-                 failure_is(why, "etcdserver: revision of auth store is old");
-    bool ours = c->o.user != NULL;
-    if (!stale && !(ours && failure_is(why, "etcdserver: user name is empty"))) {
-        return false;
-    }
-    struct failure f;
     /* By certificate the old revision is only a reason to ask again. */
-    return ours ? authenticate(c, deadline, &f)
-                : failure_is(why, "etcdserver: revision of auth store is old");
+    if (str_ends(refusal, "etcdserver: revision of auth store is old")) {
+        return c->o.token == NULL;
+    }
+    return c->o.token == NULL && c->o.user != NULL &&
+           (str_ends(refusal, "etcdserver: invalid auth token") ||
+            str_ends(refusal, "etcdserver: user name is empty"));
+}
+
+bool conn_log_in(struct conn *c, deadline_ns deadline, struct failure *f)
+{
+    while (c->o.user != NULL && !authenticate(c, deadline, f)) {
+        if (f->code != CLIENT_CODE_UNAVAILABLE && !failure_is(f, "etcdserver: too many requests")) {
+            return failure_is(f, "etcdserver: authentication is not enabled");
+        }
+        conn_try_another(c);
+        if (conn_poll(c, c->interrupt_fd, left_ms(deadline, LOGIN_PAUSE_MS))) {
+            failure_canceled(f);
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool may_repeat(const struct conn *c, const struct failure *f, bool repeatable)
@@ -316,15 +367,16 @@ static bool call_packed(struct conn *c, const char *path, struct slice request, 
         if (f->context) {
             return false;
         }
-        if (renewals++ < RENEWALS_MAX && conn_renew(c, f, deadline)) {
+        if (conn_login_helps(c, f->text) && renewals++ < RENEWALS_MAX) {
+            if (!conn_log_in(c, deadline, f)) {
+                return false;
+            }
             continue;
         }
         if (!may_repeat(c, f, repeatable) || attempt >= ATTEMPTS_MAX) {
             return false;
         }
-        if (c->client != NULL && c->o.n_endpoints > 1) {
-            conn_drop(c);
-        }
+        conn_try_another(c);
         if (attempt % c->o.n_endpoints == 0) {
             sleep_ms(left_ms(deadline, PAUSE_MS));
         }
@@ -355,26 +407,6 @@ bool conn_send(struct client_stream *s, const ProtobufCMessage *m)
     return e == OK;
 }
 
-bool conn_stream(struct conn *c, const char *path, const ProtobufCMessage *first, bool wants_leader,
-                 deadline_ns deadline, struct client_stream **out, struct failure *f)
-{
-    const struct client_pair leader = {"hasleader", slice_str("true")};
-    for (;;) {
-        struct client *client = NULL;
-        if (!conn_fresh_client(c, deadline, &client, f)) {
-            return false;
-        }
-        enum err e = client_stream_open_with(client, path, &leader, wants_leader ? 1 : 0, out);
-        if (e == OK && conn_send(*out, first)) {
-            return true;
-        }
-        if (e == OK) {
-            client_stream_close(out);
-        }
-        conn_drop(c);
-    }
-}
-
 /* ---- life ---- */
 
 bool conn_open(const struct conn_options *o, struct conn **out, struct failure *f)
@@ -382,6 +414,7 @@ bool conn_open(const struct conn_options *o, struct conn **out, struct failure *
     ASSERT(o->n_endpoints > 0);
     struct conn *c = xcalloc(1, sizeof(*c));
     c->o = *o;
+    c->interrupt_fd = -1;
     c->targets = xcalloc(o->n_endpoints, sizeof(*c->targets));
     for (size_t i = 0; i < o->n_endpoints; i++) {
         c->targets[i] = conn_target(o->endpoints[0], o->endpoints[i], o->client.secure);

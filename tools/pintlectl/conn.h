@@ -64,18 +64,24 @@ MUST_CHECK bool conn_client(struct conn *c, deadline_ns deadline, struct client 
 /* The same for one that may have been closed while nobody looked: takes in what came before. */
 MUST_CHECK bool conn_fresh_client(struct conn *c, deadline_ns deadline, struct client **out,
                                   struct failure *f);
-/* Open a stream and send its first message. */
-MUST_CHECK bool conn_stream(struct conn *c, const char *path, const ProtobufCMessage *first,
-                            bool wants_leader, deadline_ns deadline, struct client_stream **out,
-                            struct failure *f);
+/* Sleep until the connection, if there is one, or `fd` (-1: none) has news. true: `fd` has. */
+bool conn_poll(struct conn *c, int fd, uint32_t timeout_ms);
+/* Give up trying to connect, with "context canceled", while `fd` is readable. -1: never. */
+void conn_interrupt_by(struct conn *c, int fd);
 MUST_CHECK bool conn_send(struct client_stream *s, const ProtobufCMessage *m);
 /* The connection is of no use: the next call takes the next endpoint. Its streams are gone. */
 void conn_drop(struct conn *c);
+/* The endpoint does not serve: drop the connection, if there is another endpoint to try. */
+void conn_try_another(struct conn *c);
 /* Changes whenever a connection is given up: streams opened at another number are gone. */
 unsigned conn_generation(const struct conn *c);
-/* The failure says that the token has expired: get another one. */
-MUST_CHECK bool conn_renew(struct conn *c, const struct failure *why, deadline_ns deadline);
+/* Whether a call that was refused with this text may succeed after conn_log_in. */
+bool conn_login_helps(const struct conn *c, const char *refusal);
+/* Get a new token, if there is a password. Waits for a cluster that cannot answer yet. */
+MUST_CHECK bool conn_log_in(struct conn *c, deadline_ns deadline, struct failure *f);
 
+/* Milliseconds to a deadline, at most `most`; 0 when it has passed. */
+uint32_t left_ms(deadline_ns deadline, uint32_t most);
 uint64_t now_ns(void);
 void sleep_ms(unsigned ms);
 

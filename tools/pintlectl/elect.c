@@ -11,11 +11,7 @@ const struct flag elect_flags[] = {
 static int campaign(struct ctl *ctl, struct session *s)
 {
     struct session_place p = session_enter(s, ctl->args[0], ctl->args[1]);
-    if (!p.first && !session_wait_first(s, &p)) {
-        session_delete(s, p.key);
-        ctl_fail(EXIT_ERROR, "context canceled");
-    }
-    Etcdserverpb__RangeResponse *r = session_get(s, p.key);
+    Etcdserverpb__RangeResponse *r = session_acquire(s, &p, "elect: session expired");
     print_get(ctl, r);
     etcdserverpb__range_response__free_unpacked(r, NULL);
     session_hold(s, p.key, "elect: session expired");

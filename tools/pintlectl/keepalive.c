@@ -1,46 +1,45 @@
-/* keepalive.c - asks a third of the time to live after each answer, as etcd's client does. */
+/* keepalive.c - asks again after a third of the time to live, as etcd's client does. */
 #include "tools/pintlectl/keepalive.h"
 
 #define NS_PER_S UINT64_C(1000000000)
-#define NS_PER_MS UINT64_C(1000000)
-#define AGAIN_MS 500u /* before a stream that failed is opened again */
+#define AGAIN_NS (NS_PER_S / 10) /* before a stream that failed is opened again */
+#define TICK_MS 500u             /* so that the connection's pings are looked after */
+#define TTL_MAX_S INT64_C(9000000000) /* etcd's bound; its nanoseconds fit */
 
-void keepalive_init(struct keepalive *k, struct conn *conn, int64_t id, int64_t ttl)
+void keepalive_init(struct keepalive *k, struct conn *conn, int64_t id)
 {
-    *k = (struct keepalive){.conn = conn, .id = id};
-    if (ttl > 0) {
-        k->expires_at_ns = now_ns() + (uint64_t)ttl * NS_PER_S;
-    }
+    *k = (struct keepalive){
+        .stream = {conn, "/etcdserverpb.Lease/LeaseKeepAlive", .wants_leader = true}, .id = id};
 }
 
-/* The connection may have been given up, and the stream with it. */
-static void check_stream(struct keepalive *k)
+void keepalive_promise(struct keepalive *k, uint64_t sent_ns, int64_t ttl)
 {
-    if (k->stream != NULL && k->generation != conn_generation(k->conn)) {
-        k->stream = NULL;
-        k->asked = false;
-        k->ask_at_ns = 0;
+    k->ttl_ns = (uint64_t)(ttl < TTL_MAX_S ? ttl : TTL_MAX_S) * NS_PER_S;
+    k->ask_at_ns = sent_ns + k->ttl_ns / 3;
+    if (sent_ns + k->ttl_ns > now_ns()) {
+        k->promised = sent_ns + k->ttl_ns;
     }
 }
 
 void keepalive_deinit(struct keepalive *k)
 {
-    check_stream(k);
-    client_stream_close(&k->stream);
+    stream_close(&k->stream);
 }
 
-static bool ask(struct keepalive *k, struct failure *f)
+static enum keepalive_news ask(struct keepalive *k, struct failure *f)
 {
     Etcdserverpb__LeaseKeepAliveRequest r = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
     r.id = k->id;
-    if (k->stream != NULL) {
-        k->asked = conn_send(k->stream, &r.base);
-        return true;
+    if (stream_is_open(&k->stream)) {
+        k->asked_ns = now_ns();
+        stream_send(&k->stream, &r.base);
+        return KEEPALIVE_NONE;
     }
-    k->asked = conn_stream(k->conn, "/etcdserverpb.Lease/LeaseKeepAlive", &r.base, true,
-                           k->expires_at_ns, &k->stream, f);
-    k->generation = conn_generation(k->conn);
-    return k->asked;
+    if (!stream_open(&k->stream, &r.base, k->promised, f)) {
+        return f->context ? KEEPALIVE_NONE : KEEPALIVE_FAILED;
+    }
+    k->asked_ns = k->stream.opened_ns;
+    return KEEPALIVE_NONE;
 }
 
 static enum keepalive_news take(struct keepalive *k, const struct bytes *message,
@@ -54,54 +53,66 @@ static enum keepalive_news take(struct keepalive *k, const struct bytes *message
         }
         return KEEPALIVE_EXPIRED;
     }
-    uint64_t now = now_ns();
-    k->asked = false;
-    k->ask_at_ns = now + (uint64_t)r->ttl * NS_PER_S / 3;
-    k->expires_at_ns = now + (uint64_t)r->ttl * NS_PER_S;
+    if (k->asked_ns != 0) {
+        keepalive_promise(k, k->asked_ns, r->ttl);
+    }
+    k->asked_ns = 0;
     *answer = r;
     return KEEPALIVE_RENEWED;
 }
 
-/* The stream is over: why, and whether another one may help. */
-static enum keepalive_news ended(struct keepalive *k, struct failure *f)
-{
-    const struct client_status *status = client_stream_status(k->stream);
-    struct client_status lost = {
-        .code = CLIENT_CODE_UNAVAILABLE, .local = true, .text = "connection lost"};
-    failure_from(f, status == NULL ? &lost : status);
-    client_stream_close(&k->stream);
-    k->asked = false;
-    k->ask_at_ns = now_ns() + AGAIN_MS * NS_PER_MS;
-    if (conn_renew(k->conn, f, k->expires_at_ns) || f->code == CLIENT_CODE_UNAVAILABLE ||
-        failure_is(f, "etcdserver: no leader")) {
-        return KEEPALIVE_NONE;
-    }
-    return KEEPALIVE_FAILED;
-}
-
-enum keepalive_news keepalive_wait(struct keepalive *k, uint32_t timeout_ms,
+static enum keepalive_news receive(struct keepalive *k,
                                    Etcdserverpb__LeaseKeepAliveResponse **answer, struct failure *f)
 {
-    uint64_t now = now_ns();
-    check_stream(k);
-    if (k->expires_at_ns != 0 && now >= k->expires_at_ns) {
-        return KEEPALIVE_EXPIRED;
-    }
-    if (!k->asked && now >= k->ask_at_ns && !ask(k, f)) {
-        return f->context ? KEEPALIVE_EXPIRED : KEEPALIVE_FAILED;
-    }
-    uint64_t until = k->asked ? k->expires_at_ns : k->ask_at_ns;
-    uint64_t left_ms = until == 0 ? UINT32_MAX : until <= now ? 0 : (until - now) / NS_PER_MS + 1;
-    uint32_t wait = left_ms < timeout_ms ? (uint32_t)left_ms : timeout_ms;
-    if (k->stream == NULL) {
-        sleep_ms(wait);
-        return KEEPALIVE_NONE;
-    }
     struct bytes message = {0};
-    enum err e = client_stream_recv(k->stream, wait, &message);
-    enum keepalive_news news = e == OK             ? take(k, &message, answer)
-                               : e == ERR_DEADLINE ? KEEPALIVE_NONE
-                                                   : ended(k, f);
+    enum stream_news got = stream_receive(&k->stream, 0, &message, f);
+    enum keepalive_news news = got == STREAM_MESSAGE ? take(k, &message, answer)
+                               : got == STREAM_ENDED ? KEEPALIVE_FAILED
+                                                     : KEEPALIVE_NONE;
     bytes_deinit(&message);
+    if (got == STREAM_BROKEN) {
+        k->asked_ns = 0;
+        k->ask_at_ns = now_ns() + AGAIN_NS;
+        if (!k->stream.must_log_in && k->stream.generation == conn_generation(k->stream.conn)) {
+            conn_try_another(k->stream.conn); /* the member has no leader, or is stopping */
+        }
+    }
     return news;
+}
+
+/* When a member has been silent for so long that another gets the rest of the time; 0: never. */
+static deadline_ns patience(const struct keepalive *k)
+{
+    bool first_try = k->asked_ns != 0 && k->asked_ns + k->ttl_ns / 2 < k->promised;
+    return first_try ? k->asked_ns + k->ttl_ns / 3 : 0;
+}
+
+enum keepalive_news keepalive_step(struct keepalive *k,
+                                   Etcdserverpb__LeaseKeepAliveResponse **answer, struct failure *f)
+{
+    bool expects = stream_is_open(&k->stream) || k->asked_ns != 0;
+    enum keepalive_news news = expects ? receive(k, answer, f) : KEEPALIVE_NONE;
+    if (news != KEEPALIVE_NONE) {
+        return news;
+    }
+    uint64_t now = now_ns();
+    if (k->promised != 0 && now >= k->promised) {
+        k->promised = 0;
+        return KEEPALIVE_OVERDUE;
+    }
+    if (patience(k) != 0 && now >= patience(k)) {
+        conn_try_another(k->stream.conn);
+    }
+    return k->asked_ns == 0 && now >= k->ask_at_ns ? ask(k, f) : KEEPALIVE_NONE;
+}
+
+uint32_t keepalive_sleep_ms(struct keepalive *k)
+{
+    bool lost = k->asked_ns != 0 && !stream_is_open(&k->stream);
+    bool due = k->asked_ns == 0 && now_ns() >= k->ask_at_ns;
+    if (lost || due || stream_has_news(&k->stream)) {
+        return 0;
+    }
+    deadline_ns next = k->asked_ns == 0 ? k->ask_at_ns : patience(k);
+    return left_ms(k->promised, next > now_ns() ? left_ms(next, TICK_MS) : TICK_MS);
 }

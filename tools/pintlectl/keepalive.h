@@ -1,33 +1,42 @@
 /* keepalive.h - a lease that is renewed again and again.
  *
- * What        One LeaseKeepAlive stream, opened anew when its connection fails, as long as the
- *             lease can still live.
+ * What        One LeaseKeepAlive stream, opened anew when it fails. The lease is certain to live
+ *             for its TTL from the sending of the last renewal that was answered: that is the
+ *             promise. Beyond it the lease may be gone, or may have been extended by a new leader.
  * Callers     lease.c, session.c.   Thread  one.
  */
 #ifndef TOOLS_PINTLECTL_KEEPALIVE_H
 #define TOOLS_PINTLECTL_KEEPALIVE_H
 
-#include "api/proto/rpc.pb-c.h"
-#include "tools/pintlectl/conn.h"
+#include "tools/pintlectl/stream.h"
 
 struct keepalive {
-    struct conn *conn; /* borrowed */
+    struct stream stream;
     int64_t id;
-    struct client_stream *stream;      /* NULL: to be opened */
-    unsigned generation;               /* of the connection that the stream is on */
-    bool asked;                        /* a request has no answer yet */
-    uint64_t ask_at_ns, expires_at_ns; /* 0: not known before the first answer */
+    uint64_t ttl_ns;      /* 0: not known before the first answer */
+    uint64_t asked_ns;    /* when the unanswered request was sent; 0: there is none */
+    uint64_t ask_at_ns;   /* when the next is due */
+    deadline_ns promised; /* 0: there is no promise yet, or OVERDUE has been reported */
 };
 
-enum keepalive_news { KEEPALIVE_NONE, KEEPALIVE_RENEWED, KEEPALIVE_EXPIRED, KEEPALIVE_FAILED };
+enum keepalive_news {
+    KEEPALIVE_NONE,
+    KEEPALIVE_RENEWED,
+    KEEPALIVE_OVERDUE, /* the promise has run out; further steps still try to renew */
+    KEEPALIVE_EXPIRED, /* the cluster has no such lease */
+    KEEPALIVE_FAILED
+};
 
-/* `ttl` is in seconds; 0: not known. */
-void keepalive_init(struct keepalive *k, struct conn *conn, int64_t id, int64_t ttl);
+void keepalive_init(struct keepalive *k, struct conn *conn, int64_t id);
+/* A grant or renewal that was sent at `sent_ns` has been answered with `ttl` seconds. */
+void keepalive_promise(struct keepalive *k, uint64_t sent_ns, int64_t ttl);
 void keepalive_deinit(struct keepalive *k);
-/* Ask when it is time, and wait for an answer up to `timeout_ms`. RENEWED gives the caller
- * *answer. FAILED: see `f`. */
-MUST_CHECK enum keepalive_news keepalive_wait(struct keepalive *k, uint32_t timeout_ms,
+/* Ask when it is time, and take an answer that has come. It waits only to connect and to log in,
+ * and not beyond the promise. RENEWED gives the caller *answer. FAILED: see `f`. */
+MUST_CHECK enum keepalive_news keepalive_step(struct keepalive *k,
                                               Etcdserverpb__LeaseKeepAliveResponse **answer,
                                               struct failure *f);
+/* How long conn_poll may sleep before the next step. */
+uint32_t keepalive_sleep_ms(struct keepalive *k);
 
 #endif

@@ -11,6 +11,7 @@
 #include "tools/cli/text.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/print.h"
+#include "tools/pintlectl/stream.h"
 
 #define PAUSE_MS 2000u
 
@@ -199,38 +200,22 @@ static Etcdserverpb__RangeResponse *
 get_stream(struct ctl *ctl, const Etcdserverpb__RangeRequest *request, deadline_ns deadline)
 {
     struct failure f = {0};
-    struct client_stream *s = NULL;
-    if (!conn_stream(ctl->conn, "/etcdserverpb.KV/RangeStream", &request->base, false, deadline, &s,
-                     &f)) {
+    struct stream s = {.conn = ctl->conn, .path = "/etcdserverpb.KV/RangeStream"};
+    if (!stream_call(&s, &request->base, deadline, &f)) {
         ctl_fail_with(EXIT_ERROR, &f);
     }
-    enum err e = client_stream_half_close(s);
     Etcdserverpb__RangeResponse *all = xcalloc(1, sizeof(*all));
     etcdserverpb__range_response__init(all);
     struct bytes message = {0};
-    while (e == OK) {
-        uint64_t now = now_ns();
-        if (now >= deadline) {
-            e = ERR_DEADLINE;
-            break;
-        }
-        uint64_t ms = (deadline - now) / 1000000 + 1;
-        e = client_stream_recv(s, ms > UINT32_MAX ? UINT32_MAX : (uint32_t)ms, &message);
-        if (e == OK && !take_chunk(all, &message)) {
-            e = ERR_CORRUPT;
+    while (stream_next(&s, deadline, &message, &f)) {
+        if (!take_chunk(all, &message)) {
+            ctl_fail(EXIT_ERROR, "malformed answer");
         }
     }
     bytes_deinit(&message);
-    const struct client_status *status = client_stream_status(s);
-    if (e == ERR_DEADLINE || status == NULL) {
-        failure_deadline(&f);
+    if (f.code != CLIENT_CODE_OK) {
         ctl_fail_with(EXIT_ERROR, &f);
     }
-    if (status->code != CLIENT_CODE_OK) {
-        failure_from(&f, status);
-        ctl_fail_with(EXIT_ERROR, &f);
-    }
-    client_stream_close(&s);
     return all;
 }
 

@@ -5,6 +5,7 @@
 #include "base/base64.h"
 #include "base/quote.h"
 #include "tools/cli/text.h"
+#include "tools/pintlectl/advice.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/keepalive.h"
 #include "tools/pintlectl/print.h"
@@ -230,14 +231,18 @@ int lease_keepalive_run(struct ctl *ctl)
     int64_t id = ctl_lease_id(ctl->args[0]);
     ctl_connect(ctl);
     struct keepalive k;
-    keepalive_init(&k, ctl->conn, id, 0);
+    keepalive_init(&k, ctl->conn, id);
     for (;;) {
         Etcdserverpb__LeaseKeepAliveResponse *r = NULL;
-        enum keepalive_news news = keepalive_wait(&k, UINT32_MAX, &r, &f);
+        (void)conn_poll(ctl->conn, -1, keepalive_sleep_ms(&k));
+        enum keepalive_news news = keepalive_step(&k, &r, &f);
+        if (news == KEEPALIVE_OVERDUE) {
+            advice_for_overdue_lease();
+        }
         if (news == KEEPALIVE_FAILED) {
             ctl_fail_with(EXIT_BAD_CONNECTION, &f);
         }
-        if (news == KEEPALIVE_EXPIRED) {
+        if (news == KEEPALIVE_EXPIRED || news == KEEPALIVE_OVERDUE) {
             break;
         }
         if (news == KEEPALIVE_RENEWED) {

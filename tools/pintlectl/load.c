@@ -32,6 +32,7 @@ struct worker {
     struct conn *conn;     /* owned */
     struct client *client; /* the conn's, while a put is under way */
     uint64_t begun_ns;     /* 0: idle */
+    bool must_log_in;
 };
 
 struct load {
@@ -120,6 +121,7 @@ static void put_done(void *arg, const struct client_status *status, struct slice
     if (status->code != CLIENT_CODE_OK) {
         struct failure f;
         failure_from(&f, status);
+        w->must_log_in = conn_login_helps(w->conn, f.text);
         fail(l, &f);
         return;
     }
@@ -183,7 +185,9 @@ static void send_put(struct load *l, struct worker *w)
 {
     struct failure f = {0};
     l->n_sent++;
-    if (!conn_fresh_client(w->conn, now_ns() + RECONNECT_NS, &w->client, &f)) {
+    deadline_ns deadline = now_ns() + RECONNECT_NS;
+    w->must_log_in = w->must_log_in && !conn_log_in(w->conn, deadline, &f);
+    if (w->must_log_in || !conn_fresh_client(w->conn, deadline, &w->client, &f)) {
         w->client = NULL;
         fail(l, &f);
         return;

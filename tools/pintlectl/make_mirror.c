@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/print.h"
+#include "tools/pintlectl/stream.h"
 
 #define PAGE_KEYS 1000
 #define REPORT_NS UINT64_C(30000000000)
@@ -199,13 +200,8 @@ static void apply_all(struct mirror *m, const Etcdserverpb__WatchResponse *r)
     }
 }
 
-static void take(struct mirror *m, const struct bytes *message)
+static void take(struct mirror *m, Etcdserverpb__WatchResponse *r)
 {
-    Etcdserverpb__WatchResponse *r =
-        etcdserverpb__watch_response__unpack(NULL, message->len, message->data);
-    if (r == NULL) {
-        ctl_fail(EXIT_ERROR, "malformed event");
-    }
     if (r->compact_revision != 0) {
         ctl_fail(EXIT_ERROR, "etcdserver: mvcc: required revision has been compacted");
     }
@@ -217,10 +213,9 @@ static void take(struct mirror *m, const struct bytes *message)
 }
 
 /* One stream from its opening to its end; then another has to be opened. */
-static void follow(struct mirror *m)
+static void follow(struct mirror *m, struct stream *s)
 {
     struct failure f;
-    struct client_stream *s = NULL;
     Etcdserverpb__WatchCreateRequest c = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     c.key = binary(m->range.key);
@@ -228,25 +223,19 @@ static void follow(struct mirror *m)
     c.start_revision = m->next_revision;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &c;
-    if (!conn_stream(m->ctl->conn, "/etcdserverpb.Watch/Watch", &request.base, false, 0, &s, &f)) {
+    if (!stream_open(s, &request.base, 0, &f)) {
         failed(&f);
     }
-    struct bytes message = {0};
-    enum err e = OK;
-    while (e == OK || e == ERR_DEADLINE) {
-        e = client_stream_recv(s, TICK_MS, &message);
-        if (e == OK) {
-            take(m, &message);
+    enum stream_news news = STREAM_NOTHING;
+    while (news == STREAM_NOTHING || news == STREAM_MESSAGE) {
+        Etcdserverpb__WatchResponse *r = NULL;
+        news = stream_receive_watch(s, TICK_MS, &r, &f);
+        if (news == STREAM_MESSAGE) {
+            take(m, r);
         }
         report(m);
     }
-    bytes_deinit(&message);
-    const struct client_status *status = client_stream_status(s);
-    if (status != NULL) {
-        failure_from(&f, status);
-    }
-    client_stream_close(&s);
-    if (status != NULL && f.code != CLIENT_CODE_UNAVAILABLE && !conn_renew(m->ctl->conn, &f, 0)) {
+    if (news == STREAM_ENDED) {
         failed(&f);
     }
     sleep_ms(AGAIN_MS);
@@ -276,7 +265,8 @@ int make_mirror_run(struct ctl *ctl)
     if (m.next_revision <= 1) {
         copy_all(&m);
     }
+    struct stream stream = {.conn = ctl->conn, .path = STREAM_WATCH_PATH};
     for (;;) {
-        follow(&m);
+        follow(&m, &stream);
     }
 }

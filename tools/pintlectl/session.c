@@ -2,43 +2,47 @@
 #include "tools/pintlectl/session.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define TICK_MS 500
+#include "tools/pintlectl/advice.h"
+
+#define REOPEN_NS UINT64_C(100000000) /* before a watch that failed is opened again */
+
+void session_catch(struct session *s, int signal)
+{
+    (void)sigaddset(&s->caught, signal);
+    (void)sigprocmask(SIG_BLOCK, &s->caught, NULL);
+    s->signals = signalfd(s->signals, &s->caught, SFD_CLOEXEC | SFD_NONBLOCK);
+    ASSERT(s->signals >= 0);
+}
 
 void session_start(struct session *s, struct ctl *ctl, int64_t ttl)
 {
-    memset(s, 0, sizeof(*s));
-    s->ctl = ctl;
-    sigset_t set;
-    (void)sigemptyset(&set);
-    (void)sigaddset(&set, SIGINT);
-    (void)sigaddset(&set, SIGTERM);
-    (void)sigaddset(&set, SIGCHLD);
-    (void)sigprocmask(SIG_BLOCK, &set, NULL);
-    s->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-    ASSERT(s->signals >= 0);
+    *s = (struct session){.ctl = ctl, .signals = -1, .stream = {ctl->conn, STREAM_WATCH_PATH}};
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     request.ttl = ttl > 0 ? ttl : SESSION_TTL_S;
+    uint64_t sent_ns = now_ns();
     Etcdserverpb__LeaseGrantResponse *r =
         ctl_call(ctl, "/etcdserverpb.Lease/LeaseGrant", &request.base, true,
                  &etcdserverpb__lease_grant_response__descriptor, 0, EXIT_ERROR);
     s->lease = r->id;
-    keepalive_init(&s->keepalive, ctl->conn, r->id, r->ttl);
+    keepalive_init(&s->keepalive, ctl->conn, r->id);
+    keepalive_promise(&s->keepalive, sent_ns, r->ttl);
     etcdserverpb__lease_grant_response__free_unpacked(r, NULL);
+    (void)sigemptyset(&s->caught);
+    session_catch(s, SIGINT);
+    session_catch(s, SIGTERM);
+    session_catch(s, SIGCHLD);
+    conn_interrupt_by(ctl->conn, s->signals);
 }
 
 void session_unwatch(struct session *s)
 {
-    if (s->generation != conn_generation(s->ctl->conn)) {
-        s->stream = NULL;
-    }
-    client_stream_close(&s->stream);
+    stream_close(&s->stream);
     s->watching = false;
 }
 
@@ -46,6 +50,7 @@ void session_end(struct session *s)
 {
     session_unwatch(s);
     keepalive_deinit(&s->keepalive);
+    conn_interrupt_by(s->ctl->conn, -1);
     (void)close(s->signals);
 }
 
@@ -55,17 +60,12 @@ void session_watch(struct session *s, struct key_range range, int64_t revision)
     s->watching = true;
     s->range = range;
     s->next_revision = revision;
+    s->open_at_ns = 0;
 }
 
-/* Open the stream that is wanted and not there. */
-static void open_watch(struct session *s)
+/* false: it cannot be opened at all. */
+static bool open_watch(struct session *s)
 {
-    if (s->generation != conn_generation(s->ctl->conn)) {
-        s->stream = NULL;
-    }
-    if (!s->watching || s->stream != NULL) {
-        return;
-    }
     struct failure f;
     Etcdserverpb__WatchCreateRequest c = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
     Etcdserverpb__WatchRequest r = ETCDSERVERPB__WATCH_REQUEST__INIT;
@@ -74,11 +74,8 @@ static void open_watch(struct session *s)
     c.start_revision = s->next_revision;
     r.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     r.create_request = &c;
-    if (!conn_stream(s->ctl->conn, "/etcdserverpb.Watch/Watch", &r.base, false,
-                     s->keepalive.expires_at_ns, &s->stream, &f)) {
-        s->stream = NULL; /* the lease has expired meanwhile, which the next look at it says */
-    }
-    s->generation = conn_generation(s->ctl->conn);
+    s->open_at_ns = now_ns() + REOPEN_NS;
+    return stream_open(&s->stream, &r.base, s->keepalive.promised, &f) || f.context;
 }
 
 static enum session_news look_at_signals(struct session *s)
@@ -86,6 +83,7 @@ static enum session_news look_at_signals(struct session *s)
     struct signalfd_siginfo info;
     while (read(s->signals, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
         if (info.ssi_signo != SIGCHLD) {
+            s->signal = (int)info.ssi_signo;
             return SESSION_SIGNAL;
         }
         if (s->child > 0 && waitpid(s->child, &s->child_status, WNOHANG) == s->child) {
@@ -96,61 +94,80 @@ static enum session_news look_at_signals(struct session *s)
     return SESSION_NONE;
 }
 
+static enum session_news look_at_lease(struct session *s)
+{
+    Etcdserverpb__LeaseKeepAliveResponse *renewed = NULL;
+    switch (s->abandoned ? KEEPALIVE_NONE : keepalive_step(&s->keepalive, &renewed, &s->failure)) {
+    case KEEPALIVE_NONE:
+        return SESSION_NONE;
+    case KEEPALIVE_RENEWED:
+        etcdserverpb__lease_keep_alive_response__free_unpacked(renewed, NULL);
+        return SESSION_RENEWED;
+    case KEEPALIVE_OVERDUE:
+        return SESSION_OVERDUE;
+    case KEEPALIVE_EXPIRED:
+        s->failure = (struct failure){.text = "etcdserver: requested lease not found"};
+        break;
+    case KEEPALIVE_FAILED:
+        break;
+    }
+    session_abandon(s);
+    return SESSION_EXPIRED;
+}
+
 static enum session_news look_at_watch(struct session *s, Etcdserverpb__WatchResponse **events)
 {
-    open_watch(s);
-    if (s->stream == NULL) {
-        return SESSION_NONE;
+    bool due = s->watching && !stream_is_open(&s->stream) && now_ns() >= s->open_at_ns;
+    bool lost = due && !open_watch(s);
+    struct failure f;
+    Etcdserverpb__WatchResponse *r = NULL;
+    enum stream_news news = stream_is_open(&s->stream)
+                                ? stream_receive_watch(&s->stream, 0, &r, &f)
+                                : STREAM_NOTHING;
+    if (news == STREAM_MESSAGE && r->n_events > 0 && r->header != NULL) {
+        const Mvccpb__KeyValue *last = r->events[r->n_events - 1]->kv;
+        s->next_revision = (last != NULL ? last->mod_revision : r->header->revision) + 1;
+        *events = r;
+        return SESSION_EVENTS;
     }
-    struct bytes message = {0};
-    enum err e = client_stream_recv(s->stream, 0, &message);
-    enum session_news news = SESSION_NONE;
-    if (e == OK) {
-        Etcdserverpb__WatchResponse *r =
-            etcdserverpb__watch_response__unpack(NULL, message.len, message.data);
-        if (r != NULL && r->n_events > 0 && r->header != NULL) {
-            s->next_revision = r->header->revision + 1;
-            *events = r;
-            news = SESSION_EVENTS;
-        } else if (r != NULL) {
-            news = r->canceled ? SESSION_WATCH_LOST : SESSION_NONE;
-            etcdserverpb__watch_response__free_unpacked(r, NULL);
-        }
-    } else if (e != ERR_DEADLINE) {
-        client_stream_close(&s->stream); /* the next round opens another */
+    if (news == STREAM_MESSAGE) {
+        lost = r->canceled;
+        etcdserverpb__watch_response__free_unpacked(r, NULL);
     }
-    bytes_deinit(&message);
-    return news;
+    if (lost || news == STREAM_ENDED) {
+        session_unwatch(s);
+        return SESSION_WATCH_LOST;
+    }
+    return SESSION_NONE;
+}
+
+static uint32_t sleep_time_ms(struct session *s)
+{
+    uint32_t ms = s->abandoned ? SESSION_TTL_S * 1000 : keepalive_sleep_ms(&s->keepalive);
+    if (s->watching && !stream_is_open(&s->stream)) {
+        ms = left_ms(s->open_at_ns, ms);
+    }
+    return stream_has_news(&s->stream) ? 0 : ms;
 }
 
 enum session_news session_wait(struct session *s, Etcdserverpb__WatchResponse **events)
 {
     for (;;) {
-        struct failure f;
-        Etcdserverpb__LeaseKeepAliveResponse *renewed = NULL;
         enum session_news news = look_at_signals(s);
+        news = news != SESSION_NONE ? news : look_at_lease(s);
+        news = news != SESSION_NONE ? news : look_at_watch(s, events);
         if (news != SESSION_NONE) {
             return news;
         }
-        enum keepalive_news k = keepalive_wait(&s->keepalive, 0, &renewed, &f);
-        if (k == KEEPALIVE_RENEWED) {
-            etcdserverpb__lease_keep_alive_response__free_unpacked(renewed, NULL);
-        }
-        if (k == KEEPALIVE_EXPIRED || k == KEEPALIVE_FAILED) {
-            return SESSION_EXPIRED;
-        }
-        news = look_at_watch(s, events);
-        if (news != SESSION_NONE) {
-            return news;
-        }
-        struct client *client = NULL;
-        struct pollfd fds[2] = {{.fd = s->signals, .events = POLLIN}, {.fd = -1}};
-        if (conn_client(s->ctl->conn, s->keepalive.expires_at_ns, &client, &f)) {
-            fds[1].fd = client_fd(client);
-            fds[1].events = client_wants_write(client) ? POLLIN | POLLOUT : POLLIN;
-        }
-        (void)poll(fds, 2, TICK_MS);
+        (void)conn_poll(s->ctl->conn, s->signals, sleep_time_ms(s));
     }
+}
+
+void session_abandon(struct session *s)
+{
+    session_unwatch(s);
+    keepalive_deinit(&s->keepalive);
+    s->abandoned = true;
 }
 
 /* ---- the recipe ---- */
@@ -277,7 +294,8 @@ static bool has_delete(const Etcdserverpb__WatchResponse *r)
     return false;
 }
 
-bool session_wait_first(struct session *s, const struct session_place *p)
+/* Wait until no key under the prefix is older. */
+static enum session_news wait_first(struct session *s, const struct session_place *p)
 {
     int64_t revision = 0;
     for (struct slice key = older(s, p, &revision); key.len > 0; key = older(s, p, &revision)) {
@@ -285,11 +303,10 @@ bool session_wait_first(struct session *s, const struct session_place *p)
         for (bool gone = false; !gone;) {
             Etcdserverpb__WatchResponse *events = NULL;
             enum session_news news = session_wait(s, &events);
-            if (news == SESSION_SIGNAL) {
-                return false;
+            if (news == SESSION_SIGNAL || news == SESSION_EXPIRED) {
+                return news;
             }
-            /* What has expired or was lost shows when the keys are looked at again. */
-            gone = news == SESSION_EXPIRED || news == SESSION_WATCH_LOST;
+            gone = news == SESSION_WATCH_LOST; /* which shows when the keys are looked at again */
             if (news == SESSION_EVENTS) {
                 gone = has_delete(events);
                 etcdserverpb__watch_response__free_unpacked(events, NULL);
@@ -297,36 +314,127 @@ bool session_wait_first(struct session *s, const struct session_place *p)
         }
         session_unwatch(s);
     }
-    return true;
+    return SESSION_NONE;
 }
 
-void session_delete(struct session *s, const char *key)
+/* Wait until at least a third of the TTL is promised. */
+static enum session_news wait_promise(struct session *s)
 {
-    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    request.key = binary(slice_str(key));
-    Etcdserverpb__DeleteRangeResponse *r =
-        ctl_call(s->ctl, "/etcdserverpb.KV/DeleteRange", &request.base, false,
-                 &etcdserverpb__delete_range_response__descriptor, 0, EXIT_ERROR);
-    etcdserverpb__delete_range_response__free_unpacked(r, NULL);
+    while (s->keepalive.promised < now_ns() + s->keepalive.ttl_ns / 3) {
+        Etcdserverpb__WatchResponse *none = NULL;
+        enum session_news news = session_wait(s, &none);
+        if (news == SESSION_SIGNAL || news == SESSION_EXPIRED) {
+            return news;
+        }
+    }
+    return SESSION_NONE;
 }
 
-Etcdserverpb__RangeResponse *session_get(struct session *s, const char *key)
+/* NULL: see s->failure. */
+static Etcdserverpb__RangeResponse *get(struct session *s, const char *key, deadline_ns deadline)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RangeResponse *r = NULL;
     request.key = binary(slice_str(key));
-    return ctl_call(s->ctl, "/etcdserverpb.KV/Range", &request.base, true,
-                    &etcdserverpb__range_response__descriptor, 0, EXIT_ERROR);
+    bool done = conn_call(s->ctl->conn, "/etcdserverpb.KV/Range", &request.base, true,
+                          &etcdserverpb__range_response__descriptor, deadline, &r, &s->failure);
+    return done ? r : NULL;
+}
+
+static void watch_own_key(struct session *s, const char *key, const Etcdserverpb__RangeResponse *r)
+{
+    session_watch(s, (struct key_range){slice_str(key), slice_str("")},
+                  r->header == NULL ? 0 : r->header->revision + 1);
+}
+
+Etcdserverpb__RangeResponse *session_acquire(struct session *s, const struct session_place *p,
+                                             const char *expired)
+{
+    enum session_news news = p->first ? SESSION_NONE : wait_first(s, p);
+    Etcdserverpb__RangeResponse *r = NULL;
+    if (news == SESSION_NONE) {
+        r = get(s, p->key, 0);
+        if (r == NULL) {
+            ctl_fail_with(EXIT_ERROR, &s->failure);
+        }
+        news = r->n_kvs == 0 ? SESSION_EXPIRED : wait_promise(s);
+    }
+    if (news == SESSION_SIGNAL) {
+        (void)session_release(s, p->key);
+        ctl_fail(EXIT_ERROR, "context canceled");
+    }
+    if (news == SESSION_EXPIRED) {
+        ctl_fail(EXIT_ERROR, "%s", expired);
+    }
+    watch_own_key(s, p->key, r);
+    return r;
+}
+
+/* After a watch of it was lost. If the key cannot be read, only the lease is left to go by. */
+static bool is_key_gone(struct session *s, const char *key)
+{
+    Etcdserverpb__RangeResponse *r =
+        s->keepalive.promised == 0 ? NULL : get(s, key, s->keepalive.promised);
+    if (r == NULL) {
+        return false;
+    }
+    bool gone = r->n_kvs == 0;
+    watch_own_key(s, key, r);
+    s->open_at_ns = now_ns() + REOPEN_NS;
+    etcdserverpb__range_response__free_unpacked(r, NULL);
+    return gone;
+}
+
+enum session_news session_guard(struct session *s, const char *key)
+{
+    for (;;) {
+        Etcdserverpb__WatchResponse *events = NULL;
+        enum session_news news = session_wait(s, &events);
+        bool gone = news == SESSION_WATCH_LOST && is_key_gone(s, key);
+        if (news == SESSION_EVENTS) {
+            gone = has_delete(events);
+            etcdserverpb__watch_response__free_unpacked(events, NULL);
+        }
+        if (gone) {
+            s->failure = (struct failure){.text = "its key was deleted, or its lease has ended"};
+            session_abandon(s);
+            return SESSION_EXPIRED;
+        }
+        if (news != SESSION_EVENTS && news != SESSION_WATCH_LOST && news != SESSION_RENEWED) {
+            return news;
+        }
+    }
+}
+
+enum session_release session_release(struct session *s, const char *key)
+{
+    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    Etcdserverpb__DeleteRangeResponse *r = NULL;
+    request.key = binary(slice_str(key));
+    session_abandon(s);
+    if (!conn_call(s->ctl->conn, "/etcdserverpb.KV/DeleteRange", &request.base, false,
+                   &etcdserverpb__delete_range_response__descriptor, ctl_deadline(s->ctl), &r,
+                   &s->failure)) {
+        advice_for_kept_key(s->failure.text);
+        return RELEASE_FAILED;
+    }
+    bool was_there = r->deleted > 0;
+    etcdserverpb__delete_range_response__free_unpacked(r, NULL);
+    return was_there ? RELEASE_DONE : RELEASE_TOO_LATE;
 }
 
 void session_hold(struct session *s, const char *key, const char *expired)
 {
-    enum session_news news = SESSION_NONE;
-    while (news != SESSION_SIGNAL) {
-        Etcdserverpb__WatchResponse *none = NULL;
-        news = session_wait(s, &none);
-        if (news == SESSION_EXPIRED) {
-            ctl_fail(EXIT_ERROR, "%s", expired);
-        }
+    enum session_news news = session_guard(s, key);
+    if (news == SESSION_OVERDUE) {
+        advice_for_overdue_lease();
+    } else if (news == SESSION_EXPIRED) {
+        advice_for_lost_key(s->failure.text);
     }
-    session_delete(s, key);
+    if (news != SESSION_SIGNAL) {
+        ctl_fail(EXIT_ERROR, "%s", expired);
+    }
+    if (session_release(s, key) == RELEASE_FAILED) {
+        ctl_fail_with(EXIT_ERROR, &s->failure);
+    }
 }

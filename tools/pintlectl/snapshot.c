@@ -20,6 +20,7 @@
 #include "tools/pintlectl/failure_texts.h"
 #include "tools/pintlectl/offline.h"
 #include "tools/pintlectl/print.h"
+#include "tools/pintlectl/stream.h"
 
 #define SAVE_NICENESS 10 /* hashing must not delay the requests of a member on this host */
 #define SECTOR 512u
@@ -134,39 +135,22 @@ static _Noreturn void stream_failed(struct save *s, const struct failure *f)
 static void download(struct save *s)
 {
     struct failure f = {0};
-    struct client_stream *stream = NULL;
+    struct stream stream = {.conn = s->ctl->conn, .path = "/etcdserverpb.Maintenance/Snapshot"};
     Etcdserverpb__SnapshotRequest request = ETCDSERVERPB__SNAPSHOT_REQUEST__INIT;
     char text[FAILURE_TEXT_MAX];
-    if (!conn_stream(s->ctl->conn, "/etcdserverpb.Maintenance/Snapshot", &request.base, false,
-                     s->deadline, &stream, &f)) {
+    if (!stream_call(&stream, &request.base, s->deadline, &f)) {
         failure_text(&f, text);
         save_failed(s, text);
     }
     log_text("opened snapshot stream; downloading", NULL, NULL);
     struct bytes message = {0};
-    enum err e = client_stream_half_close(stream);
-    while (e == OK || e == ERR_DEADLINE) {
-        uint64_t now = now_ns();
-        if (s->deadline != 0 && now >= s->deadline) {
-            failure_deadline(&f);
-            stream_failed(s, &f);
-        }
-        uint64_t left = s->deadline == 0 ? UINT32_MAX : (s->deadline - now) / NS_PER_MS + 1;
-        e = client_stream_recv(stream, left < UINT32_MAX ? (uint32_t)left : UINT32_MAX, &message);
-        if (e == OK) {
-            take_piece(s, &message);
-        }
+    while (stream_next(&stream, s->deadline, &message, &f)) {
+        take_piece(s, &message);
     }
     bytes_deinit(&message);
-    const struct client_status *status = client_stream_status(stream);
-    if (status == NULL || status->code != CLIENT_CODE_OK) {
-        f.code = CLIENT_CODE_UNAVAILABLE;
-        if (status != NULL) {
-            failure_from(&f, status);
-        }
+    if (f.code != CLIENT_CODE_OK) {
         stream_failed(s, &f);
     }
-    client_stream_close(&stream);
     log_text("completed snapshot read; closing", NULL, NULL);
 }
 

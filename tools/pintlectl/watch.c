@@ -7,7 +7,6 @@
  */
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +17,7 @@
 #include "tools/pintlectl/child.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/print.h"
+#include "tools/pintlectl/stream.h"
 
 #define WATCHERS_MAX 4096u
 #define WORDS_MAX 1024u /* of a line of input */
@@ -46,8 +46,7 @@ struct watcher {
 
 struct watch {
     struct ctl *ctl;
-    struct client_stream *stream; /* NULL: to be opened when there are watchers */
-    unsigned generation;
+    struct stream stream; /* opened when there are watchers */
     struct watcher *watchers; /* the arena's */
     size_t n;
     const char *env_key, *env_end;
@@ -164,8 +163,8 @@ static void run_command(const struct watcher *w, const Mvccpb__Event *e, int64_t
         variable("ETCD_WATCH_VALUE", e->kv == NULL ? slice_str("") : slice_of_binary(e->kv->value));
     const char *const variables[] = {(const char *)rev.data, type, key, value};
     pid_t pid = 0;
-    bool started =
-        child_start(w->command, w->n_command, variables, ARRAY_LEN(variables), true, &pid, &why);
+    bool started = child_start(w->command, w->n_command, variables, ARRAY_LEN(variables),
+                               CHILD_OURS_WIN, &pid, &why);
     if (!started || child_wait(pid, &why) != 0) {
         struct bytes words = {0};
         for (size_t i = 0; i < w->n_command; i++) {
@@ -184,48 +183,6 @@ static void run_command(const struct watcher *w, const Mvccpb__Event *e, int64_t
 }
 
 /* ---- the stream ---- */
-
-static struct client_stream *live_stream(struct watch *s)
-{
-    if (s->stream != NULL && s->generation != conn_generation(s->ctl->conn)) {
-        s->stream = NULL;
-    }
-    return s->stream;
-}
-
-static bool send_create(struct watch *s, struct watcher *w)
-{
-    Etcdserverpb__WatchCreateRequest c = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
-    Etcdserverpb__WatchRequest r = ETCDSERVERPB__WATCH_REQUEST__INIT;
-    c.key = binary(w->range.key);
-    c.range_end = binary(w->range.end);
-    c.start_revision = w->next_revision;
-    c.progress_notify = w->progress;
-    c.prev_kv = w->prev_kv;
-    r.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
-    r.create_request = &c;
-    w->created = false;
-    struct failure f;
-    if (live_stream(s) != NULL) {
-        return conn_send(s->stream, &r.base);
-    }
-    if (!conn_stream(s->ctl->conn, "/etcdserverpb.Watch/Watch", &r.base, true, 0, &s->stream, &f)) {
-        ctl_fail_with(EXIT_ERROR, &f);
-    }
-    s->generation = conn_generation(s->ctl->conn);
-    return true;
-}
-
-/* Create all watchers on a stream of their own; one that fails meanwhile is noticed at the next
- * read. */
-static void create_all(struct watch *s)
-{
-    for (size_t i = 0; i < s->n; i++) {
-        if (!s->watchers[i].over && !send_create(s, &s->watchers[i])) {
-            return;
-        }
-    }
-}
 
 static void deliver(struct watch *s, struct watcher *w, const Etcdserverpb__WatchResponse *r)
 {
@@ -318,55 +275,6 @@ static void take(struct watch *s, const Etcdserverpb__WatchResponse *r)
     deliver(s, w, r);
 }
 
-/* The stream is over: watchers end with it, or go on with another. */
-static void stream_ended(struct watch *s)
-{
-    struct failure f = {.code = CLIENT_CODE_UNAVAILABLE};
-    const struct client_status *status =
-        live_stream(s) == NULL ? NULL : client_stream_status(s->stream);
-    if (status != NULL) {
-        failure_from(&f, status);
-    }
-    if (live_stream(s) != NULL) {
-        client_stream_close(&s->stream);
-    }
-    bool again = f.code == CLIENT_CODE_UNAVAILABLE || f.code == CLIENT_CODE_INTERNAL ||
-                 f.code == CLIENT_CODE_OK;
-    if (failure_is(&f, "etcdserver: no leader") || (!conn_renew(s->ctl->conn, &f, 0) && !again)) {
-        char text[FAILURE_TEXT_MAX];
-        failure_text(&f, text);
-        for (size_t i = 0; i < s->n; i++) {
-            if (!s->watchers[i].over) {
-                cancel(s, &s->watchers[i], text, NULL);
-            }
-        }
-        return;
-    }
-    sleep_ms(AGAIN_MS);
-    create_all(s);
-}
-
-/* Take what has come. */
-static void receive(struct watch *s)
-{
-    struct bytes message = {0};
-    enum err e = OK;
-    while (e == OK && live_stream(s) != NULL) {
-        e = client_stream_recv(s->stream, 0, &message);
-        Etcdserverpb__WatchResponse *r =
-            e == OK ? etcdserverpb__watch_response__unpack(NULL, message.len, message.data) : NULL;
-        if (r != NULL) {
-            take(s, r);
-            etcdserverpb__watch_response__free_unpacked(r, NULL);
-        }
-    }
-    bytes_deinit(&message);
-    bool lost = s->n > 0 && live_stream(s) == NULL;
-    if (lost || (e != OK && e != ERR_DEADLINE)) {
-        stream_ended(s);
-    }
-}
-
 static bool all_over(const struct watch *s)
 {
     for (size_t i = 0; i < s->n; i++) {
@@ -377,19 +285,73 @@ static bool all_over(const struct watch *s)
     return true;
 }
 
+static void cancel_all(struct watch *s, const struct failure *f)
+{
+    char text[FAILURE_TEXT_MAX];
+    failure_text(f, text);
+    for (size_t i = 0; i < s->n; i++) {
+        if (!s->watchers[i].over) {
+            cancel(s, &s->watchers[i], text, NULL);
+        }
+    }
+}
+
+/* Create the watchers from `first` on, on a new stream if there is none. A stream that fails
+ * meanwhile is noticed at the next read. */
+static void create_from(struct watch *s, size_t first)
+{
+    bool open = stream_is_open(&s->stream);
+    for (size_t i = open ? first : 0; i < s->n; i++) {
+        struct watcher *w = &s->watchers[i];
+        if (w->over) {
+            continue;
+        }
+        Etcdserverpb__WatchCreateRequest c = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+        Etcdserverpb__WatchRequest r = ETCDSERVERPB__WATCH_REQUEST__INIT;
+        c.key = binary(w->range.key);
+        c.range_end = binary(w->range.end);
+        c.start_revision = w->next_revision;
+        c.progress_notify = w->progress;
+        c.prev_kv = w->prev_kv;
+        r.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+        r.create_request = &c;
+        w->created = false;
+        struct failure f;
+        if (open) {
+            stream_send(&s->stream, &r.base);
+        } else if (!stream_open(&s->stream, &r.base, 0, &f)) {
+            cancel_all(s, &f);
+        }
+        open = true;
+    }
+}
+
+/* Take what has come. If the stream is over, the watchers end with it or go on with another. */
+static void receive(struct watch *s)
+{
+    struct failure f;
+    Etcdserverpb__WatchResponse *r = NULL;
+    enum stream_news news;
+    while ((news = stream_receive_watch(&s->stream, 0, &r, &f)) == STREAM_MESSAGE) {
+        take(s, r);
+        etcdserverpb__watch_response__free_unpacked(r, NULL);
+    }
+    if (news == STREAM_NOTHING) {
+        return;
+    }
+    if (news == STREAM_ENDED || failure_is(&f, "etcdserver: no leader")) {
+        cancel_all(s, &f);
+    } else if (!all_over(s)) {
+        sleep_ms(AGAIN_MS);
+        create_from(s, 0);
+    }
+}
+
 /* Wait for the server or, with `input`, for the user; true: there is input. */
 static bool wait_for(struct watch *s, bool input)
 {
-    struct failure f;
-    struct client *client = NULL;
-    struct pollfd fds[2] = {{.fd = input ? STDIN_FILENO : -1, .events = POLLIN}, {.fd = -1}};
-    if (live_stream(s) != NULL && conn_client(s->ctl->conn, 0, &client, &f) &&
-        live_stream(s) != NULL) {
-        fds[1].fd = client_fd(client);
-        fds[1].events = client_wants_write(client) ? POLLIN | POLLOUT : POLLIN;
-    }
-    (void)poll(fds, 2, TICK_MS);
-    return input && fds[0].revents != 0;
+    return conn_poll(s->ctl->conn, input ? STDIN_FILENO : -1,
+                     stream_has_news(&s->stream) ? 0 : TICK_MS);
 }
 
 /* ---- words ---- */
@@ -496,8 +458,7 @@ static void line_watch(struct watch *s, const char *line, const struct words *w)
         (void)fprintf(stderr, "Invalid command %s (%s)\n", line, wrong);
         return;
     }
-    /* A stream that fails here is found out when it is read. */
-    (void)send_create(s, &s->watchers[s->n - 1]);
+    create_from(s, s->n - 1);
 }
 
 static void line_progress(struct watch *s)
@@ -506,9 +467,7 @@ static void line_progress(struct watch *s)
     Etcdserverpb__WatchRequest r = ETCDSERVERPB__WATCH_REQUEST__INIT;
     r.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
     r.progress_request = &p;
-    if (live_stream(s) != NULL && !conn_send(s->stream, &r.base)) {
-        stream_ended(s);
-    }
+    stream_send(&s->stream, &r.base);
 }
 
 static void take_line(struct watch *s, const char *line)
@@ -554,9 +513,16 @@ static void take_input(struct watch *s)
     }
 }
 
-static _Noreturn void interactive(struct watch *s)
+static void connect_watch(struct watch *s)
 {
     ctl_connect(s->ctl);
+    s->stream =
+        (struct stream){.conn = s->ctl->conn, .path = STREAM_WATCH_PATH, .wants_leader = true};
+}
+
+static _Noreturn void interactive(struct watch *s)
+{
+    connect_watch(s);
     for (;;) {
         bool input = wait_for(s, true);
         receive(s);
@@ -590,12 +556,12 @@ int watch_run(struct ctl *ctl)
     if (wrong != NULL) {
         ctl_fail(EXIT_BAD_ARGS, "%s", wrong);
     }
-    ctl_connect(ctl);
+    connect_watch(&s);
     wrong = add_watcher(&s, &ctl->flags, keys, n_keys, command, n_command);
     if (wrong != NULL) {
         ctl_fail(EXIT_BAD_ARGS, "%s", wrong);
     }
-    create_all(&s);
+    create_from(&s, 0);
     while (!all_over(&s)) {
         (void)wait_for(&s, false);
         receive(&s);
