@@ -497,9 +497,10 @@ static void deliver_one(struct cluster *c, struct raft_message *m)
     }
     enum err e = raft_receive(r, m);
     bool dropped = e == ERR_PERM || e == ERR_NOT_FOUND || m->type == RAFT_MSG_PROP;
-    ASSERT(e == OK || dropped);
-    if (e != OK) {
-        cluster_print(c, "%s\n", cluster_error(e));
+    /* Without a leader both drop a transfer and log that, but etcd's library returns no error. */
+    bool logged = m->type == RAFT_MSG_TRANSFER_LEADER && e != ERR_INVALID;
+    if (e != OK && !logged) {
+        cluster_print(c, "%s\n", dropped ? cluster_error(e) : "refused as invalid");
     }
 }
 

@@ -229,16 +229,12 @@ size_t script_run_dir(const char *dir, const struct script_suite *suite, size_t 
 
 bool script_vectors(const char *sub, char *out, size_t out_bytes)
 {
-    const char *dir = getenv("PINTLE_RAFT_TESTDATA");
-    const char *source = getenv("PINTLE_SOURCE_DIR");
-    int n = dir != NULL ? snprintf(out, out_bytes, "%s/%s", dir, sub)
-                        : snprintf(out, out_bytes, "%s/../shared/raft-testdata/%s",
-                                   source == NULL ? "." : source, sub);
+    const char *build = getenv("PINTLE_BINARY_DIR");
+    int n = snprintf(out, out_bytes, "%s/raft-scripts/%s", build == NULL ? "." : build, sub);
     ASSERT(n > 0 && (size_t)n < out_bytes);
     DIR *d = opendir(out);
     if (d == NULL) {
-        (void)fprintf(stderr, "skipped: no raft test vectors in %s (set PINTLE_RAFT_TESTDATA)\n",
-                      out);
+        (void)fprintf(stderr, "skipped: no scripts in %s: run tests/interop/raft/provide\n", out);
         return false;
     }
     (void)closedir(d);

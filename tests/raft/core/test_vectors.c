@@ -1,5 +1,5 @@
-/* test_vectors.c - etcd-io/raft's own scripts, replayed: every line of every trace must be equal.
- */
+/* test_vectors.c - replays etcd-io/raft's published scripts, and random ones with that library's
+ * traces. Every line must be equal. tests/interop/raft/provide supplies both kinds. */
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -51,7 +51,14 @@ static void interaction_traces_are_etcds(void **state)
 {
     (void)state;
     struct script_suite suite = {cluster_begin, cluster_end, cluster_command, NULL};
-    run_suite("testdata", &suite, 20);
+    run_suite("published/testdata", &suite, 20);
+}
+
+static void random_scripts_give_etcds_traces(void **state)
+{
+    (void)state;
+    struct script_suite suite = {cluster_begin, cluster_end, cluster_command, NULL};
+    run_suite("generated", &suite, 1);
 }
 
 /* ---- configuration changes ---- */
@@ -112,7 +119,7 @@ static void conf_changes_are_etcds(void **state)
 {
     (void)state;
     struct script_suite suite = {conf_begin, conf_end, conf_command, NULL};
-    run_suite("confchange/testdata", &suite, 9);
+    run_suite("published/confchange/testdata", &suite, 9);
 }
 
 /* ---- quorums ---- */
@@ -264,7 +271,7 @@ static void quorums_are_etcds(void **state)
 {
     (void)state;
     struct script_suite suite = {quorum_begin, free, quorum_command, NULL};
-    run_suite("quorum/testdata", &suite, 4);
+    run_suite("published/quorum/testdata", &suite, 4);
 }
 
 int main(void)
@@ -273,6 +280,7 @@ int main(void)
         cmocka_unit_test(quorums_are_etcds),
         cmocka_unit_test(conf_changes_are_etcds),
         cmocka_unit_test(interaction_traces_are_etcds),
+        cmocka_unit_test(random_scripts_give_etcds_traces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
