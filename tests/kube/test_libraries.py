@@ -8,6 +8,7 @@ import unittest
 from kubernetes import client, config, dynamic, utils, watch
 
 from harness import HERE, PATIENCE_S, PINTLE, PINTLE_KUBE, ROOT, Plane, upstream
+from fixtures import tied
 
 
 def config_map(name, **data):
@@ -89,8 +90,30 @@ class JavaScript(unittest.TestCase):
                 env={**os.environ, "KUBECONFIG": plane.kubeconfig}, timeout=2 * PATIENCE_S)
 
 
+class Informer(unittest.TestCase):
+    def run_informer(self, initial_events):
+        program = upstream("go-informer")
+        with Plane() as plane, tied(
+                [program, plane.api.url, f"{plane.ca}.crt", plane.api.token], text=True,
+                env={"PATH": os.environ["PATH"], "KUBE_FEATURE_WatchListClient": initial_events},
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE) as informer:
+            self.assertIn("restart\n", informer.stdout)
+            plane.server.stop()
+            server = plane.run([*plane.server.command, "--etcd-compaction-interval=1s"])
+            server.wait_until(plane.api.is_ready, "/readyz")
+            print(file=informer.stdin, flush=True)
+            self.assertIn("ok: the informer lists again\n", informer.stdout)
+            self.assertEqual(informer.wait(), 0)
+
+    def test_one_that_starts_with_a_list(self):
+        self.run_informer(initial_events="false")
+
+    def test_one_that_starts_with_initial_events(self):
+        self.run_informer(initial_events="true")
+
+
 class Go(unittest.TestCase):
-    def run_in_envtest(self, scenario, **settings):
+    def run_in_envtest(self, scenario):
         try:
             program = upstream("go-clients")
         except unittest.SkipTest:
@@ -99,18 +122,12 @@ class Go(unittest.TestCase):
             os.symlink(PINTLE, f"{assets}/etcd")
             os.symlink(PINTLE_KUBE, f"{assets}/kube-apiserver")
             env = {"KUBEBUILDER_ASSETS": assets, "HOME": assets, "TMPDIR": assets,
-                   "KUBEBUILDER_ATTACH_CONTROL_PLANE_OUTPUT": "true", **settings}
+                   "KUBEBUILDER_ATTACH_CONTROL_PLANE_OUTPUT": "true"}
             result = subprocess.run([program, scenario], cwd=f"{ROOT}/tests/interop/kube", env=env,
                                     stderr=subprocess.PIPE, text=True)
         self.assertEqual(result.returncode, 0, result.stderr)
         # envtest repeats a failed start, and ignores how a server ends.
         self.assertNotRegex(result.stderr, "Sanitizer|assertion failed|unable to start the control")
-
-    def test_an_informer_that_starts_with_a_list(self):
-        self.run_in_envtest("informer", KUBE_FEATURE_WatchListClient="false")
-
-    def test_an_informer_that_starts_with_initial_events(self):
-        self.run_in_envtest("informer", KUBE_FEATURE_WatchListClient="true")
 
     def test_an_operator(self):
         self.run_in_envtest("operator")

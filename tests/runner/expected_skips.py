@@ -31,10 +31,6 @@ def no_containers():
                                   and os.path.isdir("/sys/fs/cgroup/memory"))
 
 
-def no_raft_vectors():
-    return not os.environ.get("PINTLE_RAFT_TESTDATA")
-
-
 def other_build():
     build = Path(os.environ.get("PINTLE_BINARY_DIR", "release"))
     return build.name != "release" or platform.machine() != "x86_64"
@@ -46,7 +42,7 @@ EXPECTED = [
     (r"set PINTLE_(SOAK|KILLS)|PINTLE_OTHER_LEADERS|PINTLE_ETCDUTL|no go-clients", always),
     (r"needs etcd (3\.4 and )?3\.5", lambda: not (ROOT / "build/etcds/3.5/etcd").exists()),
     (r"^engine/test_index_cases: figures", always),
-    (r"^raft/core/test_vectors: ", no_raft_vectors),
+    (r"this clone lacks", lambda: not (ROOT / ".git").exists() or (ROOT / ".git/shallow").exists()),
     # Not for this build or this kernel.
     (r": little_address_space_|a sanitizer of its own|^system/test_instructions: ", other_build),
     (r"^base/test_background: ", always),  # needs Linux 6.12 and the default scheduling policy
@@ -64,7 +60,8 @@ EXPECTED = [
     # What tools/setup-upstream downloads or builds.
     (r"no kubectl-debian|no etcd 3\.4|no etcd( to be had|:| is there)|oracle_3\.4: ",
      download_with("apt-get")),
-    (r"no etcd 3\.7|no bbolt|no Go |oracle_3\.7: ", download_with("go")),
+    (r"no etcd 3\.7|no bbolt|oracle_3\.7: ", download_with("go")),
+    (r"no Go |no go-informer|^raft/core/test_vectors: ", download_with("go")),
     (r"no (kube[\w-]+|helm): run tools/setup-upstream", download_with("micromamba")),
     (r"no node_modules/", always),  # needs a newer Node.js than Debian's
 ]

@@ -1,7 +1,7 @@
 """Clusters of earlier releases are upgraded member by member, while clients write.
 
-tests/system/released/build makes the earlier servers. A release without one is skipped, unless
-PINTLE_SOAK is set: then it is built first.
+tests/system/released/build makes the earlier servers from this repository's history. Without
+PINTLE_SOAK, only the plain upgrade from the last release runs.
 """
 import base64
 import glob
@@ -14,6 +14,7 @@ import urllib.request
 
 from harness import BINARY_DIR, PINTLE
 from migration import Case, Load, eventually
+from fixtures import SKIPPED
 
 BUILD = os.path.join(os.path.dirname(__file__), "released", "build")
 WRITES_PER_STEP = 40
@@ -59,13 +60,13 @@ def logged_history(member):
     return [line["history"] for line in lines[-1:]]
 
 
-class Upgrade(Case):
+class UpgradeCase(Case):
     def found(self, commit):
         """Three members of that release, and the writers for them."""
-        if os.environ.get("PINTLE_SOAK"):
-            subprocess.run([BUILD, commit], check=True)
-        if not os.path.exists(server_of(commit)):
-            self.skipTest(f"no server of {commit}: set PINTLE_SOAK=1 to build it")
+        built = subprocess.run([BUILD, commit], stderr=subprocess.PIPE, text=True)
+        if built.returncode == SKIPPED:
+            self.skipTest(built.stderr.strip())
+        self.assertEqual(built.returncode, 0, built.stderr)
         self.old = server_of(commit)
         self.members = [self.member(name=f"m{i}") for i in range(3)]
         cluster = ",".join(member.founders for member in self.members)
@@ -148,6 +149,20 @@ class Upgrade(Case):
                     self.replace(member, program)
         self.assert_whole()
         self.assertEqual(history_of(first), name)
+
+
+class LastRelease(UpgradeCase):
+    def test_a8b6bc6e(self):
+        self.upgrade("a8b6bc6e")
+
+
+@unittest.skipUnless(os.environ.get("PINTLE_SOAK"), "set PINTLE_SOAK=1")
+class AllReleases(UpgradeCase):
+    def test_a8b6bc6e_with_killed_leaders(self):
+        self.upgrade_with_kills("a8b6bc6e")
+
+    def test_a8b6bc6e_with_a_rollback(self):
+        self.upgrade_with_a_rollback("a8b6bc6e")
 
     def test_cd83256(self):
         self.upgrade("cd83256")

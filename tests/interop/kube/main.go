@@ -1,5 +1,5 @@
 // Command kube uses the API server as Go projects do. It starts envtest with the programs in
-// KUBEBUILDER_ASSETS and runs one scenario: start, informer, operator or webhooks.
+// KUBEBUILDER_ASSETS and runs one scenario: start, operator or webhooks.
 package main
 
 import (
@@ -19,7 +19,6 @@ const patience = 90 * time.Second
 
 var scenarios = map[string]func(context.Context, *envtest.Environment){
 	"start":    func(_ context.Context, env *envtest.Environment) { start(env) },
-	"informer": runInformer,
 	"operator": runOperator,
 	"webhooks": runWebhooks,
 }
@@ -63,7 +62,7 @@ func run(ctx context.Context, manager ctrl.Manager) func() {
 
 func main() {
 	if len(os.Args) != 2 || scenarios[os.Args[1]] == nil {
-		log.Fatal("usage: KUBEBUILDER_ASSETS=FOLDER kube start|informer|operator|webhooks")
+		log.Fatal("usage: KUBEBUILDER_ASSETS=FOLDER kube start|operator|webhooks")
 	}
 	ctrl.SetLogger(klog.Background())
 	env := &envtest.Environment{

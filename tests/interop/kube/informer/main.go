@@ -1,22 +1,53 @@
+// Command informer checks that an informer of client-go sees each change once, through broken
+// connections and an expired revision.
+//
+//	informer URL CA_FILE TOKEN
+//
+// When it prints "restart", the caller restarts the API server with frequent compactions, and
+// answers with a line. It uses no clientset, which would take minutes to compile.
 package main
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/client-go/kubernetes"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/connrotation"
-	"sigs.k8s.io/controller-runtime/pkg/envtest"
 )
+
+const patience = 90 * time.Second
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func eventually(ctx context.Context, claim string, holds func() bool) {
+	poll := func(context.Context) (bool, error) { return holds(), nil }
+	if wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, patience, true, poll) != nil {
+		panic("not true: " + claim)
+	}
+	fmt.Println("ok:", claim)
+}
 
 // observer is an informer of ConfigMaps that records its events.
 type observer struct {
@@ -67,7 +98,7 @@ func observe(ctx context.Context, config *rest.Config) *observer {
 	config = rest.CopyConfig(config)
 	config.Dial = o.dialer.DialContext
 	config.ContentType = "application/vnd.kubernetes.protobuf"
-	client := kubernetes.NewForConfigOrDie(config).CoreV1().RESTClient()
+	client := must(rest.RESTClientFor(config))
 	source := cache.NewListWatchFromClient(client, "configmaps", "default", fields.Everything())
 	o.informer = cache.NewSharedInformer(source, &corev1.ConfigMap{}, 0)
 	must(o.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
@@ -79,24 +110,35 @@ func observe(ctx context.Context, config *rest.Config) *observer {
 	return o
 }
 
-func runInformer(ctx context.Context, env *envtest.Environment) {
-	server := env.ControlPlane.GetAPIServer()
-	server.CertDir = must(os.MkdirTemp("", "informer")) // outlasts the restart
-	defer os.RemoveAll(server.CertDir)
-	start(env)
-	maps := kubernetes.NewForConfigOrDie(env.Config).CoreV1().ConfigMaps("default")
+func configure(url, caFile, token string) *rest.Config {
+	scheme := runtime.NewScheme()
+	check(corev1.AddToScheme(scheme))
+	config := &rest.Config{Host: url, APIPath: "/api", BearerToken: token}
+	config.CAFile = caFile
+	config.GroupVersion = &corev1.SchemeGroupVersion
+	config.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
+	return config
+}
+
+func main() {
+	ctx, config := context.Background(), configure(os.Args[1], os.Args[2], os.Args[3])
+	client := must(rest.RESTClientFor(config))
+	maps := func(verb string) *rest.Request {
+		return client.Verb(verb).Namespace("default").Resource("configmaps")
+	}
 	create := func(name string) *corev1.ConfigMap {
 		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		return must(maps.Create(ctx, object, metav1.CreateOptions{}))
+		check(maps("POST").Body(object).Do(ctx).Into(object))
+		return object
 	}
-	remove := func(name string) { check(maps.Delete(ctx, name, metav1.DeleteOptions{})) }
+	remove := func(name string) { check(maps("DELETE").Name(name).Do(ctx).Error()) }
 
 	first := create("a")
-	o := observe(ctx, env.Config)
+	o := observe(ctx, config)
 	o.expect(ctx, "the informer lists", "add a")
 
 	first.Data = map[string]string{"colour": "red"}
-	must(maps.Update(ctx, first, metav1.UpdateOptions{}))
+	check(maps("PUT").Name("a").Body(first).Do(ctx).Error())
 	create("b")
 	remove("a")
 	o.expect(ctx, "the informer watches", "update a, add b, delete a")
@@ -108,18 +150,14 @@ func runInformer(ctx context.Context, env *envtest.Environment) {
 	o.expect(ctx, "a new connection resumes the watch", "add c, delete c")
 
 	o.whileCutOff(func() {
-		missed := metav1.ListOptions{
-			ResourceVersion:      create("d").ResourceVersion,
-			ResourceVersionMatch: metav1.ResourceVersionMatchExact,
-		}
+		missed := create("d").ResourceVersion
 		remove("d")
 		remove("b")
-		check(server.Stop())
-		server.Configure().Set("etcd-compaction-interval", "1s")
-		check(server.Start())
+		fmt.Println("restart")
+		must(fmt.Scanln())
 		eventually(ctx, "the informer's revision expires", func() bool {
-			_, err := maps.List(ctx, missed)
-			return errors.IsResourceExpired(err)
+			list := maps("GET").Param("resourceVersion", missed).Param("resourceVersionMatch", "Exact")
+			return errors.IsResourceExpired(list.Do(ctx).Error())
 		})
 	})
 	o.expect(ctx, "the informer lists again", "missing b")
