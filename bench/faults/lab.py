@@ -9,7 +9,6 @@ import contextlib
 import http.client
 import json
 import os
-import shutil
 import subprocess
 import sys
 import threading
@@ -43,13 +42,17 @@ def obstacle() -> str | None:
                             ("nft list tables", "nft does not work")):
         if subprocess.run(isolated(*command.split()), capture_output=True).returncode:
             return reason
-    return None if shutil.which("go") else "no Go to build etcd's client with"
+    if subprocess.run("go list -deps ./client", shell=True, cwd=ROOT / "tests/interop",
+                      capture_output=True).returncode:
+        return "no Go module of etcd's client"
+    return None
 
 
 def build_client(build: Path) -> Path:
+    """The lock keeps tests that run side by side from writing the program twice."""
     program = build / "tests/etcd-go-client"
-    subprocess.run(["go", "build", "-C", ROOT / "tests/interop", "-o", program, "./client"],
-                   check=True)
+    subprocess.run(["flock", "client", "go", "build", "-o", program, "./client"],
+                   cwd=ROOT / "tests/interop", check=True)
     return program
 
 
