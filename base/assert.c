@@ -4,8 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/log_queue.h"
+
 void assert_failed(const char *file, int line, const char *condition)
 {
-    (void)fprintf(stderr, "%s:%d: assertion failed: %s\n", file, line, condition);
+    char text[1024];
+    (void)snprintf(text, sizeof(text), "%s:%d: assertion failed: %.800s\n", file, line, condition);
+    log_queue_last_words(text);
     abort();
 }

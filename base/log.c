@@ -20,7 +20,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/log_output.h"
+#include "base/log_queue.h"
 #include "base/number.h"
 #include "base/slice.h"
 #include "base/utf8.h"
@@ -37,7 +37,8 @@ static const char *const level_names[N_LEVELS] = {"debug",  "info",  "warn", "er
                                                   "dpanic", "panic", "fatal"};
 
 struct logger {
-    struct log_output outputs[LOG_OUTPUTS_MAX];
+    struct log_output *outputs[LOG_OUTPUTS_MAX]; /* owned; NULL once a queue has taken it */
+    struct log_queue *queues[LOG_OUTPUTS_MAX];
     size_t n_outputs;
     enum log_format format;
     const struct clock *clock;
@@ -51,7 +52,8 @@ struct logger *log_create(int fd, enum log_level min, enum log_format format,
                           const struct clock *clock)
 {
     struct logger *l = xcalloc(1, sizeof(*l));
-    l->outputs[0] = (struct log_output){.kind = LOG_OUT_FD, .fd = fd};
+    l->outputs[0] = xalloc(sizeof(struct log_output));
+    *l->outputs[0] = (struct log_output){.kind = LOG_OUT_FD, .fd = fd};
     l->n_outputs = 1;
     l->format = format;
     l->clock = clock;
@@ -71,7 +73,8 @@ enum err log_open(const char *const *outputs, const struct log_rotation *rotatio
         if (l->n_outputs == LOG_OUTPUTS_MAX) {
             e = err_set(ec, ERR_LIMIT, "more than %u log outputs", LOG_OUTPUTS_MAX);
         } else {
-            e = log_output_open(&l->outputs[l->n_outputs], outputs[i], rotation, ec);
+            l->outputs[i] = i == 0 ? l->outputs[0] : xalloc(sizeof(struct log_output));
+            e = log_output_open(l->outputs[i], outputs[i], rotation, ec);
             l->n_outputs += e == OK ? 1u : 0u;
         }
     }
@@ -87,7 +90,11 @@ enum err log_open(const char *const *outputs, const struct log_rotation *rotatio
 void log_destroy(struct logger **l)
 {
     for (size_t i = 0; *l != NULL && i < LOG_OUTPUTS_MAX; i++) {
-        log_output_close(&(*l)->outputs[i]);
+        log_queue_close(&(*l)->queues[i]);
+        if ((*l)->outputs[i] != NULL) {
+            log_output_close((*l)->outputs[i]);
+            free((*l)->outputs[i]);
+        }
     }
     free(*l);
     *l = NULL;
@@ -311,6 +318,32 @@ static void encode_console(struct bytes *b, const char *level, uint64_t wall_ns,
     bytes_add_str(b, n_fields == 0 ? "\n" : "}\n");
 }
 
+static void describe_gap(enum log_format format, uint64_t n_dropped, struct bytes *out)
+{
+    const struct log_field count = F_UINT("dropped-lines", n_dropped);
+    (format == LOG_JSON ? encode_json : encode_console)(out, level_names[LOG_WARN], clock_wall_ns(clock_real()), __FILE__, __LINE__,
+                                                        "dropped log lines while the output was blocked or failing", &count, 1);
+}
+
+static void describe_gap_json(uint64_t n_dropped, struct bytes *out)
+{
+    describe_gap(LOG_JSON, n_dropped, out);
+}
+
+static void describe_gap_console(uint64_t n_dropped, struct bytes *out)
+{
+    describe_gap(LOG_CONSOLE, n_dropped, out);
+}
+
+void log_start_writers(struct logger *l)
+{
+    for (size_t i = 0; i < l->n_outputs; i++) {
+        if (l->queues[i] == NULL) {
+            l->queues[i] = log_queue_open(&l->outputs[i], l->format == LOG_JSON ? describe_gap_json : describe_gap_console);
+        }
+    }
+}
+
 bool log_take(struct logger *l, enum log_level level, const char *msg)
 {
     return log_enabled(l, level) && sample(l, level, msg);
@@ -331,7 +364,14 @@ void log_write(struct logger *l, enum log_level level, const char *file, int lin
         break;
     }
     for (size_t i = 0; i < l->n_outputs; i++) {
-        log_output_write(&l->outputs[i], level, l->clock, &b);
+        if (l->queues[i] != NULL) {
+            log_queue_add(l->queues[i], level, bytes_slice(&b));
+        } else {
+            (void)log_output_write(l->outputs[i], level, l->clock, &b);
+        }
+    }
+    if (level == LOG_FATAL) {
+        log_queue_flush_all();
     }
     bytes_deinit(&b);
     errno = errnum;

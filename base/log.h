@@ -4,7 +4,7 @@
  *             encoder writes them (etcd-server.md 8.1); `console` format as well. Sampling as
  *             etcd: per second and (level, message) the first 100, then each 100th.
  * Callers     shells; cores and libraries do not log, they return.
- * Thread      any; a line is written with one write(2).
+ * Thread      any; a line is written with one write(2), by the caller or by a writer thread.
  */
 #ifndef BASE_LOG_H
 #define BASE_LOG_H
@@ -59,6 +59,8 @@ struct log_rotation {
 };
 MUST_CHECK enum err log_open(const char *const *outputs, const struct log_rotation *rotation, enum log_level min, enum log_format format,
                              const struct clock *clock, struct logger **out, struct err_ctx *ec);
+/* For servers: from now on an output that blocks holds up no caller (base/log_queue.h). Before other threads use the logger. */
+void log_start_writers(struct logger *l);
 void log_destroy(struct logger **l);
 void log_set_level(struct logger *l, enum log_level min); /* at run time, any thread */
 bool log_enabled(const struct logger *l, enum log_level level);
@@ -68,7 +70,7 @@ bool log_enabled(const struct logger *l, enum log_level level);
 bool log_take(struct logger *l, enum log_level level, const char *msg);
 void log_write(struct logger *l, enum log_level level, const char *file, int line, const char *msg, const struct log_field *fields, size_t n_fields);
 
-/* `l` may be NULL: nothing is written. LOG_FATAL does not end the process: the caller does. */
+/* `l` may be NULL: nothing is written. LOG_FATAL flushes the log and does not end the process: the caller does. */
 void log_emit(struct logger *l, enum log_level level, const char *file, int line, const char *msg,
               const struct log_field *fields, size_t n_fields);
 

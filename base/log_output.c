@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -117,50 +118,55 @@ static void rotate(struct log_output *o, uint64_t wall_ms)
 
 /* --- writing ---------------------------------------------------------------------------------------------------- */
 
-static void write_all(int fd, const struct bytes *line)
+static bool write_all(const struct log_output *o, int fd, const struct bytes *line)
 {
     for (size_t done = 0; fd >= 0 && done < line->len;) {
         ssize_t n = write(fd, line->data + done, line->len - done);
         if (n < 0 && errno == EINTR) {
             continue;
         }
+        if (n < 0 && errno == EAGAIN && o->waits_for_room && poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, -1) > 0) {
+            continue;
+        }
         if (n <= 0) {
-            return;
+            return false;
         }
         done += (size_t)n;
     }
+    return true;
 }
 
 /* Journald's native protocol; a field whose text has line breaks would need a length, and a line of ours has none but its end. */
-static void write_journal(int fd, enum log_level level, const struct bytes *line)
+static bool write_journal(const struct log_output *o, enum log_level level, const struct bytes *line)
 {
     static const unsigned priorities[] = {7, 6, 4, 3, 2, 2, 2}; /* of debug ... fatal, as syslog numbers them */
     struct bytes b = {0};
     bytes_printf(&b, "PRIORITY=%u\nSYSLOG_IDENTIFIER=%s\nMESSAGE=", priorities[(unsigned)level], program_invocation_short_name);
     bytes_add(&b, line->data, line->len);
-    if (send(fd, b.data, b.len, MSG_NOSIGNAL) < 0) {
-        write_all(STDERR_FILENO, line);
-    }
+    bool written = send(o->fd, b.data, b.len, MSG_NOSIGNAL) >= 0 || write_all(o, STDERR_FILENO, line);
     bytes_deinit(&b);
+    return written;
 }
 
-void log_output_write(struct log_output *o, enum log_level level, const struct clock *clock, const struct bytes *line)
+bool log_output_write(struct log_output *o, enum log_level level, const struct clock *clock, const struct bytes *line)
 {
+    bool written = false;
     switch (o->kind) {
     case LOG_OUT_FD:
-        write_all(o->fd, line);
+        written = write_all(o, o->fd, line);
         break;
     case LOG_OUT_JOURNAL:
-        write_journal(o->fd, level, line);
+        written = write_journal(o, level, line);
         break;
     case LOG_OUT_ROTATING:
         ASSERT(pthread_mutex_lock(&o->lock) == 0);
         if (o->size > 0 && o->size + line->len > o->file_bytes_max) {
             rotate(o, clock_wall_ns(clock) / NS_PER_MS);
         }
-        write_all(o->fd, line);
+        written = write_all(o, o->fd, line);
         o->size += line->len;
         ASSERT(pthread_mutex_unlock(&o->lock) == 0);
         break;
     }
+    return written;
 }

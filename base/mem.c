@@ -6,9 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/log_queue.h"
+
 _Noreturn static void out_of_memory(size_t size)
 {
-    (void)fprintf(stderr, "out of memory: %zu bytes\n", size);
+    char text[64];
+    (void)snprintf(text, sizeof(text), "out of memory: %zu bytes\n", size);
+    log_queue_last_words(text);
     abort();
 }
 

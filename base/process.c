@@ -8,6 +8,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/log_queue.h"
+
 #define OWN_DESCRIPTORS 150u /* kept for files, as in etcd */
 
 static double fd_used(void *arg)
@@ -143,6 +145,7 @@ unsigned process_connections_max(void)
 
 void process_metrics_register(struct metrics *m)
 {
+    log_queue_register_metrics(m);
     static const struct {
         const char *name, *help;
         double (*value)(void *);

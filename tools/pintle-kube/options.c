@@ -7,6 +7,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/request/server.h"
+#include "base/log_queue.h"
 #include "tools/cli/usage.h"
 
 #define HELP_COLUMNS 100u
@@ -44,7 +45,7 @@ void options_fail(const char *fmt, ...)
 {
     const char *text = NULL;
     STR_FORMAT_ARGUMENTS(text, xarena_create(0), fmt);
-    (void)fprintf(stderr, "Error: %s\n", text);
+    log_queue_last_words(str_printf(xarena_create(0), "Error: %s\n", text));
     end_program(1);
 }
 

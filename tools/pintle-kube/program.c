@@ -10,6 +10,7 @@
 #include "api/http/watchdog.h"
 #include "api/kube/inspect/inspect.h"
 #include "api/kube/request/server.h"
+#include "base/log_queue.h"
 #include "base/process.h"
 #include "base/version.h"
 
@@ -97,6 +98,9 @@ int program_run(const char *name, const struct kube_command *command, char **wor
                                        command->brief};
     p->flags = options_parse(p->arena, &usage, words);
     p->log = open_log(p->flags);
+    if (!command->brief) {
+        log_start_writers(p->log);
+    }
     LOG_AT(p->log, command->brief ? LOG_DEBUG : LOG_INFO, "starting",
            F_STR("command", command->name), F_STR("version", KUBE_BUILD_VERSION),
            F_STR("git-sha", pintle_commit));
@@ -149,6 +153,7 @@ const char *program_path(char room[PATH_MAX])
 void program_become(const char *const *words)
 {
     char room[PATH_MAX];
+    log_queue_flush_all();
     (void)execv(program_path(room), (char *const *)(uintptr_t)words);
     options_fail("cannot start again: %s", strerror(errno));
 }

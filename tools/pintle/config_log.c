@@ -149,5 +149,8 @@ enum err config_log_open(struct flag_set *f, struct logger **out, struct err_ctx
     if (e == OK) {
         e = log_open((const char *const *)outputs, rotate ? &rotation : NULL, level, console ? LOG_CONSOLE : LOG_JSON, clock_real(), out, ec);
     }
+    if (e == OK) {
+        log_start_writers(*out);
+    }
     return e;
 }

@@ -675,6 +675,7 @@ int gateway_main(int argc, char **argv)
     }
     struct gateway *g = xcalloc(1, sizeof(*g));
     g->log = log_create(STDERR_FILENO, LOG_INFO, LOG_JSON, clock_real());
+    log_start_writers(g->log);
     g->listen = o.listen;
     unsigned pairs = process_connections_max() / 2;
     g->pairs_max = pairs == 0 || pairs > PAIRS_MAX ? PAIRS_MAX : pairs;

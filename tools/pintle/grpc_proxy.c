@@ -15,6 +15,7 @@
 #include "api/tls/pem.h"
 #include "base/assert.h"
 #include "base/clock.h"
+#include "base/log_queue.h"
 #include "base/mem.h"
 #include "base/process.h"
 #include "base/reread.h"
@@ -415,6 +416,7 @@ int grpc_proxy_main(int argc, char **argv)
     check(&g->o);
     (void)signal(SIGPIPE, SIG_IGN);
     g->log = log_create(STDERR_FILENO, g->o.debug ? LOG_DEBUG : LOG_INFO, LOG_JSON, clock_real());
+    log_start_writers(g->log);
     log_info(g->log, "Running: ", F_STRS("args", (const char *const *)argv));
     if (gethostname(g->host_name, sizeof(g->host_name) - 1) != 0) {
         g->host_name[0] = '\0';
@@ -423,6 +425,7 @@ int grpc_proxy_main(int argc, char **argv)
         log_msg(g->log, LOG_WARN, "--enable-pprof has no effect: there is no Go runtime to profile");
     }
     g->metrics = metrics_create();
+    log_queue_register_metrics(g->metrics);
     g->loop = loop_create(0);
     copy_pipes(g);
     open_tls(g);

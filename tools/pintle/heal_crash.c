@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/log_queue.h"
 #include "tools/pintle/heal_internal.h"
 
 #define HANDLER_S_MAX 10 /* a handler that hangs, as on a dead disk, is killed after this */
@@ -26,6 +27,7 @@ static const struct {
 
 static void end_by(int number)
 {
+    log_queue_flush_all();
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }

@@ -16,6 +16,8 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "base/log_queue.h"
+
 #define VARIABLE "PINTLE_RESTARTED"
 #define FIRST_OWN_DESCRIPTOR 3u
 
@@ -154,6 +156,7 @@ void restart_in_place(const struct restart *r, enum err cause, const char *reaso
     char state[REPAIR_TEXT_BYTES];
     (void)snprintf(state, sizeof(state), VARIABLE "=%d %u %d %s", (int)getpid(),
                    calm ? 1 : r->in_a_row + 1, (int)cause, reason);
+    log_queue_flush_all();
     struct command command;
     if (command_init(&command, state)) {
         const sigset_t set = stop_signals();

@@ -1,0 +1,382 @@
+/* log_queue.c - see log_queue.h.
+ *
+ * Lines are numbered from 1. `n_done` is the number of the last line that the writer has finished,
+ * so a waiter needs only its own number.
+ */
+#include "base/log_queue.h"
+
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/metrics.h"
+
+#define NS_PER_MS INT64_C(1000000)
+#define NS_PER_S INT64_C(1000000000)
+#define QUEUES_MAX (LOG_OUTPUTS_MAX + 4u) /* over: that output is written directly */
+#define STACK_BYTES (256u << 10)          /* too small for a huge page */
+#define WAIT_MIN_NS NS_PER_MS             /* with a smaller budget, a caller does not wait */
+
+struct line {
+    struct line *next;
+    uint64_t number;
+    enum log_level level;
+    size_t len;
+    uint8_t text[];
+};
+
+struct log_queue {
+    /* Under the table's lock; constant while the queue is open. */
+    unsigned n_users;
+    struct log_output *output; /* owned; only the writer changes it */
+    int standard_fd;           /* -1: the output is no standard stream */
+    log_gap_fn describe_gap;
+    pthread_t writer;
+
+    /* `lock` guards these, and is never held across a write. */
+    pthread_mutex_t lock;
+    pthread_cond_t work, progress;
+    struct line *first, *last;
+    size_t held_bytes;
+    uint64_t n_unreported; /* dropped before `first` */
+    int64_t budget_ns, budget_at_ns;
+    bool closing;
+
+    /* Any thread, and signal handlers. */
+    _Atomic pid_t process; /* that has the writer; 0: the slot is free */
+    _Atomic uint64_t n_added, n_done;
+    _Atomic int64_t writing_since_ns; /* 0: no write is under way */
+};
+
+/* A global, because a failed assertion and a signal handler have to find the queues. Slots are
+ * never freed, so a flush needs no lock. */
+static struct {
+    pthread_mutex_t lock;
+    bool flushes_at_exit;
+    _Atomic uint64_t n_dropped;
+    struct log_queue queues[QUEUES_MAX];
+} log_queues = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static int64_t now_ns(void)
+{
+    return (int64_t)clock_now_ns(clock_real());
+}
+
+static struct timespec timespec_of(int64_t ns)
+{
+    return (struct timespec){(time_t)(ns / NS_PER_S), (long)(ns % NS_PER_S)};
+}
+
+static bool has_writer(const struct log_queue *q)
+{
+    pid_t process = q->process;
+    return process != 0 && process == getpid();
+}
+
+static struct line *take_first(struct log_queue *q)
+{
+    struct line *line = q->first;
+    q->first = line->next;
+    q->held_bytes -= sizeof(*line) + line->len;
+    return line;
+}
+
+/* --- the writer --- */
+
+/* Returns how many missing lines are still to be reported. */
+static uint64_t write_line(struct log_queue *q, struct line *line, uint64_t n_missing)
+{
+    if (n_missing > 0) {
+        struct bytes gap = {0};
+        q->describe_gap(n_missing, &gap);
+        n_missing = log_output_write(q->output, LOG_WARN, clock_real(), &gap) ? 0 : n_missing;
+        bytes_deinit(&gap);
+    }
+    const struct bytes text = {.data = line->text, .len = line->len};
+    if (log_output_write(q->output, line->level, clock_real(), &text)) {
+        return n_missing;
+    }
+    log_queues.n_dropped++;
+    return n_missing + 1;
+}
+
+static void *run_writer(void *arg)
+{
+    struct log_queue *q = arg;
+    pthread_mutex_lock(&q->lock);
+    while (q->first != NULL || !q->closing) {
+        if (q->first == NULL) {
+            pthread_cond_wait(&q->work, &q->lock);
+            continue;
+        }
+        struct line *line = take_first(q);
+        uint64_t number = line->number;
+        uint64_t n_missing = q->n_unreported;
+        q->n_unreported = 0;
+        pthread_mutex_unlock(&q->lock);
+
+        q->writing_since_ns = now_ns();
+        n_missing = write_line(q, line, n_missing);
+        free(line);
+        q->writing_since_ns = 0;
+
+        pthread_mutex_lock(&q->lock);
+        q->n_unreported += n_missing;
+        q->n_done = number;
+        pthread_cond_broadcast(&q->progress);
+    }
+    pthread_mutex_unlock(&q->lock);
+    log_output_close(q->output); /* this may hang as a write does */
+    free(q->output);
+    return NULL;
+}
+
+/* The writer takes no signal: other threads wait for some, and SIGPIPE would end the process. */
+static bool start_writer(struct log_queue *q)
+{
+    sigset_t all;
+    sigset_t before;
+    pthread_attr_t attributes;
+    sigfillset(&all);
+    pthread_attr_init(&attributes);
+    pthread_attr_setstacksize(&attributes, STACK_BYTES);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    bool started = pthread_create(&q->writer, &attributes, run_writer, q) == 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_attr_destroy(&attributes);
+    if (started) {
+        (void)pthread_setname_np(q->writer, "log output");
+    }
+    return started;
+}
+
+/* --- callers --- */
+
+/* Under the lock. A slow output uses the budget up, and a stuck one is not waited for at all. */
+static void await_line(struct log_queue *q, uint64_t number)
+{
+    const int64_t burst_ns = LOG_WAIT_BURST_MS * NS_PER_MS;
+    int64_t since_ns = q->writing_since_ns;
+    int64_t began_ns = now_ns();
+    q->budget_ns += (began_ns - q->budget_at_ns) / 100 * LOG_WAIT_PERCENT;
+    q->budget_ns = q->budget_ns < burst_ns ? q->budget_ns : burst_ns;
+    q->budget_at_ns = began_ns;
+    if (q->budget_ns < WAIT_MIN_NS || (since_ns != 0 && began_ns - since_ns > burst_ns)) {
+        return;
+    }
+    const struct timespec until = timespec_of(began_ns + q->budget_ns);
+    while (q->n_done < number &&
+           pthread_cond_clockwait(&q->progress, &q->lock, CLOCK_MONOTONIC, &until) == 0) {
+    }
+    q->budget_ns -= now_ns() - began_ns;
+    q->budget_ns = q->budget_ns > -burst_ns ? q->budget_ns : -burst_ns; /* as after SIGSTOP */
+}
+
+static void write_directly(struct log_output output, enum log_level level, struct slice line)
+{
+    const struct bytes text = {.data = (uint8_t *)(uintptr_t)line.data, .len = line.len};
+    (void)log_output_write(&output, level, clock_real(), &text); /* there is nobody to tell */
+}
+
+/* False: there is no memory. An allocation that ends the process would come back here. */
+static bool enqueue(struct log_queue *q, enum log_level level, struct slice text)
+{
+    struct line *line = malloc(sizeof(*line) + text.len);
+    if (line == NULL) {
+        return false;
+    }
+    memcpy(line->text, text.data, text.len);
+    line->next = NULL;
+    line->level = level;
+    line->len = text.len;
+
+    pthread_mutex_lock(&q->lock);
+    q->held_bytes += sizeof(*line) + text.len;
+    while (q->first != NULL && q->held_bytes > LOG_QUEUE_BYTES_MAX) {
+        free(take_first(q));
+        q->n_unreported++;
+        log_queues.n_dropped++;
+    }
+    line->number = ++q->n_added;
+    *(q->first == NULL ? &q->first : &q->last->next) = line;
+    q->last = line;
+    pthread_cond_signal(&q->work);
+    await_line(q, line->number);
+    pthread_mutex_unlock(&q->lock);
+    return true;
+}
+
+void log_queue_add(struct log_queue *queue, enum log_level level, struct slice line)
+{
+    if (!has_writer(queue)) { /* a child must not rotate: the file's lock may be held for ever */
+        bool is_journal = queue->output->kind == LOG_OUT_JOURNAL;
+        const struct log_output plain = {.kind = is_journal ? LOG_OUT_JOURNAL : LOG_OUT_FD,
+                                         .fd = queue->output->fd};
+        write_directly(plain, level, line);
+    } else if (!enqueue(queue, level, line)) {
+        log_queues.n_dropped++;
+    }
+}
+
+/* Returns whether all that the queue held is written. */
+static bool flush(const struct log_queue *q, int64_t began_ns)
+{
+    const struct timespec pause = timespec_of(NS_PER_MS);
+    uint64_t number = q->n_added;
+    while (q->n_done < number) {
+        int64_t since_ns = q->writing_since_ns;
+        if ((since_ns != 0 && now_ns() - since_ns > LOG_STALL_MS * NS_PER_MS) ||
+            now_ns() - began_ns > LOG_FLUSH_MS_MAX * NS_PER_MS) {
+            return false;
+        }
+        (void)nanosleep(&pause, NULL);
+    }
+    return true;
+}
+
+void log_queue_flush_all(void)
+{
+    int64_t began_ns = now_ns();
+    for (size_t i = 0; i < QUEUES_MAX; i++) {
+        if (has_writer(&log_queues.queues[i])) {
+            (void)flush(&log_queues.queues[i], began_ns); /* what is left is lost */
+        }
+    }
+}
+
+/* Under the table's lock. */
+static struct log_queue *find_shared(int standard_fd)
+{
+    for (size_t i = 0; i < QUEUES_MAX && standard_fd >= 0; i++) {
+        struct log_queue *q = &log_queues.queues[i];
+        if (has_writer(q) && q->n_users > 0 && q->standard_fd == standard_fd) {
+            return q;
+        }
+    }
+    return NULL;
+}
+
+static bool has_any_writer(void)
+{
+    bool found = false;
+    for (size_t i = 0; i < QUEUES_MAX; i++) {
+        found = found || has_writer(&log_queues.queues[i]);
+    }
+    return found;
+}
+
+void log_queue_last_words(const char *text)
+{
+    bool queued = false;
+    if (has_any_writer()) { /* the child of a fork must not take the lock */
+        pthread_mutex_lock(&log_queues.lock);
+        struct log_queue *q = find_shared(STDERR_FILENO);
+        queued = q != NULL && enqueue(q, LOG_FATAL, slice_str(text));
+        pthread_mutex_unlock(&log_queues.lock);
+        log_queue_flush_all();
+    }
+    if (!queued) {
+        write_directly((struct log_output){.fd = STDERR_FILENO}, LOG_FATAL, slice_str(text));
+    }
+}
+
+/* --- opening and closing --- */
+
+/* Under the table's lock. */
+static struct log_queue *start(struct log_output *output, int standard_fd, log_gap_fn describe_gap)
+{
+    struct log_queue *q = log_queues.queues;
+    while (q->process != 0) {
+        if (++q == log_queues.queues + QUEUES_MAX) {
+            return NULL;
+        }
+    }
+    q->output = output;
+    q->standard_fd = standard_fd;
+    q->describe_gap = describe_gap;
+    q->n_unreported = 0;
+    q->budget_ns = LOG_WAIT_BURST_MS * NS_PER_MS;
+    q->closing = false;
+    pthread_mutex_init(&q->lock, NULL);
+    pthread_cond_init(&q->work, NULL);
+    pthread_cond_init(&q->progress, NULL);
+    if (!start_writer(q)) {
+        return NULL;
+    }
+    output->waits_for_room = true;
+    q->process = getpid();
+    log_queues.flushes_at_exit = log_queues.flushes_at_exit || atexit(log_queue_flush_all) == 0;
+    return q;
+}
+
+struct log_queue *log_queue_open(struct log_output **output, log_gap_fn describe_gap)
+{
+    int standard_fd = (*output)->owned ? -1 : (*output)->fd;
+    pthread_mutex_lock(&log_queues.lock);
+    struct log_queue *q = find_shared(standard_fd);
+    if (q != NULL) {
+        free(*output);
+    } else {
+        q = start(*output, standard_fd, describe_gap);
+    }
+    if (q != NULL) {
+        q->n_users++;
+        *output = NULL;
+    }
+    pthread_mutex_unlock(&log_queues.lock);
+    return q;
+}
+
+void log_queue_close(struct log_queue **queue)
+{
+    struct log_queue *q = *queue;
+    *queue = NULL;
+    if (q == NULL || !has_writer(q)) {
+        return;
+    }
+    bool flushed = flush(q, now_ns());
+    pthread_mutex_lock(&log_queues.lock);
+    bool is_last = --q->n_users == 0;
+    pthread_mutex_unlock(&log_queues.lock);
+    if (!is_last) {
+        return;
+    }
+    pthread_mutex_lock(&q->lock);
+    q->closing = true;
+    pthread_cond_signal(&q->work);
+    pthread_mutex_unlock(&q->lock);
+
+    /* The sanitizers do not know pthread_clockjoin_np. */
+    struct timespec until = timespec_of((int64_t)clock_wall_ns(clock_real()));
+    until.tv_sec += LOG_STALL_MS / 1000;
+    if (!flushed || pthread_timedjoin_np(q->writer, NULL, &until) != 0) {
+        pthread_detach(q->writer); /* it keeps its slot */
+        return;
+    }
+    pthread_cond_destroy(&q->progress);
+    pthread_cond_destroy(&q->work);
+    pthread_mutex_destroy(&q->lock);
+    q->process = 0;
+}
+
+uint64_t log_queue_dropped(void)
+{
+    return log_queues.n_dropped;
+}
+
+static double dropped_lines(void *arg)
+{
+    (void)arg;
+    return (double)log_queue_dropped();
+}
+
+void log_queue_register_metrics(struct metrics *metrics)
+{
+    metrics_callback(metrics, "pintle_log_dropped_lines_total",
+                     "Log lines that were lost because an output was blocked or failed.", NULL, 1,
+                     dropped_lines, NULL);
+}

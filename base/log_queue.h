@@ -1,0 +1,48 @@
+/* log_queue.h - a bounded queue and a writer thread in front of one log output.
+ *
+ * What        Keeps a server running while nobody reads its log, or while the log's disk hangs.
+ *             A caller waits for its line only within a small budget. With a working output, the
+ *             line is therefore out when the call returns, and survives a kill. A full queue drops
+ *             its oldest lines, and the writer reports their number where they are missing.
+ *             See docs/decisions/0046-log-writer.md.
+ * Callers     base/log.c; whoever ends or replaces the process without exit().
+ * Thread      any. The child of a fork has no writers, and writes by itself.
+ */
+#ifndef BASE_LOG_QUEUE_H
+#define BASE_LOG_QUEUE_H
+
+#include "base/log_output.h"
+
+#define LOG_QUEUE_BYTES_MAX (1u << 20) /* of one output; over: the oldest lines are dropped */
+#define LOG_WAIT_BURST_MS 50u          /* callers wait for an output this long at once, ... */
+#define LOG_WAIT_PERCENT 2u            /* ... and this share of the time */
+#define LOG_STALL_MS 2000u             /* a flush gives up on a line that has taken so long */
+#define LOG_FLUSH_MS_MAX 5000u         /* and on everything after this */
+
+struct log_queue;
+struct metrics;
+
+/* Appends the line that reports `n_dropped` missing lines. */
+typedef void (*log_gap_fn)(uint64_t n_dropped, struct bytes *out);
+
+/* Takes `*output`, which is on the heap. Outputs for the same standard stream share a queue.
+ * Returns NULL, and takes nothing, if no thread can be started. */
+struct log_queue *log_queue_open(struct log_output **output, log_gap_fn describe_gap);
+/* Flushes first. A writer that is stuck is left behind. Accepts NULL; leaves NULL. */
+void log_queue_close(struct log_queue **queue);
+
+/* Copies the line. */
+void log_queue_add(struct log_queue *queue, enum log_level level, struct slice line);
+
+/* Waits until all queues have written what they hold now, within the limits above. exit() does so
+ * too. Uses neither the heap nor a lock, so a signal handler may call it. */
+void log_queue_flush_all(void);
+
+/* Writes `text` to standard error, behind the lines that wait, and flushes. */
+void log_queue_last_words(const char *text);
+
+/* Of the whole process: lines that were dropped, or whose write failed. */
+uint64_t log_queue_dropped(void);
+void log_queue_register_metrics(struct metrics *metrics);
+
+#endif
