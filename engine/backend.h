@@ -90,6 +90,8 @@ struct backend {
  * reserved once; less when the process may not have so much. Leftovers of an interrupted defragmentation are removed. `no_sync` is for
  * tests and throw-away files. Errors: ERR_LOCKED, the directory's store is open already; ERR_CORRUPT; ERR_IO, ERR_PERM, ERR_NO_DISK. */
 MUST_CHECK enum err backend_lmdb_open(const char *dir, uint64_t map_bytes, bool no_sync, struct backend **out, struct err_ctx *ec);
+/* ERR_UNSUPPORTED, as from every open: the LMDB that was loaded has another file format. */
+MUST_CHECK enum err backend_lmdb_check_library(struct err_ctx *ec);
 #define BACKEND_MAP_BYTES_DEFAULT (256ull << 30)
 
 /* In memory. backend_mem_crash forgets what was not committed and, when `undo_last`, the last commit too; the handle

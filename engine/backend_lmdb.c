@@ -184,6 +184,8 @@ static enum err l_begin(struct backend *b, struct err_ctx *ec)
     if (l->committed.commit != 0 && memcmp(l->sums.of, l->committed.of, sizeof(l->sums.of)) != 0) {
         return err_set(ec, ERR_CORRUPT, "store in %s: the last commit is gone", l->dir);
     }
+    /* A reader that was killed, such as mdb_copy, would keep freed pages from being used again. */
+    (void)mdb_reader_check(l->current->mdb, NULL); /* tried again at the next write */
     int rc = mdb_txn_begin(l->current->mdb, NULL, 0, &l->txn);
     return rc == MDB_SUCCESS ? OK : failed_write(l, rc, "begin", ec);
 }

@@ -82,11 +82,26 @@ static enum err reserve_lock_file(const char *path, struct err_ctx *ec)
     return e;
 }
 
+enum err backend_lmdb_check_library(struct err_ctx *ec)
+{
+    int major = 0;
+    int minor = 0;
+    int patch = 0;
+    (void)mdb_version(&major, &minor, &patch);
+    if (major == MDB_VERSION_MAJOR && minor == MDB_VERSION_MINOR) {
+        return OK;
+    }
+    return err_set(ec, ERR_UNSUPPORTED,
+                   "LMDB %d.%d.%d is not supported: install LMDB 0.9, whose file format the store has",
+                   major, minor, patch);
+}
+
 enum err lmdb_env_open(const char *path, uint64_t map_bytes, bool no_sync, bool create,
                        struct lmdb_env **out, struct err_ctx *ec)
 {
     unsigned flags = MDB_NOSUBDIR | MDB_NOTLS | (no_sync ? MDB_NOSYNC : MDB_NOMETASYNC);
-    enum err e = reserve_lock_file(path, ec);
+    enum err e = backend_lmdb_check_library(ec);
+    e = e == OK ? reserve_lock_file(path, ec) : e;
     if (e != OK) {
         return e;
     }

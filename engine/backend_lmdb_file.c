@@ -187,9 +187,10 @@ enum err lmdb_err(int rc)
     case MDB_INCOMPATIBLE:
     case MDB_BAD_TXN: /* an earlier step has met a bad page */
     case MDB_BAD_DBI:
-    case MDB_INVALID:
-    case MDB_VERSION_MISMATCH:
         return ERR_CORRUPT;
+    case MDB_INVALID: /* lmdb_file_check has accepted the same fields, or it is the lock file */
+    case MDB_VERSION_MISMATCH:
+        return ERR_UNSUPPORTED;
     default: /* the library's numbers and errno's, no enum of ours */
         return rc > 0 ? err_from_errno(rc) : ERR_IO;
     }

@@ -12,6 +12,10 @@
 
 #include "engine/lmdb_page.h"
 
+#if MDB_VERSION_MAJOR != 0 || MDB_VERSION_MINOR != 9
+#error "the store has the file format of LMDB 0.9"
+#endif
+
 #define LMDB_TAIL_PAGES_MAX (1u << 20) /* a file that lacks more pages is damaged */
 #define LMDB_READERS_MAX 1024u /* slots of the reader table; more reads at a time: ERR_BUSY */
 #define LMDB_MAP_BYTES_MIN (1ull << 30) /* with less address space than this we do not start */

@@ -78,7 +78,8 @@ static struct finding end_check(struct heal *h)
     return answered ? f : check_here(h, false);
 }
 
-/* Sound pages may still hold rows that make no sense. */
+/* Sound pages may still hold rows that make no sense. But if LMDB cannot open a file that has passed
+ * the check, the library may be at fault, and would then have every member set its store aside. */
 static struct finding try_loading(const struct heal *h)
 {
     struct finding f = {0};
@@ -86,6 +87,10 @@ static struct finding try_loading(const struct heal *h)
     struct engine *engine = NULL;
     f.err = backend_lmdb_open(h->server->config.snap_dir, BACKEND_MAP_BYTES_DEFAULT, true,
                               &cfg.backend, &f.ec);
+    if (f.err == ERR_CORRUPT) {
+        f.err = err_wrap(&f.ec, ERR_UNSUPPORTED,
+                         "LMDB rejects a store that has passed the check; it is left as it is");
+    }
     f.err = f.err == OK ? engine_open(&cfg, &engine, &f.ec) : f.err;
     engine_close(&engine);
     return f;

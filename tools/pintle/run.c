@@ -81,7 +81,8 @@ static enum err open_directory(struct server *s, struct err_ctx *ec)
 static void find_origin(struct server *s)
 {
     struct err_ctx ec = {{0}};
-    enum err e = open_directory(s, &ec);
+    enum err e = backend_lmdb_check_library(&ec);
+    e = e == OK ? open_directory(s, &ec) : e;
     if (e != OK) {
         server_die(s, e, ec.text);
     }
