@@ -58,8 +58,9 @@ pintle_library(engine         DIR engine       DEPS pintle_base pintle_proto Pkg
 pintle_library(raft_member    DIR raft/member  DEPS pintle_base pintle_proto pintle_wal pintle_raft_core pintle_engine)
 pintle_library(tls            DIR api/tls      DEPS pintle_base PkgConfig::OPENSSL)
 pintle_library(srv            DIR api/srv      DEPS pintle_base PkgConfig::UV PkgConfig::CARES resolv)
+pintle_library(h2             DIR api/h2       DEPS PkgConfig::NGHTTP2 ${CMAKE_DL_LIBS})
 pintle_library(http           DIR api/http
-  DEPS pintle_base pintle_tls pintle_srv PkgConfig::UV PkgConfig::NGHTTP2 PkgConfig::OPENSSL
+  DEPS pintle_base pintle_tls pintle_srv pintle_h2 PkgConfig::UV PkgConfig::NGHTTP2 PkgConfig::OPENSSL
        ${HTTP_PARSER_LIBRARY})
 pintle_library(task           DIR api/task     DEPS pintle_base pintle_http)
 pintle_library(fetch          DIR api/fetch    DEPS pintle_base pintle_tls pintle_srv pintle_http pintle_task)
@@ -67,7 +68,7 @@ pintle_library(grpc           DIR api/grpc     DEPS pintle_base pintle_proto pin
 pintle_library(peer           DIR api/peer
   DEPS pintle_base pintle_raft_peer pintle_engine pintle_raft_member pintle_tls pintle_srv pintle_http
        PkgConfig::CURL)
-pintle_library(client         DIR api/client   DEPS pintle_base pintle_tls pintle_srv pintle_fetch PkgConfig::NGHTTP2)
+pintle_library(client         DIR api/client   DEPS pintle_base pintle_tls pintle_srv pintle_fetch pintle_h2 PkgConfig::NGHTTP2)
 pintle_library(channel        DIR api/channel  DEPS pintle_http pintle_client)
 pintle_library(store          DIR api/store
   DEPS pintle_base pintle_engine pintle_raft_member pintle_http pintle_task pintle_client pintle_channel)

@@ -168,8 +168,8 @@ static void frame_message(struct bytes *out, struct slice message)
     }
 }
 
-enum err client_submit(struct client *c, const char *path, struct slice request,
-                       uint32_t timeout_ms, client_done_fn done, void *arg)
+static enum err submit(struct client *c, const char *path, struct slice request,
+                       uint32_t timeout_ms, bool tells_server, client_done_fn done, void *arg)
 {
     if (c->dead) {
         return ERR_CLOSED;
@@ -183,7 +183,7 @@ enum err client_submit(struct client *c, const char *path, struct slice request,
     x->arg = arg;
     x->deadline_ms = clock_now_ms(clock_real()) + timeout_ms;
     frame_message(&x->out, request);
-    enum err e = client_begin(x, path, NULL, 0);
+    enum err e = client_begin(x, path, NULL, 0, tells_server ? timeout_ms : UINT64_MAX);
     if (e != OK) {
         client_spare_give(x);
         return e;
@@ -194,6 +194,12 @@ enum err client_submit(struct client *c, const char *path, struct slice request,
         c->next_deadline_ms = x->deadline_ms;
     }
     return OK;
+}
+
+enum err client_submit(struct client *c, const char *path, struct slice request,
+                       uint32_t timeout_ms, client_done_fn done, void *arg)
+{
+    return submit(c, path, request, timeout_ms, false, done, arg);
 }
 
 bool client_usable(const struct client *c)
@@ -227,7 +233,7 @@ enum err client_call(struct client *c, const char *path, struct slice request, u
 {
     struct one_call one = {.status = status, .reply = reply};
     bytes_reset(reply);
-    enum err e = client_submit(c, path, request, timeout_ms, one_done, &one);
+    enum err e = submit(c, path, request, timeout_ms, true, one_done, &one);
     while (e == OK && !one.over) {
         e = client_pump(c, timeout_ms);
         if (e == ERR_DEADLINE) {
@@ -251,13 +257,20 @@ enum err client_stream_open_with(struct client *c, const char *path,
                                  const struct client_pair *pairs, size_t n_pairs,
                                  struct client_stream **out)
 {
+    return client_stream_open_within(c, path, pairs, n_pairs, UINT64_MAX, out);
+}
+
+enum err client_stream_open_within(struct client *c, const char *path,
+                                   const struct client_pair *pairs, size_t n_pairs,
+                                   uint64_t timeout_ms, struct client_stream **out)
+{
     if (c->dead) {
         return ERR_CLOSED;
     }
     struct client_stream *s = xcalloc(1, sizeof(*s));
     s->x.client = c;
     s->x.is_stream = true;
-    enum err e = client_begin(&s->x, path, pairs, n_pairs);
+    enum err e = client_begin(&s->x, path, pairs, n_pairs, timeout_ms);
     if (e != OK) {
         free(s);
         return e;

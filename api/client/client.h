@@ -117,12 +117,13 @@ MUST_CHECK enum err client_metadata(struct client *c, const char *name, const ch
 
 /* One unary call, from "/package.Service/Method" to the end. OK means that there is a status: see
  * status->code. `reply` is emptied first. A call not over after `timeout_ms` is cancelled and ends
- * with code DeadlineExceeded; the server is not told the deadline. */
+ * with code DeadlineExceeded. The server is told the deadline. */
 MUST_CHECK enum err client_call(struct client *c, const char *path, struct slice request,
                                 uint32_t timeout_ms, struct client_status *status,
                                 struct bytes *reply);
 
 /* Start a unary call; nothing is sent before the next pump. Path and request are copied.
+ * This is for loads, so the server is not told the deadline and keeps no timer for it.
  * Errors: ERR_BUSY, ERR_CLOSED. */
 MUST_CHECK enum err client_submit(struct client *c, const char *path, struct slice request,
                                   uint32_t timeout_ms, client_done_fn done, void *arg);
@@ -200,6 +201,12 @@ struct client_pair {
 MUST_CHECK enum err client_stream_open_with(struct client *c, const char *path,
                                             const struct client_pair *pairs, size_t n_pairs,
                                             struct client_stream **out);
+
+/* The same, and the server is told that the caller gives up after `timeout_ms`; UINT64_MAX: never.
+ * The caller keeps that time itself. */
+MUST_CHECK enum err client_stream_open_within(struct client *c, const char *path,
+                                              const struct client_pair *pairs, size_t n_pairs,
+                                              uint64_t timeout_ms, struct client_stream **out);
 
 /* A message has come whole, all that was queued is sent, or the stream has ended. Called from
  * client_drive and client_pump; it may use and close any stream, but not close or pump the client. */

@@ -59,6 +59,8 @@ struct client {
     int fd;
     bool dead; /* the connection failed; nothing moves any more */
     struct err_ctx why_dead;
+    bool said_goaway; /* nghttp2 has ended the session, and ignores all input */
+    uint32_t goaway_error;
     bool greeted; /* the server's first frame has come */
     SSL *ssl;  /* NULL: plain */
     BIO_METHOD *bio_method;
@@ -116,9 +118,11 @@ void client_spare_free(struct client *c);
 
 /* session.c */
 MUST_CHECK enum err client_session_create(struct client *c);
-/* Hand the exchange to nghttp2, which will ask for its bytes. */
+/* Hand the exchange to nghttp2, which will ask for its bytes. The server is told `timeout_ms`,
+ * unless that is UINT64_MAX. */
 MUST_CHECK enum err client_begin(struct exchange *x, const char *path,
-                                 const struct client_pair *pairs, size_t n_pairs);
+                                 const struct client_pair *pairs, size_t n_pairs,
+                                 uint64_t timeout_ms);
 /* There is something to tell about a stream; it is told by client_run_news. */
 void client_news(struct exchange *x);
 void client_no_news(struct exchange *x);

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "api/h2/library.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -23,7 +24,10 @@
 #define NS_PER_S UINT64_C(1000000000)
 #define SLEEP_MAX_NS (60 * NS_PER_S)
 #define RESERVE_BYTES_MAX (16u << 20) /* a reply up to this size gets its buffer at once */
+#define TIMEOUT_BYTES 16u
 #define DRIVE_READS_MAX 16u /* reads of READ_MAX in one client_drive */
+
+static const char deadline_text[] = "deadline exceeded at the client";
 
 static int hex_digit(uint8_t c)
 {
@@ -197,6 +201,10 @@ static void finish(struct exchange *x, uint32_t error)
         client_end(x, code_without_status(x->http_status, error), true, text);
     } else if (x->status.code == CLIENT_CODE_OK && !x->is_stream && !client_front(x, &n_message)) {
         client_end(x, CLIENT_CODE_INTERNAL, true, "status OK without a whole reply");
+    } else if (x->status.code != CLIENT_CODE_OK && !x->is_stream &&
+               clock_now_ms(clock_real()) >= x->deadline_ms) {
+        /* The server knows the deadline too; the result must not depend on who notices first. */
+        client_end(x, CLIENT_CODE_DEADLINE, true, deadline_text);
     } else {
         client_end(x, x->status.code, false, NULL);
     }
@@ -227,6 +235,19 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t error,
     struct exchange *x = nghttp2_session_get_stream_user_data(session, id);
     if (x != NULL && !x->ended) {
         finish(x, error);
+    }
+    return 0;
+}
+
+/* This client submits no GOAWAY. nghttp2 does, for a protocol error or one of its limits, and
+ * then closes no stream and reports no failure. */
+static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *user)
+{
+    (void)session;
+    struct client *c = user;
+    if (frame->hd.type == NGHTTP2_GOAWAY) {
+        c->said_goaway = true;
+        c->goaway_error = frame->goaway.error_code;
     }
     return 0;
 }
@@ -270,6 +291,8 @@ enum err client_session_create(struct client *c)
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
+    nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
+    h2_library_lift_limits(option);
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_http_messaging(option, 1); /* on_header parses the three fields it uses */
     nghttp2_mem memory = {&c->slab, slab_malloc, slab_free, slab_calloc, slab_realloc};
@@ -307,12 +330,24 @@ static nghttp2_nv lasting_header(const char *name, const char *value)
     return field;
 }
 
+/* At most eight digits and a unit. Rounded up, so that the server does not give up first. */
+static nghttp2_nv timeout_header(uint64_t timeout_ms, char text[TIMEOUT_BYTES])
+{
+    const uint64_t count_max = 99999999;
+    bool in_ms = timeout_ms <= count_max;
+    uint64_t count = in_ms ? timeout_ms : (timeout_ms - 1) / 1000 + 1;
+    (void)snprintf(text, TIMEOUT_BYTES, "%u%c", (unsigned)(count < count_max ? count : count_max),
+                   in_ms ? 'm' : 'S');
+    return header("grpc-timeout", text);
+}
+
 enum err client_begin(struct exchange *x, const char *path, const struct client_pair *pairs,
-                      size_t n_pairs)
+                      size_t n_pairs, uint64_t timeout_ms)
 {
     struct client *c = x->client;
     ASSERT(n_pairs <= CLIENT_METADATA_MAX);
-    nghttp2_nv headers[7 + 2 * CLIENT_METADATA_MAX];
+    nghttp2_nv headers[8 + 2 * CLIENT_METADATA_MAX];
+    char timeout[TIMEOUT_BYTES];
     size_t n = 0;
     headers[n++] = lasting_header(":method", "POST");
     headers[n++] = lasting_header(":scheme", c->ssl != NULL ? "https" : "http");
@@ -321,6 +356,9 @@ enum err client_begin(struct exchange *x, const char *path, const struct client_
     headers[n++] = lasting_header("content-type", "application/grpc");
     headers[n++] = lasting_header("user-agent", "pintle/" PINTLE_VERSION);
     headers[n++] = lasting_header("te", "trailers");
+    if (timeout_ms != UINT64_MAX) {
+        headers[n++] = timeout_header(timeout_ms, timeout);
+    }
     for (size_t i = 0; i < c->n_metadata; i++) {
         headers[n++] = header(c->metadata[i].name, c->metadata[i].value);
     }
@@ -433,7 +471,9 @@ static enum err gather(struct client *c)
         bytes_reset(&c->out);
         c->out_at = 0;
     }
-    while (c->out.len - c->out_at < WRITE_MAX) {
+    /* A session that ends gets more room, so that its GOAWAY shows behind a blocked write. */
+    size_t room = nghttp2_session_check_request_allowed(c->session) ? WRITE_MAX : 4 * WRITE_MAX;
+    while (c->out.len - c->out_at < room) {
         const uint8_t *data = NULL;
         ssize_t n = nghttp2_session_mem_send(c->session, &data);
         if (n < 0) {
@@ -448,7 +488,7 @@ static enum err gather(struct client *c)
     return OK;
 }
 
-enum err client_flush(struct client *c)
+static enum err send_gathered(struct client *c)
 {
     while (!c->dead) {
         enum err e = gather(c);
@@ -468,6 +508,19 @@ enum err client_flush(struct client *c)
         }
     }
     return ERR_CLOSED;
+}
+
+enum err client_flush(struct client *c)
+{
+    enum err e = send_gathered(c);
+    if (e == OK && c->said_goaway) {
+        char why[CLIENT_STATUS_TEXT_MAX];
+        (void)snprintf(why, sizeof(why), "HTTP/2 connection error: %s",
+                       nghttp2_http2_strerror(c->goaway_error));
+        client_fail(c, why);
+        return ERR_CLOSED;
+    }
+    return e;
 }
 
 /* Read once and let nghttp2 see it. `*moved` tells whether bytes came. */
@@ -527,7 +580,7 @@ static void expire(struct client *c, uint64_t now_ms)
         struct exchange *after = x->next;
         if (x->deadline_ms <= now_ms) {
             client_reset(x);
-            client_end(x, CLIENT_CODE_DEADLINE, true, "deadline exceeded at the client");
+            client_end(x, CLIENT_CODE_DEADLINE, true, deadline_text);
         } else if (x->deadline_ms < next) {
             next = x->deadline_ms;
         }

@@ -286,6 +286,7 @@ void grpc_http_config(struct grpc_server *s, struct http_config *out)
         .log = s->cfg.log,
         .streams_max = l->concurrent_streams_max,
         .keepalive_min_ms = l->keepalive_min_ms,
+        .any_pings_over_tls = l->any_pings_over_tls,
         .keepalive_interval_ms = l->keepalive_interval_ms,
         .keepalive_timeout_ms = l->keepalive_timeout_ms,
     };

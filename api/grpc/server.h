@@ -138,6 +138,7 @@ struct grpc_limits {
     uint32_t recv_bytes_max;        /* larger message: ResourceExhausted, grpc-go's text */
     uint32_t concurrent_streams_max;
     uint64_t keepalive_min_ms;      /* pings more often: GOAWAY ENHANCE_YOUR_CALM too_many_pings */
+    bool any_pings_over_tls;        /* no such policy under TLS, as on a port that etcd shares with HTTP */
     uint64_t keepalive_interval_ms; /* our pings after this much silence; 0: none */
     uint64_t keepalive_timeout_ms;
 };

@@ -14,6 +14,7 @@
  */
 #include <stdlib.h>
 
+#include "api/h2/library.h"
 #include "api/http/conn.h"
 #include "api/http/h2_trailer.h"
 #include "base/assert.h"
@@ -349,7 +350,7 @@ static void ping_received(struct conn *c, const nghttp2_ping *ping)
         }
         return;
     }
-    if (c->hub->cfg->h2 == NULL) {
+    if (c->hub->cfg->h2 == NULL || (c->secure && c->hub->cfg->any_pings_over_tls)) {
         return; /* only a gRPC server has a ping policy; floods are bounded as chatter */
     }
     uint64_t now = loop_now_ms(c->hub->loop);
@@ -525,6 +526,7 @@ void h2_options_create(struct hub *h)
     nghttp2_session_callbacks_set_on_stream_close_callback(cb, on_stream_close);
     ASSERT(nghttp2_option_new(&h->h2_option) == 0);
     nghttp2_option *o = h->h2_option;
+    h2_library_lift_limits(o);
     nghttp2_option_set_no_closed_streams(o, 1);
     /* Go's clients put whole URLs into :authority, which strict checking refuses; what matters of a
      * request's head is checked where it is used. */

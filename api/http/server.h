@@ -41,6 +41,7 @@ struct http_config {
     struct logger *log;       /* is told when file descriptors run short; may be NULL */
     uint32_t streams_max;     /* per connection, SETTINGS_MAX_CONCURRENT_STREAMS */
     uint64_t keepalive_min_ms;
+    bool any_pings_over_tls;
     uint64_t keepalive_interval_ms; /* 0: no pings of ours */
     uint64_t keepalive_timeout_ms;
 };

@@ -23,6 +23,7 @@ struct up_head head_for(const struct grpc_call *c, const char *path)
         .path = path,
         .token = token.len > 0 ? token : grpc_call_metadata(c, GRPC_KEY_AUTHORIZATION),
         .has_leader = slice_eq(leader, slice_str("true")),
+        .deadline_ms = grpc_call_deadline_ms(c),
     };
 }
 

@@ -197,7 +197,9 @@ static bool start_on(struct up_call *u, struct up_link *l)
     if (u->has_leader) {
         pairs[n++] = (struct client_pair){"hasleader", slice_str("true")};
     }
-    if (client_stream_open_with(l->channel.client, u->path, pairs, n, &u->stream) != OK) {
+    uint64_t now = loop_now_ms(u->up->cfg.loop);
+    uint64_t left_ms = u->deadline_ms == UINT64_MAX ? UINT64_MAX : u->deadline_ms > now ? u->deadline_ms - now : 0;
+    if (client_stream_open_within(l->channel.client, u->path, pairs, n, left_ms, &u->stream) != OK) {
         return false;
     }
     client_stream_on_news(u->stream, on_stream_news, u);
@@ -501,6 +503,7 @@ void up_open(struct upstream *up, struct up_call *u, const struct up_head *head,
         .has_leader = head->has_leader,
         .stays_open = head->stays_open,
         .repeatable = head->repeatable,
+        .deadline_ms = head->deadline_ms != 0 ? head->deadline_ms : UINT64_MAX,
     };
     ASSERT(news != NULL);
     if (request.len > 0) {

@@ -39,6 +39,7 @@ struct up_call {
     unsigned tries;
     size_t held;
     uint64_t not_before_ms, give_up_ms; /* while it waits */
+    uint64_t deadline_ms;
     struct client_status status;
 };
 
@@ -48,6 +49,7 @@ struct up_head {
     bool has_leader;     /* "hasleader: true" */
     bool stays_open;     /* a stream of requests; else the one request is all */
     bool repeatable;     /* asking twice does no harm */
+    uint64_t deadline_ms; /* of loop_now_ms, to tell the member; 0 or UINT64_MAX: none */
 };
 
 struct upstream *upstream_create(const struct upstream_config *cfg);

@@ -39,11 +39,11 @@ static bool is_ready(struct store *store)
 
 /* A stream with its first message queued; NULL if the connection takes none. */
 static struct client_stream *open_stream(struct store *store, const char *path,
-                                         const struct bytes *message)
+                                         const struct bytes *message, uint64_t timeout_ms)
 {
     struct client *client = store_connection_client(remote_of(store)->connection);
     struct client_stream *stream = NULL;
-    if (client_stream_open(client, path, &stream) != OK ||
+    if (client_stream_open_within(client, path, NULL, 0, timeout_ms, &stream) != OK ||
         client_stream_send(stream, bytes_slice(message)) != OK) {
         client_stream_close(&stream);
     }
@@ -92,8 +92,10 @@ static void on_call_news(void *arg)
 
 static void attempt(struct store_request *request)
 {
+    uint64_t now_ms = loop_now_ms(request->store->loop);
+    uint64_t left_ms = request->deadline_ms > now_ms ? request->deadline_ms - now_ms : 0;
     struct client_stream *stream =
-        open_stream(request->store, paths[request->method], &request->message);
+        open_stream(request->store, paths[request->method], &request->message, left_ms);
     if (stream == NULL || client_stream_half_close(stream) != OK) {
         client_stream_close(&stream);
         store_request_retry(request);
@@ -156,7 +158,7 @@ static void *feed_open(struct store_watch *watch)
 {
     struct bytes message = {0};
     store_encode_watch(&message, &watch->spec);
-    struct client_stream *stream = open_stream(watch->store, WATCH_PATH, &message);
+    struct client_stream *stream = open_stream(watch->store, WATCH_PATH, &message, UINT64_MAX);
     bytes_deinit(&message);
     if (stream != NULL) {
         client_stream_on_news(stream, on_watch_news, watch);

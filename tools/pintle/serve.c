@@ -98,6 +98,7 @@ static void create_grpc(struct server *s)
         .limits = {.recv_bytes_max = c->max_request_bytes + (512u << 10),
                    .concurrent_streams_max = c->max_streams,
                    .keepalive_min_ms = c->keepalive_min_ms,
+                   .any_pings_over_tls = !server_splits_http(s),
                    .keepalive_interval_ms = c->keepalive_interval_ms,
                    .keepalive_timeout_ms = c->keepalive_timeout_ms},
         .tables = etcd_server_tables(s->etcd),

@@ -166,7 +166,8 @@ static const char *connect_channel(struct rpc_channel *channel, struct task *tas
     return NULL;
 }
 
-static void begin_call(struct connection *c, struct call *call, const struct val *request)
+static void begin_call(struct connection *c, struct call *call, const struct val *request,
+                       uint64_t timeout_ms)
 {
     struct bytes message = {0};
     const char *unknown = rpc_encode(&message, call->method->request, request);
@@ -177,7 +178,8 @@ static void begin_call(struct connection *c, struct call *call, const struct val
     if (unknown != NULL) {
         end_call(call, RPC_INTERNAL,
                  str_printf(call->a, "%s does not take \"%s\"", call->method->path, unknown));
-    } else if (client_stream_open(c->wire.client, call->method->path, &call->stream) == OK &&
+    } else if (client_stream_open_within(c->wire.client, call->method->path, NULL, 0, timeout_ms,
+                                         &call->stream) == OK &&
                client_stream_send(call->stream, bytes_slice(&message)) == OK &&
                client_stream_half_close(call->stream) == OK) {
         client_stream_on_news(call->stream, on_news, call);
@@ -241,8 +243,9 @@ static struct rpc_result make_call(struct rpc_channel *channel, struct task *tas
     }
     struct call call = {.task = task, .a = a, .method = method, .options = options};
     const bool *cancel = options.cancel != NULL ? options.cancel : &call.done;
-    begin_call(c, &call, request);
-    task_await_either(task, &call.done, cancel, rpc_time_left(task, began_ms, timeout_ms));
+    uint64_t left_ms = rpc_time_left(task, began_ms, timeout_ms);
+    begin_call(c, &call, request, left_ms);
+    task_await_either(task, &call.done, cancel, left_ms);
     if (!call.done) { /* so its connection still exists */
         end_call(&call, *cancel ? RPC_CANCELED : RPC_DEADLINE_EXCEEDED,
                  *cancel ? "context canceled" : "context deadline exceeded");
