@@ -236,8 +236,15 @@ static void host(struct program *p)
     /* ETCD_ variables are meant for another program, and could weaken the store's TLS. */
     char *environment[] = {NULL};
     struct guest guest = {.program = p, .member = &member};
-    const struct server_guest hooks = {on_start, on_stop, on_destroy, &guest,
-                                       member.enrolled_name != NULL ? attach_keys : NULL};
+    const struct server_guest hooks = {
+        .start = on_start,
+        .stop = on_stop,
+        .destroy = on_destroy,
+        .arg = &guest,
+        .attach = member.enrolled_name != NULL ? attach_keys : NULL,
+        .stop_ms = option_duration_ms(p->flags, "shutdown-delay-duration") +
+                   option_duration_ms(p->flags, "request-timeout") + PROGRAM_DRAIN_MS,
+    };
     const struct server_end end = server_main(argc, argv, environment, &hooks);
     if (end.status != 0) {
         p->exit_status = end.status;

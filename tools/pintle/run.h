@@ -20,6 +20,7 @@ struct server_guest {
     void *arg;
     /* As in struct backup_config, on the thread of scheduled backups. May be NULL. */
     enum err (*attach)(void *arg, struct bytes *out, struct err_ctx *ec);
+    uint64_t stop_ms; /* from `stop` to `stopped`; over: the process exits with status 1 */
 };
 
 struct server_end {

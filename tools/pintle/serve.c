@@ -382,11 +382,17 @@ void server_run(struct server *s)
     for (unsigned i = 1; i < n; i++) {
         pthread_join(s->threads[i], NULL);
     }
+    stop_deadline_step(s->stop_deadline, "the background checks", 0);
     heal_stop(s->heal);
+    stop_deadline_step(s->stop_deadline, "the transfer of leadership", 0);
     server_hand_over(s);
+    stop_deadline_step(s->stop_deadline, "the last writes to the log and the store", 0);
     member_stop(s->member);
+    stop_deadline_step(s->stop_deadline, "the connections to peers", 0);
     server_stop_peers(s);
+    stop_deadline_step(s->stop_deadline, "a backup", 0);
     backup_stop(s->backup);
+    stop_deadline_step(s->stop_deadline, "workers, and files that are being closed", 0);
     claim_watch_stop(&watch);
 }
 
@@ -412,6 +418,7 @@ void server_tear_down(struct server *s)
     origin_deinit(&s->origin);
     free(s->threads);
     free(s->loops);
+    stop_deadline_destroy(&s->stop_deadline);
     log_info(s->config.log, "closed etcd server", F_STR("name", s->config.name), F_STR("data-dir", s->config.data_dir));
     config_deinit(&s->config);
 }

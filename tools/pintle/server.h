@@ -20,6 +20,7 @@
 #include "tools/pintle/operations.h"
 #include "tools/pintle/restart.h"
 #include "tools/pintle/run.h"
+#include "tools/pintle/stop_deadline.h"
 #include "tools/pintle/tls.h"
 
 struct server {
@@ -48,6 +49,7 @@ struct server {
     const struct server_guest *guest; /* NULL: none */
     uint64_t grace_ms;                /* for the calls that are under way at the end */
     uv_signal_t signals[2];
+    struct stop_deadline *stop_deadline;
     struct loop_timer removal; /* between being removed and going down */
     int signal;  /* that ended us; 0: none yet */
     bool serving; /* clients have been let in */

@@ -1,7 +1,8 @@
 /* stop.c - the way down, for a signal or for being removed from the cluster.
  *
  * Clients first: no new ones, calls under way end, what is left is cut. Then leadership is handed over, while the other members can still be
- * reached; then the member stops, and the links to the others last. See server.h and etcd-server.md 2.8, 3.5, 8.4.
+ * reached; then the member stops, and the links to the others last. Each step has a deadline (stop_deadline.h).
+ * See server.h and etcd-server.md 2.8, 3.5, 8.4.
  */
 #include <signal.h>
 #include <stdlib.h>
@@ -24,6 +25,7 @@ static void on_drained(void *arg)
 static void let_clients_go(void *arg)
 {
     struct server *s = arg;
+    stop_deadline_step(s->stop_deadline, "the calls of clients", 0);
     if (s->http != NULL) {
         http_server_shutdown(s->http, s->grace_ms, NULL, NULL); /* the loops' end cuts what is left */
     }
@@ -42,8 +44,10 @@ static void close_down(struct server *s, uint64_t grace_ms)
     }
     s->grace_ms = grace_ms;
     if (!s->serving) {
+        stop_deadline_step(s->stop_deadline, "the I/O loops", 0);
         on_drained(s); /* nobody has been let in yet */
     } else if (s->guest != NULL) {
+        stop_deadline_step(s->stop_deadline, "the control plane", s->guest->stop_ms);
         s->guest->stop(s->guest->arg, let_clients_go, s);
     } else {
         let_clients_go(s);
@@ -71,6 +75,7 @@ void server_catch_signals(struct server *s)
         s->signals[i].data = s;
         ASSERT(uv_signal_start(&s->signals[i], on_signal, numbers[i]) == 0);
     }
+    s->stop_deadline = stop_deadline_create(s->config.log, member_request_timeout_ms(s->member) + STOP_MARGIN_MS);
 }
 
 /* --- removal ------------------------------------------------------------------------------------------------------- */
