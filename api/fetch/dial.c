@@ -508,3 +508,10 @@ size_t dial_write(struct dial *dial, struct slice data)
 {
     return dial->state == OPEN ? transmit(dial, data) : 0;
 }
+
+void dial_shut(struct dial *dial)
+{
+    if (dial->state == OPEN) {
+        (void)shutdown(dial->fd, SHUT_WR); /* dial_read reports a peer that is gone */
+    }
+}

@@ -38,5 +38,7 @@ MUST_CHECK enum err dial_read(struct dial *dial, uint8_t out[DIAL_READ_BYTES], s
                               struct err_ctx *ec);
 /* Returns how much was taken. A broken stream takes everything: an answer may still be readable. */
 size_t dial_write(struct dial *dial, struct slice data);
+/* The other side reads the end of the stream after what was written. Reading goes on. */
+void dial_shut(struct dial *dial);
 
 #endif

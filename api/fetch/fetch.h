@@ -21,6 +21,7 @@
 #define FETCH_CONNECT_MS 30000u                     /* name, TCP and TLS; over: ERR_DEADLINE */
 #define FETCH_IDLE_MS 90000u                        /* then an unused connection is closed */
 #define FETCH_IDLE_MAX 128u                         /* of one client; over: the oldest is closed */
+#define FETCH_WIND_UP_MS 30000u /* without progress; then the tunnel is closed */
 
 struct fetch_client;
 struct fetch_call;
@@ -98,6 +99,10 @@ void fetch_follow(struct fetch_call *call, const struct fetch_callbacks *callbac
 /* After status 101 a call is a tunnel: `data` gets raw bytes, and these go the other way. */
 void fetch_send(struct fetch_call *call, struct slice piece);
 size_t fetch_unsent(const struct fetch_call *call);
+/* End a call without losing what fetch_send has taken: suspend until the server closes the tunnel,
+ * and discard what it sends. With `shuts`, the server reads the end of the stream after the last
+ * byte. Any other call is canceled at once. Accepts NULL and leaves NULL. */
+void fetch_wind_up(struct task *task, struct fetch_call **call, bool shuts);
 
 /* Suspend the task until the whole answer has come. The result is copied into the arena, which
  * must have no cap. */

@@ -16,6 +16,7 @@ struct fetch_transport {
     size_t call_bytes; /* of its struct, which begins with a struct fetch_call */
     void (*start)(struct fetch_call *call, const struct fetch_request *request);
     void (*resume)(struct fetch_call *call);    /* the body has room again, or `out` has grown */
+    void (*shut)(struct fetch_call *call);      /* a tunnel sends no more; NULL: it makes none */
     void (*stop)(struct fetch_call *call);      /* once, as the last operation */
     void (*close)(struct fetch_client *client); /* no further call will start; may be NULL */
     void (*close_idle)(struct fetch_client *client); /* may be NULL */

@@ -256,6 +256,14 @@ static void start(struct fetch_call *call, const struct fetch_request *request)
     resume(call);
 }
 
+static void shut(struct fetch_call *call)
+{
+    struct remote_call *remote = (struct remote_call *)call;
+    if (remote->connection != NULL) {
+        dial_shut(remote->connection->dial);
+    }
+}
+
 static void stop(struct fetch_call *call)
 {
     struct remote_call *remote = (struct remote_call *)call;
@@ -294,6 +302,7 @@ static const struct fetch_transport transport = {
     .call_bytes = sizeof(struct remote_call),
     .start = start,
     .resume = resume,
+    .shut = shut,
     .stop = stop,
     .close = close_client,
     .close_idle = close_idle,

@@ -1,5 +1,5 @@
 /* wait.c - calls that suspend a task. */
-#include "api/fetch/fetch.h"
+#include "api/fetch/internal.h"
 #include "base/assert.h"
 
 struct wait {
@@ -39,4 +39,55 @@ struct fetch_result fetch_wait(struct task *task, struct fetch_client *client,
     (void)fetch_start(client, request, &callbacks, &wait);
     task_await(task, &wait.done);
     return wait.result;
+}
+
+struct winding {
+    struct task *task;
+    struct fetch_call *call; /* NULL once it has ended */
+    bool moved;
+};
+
+static void discard(void *arg, struct slice piece)
+{
+    (void)arg;
+    (void)piece;
+}
+
+static void on_moved(void *arg)
+{
+    struct winding *w = arg;
+    w->moved = true;
+    task_wake(w->task);
+}
+
+static void on_closed(void *arg, const struct fetch_result *result)
+{
+    (void)result;
+    ((struct winding *)arg)->call = NULL;
+    on_moved(arg);
+}
+
+/* A closed socket answers the server's next byte with a reset, which drops what the kernel has not
+ * delivered yet. So the socket stays open until the server has closed its side. */
+void fetch_wind_up(struct task *task, struct fetch_call **call, bool shuts)
+{
+    static const struct fetch_callbacks callbacks = {
+        .data = discard, .sent = on_moved, .done = on_closed};
+    struct winding w = {.task = task, .call = *call};
+    *call = NULL;
+    w.moved = w.call != NULL && w.call->answer.status == HTTP_STATUS_SWITCHING_PROTOCOLS;
+    if (w.moved) {
+        fetch_follow(w.call, &callbacks, &w);
+    }
+    while (w.moved && w.call != NULL) {
+        if (shuts && fetch_unsent(w.call) == 0 && w.call->client->transport->shut != NULL) {
+            w.call->client->transport->shut(w.call);
+            shuts = false;
+        }
+        w.moved = false;
+        if (!task_sleep_unless(task, &w.moved, FETCH_WIND_UP_MS)) {
+            break;
+        }
+    }
+    fetch_cancel(&w.call);
 }

@@ -6,8 +6,10 @@ import http.client
 import json
 import os
 import pathlib
+import queue
 import struct
 import threading
+import time
 import unittest
 import zlib
 
@@ -15,23 +17,26 @@ import websockets
 
 from harness import PATIENCE_S, Client, Plane, isolate, make_certificate, wait_for
 from mock_server import POD_IP, Call, MockServer, add_address
+from streams import CLOSE, frame, offer, write_and_close
 
 DEFAULT = "/api/v1/namespaces/default"
 POD = f"{DEFAULT}/pods/web"
 SPDY = {"Connection": "Upgrade, close", "Upgrade": "SPDY/3.1"}
 CHANNELS = "v5.channel.k8s.io"
+TUNNEL = "SPDY/3.1+portforward.k8s.io"
 
 
 class Runtime:
     """The server's side of an SPDY session, with streams by their type."""
 
-    def __init__(self, call, count):
+    def __init__(self, call, count, before_reply=lambda: None):
         call.begin(101, SPDY)
         self.call, self.ids, inflater = call, {}, zlib.decompressobj()
         while len(self.ids) < count:
             _, _, payload = self.read()
             name = inflater.decompress(payload[10:]).split(b"streamtype")[1][4:].decode()
             self.ids[name] = int.from_bytes(payload[:4], "big")
+            before_reply()
             call.wfile.write(struct.pack(">II", 0x80030002, 4) + payload[:4])
 
     def read(self):
@@ -80,12 +85,12 @@ class Connect(unittest.TestCase):
                     f"wss://127.0.0.1:{self.api.port}{path}", ssl=self.api.context,
                     subprotocols=[protocol], max_queue=None, open_timeout=PATIENCE_S,
                     ping_interval=None,
-                    extra_headers={"Authorization": "Bearer admin-token"}) as socket:
-                self.assertEqual(socket.subprotocol, protocol)
+                    extra_headers={"Authorization": "Bearer admin-token"}) as stream:
+                self.assertEqual(stream.subprotocol, protocol)
                 for message in messages:
-                    await (await socket.ping())
-                    await socket.send(message)
-                return [message async for message in socket]
+                    await (await stream.ping())
+                    await stream.send(message)
+                return [message async for message in stream]
         return asyncio.run(asyncio.wait_for(talk(), PATIENCE_S))
 
     def assert_refused(self, path, code, text, headers=None):
@@ -206,6 +211,46 @@ class Connect(unittest.TestCase):
             b"\1", b"\2/exec/default/web/main?command=a&command=b+%26&input=1&output=1&error=1"])
         self.assertEqual(got[-1], b'\3{"status":"Success"}')
 
+    def test_a_command_gets_the_input_that_came_before_the_close(self):
+        def consume(call):
+            runtime, data, fin = Runtime(call, 3, lambda: sent.wait(0.2)), b"", 0
+            while not fin:
+                _, fin, piece = runtime.read()
+                data += piece
+                runtime.write("stdout", b"progress")
+            arrived.put(data)
+        self.kubelet.respond, arrived = consume, queue.Queue()
+        for size, close in (9000, CLOSE), (9000, b""), (3 << 20, CLOSE):
+            data, sent = os.urandom(size), threading.Event()
+            write_and_close(self.api, f"{POD}/exec?command=tar&stdin=1&stdout=1", offer(CHANNELS),
+                            frame(b"\0" + data) + close, sent.set)
+            self.assertTrue(arrived.get(timeout=PATIENCE_S) == data, size)
+
+    def test_a_tunnel_delivers_what_came_before_its_end(self):
+        def consume(call):
+            call.begin(101, SPDY)
+            pieces = []
+            while piece := call.rfile.read(1 << 16):
+                pieces.append(piece)
+                time.sleep(0.001)  # The relay's queue fills.
+                call.wfile.write(b"progress")
+            arrived.put(b"".join(pieces))
+        self.kubelet.respond, arrived, data = consume, queue.Queue(), os.urandom(8 << 20)
+        for headers, sent in (SPDY, data), (offer(TUNNEL), frame(data) + CLOSE):
+            write_and_close(self.api, f"{POD}/portforward?ports=80", headers, sent)
+            self.assertTrue(arrived.get(timeout=PATIENCE_S) == data, headers)
+
+    def test_a_server_stops_while_a_command_outlives_its_client(self):
+        def linger(call):
+            Runtime(call, 2).read()
+            told.set()
+            call.wait_for_hangup()
+        self.kubelet.respond, told = linger, threading.Event()
+        server, self.api = self.plane.start_apiserver()
+        write_and_close(self.api, f"{POD}/exec?command=sleep&stdin=1", offer(CHANNELS), CLOSE)
+        self.assertTrue(told.wait(PATIENCE_S))
+        server.stop()
+
     def test_a_terminal_is_resized_and_a_lost_session_is_a_failure(self):
         def terminal(call):
             runtime = Runtime(call, 3)
@@ -234,9 +279,7 @@ class Connect(unittest.TestCase):
             call.wfile.write(call.rfile.read(2).upper() + call.path.encode())
         self.kubelet.respond = shout
         expected = b"HI/portForward/default/web?port=80%2C81"
-        tunnel = {**SPDY, "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
-                  "Sec-WebSocket-Key": "a2V5",
-                  "Sec-WebSocket-Protocol": "SPDY/3.1+portforward.k8s.io"}
+        tunnel = offer(TUNNEL)
         framed = bytes([0x82, len(expected)]) + expected + b"\x88\x02\x03\xe8"
         for headers, sent, answer in (SPDY, b"hi", expected), (tunnel, b"\x82\x82    HI", framed):
             # What follows the empty body is the first input of the new protocol.

@@ -16,6 +16,7 @@ import unittest.mock
 from harness import HERE, Client, make_certificate, upstream, wait_for
 from logind import Logind
 from node_host import DEFAULT, NODE, ROOT_DIR, KubeletCase, condition, enter, pod, read, run, write
+from streams import CLOSE, frame, offer, write_and_close
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 REQUESTS = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
@@ -140,6 +141,16 @@ class Agent(KubeletCase):
                        timeout=60)
         wait_for(lambda: self.api.ok("GET", f"{DEFAULT}/pods/echo/log") == b"got it\n")
         self.restart()  # with an open tunnel
+
+    def test_a_command_gets_its_input_after_the_client_has_left(self):
+        self.start(pod("sink", terminationGracePeriodSeconds=1))
+        data = b"".join(frame(b"\0" + bytes(50000)) for _ in range(100)) + CLOSE
+        for protocol in "v5.channel.k8s.io", "v4.channel.k8s.io":
+            command = f"command=sh&command=-c&command=sleep+0.3%3Bcat>/tmp/{protocol}%3Btrue"
+            write_and_close(self.api, f"{DEFAULT}/pods/sink/exec?{command}&stdin=1&stderr=1",
+                            offer(protocol), data)
+            wait_for(lambda: self.shell("sink", f"stat -c%s /tmp/{protocol}") == "5000000\n",
+                     protocol)
 
     def test_a_pod_is_limited_and_measured(self):
         self.restart(cgroupDriver="systemd")  # kubeadm's choice yields to Debian's containerd

@@ -29,7 +29,8 @@ struct session {
     struct bytes frames; /* for the runtime */
     struct bytes status;
     struct loop_timer ping;
-    bool quiet; /* nothing has come from the runtime since the timer last fired */
+    bool reads_pipe; /* it has a standard input, and no terminal */
+    bool quiet;      /* nothing has come from the runtime since the timer last fired */
 };
 
 static uint32_t stream_of(unsigned channel)
@@ -49,6 +50,7 @@ static void flush_frames(struct session *s)
         fetch_send(s->relay.call, bytes_slice(&s->frames));
         bytes_deinit(&s->frames);
     }
+    s->relay.holds_input = s->frames.len > 0;
 }
 
 static void send_message(struct session *s, unsigned channel, struct slice data)
@@ -80,6 +82,14 @@ static void on_ping_due(struct loop *loop, struct loop_timer *timer)
     loop_timer_set(loop, timer, loop_now_ms(loop) + PING_MS);
 }
 
+static void close_input(struct session *s, unsigned channel)
+{
+    if (is_in(s->inputs, channel)) {
+        s->inputs &= ~BIT_OF(channel);
+        spdy_write_data(&s->frames, stream_of(channel), slice_of(NULL, 0), true);
+    }
+}
+
 static void from_client(struct relay *relay, struct slice piece, bool first)
 {
     struct session *s = (struct session *)relay;
@@ -92,11 +102,20 @@ static void from_client(struct relay *relay, struct slice piece, bool first)
     }
     if (is_in(s->inputs, s->channel)) {
         spdy_write_data(&s->frames, stream_of(s->channel), piece, false);
-    } else if (s->channel == CLOSE_CHANNEL && is_in(s->inputs, piece.data[0])) {
-        s->inputs &= ~BIT_OF(piece.data[0]);
-        spdy_write_data(&s->frames, stream_of(piece.data[0]), slice_of(NULL, 0), true);
+    } else if (s->channel == CLOSE_CHANNEL) {
+        close_input(s, piece.data[0]);
     }
     flush_frames(s);
+}
+
+/* Upstream's kubelet closes its connection to the runtime as soon as ours ends, which can drop
+ * input. So a command that reads a pipe gets the time to finish. */
+static bool client_ended(struct relay *relay)
+{
+    struct session *s = (struct session *)relay;
+    close_input(s, STDIN);
+    flush_frames(s);
+    return s->reads_pipe;
 }
 
 static void take_event(struct session *s, unsigned channel, const struct spdy_event *event)
@@ -172,11 +191,12 @@ static void finish(struct relay *relay)
 struct kube_status *connect_channels(struct kube_request *r, const char *url,
                                      const struct val *options)
 {
-    static const struct relay_mode mode = {begin, relay_upgrade_failure, from_server, from_client,
-                                           finish};
+    static const struct relay_mode mode = {begin,  relay_upgrade_failure, from_server, from_client,
+                                           finish, client_ended};
     bool tty = val_bool(options, "tty");
     struct session *s = xarena_alloc(r->arena, sizeof(*s));
     *s = (struct session){.relay = {.mode = &mode, .request = r}, .ping.fire = on_ping_due};
+    s->reads_pipe = val_bool(options, "stdin") && !tty;
     s->inputs = (val_bool(options, "stdin") ? BIT_OF(STDIN) : 0) | (tty ? BIT_OF(RESIZE) : 0);
     s->outputs = BIT_OF(STATUS) | (val_bool(options, "stdout") ? BIT_OF(STDOUT) : 0) |
                  (val_bool(options, "stderr") && !tty ? BIT_OF(STDERR) : 0);

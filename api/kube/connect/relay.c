@@ -4,11 +4,20 @@
 #include "api/kube/request/reply.h"
 #include "api/kube/webhook/webhook.h"
 
+static void tell_ending(struct relay *relay)
+{
+    relay->may_end = relay->call == NULL || !relay->holds_input;
+    if (relay->ending != NULL && relay->may_end) {
+        task_wake(relay->ending);
+    }
+}
+
 /* `failure` is the reply, or breaks off a reply that has begun. */
 static void end(struct relay *relay, const struct kube_status *failure)
 {
     struct kube_request *r = relay->request;
     fetch_cancel(&relay->call);
+    tell_ending(relay);
     if (relay->begun && relay->mode->finish != NULL) {
         relay->mode->finish(relay);
     }
@@ -34,12 +43,42 @@ static void on_cancel(void *arg)
     end(arg, canceled(arg));
 }
 
+/* The client gets its answer first, so that it does not wait for a slow reader. */
+static void deliver_rest(struct task *task, void *arg)
+{
+    struct relay *relay = arg;
+    struct kube_request *r = relay->request;
+    bool server_knows = relay->call != NULL && relay->mode->client_ended != NULL &&
+                        relay->mode->client_ended(relay);
+    tell_ending(relay);
+    (void)task_sleep_unless(task, &relay->may_end, FETCH_WIND_UP_MS); /* it ends either way */
+    struct fetch_call *call = relay->call;
+    relay->call = NULL;
+    if (call != NULL) {
+        end(relay, NULL);
+    }
+    kube_request_release(&r);
+    fetch_wind_up(task, &call, !server_knows);
+}
+
+static void on_client_end(void *arg)
+{
+    struct relay *relay = arg;
+    if (!relay->begun || relay->request->code != 101) {
+        on_cancel(relay);
+        return;
+    }
+    kube_request_hold(relay->request);
+    relay->ending = task_start(relay->request->server->tasks, deliver_rest, relay);
+}
+
 static void pace(void *arg)
 {
     struct relay *relay = arg;
     struct http_exchange *exchange = relay->request->exchange;
     fetch_pause(relay->call, http_stream_queued(exchange) > RELAY_QUEUE_BYTES);
     http_body_pause(exchange, relay->hold_client || fetch_unsent(relay->call) > RELAY_QUEUE_BYTES);
+    tell_ending(relay);
 }
 
 static void on_client_message(void *arg, struct slice piece, bool first)
@@ -99,7 +138,7 @@ struct kube_status *relay_start(struct relay *relay, struct fetch_client *client
         return canceled(relay);
     }
     kube_request_hold(relay->request);
-    http_exchange_on_gone(exchange, on_cancel, relay);
+    http_exchange_on_gone(exchange, on_client_end, relay);
     http_exchange_on_drain(exchange, relay->finite ? NULL : on_cancel, relay);
     http_stream_on_written(exchange, pace, relay);
     http_exchange_holds(exchange, arena_used(relay->request->arena) + call.body.len);
@@ -128,7 +167,7 @@ void relay_begin_tunnel(struct relay *relay, const char *lines)
 
 struct kube_status *relay_begin_socket(struct relay *relay, const char *protocol)
 {
-    static const struct kube_socket_callbacks callbacks = {on_client_message, on_cancel};
+    static const struct kube_socket_callbacks callbacks = {on_client_message, on_client_end};
     struct kube_status *failure =
         kube_socket_accept(relay->request, protocol, &callbacks, relay, &relay->socket);
     relay->begun = failure == NULL;

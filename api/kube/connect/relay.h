@@ -3,9 +3,10 @@
  * What        Moves bytes both ways, and stops reading from one side while the other is behind.
  *             A mode says what the bytes mean.
  * Callers     forward.c, log.c, channels.c, exec.c.
- * Thread      the server's loop; no task.
+ * Thread      the server's loop. Only the end after a client's leaving is a task.
  * Lifetime    A relay is the first member of its mode's struct, in the request's arena. It holds
- *             the request until either side ends.
+ *             the request until either side ends. What a client has sent through a tunnel or a
+ *             WebSocket still reaches the server after that client has left.
  */
 #ifndef API_KUBE_CONNECT_RELAY_H
 #define API_KUBE_CONNECT_RELAY_H
@@ -30,6 +31,9 @@ struct relay_mode {
     void (*from_client)(struct relay *relay, struct slice piece, bool first);
     /* A reply that has begun ends now: send what is left and free what `begin` has made. */
     void (*finish)(struct relay *relay);
+    /* The client sends no more. Returns true if the mode has told the server so and waits for its
+     * end. Otherwise, and without this function, the server reads the end of the connection. */
+    bool (*client_ended)(struct relay *relay);
 };
 
 struct relay {
@@ -37,10 +41,13 @@ struct relay {
     struct kube_request *request;
     bool finite;      /* it ends by itself, so a shutdown waits for it */
     bool hold_client; /* the mode cannot use the client's bytes yet */
+    bool holds_input; /* the mode has bytes that it cannot send to the server yet */
 
     struct fetch_call *call;    /* owned */
     struct kube_socket *socket; /* owned; NULL unless the reply is a WebSocket of ours */
     bool begun;
+    struct task *ending; /* runs once the client has left */
+    bool may_end;        /* `ending` waits for it */
 };
 
 /* Start the call. The relay sends the reply, so the handler returns what this returns. */

@@ -103,7 +103,7 @@ static void relay(struct node_visit *v, const struct rpc_method *method, const s
     for (bool open = true; open && t.call != NULL;) {
         open = visit_pause(v, UINT64_MAX);
     }
-    fetch_cancel(&t.call);
+    fetch_wind_up(v->task, &t.call, true);
     if (t.begun) {
         http_stream_end(v->exchange);
     } else {
