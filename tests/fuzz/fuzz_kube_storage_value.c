@@ -10,7 +10,7 @@ static void check(struct arena *a, const struct kube_resource *resource, struct 
     struct store_kv kv = {.key = slice_str("/key"), .value = value, .mod_revision = 7};
     struct stored object;
     const struct kube_status *failure =
-        stored_from_values(NULL, NULL, a, resource, &kv, 1, &object);
+        stored_from_values(&(struct storage_config){0}, NULL, a, resource, &kv, 1, &object);
     if (failure == NULL) {
         struct bytes out = {0};
         stored_write(&out, &object, STORED_WHOLE);
@@ -31,6 +31,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check(a, KUBE_RESOURCE(events_v1_events), value);
     check(a, KUBE_RESOURCE(autoscaling_v1_horizontalpodautoscalers), value);
     check(a, KUBE_RESOURCE(customresourcedefinitions), value);
+    check(a, KUBE_RESOURCE(services), value);
+    check(a, KUBE_RESOURCE(ingresses), value);
+    check(a, KUBE_RESOURCE(endpointslices), value);
+    check(a, KUBE_RESOURCE(poddisruptionbudgets), value);
+    check(a, KUBE_RESOURCE(resourceclaimtemplates), value);
+    check(a, KUBE_RESOURCE(resourceslices), value);
     arena_destroy(&a);
     return 0;
 }

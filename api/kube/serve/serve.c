@@ -26,6 +26,7 @@ static void create_storage(struct kube_serve *serve)
         .encryption = serve->encryption,
         .prefix = c->prefix,
         .event_ttl_s = c->event_ttl_s,
+        .service_ranges = c->settings.service_ranges,
     });
 }
 

@@ -175,8 +175,7 @@ static struct kube_status *open_value(const struct feed *feed, struct arena *scr
         out->json = kv->value; /* the source has converted it */
         return NULL;
     }
-    return stored_from_values(feed->storage->config.encryption, NULL, scratch, feed->resource, kv,
-                              1, out);
+    return stored_from_values(&feed->storage->config, NULL, scratch, feed->resource, kv, 1, out);
 }
 
 /* The key and the revision of *out are set even after a failure. It resets `scratch`. */

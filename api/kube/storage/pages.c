@@ -63,8 +63,8 @@ static struct kube_status *visit_batch(struct walk *walk, const struct store_kv 
     arena_reset(walk->scratch);
     struct stored *objects = xarena_alloc(walk->scratch, n_kvs * sizeof(*objects));
     const struct kube_status *failure = (held ? stored_from_held : stored_from_values)(
-        walk->call->storage->config.encryption, walk->call->task, walk->scratch, scan->resource,
-        kvs, n_kvs, objects);
+        &walk->call->storage->config, walk->call->task, walk->scratch, scan->resource, kvs, n_kvs,
+        objects);
     if (failure != NULL) {
         return kube_fail(walk->call->arena, 500, "StorageReadError", "%s", failure->message);
     }

@@ -83,8 +83,8 @@ static struct kube_status *convert_batch(struct feed_source *source, struct task
         kvs[2 * i + 1] = events[i].deleted ? (struct store_kv){0} : events[i].kv;
     }
     struct kube_status *failure =
-        stored_from_values(source->storage->config.encryption, task, source->batch,
-                           source->resource, kvs, 2 * source->n_events, objects);
+        stored_from_values(&source->storage->config, task, source->batch, source->resource, kvs,
+                           2 * source->n_events, objects);
     for (size_t i = 0; i < source->n_events; i++) {
         events[i].previous.value = objects[2 * i].json;
         events[i].kv.value = objects[2 * i + 1].json;

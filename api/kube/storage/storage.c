@@ -171,8 +171,7 @@ struct kube_status *storage_get(const struct storage_call *call,
     if (kv.mod_revision == 0) {
         return kube_not_found(a, resource->group, resource->plural, name);
     }
-    return stored_from_values(call->storage->config.encryption, call->task, a, resource, &kv, 1,
-                              out);
+    return stored_from_values(&call->storage->config, call->task, a, resource, &kv, 1, out);
 }
 
 struct kube_status *storage_get_tree(const struct storage_call *call,

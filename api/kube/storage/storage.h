@@ -31,6 +31,7 @@ struct storage_config {
     struct kube_encryption *encryption; /* may be NULL */
     const char *prefix;                 /* --etcd-prefix; NULL: "/registry" */
     int64_t event_ttl_s;                /* --event-ttl; 0: events stay */
+    const char *const *service_ranges;  /* as in kube_settings; may be NULL */
 };
 
 struct kube_storage *storage_create(const struct storage_config *config);

@@ -18,6 +18,7 @@
 #include "api/kube/storage/encryption.h"
 #include "api/kube/storage/keyring.h"
 #include "api/kube/storage/old_definition.h"
+#include "api/kube/storage/old_objects.h"
 
 #define JSON_BYTES_MAX ((size_t)1400 << 10) /* a store takes 1.5 MiB by default */
 
@@ -32,6 +33,17 @@ static inline bool take_string_member(struct slice *rest, const char *opening)
     *rest = slice_of(value.data + len, value.len - len);
     (void)str_skip(rest, ",");
     return true;
+}
+
+/* An earlier Pintle may have written such a Service back as it was. */
+static bool lacks_ip_families(const struct kube_resource *resource, struct slice json)
+{
+    if (resource != KUBE_RESOURCE(services)) {
+        return false;
+    }
+    struct slice spec = kube_scan_member(json, slice_str("spec"));
+    return kube_scan_member(spec, slice_str("ipFamilies")).len == 0 &&
+           kube_scan_member(spec, slice_str("clusterIP")).len > 0;
 }
 
 static bool is_ready_to_serve(const struct kube_resource *resource, const struct store_kv *kv)
@@ -50,14 +62,29 @@ static bool is_ready_to_serve(const struct kube_resource *resource, const struct
         return false;
     }
     return str_skip(&value, "\"") && str_skip(&value, resource->api_version) &&
-           str_skip(&value, "\"");
+           str_skip(&value, "\"") && !lacks_ip_families(resource, kv->value);
+}
+
+/* The type that is passed to the reader counts only for a version that is not served. Such an
+ * object is read twice, first for its version. */
+static struct val *parse_protobuf(struct arena *a, const struct kube_resource *resource,
+                                  struct slice value, const char **error)
+{
+    struct val *object =
+        kube_protobuf_parse(a, value, KUBE_TYPE(meta_v1_PartialObjectMetadata), error);
+    const char *version = val_str(object, "apiVersion");
+    if (object == NULL || str_eq(version, resource->stored->api_version)) {
+        return object;
+    }
+    const struct old_version *old = old_version_of(object);
+    return kube_protobuf_parse(a, value, old != NULL ? old->type : resource->stored->type, error);
 }
 
 static struct val *parse_value(struct arena *a, const struct kube_resource *resource,
                                struct slice value, const char **error)
 {
     if (resource->custom == NULL && kube_protobuf_is(value)) {
-        return kube_protobuf_parse(a, value, resource->stored->type, error);
+        return parse_protobuf(a, resource, value, error);
     }
     *error = "it is neither JSON nor protobuf";
     return kube_json_parse_stored(a, value, NULL);
@@ -90,6 +117,15 @@ static const char *upgrade_built_in(struct arena *a, const struct kube_resource 
     if (val_str_is(object, "apiVersion", OLD_DEFINITION_VERSION)) {
         old_definition_upgrade(a, object);
     }
+    const struct old_version *old = old_version_of(object);
+    if (old != NULL) {
+        kube_drop_zeros(object, old->type);
+        const char *fault = checked ? NULL : check_types(a, object, old->type);
+        if (fault != NULL) {
+            return fault;
+        }
+        old->upgrade(a, object);
+    }
     const struct kube_type *type = kube_type_of_kind(val_str(object, "apiVersion"), resource->kind);
     type = type != NULL ? type : resource->stored->type;
     const char *fault = checked ? NULL : check_types(a, object, type);
@@ -107,8 +143,9 @@ static struct kube_status *unreadable(struct arena *a, struct slice key, const c
 }
 
 /* Append the tree of `kv` to the list `objects`. */
-static struct kube_status *add_tree(struct arena *a, const struct kube_resource *resource,
-                                    const struct store_kv *kv, struct val *objects)
+static struct kube_status *add_tree(const struct storage_config *config, struct arena *a,
+                                    const struct kube_resource *resource, const struct store_kv *kv,
+                                    struct val *objects)
 {
     const char *error = NULL;
     struct val *object = parse_value(a, resource, kv->value, &error);
@@ -126,6 +163,9 @@ static struct kube_status *add_tree(struct arena *a, const struct kube_resource 
         if (error != NULL) {
             return unreadable(a, kv->key, error);
         }
+    }
+    if (resource == KUBE_RESOURCE(services)) {
+        old_service_complete(a, object, config->service_ranges);
     }
     val_unset(object, "metadata.selfLink");
     val_push(objects, object);
@@ -149,11 +189,12 @@ bool stored_needs_task(const struct kube_resource *resource)
     return resource->custom != NULL && resource->custom->calls_webhook;
 }
 
-static struct kube_status *from_values(struct kube_encryption *encryption, bool held,
+static struct kube_status *from_values(const struct storage_config *config, bool held,
                                        struct task *task, struct arena *a,
                                        const struct kube_resource *resource,
                                        const struct store_kv *kvs, size_t n_kvs, struct stored *out)
 {
+    struct kube_encryption *encryption = config->encryption;
     struct val objects = {.type = VAL_LIST};
     for (size_t i = 0; i < n_kvs; i++) {
         struct store_kv kv = kvs[i];
@@ -173,7 +214,7 @@ static struct kube_status *from_values(struct kube_encryption *encryption, bool 
         if (out[i].revision == 0 || is_ready_to_serve(resource, &kv)) {
             continue;
         }
-        struct kube_status *failure = add_tree(a, resource, &kv, &objects);
+        struct kube_status *failure = add_tree(config, a, resource, &kv, &objects);
         if (failure != NULL) {
             return failure;
         }
@@ -192,18 +233,18 @@ static struct kube_status *from_values(struct kube_encryption *encryption, bool 
     return failure;
 }
 
-struct kube_status *stored_from_values(struct kube_encryption *encryption, struct task *task,
+struct kube_status *stored_from_values(const struct storage_config *config, struct task *task,
                                        struct arena *a, const struct kube_resource *resource,
                                        const struct store_kv *kvs, size_t n_kvs, struct stored *out)
 {
-    return from_values(encryption, false, task, a, resource, kvs, n_kvs, out);
+    return from_values(config, false, task, a, resource, kvs, n_kvs, out);
 }
 
-struct kube_status *stored_from_held(struct kube_encryption *encryption, struct task *task,
+struct kube_status *stored_from_held(const struct storage_config *config, struct task *task,
                                      struct arena *a, const struct kube_resource *resource,
                                      const struct store_kv *kvs, size_t n_kvs, struct stored *out)
 {
-    return from_values(encryption, true, task, a, resource, kvs, n_kvs, out);
+    return from_values(config, true, task, a, resource, kvs, n_kvs, out);
 }
 
 /* Names of fields, base64 and escapes make JSON longer, so a valid object may fit only as protobuf.

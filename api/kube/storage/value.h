@@ -16,13 +16,13 @@
 bool stored_needs_task(const struct kube_resource *resource);
 /* The objects in `kvs`, in the version of `resource`. They point into `kvs` or into the arena.
  * A key with the mod_revision 0 is skipped. Fails with 500 for a value that is damaged or
- * that `encryption`, which may be NULL, cannot open. */
-struct kube_status *stored_from_values(struct kube_encryption *encryption, struct task *task,
+ * that the encryption of `config` cannot open. */
+struct kube_status *stored_from_values(const struct storage_config *config, struct task *task,
                                        struct arena *a, const struct kube_resource *resource,
                                        const struct store_kv *kvs, size_t n_kvs,
                                        struct stored *out);
 /* The same for a list, between kube_encryption_hold and its release. */
-struct kube_status *stored_from_held(struct kube_encryption *encryption, struct task *task,
+struct kube_status *stored_from_held(const struct storage_config *config, struct task *task,
                                      struct arena *a, const struct kube_resource *resource,
                                      const struct store_kv *kvs, size_t n_kvs, struct stored *out);
 /* The value to store for JSON in the version of `resource`, before any encryption. */

@@ -11,6 +11,8 @@
 #include "base/assert.h"
 
 #define POD "{'kind':'Pod','apiVersion':'v1',"
+#define SERVICE "{'kind':'Service','apiVersion':'v1','metadata':{},'spec':"
+#define OLD(kind, group) "{'kind':'" kind "','apiVersion':'" group "/v1beta1','metadata':{},"
 #define DEFINITION                                                                                 \
     "{'kind':'CustomResourceDefinition','apiVersion':'apiextensions.k8s.io/"                       \
     "v1beta1','metadata':{},"
@@ -90,18 +92,55 @@ static void foreign_values_are_read_or_explained(void **state)
          "'storage':true,'schema':{'openAPIV3Schema':{'type':'object'}}"},
         {"a definition's columns keep their paths", KUBE_RESOURCE_customresourcedefinitions,
          DEFINITION "'spec':{'additionalPrinterColumns':[{'JSONPath':'.a'}]}}", "'jsonPath':'.a'"},
+        {"an old Ingress in protobuf keeps its backend", KUBE_RESOURCE_ingresses,
+         "k8s~\n\35\n\22extensions/v1beta1\22\7Ingress\22\24\n\3\n\1a"
+         "\22\r\n\13\n\3web\22\4\10~\20P",
+         "'spec':{'defaultBackend':{'service':{'name':'web','port':{'number':80}}}}"},
+        {"its paths get a type and keep a named port", KUBE_RESOURCE_ingresses,
+         OLD("Ingress", "networking.k8s.io") "'spec':{'rules':[{'http':{'paths':[{'backend':"
+                                             "{'serviceName':'a','servicePort':'b'}}]}}]}}\n",
+         "{'pathType':'ImplementationSpecific','backend':{'service':{'name':'a','port':{'name':'"
+         "b'"},
+        {"a wrong type in an old version is refused", KUBE_RESOURCE_ingresses,
+         OLD("Ingress", "extensions") "'spec':{'rules':[5]}}\n", "cannot read the value"},
+        {"an endpoint's zone leaves its topology", KUBE_RESOURCE_endpointslices,
+         OLD("EndpointSlice",
+             "discovery.k8s.io") "'endpoints':[{'nodeName':'n','topology':"
+                                 "{'kubernetes.io/hostname':'n','topology.kubernetes.io/"
+                                 "zone':'z','a':'b'}}]}\n",
+         "'deprecatedTopology':{'a':'b'},'nodeName':'n','zone':'z'"},
+        {"an old budget's empty selector chooses no pod", KUBE_RESOURCE_poddisruptionbudgets,
+         OLD("PodDisruptionBudget", "policy") "'spec':{'selector':{}}}\n", "'operator':'Exists'"},
+        {"a request for devices becomes exact", KUBE_RESOURCE_resourceclaimtemplates,
+         OLD("ResourceClaimTemplate", "resource.k8s.io") "'spec':{'spec':{'devices':{'requests':[{'"
+                                                         "deviceClassName':'gpu'}]}}}}\n",
+         "'exactly':{'deviceClassName':'gpu','allocationMode':'ExactCount','count':1}"},
+        {"a device keeps its attributes", KUBE_RESOURCE_resourceslices,
+         OLD("ResourceSlice", "resource.k8s.io") "'spec':{'devices':[{'name':'d','basic':{'"
+                                                 "attributes':{'a':{'int':1}}}}]}}\n",
+         "{'name':'d','attributes':{'a':{'int':1}}}"},
+        {"a Service gets its list of addresses", KUBE_RESOURCE_services,
+         SERVICE "{'clusterIP':'10.0.0.9'}}\n", "'clusterIPs':['10.0.0.9']"},
+        {"and their family, also in our own JSON", KUBE_RESOURCE_services,
+         SERVICE "{'clusterIP':'fd00::9'}}",
+         "'ipFamilies':['IPv6'],'ipFamilyPolicy':'SingleStack'"},
+        {"a headless Service has the cluster's family", KUBE_RESOURCE_services,
+         SERVICE "{'clusterIP':'None','selector':{'a':'b'}}}\n", "'ipFamilies':['IPv6'],"},
+        {"and both without a selector", KUBE_RESOURCE_services, SERVICE "{'clusterIP':'None'}}\n",
+         "'ipFamilies':['IPv6','IPv4'],'ipFamilyPolicy':'RequireDualStack'"},
         {"encryption is named", KUBE_RESOURCE_secrets, "k8s:enc:aescbc:v1:key1:x",
          "'/key': it is encrypted"},
         {"another kind is refused", KUBE_RESOURCE_secrets, POD "'metadata':{}}", "not a Secret"},
         {"a cut value is refused", KUBE_RESOURCE_pods, POD, "neither JSON nor protobuf"},
     };
+    const struct storage_config config = {.service_ranges = STRINGS("fd00::/112")};
     struct arena *a = xarena_create(0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct store_kv kv = {
             .key = slice_str("/key"), .value = expand(a, rows[i].value), .mod_revision = 7};
         struct stored object;
-        const struct kube_status *failure =
-            stored_from_values(NULL, NULL, a, &kube_resources[rows[i].resource], &kv, 1, &object);
+        const struct kube_status *failure = stored_from_values(
+            &config, NULL, a, &kube_resources[rows[i].resource], &kv, 1, &object);
         const char *got = failure != NULL ? failure->message : str_of_slice(a, object.json);
         if (strstr(got, str_of_slice(a, expand(a, rows[i].part_of_result))) == NULL) {
             fail_msg("%s: %s", rows[i].claim, got);
