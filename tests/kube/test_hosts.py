@@ -227,6 +227,74 @@ class Record(Case):
         self.assertEqual(call(a.address, "GET", MAPS, stem=f"{a.dir}/old")[0], 200)
 
 
+class Ranges(Case):
+
+    def network(self, *lines):
+        self.addCleanup(subprocess.run, ["ip", "link", "delete", "lan"], check=True)
+        for line in "link add lan up type veth", "link set veth0 up", *lines:
+            subprocess.run(["ip", *line.split()], check=True)
+
+    def ranges(self, host):
+        record = json.loads(pathlib.Path(host.dir, "cluster.json").read_text())
+        return record["serviceRanges"], record["podRanges"]
+
+    def refusal(self, host, *flags):
+        """With a node, which is never started."""
+        for program in "ip", "nft":
+            if not shutil.which(program):
+                self.skipTest(f"needs {program}")
+        return host.run("up", *host.flags, "--node=true", *flags,
+                        "--node-flag=--container-runtime-endpoint=unix:///none", status=1)
+
+    def test_a_new_cluster_avoids_the_hosts_subnets_and_routes(self):
+        self.network("address add 10.96.3.1/24 dev lan", "route add 10.244.9.0/24 via 10.96.3.9",
+                     "route add 10.40.0.0/14 via 10.96.3.9", "route add 0.0.0.0/1 via 10.96.3.9")
+        self.assertEqual(self.ranges(self.a.up()), ("172.30.0.0/16", "172.29.0.0/16"))
+
+    def test_only_a_first_start_is_refused_for_its_ranges(self):
+        a, b = self.a.up(), self.host("b", 2)
+        self.assertEqual(self.ranges(a), ("10.96.0.0/16", "10.244.0.0/16"))
+        self.network("address add 10.96.3.1/24 dev lan",
+                     "route add default via 172.20.0.1 dev lan onlink")
+        self.assertIn("off from 10.96.3.0/24 on lan",
+                      self.refusal(b, "--service-cluster-ip-range=10.96.0.0/12"))
+        self.assertIn("off from the router 172.20.0.1",
+                      self.refusal(b, "--cluster-cidr=172.20.0.0/16"))
+        self.assertIn("the cluster has its Services in 10.96.0.0/16",
+                      self.refusal(b, "--join", a.invite()))
+        self.assertFalse(os.path.exists(f"{b.dir}/host.json"))
+        a.process.stop()
+        self.assertEqual(self.ranges(a.start("up").ready())[0], "10.96.0.0/16")
+
+
+class Unit(Case):
+
+    def up(self):
+        """A first `up` whose unit fails to start. Returns its text and the verbs of systemctl."""
+        folder = pathlib.Path(self.plane.dir)
+        (folder / "systemctl").write_text(
+            f"#!/bin/sh\necho $1 >>{folder}/verbs\n[ $1 != enable ]")
+        (folder / "systemctl").chmod(0o755)
+        done = subprocess.run(
+            ["unshare", "--mount", "sh", "-ec",
+             "mount -t tmpfs run /run; mount -t tmpfs lib /var/lib; mkdir -p /run/systemd/system;"
+             f"PATH={folder}:$PATH exec {PINTLE_KUBE} up --name=a --node=false"],
+            capture_output=True, text=True, timeout=PATIENCE_S)
+        self.assertEqual(done.returncode, 1, done)
+        return done.stderr, (folder / "verbs").read_text().split()
+
+    def test_the_unit_of_the_store_is_named_when_it_has_the_port(self):
+        with socket.create_server(("127.0.0.1", 2379)):
+            text, verbs = self.up()
+        self.assertIn("systemctl disable --now pintle`", text)
+        self.assertNotIn("enable", verbs)
+
+    def test_a_failed_first_start_leaves_no_unit_enabled(self):
+        text, verbs = self.up()
+        self.assertIn("journalctl", text)
+        self.assertEqual(verbs[-1], "disable")
+
+
 class Workers(Case):
 
     def request(self, folder, name, role="worker"):
@@ -485,6 +553,51 @@ class Servers(Case):
         a.start("up").ready()
         b.run("remove", "c")
         b.await_roles(a="learner", b="voter")
+
+    def restore_unseen(self, host, others):
+        """Restores `host` while the others serve. It finds them at a closed port, as if cut off."""
+        host.process.stop()
+        others[0].ok("POST", MAPS, {"metadata": {"name": "majority"}})
+        record = pathlib.Path(host.dir, "cluster.json")
+        text = record.read_text()
+        for other in others:
+            text = text.replace(f"{other.address}:6443", f"{other.address}:9")
+        record.write_text(text)
+        host.start("restore").ready()
+
+    def test_a_majority_that_has_served_yields_only_to_a_forced_restore(self):
+        a, b, c = self.three()
+        self.restore_unseen(c, (a, b))
+        restored_at = time.time()
+        for host in a, b:
+            host.process.wait_said("the cluster is split")
+        self.assertIn("c: the server was restored while", a.run("status", status=1))
+        self.assertIn("a: the server still serves", c.run("status", status=1))
+        wait_for(lambda: os.stat(f"{a.dir}/served").st_mtime > restored_at + 4)
+        a.crash()
+        b.crash()
+        for host in a.start("up"), b.start("up"):
+            self.assertEqual(host.ready().maps(), {"majority"})
+        old = c.process
+        c.start("restore", "--force").ready()
+        old.wait_exit(good=(0, ))
+        c.await_roles(a="voter", b="voter", c="voter")
+        self.assertEqual(a.maps(), set())
+
+    def test_a_majority_that_was_down_follows_the_last_of_two_restores(self):
+        a, b, c = self.three()
+        for host in a, b, c:
+            wait_for(lambda: os.path.exists(f"{host.dir}/served"))
+        for host in a, b, c:
+            host.crash()
+        b.start("restore").ready().crash()
+        wait_for(lambda: time.time() > json.loads(
+            pathlib.Path(b.dir, "cluster.json").read_text())["epoch"] + 1)
+        c.start("restore").ready().ok("POST", MAPS, {"metadata": {"name": "restored"}})
+        a.start("up")
+        b.start("up")
+        c.await_roles(a="voter", b="voter", c="voter")
+        self.assertEqual(a.maps(), {"restored"})
 
     def test_a_scheduled_backup_alone_brings_the_cluster_to_a_new_host(self):
         a = self.a.up("--store-flag=--snapshot-schedule=1s", "--store-flag=--snapshot-retention=0")

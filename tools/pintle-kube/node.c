@@ -19,7 +19,6 @@
 #include "tools/pintle-kube/kubelet.h"
 #include "tools/pintle-kube/proxy.h"
 
-#define RESOLVED_FILE "/run/systemd/resolve/resolv.conf" /* has the servers behind the local stub */
 #define LOOK_MS 100u
 #define CLEANUP_MS 120000u
 #define RESOLVER_LOOK_MS 2000u
@@ -58,8 +57,8 @@ static struct val *default_config(struct program *p)
     struct val *config = val_new_map(a);
     val_set_bool(a, config, "failSwapOn", false);
     val_set_bool(a, config, "failCgroupV1", false);
-    if (access(RESOLVED_FILE, R_OK) == 0) {
-        val_set_str(a, config, "resolvConf", RESOLVED_FILE);
+    if (access(HOST_RESOLVED_FILE, R_OK) == 0) {
+        val_set_str(a, config, "resolvConf", HOST_RESOLVED_FILE);
     }
     return config;
 }

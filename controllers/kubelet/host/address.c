@@ -14,6 +14,7 @@
 #include "controllers/kubelet/host/files.h"
 
 #define NO_IPV6_DESTINATION "00000000000000000000000000000000 00 "
+#define ROUTE_BITS_MIN 8u
 
 struct address {
     struct address *next;
@@ -163,6 +164,80 @@ bool host_segment_of(struct arena *a, const char *address, struct cidr *out)
         *out = own->subnet;
     }
     return own != NULL && own->has_neighbors;
+}
+
+static void add_use(struct arena *a, struct host_use **uses, struct host_use use)
+{
+    use.next = *uses;
+    *uses = xarena_alloc(a, sizeof(use));
+    **uses = use;
+}
+
+static void add_vital_address(struct arena *a, struct host_use **uses, const char *role,
+                              struct ip ip)
+{
+    add_use(a, uses,
+            (struct host_use){.kind = HOST_USE_VITAL,
+                              .range = {ip, ip.len * 8u},
+                              .text = str_printf(a, "%s %s", role, ip_text(a, &ip))});
+}
+
+/* /proc/net/route prints the four bytes as a number of this machine. */
+static struct ip route_address(const char *cell)
+{
+    struct ip ip = {.len = 4};
+    uint32_t number = (uint32_t)strtoul(cell, NULL, 16);
+    memcpy(ip.bytes, &number, sizeof(number));
+    return ip;
+}
+
+static void add_routes(struct arena *a, struct host_use **uses)
+{
+    const char **lines = str_split(a, host_read(a, "/proc/net/route"), '\n');
+    STRINGS_EACH (line, lines[0] != NULL ? lines + 1 : lines) {
+        char target[9];
+        char router[9];
+        char mask[9];
+        if (sscanf(*line, "%*s %8s %8s %*s %*s %*s %*s %8s", target, router, mask) != 3) {
+            continue;
+        }
+        const struct cidr range = {route_address(target),
+                                   (unsigned)__builtin_popcountl(strtoul(mask, NULL, 16))};
+        if (range.prefix_bits >= ROUTE_BITS_MIN) {
+            const char *text = str_printf(a, "the route to %s", cidr_text(a, &range));
+            add_use(a, uses, (struct host_use){NULL, HOST_USE_OTHER, range, text});
+        } else if (!str_eq(router, "00000000")) {
+            add_vital_address(a, uses, "the router", route_address(router));
+        }
+    }
+}
+
+static void add_name_servers(struct arena *a, struct host_use **uses, const char *path)
+{
+    STRINGS_EACH (line, str_split(a, host_read(a, path), '\n')) {
+        char text[INET6_ADDRSTRLEN];
+        struct ip ip;
+        if (sscanf(*line, " nameserver %45s", text) == 1 && ip_parse(slice_str(text), &ip)) {
+            add_vital_address(a, uses, "the name server", ip);
+        }
+    }
+}
+
+const struct host_use *host_uses(struct arena *a)
+{
+    struct host_use *uses = NULL;
+    add_routes(a, &uses);
+    add_name_servers(a, &uses, "/etc/resolv.conf");
+    add_name_servers(a, &uses, HOST_RESOLVED_FILE);
+    const char *outward = default_interface(a);
+    LINKED_EACH (own, addresses(a)) {
+        bool is_single = own->subnet.prefix_bits == own->subnet.ip.len * 8u;
+        enum host_use_kind kind = is_single ? HOST_USE_OTHER : HOST_USE_SUBNET;
+        kind = outward != NULL && str_eq(own->interface, outward) ? HOST_USE_VITAL : kind;
+        const char *text = str_printf(a, "%s on %s", cidr_text(a, &own->subnet), own->interface);
+        add_use(a, &uses, (struct host_use){NULL, kind, own->subnet, text});
+    }
+    return uses;
 }
 
 /* False unless `fd` is a TCP connection. */

@@ -10,6 +10,9 @@
 
 #include "base/ip.h"
 
+/* It has the name servers behind the local stub of systemd-resolved. */
+#define HOST_RESOLVED_FILE "/run/systemd/resolve/resolv.conf"
+
 /* An address under which other hosts reach this one, or else the loopback address. */
 const char *host_address(struct arena *a, bool ipv6);
 /* `address` while the default route's interface has it or no other, and while there is no such
@@ -24,6 +27,24 @@ bool host_is_connected(struct arena *a, bool ipv6);
 /* The subnet in which an address of this host reaches others without a router. False if there is
  * no such address, or if its link has no neighbors, as that of a VPN. */
 bool host_segment_of(struct arena *a, const char *address, struct cidr *out);
+
+enum host_use_kind {
+    HOST_USE_VITAL,  /* a subnet of the default route's interface, its router, or a name server */
+    HOST_USE_SUBNET, /* of another interface */
+    HOST_USE_OTHER,  /* a single address of another interface, or the target of an IPv4 route */
+};
+
+struct host_use {
+    struct host_use *next;
+    enum host_use_kind kind;
+    struct cidr range;
+    const char *text; /* as in "the router 10.0.0.1" */
+};
+
+/* The addresses that this host is known to need. Routes wider than /8 stand for a default route,
+ * and are left out. */
+const struct host_use *host_uses(struct arena *a);
+
 /* End this process's TCP connections from an address that the host has lost. No packet can tell
  * their owners, who would wait for a timeout. */
 void host_end_stranded_connections(struct arena *a);

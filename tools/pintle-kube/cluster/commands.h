@@ -44,6 +44,8 @@ pid_t supervise_spawn_node(struct arena *a, struct program *p, const struct val 
 
 /* Whether systemd runs `up` for this data directory. */
 bool service_is_installed(struct program *p);
+/* Refuse to start a server beside the unit `pintle`, when that has the store's ports. */
+void service_check_store_unit(struct program *p);
 /* Enable and start it. Returns NULL when the host is ready, or the fault. */
 MUST_CHECK const char *service_start(struct program *p);
 /* Stop a running `up`, as a service or not. */

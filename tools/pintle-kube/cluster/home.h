@@ -5,6 +5,7 @@
  *               cluster.json    the copy of the record
  *               host.json       name and role; written last, so it stands for the others
  *               flags.yaml      the flags that `up` was given
+ *               served          empty; its time is when the server was last seen with a leader
  *               node/           this host's key, its two certificates, and the CA's
  *               backups/
  * Callers     the commands `server`, `node`, and those of this folder.
@@ -21,6 +22,7 @@
 #define HOME_HOST "host.json"
 #define HOME_FLAGS "flags.yaml"
 #define HOME_RESTORING "restoring" /* while store, keys and record may not fit together */
+#define HOME_SERVED "served"
 #define HOME_BACKUPS "backups"
 #define HOME_KEY "node/host" /* a stem: .key, and .crt for clients */
 #define HOME_SERVING "node/serving.crt"

@@ -16,6 +16,7 @@
 #include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/cluster/keys.h"
+#include "tools/pintle-kube/cluster/ranges.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/cluster/token.h"
 #include "tools/pintle-kube/pki.h"
@@ -192,6 +193,9 @@ void join_cluster(struct program *p, const struct join_token *token)
                                          : "");
     }
     options_check(val_has(answer, "record.id") ? NULL : "the server's answer lacks the record");
+    if (before.name == NULL && !home_has_store(a, p)) {
+        ranges_check_cluster(p, val_at(answer, "record"));
+    }
     options_check(credentials_keep(a, p, request, answer));
     join_follow_record(a, p, val_at(answer, "record"));
     options_check(host.is_server && !before.is_server ? keys_unpack(a, p, val_at(answer, "keys"))

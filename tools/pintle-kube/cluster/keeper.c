@@ -34,7 +34,7 @@ static struct val *record_at_start(struct keeper_pass *s, const struct val *copy
                      plane_path(p, "store"), plane_path(p, HOME_RECORD));
     }
     if (val_bool(copy, "restored")) {
-        val_carry(a, record, copy, "epoch");
+        val_carry_all(a, record, copy, STRINGS("epoch", "unforced"));
     }
     val_remove(record, "restored");
     return record;

@@ -19,8 +19,8 @@
 #define CLEANUP_MS 180000u
 
 static const char *const own_files[] = {
-    HOME_RESTORING, "authority", "pki",     "admin.kubeconfig", "node",
-    HOME_FLAGS,     HOME_RECORD, HOME_HOST, "up.lock",          NULL};
+    HOME_RESTORING, "authority", "pki",     "admin.kubeconfig", "node", HOME_FLAGS,
+    HOME_RECORD,    HOME_HOST,   "up.lock", HOME_SERVED,        NULL};
 
 /* Returns NULL once the host is gone. `proof` shows that the name is still the caller's. */
 static const char *remove_host(struct program *p, const char *name, const struct val *proof)

@@ -6,6 +6,8 @@
  *               id             never changes; the label of the cluster's sandboxes
  *               founded        when the record was made, in seconds since 1970
  *               epoch          the time of the last restore; it only rises
+ *               unforced       of the last restore without --force: its epoch, its time, and the
+ *                              epoch before it (parent)
  *               generation     rises with each change
  *               serviceRanges, podRanges, names    texts with commas; no podRanges: no nodes
  *               domain         of Services

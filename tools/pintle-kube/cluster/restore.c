@@ -1,7 +1,7 @@
 /* restore.c - the command `restore`: this host becomes the only server, from a file or its own store.
  *
  * The record gets a later epoch. Other servers that see it set their data aside and join again
- * (supervise.c), and nodes restart. The revision jumps, so that all watches list again.
+ * (history.h), and nodes restart. The revision jumps, so that all watches list again.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -208,12 +208,23 @@ static bool was_enrolled(const struct val *record)
     return any;
 }
 
-/* It is above the epoch of each earlier restore that this host can know of, whatever the clock. */
-static int64_t next_epoch(struct program *p, const struct val *record)
+static int64_t known_epoch(struct program *p, const struct val *record)
 {
     int64_t known = val_int(home_record(p->arena, p), "epoch");
-    known = known > val_int(record, "epoch") ? known : val_int(record, "epoch");
-    return known < pki_now_s() ? pki_now_s() : known + 1;
+    return known > val_int(record, "epoch") ? known : val_int(record, "epoch");
+}
+
+static void mark_restored(struct program *p, struct val *record, int64_t parent, int64_t epoch)
+{
+    struct arena *a = p->arena;
+    val_set_int(a, record, "epoch", epoch);
+    val_set_bool(a, record, "restored", true);
+    val_remove(record, "unforced");
+    if (!option_on(p->flags, "force")) {
+        val_set_int(a, record, "unforced.epoch", epoch);
+        val_set_int(a, record, "unforced.parent", parent);
+        val_set_int(a, record, "unforced.time", pki_now_s());
+    }
 }
 
 /* A second restore of one backup has to land above all that was written since the first. */
@@ -235,14 +246,14 @@ static void run_restore(struct program *p)
     host.name = host.name != NULL || !runs_up ? host.name : up_choose_name(p, NULL, true);
     service_stop(p, false);
     (void)plane_lock(p);
-    int64_t epoch = next_epoch(p, source.record);
+    int64_t parent = known_epoch(p, source.record);
+    int64_t epoch = parent < pki_now_s() ? pki_now_s() : parent + 1; /* whatever the clock says */
     restore_store(p, source.file, bump_for(&source, epoch));
     options_check(source.keys != NULL ? keys_unpack(a, p, source.keys) : NULL);
     take_flags(p, source.flags);
     (void)unlink(
         home_path(a, p, HOME_KEY ".crt")); /* the node claims its name in the restored store */
-    val_set_int(a, source.record, "epoch", epoch);
-    val_set_bool(a, source.record, "restored", true);
+    mark_restored(p, source.record, parent, epoch);
     options_check(record_save(a, home_path(a, p, HOME_RECORD), source.record));
     if (runs_up) {
         home_enrol(p, (struct enrolment){host.name, true});

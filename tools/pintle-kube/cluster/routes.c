@@ -9,6 +9,7 @@
 #include "controllers/kubelet/host/files.h"
 #include "tools/lib/backup/archive.h"
 #include "tools/lib/backup/attachment.h"
+#include "tools/pintle-kube/cluster/history.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/cluster/internal.h"
 #include "tools/pintle-kube/cluster/record.h"
@@ -71,6 +72,7 @@ static struct kube_status *describe(struct keeper_pass *s, struct val *answer)
                 pki_validity_of_files(a, home_path(a, p, "pki/apiserver")).until_s);
     val_set_int(a, answer, "authorityExpiry",
                 pki_validity_of_files(a, home_path(a, p, "authority/ca")).until_s);
+    history_describe(a, p, answer);
     val_add(answer, "members", stored_members(a, k));
     val_put(a, answer, "record", record_parse(a, host_read_bytes(a, home_path(a, p, HOME_RECORD))));
     return NULL;

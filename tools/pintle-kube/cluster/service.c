@@ -1,14 +1,17 @@
 /* service.c - systemd's unit, and the lock that names the running `up`. */
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <signal.h>
 #include <unistd.h>
 
 #include "api/task/child.h"
+#include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
 #define UNIT "pintle-kube-host.service"
+#define STORE_UNIT "pintle.service"
 #define LOCK_FILE "up.lock"
 #define SYSTEMCTL_MS 180000u
 #define STOP_MS 120000u
@@ -26,6 +29,29 @@ bool service_is_installed(struct program *p)
     return str_in(flag_text(p->flags, "data-dir"), STRINGS(HOME_DEFAULT, HOME_DEFAULT "/")) &&
            access("/run/systemd/system", F_OK) == 0 &&
            systemctl(p, STRINGS("systemctl", "cat", UNIT)) == NULL;
+}
+
+static bool is_taken(uint16_t port)
+{
+    const struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool taken = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0 &&
+                 bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0 &&
+                 errno == EADDRINUSE;
+    host_close(fd);
+    return taken;
+}
+
+void service_check_store_unit(struct program *p)
+{
+    uint16_t port = (uint16_t)option_number(p->flags, "store-port", 1, UINT16_MAX - 1);
+    if (is_taken(port) && systemctl(p, STRINGS("systemctl", "is-active", STORE_UNIT)) == NULL) {
+        options_fail("a server has a store of its own, and its port %u is in use. If the unit "
+                     "pintle has it, run `systemctl disable --now pintle`. Or choose another "
+                     "--store-port.",
+                     port);
+    }
 }
 
 const char *service_start(struct program *p)

@@ -7,6 +7,7 @@
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/cluster/history.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/pki.h"
 
@@ -27,6 +28,7 @@ struct report {
     struct val *hosts, *faults;
     const char *serving_url; /* of a server with a leader; NULL: none */
     const struct val *record, *members;
+    struct val *split; /* the epochs of the servers on the other side of a restore, by URL */
 };
 
 static void add_fault(struct report *r, const char *host, const char *what, const char *fix)
@@ -95,6 +97,7 @@ static void add_server(struct report *r, const struct val *server, const struct 
     struct arena *a = r->arena;
     const char *name = val_str(server, "name");
     const struct val *member = val_find(r->members, "id", val_str(server, "member"));
+    const struct val *other = val_get(r->split, val_str(server, "url"));
     struct val *host = val_push(r->hosts, val_new_map(a));
     val_set_str(a, host, "name", name);
     val_set_str(a, host, "role", "server");
@@ -112,11 +115,29 @@ static void add_server(struct report *r, const struct val *server, const struct 
     if (val_bool(server, "leaving")) {
         add_fault(r, name, "the server is being removed",
                   "wait; it goes once the others have a majority without it");
+    } else if (other != NULL) {
+        val_set_str(a, host, "store", "split");
+        add_fault(
+            r, name,
+            val_int(other, "") < val_int(r->record, "epoch")
+                ? "the server still serves the cluster from before the restore"
+                : "the server was restored while the others served, and is a cluster of its own",
+            HISTORY_FIX);
     } else if (status == NULL) {
         add_fault(r, name, "the server does not answer", fix_for_silence(r, name));
     } else {
         check_server(r, server, status);
     }
+}
+
+/* Whether two servers with leaders disagree on a restore that does not bind the others. */
+static bool is_split(const struct report *r, const struct val *status)
+{
+    const struct val *record = val_at(status, "record");
+    int64_t ahead = val_int(record, "epoch") - val_int(r->record, "epoch");
+    return val_bool(status, "hasLeader") && ahead != 0 &&
+           (ahead > 0 ? r->serving_url != NULL && history_is_unforced(record)
+                      : history_is_unforced(r->record));
 }
 
 /* Returns the answers by member. A server's copy of the record may name more servers. */
@@ -135,6 +156,10 @@ static struct val *ask_servers(struct report *r)
         val_push(asked, val_new_str(a, *url));
         struct val *status = cluster_status_of(&r->client, p->task, a, *url);
         const struct val *record = val_at(status, "record");
+        if (is_split(r, status)) {
+            val_put(a, r->split, *url, val_new_int(a, val_int(record, "epoch")));
+            continue;
+        }
         if (status != NULL && val_int(record, "epoch") >= val_int(r->record, "epoch")) {
             val_put(a, answers, val_str(status, "member"), status);
             r->serving_url = val_bool(status, "hasLeader") ? *url : r->serving_url;
@@ -178,8 +203,9 @@ static void add_servers(struct report *r)
     val_set_int(a, r->tree, "votersUp", voters_up);
     if (r->serving_url == NULL) {
         add_fault(r, "", "the cluster has no quorum",
-                  "start most of the servers. If they are gone, run `pintle-kube restore` on a "
-                  "survivor, or `pintle-kube restore FILE` on any host");
+                  "start most of the servers, or repair the network between them. Only if they are "
+                  "gone for good, run `pintle-kube restore` on a survivor, or `pintle-kube restore "
+                  "FILE` on any host");
     }
 }
 
@@ -218,7 +244,7 @@ static void add_nodes(struct report *r)
             a, host, "address",
             val_str(val_find(val_at(node, "status.addresses"), "type", "InternalIP"), "address"));
         check_network(r, node);
-        if (!ready && !val_str_is(host, "store", "down")) {
+        if (!ready && !val_str_is(host, "store", "down") && !val_str_is(host, "store", "split")) {
             add_fault(r, name,
                       str_printf(a, "the node is not ready: %s",
                                  val_str(meta_condition(node, "Ready"), "message")),
@@ -314,7 +340,7 @@ static void run_status(struct program *p)
     const char *format = flag_text(p->flags, "output");
     options_check(!str_in(format, STRINGS("text", "json")) ? "--output must be text or json"
                                                            : NULL);
-    struct report r = {.program = p, .arena = a, .tree = val_new_map(a)};
+    struct report r = {.program = p, .arena = a, .tree = val_new_map(a), .split = val_new_map(a)};
     cluster_connect(p->arena, p, &r.client);
     r.record = home_record(a, p);
     options_check(r.record == NULL ? "this host has no record of its cluster yet: start its server"

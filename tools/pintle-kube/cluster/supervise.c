@@ -17,6 +17,7 @@
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/cluster/history.h"
 #include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/server.h"
@@ -140,32 +141,87 @@ static struct kube_client *client_of(struct supervisor *s, struct arena *a)
     return &s->client;
 }
 
-/* Of the other servers that have a leader, one with the newest record. NULL when there is none, or
- * when all are from before the last restore. */
-static const char *survey(struct supervisor *s, struct arena *a, const struct val *copy,
-                          const struct val **newest)
+static void warn(struct supervisor *s, const char *message, const char *key, const char *text)
 {
-    const char *best = NULL;
-    *newest = copy;
-    VAL_EACH (server, val_at(copy, "servers")) {
-        const char *url = val_str(server, "url");
-        const struct val *status =
-            val_str_is(server, "name", s->host.name) || s->program->stopping
-                ? NULL
-                : cluster_status_of(client_of(s, a), s->program->task, a, url);
-        const struct val *record = val_at(status, "record");
-        if (val_bool(status, "hasLeader") && val_str_is(record, "id", val_str(copy, "id")) &&
-            val_int(record, "epoch") >= val_int(*newest, "epoch")) {
-            best = url;
-            *newest = record;
-        }
+    if (now_ms(s) >= s->warn_ms) {
+        log_warn(s->program->log, message, F_STR(key, text));
+        s->warn_ms = now_ms(s) + WARN_MS;
     }
-    return best;
 }
 
 static bool has_other_servers(const struct supervisor *s, const struct val *record)
 {
     return val_count(record, "servers") > (record_server(record, s->host.name) != NULL ? 1u : 0u);
+}
+
+static bool has_leader(struct supervisor *s, struct arena *a)
+{
+    struct program *p = s->program;
+    const char *url =
+        s->server.pid != 0 && home_has(a, p, HOME_RECORD) ? cluster_own_url(a, p) : NULL;
+    return url != NULL &&
+           val_bool(cluster_status_of(client_of(s, a), p->task, a, url), "hasLeader");
+}
+
+/* The statuses of the other servers that answer, each with its "url", and what counts of ours. */
+static struct val *ask_servers(struct supervisor *s, struct arena *a, const struct val *copy)
+{
+    struct program *p = s->program;
+    struct val *statuses = val_new_list(a);
+    VAL_EACH (server, val_at(copy, "servers")) {
+        const char *url = val_str(server, "url");
+        struct val *status = val_str_is(server, "name", s->host.name) || p->stopping
+                                 ? NULL
+                                 : cluster_status_of(client_of(s, a), p->task, a, url);
+        if (val_str_is(status, "record.id", val_str(copy, "id"))) {
+            val_set_str(a, val_push(statuses, status), "url", url);
+        }
+    }
+    struct val *own = val_push(statuses, val_new_map(a));
+    bool serves = has_other_servers(s, copy) && has_leader(s, a);
+    const char *fault = serves ? history_note_service(a, p) : NULL;
+    if (fault != NULL) {
+        warn(s, "cannot note that this server serves", "error", fault);
+    }
+    val_set_int(a, own, "record.epoch", val_int(copy, "epoch"));
+    val_set_bool(a, own, "hasLeader", serves);
+    if (home_has_store(a, p)) {
+        history_describe(a, p, own);
+    }
+    return statuses;
+}
+
+/* Of the other servers that have a leader, one with the newest record that this host may follow.
+ * NULL when there is none, or when all are from before the last restore. */
+static const char *survey(struct supervisor *s, struct arena *a, const struct val *copy,
+                          const struct val **newest)
+{
+    const char *best = NULL;
+    const struct val *statuses = ask_servers(s, a, copy);
+    *newest = copy;
+    VAL_EACH (status, statuses) {
+        int64_t epoch = val_int(status, "record.epoch");
+        if (!val_has(status, "url") || !val_bool(status, "hasLeader") ||
+            epoch < val_int(*newest, "epoch")) {
+            continue;
+        }
+        if (epoch == val_int(copy, "epoch") || history_yields(copy, statuses, status)) {
+            best = val_str(status, "url");
+            *newest = val_at(status, "record");
+        } else {
+            warn(s, "a server was restored while the others served, so the cluster is split", "fix",
+                 HISTORY_FIX);
+        }
+    }
+    return best;
+}
+
+/* The record of a restore that this server has to follow, or NULL. */
+static const struct val *find_restore(struct supervisor *s, struct arena *a, const struct val *copy)
+{
+    const struct val *newest = NULL;
+    (void)survey(s, a, copy, &newest); /* without a server, `newest` is the copy */
+    return val_int(newest, "epoch") > val_int(copy, "epoch") ? newest : NULL;
 }
 
 /* Returns --initial-cluster for a new learner, or NULL. Members are matched by their URLs.
@@ -189,10 +245,8 @@ static const char *become_member(struct supervisor *s, struct arena *a, const st
     }
     if (reply.code / 100 == 4) {
         give_up(s, reply.code == 410 ? HOME_EXIT_REMOVED : 1, reply.fault);
-    } else if (reply.fault != NULL && now_ms(s) >= s->warn_ms) {
-        log_warn(p->log, "this server has no store, and waits to be let in",
-                 F_STR("reason", reply.fault));
-        s->warn_ms = now_ms(s) + WARN_MS;
+    } else if (reply.fault != NULL) {
+        warn(s, "this server has no store, and waits to be let in", "reason", reply.fault);
     }
     options_check(reply.object != NULL ? keys_unpack(a, p, val_at(reply.object, "keys")) : NULL);
     const char *own =
@@ -207,9 +261,24 @@ static const char *become_member(struct supervisor *s, struct arena *a, const st
     return list;
 }
 
+/* Servers that return together must not form a majority before they have looked for a restore. */
+static void look_before_first_start(struct supervisor *s, struct arena *a)
+{
+    struct program *p = s->program;
+    const struct val *restored = home_has_store(a, p) && home_has(a, p, "authority/sa.key")
+                                     ? find_restore(s, a, home_record(a, p))
+                                     : NULL;
+    if (restored != NULL) {
+        join_follow_record(a, p, restored);
+    }
+}
+
 static void start_server(struct supervisor *s, struct arena *a)
 {
     struct program *p = s->program;
+    if (s->server.started_ms == 0) {
+        look_before_first_start(s, a);
+    }
     const struct val *copy = home_record(a, p);
     (void)snprintf(s->address, sizeof(s->address), "%s", plane_own_address(a, p, copy));
     bool joins = !home_has_store(a, p) && has_other_servers(s, copy);
@@ -230,17 +299,16 @@ static void watch_server(struct supervisor *s, struct arena *a)
 {
     struct program *p = s->program;
     const struct val *copy = home_record(a, p);
-    const struct val *newest = NULL;
+    const struct val *restored = NULL;
     const char *address = plane_own_address(a, p, copy);
     if (!str_eq(address, s->address) && !str_eq(host_address_after(a, s->address), s->address)) {
         log_warn(p->log, "this host's address has changed", F_STR("address", address));
         stop(s, &s->server);
-    } else if (survey(s, a, copy, &newest) != NULL &&
-               val_int(newest, "epoch") > val_int(copy, "epoch")) {
+    } else if ((restored = find_restore(s, a, copy)) != NULL) {
         (void)kill(s->server.pid, SIGKILL); /* each further write to the old data would be lost */
         (void)task_reap(p->task, s->server.pid, STOP_MS);
         s->server.pid = 0;
-        join_follow_record(a, p, newest);
+        join_follow_record(a, p, restored);
     }
     s->survey_ms = now_ms(s) + SURVEY_MS;
 }
@@ -277,11 +345,7 @@ static void tend_node(struct supervisor *s, struct arena *a)
 static void look_for_readiness(struct supervisor *s, struct arena *a)
 {
     struct program *p = s->program;
-    const char *url =
-        s->server.pid != 0 && home_has(a, p, HOME_RECORD) ? cluster_own_url(a, p) : NULL;
-    s->ready =
-        !s->host.is_server ||
-        (url != NULL && val_bool(cluster_status_of(client_of(s, a), p->task, a, url), "hasLeader"));
+    s->ready = !s->host.is_server || has_leader(s, a);
     if (!s->ready) {
         return;
     }

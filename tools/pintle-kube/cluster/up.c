@@ -10,6 +10,7 @@
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/commands.h"
+#include "tools/pintle-kube/cluster/ranges.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/node.h"
@@ -100,6 +101,11 @@ static void check_host(struct program *p)
     }
 }
 
+static bool has_cluster(struct program *p)
+{
+    return home_has_store(p->arena, p) || home_has(p->arena, p, HOME_RECORD);
+}
+
 /* The data of `server` becomes that of `up`. Its Node keeps its name, whatever --name says. */
 static void found_or_adopt(struct program *p)
 {
@@ -150,6 +156,9 @@ static void run_service(struct program *p, const struct val *before)
 {
     const char *fault = service_start(p);
     if (fault != NULL) {
+        if (!has_cluster(p)) {
+            service_stop(p, true); /* a later start would create a cluster without the flags */
+        }
         home_save_flags(p->arena, p, before);
         options_fail("%s", fault);
     }
@@ -179,6 +188,12 @@ static void run_up(struct program *p)
                                           : host.name == NULL || host.is_server);
     struct val *before = home_flags(a, p);
     bool by_service = !option_on(p->flags, "foreground") && service_is_installed(p);
+    if (token == NULL && !has_cluster(p)) {
+        ranges_choose(p);
+    }
+    if (by_service && !has_cluster(p) && (token == NULL || str_eq(token->role, "server"))) {
+        service_check_store_unit(p);
+    }
     if (by_service && host.name != NULL && token == NULL && val_equal(before, flags_to_save(p))) {
         run_service(p, before);
         return;
@@ -208,7 +223,7 @@ static const struct option_group *const groups[] = {&up_options, SERVER_OPTIONS,
 
 const struct kube_command up_command = {
     .name = "up",
-    .summary = "Found a cluster on this host, or join one. Flags are kept for later starts.",
+    .summary = "Create a cluster on this host, or join one. Flags are kept for later starts.",
     .example = "  sudo pintle-kube up                  a new cluster, or this host's again\n"
                "  sudo pintle-kube up --join TOKEN     as `pintle-kube invite` prints it\n",
     .options = groups,
