@@ -30,8 +30,8 @@ function(pintle_install_unit name component)
                 include(\"${PROJECT_SOURCE_DIR}/cmake/install_unit.cmake\")" COMPONENT ${component})
 endfunction()
 
-# The package of a component that has units.
-function(pintle_service_package PACKAGE component)
+# The package of a component that has units. A first installation prints FIRST_STEP.
+function(pintle_service_package PACKAGE component FIRST_STEP)
   set(made ${PROJECT_BINARY_DIR}/install/debian-${PACKAGE})
   list(JOIN ARGN " " UNITS)
   foreach(unit ${ARGN})
@@ -52,7 +52,8 @@ function(pintle_service_package PACKAGE component)
 endfunction()
 
 pintle_install_program(pintle server etcd)
-pintle_service_package(pintle server pintle)
+pintle_service_package(pintle server
+  "Settings are in /etc/default/pintle. Start with: systemctl enable --now pintle" pintle)
 install(FILES README.md DESTINATION share/doc/pintle COMPONENT server)
 install(DIRECTORY docs DESTINATION share/doc/pintle COMPONENT server)
 set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS "passwd, pintle-client (= ${PROJECT_VERSION})")
@@ -66,7 +67,8 @@ set(CPACK_DEBIAN_CLIENT_DESCRIPTION "The command-line client, the recovery tool 
 
 pintle_install_program(pintle-kube kube kube-apiserver kube-controller-manager kube-scheduler)
 pintle_install_program(pintle-node kube kubelet kube-proxy coredns)
-pintle_service_package(pintle-kube kube pintle-kube pintle-kube-node pintle-kube-host)
+pintle_service_package(pintle-kube kube "Create a cluster with: pintle-kube up"
+  pintle-kube pintle-kube-node pintle-kube-host)
 set(CPACK_DEBIAN_KUBE_PACKAGE_DEPENDS "passwd, tzdata")
 set(CPACK_DEBIAN_KUBE_PACKAGE_RECOMMENDS "pintle-client")
 set(CPACK_DEBIAN_KUBE_PACKAGE_SUGGESTS
