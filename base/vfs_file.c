@@ -7,12 +7,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/input_file.h"
 #include "base/mem.h"
 #include "base/replace.h"
 
 enum err vfs_read_file(struct vfs *v, const char *path, size_t bytes_max, struct bytes *out,
                        struct err_ctx *ec)
 {
+    if (v == vfs_real() && input_file_is_special(path)) {
+        return input_file_read(path, bytes_max, out, ec);
+    }
     struct vfs_file *f = NULL;
     enum err e = v->ops->open(v, path, VFS_READ, &f, ec);
     if (e != OK) {

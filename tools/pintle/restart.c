@@ -16,6 +16,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "base/input_file.h"
 #include "base/log_queue.h"
 
 #define VARIABLE "PINTLE_RESTARTED"
@@ -165,6 +166,7 @@ void restart_in_place(const struct restart *r, enum err cause, const char *reaso
         protect_from_other_threads();
         /* LMDB opens its data file without O_CLOEXEC. */
         (void)close_range(FIRST_OWN_DESCRIPTOR, ~0u, CLOSE_RANGE_CLOEXEC);
+        input_file_keep_for_exec();
         (void)execve("/proc/self/exe", command.arguments, command.environment);
     }
     command_deinit(&command);
