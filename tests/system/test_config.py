@@ -84,6 +84,11 @@ discovery:
         r = self.run_to_end(PINTLE, "--config-file", self.path, "--bogus")
         self.assertEqual((r.returncode, r.stderr.split("\n")[0]), (2, "flag provided but not defined: -bogus"))
 
+    def test_a_second_document_is_reported(self):
+        for rest, reported in (("---\nname: b\n", True), ("---\n# nothing\n", False), ("", False)):
+            self.write("---\nheartbeat-interval: 100000\n" + rest)  # which ends the start
+            self.assertEqual("several YAML documents" in self.run_to_end(PINTLE, "--config-file", self.path).stderr, reported, rest)
+
     def test_bombs(self):
         """Aliases that multiply, nesting without end, a file without end: an error, at once."""
         many = "a0: &a0 [1,1,1,1,1,1,1,1,1]\n" + "".join(f"a{i}: &a{i} [{','.join([f'*a{i - 1}'] * 9)}]\n" for i in range(1, 12))

@@ -2,15 +2,13 @@
 #include "tools/pintle/config.h"
 
 #include <assert.h>
-#include <ctype.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/input_file.h"
 #include "base/mem.h"
 #include "base/slice.h"
 #include "raft/peer/limits.h"
@@ -21,12 +19,12 @@
 #include "tools/pintle/gateway_tcp.h"
 #include "tools/pintle/grpc_proxy.h"
 #include "tools/pintle/help.h"
+#include "tools/pintle/secrets.h"
 #include "tools/pintle/urls.h"
 #include "tools/pintle/yaml.h"
 #include "wal/wal.h"
 
 #define RAFT_TIMEOUT_MIN_NS INT64_C(5000000000)
-#define READ_BYTES 65536u
 #define REQUEST_BYTES_MAX (512u << 20) /* of --max-request-bytes */
 static_assert(REQUEST_BYTES_MAX < WAL_RECORD_BYTES_MAX && PEER_MESSAGE_BYTES_MAX < WAL_RECORD_BYTES_MAX, "the log refuses no entry");
 
@@ -143,9 +141,10 @@ static void fill(struct config *c)
     c->n_loops = loops == 0 ? default_loops() : bounded(loops, 64);
 }
 
-static void on_variable(void *arg, const char *entry, bool known)
+static void on_variable(void *arg, const char *setting, bool known)
 {
     struct config *c = arg;
+    char *entry = secrets_hide(setting);
     if (strncmp(entry, "ETCD_VERSION=", 13) == 0) {
         log_warn(c->log, "cannot set special environment variable", F_STR("key", "ETCD_VERSION"));
     } else if (!known) {
@@ -155,6 +154,7 @@ static void on_variable(void *arg, const char *entry, bool known)
         log_info(c->log, "recognized and used environment variable", F_STR("variable-name", name), F_STR("variable-value", strchr(entry, '=') + 1));
         free(name);
     }
+    free(entry);
 }
 
 static void on_old_name(void *arg, const char *old, const char *instead)
@@ -191,23 +191,11 @@ static void raise_timeout(struct config *c, const char *flag)
 static enum err read_file(struct config *c, const char *path, bool *is_url, struct err_ctx *ec)
 {
     struct bytes text = {0};
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t n = fd < 0 ? -1 : 1;
-    while (n > 0 && text.len <= DOC_BYTES_MAX) {
-        n = read(fd, bytes_reserve(&text, READ_BYTES), READ_BYTES);
-        text.len += n > 0 ? (size_t)n : 0;
-    }
-    enum err e = OK;
-    if (n < 0) {
-        char why[128];
-        (void)snprintf(why, sizeof(why), "%s", strerror(errno));
-        why[0] = (char)tolower((unsigned char)why[0]);
-        e = err_set(ec, ERR_INVALID, "%s %s: %s", fd < 0 ? "open" : "read", path, why);
-    } else {
-        e = config_file_apply(&c->flags, bytes_slice(&text), is_url, ec);
-    }
-    if (fd >= 0) {
-        (void)close(fd);
+    enum err e = input_file_read(path, DOC_BYTES_MAX, &text, ec);
+    /* The parser refuses a text that is too long in its own words. */
+    e = e == OK || e == ERR_LIMIT ? config_file_apply(&c->flags, bytes_slice(&text), is_url, ec) : ERR_INVALID;
+    if (e == OK && doc_has_more(bytes_slice(&text))) {
+        log_warn(c->log, "the configuration file has several YAML documents; as in etcd, only the first counts", F_STR("path", path));
     }
     bytes_deinit(&text);
     return e;

@@ -10,8 +10,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/string_list.h"
 #include "base/version.h"
 #include "tools/pintle/claim.h"
+#include "tools/pintle/secrets.h"
 #include "tools/pintle/server.h"
 
 static void log_configuration(const struct config *c)
@@ -125,7 +127,9 @@ struct server_end server_main(int argc, char **argv, char **environment,
         config_deinit(&s->config);
         return (struct server_end){.signal = s->signal};
     }
-    log_info(s->config.log, "Running: ", F_STRS("args", (const char *const *)argv));
+    char **shown = secrets_hide_arguments(argv);
+    log_info(s->config.log, "Running: ", F_STRS("args", (const char *const *)shown));
+    string_list_free(shown);
     log_configuration(&s->config);
     find_origin(s);
     server_create_services(s);

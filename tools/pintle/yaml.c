@@ -286,6 +286,27 @@ static enum err explain(const yaml_parser_t *p, struct slice text, struct err_ct
     return err_set(ec, ERR_INVALID, "error converting YAML to JSON: yaml: line %zu: %s", line, problem);
 }
 
+bool doc_has_more(struct slice text)
+{
+    yaml_parser_t parser;
+    if (text.len == 0 || yaml_parser_initialize(&parser) == 0) {
+        return false;
+    }
+    yaml_parser_set_input_string(&parser, text.data, text.len);
+    bool behind_first = false;
+    bool more = false;
+    for (yaml_event_type_t type = YAML_NO_EVENT; !more && type != YAML_STREAM_END_EVENT;) {
+        yaml_event_t event;
+        more = yaml_parser_parse(&parser, &event) == 0;
+        type = event.type;
+        more = more || (behind_first && type == YAML_SCALAR_EVENT && event.data.scalar.length > 0);
+        behind_first = behind_first || type == YAML_DOCUMENT_END_EVENT;
+        yaml_event_delete(&event);
+    }
+    yaml_parser_delete(&parser);
+    return more;
+}
+
 enum err doc_parse(struct slice text, struct doc_node *out, struct err_ctx *ec)
 {
     static const uint8_t empty[1];

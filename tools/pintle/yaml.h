@@ -30,6 +30,8 @@ struct doc_node {
 
 /* On OK *out is to be given to doc_deinit. ERR_INVALID with go-yaml's text, ERR_LIMIT. */
 MUST_CHECK enum err doc_parse(struct slice text, struct doc_node *out, struct err_ctx *ec);
+/* Whether anything but empty documents follows the first one, which is all that doc_parse reads. */
+bool doc_has_more(struct slice text);
 void doc_deinit(struct doc_node *n);
 /* As JSON names it: null, bool, number, string, array, object. */
 const char *doc_kind_name(enum doc_kind kind);
