@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 #include <uv.h>
@@ -639,6 +640,10 @@ enum err http_server_bind_unix(struct http_server *s, const char *path, struct e
     size_t len = strlen(path);
     if (len == 0 || len >= sizeof(a.sun_path)) {
         return err_set(ec, ERR_INVALID, "listen unix %s: bind: invalid argument", path);
+    }
+    struct stat st;
+    if (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0) {
+        return err_set(ec, ERR_INVALID, "listen unix %s: a file with content is there, and would be lost", path);
     }
     memcpy(a.sun_path, path, len + 1);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);

@@ -14,7 +14,7 @@
 #include "api/peer/limits.h"
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/url.h"
+#include "base/url_socket.h"
 
 struct net {
     uint32_t dial_ms;
@@ -373,17 +373,11 @@ static bool set_address(CURL *easy, const struct net_request *r)
         len--;
     }
     int n;
-    bool sealed = strncmp(r->url, "unixs://", 8) == 0;
-    if (sealed || strncmp(r->url, "unix://", 7) == 0) {
-        const char *file = url_address(r->url);
-        char path[PEER_URL_BYTES];
-        size_t host = strcspn(file, "/");
-        if (host == 0 || host >= sizeof(path)) {
-            return false; /* peers use the host part alone, as etcd's */
-        }
-        memcpy(path, file, host);
-        path[host] = '\0';
-        (void)curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, path);
+    if (url_is_socket(r->url)) {
+        bool sealed = strncmp(r->url, "unixs:", 6) == 0;
+        char *file = url_socket_file(r->url);
+        (void)curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, file); /* copied */
+        free(file);
         n = snprintf(url, sizeof(url), "%s://localhost%s", sealed ? "https" : "http", r->path);
     } else {
         n = snprintf(url, sizeof(url), "%.*s%s", (int)len, r->url, r->path);

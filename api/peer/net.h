@@ -31,7 +31,7 @@ struct net_ops {
 
 struct net_request {
     const char *method; /* "GET" or "POST" */
-    const char *url;    /* of a member: http://HOST:PORT or unix://HOST:PORT, with or without an s */
+    const char *url;    /* of a member: http://HOST:PORT or unix://FILE, with or without an s */
     const char *path;
     const struct peer_header *headers; /* copied */
     size_t n_headers;

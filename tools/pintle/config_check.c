@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/size.h"
 #include "base/url.h"
+#include "base/url_socket.h"
 #include "tools/pintle/tls.h"
 #include "tools/pintle/url.h"
 
@@ -18,16 +19,11 @@
 
 /* --- URLs ----------------------------------------------------------------------------------------------------- */
 
-static bool is_unix(const char *url)
-{
-    return strncmp(url, "unix", 4) == 0;
-}
-
 /* A listener binds to an address, so its host must be one. */
 static enum err check_bind(struct flag_set *f, const char *flag, struct err_ctx *ec)
 {
     for (char **u = flag_get(f, flag)->urls; u != NULL && *u != NULL; u++) {
-        if (is_unix(*u)) {
+        if (url_is_socket(*u)) {
             continue;
         }
         const char *host = url_address(*u);
@@ -60,7 +56,7 @@ static enum err check_advertised(struct flag_set *f, const char *flag, const cha
 {
     const struct flag_value *v = flag_get(f, flag);
     for (char **u = v->urls; *u != NULL; u++) {
-        if (!is_unix(*u) && url_address(*u)[0] == ':') {
+        if (!url_is_socket(*u) && url_address(*u)[0] == ':') {
             return err_set(ec, ERR_INVALID, "--%s \"%s\" must be %s (unexpected empty host (%s))", flag, v->text, form, *u);
         }
     }

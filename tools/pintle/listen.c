@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/process.h"
 #include "base/url.h"
+#include "base/url_socket.h"
 #include "tools/pintle/server.h"
 
 struct target {
@@ -17,17 +18,14 @@ struct target {
     struct http_server *http; /* NULL: the clients' or the members' */
     struct tls *tls;
     bool peers;
-    bool host_only; /* a unix socket is what stands where a host would, as in etcd for all but clients */
+    bool host_only; /* the file of a unix socket is url_socket_file's, as for all but clients */
 };
-
-static bool is_unix(const char *url)
-{
-    return strncmp(url, "unix", 4) == 0;
-}
 
 static bool same_address(const char *a, const char *b)
 {
-    return is_unix(a) == is_unix(b) && strcmp(url_address(a), url_address(b)) == 0;
+    /* Port 0 is another one each time. */
+    bool any_port = !url_is_socket(a) && strcmp(a + strlen(a) - 2, ":0") == 0;
+    return !any_port && url_is_socket(a) == url_is_socket(b) && strcmp(url_address(a), url_address(b)) == 0;
 }
 
 static enum err bind_tcp(const struct target *t, const char *host, const char *port, struct err_ctx *ec)
@@ -63,8 +61,8 @@ static enum err bind_url(const struct target *t, const char *url, struct err_ctx
 {
     const char *address = url_address(url);
     enum err e;
-    if (is_unix(url)) {
-        char *path = t->host_only ? xstrndup(address, strcspn(address, "/")) : xstrdup(address);
+    if (url_is_socket(url)) {
+        char *path = t->host_only ? url_socket_file(url) : xstrdup(address);
         e = bind_path(t, path, ec);
         free(path);
         return e;
@@ -82,8 +80,7 @@ static void bind_urls(const struct target *t, char *const *urls)
     for (char *const *u = urls; u != NULL && *u != NULL; u++) {
         bool again = false;
         for (char *const *before = urls; before < u; before++) {
-            /* Port 0 is another one each time. */
-            again = again || (same_address(*before, *u) && strcmp(*u + strlen(*u) - 2, ":0") != 0);
+            again = again || same_address(*before, *u);
         }
         if (again) {
             continue;
@@ -91,7 +88,7 @@ static void bind_urls(const struct target *t, char *const *urls)
         bool tls = url_is_secure(*u);
         bool plain = !tls;
         for (char *const *other = urls; *other != NULL; other++) {
-            bool same = same_address(*other, *u) && strcmp(*u + strlen(*u) - 2, ":0") != 0;
+            bool same = same_address(*other, *u);
             tls = tls || (same && url_is_secure(*other));
             plain = plain || (same && !url_is_secure(*other));
         }
@@ -135,7 +132,7 @@ static void check_split(struct server *s, char *const *grpc, char *const *http)
 {
     for (; *http != NULL; http++) {
         for (char *const *g = grpc; *g != NULL; g++) {
-            if (same_address(*g, *http) && strcmp(*g + strlen(*g) - 2, ":0") != 0) {
+            if (same_address(*g, *http)) {
                 char *text = xasprintf("cannot bind both --listen-client-urls and --listen-client-http-urls on the same url %s", *http);
                 server_die(s, ERR_INVALID, text);
             }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/url.h"
+#include "base/url_socket.h"
 
 static bool can_bind(const char *host, const char *port)
 {
@@ -36,10 +37,19 @@ static bool is_wildcard(const char *address, const char *colon_port)
            (strstr(address, "0.0.0.0:") == address || strstr(address, "[::]:") == address);
 }
 
+static bool same_socket(const char *x, const char *y)
+{
+    char *files[] = {url_socket_file(x), url_socket_file(y)};
+    bool same = strcmp(files[0], files[1]) == 0;
+    free(files[0]);
+    free(files[1]);
+    return same;
+}
+
 static bool leads_to(const char *url, const char *listen_url, bool listening)
 {
-    if (strstr(url, "unix") == url) {
-        return strcmp(url, listen_url) == 0;
+    if (url_is_socket(url) || url_is_socket(listen_url)) {
+        return url_is_socket(url) && url_is_socket(listen_url) && same_socket(url, listen_url);
     }
     const char *address = url_address(url);
     const char *listener = url_address(listen_url);

@@ -13,7 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/string_list.h"
-#include "base/url.h"
+#include "base/url_socket.h"
 #include "engine/membership.h"
 #include "raft/member/owner.h"
 #include "raft/peer/headers.h"
@@ -72,9 +72,8 @@ static enum err request(const struct peer_tls *tls, const char *url, const struc
     ASSERT(c != NULL);
     char *full = NULL;
     *out = (struct answer){.status = 0};
-    if (strncmp(url, "unix", 4) == 0) {
-        const char *host = url_address(url);
-        char *file = xstrndup(host, strcspn(host, "/"));
+    if (url_is_socket(url)) {
+        char *file = url_socket_file(url);
         (void)curl_easy_setopt(c, CURLOPT_UNIX_SOCKET_PATH, file); /* copied */
         free(file);
         full = xasprintf("%s://localhost%s", strncmp(url, "unixs", 5) == 0 ? "https" : "http", path);
@@ -93,6 +92,8 @@ static enum err request(const struct peer_tls *tls, const char *url, const struc
     (void)curl_easy_setopt(c, CURLOPT_WRITEDATA, out);
     (void)curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
     (void)curl_easy_setopt(c, CURLOPT_HEADERDATA, out);
+    char why[CURL_ERROR_SIZE] = "";
+    (void)curl_easy_setopt(c, CURLOPT_ERRORBUFFER, why);
     CURLcode rc = peer_name_perform(c, full, timeout_ms);
     (void)curl_easy_getinfo(c, CURLINFO_RESPONSE_CODE, &out->status);
     const char *type = NULL;
@@ -100,7 +101,7 @@ static enum err request(const struct peer_tls *tls, const char *url, const struc
     out->is_binary = type != NULL && strcmp(type, "application/octet-stream") == 0;
     curl_easy_cleanup(c);
     curl_slist_free_all(headers);
-    enum err e = rc == CURLE_OK ? OK : err_set(ec, ERR_IO, "Get \"%s\": %s", full, curl_easy_strerror(rc));
+    enum err e = rc == CURLE_OK ? OK : err_set(ec, ERR_IO, "Get \"%s\": %s", full, why[0] != '\0' ? why : curl_easy_strerror(rc));
     free(full);
     if (e != OK) {
         bytes_deinit(&out->body);

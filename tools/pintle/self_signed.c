@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/replace.h"
 #include "base/url.h"
+#include "base/url_socket.h"
 #include "tools/pintle/urls.h"
 
 #define YEAR_S (INT64_C(365) * 86400)
@@ -25,7 +26,9 @@ static enum err make(struct arena *a, const char *cert_file, const char *key_fil
     size_t n = urls_count((const char *const *)s->hosts);
     const char **hosts = xarena_calloc(a, n + 1, sizeof(*hosts));
     for (size_t i = 0; i < n; i++) {
-        char *host = url_host_copy(s->hosts[i], NULL);
+        /* Clients take the last part of a socket's path for the host. */
+        const char *url = s->hosts[i];
+        char *host = url_host_copy(url_is_socket(url) ? strrchr(url, '/') + 1 : url, NULL);
         hosts[i] = str_copy(a, host);
         free(host);
     }

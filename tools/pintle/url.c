@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "base/url_socket.h"
 
 char *url_clean(const char *text, size_t len)
 {
@@ -25,8 +26,7 @@ char *url_clean(const char *text, size_t len)
     for (size_t i = 0; i < scheme && str_starts(url + scheme, ":/"); i++) {
         url[i] = (char)tolower((unsigned char)url[i]);
     }
-    if ((str_starts(url, "unix:") || str_starts(url, "unixs:")) &&
-        !str_starts(url + scheme, "://")) {
+    if (url_is_socket(url) && !str_starts(url + scheme, "://")) {
         char *full = xasprintf("%.*s://%s", (int)scheme, url, url + scheme + 1);
         free(url);
         return full;
@@ -50,7 +50,7 @@ bool url_host_is_ip(const char *host, size_t len)
 enum err url_check(const char *text, struct err_ctx *ec)
 {
     /* A socket's name is no host and no path: only control characters are refused. */
-    bool is_socket = str_starts(text, "unix://") || str_starts(text, "unixs://");
+    bool is_socket = url_is_socket(text);
     for (const char *p = text; *p != '\0'; p++) {
         is_socket = is_socket && !iscntrl((unsigned char)*p);
     }
