@@ -46,16 +46,25 @@ static void on_addresses(void *arg, const struct resolved *result)
         (void)snprintf(a->why, sizeof(a->why), "%.*s", (int)sizeof(a->why) - 1, result->ec.text);
     }
     bool right = false;
-    for (size_t i = 0; i < result->n && !right; i++) {
-        right = strcmp(result->addresses[i].ip, a->address) == 0;
+    struct slice all = result->all;
+    for (const char *ip; !right && (ip = resolve_next(&all)) != NULL;) {
+        right = strcmp(ip, a->address) == 0;
     }
     go_on(a, right);
 }
 
-static void on_own_name(void *arg, const struct resolved *result)
+static void on_own_names(void *arg, const struct resolved *result)
 {
     struct tls_ask *a = arg;
-    go_on(a, result->err == OK && tls_names_cover(a->sans.names, result->name));
+    if (result->err != OK) {
+        (void)snprintf(a->why, sizeof(a->why), "%.*s", (int)sizeof(a->why) - 1, result->ec.text);
+    }
+    bool right = false;
+    struct slice all = result->all;
+    for (const char *name; !right && (name = resolve_next(&all)) != NULL;) {
+        right = tls_names_cover(a->sans.names, name);
+    }
+    go_on(a, right);
 }
 
 struct tls_ask *tls_ask_start(struct loop *l, unsigned *n_running, const char *address, struct tls_sans *sans,
@@ -70,7 +79,7 @@ struct tls_ask *tls_ask_start(struct loop *l, unsigned *n_running, const char *a
     a->answered = answered;
     a->owner = owner;
     (*n_running)++;
-    a->lookup = resolve_reverse(loop_uv(l), a->address, on_own_name, a);
+    a->lookup = resolve_reverse(loop_uv(l), a->address, on_own_names, a);
     return a;
 }
 

@@ -1,6 +1,6 @@
 /* tls_names.h - asking the name servers whether a certificate's names are those of an address.
  *
- * What        One question: the address's own name, then the addresses of each name.
+ * What        One question: the address's own names, then the addresses of each name.
  * Callers     api/http/sock.c.
  * Thread      the loop's.
  * Lifetime    Frees itself once answered or forgotten.

@@ -9,6 +9,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/ip.h"
 #include "base/vfs.h"
 
 #define LABEL_BYTES_MAX 63u
@@ -280,4 +281,28 @@ bool hosts_next_address(struct slice *text, const char *name, char ip[IP_TEXT_BY
         }
     }
     return false;
+}
+
+static bool is_address(struct slice word, const struct ip *wanted)
+{
+    struct ip ip;
+    return ip_parse(take_until(&word, "%"), &ip) && !ip.leading_zeros && ip_cmp(&ip, wanted) == 0;
+}
+
+void hosts_add_names(struct slice text, const char *address, struct bytes *names)
+{
+    struct ip wanted;
+    while (text.len > 0 && ip_parse(slice_str(address), &wanted)) {
+        struct slice line = take_until(&text, "\n");
+        line = take_until(&line, "#");
+        if (!is_address(take_word(&line), &wanted)) {
+            continue;
+        }
+        char name[DNS_NAME_BYTES];
+        for (struct slice word = take_word(&line); word.len > 0; word = take_word(&line)) {
+            if (copy_word(word, name, sizeof(name))) {
+                bytes_add(names, name, word.len + 1);
+            }
+        }
+    }
 }

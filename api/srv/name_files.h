@@ -42,5 +42,7 @@ void resolv_conf_search(const struct resolv_conf *conf, const char *name, struct
 
 /* Find the next address of `name` in a hosts file, and move `text` behind its line. */
 bool hosts_next_address(struct slice *text, const char *name, char ip[IP_TEXT_BYTES]);
+/* Append every name that a hosts file has for `address`, each with its NUL. */
+void hosts_add_names(struct slice text, const char *address, struct bytes *names);
 
 #endif

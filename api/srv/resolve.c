@@ -46,6 +46,7 @@ struct lookup {
     int failure;    /* the status to report if no name is found */
     enum lookup_state state;
     struct resolved result;
+    struct bytes all; /* owned; becomes result.all */
     resolve_done_fn *done;
     void *arg;
 };
@@ -62,6 +63,14 @@ static void fill_address(struct host_address *out, const struct sockaddr *from, 
     (void)uv_ip_name(from, out->ip, sizeof(out->ip));
 }
 
+static void add_address(struct lookup *l, const struct host_address *address)
+{
+    bytes_add(&l->all, address->ip, strlen(address->ip) + 1);
+    if (l->result.n < RESOLVE_ADDRESSES_MAX) {
+        l->result.addresses[l->result.n++] = *address;
+    }
+}
+
 static void set_outcome(struct lookup *l, int status)
 {
     l->state = LOOKUP_ANSWERED;
@@ -70,8 +79,14 @@ static void set_outcome(struct lookup *l, int status)
         r->err = err_set(&r->ec, ERR_NOT_FOUND, "lookup %s: no such host", l->subject);
     } else if (status == ARES_ETIMEOUT) {
         r->err = err_set(&r->ec, ERR_DEADLINE, "lookup %s: i/o timeout", l->subject);
-    } else if (status != ARES_SUCCESS) {
+    } else if (status == ARES_ESERVFAIL || status == ARES_EREFUSED || status == ARES_ENOTIMP ||
+               status == ARES_EFORMERR || status == ARES_EBADRESP) {
         r->err = err_set(&r->ec, ERR_IO, "lookup %s: server misbehaving", l->subject);
+    } else if (status == ARES_ECONNREFUSED) { /* c-ares 1.18 does not tell these apart */
+        r->err =
+            err_set(&r->ec, ERR_IO, "lookup %s: server misbehaving or unreachable", l->subject);
+    } else if (status != ARES_SUCCESS) {
+        r->err = err_set(&r->ec, ERR_IO, "lookup %s: %s", l->subject, ares_strerror(status));
     }
 }
 
@@ -95,21 +110,27 @@ static void on_addresses(void *arg, int status, int timeouts, struct ares_addrin
     struct lookup *l = arg;
     struct resolved *r = &l->result;
     if (found != NULL) {
-        for (const struct ares_addrinfo_node *node = found->nodes;
-             node != NULL && r->n < RESOLVE_ADDRESSES_MAX; node = node->ai_next) {
-            fill_address(&r->addresses[r->n++], node->ai_addr, l->port);
+        for (const struct ares_addrinfo_node *node = found->nodes; node != NULL;
+             node = node->ai_next) {
+            struct host_address address;
+            fill_address(&address, node->ai_addr, l->port);
+            add_address(l, &address);
         }
         ares_freeaddrinfo(found);
     }
     end_question(l, status == ARES_SUCCESS && r->n == 0 ? ARES_ENODATA : status);
 }
 
-static void on_name(void *arg, int status, int timeouts, struct hostent *found)
+/* c-ares gives one PTR record as the name, and the others as aliases. */
+static void on_names(void *arg, int status, int timeouts, struct hostent *found)
 {
     (void)timeouts;
     struct lookup *l = arg;
     if (status == ARES_SUCCESS) {
-        (void)snprintf(l->result.name, sizeof(l->result.name), "%s", found->h_name);
+        bytes_add(&l->all, found->h_name, strlen(found->h_name) + 1);
+        for (char **alias = found->h_aliases; *alias != NULL; alias++) {
+            bytes_add(&l->all, *alias, strlen(*alias) + 1);
+        }
     }
     set_outcome(l, status);
 }
@@ -128,21 +149,29 @@ static void on_message(void *arg, int status, int timeouts, unsigned char *messa
 
 static bool add_hosts(struct lookup *l, struct slice text)
 {
-    struct resolved *r = &l->result;
     char ip[IP_TEXT_BYTES];
-    while (r->n < RESOLVE_ADDRESSES_MAX && hosts_next_address(&text, l->subject, ip)) {
-        r->n += resolve_literal(ip, l->port, &r->addresses[r->n]);
+    struct host_address address;
+    while (hosts_next_address(&text, l->subject, ip)) {
+        if (resolve_literal(ip, l->port, &address)) {
+            add_address(l, &address);
+        }
     }
-    return r->n > 0;
+    return l->result.n > 0;
 }
 
-static bool find_in_hosts(struct lookup *l)
+static bool add_host_names(struct lookup *l, struct slice text)
+{
+    hosts_add_names(text, l->subject, &l->all);
+    return l->all.len > 0;
+}
+
+static bool find_in_hosts(struct lookup *l, bool (*add)(struct lookup *l, struct slice text))
 {
     struct bytes text = {0};
     bool found = vfs_read_file(vfs_real(), "/etc/hosts", NAME_FILE_BYTES_MAX, &text, NULL) == OK &&
-                 add_hosts(l, bytes_slice(&text));
+                 add(l, bytes_slice(&text));
     bytes_deinit(&text);
-    return found || add_hosts(l, slice_str(LOCALHOST_LINES));
+    return found;
 }
 
 static void ask_next(struct lookup *l)
@@ -190,6 +219,7 @@ static void on_timer(uv_timer_t *timer)
         set_outcome(l, ARES_ETIMEOUT);
     }
     if (l->state == LOOKUP_ANSWERED) {
+        l->result.all = bytes_slice(&l->all);
         l->done(l->arg, &l->result);
         resolve_cancel(&l);
         return;
@@ -247,16 +277,16 @@ static void set_servers(struct lookup *l, const struct resolv_conf *conf)
     bytes_deinit(&list);
 }
 
-static bool open_channel(struct lookup *l, const struct resolv_conf *conf, bool with_hosts)
+static bool open_channel(struct lookup *l, const struct resolv_conf *conf)
 {
-    char hosts_then_dns[] = "fb";
+    char dns_only[] = "b";
     struct ares_options options = {
         .flags = ARES_FLAG_NOSEARCH | ARES_FLAG_NOALIASES | (conf->tcp_only ? ARES_FLAG_USEVC : 0),
         .timeout = (int)conf->timeout_s * 1000,
         .tries = (int)conf->attempts,
         .ndots = 1,
         .ndomains = 0, /* 1.18 searches its domains even for an absolute name */
-        .lookups = with_hosts ? hosts_then_dns : hosts_then_dns + 1,
+        .lookups = dns_only,
         .sock_state_cb = on_socket_state,
         .sock_state_cb_data = l,
     };
@@ -280,7 +310,7 @@ static void begin_search(struct lookup *l)
     resolv_conf_search(&conf, l->subject, &l->search);
     if (l->search.n == 0) {
         set_outcome(l, ARES_EBADNAME);
-    } else if (open_channel(l, &conf, false)) {
+    } else if (open_channel(l, &conf)) {
         ask_next(l);
     }
 }
@@ -300,7 +330,9 @@ static struct lookup *lookup_create(uv_loop_t *loop, const char *subject, resolv
 
 static void copy_result(void *arg, const struct resolved *result)
 {
-    *(struct resolved *)arg = *result;
+    struct resolved *copy = arg;
+    *copy = *result;
+    copy->all = (struct slice){0}; /* it ends with the lookup */
 }
 
 /* Run a loop that serves only this lookup to its end, and close the loop. */
@@ -331,10 +363,11 @@ struct lookup *resolve_host(uv_loop_t *loop, const char *host, uint16_t port, re
 {
     struct lookup *l = lookup_create(loop, host, done, arg);
     l->port = port;
-    if (resolve_literal(host, port, &l->result.addresses[0])) {
-        l->result.n = 1;
+    struct host_address literal;
+    if (resolve_literal(host, port, &literal)) {
+        add_address(l, &literal);
         set_outcome(l, ARES_SUCCESS);
-    } else if (find_in_hosts(l)) {
+    } else if (find_in_hosts(l, add_hosts) || add_hosts(l, slice_str(LOCALHOST_LINES))) {
         set_outcome(l, ARES_SUCCESS);
     } else {
         begin_search(l);
@@ -351,11 +384,13 @@ struct lookup *resolve_reverse(uv_loop_t *loop, const char *ip, resolve_done_fn 
     struct host_address a;
     if (!resolve_literal(ip, 0, &a)) {
         set_outcome(l, ARES_EBADNAME);
-    } else if (open_channel(l, &conf, true)) {
+    } else if (find_in_hosts(l, add_host_names)) {
+        set_outcome(l, ARES_SUCCESS);
+    } else if (open_channel(l, &conf)) {
         bool v6 = a.any.sa_family == AF_INET6;
         ares_gethostbyaddr(l->channel, v6 ? (void *)&a.v6.sin6_addr : (void *)&a.v4.sin_addr,
                            v6 ? sizeof(a.v6.sin6_addr) : sizeof(a.v4.sin_addr), a.any.sa_family,
-                           on_name, l);
+                           on_names, l);
     }
     arm(l);
     return l;
@@ -373,17 +408,21 @@ void resolve_cancel(struct lookup **lookup)
     }
     ASSERT(l->sockets == NULL);
     free(l->subject);
+    bytes_deinit(&l->all);
     uv_close((uv_handle_t *)&l->timer, free_owner);
 }
 
 enum err resolve_wait(const char *host, uint16_t port, uint64_t timeout_ms, struct resolved *out)
 {
     *out = (struct resolved){0};
-    uv_loop_t loop;
     if (resolve_literal(host, port, &out->addresses[0])) {
         out->n = 1;
-    } else if (uv_loop_init(&loop) != 0) {
-        out->err = err_set(&out->ec, ERR_IO, "lookup %s: too many open files", host);
+        return OK;
+    }
+    uv_loop_t loop;
+    int status = uv_loop_init(&loop);
+    if (status != 0) {
+        out->err = err_set(&out->ec, ERR_IO, "lookup %s: %s", host, uv_strerror(status));
     } else {
         struct lookup *l = resolve_host(&loop, host, port, copy_result, out);
         l->deadline_ms = timeout_ms == 0 ? UINT64_MAX : uv_now(&loop) + timeout_ms;
@@ -405,6 +444,34 @@ enum err resolve_records_wait(const char *name, int type, struct bytes *message)
     begin_search(l);
     wait_for(l);
     return result.err;
+}
+
+const char *resolve_next(struct slice *all)
+{
+    const char *text = all->len > 0 ? (const char *)all->data : NULL;
+    if (text != NULL) {
+        *all = slice_of(text + strlen(text) + 1, all->len - strlen(text) - 1);
+    }
+    return text;
+}
+
+static bool is_among(const struct resolved *some, const struct resolved *all)
+{
+    for (size_t i = 0; i < some->n; i++) {
+        size_t k = 0;
+        while (k < all->n && strcmp(some->addresses[i].ip, all->addresses[k].ip) != 0) {
+            k++;
+        }
+        if (k == all->n) {
+            return false;
+        }
+    }
+    return some->n > 0;
+}
+
+bool resolve_same_host(const struct resolved *x, const struct resolved *y)
+{
+    return is_among(x, y) || is_among(y, x);
 }
 
 const struct host_address *resolve_preferred(const struct resolved *result)

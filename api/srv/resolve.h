@@ -17,8 +17,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 
-#define RESOLVE_ADDRESSES_MAX 32u /* of one name; further ones are dropped */
-#define RESOLVE_NAME_BYTES 256u
+#define RESOLVE_ADDRESSES_MAX 32u /* of one name, to connect to; `all` also has further ones */
 
 struct uv_loop_s;
 struct lookup;
@@ -38,7 +37,9 @@ struct resolved {
     struct err_ctx ec; /* as Go words it: "lookup NAME: no such host" */
     struct host_address addresses[RESOLVE_ADDRESSES_MAX]; /* in the order to try them */
     size_t n;                                             /* at least 1 for a resolved host */
-    char name[RESOLVE_NAME_BYTES];                        /* resolve_reverse only */
+    /* Every name, or every address, as texts that end with a NUL each. Only the size of a DNS message
+     * or of the hosts file bounds it. Empty after resolve_wait. */
+    struct slice all;
 };
 
 /* The lookup is gone when this runs: do not cancel it. `result` is borrowed. */
@@ -50,7 +51,7 @@ bool resolve_literal(const char *host, uint16_t port, struct host_address *out);
 /* Find the addresses of `host`, which is a name or an IP address. */
 struct lookup *resolve_host(struct uv_loop_s *loop, const char *host, uint16_t port,
                             resolve_done_fn *done, void *arg);
-/* Find the name of the IP address `ip`. */
+/* Find all names of the IP address `ip`. */
 struct lookup *resolve_reverse(struct uv_loop_s *loop, const char *ip, resolve_done_fn *done,
                                void *arg);
 /* Accepts a NULL lookup, and leaves NULL. */
@@ -62,6 +63,13 @@ MUST_CHECK enum err resolve_wait(const char *host, uint16_t port, uint64_t timeo
                                  struct resolved *out);
 /* Wait for the records of DNS type `type`, and append the whole answer to `message`. */
 MUST_CHECK enum err resolve_records_wait(const char *name, int type, struct bytes *message);
+
+/* Take the next text off `all`. NULL at its end. */
+const char *resolve_next(struct slice *all);
+
+/* Whether two results are the same host: all addresses of one are among the other's, in any order.
+ * One common address is not enough, because different hosts may each list that of a local bridge. */
+bool resolve_same_host(const struct resolved *x, const struct resolved *y);
 
 /* The address that stands for a resolved host: the first IPv4 address, else the first. */
 const struct host_address *resolve_preferred(const struct resolved *result);

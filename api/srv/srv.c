@@ -71,7 +71,7 @@ static enum err parse(const uint8_t *answer, int len, struct srv_list *out)
         return ERR_CORRUPT;
     }
     enum err e = OK;
-    for (int i = 0; i < ns_msg_count(message, ns_s_an) && out->n < SRV_RECORDS_MAX && e == OK; i++) {
+    for (int i = 0; i < ns_msg_count(message, ns_s_an) && e == OK; i++) {
         ns_rr r;
         if (ns_parserr(&message, ns_s_an, i, &r) != 0) {
             e = ERR_CORRUPT;

@@ -13,14 +13,12 @@
 
 #include "base/err.h"
 
-#define SRV_RECORDS_MAX 256u /* of one answer; more are not looked at */
-
 struct srv_record {
     char *host; /* owned; without the dot at its end */
     uint16_t port, priority, weight;
 };
 
-/* By priority, and by chance among equals so that heavy ones come early more often. */
+/* All of one answer, which has at most 64 KiB. By priority, and by chance among equals so that heavy ones come early more often. */
 struct srv_list {
     struct srv_record *records; /* owned */
     size_t n;

@@ -37,6 +37,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ASSERT(conf.n_servers > 0 && conf.timeout_s > 0 && conf.attempts > 0);
     look_up(slice_of(data, size), &conf, name);
     look_up(slice_of(data, size), &conf, "db");
+    struct bytes names = {0};
+    hosts_add_names(slice_of(data, size), "127.0.0.1", &names);
+    ASSERT(names.len == 0 || names.data[names.len - 1] == '\0');
+    bytes_deinit(&names);
     free(name);
     return 0;
 }

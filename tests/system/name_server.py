@@ -12,7 +12,7 @@ import tempfile
 import threading
 
 MARK = "PINTLE_TEST_OWN_NAMES"
-A, SRV = 1, 33
+A, PTR, SRV = 1, 12, 33
 NO_SUCH_NAME, REFUSED = 3, 5
 
 
@@ -38,10 +38,12 @@ def labels(name):
 
 
 class Names:
-    """`hosts`: name to IPv4; `services`: "_service._tcp.domain" to (priority, weight, port, host)s. Both may change meanwhile."""
+    """`hosts`: name to IPv4, or to a list that each answer rotates; `pointers`: reverse name to names;
+    `services`: "_service._tcp.domain" to (priority, weight, port, host)s. Both may change meanwhile."""
 
     def __init__(self):
         self.hosts, self.services, self.broken, self.truncate = {}, {}, False, False
+        self.pointers = {}
         self.udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.udp.bind(("127.0.0.1", 53))
         self.tcp = socket.create_server(("127.0.0.1", 53))
@@ -65,11 +67,16 @@ class Names:
             for priority, weight, port, host in self.services[name]:
                 target = host if isinstance(host, bytes) else labels(host)
                 records.append(struct.pack(">HHH", priority, weight, port) + target)
+        elif kind == PTR and name in self.pointers:
+            records = [labels(host) for host in self.pointers[name]]
+        elif kind == A and isinstance(self.hosts.get(name), list):
+            records = [socket.inet_aton(address) for address in self.hosts[name]]
+            self.hosts[name].append(self.hosts[name].pop(0))
         elif kind == A and name in self.hosts:
             records.append(socket.inet_aton(self.hosts[name]))
         elif name not in self.hosts:
             code = NO_SUCH_NAME
-        cut = short and self.truncate and len(records) > 0
+        cut = short and len(records) > (0 if self.truncate else 12)
         head = query[:2] + struct.pack(">HHHHH", 0x8180 | (0x0200 if cut else 0) | code, 1, 0 if cut else len(records), 0, 0)
         body = b"".join(b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, 60, len(r)) + r for r in records)
         return head + question + (b"" if cut else body)

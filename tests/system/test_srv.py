@@ -6,6 +6,7 @@ name_server.inside(__file__)
 import json
 import os
 import socket
+import ssl
 import subprocess
 import unittest
 
@@ -22,6 +23,7 @@ class World(Case):
         super().setUp()
         NAMES.hosts.clear()
         NAMES.services.clear()
+        NAMES.pointers.clear()
         NAMES.broken = NAMES.truncate = False
         NAMES.asked.clear()
         for i in range(3):
@@ -96,6 +98,58 @@ class Founding(World):
         NAMES.broken = True
         with self.subTest("a server that refuses"):
             self.assertIn("lookup", self.refused(m))
+
+
+class WholeAnswers(World):
+    def test_every_name_and_address_of_a_peer_counts(self):
+        ca = Authority(self.dir, "ca")
+        cert, key = ca.make("peer")
+        port = free_port()
+        server = Server(["--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", ca.cert, "--listen-peer-urls", f"https://127.0.0.1:{port}"])
+        self.addCleanup(server.close)
+        server.start()
+
+        def admitted(source, name):
+            context = ssl.create_default_context(cafile=ca.cert)
+            context.load_cert_chain(*ca.make("caller", sans=f"DNS:{name}"))
+            with socket.create_connection(("127.0.0.1", port), 30, (source, 0)) as raw, context.wrap_socket(raw, server_hostname="127.0.0.1") as s:
+                try:
+                    s.sendall(b"GET /version HTTP/1.1\r\nHost: x\r\n\r\n")
+                    return s.recv(4096).startswith(b"HTTP/1.1 200")
+                except (ssl.SSLError, ConnectionError):
+                    return False
+        NAMES.pointers["2.0.0.127.in-addr.arpa"] = [f"m.s{i}.test" for i in range(60)]
+        NAMES.hosts["many.test"] = [f"127.0.1.{i}" for i in range(1, 101)]
+        with open("/etc/hosts", "r+") as hosts:
+            self.addCleanup(os.truncate, "/etc/hosts", len(hosts.read()))
+            hosts.write("127.0.0.3 m.first.test m.alias.test\n127.0.0.3 m.second.test\n")
+        for source, name, good in (("127.0.0.2", "*.s0.test", True), ("127.0.0.2", "*.s30.test", True), ("127.0.0.2", "*.s59.test", True),
+                                   ("127.0.0.2", "*.s60.test", False), ("127.0.0.3", "*.alias.test", True), ("127.0.0.3", "*.second.test", True),
+                                   ("127.0.0.4", "*.second.test", False), ("127.0.1.90", "many.test", True), ("127.0.1.101", "many.test", False)):
+            with self.subTest(source=source, name=name):
+                self.assertEqual(admitted(source, name), good)
+
+    def test_a_founder_knows_itself_by_addresses_in_any_order(self):
+        members = self.founders(1)
+        NAMES.hosts[f"n0.{DOMAIN}"] = [f"127.0.0.{i}" for i in range(1, 6)]
+        members[0].server.start()
+        self.stop_all(members)
+
+    def test_an_advertised_address_may_be_any_of_a_name(self):
+        port = free_port()
+        NAMES.hosts["wide.test"] = [f"127.0.0.{i}" for i in range(1, 6)]
+        NAMES.hosts["overlap.test"] = ["127.0.0.9", "127.0.0.8", "127.0.0.7", "127.0.0.5"]
+        for host, good in (("127.0.0.5", True), ("127.0.0.6", False), ("overlap.test", False)):
+            server = Server(["--initial-advertise-peer-urls", f"http://{host}:{port}", "--initial-cluster", f"default=http://wide.test:{port}"])
+            self.addCleanup(server.close)
+            server.launch().process.wait_said("ready to serve client requests" if good else "resolved urls")
+
+    def test_every_service_record_counts(self):
+        NAMES.services[f"_etcd-client._tcp.{DOMAIN}"] = [(i, 0, 1000 + i, f"n0.{DOMAIN}") for i in range(299, -1, -1)]
+        gateway = Process([PINTLE, "gateway", "start", "--discovery-srv", DOMAIN, "--insecure-discovery", "--listen-addr", f"127.0.0.1:{free_port()}"],
+                          os.path.join(self.dir, "gateway.log"))
+        self.addCleanup(gateway.kill)
+        gateway.wait_said(f"n0.{DOMAIN}:1000")  # the last of the answer, and the most preferred
 
 
 class Gateway(World):

@@ -33,62 +33,62 @@ static void part_add(struct part *p, char *text)
     p->texts[p->n] = NULL;
 }
 
-/* "ip:port" of a host, as one of them stands for all; IPv4 if there is one. NULL: nobody knows it. The caller frees. */
-static char *address_of(const char *host, const char *port, struct err_ctx *ec)
-{
+/* One of our own peer URLs. A list ends with a NULL port. */
+struct own {
+    const char *port; /* borrowed from the URL */
     struct resolved found;
-    if (resolve_wait(host, 0, 0, &found) != OK) {
-        (void)err_set(ec, ERR_NOT_FOUND, "%s", found.ec.text);
-        return NULL;
-    }
-    return xasprintf("%s:%s", resolve_preferred(&found)->ip, port);
+};
+
+static enum err resolve(const char *host, struct resolved *found, struct err_ctx *ec)
+{
+    return resolve_wait(host, 0, 0, found) == OK ? OK : err_set(ec, ERR_NOT_FOUND, "%s", found->ec.text);
 }
 
-/* The addresses of our own URLs, one each. */
-static enum err own_addresses(const struct config *c, char **out, struct err_ctx *ec)
+static enum err own_addresses(const struct config *c, struct own *out, struct err_ctx *ec)
 {
-    for (size_t i = 0; c->advertise_peer[i] != NULL; i++) {
-        const char *port = NULL;
-        char *host = url_host_copy(c->advertise_peer[i], &port);
-        if (port == NULL) {
-            free(host);
-            return err_set(ec, ERR_INVALID, "address %s: missing port in address", url_address(c->advertise_peer[i]));
-        }
-        out[i] = address_of(host, port, ec);
+    enum err e = OK;
+    for (size_t i = 0; e == OK && c->advertise_peer[i] != NULL; i++) {
+        char *host = url_host_copy(c->advertise_peer[i], &out[i].port);
+        e = out[i].port == NULL ? err_set(ec, ERR_INVALID, "address %s: missing port in address", url_address(c->advertise_peer[i]))
+                                : resolve(host, &out[i].found, ec);
         free(host);
-        if (out[i] == NULL) {
-            return ERR_NOT_FOUND;
-        }
     }
-    return OK;
+    return e;
+}
+
+/* etcd compares only the preferred addresses. */
+static bool is_own(const struct own *own, const struct resolved *found, const char *port)
+{
+    return strcmp(own->port, port) == 0 &&
+           (strcmp(resolve_preferred(&own->found)->ip, resolve_preferred(found)->ip) == 0 || resolve_same_host(&own->found, found));
 }
 
 /* A record's member; what cannot be resolved, or contradicts our own URL, is left out and told in `ec`. */
-static void take(const struct config *c, char *const *own, const char *scheme, const char *service, const struct srv_record *r, unsigned *n_others,
+static void take(const struct config *c, const struct own *own, const char *scheme, const char *service, const struct srv_record *r, unsigned *n_others,
                  struct part *out, struct err_ctx *ec)
 {
     char *port = xasprintf("%u", r->port);
-    char *address = address_of(r->host, port, ec);
+    struct resolved found;
+    bool known = resolve(r->host, &found, ec) == OK;
     size_t i = 0;
-    while (address != NULL && own[i] != NULL && strcmp(own[i], address) != 0) {
+    while (known && own[i].port != NULL && !is_own(&own[i], &found, port)) {
         i++;
     }
-    const char *ours = address != NULL && own[i] != NULL ? c->advertise_peer[i] : NULL;
+    const char *ours = known && own[i].port != NULL ? c->advertise_peer[i] : NULL;
     size_t n_scheme = strlen(scheme);
     if (ours != NULL && (strncmp(ours, scheme, n_scheme) != 0 || ours[n_scheme] != ':')) {
         (void)err_set(ec, ERR_INVALID, "bootstrap at %s://%s:%s from DNS for %s has scheme mismatch with expected peer %s", scheme, r->host, port,
                       service, ours);
     } else if (ours != NULL) {
         part_add(out, xasprintf("%s=%s://%s:%s", c->name, scheme, r->host, port));
-    } else if (address != NULL) {
+    } else if (known) {
         part_add(out, xasprintf("%u=%s://%s:%s", (*n_others)++, scheme, r->host, port));
     }
-    free(address);
     free(port);
 }
 
 /* One of the two services. */
-static enum err look_up(struct config *c, char *const *own, const char *scheme, const char *service, struct part *out, struct err_ctx *ec)
+static enum err look_up(struct config *c, const struct own *own, const char *scheme, const char *service, struct part *out, struct err_ctx *ec)
 {
     struct srv_list found = {0};
     struct err_ctx why = {{0}};
@@ -117,7 +117,7 @@ enum err srv_cluster(struct config *c, char **cluster, struct err_ctx *ec)
     static const char *const schemes[] = {"https", "http"};
     const char *suffix = flag_get(&c->flags, "discovery-srv-name")->text;
     size_t n_own = urls_count((const char *const *)c->advertise_peer);
-    char **own = xcalloc(n_own + 1, sizeof(*own));
+    struct own *own = xcalloc(n_own + 1, sizeof(*own));
     struct bytes all = {0};
     struct err_ctx why[2] = {{{0}}, {{0}}};
     enum err e = own_addresses(c, own, ec);
@@ -140,9 +140,6 @@ enum err srv_cluster(struct config *c, char **cluster, struct err_ctx *ec)
     }
     if (e == OK) {
         *cluster = xstrndup((const char *)all.data, all.len);
-    }
-    for (size_t i = 0; i < n_own; i++) {
-        free(own[i]);
     }
     free(own);
     bytes_deinit(&all);

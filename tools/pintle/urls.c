@@ -10,8 +10,9 @@
 #include "api/srv/resolve.h"
 #include "base/mem.h"
 #include "base/slice.h"
-#include "base/string_list.h"
 #include "base/url.h"
+#include "base/url_socket.h"
+#include "tools/pintle/url.h"
 
 #define RETRY_MS 1000u
 
@@ -35,62 +36,77 @@ char *urls_join(const char *const *urls, const char *prefix, const char *separat
     return text;
 }
 
-/* "scheme://address:port" of a URL whose host is a name or an address in another spelling; the caller frees. NULL: it cannot be resolved now. */
-static char *resolve_once(const char *url, struct err_ctx *why)
+/* Where a URL leads. */
+struct place {
+    char *text;            /* owned; "scheme://address:port" with the host's first address, or the URL if it is not resolved */
+    struct resolved found; /* no addresses: not resolved */
+    bool paired;           /* with a place of the other list */
+};
+
+/* false: it cannot be resolved now. */
+static bool resolve_once(const char *url, struct place *out)
 {
     const char *port = NULL;
     char *name = url_host_copy(url, &port);
-    struct resolved found;
-    enum err e = resolve_wait(name, 0, 0, &found);
+    enum err e = resolve_wait(name, 0, 0, &out->found);
     free(name);
     if (e != OK) {
-        *why = found.ec;
-        return NULL;
+        return false;
     }
-    const struct host_address *a = &found.addresses[0];
-    return xasprintf(a->any.sa_family == AF_INET6 ? "%.*s[%s]:%s" : "%.*s%s:%s",
-                     (int)(url_address(url) - url), url, a->ip, port != NULL ? port : "");
+    const struct host_address *a = &out->found.addresses[0];
+    out->text = xasprintf(a->any.sa_family == AF_INET6 ? "%.*s[%s]:%s" : "%.*s%s:%s",
+                          (int)(url_address(url) - url), url, a->ip, port != NULL ? port : "");
+    return true;
 }
 
-static bool is_fixed(const char *url)
+static enum err resolve(const char *url, uint64_t deadline_ms, struct logger *log, struct place *out, struct err_ctx *ec)
 {
-    return strncmp(url, "unix", 4) == 0 || strncmp(url_address(url), "localhost:", 10) == 0;
-}
-
-static enum err resolve(const char *url, uint64_t deadline_ms, struct logger *log, char **out, struct err_ctx *ec)
-{
-    if (is_fixed(url)) {
-        *out = xstrdup(url);
+    if (url_is_socket(url) || strncmp(url_address(url), "localhost:", 10) == 0) {
+        out->text = url_clean(url, strlen(url)); /* MemberAdd keeps the spelling "unix:PATH" */
         return OK;
     }
-    for (;;) {
-        struct err_ctx why = {{0}};
-        *out = resolve_once(url, &why);
-        if (*out != NULL) {
-            return OK;
-        }
-        log_warn(log, "failed to resolve URL Host", F_STR("url", url), F_STR("retry-interval", "1s"), F_STR("error", why.text));
+    while (!resolve_once(url, out)) {
+        const char *why = out->found.ec.text;
+        log_warn(log, "failed to resolve URL Host", F_STR("url", url), F_STR("retry-interval", "1s"), F_STR("error", why));
         if (clock_now_ms(clock_real()) + RETRY_MS >= deadline_ms) {
-            return err_set(ec, ERR_INVALID, "lookup of %s: %s", url, why.text);
+            return err_set(ec, ERR_INVALID, "lookup of %s: %s", url, why);
         }
         (void)poll(NULL, 0, (int)RETRY_MS);
     }
+    return OK;
 }
 
-/* The resolved list, sorted again; in any case one to be freed. */
-static enum err resolve_all(const char *const *urls, uint64_t deadline_ms, struct logger *log, char ***out, struct err_ctx *ec)
+static bool same_text(const struct place *x, const struct place *y)
 {
-    size_t n = urls_count(urls);
-    char **list = xcalloc(n + 1, sizeof(*list));
-    enum err e = OK;
-    for (size_t i = 0; i < n && e == OK; i++) {
-        e = resolve(urls[i], deadline_ms, log, &list[i], ec);
+    return strcmp(x->text, y->text) == 0;
+}
+
+/* A host may have several addresses, and name servers vary their order. */
+static bool same_host(const struct place *x, const struct place *y)
+{
+    return resolve_same_host(&x->found, &y->found) && strncmp(x->text, y->text, strcspn(x->text, ":") + 1) == 0 &&
+           strcmp(strrchr(x->text, ':'), strrchr(y->text, ':')) == 0;
+}
+
+static void pair_up(struct place *x, struct place *y, size_t n, bool (*same)(const struct place *, const struct place *))
+{
+    for (size_t i = 0; i < n; i++) {
+        for (size_t k = 0; k < n && !x[i].paired; k++) {
+            if (!y[k].paired && same(&x[i], &y[k])) {
+                x[i].paired = y[k].paired = true;
+            }
+        }
     }
-    if (e == OK) {
-        qsort(list, n, sizeof(*list), string_list_order);
+}
+
+static const char *first_unpaired(const struct place *places, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (!places[i].paired) {
+            return places[i].text;
+        }
     }
-    *out = list;
-    return e;
+    return NULL;
 }
 
 enum err urls_compare(const char *const *a, const char *const *b, uint64_t deadline_ms, struct logger *log, struct err_ctx *ec)
@@ -111,19 +127,23 @@ enum err urls_compare(const char *const *a, const char *const *b, uint64_t deadl
     if (equal == n) {
         return OK;
     }
-    char **x = NULL;
-    char **y = NULL;
-    enum err e = resolve_all(a, deadline_ms, log, &x, ec);
+    struct place *x = xcalloc(2 * n, sizeof(*x));
+    struct place *y = x + n;
+    enum err e = OK;
+    for (size_t i = 0; i < 2 * n && e == OK; i++) {
+        e = resolve(i < n ? a[i] : b[i - n], deadline_ms, log, &x[i], ec);
+    }
     if (e == OK) {
-        e = resolve_all(b, deadline_ms, log, &y, ec);
+        pair_up(x, y, n, same_text);
+        pair_up(x, y, n, same_host);
     }
-    for (size_t i = 0; i < n && e == OK; i++) {
-        if (strcmp(x[i], y[i]) != 0) {
-            e = err_set(ec, ERR_INVALID, "resolved urls: \"%s\" != \"%s\"", x[i], y[i]);
-        }
+    if (e == OK && first_unpaired(x, n) != NULL) {
+        e = err_set(ec, ERR_INVALID, "resolved urls: \"%s\" != \"%s\"", first_unpaired(x, n), first_unpaired(y, n));
     }
-    string_list_free(x);
-    string_list_free(y);
+    for (size_t i = 0; i < 2 * n; i++) {
+        free(x[i].text);
+    }
+    free(x);
     return e;
 }
 

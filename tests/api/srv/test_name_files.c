@@ -126,12 +126,34 @@ static void the_hosts_file_gives_every_address_of_a_name(void **state)
     }
 }
 
+static void the_hosts_file_gives_every_name_of_an_address(void **state)
+{
+    (void)state;
+    static const char hosts[] = "192.0.2.1 a b # old\r\n192.0.2.10 other\n#192.0.2.1 off\n"
+                                "2001:DB8:0::1 six\nfe80::1%eth0 link\n192.0.2.1\tc.test";
+    static const struct {
+        const char *address, *names;
+    } rows[] = {
+        {"192.0.2.1", "a b c.test"}, {"2001:db8::1", "six"}, {"fe80::1", "link"},
+        {"192.0.2.2", ""},           {"nonsense", ""},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct bytes found = {0};
+        hosts_add_names(slice_str(hosts), rows[i].address, &found);
+        for (size_t k = 0; k < found.len; k++) {
+            found.data[k] = found.data[k] == '\0' ? ' ' : found.data[k];
+        }
+        expect_words(rows[i].address, &found, rows[i].names);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_are_searched_in_the_order_of_go),
         cmocka_unit_test(servers_and_options_have_defaults_and_limits),
         cmocka_unit_test(the_hosts_file_gives_every_address_of_a_name),
+        cmocka_unit_test(the_hosts_file_gives_every_name_of_an_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
