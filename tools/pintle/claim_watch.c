@@ -1,6 +1,7 @@
 /* claim_watch.c - see claim_watch.h. */
 #include "tools/pintle/claim_watch.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -101,7 +102,7 @@ struct claim_watch *claim_watch_start(struct server *s)
     w->server = s;
     w->stop_fd = eventfd(0, EFD_CLOEXEC);
     if (w->stop_fd < 0) {
-        server_die(s, ERR_LIMIT, "too many open files");
+        server_die(s, ERR_LIMIT, xasprintf("eventfd: %s", strerror(errno)));
     }
     int rc = pthread_create(&w->thread, NULL, watch_main, w);
     ASSERT(rc == 0);

@@ -51,7 +51,8 @@ struct heal *heal_create(struct server *s, void (*serve)(struct server *s))
     h->scrub_bytes_per_s = flag_get(&s->config.flags, "scrub-bytes-per-second")->u;
     h->dir = open(s->config.snap_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (h->dir < 0) {
-        server_die(s, err_from_errno(errno), "cannot open the store's directory");
+        enum err e = err_from_errno(errno);
+        server_die(s, e, xasprintf("open %s: %s", s->config.snap_dir, strerror(errno)));
     }
     pthread_mutex_init(&h->lock, NULL);
     pthread_cond_init(&h->changed, NULL);

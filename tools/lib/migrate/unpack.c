@@ -1,6 +1,7 @@
 /* unpack.c - see unpack.h. */
 #include "tools/lib/migrate/unpack.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 #include <zstd.h>
@@ -56,8 +57,10 @@ static enum err unpack(FILE *from, FILE *to, const char *to_path, struct err_ctx
     for (size_t n; e == OK && (n = fread(u->packed, 1, sizeof(u->packed), from)) > 0;) {
         e = unpack_piece(u, n, ec);
     }
-    if (e == OK && (ferror(from) || u->frame_rest != 0)) {
-        e = err_set(ec, ERR_CORRUPT, ferror(from) ? "it cannot be read" : "it is truncated");
+    if (e == OK && ferror(from)) {
+        e = err_set(ec, ERR_CORRUPT, "it cannot be read: %s", strerror(errno));
+    } else if (e == OK && u->frame_rest != 0) {
+        e = err_set(ec, ERR_CORRUPT, "it is truncated");
     }
     ZSTD_freeDCtx(u->zstd);
     free(u);
