@@ -318,7 +318,7 @@ static void tell_rejected(struct sock *s, const char *reason)
     remote_address(s, address, &port);
     bool v6 = strchr(address, ':') != NULL;
     (void)snprintf(remote, sizeof(remote), v6 ? "[%s]:%u" : "%s:%u", s->is_unix ? "@" : address, port);
-    struct tls_sans sans = {.addresses = {NULL}};
+    struct tls_sans sans = {0};
     if (tls_session_peer(t->session) != NULL) {
         tls_sans_read(tls_session_peer(t->session), &sans);
     }

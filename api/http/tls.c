@@ -1,6 +1,7 @@
 /* tls.c - files in, contexts out.
  *
- * A context is built from all files at once and never changes; a changed file means a new one. Connections that are there keep theirs. A file that
+ * A context is built from certificate, key and authorities at once and never changes; a changed file means a new one. Connections that are there
+ * keep theirs. The revocation list is read by itself, so that a renewal that is half done holds up no revocation. A file that
  * was written so lately that another write could leave the same times counts as changed until it has settled.
  */
 #include "api/http/tls.h"
@@ -18,6 +19,7 @@
 #include "base/mem.h"
 
 #define FILES 4u
+#define LIST_FILE 3u /* the others make the context */
 #define SETTLE_NS 20000000ll /* coarser than any file system's clock here */
 
 struct stamp {
@@ -29,13 +31,19 @@ struct stamp {
     struct timespec mtime, ctime;
 };
 
+/* What is known of the files of the context, or of the list. */
+struct part {
+    bool due;           /* read them at the next handshake, changed or not */
+    struct err_ctx told; /* the failure that the log has; empty after a success */
+};
+
 struct tls {
     struct tls_config cfg; /* with all it points to, but for the log: owned */
     BIO_METHOD *method;
     pthread_mutex_t lock; /* guards what follows */
     struct tls_material *material;
     struct stamp stamps[FILES]; /* of the last attempt, whether it succeeded or not */
-    bool told;                  /* that it did not */
+    struct part context, list;
 };
 
 /* --- stamps --------------------------------------------------------------------------------------------- */
@@ -70,26 +78,22 @@ static bool same_stamp(const struct stamp *a, const struct stamp *b)
 }
 
 /* Look at all files, and remember what was seen. */
-static bool files_changed(struct tls *t)
+static void note_changes(struct tls *t)
 {
-    bool changed = false;
     for (unsigned i = 0; i < FILES; i++) {
         struct stamp now = stamp_of(file_at(&t->cfg, i));
-        changed = changed || !same_stamp(&t->stamps[i], &now);
+        struct part *part = i == LIST_FILE ? &t->list : &t->context;
+        part->due = part->due || !same_stamp(&t->stamps[i], &now);
         t->stamps[i] = now;
     }
-    return changed;
 }
 
 /* --- contexts --------------------------------------------------------------------------------------------- */
 
-static enum err material_load(const struct tls_config *c, struct tls_material **out, struct err_ctx *ec)
+static enum err load_context(const struct tls_config *c, SSL_CTX **out, struct err_ctx *ec)
 {
-    struct tls_material *m = xcalloc(1, sizeof(*m));
-    atomic_init(&m->refs, 1);
-    m->cfg = c;
     bool demand = c->client_auth || c->ca_file != NULL;
-    const struct tls_context_config rules = {.server = true,
+    const struct tls_context_config rules = {.server = !c->calls,
                                              .cert_file = c->cert_file,
                                              .key_file = c->key_file,
                                              .trust = demand,
@@ -97,26 +101,69 @@ static enum err material_load(const struct tls_config *c, struct tls_material **
                                              .min = c->min,
                                              .max = c->max,
                                              .ciphers = c->ciphers};
-    enum err e = tls_context_create(&rules, &m->ctx, ec);
-    if (e == OK) {
-        tls_session_rules(m->ctx, demand);
+    if ((c->cert_file == NULL) != (c->key_file == NULL) || (c->cert_file == NULL && !c->calls)) {
+        return err_set(ec, ERR_INVALID, "KeyFile and CertFile must both be present[key: %s, cert: %s]", c->key_file != NULL ? c->key_file : "",
+                       c->cert_file != NULL ? c->cert_file : "");
+    }
+    enum err e = tls_context_create(&rules, out, ec);
+    if (e == OK && !c->calls) {
+        tls_session_rules(*out, demand);
     }
     if (e == OK && c->ask_client) {
         ASSERT(!demand);
-        tls_session_rules_ask(m->ctx);
+        tls_session_rules_ask(*out);
     }
-    if (e == OK && c->crl_file != NULL) {
-        e = tls_file_check(c->crl_file, ec);
-        if (e == OK) {
-            e = tls_revoked_load(c->crl_file, &m->revoked, ec);
-        }
+    return e;
+}
+
+static enum err load_list(const struct tls_config *c, struct tls_file *out, struct err_ctx *ec)
+{
+    return c->crl_file != NULL ? tls_file_load("revocation list", c->crl_file, TLS_FILE_REVOCATIONS, out, ec) : OK;
+}
+
+static struct tls_material *material_create(const struct tls_config *c)
+{
+    struct tls_material *m = xcalloc(1, sizeof(*m));
+    atomic_init(&m->refs, 1);
+    m->cfg = c;
+    return m;
+}
+
+/* Whether the part was read. A failure that is not the content's, such as a lack of descriptors, can pass without a change of the file. */
+static bool note_outcome(struct tls *t, struct part *part, enum err e, const struct err_ctx *ec)
+{
+    part->due = e == ERR_IO;
+    if (e != OK && strcmp(part->told.text, ec->text) != 0) {
+        log_warn(t->cfg.log, t->material != NULL ? "failed to read TLS files; what was read before stays in force" : "failed to read TLS files",
+                 F_STR("error", ec->text), F_STR("cert-file", t->cfg.cert_file != NULL ? t->cfg.cert_file : ""),
+                 F_STR("key-file", t->cfg.key_file != NULL ? t->cfg.key_file : ""));
     }
-    if (e != OK) {
+    part->told = *ec;
+    return e == OK;
+}
+
+static void reload(struct tls *t)
+{
+    const struct tls_material *old = t->material;
+    struct tls_material *m = material_create(&t->cfg);
+    struct err_ctx of_context = {{0}};
+    struct err_ctx of_list = {{0}};
+    bool new_context = (t->context.due || old == NULL) && note_outcome(t, &t->context, load_context(&t->cfg, &m->ctx, &of_context), &of_context);
+    bool new_list = (t->list.due || old == NULL) && note_outcome(t, &t->list, load_list(&t->cfg, &m->revoked, &of_list), &of_list);
+    if (old != NULL ? !new_context && !new_list : !new_context || !new_list) {
         tls_material_unref(&m);
-        return e;
+        return;
     }
-    *out = m;
-    return OK;
+    if (!new_context) {
+        ASSERT(SSL_CTX_up_ref(old->ctx) == 1);
+        m->ctx = old->ctx;
+    }
+    if (!new_list && old->revoked.serials != NULL) {
+        m->revoked.serials = sk_ASN1_INTEGER_deep_copy(old->revoked.serials, ASN1_INTEGER_dup, ASN1_INTEGER_free);
+        ASSERT(m->revoked.serials != NULL);
+    }
+    tls_material_unref(&t->material);
+    t->material = m;
 }
 
 void tls_material_unref(struct tls_material **mp)
@@ -127,28 +174,21 @@ void tls_material_unref(struct tls_material **mp)
         return;
     }
     SSL_CTX_free(m->ctx);
-    tls_revoked_deinit(&m->revoked);
+    tls_file_deinit(&m->revoked);
     free(m);
 }
 
 struct tls_material *tls_material_get(struct tls *t)
 {
     (void)pthread_mutex_lock(&t->lock);
-    if (files_changed(t)) {
-        struct tls_material *m = NULL;
-        struct err_ctx ec = {{0}};
-        if (material_load(&t->cfg, &m, &ec) == OK) {
-            tls_material_unref(&t->material);
-            t->material = m;
-            t->told = false;
-        } else if (!t->told) {
-            t->told = true;
-            log_warn(t->cfg.log, "failed to read TLS files; what was read before stays in force", F_STR("error", ec.text),
-                     F_STR("cert-file", t->cfg.cert_file), F_STR("key-file", t->cfg.key_file));
-        }
+    note_changes(t);
+    if (t->context.due || t->list.due || t->material == NULL) {
+        reload(t);
     }
     struct tls_material *m = t->material;
-    (void)atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
+    if (m != NULL) {
+        (void)atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
+    }
     (void)pthread_mutex_unlock(&t->lock);
     return m;
 }
@@ -216,13 +256,13 @@ enum err tls_create(const struct tls_config *cfg, struct tls **out, struct err_c
     ASSERT(pthread_mutex_init(&t->lock, NULL) == 0);
     t->method = make_method();
     enum err e = OK;
-    if (t->cfg.cert_file == NULL || t->cfg.key_file == NULL) {
-        e = err_set(ec, ERR_INVALID, "KeyFile and CertFile must both be present[key: %s, cert: %s]", t->cfg.key_file != NULL ? t->cfg.key_file : "",
-                    t->cfg.cert_file != NULL ? t->cfg.cert_file : "");
-    }
-    if (e == OK) {
-        (void)files_changed(t);
-        e = material_load(&t->cfg, &t->material, ec);
+    ASSERT(cfg->calls || !cfg->lazy);
+    if (!cfg->lazy) {
+        note_changes(t);
+        t->context.due = t->list.due = false;
+        t->material = material_create(&t->cfg);
+        e = load_context(&t->cfg, &t->material->ctx, ec);
+        e = e != OK ? e : load_list(&t->cfg, &t->material->revoked, ec);
     }
     if (e != OK) {
         tls_destroy(&t);

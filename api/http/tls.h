@@ -1,6 +1,6 @@
 /* tls.h - what a listener's TLS is made of: certificates, authorities, revocations, rules.
  *
- * What        A struct tls names files and rules. Each handshake looks whether a file has changed and then reads all of them anew; what cannot be
+ * What        A struct tls names files and rules. Each handshake looks whether a file has changed and then reads it anew; what cannot be
  *             read leaves what was read before in force, and the log says so.
  * Callers     tools/pintle makes them; api/http serves with them.
  * Thread      create and destroy on any; the rest from any loop at once.
@@ -31,6 +31,8 @@ struct tls_config {
     const char *const *allowed_names; /* common names, or ... */
     const char *const *allowed_hosts; /* ... hosts, one of which the client's certificate has to be for */
     bool check_address; /* a client's certificate that names addresses has to name the one it comes from */
+    bool calls; /* for connections to others (api/peer/secure.h), which need no certificate of our own */
+    bool lazy;  /* with `calls`: the first handshake reads the files, not tls_create */
     struct logger *log; /* may be NULL */
     const char *rejected; /* what the log says of a connection that is turned away */
 };

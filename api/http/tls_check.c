@@ -1,7 +1,6 @@
 /* tls_check.c - the rules about certificates that stand beside the chain of signatures. */
 #include <arpa/inet.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,54 +9,17 @@
 
 #include "api/http/tls_internal.h"
 #include "base/mem.h"
+#include "base/string_list.h"
+
+#define LISTED_BYTES 100u /* of the names in a reason; further ones are counted, so that its end is not cut off */
 
 /* --- revocation --------------------------------------------------------------------------------------- */
 
-static int compare_serials(const void *a, const void *b)
+static bool is_revoked(const struct tls_material *m, X509 *cert, char reason[TLS_REASON_BYTES])
 {
-    return ASN1_INTEGER_cmp(*(const ASN1_INTEGER *const *)a, *(const ASN1_INTEGER *const *)b);
-}
-
-enum err tls_revoked_load(const char *file, struct tls_revoked *out, struct err_ctx *ec)
-{
-    *out = (struct tls_revoked){0};
-    BIO *b = BIO_new_file(file, "r");
-    if (b == NULL) {
-        ERR_clear_error();
-        return err_set(ec, ERR_IO, "open %s: no such file, or not to be read", file);
-    }
-    X509_CRL *crl = d2i_X509_CRL_bio(b, NULL);
-    if (crl == NULL) {
-        (void)BIO_reset(b);
-        crl = PEM_read_bio_X509_CRL(b, NULL, NULL, NULL);
-    }
-    BIO_free(b);
-    ERR_clear_error();
-    if (crl == NULL) {
-        return err_set(ec, ERR_INVALID, "%s: no certificate revocation list", file);
-    }
-    STACK_OF(X509_REVOKED) *list = X509_CRL_get_REVOKED(crl);
-    int n = list == NULL ? 0 : sk_X509_REVOKED_num(list);
-    out->crl = crl;
-    out->serials = xcalloc((size_t)n + 1, sizeof(*out->serials));
-    for (int i = 0; i < n; i++) {
-        out->serials[out->n++] = X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(list, i));
-    }
-    qsort(out->serials, out->n, sizeof(*out->serials), compare_serials);
-    return OK;
-}
-
-void tls_revoked_deinit(struct tls_revoked *r)
-{
-    X509_CRL_free(r->crl);
-    free(r->serials);
-    *r = (struct tls_revoked){0};
-}
-
-bool tls_is_revoked(const struct tls_revoked *r, X509 *cert, char reason[TLS_REASON_BYTES])
-{
-    const ASN1_INTEGER *serial = X509_get0_serialNumber(cert);
-    if (r->n == 0 || bsearch(&serial, r->serials, r->n, sizeof(*r->serials), compare_serials) == NULL) {
+    ASN1_INTEGER *serial = X509_get_serialNumber(cert);
+    /* The list is sorted already, so threads may search it at once. */
+    if (m->revoked.serials == NULL || sk_ASN1_INTEGER_find(m->revoked.serials, serial) < 0) {
         return false;
     }
     char hex[64] = "";
@@ -66,6 +28,16 @@ bool tls_is_revoked(const struct tls_revoked *r, X509 *cert, char reason[TLS_REA
     }
     (void)snprintf(reason, TLS_REASON_BYTES, "transport: certificate serial %s revoked", hex);
     return true;
+}
+
+bool tls_presents_revoked(const struct tls_material *m, X509_STORE_CTX *x, char reason[TLS_REASON_BYTES])
+{
+    STACK_OF(X509) *presented = X509_STORE_CTX_get0_untrusted(x);
+    bool revoked = is_revoked(m, X509_STORE_CTX_get0_cert(x), reason);
+    for (int i = 0; !revoked && i < sk_X509_num(presented); i++) {
+        revoked = is_revoked(m, sk_X509_value(presented, i), reason);
+    }
+    return revoked;
 }
 
 /* --- names -------------------------------------------------------------------------------------------- */
@@ -138,17 +110,18 @@ static char *address_text(const ASN1_OCTET_STRING *ip)
 
 void tls_sans_read(X509 *cert, struct tls_sans *out)
 {
-    memset(out, 0, sizeof(*out));
     GENERAL_NAMES *list = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
     int n = list == NULL ? 0 : sk_GENERAL_NAME_num(list);
+    out->addresses = xcalloc((size_t)n + 1, sizeof(*out->addresses));
+    out->names = xcalloc((size_t)n + 1, sizeof(*out->names));
     size_t n_addresses = 0;
     size_t n_names = 0;
     for (int i = 0; i < n; i++) {
         const GENERAL_NAME *g = sk_GENERAL_NAME_value(list, i);
-        if (g->type == GEN_IPADD && n_addresses < TLS_SANS_MAX) {
+        if (g->type == GEN_IPADD) {
             out->addresses[n_addresses] = address_text(g->d.iPAddress);
             n_addresses += out->addresses[n_addresses] != NULL ? 1u : 0u;
-        } else if (g->type == GEN_DNS && n_names < TLS_SANS_MAX) {
+        } else if (g->type == GEN_DNS) {
             const ASN1_IA5STRING *s = g->d.dNSName;
             if (memchr(s->data, 0, (size_t)s->length) == NULL) {
                 out->names[n_names++] = xstrndup((const char *)s->data, (size_t)s->length);
@@ -161,10 +134,8 @@ void tls_sans_read(X509 *cert, struct tls_sans *out)
 
 void tls_sans_deinit(struct tls_sans *s)
 {
-    for (size_t i = 0; i < TLS_SANS_MAX; i++) {
-        free(s->addresses[i]);
-        free(s->names[i]);
-    }
+    string_list_free(s->addresses);
+    string_list_free(s->names);
     memset(s, 0, sizeof(*s));
 }
 
@@ -186,13 +157,27 @@ bool tls_names_cover(char *const *names, const char *host)
     return false;
 }
 
+static void add_list(struct bytes *b, char *const *list, const char *separator, const char *quote)
+{
+    size_t start = b->len;
+    size_t n_left = 0;
+    for (size_t i = 0; list[i] != NULL; i++) {
+        if (b->len - start < LISTED_BYTES) {
+            bytes_printf(b, "%s%s%s%s", i > 0 ? separator : "", quote, list[i], quote);
+        } else {
+            n_left++;
+        }
+    }
+    if (n_left > 0) {
+        bytes_printf(b, " and %zu more", n_left);
+    }
+}
+
 void tls_place_reason(const struct tls_sans *s, const char *address, const char *why, char reason[TLS_REASON_BYTES])
 {
     struct bytes b = {0};
     bytes_printf(&b, "tls: \"%s\" does not match any of DNSNames [", address);
-    for (size_t i = 0; s->names[i] != NULL; i++) {
-        bytes_printf(&b, "%s\"%s\"", i > 0 ? " " : "", s->names[i]);
-    }
+    add_list(&b, s->names, " ", "\"");
     bytes_printf(&b, "]%s%s%s", why[0] != '\0' ? " (" : "", why, why[0] != '\0' ? ")" : "");
     (void)snprintf(reason, TLS_REASON_BYTES, "%.*s", (int)b.len, (const char *)b.data);
     bytes_deinit(&b);
@@ -220,9 +205,7 @@ enum tls_place tls_place_of(const struct tls_sans *s, const char *address, char 
         return TLS_PLACE_ASK;
     }
     struct bytes b = {0};
-    for (size_t i = 0; s->addresses[i] != NULL; i++) {
-        bytes_printf(&b, "%s%s", i > 0 ? ", " : "", s->addresses[i]);
-    }
+    add_list(&b, s->addresses, ", ", "");
     (void)snprintf(reason, TLS_REASON_BYTES, "x509: certificate is valid for %.*s, not %s", (int)b.len, (const char *)b.data, address);
     bytes_deinit(&b);
     return TLS_PLACE_WRONG;

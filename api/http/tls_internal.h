@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "api/http/tls.h"
+#include "api/tls/file.h"
 #include "base/slice.h"
 
 #define TLS_RECORD_BYTES 16384u
@@ -21,43 +22,32 @@
 #define TLS_SILENT_BYTES_MAX                                                                       \
     (192u * 1024u) /* of records without a byte for us, as in a handshake (a hello and a chain at their largest) or a flood of \
                       key updates: broken */
-#define TLS_SANS_MAX 32u            /* addresses and names of one certificate that are looked at */
 #define TLS_ADDRESS_BYTES 64u
-
-/* Serial numbers, sorted; NULL: none are refused. */
-struct tls_revoked {
-    X509_CRL *crl; /* owned */
-    const ASN1_INTEGER **serials;
-    size_t n;
-};
 
 /* What the files held at one time. Immutable; the last to let go frees it. */
 struct tls_material {
     _Atomic unsigned refs;
     SSL_CTX *ctx;
-    struct tls_revoked revoked;
+    struct tls_file revoked; /* no serials: there is no list */
     const struct tls_config *cfg; /* the struct tls's */
 };
 
-/* The newest; takes a reference. */
+/* The newest; takes a reference. NULL: `lazy`, and the files have never been usable. */
 struct tls_material *tls_material_get(struct tls *t);
 void tls_material_unref(struct tls_material **m);
 const struct tls_config *tls_config_of(const struct tls *t);
 const BIO_METHOD *tls_bio_method(const struct tls *t);
 
 /* --- tls_check.c: pure */
-MUST_CHECK enum err tls_revoked_load(const char *file, struct tls_revoked *out, struct err_ctx *ec);
-void tls_revoked_deinit(struct tls_revoked *r);
-/* Is it among them? The reason says which. */
-bool tls_is_revoked(const struct tls_revoked *r, X509 *cert, char reason[TLS_REASON_BYTES]);
+/* Is a certificate that the other side has sent revoked? The reason says which. */
+bool tls_presents_revoked(const struct tls_material *m, X509_STORE_CTX *x, char reason[TLS_REASON_BYTES]);
 /* The last common name, if it is text without NULs. The caller frees; NULL: none. */
 char *tls_common_name(X509 *cert);
 bool tls_is_allowed(const struct tls_config *cfg, X509 *cert);
 
 /* What a certificate says about where its owner is. */
 struct tls_sans {
-    char *addresses[TLS_SANS_MAX + 1]; /* NULL-terminated */
-    char *names[TLS_SANS_MAX + 1];
+    char **addresses, **names; /* owned, NULL-terminated; only the size of a handshake bounds them */
 };
 void tls_sans_read(X509 *cert, struct tls_sans *out);
 void tls_sans_deinit(struct tls_sans *s);

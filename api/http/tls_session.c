@@ -88,12 +88,7 @@ static int verify(X509_STORE_CTX *sc, void *arg)
         return 0;
     }
     X509 *leaf = X509_STORE_CTX_get0_cert(sc);
-    STACK_OF(X509) *presented = X509_STORE_CTX_get0_untrusted(sc);
-    bool revoked = tls_is_revoked(&s->material->revoked, leaf, reason);
-    for (int i = 0; !revoked && i < sk_X509_num(presented); i++) {
-        revoked = tls_is_revoked(&s->material->revoked, sk_X509_value(presented, i), reason);
-    }
-    if (revoked) {
+    if (tls_presents_revoked(s->material, sc, reason)) {
         set_reason(s, reason);
         X509_STORE_CTX_set_error(sc, X509_V_ERR_CERT_REVOKED);
         return 0;

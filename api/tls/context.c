@@ -5,16 +5,12 @@
 #include <openssl/x509.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
+#include "api/tls/file.h"
 #include "base/assert.h"
 
 #define PEER_CHAIN_BYTES 65536u /* of certificates that a peer presents: handshake failure */
-
-/* As Go: no exchange without forward secrecy. */
-static const char usual_ciphers[] = "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384:ECDHE-RSA-AES256-GCM-SHA384:"
-                                    "ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305:ECDHE-ECDSA-AES128-SHA:ECDHE-RSA-AES128-SHA:"
-                                    "ECDHE-ECDSA-AES256-SHA:ECDHE-RSA-AES256-SHA";
+#define AUTHORITY_NAMES_BYTES 60000 /* named to clients; TLS has room for 65,535. Over: none is named */
 
 static enum err ssl_failed(struct err_ctx *ec, const char *what, const char *file)
 {
@@ -25,41 +21,44 @@ static enum err ssl_failed(struct err_ctx *ec, const char *what, const char *fil
     return e;
 }
 
-/* A key that needs a password cannot be used: nobody is there to be asked. */
-static int no_password(char *buf, int size, int writing, void *arg)
+static enum err use_chain(SSL_CTX *ctx, STACK_OF(X509) *chain, const char *file, struct err_ctx *ec)
 {
-    (void)buf;
-    (void)size;
-    (void)writing;
-    (void)arg;
-    return 0;
-}
-
-enum err tls_file_check(const char *file, struct err_ctx *ec)
-{
-    struct stat st;
-    if (stat(file, &st) != 0) {
-        return err_set(ec, ERR_IO, "open %s: no such file or directory", file);
+    bool used = SSL_CTX_use_certificate(ctx, sk_X509_value(chain, 0)) == 1;
+    for (int i = 1; used && i < sk_X509_num(chain); i++) {
+        used = SSL_CTX_add1_chain_cert(ctx, sk_X509_value(chain, i)) == 1;
     }
-    return st.st_size > (off_t)TLS_FILE_BYTES_MAX ? err_set(ec, ERR_LIMIT, "%s: longer than %u bytes", file, TLS_FILE_BYTES_MAX) : OK;
+    return used ? OK : ssl_failed(ec, "certificate", file);
 }
 
 static enum err load_pair(SSL_CTX *ctx, const struct tls_context_config *c, struct err_ctx *ec)
 {
-    enum err e = tls_file_check(c->cert_file, ec);
-    if (e == OK) {
-        e = tls_file_check(c->key_file, ec);
+    struct tls_file chain = {0};
+    struct tls_file key = {0};
+    enum err e = tls_file_load("certificate", c->cert_file, TLS_FILE_CERTIFICATES, &chain, ec);
+    e = e != OK ? e : tls_file_load("private key", c->key_file, TLS_FILE_KEY, &key, ec);
+    e = e != OK ? e : use_chain(ctx, chain.certificates, c->cert_file, ec);
+    if (e == OK && X509_check_private_key(sk_X509_value(chain.certificates, 0), key.key) != 1) {
+        ERR_clear_error();
+        e = err_set(ec, ERR_INVALID, "private key %s: does not match the first certificate in %s", c->key_file, c->cert_file);
     }
-    if (e != OK) {
-        return e;
+    if (e == OK && SSL_CTX_use_PrivateKey(ctx, key.key) != 1) {
+        e = ssl_failed(ec, "private key", c->key_file);
     }
-    if (SSL_CTX_use_certificate_chain_file(ctx, c->cert_file) != 1) {
-        return ssl_failed(ec, "certificate", c->cert_file);
+    tls_file_deinit(&chain);
+    tls_file_deinit(&key);
+    return e;
+}
+
+/* The names only help a client to choose its certificate. */
+static void name_authorities(SSL_CTX *ctx, STACK_OF(X509) *authorities)
+{
+    long bytes = 0;
+    for (int i = 0; i < sk_X509_num(authorities); i++) {
+        bytes += 2 + i2d_X509_NAME(X509_get_subject_name(sk_X509_value(authorities, i)), NULL);
     }
-    if (SSL_CTX_use_PrivateKey_file(ctx, c->key_file, SSL_FILETYPE_PEM) != 1 || SSL_CTX_check_private_key(ctx) != 1) {
-        return ssl_failed(ec, "private key", c->key_file);
+    for (int i = 0; bytes <= AUTHORITY_NAMES_BYTES && i < sk_X509_num(authorities); i++) {
+        ASSERT(SSL_CTX_add_client_CA(ctx, sk_X509_value(authorities, i)) == 1);
     }
-    return OK;
 }
 
 static enum err load_authorities(SSL_CTX *ctx, const struct tls_context_config *c, struct err_ctx *ec)
@@ -67,21 +66,18 @@ static enum err load_authorities(SSL_CTX *ctx, const struct tls_context_config *
     if (c->ca_file == NULL) {
         return SSL_CTX_set_default_verify_paths(ctx) == 1 ? OK : ssl_failed(ec, "authorities of", "the system");
     }
-    enum err e = tls_file_check(c->ca_file, ec);
-    if (e != OK) {
-        return e;
-    }
-    if (SSL_CTX_load_verify_file(ctx, c->ca_file) != 1) {
-        return ssl_failed(ec, "authorities in", c->ca_file);
-    }
-    if (c->server) {
-        STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(c->ca_file);
-        if (names == NULL) {
-            return ssl_failed(ec, "authorities in", c->ca_file);
+    struct tls_file file = {0};
+    enum err e = tls_file_load("authorities in", c->ca_file, TLS_FILE_CERTIFICATES, &file, ec);
+    for (int i = 0; e == OK && i < sk_X509_num(file.certificates); i++) {
+        if (X509_STORE_add_cert(SSL_CTX_get_cert_store(ctx), sk_X509_value(file.certificates, i)) != 1) {
+            e = ssl_failed(ec, "authorities in", c->ca_file);
         }
-        SSL_CTX_set_client_CA_list(ctx, names);
     }
-    return OK;
+    if (e == OK && c->server) {
+        name_authorities(ctx, file.certificates);
+    }
+    tls_file_deinit(&file);
+    return e;
 }
 
 static void set_rules(SSL_CTX *ctx, const struct tls_context_config *c)
@@ -98,7 +94,6 @@ static void set_rules(SSL_CTX *ctx, const struct tls_context_config *c)
     (void)SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE);
     (void)SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_max_cert_list(ctx, (long)PEER_CHAIN_BYTES);
-    SSL_CTX_set_default_passwd_cb(ctx, no_password);
     (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
 }
 
@@ -107,7 +102,7 @@ enum err tls_context_create(const struct tls_context_config *c, SSL_CTX **out, s
     SSL_CTX *ctx = SSL_CTX_new(c->server ? TLS_server_method() : TLS_client_method());
     ASSERT(ctx != NULL);
     set_rules(ctx, c);
-    const char *ciphers = c->ciphers != NULL ? c->ciphers : usual_ciphers;
+    const char *ciphers = c->ciphers != NULL ? c->ciphers : TLS_USUAL_CIPHERS;
     enum err e = SSL_CTX_set_cipher_list(ctx, ciphers) == 1 ? OK : ssl_failed(ec, "cipher suites", ciphers);
     if (e == OK && c->cert_file != NULL) {
         e = load_pair(ctx, c, ec);

@@ -13,7 +13,11 @@
 
 #include "base/err.h"
 
-#define TLS_FILE_BYTES_MAX (16u << 20) /* of one file; a longer one is not read */
+/* Of TLS 1.2. As Go: no exchange without forward secrecy. */
+#define TLS_USUAL_CIPHERS                                                                                                  \
+    "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384:ECDHE-RSA-AES256-GCM-SHA384:" \
+    "ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305:ECDHE-ECDSA-AES128-SHA:ECDHE-RSA-AES128-SHA:"               \
+    "ECDHE-ECDSA-AES256-SHA:ECDHE-RSA-AES256-SHA"
 
 enum tls_version { TLS_ANY, TLS_1_2, TLS_1_3 };
 
@@ -28,8 +32,6 @@ struct tls_context_config {
 
 /* Everything is read once. Errors: ERR_INVALID, ERR_IO, ERR_LIMIT. */
 MUST_CHECK enum err tls_context_create(const struct tls_context_config *c, SSL_CTX **out, struct err_ctx *ec);
-/* The file is there and not too long. Errors: ERR_IO, ERR_LIMIT. */
-MUST_CHECK enum err tls_file_check(const char *file, struct err_ctx *ec);
 /* What went wrong in a handshake or after it, as OpenSSL's queue of errors has it, in the words that Go has for what happens often. */
 void tls_reason(char *out, size_t n);
 

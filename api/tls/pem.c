@@ -7,9 +7,6 @@
 
 #include "base/assert.h"
 
-/* Without a password argument OpenSSL would ask for one on the terminal. */
-#define NO_PASSWORD ((void *)"")
-
 static BIO *open_text(struct slice pem)
 {
     bool usable = pem.len > 0 && pem.len <= INT_MAX;
@@ -30,7 +27,7 @@ static struct slice close_text(BIO *bio, struct slice pem)
 X509 *tls_pem_next_certificate(struct slice *pem)
 {
     BIO *bio = open_text(*pem);
-    X509 *certificate = PEM_read_bio_X509(bio, NULL, NULL, NO_PASSWORD);
+    X509 *certificate = PEM_read_bio_X509(bio, NULL, NULL, TLS_NO_PASSWORD);
     *pem = close_text(bio, *pem);
     return certificate;
 }
@@ -43,7 +40,7 @@ X509 *tls_pem_certificate(struct slice pem)
 X509_REQ *tls_pem_request(struct slice pem)
 {
     BIO *bio = open_text(pem);
-    X509_REQ *request = PEM_read_bio_X509_REQ(bio, NULL, NULL, NO_PASSWORD);
+    X509_REQ *request = PEM_read_bio_X509_REQ(bio, NULL, NULL, TLS_NO_PASSWORD);
     close_text(bio, pem);
     return request;
 }
@@ -51,7 +48,7 @@ X509_REQ *tls_pem_request(struct slice pem)
 EVP_PKEY *tls_pem_private_key(struct slice pem)
 {
     BIO *bio = open_text(pem);
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, NULL, NO_PASSWORD);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, NULL, TLS_NO_PASSWORD);
     close_text(bio, pem);
     return key;
 }
@@ -59,7 +56,7 @@ EVP_PKEY *tls_pem_private_key(struct slice pem)
 EVP_PKEY *tls_pem_public_key(struct slice pem)
 {
     BIO *bio = open_text(pem);
-    EVP_PKEY *key = PEM_read_bio_PUBKEY(bio, NULL, NULL, NO_PASSWORD);
+    EVP_PKEY *key = PEM_read_bio_PUBKEY(bio, NULL, NULL, TLS_NO_PASSWORD);
     X509 *certificate = key == NULL ? tls_pem_certificate(pem) : NULL;
     key = certificate != NULL ? X509_get_pubkey(certificate) : key;
     X509_free(certificate);

@@ -14,6 +14,8 @@
 #include "base/text.h"
 
 #define TLS_NO_ROOTS "unable to load root certificates: unable to parse bytes as PEM block"
+/* For OpenSSL's readers, which without a password would ask for one on the terminal. */
+#define TLS_NO_PASSWORD ((void *)"")
 
 /* The first of its type, which the caller frees; NULL when there is none. */
 X509 *tls_pem_certificate(struct slice pem);

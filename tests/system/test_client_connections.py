@@ -125,7 +125,7 @@ class Pipes(Case):
         self.assertIn("/dev/stdin", said)
         self.assertEqual(
             self.shell("--cacert /dev/zero get k"),
-            (128, "Error: read /dev/zero: longer than 16777216 bytes\n"),
+            (128, "Error: read /dev/zero: more than 16777216 bytes\n"),
         )
 
     def test_mirror_and_proxy_reconnect(self):

@@ -11,16 +11,16 @@
 #include <unistd.h>
 
 #include "api/http/server.h"
+#include "api/http/tls_internal.h"
 #include "api/proxy/proxy.h"
-#include "api/tls/pem.h"
+#include "api/tls/file.h"
 #include "base/assert.h"
 #include "base/clock.h"
 #include "base/log_queue.h"
 #include "base/mem.h"
 #include "base/process.h"
-#include "base/reread.h"
 #include "base/url.h"
-#include "base/vfs.h"
+#include "base/url_socket.h"
 #include "tools/pintle/grpc_proxy_flags.h"
 #include "tools/pintle/grpc_proxy_http.h"
 #include "tools/pintle/sd_notify.h"
@@ -41,7 +41,6 @@ struct grpc_proxy {
     struct loop *loop;
     struct tls *tls; /* NULL: plain */
     struct client_options upstream;
-    struct reread pipes;
     struct srv_endpoints found;
     const char *const *endpoints; /* NULL-terminated; of `found` or `o` */
     size_t n_endpoints;
@@ -115,18 +114,14 @@ static void check(const struct proxy_options *o)
 /* A certificate with a name would make every client of ours that user. */
 static void check_nameless(const char *file)
 {
-    struct bytes pem = {0};
-    enum err e = vfs_read_file(vfs_real(), file, TEXT_FILE_BYTES_MAX, &pem, NULL);
-    X509 *cert = e == OK ? tls_pem_certificate(bytes_slice(&pem)) : NULL;
-    bytes_deinit(&pem);
-    if (cert == NULL) {
-        (void)fprintf(stderr, "%s holds no certificate that can be read\n", file);
-        exit(1);
+    struct tls_file chain = {0};
+    struct err_ctx ec = {{0}};
+    if (tls_file_load("certificate", file, TLS_FILE_CERTIFICATES, &chain, &ec) != OK) {
+        die(ec.text);
     }
-    char name[256] = "";
-    (void)X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName, name, sizeof(name));
-    X509_free(cert);
-    if (is_set(name)) {
+    char *name = tls_common_name(sk_X509_value(chain.certificates, 0));
+    tls_file_deinit(&chain);
+    if (name != NULL) {
         (void)fprintf(stderr, "cert has non empty Common Name (%s): %s\n", name, file);
         exit(1);
     }
@@ -233,7 +228,7 @@ static void listen_for_metrics(struct grpc_proxy *g)
         (void)fprintf(stderr, "cannot parse \"%s\"", url);
         exit(1);
     }
-    bool secure = strncmp(url, "https:", 6) == 0;
+    bool secure = url_is_secure(url);
     if (secure && g->tls == NULL) {
         (void)fprintf(stderr, "cannot listen on TLS for %s: KeyFile and CertFile are not presented\n", url_address(url));
         exit(1);
@@ -241,8 +236,12 @@ static void listen_for_metrics(struct grpc_proxy *g)
     const struct http_config hc = {.http = proxy_pages_handler(&g->pages), .connections_max = process_connections_max()};
     g->metrics_server = http_server_create(&hc);
     http_server_secure(g->metrics_server, secure ? g->tls : NULL, !secure);
-    split(url_address(url), &host, &port);
-    if (http_server_bind(g->metrics_server, host, port, &ec) != OK) {
+    if (url_is_socket(url)) {
+        host = url_socket_file(url);
+    } else {
+        split(url_address(url), &host, &port);
+    }
+    if ((port == NULL ? http_server_bind_unix(g->metrics_server, host, &ec) : http_server_bind(g->metrics_server, host, port, &ec)) != OK) {
         die(ec.text);
     }
     log_info(g->log, "gRPC proxy listening for metrics", F_STR("address", url));
@@ -264,16 +263,17 @@ static const char *text_or_null(const char *text)
     return is_set(text) ? text : NULL;
 }
 
-/* The files are read for each connection, so a pipe gives way to a copy. */
-static void copy_pipes(struct grpc_proxy *g)
+/* Each connection reads the files again, on its own thread. A pipe has to be read before that, and a mistake should show at once. */
+static void try_upstream_files(const struct grpc_proxy *g)
 {
-    const char **const paths[] = {&g->o.ca, &g->o.cert, &g->o.key, &g->o.listen_ca, &g->o.listen_cert, &g->o.listen_key, &g->o.listen_crl};
+    const struct client_tls *t = &g->upstream.tls;
+    const struct tls_context_config rules = {.cert_file = t->cert_file, .key_file = t->key_file, .trust = t->ca_file != NULL, .ca_file = t->ca_file};
+    SSL_CTX *ctx = NULL;
     struct err_ctx ec = {{0}};
-    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
-        if (reread_path(&g->pipes, paths[i], TLS_FILE_BYTES_MAX, &ec) != OK) {
-            die(ec.text);
-        }
+    if (tls_context_create(&rules, &ctx, &ec) != OK) {
+        log_warn(g->log, "failed to read TLS files", F_STR("error", ec.text));
     }
+    SSL_CTX_free(ctx);
 }
 
 static void choose_upstream(struct grpc_proxy *g)
@@ -305,6 +305,7 @@ static void choose_upstream(struct grpc_proxy *g)
         char *info = xasprintf("cert = %s, key = %s, client-cert=, client-key=, trusted-ca = %s, client-cert-auth = false, crl-file = ", o->cert, o->key, o->ca);
         log_info(g->log, "gRPC proxy client TLS", F_STR("tls-info", info));
         free(info);
+        try_upstream_files(g);
     }
 }
 
@@ -427,7 +428,6 @@ int grpc_proxy_main(int argc, char **argv)
     g->metrics = metrics_create();
     log_queue_register_metrics(g->metrics);
     g->loop = loop_create(0);
-    copy_pipes(g);
     open_tls(g);
     choose_upstream(g);
     find_endpoints(g);

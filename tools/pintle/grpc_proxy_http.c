@@ -49,8 +49,8 @@ static enum err create_client(const struct proxy_pages *p, struct loop *loop,
     struct bytes pem[ARRAY_LEN(paths)] = {{0}};
     bool has_files = p->ca[0] != '\0' && p->cert[0] != '\0' && p->key[0] != '\0';
     enum err e = OK;
-    for (size_t i = 0; has_files && e == OK && i < ARRAY_LEN(paths); i++) {
-        e = vfs_read_file(vfs_real(), paths[i], PEM_BYTES_MAX, &pem[i], ec);
+    for (size_t i = 0; e == OK && i < ARRAY_LEN(paths); i++) {
+        e = paths[i][0] != '\0' ? vfs_read_file(vfs_real(), paths[i], PEM_BYTES_MAX, &pem[i], ec) : OK;
     }
     const struct fetch_config config = {.ca_pem = bytes_slice(&pem[0]),
                                         .cert_pem = bytes_slice(&pem[1]),
@@ -77,7 +77,7 @@ static void metrics_of_server(struct proxy_pages *p, struct http_exchange *x)
         fail(x, 500, "Internal server error\n");
         return;
     }
-    bool has_scheme = strncmp(p->endpoint, "http", 4) == 0;
+    bool has_scheme = strstr(p->endpoint, "://") != NULL;
     const char *scheme = has_scheme ? "" : http_exchange_is_secure(x) ? "https://" : "http://";
     char *url = xasprintf("%s%s/metrics", scheme, p->endpoint);
     struct fetch *f = xalloc(sizeof(*f));

@@ -181,14 +181,22 @@ static enum err peer_rules(const struct config *c, char **names, char **hosts, s
     return e;
 }
 
-static void fill_dial(struct config *c, const struct server_tls *t, const struct tls_config *listen, bool self)
+/* A member whose own URLs are plain may never need these files, so it starts without them. */
+static enum err open_dial(struct config *c, struct server_tls *t, const struct tls_config *listen, bool self, struct err_ctx *ec)
 {
-    const char *cert = text_of(c, "peer-client-cert-file");
-    const char *key = text_of(c, "peer-client-key-file");
+    struct tls_config tc = *listen;
+    tc.calls = true;
+    tc.lazy = !any_secure(c->listen_peer, true);
+    tc.client_auth = false;
+    if (is_set(text_of(c, "peer-client-cert-file"))) {
+        tc.cert_file = text_of(c, "peer-client-cert-file");
+        tc.key_file = text_of(c, "peer-client-key-file");
+    } else if (!is_set(tc.key_file) || !is_set(tc.cert_file)) {
+        tc.key_file = is_set(tc.cert_file) ? tc.cert_file : NULL; /* one file may hold both */
+    }
+    enum err e = tls_create(&tc, &t->dial, ec);
     c->dial = (struct peer_tls){
-        .ca_file = is_set(text_of(c, "peer-trusted-ca-file")) ? text_of(c, "peer-trusted-ca-file") : NULL,
-        .cert_file = is_set(cert) ? cert : is_set(t->peer_cert) ? t->peer_cert : NULL,
-        .key_file = is_set(key) ? key : is_set(t->peer_key) ? t->peer_key : NULL,
+        .files = t->dial,
         /* Nobody but the domain vouches for names that come from its name servers. */
         .server_name = is_set(text_of(c, "discovery-srv")) && !is_set(text_of(c, "peer-trusted-ca-file")) ? text_of(c, "discovery-srv") : NULL,
         .local_address = c->local_address,
@@ -196,9 +204,8 @@ static void fill_dial(struct config *c, const struct server_tls *t, const struct
         .min = listen->min,
         .max = listen->max,
         .insecure = self,
-        .allowed_names = (const char *const *)t->peer_names,
-        .allowed_hosts = (const char *const *)t->peer_hosts,
     };
+    return e;
 }
 
 static enum err open_peer(struct config *c, struct server_tls *t, struct tls_config *base, struct err_ctx *ec)
@@ -228,7 +235,6 @@ static enum err open_peer(struct config *c, struct server_tls *t, struct tls_con
         e = peer_rules(c, t->peer_names, t->peer_hosts, ec);
     }
     if (e == OK) {
-        fill_dial(c, t, base, self);
         warn_ignored(c, c->listen_peer, certs || self, tc.client_auth,
                      "scheme is HTTP while key and cert files are present; ignoring key and cert files",
                      "scheme is HTTP while --peer-client-cert-auth is enabled; ignoring client cert auth for this URL");
@@ -236,7 +242,7 @@ static enum err open_peer(struct config *c, struct server_tls *t, struct tls_con
     if (e == OK && any_secure(c->listen_peer, true)) {
         e = tls_create(&tc, &t->peer, ec);
     }
-    return e;
+    return e == OK ? open_dial(c, t, &tc, self, ec) : e;
 }
 
 /* --- clients ------------------------------------------------------------------------------------------------------------------- */
@@ -329,6 +335,7 @@ void server_tls_close(struct server_tls *t)
     tls_destroy(&t->client);
     tls_destroy(&t->metrics);
     tls_destroy(&t->peer);
+    tls_destroy(&t->dial);
     string_list_free(t->peer_names);
     string_list_free(t->peer_hosts);
     free(t->ciphers);

@@ -2,7 +2,6 @@
 #include "tools/pintlectl/ctl.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -124,35 +123,15 @@ static void set_tls_flags(struct ctl *ctl)
     t->insecure_skip_verify = flag_yes(&ctl->flags, "insecure-skip-tls-verify");
 }
 
-/* The file is read for each connection, so a pipe gives way to a copy. */
-static void must_read(struct ctl *ctl, const char **file)
-{
-    struct err_ctx ec = {{0}};
-    if (*file == NULL) {
-        return;
-    }
-    if (reread_path(&ctl->pipes, file, TLS_FILE_BYTES_MAX, &ec) != OK) {
-        ctl_fail(EXIT_BAD_ARGS, "%s", ec.text);
-    }
-    int fd = open(*file, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        ctl_fail(EXIT_BAD_ARGS, "open %s: %s", *file, ctl_errno(ctl->arena, errno));
-    }
-    (void)close(fd);
-}
-
 /* What makes endpoints without a scheme use TLS; its files have to be usable in any case. */
-void ctl_check_tls(struct ctl *ctl, struct client_options *o, bool insecure_transport)
+void ctl_check_tls(struct client_options *o, bool insecure_transport)
 {
-    struct client_tls *t = &o->tls;
+    const struct client_tls *t = &o->tls;
     bool any = t->cert_file != NULL || t->key_file != NULL || t->ca_file != NULL;
     if ((t->cert_file == NULL) != (t->key_file == NULL)) {
         ctl_fail(EXIT_BAD_ARGS, "KeyFile and CertFile must both be present[key: %s, cert: %s]",
                  t->key_file == NULL ? "" : t->key_file, t->cert_file == NULL ? "" : t->cert_file);
     }
-    must_read(ctl, &t->cert_file);
-    must_read(ctl, &t->key_file);
-    must_read(ctl, &t->ca_file);
     if (any) {
         SSL_CTX *trial = NULL;
         struct err_ctx ec = {{0}};
@@ -163,7 +142,6 @@ void ctl_check_tls(struct ctl *ctl, struct client_options *o, bool insecure_tran
                                              .min = t->min,
                                              .max = t->max};
         if (tls_context_create(&c, &trial, &ec) != OK) {
-            reread_name_original(&ctl->pipes, &ec);
             ctl_fail(EXIT_BAD_ARGS, "%s", ec.text);
         }
         SSL_CTX_free(trial);
@@ -265,7 +243,7 @@ void ctl_configure(struct ctl *ctl)
      * are asked when the domain has none. */
     bool secure_discovery = !flag_yes(&ctl->flags, "insecure-discovery") &&
                             *flag_text(&ctl->flags, "discovery-srv") != '\0';
-    ctl_check_tls(ctl, &ctl->options.client,
+    ctl_check_tls(&ctl->options.client,
                   flag_yes(&ctl->flags, "insecure-transport") && !secure_discovery);
 }
 

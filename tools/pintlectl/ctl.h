@@ -10,7 +10,6 @@
 #define TOOLS_PINTLECTL_CTL_H
 
 #include "base/assert.h"
-#include "base/reread.h"
 #include "base/slice.h"
 #include "tools/cli/flags.h"
 #include "tools/pintlectl/conn.h"
@@ -39,7 +38,6 @@ struct ctl {
     bool value_only;             /* simple: no keys */
     struct conn_options options; /* from ctl_configure on */
     struct conn *conn;           /* owned; from ctl_connect on */
-    struct reread pipes;         /* among the TLS files */
     bool environment_applied;
 };
 
@@ -61,7 +59,7 @@ struct conn *ctl_open(const struct conn_options *o);
 void ctl_split_user(struct ctl *ctl, const char *user, const char *password, const char *prompt,
                     struct conn_options *o);
 /* The files are usable; what makes endpoints without a scheme use TLS. */
-void ctl_check_tls(struct ctl *ctl, struct client_options *o, bool insecure_transport);
+void ctl_check_tls(struct client_options *o, bool insecure_transport);
 /* When a command that begins now has to be over. */
 deadline_ns ctl_deadline(const struct ctl *ctl);
 

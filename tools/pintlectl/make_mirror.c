@@ -58,7 +58,7 @@ static struct conn *open_destination(struct ctl *ctl)
     o.client.tls.ca_file = text_or_null(ctl, "dest-cacert");
     o.client.tls.cert_file = text_or_null(ctl, "dest-cert");
     o.client.tls.key_file = text_or_null(ctl, "dest-key");
-    ctl_check_tls(ctl, &o.client, flag_yes(&ctl->flags, "dest-insecure-transport"));
+    ctl_check_tls(&o.client, flag_yes(&ctl->flags, "dest-insecure-transport"));
     ctl_split_user(ctl, flag_text(&ctl->flags, "dest-user"),
                    flag_text(&ctl->flags, "dest-password"), "Destination Password: ", &o);
     return ctl_open(&o);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -530,6 +531,52 @@ static void test_files_that_change(void **state)
     tls_destroy(&t);
 }
 
+static bool admits(struct tls *t, const char *cert)
+{
+    struct pair p;
+    shake(&p, t, &(struct client_spec){.cert = cert}, false);
+    bool up = is_up(&p);
+    part(&p);
+    return up;
+}
+
+static void test_list_and_certificate_are_renewed_independently(void **state)
+{
+    (void)state;
+    certs_make(dir, "apart", &(struct cert_spec){.name = "server", .serial = 201}, &root, NULL);
+    certs_make(dir, "next", &(struct cert_spec){.name = "server", .serial = 202}, &root, NULL);
+    copy("none.der", "apart.der");
+    struct tls *t = open_tls(&(struct tls_config){.cert_file = "apart", .ca_file = "ca.pem", .crl_file = "apart.der"});
+    assert_true(admits(t, "revoked"));
+    copy("next.pem", "apart.pem");
+    copy("crl.der", "apart.der");
+    assert_false(admits(t, "revoked"));
+    assert_int_equal(serial_seen(t), 201);
+    copy("ca.pem", "apart.der");
+    copy("next.key", "apart.key");
+    assert_int_equal(serial_seen(t), 202);
+    assert_false(admits(t, "revoked"));
+    tls_destroy(&t);
+}
+
+static void test_a_list_is_read_again_after_a_lack_of_descriptors(void **state)
+{
+    (void)state;
+    copy("none.der", "late.der");
+    struct tls *t = open_tls(&(struct tls_config){.cert_file = "ec", .ca_file = "ca.pem", .crl_file = "late.der"});
+    copy("crl.der", "late.der");
+    (void)usleep(100000); /* a file that has just changed is read again anyway */
+    struct rlimit usual;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, usual.rlim_max}), 0);
+    struct tls_material *m = tls_material_get(t);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
+    assert_int_equal(sk_ASN1_INTEGER_num(m->revoked.serials), 0);
+    tls_material_unref(&m);
+    assert_false(admits(t, "revoked"));
+    tls_destroy(&t);
+}
+
 static void test_files_that_are_no_use(void **state)
 {
     (void)state;
@@ -538,13 +585,15 @@ static void test_files_that_are_no_use(void **state)
     } rows[] = {
         {"ec.pem", NULL, NULL, NULL, "KeyFile and CertFile must both be present[key: , cert: "},
         {"nowhere.pem", "ec.key", NULL, NULL, "no such file"},
-        {"ec.pem", "rsa.key", NULL, NULL, "private key"},
+        {"ec.pem", "rsa.key", NULL, NULL, "does not match the first certificate"},
         {"ec.key", "ec.key", NULL, NULL, "certificate "},
         {"ec.pem", "ec.key", "ec.key", NULL, "authorities in "},
         {"ec.pem", "ec.key", "nowhere.pem", NULL, "no such file"},
         {"ec.pem", "ec.key", "ca.pem", "ca.pem", "no certificate revocation list"},
         {"ec.pem", "ec.key", "ca.pem", "nowhere.der", "no such file"},
-        {"ec.pem", "locked.key", NULL, NULL, "private key"},
+        {"ec.pem", "locked.key", NULL, NULL, "the key is encrypted"},
+        {"ec.pem/below", "ec.key", NULL, NULL, "not a directory"},
+        {"ec.pem", "ec.key", "ca.pem", ".", "is a directory"},
     };
     FILE *f = fopen(path_of("locked.key"), "w");
     assert_int_equal(PEM_write_PKCS8PrivateKey(f, root.key, EVP_aes_128_cbc(), "password", 8, NULL, NULL), 1);
@@ -600,11 +649,7 @@ static void test_places(void **state)
         {{"::ffff:10.0.0.1"}, {NULL}, "10.0.0.1", TLS_PLACE_RIGHT, ""},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct tls_sans s = {.addresses = {NULL}};
-        for (size_t k = 0; k < 2; k++) {
-            s.addresses[k] = (char *)(uintptr_t)rows[i].addresses[k];
-            s.names[k] = (char *)(uintptr_t)rows[i].names[k];
-        }
+        struct tls_sans s = {(char **)(uintptr_t)rows[i].addresses, (char **)(uintptr_t)rows[i].names};
         char reason[TLS_REASON_BYTES] = "";
         assert_int_equal(tls_place_of(&s, rows[i].from, reason), rows[i].place);
         assert_string_equal(reason, rows[i].reason);
@@ -617,7 +662,7 @@ static void test_places(void **state)
     assert_false(tls_names_cover(names, "wild.example"));
     assert_false(tls_names_cover(names, "b.example"));
     assert_false(tls_names_cover(names, ""));
-    struct tls_sans s = {.names = {a, b}};
+    struct tls_sans s = {.names = names};
     char reason[TLS_REASON_BYTES];
     tls_place_reason(&s, "10.0.0.1", "", reason);
     assert_string_equal(reason, "tls: \"10.0.0.1\" does not match any of DNSNames [\"a.example\" \"*.wild.example\"]");
@@ -762,6 +807,8 @@ int main(void)
         cmocka_unit_test(test_nothing_is_resumed),
         cmocka_unit_test(test_garbage),
         cmocka_unit_test(test_files_that_change),
+        cmocka_unit_test(test_list_and_certificate_are_renewed_independently),
+        cmocka_unit_test(test_a_list_is_read_again_after_a_lack_of_descriptors),
         cmocka_unit_test(test_files_that_are_no_use),
         cmocka_unit_test(test_suites_by_name),
         cmocka_unit_test(test_places),
