@@ -22,6 +22,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "base/wire.h"
 
 #define RESUME_MS 100u /* before a broken upstream watch is opened again */
@@ -303,6 +304,18 @@ static struct watcher *part_ahead(struct group *g, int64_t revision)
 
 static void add_watcher(struct watch_groups *all, struct watcher *w, struct slice key, struct slice end, int64_t known_revision, bool alone);
 
+/* A broken watch cannot be opened again if its token has expired meanwhile. Clients give up a canceled watch, but resume a broken stream, with a new
+ * token. */
+static void break_streams_of_old_token(struct group *g, const struct watch_view *v)
+{
+    char *reason = xstrndup(v->reason.len > 0 ? (const char *)v->reason.data : "", v->reason.len);
+    bool old = str_ends(reason, "etcdserver: invalid auth token") || str_ends(reason, "etcdserver: revision of auth store is old");
+    for (struct watcher *w = g->receivers; w != NULL && old && v->created && g->answered; w = w->next_peer) {
+        grpc_finish(w->stream->call, GRPC_UNAVAILABLE, "the watch needs a new token to resume");
+    }
+    free(reason);
+}
+
 /* The cluster has ended the watch. The group is gone. */
 static void take_end(struct group *g, const struct watch_view *v)
 {
@@ -310,6 +323,7 @@ static void take_end(struct group *g, const struct watch_view *v)
     struct bytes range = {0};
     size_t n_key = g->n_key;
     keep(&range, bytes_slice(&g->range));
+    break_streams_of_old_token(g, v);
     struct watcher *ahead = g->next_revision < v->compact_revision ? part_ahead(g, v->compact_revision) : NULL;
     broadcast(g, v);
     while (g->receivers != NULL) {

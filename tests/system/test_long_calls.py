@@ -249,6 +249,24 @@ class Expiry(Case):
         self.assertEqual(fields(fields(next(observer))[2][0])[5], [b"second"])
 
 
+class Signed(Case):
+    def setUp(self):
+        folder = tempfile.TemporaryDirectory(prefix="pintle-test-")
+        self.addCleanup(folder.cleanup)
+        self.flags = [*FAST_HASH, "--auth-token", test_auth.keys(folder.name, "HS256")[0]]
+        super().setUp()
+
+    def test_an_outdated_token_ends_no_watch_but_cannot_resume_one(self):
+        """Any change of users outdates a JWT. The proxy then has its client open a new stream."""
+        tokens = self.client.people()
+        s = self.watching(tokens["al"], (b"a",), client=self.through_proxy())
+        self.client.auth("UserDelete", "bo", token=tokens["root"])
+        self.client.call(KV + "Put", put(b"a"), self.client.login("root", "root-password"))
+        self.assert_event(s, b"a")
+        self.restart()
+        self.assertEqual(s.get().code(), grpc.StatusCode.UNAVAILABLE)
+
+
 class Running:
     """A pintlectl that goes on, with both its outputs in a file."""
 
