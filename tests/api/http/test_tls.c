@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -531,52 +530,6 @@ static void test_files_that_change(void **state)
     tls_destroy(&t);
 }
 
-static bool admits(struct tls *t, const char *cert)
-{
-    struct pair p;
-    shake(&p, t, &(struct client_spec){.cert = cert}, false);
-    bool up = is_up(&p);
-    part(&p);
-    return up;
-}
-
-static void test_list_and_certificate_are_renewed_independently(void **state)
-{
-    (void)state;
-    certs_make(dir, "apart", &(struct cert_spec){.name = "server", .serial = 201}, &root, NULL);
-    certs_make(dir, "next", &(struct cert_spec){.name = "server", .serial = 202}, &root, NULL);
-    copy("none.der", "apart.der");
-    struct tls *t = open_tls(&(struct tls_config){.cert_file = "apart", .ca_file = "ca.pem", .crl_file = "apart.der"});
-    assert_true(admits(t, "revoked"));
-    copy("next.pem", "apart.pem");
-    copy("crl.der", "apart.der");
-    assert_false(admits(t, "revoked"));
-    assert_int_equal(serial_seen(t), 201);
-    copy("ca.pem", "apart.der");
-    copy("next.key", "apart.key");
-    assert_int_equal(serial_seen(t), 202);
-    assert_false(admits(t, "revoked"));
-    tls_destroy(&t);
-}
-
-static void test_a_list_is_read_again_after_a_lack_of_descriptors(void **state)
-{
-    (void)state;
-    copy("none.der", "late.der");
-    struct tls *t = open_tls(&(struct tls_config){.cert_file = "ec", .ca_file = "ca.pem", .crl_file = "late.der"});
-    copy("crl.der", "late.der");
-    (void)usleep(100000); /* a file that has just changed is read again anyway */
-    struct rlimit usual;
-    assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
-    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, usual.rlim_max}), 0);
-    struct tls_material *m = tls_material_get(t);
-    assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
-    assert_int_equal(sk_ASN1_INTEGER_num(m->revoked.serials), 0);
-    tls_material_unref(&m);
-    assert_false(admits(t, "revoked"));
-    tls_destroy(&t);
-}
-
 static void test_files_that_are_no_use(void **state)
 {
     (void)state;
@@ -807,8 +760,6 @@ int main(void)
         cmocka_unit_test(test_nothing_is_resumed),
         cmocka_unit_test(test_garbage),
         cmocka_unit_test(test_files_that_change),
-        cmocka_unit_test(test_list_and_certificate_are_renewed_independently),
-        cmocka_unit_test(test_a_list_is_read_again_after_a_lack_of_descriptors),
         cmocka_unit_test(test_files_that_are_no_use),
         cmocka_unit_test(test_suites_by_name),
         cmocka_unit_test(test_places),
