@@ -22,6 +22,13 @@ enum err history_decode(struct slice row, struct history *out)
     return OK;
 }
 
+struct history history_forced(uint64_t parent, uint64_t member_id, uint64_t random)
+{
+    const uint64_t parts[] = {htobe64(parent), htobe64(member_id)};
+    return (struct history){.name = (random | 2u) & ~UINT64_C(1),
+                            .origin = hash64(parts, sizeof(parts)) | UINT64_C(1) << 63};
+}
+
 struct history engine_history_name(const struct engine *e)
 {
     lock_read(e);

@@ -1,7 +1,8 @@
 /* history_name.h - the name of the history that a store belongs to.
  *
- * What        A founding and a restore each begin a history. The store keeps its name in a row of
- *             our own bucket. The row is not replicated state: raft/member/history.h decides it.
+ * What        A founding, a restore and a forced start each begin a history. The store keeps its
+ *             name in a row of our own bucket. The row is not replicated state:
+ *             raft/member/history.h decides it.
  * Callers     raft/member sets it; backups and the healing of stores read it.
  * Thread      see each function.
  */
@@ -28,6 +29,16 @@ static inline bool history_eq(struct history a, struct history b)
 {
     return a.name == b.name && a.origin == b.origin && a.mixed == b.mixed;
 }
+
+/* Whether --force-new-cluster began the history. All other names are odd. */
+static inline bool history_is_forced(uint64_t name)
+{
+    return name != 0 && name % 2 == 0;
+}
+
+/* The history that `member_id` begins when it is forced out of the history `parent`. Its origin
+ * depends only on those two, so it proves the descent. */
+struct history history_forced(uint64_t parent, uint64_t member_id, uint64_t random);
 
 /* What the store was told last. Any thread. */
 struct history engine_history_name(const struct engine *e);

@@ -1,7 +1,8 @@
 /* removal.c - a member's word that another was removed holds only within their history.
  *
  * The refusal comes before any raft message, so no stamp can tell. A restore brings back the ids
- * that the old history had removed, and an old member would otherwise stop their new holders.
+ * that the old history had removed, and an old member would otherwise stop their new holders. A
+ * forced start removes all other members, which may well be a healthy majority.
  */
 #include <inttypes.h>
 
@@ -29,9 +30,10 @@ enum peer_outcome removal_check(struct peer *p, const struct net_call *call,
     }
     const struct engine *engine = member_engine(p->t->member);
     uint64_t own = engine_history_name(engine).name;
-    bool restored =
-        engine_applied_term(engine) <= RAFT_FOUNDING_TERM && engine_revision(engine) > 1;
-    if (own == theirs || (own == 0 && !restored)) {
+    /* A member without a name may have missed the naming of its history, but not a forced start. */
+    bool is_apart = engine_applied_term(engine) <= RAFT_FOUNDING_TERM ? engine_revision(engine) > 1
+                                                                      : history_is_forced(theirs);
+    if (own == theirs || (own == 0 && !is_apart)) {
         return outcome;
     }
     if (p->foreign_history != theirs) {

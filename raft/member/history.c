@@ -91,8 +91,21 @@ static void forget_stranger(struct member *m, size_t i)
     }
 }
 
+static void drop_stale_entries(struct member *m)
+{
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    if (status.applied >= m->history.stale_index) {
+        raft_compact(m->raft, m->history.stale_index);
+        m->history.stale_index = 0;
+    }
+}
+
 void history_turn(struct member *m)
 {
+    if (m->history.stale_index != 0) {
+        drop_stale_entries(m);
+    }
     history_name_late(m);
     uint64_t silence_ms = (uint64_t)HISTORY_STRANGER_TIMEOUTS * m->cfg.election_ms;
     for (size_t i = m->history.n_strangers; i-- > 0;) {
@@ -187,6 +200,9 @@ static bool must_stop(const struct member *m, const struct raft_stamp *own,
 
 bool history_admits(struct member *m, struct raft_message *message)
 {
+    if (force_is_applying(m)) {
+        return false;
+    }
     const struct raft_stamp *peer = &message->stamp;
     bool same = stamp_is_named(peer) && peer->name == m->history.known.name;
     if (same && history_is_stranger(m, message->from)) {

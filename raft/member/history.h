@@ -6,8 +6,8 @@
  *             dropped. A cluster that began without a name gets one when all members can keep it.
  * Callers     raft/member; tools/pintleutl for the entry.
  * Thread      the member loop, except history_note.
- * Invariants  A name never changes once it is known. It is in the store no later than the first
- *             elected entry, and is then copied to the note beside the log.
+ * Invariants  Only a forced start (force.h) changes a name that is known. It is in the store no
+ *             later than the first elected entry, and is then copied to the note beside the log.
  * Source      docs/decisions/0030-history-names.md
  */
 #ifndef RAFT_MEMBER_HISTORY_H
@@ -25,6 +25,7 @@ struct member_history {
     bool young;
     uint64_t origin;      /* of the store, while `young` */
     uint64_t first_index; /* of the first elected entry, if this process saw it commit */
+    uint64_t stale_index; /* entries up to here are not for followers; 0: none */
     struct raft_ids ran;  /* the members that have published themselves */
     /* A leader without a name: the members that reported none in `nameless_term`. */
     struct raft_ids nameless;
@@ -42,6 +43,13 @@ struct member_history {
 /* After the engine is opened and before the log is touched. ERR_FOREIGN: store and log belong to
  * different histories. ERR_CORRUPT, ERR_IO. */
 MUST_CHECK enum err history_open(struct member *m, struct err_ctx *ec);
+
+/* The history that a forced start of this member would begin, and the change to it. */
+struct history history_draw_forced(const struct member *m);
+void history_rename(struct member *m, struct history history);
+
+/* Raft is created, and the name is final. */
+void history_start(struct member *m);
 
 /* Give raft the entry that names the history, should this member become its first leader. */
 void history_offer_name(struct member *m);
@@ -79,7 +87,7 @@ void history_members_changed(struct member *m);
 /* Whether `id` was recently refused. */
 bool history_is_stranger(const struct member *m, uint64_t id);
 
-/* Call history_name_late, and end the reports of strangers that have gone silent. */
+/* Drop stale entries, call history_name_late, and end the reports of strangers that have gone silent. */
 void history_turn(struct member *m);
 
 /* Bring the note beside the log up to date, after a commit. Store thread. */

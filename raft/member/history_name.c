@@ -5,6 +5,8 @@
  *       └── it is empty ──► nameless ── hears the name from its leader or a follower,
  *                                       or leads and has heard from every member that it has none
  *
+ * A forced start replaces the name without an entry. New members get that name with a snapshot.
+ *
  * The first entry is a Range request for the key "pintle/history/NAME/ORIGIN". Every version of
  * etcd skips a Range that nobody waits for.
  */
@@ -77,7 +79,8 @@ const struct raft_entry *history_first_elected(const struct member *m)
 
 /* --- learning the name --- */
 
-/* From the clocks, so that the simulator repeats it. It has to be unique, not secret. */
+/* From the clocks, so that the simulator repeats it. It has to be unique, not secret. Even
+ * names are those of forced starts. */
 static uint64_t draw_name(const struct member *m)
 {
     const uint64_t parts[] = {clock_wall_ns(m->cfg.clock), clock_now_ns(m->cfg.clock),
@@ -118,8 +121,21 @@ static void learn(struct member *m, struct history news)
     }
     if (!was_named && h->known.name != 0) {
         h->young = false;
-        announce_name(m);
+        if (m->raft != NULL) { /* otherwise a forced start may still replace it */
+            announce_name(m);
+        }
     }
+}
+
+struct history history_draw_forced(const struct member *m)
+{
+    return history_forced(m->history.known.name, m->cfg.member_id, draw_name(m));
+}
+
+void history_rename(struct member *m, struct history history)
+{
+    m->history.known = (struct history){0};
+    learn(m, history);
 }
 
 void history_settle(struct member *m)
@@ -279,22 +295,37 @@ enum err history_open(struct member *m, struct err_ctx *ec)
         h->noted = (struct history){numbers[0], numbers[1], numbers[2] != 0};
     }
     struct history stored = engine_history_name(m->engine);
-    if (stored.name != 0 && h->noted.name != 0 && stored.name != h->noted.name) {
+    struct history noted = h->noted;
+    bool renamed = force_open(m, &stored, &noted);
+    if (stored.name != 0 && noted.name != 0 && stored.name != noted.name) {
         return err_set(ec, ERR_FOREIGN,
                        "the store belongs to history %016" PRIx64 ", but the log in %s to history "
                        "%016" PRIx64 ": mount the volumes that belong together, or move both away",
-                       stored.name, m->cfg.wal_dir, h->noted.name);
+                       stored.name, m->cfg.wal_dir, noted.name);
     }
     h->young = engine_applied_term(m->engine) <= RAFT_FOUNDING_TERM;
     enum err e = h->young ? engine_origin(m->engine, &h->origin, ec) : OK;
-    if (e == OK && h->young) {
+    if (e == OK && h->young && !renamed) {
         e = check_origin(m, ec);
     }
     if (e == OK) {
-        learn(m, merged(stored, h->noted));
+        learn(m, merged(stored, noted));
         history_members_changed(m);
     }
     return e;
+}
+
+void history_start(struct member *m)
+{
+    struct member_history *h = &m->history;
+    if (h->known.name != 0) {
+        announce_name(m);
+    }
+    /* A new member would take the old history's name from this entry. */
+    const struct raft_entry *first =
+        history_is_forced(h->known.name) ? history_first_elected(m) : NULL;
+    h->stale_index = first != NULL ? first->index : 0;
+    history_offer_name(m);
 }
 
 void history_offer_name(struct member *m)

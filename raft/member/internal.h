@@ -18,6 +18,7 @@
 #include "raft/member/disk.h"
 #include "raft/member/failover.h"
 #include "raft/member/flight.h"
+#include "raft/member/force.h"
 #include "raft/member/history.h"
 #include "raft/member/limits.h"
 #include "raft/member/member.h"
@@ -106,6 +107,7 @@ struct member {
     struct raft *raft; /* owned */
     struct suspect suspect;
     struct member_history history;
+    struct force force;
     uint64_t now_ms;
     uint64_t recent_ns; /* for metrics: read at the start of a turn and after each applied entry */
     uint64_t tick_at_ms;

@@ -180,7 +180,7 @@ static enum err create_raft(struct member *m, const struct replay *r, uint64_t a
     free(rc);
     if (e == OK) {
         raft_suspect(m->raft, m->suspect.loss.term, m->suspect.loss.index);
-        history_offer_name(m);
+        history_start(m);
     }
     return err_wrap(ec, e, "log in %s", m->cfg.wal_dir);
 }
@@ -272,90 +272,6 @@ static enum err let_log_follow(struct member *m, const struct wal_config *wc, st
     return e == OK ? replay_again(m, wc, r, ec) : e;
 }
 
-/* --- --force-new-cluster ----------------------------------------------------------------------------------------- */
-
-static void note_id(struct raft_ids *ids, uint64_t id, bool present)
-{
-    size_t at = 0;
-    while (at < ids->n && ids->id[at] != id) {
-        at++;
-    }
-    if (present && at == ids->n && ids->n < RAFT_MEMBERS_MAX) {
-        ids->id[ids->n++] = id;
-    } else if (!present && at < ids->n) {
-        ids->id[at] = ids->id[--ids->n];
-    }
-}
-
-/* Everybody in the configuration once all that is committed is applied. */
-static void known_ids(struct member *m, const struct replay *r, uint64_t commit, struct raft_ids *ids)
-{
-    struct engine_conf *c = xcalloc(1, sizeof(*c));
-    struct raft_conf_change *cc = xcalloc(1, sizeof(*cc));
-    engine_conf(m->engine, c);
-    ids->n = 0;
-    const struct {
-        const uint64_t *v;
-        size_t n;
-    } lists[] = {{c->voters, c->n_voters}, {c->learners, c->n_learners}, {c->voters_outgoing, c->n_voters_outgoing}};
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        for (size_t k = 0; k < lists[i].n; k++) {
-            note_id(ids, lists[i].v[k], true);
-        }
-    }
-    for (size_t i = 0; i < r->n && r->entries[i].index <= commit; i++) {
-        const struct raft_entry *e = &r->entries[i];
-        if (e->type == RAFT_ENTRY_NORMAL || e->index <= engine_applied_index(m->engine) ||
-            raft_conf_change_decode(e->type, buf_slice(e->data), cc) != OK) {
-            continue;
-        }
-        for (size_t k = 0; k < cc->n_changes; k++) {
-            note_id(ids, cc->changes[k].node, cc->changes[k].type != RAFT_CONF_REMOVE_NODE);
-        }
-    }
-    free(cc);
-    free(c);
-}
-
-/* Behind the log's end, as if all of it were committed: entries that remove every other member. etcd drops what it does not know to be
- * committed; here the log may know of an older commit index than was acknowledged (act.c), and what was acknowledged must not go. */
-static enum err force_alone(struct member *m, const struct wal_config *wc, struct replay *r, struct err_ctx *ec)
-{
-    uint64_t commit = wal_last(m->wal).index;
-    uint64_t term = engine_applied_term(m->engine);
-    term = r->hs.term > term ? r->hs.term : term;
-    struct raft_ids ids;
-    known_ids(m, r, commit, &ids);
-    struct wal_entry entries[RAFT_MEMBERS_MAX + 1];
-    size_t n = 0;
-    bool listed = false;
-    for (size_t i = 0; i < ids.n; i++) {
-        listed = listed || ids.id[i] == m->cfg.member_id;
-    }
-    struct bytes context = {0};
-    if (!listed) {
-        change_context(&context, m->cfg.member_id, "", m->cfg.own_peer_urls, false, -1);
-        entries[n++].data = change_entry(RAFT_CONF_ADD_NODE, m->cfg.member_id, 0, bytes_slice(&context));
-    }
-    for (size_t i = 0; i < ids.n; i++) {
-        if (ids.id[i] != m->cfg.member_id) {
-            entries[n++].data = change_entry(RAFT_CONF_REMOVE_NODE, ids.id[i], 0, (struct slice){NULL, 0});
-        }
-    }
-    for (size_t i = 0; i < n; i++) {
-        struct buf *data = entries[i].data;
-        entries[i] = (struct wal_entry){.index = commit + 1 + i, .term = term, .type = RAFT_ENTRY_CONF_CHANGE, .data = data};
-    }
-    log_info(m->cfg.log, "forcing restart member", F_HEX("local-member-id", m->cfg.member_id), F_UINT("commit-index", commit), F_UINT("removed-members", n));
-    struct wal_batch batch = {.has_hard_state = true, .hard_state = {term, term == r->hs.term ? r->hs.vote : 0, commit + n}, .entries = entries, .n_entries = n};
-    enum err e = n == 0 ? OK : wal_append(m->wal, &batch, NULL, ec);
-    for (size_t i = 0; i < n; i++) {
-        buf_unref(&entries[i].data);
-    }
-    bytes_deinit(&context);
-    return e == OK && n > 0 ? replay_again(m, wc, r, ec) : e;
-}
-
 /* --- opening --------------------------------------------------------------------------------------------------- */
 
 /* A log that is there and empty, with nothing applied: the member was stopped before it was founded. One that joins stays empty
@@ -424,12 +340,15 @@ static enum err open_log(struct member *m, struct err_ctx *ec)
         e = salvage_log(m, &wc, &readable, ec);
         e = e == OK ? load_log(m, &wc, &r, ec) : e;
     }
+    e = e == OK ? force_resume(m, ec) : e;
     if (e == OK && m->cfg.force_new_cluster) {
-        e = force_alone(m, &wc, &r, ec);
+        e = force_append(m, &(struct force_log){r.entries, r.n, r.hs}, ec);
+        e = e == OK ? replay_again(m, &wc, &r, ec) : e;
     }
     if (e == OK) {
         e = salvage_settle(m, &wc, &r.hs, ec);
     }
+    e = e == OK ? force_finish(m, ec) : e;
     if (e == OK) {
         if (r.installed_index != 0) {
             engine_log_follows(m->engine);

@@ -55,6 +55,7 @@ bool stamp_outranks(const struct raft_stamp *own, const struct raft_stamp *peer)
 void stamp_describe(const struct raft_stamp *s, char out[STAMP_TEXT_BYTES])
 {
     const char *beginning = s->origin == HISTORY_ORIGIN_UNKNOWN ? ""
+                            : history_is_forced(s->name)        ? " (forced)"
                             : s->origin == HISTORY_ORIGIN_EMPTY ? " (founded empty)"
                                                                 : " (restored)";
     if (s->name != 0) {

@@ -62,8 +62,9 @@ static bool read_pintle(const struct config *c, bool replay, struct directory_ow
     struct err_ctx ec = {{0}};
     bool has_entries = false;
     uint64_t stamp = 0;
-    if (wal_identity_of(vfs_real(), c->wal_dir, &d->id, &has_entries, &ec) != OK &&
-        wal_witness_owner(vfs_real(), c->wal_dir, &d->id, &stamp, &ec) != OK) {
+    bool has_owner = wal_identity_of(vfs_real(), c->wal_dir, &d->id, &has_entries, &ec) == OK ||
+                     wal_witness_owner(vfs_real(), c->wal_dir, &d->id, &stamp, &ec) == OK;
+    if (!has_owner && !replay) {
         return false;
     }
     struct store_file store;
@@ -78,7 +79,7 @@ static bool read_pintle(const struct config *c, bool replay, struct directory_ow
     if (opened && d->is_current) {
         replay_changes(c->wal_dir, applied, d->engine);
     }
-    return opened;
+    return opened && has_owner;
 }
 
 static bool read_etcd(const struct config *c, struct directory_owner *d)
@@ -122,11 +123,11 @@ bool directory_owner_read(const struct config *c, bool replay, struct directory_
     }
     bool has_log = false;
     bool of_etcd = wal_exists(vfs_real(), c->wal_dir, &has_log, NULL) == ERR_FOREIGN;
-    if (!(of_etcd ? read_etcd(c, out) : read_pintle(c, replay, out))) {
-        return false;
+    bool found = of_etcd ? read_etcd(c, out) : read_pintle(c, replay, out);
+    if (out->engine != NULL) {
+        out->members = engine_members(out->engine, &out->n_members);
     }
-    out->members = engine_members(out->engine, &out->n_members);
-    return true;
+    return found;
 }
 
 void directory_owner_deinit(struct directory_owner *d)

@@ -1,7 +1,7 @@
 /* directory_owner.h - whose data directory this is, and which members it knows.
  *
  * What        Reads the ids in the log and the member list in the store, of Pintle or of etcd.
- * Callers     tools/pintle/claim.c.
+ * Callers     tools/pintle/claim.c, force_flag.c.
  * Thread      main, before the directory is opened.
  * Invariants  No file is changed.
  */
@@ -21,7 +21,8 @@ struct directory_owner {
 };
 
 /* With `replay`, or without a readable store, the whole log is read too. false: the directory holds
- * no member, or has a fault that the start reports later. Call directory_owner_deinit in any case. */
+ * no member, or has a fault that the start reports later. With `replay`, the members of a store
+ * without a log are still listed. Call directory_owner_deinit in any case. */
 bool directory_owner_read(const struct config *c, bool replay, struct directory_owner *out);
 void directory_owner_deinit(struct directory_owner *d);
 

@@ -14,6 +14,7 @@
 #include "base/version.h"
 #include "tools/pintle/claim.h"
 #include "tools/pintle/secrets.h"
+#include "tools/pintle/force_flag.h"
 #include "tools/pintle/server.h"
 
 static void log_configuration(const struct config *c)
@@ -67,6 +68,7 @@ static void refuse_second_founding(struct server *s)
 static enum err open_directory(struct server *s, struct err_ctx *ec)
 {
     struct config *c = &s->config;
+    force_flag_check(c);
     struct directory_owner owner = {0};
     bool checked =
         s->restart.in_a_row == 0 && !c->force_new_cluster && directory_owner_read(c, false, &owner);
@@ -105,6 +107,16 @@ static void find_origin(struct server *s)
         F_HEX("local-member-id", s->origin.member_id), F_HEX("cluster-id", s->origin.cluster_id));
 }
 
+/* A restart in place drops the flag, so a forced start that it interrupts may not have happened. */
+static void note_force_flag(struct server *s)
+{
+    struct err_ctx ec = {{0}};
+    enum err e = s->restart.in_a_row == 0 ? force_flag_note(&s->config, &ec) : OK;
+    if (e != OK) {
+        server_die(s, e, ec.text);
+    }
+}
+
 struct server_end server_main(int argc, char **argv, char **environment,
                               const struct server_guest *guest)
 {
@@ -135,6 +147,7 @@ struct server_end server_main(int argc, char **argv, char **environment,
     server_create_services(s);
     server_bind(s);
     server_open_member(s);
+    note_force_flag(s);
     log_info(s->config.log, "starting etcd server", F_HEX("local-member-id", s->origin.member_id),
              F_HEX("cluster-id", s->origin.cluster_id),
              F_STR("local-server-version", ETCD_VERSION));

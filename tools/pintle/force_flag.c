@@ -1,0 +1,57 @@
+/* force_flag.c - see force_flag.h. */
+#include "tools/pintle/force_flag.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "tools/lib/migrate/files.h"
+#include "tools/pintle/directory_owner.h"
+
+#define MARK "FORCED"
+
+/* A damaged store lists nobody, and only peers can rebuild it. A lost log names no owner. */
+static bool has_other_voters(const struct directory_owner *d, bool has_owner)
+{
+    size_t n_voters = 0;
+    bool votes = false;
+    for (size_t i = 0; i < d->n_members; i++) {
+        n_voters += !d->members[i].is_learner;
+        votes = votes || (d->members[i].id == d->id.member_id && !d->members[i].is_learner);
+    }
+    return n_voters > 1 || (has_owner && !votes);
+}
+
+void force_flag_check(struct config *c)
+{
+    struct file_path mark = files_join(c->snap_dir, MARK);
+    if (!c->force_new_cluster || !files_exist(mark.text)) {
+        return;
+    }
+    struct directory_owner d;
+    bool has_owner = directory_owner_read(c, true, &d);
+    if (has_other_voters(&d, has_owner)) {
+        c->force_new_cluster = false;
+        char *command = xasprintf("rm '%s'", mark.text);
+        log_warn(c->log,
+                 "ignoring --force-new-cluster: the last start had it too, and the cluster has "
+                 "other voters; remove the flag",
+                 F_STR("to-force-again", command));
+        free(command);
+    }
+    directory_owner_deinit(&d);
+}
+
+enum err force_flag_note(struct config *c, struct err_ctx *ec)
+{
+    struct file_path mark = files_join(c->snap_dir, MARK);
+    bool given = flag_get(&c->flags, "force-new-cluster")->b;
+    if (given == files_exist(mark.text)) {
+        return OK;
+    }
+    if (given) {
+        return vfs_write_file(vfs_real(), mark.text, slice_str(""), ec);
+    }
+    return unlink(mark.text) == 0 ? files_sync_parent(mark.text, ec)
+                                  : files_fail("remove", mark.text, ec);
+}
