@@ -46,6 +46,9 @@
 #define CLIENT_CODE_UNAVAILABLE 14u
 #define CLIENT_CODE_UNAUTHENTICATED 16u
 
+/* With Unavailable: the server has not looked at the call, so even a write may be sent again. */
+#define CLIENT_TEXT_NOT_SERVED "there is no connection available"
+
 struct client;        /* one connection */
 struct client_stream; /* one bidirectional stream on it */
 

@@ -143,7 +143,8 @@ static bool try_anew(struct up_call *u)
     struct slice message;
     bool again = u->status.code == CLIENT_CODE_UNAVAILABLE && !u->stays_open && u->tries < PROXY_RETRIES_MAX &&
                  !client_stream_front(u->stream, &message) &&
-                 (u->repeatable || client_stream_untouched(u->stream) || client_stream_unsent(u->stream) > 0);
+                 (u->repeatable || client_stream_untouched(u->stream) || client_stream_unsent(u->stream) > 0 ||
+                  strcmp(u->status.text, CLIENT_TEXT_NOT_SERVED) == 0);
     if (!again || u->up->n_waiting >= PROXY_WAITING_MAX) {
         return false;
     }

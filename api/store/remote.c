@@ -81,7 +81,8 @@ static void on_call_news(void *arg)
     if (status->code == CLIENT_CODE_OK && client_stream_front(stream, &response)) {
         bytes_add(&request->call->memory, response.data, response.len);
         store_request_answered(request);
-    } else if (client_stream_untouched(stream) || store_error_of(status->text) == ERR_NO_LEADER) {
+    } else if (client_stream_untouched(stream) || store_error_of(status->text) == ERR_NO_LEADER ||
+               strcmp(status->text, CLIENT_TEXT_NOT_SERVED) == 0) {
         store_request_retry(request);
     } else {
         enum err err = is_transient(status) ? ERR_TIMEOUT : store_error_of(status->text);

@@ -343,7 +343,7 @@ static bool may_repeat(const struct conn *c, const struct failure *f, bool repea
     if (c->o.n_endpoints > 1 && failure_is(f, "etcdserver: rpc not supported for learner")) {
         return true;
     }
-    return repeatable && f->code == CLIENT_CODE_UNAVAILABLE;
+    return (repeatable || failure_is(f, CLIENT_TEXT_NOT_SERVED)) && f->code == CLIENT_CODE_UNAVAILABLE;
 }
 
 /* Until there is an answer to give. */
