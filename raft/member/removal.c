@@ -39,7 +39,8 @@ void removal_applied(struct member *m)
 
 void removal_heard(struct member *m, uint64_t id)
 {
-    if (m->cfg.force_new_cluster && (force_is_applying(m) || engine_member_removed(m->engine, id))) {
+    if (m->cfg.force_new_cluster &&
+        (force_is_applying(m) || engine_member_removed(m->engine, id))) {
         return; /* a member of the cluster that this one has left */
     }
     log_warn(m->cfg.log, "another member says that this one was removed", F_HEX("from", id));

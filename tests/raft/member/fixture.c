@@ -272,6 +272,7 @@ enum err fixture_try_open(struct fixture *f, struct err_ctx *ec)
         .quota_bytes = INT64_MAX,
         .compaction_batch_limit = 10,
         .max_request_bytes = f->max_request_bytes,
+        .force_new_cluster = f->force_new_cluster,
         .priority_requests = f->priority_requests,
         .version = "3.7.1",
         .ports = (struct member_port *const *)(uintptr_t)f->ports,

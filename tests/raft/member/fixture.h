@@ -52,6 +52,7 @@ struct fixture {
     struct metrics *metrics;
     struct member *m; /* NULL: closed */
     size_t n_initial;
+    bool force_new_cluster; /* member_config's */
     bool priority_requests; /* member_config's */
     const struct store_place *place; /* member_config's */
     const struct member_transport *transport; /* member_config's */
