@@ -94,7 +94,11 @@ struct etcd_server {
         int64_t checked; /* compactions up to this revision were found equal everywhere */
     } corrupt; /* the first loop's */
     _Atomic bool digests_decide; /* etcd_server_leave_to_digests */
+    _Atomic(enum etcd_access) access;
 };
+
+/* For a member that is not ready. false: the call has been refused. */
+bool unready_admit(const struct etcd_server *s, struct grpc_call *c);
 
 /* What the word about a slow call says of it, of the unary calls of KV but Compact: their state (grpc_call_state). */
 struct call_note {

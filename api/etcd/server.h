@@ -54,6 +54,10 @@ void etcd_server_check_initial(struct etcd_server *s, void (*done)(void *arg, bo
 /* While `yes`, a member that differs steps aside by itself, so those checks only log what they find
  * and raise no alarm that would stop all members. Any thread. */
 void etcd_server_leave_to_digests(struct etcd_server *s, bool yes);
+/* What clients may ask (unready.c); at first, nothing. Any thread. */
+enum etcd_access { ETCD_ACCESS_NONE, ETCD_ACCESS_RESCUE /* Status and Snapshot */, ETCD_ACCESS_ALL };
+void etcd_server_set_access(struct etcd_server *s, enum etcd_access access);
+bool etcd_server_is_under_repair(const struct etcd_server *s); /* its data is incomplete or in doubt */
 /* Who may send plain HTTP requests, and the JSON gateway. Before loops run; never called: everybody, and none. Copied, what it points to is borrowed. */
 struct etcd_http_config {
     struct grpc_server *grpc; /* whose methods the gateway calls; NULL: no gateway */

@@ -202,12 +202,22 @@ static void tell_serving(struct server *s, char *const *urls, const char *traffi
     }
 }
 
-void server_serve_clients(struct server *s)
+void server_accept_clients(struct server *s)
 {
+    if (s->accepting) {
+        return;
+    }
+    s->accepting = true;
     grpc_server_serve(s->grpc, s->loops, s->config.n_loops);
     if (s->http != NULL) {
         http_server_serve(s->http, s->loops, s->config.n_loops);
     }
+}
+
+void server_serve_clients(struct server *s)
+{
+    etcd_server_set_access(s->etcd, ETCD_ACCESS_ALL);
+    server_accept_clients(s);
     log_msg(s->config.log, LOG_INFO, "ready to serve client requests");
     tell_serving(s, s->config.listen_client, s->http != NULL ? "grpc" : "grpc+http");
     if (s->http != NULL) {

@@ -36,21 +36,39 @@ static void on_checked(void *arg, bool consistent)
     if (s->closing) {
         return;
     }
+    if (!consistent) {
+        etcd_server_set_access(s->etcd, ETCD_ACCESS_NONE);
+    }
     heal_start(s->heal, consistent);
 }
 
 static void run_ready(struct loop *l, struct loop_item *item)
 {
-    (void)l;
     struct server *s = CONTAINER_OF(item, struct ready_item, item)->server;
     free(CONTAINER_OF(item, struct ready_item, item));
     if (s->closing) {
         return;
     }
+    loop_timer_clear(l, &s->rescue);
     if (s->operations.initial_check && s->origin.restarting) {
         etcd_server_check_initial(s->etcd, on_checked, s);
     } else {
         heal_start(s->heal, true);
+    }
+}
+
+static void on_backup_tick(struct loop *l, struct loop_timer *t)
+{
+    backup_tick(CONTAINER_OF(t, struct server, backup_tick)->backup);
+    loop_timer_set(l, t, loop_now_ms(l) + BACKUP_TICK_MS);
+}
+
+void server_start_backups(struct server *s)
+{
+    if (s->backup != NULL) {
+        backup_start(s->backup, s->member);
+        s->backup_tick.fire = on_backup_tick;
+        loop_timer_set(s->loops[0], &s->backup_tick, loop_now_ms(s->loops[0]) + BACKUP_TICK_MS);
     }
 }
 
@@ -63,7 +81,7 @@ static void let_clients_in(struct server *s)
     if (s->guest != NULL) {
         s->guest->start(s->guest->arg, etcd_server_port(s->etcd, s->loops[0]));
     }
-    backup_start(s->backup, s->member);
+    server_start_backups(s);
     if (s->guest == NULL) {
         sd_notify_ready(s->config.log);
     }
@@ -378,6 +396,7 @@ void server_run(struct server *s)
         ASSERT(pthread_create(&s->threads[i], NULL, loop_main, s->loops[i]) == 0);
     }
     server_serve_metrics(s);
+    server_await_quorum(s);
     loop_run(s->loops[0]);
     for (unsigned i = 1; i < n; i++) {
         pthread_join(s->threads[i], NULL);

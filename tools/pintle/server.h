@@ -51,7 +51,10 @@ struct server {
     uv_signal_t signals[2];
     struct stop_deadline *stop_deadline;
     struct loop_timer removal; /* between being removed and going down */
+    struct loop_timer rescue;  /* until a quorum is found, or given up on */
+    struct loop_timer backup_tick;
     int signal;  /* that ended us; 0: none yet */
+    bool accepting; /* clients can connect */
     bool serving; /* clients have been let in */
     _Atomic bool closing; /* the way down has begun */
 };
@@ -76,12 +79,18 @@ void server_open_member(struct server *s);
 /* Start all threads, serve until the end, hand leadership over, stop all threads. */
 void server_run(struct server *s);
 void server_tear_down(struct server *s);
+void server_start_backups(struct server *s); /* on the first loop; again: nothing */
 
+/* --- rescue.c --- */
+
+/* Serve Status and Snapshot if no quorum comes. Before the first loop runs. */
+void server_await_quorum(struct server *s);
 
 /* --- listen.c --- */
 
 void server_bind(struct server *s); /* after the services, before the member */
 bool server_splits_http(const struct server *s); /* HTTP has listeners of its own */
+void server_accept_clients(struct server *s); /* on the first loop; again: nothing */
 void server_serve_clients(struct server *s); /* on the first loop */
 void server_serve_metrics(struct server *s); /* at once, ready or not; before the first loop runs */
 

@@ -39,14 +39,16 @@ static void close_down(struct server *s, uint64_t grace_ms)
     s->closing = true;
     log_info(s->config.log, "closing etcd server", F_STR("name", s->config.name), F_STR("data-dir", s->config.data_dir));
     loop_timer_clear(s->loops[0], &s->removal);
+    loop_timer_clear(s->loops[0], &s->rescue);
+    loop_timer_clear(s->loops[0], &s->backup_tick);
     for (size_t i = 0; i < ARRAY_LEN(s->signals); i++) {
         uv_close((uv_handle_t *)&s->signals[i], NULL);
     }
     s->grace_ms = grace_ms;
-    if (!s->serving) {
+    if (!s->accepting) {
         stop_deadline_step(s->stop_deadline, "the I/O loops", 0);
         on_drained(s); /* nobody has been let in yet */
-    } else if (s->guest != NULL) {
+    } else if (s->serving && s->guest != NULL) {
         stop_deadline_step(s->stop_deadline, "the control plane", s->guest->stop_ms);
         s->guest->stop(s->guest->arg, let_clients_go, s);
     } else {

@@ -19,6 +19,7 @@
 #include "base/quote.h"
 #include "base/string_list.h"
 #include "tools/cli/text.h"
+#include "tools/lib/backup/label.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/migrate.h"
 #include "tools/pintle/advertised.h"
@@ -332,6 +333,12 @@ static enum err restore(struct restore *r, struct err_ctx *ec)
         return e;
     }
     tell(r, "restoring snapshot");
+    struct backup_label label;
+    if (backup_label_read(r->u->flags.args[0], &label) && label.unconfirmed) {
+        log_warn(r->u->log,
+                 "no quorum has confirmed this backup; other members may have had later writes",
+                 F_STR("path", r->u->flags.args[0]));
+    }
     e = store_file_open(r->u->flags.args[0], &r->source, ec);
     e = e == OK ? take_dir(r, ec) : e;
     e = e == OK ? make_member(r, ec) : e;

@@ -185,6 +185,9 @@ static bool is_of_series(const struct rolling *r, const struct catalog_entry *ba
 
 static bool may_share_history(const struct backup_label *a, const struct backup_label *b)
 {
+    if (a->series != 0 && a->series == b->series) {
+        return true; /* a forced start renames the history, and continues the series */
+    }
     return a->history == b->history || (a->history == 0 && (b->named_late || b->series == 0)) ||
            (b->history == 0 && (a->named_late || a->series == 0));
 }

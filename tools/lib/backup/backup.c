@@ -2,10 +2,14 @@
  *
  * A snapshot's log is opened before the store is flushed, so it has every entry behind the snapshot.
  * Until the snapshot is complete, entries also go to the previous log: a failure leaves no gap.
+ *
+ * A read barrier comes before each snapshot. Without one the snapshot is still saved, since it may
+ * be the last copy. It is then unconfirmed, and counts as a failure.
  */
 #include "tools/lib/backup/backup.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -14,15 +18,18 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/cron.h"
 #include "base/mem.h"
 #include "raft/member/space.h"
 #include "tools/lib/backup/archive.h"
 #include "tools/lib/backup/attachment.h"
 #include "tools/lib/backup/retention.h"
+#include "tools/lib/backup/schedule.h"
 
-#define TICK_MS 1000u
 #define RETRY_MS 30000u
+#define BARRIER_TRIES 2u /* an election fails the reads that wait for it */
+/* A thread that stands still for the schedule's interval, within these bounds, has hung. */
+#define HUNG_TICKS_MIN 10
+#define HUNG_TICKS_MAX 60
 #define PIECE_BYTES ARCHIVE_PIECE_BYTES
 #define GROWTH_SHARE 32u /* the store may grow by one such part between estimate and backup */
 #define RECORDS_URGENT_BYTES (ARCHIVE_FRAME_BYTES_MAX / 8) /* written without waiting for a tick */
@@ -39,13 +46,16 @@ struct backup {
     struct counter *failures;
     struct member *member; /* NULL: not started */
     pthread_t thread;
-    struct member_op flush;
+    int64_t n_idle_ticks; /* of backup_tick, since `n_steps` last changed */
+    uint64_t n_steps_seen;
+    struct member_op op;
     /* The thread's. */
     FILE *logs[N_LOGS];
     struct retention retention;
     bool lacks_attachment; /* of the newest snapshot */
     /* Shared. Flags are set before `news` is signalled under the lock. */
-    atomic_bool stopping, flushed, has_gap;
+    atomic_bool stopping, answered, has_gap;
+    _Atomic uint64_t n_steps; /* grows while the thread makes progress */
     pthread_mutex_t lock;
     pthread_cond_t news;
     struct bytes records; /* applied and not yet written */
@@ -55,13 +65,6 @@ struct backup {
 static uint64_t wall_ms(void)
 {
     return clock_wall_ns(clock_real()) / 1000000u;
-}
-
-/* An interval counts from the Unix epoch, so restarts do not postpone a backup. */
-static int64_t next_due_s(const struct backup *b, int64_t now_s)
-{
-    int64_t every_s = b->schedule.every_s;
-    return every_s > 0 ? (now_s / every_s + 1) * every_s : cron_next(&b->schedule, now_s);
 }
 
 static void report_failure(struct backup *b, const struct err_ctx *ec)
@@ -147,27 +150,32 @@ static void write_records(struct backup *b)
     bytes_deinit(&records);
 }
 
-/* Sleeps for a tick unless there is news, then archives. */
-static void rest(struct backup *b)
+/* For a tick, unless there is news. */
+static void doze(struct backup *b)
 {
     struct timespec until;
     clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += TICK_MS / 1000;
+    until.tv_sec += BACKUP_TICK_MS / 1000;
     pthread_mutex_lock(&b->lock);
-    if (!b->stopping && !b->flushed) {
+    if (!b->stopping && !b->answered) {
         (void)pthread_cond_clockwait(&b->news, &b->lock, CLOCK_MONOTONIC, &until);
     }
     pthread_mutex_unlock(&b->lock);
-    write_records(b);
+}
+
+static void archive_if_open(struct backup *b)
+{
+    if (b->logs[PREVIOUS] != NULL || b->logs[NEWEST] != NULL) {
+        write_records(b); /* otherwise the entries wait for the next log */
+    }
 }
 
 /* Long reading goes on only while the archive keeps pace and the member runs. */
 static bool keep_pace(void *arg)
 {
     struct backup *b = arg;
-    if (b->logs[PREVIOUS] != NULL) { /* otherwise the entries wait for the next log */
-        write_records(b);
-    }
+    b->n_steps++;
+    archive_if_open(b);
     return !b->stopping;
 }
 
@@ -181,22 +189,43 @@ static void announce(struct backup *b, atomic_bool *flag)
 
 /* --- snapshots --- */
 
-static void on_flushed(struct member_op *op)
+static void on_answered(struct member_op *op)
 {
-    struct backup *b = CONTAINER_OF(op, struct backup, flush);
-    announce(b, &b->flushed);
+    struct backup *b = CONTAINER_OF(op, struct backup, op);
+    announce(b, &b->answered);
+}
+
+/* A read ends by its timeout. A flush has none, so waiting for it is no progress. */
+static enum err ask_member(struct backup *b, enum member_op_kind kind)
+{
+    b->op = (struct member_op){.kind = kind, .done = on_answered};
+    enum err e = member_submit(b->member, &b->op);
+    while (e == OK && !atomic_exchange(&b->answered, false)) {
+        doze(b);
+        archive_if_open(b);
+        b->n_steps += kind == MEMBER_READ_INDEX;
+        e = b->stopping ? ERR_STOPPED : OK;
+    }
+    return e == OK ? b->op.err : e;
 }
 
 static enum err flush_store(struct backup *b, struct err_ctx *ec)
 {
-    b->flush = (struct member_op){.kind = MEMBER_FLUSH, .done = on_flushed};
-    enum err e = member_submit(b->member, &b->flush);
-    while (e == OK && !atomic_exchange(&b->flushed, false)) {
-        rest(b);
-        e = b->stopping ? ERR_STOPPED : OK;
-    }
-    e = e == OK ? b->flush.err : e;
+    enum err e = ask_member(b, MEMBER_FLUSH);
     return e == OK ? OK : err_set(ec, e, "flush the store: %s", err_text(e));
+}
+
+/* OK: the member has applied every write that the cluster has acknowledged so far. */
+static enum err confirm(struct backup *b, struct err_ctx *ec)
+{
+    enum err e = ERR_LEADER_CHANGED;
+    for (unsigned i = 0; i < BARRIER_TRIES && e == ERR_LEADER_CHANGED; i++) {
+        e = ask_member(b, MEMBER_READ_INDEX);
+    }
+    return e == OK
+               ? OK
+               : err_set(ec, e, "no quorum has confirmed that this member's data is current: %s",
+                         err_text(e));
 }
 
 /* Compresses the store without writing it. */
@@ -217,7 +246,7 @@ static enum err measure_store(struct backup *b, uint64_t *bytes, struct err_ctx 
 }
 
 /* The store is measured only if it might not fit, since that takes as long as the backup. */
-static enum err make_room(struct backup *b, struct err_ctx *ec)
+static enum err make_room(struct backup *b, enum backup_kind kind, struct err_ctx *ec)
 {
     const struct engine *engine = member_engine(b->member);
     const uint64_t margin = FREE_BYTES_MIN + PIECE_BYTES;
@@ -229,7 +258,7 @@ static enum err make_room(struct backup *b, struct err_ctx *ec)
     e = e == OK ? measure_store(b, &bytes, ec) : e;
     uint64_t needed = margin + bytes + bytes / GROWTH_SHARE;
     uint64_t room = free_bytes(b);
-    if (e != OK || room >= needed || retention_make_room(&b->retention, needed - room)) {
+    if (e != OK || room >= needed || retention_make_room(&b->retention, needed - room, kind)) {
         return e;
     }
     return err_set(
@@ -277,7 +306,7 @@ static enum err copy_store(struct backup *b, FILE *file, struct backup_label lab
         ASSERT((n > 0 ? EVP_DigestUpdate(sum, piece, n)
                       : EVP_DigestFinal_ex(sum, piece, &sum_bytes)) == 1);
         e = e == OK ? write_frame(b, file, slice_of(piece, n + sum_bytes), ec) : e;
-        write_records(b);
+        (void)keep_pace(b);
     }
     engine_snapshot_close(&snapshot);
     EVP_MD_CTX_free(sum);
@@ -293,7 +322,8 @@ static enum err create_file(const char *path, FILE **out, struct err_ctx *ec)
     return *out == NULL ? files_fail("create", path, ec) : OK;
 }
 
-static enum err write_backup(struct backup *b, const char *stem, struct err_ctx *ec)
+static enum err write_backup(struct backup *b, const char *stem, enum backup_kind kind,
+                             struct err_ctx *ec)
 {
     struct file_path partial = backup_file(stem, BACKUP_PARTIAL);
     struct file_path log = backup_file(stem, ARCHIVE_LOG);
@@ -305,6 +335,7 @@ static enum err write_backup(struct backup *b, const char *stem, struct err_ctx 
     (void)flock(fileno(file), LOCK_EX); /* where locks fail, nobody can test them either */
     struct backup_label label = retention_next_label(&b->retention);
     label.has_log = b->config.archives_log;
+    label.unconfirmed = kind == BACKUP_UNCONFIRMED;
     if (label.has_log) {
         e = create_file(log.text, &b->logs[NEWEST], ec);
         e = e == OK ? write_label(b, b->logs[NEWEST], &label, ec) : e;
@@ -325,48 +356,101 @@ static enum err write_backup(struct backup *b, const char *stem, struct err_ctx 
     return OK;
 }
 
-static bool back_up(struct backup *b, bool extra)
+static enum err save(struct backup *b, enum backup_kind kind, uint64_t began_ms, struct err_ctx *ec)
+{
+    const char *folder = b->config.folder.path;
+    enum err e = mkdir(folder, 0700) == 0 ? files_sync_parent(folder, ec) : OK;
+    e = e == OK ? make_room(b, kind, ec) : e;
+    struct file_path stem = backup_stem(&b->config.folder, began_ms, kind);
+    bool had_gap = atomic_exchange(&b->has_gap, false);
+    e = e == OK ? write_backup(b, stem.text, kind, ec) : e;
+    if (e != OK) {
+        if (had_gap) {
+            b->has_gap = true;
+        }
+        return e;
+    }
+    if (kind != BACKUP_UNCONFIRMED && !b->lacks_attachment) {
+        gauge_set(b->last_success, (double)began_ms / 1e3);
+    }
+    retention_prune(&b->retention, stem.text);
+    struct file_path path = backup_file(stem.text, ARCHIVE_SNAPSHOT);
+    if (kind == BACKUP_UNCONFIRMED) {
+        log_warn(b->config.log, "saved an unconfirmed backup", F_STR("path", path.text));
+    } else {
+        log_info(b->config.log, "saved scheduled backup", F_STR("path", path.text));
+    }
+    return OK;
+}
+
+/* What is still to be made. */
+struct debt {
+    bool scheduled; /* a confirmed backup for the schedule */
+    bool confirmed; /* any confirmed one */
+    bool copy;      /* any at all */
+};
+
+/* A retry that is unconfirmed again saves no second copy. */
+static void back_up(struct backup *b, struct debt *debt)
 {
     struct err_ctx ec = {{0}};
-    const char *folder = b->config.folder.path;
-    enum err e = mkdir(folder, 0700) == 0 ? files_sync_parent(folder, &ec) : OK;
-    e = e == OK ? make_room(b, &ec) : e;
-    struct file_path stem = backup_stem(&b->config.folder, wall_ms(), extra);
-    bool had_gap = atomic_exchange(&b->has_gap, false);
-    e = e == OK ? write_backup(b, stem.text, &ec) : e;
-    if (e == OK && !b->lacks_attachment) {
-        gauge_set(b->last_success, (double)wall_ms() / 1e3);
+    uint64_t began_ms = wall_ms();
+    enum err e = confirm(b, &ec);
+    if (e == ERR_STOPPED) {
+        return;
     }
-    if (e == OK) {
-        retention_prune(&b->retention, stem.text);
-        struct file_path path = backup_file(stem.text, ARCHIVE_SNAPSHOT);
-        log_info(b->config.log, "saved scheduled backup", F_STR("path", path.text));
-        return true;
-    }
-    if (e != ERR_STOPPED) {
+    enum backup_kind kind = e != OK           ? BACKUP_UNCONFIRMED
+                            : debt->scheduled ? BACKUP_SCHEDULED
+                                              : BACKUP_EXTRA;
+    debt->confirmed = true;
+    if (e != OK) {
         report_failure(b, &ec);
     }
-    if (had_gap) {
-        b->has_gap = true;
+    if (e != OK && !debt->copy && !b->has_gap) {
+        return;
     }
-    return false;
+    e = save(b, kind, began_ms, &ec);
+    if (e == OK && kind != BACKUP_UNCONFIRMED) {
+        *debt = (struct debt){0};
+    }
+    debt->copy = e != OK;
+    if (e != OK && e != ERR_STOPPED) {
+        report_failure(b, &ec);
+    }
+}
+
+/* The first time that no backup has met. It has passed if the member was down then. */
+static int64_t open_folder(struct backup *b)
+{
+    int64_t began_s = retention_began_s(b->config.store_dir);
+    retention_open(&b->retention, (struct packed_pace){keep_pace, b});
+    int64_t last_s = retention_last_success_s(&b->retention);
+    int64_t now_s = (int64_t)(wall_ms() / 1000);
+    if (last_s <= now_s) { /* a time in the future would silence the alert */
+        gauge_set(b->last_success, (double)last_s);
+    }
+    int64_t since_s = last_s != 0 ? last_s : began_s != 0 ? began_s : now_s;
+    return backup_schedule_next(&b->schedule, since_s);
 }
 
 static void *run(void *arg)
 {
     struct backup *b = arg;
-    int64_t due_s = INT64_MAX;
+    int64_t due_s = open_folder(b);
     uint64_t retry_ms = 0; /* also the earliest time of the next extra snapshot */
-    bool failed = false;
-    retention_open(&b->retention, (struct packed_pace){keep_pace, b});
-    for (; !b->stopping; rest(b)) {
+    struct debt debt = {0};
+    while (!b->stopping) {
         int64_t now_s = (int64_t)(wall_ms() / 1000);
         bool due = now_s >= due_s;
-        due_s = next_due_s(b, now_s);
-        if (due || ((failed || b->has_gap) && clock_now_ms(clock_real()) >= retry_ms)) {
-            failed = !back_up(b, !due);
+        due_s = backup_schedule_next(&b->schedule, now_s);
+        debt = due ? (struct debt){.scheduled = true, .copy = true} : debt;
+        if (due || ((debt.confirmed || b->has_gap) && clock_now_ms(clock_real()) >= retry_ms)) {
+            back_up(b, &debt);
             retry_ms = clock_now_ms(clock_real()) + RETRY_MS;
         }
+        doze(b);
+        write_records(b);
+        b->n_steps++;
     }
     write_records(b);
     close_file(&b->logs[PREVIOUS]);
@@ -377,13 +461,9 @@ static void *run(void *arg)
 
 static const char *read_schedule(struct backup *b)
 {
-    int64_t every_ns = 0;
-    if (go_duration_parse(b->config.schedule, &every_ns) == OK) {
-        b->schedule.every_s = every_ns / 1000000000;
-        return b->schedule.every_s > 0 ? NULL : "it is shorter than a second";
-    }
-    const char *fault = cron_parse(b->arena, b->config.schedule, NULL, &b->schedule);
-    bool never = fault == NULL && next_due_s(b, (int64_t)(wall_ms() / 1000)) == CRON_NEVER;
+    const char *fault = backup_schedule_parse(b->arena, b->config.schedule, &b->schedule);
+    bool never = fault == NULL &&
+                 backup_schedule_next(&b->schedule, (int64_t)(wall_ms() / 1000)) == CRON_NEVER;
     return never ? "that day never comes" : fault;
 }
 
@@ -403,9 +483,10 @@ enum err backup_create(const struct backup_config *config, struct backup **out, 
         .arena = arena_create(0, SCHEDULE_BYTES_MAX),
         .last_success =
             metrics_gauge(config->metrics, "pintle_backup_last_success_timestamp_seconds",
-                          "When the last snapshot was saved; 0: none since the start.", NULL),
-        .failures = metrics_counter(config->metrics, "pintle_backup_failures_total",
-                                    "Snapshots and archive writes that failed.", NULL),
+                          "When the last confirmed snapshot was begun; 0: there is none.", NULL),
+        .failures = metrics_counter(
+            config->metrics, "pintle_backup_failures_total",
+            "Snapshots and archive writes that failed, hung or were not confirmed.", NULL),
         .has_gap = config->archives_log,
         .lock = PTHREAD_MUTEX_INITIALIZER,
         .news = PTHREAD_COND_INITIALIZER,
@@ -425,7 +506,7 @@ enum err backup_create(const struct backup_config *config, struct backup **out, 
 
 void backup_start(struct backup *b, struct member *member)
 {
-    if (b != NULL) {
+    if (b != NULL && b->member == NULL) {
         struct engine *engine = member_engine(member);
         b->member = member;
         b->retention = (struct retention){.folder = &b->config.folder,
@@ -434,9 +515,29 @@ void backup_start(struct backup *b, struct member *member)
                                           .engine = engine,
                                           .start_index = engine_applied_index(engine),
                                           .start_revision = engine_revision(engine),
-                                          .expects_attachment = b->config.attach != NULL};
+                                          .expects_attachment = b->config.attach != NULL,
+                                          .member_id = member_id(member)};
         ASSERT(pthread_create(&b->thread, NULL, run, b) == 0);
         (void)pthread_setname_np(b->thread, "backup");
+    }
+}
+
+/* Ticks are counted, not seconds, so a process that was paused does not seem hung. */
+void backup_tick(struct backup *b)
+{
+    uint64_t n_steps = b->n_steps;
+    b->n_idle_ticks = n_steps == b->n_steps_seen ? b->n_idle_ticks + 1 : 0;
+    b->n_steps_seen = n_steps;
+    int64_t every_s = b->schedule.every_s;
+    int64_t limit = every_s == 0 || every_s > HUNG_TICKS_MAX ? HUNG_TICKS_MAX
+                    : every_s < HUNG_TICKS_MIN               ? HUNG_TICKS_MIN
+                                                             : every_s;
+    if (b->n_idle_ticks > 0 && b->n_idle_ticks % limit == 0) {
+        struct err_ctx ec;
+        (void)err_set(&ec, ERR_TIMEOUT,
+                      "it has hung for %" PRId64 " seconds: check the disks of %s and of the store",
+                      b->n_idle_ticks * BACKUP_TICK_MS / 1000, b->config.folder.path);
+        report_failure(b, &ec);
     }
 }
 

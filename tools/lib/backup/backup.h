@@ -2,7 +2,8 @@
  *
  * What        A thread writes a snapshot whenever one is due. With an archive, it also appends the
  *             applied entries to that snapshot's log once a second.
- * Callers     tools/pintle/serve.c. All but backup_create accept NULL, which is "no schedule".
+ * Callers     tools/pintle/serve.c. All but backup_create and backup_tick accept NULL, which is
+ *             "no schedule".
  * Thread      main, except backup_applied.
  * Invariants  The member never waits for a backup, and a failed backup never stops it. Entries that
  *             cannot be archived leave a gap, and an extra snapshot then begins a new log.
@@ -13,6 +14,8 @@
 
 #include "raft/member/member.h"
 #include "tools/lib/backup/folder.h"
+
+#define BACKUP_TICK_MS 1000u
 
 struct backup; /* opaque */
 
@@ -33,8 +36,10 @@ struct backup_config {
 /* *out is NULL without a schedule. ERR_INVALID names the flag that is wrong. */
 MUST_CHECK enum err backup_create(const struct backup_config *config, struct backup **out,
                                   struct err_ctx *ec);
-/* Once the member serves. */
+/* Once the member serves, or has found no quorum. A second call does nothing. */
 void backup_start(struct backup *b, struct member *member);
+/* Every BACKUP_TICK_MS after backup_start: report a backup that hangs. */
+void backup_tick(struct backup *b);
 /* Member loop, for each entry. */
 void backup_applied(struct backup *b, const struct raft_entry *entry);
 /* After member_stop: give up a snapshot under way, and archive the last entries. */

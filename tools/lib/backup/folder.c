@@ -10,9 +10,12 @@
 #include "tools/lib/backup/archive.h"
 
 #define STAMP_SHAPE "-00000000T000000.000Z"
-#define EXTRA "-extra"
 
-static struct file_path stem_at(const struct backup_folder *folder, uint64_t wall_ms, bool extra)
+static const char endings[BACKUP_KINDS][sizeof("-unconfirmed")] = {
+    [BACKUP_EXTRA] = "-extra", [BACKUP_UNCONFIRMED] = "-unconfirmed"};
+
+static struct file_path stem_at(const struct backup_folder *folder, uint64_t wall_ms,
+                                enum backup_kind kind)
 {
     char stamp[sizeof(STAMP_SHAPE)] = "";
     struct tm parts;
@@ -20,14 +23,15 @@ static struct file_path stem_at(const struct backup_folder *folder, uint64_t wal
                    gmtime_r(&(time_t){(time_t)(wall_ms / 1000)}, &parts));
     struct file_path stem;
     (void)snprintf(stem.text, sizeof(stem.text), "%s/%s-%s.%03uZ%s", folder->path, folder->member,
-                   stamp, (unsigned)(wall_ms % 1000), extra ? EXTRA : "");
+                   stamp, (unsigned)(wall_ms % 1000), endings[kind]);
     return stem;
 }
 
-struct file_path backup_stem(const struct backup_folder *folder, uint64_t wall_ms, bool extra)
+struct file_path backup_stem(const struct backup_folder *folder, uint64_t wall_ms,
+                             enum backup_kind kind)
 {
     for (;; wall_ms++) { /* a clock that was set back meets its old names again */
-        struct file_path stem = stem_at(folder, wall_ms, extra);
+        struct file_path stem = stem_at(folder, wall_ms, kind);
         if (!files_exist(backup_file(stem.text, BACKUP_PARTIAL).text) &&
             !files_exist(backup_file(stem.text, ARCHIVE_SNAPSHOT).text) &&
             !files_exist(backup_file(stem.text, ARCHIVE_LOG).text)) {
@@ -40,9 +44,11 @@ struct backup_name backup_name_of(const char *stem)
 {
     const char *slash = strrchr(stem, '/');
     const char *name = slash == NULL ? stem : slash + 1;
-    size_t without_extra = archive_stem_length(name, EXTRA);
-    size_t end = without_extra > 0 ? without_extra : strlen(name);
-    struct backup_name found = {.is_extra = without_extra > 0};
+    struct backup_name found = {0};
+    for (enum backup_kind kind = BACKUP_EXTRA; kind < BACKUP_KINDS; kind++) {
+        found.kind = archive_stem_length(name, endings[kind]) > 0 ? kind : found.kind;
+    }
+    size_t end = strlen(name) - strlen(endings[found.kind]);
     if (end <= strlen(STAMP_SHAPE) || end > NAME_MAX) {
         return found;
     }
@@ -52,6 +58,9 @@ struct backup_name backup_name_of(const char *stem)
             return found;
         }
     }
+    struct tm parts = {0};
+    bool is_time = strptime(name + end - strlen(STAMP_SHAPE), "-%Y%m%dT%H%M%S", &parts) != NULL;
+    found.time_s = is_time ? timegm(&parts) : 0;
     memcpy(found.member, name, end - strlen(STAMP_SHAPE));
     return found;
 }

@@ -1,6 +1,7 @@
 /* folder.h - the names of a member's backups.
  *
- * What        A stem is MEMBER-20261225T043000.000Z. Backups outside the schedule add "-extra".
+ * What        A stem is MEMBER-20261225T043000.000Z. Backups outside the schedule add "-extra", and
+ *             those that no quorum has confirmed add "-unconfirmed".
  * Callers     tools/lib/backup; pintleutl's restore to a revision.
  * Thread      any.
  * Invariants  The writer of an unfinished backup holds a lock on it: members of other clusters may
@@ -19,13 +20,17 @@ struct backup_folder {
     uint64_t retention; /* backups of each kind to keep; 0: all */
 };
 
+enum backup_kind { BACKUP_SCHEDULED, BACKUP_EXTRA, BACKUP_UNCONFIRMED, BACKUP_KINDS };
+
 struct backup_name {
     char member[NAME_MAX + 1]; /* "": the stem has another form */
-    bool is_extra;
+    enum backup_kind kind;
+    int64_t time_s; /* Unix time */
 };
 
 /* The path of a new backup, without a suffix. No file has that stem yet. */
-struct file_path backup_stem(const struct backup_folder *folder, uint64_t wall_ms, bool extra);
+struct file_path backup_stem(const struct backup_folder *folder, uint64_t wall_ms,
+                             enum backup_kind kind);
 /* What a stem, with or without its folder, says. */
 struct backup_name backup_name_of(const char *stem);
 /* One of a backup's files. */

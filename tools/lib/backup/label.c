@@ -14,6 +14,7 @@
 #define MAGIC (ZSTD_MAGIC_SKIPPABLE_START + 0xBu)
 #define NAMED_LATE 1u
 #define HAS_LOG 2u
+#define UNCONFIRMED 4u
 enum { HEAD, SERIES, SEQUENCE, HISTORY, INDEX, REVISION, FLAGS, SUM, N_FIELDS };
 static_assert(N_FIELDS * sizeof(uint64_t) == BACKUP_LABEL_BYTES, "the fields fill the label");
 
@@ -36,7 +37,8 @@ bool backup_label_write(FILE *file, const struct backup_label *label)
         [HISTORY] = htobe64(label->history),
         [INDEX] = htobe64(label->index),
         [REVISION] = htobe64((uint64_t)label->revision),
-        [FLAGS] = htobe64((label->named_late ? NAMED_LATE : 0) | (label->has_log ? HAS_LOG : 0)),
+        [FLAGS] = htobe64((label->named_late ? NAMED_LATE : 0) | (label->has_log ? HAS_LOG : 0) |
+                          (label->unconfirmed ? UNCONFIRMED : 0)),
     };
     fields[SUM] = sum_of(fields);
     return fwrite(fields, sizeof(fields), 1, file) == 1 && fflush(file) == 0;
@@ -64,6 +66,7 @@ bool backup_label_read(const char *path, struct backup_label *out)
         .revision = (int64_t)be64toh(fields[REVISION]),
         .named_late = (be64toh(fields[FLAGS]) & NAMED_LATE) != 0,
         .has_log = (be64toh(fields[FLAGS]) & HAS_LOG) != 0,
+        .unconfirmed = (be64toh(fields[FLAGS]) & UNCONFIRMED) != 0,
     };
     return true;
 }

@@ -29,6 +29,7 @@ struct backup_label {
     int64_t revision;  /* the snapshot's, or a little later */
     bool named_late;   /* the history is older than its name */
     bool has_log;
+    bool unconfirmed; /* no quorum has confirmed that the snapshot was current */
 };
 
 /* Append the label. false, with errno: the write failed. */

@@ -45,6 +45,13 @@ static void note_series(const struct retention *r)
     }
 }
 
+int64_t retention_began_s(const char *store_dir)
+{
+    struct stat note;
+    bool found = store_dir != NULL && stat(files_join(store_dir, SERIES_FILE).text, &note) == 0;
+    return found ? note.st_mtime : 0;
+}
+
 static bool is_ahead(const struct retention *r, const struct backup_label *label)
 {
     return label->index > r->start_index || label->revision > r->start_revision;
@@ -59,6 +66,27 @@ static bool fits_history(const struct retention *r, const struct backup_label *l
            (label->history == 0 && own.origin == HISTORY_ORIGIN_UNKNOWN);
 }
 
+/* A forced start changes the history's name, but the store continues its backups. */
+static bool was_forced_from(const struct retention *r, const struct backup_label *label)
+{
+    struct history own = engine_history_name(r->engine);
+    return history_is_forced(own.name) &&
+           own.origin == history_forced(label->history, r->member_id, 0).origin;
+}
+
+static bool continues_series(const struct retention *r)
+{
+    const struct backup_label *newest = NULL;
+    for (size_t i = 0; i < r->catalog.n; i++) {
+        const struct backup_label *label = &r->catalog.entries[i].label;
+        if (label->series == r->series && is_ahead(r, label)) {
+            return false;
+        }
+        newest = label->series == r->series ? label : newest;
+    }
+    return newest == NULL || fits_history(r, newest) || was_forced_from(r, newest);
+}
+
 /* A member that lost its directory and rejoined goes on with the last series of its history. */
 static void choose_series(struct retention *r)
 {
@@ -69,12 +97,7 @@ static void choose_series(struct retention *r)
         const struct backup_label *label = &c->entries[i].label;
         r->series = label->history != 0 && fits_history(r, label) ? label->series : 0;
     }
-    for (size_t i = 0; i < c->n; i++) {
-        const struct backup_label *label = &c->entries[i].label;
-        if (label->series == r->series && (is_ahead(r, label) || !fits_history(r, label))) {
-            r->series = 0;
-        }
-    }
+    r->series = continues_series(r) ? r->series : 0;
     while (r->series == 0) {
         ASSERT(getrandom(&r->series, sizeof(r->series), 0) == sizeof(r->series));
     }
@@ -98,15 +121,24 @@ static bool is_sound(struct retention *r, struct catalog_entry *entry)
     return sound;
 }
 
-static bool is_extra(const struct retention *r, const struct catalog_entry *entry)
+static bool lacks_attachment(const struct retention *r, const struct catalog_entry *entry)
 {
-    if (entry->name.is_extra || !r->expects_attachment) {
-        return entry->name.is_extra;
+    if (!r->expects_attachment) {
+        return false;
     }
     struct bytes content = {0};
     enum err e = attachment_read(backup_file(entry->stem, ARCHIVE_SNAPSHOT).text, &content, NULL);
     bytes_deinit(&content);
     return e != OK;
+}
+
+static enum backup_kind kind_of(const struct retention *r, const struct catalog_entry *entry)
+{
+    if (entry->label.unconfirmed) {
+        return BACKUP_UNCONFIRMED;
+    }
+    bool is_partial = entry->name.kind == BACKUP_SCHEDULED && lacks_attachment(r, entry);
+    return is_partial ? BACKUP_EXTRA : entry->name.kind;
 }
 
 static bool is_own(struct retention *r, struct catalog_entry *entry)
@@ -197,6 +229,18 @@ void retention_open(struct retention *r, struct packed_pace pace)
     judge(r);
 }
 
+int64_t retention_last_success_s(struct retention *r)
+{
+    for (size_t i = r->catalog.n; i-- > 0;) {
+        struct catalog_entry *entry = &r->catalog.entries[i];
+        if (is_own(r, entry) && kind_of(r, entry) != BACKUP_UNCONFIRMED &&
+            !lacks_attachment(r, entry) && is_sound(r, entry)) {
+            return entry->name.time_s;
+        }
+    }
+    return 0;
+}
+
 struct backup_label retention_next_label(struct retention *r)
 {
     refresh(r);
@@ -218,50 +262,68 @@ void retention_prune(struct retention *r, const char *stem)
     }
     refresh(r);
     judge(r);
-    uint64_t n_scheduled = 0;
-    uint64_t n_extra = 0;
+    uint64_t n_kept[BACKUP_KINDS] = {0};
     for (size_t i = r->catalog.n; i-- > 0;) {
         struct catalog_entry *entry = &r->catalog.entries[i];
         bool is_new = strcmp(entry->stem, stem) == 0;
-        bool extra = is_extra(r, entry);
+        enum backup_kind kind = kind_of(r, entry);
         entry->health = is_new ? BACKUP_SOUND : entry->health;
         if (!is_own(r, entry)) {
             continue;
         }
-        if (!is_new && (n_scheduled >= limit || (extra && n_extra >= limit))) {
+        if (!is_new && (n_kept[BACKUP_SCHEDULED] >= limit || n_kept[kind] >= limit)) {
             remove_backup(entry);
         } else if (is_sound(r, entry)) {
-            n_scheduled += !extra;
-            n_extra += extra;
+            n_kept[kind]++;
         }
     }
 }
 
-/* Marks all own backups behind the newest sound ones, except the last sound scheduled one. */
-static uint64_t mark_spare(struct retention *r, bool *is_spare)
+/* Marks all own backups behind the newest sound confirmed ones, except the last sound scheduled
+ * one. An unconfirmed backup is needed only while it is the newest. */
+static uint64_t mark_spare(struct retention *r, enum backup_kind next, bool *is_spare)
 {
     uint64_t bytes = 0;
-    size_t n_sound = 0;
-    bool has_scheduled = false;
+    size_t n_sound[BACKUP_KINDS] = {0};
     for (size_t i = r->catalog.n; i-- > 0;) {
         struct catalog_entry *entry = &r->catalog.entries[i];
         if (!is_own(r, entry)) {
             continue;
         }
-        bool extra = is_extra(r, entry);
-        bool is_needed = n_sound < RETENTION_SOUND_MIN || (!has_scheduled && !extra);
+        enum backup_kind kind = kind_of(r, entry);
+        size_t n_confirmed = n_sound[BACKUP_SCHEDULED] + n_sound[BACKUP_EXTRA];
+        bool is_needed = kind == BACKUP_UNCONFIRMED
+                             ? n_confirmed + n_sound[kind] == 0
+                             : next == BACKUP_UNCONFIRMED || n_confirmed < RETENTION_SOUND_MIN ||
+                                   (kind == BACKUP_SCHEDULED && n_sound[kind] == 0);
         if (!is_needed) {
             is_spare[i] = true;
             bytes += bytes_of(entry);
         } else if (is_sound(r, entry)) {
-            n_sound++;
-            has_scheduled = has_scheduled || !extra;
+            n_sound[kind]++;
         }
     }
     return bytes;
 }
 
-bool retention_make_room(struct retention *r, uint64_t bytes)
+/* Oldest first. Returns the bytes that are still missing. */
+static uint64_t remove_spare(const struct retention *r, const bool *is_spare, bool unconfirmed,
+                             uint64_t bytes)
+{
+    for (size_t i = 0; bytes > 0 && i < r->catalog.n; i++) {
+        const struct catalog_entry *entry = &r->catalog.entries[i];
+        if (is_spare[i] && entry->label.unconfirmed == unconfirmed) {
+            uint64_t freed = bytes_of(entry);
+            bytes -= freed < bytes ? freed : bytes;
+            remove_backup(entry);
+            log_warn(r->log, "removed a backup early to make room for the next",
+                     F_STR("path", backup_file(entry->stem, ARCHIVE_SNAPSHOT).text));
+        }
+    }
+    return bytes;
+}
+
+bool retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind next)
 {
     if (r->folder->retention == 0) {
         return false;
@@ -269,16 +331,9 @@ bool retention_make_room(struct retention *r, uint64_t bytes)
     refresh(r);
     judge(r);
     bool *is_spare = xcalloc(r->catalog.n + 1, sizeof(*is_spare));
-    bool is_enough = mark_spare(r, is_spare) >= bytes;
-    uint64_t freed = 0;
-    for (size_t i = 0; is_enough && freed < bytes && i < r->catalog.n; i++) {
-        const struct catalog_entry *entry = &r->catalog.entries[i];
-        if (is_spare[i]) {
-            freed += bytes_of(entry);
-            remove_backup(entry);
-            log_warn(r->log, "removed a backup early to make room for the next",
-                     F_STR("path", backup_file(entry->stem, ARCHIVE_SNAPSHOT).text));
-        }
+    bool is_enough = mark_spare(r, next, is_spare) >= bytes;
+    if (is_enough) {
+        (void)remove_spare(r, is_spare, false, remove_spare(r, is_spare, true, bytes));
     }
     free(is_spare);
     return is_enough;

@@ -6,7 +6,7 @@
  * Thread      the backup's.
  * Invariants  Only own backups are removed, and only sound ones count as kept. Backups outside the
  *             schedule are counted apart, so that restarts cannot push the scheduled ones out.
- *             So are those that lack an expected attachment.
+ *             So are those that lack an expected attachment, and the unconfirmed ones.
  */
 #ifndef TOOLS_LIB_BACKUP_RETENTION_H
 #define TOOLS_LIB_BACKUP_RETENTION_H
@@ -25,6 +25,7 @@ struct retention {
     uint64_t start_index; /* where the store stood when the member began to serve */
     int64_t start_revision;
     bool expects_attachment;
+    uint64_t member_id;
 
     struct catalog catalog;
     uint64_t series, sequence;
@@ -33,13 +34,18 @@ struct retention {
 
 /* Look at the folder, choose the series, and warn of backups that are not the store's. */
 void retention_open(struct retention *r, struct packed_pace pace);
+/* When the member first ran with a schedule on the store in `store_dir`, in Unix time; 0: never. */
+int64_t retention_began_s(const char *store_dir);
+/* The time of the store's newest backup that is sound, whole and confirmed; 0: there is none. */
+int64_t retention_last_success_s(struct retention *r);
 /* The label of the next backup, with the store's present position. */
 struct backup_label retention_next_label(struct retention *r);
 /* The backup `stem` was just written. Remove those beyond the retention. */
 void retention_prune(struct retention *r, const char *stem);
 /* Remove the oldest backups until `bytes` are freed. If that would leave fewer than
- * RETENTION_SOUND_MIN, or if all are to be kept, remove none and return false. */
-bool retention_make_room(struct retention *r, uint64_t bytes);
+ * RETENTION_SOUND_MIN, or if all are to be kept, remove none and return false. Unconfirmed backups
+ * go first, and they alone make room for an unconfirmed one. */
+bool retention_make_room(struct retention *r, uint64_t bytes, enum backup_kind next);
 /* Accepts a zeroed struct. */
 void retention_close(struct retention *r);
 
