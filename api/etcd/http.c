@@ -158,6 +158,12 @@ static void probe_run(struct probe *p)
     if (member_status(s->member).is_learner) {
         p->errors[CHECK_LEARNER] = "not supported for learner";
     }
+    if (s->access != ETCD_ACCESS_ALL && (p->health || strcmp(p->type, "readyz") == 0)) {
+        p->errors[CHECK_SERIALIZABLE] = "the member serves no clients yet";
+        p->errors[CHECK_LINEARIZABLE] = p->checks != 0 ? p->errors[CHECK_SERIALIZABLE] : NULL;
+        probe_finish(p);
+        return;
+    }
     if ((p->checks >> CHECK_LINEARIZABLE & 1u) == 0 || member_read_is_current(s->member)) {
         probe_finish(p);
         return;

@@ -128,6 +128,9 @@ const struct grpc_method *const *etcd_server_tables(struct etcd_server *s)
 bool etcd_server_admit(void *server, struct grpc_call *c)
 {
     struct etcd_server *s = server;
+    if (s->access != ETCD_ACCESS_ALL && !unready_admit(s, c)) {
+        return false;
+    }
     struct etcd_loop *l = loop_of(s, grpc_call_loop(c));
     bool stream = grpc_call_method(c)->kind != GRPC_UNARY;
     struct member_status st = member_status(s->member);

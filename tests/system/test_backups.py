@@ -193,6 +193,52 @@ class Retention(Case):
         self.cluster.until("a failure", lambda: "MiB are needed" in self.member.said())
         self.assertEqual(self.kept(), set(backups[1:]))
 
+    @needs_mounts
+    def test_an_unconfirmed_backup_gets_no_room_from_confirmed_ones(self):
+        self.mount(self.folder, 64 + 1 + 7)
+        self.start()
+        self.put(4, value=base64.b64encode(os.urandom(MIB // 2)).decode())
+        self.member.stop()
+        backups = {self.session(retention=9) for _ in range(3)}
+        self.start()
+        self.member.ask("cluster/member/add", {"peerURLs": ["http://127.0.0.1:1"]}, 60)
+        self.member.stop()
+        self.member.start(f"--snapshot-dir={self.folder}", *ARCHIVING)
+        self.cluster.until("a failure", lambda: "MiB are needed" in self.member.said())
+        self.assertEqual(self.kept(), backups)
+
+
+class Schedule(Case):
+    DAILY = "--snapshot-schedule=0 3 * * *"
+
+    def test_a_backup_that_fell_due_during_a_stop_is_made_up_once(self):
+        self.start(self.DAILY)
+        note = self.member.data_dir / "member/snap/BACKUP-SERIES"
+        self.cluster.until("a series", note.exists)
+        self.member.stop()
+        os.utime(note, (1, 1))  # the schedule began long ago, and there is no backup
+        self.start(self.DAILY)
+        first = self.wait_saved()
+        self.member.stop()
+        first.rename(first.with_name(first.name.replace("m0-2", "m0-1")))
+        self.start(self.DAILY)
+        self.assertRegex(self.wait_saved().name, r"Z\.db\.zst")
+        self.member.stop()
+        self.start(self.DAILY, "--snapshot-archive-log")
+        self.assertIn("-extra", self.wait_saved().name)
+
+    def test_a_hung_backup_is_reported_while_the_member_serves(self):
+        self.start(OFTEN)
+        self.wait_saved()
+        self.member.stop()
+        note = self.member.data_dir / "member/snap/BACKUP-SERIES"
+        note.unlink()
+        os.mkfifo(note)  # opening it never ends
+        self.start(OFTEN)
+        self.cluster.until("a report", lambda: "it has hung" in self.member.said())
+        self.assertIn("pintle_backup_failures_total 1", self.member.fetch("/metrics"))
+        self.put(1)
+
 
 class RollForward(Case):
     def reached(self, snapshot, wanted="latest"):
