@@ -445,6 +445,20 @@ class Servers(Case):
         self.assertEqual(b.maps(), {"kept", "second", "alone"})
         self.assertIn("--force", b.run("reset", status=1))
 
+    def test_a_backup_without_a_quorum_fails_and_keeps_the_earlier_file(self):
+        b = self.host("b", 2).up("--join", self.a.up().invite("--server"))
+        self.a.await_roles(a="voter", b="learner")
+        path = pathlib.Path(self.plane.dir, "backup")
+        b.run("backup", path)
+        confirmed = path.read_bytes()
+        self.a.crash()
+        b.crash()
+        b.start("up").process.wait_said("serving only Status and Snapshot")
+        self.assertIn(f"{path}.unconfirmed holds", b.run("backup", path, status=1))
+        self.assertEqual(path.read_bytes(), confirmed)
+        b.crash()
+        b.start("restore", f"{path}.unconfirmed", "--force").ready()
+
     def test_a_server_follows_its_new_address(self):
         def move_to(address):
             for line in ["address flush dev lan", f"address add {address}/24 dev lan",

@@ -13,8 +13,8 @@
 #include "base/string_list.h"
 #include "base/version.h"
 #include "tools/pintle/claim.h"
-#include "tools/pintle/secrets.h"
 #include "tools/pintle/force_flag.h"
+#include "tools/pintle/secrets.h"
 #include "tools/pintle/server.h"
 
 static void log_configuration(const struct config *c)

@@ -5,16 +5,24 @@
 #include <unistd.h>
 
 #include "api/client/client.h"
+#include "api/fetch/fetch.h"
 #include "api/proto/rpc.pb-c.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/backup/archive.h"
 #include "tools/lib/backup/attachment.h"
+#include "tools/lib/backup/label.h"
 #include "tools/lib/migrate/files.h"
 #include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/cluster/keys.h"
 
-#define CONNECT_MS 5000u
+#define CONNECT_MS 10000u /* a server that starts without a quorum is silent at first */
+#define BARRIER_MS 10000u
+#define BARRIER_TRIES 2u /* an election fails the reads that wait for it */
+#define STORE_CA "authority/store-ca.crt"
+#define STORE_CERT "pki/store.crt"
+#define STORE_KEY "pki/store.key"
+#define UNCONFIRMED ".unconfirmed"
 #define SILENCE_MS 120000u
 #define SUM_BYTES 32u /* the snapshot ends with its SHA-256 */
 
@@ -85,26 +93,54 @@ static enum err download(struct client *store, struct download *d, struct err_ct
     return e == ERR_END ? finish(d, ec) : e;
 }
 
-static struct client *connect_store(struct program *p)
+static const char *store_url(struct program *p)
 {
     struct arena *a = p->arena;
     int64_t port = option_number(p->flags, "store-port", 1, UINT16_MAX);
     port = option_given(p->flags, "store-port") ? port
                                                 : val_int_or(home_flags(a, p), "store-port", port);
-    const struct client_options options = {
-        .tls = {.ca_file = home_path(a, p, "authority/store-ca.crt"),
-                .cert_file = home_path(a, p, "pki/store.crt"),
-                .key_file = home_path(a, p, "pki/store.key")}};
+    return cluster_url_of(a, "127.0.0.1", port);
+}
+
+static struct client *connect_store(struct program *p)
+{
+    struct arena *a = p->arena;
+    const struct client_options options = {.tls = {.ca_file = home_path(a, p, STORE_CA),
+                                                   .cert_file = home_path(a, p, STORE_CERT),
+                                                   .key_file = home_path(a, p, STORE_KEY)}};
     struct client *store = NULL;
     struct err_ctx ec = {{0}};
-    if (client_connect_ready(cluster_url_of(a, "127.0.0.1", port), &options, CONNECT_MS, &store,
-                             &ec) != OK) {
+    if (client_connect_ready(store_url(p), &options, CONNECT_MS, &store, &ec) != OK) {
         options_fail("this host's server does not answer: %s", ec.text);
     }
     return store;
 }
 
-static enum err save(struct client *store, const char *path, struct slice keys, struct err_ctx *ec)
+/* After a read barrier, the member has every write that was acknowledged before it. The probe takes
+ * one on a learner too, which refuses a linearizable Range. */
+static bool is_current(struct program *p)
+{
+    struct arena *a = p->arena;
+    struct fetch_config config = {0};
+    struct fetch_client *client = NULL;
+    struct err_ctx ec = {{0}};
+    enum err e = str_read_file(a, home_path(a, p, STORE_CA), &config.ca_pem, &ec);
+    e = e == OK ? str_read_file(a, home_path(a, p, STORE_CERT), &config.cert_pem, &ec) : e;
+    e = e == OK ? str_read_file(a, home_path(a, p, STORE_KEY), &config.key_pem, &ec) : e;
+    options_require(e == OK ? fetch_client_create(p->loop, &config, &client, &ec) : e, &ec);
+    const struct fetch_request request = {
+        .url = str_printf(a, "%s/readyz/linearizable_read", store_url(p)),
+        .timeout_ms = BARRIER_MS};
+    bool confirmed = false;
+    for (unsigned i = 0; i < BARRIER_TRIES && !confirmed; i++) {
+        confirmed = fetch_wait(p->task, client, &request, a).status == 200;
+    }
+    fetch_client_destroy(&client);
+    return confirmed;
+}
+
+static enum err save(struct client *store, const char *path, struct slice keys, bool confirmed,
+                     struct err_ctx *ec)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     struct download d = {.path = path, .file = fd >= 0 ? fdopen(fd, "w") : NULL};
@@ -115,6 +151,10 @@ static enum err save(struct client *store, const char *path, struct slice keys, 
     ASSERT(d.sum != NULL && EVP_DigestInit_ex(d.sum, EVP_sha256(), NULL) == 1);
     enum err e = download(store, &d, ec);
     e = e == OK ? attachment_write(d.file, keys, ec) : e;
+    if (e == OK && !confirmed &&
+        !backup_label_write(d.file, &(struct backup_label){.unconfirmed = true})) {
+        e = files_fail("write", path, ec);
+    }
     e = e == OK && fsync(fd) != 0 ? files_fail("sync", path, ec) : e;
     (void)fclose(d.file); /* synced, or given up */
     EVP_MD_CTX_free(d.sum);
@@ -137,14 +177,25 @@ static void run_backup(struct program *p)
     struct bytes keys = {0};
     options_check(keys_attachment(a, p, &keys));
     struct client *store = connect_store(p);
+    bool confirmed = is_current(p);
+    if (!confirmed && files_exist(path)) { /* it may be a better backup */
+        path = str_printf(a, "%s" UNCONFIRMED, path);
+    }
     const char *partial = str_printf(a, "%s.%d.part", path, getpid());
     struct err_ctx ec = {{0}};
-    enum err e = save(store, partial, bytes_slice(&keys), &ec);
+    enum err e = save(store, partial, bytes_slice(&keys), confirmed, &ec);
     e = e == OK ? files_move(partial, path, &ec) : e;
     (void)unlink(partial); /* absent after a success */
     options_require(e, &ec);
     client_close(&store);
     bytes_deinit(&keys);
+    if (!confirmed) {
+        options_fail(
+            "no quorum has confirmed that this server's data is current. %s holds that data "
+            "and the cluster's keys, but may lack later writes: back up on another server "
+            "if one still works",
+            path);
+    }
     printf("Saved %s. It holds the cluster's keys: keep it safe, and on another host.\n", path);
 }
 

@@ -12,6 +12,8 @@
 #include "tools/pintle-kube/pki.h"
 
 #define BACKUP_AGE_MAX_S (25 * INT64_C(3600)) /* two scheduled ones are missing */
+#define BACKUP_GRACE_S 3600                   /* for a backup that is under way */
+#define BACKUP_FIX "look for \"scheduled backup\" in its log, which gives the cause"
 #define EXPIRY_NOTICE_S (30 * PKI_DAY_S)
 #define NODES_PATH "/api/v1/nodes"
 
@@ -82,8 +84,11 @@ static void check_server(struct report *r, const struct val *server, const struc
     int64_t last_s = val_int(status, "lastBackup");
     last_s = last_s > val_int(status, "backupsSince") ? last_s : val_int(status, "backupsSince");
     if (val_has(status, "backupsSince") && last_s < pki_now_s() - BACKUP_AGE_MAX_S) {
-        add_fault(r, name, "the server has made no backup for a day",
-                  "look for \"scheduled backup\" in its log, and free some disk space");
+        add_fault(r, name, "the server has made no backup for a day", BACKUP_FIX);
+    }
+    int64_t due_s = val_int(status, "secondBackupDue");
+    if (due_s != 0 && due_s < pki_now_s() - BACKUP_GRACE_S) {
+        add_fault(r, name, "the server has missed two scheduled backups", BACKUP_FIX);
     }
     check_expiry(r, name, val_int(status, "certificateExpiry"), "its certificate",
                  "restart the server");
