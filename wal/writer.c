@@ -93,11 +93,20 @@ static void gather(struct wal_writer *w, struct gathered *g, struct wal_request 
 }
 
 /* Take requests off the front of *list as long as they fit in one batch. A restart begins a
- * batch. */
-static struct gathered gather_batch(struct wal_writer *w, struct wal_request **list)
+ * batch. A release does not end one, or a slow disk would owe a sync for each and never catch up:
+ * *release_index gets the highest, for after the batch. */
+static struct gathered gather_batch(struct wal_writer *w, struct wal_request **list,
+                                    uint64_t *release_index)
 {
     struct gathered g = {0};
-    while (*list != NULL && (*list)->kind == KIND_REQUEST) {
+    while (*list != NULL && (*list)->kind != KIND_STOP) {
+        if ((*list)->kind == KIND_RELEASE) {
+            struct release *release = CONTAINER_OF(*list, struct release, request);
+            *list = request_of(release->request.node.next);
+            *release_index = release->index > *release_index ? release->index : *release_index;
+            free(release);
+            continue;
+        }
         struct wal_request *r = *list;
         uint64_t bytes = request_bytes(r);
         if (g.n_requests > 0 &&
@@ -165,36 +174,31 @@ static void write_batch(struct wal_writer *w, struct gathered *g)
     w->cfg.done(w->cfg.arg, g->first, g->last, g->n_requests);
 }
 
-static void release(struct wal_writer *w, struct wal_request *r)
+static void release(struct wal_writer *w, uint64_t index)
 {
-    struct release *release = CONTAINER_OF(r, struct release, request);
     struct err_ctx ec;
-    if (!w->failed) {
-        enum err e = wal_release(w->cfg.wal, release->index, &ec);
-        if (e != OK) {
-            fail_for_good(w, e, &ec);
-        }
+    enum err e = wal_release(w->cfg.wal, index, &ec);
+    if (e != OK) {
+        fail_for_good(w, e, &ec);
     }
-    free(release);
 }
 
 /* Work off what was queued, in order. */
 static void serve(struct wal_writer *w, struct wal_request *list)
 {
     while (list != NULL) {
-        if (list->kind == KIND_REQUEST) {
-            struct gathered g = gather_batch(w, &list);
-            if (!w->failed) {
-                write_batch(w, &g);
-            }
+        if (list->kind == KIND_STOP) {
+            w->stopping = true;
+            list = request_of(list->node.next);
             continue;
         }
-        struct wal_request *r = list;
-        list = request_of(r->node.next);
-        if (r->kind == KIND_STOP) {
-            w->stopping = true;
-        } else {
-            release(w, r);
+        uint64_t release_index = 0;
+        struct gathered g = gather_batch(w, &list, &release_index);
+        if (!w->failed && g.n_requests > 0) {
+            write_batch(w, &g);
+        }
+        if (!w->failed && release_index != 0) {
+            release(w, release_index);
         }
     }
 }

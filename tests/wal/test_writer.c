@@ -159,10 +159,14 @@ static void what_gathers_is_one_batch(void **state)
     sem_wait(&s.news); /* the log thread stands in done */
     for (unsigned i = 1; i < 101; i++) {
         assert_int_equal(wal_writer_submit(w, &requests[i]->request), OK);
+        if (i == 50) {
+            wal_writer_release(w, 1); /* costs no sync of its own */
+        }
     }
     sem_post(&hold);
     sem_wait(&s.news);
     sem_post(&hold);
+    sem_post(&hold); /* for a third batch, which must not come */
     wal_writer_stop(&w);
     assert_int_equal(s.n_calls, 2);
     assert_int_equal(s.largest, 100);
