@@ -501,7 +501,6 @@ enum err lease_renew(struct lease_table *t, int64_t id, uint64_t now_ms, int64_t
     if (l->deadline_ms <= now_ms) {
         return ERR_TIMEOUT;
     }
-    l->checkpoint_s = 0;
     set_deadline(t, l, now_ms + (uint64_t)l->ttl_s * 1000u);
     *ttl_s = l->ttl_s;
     return OK;

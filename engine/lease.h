@@ -60,8 +60,8 @@ void lease_promote(struct lease_table *t, uint64_t now_ms, uint64_t extend_ms);
 void lease_demote(struct lease_table *t);
 
 /* Keepalive: ERR_NOT_LEADER when not promoted; ERR_LEASE_NOT_FOUND; ERR_TIMEOUT when it has expired
- * and its revocation is under way (the caller waits for that). *ttl_s: granted TTL. Forgets the
- * checkpoint. */
+ * and its revocation is under way (the caller waits for that). *ttl_s: granted TTL. The checkpoint
+ * stays, because only a log entry changes it. */
 MUST_CHECK enum err lease_renew(struct lease_table *t, int64_t id, uint64_t now_ms, int64_t *ttl_s);
 /* ERR_LEASE_NOT_FOUND. */
 MUST_CHECK enum err lease_lookup(const struct lease_table *t, int64_t id, uint64_t now_ms,

@@ -72,13 +72,8 @@ void ask_retry(struct leader_ask *a)
 
 void ask_submit(struct leader_ask *a, enum member_op_kind kind, void (*finish)(struct request *r))
 {
-    const struct request fresh = {.finish = finish};
-    bool (*call)(struct member *m, struct member_op *op) = a->r.op.call;
-    const struct member_change *change = a->r.op.change;
-    a->r = fresh;
-    a->r.op.kind = kind;
-    a->r.op.call = call;
-    a->r.op.change = change;
+    const struct member_op op = {.kind = kind, .call = a->r.op.call, .change = a->r.op.change, .lease_id = a->r.op.lease_id};
+    a->r = (struct request){.op = op, .finish = finish};
     request_submit_on(a->loop, &a->r);
 }
 
@@ -90,6 +85,8 @@ static void on_question_answered(struct peer_question *q)
     bytes_deinit(&q->answer);
     if (final) {
         ask_finish(a, e);
+    } else if (q->err == ERR_LEADER_CHANGED && member_status(a->loop->server->member).leader != q->member) {
+        attempt(a);
     } else {
         ask_retry(a);
     }
@@ -100,6 +97,7 @@ static void ask_leader(struct leader_ask *a, uint64_t leader)
     uint64_t now = loop_now_ms(a->loop->loop);
     uint64_t left = a->deadline_ms > now ? a->deadline_ms - now : 1;
     a->question = (struct peer_question){.member = leader, .method = "POST", .loop = a->loop->loop, .answered = on_question_answered,
+                                         .to_leader = true,
                                          .timeout_ms = (uint32_t)(left < ASK_TRY_MS ? left : ASK_TRY_MS)};
     a->kind->write(a, &a->question);
     peer_ask_member(a->loop->server->peers, &a->question);

@@ -44,9 +44,14 @@ static void send_members(struct grpc_call *c, uint64_t promoted)
 
 /* --- list ------------------------------------------------------------------------------------------------ */
 
-static void list_serve(struct grpc_call *c, void *message)
+void members_add_fields(struct bytes *out, const struct etcd_server *s)
 {
-    (void)message;
+    add_members(out, 2, s, 0);
+}
+
+void members_serve(struct grpc_call *c, void *unused)
+{
+    (void)unused;
     send_members(c, 0);
 }
 
@@ -56,10 +61,12 @@ static void on_member_list(struct grpc_call *c, struct slice bytes)
     if (q == NULL) {
         return;
     }
-    if (q->linearizable) {
-        request_read_barrier(c, q, list_serve);
+    if (q->linearizable && server_is_bypassed(server_of(c))) {
+        members_ask_start(c);
+    } else if (q->linearizable) {
+        request_read_barrier(c, q, members_serve);
     } else {
-        list_serve(c, q);
+        members_serve(c, q);
     }
 }
 

@@ -33,6 +33,7 @@ struct probe {
     bool verbose;
     unsigned checks;   /* BIT of each check to run */
     const char *errors[N_CHECKS]; /* NULL: passed */
+    char unfit[96];
 };
 
 static bool query_has(const char *query, const char *key, const char *value)
@@ -164,7 +165,13 @@ static void probe_run(struct probe *p)
         probe_finish(p);
         return;
     }
-    if ((p->checks >> CHECK_LINEARIZABLE & 1u) == 0 || member_read_is_current(s->member)) {
+    enum unfit unfit = member_status(s->member).unfit;
+    bool reads = (p->checks >> CHECK_LINEARIZABLE & 1u) != 0;
+    if (reads && unfit != FIT) {
+        (void)snprintf(p->unfit, sizeof(p->unfit), "this member is unfit: %s", unfit_text(unfit));
+        p->errors[CHECK_LINEARIZABLE] = p->unfit;
+    }
+    if (!reads || unfit != FIT || member_read_is_current(s->member)) {
         probe_finish(p);
         return;
     }

@@ -25,8 +25,9 @@
 #define CLIENT_VERSIONS_MAX 16u           /* names counted apart; any more count as "unknown" */
 
 #define ASK_RETRY_MS 50u      /* between tries to reach a leader */
-#define ASK_TRY_MS 3000u      /* one question to a leader: one that does not answer may have a successor by then */
-#define NO_LEADER_CHECKS 3u   /* election timeouts in a row without a leader: streams that want one end */
+#define ASK_TRY_MS 3000u      /* one question to a leader that stays the leader; then another connection is tried */
+#define NO_LEADER_ELECTIONS 3u /* election timeouts in a row without a leader: streams that want one end */
+#define FITNESS_CHECK_MS 250u  /* between two looks of a loop with streams that depend on the member's fitness */
 #define KEEPALIVE_WINDOW 64u  /* renewals of one stream under way at a time */
 #define KEEPALIVE_WINDOW_FORWARDED 16u /* on a follower, where each takes a connection to the leader */
 #define PASSWORD_WORK_MAX 64u /* passwords of one loop at the workers at a time; over: too many requests. At cost 10 a worker does some 15 a second */
@@ -49,8 +50,11 @@ struct etcd_loop {
     struct bytes scratch;         /* reply under construction; empty between calls */
     struct arena *message;        /* owned; of request_decode_briefly */
     struct led_stream *led;       /* owned */
+    struct health_watch *health_watches; /* in their calls' arenas */
+    struct loop_timer health_timer;      /* set while there are any */
     struct loop_timer led_timer;  /* set while there are any */
-    unsigned no_leader_checks;    /* in a row */
+    uint64_t led_sweep_ms;        /* when ended streams are next let go */
+    uint64_t leader_seen_ms;      /* by the last check of the led streams that saw one */
     struct leader_ask *asks;      /* waiting for their next try */
     struct watch_stream *watch_streams; /* borrowed: each goes with its call */
     unsigned n_password_work;     /* hashes and comparisons of passwords under way */
@@ -207,7 +211,6 @@ struct lease_ask {
     int64_t id;
     bool lookup;   /* else: renew */
     bool keys;     /* of a lookup: its keys too */
-    bool waited;   /* for everything committed to be applied */
     uint8_t body[32]; /* of the question */
     /* The answer, when ask.err is OK. ERR_LEASE_NOT_FOUND is an answer too. */
     int64_t ttl_s; /* of a renewal: granted; of a lookup: remaining */
@@ -232,6 +235,13 @@ struct promotion {
 void promotion_start(struct promotion *p, struct etcd_loop *l, struct grpc_call *call);
 const char *membership_error_text(enum err e); /* as etcd's own members tell each other */
 
+/* --- members_ask.c, cluster.c: the list of members, from the leader --------------------------------------------------- */
+#define MEMBERS_ASK_PATH "/pintle/members"
+void members_ask_start(struct grpc_call *c);
+void members_ask_serve(struct etcd_server *s, struct http_exchange *x, const struct http_request *r);
+void members_add_fields(struct bytes *out, const struct etcd_server *s); /* of MemberListResponse */
+void members_serve(struct grpc_call *c, void *unused);                   /* from the own state */
+
 extern const struct grpc_method kv_methods[];
 extern const struct grpc_method watch_methods[];
 extern const struct grpc_method lease_methods[];
@@ -250,7 +260,11 @@ bool server_may_have_etcd_3_4(const struct etcd_server *s);
 void snapshot_on_message(struct grpc_call *c, struct slice bytes);
 void snapshot_on_ended(struct grpc_call *c);
 
-/* led.c: streams that end when there is no leader for long. */
+/* The member is unfit, and knows that the cluster works without it. */
+bool server_is_bypassed(const struct etcd_server *s);
+
+/* led.c: streams that end when there is no leader for long, or when the member is unfit. */
+bool led_stream_must_end(const struct grpc_call *c, enum unfit unfit);
 void led_stream_add(struct etcd_loop *l, struct grpc_call *c);
 void led_streams_drop(struct etcd_loop *l); /* the loop has stopped */
 

@@ -1,8 +1,7 @@
 /* lease_ask.c - renew or look up one lease on the leader, who alone keeps remaining times.
  *
- * On the leader a renewal first makes sure that it still leads: a member that slept might renew what its successor let expire. A lease that is
- * not known may be one that is being granted, so what is committed is applied first, and then it is looked for once more; a lookup
- * waits in any case. Source: etcd-server.md 6.4; the bodies are those of etcd's package leasehttp:
+ * The member renews (raft/member/renew.h). A lookup waits until what is committed is applied, because the lease may be one that is being
+ * granted. Source: etcd-server.md 6.4; the bodies are those of etcd's package leasehttp:
  *   POST /leases           LeaseKeepAliveRequest -> LeaseKeepAliveResponse without a header
  *   POST /leases/internal  {1: LeaseTimeToLiveRequest} -> {1: LeaseTimeToLiveResponse with an empty header}
  * 404: no such lease; 408: applying took too long; anything else: not the leader, try again.
@@ -154,81 +153,50 @@ static bool call_lookup(struct member *m, struct member_op *op)
     return true;
 }
 
-static bool call_renew(struct member *m, struct member_op *op)
+static void finish_lookup(struct request *r)
 {
-    struct lease_ask *a = lease_of(ask_of(CONTAINER_OF(op, struct request, op)));
-    struct lease_table *leases = engine_leases(member_engine(m));
-    if (!a->waited && !lease_exists(leases, a->id)) {
-        op->err = ERR_NOT_FOUND; /* so far */
-        return true;
-    }
-    op->err = lease_renew(leases, a->id, member_now_ms(m), &a->ttl_s);
-    if (op->err == ERR_TIMEOUT) {
-        member_wait_lease_revoked(m, op, a->id); /* it has expired: it is gone once its keys are */
-        return false;
-    }
-    return true;
-}
-
-static void finish_wait(struct request *r);
-
-static void finish_call(struct request *r)
-{
-    struct lease_ask *a = lease_of(ask_of(r));
     if (r->op.err == ERR_NOT_LEADER) {
-        ask_retry(&a->ask);
-    } else if (r->op.err == ERR_NOT_FOUND) {
-        ask_submit(&a->ask, MEMBER_WAIT_APPLIED, finish_wait);
+        ask_retry(ask_of(r));
     } else {
-        if (r->op.err == OK && !a->lookup) {
-            counter_add(a->ask.loop->server->lease_renewed, 1);
-        }
-        ask_finish(&a->ask, r->op.err);
+        ask_finish(ask_of(r), r->op.err);
     }
-}
-
-static void submit_call(struct lease_ask *a)
-{
-    a->ask.r.op.call = a->lookup ? call_lookup : call_renew;
-    ask_submit(&a->ask, MEMBER_CALL, finish_call);
 }
 
 static void finish_wait(struct request *r)
 {
-    struct lease_ask *a = lease_of(ask_of(r));
     if (r->op.err != OK) {
-        ask_finish(&a->ask, r->op.err);
-        return;
+        ask_finish(ask_of(r), r->op.err);
+    } else {
+        ask_submit(ask_of(r), MEMBER_CALL, finish_lookup);
     }
-    a->waited = true;
-    submit_call(a);
 }
 
-static void finish_confirm(struct request *r)
+static void finish_renewal(struct request *r)
 {
     struct lease_ask *a = lease_of(ask_of(r));
-    if (r->op.err == OK) {
-        submit_call(a);
-    } else if (r->op.err == ERR_NOT_LEADER) {
+    if (r->op.err == ERR_NOT_LEADER || r->op.err == ERR_LEADER_CHANGED) {
         ask_retry(&a->ask);
-    } else {
-        /* Whatever kept it from making sure: the client had better go to another member. */
-        ask_finish(&a->ask, r->op.err == ERR_STOPPED ? ERR_STOPPED : ERR_NOT_PRIMARY);
+        return;
     }
+    if (r->op.err == OK) {
+        a->ttl_s = r->op.lease_ttl_s;
+        counter_add(a->ask.loop->server->lease_renewed, 1);
+    }
+    ask_finish(&a->ask, r->op.err);
 }
 
 static void begin_here(struct leader_ask *ask)
 {
     struct lease_ask *a = lease_of(ask);
-    a->waited = false;
     bytes_reset(&a->key_fields);
-    if (member_read_is_current(ask->loop->server->member)) {
-        a->waited = true; /* alone: nobody can have taken over, and nothing is committed that is not applied */
-        submit_call(a);
-    } else if (a->lookup) {
-        ask_submit(ask, MEMBER_WAIT_APPLIED, finish_wait);
+    ask->r.op.call = call_lookup;
+    ask->r.op.lease_id = a->id;
+    if (!a->lookup) {
+        ask_submit(ask, MEMBER_RENEW, finish_renewal);
+    } else if (member_read_is_current(ask->loop->server->member)) {
+        ask_submit(ask, MEMBER_CALL, finish_lookup);
     } else {
-        ask_submit(ask, MEMBER_CONFIRM_LEADER, finish_confirm);
+        ask_submit(ask, MEMBER_WAIT_APPLIED, finish_wait);
     }
 }
 

@@ -20,14 +20,26 @@ static struct led_stream *drop(struct led_stream *s)
     return next;
 }
 
+/* A member with a bad disk still passes renewals on. Ending their stream could cost a client its lease. */
+bool led_stream_must_end(const struct grpc_call *c, enum unfit unfit)
+{
+    if (unfit == UNFIT_DISK || unfit == UNFIT_BEHIND) {
+        return strcmp(grpc_call_method(c)->path, "/etcdserverpb.Lease/LeaseKeepAlive") != 0;
+    }
+    return unfit_sheds(unfit);
+}
+
 /* Ending a stream costs its client a new connection to its watches, so it takes a leader that is missing for long. */
 static void on_check(struct loop *loop, struct loop_timer *t)
 {
     struct etcd_loop *l = CONTAINER_OF(t, struct etcd_loop, led_timer);
-    l->no_leader_checks = member_status(l->server->member).leader == 0 ? l->no_leader_checks + 1 : 0;
+    const struct member_status st = member_status(l->server->member);
+    l->leader_seen_ms = st.leader != 0 ? loop_now_ms(loop) : l->leader_seen_ms;
+    bool leaderless = loop_now_ms(loop) >= l->leader_seen_ms + NO_LEADER_ELECTIONS * election_timeout_ms(l->server);
     struct led_stream **p = &l->led;
-    while (*p != NULL) {
-        if (l->no_leader_checks >= NO_LEADER_CHECKS) {
+    bool sweep = leaderless || st.unfit != FIT || loop_now_ms(loop) >= l->led_sweep_ms;
+    while (sweep && *p != NULL) {
+        if (leaderless || led_stream_must_end((*p)->call, st.unfit)) {
             status_finish((*p)->call, ERR_NO_LEADER);
         }
         if (grpc_call_ended((*p)->call)) {
@@ -36,17 +48,18 @@ static void on_check(struct loop *loop, struct loop_timer *t)
             p = &(*p)->next;
         }
     }
+    l->led_sweep_ms = sweep ? loop_now_ms(loop) + election_timeout_ms(l->server) : l->led_sweep_ms;
     if (l->led != NULL) {
-        loop_timer_set(loop, t, loop_now_ms(loop) + election_timeout_ms(l->server));
+        loop_timer_set(loop, t, loop_now_ms(loop) + FITNESS_CHECK_MS);
     }
 }
 
 void led_stream_add(struct etcd_loop *l, struct grpc_call *c)
 {
     if (l->led == NULL) {
-        l->no_leader_checks = 0;
+        l->leader_seen_ms = loop_now_ms(l->loop);
         l->led_timer.fire = on_check;
-        loop_timer_set(l->loop, &l->led_timer, loop_now_ms(l->loop) + election_timeout_ms(l->server));
+        loop_timer_set(l->loop, &l->led_timer, loop_now_ms(l->loop) + FITNESS_CHECK_MS);
     }
     struct led_stream *s = xalloc(sizeof(*s));
     *s = (struct led_stream){.call = grpc_call_ref(c), .next = l->led};

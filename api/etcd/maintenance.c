@@ -3,6 +3,7 @@
 #include "api/etcd/caller.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <uv.h>
 
@@ -14,6 +15,26 @@ enum { FIELD_ALARM = 10 }; /* of InternalRaftRequest */
 #define QUOTA_DEFAULT 2147483648ll
 
 /* --- alarms ------------------------------------------------------------------------------------------------ */
+
+/* A list goes through the log, which an unfit member does not follow. It tells what it has applied. */
+static void send_known_alarms(struct grpc_call *c, Etcdserverpb__AlarmType type)
+{
+    struct engine *engine = server_of(c)->engine;
+    struct alarm alarms[ENGINE_ALARMS_MAX];
+    size_t n = engine_alarms(engine, alarms, ENGINE_ALARMS_MAX);
+    struct bytes b = {0};
+    for (size_t i = 0; i < n; i++) {
+        struct bytes one = {0};
+        wire_add_uint(&one, 1, alarms[i].member_id);
+        wire_add_int(&one, 2, alarms[i].type);
+        if (type == ETCDSERVERPB__ALARM_TYPE__NONE || (int64_t)type == (int64_t)alarms[i].type) {
+            wire_add_message(&b, 2, bytes_slice(&one));
+        }
+        bytes_deinit(&one);
+    }
+    reply_send(c, engine_revision(engine), bytes_slice(&b));
+    bytes_deinit(&b);
+}
 
 static void on_alarm(struct grpc_call *c, struct slice bytes)
 {
@@ -31,6 +52,10 @@ static void on_alarm(struct grpc_call *c, struct slice bytes)
         status_finish(c, e);
         return;
     }
+    if (q->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET && server_is_bypassed(server_of(c))) {
+        send_known_alarms(c, q->alarm);
+        return;
+    }
     struct request *r = request_create(c, MEMBER_PROPOSE, request_finish_proposal);
     if (r != NULL) {
         request_propose(r, FIELD_ALARM, bytes);
@@ -43,6 +68,11 @@ static void add_errors(struct bytes *b, const struct etcd_server *s, const struc
 {
     if (st->leader == 0) {
         wire_add_bytes(b, 8, slice_str("etcdserver: no leader"));
+    }
+    if (st->unfit != FIT && st->leader != 0) {
+        char text[96];
+        (void)snprintf(text, sizeof(text), "this member is unfit: %s", unfit_text(st->unfit));
+        wire_add_bytes(b, 8, slice_str(text));
     }
     for (enum repair_subject subject = 0; subject < REPAIR_SUBJECTS; subject++) {
         char text[REPAIR_TEXT_BYTES];

@@ -81,6 +81,12 @@ static void serve_version(struct etcd_server *s, struct http_exchange *x, const 
     bytes_deinit(&b);
 }
 
+static void serve_echo(struct etcd_server *s, struct http_exchange *x, const struct http_request *r)
+{
+    struct slice body = slice_of(r->body.data, r->body.len < PEER_CHECK_BYTES ? r->body.len : PEER_CHECK_BYTES);
+    http_respond(x, member_is_stranded(s->member) ? PEER_CHECK_STRANDED : 200, "application/octet-stream", NULL, body);
+}
+
 /* --- promote ------------------------------------------------------------------------------------------------ */
 
 struct peer_promotion {
@@ -354,6 +360,8 @@ static const struct {
     {"/members/hashkv", false, "GET", serve_hash},
     {PROMOTE_PREFIX, true, "POST", serve_promote},
     {"/version", false, "GET", serve_version},
+    {MEMBERS_ASK_PATH, false, "GET", members_ask_serve},
+    {PEER_CHECK_PATH, false, "POST", serve_echo},
     {"/leases", false, "POST", serve_lease},
     {"/leases/internal", false, "POST", serve_lease},
     {"/downgrade/enabled", false, "GET", serve_downgrade},

@@ -23,6 +23,12 @@ static struct store_port *port_of(const struct grpc_call *c)
     return etcd_server_port(server_of(c), grpc_call_loop(c));
 }
 
+/* Only etcd's Go client names its version. */
+static enum member_shed shed_of(const struct grpc_call *c)
+{
+    return grpc_call_metadata(c, GRPC_KEY_CLIENT_API_VERSION).len > 0 ? SHED_ALWAYS : SHED_IF_OTHERS_SERVE;
+}
+
 static bool goes_again(struct request *r);
 
 static void on_answer(struct member_op *op)
@@ -31,6 +37,9 @@ static void on_answer(struct member_op *op)
     struct grpc_call *c = r->call;
     if (goes_again(r)) {
         return; /* and so does the reference */
+    }
+    if (op->refused) {
+        status_refuse(c);
     }
     struct buf *proposed = r->proposed;
     r->proposed = NULL;
@@ -55,6 +64,7 @@ struct request *request_create(struct grpc_call *c, enum member_op_kind kind, vo
 
 void request_submit(struct request *r)
 {
+    r->op.shed = shed_of(r->call);
     request_submit_on(loop_of(server_of(r->call), grpc_call_loop(r->call)), r);
 }
 
@@ -68,6 +78,7 @@ void request_submit_on(struct etcd_loop *l, struct request *r)
 /* `request` and the header behind it. */
 static void set_data(struct request *r, struct slice head, struct slice body, const struct auth_identity *who)
 {
+    r->op.shed = shed_of(r->call);
     store_port_propose(port_of(r->call), &r->op, head, body, who);
     r->auth_revision = who->revision;
     r->proposed = buf_ref(r->op.data);

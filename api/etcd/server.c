@@ -10,9 +10,9 @@
 
 static void on_loop_stopped(struct loop *loop, void *arg)
 {
-    (void)loop;
     asks_drop(arg);
     led_streams_drop(arg);
+    loop_timer_clear(loop, &((struct etcd_loop *)arg)->health_timer);
 }
 
 /* --- life -------------------------------------------------------------------------------------------------------- */
@@ -124,6 +124,12 @@ const struct grpc_method *const *etcd_server_tables(struct etcd_server *s)
     return s->tables;
 }
 
+bool server_is_bypassed(const struct etcd_server *s)
+{
+    enum unfit unfit = member_status(s->member).unfit;
+    return unfit_sheds(unfit) && unfit != UNFIT_NO_LEADER;
+}
+
 /* etcd's interceptors, etcd-v3-api.md 1.4. */
 bool etcd_server_admit(void *server, struct grpc_call *c)
 {
@@ -145,7 +151,7 @@ bool etcd_server_admit(void *server, struct grpc_call *c)
     }
     server_count_request(l, stream, version);
     if (slice_eq(grpc_call_metadata(c, GRPC_KEY_HASLEADER), slice_str("true"))) {
-        if (st.leader == 0) {
+        if (st.leader == 0 || (stream && led_stream_must_end(c, st.unfit))) {
             status_finish(c, ERR_NO_LEADER);
             return false;
         }

@@ -20,4 +20,7 @@ struct status status_of(enum err e);
 /* End the call with the status of `e` (which is not OK). */
 void status_finish(struct grpc_call *c, enum err e);
 
+/* End a call that has had no effect, so that its client may send it to another member. */
+void status_refuse(struct grpc_call *c);
+
 #endif

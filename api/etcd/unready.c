@@ -6,10 +6,6 @@
 #include "api/etcd/auth_method.h"
 #include "api/etcd/internal.h"
 
-/* etcd's Go client takes this text for a call that was never sent. It repeats even a write, at its
- * next endpoint. */
-#define NOT_SERVED "there is no connection available"
-
 void etcd_server_set_access(struct etcd_server *s, enum etcd_access access)
 {
     s->access = access;
@@ -36,6 +32,6 @@ bool unready_admit(const struct etcd_server *s, struct grpc_call *c)
     if (is_for_rescue && s->access == ETCD_ACCESS_RESCUE && !etcd_server_is_under_repair(s)) {
         return true;
     }
-    grpc_finish(c, GRPC_UNAVAILABLE, NOT_SERVED);
+    status_refuse(c);
     return false;
 }

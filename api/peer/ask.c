@@ -125,10 +125,19 @@ static void try_next(struct ask *a)
     net_start(a->t->net, &a->call, &ops, &r);
 }
 
+static bool is_outdated(struct peer_transport *t, const struct peer_question *q)
+{
+    return q->to_leader && q->member != atomic_load(&t->leader);
+}
+
 static void begin(struct peer_transport *t, struct peer_question *q)
 {
     if (!t->started || t->stopping) {
         answer(q, ERR_STOPPED);
+        return;
+    }
+    if (is_outdated(t, q)) {
+        answer(q, ERR_LEADER_CHANGED);
         return;
     }
     if (t->n_asks >= ASKS_MAX) {
@@ -174,6 +183,29 @@ void ask_stop(struct peer_transport *t)
 {
     while (t->asks != NULL) {
         ask_end(t->asks, ERR_STOPPED);
+    }
+}
+
+static void leader_run(struct loop *l, struct loop_item *item)
+{
+    (void)l;
+    struct peer_transport *t = CONTAINER_OF(item, struct peer_transport, leader_item);
+    atomic_store(&t->leader_due, false);
+    for (struct ask *a = t->asks, *next; a != NULL; a = next) {
+        next = a->next;
+        if (is_outdated(t, a->q)) {
+            ask_end(a, ERR_LEADER_CHANGED);
+        }
+    }
+}
+
+void ask_leader_changed(void *transport, uint64_t leader)
+{
+    struct peer_transport *t = transport;
+    atomic_store(&t->leader, leader);
+    if (!atomic_load_explicit(&t->closed, memory_order_acquire) && !atomic_exchange(&t->leader_due, true)) {
+        t->leader_item.run = leader_run;
+        loop_post(t->cfg.loop, &t->leader_item);
     }
 }
 

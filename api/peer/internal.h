@@ -68,7 +68,7 @@ struct peer_transport {
     struct peer_identity identity;
     char *urls_text;       /* owned; own addresses, commas between */
     struct peer_directory directory;
-    struct loop_item start_item, members_item, versions_item;
+    struct loop_item start_item, members_item, versions_item, leader_item;
 
     /* Any thread. */
     pthread_mutex_t lock; /* guards the table of activity */
@@ -78,6 +78,8 @@ struct peer_transport {
     _Atomic uint32_t n_handed;  /* messages on their way to the loop */
     _Atomic bool members_due;   /* members_item is on its way */
     _Atomic bool versions_due;
+    _Atomic bool leader_due;
+    _Atomic uint64_t leader; /* as the member said last */
 
     /* The loop's. */
     bool started;
@@ -169,6 +171,10 @@ void spool_stop(struct peer_transport *t);
 void ask_post(struct peer_transport *t, struct peer_question *q); /* any thread */
 void ask_versions(struct peer_transport *t);
 void ask_stop(struct peer_transport *t);
+void ask_leader_changed(void *transport, uint64_t leader); /* any thread */
+
+/* --- check.c */
+void check_link(void *transport, uint64_t id); /* any thread */
 
 /* --- probe.c */
 void probe_start(struct peer *p);

@@ -483,6 +483,8 @@ struct peer_transport *peer_transport_create(const struct peer_transport_config 
         .ask_versions = table_ask_versions,
         .arg = t,
         .proposals = table_proposals,
+        .check_link = check_link,
+        .leader_changed = ask_leader_changed,
     };
     t->start_item.run = start_run;
     t->members_item.run = members_run;

@@ -53,6 +53,12 @@ void peer_transport_start(struct peer_transport *t);
 /* Close every connection and stop accepting; then `done` on the peer loop. [any] */
 void peer_transport_stop(struct peer_transport *t, void (*done)(void *arg), void *arg);
 
+/* A check of the link is a POST to this path, with a body of this size. The answer repeats the body, with PEER_CHECK_STRANDED
+ * as its status if member_is_stranded. */
+#define PEER_CHECK_PATH "/pintle/echo"
+#define PEER_CHECK_BYTES 16384u /* more than a jumbo frame */
+#define PEER_CHECK_STRANDED 202
+
 /* --- asking another member [any] ------------------------------------------------------------------------- */
 
 #define PEER_ASK_BODY_MAX (8u << 20) /* of an answer; longer ones fail */
@@ -66,6 +72,7 @@ struct peer_question {
     const char *authorization; /* value of the Authorization header; NULL: none. Owned by the caller */
     struct bytes body;      /* owned by the caller */
     uint32_t timeout_ms;    /* for everything */
+    bool to_leader;         /* ends with ERR_LEADER_CHANGED as soon as `member` is not the leader */
     struct loop *loop;      /* where `answered` runs */
     void (*answered)(struct peer_question *q);
     void *arg;

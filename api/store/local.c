@@ -205,13 +205,19 @@ static void attempt_grant(struct store_request *request)
     request->message.len = len;
 }
 
+static bool serves(const struct store_port *port)
+{
+    const struct member_status status = member_status(port->member);
+    return status.leader != 0 && !unfit_sheds(status.unfit);
+}
+
 static void attempt(struct store_request *request)
 {
     struct store_port *port = local_of(request->store)->port;
     bool is_read = request->method == STORE_RANGE;
     if (is_read && (request->serializable || member_read_is_current(port->member))) {
         read_range(request);
-    } else if (member_status(port->member).leader == 0) {
+    } else if (!serves(port)) {
         store_request_retry(request);
     } else if (is_read) {
         store_port_submit(port, new_op(request, MEMBER_READ_INDEX));
@@ -283,11 +289,11 @@ static void feed_ask_progress(struct store_watch *watch)
     }
 }
 
-/* A member that is cut off hears of no changes. Its watchers' clients should try another host. */
+/* A member that is cut off or unfit hears of no changes. Its watchers' clients should try another host. */
 static void check_leader(struct loop *loop, struct loop_timer *timer)
 {
     struct local *local = CONTAINER_OF(timer, struct local, leader_check);
-    if (member_status(local->port->member).leader != 0) {
+    if (serves(local->port)) {
         local->n_leaderless_checks = 0;
     } else if (++local->n_leaderless_checks >= LEADERLESS_CHECKS_MAX) {
         store_watches_strand(&local->store);

@@ -300,10 +300,15 @@ void raft_handle_vote_resp(struct raft *r, const struct raft_message *m)
     }
 }
 
+void raft_delay_campaign(struct raft *r, uint32_t ticks)
+{
+    r->campaign_delay = ticks;
+}
+
 void raft_tick_election(struct raft *r)
 {
     r->election_elapsed++;
-    if (raft_promotable(r) && r->election_elapsed >= r->election_timeout) {
+    if (raft_promotable(r) && r->election_elapsed >= (uint64_t)r->election_timeout + r->campaign_delay) {
         r->election_elapsed = 0;
         raft_campaign(r);
     }

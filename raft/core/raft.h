@@ -144,6 +144,14 @@ struct raft_stamp {
     uint8_t flags; /* 0: there is no stamp */
 };
 
+/* Our addition to heartbeats and their answers (raft/member/health.h). Raft does not read it. */
+struct raft_report {
+    uint64_t applied; /* a leader's applied index */
+    uint64_t voters;  /* a mask of those that a leader misses, or that a follower reaches */
+    uint32_t sync_ms; /* of a follower; from a leader, of the best quorum without the receiver */
+    uint8_t flags;    /* 0: there is no report */
+};
+
 /* raftpb.Message. A field that a type does not use is 0. Made by raft_message_create, freed by
  * raft_message_destroy; immutable once given away. */
 struct raft_message {
@@ -160,6 +168,7 @@ struct raft_message {
     uint8_t context_len;
     uint8_t context[RAFT_CONTEXT_BYTES_MAX];
     struct raft_stamp stamp;
+    struct raft_report report;
     struct raft_snapshot *snapshot; /* owned; NULL: none */
     size_t n_entries;
     struct raft_entry *entries; /* inside the message's own allocation; data are owned references */
@@ -286,6 +295,10 @@ void raft_tick(struct raft *r);
 /* As if `ticks` had passed; etcd's start-up fast-forward. */
 void raft_fast_forward(struct raft *r, uint32_t ticks);
 
+/* From now on, wait so many ticks beyond the election timeout before campaigning. The time for which
+ * a follower holds to its leader stays the same. */
+void raft_delay_campaign(struct raft *r, uint32_t ticks);
+
 /* Begin an election now, with pre-vote if configured. Ignored by a leader and by who may not. */
 void raft_campaign(struct raft *r);
 
@@ -321,6 +334,9 @@ MUST_CHECK enum err raft_apply_conf_change(struct raft *r, const struct raft_con
 
 /* Hand leadership to `to`. On a follower the wish is forwarded. */
 void raft_transfer_leader(struct raft *r, uint64_t to);
+
+/* The transfer under way is given up no sooner than `ticks` after its usual time. */
+void raft_extend_transfer(struct raft *r, uint32_t ticks);
 
 /* A leader becomes a follower that knows of no leader, in the same term: it cannot do its work, as
  * when its disk hangs. Nothing happens to anybody else. */

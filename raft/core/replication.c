@@ -439,6 +439,7 @@ void raft_handle_transfer(struct raft *r, struct raft_progress *p)
                r->term, p->id);
     r->election_elapsed = 0; /* the transfer is given up after one election timeout */
     r->transferee = p->id;
+    r->transfer_extra = 0;
     if (p->match == raft_log_last(&r->log)) {
         send_timeout_now(r, p->id);
         RAFT_TRACE(r, RAFT_LOG_INFO,
@@ -450,6 +451,11 @@ void raft_handle_transfer(struct raft *r, struct raft_progress *p)
     }
 }
 
+void raft_extend_transfer(struct raft *r, uint32_t ticks)
+{
+    r->transfer_extra = ticks;
+}
+
 void raft_tick_heartbeat(struct raft *r)
 {
     r->heartbeat_elapsed++;
@@ -459,7 +465,10 @@ void raft_tick_heartbeat(struct raft *r)
         if (r->config.check_quorum) {
             raft_check_quorum(r);
         }
-        if (r->role == RAFT_LEADER && r->transferee != RAFT_NONE) {
+        if (r->transfer_extra > 0) {
+            uint32_t ticks = r->config.election_ticks;
+            r->transfer_extra -= r->transfer_extra < ticks ? r->transfer_extra : ticks;
+        } else if (r->role == RAFT_LEADER && r->transferee != RAFT_NONE) {
             r->transferee = RAFT_NONE;
             raft_leave_joint(r); /* the transfer may have refused it */
         }

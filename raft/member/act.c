@@ -16,7 +16,7 @@
 
 void act_send(struct member *m, struct raft_message *message)
 {
-    disk_stamp(m, message);
+    health_stamp(m, message);
     history_stamp(m, message);
     if (m->n_out == m->out_cap) {
         m->out_cap = m->out_cap == 0 ? 64 : 2 * m->out_cap;
@@ -121,6 +121,7 @@ void act_on_durable(struct member *m, struct log_batch *b)
     if (b->next == NULL) {
         m->last_batch = NULL;
     }
+    health_log_done(m);
     remember_position(m, b);
     if (b->request.restart_at != 0) {
         engine_log_follows(m->engine);
@@ -195,7 +196,7 @@ static struct log_batch *make_batch(struct member *m, const struct raft_actions 
 
 void act_submit(struct member *m, struct log_batch *b)
 {
-    b->since_ms = m->now_ms;
+    health_log_submitted(m);
     if (m->last_batch != NULL) {
         m->last_batch->next = b;
     } else {
@@ -229,10 +230,18 @@ static void on_soft_state(struct member *m, const struct raft_actions *a)
     }
     if (leads && !led) {
         m->elected_ms = m->now_ms;
+        m->led_term = a->term;
         m->version_at_ms = m->now_ms;
+    }
+    if (led && !leads && a->term == m->led_term) {
+        health_stepped_down(m, a->term);
     }
     if (before != a->leader) {
         read_leader_changed(m, a->leader);
+        health_leader_changed(m);
+    }
+    if (before != a->leader && m->cfg.transport != NULL && m->cfg.transport->leader_changed != NULL) {
+        m->cfg.transport->leader_changed(m->cfg.transport->arg, a->leader);
     }
     if (before != a->leader && a->leader != RAFT_NONE) {
         counter_add(m->leader_changes, 1);

@@ -166,7 +166,7 @@ void transfer_begin(struct member *m, struct member_op *op)
     }
     log_info(m->cfg.log, "leadership transfer starting", F_HEX("local-member-id", m->cfg.member_id), F_HEX("current-leader-member-id", m->cfg.member_id),
              F_HEX("transferee-member-id", op->target));
-    raft_transfer_leader(m->raft, op->target);
+    health_transfer(m, op->target);
     op_list_add(&m->transfers, op);
 }
 
@@ -201,7 +201,7 @@ static bool hand_over(struct member *m, struct member_op *op)
         log_info(m->cfg.log, "skipped leadership transfer for single voting member cluster", F_HEX("local-member-id", m->cfg.member_id));
         return true;
     }
-    op->target = follow_best_voter(m);
+    op->target = health_successor(m);
     if (op->target == RAFT_NONE) {
         op->err = ERR_UNHEALTHY;
         return true;

@@ -12,18 +12,10 @@
 #include "raft/member/space.h"
 
 #define DISK_COMMIT_HANG_ELECTIONS 10u /* a store commit that takes so many timeouts hangs */
-#define DISK_HAND_OVER_ELECTIONS 3u    /* between two attempts to hand leadership over */
 #define DISK_HANG_REPORT_MS 1000u      /* a shorter hang is no entry of the member's status */
 
 /* Bits of the field `vote` of a MsgHeartbeatResp, which etcd neither sets nor reads there. */
 enum { DISK_SHORT = 1, DISK_HUNG = 2 };
-
-/* What another member said last. */
-struct disk_report {
-    uint64_t id;
-    uint64_t at_ms;
-    uint64_t troubles;
-};
 
 struct member_disk {
     /* Written by the store's thread. */
@@ -37,10 +29,9 @@ struct member_disk {
     int64_t taken_bytes; /* of entries, since the level became SPACE_FULL */
     bool read_only;      /* the alarm for full disks stands */
     bool alarm_proposed;
-    uint64_t alarm_at_ms, hand_over_at_ms; /* no attempt before */
-    uint64_t hung_since_ms;                /* 0: the disk answers */
+    uint64_t alarm_at_ms;   /* no attempt before */
+    uint64_t hung_since_ms; /* 0: the disk answers */
     bool hang_reported;
-    struct disk_report reports[RAFT_MEMBERS_MAX];
     uint64_t turn_end_ms;
     bool paused; /* it stepped down after a pause and knows no leader yet */
 };
@@ -54,12 +45,9 @@ bool reserve_make_room(struct member *m, bool rewrites);
 void disk_turn(struct member *m);
 /* The answer to an op that there is no room for; OK: go on. */
 enum err disk_admit(struct member *m, const struct member_op *op);
-/* Note what a message says of its sender's disk. false: drop it, there is no room for it. */
+/* false: drop the message, there is no room for it. */
 bool disk_receive(struct member *m, const struct raft_message *message);
-/* Add the state of this member's disk to an outgoing message. */
-void disk_stamp(const struct member *m, struct raft_message *message);
-/* Whether member `id` has lately reported a full or hung disk. */
-bool disk_is_troubled(const struct member *m, uint64_t id);
+uint64_t disk_troubles(const struct member *m); /* of this member: DISK_SHORT, DISK_HUNG */
 
 /* --- pause.c --- */
 void pause_begin_turn(struct member *m); /* before the inbox is read */

@@ -1,6 +1,6 @@
 /* duties_disk.c - the member loop's decisions about full and hung disks.
  *
- *     AMPLE ◄──► LOW: hands leadership over ◄──► FULL: takes SPACE_LAST_BYTES more, then stalls
+ *     AMPLE ◄──► LOW: gives up leadership ◄──► FULL: takes SPACE_LAST_BYTES more, then stalls
  *
  * Followers report their state with each answer to a heartbeat. The leader raises the NOSPACE alarm
  * only when the members with room are no quorum, and clears it when they are one again. To raft, a
@@ -13,7 +13,7 @@
 
 #define ENTRY_EXTRA_BYTES 256 /* a generous figure for an entry's framing in the log */
 
-static uint64_t own_troubles(const struct member *m)
+uint64_t disk_troubles(const struct member *m)
 {
     return (m->disk.level != SPACE_AMPLE ? DISK_SHORT : 0u) |
            (m->disk.hung_since_ms != 0 ? DISK_HUNG : 0u);
@@ -21,60 +21,21 @@ static uint64_t own_troubles(const struct member *m)
 
 /* --- the other members --- */
 
-static const struct disk_report *recent_report(const struct member *m, uint64_t id)
-{
-    for (size_t i = 0; i < ARRAY_LEN(m->disk.reports); i++) {
-        const struct disk_report *r = &m->disk.reports[i];
-        if (r->id == id) {
-            return m->now_ms <= r->at_ms + m->cfg.election_ms ? r : NULL;
-        }
-    }
-    return NULL;
-}
-
-/* A new sender takes the place of the oldest report. */
-static void note_report(struct member *m, const struct raft_message *message)
-{
-    struct disk_report *place = &m->disk.reports[0];
-    for (size_t i = 1; i < ARRAY_LEN(m->disk.reports) && place->id != message->from; i++) {
-        struct disk_report *r = &m->disk.reports[i];
-        if (r->id == message->from || r->at_ms < place->at_ms) {
-            place = r;
-        }
-    }
-    uint64_t troubles = message->vote & (DISK_SHORT | DISK_HUNG);
-    *place = (struct disk_report){message->from, m->now_ms, troubles};
-}
-
-static struct space_census take_census(const struct member *m)
+static struct space_census take_census(struct member *m)
 {
     const struct raft_ids *voters = &raft_conf(m->raft)->voters;
-    const struct disk_report own = {.troubles = own_troubles(m)};
     struct space_census c = {.n_voters = voters->n,
                              .complete = m->now_ms > m->elected_ms + m->cfg.election_ms};
     for (size_t i = 0; i < voters->n; i++) {
-        uint64_t id = voters->id[i];
-        const struct disk_report *r = id == m->cfg.member_id ? &own : recent_report(m, id);
-        c.n_short += r != NULL && (r->troubles & DISK_SHORT) != 0;
-        c.n_ample += r != NULL && (r->troubles & DISK_SHORT) == 0;
-    }
-    return c;
-}
-
-/* The voter with a sound disk and the longest log; RAFT_NONE: there is none. */
-static uint64_t choose_successor(const struct member *m)
-{
-    struct raft_peer peers[RAFT_MEMBERS_MAX];
-    size_t n = raft_peers(m->raft, peers, ARRAY_LEN(peers));
-    const struct raft_peer *best = NULL;
-    for (const struct raft_peer *p = peers; p < peers + n; p++) {
-        const struct disk_report *r = recent_report(m, p->id);
-        if (r != NULL && r->troubles == 0 && !p->is_learner && p->state == RAFT_REPLICATE &&
-            (best == NULL || p->match > best->match)) {
-            best = p;
+        const struct peer_health *p = health_peer(m, voters->id[i]);
+        bool own = voters->id[i] == m->cfg.member_id;
+        if (own || (p != NULL && health_is_heard(m, p))) {
+            bool is_short = ((own ? disk_troubles(m) : p->troubles) & DISK_SHORT) != 0;
+            c.n_short += is_short;
+            c.n_ample += !is_short;
         }
     }
-    return best != NULL ? best->id : RAFT_NONE;
+    return c;
 }
 
 /* --- a leader's duties --- */
@@ -124,24 +85,6 @@ static void mind_alarm(struct member *m)
     duty_propose(m, &request, on_alarm_answered);
 }
 
-static void hand_over(struct member *m)
-{
-    struct member_disk *d = &m->disk;
-    if (own_troubles(m) == 0 || m->now_ms < d->hand_over_at_ms) {
-        return;
-    }
-    uint64_t successor = choose_successor(m);
-    if (successor == RAFT_NONE) {
-        return;
-    }
-    d->hand_over_at_ms = m->now_ms + (uint64_t)DISK_HAND_OVER_ELECTIONS * m->cfg.election_ms;
-    bool hung = d->hung_since_ms != 0;
-    repair_step(m->cfg.repairs, hung ? REPAIR_DISK : REPAIR_SPACE, "hand-over",
-                "the disk %s; leadership goes to %" PRIx64, hung ? "hangs" : "is nearly full",
-                successor);
-    raft_transfer_leader(m->raft, successor);
-}
-
 /* --- this member's disk --- */
 
 static void report_space(const struct member *m, int64_t disk_bytes)
@@ -184,10 +127,8 @@ static void mind_space(struct member *m)
 static void mind_hang(struct member *m)
 {
     struct member_disk *d = &m->disk;
-    uint64_t commit_ms = atomic_load(&d->commit_since_ms);
-    uint64_t limit_ms = (uint64_t)DISK_COMMIT_HANG_ELECTIONS * m->cfg.election_ms;
-    bool log_hangs = follow_disk_hangs(m);
-    if (!log_hangs && (commit_ms == 0 || m->now_ms < commit_ms + limit_ms)) {
+    bool log_hangs = health_log_hangs(m);
+    if (!log_hangs && !health_store_hangs(m)) {
         if (d->hung_since_ms != 0) {
             repair_done(m->cfg.repairs, REPAIR_DISK, "the disk answers again");
         }
@@ -236,7 +177,6 @@ void disk_turn(struct member *m)
     }
     if (atomic_load_explicit(&m->is_leader, memory_order_relaxed)) {
         mind_alarm(m);
-        hand_over(m);
     }
 }
 
@@ -255,9 +195,6 @@ enum err disk_admit(struct member *m, const struct member_op *op)
 
 bool disk_receive(struct member *m, const struct raft_message *message)
 {
-    if (message->type == RAFT_MSG_HEARTBEAT_RESP) {
-        note_report(m, message);
-    }
     bool append = message->type == RAFT_MSG_APP;
     if (m->disk.level != SPACE_FULL || !(append || message->type == RAFT_MSG_PROP)) {
         return true;
@@ -271,17 +208,4 @@ bool disk_receive(struct member *m, const struct raft_message *message)
                     "the disk is full; this member follows the leader again when there is room");
     }
     return fits;
-}
-
-void disk_stamp(const struct member *m, struct raft_message *message)
-{
-    if (message->type == RAFT_MSG_HEARTBEAT_RESP) {
-        message->vote |= own_troubles(m);
-    }
-}
-
-bool disk_is_troubled(const struct member *m, uint64_t id)
-{
-    const struct disk_report *r = recent_report(m, id);
-    return r != NULL && r->troubles != 0;
 }

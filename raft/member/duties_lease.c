@@ -7,9 +7,8 @@
 #include "base/mem.h"
 #include "engine/lease.h"
 
-#define LEASE_CHECKPOINT_MS 300000u /* how often remaining times are written down, ... */
-#define LEASE_CHECKPOINT_MIN_S 300  /* ... of leases with more left than this, ... */
-#define LEASE_CHECKPOINTS_MAX 1000u /* ... so many in one entry; all etcd's */
+#define LEASE_CHECKPOINT_MS 300000u /* how often remaining times are written down, as in etcd */
+#define LEASE_CHECKPOINTS_MAX 1000u /* in one entry, as in etcd */
 
 /* A full batch of revocations was applied, so more leases may be due. */
 static void on_batch_revoked(struct member_op *op)
@@ -23,7 +22,8 @@ static void on_batch_revoked(struct member_op *op)
 static void expire_leases(struct member *m)
 {
     int64_t ids[MEMBER_LEASE_REVOKE_MAX];
-    size_t n = lease_expired(engine_leases(m->engine), m->now_ms, m->request_timeout_ms, ids, ARRAY_LEN(ids));
+    /* Deadlines were rounded down to the millisecond. */
+    size_t n = lease_expired(engine_leases(m->engine), m->now_ms - 1, m->request_timeout_ms, ids, ARRAY_LEN(ids));
     for (size_t i = 0; i < n; i++) {
         Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
         revoke.id = ids[i];
@@ -42,17 +42,16 @@ struct checkpointing {
     Etcdserverpb__LeaseCheckpoint *list[LEASE_CHECKPOINTS_MAX];
 };
 
-static void propose_checkpoints(struct checkpointing *c)
+static void propose_checkpoints(struct member *m, Etcdserverpb__LeaseCheckpoint **list, size_t n)
 {
     Etcdserverpb__LeaseCheckpointRequest request = ETCDSERVERPB__LEASE_CHECKPOINT_REQUEST__INIT;
-    request.n_checkpoints = c->n;
-    request.checkpoints = c->list;
+    request.n_checkpoints = n;
+    request.checkpoints = list;
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     r.lease_checkpoint = &request;
-    if (c->n > 0) {
-        duty_propose(c->member, &r, duty_forget);
+    if (n > 0) {
+        duty_propose(m, &r, duty_forget);
     }
-    c->n = 0;
 }
 
 static void add_checkpoint(struct checkpointing *c, int64_t id, int64_t remaining_s)
@@ -63,7 +62,8 @@ static void add_checkpoint(struct checkpointing *c, int64_t id, int64_t remainin
     item->remaining_ttl = remaining_s;
     c->list[c->n++] = item;
     if (c->n == LEASE_CHECKPOINTS_MAX) {
-        propose_checkpoints(c);
+        propose_checkpoints(c->member, c->list, c->n);
+        c->n = 0;
     }
 }
 
@@ -71,8 +71,9 @@ static void checkpoint_one(void *arg, int64_t id)
 {
     struct checkpointing *c = arg;
     struct lease_info info;
-    if (lease_lookup(engine_leases(c->member->engine), id, c->member->now_ms, &info) == OK && info.remaining_s > LEASE_CHECKPOINT_MIN_S) {
-        add_checkpoint(c, id, info.remaining_s);
+    if (lease_lookup(engine_leases(c->member->engine), id, c->member->now_ms, &info) == OK && info.remaining_s > LEASE_CHECKPOINT_MIN_S &&
+        info.ttl_s > LEASE_CHECKPOINT_MIN_S) {
+        add_checkpoint(c, id, info.remaining_s + 1); /* it was rounded down */
     }
 }
 
@@ -81,17 +82,15 @@ static void checkpoint_leases(struct member *m)
     struct checkpointing *c = xcalloc(1, sizeof(*c));
     c->member = m;
     lease_each(engine_leases(m->engine), checkpoint_one, c);
-    propose_checkpoints(c);
+    propose_checkpoints(m, c->list, c->n);
     free(c);
 }
 
-void member_lease_renewed(struct member *m, int64_t id)
+void duties_clear_checkpoint(struct member *m, int64_t id)
 {
-    struct checkpointing *c = xcalloc(1, sizeof(*c));
-    c->member = m;
-    add_checkpoint(c, id, 0);
-    propose_checkpoints(c);
-    free(c);
+    Etcdserverpb__LeaseCheckpoint item = ETCDSERVERPB__LEASE_CHECKPOINT__INIT;
+    item.id = id;
+    propose_checkpoints(m, (Etcdserverpb__LeaseCheckpoint *[]){&item}, 1);
 }
 
 void duties_answer_lease_waits(struct member *m)
@@ -99,17 +98,11 @@ void duties_answer_lease_waits(struct member *m)
     struct member_op *next;
     for (struct member_op *op = m->lease_waits.first; op != NULL; op = next) {
         next = op->list_next;
-        if (!lease_exists(engine_leases(m->engine), op->revision)) {
+        if (!lease_exists(engine_leases(m->engine), op->lease_id)) {
             op_list_remove(&m->lease_waits, op);
             member_complete(m, op, ERR_LEASE_NOT_FOUND);
         }
     }
-}
-
-void member_wait_lease_revoked(struct member *m, struct member_op *op, int64_t id)
-{
-    op->revision = id;
-    op_list_add(&m->lease_waits, op);
 }
 
 void duties_lease_role(struct member *m, bool is_leader)
@@ -117,6 +110,7 @@ void duties_lease_role(struct member *m, bool is_leader)
     if (!is_leader && m->promoted) {
         m->promoted = false;
         lease_demote(engine_leases(m->engine));
+        member_complete_list(m, &m->renewals, ERR_NOT_LEADER); /* a successor has not seen them */
     }
 }
 
@@ -126,22 +120,30 @@ void duties_lease_turn(struct member *m)
         m->promoted = true;
         m->lease_scan_at_ms = m->now_ms;
         m->checkpoint_at_ms = m->now_ms + LEASE_CHECKPOINT_MS;
+        m->checkpoint_index = 0;
         lease_promote(engine_leases(m->engine), m->now_ms, m->cfg.election_ms);
     }
+    renew_turn(m);
     /* Expiry rests on this leader's view of the renewals. Its entries go into the log at once, in
      * this term. If they waited, they could be forwarded to a successor that knows better. */
     struct raft_status status;
     raft_status(m->raft, &status);
-    if (status.leader != m->cfg.member_id || status.transferee != RAFT_NONE) {
+    bool removed = !raft_ids_has(&raft_conf(m->raft)->voters, m->cfg.member_id);
+    if (status.leader != m->cfg.member_id || status.transferee != RAFT_NONE || removed) {
         return;
     }
     if (m->now_ms >= m->lease_scan_at_ms) {
         m->lease_scan_at_ms = m->now_ms + MEMBER_LEASE_SCAN_MS;
         expire_leases(m);
     }
-    if (m->now_ms >= m->checkpoint_at_ms) {
+    bool checkpoints = m->now_ms >= m->checkpoint_at_ms && m->renewals.first == NULL;
+    if (checkpoints) {
         m->checkpoint_at_ms = m->now_ms + LEASE_CHECKPOINT_MS;
         checkpoint_leases(m);
     }
     ops_propose(m);
+    if (checkpoints) {
+        raft_status(m->raft, &status);
+        m->checkpoint_index = status.last_index;
+    }
 }

@@ -15,30 +15,46 @@
 
 #define SPLIT_STEPS 3u     /* that a contested candidate of rank 0 waits for the other votes */
 #define WAIT_HEARTBEATS 2u /* for an election that nobody contests */
+#define RIVAL_ELECTIONS 3u
 #define DOUBLINGS_MAX 6u
 
-void failover_begin(struct member *m, uint64_t id)
+static void start(struct member *m, const struct raft_status *status)
 {
-    struct raft_status status;
-    raft_status(m->raft, &status);
     const struct raft_ids *voters = &raft_conf(m->raft)->voters;
-    if (id != status.leader || !raft_ids_has(voters, status.id)) {
-        return;
-    }
     uint64_t rank = 0;
-    for (size_t i = 0; voters->id[i] != status.id; i++) {
-        rank += voters->id[i] != id ? 1u : 0u;
+    for (size_t i = 0; voters->id[i] != status->id; i++) {
+        rank += voters->id[i] != status->leader ? 1u : 0u;
     }
-    log_info(m->cfg.log, "the leader's process is gone; asking for votes",
-             F_HEX("local-member-id", status.id), F_HEX("leader", id));
     m->failover = (struct failover){
         .running = true,
         .at_ms = m->now_ms + rank * MEMBER_FAILOVER_STEP_MS,
         .until_ms = m->now_ms + m->cfg.election_ms,
         .rank = rank,
-        .term = status.hard_state.term,
+        .term = status->hard_state.term,
     };
+}
+
+void failover_begin(struct member *m, uint64_t id, const char *why)
+{
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    if (id != status.leader || !raft_ids_has(&raft_conf(m->raft)->voters, status.id)) {
+        return;
+    }
+    log_info(m->cfg.log, why, F_HEX("local-member-id", status.id), F_HEX("leader", id));
+    start(m, &status);
     raft_forget_leader(m->raft);
+}
+
+/* Only the first election of an outage: one that lasts is no matter of timing. */
+void failover_meet_rival(struct member *m)
+{
+    struct raft_status status;
+    raft_status(m->raft, &status);
+    if (status.role == RAFT_PRE_CANDIDATE && raft_ids_has(&raft_conf(m->raft)->voters, status.id) &&
+        health_silence_ms(m) < RIVAL_ELECTIONS * (uint64_t)m->cfg.election_ms) {
+        start(m, &status);
+    }
 }
 
 /* The end of a wait of `base_ms` and this member's steps, doubled for each failed election. */
@@ -62,6 +78,7 @@ static struct raft_status observe(struct member *m)
     if (status.hard_state.term != m->failover.term) {
         m->failover.term = status.hard_state.term;
         m->failover.n_terms++;
+        m->failover.term_since_ms = m->now_ms;
         await_election(m);
     }
     return status;
@@ -118,8 +135,12 @@ void failover_turn(struct member *m)
         return;
     }
     const struct raft_status status = observe(m);
-    if (status.leader != RAFT_NONE || m->now_ms >= f->until_ms || follow_disk_hangs(m)) {
+    uint64_t voted_ms = f->term_since_ms + (uint64_t)LEAD_ELECTION_SYNCS * health_peak_ms(m);
+    bool abstains = health_log_hangs(m) || m->health.reluctant || m->health.hemmed_in;
+    if (status.leader != RAFT_NONE || m->now_ms >= f->until_ms || abstains) {
         f->running = false;
+    } else if (f->n_terms > 0 && m->now_ms < voted_ms) {
+        f->at_ms = f->at_ms > m->now_ms ? f->at_ms : voted_ms; /* votes may wait for slow disks */
     } else if (m->now_ms >= f->at_ms) {
         f->n_campaigns++; /* ever more rarely, if there is no quorum */
         f->at_ms = m->now_ms + (f->n_campaigns + UINT64_C(1)) * MEMBER_FAILOVER_STEP_MS;

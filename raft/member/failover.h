@@ -16,14 +16,19 @@ struct failover {
     bool running;   /* until there is a leader, and for an election timeout at most */
     uint64_t at_ms; /* of the next campaign */
     uint64_t until_ms;
-    uint64_t rank;    /* by id, among the surviving voters */
-    uint64_t term;    /* raft's, when last seen */
+    uint64_t rank; /* by id, among the surviving voters */
+    uint64_t term; /* raft's, when last seen */
+    uint64_t term_since_ms;
     uint32_t n_terms; /* that have begun since */
     uint32_t n_campaigns;
 };
 
-/* The process of member `id` is gone. Nothing happens unless it was the leader. */
-void failover_begin(struct member *m, uint64_t id);
+/* Member `id` is gone, or has resigned. Nothing happens unless it was the leader. `why` is logged. */
+void failover_begin(struct member *m, uint64_t id, const char *why);
+
+/* Another member asks for a pre-vote. If both timed out at once, the same rules keep them from
+ * splitting the vote. Only while not running. */
+void failover_meet_rival(struct member *m);
 
 /* Before raft gets `message`: false if it is to be dropped. Only while running. */
 bool failover_admits(struct member *m, const struct raft_message *message);

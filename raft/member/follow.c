@@ -4,25 +4,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-uint64_t follow_best_voter(const struct member *m)
-{
-    const struct member_transport *t = m->cfg.transport;
-    const struct raft_ids *voters = &raft_conf(m->raft)->voters;
-    uint64_t best = RAFT_NONE;
-    uint64_t best_since = UINT64_MAX;
-    for (size_t i = 0; t != NULL && i < voters->n; i++) {
-        uint64_t since = voters->id[i] == m->cfg.member_id ? 0 : t->active_since_ms(t->arg, voters->id[i]);
-        if (since != 0 && disk_is_troubled(m, voters->id[i])) {
-            since = UINT64_MAX - 1; /* the last choice */
-        }
-        if (since != 0 && since < best_since && !history_is_stranger(m, voters->id[i])) {
-            best = voters->id[i];
-            best_since = since;
-        }
-    }
-    return best;
-}
-
 /* --- messages ------------------------------------------------------------------------------------------- */
 
 static enum err receive(struct member *m, const struct raft_message *message)
@@ -32,6 +13,7 @@ static enum err receive(struct member *m, const struct raft_message *message)
         suspect_contradicted(m, message);
     } else if (e == OK) {
         history_received(m, message);
+        health_received(m, message);
     }
     return e;
 }
@@ -43,6 +25,9 @@ static bool is_deferred(const struct raft_message *message, enum err e)
 
 void follow_message(struct member *m, struct raft_message *message)
 {
+    if (message->type == RAFT_MSG_PRE_VOTE && !m->failover.running) {
+        failover_meet_rival(m);
+    }
     if (!history_admits(m, message) || (m->failover.running && !failover_admits(m, message))) {
         raft_message_destroy(&message);
         return;
@@ -143,10 +128,16 @@ void follow_link(struct member *m, uint64_t id, enum link_news news)
         snapshot_failed(m, id);
         return;
     case LINK_NEWS_GONE:
-        failover_begin(m, id);
+        failover_begin(m, id, "the leader's process is gone; asking for votes");
         return;
     case LINK_NEWS_ACTIVE:
         note_loss(m, id); /* with what the last connection had taken */
+        return;
+    case LINK_NEWS_CHECK_SILENT:
+    case LINK_NEWS_CHECK_NARROW:
+    case LINK_NEWS_CHECK_WHOLE:
+    case LINK_NEWS_CHECK_STRANDED:
+        health_link_checked(m, id, news);
         return;
     case LINK_NEWS_REMOVED:
         removal_heard(m, id);
@@ -183,44 +174,6 @@ static void fast_forward(struct member *m)
     }
 }
 
-/* For how long the log has taken nothing although it should. */
-static uint64_t log_stuck_ms(const struct member *m)
-{
-    return m->first_batch == NULL || m->now_ms < m->first_batch->since_ms ? 0 : m->now_ms - m->first_batch->since_ms;
-}
-
-bool follow_disk_hangs(const struct member *m)
-{
-    return log_stuck_ms(m) >= m->cfg.election_ms;
-}
-
-/* A leader whose disk takes nothing keeps its followers from electing one that works: so it hands over, and when that does not help within
- * another election timeout it steps down. Until the disk is back it does not campaign (loop.c, tick). */
-static void mind_the_disk(struct member *m)
-{
-    if (!follow_disk_hangs(m) || !atomic_load_explicit(&m->is_leader, memory_order_relaxed)) {
-        return;
-    }
-    struct raft_status rs;
-    raft_status(m->raft, &rs);
-    uint64_t stuck_ms = log_stuck_ms(m);
-    if (raft_conf(m->raft)->voters.n <= 1) {
-        return; /* nobody else could do better */
-    }
-    if (stuck_ms >= 2u * m->cfg.election_ms) {
-        log_warn(m->cfg.log, "the disk has taken nothing for two election timeouts; stepping down", F_HEX("local-member-id", m->cfg.member_id),
-                 F_UINT("waiting-ms", stuck_ms));
-        raft_step_down(m->raft);
-        return;
-    }
-    uint64_t best = rs.transferee == RAFT_NONE ? follow_best_voter(m) : RAFT_NONE;
-    if (best != RAFT_NONE) {
-        log_warn(m->cfg.log, "the disk has taken nothing for an election timeout; handing over leadership", F_HEX("local-member-id", m->cfg.member_id),
-                 F_HEX("transferee-member-id", best), F_UINT("waiting-ms", stuck_ms));
-        raft_transfer_leader(m->raft, best);
-    }
-}
-
 void follow_turn(struct member *m)
 {
     if (m->n_held_proposals > 0) {
@@ -233,6 +186,5 @@ void follow_turn(struct member *m)
     if (m->cfg.fast_forward) {
         fast_forward(m);
     }
-    mind_the_disk(m);
     removal_turn(m);
 }

@@ -3,6 +3,7 @@
  * What        The struct behind member.h and step.h, and the seams between the files: recover.c (open, bootstrap, replay),
  *             loop.c (one turn), ops.c (ops and their answers), read.c (linearizable reads), act.c (what raft says), apply.c
  *             (committed entries), install.c (snapshots that come), change.c (membership), follow.c (messages, links),
+ *             health*.c (health.h), renew.c (renewals),
  *             duties*.c (publishing, versions, leases, compacting, alarms), store.c (the store's side), threads.c (all of it with threads).
  * Callers     raft/member only.
  * Thread      see the groups of fields below.
@@ -19,9 +20,11 @@
 #include "raft/member/failover.h"
 #include "raft/member/flight.h"
 #include "raft/member/force.h"
+#include "raft/member/health.h"
 #include "raft/member/history.h"
 #include "raft/member/limits.h"
 #include "raft/member/member.h"
+#include "raft/member/renew.h"
 #include "raft/member/rewrite.h"
 #include "raft/member/step.h"
 #include "raft/member/suspect.h"
@@ -45,7 +48,6 @@ struct log_batch {
     struct log_batch *next;      /* submitted behind this one */
     struct raft_message **after; /* owned; to be followed once this is durable */
     size_t n_after;
-    uint64_t since_ms;           /* submitted */
     struct wal_entry entries[];
 };
 
@@ -86,6 +88,7 @@ struct member {
     struct member_store store;
     struct threads *threads; /* owned; NULL: not started, or moved on by calls (step.h) */
     struct member_disk disk;
+    struct health health;
     struct rewrite rewrite; /* the store thread's */
 
     /* Any thread. */
@@ -112,9 +115,9 @@ struct member {
     uint64_t recent_ns; /* for metrics: read at the start of a turn and after each applied entry */
     uint64_t tick_at_ms;
     uint64_t last_tick_ms;
-    uint64_t doubt_until_ms; /* this loop stood still: leadership has to be confirmed */
     uint64_t started_ms; /* of the first turn; 0: none yet */
     uint64_t elected_ms; /* when this member last became leader; 0: never */
+    uint64_t led_term;   /* and of which term */
     struct raft_message **out; /* to other members, this turn; owned */
     size_t n_out, out_cap;
     struct held_proposal { /* forwarded here while leadership moves; oldest first */
@@ -155,6 +158,8 @@ struct member {
     struct op_list reads;      /* the round in flight */
     struct op_list reads_next; /* for the next round */
     uint64_t read_first_ctx, read_last_ctx; /* contexts of the round in flight; 0: none */
+    uint64_t read_began_ms; /* the round in flight */
+    uint64_t confirmed_ms;  /* when the last finished round began: there was no later leader then */
     uint64_t read_retry_ms;
     bool read_again;         /* the round's question may be lost: ask at once */
     uint64_t leader_lost_ms; /* reads from before then wait for a new leader; 0: none do */
@@ -165,7 +170,9 @@ struct member {
     struct op_list compaction_waits;
     int64_t compacted_to;
     int64_t compact_kicked; /* the store knows of compactions up to here */
-    struct op_list lease_waits; /* `revision` holds the lease id */
+    struct op_list lease_waits; /* renewals of expired leases; wait for the revocation */
+    struct op_list renewals;    /* wait for their checkpoints to be cleared */
+    struct op_list refused;     /* shed; answered at the next tick */
 
     struct event_batch **turn_batches; /* revisions of this turn, not yet handed on */
     size_t n_turn_batches, turn_batches_cap;
@@ -180,6 +187,7 @@ struct member {
     bool promoted; /* leases are kept by this member */
     uint64_t lease_scan_at_ms;
     uint64_t checkpoint_at_ms;
+    uint64_t checkpoint_index; /* no checkpoint that this leader has proposed is behind it */
     bool ready_told;
     bool published;
     bool publishing;
@@ -236,7 +244,6 @@ void read_on_state(struct member *m, const struct raft_read_state *rs);
 void read_leader_changed(struct member *m, uint64_t leader); /* RAFT_NONE: it is lost */
 void read_expire_leaderless(struct member *m);
 void read_release(struct member *m);
-void read_confirm_leader(struct member *m, struct member_op *op);
 void read_wait_applied(struct member *m, struct member_op *op);
 
 /* --- act.c --- */
@@ -273,10 +280,7 @@ void change_context(struct bytes *out, uint64_t id, const char *name, const char
 /* --- follow.c --- */
 void follow_message(struct member *m, struct raft_message *message); /* taken */
 void follow_link(struct member *m, uint64_t id, enum link_news news);
-void follow_turn(struct member *m); /* failover, start-up, a hung disk */
-bool follow_disk_hangs(const struct member *m); /* the log has taken nothing for an election timeout */
-/* The voter other than this one whose link has been active longest; 0: none is. */
-uint64_t follow_best_voter(const struct member *m);
+void follow_turn(struct member *m); /* failover, start-up */
 
 /* --- removal.c --- */
 void removal_applied(struct member *m);            /* of this member */
@@ -318,6 +322,7 @@ void duties_note_version(struct member *m);  /* everybody: tell the log */
 void duties_answer_lease_waits(struct member *m);
 void duties_lease_role(struct member *m, bool is_leader);
 void duties_lease_turn(struct member *m); /* a leader */
+void duties_clear_checkpoint(struct member *m, int64_t id);
 
 extern const struct engine_events member_engine_events; /* store.c */
 

@@ -80,8 +80,8 @@ static void take_op(struct member *m, struct member_op *op)
     case MEMBER_WAIT_APPLIED:
         read_wait_applied(m, op);
         return;
-    case MEMBER_CONFIRM_LEADER:
-        read_confirm_leader(m, op);
+    case MEMBER_RENEW:
+        renew_begin(m, op);
         return;
     case MEMBER_INSTALL:
         install_begin(m, op);
@@ -138,7 +138,7 @@ static void take_news(struct member *m, struct news *n)
     case MEMBER_CHANGE:
     case MEMBER_TRANSFER:
     case MEMBER_WAIT_APPLIED:
-    case MEMBER_CONFIRM_LEADER:
+    case MEMBER_RENEW:
     case MEMBER_INSTALL:
         UNREACHABLE();
     }
@@ -181,13 +181,10 @@ static void tick(struct member *m)
         return;
     }
     /* After a pause (a suspended machine, a stopped process) one tick is enough: the missed ones measured nothing. */
-    bool alone = m->cfg.transport == NULL;
-    if (alone || atomic_load_explicit(&m->is_leader, memory_order_relaxed) || !follow_disk_hangs(m)) {
-        raft_tick(m->raft); /* without it there is no campaign: who cannot write down what it promises should not lead */
-    }
+    health_tick(m);
+    raft_tick(m->raft);
     bool leads = atomic_load_explicit(&m->is_leader, memory_order_relaxed);
     if (leads && m->now_ms - m->last_tick_ms > 3u * m->cfg.heartbeat_ms) {
-        m->doubt_until_ms = m->now_ms + 2u * m->cfg.election_ms; /* others may have elected meanwhile: by then it shows */
         counter_add(m->heartbeat_failures, 1);
         log_warn(m->cfg.log, "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk",
                  F_UINT("heartbeat-interval-ms", m->cfg.heartbeat_ms), F_UINT("took-ms", m->now_ms - m->last_tick_ms));
@@ -201,16 +198,20 @@ static void tick(struct member *m)
 
 bool member_turn(struct member *m)
 {
+    /* The clock is read second, so that no renewal counts from a time before it was sent. */
+    struct qnode *inbox = queue_take_all(&m->inbox);
     m->recent_ns = clock_now_ns(m->cfg.clock);
     m->now_ms = m->recent_ns / 1000000u;
+    health_begin_turn(m);
     pause_begin_turn(m);
-    take_inbox(m, queue_take_all(&m->inbox));
+    take_inbox(m, inbox);
     tick(m);
     follow_turn(m);
     ops_propose(m);
     read_start_round(m);
     act(m);
     apply_some(m);
+    health_end_turn(m);
     read_release(m);
     publish_status(m);
     transfer_turn(m);

@@ -164,6 +164,7 @@ struct member_status member_status(const struct member *m)
         .applied_index = engine_applied_index(m->engine),
         .is_leader = atomic_load_explicit(&m->is_leader, memory_order_acquire),
         .is_learner = atomic_load_explicit(&m->is_learner, memory_order_acquire),
+        .unfit = atomic_load_explicit(&m->health.unfit, memory_order_acquire),
         .no_leader_since_ms = atomic_load_explicit(&m->no_leader_since_ms, memory_order_acquire),
     };
     uint64_t committed = atomic_load_explicit(&m->committed_index, memory_order_acquire);

@@ -28,6 +28,7 @@
 #include "engine/watch.h"
 #include "raft/core/doubt.h"
 #include "raft/member/auto_compact.h"
+#include "raft/member/fitness.h"
 #include "raft/member/transport.h"
 
 struct member; /* opaque */
@@ -62,7 +63,7 @@ enum member_op_kind {
     MEMBER_CHANGE,     /* change the membership by `change`; answered when applied here, or refused (etcd-server.md 3.8) */
     MEMBER_TRANSFER,   /* hand leadership to `target`; answered when it leads; ERR_NOT_LEADER, ERR_BAD_TRANSFEREE, ERR_TIMEOUT */
     MEMBER_WAIT_APPLIED, /* answered once everything that is committed now is applied; ERR_TIMEOUT_APPLIED after a second */
-    MEMBER_CONFIRM_LEADER, /* answered once it is sure that this member still led when the op was submitted; ERR_NOT_LEADER, or a read's errors */
+    MEMBER_RENEW,      /* renew lease `lease_id` on the leader (renew.h); ERR_LEASE_NOT_FOUND, ERR_NOT_LEADER, or a read's errors */
     MEMBER_INSTALL,    /* a snapshot from the leader: `message` and `staged`; answered when it is installed and durable, or not needed */
     MEMBER_NEWS_LOG,   /* private, and so are those that follow: news from the member's own threads and links */
     MEMBER_NEWS_STORED,
@@ -83,6 +84,13 @@ struct member_change {
     const char *const *peer_urls; /* ADD, ADD_LEARNER, UPDATE; NULL-terminated, sorted; borrowed until the answer */
 };
 
+/* When an unfit member refuses a proposal or a read instead of letting it wait. */
+enum member_shed {
+    SHED_NEVER,
+    SHED_IF_OTHERS_SERVE, /* the member knows that the cluster works without it */
+    SHED_ALWAYS,          /* also without a leader: for a client that tries again by itself */
+};
+
 /* One op. Embedded in the caller's request; zero-initialise, fill the first block. The memory stays the caller's, must live
  * until `port->answered` got it, and is not touched by the member afterwards. */
 struct member_op {
@@ -94,6 +102,8 @@ struct member_op {
     uint64_t request_id;    /* PROPOSE: the RequestHeader.ID inside data */
     bool (*call)(struct member *m, struct member_op *op); /* CALL */
     int64_t revision;       /* COMPACTED */
+    int64_t lease_id;       /* RENEW */
+    enum member_shed shed;  /* PROPOSE, CHANGE, READ_INDEX */
     const struct member_change *change; /* CHANGE; borrowed until the answer */
     uint64_t target;                    /* TRANSFER */
     struct raft_message *message;       /* INSTALL: a MsgSnap; taken on submit */
@@ -102,6 +112,8 @@ struct member_op {
     /* Set by the member before the answer. */
     enum err err;
     struct apply_result result; /* PROPOSE; body is the caller's to unref */
+    int64_t lease_ttl_s;        /* RENEW */
+    bool refused;               /* with ERR_NO_LEADER: it was shed, and has had no effect */
 
     /* Private to the member. */
     uint64_t deadline_ms;
@@ -188,7 +200,7 @@ struct member_config {
 /* Open log and store, recover, check them against each other. Errors: ERR_LOCKED, ERR_FOREIGN, ERR_CORRUPT, ERR_IO with the story in `ec`. */
 MUST_CHECK enum err member_open(const struct member_config *cfg, struct member **out, struct err_ctx *ec);
 void member_start(struct member *m);
-/* Before a planned stop, on any thread but the member's: if this member leads others, let the voter whose link has been active longest lead, and wait for
+/* Before a planned stop, on any thread but the member's: if this member leads others, let the best voter (lead.h) lead, and wait for
  * it, `timeout_ms` at most. The transport must still run. ERR_UNHEALTHY: nobody to hand over to; ERR_TIMEOUT. */
 enum err member_hand_over(struct member *m, uint64_t timeout_ms);
 /* Refuse new ops (ERR_STOPPED), answer those that wait, write what is applied to the store, stop the threads. */
@@ -216,7 +228,12 @@ enum link_news {
     LINK_NEWS_SNAPSHOT_FAILED,
     LINK_NEWS_GONE,   /* its process is gone (raft/peer/link.h, LINK_GONE) */
     LINK_NEWS_ACTIVE, /* it is there (again), or has opened a new stream for this member's messages */
-    LINK_NEWS_REMOVED /* it says that this member was removed */
+    LINK_NEWS_REMOVED, /* it says that this member was removed */
+    /* The results of check_link. */
+    LINK_NEWS_CHECK_SILENT,
+    LINK_NEWS_CHECK_NARROW,  /* small packets pass, and large ones do not */
+    LINK_NEWS_CHECK_WHOLE,
+    LINK_NEWS_CHECK_STRANDED /* whole, and member_is_stranded is true there */
 };
 void member_link_news(struct member *m, uint64_t id, enum link_news news);
 /* The answer to ask_versions: the lowest version ("3.6.0") among the other members that could be asked, "" when none could; and whether all could. Copied. */
@@ -238,9 +255,12 @@ struct member_status {
     uint64_t applied_index;
     bool is_leader;
     bool is_learner;
+    enum unfit unfit;
     uint64_t no_leader_since_ms; /* on the member's clock; 0: there is one */
 };
 struct member_status member_status(const struct member *m);
+/* This member is sound, but has no working link to a leader. */
+bool member_is_stranded(const struct member *m);
 uint64_t member_id(const struct member *m);
 uint64_t member_cluster_id(const struct member *m);
 uint64_t member_request_timeout_ms(const struct member *m); /* etcd's ReqTimeout: 5 s + 2 election timeouts */
@@ -248,10 +268,6 @@ uint64_t member_request_timeout_ms(const struct member *m); /* etcd's ReqTimeout
 /* --- inside a call's run [loop] ------------------------------------------------------------------------------------- */
 uint64_t member_now_ms(const struct member *m);
 void member_answer(struct member *m, struct member_op *op, enum err e);
-/* Answer `op` when lease `id` has been revoked (ERR_LEASE_NOT_FOUND), or at the request timeout. */
-void member_wait_lease_revoked(struct member *m, struct member_op *op, int64_t id);
-/* Lease `id` was renewed while a checkpoint of its remaining time stood (lease_info.checkpoint_s != 0): let every member forget it. */
-void member_lease_renewed(struct member *m, int64_t id);
 /* Raise the NOSPACE alarm for this member through the log, unless it is raised already. */
 void member_raise_nospace(struct member *m);
 /* Raise the CORRUPT alarm for a member whose data differs from the others'; 0: nobody knows which one. */

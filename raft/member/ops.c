@@ -203,6 +203,7 @@ void ops_propose(struct member *m)
         m->batch_waits = true;
         return;
     }
+    shed_proposals(m);
     drop_abandoned(m);
     size_t n = m->n_batch; /* a refused duty may propose again, behind these */
     if (n == 0) {
@@ -306,6 +307,7 @@ void ops_expire(struct member *m)
     expire_list(m, &m->reads_next, ERR_TIMEOUT);
     expire_list(m, &m->reads_indexed, ERR_TIMEOUT);
     expire_list(m, &m->lease_waits, ERR_TIMEOUT);
+    expire_list(m, &m->renewals, ERR_TIMEOUT);
     expire_list(m, &m->applied_waits, ERR_TIMEOUT_APPLIED);
 }
 
@@ -316,7 +318,8 @@ void ops_answer_all(struct member *m, enum err e)
     }
     m->n_batch = 0;
     struct op_list *lists[] = {&m->reads,         &m->reads_next, &m->reads_indexed,    &m->applied_waits,
-                               &m->transfers,     &m->lease_waits, &m->compaction_waits};
+                               &m->transfers,     &m->lease_waits, &m->compaction_waits, &m->renewals,
+                               &m->refused};
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
         member_complete_list(m, lists[i], e);
     }

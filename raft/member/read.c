@@ -31,6 +31,7 @@ void read_start_round(struct member *m)
         m->reads = m->reads_next;
         m->reads_next = (struct op_list){0};
         m->read_first_ctx = m->read_last_ctx + 1;
+        m->read_began_ms = m->now_ms;
         ask(m);
     } else if (m->reads.first != NULL && m->read_again) {
         ask(m);
@@ -51,14 +52,10 @@ void read_on_state(struct member *m, const struct raft_read_state *rs)
     if (id < m->read_first_ctx || id > m->read_last_ctx) {
         return; /* an answer to an earlier round, late */
     }
+    m->confirmed_ms = m->read_began_ms;
     while (m->reads.first != NULL) {
         struct member_op *op = m->reads.first;
         op_list_remove(&m->reads, op);
-        if (op->kind == MEMBER_CONFIRM_LEADER) {
-            bool leads = atomic_load_explicit(&m->is_leader, memory_order_relaxed);
-            member_complete(m, op, leads ? OK : ERR_NOT_LEADER);
-            continue;
-        }
         op->wait_index = rs->index;
         op_list_add(&m->reads_indexed, op);
     }
@@ -96,20 +93,12 @@ void read_release(struct member *m)
         while (lists[i]->first != NULL && lists[i]->first->wait_index <= applied) {
             struct member_op *op = lists[i]->first;
             op_list_remove(lists[i], op);
-            member_complete(m, op, OK);
+            if (op->kind == MEMBER_RENEW) {
+                renew_confirmed(m, op);
+            } else {
+                member_complete(m, op, OK);
+            }
         }
-    }
-}
-
-/* A loop that ticked all the time would have stepped down if it had lost its followers; one that stood still a while ago has to ask. */
-void read_confirm_leader(struct member *m, struct member_op *op)
-{
-    if (!atomic_load_explicit(&m->is_leader, memory_order_relaxed)) {
-        member_complete(m, op, ERR_NOT_LEADER);
-    } else if (m->now_ms - m->last_tick_ms <= 3u * m->cfg.heartbeat_ms && m->now_ms >= m->doubt_until_ms) {
-        member_complete(m, op, OK);
-    } else {
-        op_list_add(&m->reads_next, op);
     }
 }
 

@@ -32,6 +32,11 @@ struct member_transport {
     void *arg;
     /* As `id` said last; a link that is down keeps the value. NULL: PEER_PROPOSALS_RESENT for all. [any] */
     enum peer_proposals (*proposals)(void *arg, uint64_t id);
+    /* Try whether large packets pass to `id` and back, on a connection that carries no messages. The answer is one LINK_NEWS_CHECK_*,
+     * within two election timeouts. NULL: every active link is whole. */
+    void (*check_link)(void *arg, uint64_t id);
+    /* Questions that wait for another member than `leader` are to be given up. RAFT_NONE: there is none. May be NULL. */
+    void (*leader_changed)(void *arg, uint64_t leader);
 };
 
 #endif

@@ -23,6 +23,11 @@
 #define STAMP_BYTES 17u
 #define STAMP_FIELD_BYTES (STAMP_BYTES + 3u) /* its tag takes two bytes */
 
+/* Ours too: flags, sync_ms in 4 bytes, applied and voters in 8 each, big-endian. */
+#define REPORT_FIELD 2001u
+#define REPORT_BYTES 21u
+#define REPORT_FIELD_BYTES (REPORT_BYTES + 3u)
+
 /* ---- writing ---- */
 
 static size_t number_bytes(uint64_t v)
@@ -124,6 +129,7 @@ size_t peer_message_bytes(const struct raft_message *m)
         n += run_bytes(peer_snapshot_bytes(m->snapshot));
     }
     n += m->stamp.flags == 0 ? 0 : STAMP_FIELD_BYTES;
+    n += m->report.flags == 0 ? 0 : REPORT_FIELD_BYTES;
     return m->context_len == 0 ? n : n + run_bytes(m->context_len);
 }
 
@@ -134,6 +140,17 @@ static uint8_t *put_stamp(uint8_t *p, const struct raft_stamp *stamp)
     p[0] = stamp->flags;
     memcpy(p + 1, numbers, sizeof(numbers));
     return p + STAMP_BYTES;
+}
+
+static uint8_t *put_report(uint8_t *p, const struct raft_report *report)
+{
+    const uint32_t sync_ms = htobe32(report->sync_ms);
+    const uint64_t numbers[] = {htobe64(report->applied), htobe64(report->voters)};
+    p = put_head(p, REPORT_FIELD, REPORT_BYTES);
+    p[0] = report->flags;
+    memcpy(p + 1, &sync_ms, sizeof(sync_ms));
+    memcpy(p + 1 + sizeof(sync_ms), numbers, sizeof(numbers));
+    return p + REPORT_BYTES;
 }
 
 static uint8_t *put_message(uint8_t *p, const struct raft_message *m)
@@ -159,7 +176,8 @@ static uint8_t *put_message(uint8_t *p, const struct raft_message *m)
         p = put_run(p, 12, m->context, m->context_len);
     }
     p = put_number(p, 13, m->vote);
-    return m->stamp.flags == 0 ? p : put_stamp(p, &m->stamp);
+    p = m->stamp.flags == 0 ? p : put_stamp(p, &m->stamp);
+    return m->report.flags == 0 ? p : put_report(p, &m->report);
 }
 
 static void grown(struct bytes *out, size_t len, const uint8_t *end)
@@ -447,6 +465,18 @@ static void read_stamp(const struct wire_field *f, struct raft_stamp *stamp)
     }
 }
 
+static void read_report(const struct wire_field *f, struct raft_report *report)
+{
+    uint32_t sync_ms;
+    uint64_t numbers[2];
+    if (f->type == WIRE_LEN && f->bytes.len >= REPORT_BYTES && f->bytes.data[0] != 0) {
+        memcpy(&sync_ms, f->bytes.data + 1, sizeof(sync_ms));
+        memcpy(numbers, f->bytes.data + 1 + sizeof(sync_ms), sizeof(numbers));
+        *report = (struct raft_report){be64toh(numbers[0]), be64toh(numbers[1]), be32toh(sync_ms),
+                                       f->bytes.data[0]};
+    }
+}
+
 static enum err read_message(struct slice in, struct raft_message *m)
 {
     struct wire_field f;
@@ -455,6 +485,8 @@ static enum err read_message(struct slice in, struct raft_message *m)
     while ((e = wire_next(&in, &f)) == OK) {
         if (f.number == STAMP_FIELD) {
             read_stamp(&f, &m->stamp);
+        } else if (f.number == REPORT_FIELD) {
+            read_report(&f, &m->report);
         }
         if (f.number > 13) {
             continue;

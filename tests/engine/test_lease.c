@@ -175,7 +175,7 @@ static const struct script scripts[] = {
       {PROMOTE, 5000, .n = 1000},
       {LOOKUP, 5000, 1, .want = "ttl 1000 remaining 401 checkpoint 400 keys 0"},
       {RENEW, 6000, 1, .want = "ok 1000"},
-      {LOOKUP, 6000, 1, .want = "ttl 1000 remaining 1000 checkpoint 0 keys 0"},
+      {LOOKUP, 6000, 1, .want = "ttl 1000 remaining 1000 checkpoint 400 keys 0"},
       {.op = CHECKPOINT, .id = 1, .n = 300},
       {.op = CHECKPOINT, .id = 1, .n = 0},
       {.op = PROMOTE, .now_ms = 7000},

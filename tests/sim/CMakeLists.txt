@@ -38,6 +38,21 @@ sim_plant(lost_vote raft/core/doubt.c "(m->reject_hint & RAFT_HINT_PAIR) != 0" "
 # The engine takes a new voter for a learner, unlike raft.
 sim_plant(other_conf engine/membership_conf.c "add(&c->voters, id)" "add(&c->learners, id)")
 
+# Leases: a renewal leaves the checkpoint; it overlooks one that is only proposed; a leader trusts an old read round; a forwarded renewal
+# waits for the former leader.
+sim_plant(kept_checkpoint raft/member/renew.c "e == OK && may_have_checkpoint(m, op->lease_id)" "false")
+sim_plant(proposed_checkpoint raft/member/renew.c "proposed && info.ttl_s" "false && proposed && info.ttl_s")
+sim_plant(unconfirmed_renewal raft/member/renew.c "is_confirmed(m) &&" "(is_confirmed(m) || true) &&")
+sim_plant(waiting_renewal raft/member/act.c "m->cfg.transport->leader_changed != NULL" "false")
+# Slow disks: a sync is timed from the oldest batch; the leader gives way to disks that are no better; an election gets no time for its syncs.
+sim_plant(oldest_batch raft/member/health.c "m->first_batch != NULL ? h->now_ms : 0" "m->first_batch != NULL ? h->syncing_since_ms : 0")
+sim_plant(no_better_disk raft/member/lead.c "own_ms / LEAD_DISK_FACTOR" "LEAD_NEVER")
+sim_plant(hasty_election raft/member/lead.c "if (c->voted)" "if (false)")
+# Heartbeats pass for progress: a leader that commits nothing stays; a member with a hung disk is fit; one broken link takes a member away.
+sim_plant(stalled_leader raft/member/lead.c "&& is_stalled(v)" "&& false && is_stalled(v)")
+sim_plant(always_fit raft/member/health_follow.c "= fitness_judge(&v)" "= fitness_judge(&v) == UNFIT_NO_LEADER ? UNFIT_NO_LEADER : FIT")
+sim_plant(broken_link raft/member/lead.c "n_reached(other) > n_reached(own)" "false")
+
 add_test(NAME sim/kept COMMAND sim --file ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
 add_test(NAME sim/replay COMMAND sim --seeds 5 --from 1 --twice)
 add_test(NAME sim/long COMMAND sim --long --seeds 10 --from 190) # 193: an older, installed store
@@ -51,8 +66,15 @@ add_test(NAME sim/fresh COMMAND sh -c [["$0" --seeds $1 --from $("$2" "$3")]]
 math(EXPR mistaken_seeds "${fresh_seeds} / 2")
 add_test(NAME sim/mistakes COMMAND sh -c [["$0" --mistakes --seeds $1 --from $("$2" "$3")]]
   $<TARGET_FILE:sim> ${mistaken_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
+add_test(NAME sim/gray COMMAND sh -c [["$0" --gray --seeds $1 --from $("$2" "$3")]]
+  $<TARGET_FILE:sim> ${mistaken_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
+math(EXPR slow_seeds "${fresh_seeds} / 40")
+add_test(NAME sim/hours COMMAND sh -c [["$0" --hours --seeds $1 --from $("$2" "$3")]]
+  $<TARGET_FILE:sim> ${slow_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
+add_test(NAME sim/gray_replay COMMAND sim --gray --seeds 10 --from 1 --twice)
 add_test(NAME sim/mistakes_replay COMMAND sim --mistakes --seeds 10 --from 1 --twice)
 add_test(NAME sim/planted COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/planted ${PROJECT_BINARY_DIR})
-set_tests_properties(sim/kept sim/replay sim/long sim/fresh sim/mistakes sim/mistakes_replay PROPERTIES LABELS sim TIMEOUT 1200)
+set_tests_properties(sim/kept sim/replay sim/long sim/fresh sim/mistakes sim/mistakes_replay sim/gray sim/gray_replay sim/hours
+  PROPERTIES LABELS sim TIMEOUT 1200)
 set_tests_properties(sim/fresh PROPERTIES COST 1000) # begins first: the others fit beside it
 set_tests_properties(sim/planted PROPERTIES LABELS "sim;soak" TIMEOUT 5000)

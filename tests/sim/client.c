@@ -10,7 +10,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "engine/lease.h"
+#include "tests/sim/gray.h"
+#include "tests/sim/leases.h"
 
 enum kind {
     ASK_PUT,
@@ -23,7 +24,6 @@ enum kind {
     ASK_READ_LOCAL,
     ASK_READ_OLD,
     ASK_READ_SLOWLY,
-    ASK_KEEPALIVE,
     ASK_ADD,
     ASK_REMOVE,
     ASK_PROMOTE,
@@ -31,7 +31,6 @@ enum kind {
     ASK_DEFRAG,
     ASK_FLUSH,
     ASK_WAIT_APPLIED,
-    ASK_CONFIRM_LEADER,
     N_KINDS
 };
 
@@ -46,7 +45,6 @@ static const char *const names[N_KINDS] = {
     [ASK_READ_LOCAL] = "local read",
     [ASK_READ_OLD] = "read of the past",
     [ASK_READ_SLOWLY] = "slow read",
-    [ASK_KEEPALIVE] = "keepalive",
     [ASK_ADD] = "add member",
     [ASK_REMOVE] = "remove member",
     [ASK_PROMOTE] = "promote member",
@@ -54,7 +52,6 @@ static const char *const names[N_KINDS] = {
     [ASK_DEFRAG] = "defragment",
     [ASK_FLUSH] = "flush",
     [ASK_WAIT_APPLIED] = "wait for applied",
-    [ASK_CONFIRM_LEADER] = "confirm leader",
 };
 
 struct client_op {
@@ -64,7 +61,7 @@ struct client_op {
     enum kind kind;
     int64_t seen; /* told to anybody before this was asked */
     uint64_t asked_at;
-    int64_t lease;
+    unsigned round; /* of gray.h, plus 1; 0: none */
     uint32_t key; /* reads */
     struct member_change change;
     const char *urls[2];
@@ -80,6 +77,7 @@ static struct client_op *op_create(struct node *n, enum kind kind)
     c->seen = n->history->seen_revision;
     c->asked_at = n->sim->now;
     c->op.port = &n->port;
+    c->op.shed = (enum member_shed)rng_below(&n->sim->rng, SHED_ALWAYS + 1);
     return c;
 }
 
@@ -176,6 +174,22 @@ static void put_something(struct node *n, bool probe)
     buf_unref(&p.value);
 }
 
+void client_put_in_round(struct node *n, unsigned round, uint32_t bytes)
+{
+    struct client_op *c = op_create(n, ASK_PUT);
+    c->round = round + 1;
+    c->op.shed = SHED_ALWAYS;
+    struct put_parts p;
+    make_put(n->sim, &p, (uint32_t)rng_below(&n->sim->rng, SIM_KEYS));
+    buf_unref(&p.value);
+    p.value = model_value(n->sim->next_value, bytes);
+    p.put.value = (ProtobufCBinaryData){p.value->len, p.value->data};
+    Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
+    r.put = &p.put;
+    propose(c, &r);
+    buf_unref(&p.value);
+}
+
 static void ask_put(struct node *n)
 {
     put_something(n, false);
@@ -248,7 +262,7 @@ static void ask_txn(struct node *n)
     buf_unref(&no.value);
 }
 
-static void ask_grant(struct node *n)
+void client_grant(struct node *n)
 {
     struct sim *s = n->sim;
     struct asked_lease *l = NULL;
@@ -258,11 +272,8 @@ static void ask_grant(struct node *n)
     if (l == NULL) {
         return;
     }
-    l->id = 1 + (int64_t)(l - s->leases) + (int64_t)(rng_below(&s->rng, 1u << 30) << 8);
-    l->ttl = rng_chance(&s->rng, 700) ? (int64_t)rng_between(&s->rng, 1, 4) : 100000;
-    l->granted_at = s->now;
+    leases_begin(s, l);
     struct client_op *c = op_create(n, ASK_GRANT);
-    c->lease = l->id;
     Etcdserverpb__LeaseGrantRequest g = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     g.id = l->id;
     g.ttl = l->ttl;
@@ -410,30 +421,7 @@ static void ask_read_slowly(struct node *n)
     }
 }
 
-/* --- leases, leadership, the store ------------------------------------------------------------------------------------------ */
-
-static bool renew(struct member *m, struct member_op *op)
-{
-    struct client_op *c = CONTAINER_OF(op, struct client_op, op);
-    int64_t ttl = 0;
-    op->err = lease_renew(engine_leases(member_engine(m)), c->lease, member_now_ms(m), &ttl);
-    return true;
-}
-
-static void ask_keepalive(struct node *n)
-{
-    struct sim *s = n->sim;
-    int64_t id = some_lease(n);
-    struct node *leader = sim_leader(s);
-    if (id == 0 || leader == NULL || s->calm) {
-        return;
-    }
-    struct client_op *c = op_create(leader, ASK_KEEPALIVE);
-    c->lease = id;
-    c->op.kind = MEMBER_CALL;
-    c->op.call = renew;
-    submit(c);
-}
+/* --- leadership, the store -------------------------------------------------------------------------------------------------- */
 
 static void ask_plain(struct node *n, enum kind kind, enum member_op_kind op_kind)
 {
@@ -475,19 +463,17 @@ static const struct {
     {300, ask_put, ASK_PUT, MEMBER_PROPOSE},
     {60, ask_delete, ASK_DELETE, MEMBER_PROPOSE},
     {120, ask_txn, ASK_TXN, MEMBER_PROPOSE},
-    {15, ask_grant, ASK_GRANT, MEMBER_PROPOSE},
+    {15, client_grant, ASK_GRANT, MEMBER_PROPOSE},
     {8, ask_revoke, ASK_REVOKE, MEMBER_PROPOSE},
     {25, ask_compact, ASK_COMPACT, MEMBER_PROPOSE},
     {200, ask_some_read, ASK_READ, MEMBER_PROPOSE},
     {60, ask_read_local, ASK_READ_LOCAL, MEMBER_PROPOSE},
     {40, ask_read_old, ASK_READ_OLD, MEMBER_PROPOSE},
     {20, ask_read_slowly, ASK_READ_SLOWLY, MEMBER_PROPOSE},
-    {20, ask_keepalive, ASK_KEEPALIVE, MEMBER_PROPOSE},
     {4, NULL, ASK_TRANSFER, MEMBER_TRANSFER},
     {2, NULL, ASK_DEFRAG, MEMBER_DEFRAG},
     {4, NULL, ASK_FLUSH, MEMBER_FLUSH},
     {6, NULL, ASK_WAIT_APPLIED, MEMBER_WAIT_APPLIED},
-    {8, NULL, ASK_CONFIRM_LEADER, MEMBER_CONFIRM_LEADER},
 };
 
 static void client_event(struct sim *s, struct event *e)
@@ -505,9 +491,10 @@ static void client_event(struct sim *s, struct event *e)
         pick -= requests[i++].weight;
     }
     struct node *n = sim_random_up(s);
+    n = n != NULL && s->lasting && n->paused_to > s->now ? NULL : n;
     if (n != NULL && !n->doomed && requests[i].ask != NULL) {
         requests[i].ask(n);
-    } else if (n != NULL && !n->doomed) {
+    } else if (n != NULL && !n->doomed && !s->lasting) {
         ask_plain(n, requests[i].kind, requests[i].op_kind);
     }
     struct event next = *e;
@@ -620,7 +607,7 @@ static void admin_event(struct sim *s, struct event *e)
         e->a = s->now + rng_between(&s->rng, 1, 2 * s->set.admin_every);
     }
     struct event next = *e;
-    next.at = s->now + 100u * MS;
+    next.at = s->now + 100u * MS * (s->calm ? 1u : s->set.pace);
     sim_schedule(s, &next);
 }
 
@@ -700,7 +687,13 @@ void client_answered(struct node *n, struct member_op *op)
     unlink_op(c);
     sim_note(s, n, c->op.request_id * 31u + (uint64_t)op->err, "answered: %s, %s, revision %" PRId64, names[c->kind], err_text(op->err),
              op->result.revision);
-    if (op->kind == MEMBER_PROPOSE) {
+    if (c->round != 0) {
+        gray_answered(n, c->round - 1, op);
+    }
+    if (op->kind == MEMBER_PROPOSE && op->refused) {
+        s->stats.shed++;
+        bytes_add(&s->shed_ids, &op->request_id, sizeof(op->request_id));
+    } else if (op->kind == MEMBER_PROPOSE) {
         judge_proposal(c);
     } else if (op->kind == MEMBER_READ_INDEX && op->err == OK) {
         read_now(n, 0, c->seen, "read");
@@ -711,6 +704,17 @@ void client_answered(struct node *n, struct member_op *op)
         n->probes[c->kind == ASK_PUT ? 0 : 1] = op->err == OK ? PROBE_DONE : PROBE_WANTED;
     }
     op_free(c);
+}
+
+void client_judge_shed(struct sim *s)
+{
+    for (size_t at = 0; at < s->shed_ids.len; at += sizeof(uint64_t)) {
+        uint64_t id = 0;
+        memcpy(&id, s->shed_ids.data + at, sizeof(id));
+        if (s->set.mistake_every == 0 && model_result(&s->wanted->model, id) != NULL) {
+            sim_violation(s, "once", "request %" PRIx64 " was refused, and is committed", id);
+        }
+    }
 }
 
 void client_forget(struct node *n)

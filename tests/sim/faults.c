@@ -159,8 +159,6 @@ static bool hang_disk(struct sim *s, struct fault *f)
         return false;
     }
     n->disk_hung = true;
-    n->hung_since = s->now;
-    n->led_then = sim_leader(s) == n;
     return true;
 }
 
@@ -178,10 +176,27 @@ static void heal_disk(struct sim *s, struct fault *f)
 {
     struct node *n = still(s, f);
     if (n != NULL) {
-        judge_hung(n);
         n->disk_hung = false;
         n->disk_slow = 1;
         node_log_pump(n);
+    }
+}
+
+static bool slow_disks_everywhere(struct sim *s, struct fault *f)
+{
+    (void)f;
+    uint64_t sync = rng_between(&s->rng, 1, 2u * s->set.heartbeat_ms * s->set.election_ticks) * MS;
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        s->nodes[i].sync_extra = sync;
+    }
+    return true;
+}
+
+static void heal_disks_everywhere(struct sim *s, struct fault *f)
+{
+    (void)f;
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        s->nodes[i].sync_extra = 0;
     }
 }
 
@@ -302,6 +317,16 @@ static bool isolate(struct sim *s, struct fault *f)
     return true;
 }
 
+static bool refuse_connections(struct sim *s, struct fault *f)
+{
+    struct node *n = victim(s, f);
+    if (n != NULL) {
+        f->mask = UINT64_C(1) << f->slot;
+        net_refuse(n);
+    }
+    return n != NULL;
+}
+
 static void heal_partition(struct sim *s, struct fault *f)
 {
     cut_between(s, f->mask, true, false);
@@ -336,7 +361,6 @@ static void storm_event(struct sim *s, struct event *e)
         f->id = n->id;
         f->slot = n->slot;
         n->disk_hung = rng_chance(&s->rng, 400);
-        n->led_then = false;
         if (rng_chance(&s->rng, 700)) {
             f->mask = UINT64_C(1) << n->slot;
             cut_between(s, f->mask, rng_chance(&s->rng, 700), true);
@@ -402,6 +426,20 @@ static bool bad_wires(struct sim *s, struct fault *f)
     return true;
 }
 
+static bool small_mtu(struct sim *s, struct fault *f)
+{
+    if (victim(s, f) == NULL) {
+        return false;
+    }
+    uint32_t mtu = (uint32_t)rng_between(&s->rng, 150, 1400);
+    bool jams = rng_chance(&s->rng, 500);
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        s->wires[f->slot][i].mtu = mtu;
+        s->wires[f->slot][i].jams = jams;
+    }
+    return true;
+}
+
 static void heal_wires(struct sim *s, struct fault *f)
 {
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
@@ -436,6 +474,7 @@ static bool drift(struct sim *s, struct fault *f)
         return false;
     }
     node_set_rate(n, (int64_t)rng_below(&s->rng, 100000) - 50000); /* 5 of 100, either way */
+    s->set.clock_drifted = true;
     return true;
 }
 
@@ -487,6 +526,9 @@ static const struct fault_kind kinds[] = {
     {"deleted directory", 15, lose_directory, heal_start},
     {"older copy", 15, roll_back, heal_start},
     {"full disk", 10, fill_disk, heal_full_disk},
+    {"slow disks everywhere", 4, slow_disks_everywhere, heal_disks_everywhere},
+    {"refused connections", 10, refuse_connections, heal_partition},
+    {"small MTU", 8, small_mtu, heal_wires},
 };
 
 size_t faults_count(void)
@@ -546,7 +588,7 @@ static const struct fault_kind *pick(struct sim *s)
 
 static void fault_event(struct sim *s, struct event *e)
 {
-    if (s->calm) {
+    if (s->calm || s->lasting) {
         return;
     }
     const struct fault_kind *k = damage_needs_quiet(s) ? NULL : pick(s);

@@ -286,25 +286,6 @@ void judge_send(struct node *n, const struct raft_message *m)
              raft_message_type_name(m->type), m->to & 0xffffu, m->term, m->index, m->commit, m->n_entries, m->reject ? ", reject" : "");
 }
 
-/* A leader whose disk does nothing serves nobody. It has to notice and make room for another one. */
-void judge_hung(struct node *n)
-{
-    struct sim *s = n->sim;
-    uint64_t election = (uint64_t)s->set.heartbeat_ms * s->set.election_ticks * MS;
-    if (!n->disk_hung || !n->led_then || n->state != NODE_UP || n->paused_to > s->now || n->n_items == 0) {
-        return;
-    }
-    struct engine_conf c;
-    engine_conf(member_engine(n->m), &c);
-    if (c.n_voters == 1 || s->now - n->hung_since <= 8u * election || s->now - n->up_since <= 8u * election) {
-        return;
-    }
-    s->stats.hung_leaders++;
-    if (member_status(n->m).is_leader) {
-        sim_violation(s, "leader", "%s still leads, and its disk has done nothing for %.0f ms", n->name, (double)(s->now - n->hung_since) / 1e6);
-    }
-}
-
 /* --- commits and state ---------------------------------------------------------------------------------------------------------- */
 
 /* Something is on its way to the log that may replace what the judge's copy holds. */

@@ -3,9 +3,11 @@
  *     sim --seed S              one world
  *     sim --seeds N --from S    N of them, one after the other
  *     sim --seconds T           fresh ones for T seconds; the first seed is printed
- *     sim --file PATH           those listed there, one a line, perhaps followed by --mistakes; # begins a comment
+ *     sim --file PATH           those listed there, one a line, perhaps followed by a kind of world; # begins a comment
  *     --trace                   everything that happens, line by line
  *     --long                    worlds of 100 seconds with every kind of fault, and fewer requests
+ *     --hours                   worlds of two or three hours at a slow pace, with long leases
+ *     --gray                    worlds that end with faults that stay, under which writes have to commit
  *     --mistakes                short worlds in which the operator makes mistakes, beside the faults
  *     --twice                   each world twice: both have to go the same way
  *     --fault NAME              only this kind of fault (once more: that one too), as named in faults.c
@@ -24,14 +26,33 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/assert.h"
+#include "tests/sim/gray.h"
 #include "tests/sim/mistakes.h"
+
+static const struct world_kind {
+    const char *flag;
+    void (*make)(struct sim *s);
+} world_kinds[] = {{"--long", sim_make_long}, {"--hours", sim_make_hours}, {"--gray", gray_make_world}, {"--mistakes", sim_make_mistaken}};
+
+/* The kind whose flag `text` begins with; NULL: none. */
+static const struct world_kind *world_kind(const char *text)
+{
+    for (size_t i = 0; i < ARRAY_LEN(world_kinds); i++) {
+        if (strncmp(text, world_kinds[i].flag, strlen(world_kinds[i].flag)) == 0) {
+            return &world_kinds[i];
+        }
+    }
+    return NULL;
+}
 
 struct options {
     uint64_t seed, n_seeds, seconds;
     const char *file;
     enum plant plant;
     uint64_t faults; /* only these kinds; 0: each world its own */
-    bool trace, twice, long_worlds, mistakes;
+    const struct world_kind *kind; /* NULL: the usual one */
+    bool trace, twice;
 };
 
 struct totals {
@@ -68,11 +89,8 @@ static void add_stats(struct totals *t, const struct sim *s)
 static bool run_once(const struct options *o, uint64_t seed, uint64_t *hash, struct totals *t)
 {
     struct sim *s = sim_create(seed, o->plant, o->trace);
-    if (o->long_worlds) {
-        sim_make_long(s);
-    }
-    if (o->mistakes) {
-        sim_make_mistaken(s);
+    if (o->kind != NULL) {
+        o->kind->make(s);
     }
     s->set.faults = o->faults != 0 ? o->faults : s->set.faults;
     bool ok = sim_run(s);
@@ -115,7 +133,7 @@ static bool run_file(const struct options *o, struct totals *t)
         char *end = NULL;
         uint64_t seed = strtoull(line, &end, 10);
         struct options own = *o;
-        own.mistakes = o->mistakes || strncmp(end, " --mistakes", strlen(" --mistakes")) == 0;
+        own.kind = o->kind != NULL ? o->kind : world_kind(end + strspn(end, " "));
         ok = end == line || run_seed(&own, seed, t);
     }
     (void)fclose(f);
@@ -127,12 +145,14 @@ static void report(const struct totals *t, uint64_t ns)
     const struct stats *x = &t->stats;
     printf("%" PRIu64 " worlds, %.0f simulated seconds in %.1f s (%.1f worlds/s): %" PRIu64 " events, %" PRIu64 " messages, %" PRIu64 " elections, %" PRIu64
            " faults, %" PRIu64 " starts, %" PRIu64 " snapshots sent, %" PRIu64 " installed, %" PRIu64 " refused, %" PRIu64 " changes of membership asked, %" PRIu64
-           " requests acknowledged, %" PRIu64 " unknown, %" PRIu64 " reads, %" PRIu64 " watch events, %" PRIu64 " leaders' disks hung, %" PRIu64 " worlds left without a quorum by a change of membership\n",
+           " requests acknowledged, %" PRIu64 " unknown, %" PRIu64 " reads, %" PRIu64 " watch events, %" PRIu64 " worlds left without a quorum by a change of membership\n",
            t->worlds, (double)t->ns_simulated / 1e9, (double)ns / 1e9, ns == 0 ? 0 : (double)t->worlds * 1e9 / (double)ns, x->events, x->messages, x->elections,
            x->faults, x->restarts, x->snapshots_sent, x->snapshots_installed, x->refused_snapshots, x->changes, x->acked, x->unknown, x->reads,
-           x->watch_events, x->hung_leaders, x->stranded);
+           x->watch_events, x->stranded);
     printf("%" PRIu64 " losses of data healed, %" PRIu64 " after the directory was emptied\n",
            x->healed, x->emptied);
+    printf("%" PRIu64 " renewals, %" PRIu64 " expiries, %" PRIu64 " writes refused by unfit members; %" PRIu64 " worlds with lasting faults, %" PRIu64
+           " of them with a sound majority\n", x->renewals, x->expiries, x->shed, x->gray_worlds, x->gray_majorities);
 }
 
 static bool parse_fault(const char *name, uint64_t *faults)
@@ -158,12 +178,8 @@ static bool parse(int argc, char **argv, struct options *o)
             o->twice = true;
             continue;
         }
-        if (strcmp(a, "--long") == 0) {
-            o->long_worlds = true;
-            continue;
-        }
-        if (strcmp(a, "--mistakes") == 0) {
-            o->mistakes = true;
+        if (world_kind(a) != NULL) {
+            o->kind = world_kind(a);
             continue;
         }
         if (i + 1 == argc) {
@@ -204,7 +220,7 @@ int main(int argc, char **argv)
         o.seconds = 20;
     }
     if (!parse(argc, argv, &o)) {
-        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long | --mistakes] [--twice] [--fault NAME] [--plant N]\n");
+        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long | --hours | --gray | --mistakes] [--twice] [--fault NAME] [--plant N]\n");
         return 2;
     }
     (void)signal(SIGABRT, on_abort);
@@ -228,7 +244,7 @@ int main(int argc, char **argv)
         }
     }
     report(&t, clock_now_ns(clock_real()) - begun);
-    if (o.mistakes && ok) {
+    if (o.kind != NULL && o.kind->make == sim_make_mistaken && ok) {
         mistakes_report(&t.stats);
     }
     return ok ? 0 : 1;

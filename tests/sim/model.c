@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "tests/sim/leases.h"
 
 void model_init(struct model *m)
 {
@@ -279,26 +280,13 @@ static enum err grant(struct sim *s, struct model *m, const Etcdserverpb__LeaseG
     return OK;
 }
 
-/* Who expires a lease early does harm. With clocks that jump nobody can say what early is. */
-static void judge_revoke(struct sim *s, const struct asked_lease *l)
-{
-    if (l->revoke_asked || !s->set.clock_steady) {
-        return;
-    }
-    uint64_t lived_ms = (s->now - l->granted_at) / MS;
-    if (lived_ms < (uint64_t)l->ttl * 800u) {
-        sim_violation(s, "leases", "lease %lld of %lld s was revoked after %llu ms, and nobody asked for it", (long long)l->id, (long long)l->ttl,
-                      (unsigned long long)lived_ms);
-    }
-}
-
 static enum err revoke(struct sim *s, struct model *m, int64_t revision, int64_t id, bool *changed)
 {
     if (!lease_alive(s, m, id)) {
         return ERR_LEASE_NOT_FOUND;
     }
     struct asked_lease *l = sim_lease(s, id);
-    judge_revoke(s, l);
+    leases_judge_end(s, l);
     m->lease_alive[l - s->leases] = false;
     for (uint32_t k = 0; k < SIM_KEYS; k++) {
         if (m->key_lease[k] == id) {

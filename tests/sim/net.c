@@ -14,7 +14,11 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "raft/peer/codec.h"
+#include "tests/sim/leases.h"
 #include "tests/sim/lineage.h"
+
+#define JAM_NS (5000u * MS) /* LINK_READ_TIMEOUT_MS */
+#define PAUSED_NS_MAX (60000u * MS) /* a message for a process that stands still for longer is lost */
 
 struct packet {
     uint64_t from, to;
@@ -114,6 +118,11 @@ static bool linked(struct sim *s, const struct node *a, const struct node *b)
     return a->state == NODE_UP && b->state == NODE_UP && !wire_of(s, a, b)->cut && !wire_of(s, b, a)->cut;
 }
 
+bool net_linked(const struct node *a, const struct node *b)
+{
+    return linked(a->sim, a, b);
+}
+
 /* Its links dial all the time, and who knows that it was removed tells it so. */
 static void dial_event(struct sim *s, struct event *e)
 {
@@ -123,7 +132,7 @@ static void dial_event(struct sim *s, struct event *e)
         tell(n, o->id, LINK_NEWS_REMOVED, MS);
     }
     struct event next = *e;
-    next.at = s->now + rng_between(&s->rng, 100, 1000) * MS;
+    next.at = s->now + rng_between(&s->rng, 100, 1000) * MS * (s->calm ? 1u : s->set.pace);
     sim_schedule(s, &next);
 }
 
@@ -149,6 +158,15 @@ void net_node_down(struct node *n)
         if (o != n && o->state == NODE_UP && !wire_of(s, n, o)->cut && !wire_of(s, o, n)->cut && rng_chance(&s->rng, 700)) {
             tell(o, n->id, LINK_NEWS_GONE, rng_between(&s->rng, 1, 40) * MS);
         }
+    }
+}
+
+void net_refuse(struct node *n)
+{
+    net_node_down(n);
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        net_set_cut(n->sim, n->slot, i, i != n->slot);
+        net_set_cut(n->sim, i, n->slot, i != n->slot);
     }
 }
 
@@ -179,7 +197,7 @@ static void packet_event(struct sim *s, struct event *e)
         drop_packet(e);
         return;
     }
-    if (from == NULL || wire_of(s, from, to)->cut) {
+    if (from == NULL || wire_of(s, from, to)->cut || to->paused_to > s->now + PAUSED_NS_MAX) {
         drop_packet(e);
         return;
     }
@@ -212,6 +230,23 @@ static void packet_event(struct sim *s, struct event *e)
     drop_packet(e);
 }
 
+/* The sender learns of the loss only when a jammed stream times out. */
+static bool is_too_large(struct node *from, const struct node *to, const struct raft_message *m, size_t bytes)
+{
+    struct sim *s = from->sim;
+    struct wire *w = wire_of(s, from, to);
+    uint64_t *jammed_until = &w->jammed_until[m->type == RAFT_MSG_APP];
+    if (s->now < *jammed_until) {
+        return true;
+    }
+    bool large = w->mtu != 0 && bytes > w->mtu;
+    if (large && w->jams) {
+        *jammed_until = s->now + JAM_NS;
+        tell(from, to->id, LINK_NEWS_UNREACHABLE, JAM_NS);
+    }
+    return large;
+}
+
 static void post(struct node *from, const struct node *to, const struct raft_message *m)
 {
     struct sim *s = from->sim;
@@ -222,8 +257,9 @@ static void post(struct node *from, const struct node *to, const struct raft_mes
     p->invites = (from->seen_running >> to->slot & 1u) == 0;
     peer_message_encode(m, &p->bytes);
     const struct wire *w = wire_of(s, from, to);
-    if (w->cut || rng_chance(&s->rng, w->loss)) {
-        if (rng_chance(&s->rng, 500)) {
+    bool too_large = is_too_large(from, to, m, p->bytes.len);
+    if (too_large || w->cut || rng_chance(&s->rng, w->loss)) {
+        if (!too_large && rng_chance(&s->rng, 500)) {
             not_delivered(s, p);
         }
         bytes_deinit(&p->bytes);
@@ -355,7 +391,8 @@ static void arrive_event(struct sim *s, struct event *e)
         return;
     }
     x->to = sim_node_of(s, x->to_id);
-    if (x->to == NULL || x->to->state != NODE_UP || wire_of(s, x->from, x->to)->cut || !sender_lives(x)) {
+    if (x->to == NULL || x->to->state != NODE_UP || wire_of(s, x->from, x->to)->cut || wire_of(s, x->from, x->to)->mtu != 0 ||
+        x->to->paused_to > s->now + PAUSED_NS_MAX || !sender_lives(x)) {
         x->to = NULL;
         finish(x, false, "not delivered");
         return;
@@ -599,8 +636,35 @@ static void on_ask_versions(void *arg)
     sim_schedule(n->sim, &(struct event){.at = at, .name = "versions", .run = versions_event, .node = n, .life = n->life});
 }
 
+/* As api/peer/check.c: a large request, and after its timeout a small one. */
+static void check_event(struct sim *s, struct event *e)
+{
+    struct node *n = e->node;
+    const struct node *o = sim_node_of(s, e->a);
+    uint64_t timeout = (uint64_t)s->set.heartbeat_ms * s->set.election_ticks * MS;
+    if (o == NULL || !linked(s, n, o) || o->paused_to > s->now) {
+        tell(n, e->a, LINK_NEWS_CHECK_SILENT, 2 * timeout);
+        return;
+    }
+    const struct wire *back = wire_of(s, o, n);
+    if (wire_of(s, n, o)->mtu != 0 || back->mtu != 0 || rng_chance(&s->rng, back->loss)) {
+        tell(n, e->a, LINK_NEWS_CHECK_NARROW, timeout);
+    } else {
+        tell(n, e->a, member_is_stranded(o->m) ? LINK_NEWS_CHECK_STRANDED : LINK_NEWS_CHECK_WHOLE, delay(s, back));
+    }
+}
+
+static void on_check_link(void *arg, uint64_t id)
+{
+    struct node *n = arg;
+    if (!n->dying) {
+        sim_schedule(n->sim, &(struct event){.at = n->sim->now + 2 * MS, .name = "check", .run = check_event, .node = n, .life = n->life, .a = id});
+    }
+}
+
 struct member_transport net_transport(struct node *n)
 {
     return (struct member_transport){.send = on_send, .members_changed = on_members_changed, .active_since_ms = on_active_since,
-                                     .ask_versions = on_ask_versions, .proposals = on_proposals, .arg = n};
+                                     .ask_versions = on_ask_versions, .proposals = on_proposals, .check_link = on_check_link,
+                                     .leader_changed = leases_leader_changed, .arg = n};
 }

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "tests/sim/directory.h"
+#include "tests/sim/leases.h"
 #include "tests/sim/lineage.h"
 #include "tests/sim/misplace.h"
 
@@ -101,6 +102,7 @@ static void turn_event(struct sim *s, struct event *e)
     bool more = member_turn(n->m);
     n->in_call = false;
     judge_turn(n);
+    leases_observe(n);
     if (n->heard_removed && !lineage_removed_anywhere(n)) {
         sim_violation(s, "membership", "%s stops as removed, but nobody removed it", n->name);
     }
@@ -182,6 +184,7 @@ static void on_removed(void *arg)
 /* --- the log thread ---------------------------------------------------------------------------------------------------- */
 
 static void log_event(struct sim *s, struct event *e);
+static size_t gather(const struct node *n);
 
 static void add_item(struct node *n, struct log_item item)
 {
@@ -189,7 +192,13 @@ static void add_item(struct node *n, struct log_item item)
         n->cap_items = n->cap_items == 0 ? 64 : 2 * n->cap_items;
         n->items = xrealloc(n->items, n->cap_items * sizeof(*n->items));
     }
-    n->items[n->n_items++] = item;
+    /* As in wal/writer.c, a release that waits does not end a batch. */
+    size_t at = n->n_items++;
+    while (item.request != NULL && at > (n->log_busy ? n->n_syncing : 0) && n->items[at - 1].request == NULL) {
+        n->items[at] = n->items[at - 1];
+        at--;
+    }
+    n->items[at] = item;
     node_log_pump(n);
 }
 
@@ -218,8 +227,15 @@ void node_log_pump(struct node *n)
         return;
     }
     n->log_busy = true;
+    n->n_syncing = n->n_items;
     uint64_t us = rng_between(&s->rng, 20, s->set.fsync_max_us) * n->disk_slow;
-    sim_schedule(s, &(struct event){.at = s->now + us * 1000u, .name = "log", .run = log_event, .node = n, .life = n->life});
+    sim_schedule(s, &(struct event){.at = s->now + us * 1000u + (gather(n) > 0 ? n->sync_extra : 0), .name = "log", .run = log_event, .node = n, .life = n->life});
+}
+
+void node_resume(struct node *n)
+{
+    node_log_pump(n);
+    node_wake(n);
 }
 
 /* The requests that make up the next batch: a restart begins one. */
@@ -347,7 +363,7 @@ static void log_event(struct sim *s, struct event *e)
     if (n->disk_hung || n->doomed) {
         return; /* goes on when the disk does */
     }
-    size_t k = gather(n);
+    size_t k = gather(n) < n->n_syncing ? gather(n) : n->n_syncing;
     if (k > 0) {
         if (s->plant == PLANT_ANSWER_BEFORE_SYNC && rng_chance(&s->rng, 20)) {
             lie(n, k);
@@ -454,7 +470,7 @@ static void flush_event(struct sim *s, struct event *e)
     }
     n->flush_at = UINT64_MAX;
     if (n->disk_hung) {
-        schedule_flush(n, s->now + 50u * MS);
+        schedule_flush(n, s->now + 50u * MS * s->set.pace);
         return;
     }
     bool more = false;
@@ -609,6 +625,7 @@ static void reset_process(struct node *n)
     n->lead_term = 0;
     n->checked_applied = 0;
     n->conf_checked = 0;
+    n->renewal_waits_for = RAFT_NONE;
     n->clock_base = n->clock_base > MS ? n->clock_base : MS;
 }
 

@@ -14,6 +14,8 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "tests/sim/directory.h"
+#include "tests/sim/gray.h"
+#include "tests/sim/leases.h"
 #include "tests/sim/lineage.h"
 #include "tests/sim/mistakes.h"
 
@@ -195,6 +197,7 @@ static void draw_settings(struct sim *s)
     set->value_max = rng_chance(r, 300) ? 4000 : 200;
     set->fsync_max_us = (uint32_t)rng_between(r, 100, 8000);
     set->clock_steady = true;
+    set->pace = 1;
     uint64_t some = rng_next(r) & rng_next(r);
     set->faults = (rng_chance(r, 50) ? UINT64_MAX : some) & ((UINT64_C(1) << faults_count()) - 1u);
     s->snapshot_damage = 0;
@@ -217,9 +220,6 @@ struct sim *sim_create(uint64_t seed, enum plant plant, bool trace)
         s->nodes[i].slot = (unsigned)i;
         s->nodes[i].sim = s;
     }
-    for (size_t i = 0; i < s->set.n_founders; i++) {
-        node_create(s, &s->nodes[i], ++s->next_id, false);
-    }
     return s;
 }
 
@@ -232,6 +232,20 @@ void sim_make_long(struct sim *s)
     set->admin_every *= 10u;
     set->fault_every *= 2u;
     set->faults = (UINT64_C(1) << faults_count()) - 1u;
+}
+
+void sim_make_hours(struct sim *s)
+{
+    struct settings *set = &s->set;
+    set->duration = rng_between(&s->rng, 7200, 10800) * 1000u * MS;
+    set->heartbeat_ms = 2000;
+    set->election_ticks = 5;
+    set->client_every = 4000u * MS;
+    set->admin_every *= 1000u;
+    set->fault_every *= 300u;
+    set->fault_long *= 20u;
+    set->long_leases = true;
+    set->pace = 100;
 }
 
 void sim_make_mistaken(struct sim *s)
@@ -248,8 +262,7 @@ void sim_make_mistaken(struct sim *s)
     set->mistake_every = rng_between(&s->rng, 150, 1200) * MS;
 }
 
-/* Everything up to `until`, or until a judge finds something. */
-static void run_until(struct sim *s, uint64_t until)
+void sim_run_until(struct sim *s, uint64_t until)
 {
     while (!s->violated && s->n_heap > 0 && s->heap[0].at <= until) {
         struct event e = take(s);
@@ -272,7 +285,7 @@ static void run_until(struct sim *s, uint64_t until)
 static bool leases_done(const struct sim *s)
 {
     for (size_t i = 0; i < SIM_LEASES; i++) {
-        if (s->wanted->model.lease_alive[i] && s->leases[i].ttl < 1000) {
+        if (s->wanted->model.lease_alive[i] && s->leases[i].ttl <= LEASE_SHORT_S) {
             return false;
         }
     }
@@ -364,7 +377,7 @@ static bool settle(struct sim *s, const char *when, uint64_t bound)
     uint64_t until = s->now + bound;
     const char *why = missing(s);
     while (why != NULL && s->now < until && !s->violated) {
-        run_until(s, s->now + 20u * MS);
+        sim_run_until(s, s->now + 20u * MS);
         why = missing(s);
     }
     if (why != NULL && sim_leader(s) == NULL && (stranded(s) || lacks_sound_quorum(s))) {
@@ -389,13 +402,19 @@ static void final_judgement(struct sim *s)
 
 bool sim_run(struct sim *s)
 {
+    for (size_t i = 0; i < s->set.n_founders; i++) {
+        node_create(s, &s->nodes[i], ++s->next_id, false);
+    }
     for (size_t i = 0; i < s->set.n_founders && !s->violated; i++) {
         node_start(&s->nodes[i]);
     }
     client_init(s);
     faults_init(s);
     mistakes_init(s);
-    run_until(s, s->now + s->set.duration);
+    sim_run_until(s, s->now + s->set.duration);
+    if (s->set.gray && !s->violated) {
+        gray_run(s);
+    }
     if (s->violated) {
         return s->given_up;
     }
@@ -411,7 +430,7 @@ bool sim_run(struct sim *s)
         uint64_t until = s->now + bound;
         bool served = client_probe(s);
         while (!served && s->now < until && !s->violated) {
-            run_until(s, s->now + 20u * MS);
+            sim_run_until(s, s->now + 20u * MS);
             served = client_probe(s);
         }
         if (!served) {
@@ -422,6 +441,7 @@ bool sim_run(struct sim *s)
         (void)settle(s, "after the last requests", bound);
     }
     final_judgement(s);
+    client_judge_shed(s);
     lineage_judge_kept(s);
     return !s->violated || s->given_up;
 }
@@ -445,6 +465,7 @@ void sim_destroy(struct sim **sp)
     directory_deinit_shelf(s);
     lineage_deinit(s);
     metrics_destroy(&s->metrics);
+    bytes_deinit(&s->shed_ids);
     free(s->heap);
     free(s);
     *sp = NULL;

@@ -9,6 +9,7 @@
  *                 disk.c   ─┘
  *
  *             With --mistakes, mistakes.h plays an operator, and lineage.h tells the histories apart.
+ *             leases.h judges what holders were promised. With --gray, gray.h judges liveness under faults that stay.
  *
  * Callers     tests/sim/main.c.
  * Thread      one.
@@ -158,6 +159,7 @@ struct node {
     struct log_item *items;
     size_t n_items, cap_items;
     bool log_busy;
+    size_t n_syncing; /* items that were there when the sync began */
     /* Its store thread. */
     uint64_t flush_at;
     struct member_op *requests[64];
@@ -177,8 +179,7 @@ struct node {
     bool disk_full;
     uint64_t free_bytes; /* while it is full */
     struct vfs space;    /* tells the member that figure */
-    uint64_t hung_since;
-    bool led_then; /* when its disk hung it led */
+    uint64_t sync_extra; /* added to each sync */
     uint32_t disk_slow; /* times slower; 1: not */
     bool crash_in_append;
     uint32_t crash_in_open; /* at this file call; 0: not */
@@ -207,6 +208,8 @@ struct node {
     bool reported; /* this process has reported another history */
     uint64_t removed_at; /* simulated time at which it applied its own removal; 0: not */
     uint64_t up_since;
+    uint64_t renewal_waits_for, renewal_waits_until; /* a leader that was asked and is silent */
+    uint64_t checkpoint_seen;
     uint64_t conf_checked; /* applied index at which members were last compared */
 };
 
@@ -218,6 +221,9 @@ struct wire { /* one direction between two slots */
     uint64_t delay_min, delay_max;
     uint32_t tail; /* of a thousand: ten times longer */
     uint64_t whole_since;
+    uint32_t mtu;              /* longer messages get lost; 0: none */
+    bool jams;                 /* and block their stream, as in TCP, until it times out */
+    uint64_t jammed_until[2];  /* the message stream, the append stream */
 };
 
 /* --- the judge's log and its meaning -------------------------------------------------------------------------- */
@@ -256,7 +262,10 @@ struct asked_lease {
     int64_t id;
     int64_t ttl;
     bool revoke_asked;
-    uint64_t granted_at; /* when the client asked */
+    uint64_t granted_at;  /* when the client asked */
+    uint64_t promised_at; /* when it sent the grant or the last acknowledged renewal */
+    uint64_t held_until;
+    uint64_t ended_at; /* 0: no revocation is committed */
 };
 
 #define SIM_LEASES 64u
@@ -338,6 +347,10 @@ struct settings {
     uint32_t fsync_max_us;
     uint64_t faults; /* bit i: kind i of the table may happen */
     bool clock_steady; /* no jumps: leases can be timed */
+    bool clock_drifted;
+    bool long_leases; /* long enough for checkpoints, and short enough to expire */
+    bool gray;
+    uint32_t pace; /* watchers and the operator act so many times more rarely */
     uint64_t mistake_every; /* 0: the operator makes none */
 };
 
@@ -350,7 +363,8 @@ enum plant {
 
 struct stats {
     uint64_t events, messages, snapshots_sent, snapshots_installed, restarts, acked, unknown, refused, reads, watch_events;
-    uint64_t changes, elections, faults, refused_snapshots, hung_leaders, stranded;
+    uint64_t changes, elections, faults, refused_snapshots, stranded;
+    uint64_t renewals, expiries, shed, gray_worlds, gray_majorities;
     uint64_t healed, emptied;
     /* Mistakes that took effect, and what came of them. */
     uint64_t empty_starts, empty_majorities, refoundings, mounts, returns, roll_backs;
@@ -387,6 +401,9 @@ struct sim {
     uint64_t next_value;
     uint64_t next_id;
     bool calm;             /* the end: no new faults or changes */
+    bool lasting;          /* no new passing faults or transfers */
+    struct gray *gray;     /* while lasting faults are judged */
+    struct bytes shed_ids; /* of the proposals that unfit members have refused */
     struct fault *faults;
     struct transfer *transfers; /* snapshots on their way */
     struct metrics *metrics;
@@ -397,12 +414,16 @@ struct sim {
 struct sim *sim_create(uint64_t seed, enum plant plant, bool trace);
 /* Before sim_run: 100 seconds with every kind of fault, at etcd's heartbeat and a slower pace. */
 void sim_make_long(struct sim *s);
+/* Before sim_run: two or three hours at a slow pace, with long leases. */
+void sim_make_hours(struct sim *s);
 /* Before sim_run: a short world in which the operator makes mistakes. */
 void sim_make_mistaken(struct sim *s);
 /* The whole life of a world. False: a judge found something; sim->violation says what. */
 bool sim_run(struct sim *s);
 void sim_destroy(struct sim **s);
 
+/* Everything up to `until`, or until a judge finds something. */
+void sim_run_until(struct sim *s, uint64_t until);
 /* Copies *e. `at` is not before now. */
 void sim_schedule(struct sim *s, const struct event *e);
 void sim_violation(struct sim *s, const char *judge, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
@@ -425,6 +446,7 @@ void node_wipe(struct node *n); /* frees the slot; it is down */
 /* Something was handed to the member: it needs a turn soon. */
 void node_wake(struct node *n);
 void node_log_pump(struct node *n);
+void node_resume(struct node *n); /* after its disk has hung or its process has stood still */
 void node_start_later(struct node *n, uint64_t ms);
 /* Fill n->cfg, which opens the store. */
 void node_configure(struct node *n);
@@ -481,6 +503,9 @@ struct member_transport net_transport(struct node *n);
 void net_node_up(struct node *n);
 void net_node_closing(struct node *n); /* snapshots that are read from it or staged on it go, before it closes */
 void net_set_cut(struct sim *s, unsigned from, unsigned to, bool cut);
+bool net_linked(const struct node *a, const struct node *b); /* both are up, and small messages pass both ways */
+/* Cut off a running member, so that the others take its process for gone. */
+void net_refuse(struct node *n);
 void net_deinit(struct sim *s);
 void net_node_down(struct node *n);
 /* Borrows `file`. */
@@ -515,8 +540,6 @@ bool model_value_is(struct slice value, uint64_t number, uint32_t len);
 
 void judge_turn(struct node *n);
 void judge_send(struct node *n, const struct raft_message *m);
-/* The disk hung and goes on now. */
-void judge_hung(struct node *n);
 /* The log as it lies on the disk before a start. */
 void judge_log(struct node *n);
 /* Recovery may have started the log again behind an installed snapshot. */
@@ -536,6 +559,9 @@ MUST_CHECK enum err shadow_read(struct vfs *disk, struct shadow *out, struct wal
 
 void client_init(struct sim *s);
 void client_answered(struct node *n, struct member_op *op);
+void client_grant(struct node *n);
+void client_put_in_round(struct node *n, unsigned round, uint32_t bytes); /* answered to gray.h */
+void client_judge_shed(struct sim *s); /* at the end: no refused proposal was committed */
 void client_forget(struct node *n); /* the member is gone: what was asked has an unknown end */
 void client_node_gone(struct node *n); /* readers and watchers leave it, before it closes */
 /* At the end: ask every member for a write and a read, and again when it was refused or the member began anew. True: all of them succeeded. */

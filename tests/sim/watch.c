@@ -85,7 +85,7 @@ static void watch_event(struct sim *s, struct event *e)
         (void)watch_hub_step(w->node->hub);
     }
     struct event next = *e;
-    next.at = s->now + rng_between(&s->rng, 5, 200) * MS;
+    next.at = s->now + rng_between(&s->rng, 5, 200) * MS * (s->calm ? 1u : s->set.pace);
     sim_schedule(s, &next);
 }
 

@@ -337,6 +337,29 @@ static void test_questions(void **state)
     world_close(w);
 }
 
+static void test_question_to_a_former_leader_is_given_up(void **state)
+{
+    (void)state;
+    struct world *w = world_open(3);
+    struct node *n = &w->nodes[0];
+    const struct member_transport *table = peer_transport_table(n->t);
+    table->leader_changed(table->arg, 0xa1);
+    struct peer_question waiting = {.member = 0xa1, .method = "POST", .path = "/never", .timeout_ms = 60000, .to_leader = true,
+                                    .loop = n->loop, .answered = on_answered, .arg = n};
+    peer_ask_member(n->t, &waiting);
+    struct peer_question q = {.method = "POST", .content_type = "a/b", .authorization = "", .to_leader = true};
+    ask(n, &q, 0xa1, "/echo", 60000);
+    assert_int_equal(q.err, OK);
+    table->leader_changed(table->arg, 0xa2);
+    wait_for(n, has_versions);
+    n->m.n_versions = 0;
+    assert_int_equal(waiting.err, ERR_LEADER_CHANGED);
+    ask(n, &q, 0xa1, "/echo", 60000);
+    assert_int_equal(q.err, ERR_LEADER_CHANGED);
+    bytes_deinit(&q.answer);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -353,6 +376,7 @@ int main(void)
         cmocka_unit_test(test_stopping_among_traffic),
         cmocka_unit_test(test_lowest_version),
         cmocka_unit_test(test_questions),
+        cmocka_unit_test(test_question_to_a_former_leader_is_given_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

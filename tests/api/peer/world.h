@@ -13,7 +13,7 @@
 
 #define NODES_MAX 4u
 #define CLUSTER 0xc1u
-#define NEWS_KINDS 6u
+#define NEWS_KINDS 10u
 #define TYPES 32u
 #define WAIT_S 30 /* for anything; a failure beyond */
 

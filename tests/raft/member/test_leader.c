@@ -175,7 +175,8 @@ static void ask_versions(void *arg)
 static void world_init(struct world *w)
 {
     memset(w, 0, sizeof(*w));
-    w->transport = (struct member_transport){on_send, on_members_changed, active_since_ms, ask_versions, w, NULL};
+    w->transport = (struct member_transport){.send = on_send, .members_changed = on_members_changed, .active_since_ms = active_since_ms,
+                                             .ask_versions = ask_versions, .arg = w};
     fixture_init(&w->f);
     fixture_freeze(&w->f); /* a heartbeat each second turn */
     w->f.n_initial = 2;

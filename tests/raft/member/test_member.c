@@ -267,12 +267,6 @@ static void physical_compaction_is_waited_for(void **state)
 
 /* --- leases and time ---------------------------------------------------------------------------------------- */
 
-static bool waits_for_revocation(struct member *m, struct member_op *op)
-{
-    member_wait_lease_revoked(m, op, op->revision);
-    return false;
-}
-
 static bool lease_is_there(struct member *m, struct member_op *op)
 {
     op->err = lease_exists(engine_leases(member_engine(m)), op->revision) ? OK : ERR_LEASE_NOT_FOUND;
@@ -298,13 +292,7 @@ static void leases_expire_by_the_given_clock(void **state)
     assert_int_equal(propose(&f, &(struct proposal){.kind = PROPOSE_PUT, .key = "b", .number = 8}), OK);
     fixture_advance(&f, 50000);
     assert_int_equal(lease_state(&f, 7), OK);
-    struct ask wait = {.op = {.kind = MEMBER_CALL, .call = waits_for_revocation, .revision = 7}};
-    assert_int_equal(ask_submit(&f, &wait), OK);
-    assert_int_equal(lease_state(&f, 7), OK);
-    assert_false(ask_answered(&wait));
-    fixture_advance(&f, 60000); /* past the wait's own timeout as well: which of the two comes first is open */
-    enum err e = ask_wait(&wait);
-    assert_true(e == ERR_LEASE_NOT_FOUND || e == ERR_TIMEOUT);
+    fixture_advance(&f, 60000);
     while (lease_state(&f, 7) == OK) {
     }
     assert_int_equal(count_keys(&f, "a", "z"), 1);
@@ -312,21 +300,23 @@ static void leases_expire_by_the_given_clock(void **state)
     fixture_deinit(&f);
 }
 
-static void whoever_waits_for_a_revocation_hears_of_it(void **state)
+static void a_renewal_of_an_expired_lease_waits_for_its_revocation(void **state)
 {
     (void)state;
     struct fixture f;
     fixture_init(&f);
     fixture_start(&f);
     assert_int_equal(propose(&f, &(struct proposal){.kind = PROPOSE_GRANT, .number = 7, .ttl = 100}), OK);
-    struct ask wait = {.op = {.kind = MEMBER_CALL, .call = waits_for_revocation, .revision = 7}};
-    struct ask late = wait;
-    assert_int_equal(ask_submit(&f, &wait), OK);
-    assert_int_equal(propose(&f, &(struct proposal){.kind = PROPOSE_REVOKE, .number = 7}), OK);
-    assert_int_equal(ask_wait(&wait), ERR_LEASE_NOT_FOUND);
-    /* One that comes too late is answered at once. */
+    assert_int_equal(propose(&f, &(struct proposal){.kind = PROPOSE_PUT, .key = "a", .number = 7}), OK);
+    struct ask early = {.op = {.kind = MEMBER_RENEW, .lease_id = 7}};
+    struct ask late = early;
+    assert_int_equal(ask_submit(&f, &early), OK);
+    assert_int_equal(ask_wait(&early), OK);
+    assert_int_equal(early.op.lease_ttl_s, 100);
+    fixture_advance(&f, 101000);
     assert_int_equal(ask_submit(&f, &late), OK);
     assert_int_equal(ask_wait(&late), ERR_LEASE_NOT_FOUND);
+    assert_int_equal(count_keys(&f, "a", "z"), 0);
     fixture_deinit(&f);
 }
 
@@ -771,7 +761,7 @@ int main(void)
         cmocka_unit_test(store_follows_by_itself),
         cmocka_unit_test(physical_compaction_is_waited_for),
         cmocka_unit_test(leases_expire_by_the_given_clock),
-        cmocka_unit_test(whoever_waits_for_a_revocation_hears_of_it),
+        cmocka_unit_test(a_renewal_of_an_expired_lease_waits_for_its_revocation),
         cmocka_unit_test(without_a_leader_everything_times_out),
         cmocka_unit_test(stop_answers_everybody),
         cmocka_unit_test(no_op_falls_between_submit_and_stop),

@@ -1,0 +1,194 @@
+/* lead.c - see lead.h. */
+#include "raft/member/lead.h"
+
+#define STALL_ELECTIONS 2u
+#define DOUBLINGS_MAX 3u
+#define RELUCTANT_ELECTIONS 3u  /* longer than the random timeout of any other member */
+#define HEMMED_IN_ELECTIONS 10u /* its log is often the longest, so it would win every retry */
+
+static size_t quorum(const struct lead_view *v)
+{
+    return v->n_voters / 2 + 1;
+}
+
+static unsigned doubled(unsigned n)
+{
+    return 1u << (n < DOUBLINGS_MAX ? n : DOUBLINGS_MAX);
+}
+
+static size_t n_reached(const struct lead_voter *voter)
+{
+    return (size_t)__builtin_popcountll(voter->reach);
+}
+
+uint32_t lead_sync_without(const struct lead_view *v, size_t except)
+{
+    uint32_t sorted[RAFT_MEMBERS_MAX];
+    size_t n = 0;
+    for (size_t i = 0; i < v->n_voters; i++) {
+        const struct lead_voter *voter = &v->voters[i];
+        if (i == except || voter->missing || voter->lagging) {
+            continue;
+        }
+        size_t at = n++;
+        for (; at > 0 && sorted[at - 1] > voter->sync_ms; at--) {
+            sorted[at] = sorted[at - 1];
+        }
+        sorted[at] = voter->sync_ms;
+    }
+    return n >= quorum(v) ? sorted[quorum(v) - 1] : LEAD_NEVER;
+}
+
+/* Whether voter `i` could commit without the leader, on disks that sync within `limit_ms`. */
+static bool could_replace(const struct lead_view *v, size_t i, uint64_t limit_ms)
+{
+    const struct lead_voter *candidate = &v->voters[i];
+    if (i == v->self || !candidate->heard || candidate->sync_ms > limit_ms) {
+        return false;
+    }
+    size_t n = 0;
+    for (size_t k = 0; k < v->n_voters; k++) {
+        bool reached = (candidate->reach >> k & 1u) != 0;
+        n += k != v->self && reached && v->voters[k].sync_ms <= limit_ms;
+    }
+    return n >= quorum(v);
+}
+
+static bool is_troubled(const struct lead_view *v, const struct lead_voter *voter)
+{
+    return voter->short_of_space || voter->lagging || voter->missing ||
+           voter->sync_ms >= v->election_ms;
+}
+
+/* During a rolling restart, the link that has been up longest leads to the settled member. */
+static bool is_better(const struct lead_view *v, size_t i, size_t than)
+{
+    if (than == LEAD_NOBODY) {
+        return true;
+    }
+    const struct lead_voter *a = &v->voters[i];
+    const struct lead_voter *b = &v->voters[than];
+    if (is_troubled(v, a) != is_troubled(v, b)) {
+        return is_troubled(v, b);
+    }
+    if (n_reached(a) != n_reached(b)) {
+        return n_reached(a) > n_reached(b);
+    }
+    return a->linked_since_ms < b->linked_since_ms;
+}
+
+size_t lead_best_successor(const struct lead_view *v)
+{
+    size_t best = LEAD_NOBODY;
+    for (size_t i = 0; i < v->n_voters; i++) {
+        if (i != v->self && v->voters[i].linked_since_ms != 0 && is_better(v, i, best)) {
+            best = i;
+        }
+    }
+    return best;
+}
+
+/* `cause` if somebody could replace the leader; the successor is the best that is up to date. */
+static struct lead_verdict replacement(const struct lead_view *v, enum lead_cause cause,
+                                       uint64_t limit_ms)
+{
+    struct lead_verdict verdict = {LEAD_STAYS, LEAD_NOBODY};
+    for (size_t i = 0; i < v->n_voters; i++) {
+        if (could_replace(v, i, limit_ms)) {
+            verdict.cause = cause;
+            bool takes = v->voters[i].current && is_better(v, i, verdict.successor);
+            verdict.successor = takes ? i : verdict.successor;
+        }
+    }
+    return verdict;
+}
+
+/* Links that carry large packets may only be slow, so they get twice the time. */
+static bool is_stalled(const struct lead_view *v)
+{
+    size_t n_checked = 1;
+    for (size_t i = 0; i < v->n_voters; i++) {
+        n_checked += v->voters[i].checked;
+    }
+    uint64_t patience_ms = (uint64_t)STALL_ELECTIONS * v->election_ms * doubled(v->n_given_up);
+    return v->stalled_ms >= (n_checked >= quorum(v) ? 2 * patience_ms : patience_ms);
+}
+
+/* A successor that LEAD_DISK or LEAD_SPACE would depose again is no improvement. A slow one is, if
+ * no majority is served now. */
+static bool improves(const struct lead_view *v, const struct lead_voter *other)
+{
+    const struct lead_voter *own = &v->voters[v->self];
+    uint64_t sync_ms = other->sync_ms;
+    bool slower = 2 * sync_ms >= v->election_ms && sync_ms > 2 * (uint64_t)own->sync_ms;
+    bool desperate = n_reached(own) < quorum(v) || v->stalled_ms >= 2 * sync_ms;
+    bool hung = sync_ms >= (uint64_t)LEAD_HUNG_ELECTIONS * v->election_ms;
+    if (!other->heard || !other->current || other->lagging || other->short_of_space || hung ||
+        (slower && !desperate)) {
+        return false;
+    }
+    return n_reached(other) > n_reached(own) ||
+           (own->short_of_space && n_reached(other) >= quorum(v));
+}
+
+static struct lead_verdict improvement(const struct lead_view *v)
+{
+    size_t best = LEAD_NOBODY;
+    for (size_t i = 0; i < v->n_voters; i++) {
+        if (i != v->self && improves(v, &v->voters[i]) && is_better(v, i, best)) {
+            best = i;
+        }
+    }
+    enum lead_cause cause = v->voters[v->self].short_of_space ? LEAD_SPACE : LEAD_REACH;
+    return (struct lead_verdict){best != LEAD_NOBODY ? cause : LEAD_STAYS, best};
+}
+
+struct lead_verdict lead_decide(const struct lead_view *v)
+{
+    struct lead_verdict verdict = {LEAD_STAYS, LEAD_NOBODY};
+    uint32_t own_ms = v->voters[v->self].sync_ms;
+    if (own_ms >= v->election_ms) {
+        verdict = replacement(v, LEAD_DISK, own_ms / LEAD_DISK_FACTOR);
+    }
+    if (verdict.cause == LEAD_STAYS && is_stalled(v)) {
+        /* Two syncs in a row would explain that much of the stall. */
+        verdict = replacement(v, LEAD_STALL, (v->stalled_ms - v->election_ms) / 2);
+    }
+    return verdict.cause != LEAD_STAYS ? verdict : improvement(v);
+}
+
+bool lead_wants_survey(const struct lead_view *v)
+{
+    if (v->self == LEAD_NOBODY) {
+        return false;
+    }
+    const struct lead_voter *own = &v->voters[v->self];
+    for (size_t i = 0; own->short_of_space && i < v->n_voters; i++) {
+        if (v->voters[i].heard && !v->voters[i].short_of_space) {
+            return true;
+        }
+    }
+    uint64_t trouble_ms = own->sync_ms > v->stalled_ms ? own->sync_ms : v->stalled_ms;
+    size_t n_faster = 0;
+    for (size_t i = 0; i < v->n_voters; i++) {
+        n_faster += i != v->self && v->voters[i].heard && v->voters[i].sync_ms <= trouble_ms / 2;
+    }
+    return 2 * trouble_ms >= v->election_ms && n_faster >= quorum(v);
+}
+
+uint32_t lead_campaign_delay_ms(const struct lead_candidate *c)
+{
+    if (c->syncing_ms >= c->election_ms) {
+        return LEAD_NEVER; /* its vote for itself would wait, and its term would depose a leader */
+    }
+    /* Reluctance must not last, because this member may be the only one that can win. */
+    uint64_t reluctance_ms = (uint64_t)RELUCTANT_ELECTIONS * c->election_ms;
+    uint64_t delay_ms = c->reluctant && c->silence_ms < 2 * reluctance_ms ? reluctance_ms : 0;
+    delay_ms += c->hemmed_in ? (uint64_t)HEMMED_IN_ELECTIONS * c->election_ms : 0;
+    if (c->voted) {
+        /* The voters' disks may be slower than its own, which only the failed elections show. */
+        delay_ms += (uint64_t)LEAD_ELECTION_SYNCS * c->sync_ms;
+        delay_ms += (uint64_t)(doubled(c->n_timed_out) - 1u) * c->election_ms;
+    }
+    return delay_ms < LEAD_NEVER ? (uint32_t)delay_ms : LEAD_NEVER;
+}

@@ -1,0 +1,159 @@
+/* test_lead.c - the rule that chooses who leads, and the verdict on a member's fitness. */
+#include "base/assert.h"
+#include "raft/member/fitness.h"
+#include "raft/member/lead.h"
+#include "tests/raft/member/fixture.h"
+
+enum { E = 1000, ALL = 0x7, ALL_FIVE = 0x1f };
+
+#define LEADER(...)                                                                                \
+    {                                                                                              \
+        .heard = true, __VA_ARGS__                                                                 \
+    }
+#define FOLLOWER(...)                                                                              \
+    {                                                                                              \
+        .heard = true, .current = true, .linked_since_ms = 1, __VA_ARGS__                          \
+    }
+#define STUCK(...)                                                                                 \
+    {                                                                                              \
+        .heard = true, .missing = true, .linked_since_ms = 1, __VA_ARGS__                          \
+    }
+#define SILENT                                                                                     \
+    {                                                                                              \
+        .missing = true                                                                            \
+    }
+
+static const struct {
+    const char *claim;
+    size_t n;
+    struct lead_voter voters[5]; /* the first one leads */
+    enum lead_cause cause;
+    size_t successor;
+    uint64_t stalled_ms;
+    unsigned n_given_up;
+} leaders[] = {
+    /* clang-format off */
+    {"a sound leader stays", 3,
+     {LEADER(.reach = ALL), FOLLOWER(.reach = ALL), FOLLOWER(.reach = ALL)}, LEAD_STAYS, 0, 0, 0},
+    {"disks that are all slow cause no election", 3,
+     {LEADER(.reach = ALL, .sync_ms = 2400), FOLLOWER(.reach = ALL, .sync_ms = 1200),
+      FOLLOWER(.reach = ALL, .sync_ms = 1200)}, LEAD_STAYS, 0, 2400, 0},
+    {"a hung disk gives way to the link that has been up longest", 3,
+     {LEADER(.reach = ALL, .sync_ms = E),
+      {.heard = true, .current = true, .reach = ALL, .linked_since_ms = 9}, FOLLOWER(.reach = ALL)},
+     LEAD_DISK, 2, 0, 0},
+    {"one fast disk is no quorum", 3,
+     {LEADER(.reach = ALL, .sync_ms = 4000), FOLLOWER(.reach = ALL),
+      FOLLOWER(.reach = ALL, .sync_ms = 1100)}, LEAD_STAYS, 0, 0, 0},
+    {"followers that do not reach each other need their hung leader", 3,
+     {LEADER(.reach = ALL, .sync_ms = 9000), FOLLOWER(.reach = 0x3), FOLLOWER(.reach = 0x5)},
+     LEAD_STAYS, 0, 0, 0},
+    {"a leader whose entries get lost steps down", 3,
+     {LEADER(.reach = 0x1), STUCK(.reach = 0x6), STUCK(.reach = 0x6)},
+     LEAD_STALL, LEAD_NOBODY, 2 * E, 0},
+    {"but not at once", 3,
+     {LEADER(.reach = 0x1), STUCK(.reach = 0x6), STUCK(.reach = 0x6)}, LEAD_STAYS, 0, 2 * E - 1, 0},
+    {"and later the next time", 3,
+     {LEADER(.reach = 0x1), STUCK(.reach = 0x6), STUCK(.reach = 0x6)}, LEAD_STAYS, 0, 3 * E, 1},
+    {"a link that carries large packets may only be slow", 3,
+     {LEADER(.reach = ALL), {.heard = true, .checked = true, .reach = ALL}, STUCK(.reach = ALL)},
+     LEAD_STAYS, 0, 3 * E, 0},
+    {"a dead follower is no reason to move", 3,
+     {LEADER(.reach = 0x3), FOLLOWER(.reach = 0x3), SILENT}, LEAD_STAYS, 0, 0, 0},
+    {"a member that reaches the missing one takes over", 3,
+     {LEADER(.reach = 0x3), FOLLOWER(.reach = ALL), SILENT}, LEAD_REACH, 1, 0, 0},
+    {"unless its disk is slow", 5,
+     {LEADER(.reach = 0xf), FOLLOWER(.reach = ALL_FIVE, .sync_ms = E), FOLLOWER(.reach = 0xf),
+      FOLLOWER(.reach = 0xf), SILENT}, LEAD_STAYS, 0, 0, 0},
+    {"a nearly full disk gives way to one with room", 3,
+     {LEADER(.reach = ALL, .short_of_space = true), FOLLOWER(.reach = ALL, .short_of_space = true),
+      FOLLOWER(.reach = ALL)}, LEAD_SPACE, 2, 0, 0},
+    {"a sole voter stays", 1, {LEADER(.reach = 1, .sync_ms = 60000)}, LEAD_STAYS, 0, 60000, 0},
+    /* clang-format on */
+};
+
+static void leaders_give_way_only_to_better_ones(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(leaders); i++) {
+        struct lead_view v = {.election_ms = E,
+                              .stalled_ms = leaders[i].stalled_ms,
+                              .n_given_up = leaders[i].n_given_up,
+                              .n_voters = leaders[i].n};
+        for (size_t k = 0; k < v.n_voters; k++) {
+            v.voters[k] = leaders[i].voters[k];
+        }
+        const struct lead_verdict got = lead_decide(&v);
+        size_t successor = leaders[i].cause == LEAD_STAYS ? LEAD_NOBODY : leaders[i].successor;
+        if (got.cause != leaders[i].cause || got.successor != successor) {
+            fail_msg("%s: cause %d, successor %zu", leaders[i].claim, got.cause, got.successor);
+        }
+    }
+}
+
+static void campaigns_wait_for_disks_and_for_better_members(void **state)
+{
+    (void)state;
+    static const struct {
+        struct lead_candidate candidate;
+        uint32_t delay_ms;
+    } rows[] = {
+        {{.sync_ms = 900}, 0},
+        {{.syncing_ms = E}, LEAD_NEVER},
+        {{.voted = true, .sync_ms = 900}, 3600},
+        {{.voted = true, .n_timed_out = 2}, 3 * E},
+        {{.voted = true, .n_timed_out = 40}, 7 * E},
+        {{.n_timed_out = 40}, 0},
+        {{.reluctant = true}, 3 * E},
+        {{.reluctant = true, .silence_ms = 6 * E}, 0},
+        {{.hemmed_in = true, .silence_ms = 60 * E}, 10 * E},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct lead_candidate candidate = rows[i].candidate;
+        candidate.election_ms = E;
+        assert_int_equal(lead_campaign_delay_ms(&candidate), rows[i].delay_ms);
+    }
+}
+
+static void members_are_unfit_only_with_cause(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *claim;
+        struct fitness_view view;
+        enum unfit cause;
+    } rows[] = {
+        {"an election is no outage", {.silence_ms = 2900}, FIT},
+        {"a long silence is", {.silence_ms = 3000}, UNFIT_NO_LEADER},
+        {"a slow disk serves", {.sync_ms = 1200, .lag_ms = 4000}, FIT},
+        {"a hung one does not", {.sync_ms = 3000}, UNFIT_DISK},
+        {"unless all are as slow", {.sync_ms = 3000, .others_sync_ms = 2900}, FIT},
+        {"a member that does not apply", {.lag_ms = 2000}, UNFIT_BEHIND},
+        {"is spared if it is needed", {.lag_ms = 6900, .others_sync_ms = LEAD_NEVER}, FIT},
+        {"until requests fail", {.lag_ms = 7000, .others_sync_ms = LEAD_NEVER}, UNFIT_BEHIND},
+        {"a narrow link", {.narrow = true}, UNFIT_LINK},
+        {"may be the leader's fault", {.narrow = true, .others_sync_ms = LEAD_NEVER}, FIT},
+        {"nothing commits", {.stalled = true, .others_sync_ms = LEAD_NEVER}, UNFIT_STALLED},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        for (uint32_t election_ms = 100; election_ms <= E; election_ms *= 10) {
+            struct fitness_view v = rows[i].view;
+            v.election_ms = election_ms;
+            v.request_ms = 7000;
+            if (fitness_judge(&v) != rows[i].cause) {
+                fail_msg("%s: %s", rows[i].claim, unfit_name(fitness_judge(&v)));
+            }
+        }
+    }
+    assert_false(unfit_sheds(UNFIT_STALLED));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(leaders_give_way_only_to_better_ones),
+        cmocka_unit_test(campaigns_wait_for_disks_and_for_better_members),
+        cmocka_unit_test(members_are_unfit_only_with_cause),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
