@@ -195,7 +195,7 @@ static void on_answered(struct member_op *op)
     announce(b, &b->answered);
 }
 
-/* A read ends by its timeout. A flush has none, so waiting for it is no progress. */
+/* Waiting is no progress: the member may hang on its own disk. */
 static enum err ask_member(struct backup *b, enum member_op_kind kind)
 {
     b->op = (struct member_op){.kind = kind, .done = on_answered};
@@ -203,9 +203,9 @@ static enum err ask_member(struct backup *b, enum member_op_kind kind)
     while (e == OK && !atomic_exchange(&b->answered, false)) {
         doze(b);
         archive_if_open(b);
-        b->n_steps += kind == MEMBER_READ_INDEX;
         e = b->stopping ? ERR_STOPPED : OK;
     }
+    b->n_steps++;
     return e == OK ? b->op.err : e;
 }
 
