@@ -18,13 +18,14 @@ static bool may_have_checkpoint(const struct member *m, int64_t id)
         return false;
     }
     bool proposed = engine_applied_index(m->engine) < m->checkpoint_index;
-    return info.checkpoint_s != 0 || (proposed && info.ttl_s > LEASE_CHECKPOINT_MIN_S);
+    return info.checkpoint_s != 0 || proposed;
 }
 
 static bool is_confirmed(const struct member *m)
 {
     uint64_t half_ms = m->cfg.election_ms / 2u;
-    return m->now_ms < m->confirmed_ms + (half_ms < RENEW_TRUST_MS ? half_ms : RENEW_TRUST_MS);
+    return member_read_is_current(m) ||
+           m->now_ms < m->confirmed_ms + (half_ms < RENEW_TRUST_MS ? half_ms : RENEW_TRUST_MS);
 }
 
 void renew_begin(struct member *m, struct member_op *op)
@@ -43,7 +44,8 @@ void renew_confirmed(struct member *m, struct member_op *op)
     enum err e = lease_renew(engine_leases(m->engine), op->lease_id, m->now_ms, &op->lease_ttl_s);
     if (e == ERR_TIMEOUT) {
         op_list_add(&m->lease_waits, op); /* it has expired, and is gone once its keys are */
-    } else if (e == OK && may_have_checkpoint(m, op->lease_id)) {
+    } else if (e == OK && op->lease_ttl_s > LEASE_CHECKPOINT_MIN_S &&
+               may_have_checkpoint(m, op->lease_id)) {
         duties_clear_checkpoint(m, op->lease_id);
         op_list_add(&m->renewals, op);
     } else {

@@ -40,8 +40,8 @@ sim_plant(other_conf engine/membership_conf.c "add(&c->voters, id)" "add(&c->lea
 
 # Leases: a renewal leaves the checkpoint; it overlooks one that is only proposed; a leader trusts an old read round; a forwarded renewal
 # waits for the former leader.
-sim_plant(kept_checkpoint raft/member/renew.c "e == OK && may_have_checkpoint(m, op->lease_id)" "false")
-sim_plant(proposed_checkpoint raft/member/renew.c "proposed && info.ttl_s" "false && proposed && info.ttl_s")
+sim_plant(kept_checkpoint raft/member/renew.c "e == OK && op->lease_ttl_s" "false && op->lease_ttl_s")
+sim_plant(proposed_checkpoint raft/member/renew.c "|| proposed" "|| (false && proposed)")
 sim_plant(unconfirmed_renewal raft/member/renew.c "is_confirmed(m) &&" "(is_confirmed(m) || true) &&")
 sim_plant(waiting_renewal raft/member/act.c "m->cfg.transport->leader_changed != NULL" "false")
 # Slow disks: a sync is timed from the oldest batch; the leader gives way to disks that are no better; an election gets no time for its syncs.
