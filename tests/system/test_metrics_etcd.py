@@ -21,6 +21,7 @@ NOT_OURS = re.compile("go_")
 ONLY_OURS = {
     "pintle_repair_active": "etcd does not heal itself",
     "pintle_history_info": "etcd does not name its histories",
+    "pintle_member_unfit": "etcd does not judge a member's fitness",
     "pintle_log_dropped_lines_total": "etcd waits for its log",
     "pintle_digest_confirmed_revision": "etcd has no running digest",
     "pintle_scrub_bytes_total": "etcd does not scrub",
@@ -44,6 +45,7 @@ STILL = {
     "pintle_scrub_passes_total": "the first scrub comes later",
     "pintle_log_dropped_lines_total": "the log is read; tests/fault moves it",
     "pintle_repair_active": "nothing is damaged; tests/fault moves it",
+    "pintle_member_unfit": "the member is fit; tests/cluster/test_gray.py moves it",
     # etcd's own parts, which this server does not have
     "etcd_debugging_disk_backend_commit_rebalance_duration_seconds": "bbolt's: LMDB's trees are balanced as they are written",
     "etcd_debugging_disk_backend_commit_spill_duration_seconds": "bbolt's: pages are split as they are written",
