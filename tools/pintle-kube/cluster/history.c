@@ -40,12 +40,13 @@ bool history_yields(const struct val *own, const struct val *statuses, const str
 {
     const struct val *theirs = val_at(restored, "record");
     int64_t epoch = val_int(own, "epoch");
-    bool is_repeat = epoch > val_int(theirs, "unforced.parent") &&
+    int64_t age_s = val_int(restored, "time") - val_int(theirs, "unforced.time");
+    /* Servers that meet the later restore only after a long time have writes to lose. */
+    bool is_repeat = age_s < ONE_ATTEMPT_S && epoch > val_int(theirs, "unforced.parent") &&
                      val_int(theirs, "epoch") < epoch + ONE_ATTEMPT_S;
     if (!history_is_unforced(theirs) || is_repeat) {
         return true;
     }
-    int64_t age_s = val_int(restored, "time") - val_int(theirs, "unforced.time");
     VAL_EACH (status, statuses) {
         if (val_int(status, "record.epoch") == epoch &&
             (val_bool(status, "hasLeader") ||
