@@ -245,10 +245,10 @@ class Outgoing(Case):
         self.call(*flags, file=self.pipe)
         self.expect(self.issue("good"), serial)
 
-    def test_an_unusable_separate_certificate_stops_the_start(self):
+    def test_an_unusable_separate_certificate_is_named_and_the_member_runs(self):
         m = self.call("--peer-client-cert-file", self.cert, "--peer-client-key-file", self.ca.key)
-        self.assertEqual(m.wait_exit(), 1)
-        self.assertIn("does not match the first certificate", m.log())
+        m.process.wait_said("does not match the first certificate")
+        self.assertTrue(m.alive())
 
     def test_a_member_with_a_plain_url_starts_without_its_files(self):
         os.unlink(self.ca.path("live-ca"))

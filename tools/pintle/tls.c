@@ -191,6 +191,7 @@ static enum err open_dial(struct config *c, struct server_tls *t, const struct t
     if (is_set(text_of(c, "peer-client-cert-file"))) {
         tc.cert_file = text_of(c, "peer-client-cert-file");
         tc.key_file = text_of(c, "peer-client-key-file");
+        tc.lazy = true; /* a sole member never needs this pair */
     } else if (!is_set(tc.key_file) || !is_set(tc.cert_file)) {
         tc.key_file = is_set(tc.cert_file) ? tc.cert_file : NULL; /* one file may hold both */
     }
