@@ -307,12 +307,14 @@ static uint64_t mark_spare(struct retention *r, enum backup_kind next, bool *is_
 }
 
 /* Oldest first. Returns the bytes that are still missing. */
-static uint64_t remove_spare(const struct retention *r, const bool *is_spare, bool unconfirmed,
+static uint64_t remove_spare(const struct retention *r, const bool *is_spare, bool first,
                              uint64_t bytes)
 {
     for (size_t i = 0; bytes > 0 && i < r->catalog.n; i++) {
         const struct catalog_entry *entry = &r->catalog.entries[i];
-        if (is_spare[i] && entry->label.unconfirmed == unconfirmed) {
+        /* Removing a log out of order would leave a hole in the archive. */
+        bool goes_first = entry->label.unconfirmed && !entry->label.has_log;
+        if (is_spare[i] && goes_first == first) {
             uint64_t freed = bytes_of(entry);
             bytes -= freed < bytes ? freed : bytes;
             remove_backup(entry);
