@@ -52,7 +52,7 @@ def all_links_of(who: int, rule: str = "drop") -> Cause:
 def one_link(*directions: tuple[int, int]) -> Cause:
     def cause(lab: Lab, members: list[Member]) -> list[Member]:
         lab.impair((members[source], members[target]) for source, target in directions)
-        return members[:2]
+        return []  # a third member reaches both ends, so all have to serve
     return cause
 
 

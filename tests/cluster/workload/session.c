@@ -65,7 +65,8 @@ bool session_connect(struct session *s)
         }
         session_drop(s);
     }
-    if (client_connect(s->shared->endpoints[s->at], CONNECT_MS, &s->client, &ec) == OK) {
+    /* As gRPC's clients, it sends nothing on a connection that the server has not accepted yet. */
+    if (client_connect_ready(s->shared->endpoints[s->at], &(struct client_options){0}, CONNECT_MS, &s->client, &ec) == OK) {
         return true;
     }
     remember(s, "connect", 0, ec.text);
@@ -93,7 +94,8 @@ static enum outcome meaning(const struct client_status *status)
         return refused ? NOT_SENT : UNKNOWN;
     }
     bool nothing_done = strstr(status->text, "rpc not supported for learner") != NULL ||
-                        strstr(status->text, "too many requests") != NULL;
+                        strstr(status->text, "too many requests") != NULL ||
+                        strcmp(status->text, CLIENT_TEXT_NOT_SERVED) == 0;
     if (nothing_done) {
         return NOT_SENT;
     }
