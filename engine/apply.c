@@ -219,7 +219,7 @@ static enum err apply_revoke(struct entry *x, const Etcdserverpb__LeaseRevokeReq
 }
 
 /* Remaining times are stored from cluster version 3.6 on: older members would not. */
-static bool stores_checkpoints(const struct engine *e)
+bool lease_checkpoints_are_stored(const struct engine *e)
 {
     char *end;
     long major = strtol(e->cluster_version, &end, 10);
@@ -237,7 +237,7 @@ static void apply_checkpoint(struct entry *x, const Etcdserverpb__LeaseCheckpoin
             continue; /* revoked meanwhile */
         }
         lease_checkpoint(x->e->leases, c->id, c->remaining_ttl, x->now_ms);
-        if (stores_checkpoints(x->e)) {
+        if (lease_checkpoints_are_stored(x->e) || (c->remaining_ttl == 0 && info.checkpoint_s != 0)) {
             save_lease(x->e, c->id, info.ttl_s, c->remaining_ttl);
         }
     }

@@ -76,6 +76,10 @@ size_t lease_count(const struct lease_table *t);
 size_t lease_expired(struct lease_table *t, uint64_t now_ms, uint64_t retry_ms, int64_t *ids,
                      size_t n_max);
 
+/* Whether a checkpoint entry also goes into the store, which depends on the cluster's version. */
+struct engine;
+bool lease_checkpoints_are_stored(const struct engine *e);
+
 /* Set the remaining time from a checkpoint entry (0 clears it). It counts from the next promotion
  * on: a deadline that runs is not moved. An unknown id is ignored: the lease was revoked
  * meanwhile. */

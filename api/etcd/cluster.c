@@ -195,13 +195,13 @@ static void on_promoted(struct leader_ask *a)
     struct grpc_call *c = a->call;
     if (a->err != OK) {
         status_finish(c, a->err);
-    } else if (!p->elsewhere) {
+    } else if (!p->elsewhere || server_is_bypassed(server_of(c))) {
         send_members(c, p->id);
     } else if (!grpc_call_ended(c)) {
         struct request *r = request_create(c, MEMBER_READ_INDEX, finish_barrier);
         if (r != NULL) {
             r->message = p;
-            request_submit(r);
+            request_submit_on(a->loop, r); /* never shed, because the call has had its effect */
         }
     }
 }

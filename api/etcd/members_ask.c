@@ -37,13 +37,25 @@ static bool read_answer(struct leader_ask *a, const struct peer_question *q, enu
     return q->status == 200 || q->status == 404;
 }
 
+static void finish_own_barrier(struct request *r)
+{
+    if (r->op.err != OK) {
+        status_finish(r->call, r->op.err);
+    } else {
+        members_serve(r->call, NULL);
+    }
+}
+
 static void on_done(struct leader_ask *a)
 {
     struct members_ask *m = CONTAINER_OF(a, struct members_ask, ask);
     if (a->err == OK) {
         reply_send(a->call, 0, bytes_slice(&m->fields));
     } else if (a->err == ERR_UNSUPPORTED) {
-        request_read_barrier(a->call, NULL, members_serve);
+        struct request *r = request_create(a->call, MEMBER_READ_INDEX, finish_own_barrier);
+        if (r != NULL) {
+            request_submit_on(a->loop, r); /* never shed: it passes while this member applies */
+        }
     } else {
         status_finish(a->call, a->err);
     }

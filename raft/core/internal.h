@@ -271,7 +271,7 @@ struct raft {
     uint32_t heartbeat_elapsed;
     uint32_t election_timeout; /* this round's draw */
     uint32_t transfer_extra;   /* ticks; raft_extend_transfer */
-    uint32_t campaign_delay;   /* added to it; raft_delay_campaign */
+    uint32_t campaign_delay;   /* added to election_timeout; raft_delay_campaign */
     uint64_t random;
     struct raft_log log;
     struct raft_tracker tracker;

@@ -77,6 +77,20 @@ static void checkpoint_one(void *arg, int64_t id)
     }
 }
 
+/* By default etcd never clears a checkpoint, and renews a lease only for that time. Below version 3.6 a
+ * restart forgets checkpoints, so that member would not clear those that the others remember. */
+static bool may_checkpoint(const struct member *m)
+{
+    struct raft_peer peers[RAFT_MEMBERS_MAX];
+    size_t n = raft_peers(m->raft, peers, ARRAY_LEN(peers));
+    for (size_t i = 0; i < n; i++) {
+        if (flight_support(m, peers[i].id) != PEER_PROPOSALS_RESENT) {
+            return false;
+        }
+    }
+    return lease_checkpoints_are_stored(m->engine);
+}
+
 static void checkpoint_leases(struct member *m)
 {
     struct checkpointing *c = xcalloc(1, sizeof(*c));
@@ -139,7 +153,9 @@ void duties_lease_turn(struct member *m)
     bool checkpoints = m->now_ms >= m->checkpoint_at_ms && m->renewals.first == NULL;
     if (checkpoints) {
         m->checkpoint_at_ms = m->now_ms + LEASE_CHECKPOINT_MS;
-        checkpoint_leases(m);
+        if (may_checkpoint(m)) {
+            checkpoint_leases(m);
+        }
     }
     ops_propose(m);
     if (checkpoints) {

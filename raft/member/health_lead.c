@@ -26,7 +26,12 @@ static uint32_t sync_ms_of(const struct member *m, const struct peer_health *p)
         return 0;
     }
     bool hung = (p->troubles & DISK_HUNG) != 0;
-    return p->report.flags != 0 ? p->report.sync_ms : hung ? LEAD_NEVER : 0;
+    if (p->report.flags != 0 || hung) {
+        return p->report.flags != 0 ? p->report.sync_ms : LEAD_NEVER;
+    }
+    /* Beside a slow leader, its late answers are more likely due to shared storage than to a link. */
+    bool shared = 2 * (uint64_t)health_peak_ms(m) >= m->cfg.election_ms && p->owes_since_ms != 0;
+    return shared ? (uint32_t)(m->health.now_ms - p->owes_since_ms) : 0;
 }
 
 uint64_t health_blocked_ms(const struct member *m, const struct peer_health *p)

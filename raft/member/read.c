@@ -56,6 +56,10 @@ void read_on_state(struct member *m, const struct raft_read_state *rs)
     while (m->reads.first != NULL) {
         struct member_op *op = m->reads.first;
         op_list_remove(&m->reads, op);
+        if (op->kind == MEMBER_RENEW && renew_is_ready(m, op)) {
+            renew_confirmed(m, op);
+            continue;
+        }
         op->wait_index = rs->index;
         op_list_add(&m->reads_indexed, op);
     }

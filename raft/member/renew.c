@@ -28,11 +28,16 @@ static bool is_confirmed(const struct member *m)
            m->now_ms < m->confirmed_ms + (half_ms < RENEW_TRUST_MS ? half_ms : RENEW_TRUST_MS);
 }
 
+bool renew_is_ready(const struct member *m, const struct member_op *op)
+{
+    return m->promoted && lease_exists(engine_leases(m->engine), op->lease_id);
+}
+
 void renew_begin(struct member *m, struct member_op *op)
 {
     if (!atomic_load_explicit(&m->is_leader, memory_order_relaxed)) {
         member_complete(m, op, ERR_NOT_LEADER);
-    } else if (is_confirmed(m) && lease_exists(engine_leases(m->engine), op->lease_id)) {
+    } else if (is_confirmed(m) && renew_is_ready(m, op)) {
         renew_confirmed(m, op);
     } else {
         op_list_add(&m->reads_next, op); /* an unknown lease may be committed and not yet applied */

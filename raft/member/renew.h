@@ -22,7 +22,11 @@
 /* Take a MEMBER_RENEW. */
 void renew_begin(struct member *m, struct member_op *op);
 
-/* A read round that began after `op` was taken is over, and its index is applied. */
+/* Whether `op` can go on before the round's index is applied. It must if it can, because leases
+ * expire also while applying stands still. */
+bool renew_is_ready(const struct member *m, const struct member_op *op);
+
+/* A read round that began after `op` was taken is over. */
 void renew_confirmed(struct member *m, struct member_op *op);
 
 /* Answer the renewals whose checkpoints are cleared. After each turn's applies. */

@@ -91,6 +91,8 @@ class Gray(unittest.TestCase):
         self.assertIn("kvs", victim.call("kv/range", 30, key=b64("key"), serializable=True))
         self.assertEqual(len(ctl([victim], "member", "list").stdout.splitlines()), 3)
         self.assertEqual(ctl([victim], "alarm", "list").returncode, 0)
+        saved = ctl([victim], "snapshot", "save", str(self.lab.home / "saved.db"))
+        self.assertEqual(saved.returncode, 0, saved.stderr)
         renewal = fetch(victim, "/v3/lease/keepalive", {"ID": lease},
                         {"Grpc-Metadata-hasleader": "true"})
         self.assertEqual(json.loads(renewal.readline())["result"]["TTL"], "600")

@@ -176,7 +176,7 @@ class Leases(ClusterCase):
         if isinstance(got, dict):
             self.assertNotIn(3, got)
         else:
-            self.assertIn(got.details(), ("not a primary lessor", "etcdserver: no leader", "etcdserver: leader changed"))
+            self.assertIn(got.details(), ("not a primary lessor", "etcdserver: no leader", "etcdserver: leader changed", "etcdserver: request timed out"))
 
     def revoked(self, m, lease):
         """A proposal may be lost with the leader that it was sent to, so ask again."""

@@ -427,6 +427,33 @@ static void the_wall_clock_moves_neither_leases_nor_leadership(void **state)
     free(w);
 }
 
+/* The store takes nothing, so the tail fills. Leases expire all the same, so renewals must count. */
+static void renewals_go_on_while_nothing_is_applied(void **state)
+{
+    (void)state;
+    enum { N_FILLING = ENGINE_TAIL_BYTES_MAX / LARGE + 3 };
+    struct world *w = leader_with_a_lease();
+    uint8_t *value = xcalloc(1, LARGE);
+    struct ask *asks = xcalloc(N_FILLING, sizeof(*asks));
+    for (size_t i = 0; i < N_FILLING; i++) {
+        assert_int_equal(propose_start(&w->f, &asks[i], &(struct proposal){.kind = PROPOSE_PUT, .key = "a", .value = slice_of(value, LARGE)}), OK);
+        turns(w, 4);
+    }
+    assert_true(member_status(w->f.m).committed_index > member_status(w->f.m).applied_index);
+    struct ask renewal = {.op = {.kind = MEMBER_RENEW, .lease_id = LEASE}};
+    assert_int_equal(ask_submit(&w->f, &renewal), OK);
+    turns(w, 5);
+    assert_true(ask_answered(&renewal));
+    assert_int_equal(ask_wait(&renewal), OK);
+    world_deinit(w);
+    for (size_t i = 0; i < N_FILLING; i++) {
+        ask_release(&asks[i]);
+    }
+    free(asks);
+    free(value);
+    free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -438,6 +465,7 @@ int main(void)
         cmocka_unit_test(a_leader_steps_down_after_a_pause_and_expires_nothing),
         cmocka_unit_test(the_wall_clock_moves_neither_leases_nor_leadership),
         cmocka_unit_test(a_deposed_leader_revokes_no_lease),
+        cmocka_unit_test(renewals_go_on_while_nothing_is_applied),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
