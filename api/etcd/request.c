@@ -1,6 +1,7 @@
 /* request.c - handing over and answering: what every service does alike. */
 #include "api/etcd/caller.h"
 
+#include "api/grpc/local.h"
 #include "base/assert.h"
 #include "base/wire.h"
 
@@ -23,9 +24,13 @@ static struct store_port *port_of(const struct grpc_call *c)
     return etcd_server_port(server_of(c), grpc_call_loop(c));
 }
 
-/* Only etcd's Go client names its version. */
+/* Only etcd's Go client names its version. Nobody would repeat the deletion of a waiter's key at
+ * another member, and the key would block its lock for as long as its lease is renewed. */
 static enum member_shed shed_of(const struct grpc_call *c)
 {
+    if (grpc_local_undoes(c)) {
+        return SHED_NEVER;
+    }
     return grpc_call_metadata(c, GRPC_KEY_CLIENT_API_VERSION).len > 0 ? SHED_ALWAYS : SHED_IF_OTHERS_SERVE;
 }
 

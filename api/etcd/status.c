@@ -100,5 +100,5 @@ void status_finish(struct grpc_call *c, enum err e)
 /* etcd's Go client takes this text for a call that was never sent. It repeats even a write, at its next endpoint. */
 void status_refuse(struct grpc_call *c)
 {
-    grpc_finish(c, GRPC_UNAVAILABLE, "there is no connection available");
+    grpc_finish(c, GRPC_UNAVAILABLE, STATUS_TEXT_REFUSED);
 }

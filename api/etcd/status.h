@@ -11,6 +11,8 @@
 #include "api/grpc/server.h"
 #include "base/err.h"
 
+#define STATUS_TEXT_REFUSED "there is no connection available"
+
 struct status {
     enum grpc_code code;
     const char *text;

@@ -61,6 +61,7 @@ static void destroy(struct waiter *w)
     bytes_deinit(&w->value);
     bytes_deinit(&w->header);
     caller_login_deinit(&w->login);
+    free(w->failure);
     free(w->token);
     free(w->authorization);
     free(w->common_name);
@@ -87,17 +88,24 @@ void waiter_reply(struct waiter *w, struct slice reply)
     destroy(w);
 }
 
-void waiter_fail(struct waiter *w, const char *text)
+static void end_with(struct waiter *w, const char *text)
 {
-    bool gone = w->call == NULL;
-    if (!gone) {
-        grpc_finish(w->call, GRPC_UNKNOWN, text);
+    if (w->call != NULL) {
+        grpc_finish(w->call, GRPC_UNKNOWN, w->failure != NULL ? w->failure : text);
         let_go(w);
     }
-    if (gone || w->leave_on_failure) {
+    destroy(w);
+}
+
+/* The key goes before the caller hears of the failure. Otherwise a second call with the same lease
+ * could get the lock by that key, and then lose it unnoticed. */
+void waiter_fail(struct waiter *w, const char *text)
+{
+    if (w->entered && (w->call == NULL || w->leave_on_failure)) {
+        w->failure = xstrdup(text);
         leave(w);
     } else {
-        destroy(w);
+        end_with(w, text);
     }
 }
 
@@ -285,6 +293,7 @@ static void on_ready(struct grpc_local *l)
         struct bytes reply = w->in;
         w->in = (struct bytes){0};
         grpc_local_close(l);
+        w->has_acted = true;
         w->then(w, slice_of(reply.data + FRAME_HEAD, reply.len - FRAME_HEAD));
         bytes_deinit(&reply);
         return;
@@ -292,6 +301,10 @@ static void on_ready(struct grpc_local *l)
     char *why = text.len > 0 ? xstrndup((const char *)text.data, text.len) : xstrdup(status_of(ERR_STOPPED).text);
     grpc_local_close(l);
     w->entering = false;
+    if (w->call != NULL && !w->has_acted && strcmp(why, STATUS_TEXT_REFUSED) == 0) {
+        status_refuse(w->call);
+        let_go(w);
+    }
     waiter_fail(w, w->event != NULL && w->lost != NULL ? w->lost : why);
     free(why);
 }
@@ -503,20 +516,21 @@ void waiter_wait_turn(struct waiter *w)
 static void left(struct waiter *w, struct slice reply)
 {
     (void)reply;
-    destroy(w);
+    end_with(w, NULL);
 }
 
-/* Without a caller: take the key out of the line, if it is still the one that was put there. The waiter ends with that. */
+/* After a failure, or without a caller: take the key out of the line, if it is still the one that was put there. The waiter ends with that. */
 static void leave(struct waiter *w)
 {
     enum { DELETE_KEY = 1 };
-    ASSERT(w->call == NULL);
+    ASSERT(w->call == NULL || w->failure != NULL);
     if (!w->entered) {
         destroy(w);
         return;
     }
     w->entered = false;
-    w->leave_on_failure = false;
+    w->entering = true;
+    w->local.undoes = true;
     struct bytes txn = {0}, del = {0};
     put_created(&txn, bytes_slice(&w->key), w->rev);
     wire_add_bytes(&del, DELETE_KEY, bytes_slice(&w->key));

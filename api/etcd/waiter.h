@@ -48,9 +48,11 @@ struct waiter {
     struct bytes name, value;
     struct bytes header; /* for the answer: an encoded ResponseHeader */
     int64_t lease, rev;  /* rev: create_revision of `key` */
-    bool entering;       /* the step that makes the key is under way */
+    bool entering;       /* the step that makes or deletes the key is under way */
     bool entered;        /* the key stands in the line, and is to be taken out when the caller goes */
     bool leave_on_failure;
+    bool has_acted; /* a step has succeeded, so the call cannot be refused as one without effect */
+    char *failure;  /* owned; what the caller is told once its key is out of the line */
     void (*turn)(struct waiter *w); /* what comes after a lease, or when no older key is left */
 };
 

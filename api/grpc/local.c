@@ -124,6 +124,11 @@ const void *grpc_local_context(const struct grpc_call *c)
     return c->inner && c->local != NULL ? c->local->context : NULL;
 }
 
+bool grpc_local_undoes(const struct grpc_call *c)
+{
+    return c->inner && c->local != NULL && c->local->undoes;
+}
+
 void grpc_local_send(struct grpc_local *l, struct slice message)
 {
     struct grpc_call *c = l->call;

@@ -18,6 +18,7 @@ from fixtures import BINARY_DIR, PINTLE, SKIPPED, b64  # noqa: E402
 
 SERVING, NOT_SERVING = b"\x08\x01", b"\x08\x02"
 REFUSAL = "there is no connection available"
+UNAVAILABLE = 14
 LARGE = b64("x" * 3000)
 
 
@@ -104,6 +105,36 @@ class Gray(unittest.TestCase):
         self.assertEqual(unfit_for(victim), [])
         self.assertEqual(unfit_for(leader) + unfit_for(other), [])
         self.assertIn("this member is fit again", victim.log_path.read_text())
+
+    def test_an_unfit_member_leaves_no_key_in_the_line_of_a_lock(self):
+        """Such a key would block the lock for as long as its lease is renewed."""
+        leader, victim, _ = self.start(slow_disks=True)
+        name = b64("line")
+
+        def request():
+            return {"name": name, "lease": leader.call("lease/grant", 30, TTL=600)["ID"]}
+
+        def in_line():
+            found = leader.call("kv/range", 30, key=b64("line/"), range_end=b64("line0"))
+            self.assertIn("header", found)
+            return len(found.get("kvs", []))
+
+        held = leader.call("lock/lock", 30, **request())["key"]
+        waiter = http.client.HTTPConnection(victim.address, 2379, 60)
+        waiter.request("POST", "/v3/lock/lock", json.dumps(request()))
+        lab.wait_for(lambda: in_line() == 2, "the waiter's key")
+        victim.disk.sync_s = math.inf
+        late = request()
+        lab.wait_for(lambda: unfit_for(victim) == ["disk"], "the metric")
+
+        for path, body in (("lock/lock", late), ("election/campaign", late),
+                           ("lock/unlock", {"key": held})):
+            with self.subTest(path):
+                refused = json.load(fetch(victim, f"/v3/{path}", body))
+                self.assertEqual((refused["code"], refused["message"]), (UNAVAILABLE, REFUSAL))
+        self.assertEqual(in_line(), 2)
+        waiter.close()
+        lab.wait_for(lambda: in_line() == 1, "the deletion of the abandoned key")
 
     def test_a_leader_with_a_wrong_mtu_gives_way_until_the_link_is_mended(self):
         victim, *others = self.start()
