@@ -429,10 +429,27 @@ class Tokens(Case):
                     self.check(OK, path, message, tokens["al"])
                     n += 1
                 return n
-            for f in [pool.submit(use, KV + "Put", put(b"a")), pool.submit(use, KV + "Range", span(b"a", b"b")),
+            puts = pool.submit(use, KV + "Put", put(b"a"))
+            for f in [puts, pool.submit(use, KV + "Range", span(b"a", b"b")),
                       pool.submit(use, KV + "Txn", field(2, op(1, span(b"a"))))]:
                 self.assertGreater(f.result(), 0)
             changing.result()
+        version = fields(self.client.call(KV + "Range", span(b"a"), tokens["al"])[2][0])[4]
+        self.assertEqual(version, [puts.result()], "each put is applied once")
+
+    def test_a_repeated_write_needs_its_permission_again(self):
+        """The put is sent right behind the revocation, so it often enters the log with the older auth revision."""
+        tokens = self.client.people()
+        revoke, write = (self.client.channel.unary_unary(p, plain, plain) for p in (AUTH + "UserRevokeRole", KV + "Put"))
+        for _ in range(30):
+            revoked = revoke.future(field(1, "al") + field(2, "letters"), metadata=[("token", tokens["root"])])
+            written = write.future(put(b"a"), metadata=[("token", tokens["al"])])
+            revoked_at = fields(fields(revoked.result())[1][0])[3]
+            if written.exception():
+                self.assertEqual((written.code().name, written.details()), DENIED)
+            else:
+                self.assertLessEqual(fields(fields(written.result())[1][0])[3], revoked_at)
+            self.client.auth("UserGrantRole", "al", "letters", token=tokens["root"])
 
 
 class ShortLived(Case):

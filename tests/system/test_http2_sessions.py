@@ -19,6 +19,7 @@ from test_grpc_proxy import Proxy
 PUT = "/etcdserverpb.KV/Put"
 RANGE = "/etcdserverpb.KV/Range"
 WATCH = "/etcdserverpb.Watch/Watch"
+KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive"
 KEY = b"\x0a\1k"
 PROTOCOL_ERROR = frame(WINDOW_UPDATE, 0, 0, bytes(4))
 REPLY_HEAD = header_block([(":status", "200"), ("content-type", "application/grpc")])
@@ -69,6 +70,10 @@ class FakeMember:
                             + frame(DATA, 0, stream, message(b""))
                             + frame(HEADERS, END_HEADERS | END_STREAM, stream, trailers))
 
+    def fail(self, stream, text):
+        status = header_block([("grpc-status", str(UNAVAILABLE)), ("grpc-message", text)])
+        self.socket.sendall(frame(HEADERS, END_HEADERS | END_STREAM, stream, REPLY_HEAD + status))
+
 
 class Clients(unittest.TestCase):
     def setUp(self):
@@ -94,6 +99,35 @@ class Clients(unittest.TestCase):
         member.next(DATA)
         member.socket.sendall(PROTOCOL_ERROR)
         self.assertEqual(await_end(client, 1), UNAVAILABLE)
+
+    def test_the_proxy_repeats_only_a_write_that_was_refused(self):
+        member, client = self.through_proxy()
+        client.send(call(1, PUT))
+        for text in "there is no connection available", "etcdserver: request timed out":
+            stream, _ = member.next_call(PUT)
+            self.assertEqual(member.next(DATA), (stream, message(KEY)))
+            member.fail(stream, text)
+        await_end(client, 1)
+        self.assertEqual(client.response(1).status(), (UNAVAILABLE, text))
+
+    def test_the_proxy_answers_no_renewal_with_one_that_was_sent_before_it(self):
+        """The client would count the lease's time from a later moment than the leader does."""
+        member, client = self.through_proxy()
+        lease = b"\x08\7"
+        answers = [message(b"\x10\7\x18" + bytes([ttl])) for ttl in (60, 61)]
+        client.send(call(1, KEEP_ALIVE, lease))
+        upstream, _ = member.next_call(KEEP_ALIVE)
+        self.assertEqual(member.next(DATA), (upstream, message(lease)))
+        client.send(call(3, KEEP_ALIVE, lease) + call(5, PUT))
+        member.next_call(PUT)  # so the proxy has seen the second renewal
+        member.socket.sendall(frame(HEADERS, END_HEADERS, upstream, REPLY_HEAD)
+                              + frame(DATA, 0, upstream, answers[0]))
+        while member.next(DATA) != (upstream, message(lease)):
+            pass
+        member.socket.sendall(frame(DATA, 0, upstream, answers[1]))
+        for stream, answer in zip((1, 3), answers):
+            self.assertEqual(await_end(client, stream), 0)
+            self.assertEqual(client.response(stream).data, answer)
 
     def test_the_rest_of_a_cancelled_reply_harms_no_other_call(self):
         member, client = self.through_proxy()

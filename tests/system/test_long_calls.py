@@ -109,6 +109,24 @@ class Revocations(Case):
                 change(name)
                 self.assertIn(s.get()[REASON][0], reasons)
 
+    def test_a_waiter_that_may_not_delete_its_key_is_answered(self):
+        tokens = self.client.people()
+
+        def lock(name):
+            request = field(1, b"a") + field(2, self.lease(tokens[name]))
+            return self.client.outcome("/v3lockpb.Lock/Lock", request, tokens[name])
+
+        self.assertIsNone(lock("root"))
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            waiter = pool.submit(lock, "al")
+            line = span(b"a/", b"a0")
+            wait_for(
+                lambda: self.client.call(KV + "Range", line, tokens["root"])[4] == [2],
+                "the waiter's key",
+            )
+            self.client.auth("UserRevokeRole", "al", "letters", token=tokens["root"])
+            self.assertEqual(waiter.result(), ("UNKNOWN", DENIED.decode()))
+
     def test_only_what_is_revoked_ends(self):
         tokens = self.client.people()
         s = self.watching(tokens["al"], (b"a", b"b"), (b"z", b"\0"))
