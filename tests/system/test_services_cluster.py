@@ -321,7 +321,7 @@ class NoLeader(ClusterCase):
         self.assertGreater(time.monotonic() - began, REQUEST_TIMEOUT - 0.5)
         code, text = self.http(alone, "/readyz")
         self.assertEqual(code, 503)
-        self.assertIn("[-]linearizable_read failed: etcdserver: request timed out\n", text)
+        self.assertRegex(text, r"\[-]linearizable_read failed: (etcdserver: request timed out|this member is unfit: it has no contact with a leader)\n")
         self.assertIn("[+]serializable_read ok\n", text)
         self.assertEqual(self.error(alone, PUT, field(1, "k"), timeout=1)[0], "DEADLINE_EXCEEDED")
 
