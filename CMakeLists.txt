@@ -26,6 +26,7 @@ pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 pkg_check_modules(CARES REQUIRED IMPORTED_TARGET libcares)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
+pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
@@ -58,6 +59,8 @@ pintle_library(engine         DIR engine       DEPS pintle_base pintle_proto Pkg
 pintle_library(raft_member    DIR raft/member  DEPS pintle_base pintle_proto pintle_wal pintle_raft_core pintle_engine)
 pintle_library(tls            DIR api/tls      DEPS pintle_base PkgConfig::OPENSSL)
 pintle_library(srv            DIR api/srv      DEPS pintle_base PkgConfig::UV PkgConfig::CARES resolv)
+pintle_library(age            DIR api/age      DEPS pintle_base PkgConfig::CRYPTO)
+pintle_library(s3             DIR api/s3       DEPS pintle_base PkgConfig::CRYPTO PkgConfig::CURL PkgConfig::EXPAT)
 pintle_library(h2             DIR api/h2       DEPS PkgConfig::NGHTTP2 ${CMAKE_DL_LIBS})
 pintle_library(http           DIR api/http
   DEPS pintle_base pintle_tls pintle_srv pintle_h2 PkgConfig::UV PkgConfig::NGHTTP2 PkgConfig::OPENSSL

@@ -17,6 +17,7 @@ target_sources(engine_auth_test_engine PRIVATE engine/engine_fixture.c engine/in
 pintle_tests(DIR api/tls     DEPS pintle_tls)
 target_sources(api_tls_test_file PRIVATE api/http/tls_certs.c)
 pintle_tests(DIR api/srv     DEPS pintle_srv)
+pintle_tests(DIR api/s3      DEPS pintle_s3)
 pintle_tests(DIR api/http    DEPS pintle_http)
 pintle_tests(DIR api/grpc    DEPS pintle_grpc)
 pintle_tests(DIR api/gateway DEPS pintle_gateway)
@@ -53,6 +54,8 @@ pintle_fuzz(url          DEPS pintle_base)
 pintle_fuzz(wire         DEPS pintle_base)
 pintle_fuzz(name_files   DEPS pintle_srv)
 pintle_fuzz(tls_file     DEPS pintle_tls)
+pintle_fuzz(age          DEPS pintle_age)
+pintle_fuzz(s3           DEPS pintle_s3)
 pintle_fuzz(archive      DEPS pintle_backup)
 pintle_fuzz(wal          DEPS pintle_wal)
 pintle_fuzz(peer         DEPS pintle_raft_peer)
@@ -97,6 +100,9 @@ endforeach()
 # Tests against the running server: real clients, kills, bad input. Debian's python3 has the etcd client's module.
 # Foreign bytes meet the whole server with the sanitizers on, too.
 pintle_python_tests(system BOTH bad_input http)
+
+pintle_program(bucket-probe DIR tests/bucket_probe DEPS pintle_s3 pintle_age)
+set_target_properties(bucket-probe PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
 pintle_program(kills     DIR tests/kills DEPS pintle_client)
 set_target_properties(kills PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)

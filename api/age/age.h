@@ -1,0 +1,54 @@
+/* age.h - encryption to public keys, in the file format of the program age.
+ *
+ * What        Two filters for streams, with X25519 keys. Each holds one chunk of 64 KiB.
+ * Callers     tools/lib/backup.
+ * Thread      a stream belongs to one thread. Keys that were loaded may be shared.
+ * Invariants  Only authenticated bytes leave the decrypting filter, but the file is known to be whole
+ *             only when age_commit succeeds. No error holds a secret key.
+ * Source      c2sp.org/age, version 1.
+ */
+#ifndef API_AGE_AGE_H
+#define API_AGE_AGE_H
+
+#include "base/byte_sink.h"
+
+#define AGE_KEY_BYTES 32u
+#define AGE_KEYS_MAX 64u /* of each kind; over: ERR_LIMIT */
+
+/* Zeroed, both are empty. */
+struct age_recipients {
+    uint8_t keys[AGE_KEYS_MAX][AGE_KEY_BYTES];
+    size_t n;
+};
+struct age_identities {
+    uint8_t keys[AGE_KEYS_MAX][AGE_KEY_BYTES];
+    size_t n;
+};
+
+struct age_stream; /* opaque */
+
+/* Add what a flag names: a comma-separated list of keys ("age1...") and of paths of files with a
+ * key on each line. ERR_INVALID says what is wrong, also for a file or a list without keys. */
+MUST_CHECK enum err age_recipients_add(struct age_recipients *recipients, const char *list,
+                                       struct err_ctx *ec);
+/* Add the keys of a file that age-keygen wrote. */
+MUST_CHECK enum err age_identities_add(struct age_identities *identities, const char *path,
+                                       struct err_ctx *ec);
+void age_identities_wipe(struct age_identities *identities);
+
+/* Whether a file that begins with `head` is in this format. It takes 19 bytes to tell. */
+bool age_is_encrypted(struct slice head);
+
+/* A filter that writes to `out`. There must be a recipient. */
+struct age_stream *age_encrypt_begin(const struct age_recipients *recipients, struct byte_sink out);
+/* Borrows `identities` until the stream ends. Writing and age_commit fail with ERR_PERM if no
+ * identity fits, and with ERR_CORRUPT if the file is cut or altered. */
+struct age_stream *age_decrypt_begin(const struct age_identities *identities, struct byte_sink out);
+/* The filter's input. Errors of `out` are passed on. After an error, only age_abort is allowed. */
+struct byte_sink age_sink(struct age_stream *stream);
+/* The input has ended: write the last chunk. Takes *stream. */
+MUST_CHECK enum err age_commit(struct age_stream **stream, struct err_ctx *ec);
+/* Accepts NULL. */
+void age_abort(struct age_stream **stream);
+
+#endif

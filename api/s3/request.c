@@ -1,0 +1,204 @@
+/* request.c - sign a request, judge its answer, and try again where that can help.
+ *
+ * A refusal may teach the bucket's region, the server's time, or that the server has no conditional
+ * writes; the next attempt follows at once. After a passing fault it follows a growing pause.
+ * A redirect's address is never followed: data goes only to the configured endpoint.
+ */
+#include <inttypes.h>
+#include <openssl/err.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+
+#include "api/s3/internal.h"
+#include "base/clock.h"
+
+#define PAUSE_FIRST_MS 200u /* tripled each time; a random part is left out */
+#define SKEW_S_MAX 60       /* servers allow 5 to 15 minutes */
+#define MESSAGE_BYTES_MAX 200u
+
+static const char *error_code(const struct s3_answer *answer)
+{
+    return s3_xml_text(answer->xml, "Code");
+}
+
+static bool has_root(const struct s3_answer *answer, const char *name)
+{
+    return answer->xml != NULL && str_eq(answer->xml->name, name);
+}
+
+enum err s3_judge(const struct s3_request *request, const struct s3_answer *answer)
+{
+    const char *code = error_code(answer);
+    long status = answer->status;
+    if (status / 100 == 2 && !has_root(answer, "Error")) {
+        bool is_whole = (request->root == NULL || has_root(answer, request->root)) &&
+                        (!request->needs_etag || answer->etag[0] != '\0') &&
+                        (request->download == NULL || status == 200 || status == 206);
+        return is_whole ? OK : ERR_IO;
+    }
+    if (status == 412 || str_eq(code, "PreconditionFailed")) {
+        return ERR_EXISTS;
+    }
+    if (str_in(code, STRINGS("NoSuchKey", "NoSuchUpload"))) {
+        return ERR_NOT_FOUND;
+    }
+    if (status == 401 || status == 403 ||
+        str_in(code, STRINGS("AccessDenied", "ExpiredToken", "InvalidToken"))) {
+        return ERR_PERM;
+    }
+    if (status / 100 == 2 || (status >= 500 && status != 501) || status == 408 || status == 429 ||
+        str_in(code, STRINGS("RequestTimeout", "SlowDown", "BadDigest", "IncompleteBody",
+                             "XAmzContentSHA256Mismatch", "OperationAborted",
+                             "ConditionalRequestConflict", "TemporaryRedirect"))) {
+        return ERR_IO;
+    }
+    return ERR_INVALID;
+}
+
+/* The server's words, unless they repeat a credential. */
+static const char *quotable(struct arena *a, const struct s3_settings *settings, const char *text)
+{
+    STRINGS_EACH (secret, STRINGS(settings->key_id, settings->secret, settings->token)) {
+        if (**secret != '\0' && strstr(text, *secret) != NULL) {
+            return "";
+        }
+    }
+    char *copy = str_of_slice(a, slice_of(text, strnlen(text, MESSAGE_BYTES_MAX)));
+    for (char *c = copy; *c != '\0'; c++) {
+        *c = (char)(*c >= ' ' && *c <= '~' ? *c : '?');
+    }
+    return copy;
+}
+
+static enum err explain(struct arena *a, const struct s3_settings *settings,
+                        const struct s3_answer *answer, enum err e, struct err_ctx *ec)
+{
+    if (!has_root(answer, "Error")) {
+        return err_set(ec, e, "HTTP status %ld without an answer of S3", answer->status);
+    }
+    const char *message = quotable(a, settings, s3_xml_text(answer->xml, "Message"));
+    return err_set(ec, e, "%s (HTTP status %ld)%s%s", quotable(a, settings, error_code(answer)),
+                   answer->status, message[0] != '\0' ? ": " : "", message);
+}
+
+static int64_t wall_s(void)
+{
+    return (int64_t)(clock_wall_ns(clock_real()) / 1000000000u);
+}
+
+/* Whether a refusal has changed what the next attempt sends. */
+static bool learn(struct s3 *s3, const struct s3_request *request,
+                  const struct s3_settings *settings, const struct s3_answer *answer)
+{
+    const char *region =
+        answer->region[0] != '\0' ? answer->region : s3_xml_text(answer->xml, "Region");
+    if (s3_is_region(region) && !str_eq(region, settings->region)) {
+        (void)snprintf(s3->region, sizeof s3->region, "%s", region);
+        return true;
+    }
+    if (answer->date_s != 0 && imaxabs(answer->date_s - wall_s() - s3->skew_s) > SKEW_S_MAX) {
+        s3->skew_s = answer->date_s - wall_s();
+        return true;
+    }
+    if (request->is_exclusive && !s3->lacks_conditions &&
+        (answer->status == 501 || str_eq(error_code(answer), "NotImplemented"))) {
+        s3->lacks_conditions = true;
+        return true;
+    }
+    return false;
+}
+
+/* Servers that ignore the signed hash check this one, and Object Lock demands it. NULL if OpenSSL
+ * is set up without MD5. */
+static const char *content_md5(struct arena *a, struct slice body)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    if (EVP_Digest(body.data, body.len, digest, &len, EVP_md5(), NULL) != 1) {
+        ERR_clear_error();
+        return NULL;
+    }
+    return str_base64(a, slice_of(digest, len), BASE64_PADDED);
+}
+
+static enum err prepare(struct s3 *s3, struct arena *a, const struct s3_request *request,
+                        struct s3_settings *settings, struct s3_attempt *out, struct err_ctx *ec)
+{
+    struct s3_address address;
+    enum err e = s3_settings_load(a, &s3->url, settings, ec);
+    if (e == OK && s3->region[0] != '\0') {
+        settings->region = str_copy(a, s3->region);
+    }
+    if (e != OK || (e = s3_address_of(a, s3->url.bucket, settings, &address, ec)) != OK) {
+        return e;
+    }
+    struct s3_message message = {.method = request->method,
+                                 .path = address.path[0] != '\0' ? address.path : "/",
+                                 .query = s3_query(a, request->query),
+                                 .headers = request->headers,
+                                 .body_hash = s3_hash(a, request->body)};
+    if (request->name != NULL) {
+        message.path = str_printf(a, "%s/%s%s", address.path, s3_escape(a, s3->url.prefix, "/"),
+                                  s3_escape(a, request->name, "/"));
+    }
+    s3_pairs_add(&message.headers, "host", address.host);
+    if (str_eq(request->method, "PUT")) {
+        s3_pairs_add(&message.headers, "content-md5", content_md5(a, request->body));
+    }
+    if (request->is_exclusive && !s3->lacks_conditions) {
+        s3_pairs_add(&message.headers, "if-none-match", "*");
+    }
+    if (request->download != NULL && request->download->n_bytes > 0) {
+        s3_pairs_add(&message.headers, "range",
+                     str_printf(a, "bytes=%" PRIu64 "-", request->download->n_bytes));
+    }
+    s3_sign(a, settings, wall_s() + s3->skew_s, &message);
+    *out = (struct s3_attempt){.url = str_printf(a, "%s://%s%s%s%s", address.scheme, address.host,
+                                                 message.path, message.query[0] != '\0' ? "?" : "",
+                                                 message.query),
+                               .ca_file = settings->ca_file,
+                               .headers = message.headers};
+    return OK;
+}
+
+static enum err try_once(struct s3 *s3, struct arena *a, const struct s3_request *request,
+                         struct s3_answer *answer, bool *has_learned, struct err_ctx *ec)
+{
+    struct s3_settings settings;
+    struct s3_attempt attempt;
+    enum err e = prepare(s3, a, request, &settings, &attempt, ec);
+    if (e != OK || (e = s3_transfer(s3, a, request, &attempt, answer, ec)) != OK) {
+        return e;
+    }
+    e = s3_judge(request, answer);
+    *has_learned = (e == ERR_PERM || e == ERR_INVALID || answer->status / 100 == 3) &&
+                   learn(s3, request, &settings, answer);
+    return e == OK ? OK : explain(a, &settings, answer, e, ec);
+}
+
+enum err s3_send(struct s3 *s3, struct arena *a, const struct s3_request *request,
+                 struct s3_answer *answer, struct err_ctx *ec)
+{
+    *answer = (struct s3_answer){.etag = "", .region = "", .writer = ""};
+    const struct s3_download *download = request->download;
+    uint64_t pause_ms = PAUSE_FIRST_MS;
+    enum err e = OK;
+    for (unsigned n_failed = 1;; n_failed++) {
+        uint64_t n_before = download != NULL ? download->n_bytes : 0;
+        bool has_learned = false;
+        e = try_once(s3, a, request, answer, &has_learned, ec);
+        if (download != NULL && download->n_bytes > n_before) {
+            n_failed = 1; /* a download goes on for as long as it advances */
+            pause_ms = PAUSE_FIRST_MS;
+        }
+        if (!(has_learned || s3_is_transient(e)) || n_failed == S3_ATTEMPTS ||
+            request->is_farewell || (download != NULL && download->is_over)) {
+            break;
+        }
+        if (!has_learned) {
+            s3_pause(s3, pause_ms - clock_now_ns(clock_real()) / 1000 % (pause_ms / 2));
+            pause_ms *= 3;
+        }
+    }
+    return err_wrap(ec, e, "%s %s/%s", request->method, s3->location, str_or(request->name, ""));
+}

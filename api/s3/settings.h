@@ -1,0 +1,55 @@
+/* settings.h - where a bucket is, and who asks: the URL, AWS_* variables and the shared files.
+ *
+ * What        An option of the URL goes before a variable, and a variable before a file.
+ * Callers     api/s3.
+ * Thread      any.
+ * Invariants  Texts are never NULL; "" means not set. No error quotes a value that may be secret.
+ * Source      AWS SDKs and Tools Reference Guide: shared config and credentials files.
+ */
+#ifndef API_S3_SETTINGS_H
+#define API_S3_SETTINGS_H
+
+#include "base/text.h"
+
+struct s3_url {
+    const char *bucket;
+    const char *prefix; /* "", or it ends with '/' */
+    const char *endpoint, *region, *profile, *credentials_file, *ca_file, *addressing;
+    uint64_t timeout_ms;
+};
+
+struct s3_settings {
+    const char *key_id, *secret, *token;
+    const char *region;
+    const char *endpoint; /* "": Amazon's */
+    const char *ca_file, *addressing;
+};
+
+/* Where a bucket's requests go. */
+struct s3_address {
+    const char *scheme;
+    const char *host; /* with the port, as in the Host header */
+    const char *path; /* escaped, without a final '/' */
+};
+
+/* One line of a shared file. A nested key is named "s3.addressing_style". */
+struct s3_property {
+    const char *section, *key, *value;
+    struct s3_property *next; /* the line before it */
+};
+
+/* All results live in `a`. Errors: ERR_INVALID. */
+MUST_CHECK enum err s3_url_parse(struct arena *a, const char *text, struct s3_url *out,
+                                 struct err_ctx *ec);
+MUST_CHECK enum err s3_properties_parse(struct arena *a, const char *text, struct s3_property **out,
+                                        struct err_ctx *ec);
+/* Also ERR_PERM: there are no credentials. */
+MUST_CHECK enum err s3_settings_load(struct arena *a, const struct s3_url *url,
+                                     struct s3_settings *out, struct err_ctx *ec);
+MUST_CHECK enum err s3_address_of(struct arena *a, const char *bucket,
+                                  const struct s3_settings *settings, struct s3_address *out,
+                                  struct err_ctx *ec);
+/* Whether `text` is safe as a part of a host name and of a signature. */
+bool s3_is_region(const char *text);
+
+#endif
