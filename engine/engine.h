@@ -206,6 +206,7 @@ struct member_info {
     char **peer_urls;   /* NULL-terminated, sorted */
     char **client_urls; /* NULL-terminated */
     bool is_learner;
+    bool auto_promote; /* a learner that the leader promotes when it has caught up */
 };
 /* All members by ascending id, as one allocation to be released with free(). */
 struct member_info *engine_members(const struct engine *e, size_t *n);

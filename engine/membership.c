@@ -74,6 +74,7 @@ static struct member_info member_of_json(uint64_t id, const struct member_json *
         .peer_urls = urls_of_json(m, m->peer_urls, m->n_peer_urls, true),
         .client_urls = urls_of_json(m, m->client_urls, m->n_client_urls, false),
         .is_learner = m->is_learner,
+        .auto_promote = m->is_learner && m->auto_promote,
     };
 }
 
@@ -217,6 +218,7 @@ static enum err promote_member(struct engine *e, uint64_t id)
     }
     lock_write(e);
     m->is_learner = false;
+    m->auto_promote = false;
     unlock(e);
     save(e, m);
     return OK;

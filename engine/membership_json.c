@@ -44,6 +44,9 @@ static enum err member_field(void *arg, const char *name, struct json *j)
     if (strcmp(name, "isPromote") == 0) {
         return json_bool(j, &m->is_promote);
     }
+    if (strcmp(name, "autoPromote") == 0) {
+        return json_bool(j, &m->auto_promote);
+    }
     if (strcmp(name, "peerURLs") == 0) {
         struct url_list l = {&m->text, m->peer_urls, &m->n_peer_urls};
         return json_array(j, url_item, &l);
@@ -85,6 +88,9 @@ void member_json_encode(const struct member_info *m, struct bytes *out)
     add_urls(out, "peerURLs", m->peer_urls);
     if (m->is_learner) {
         bytes_add_str(out, ",\"isLearner\":true");
+    }
+    if (m->auto_promote) {
+        bytes_add_str(out, ",\"autoPromote\":true");
     }
     if (m->name[0] != 0) {
         bytes_add_str(out, ",\"name\":");

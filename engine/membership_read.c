@@ -58,6 +58,7 @@ static void put_member(struct block *b, const struct member_info *m, struct memb
         .peer_urls = put_urls(b, m->peer_urls),
         .client_urls = put_urls(b, m->client_urls),
         .is_learner = m->is_learner,
+        .auto_promote = m->auto_promote,
     };
     if (out != NULL) {
         *out = copy;

@@ -6,6 +6,7 @@
 #include "api/etcd/peer_url.h"
 
 #define NANOSECONDS 1000000000u
+#define OWN_FIELD 2000u /* autoPromote and promoters */
 
 /* `promoted`: the id of one that is known to be a voter by now, whatever this member has applied. */
 static void add_member(struct bytes *out, uint32_t field, const struct member_info *m, uint64_t promoted)
@@ -20,18 +21,33 @@ static void add_member(struct bytes *out, uint32_t field, const struct member_in
         wire_add_message(&b, 4, slice_str(m->client_urls[i]));
     }
     wire_add_bool(&b, 5, m->is_learner && m->id != promoted);
+    wire_add_bool(&b, OWN_FIELD, m->auto_promote && m->id != promoted);
     wire_add_message(out, field, bytes_slice(&b));
     bytes_deinit(&b);
 }
 
-static void add_members(struct bytes *b, uint32_t field, const struct etcd_server *s, uint64_t promoted)
+static void add_promoters(struct bytes *b, const struct etcd_server *s)
+{
+    static const Etcdserverpb__Promoters values[] = {
+        [PROMOTERS_NOT_LEADER] = ETCDSERVERPB__PROMOTERS__PROMOTERS_NOT_LEADER,
+        [PROMOTERS_LEADER] = ETCDSERVERPB__PROMOTERS__PROMOTERS_LEADER,
+        [PROMOTERS_ALL] = ETCDSERVERPB__PROMOTERS__PROMOTERS_ALL,
+    };
+    wire_add_uint(b, OWN_FIELD, (uint64_t)values[member_status(s->member).promoters]);
+}
+
+/* True: one of them waits for its promotion. */
+static bool add_members(struct bytes *b, uint32_t field, const struct etcd_server *s, uint64_t promoted)
 {
     size_t n = 0;
     struct member_info *members = engine_members(s->engine, &n);
+    bool waits = false;
     for (size_t i = 0; i < n; i++) {
         add_member(b, field, &members[i], promoted);
+        waits = waits || members[i].auto_promote;
     }
     free(members);
+    return waits;
 }
 
 static void send_members(struct grpc_call *c, uint64_t promoted)
@@ -46,13 +62,20 @@ static void send_members(struct grpc_call *c, uint64_t promoted)
 
 void members_add_fields(struct bytes *out, const struct etcd_server *s)
 {
-    add_members(out, 2, s, 0);
+    if (add_members(out, 2, s, 0)) {
+        add_promoters(out, s);
+    }
 }
 
-void members_serve(struct grpc_call *c, void *unused)
+void members_serve(struct grpc_call *c, void *request)
 {
-    (void)unused;
-    send_members(c, 0);
+    const Etcdserverpb__MemberListRequest *q = request;
+    struct bytes b = {0};
+    if (add_members(&b, 2, server_of(c), 0) || (q != NULL && q->askpromoters)) {
+        add_promoters(&b, server_of(c));
+    }
+    reply_send(c, 0, bytes_slice(&b));
+    bytes_deinit(&b);
 }
 
 static void on_member_list(struct grpc_call *c, struct slice bytes)
@@ -117,10 +140,14 @@ static void finish_add(struct request *r)
     const struct change_request *q = CONTAINER_OF(r, struct change_request, r);
     char *none = NULL;
     struct member_info added = {.id = q->change.id, .name = (char[]){""}, .client_urls = &none,
-                                .peer_urls = (char **)(uintptr_t)q->change.peer_urls, .is_learner = q->change.kind == MEMBER_ADD_LEARNER};
+                                .peer_urls = (char **)(uintptr_t)q->change.peer_urls, .is_learner = q->change.kind == MEMBER_ADD_LEARNER,
+                                .auto_promote = q->change.auto_promote};
     struct bytes b = {0};
     add_member(&b, 2, &added, 0);
     add_members(&b, 3, server_of(r->call), 0);
+    if (added.auto_promote) {
+        add_promoters(&b, server_of(r->call));
+    }
     reply_send(r->call, 0, bytes_slice(&b));
     bytes_deinit(&b);
 }
@@ -142,9 +169,10 @@ static void on_member_add(struct grpc_call *c, struct slice bytes)
         return;
     }
     uint64_t id = member_id_compute(urls, clock_wall_ns(server_of(c)->cfg.clock) / NANOSECONDS);
-    struct change_request *r = change_create(c, q->islearner ? MEMBER_ADD_LEARNER : MEMBER_ADD, id, finish_add);
+    struct change_request *r = change_create(c, q->islearner || q->autopromote ? MEMBER_ADD_LEARNER : MEMBER_ADD, id, finish_add);
     if (r != NULL) {
         r->change.peer_urls = urls;
+        r->change.auto_promote = q->autopromote;
         change_submit(r, c);
     }
 }

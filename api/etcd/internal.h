@@ -240,7 +240,7 @@ const char *membership_error_text(enum err e); /* as etcd's own members tell eac
 void members_ask_start(struct grpc_call *c);
 void members_ask_serve(struct etcd_server *s, struct http_exchange *x, const struct http_request *r);
 void members_add_fields(struct bytes *out, const struct etcd_server *s); /* of MemberListResponse */
-void members_serve(struct grpc_call *c, void *unused);                   /* from the own state */
+void members_serve(struct grpc_call *c, void *request);                  /* from the own state; may be NULL */
 
 extern const struct grpc_method kv_methods[];
 extern const struct grpc_method watch_methods[];

@@ -150,6 +150,8 @@ struct raft_report {
     uint64_t voters;  /* a mask of those that a leader misses, or that a follower reaches */
     uint32_t sync_ms; /* of a follower; from a leader, of the best quorum without the receiver */
     uint8_t flags;    /* 0: there is no report */
+    uint8_t offers;   /* more flags; 0: the sender knows neither them nor priorities */
+    uint8_t priority; /* the sender's --leader-priority */
 };
 
 /* raftpb.Message. A field that a type does not use is 0. Made by raft_message_create, freed by

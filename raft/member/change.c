@@ -63,6 +63,10 @@ static struct buf *encode(const struct member_change *c, uint64_t request_id)
     case MEMBER_ADD_LEARNER:
         type = RAFT_CONF_ADD_LEARNER;
         change_context(&context, c->id, "", c->peer_urls, true, 0);
+        if (c->auto_promote) {
+            context.len--; /* the closing brace */
+            bytes_add_str(&context, ",\"autoPromote\":true}");
+        }
         break;
     case MEMBER_REMOVE:
         type = RAFT_CONF_REMOVE_NODE;
@@ -150,6 +154,19 @@ void change_begin(struct member *m, struct member_op *op)
 
 /* --- leadership ------------------------------------------------------------------------------------------------ */
 
+static void on_handed_over(struct member_op *op);
+
+/* A witness would hand the leadership on at once. It gets it only from a leader that stops. */
+static bool is_pointless(struct member *m, const struct member_op *op)
+{
+    const struct peer_health *p = health_peer(m, op->target);
+    if (op->done == on_handed_over || p == NULL || health_preference(&p->report) != LEAD_WITNESS) {
+        return false;
+    }
+    log_warn(m->cfg.log, "refused to transfer leadership to a member with --leader-priority=0", F_HEX("transferee-member-id", op->target));
+    return true;
+}
+
 void transfer_begin(struct member *m, struct member_op *op)
 {
     if (!atomic_load_explicit(&m->is_leader, memory_order_relaxed)) {
@@ -160,7 +177,7 @@ void transfer_begin(struct member *m, struct member_op *op)
         member_complete(m, op, OK);
         return;
     }
-    if (!raft_ids_has(&raft_conf(m->raft)->voters, op->target)) {
+    if (!raft_ids_has(&raft_conf(m->raft)->voters, op->target) || is_pointless(m, op)) {
         member_complete(m, op, ERR_BAD_TRANSFEREE);
         return;
     }
@@ -193,6 +210,7 @@ static bool hand_over(struct member *m, struct member_op *op)
 {
     struct hand_over *h = CONTAINER_OF(op, struct hand_over, op);
     op->err = OK;
+    m->health.priority.leaving = true;
     if (!atomic_load_explicit(&m->is_leader, memory_order_relaxed)) {
         log_info(m->cfg.log, "skipped leadership transfer; local server is not leader", F_HEX("local-member-id", m->cfg.member_id));
         return true;

@@ -21,7 +21,7 @@
 static void start(struct member *m, const struct raft_status *status)
 {
     const struct raft_ids *voters = &raft_conf(m->raft)->voters;
-    uint64_t rank = 0;
+    uint64_t rank = m->cfg.preference == LEAD_WITNESS ? voters->n : 0; /* a witness goes last */
     for (size_t i = 0; voters->id[i] != status->id; i++) {
         rank += voters->id[i] != status->leader ? 1u : 0u;
     }

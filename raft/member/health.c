@@ -130,6 +130,11 @@ uint64_t health_silence_ms(const struct member *m)
     return m->health.now_ms - m->health.contact_ms;
 }
 
+int health_preference(const struct raft_report *report)
+{
+    return (report->offers & OFFER_PRESENT) != 0 ? report->priority - LEAD_PRIORITY_DEFAULT : 0;
+}
+
 /* Follow the configuration, and note who owes acknowledgements. */
 static void update_peers(struct member *m, const struct raft_status *status)
 {
@@ -203,6 +208,14 @@ bool health_link_is_whole(const struct member *m, const struct peer_health *p)
 
 /* --- messages --- */
 
+void health_note_promoters(struct member *m, unsigned leader_offers)
+{
+    enum promoters promoters = (leader_offers & OFFER_PRESENT) == 0    ? PROMOTERS_NOT_LEADER
+                               : (leader_offers & OFFER_EVERYONE) == 0 ? PROMOTERS_LEADER
+                                                                       : PROMOTERS_ALL;
+    atomic_store_explicit(&m->health.promoters, promoters, memory_order_relaxed);
+}
+
 static void hear_leader(struct member *m, const struct raft_message *message)
 {
     struct health *h = &m->health;
@@ -219,6 +232,9 @@ static void hear_leader(struct member *m, const struct raft_message *message)
         h->leader_index = message->report.applied;
     } else if (h->from_leader.flags == 0 && message->commit > h->leader_index) {
         h->leader_index = message->commit;
+    }
+    if (message->type == RAFT_MSG_HEARTBEAT) {
+        health_note_promoters(m, message->report.offers);
     }
     if ((message->report.flags & REPORT_RESIGNS) != 0) {
         failover_begin(m, message->from, "the leader has resigned; asking for votes");
@@ -248,6 +264,10 @@ void health_stamp(struct member *m, struct raft_message *message)
     } else if (message->type == RAFT_MSG_HEARTBEAT && message->report.flags == 0) {
         const struct peer_health *p = health_peer(m, message->to);
         message->report = p != NULL ? p->told : message->report;
+    }
+    if (message->report.flags != 0) {
+        message->report.offers |= OFFER_PRESENT;
+        message->report.priority = (uint8_t)(m->cfg.preference + LEAD_PRIORITY_DEFAULT);
     }
 }
 
@@ -283,6 +303,7 @@ static void assess(struct member *m)
     struct raft_status status;
     raft_status(m->raft, &status);
     update_peers(m, &status);
+    priority_tick(m, &status);
     if (status.role == RAFT_LEADER) {
         health_lead_tick(m);
     } else {
@@ -329,9 +350,13 @@ void health_leader_changed(struct member *m)
     h->stalled_since_ms = h->now_ms;
     h->outreached_since_ms = 0;
     h->handed_over_ms = 0;
+    h->priority.wanted_since_ms = 0;
+    health_note_promoters(m, 0);
     for (size_t i = 0; i < h->n_peers; i++) {
         h->peers[i].owes_since_ms = 0;
         h->peers[i].told = (struct raft_report){0};
+        h->peers[i].promotion = PROMOTION_NONE;
+        h->peers[i].record = (struct peer_record){.n_falls = h->peers[i].record.n_falls};
     }
 }
 

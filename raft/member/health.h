@@ -20,6 +20,8 @@
 #include "raft/member/fitness.h"
 #include "raft/member/lead.h"
 #include "raft/member/member.h"
+#include "raft/member/priority.h"
+#include "raft/member/promotion.h"
 
 /* raft_report.flags */
 enum {
@@ -35,6 +37,14 @@ enum {
     REPORT_UNPROVEN = 128, /* it has committed nothing in its term */
 };
 
+/* raft_report.offers */
+enum {
+    OFFER_PRESENT = 1, /* the sender has a priority, and promotes marked learners when it leads */
+    /* From a leader. */
+    OFFER_ASKED = 2,    /* the receiver may get a vote or the leadership: whom does it reach? */
+    OFFER_EVERYONE = 4, /* every voter has answered with OFFER_PRESENT */
+};
+
 /* Another member of the configuration. A time of 0 means never. */
 struct peer_health {
     uint64_t id;
@@ -47,6 +57,8 @@ struct peer_health {
     uint64_t owes_since_ms;  /* it has acknowledged none of the waiting entries since */
     bool replicating;        /* raft sends it entries without probing */
     struct raft_report told; /* what heartbeats to it carry */
+    enum promotion_state promotion;
+    struct peer_record record;
     /* The last check of the link to it. */
     bool checking;
     uint64_t asked_ms, checked_ms;
@@ -57,6 +69,7 @@ struct peer_health {
 struct health {
     /* Any thread. */
     _Atomic enum unfit unfit;
+    _Atomic enum promoters promoters;
     _Atomic uint64_t stranded_until_ms; /* of the member's clock; see member_is_stranded */
 
     uint64_t now_ms;       /* the health clock */
@@ -100,6 +113,8 @@ struct health {
     unsigned n_timed_out;
     bool reluctant, hemmed_in;
 
+    struct priority priority;
+
     struct gauge *gauges[UNFIT_CAUSES];
 };
 
@@ -110,6 +125,7 @@ void health_end_turn(struct member *m);
 void health_leader_changed(struct member *m);
 /* Raft has taken `message`. */
 void health_received(struct member *m, const struct raft_message *message);
+void health_note_promoters(struct member *m, unsigned leader_offers);
 /* Add this member's report to an outgoing message. */
 void health_stamp(struct member *m, struct raft_message *message);
 
@@ -124,7 +140,8 @@ uint32_t health_peak_ms(const struct member *m); /* the slowest recent one */
 
 struct peer_health *health_peer(struct member *m, uint64_t id); /* NULL: not in the configuration */
 bool health_is_heard(const struct member *m, const struct peer_health *p);
-uint64_t health_silence_ms(const struct member *m); /* since contact_ms */
+uint64_t health_silence_ms(const struct member *m);      /* since contact_ms */
+int health_preference(const struct raft_report *report); /* of its sender; see lead.h */
 /* Check the link to `p`, unless that was just done. */
 void health_check_link(struct member *m, struct peer_health *p);
 void health_link_checked(struct member *m, uint64_t id, enum link_news result);

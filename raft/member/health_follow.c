@@ -58,12 +58,12 @@ uint64_t health_starved_ms(const struct member *m)
 
 /* Links are checked only in times of trouble: first those to the voters that the leader misses, and
  * all of them once one of those needs another leader, the leader asks for it, or there is none. */
-static uint64_t survey(struct member *m)
+static uint64_t survey(struct member *m, bool asked)
 {
     const struct raft_report *told = &m->health.from_leader;
     const struct raft_ids *voters = &raft_conf(m->raft)->voters;
     bool surveyed = (told->flags & REPORT_SURVEY) != 0;
-    bool all = surveyed || health_silence_ms(m) >= m->cfg.election_ms;
+    bool all = surveyed || asked || health_silence_ms(m) >= m->cfg.election_ms;
     uint64_t reach = 0;
     for (size_t i = 0; i < voters->n; i++) {
         const struct peer_health *p = health_peer(m, voters->id[i]);
@@ -95,7 +95,8 @@ void health_follow_tick(struct member *m)
     }
     struct raft_status status;
     raft_status(m->raft, &status);
-    h->answer.voters = status.is_learner || status.suspect ? 0 : survey(m);
+    bool asked = (h->from_leader.offers & OFFER_ASKED) != 0 && !h->priority.leaving;
+    h->answer.voters = (status.is_learner && !asked) || status.suspect ? 0 : survey(m, asked);
 }
 
 /* --- fitness --- */

@@ -15,6 +15,7 @@ static const char *const cause_texts[] = {
     [LEAD_STALL] = "it cannot commit, and a quorum of the others is sound",
     [LEAD_SPACE] = "its disk is nearly full",
     [LEAD_REACH] = "another member reaches more voters",
+    [LEAD_PRIORITY] = "", /* see priority_yield */
 };
 
 /* --- the view --- */
@@ -66,6 +67,11 @@ static struct lead_voter describe(const struct member *m, const struct peer_heal
         .sync_ms = sync_ms_of(m, p),
         .reach = heard ? p->report.voters : 0,
         .linked_since_ms = t == NULL || stranger ? 0 : t->active_since_ms(t->arg, p->id),
+        .preference = health_preference(&p->report),
+        .surveys = (p->report.offers & OFFER_PRESENT) != 0,
+        .trail_ms = priority_trail_ms(m, p),
+        .sound_ms = p->record.sound_since_ms == 0 ? 0 : m->health.now_ms - p->record.sound_since_ms,
+        .n_falls = p->record.n_falls,
     };
 }
 
@@ -88,6 +94,7 @@ static void take_view(struct member *m, struct lead_view *v)
             v->self = i;
             v->voters[i] = (struct lead_voter){.heard = true,
                                                .short_of_space = m->disk.level != SPACE_AMPLE,
+                                               .preference = m->cfg.preference,
                                                .sync_ms = health_sync_ms(m)};
         } else {
             v->voters[i] = describe(m, p != NULL ? p : &just_added);
@@ -168,6 +175,26 @@ static void prepare_reports(struct member *m, const struct lead_view *v, bool pr
     h->others_sync_ms = lead_sync_without(v, v->self);
 }
 
+/* Note who is sound, and ask those that may get the leadership whom they reach. */
+static void prepare_offers(struct member *m, const struct lead_view *v)
+{
+    struct health *h = &m->health;
+    const struct raft_ids *voters = &raft_conf(m->raft)->voters;
+    unsigned offers = OFFER_PRESENT | OFFER_EVERYONE;
+    for (size_t i = 0; i < voters->n; i++) {
+        struct peer_health *p = health_peer(m, voters->id[i]);
+        if (p != NULL) {
+            priority_watch(m, p, lead_is_sound(v, i));
+            p->told.offers = lead_is_heir(v, i) ? OFFER_ASKED : 0;
+            offers = v->voters[i].surveys ? offers : OFFER_PRESENT;
+        }
+    }
+    for (size_t i = 0; i < h->n_peers; i++) {
+        h->peers[i].told.offers |= (uint8_t)offers;
+    }
+    health_note_promoters(m, offers);
+}
+
 /* --- giving way --- */
 
 /* Without this heartbeat, the followers would wait for their election timeouts. */
@@ -218,7 +245,11 @@ static void give_way(struct member *m, const struct lead_view *v, const struct r
     if (status->transferee != RAFT_NONE && h->handed_over_ms != 0) {
         h->handed_over_ms = h->now_ms;
     }
-    if (verdict.cause == LEAD_STAYS || status->transferee != RAFT_NONE ||
+    if (status->transferee != RAFT_NONE) {
+        return;
+    }
+    priority_yield(m, verdict);
+    if (verdict.cause == LEAD_STAYS || verdict.cause == LEAD_PRIORITY ||
         (!urgent && !may_move(m, verdict.cause))) {
         return;
     }
@@ -273,6 +304,8 @@ void health_lead_tick(struct member *m)
     take_view(m, &v);
     if (v.self != LEAD_NOBODY) {
         prepare_reports(m, &v, proven);
+        prepare_offers(m, &v);
         give_way(m, &v, &status);
+        promotion_tick(m, &v);
     }
 }

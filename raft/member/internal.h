@@ -178,6 +178,7 @@ struct member {
     size_t n_turn_batches, turn_batches_cap;
 
     struct failover failover;
+    struct promotion_duty promotion;
     bool forwarded;         /* the start-up rule of fast_forward is done with */
     uint64_t forward_at_ms;
     bool removed_told;

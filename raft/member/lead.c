@@ -5,6 +5,9 @@
 #define DOUBLINGS_MAX 3u
 #define RELUCTANT_ELECTIONS 3u  /* longer than the random timeout of any other member */
 #define HEMMED_IN_ELECTIONS 10u /* its log is often the longest, so it would win every retry */
+#define PROBATION_ELECTIONS 3u  /* for which a preferred member is sound; doubles with each fall */
+#define PROBATION_DOUBLINGS_MAX 8u
+#define REST_DOUBLINGS_MAX 6u
 
 static size_t quorum(const struct lead_view *v)
 {
@@ -60,6 +63,20 @@ static bool is_troubled(const struct lead_view *v, const struct lead_voter *vote
            voter->sync_ms >= v->election_ms;
 }
 
+static bool has_passed_probation(const struct lead_view *v, const struct lead_voter *voter)
+{
+    unsigned n =
+        voter->n_falls < PROBATION_DOUBLINGS_MAX ? voter->n_falls : PROBATION_DOUBLINGS_MAX;
+    return voter->sound_ms >= (uint64_t)PROBATION_ELECTIONS * v->election_ms << n;
+}
+
+/* A member that has fallen repeatedly is not preferred until it has been sound for long enough. */
+static int standing(const struct lead_view *v, const struct lead_voter *voter)
+{
+    bool doubted = voter->n_falls > 1 && !has_passed_probation(v, voter);
+    return doubted && voter->preference > 0 ? 0 : voter->preference;
+}
+
 /* During a rolling restart, the link that has been up longest leads to the settled member. */
 static bool is_better(const struct lead_view *v, size_t i, size_t than)
 {
@@ -73,6 +90,9 @@ static bool is_better(const struct lead_view *v, size_t i, size_t than)
     }
     if (n_reached(a) != n_reached(b)) {
         return n_reached(a) > n_reached(b);
+    }
+    if (standing(v, a) != standing(v, b)) {
+        return standing(v, a) > standing(v, b);
     }
     return a->linked_since_ms < b->linked_since_ms;
 }
@@ -114,17 +134,22 @@ static bool is_stalled(const struct lead_view *v)
     return v->stalled_ms >= (n_checked >= quorum(v) ? 2 * patience_ms : patience_ms);
 }
 
+static bool is_slower(const struct lead_view *v, const struct lead_voter *other)
+{
+    uint64_t sync_ms = other->sync_ms;
+    return 2 * sync_ms >= v->election_ms && sync_ms > 2 * (uint64_t)v->voters[v->self].sync_ms;
+}
+
 /* A successor that LEAD_DISK or LEAD_SPACE would depose again is no improvement. A slow one is, if
  * no majority is served now. */
 static bool improves(const struct lead_view *v, const struct lead_voter *other)
 {
     const struct lead_voter *own = &v->voters[v->self];
     uint64_t sync_ms = other->sync_ms;
-    bool slower = 2 * sync_ms >= v->election_ms && sync_ms > 2 * (uint64_t)own->sync_ms;
     bool desperate = n_reached(own) < quorum(v) || v->stalled_ms >= 2 * sync_ms;
     bool hung = sync_ms >= (uint64_t)LEAD_HUNG_ELECTIONS * v->election_ms;
     if (!other->heard || !other->current || other->lagging || other->short_of_space || hung ||
-        (slower && !desperate)) {
+        (is_slower(v, other) && !desperate)) {
         return false;
     }
     return n_reached(other) > n_reached(own) ||
@@ -143,6 +168,51 @@ static struct lead_verdict improvement(const struct lead_view *v)
     return (struct lead_verdict){best != LEAD_NOBODY ? cause : LEAD_STAYS, best};
 }
 
+bool lead_is_sound(const struct lead_view *v, size_t i)
+{
+    const struct lead_voter *voter = &v->voters[i];
+    return voter->heard && voter->current && voter->linked_since_ms != 0 &&
+           voter->trail_ms <= v->election_ms / 2 && !is_troubled(v, voter) && !is_slower(v, voter);
+}
+
+bool lead_is_heir(const struct lead_view *v, size_t i)
+{
+    int own = v->voters[v->self].preference;
+    return v->voters[i].preference > own && lead_is_sound(v, i) &&
+           (own == LEAD_WITNESS || has_passed_probation(v, &v->voters[i]));
+}
+
+uint64_t lead_served(const struct lead_view *v)
+{
+    uint64_t served = 0;
+    for (size_t i = 0; i < v->n_voters; i++) {
+        served |= (uint64_t)(v->voters[i].heard && !v->voters[i].missing) << i;
+    }
+    return served;
+}
+
+uint64_t lead_rest_ms(uint32_t election_ms, unsigned n_recent)
+{
+    unsigned n = n_recent < REST_DOUBLINGS_MAX ? n_recent : REST_DOUBLINGS_MAX;
+    return ((uint64_t)election_ms << n) / 2;
+}
+
+/* An heir that reached fewer voters would lose the leadership again for LEAD_REACH. */
+static struct lead_verdict inheritance(const struct lead_view *v)
+{
+    uint64_t served = lead_served(v);
+    bool works =
+        (size_t)__builtin_popcountll(served) >= quorum(v) && v->stalled_ms < v->election_ms;
+    size_t best = LEAD_NOBODY;
+    for (size_t i = 0; works && i < v->n_voters; i++) {
+        bool reaches = !v->voters[i].surveys || (served & ~v->voters[i].reach) == 0;
+        if (lead_is_heir(v, i) && reaches && is_better(v, i, best)) {
+            best = i;
+        }
+    }
+    return (struct lead_verdict){best != LEAD_NOBODY ? LEAD_PRIORITY : LEAD_STAYS, best};
+}
+
 struct lead_verdict lead_decide(const struct lead_view *v)
 {
     struct lead_verdict verdict = {LEAD_STAYS, LEAD_NOBODY};
@@ -154,7 +224,8 @@ struct lead_verdict lead_decide(const struct lead_view *v)
         /* Two syncs in a row would explain that much of the stall. */
         verdict = replacement(v, LEAD_STALL, (v->stalled_ms - v->election_ms) / 2);
     }
-    return verdict.cause != LEAD_STAYS ? verdict : improvement(v);
+    verdict = verdict.cause != LEAD_STAYS ? verdict : improvement(v);
+    return verdict.cause != LEAD_STAYS ? verdict : inheritance(v);
 }
 
 bool lead_wants_survey(const struct lead_view *v)

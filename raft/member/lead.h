@@ -2,11 +2,12 @@
  *
  * What        Pure functions over what a leader knows of the voters. A leader gives way only to a
  *             member that is known to do better, so a fault that hits all alike causes no election.
+ *             Among members that would do equally well, the highest priority leads.
  * Callers     health.c, which gathers the view and acts on the verdict.
  * Thread      any.
  * Invariants  The verdicts are raft's own moves: a transfer, or a step down. Wrong inputs can cost
  *             an election, and never safety.
- * Source      docs/decisions/0049-health-is-progress.md
+ * Source      docs/decisions/0049-health-is-progress.md, 0055-promotion-and-priority.md
  */
 #ifndef RAFT_MEMBER_LEAD_H
 #define RAFT_MEMBER_LEAD_H
@@ -20,6 +21,11 @@
 /* An election takes the candidate's sync and a voter's, each perhaps behind another one. */
 #define LEAD_ELECTION_SYNCS 4u
 
+/* --leader-priority. A preference is a priority less the default, so that 0 changes nothing. */
+#define LEAD_PRIORITY_DEFAULT 1
+#define LEAD_PRIORITY_MAX 100
+#define LEAD_WITNESS (-LEAD_PRIORITY_DEFAULT) /* the preference of priority 0 */
+
 /* A set of voters is a mask: bit i stands for the voter with the i-th lowest id. */
 struct lead_voter {
     bool heard;   /* it has answered a heartbeat within an election timeout */
@@ -31,6 +37,11 @@ struct lead_voter {
     uint32_t sync_ms;
     uint64_t reach;           /* the voters that it has found it could lead, itself included */
     uint64_t linked_since_ms; /* 0: its link is down */
+    int preference;
+    bool surveys;      /* it finds out its reach when asked; etcd and earlier releases do not */
+    uint32_t trail_ms; /* it holds an entry so long after its commit */
+    uint64_t sound_ms; /* for so long, lead_is_sound has held */
+    unsigned n_falls; /* times that it lost the leadership, or failed to take it, while preferred */
 };
 
 struct lead_view {
@@ -44,10 +55,11 @@ struct lead_view {
 
 enum lead_cause {
     LEAD_STAYS,
-    LEAD_DISK,  /* a quorum of the others syncs much faster */
-    LEAD_STALL, /* nothing commits, although a quorum of the others has sound disks and links */
-    LEAD_SPACE, /* the leader's disk is nearly full */
-    LEAD_REACH, /* another member reaches more voters */
+    LEAD_DISK,     /* a quorum of the others syncs much faster */
+    LEAD_STALL,    /* nothing commits, although a quorum of the others has sound disks and links */
+    LEAD_SPACE,    /* the leader's disk is nearly full */
+    LEAD_REACH,    /* another member reaches more voters */
+    LEAD_PRIORITY, /* a member with a higher priority would do as well */
 };
 
 struct lead_verdict {
@@ -56,6 +68,15 @@ struct lead_verdict {
 };
 
 struct lead_verdict lead_decide(const struct lead_view *v);
+
+/* Whether voter `i` keeps up, and none of the other causes would depose it for its disk. */
+bool lead_is_sound(const struct lead_view *v, size_t i);
+/* Whether voter `i` gets the leadership for its priority, if it reaches all of lead_served. */
+bool lead_is_heir(const struct lead_view *v, size_t i);
+/* The voters that work with this leader, itself included. */
+uint64_t lead_served(const struct lead_view *v);
+/* The least time between a member's handovers for LEAD_PRIORITY, after `n_recent` of them. */
+uint64_t lead_rest_ms(uint32_t election_ms, unsigned n_recent);
 
 /* Whether a verdict may soon need to know whom each follower reaches. */
 bool lead_wants_survey(const struct lead_view *v);

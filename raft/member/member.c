@@ -163,6 +163,7 @@ struct member_status member_status(const struct member *m)
         .term = engine_applied_term(m->engine),
         .applied_index = engine_applied_index(m->engine),
         .is_leader = atomic_load_explicit(&m->is_leader, memory_order_acquire),
+        .promoters = atomic_load_explicit(&m->health.promoters, memory_order_relaxed),
         .is_learner = atomic_load_explicit(&m->is_learner, memory_order_acquire),
         .unfit = atomic_load_explicit(&m->health.unfit, memory_order_acquire),
         .no_leader_since_ms = atomic_load_explicit(&m->no_leader_since_ms, memory_order_acquire),

@@ -61,7 +61,7 @@ enum member_op_kind {
     MEMBER_DEFRAG,     /* answered when the store's file has been rewritten */
     MEMBER_COMPACTED,  /* answered when physical compaction has reached `revision` */
     MEMBER_CHANGE,     /* change the membership by `change`; answered when applied here, or refused (etcd-server.md 3.8) */
-    MEMBER_TRANSFER,   /* hand leadership to `target`; answered when it leads; ERR_NOT_LEADER, ERR_BAD_TRANSFEREE, ERR_TIMEOUT */
+    MEMBER_TRANSFER,   /* hand leadership to `target`; answered when it leads; ERR_NOT_LEADER, ERR_BAD_TRANSFEREE (no voter, or a witness), ERR_TIMEOUT */
     MEMBER_WAIT_APPLIED, /* answered once everything that is committed now is applied; ERR_TIMEOUT_APPLIED after a second */
     MEMBER_RENEW,      /* renew lease `lease_id` on the leader (renew.h); ERR_LEASE_NOT_FOUND, ERR_NOT_LEADER, or a read's errors */
     MEMBER_INSTALL,    /* a snapshot from the leader: `message` and `staged`; answered when it is installed and durable, or not needed */
@@ -82,6 +82,14 @@ struct member_change {
     enum member_change_kind kind;
     uint64_t id;                  /* of a new member: computed by the caller (etcd-server.md 2.2) */
     const char *const *peer_urls; /* ADD, ADD_LEARNER, UPDATE; NULL-terminated, sorted; borrowed until the answer */
+    bool auto_promote;            /* ADD_LEARNER: see promotion.h */
+};
+
+/* Which voters, as leaders, promote a learner that was added with auto_promote. etcd and earlier releases do not. */
+enum promoters {
+    PROMOTERS_NOT_LEADER, /* not the present leader, or there is none */
+    PROMOTERS_LEADER,     /* the present leader; another voter does not, or has not answered it */
+    PROMOTERS_ALL,
 };
 
 /* When an unfit member refuses a proposal or a read instead of letting it wait. */
@@ -170,6 +178,7 @@ struct member_config {
     uint32_t heartbeat_ms;
     uint32_t election_ms;
     bool pre_vote;
+    int preference; /* --leader-priority less LEAD_PRIORITY_DEFAULT (lead.h), so 0 is the default */
     uint64_t catch_up_entries; /* kept in memory behind the applied index */
     int64_t quota_bytes;       /* > 0 */
     uint32_t compaction_batch_limit;
@@ -256,6 +265,7 @@ struct member_status {
     bool is_leader;
     bool is_learner;
     enum unfit unfit;
+    enum promoters promoters;
     uint64_t no_leader_since_ms; /* on the member's clock; 0: there is one */
 };
 struct member_status member_status(const struct member *m);

@@ -23,9 +23,10 @@
 #define STAMP_BYTES 17u
 #define STAMP_FIELD_BYTES (STAMP_BYTES + 3u) /* its tag takes two bytes */
 
-/* Ours too: flags, sync_ms in 4 bytes, applied and voters in 8 each, big-endian. */
+/* Ours too: flags, sync_ms in 4 bytes, applied and voters in 8 each, big-endian; offers, priority. */
 #define REPORT_FIELD 2001u
-#define REPORT_BYTES 21u
+#define REPORT_BYTES_MIN 21u /* without the last two */
+#define REPORT_BYTES 23u
 #define REPORT_FIELD_BYTES (REPORT_BYTES + 3u)
 
 /* ---- writing ---- */
@@ -150,6 +151,8 @@ static uint8_t *put_report(uint8_t *p, const struct raft_report *report)
     p[0] = report->flags;
     memcpy(p + 1, &sync_ms, sizeof(sync_ms));
     memcpy(p + 1 + sizeof(sync_ms), numbers, sizeof(numbers));
+    p[REPORT_BYTES_MIN] = report->offers;
+    p[REPORT_BYTES_MIN + 1] = report->priority;
     return p + REPORT_BYTES;
 }
 
@@ -469,11 +472,13 @@ static void read_report(const struct wire_field *f, struct raft_report *report)
 {
     uint32_t sync_ms;
     uint64_t numbers[2];
-    if (f->type == WIRE_LEN && f->bytes.len >= REPORT_BYTES && f->bytes.data[0] != 0) {
+    if (f->type == WIRE_LEN && f->bytes.len >= REPORT_BYTES_MIN && f->bytes.data[0] != 0) {
         memcpy(&sync_ms, f->bytes.data + 1, sizeof(sync_ms));
         memcpy(numbers, f->bytes.data + 1 + sizeof(sync_ms), sizeof(numbers));
+        bool whole = f->bytes.len >= REPORT_BYTES;
         *report = (struct raft_report){be64toh(numbers[0]), be64toh(numbers[1]), be32toh(sync_ms),
-                                       f->bytes.data[0]};
+                                       f->bytes.data[0], whole ? f->bytes.data[REPORT_BYTES_MIN] : 0,
+                                       whole ? f->bytes.data[REPORT_BYTES_MIN + 1] : 0};
     }
 }
 

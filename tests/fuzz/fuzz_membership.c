@@ -36,7 +36,8 @@ static void check_member(struct slice json)
                                      .name = text_at(&m, m.name),
                                      .peer_urls = peer_urls,
                                      .client_urls = client_urls,
-                                     .is_learner = m.is_learner};
+                                     .is_learner = m.is_learner,
+                                     .auto_promote = m.auto_promote};
     struct bytes text = {0};
     struct member_json back;
     member_json_encode(&info, &text);
@@ -44,6 +45,7 @@ static void check_member(struct slice json)
     ASSERT(e == OK);
     ASSERT(m.id == back.id);
     ASSERT(m.is_learner == back.is_learner);
+    ASSERT(m.auto_promote == back.auto_promote);
     ASSERT(strcmp(info.name, text_at(&back, back.name)) == 0);
     ASSERT(m.n_peer_urls == back.n_peer_urls);
     for (size_t i = 0; i < m.n_peer_urls; i++) {

@@ -52,6 +52,10 @@ sim_plant(hasty_election raft/member/lead.c "if (c->voted)" "if (false)")
 sim_plant(stalled_leader raft/member/lead.c "&& is_stalled(v)" "&& false && is_stalled(v)")
 sim_plant(always_fit raft/member/health_follow.c "= fitness_judge(&v)" "= fitness_judge(&v) == UNFIT_NO_LEADER ? UNFIT_NO_LEADER : FIT")
 sim_plant(broken_link raft/member/lead.c "n_reached(other) > n_reached(own)" "false")
+# Ranks: an heir need not reach anybody; falls do not lengthen a probation; every learner is promoted.
+sim_plant(blind_priority raft/member/lead.c "&& reaches &&" "&& (reaches || true) &&")
+sim_plant(no_probation raft/member/priority.c "holder->record.n_falls++" "holder->record.n_falls = 0")
+sim_plant(plain_learner raft/member/promotion.c "members[i].auto_promote ?" "members[i].is_learner ?")
 
 add_test(NAME sim/kept COMMAND sim --file ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
 add_test(NAME sim/replay COMMAND sim --seeds 5 --from 1 --twice)
@@ -68,13 +72,16 @@ add_test(NAME sim/mistakes COMMAND sh -c [["$0" --mistakes --seeds $1 --from $("
   $<TARGET_FILE:sim> ${mistaken_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
 add_test(NAME sim/gray COMMAND sh -c [["$0" --gray --seeds $1 --from $("$2" "$3")]]
   $<TARGET_FILE:sim> ${mistaken_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
+math(EXPR ranked_seeds "${fresh_seeds} / 10")
+add_test(NAME sim/ranks COMMAND sh -c [[from=$("$2" "$3") && "$0" --ranks --seeds $1 --from $from && "$0" --ranks --gray --seeds $1 --from $from]]
+  $<TARGET_FILE:sim> ${ranked_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
 math(EXPR slow_seeds "${fresh_seeds} / 40")
 add_test(NAME sim/hours COMMAND sh -c [["$0" --hours --seeds $1 --from $("$2" "$3")]]
   $<TARGET_FILE:sim> ${slow_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
 add_test(NAME sim/gray_replay COMMAND sim --gray --seeds 10 --from 1 --twice)
 add_test(NAME sim/mistakes_replay COMMAND sim --mistakes --seeds 10 --from 1 --twice)
 add_test(NAME sim/planted COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/planted ${PROJECT_BINARY_DIR})
-set_tests_properties(sim/kept sim/replay sim/long sim/fresh sim/mistakes sim/mistakes_replay sim/gray sim/gray_replay sim/hours
+set_tests_properties(sim/kept sim/replay sim/long sim/fresh sim/mistakes sim/mistakes_replay sim/gray sim/gray_replay sim/hours sim/ranks
   PROPERTIES LABELS sim TIMEOUT 1200)
 set_tests_properties(sim/fresh PROPERTIES COST 1000) # begins first: the others fit beside it
 set_tests_properties(sim/planted PROPERTIES LABELS "sim;soak" TIMEOUT 5000)

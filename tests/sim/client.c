@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "tests/sim/gray.h"
 #include "tests/sim/leases.h"
+#include "tests/sim/ranks.h"
 
 enum kind {
     ASK_PUT,
@@ -530,10 +531,11 @@ static size_t present(struct sim *s, struct node *out[SIM_SLOTS])
     return k;
 }
 
-static void ask_change(struct node *n, enum kind kind, enum member_change_kind change, const struct node *who)
+static void ask_change(struct node *n, enum kind kind, enum member_change_kind change, struct node *who)
 {
     struct client_op *c = op_create(n, kind);
     c->change = (struct member_change){.kind = change, .id = who->id, .peer_urls = c->urls};
+    ranks_asking(who, &c->change);
     memcpy(c->url, who->url, sizeof(c->url));
     c->urls[0] = c->url;
     c->op.kind = MEMBER_CHANGE;
@@ -584,7 +586,7 @@ static void start_added(struct sim *s)
 {
     for (size_t i = 0; i < SIM_SLOTS; i++) {
         struct node *n = &s->nodes[i];
-        if (n->state != NODE_DOWN || !n->stay_down) {
+        if (n->state != NODE_DOWN || !n->stay_down || n->mistyped) {
             continue;
         }
         bool listed = false;

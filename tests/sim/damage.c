@@ -39,6 +39,7 @@ bool damage_allowed(struct node *victim)
     size_t voters = 0;
     size_t earlier_voters = 0;
     size_t unfit = 0;
+    bool complete = true;
     for (size_t i = 0; i < model->n_members; i++) {
         const struct model_member *m = &model->members[i];
         const struct node *n = sim_node_of(s, m->id);
@@ -47,9 +48,11 @@ bool damage_allowed(struct node *victim)
             voters++;
             bool apart = n == NULL || n->history != victim->history;
             unfit += apart || n == victim || !damage_is_whole(n) ? 1u : 0u;
+            complete = complete && (apart || n->shadow.base + n->shadow.n >= model->n);
         }
     }
-    bool one_of_two = voters == 2 && earlier_voters >= 2 && unfit == 1;
+    /* Just after a removal, one of two may lack what the three have committed: a known limit. */
+    bool one_of_two = voters == 2 && earlier_voters >= 2 && unfit == 1 && complete;
     return is_present(victim) && lineage_is_bound(victim) && (2 * unfit < voters || one_of_two);
 }
 
@@ -186,6 +189,9 @@ static void harm_bytes(struct rng *rng, enum harm harm, struct bytes *file)
     size_t used = file->len;
     while (used > 1 && file->data[used - 1] == 0) {
         used--;
+    }
+    if (used < SECTOR) {
+        return; /* an earlier fault has left nothing to harm */
     }
     size_t at = (size_t)rng_below(rng, used);
     uint8_t *sector = file->data + rng_below(rng, used / SECTOR) * SECTOR;

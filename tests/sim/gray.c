@@ -6,6 +6,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "raft/member/fitness.h"
+#include "raft/member/lead.h"
+#include "tests/sim/ranks.h"
 
 #define ROUNDS_MAX 1024u
 #define MTU_BYTES 1400u
@@ -34,6 +36,8 @@ struct gray {
     bool has_majority;
     bool flawless; /* not even the first rounds may be bad */
     uint64_t elections;
+    int preference;  /* of the last leader */
+    bool has_heir;   /* a member that is no witness is fast, and linked to all that have a link */
     uint64_t bad_at; /* the last round or election that was not as it should be */
     uint64_t began, bound;
     uint64_t term, elections_before; /* when it began */
@@ -213,6 +217,7 @@ static void work_out_duties(struct sim *s)
         bool fast = (syncing >> i & 1u) != 0 && s->nodes[i].sync_extra == 0;
         if (fast && links[i] == linked) {
             g->must_commit = linked & syncing;
+            g->has_heir = g->has_heir || ranks_preference(&s->nodes[i]) != LEAD_WITNESS;
         }
     }
 }
@@ -309,9 +314,15 @@ static void judge_rounds(struct sim *s)
             note_bad(s, r->at, unsettled, why);
         }
     }
-    if (s->stats.elections != g->elections && g->has_majority) {
+    const struct node *leader = sim_leader(s);
+    int preference = leader != NULL ? ranks_preference(leader) : g->preference;
+    if (s->stats.elections != g->elections && g->has_majority && preference <= g->preference) {
         note_bad(s, s->now, true, "there is an election");
     }
+    if (preference == LEAD_WITNESS && g->has_heir) {
+        note_bad(s, s->now, true, "a witness leads, and another member could");
+    }
+    g->preference = preference;
     g->elections = s->stats.elections;
 }
 
@@ -332,6 +343,7 @@ static void judge(struct sim *s, bool single)
     g->elections_before = s->stats.elections;
     g->n_judged = g->n_asked;
     g->bad_at = s->now;
+    g->preference = sim_leader(s) != NULL ? ranks_preference(sim_leader(s)) : 0;
     g->elections = s->stats.elections;
     while (!s->violated && (g->n_judged == 0 ||
                             g->rounds[g->n_judged - 1].at < g->bad_at + STEADY_UNITS * g->unit)) {
@@ -391,7 +403,7 @@ static bool quieten(struct sim *s, uint64_t election)
             return false;
         }
     }
-    return damage_is_quiet(s) && !s->violated;
+    return damage_is_quiet(s) && ranks_settle(s);
 }
 
 void gray_run(struct sim *s)

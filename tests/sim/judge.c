@@ -423,7 +423,7 @@ static uint64_t members_hash(struct engine *e)
     size_t n = 0;
     struct member_info *v = engine_members(e, &n);
     for (size_t i = 0; i < n; i++) {
-        h = mix(mix(h, v[i].id), v[i].is_learner);
+        h = mix(mix(h, v[i].id), v[i].is_learner + 2u * v[i].auto_promote);
         h = mix_text(h, v[i].name);
         for (char **u = v[i].peer_urls; *u != NULL; u++) {
             h = mix_text(h, *u);

@@ -9,6 +9,7 @@
  *     --hours                   worlds of two or three hours at a slow pace, with long leases
  *     --gray                    worlds that end with faults that stay, under which writes have to commit
  *     --mistakes                short worlds in which the operator makes mistakes, beside the faults
+ *     --ranks                   with leader priorities and learners that are to be promoted; not with --mistakes
  *     --twice                   each world twice: both have to go the same way
  *     --fault NAME              only this kind of fault (once more: that one too), as named in faults.c
  *     --plant N                 with a bug of the simulator's own machines (tests/sim/planted)
@@ -52,7 +53,7 @@ struct options {
     enum plant plant;
     uint64_t faults; /* only these kinds; 0: each world its own */
     const struct world_kind *kind; /* NULL: the usual one */
-    bool trace, twice;
+    bool trace, twice, ranks;
 };
 
 struct totals {
@@ -92,6 +93,7 @@ static bool run_once(const struct options *o, uint64_t seed, uint64_t *hash, str
     if (o->kind != NULL) {
         o->kind->make(s);
     }
+    s->set.ranks = o->ranks;
     s->set.faults = o->faults != 0 ? o->faults : s->set.faults;
     bool ok = sim_run(s);
     if (!ok) {
@@ -153,6 +155,7 @@ static void report(const struct totals *t, uint64_t ns)
            x->healed, x->emptied);
     printf("%" PRIu64 " renewals, %" PRIu64 " expiries, %" PRIu64 " writes refused by unfit members; %" PRIu64 " worlds with lasting faults, %" PRIu64
            " of them with a sound majority\n", x->renewals, x->expiries, x->shed, x->gray_worlds, x->gray_majorities);
+    printf("%" PRIu64 " promotions by a leader, %" PRIu64 " failures of a preferred leader in a row\n", x->promotions, x->relapses);
 }
 
 static bool parse_fault(const char *name, uint64_t *faults)
@@ -176,6 +179,10 @@ static bool parse(int argc, char **argv, struct options *o)
         }
         if (strcmp(a, "--twice") == 0) {
             o->twice = true;
+            continue;
+        }
+        if (strcmp(a, "--ranks") == 0) {
+            o->ranks = true;
             continue;
         }
         if (world_kind(a) != NULL) {
@@ -220,7 +227,7 @@ int main(int argc, char **argv)
         o.seconds = 20;
     }
     if (!parse(argc, argv, &o)) {
-        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long | --hours | --gray | --mistakes] [--twice] [--fault NAME] [--plant N]\n");
+        fprintf(stderr, "usage: sim [--seed S | --seeds N --from S | --seconds T | --file PATH] [--trace] [--long | --hours | --gray | --mistakes] [--ranks] [--twice] [--fault NAME] [--plant N]\n");
         return 2;
     }
     (void)signal(SIGABRT, on_abort);

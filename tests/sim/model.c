@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "tests/sim/leases.h"
+#include "tests/sim/ranks.h"
 
 void model_init(struct model *m)
 {
@@ -397,7 +398,7 @@ static bool is_only_voter(const struct model *m, const struct model_member *x)
 
 /* A removal is refused for unknown members and for the only voter; a new id is accepted unless its URL is taken: ids and URLs go together here. An
  * id that is there as a learner comes again, as a voter, when it is promoted. */
-static void change_entry(struct model *m, const struct buf *data)
+static void change_entry(struct sim *s, struct model *m, const struct buf *data)
 {
     Raftpb__ConfChange *cc = data == NULL ? NULL : raftpb__conf_change__unpack(NULL, data->len, data->data);
     if (cc == NULL) {
@@ -413,6 +414,9 @@ static void change_entry(struct model *m, const struct buf *data)
             x->gone = true;
         }
     } else if (x != NULL) {
+        if (adds_voter && !x->voter && !x->gone) {
+            ranks_promoted(s, x->id);
+        }
         x->voter = x->voter || adds_voter;
     } else if (cc->type != RAFTPB__CONF_CHANGE_TYPE__ConfChangeUpdateNode) {
         ASSERT(m->n_members < SIM_MEMBERS_EVER);
@@ -431,7 +435,7 @@ void model_commit(struct sim *s, struct model *m, uint64_t term, uint32_t type, 
     if (type == RAFT_ENTRY_NORMAL) {
         normal_entry(s, m, data);
     } else {
-        change_entry(m, data);
+        change_entry(s, m, data);
     }
     m->log[m->n] = (struct canon_entry){.term = term, .type = type, .data = data == NULL ? NULL : buf_ref(data), .hash = model_entry_hash(term, type, data),
                                         .revision = m->revision, .compacted = m->compacted, .seen_at = s->now};

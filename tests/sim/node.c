@@ -16,6 +16,7 @@
 #include "tests/sim/leases.h"
 #include "tests/sim/lineage.h"
 #include "tests/sim/misplace.h"
+#include "tests/sim/ranks.h"
 
 #define TURN_NS 20000u          /* a turn begins so long after something came in, at most */
 #define BUSY_TURNS_MAX 3000u    /* in a row; more: it runs in circles */
@@ -577,6 +578,7 @@ void node_configure(struct node *n)
         .heartbeat_ms = set->heartbeat_ms,
         .election_ms = set->heartbeat_ms * set->election_ticks,
         .pre_vote = set->pre_vote,
+        .preference = ranks_preference(n),
         .catch_up_entries = set->catch_up,
         .quota_bytes = INT64_MAX / 2,
         .compaction_batch_limit = set->compaction_batch,

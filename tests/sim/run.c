@@ -18,6 +18,7 @@
 #include "tests/sim/leases.h"
 #include "tests/sim/lineage.h"
 #include "tests/sim/mistakes.h"
+#include "tests/sim/ranks.h"
 
 #define EVENTS_MAX 2000000u /* of one world; more: it runs in circles */
 
@@ -439,6 +440,9 @@ bool sim_run(struct sim *s)
     }
     if (whole && !s->violated) {
         (void)settle(s, "after the last requests", bound);
+    }
+    if (whole && !s->violated) {
+        ranks_run(s);
     }
     final_judgement(s);
     client_judge_shed(s);

@@ -10,6 +10,7 @@
  *
  *             With --mistakes, mistakes.h plays an operator, and lineage.h tells the histories apart.
  *             leases.h judges what holders were promised. With --gray, gray.h judges liveness under faults that stay.
+ *             With --ranks, ranks.h judges leader priorities and promotions.
  *
  * Callers     tests/sim/main.c.
  * Thread      one.
@@ -120,6 +121,9 @@ struct node {
     bool asks;    /* its directory began empty: the peers' answers decide how it starts */
     bool invited;  /* its directory has heard from a peer that had never seen it run */
     bool existing; /* and its flags say that the cluster exists */
+    bool marked;        /* it was added to be promoted */
+    bool mistyped;      /* and is never started */
+    bool asked_to_vote; /* the operator has asked for its promotion */
 
     /* Machine. */
     struct vfs *disk; /* owned */
@@ -350,6 +354,7 @@ struct settings {
     bool clock_drifted;
     bool long_leases; /* long enough for checkpoints, and short enough to expire */
     bool gray;
+    bool ranks;
     uint32_t pace; /* watchers and the operator act so many times more rarely */
     uint64_t mistake_every; /* 0: the operator makes none */
 };
@@ -366,6 +371,7 @@ struct stats {
     uint64_t changes, elections, faults, refused_snapshots, stranded;
     uint64_t renewals, expiries, shed, gray_worlds, gray_majorities;
     uint64_t healed, emptied;
+    uint64_t promotions, relapses;
     /* Mistakes that took effect, and what came of them. */
     uint64_t empty_starts, empty_majorities, refoundings, mounts, returns, roll_backs;
     uint64_t restores_of_all, restores_of_some, restores_mixed, restores_repeated, restored_histories;

@@ -9,6 +9,7 @@
 #include "base/size.h"
 #include "base/url.h"
 #include "base/url_socket.h"
+#include "raft/member/lead.h"
 #include "tools/pintle/tls.h"
 #include "tools/pintle/url.h"
 
@@ -234,6 +235,9 @@ enum err config_check_support(struct config *c, struct err_ctx *ec)
     warn_of_large_limits(c);
     explain_gates(c);
     explain_snapshot_count(c);
+    if (flag_get(&c->flags, "leader-priority")->u > LEAD_PRIORITY_MAX) {
+        return err_set(ec, ERR_INVALID, "--leader-priority must be between 0 and %d", LEAD_PRIORITY_MAX);
+    }
     if (flag_get(&c->flags, "max-learners")->i < 0) {
         return err_set(ec, ERR_UNSUPPORTED, "--max-learners below 0 is not supported by this version");
     }

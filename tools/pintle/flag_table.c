@@ -121,6 +121,7 @@ const struct flag flag_table[] = {
     {"watch-progress-notify-interval", FLAG_DURATION, "0s", FLAG_WORKS, NULL, "Interval of progress notifications (0: 10m)."},
     {"warning-apply-duration", FLAG_DURATION, "100ms", FLAG_WORKS, NULL, "Warn when applying takes longer."},
     {"bootstrap-defrag-threshold-megabytes", FLAG_UINT, "0", FLAG_WORKS, NULL, "Defragment at start when this much is free."},
+    {"leader-priority", FLAG_UINT, "1", FLAG_WORKS, NULL, "Of the sound members, the one with the highest priority leads (0 to 100; 0: a witness, which hands over at once)."},
     {"max-learners", FLAG_INT, "1", FLAG_WORKS, NULL, "Most learners (0: none)."},
     {"downgrade-check-time", FLAG_DURATION, "5s", FLAG_ACCEPTED, NULL, "Has no meaning here: a downgrade ends when other programs lead."},
     {"version", FLAG_BOOL, "false", FLAG_WORKS, NULL, "Show the version."},

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/process.h"
 #include "engine/auth_password.h"
+#include "raft/member/lead.h"
 #include "tools/lib/backup/backup.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle/claim_watch.h"
@@ -293,6 +294,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .heartbeat_ms = c->heartbeat_ms,
         .election_ms = c->election_ms,
         .pre_vote = c->pre_vote,
+        .preference = (int)flag_get(&s->config.flags, "leader-priority")->u - LEAD_PRIORITY_DEFAULT,
         .catch_up_entries = c->catch_up_entries,
         .quota_bytes = c->quota_flag == 0 ? QUOTA_DEFAULT : c->quota_flag < 0 ? INT64_MAX : c->quota_flag,
         .compaction_batch_limit = c->compaction_batch_limit,

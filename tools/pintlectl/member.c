@@ -16,6 +16,7 @@
 const struct flag member_add_flags[] = {
     {"learner", 0, FLAG_BOOL, NULL, "add the member as a non-voting learner"},
     {"peer-urls", 0, FLAG_STRING, NULL, "peer URLs of the new member, separated by commas"},
+    {"promote", 0, FLAG_BOOL, NULL, "add a learner that the leader promotes when it has caught up"},
     {0}};
 const struct flag member_update_flags[] = {
     {"peer-urls", 0, FLAG_STRING, NULL, "new peer URLs, separated by commas"}, {0}};
@@ -112,6 +113,51 @@ static void print_environment(const Etcdserverpb__MemberAddResponse *r, const ch
     bytes_deinit(&cluster);
 }
 
+/* etcd and earlier releases would skip the wish, and add a plain learner. */
+static void check_promoters(struct ctl *ctl)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    request.askpromoters = true;
+    Etcdserverpb__MemberListResponse *r =
+        ctl_call(ctl, "/etcdserverpb.Cluster/MemberList", &request.base, true,
+                 &etcdserverpb__member_list_response__descriptor, ctl_deadline(ctl), EXIT_ERROR);
+    bool known = r->promoters != ETCDSERVERPB__PROMOTERS__PROMOTERS_UNSAID;
+    etcdserverpb__member_list_response__free_unpacked(r, NULL);
+    if (!known) {
+        ctl_fail(EXIT_ERROR, "no member was added: the endpoint is etcd, a proxy, or a Pintle "
+                             "without --promote. Use --learner, and later `member promote`");
+    }
+}
+
+/* On standard error, because scripts read the environment and the list from standard output. */
+static void warn_of_promoters(Etcdserverpb__Promoters promoters, uint64_t id)
+{
+    (void)fflush(stdout);
+    if (promoters == ETCDSERVERPB__PROMOTERS__PROMOTERS_NOT_LEADER) {
+        (void)fprintf(stderr,
+                      "Warning: the leader is etcd or a Pintle without --promote, or there is none. "
+                      "The member stays a learner until one with --promote leads, or you run "
+                      "`member promote %" PRIx64 "`.\n", id);
+    } else if (promoters == ETCDSERVERPB__PROMOTERS__PROMOTERS_LEADER) {
+        (void)fprintf(stderr,
+                      "Warning: a voter is etcd or a Pintle without --promote, or has not answered "
+                      "the leader. If such a member takes over, run `member promote %" PRIx64 "`.\n", id);
+    }
+}
+
+static void explain_promotion(const Etcdserverpb__MemberAddResponse *r)
+{
+    if (!r->member->autopromote) {
+        ctl_fail(EXIT_ERROR, "the member was added as a plain learner, because the endpoint is etcd or a "
+                 "Pintle without --promote. Start it, and run `member promote %" PRIx64 "`", r->member->id);
+    }
+    if (r->promoters != ETCDSERVERPB__PROMOTERS__PROMOTERS_NOT_LEADER) {
+        (void)fflush(stdout);
+        (void)fputs("The leader promotes the member once it runs and has caught up.\n", stderr);
+    }
+    warn_of_promoters(r->promoters, r->member->id);
+}
+
 int member_add_run(struct ctl *ctl)
 {
     if (ctl->n_args < 1) {
@@ -123,9 +169,13 @@ int member_add_run(struct ctl *ctl)
     const char *urls = peer_urls(ctl);
     Etcdserverpb__MemberAddRequest request = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
     request.peerurls = split_urls(ctl, urls, &request.n_peerurls);
-    request.islearner = flag_yes(&ctl->flags, "learner");
+    request.autopromote = flag_yes(&ctl->flags, "promote");
+    request.islearner = flag_yes(&ctl->flags, "learner") || request.autopromote;
     ctl_connect(ctl);
     check_urls(request.peerurls, request.n_peerurls);
+    if (request.autopromote) {
+        check_promoters(ctl);
+    }
     Etcdserverpb__MemberAddResponse *r =
         ctl_call(ctl, "/etcdserverpb.Cluster/MemberAdd", &request.base, false,
                  &etcdserverpb__member_add_response__descriptor, ctl_deadline(ctl), EXIT_ERROR);
@@ -133,6 +183,9 @@ int member_add_run(struct ctl *ctl)
         (void)printf("Member %16" PRIx64 " added%sto cluster %16" PRIx64 "\n", r->member->id,
                      r->member->islearner ? " as learner " : " ", r->header->cluster_id);
         print_environment(r, ctl->args[0], urls);
+    }
+    if (request.autopromote && r->member != NULL) {
+        explain_promotion(r);
     }
     etcdserverpb__member_add_response__free_unpacked(r, NULL);
     return 0;
@@ -225,7 +278,7 @@ static void list_rows(struct ctl *ctl, const Etcdserverpb__MemberListResponse *r
         row[2] = m->name;
         row[3] = joined(ctl, m->peerurls, m->n_peerurls);
         row[4] = joined(ctl, m->clienturls, m->n_clienturls);
-        row[5] = yes_no(m->islearner);
+        row[5] = m->autopromote ? "true (promotion pending)" : yes_no(m->islearner);
     }
     if (ctl->format == FORMAT_TABLE) {
         table_print(head, MEMBER_COLUMNS, cells, r->n_members, stdout);
@@ -247,7 +300,8 @@ static void list_fields(const struct ctl *ctl, const Etcdserverpb__MemberListRes
         for (size_t k = 0; k < m->n_clienturls; k++) {
             fields_text("ClientURL", slice_str(m->clienturls[k]));
         }
-        (void)printf("\"IsLearner\" : %s\n\n", yes_no(m->islearner));
+        (void)printf("\"IsLearner\" : %s\n", yes_no(m->islearner));
+        (void)puts(m->autopromote ? "\"AutoPromote\" : true\n" : "");
     }
 }
 
@@ -275,6 +329,11 @@ int member_list_run(struct ctl *ctl)
     case FORMAT_PROTOBUF:
         (void)print_members(ctl, &r->base);
         break;
+    }
+    for (size_t i = 0; i < r->n_members; i++) {
+        if (r->members[i]->autopromote) {
+            warn_of_promoters(r->promoters, r->members[i]->id);
+        }
     }
     etcdserverpb__member_list_response__free_unpacked(r, NULL);
     return 0;

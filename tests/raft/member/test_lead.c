@@ -23,6 +23,11 @@ enum { E = 1000, ALL = 0x7, ALL_FIVE = 0x1f };
         .missing = true                                                                            \
     }
 
+/* A follower that has been sound for `seconds`. */
+#define RANKED(rank, seconds, ...)                                                                 \
+    FOLLOWER(.surveys = true, .preference = (rank), .sound_ms = (seconds)*E, __VA_ARGS__)
+#define WITNESS(...) LEADER(.preference = LEAD_WITNESS, __VA_ARGS__)
+
 static const struct {
     const char *claim;
     size_t n;
@@ -69,6 +74,52 @@ static const struct {
      {LEADER(.reach = ALL, .short_of_space = true), FOLLOWER(.reach = ALL, .short_of_space = true),
       FOLLOWER(.reach = ALL)}, LEAD_SPACE, 2, 0, 0},
     {"a sole voter stays", 1, {LEADER(.reach = 1, .sync_ms = 60000)}, LEAD_STAYS, 0, 60000, 0},
+    {"a higher priority takes over after its probation", 3,
+     {LEADER(.reach = ALL), RANKED(1, 3, .reach = ALL),
+      RANKED(0, 9, .reach = ALL)}, LEAD_PRIORITY, 1, 0, 0},
+    {"and not before", 3,
+     {LEADER(.reach = ALL), RANKED(1, 2, .reach = ALL),
+      RANKED(0, 9, .reach = ALL)}, LEAD_STAYS, 0, 0, 0},
+    {"each fall doubles the probation", 3,
+     {LEADER(.reach = ALL), RANKED(2, 23, .reach = ALL, .n_falls = 3),
+      RANKED(1, 24, .reach = ALL, .n_falls = 3)}, LEAD_PRIORITY, 2, 0, 0},
+    {"up to a bound", 3,
+     {LEADER(.reach = ALL), RANKED(1, 768, .reach = ALL, .n_falls = 99),
+      FOLLOWER()}, LEAD_PRIORITY, 1, 0, 0},
+    {"an equal priority does not", 3,
+     {LEADER(.reach = ALL, .preference = 5), RANKED(5, 99, .reach = ALL),
+      RANKED(4, 99, .reach = ALL)}, LEAD_STAYS, 0, 0, 0},
+    {"nor one that misses a voter", 3,
+     {LEADER(.reach = ALL), RANKED(1, 9, .reach = 0x3), FOLLOWER()}, LEAD_STAYS, 0, 0, 0},
+    {"unless the leader misses it too", 3,
+     {LEADER(.reach = 0x3), RANKED(1, 9, .reach = 0x3), SILENT}, LEAD_PRIORITY, 1, 0, 0},
+    {"nor one with a slow or full disk", 3,
+     {LEADER(.reach = ALL), RANKED(1, 9, .reach = ALL, .sync_ms = E / 2),
+      RANKED(1, 9, .reach = ALL, .short_of_space = true)}, LEAD_STAYS, 0, 0, 0},
+    {"nor one that is behind", 3,
+     {LEADER(.reach = ALL), RANKED(1, 9, .reach = ALL, .trail_ms = E),
+      RANKED(1, 9, .reach = ALL, .lagging = true)}, LEAD_STAYS, 0, 0, 0},
+    {"a preferred leader with a hung disk gives way, and not to the witness", 3,
+     {LEADER(.reach = ALL, .preference = 9, .sync_ms = E), RANKED(LEAD_WITNESS, 9, .reach = ALL),
+      RANKED(0, 0, .reach = ALL)}, LEAD_DISK, 2, 0, 0},
+    {"a witness that reaches more voters takes over", 3,
+     {LEADER(.reach = 0x3, .preference = 9), RANKED(LEAD_WITNESS, 0, .reach = ALL),
+      SILENT}, LEAD_REACH, 1, 0, 0},
+    {"and stays", 3,
+     {WITNESS(.reach = ALL), RANKED(9, 99, .reach = 0x3),
+      RANKED(0, 99, .reach = 0x5)}, LEAD_STAYS, 0, 0, 0},
+    {"a witness hands over at once, to the highest priority", 3,
+     {WITNESS(.reach = ALL), RANKED(0, 0, .reach = ALL),
+      RANKED(1, 0, .reach = ALL, .n_falls = 1)}, LEAD_PRIORITY, 2, 0, 0},
+    {"that does not keep falling", 3,
+     {WITNESS(.reach = ALL), RANKED(1, 0, .reach = ALL),
+      RANKED(2, 0, .reach = ALL, .n_falls = 2)}, LEAD_PRIORITY, 1, 0, 0},
+    {"also to etcd", 3,
+     {WITNESS(.reach = ALL), RANKED(LEAD_WITNESS, 9, .reach = ALL),
+      FOLLOWER()}, LEAD_PRIORITY, 2, 0, 0},
+    {"but it leads while it alone has the log", 3,
+     {WITNESS(.reach = 0x3), RANKED(1, 0, .reach = 0x3, .trail_ms = LEAD_NEVER),
+      SILENT}, LEAD_STAYS, 0, 0, 0},
     /* clang-format on */
 };
 

@@ -355,16 +355,21 @@ static void test_report(void **state)
 {
     (void)state;
     struct raft_message *m = raft_message_create(RAFT_MSG_HEARTBEAT, 0);
-    m->report = (struct raft_report){.flags = 0x11, .sync_ms = 1200, .applied = 7, .voters = 5};
+    m->report = (struct raft_report){.flags = 0x11, .sync_ms = 1200, .applied = 7, .voters = 5, .offers = 3, .priority = 9};
     struct bytes out = {0};
     peer_message_encode(m, &out);
     raft_message_destroy(&m);
-    assert_hex(slice_of(out.data + out.len - 24, 24), "8a7d15 11 000004b0 0000000000000007 0000000000000005");
+    assert_hex(slice_of(out.data + out.len - 26, 26), "8a7d17 11 000004b0 0000000000000007 0000000000000005 03 09");
     assert_int_equal(peer_message_decode(bytes_slice(&out), &m, NULL), OK);
     assert_true(m->report.flags == 0x11 && m->report.sync_ms == 1200 && m->report.applied == 7 && m->report.voters == 5);
+    assert_true(m->report.offers == 3 && m->report.priority == 9);
     raft_message_destroy(&m);
-    out.data[out.len - 22] = 20; /* a shorter field is no report */
-    assert_int_equal(peer_message_decode(slice_of(out.data, out.len - 1), &m, NULL), OK);
+    out.data[out.len - 24] = 21; /* of a sender without priorities */
+    assert_int_equal(peer_message_decode(slice_of(out.data, out.len - 2), &m, NULL), OK);
+    assert_true(m->report.voters == 5 && m->report.offers == 0);
+    raft_message_destroy(&m);
+    out.data[out.len - 24] = 20; /* a shorter field is no report */
+    assert_int_equal(peer_message_decode(slice_of(out.data, out.len - 3), &m, NULL), OK);
     assert_int_equal(m->report.flags, 0);
     raft_message_destroy(&m);
     bytes_deinit(&out);

@@ -1,0 +1,54 @@
+/* promotion.h - a leader promotes the learners that were added to be promoted.
+ *
+ * What        The wish is a mark in the learner's row (engine/membership), so every later leader
+ *             finds it. promotion_judge says what such a learner still lacks.
+ * Callers     health_lead.c, once a tick.
+ * Thread      the member loop; promotion_judge and promotion_text any.
+ * Invariants  A learner without the mark is never promoted here. The promotion is the entry that
+ *             MemberPromote makes, and passes the same checks.
+ * Source      docs/decisions/0055-promotion-and-priority.md
+ */
+#ifndef RAFT_MEMBER_PROMOTION_H
+#define RAFT_MEMBER_PROMOTION_H
+
+#include "raft/member/member.h"
+
+#define PROMOTION_STEADY_ELECTIONS 2u /* for which a learner has to be sound and linked */
+
+/* A marked learner, as the leader sees it. */
+struct promotion_view {
+    uint32_t election_ms;
+    bool started;       /* it has published its name, so its proposals get through */
+    bool heard;         /* it answers heartbeats */
+    bool troubled;      /* its disk is nearly full, or hangs */
+    bool lagging;       /* it applies entries late, or takes none */
+    uint32_t trail_ms;  /* it holds an entry so long after its commit */
+    uint64_t steady_ms; /* for so long its link has been up, and it has kept up */
+    bool dialed;        /* large packets pass to its peer URL and back */
+    uint64_t unreached; /* the voters that answer the leader, and that it does not reach */
+};
+
+enum promotion_state {
+    PROMOTION_NONE, /* not judged yet */
+    PROMOTION_ABSENT,
+    PROMOTION_DISK,
+    PROMOTION_BEHIND,
+    PROMOTION_LINKS,
+    PROMOTION_READY,
+};
+
+enum promotion_state promotion_judge(const struct promotion_view *v);
+const char *promotion_text(enum promotion_state state);
+
+struct promotion_duty {
+    struct member_op op;
+    struct member_change change;
+    bool proposed; /* and not yet answered */
+    uint64_t again_ms;
+};
+
+struct lead_view;
+/* After the reports of this tick were prepared. */
+void promotion_tick(struct member *m, const struct lead_view *voters);
+
+#endif
