@@ -8,7 +8,7 @@
 #include "base/url_escape.h"
 
 #define SCHEME "s3://"
-#define TIMEOUT_DEFAULT_MS 30000u
+#define TIMEOUT_DEFAULT_MS 10000u
 #define PREFIX_BYTES_MAX 700u /* leaves room for names in a key of 1,024 bytes */
 #define LOWER_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
 #define LETTERS_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ" LOWER_AND_DIGITS

@@ -48,6 +48,7 @@ struct s3_request {
     const char *root;             /* the element that a success must have; may be NULL */
     bool needs_etag;              /* a success must have that header */
     bool is_exclusive;            /* it must not overwrite an object */
+    bool is_slow;                 /* the server may work on it for minutes */
     bool is_farewell;             /* one short attempt, even after s3_cancel */
 };
 

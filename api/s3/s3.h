@@ -56,7 +56,7 @@ const char *s3_location(const struct s3 *s3);
 /* Any thread. The call under way and all later ones end with ERR_CANCELED. */
 void s3_cancel(struct s3 *s3);
 
-/* Store a new object. It appears whole or not at all, and the server verifies its checksum.
+/* Store a new object. It appears whole or not at all, and is sent with its checksums.
  * ERR_EXISTS if the name is taken; a server without conditional writes overwrites it instead. */
 MUST_CHECK enum err s3_put(struct s3 *s3, const char *name, struct slice content,
                            struct err_ctx *ec);

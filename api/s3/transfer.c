@@ -5,8 +5,9 @@
 #include "api/s3/internal.h"
 #include "base/clock.h"
 
-#define POLL_MS 250
-#define FAREWELL_MS 2000u
+#define POLL_MS 100
+#define FAREWELL_MS 400u /* it delays the stop of a member */
+#define SLOW_TIMEOUTS 30u
 #define PROGRESS_BYTES_MIN 1024 /* within the timeout; less is a stall */
 
 struct transfer {
@@ -186,7 +187,8 @@ static curl_off_t bytes_moved(const struct transfer *t)
 static enum err run(struct s3 *s3, struct transfer *t)
 {
     bool is_farewell = t->request->is_farewell;
-    uint64_t timeout_ms = is_farewell ? FAREWELL_MS : s3->url.timeout_ms;
+    uint64_t timeout_ms =
+        is_farewell ? FAREWELL_MS : s3->url.timeout_ms * (t->request->is_slow ? SLOW_TIMEOUTS : 1);
     uint64_t moved_at_ms = clock_now_ms(clock_real());
     curl_off_t moved = 0;
     while (is_farewell || !atomic_load(&s3->is_canceled)) {

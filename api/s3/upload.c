@@ -132,7 +132,7 @@ static enum err complete_multipart(struct s3_upload *u, struct err_ctx *ec)
     }
     bytes_add_str(&u->manifest, "</CompleteMultipartUpload>");
     struct s3_request request = {"POST", u->name, .body = bytes_slice(&u->manifest),
-                                 .root = "CompleteMultipartUploadResult"};
+                                 .root = "CompleteMultipartUploadResult", .is_slow = true};
     s3_pairs_add(&request.query, "uploadId", u->id);
     s3_pairs_add(&request.headers, "content-type", "application/xml");
     return publish(u, &request, ec);

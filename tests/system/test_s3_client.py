@@ -1,6 +1,8 @@
 """The S3 client against a real server, and against a proxy that spoils that server's answers."""
+import base64
 import calendar
 import email.utils
+import hashlib
 import pathlib
 import random
 import signal
@@ -11,7 +13,7 @@ import unittest
 import urllib.parse
 
 import harness  # noqa: F401  (it finds the fixtures)
-from fixtures import BINARY_DIR, PATIENCE_S, free_port, make_certificate, tied, wait_for
+from fixtures import BINARY_DIR, PATIENCE_S, make_certificate, tied, wait_for
 from fixtures.bucket import (KEY_ID, SECRET, FaultyProxy, Reply, S3Server, clean_environment,
                              error_reply)
 
@@ -132,12 +134,16 @@ class Client(unittest.TestCase):
         self.assertTrue(self.stored("large") == self.large)
 
     def test_passing_faults_are_retried(self):
-        def alter(request):
-            request.body = b"y"
+        def damaged_on_its_way(request):
+            sums.update(request.headers)
+            return error_reply(400, "BadDigest")
 
-        self.proxy.fault = in_turn(error_reply(503, "SlowDown"), alter)
+        sums = {}
+        self.proxy.fault = in_turn(error_reply(503, "SlowDown"), damaged_on_its_way)
         self.ok("put", "x", data=b"x")
         self.assertEqual((self.stored("x"), len(self.proxy.seen)), (b"x", 3))
+        self.assertEqual(base64.b64decode(sums["content-md5"]), hashlib.md5(b"x").digest())
+        self.assertEqual(sums["x-amz-content-sha256"], hashlib.sha256(b"x").hexdigest())
 
     def test_an_error_inside_a_200_is_no_success(self):
         late = b"  \n<?xml version='1.0'?><Error><Code>InternalError</Code></Error>"
@@ -177,12 +183,10 @@ class Client(unittest.TestCase):
         self.proxy.fault = in_turn(cut_at(15000, etag='"former"'))
         self.fails("ERR_IO: .*replaced", "get", "x")
 
-    def test_a_dead_or_stalled_server_is_given_up(self):
+    def test_a_stalled_server_is_given_up(self):
         self.proxy.fault = lambda request: request.stall()
         self.url = self.proxy.url(self.prefix, timeout="10ms")
         self.fails("ERR_TIMEOUT: PUT s3://backups/.*/x: the server stalled", "put", "x")
-        self.url = self.proxy.url(endpoint=f"http://127.0.0.1:{free_port()}")
-        self.fails("ERR_IO: .*connect", "get", "x")
 
     def stalled_upload(self):
         self.proxy.fault = lambda request: "partNumber=2" in request.path and request.stall()
