@@ -91,13 +91,15 @@ pintle_library(migrate        DIR tools/lib/migrate
   DEPS pintle_wal pintle_raft_core pintle_engine pintle_raft_member pintle_peer PkgConfig::CRYPTO
        PkgConfig::ZSTD)
 pintle_library(backup         DIR tools/lib/backup DEPS pintle_wal pintle_engine pintle_raft_member pintle_migrate)
+pintle_library(offsite        DIR tools/lib/offsite
+  DEPS pintle_engine pintle_raft_member pintle_s3 pintle_age pintle_migrate pintle_backup)
 # What the server and a restore say and do alike.
 pintle_library(member_settings DIR tools/pintle FILES advertised cluster dirs url urls
   DEPS pintle_raft_member pintle_srv PkgConfig::CRYPTO)
 pintle_library(server         DIR tools/pintle
   DEPS pintle_tls pintle_proto pintle_wal pintle_raft_peer pintle_engine pintle_raft_member pintle_srv pintle_http
        pintle_fetch pintle_peer pintle_client pintle_store pintle_proxy pintle_etcd pintle_migrate
-       pintle_backup pintle_member_settings PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
+       pintle_backup pintle_offsite pintle_member_settings PkgConfig::OPENSSL PkgConfig::CURL PkgConfig::YAML)
 add_executable(pintle tools/pintle/main.c)
 pintle_settings(pintle)
 target_link_libraries(pintle PRIVATE pintle_server)
@@ -109,7 +111,7 @@ pintle_program(pintlectl      DIR tools/pintlectl
        PkgConfig::CURL m)
 pintle_library(utl            DIR tools/pintleutl
   DEPS pintle_proto pintle_wal pintle_engine pintle_raft_member pintle_cli pintle_migrate pintle_backup
-       pintle_member_settings PkgConfig::CRYPTO)
+       pintle_s3 pintle_offsite pintle_member_settings PkgConfig::CRYPTO)
 add_executable(pintleutl tools/pintleutl/main.c)
 pintle_settings(pintleutl)
 target_link_libraries(pintleutl PRIVATE pintle_utl)

@@ -38,6 +38,7 @@ struct options {
     const char *cacert;
     bool serializable;
     bool physical;
+    bool distinct; /* steady and kube: no two values are alike */
     bool spread; /* begin each range at another key */
     const char *path;
     const char *file;

@@ -56,6 +56,7 @@ static const char usage_text[] =
     "  --value-bytes N       size of a value (default 256)\n"
     "  --watchers N          watchers per key (default 1)\n"
     "  --limit N             keys per range; 1 is a get, 0 reads all (default 1)\n"
+    "  --distinct            fill each value of steady and kube with new random bytes\n"
     "  --spread              use the keys in a scattered order\n"
     "  --serializable        use serializable reads\n"
     "  --revision N          revision to compact; 0 for the latest (default 0)\n"
@@ -101,6 +102,7 @@ enum option_id {
     SERIALIZABLE,
     PHYSICAL,
     SPREAD,
+    DISTINCT,
     PATH,
     OUT_FILE
 };
@@ -124,6 +126,7 @@ static const struct option longs[] = {
     {"cacert", required_argument, NULL, CACERT},
     {"serializable", no_argument, NULL, SERIALIZABLE},
     {"physical", no_argument, NULL, PHYSICAL},
+    {"distinct", no_argument, NULL, DISTINCT},
     {"spread", no_argument, NULL, SPREAD},
     {"path", required_argument, NULL, PATH},
     {"file", required_argument, NULL, OUT_FILE},
@@ -147,6 +150,7 @@ static void set_switch(struct options *o, int id)
 {
     o->serializable |= id == SERIALIZABLE;
     o->physical |= id == PHYSICAL;
+    o->distinct |= id == DISTINCT;
     o->spread |= id == SPREAD;
 }
 
@@ -210,7 +214,7 @@ static bool parse(int argc, char **argv, struct options *o)
                           .file = ""};
     int id = 0;
     while ((id = getopt_long(argc, argv, "", longs, NULL)) != -1) {
-        if (id == SERIALIZABLE || id == PHYSICAL || id == SPREAD) {
+        if (id == SERIALIZABLE || id == PHYSICAL || id == SPREAD || id == DISTINCT) {
             set_switch(o, id);
         } else if (id == ENDPOINT || id == PATH || id == OUT_FILE) {
             set_text(o, id, optarg);

@@ -18,17 +18,22 @@ struct call {
     uint64_t key, connection, due_ns;
 };
 
+/* With bytes that do not compress. */
+static void fill_value(struct traffic *t, uint64_t noise)
+{
+    for (uint32_t i = 0; i < t->fleet->bench.options->value_bytes; i++) {
+        noise = noise * 6364136223846793005u + 1;
+        t->value[i] = (uint8_t)(noise >> 56);
+    }
+}
+
 void traffic_init(struct traffic *t, struct fleet *fleet)
 {
     const struct options *o = fleet->bench.options;
     *t = (struct traffic){.fleet = fleet,
                           .revisions = xcalloc(o->keys, sizeof(int64_t)),
                           .value = xalloc(o->value_bytes + sizeof(uint64_t))};
-    uint64_t noise = 1; /* values that do not compress */
-    for (uint32_t i = 0; i < o->value_bytes; i++) {
-        noise = noise * 6364136223846793005u + 1;
-        t->value[i] = (uint8_t)(noise >> 56);
-    }
+    fill_value(t, 1);
 }
 
 void traffic_deinit(struct traffic *t)
@@ -125,6 +130,9 @@ void traffic_send(struct traffic *t, enum traffic_kind kind, uint64_t connection
     *call = (struct call){t, kind, t->n_sent++ % o->keys, connection, due_ns};
     char key[KEY_BYTES_MAX + 1];
     bench_key(o, o->first + call->key, key);
+    if (o->distinct) {
+        fill_value(t, t->n_sent);
+    }
     memcpy(t->value, &due_ns, sizeof(due_ns));
     const char *method = encode(t, call, slice_of(key, o->key_bytes));
     enum err e = client_submit(fleet_client(t->fleet, connection), method, bytes_slice(&t->request),

@@ -42,6 +42,8 @@ target_sources(bench_test_histogram PRIVATE ${PROJECT_SOURCE_DIR}/bench/histogra
 pintle_python_tests(bench)
 
 pintle_tests(DIR tools/lib/migrate DEPS pintle_migrate)
+pintle_tests(DIR tools/lib/offsite DEPS pintle_offsite)
+pintle_fuzz(offsite      DEPS pintle_offsite)
 pintle_fuzz(etcd_wal     DEPS pintle_migrate)
 pintle_fuzz(etcd_snap    DEPS pintle_migrate)
 pintle_tests(DIR tools/cli DEPS pintle_cli)

@@ -389,8 +389,11 @@ class Words(unittest.TestCase):
             self.assertEqual((r.returncode, r.stderr), (128, f"Error: {said}\n"))
 
     def test_completion(self):
-        self.assertEqual(utl("__complete", "snapshot", "").stdout, "restore\tCreates a data directory from a snapshot\n"
-                         "status\tChecks a snapshot and shows its hash, revision and size\n:4\n")
+        self.assertEqual(utl("__complete", "snapshot", "").stdout,
+                         "list\tLists the snapshots in a bucket, and how far the log leads from each\n"
+                         "restore\tCreates a data directory from a snapshot, or from s3://bucket/prefix\n"
+                         "status\tChecks a snapshot and shows its hash, revision and size\n"
+                         "verify\tRestores a bucket's backup in a temporary directory, and shows its hash\n:4\n")
         self.assertEqual(utl("__complete", "-w", "j").stdout, "json\n:4\n")
         script = utl("completion", "bash").stdout
         asked = "COMP_WORDS=(%s snap); COMP_CWORD=1; _pintleutl_complete; echo ${COMPREPLY[@]}" % UTL

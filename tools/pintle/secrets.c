@@ -19,6 +19,10 @@ static char *hide(const char *flag, const char *text, const char *value)
         const char *colon = strchr(value, ':');
         secret = colon != NULL ? colon + 1 : NULL;
     }
+    if (strcasestr(name, "snapshot") != NULL && strncasecmp(value, "s3://", strlen("s3://")) == 0 &&
+        (strchr(value, '@') != NULL || strcasestr(value, "secret") != NULL)) {
+        secret = value + strlen("s3://");
+    }
     free(name);
     return secret != NULL ? xasprintf("%.*s***", (int)(secret - text), text) : xstrdup(text);
 }

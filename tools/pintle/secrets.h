@@ -1,7 +1,7 @@
 /* secrets.h - keeps passwords out of the log lines that repeat flags and variables.
  *
  * What        Hides the value of whatever has "password" in its name, and the password in the
- *             discovery user's "user:password".
+ *             discovery user's "user:password". It also hides a bucket's URL that seems to hold keys.
  * Callers     tools/pintle/run.c, config.c.
  * Thread      any.
  */

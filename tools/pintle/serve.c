@@ -17,6 +17,7 @@
 #include "engine/auth_password.h"
 #include "raft/member/lead.h"
 #include "tools/lib/backup/backup.h"
+#include "tools/lib/offsite/uploader.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle/claim_watch.h"
 #include "tools/pintle/sd_notify.h"
@@ -60,7 +61,9 @@ static void run_ready(struct loop *l, struct loop_item *item)
 
 static void on_backup_tick(struct loop *l, struct loop_timer *t)
 {
-    backup_tick(CONTAINER_OF(t, struct server, backup_tick)->backup);
+    struct server *s = CONTAINER_OF(t, struct server, backup_tick);
+    backup_tick(s->backup);
+    uploader_tick(s->uploader);
     loop_timer_set(l, t, loop_now_ms(l) + BACKUP_TICK_MS);
 }
 
@@ -68,6 +71,7 @@ void server_start_backups(struct server *s)
 {
     if (s->backup != NULL) {
         backup_start(s->backup, s->member);
+        uploader_start(s->uploader, s->member);
         s->backup_tick.fire = on_backup_tick;
         loop_timer_set(s->loops[0], &s->backup_tick, loop_now_ms(s->loops[0]) + BACKUP_TICK_MS);
     }
@@ -189,6 +193,26 @@ static unsigned bcrypt_cost(struct server *s)
     return PASSWORD_COST_DEFAULT;
 }
 
+static void create_uploader(struct server *s)
+{
+    struct flag_set *flags = &s->config.flags;
+    struct err_ctx ec = {{0}};
+    const struct uploader_config config = {
+        .url = flag_get(flags, "snapshot-url")->text,
+        .recipients = flag_get(flags, "snapshot-recipients")->text,
+        .retention = flag_get(flags, "snapshot-retention")->u,
+        .log = s->config.log,
+        .metrics = s->metrics,
+    };
+    if (config.url[0] != '\0' && flag_get(flags, "snapshot-schedule")->text[0] == '\0') {
+        server_die(s, ERR_INVALID, "--snapshot-url needs --snapshot-schedule, such as 6h");
+    }
+    enum err e = uploader_create(&config, &s->uploader, &ec);
+    if (e != OK) {
+        server_die(s, e, ec.text);
+    }
+}
+
 static void create_backup(struct server *s)
 {
     struct flag_set *flags = &s->config.flags;
@@ -202,7 +226,8 @@ static void create_backup(struct server *s)
         .folder = {flag_get(flags, "snapshot-dir")->text, s->config.name,
                    flag_get(flags, "snapshot-retention")->u},
         .store_dir = s->config.snap_dir,
-        .archives_log = flag_get(flags, "snapshot-archive-log")->b,
+        .archives_log = flag_get(flags, "snapshot-archive-log")->b || s->uploader != NULL,
+        .spool = uploader_spool(s->uploader),
         .attach = s->guest != NULL ? s->guest->attach : NULL,
         .attach_arg = s->guest != NULL ? s->guest->arg : NULL,
         .log = s->config.log,
@@ -247,6 +272,7 @@ void server_create_services(struct server *s)
     };
     s->etcd = etcd_server_create(&ec, s->loops, c->n_loops);
     s->heal = heal_create(s, let_clients_in);
+    create_uploader(s);
     create_backup(s);
     create_grpc(s);
     create_peers(s);
@@ -256,7 +282,10 @@ void server_create_services(struct server *s)
 
 static void on_applied(void *arg, const struct raft_entry *entry)
 {
-    backup_applied(((struct server *)arg)->backup, entry);
+    const struct server *s = arg;
+    if (s->backup != NULL) { /* the member is unknown while it opens; later entries give the revision */
+        backup_applied(s->backup, entry, s->member != NULL ? engine_revision(member_engine(s->member)) : 0);
+    }
 }
 
 static struct member_config member_config_of(struct server *s, struct backend *backend)
@@ -413,6 +442,7 @@ void server_run(struct server *s)
     server_stop_peers(s);
     stop_deadline_step(s->stop_deadline, "a backup", 0);
     backup_stop(s->backup);
+    uploader_stop(s->uploader);
     stop_deadline_step(s->stop_deadline, "workers, and files that are being closed", 0);
     claim_watch_stop(&watch);
 }
@@ -427,6 +457,7 @@ void server_tear_down(struct server *s)
     etcd_server_destroy(&s->etcd);
     member_close(&s->member);
     backup_destroy(&s->backup);
+    uploader_destroy(&s->uploader);
     heal_destroy(&s->heal);
     auth_tokens_destroy(&s->tokens);
     peer_transport_destroy(&s->peers);

@@ -14,14 +14,17 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/s3/s3.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/quote.h"
 #include "base/string_list.h"
+#include "base/timestamp.h"
 #include "tools/cli/text.h"
 #include "tools/lib/backup/label.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/lib/migrate/migrate.h"
+#include "tools/lib/offsite/fetch.h"
 #include "tools/pintle/advertised.h"
 #include "tools/pintle/cluster.h"
 #include "tools/pintle/dirs.h"
@@ -33,6 +36,8 @@ const struct flag restore_flags[] = {
     {"bump-revision", '\0', FLAG_UINT, NULL,
      "Raise the restored revision by this much; needs --mark-compacted"},
     {"data-dir", '\0', FLAG_STRING, NULL, "Data directory to create"},
+    {"history", '\0', FLAG_STRING, NULL, "History to restore, if the bucket holds several"},
+    {"identity", '\0', FLAG_STRING, NULL, "File with the age key that opens the bucket's backups"},
     {"initial-advertise-peer-urls", '\0', FLAG_STRING, "http://localhost:2380",
      "Peer URLs of the restored member"},
     {"initial-cluster", '\0', FLAG_STRING, "default=http://localhost:2380",
@@ -47,12 +52,15 @@ const struct flag restore_flags[] = {
      "Accept a file without a valid final checksum, such as a copied store"},
     {"to-revision", '\0', FLAG_STRING, NULL,
      "Apply a scheduled snapshot's archived log up to this revision, or \"latest\""},
+    {"to-time", '\0', FLAG_STRING, NULL, "Restore a bucket's state at this RFC 3339 time"},
     {"wal-dir", '\0', FLAG_STRING, NULL, "Separate directory for the write-ahead log"},
     {.name = NULL},
 };
 
 struct restore {
     struct utl *u;
+    char *origin; /* owned; the file, or the bucket without its options */
+    bool is_bucket;
     struct store_file source;
     struct founders founders;
     const struct member_peer *own;        /* one of them */
@@ -112,6 +120,24 @@ static enum err read_founders(struct restore *r, struct err_ctx *ec)
         free(text);
     }
     string_list_free(advertised);
+    return e;
+}
+
+static enum err read_origin(struct restore *r, struct err_ctx *ec)
+{
+    static const char *const bucket_flags[] = {"history", "identity", "to-time"};
+    const char *text = r->u->flags.args[0];
+    r->is_bucket = s3_is_url(text);
+    for (size_t i = 0; !r->is_bucket && i < ARRAY_LEN(bucket_flags); i++) {
+        if (flag(&r->u->flags, bucket_flags[i])->changed) {
+            return err_set(ec, ERR_INVALID, "--%s is for a restore from s3://BUCKET/PREFIX",
+                           bucket_flags[i]);
+        }
+    }
+    struct s3 *s3 = NULL;
+    enum err e = r->is_bucket ? s3_open(text, &s3, ec) : OK;
+    r->origin = xstrdup(s3 != NULL ? s3_location(s3) : text);
+    s3_close(&s3);
     return e;
 }
 
@@ -242,6 +268,21 @@ static void tell_members(const struct restore *r)
     }
 }
 
+static enum err fetch_source(struct restore *r, const char *scratch, struct err_ctx *ec)
+{
+    struct offsite_result fetched;
+    enum err e = utl_fetch(r->u, scratch, &fetched, ec);
+    if (e != OK) {
+        return e;
+    }
+    char time[TIMESTAMP_BYTES];
+    (void)timestamp_format((int64_t)fetched.time_ms * 1000, TIMESTAMP_MICROS, time);
+    log_info(r->u->log, "applied the archived log", F_INT("revision", fetched.revision),
+             F_STR("time", time), F_STR("history", offsite_history_text(fetched.history).text));
+    files_remove(fetched.snapshot.text);
+    return store_file_open(fetched.store.text, &r->source, ec);
+}
+
 static enum err make_member(struct restore *r, struct err_ctx *ec)
 {
     uint64_t bump = (uint64_t)flag_number(&r->u->flags, "bump-revision");
@@ -254,7 +295,10 @@ static enum err make_member(struct restore *r, struct err_ctx *ec)
     struct member_dirs stage = {files_join(r->stage_snap, "."), files_join(r->stage_wal, ".")};
     struct file_path scratch = files_join(r->stage, "rolled");
     enum err e = OK;
-    if (flag(&r->u->flags, "to-revision")->changed) {
+    if (r->is_bucket) {
+        founding.check_sum = false;
+        e = fetch_source(r, scratch.text, ec);
+    } else if (flag(&r->u->flags, "to-revision")->changed) {
         int64_t reached = 0;
         founding.check_sum = false;
         e = roll_forward(&r->source, r->u->flags.args[0], flag_text(&r->u->flags, "to-revision"),
@@ -319,7 +363,7 @@ static enum err put_in_place(struct restore *r, struct err_ctx *ec)
 static void tell(const struct restore *r, const char *what)
 {
     log_info(
-        r->u->log, what, F_STR("path", r->u->flags.args[0]), F_STR("wal-dir", r->wal_dir),
+        r->u->log, what, F_STR("path", r->origin), F_STR("wal-dir", r->wal_dir),
         F_STR("data-dir", r->data_dir), F_STR("snap-dir", r->snap_dir),
         F_UINT("initial-memory-map-size", flag_number(&r->u->flags, "initial-memory-map-size")));
 }
@@ -328,6 +372,7 @@ static enum err restore(struct restore *r, struct err_ctx *ec)
 {
     enum err e = read_founders(r, ec);
     name_paths(r);
+    e = e == OK ? read_origin(r, ec) : e;
     e = e == OK ? check_free(r, ec) : e;
     if (e != OK) {
         return e;
@@ -339,7 +384,7 @@ static enum err restore(struct restore *r, struct err_ctx *ec)
                  "no quorum has confirmed this backup; other members may have had later writes",
                  F_STR("path", r->u->flags.args[0]));
     }
-    e = store_file_open(r->u->flags.args[0], &r->source, ec);
+    e = r->is_bucket ? OK : store_file_open(r->origin, &r->source, ec);
     e = e == OK ? take_dir(r, ec) : e;
     e = e == OK ? make_member(r, ec) : e;
     e = e == OK ? put_in_place(r, ec) : e;
@@ -356,7 +401,7 @@ static enum err restore(struct restore *r, struct err_ctx *ec)
 
 static void restore_deinit(struct restore *r)
 {
-    char *const owned[] = {r->data_dir, r->snap_dir,   r->wal_dir,
+    char *const owned[] = {r->data_dir, r->snap_dir,   r->wal_dir,  r->origin,
                            r->stage,    r->stage_snap, r->stage_wal};
     for (size_t i = 0; i < ARRAY_LEN(owned); i++) {
         free(owned[i]);

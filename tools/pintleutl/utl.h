@@ -72,7 +72,14 @@ struct utl_field {
 };
 void utl_print(enum utl_format format, const struct utl_field *fields, size_t n);
 
+/* offsite_fetch with the URL and the flags of the command. */
+struct offsite_result;
+MUST_CHECK enum err utl_fetch(struct utl *u, const char *scratch, struct offsite_result *out,
+                              struct err_ctx *ec);
+
 int status_run(struct utl *u);
+int list_run(struct utl *u);
+int verify_run(struct utl *u);
 int restore_run(struct utl *u);
 int hashkv_run(struct utl *u);
 int defrag_run(struct utl *u);
@@ -89,6 +96,6 @@ int completion_run(struct utl *u);
 int complete_run(struct utl *u, struct arena *arena, const char *const *words, size_t n);
 extern const struct flag restore_flags[], hashkv_flags[], defrag_flags[], migrate_flags[];
 extern const struct flag import_flags[], export_flags[], dump_log_flags[], dump_store_flags[];
-extern const struct flag check_files_flags[], recover_flags[];
+extern const struct flag check_files_flags[], recover_flags[], verify_flags[];
 
 #endif

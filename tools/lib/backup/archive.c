@@ -33,8 +33,7 @@ void archive_add_entry(struct bytes *records, const struct wal_entry *entry)
     bytes_add(records, data.data, data.len);
 }
 
-/* The caller frees the frame. */
-static void *compress(struct slice content, size_t *bytes)
+void archive_pack(struct slice content, struct bytes *out)
 {
     ASSERT(content.len <= ARCHIVE_FRAME_BYTES_MAX);
     ZSTD_CCtx *zstd = ZSTD_createCCtx();
@@ -42,26 +41,27 @@ static void *compress(struct slice content, size_t *bytes)
     ZSTD_CCtx_setParameter(zstd, ZSTD_c_compressionLevel, LEVEL);
     ZSTD_CCtx_setParameter(zstd, ZSTD_c_checksumFlag, 1);
     size_t room = ZSTD_compressBound(content.len);
-    void *frame = xalloc(room);
-    *bytes = ZSTD_compress2(zstd, frame, room, content.data, content.len);
-    ASSERT(!ZSTD_isError(*bytes));
+    size_t n = ZSTD_compress2(zstd, bytes_reserve(out, room), room, content.data, content.len);
+    ASSERT(!ZSTD_isError(n));
+    out->len += n;
     ZSTD_freeCCtx(zstd);
-    return frame;
 }
 
 size_t archive_frame_bytes(struct slice content)
 {
-    size_t n = 0;
-    free(compress(content, &n));
+    struct bytes frame = {0};
+    archive_pack(content, &frame);
+    size_t n = frame.len;
+    bytes_deinit(&frame);
     return n;
 }
 
 bool archive_write_frame(FILE *file, struct slice content)
 {
-    size_t n = 0;
-    void *frame = compress(content, &n);
-    bool written = fwrite(frame, 1, n, file) == n && fflush(file) == 0;
-    free(frame);
+    struct bytes frame = {0};
+    archive_pack(content, &frame);
+    bool written = fwrite(frame.data, 1, frame.len, file) == frame.len && fflush(file) == 0;
+    bytes_deinit(&frame);
     return written;
 }
 

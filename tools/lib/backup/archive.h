@@ -5,7 +5,8 @@
  * Callers     tools/lib/backup writes; pintleutl reads.
  * Thread      any.
  * Format      A log's frame holds whole records: index, term, type and length, each as 8 bytes
- *             big-endian, then the entry's data. Each file also has a label (label.h).
+ *             big-endian, then the entry's data. Each file also has a label (label.h), and a log
+ *             may have stamps (stamp.h).
  */
 #ifndef TOOLS_LIB_BACKUP_ARCHIVE_H
 #define TOOLS_LIB_BACKUP_ARCHIVE_H
@@ -24,9 +25,11 @@
 size_t archive_stem_length(const char *name, const char *suffix);
 /* Append an entry's record to the content of a frame. */
 void archive_add_entry(struct bytes *records, const struct wal_entry *entry);
+/* Compress `content` and append it as one frame. */
+void archive_pack(struct slice content, struct bytes *out);
 /* The size of the frame that `content` would become. */
 size_t archive_frame_bytes(struct slice content);
-/* Compress `content` and append it as one frame. false, with errno: the write failed. */
+/* Append that frame to a file. false, with errno: the write failed. */
 bool archive_write_frame(FILE *file, struct slice content);
 
 /* Visit the entries of a log; a frame is verified before its first entry. A last frame that is cut

@@ -35,8 +35,19 @@
 #define RECORDS_URGENT_BYTES (ARCHIVE_FRAME_BYTES_MAX / 8) /* written without waiting for a tick */
 #define SCHEDULE_BYTES_MAX ((size_t)64 << 20)
 #define FREE_BYTES_MIN (2 * SPACE_LOW_BYTES) /* left to the member, which may share the disk */
+#define LOGS_LOADED 2u /* into the spool at a start; older ones would take long to walk */
 
 enum { PREVIOUS, NEWEST, N_LOGS };
+
+/* Entries that were applied and are not yet written. */
+struct batch {
+    struct bytes records;
+    size_t run_at;  /* where the records after the last gap begin */
+    size_t data_at; /* of the last entry */
+    uint64_t first; /* the index at run_at */
+    uint64_t last, term;
+    int64_t revision;
+};
 
 struct backup {
     struct backup_config config;
@@ -51,14 +62,17 @@ struct backup {
     struct member_op op;
     /* The thread's. */
     FILE *logs[N_LOGS];
+    struct file_path log_paths[N_LOGS];
+    struct backup_stamp stamp;    /* the last one */
+    struct spool_snapshot saving; /* of the snapshot under way */
     struct retention retention;
     bool lacks_attachment; /* of the newest snapshot */
     /* Shared. Flags are set before `news` is signalled under the lock. */
-    atomic_bool stopping, answered, has_gap;
+    atomic_bool stopping, answered, has_gap, is_requested;
     _Atomic uint64_t n_steps; /* grows while the thread makes progress */
     pthread_mutex_t lock;
     pthread_cond_t news;
-    struct bytes records; /* applied and not yet written */
+    struct batch batch;
     uint64_t last_index;
 };
 
@@ -82,16 +96,26 @@ static uint64_t free_bytes(const struct backup *b)
 }
 
 /* Small syncs: the member's log may share the disk, and would wait behind a large one. */
-static enum err write_frame(struct backup *b, FILE *file, struct slice content, struct err_ctx *ec)
+static enum err write_packed(struct backup *b, FILE *file, struct slice packed, struct err_ctx *ec)
 {
     const char *folder = b->config.folder.path;
     uint64_t room = free_bytes(b);
-    if (room < FREE_BYTES_MIN + content.len) {
+    if (room < FREE_BYTES_MIN + packed.len) {
         return err_set(ec, ERR_NO_DISK, "only %u MiB are free in %s", (unsigned)(room / SPACE_MIB),
                        folder);
     }
-    bool written = archive_write_frame(file, content) && fdatasync(fileno(file)) == 0;
+    bool written = fwrite(packed.data, 1, packed.len, file) == packed.len && fflush(file) == 0 &&
+                   fdatasync(fileno(file)) == 0;
     return written ? OK : files_fail("write in", folder, ec);
+}
+
+static enum err write_frame(struct backup *b, FILE *file, struct slice content, struct err_ctx *ec)
+{
+    struct bytes packed = {0};
+    archive_pack(content, &packed);
+    enum err e = write_packed(b, file, bytes_slice(&packed), ec);
+    bytes_deinit(&packed);
+    return e;
 }
 
 static enum err write_label(struct backup *b, FILE *file, const struct backup_label *label,
@@ -103,23 +127,36 @@ static enum err write_label(struct backup *b, FILE *file, const struct backup_la
 
 /* --- the log --- */
 
-void backup_applied(struct backup *b, const struct raft_entry *entry)
+static void add_to_batch(struct batch *batch, const struct raft_entry *entry, int64_t revision)
+{
+    if (batch->records.len == 0 || entry->index != batch->last + 1) {
+        batch->run_at = batch->records.len;
+        batch->first = entry->index;
+    }
+    batch->data_at = batch->records.len + ARCHIVE_RECORD_HEAD_BYTES;
+    batch->last = entry->index;
+    batch->term = entry->term;
+    batch->revision = revision;
+    archive_add_entry(&batch->records,
+                      &(struct wal_entry){entry->index, entry->term, entry->type, entry->data});
+}
+
+void backup_applied(struct backup *b, const struct raft_entry *entry, int64_t revision)
 {
     if (b == NULL || !b->config.archives_log) {
         return;
     }
     size_t bytes = ARCHIVE_RECORD_HEAD_BYTES + buf_slice(entry->data).len;
     pthread_mutex_lock(&b->lock);
-    bool fits = b->records.len + bytes <= ARCHIVE_FRAME_BYTES_MAX;
+    bool fits = b->batch.records.len + bytes <= ARCHIVE_FRAME_BYTES_MAX;
     if (!fits || entry->index != b->last_index + 1) {
         b->has_gap = true;
     }
     if (fits) {
-        archive_add_entry(&b->records,
-                          &(struct wal_entry){entry->index, entry->term, entry->type, entry->data});
+        add_to_batch(&b->batch, entry, revision);
     }
     b->last_index = entry->index;
-    if (b->records.len >= RECORDS_URGENT_BYTES) {
+    if (b->batch.records.len >= RECORDS_URGENT_BYTES) {
         pthread_cond_signal(&b->news);
     }
     pthread_mutex_unlock(&b->lock);
@@ -133,21 +170,58 @@ static void close_file(FILE **file)
     }
 }
 
+/* Only the last unbroken run of entries gets a stamp. Returns where that stamp is in `out`. */
+static size_t pack_stamped(struct backup *b, const struct batch *batch, struct bytes *out)
+{
+    const struct bytes *records = &batch->records;
+    if (batch->run_at > 0) {
+        archive_pack(slice_of(records->data, batch->run_at), out);
+    }
+    size_t at = out->len;
+    struct slice data = slice_of(records->data + batch->data_at, records->len - batch->data_at);
+    b->stamp = (struct backup_stamp){
+        .first = batch->first,
+        .last = batch->last,
+        .revision = batch->revision,
+        .time_ms = wall_ms() + 1,
+        .mark = backup_mark(batch->last, batch->term, data),
+        .mark_before = b->stamp.last + 1 == batch->first ? b->stamp.mark : 0,
+    };
+    backup_stamp_pack(&b->stamp,
+                      slice_of(records->data + batch->run_at, records->len - batch->run_at), out);
+    return at;
+}
+
 static void write_records(struct backup *b)
 {
     pthread_mutex_lock(&b->lock);
-    struct bytes records = b->records;
-    b->records = (struct bytes){0};
+    struct batch batch = b->batch;
+    b->batch = (struct batch){0};
     pthread_mutex_unlock(&b->lock);
-    for (size_t i = 0; records.len > 0 && i < N_LOGS; i++) {
+    struct spool *spool = b->config.spool;
+    struct bytes packed = {0};
+    size_t stamp_at = 0;
+    if (batch.records.len > 0 && spool != NULL) {
+        stamp_at = pack_stamped(b, &batch, &packed);
+    } else if (batch.records.len > 0) {
+        archive_pack(bytes_slice(&batch.records), &packed);
+    }
+    for (size_t i = 0; packed.len > 0 && i < N_LOGS; i++) {
+        if (b->logs[i] == NULL) {
+            continue;
+        }
         struct err_ctx ec;
-        if (b->logs[i] != NULL && write_frame(b, b->logs[i], bytes_slice(&records), &ec) != OK) {
+        uint64_t offset = (uint64_t)ftello(b->logs[i]) + stamp_at;
+        if (write_packed(b, b->logs[i], bytes_slice(&packed), &ec) != OK) {
             report_failure(b, &ec);
             close_file(&b->logs[i]);
             b->has_gap = true;
+        } else if (spool != NULL) {
+            spool_add(spool, b->log_paths[i].text, offset, &b->stamp, clock_now_ms(clock_real()));
         }
     }
-    bytes_deinit(&records);
+    bytes_deinit(&packed);
+    bytes_deinit(&batch.records);
 }
 
 /* For a tick, unless there is news. */
@@ -300,6 +374,9 @@ static enum err copy_store(struct backup *b, FILE *file, struct backup_label lab
     enum err e = engine_snapshot_open(member_engine(b->member), &snapshot, &info, ec);
     label.index = info.index;
     label.revision = engine_revision(member_engine(b->member));
+    b->saving.index = label.index;
+    b->saving.revision = label.revision;
+    b->saving.time_ms = wall_ms() + 1;
     for (unsigned sum_bytes = 0; e == OK && sum_bytes == 0;) {
         size_t n = 0;
         e = b->stopping ? ERR_STOPPED : engine_snapshot_read(snapshot, piece, PIECE_BYTES, &n, ec);
@@ -337,11 +414,13 @@ static enum err write_backup(struct backup *b, const char *stem, enum backup_kin
     label.has_log = b->config.archives_log;
     label.unconfirmed = kind == BACKUP_UNCONFIRMED;
     if (label.has_log) {
+        b->log_paths[NEWEST] = log;
         e = create_file(log.text, &b->logs[NEWEST], ec);
         e = e == OK ? write_label(b, b->logs[NEWEST], &label, ec) : e;
     }
     e = e == OK ? flush_store(b, ec) : e;
     e = e == OK ? copy_store(b, file, label, ec) : e;
+    b->saving.bytes = (uint64_t)ftello(file);
     e = e == OK ? files_move(partial.text, backup_file(stem, ARCHIVE_SNAPSHOT).text, ec) : e;
     close_file(&file);
     if (e != OK) {
@@ -352,6 +431,7 @@ static enum err write_backup(struct backup *b, const char *stem, enum backup_kin
     }
     close_file(&b->logs[PREVIOUS]);
     b->logs[PREVIOUS] = b->logs[NEWEST];
+    b->log_paths[PREVIOUS] = b->log_paths[NEWEST];
     b->logs[NEWEST] = NULL;
     return OK;
 }
@@ -370,11 +450,15 @@ static enum err save(struct backup *b, enum backup_kind kind, uint64_t began_ms,
         }
         return e;
     }
+    struct file_path path = backup_file(stem.text, ARCHIVE_SNAPSHOT);
     if (kind != BACKUP_UNCONFIRMED && !b->lacks_attachment) {
         gauge_set(b->last_success, (double)began_ms / 1e3);
+        b->saving.path = path;
+        if (b->config.spool != NULL) {
+            spool_offer(b->config.spool, &b->saving);
+        }
     }
     retention_prune(&b->retention, stem.text);
-    struct file_path path = backup_file(stem.text, ARCHIVE_SNAPSHOT);
     if (kind == BACKUP_UNCONFIRMED) {
         log_warn(b->config.log, "saved an unconfirmed backup", F_STR("path", path.text));
     } else {
@@ -388,6 +472,7 @@ struct debt {
     bool scheduled; /* a confirmed backup for the schedule */
     bool confirmed; /* any confirmed one */
     bool copy;      /* any at all */
+    int64_t due_s;  /* since when; 0: not for the schedule or a request */
 };
 
 /* A retry that is unconfirmed again saves no second copy. */
@@ -409,6 +494,7 @@ static void back_up(struct backup *b, struct debt *debt)
     if (e != OK && !debt->copy && !b->has_gap) {
         return;
     }
+    b->saving.due_s = debt->due_s;
     e = save(b, kind, began_ms, &ec);
     if (e == OK && kind != BACKUP_UNCONFIRMED) {
         *debt = (struct debt){0};
@@ -419,11 +505,24 @@ static void back_up(struct backup *b, struct debt *debt)
     }
 }
 
+/* The last run may have archived entries that it did not upload. */
+static void load_spool(struct backup *b)
+{
+    struct file_path logs[LOGS_LOADED];
+    for (size_t i = retention_newest_logs(&b->retention, logs, LOGS_LOADED); i-- > 0;) {
+        spool_load(b->config.spool, logs[i].text, (struct packed_pace){keep_pace, b},
+                   clock_now_ms(clock_real()));
+    }
+}
+
 /* The first time that no backup has met. It has passed if the member was down then. */
 static int64_t open_folder(struct backup *b)
 {
     int64_t began_s = retention_began_s(b->config.store_dir);
     retention_open(&b->retention, (struct packed_pace){keep_pace, b});
+    if (b->config.spool != NULL) {
+        load_spool(b);
+    }
     int64_t last_s = retention_last_success_s(&b->retention);
     int64_t now_s = (int64_t)(wall_ms() / 1000);
     if (last_s <= now_s) { /* a time in the future would silence the alert */
@@ -442,8 +541,16 @@ static void *run(void *arg)
     while (!b->stopping) {
         int64_t now_s = (int64_t)(wall_ms() / 1000);
         bool due = now_s >= due_s;
+        debt = due ? (struct debt){.scheduled = true, .copy = true, .due_s = due_s} : debt;
         due_s = backup_schedule_next(&b->schedule, now_s);
-        debt = due ? (struct debt){.scheduled = true, .copy = true} : debt;
+        if (atomic_exchange(&b->is_requested, false)) {
+            due = debt.copy = true;
+            debt.due_s = now_s;
+        }
+        if (b->config.spool != NULL) {
+            debt.confirmed = debt.confirmed || spool_is_asked(b->config.spool);
+            spool_sweep(b->config.spool, clock_now_ms(clock_real()));
+        }
         if (due || ((debt.confirmed || b->has_gap) && clock_now_ms(clock_real()) >= retry_ms)) {
             back_up(b, &debt);
             retry_ms = clock_now_ms(clock_real()) + RETRY_MS;
@@ -541,6 +648,13 @@ void backup_tick(struct backup *b)
     }
 }
 
+void backup_request(struct backup *b)
+{
+    if (b != NULL) {
+        announce(b, &b->is_requested);
+    }
+}
+
 void backup_stop(struct backup *b)
 {
     if (b != NULL && b->member != NULL) {
@@ -553,7 +667,7 @@ void backup_destroy(struct backup **b)
 {
     if (*b != NULL) {
         retention_close(&(*b)->retention);
-        bytes_deinit(&(*b)->records);
+        bytes_deinit(&(*b)->batch.records);
         arena_destroy(&(*b)->arena);
         free(*b);
         *b = NULL;

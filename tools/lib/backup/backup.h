@@ -4,7 +4,7 @@
  *             applied entries to that snapshot's log once a second.
  * Callers     tools/pintle/serve.c. All but backup_create and backup_tick accept NULL, which is
  *             "no schedule".
- * Thread      main, except backup_applied.
+ * Thread      main, except backup_applied and backup_request.
  * Invariants  The member never waits for a backup, and a failed backup never stops it. Entries that
  *             cannot be archived leave a gap, and an extra snapshot then begins a new log.
  * Manual      docs/backup.md
@@ -14,6 +14,7 @@
 
 #include "raft/member/member.h"
 #include "tools/lib/backup/folder.h"
+#include "tools/lib/backup/spool.h"
 
 #define BACKUP_TICK_MS 1000u
 
@@ -25,6 +26,7 @@ struct backup_config {
     struct backup_folder folder;
     const char *store_dir; /* of the member; may be NULL */
     bool archives_log;
+    struct spool *spool; /* is told what there is to upload; may be NULL; needs archives_log */
     /* Gives the attachment of each snapshot (attachment.h). May be NULL. A failure is logged and
      * counted, and the snapshot is saved without it. */
     enum err (*attach)(void *arg, struct bytes *out, struct err_ctx *ec);
@@ -40,8 +42,10 @@ MUST_CHECK enum err backup_create(const struct backup_config *config, struct bac
 void backup_start(struct backup *b, struct member *member);
 /* Every BACKUP_TICK_MS after backup_start: report a backup that hangs. */
 void backup_tick(struct backup *b);
-/* Member loop, for each entry. */
-void backup_applied(struct backup *b, const struct raft_entry *entry);
+/* Member loop, for each entry, with the store's revision after it. */
+void backup_applied(struct backup *b, const struct raft_entry *entry, int64_t revision);
+/* Any thread. Save and upload a snapshot now, as if one were due: the attachment has changed. */
+void backup_request(struct backup *b);
 /* After member_stop: give up a snapshot under way, and archive the last entries. */
 void backup_stop(struct backup *b);
 /* After member_close. */

@@ -241,6 +241,18 @@ int64_t retention_last_success_s(struct retention *r)
     return 0;
 }
 
+size_t retention_newest_logs(struct retention *r, struct file_path *out, size_t n_max)
+{
+    size_t n = 0;
+    for (size_t i = r->catalog.n; n < n_max && i-- > 0;) {
+        struct catalog_entry *entry = &r->catalog.entries[i];
+        if (entry->label.series == r->series && is_own(r, entry)) {
+            out[n++] = backup_file(entry->stem, ARCHIVE_LOG);
+        }
+    }
+    return n;
+}
+
 struct backup_label retention_next_label(struct retention *r)
 {
     refresh(r);

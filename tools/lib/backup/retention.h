@@ -38,6 +38,8 @@ void retention_open(struct retention *r, struct packed_pace pace);
 int64_t retention_began_s(const char *store_dir);
 /* The time of the store's newest backup that is sound, whole and confirmed; 0: there is none. */
 int64_t retention_last_success_s(struct retention *r);
+/* The logs of the store's newest backups, newest first. Returns their number. */
+size_t retention_newest_logs(struct retention *r, struct file_path *out, size_t n_max);
 /* The label of the next backup, with the store's present position. */
 struct backup_label retention_next_label(struct retention *r);
 /* The backup `stem` was just written. Remove those beyond the retention. */

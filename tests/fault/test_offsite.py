@@ -1,0 +1,379 @@
+"""Backups in a real bucket: what survives the loss of every disk, and what a bad bucket may do.
+
+PINTLE_SOAK=1 adds the slow cases, runs the load longer, and judges the seconds that were lost.
+"""
+import base64
+import contextlib
+import datetime
+import json
+import os
+import re
+import shutil
+import subprocess
+import threading
+import time
+import unittest
+
+from fault_cluster import FAST, PATIENCE_S, PINTLE, Cluster, b64, fixtures, free_port
+from fixtures.bucket import SECRET, FaultyProxy, S3Server, age_keygen, error_reply
+
+SOAK = "PINTLE_SOAK" in os.environ
+NEVER = "--snapshot-schedule=0 3 29 2 *"
+LAG = "pintle_backup_offsite_lag_seconds"
+LOSS_S = 15
+NAME = re.compile(r"/(?P<history>[\w-]+)/(?P<kind>log|snapshots)/(?P<index>\d+)-r(?P<revision>\d+)-"
+                  r".*-(?P<member>\w+)-\w+\.(db|log)\.zst")
+
+
+def setUpModule():
+    Case.s3 = unittest.enterModuleContext(S3Server())
+
+
+def field(name, which):
+    return NAME.search(name)[which]
+
+
+def revision_of(name):
+    return int(field(name, "revision"))
+
+
+def metric(member, name):
+    return float(re.search(rf"^{name} (\S+)", member.fetch("/metrics"), re.M)[1])
+
+
+def hash_of(member, revision):
+    return member.call("maintenance/hashkv", revision=revision)["hash"]
+
+
+class Case(unittest.TestCase):
+    size = 1
+
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(self.size))
+        self.member, self.root = self.cluster.members[0], self.cluster.root
+        self.prefix = self.root.name
+        self.url = self.s3.url(self.prefix)
+
+    def start(self, member, *flags, via=None):
+        url = (via or self.s3).url(self.prefix)
+        member.start(NEVER, f"--snapshot-url={url}", *flags, environment=self.s3.env(HOME=""))
+
+    def names(self, kind=None):
+        names = self.s3.names(f"{self.prefix}/")
+        return [name for name in names if kind is None or f"/{kind}/" in name]
+
+    def put(self, value="v"):
+        answer = self.cluster.until("a write", lambda: self.cluster.leader().ask(
+            "kv/put", {"key": b64("key"), "value": b64(value)}, PATIENCE_S))
+        return int(answer["header"]["revision"])
+
+    def wait_uploaded(self, revision, history=""):
+        def has(kind, least):
+            return any(revision_of(name) >= least and field(name, "history").endswith(history)
+                       for name in self.names(kind))
+        self.cluster.until("an upload", lambda: has("snapshots", 0) and has("log", revision))
+
+    def tool(self, *words, code=0):
+        done = subprocess.run([f"{PINTLE}utl", "snapshot", *map(str, words)], text=True,
+                              timeout=120, capture_output=True,
+                              env=self.s3.env(TMPDIR=str(self.root)))
+        self.assertEqual(done.returncode, code, done.stderr)
+        self.assertNotIn("Sanitizer", done.stderr)
+        self.assertEqual(list(self.root.glob("pintle-verify-*")), [])
+        return done
+
+    def verify(self, *flags):
+        return json.loads(self.tool("verify", self.url, "-w", "json", *flags).stdout)
+
+    def refusal(self, *flags):
+        """The error of a restore, which must leave nothing."""
+        target = self.root / "refused"
+        said = self.tool("restore", self.url, "--data-dir", target, *flags, code=1).stderr
+        self.assertFalse(target.exists())
+        return said[said.index("Error: "):]
+
+    def restore(self, *flags):
+        """A new host's member, which is not yet started."""
+        member = fixtures.Member(self.root / "restored", flags=FAST)
+        self.addCleanup(member.kill)
+        self.tool("restore", self.url, "--data-dir", member.data_dir, *member.identity(), *flags)
+        return member
+
+
+class SiteLoss(Case):
+    size = 3
+
+    def uploader(self):
+        newest = field(self.names("log")[-1], "member")
+        return next(member for member in self.cluster.members
+                    if f'"local-member-id":"{newest}"' in member.said())
+
+    @contextlib.contextmanager
+    def timed_load(self):
+        """Yields the times at which revisions were acknowledged."""
+        times, done = {}, threading.Event()
+
+        def client():
+            while not done.wait(0.03):
+                for member in self.cluster.members:
+                    if answer := self.cluster.put(member, timeout=0.3):
+                        times[int(answer["header"]["revision"])] = time.monotonic()
+        thread = threading.Thread(target=client)
+        thread.start()
+        try:
+            yield times
+        finally:
+            done.set()
+            thread.join()
+
+    def test_all_disks_are_lost_after_two_kills_and_the_retention(self):
+        cluster = self.cluster
+        identity, recipient = age_keygen(self.root)
+        flags = [f"--snapshot-schedule={10 if SOAK else 2}s", "--snapshot-retention=2",
+                 f"--snapshot-recipients={recipient}"]
+        for member in cluster.members:
+            self.start(member, *flags)
+        with self.timed_load() as times:
+            self.wait_uploaded(self.put())
+            oldest = {self.names("log")[0], self.names("snapshots")[0]}
+            for _ in range(2):
+                victim = self.uploader()
+                victim.kill()
+                revision = self.put()
+                self.start(victim, *flags)
+                self.wait_uploaded(revision)
+            cluster.until("the retention", lambda: not oldest & set(self.names()))
+            time.sleep(20 + fixtures.SEED % 3000 / 1000 if SOAK else 0)
+            for member in cluster.members:
+                member.kill()
+            lost_at = time.monotonic()
+
+        self.assertIn("--identity", self.refusal())
+        self.assertIn("no snapshot can be used",
+                      self.refusal("--identity", age_keygen(self.root, "other")[0]))
+        names = self.names()
+        restored = self.restore("--identity", identity).launch(environment=self.s3.env())
+        reached = int(restored.wait_ready().call("kv/range", key=b64("k"))["header"]["revision"])
+        self.assertGreaterEqual(reached, revision)
+        if SOAK:
+            lost_s = lost_at - min((at for r, at in times.items() if r > reached), default=lost_at)
+            print(f"lost {lost_s:.1f} s of writes", end=" ", flush=True)
+            self.assertLessEqual(lost_s, LOSS_S)
+        cluster.start()  # without the bucket, as the witness of what the source had
+        self.assertEqual(hash_of(restored, reached), hash_of(self.member, reached))
+        self.assertEqual(self.verify("--identity", identity)["hash"], hash_of(restored, reached))
+        self.assertEqual(self.names(), names)
+
+        for kind, suffix in ("snapshots", "db"), ("log", "log"):
+            path = self.root / f"opened.{suffix}.zst"
+            subprocess.run(["age", "-d", "-i", identity, "-o", path], check=True,
+                           input=self.s3.get(self.names(kind)[-1]))
+            subprocess.run([f"{PINTLE}utl", "check", path], check=True, capture_output=True)
+            path.unlink()
+
+
+class OneMember(Case):
+    def test_revisions_times_and_damage(self):
+        self.start(self.member)
+        first = self.put("first")
+        self.wait_uploaded(first)
+        between = datetime.datetime.now(datetime.UTC).isoformat()
+        self.wait_uploaded(second := [self.put("second") for _ in range(3)][-1])
+        third = self.put("third")
+        hashes = {revision: hash_of(self.member, revision) for revision in range(first, third + 1)}
+        self.wait_uploaded(third)
+        self.cluster.until("no lag", lambda: metric(self.member, LAG) == 0)
+        self.member.stop()
+
+        for flags, revision in [([], third), (["--to-revision", second - 1], second - 1),
+                                (["--to-time", between], first)]:
+            found = self.verify(*flags)
+            self.assertEqual((found["revision"], found["hash"]), (revision, hashes[revision]))
+        listed = json.loads(self.tool("list", self.url, "-w", "json").stdout.splitlines()[-1])
+        self.assertEqual((listed["lastRevision"], listed["encrypted"]), (third, False))
+        self.assertIn(f"can reach is {third},", self.refusal("--to-revision", third + 1))
+        self.assertIn("oldest snapshot is later", self.refusal("--to-time=2001-01-01T00:00:00Z"))
+        self.assertIn("with its zone", self.refusal("--to-time=yesterday"))
+        self.check_damage(first, second)
+
+    def check_damage(self, first, second):
+        snapshot, *later = self.names("snapshots")
+        for name in later:
+            self.s3.delete(name)
+        piece = next(name for name in self.names("log") if revision_of(name) > first)
+        content, before = self.s3.get(piece), self.s3.get(self.names("log")[0])
+        for spoiled in content[:-1], b"", content[:90] + b"?" + content[91:], before:
+            self.s3.put(piece, spoiled)
+            said = self.refusal()
+            self.assertIn(piece.removeprefix(f"{self.prefix}/"), said)
+            self.assertIn(f"can reach is {first},", said)
+        self.s3.delete(piece)
+        self.assertRegex(self.refusal(), rf"can reach is {first},.* entries \d+ to \d+ is missing")
+        self.assertIn("no snapshot leads", self.tool("list", self.url).stderr)
+        self.assertEqual(self.verify("--to-revision", first)["revision"], first)
+        self.s3.put(piece, content)
+
+        # A damaged newer snapshot is passed over, but fails the proof.
+        index = field(snapshot, "index")
+        newer = snapshot.replace(index, f"{int(index) + 1:020}")
+        self.s3.put(newer, self.s3.get(snapshot)[:-100])
+        done = self.tool("verify", self.url, "--to-revision", second, code=1)
+        self.assertIn(newer.removeprefix(f"{self.prefix}/"), done.stderr)
+        self.restore()
+
+    def test_other_histories_are_left_alone(self):
+        often = ["--snapshot-schedule=1s", "--snapshot-retention=1"]
+        self.start(self.member)
+        self.put()
+        self.member.stop()
+        image = shutil.copytree(self.member.data_dir, self.root / "image", symlinks=True)
+        self.start(self.member)
+        self.wait_uploaded(lost := [self.put("lost") for _ in range(20)][-1])
+        self.member.stop()
+        self.s3.put(f"{self.prefix}/notes.txt", b"not a backup")
+        old = set(self.names())
+        history = field(self.names("log")[0], "history")
+
+        restored = self.restore("--to-revision", lost - 1)
+        restored.launch(*often, f"--snapshot-url={self.url}", environment=self.s3.env())
+        shutil.rmtree(self.member.data_dir)
+        image.rename(self.member.data_dir)
+        self.start(self.member, *often)
+        for member in restored, self.member:
+            self.cluster.until("uploads", lambda m=member: m.said().count("uploaded a backup") > 2)
+            member.stop()
+        self.assertIn("holds writes that this store lacks", self.member.said())
+        self.assertEqual({name for name in self.names() if f"/{history}/" in name},
+                         old - {f"{self.prefix}/notes.txt"})
+        self.assertLess(old, set(self.names()))
+        self.assertRegex(self.refusal(), rf"(?s)3 histories.*{history}, up to.*{history}-1, up to")
+        self.assertEqual(self.verify("--history", history)["revision"], lost)
+        self.assertLess(self.verify("--history", f"{history}-1")["revision"], lost)
+
+    def test_a_bad_bucket_holds_nothing_back(self):
+        proxy = self.enterContext(FaultyProxy(self.s3, lambda _: error_reply(403, "AccessDenied")))
+        self.start(self.member, "--snapshot-schedule=1s", "--snapshot-retention=1",
+                   "--log-level=debug", via=proxy)
+        revision = self.put()
+        self.cluster.until("a lag", lambda: metric(self.member, LAG) > 1)
+        self.cluster.until("backups", lambda: self.member.said().count("saved scheduled") > 2)
+        self.assertLessEqual(len(list(self.member.data_dir.glob("backups/*.db.zst"))), 3)
+        self.assertGreater(metric(self.member, "pintle_backup_offsite_failures_total"), 0)
+        self.assertIn("AccessDenied", self.member.said())
+        proxy.fault = None
+        self.cluster.until("no lag", lambda: metric(self.member, LAG) == 0)
+
+        # Neither request ever ends, so a write or a stop that waited for one would not.
+        stalled = threading.Event()
+        proxy.fault = lambda request: stalled.set() or request.stall()
+        self.cluster.until("a request", stalled.is_set)
+        self.put()
+        self.member.stop()
+        self.assertIn("stopping before the last writes", self.member.said())
+        self.assertNotIn(SECRET, self.member.log())
+        self.assertEqual(self.verify()["revision"], revision)
+        proxy.fault = lambda request: ".db.zst" in request.path and error_reply(403, "Expired")
+        self.url = proxy.url(self.prefix)
+        self.assertRegex(self.refusal(), "^(?!.*can be used).*Expired")  # a refusal is no damage
+
+    def test_wrong_flags_end_the_start(self):
+        dead = f"--snapshot-url=s3://backups?endpoint=http://127.0.0.1:{free_port()}"
+        for flags, text in [([dead], "needs --snapshot-schedule"),
+                            ([NEVER, "--snapshot-url=/backups"], "--snapshot-url: "),
+                            ([NEVER, "--snapshot-url", "s3://id:hush@backups"], "--snapshot-url: "),
+                            ([NEVER, dead, "--snapshot-recipients=age1x"], "recipients: "),
+                            ([NEVER, "--snapshot-recipients=age1x"], "needs --snapshot-url")]:
+            self.member.start(*flags)
+            self.assertNotEqual(self.member.wait_exit(), 0)
+            self.assertIn(text, self.member.said())
+            self.assertNotIn("hush", self.member.said())
+
+
+class SlowAlone(Case):
+    def test_the_next_run_uploads_what_was_only_archived_and_a_snapshot_for_its_key(self):
+        proxy = self.enterContext(FaultyProxy(self.s3))
+        self.start(self.member, via=proxy)
+        self.wait_uploaded(self.put())
+        proxy.fault = lambda request: request.drop()
+        self.put()
+        self.member.stop()
+        identity, recipient = age_keygen(self.root)
+        self.start(self.member, f"--snapshot-recipients={recipient}")
+        self.wait_uploaded(last := self.put())
+        self.cluster.until("a snapshot", lambda: self.names("snapshots")[-1].endswith(".age"))
+        self.member.stop()
+        self.s3.delete(self.names("snapshots")[-1])
+        self.assertEqual(self.verify("--identity", identity)["revision"], last)
+
+    def test_an_emptied_bucket_is_filled_again(self):
+        self.start(self.member, "--snapshot-schedule=5s")
+        self.wait_uploaded(self.put())
+        for name in self.names():
+            self.s3.delete(name)
+        self.wait_uploaded(last := self.put())
+        self.assertEqual(self.verify()["revision"], last)
+
+
+class SlowCluster(Case):
+    size = 3
+
+    def test_followers_upload_for_a_leader_that_cannot(self):
+        cluster = self.cluster
+        proxies = {member: self.enterContext(FaultyProxy(self.s3)) for member in cluster.members}
+        for member, proxy in proxies.items():
+            self.start(member, via=proxy)
+        leader, held, release = cluster.leader(), threading.Event(), threading.Event()
+        self.addCleanup(release.set)
+
+        def hold(request):
+            if request.command == "PUT":
+                held.set()
+                release.wait()
+        with cluster.load():
+            self.wait_uploaded(self.put())
+            proxies[leader].fault = hold
+            cluster.until("a held piece", held.is_set)
+            self.wait_uploaded(self.put())
+            release.set()  # the late piece overlaps the follower's
+            self.wait_uploaded(self.put())
+        for member in cluster.members:
+            cluster.until("no lag", lambda m=member: metric(m, LAG) == 0)
+        self.assertGreater(len({field(name, "member") for name in self.names("log")}), 1)
+        found = self.verify()
+        self.assertEqual(found["hash"], hash_of(leader, found["revision"]))
+        self.assertEqual(found["revision"] + 1, self.put())
+
+    def test_the_only_member_with_the_flag_may_be_a_follower(self):
+        *others, last = self.cluster.members
+        for member in others:
+            member.start()
+        revision = self.put()
+        self.start(last)
+        self.wait_uploaded(revision)
+        self.assertEqual(self.verify()["revision"], revision)
+
+    def test_a_snapshot_bridges_what_an_outage_lost(self):
+        proxy = self.enterContext(FaultyProxy(self.s3))
+        for member in self.cluster.members:
+            self.start(member, via=proxy)
+        self.wait_uploaded(before := self.put())
+        proxy.fault = lambda request: request.drop()
+        self.put()
+        for member in self.cluster.members:
+            member.stop()
+            shutil.rmtree(member.data_dir / "backups")
+        proxy.fault = None
+        for member in self.cluster.members:
+            self.start(member, via=proxy)
+        big = base64.b64encode(os.urandom(700_000)).decode()
+        self.wait_uploaded(revision := [self.put(big) for _ in range(20)][-1])
+        self.cluster.until("no lag", lambda: metric(self.member, LAG) == 0)
+        self.assertEqual(self.verify()["hash"], hash_of(self.member, revision))
+        self.assertEqual(self.verify("--to-revision", before)["revision"], before)
+
+
+if not SOAK:
+    del SlowAlone, SlowCluster
+
+if __name__ == "__main__":
+    unittest.main()
