@@ -77,9 +77,29 @@ static inline bool is_equal(struct slice a, struct slice b)
     return memcmp(a.data, b.data, RECORD_KEY_BYTES) == 0;
 }
 
+/* A single lookup has no other work to do while memory loads, so it does not prefetch. */
+static void search_page(struct lookup *l, size_t page_bytes, struct slice key)
+{
+    size_t low = l->low;
+    for (size_t high = l->high; high - low > 1;) {
+        struct lmdb_node_head head;
+        size_t middle = (low + high) / 2;
+        if (is_above(key_of(l->page, page_bytes, middle, &head), key)) {
+            high = middle;
+        } else {
+            low = middle;
+        }
+    }
+    l->low = low;
+}
+
 static void search_pages(struct lookup *lookups, size_t page_bytes, const struct slice *keys,
                          size_t n)
 {
+    if (n == 1) {
+        search_page(lookups, page_bytes, keys[0]);
+        return;
+    }
     for (bool more = true; more;) {
         more = false;
         for (size_t i = 0; i < n; i++) {
