@@ -1,6 +1,7 @@
 """The measurements. A part starts fresh servers and yields the figures of its rows."""
 import dataclasses
 import functools
+import os
 import signal
 import time
 from collections.abc import Callable, Generator
@@ -23,6 +24,7 @@ class Sizes:
     many_gets: int = 2_000_000
     seconds: int = 2
     paced_seconds: int = 3
+    rest_seconds: int = 10  # so that p99.9 is not one stall of the host
 
 
 def many(server: Server, sizes: Sizes, path: str, shape: str, more: str = "") -> dict[str, float]:
@@ -150,6 +152,16 @@ def during(server: Server, puts: str, name: str, work: Callable[[], object],
     yield f"{name}-time", seconds
     yield f"{name}-puts", found["units"]
     yield from ((f"{name}-{figure}", found[f"{figure}_us"]) for figure in ("p99", "p999", "max"))
+
+
+def rest(subject: Subject, sizes: Sizes) -> Results:
+    """Neither the server nor the disk has work left over from a load."""
+    with subject.running() as server:
+        server.run("put --requests 200")
+        os.sync()
+        time.sleep(SETTLE_S)
+        found = server.run(f"steady --connections 1 --rate 1000 --seconds {sizes.rest_seconds}")
+        yield from ((f"rest-{figure}", found[f"{figure}_us"]) for figure in ("p50", "p99", "p999"))
 
 
 def maintenance(subject: Subject, sizes: Sizes) -> Results:

@@ -63,9 +63,14 @@ ROWS: dict[Part, dict[str, tuple[str, str]]] = {
         "scattered-range-10000": ("scattered store: page of 10,000 keys, p50", "us"),
         "scattered-restart": ("scattered store: restart after kill -9", "s"),
     },
+    parts.rest: {
+        "rest-p50": ("1,000 puts/s: p50 at rest", "us"),
+        "rest-p99": ("1,000 puts/s: p99 at rest", "us"),
+        "rest-p999": ("1,000 puts/s: p99.9 at rest", "us"),
+    },
     parts.maintenance: {
-        "paced-p99": ("1,000 puts/s: p99, quiet", "us"),
-        "paced-p999": ("1,000 puts/s: p99.9, quiet", "us"),
+        "paced-p99": ("1,000 puts/s: p99 just after a bulk load", "us"),
+        "paced-p999": ("1,000 puts/s: p99.9 just after a bulk load", "us"),
         "compaction-p99": ("1,000 puts/s: p99 during a compaction", "us"),
         "compaction-p999": ("1,000 puts/s: p99.9 during a compaction", "us"),
         "compaction-max": ("1,000 puts/s: worst during a compaction", "us"),
