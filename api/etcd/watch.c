@@ -20,6 +20,7 @@
 enum { WATCH_ID = 2, WATCH_CREATED = 3, WATCH_CANCELED = 4, WATCH_COMPACT_REVISION = 5, WATCH_REASON = 6, WATCH_FRAGMENT = 7 };
 
 #define HELD_BYTES_MAX (4u << 20) /* requests of a stream that wait until its token is known here; over: ResourceExhausted */
+#define CLOGGED_QUEUE_BYTES (128u << 10) /* in place of WATCH_QUEUE_BYTES, while the client takes nothing */
 #define REFUSAL_TEXT_BYTES 128u
 
 #define FRAGMENT_EXTRA (512u << 10) /* a response may be this much larger than a request before it is split */
@@ -315,11 +316,12 @@ static bool on_deliver(void *arg, struct watcher *watcher, const struct watch_de
             return false;
         }
     }
-    if (grpc_call_queued_bytes(s->call) >= WATCH_QUEUE_BYTES) {
+    size_t queued = grpc_call_queued_bytes(s->call);
+    if (queued >= WATCH_QUEUE_BYTES || (queued >= CLOGGED_QUEUE_BYTES && grpc_call_is_clogged(s->call))) {
         w->blocked = true;
         w->blocked_next = s->blocked;
         s->blocked = w;
-        grpc_call_on_drain(s->call, WATCH_RESUME_BYTES, on_drained);
+        grpc_call_on_drain(s->call, queued >= WATCH_QUEUE_BYTES ? WATCH_RESUME_BYTES : CLOGGED_QUEUE_BYTES / 2, on_drained);
         return false;
     }
     send_timed(w, d);

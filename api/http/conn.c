@@ -350,6 +350,26 @@ static void linger(struct conn *c)
     conn_timer_in(c, c->patient && !c->hub->draining ? CONN_STALL_MS : CONN_LINGER_MS);
 }
 
+/* Only for gRPC. The streams between members, and the watches of Kubernetes, end when they are
+ * blocked for long, so they need the kernel's whole buffer. */
+static void note_write(struct conn *c, size_t bytes)
+{
+    if (c->state != CONN_H2 || c->hub->cfg->h2 == NULL) {
+        return;
+    }
+    bool trickled = c->n_small_writes == CONN_TRICKLE_WRITES;
+    c->n_small_writes = bytes > CONN_TRICKLE_BYTES ? 0 : (uint8_t)(c->n_small_writes + !trickled);
+    bool trickles = c->n_small_writes == CONN_TRICKLE_WRITES;
+    if (trickles != trickled && c->io->limit_unsent != NULL) {
+        c->io->limit_unsent(c, trickles ? CONN_TRICKLE_BYTES : 0);
+    }
+}
+
+bool h2_is_clogged(const struct h2_stream *s)
+{
+    return s->conn != NULL && s->conn->writing && s->conn->n_small_writes == CONN_TRICKLE_WRITES;
+}
+
 /* Returns true when the connection has more to write in the next turn. */
 static bool flush_conn(struct conn *c)
 {
@@ -364,6 +384,7 @@ static bool flush_conn(struct conn *c)
     bytes_reset(out);
     bool more = gather(c, out);
     if (out->len > 0) {
+        note_write(c, out->len);
         ssize_t n = c->io->try_write(c, out->data, out->len);
         if (n < 0) {
             conn_kill(c);

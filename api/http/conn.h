@@ -40,6 +40,7 @@ struct conn_io {
     void (*shut)(struct conn *c);  /* no more bytes from us */
     void (*close)(struct conn *c); /* the last call; frees the memory that conn is embedded in */
     void (*remote)(struct conn *c, char *out, size_t room); /* "host:port" as far as there is one; may be NULL */
+    void (*limit_unsent)(struct conn *c, uint32_t bytes);   /* that the kernel holds; 0: its default. May be NULL */
 };
 
 struct conn {
@@ -58,6 +59,7 @@ struct conn {
     bool wary;     /* it asks and gives up, again and again: CONN_WARY_BYTES */
     const char *common_name; /* of the client's verified certificate; "" without one. The io's */
     struct tls_session *tls; /* the io's, once the handshake is complete; may be NULL */
+    uint8_t n_small_writes; /* in a row, up to CONN_TRICKLE_WRITES */
     uint8_t n_sniffed;
     uint8_t sniffed[24];
     struct bytes rest;       /* owned; what one write(2) did not take */

@@ -17,6 +17,11 @@
     1024u /* in a turn, of a connection that asks and gives up, again and again */
 #define CONN_WRITE_BYTES                                                                           \
     (256u * 1024u) /* gathered for one write(2) of a connection and turn; the rest waits a turn */
+/* After so many writes in a row of at most so many bytes to a gRPC client, the kernel takes no more
+ * than that beyond what it has sent. Otherwise a client that does not read costs a system call for
+ * each small message, until megabytes of buffer are full. */
+#define CONN_TRICKLE_WRITES 64u
+#define CONN_TRICKLE_BYTES (16u * 1024u)
 #define CONN_PUSH_FRAMES 16u /* so many answers to one read do not wait for the end of the turn */
 #define CONN_SETUP_MS 10000u  /* from accept to a protocol and its first request head: closed */
 #define CONN_HEAD_MS 10000u   /* from the first byte of a later request head to its last: closed */

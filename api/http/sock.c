@@ -188,8 +188,18 @@ static void sock_remote(struct conn *c, char *out, size_t room)
     format_remote(sock_of(c), out, room);
 }
 
+static void sock_limit_unsent(struct conn *c, uint32_t bytes)
+{
+    struct sock *s = sock_of(c);
+    int fd;
+    if (!s->is_unix && uv_fileno(&s->u.handle, &fd) == 0) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes)); /* only saves work */
+    }
+}
+
 static const struct conn_io plain_io = {
     .remote = sock_remote,
+    .limit_unsent = sock_limit_unsent,
     .try_write = sock_try_write,
     .write_rest = sock_write_rest,
     .read_on = sock_read_on,
@@ -444,6 +454,7 @@ static void seal_close(struct conn *c)
 
 static const struct conn_io seal_io = {
     .remote = sock_remote,
+    .limit_unsent = sock_limit_unsent,
     .try_write = seal_try_write,
     .write_rest = seal_write_rest,
     .read_on = sock_read_on,

@@ -721,6 +721,24 @@ class StalledReaders(BadInput):
         self.assertLess(self.memory() - before, 300 << 20)
         # It reads at last: every event is there, in order.
         c.send(frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)) + frame(WINDOW_UPDATE, 0, s, struct.pack(">I", 1 << 30)))
+        self.assertEqual(self.watched_revisions(c, s, 100), list(range(3, 103)))
+
+    def test_a_watcher_that_does_not_read_fills_no_socket_buffer(self):
+        """As long as the kernel takes them, each event costs a write for each such watcher."""
+        c, writer = self.connect(), self.connect()
+        c.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        s = c.open(WATCH)
+        c.data(s, message(field(1, field(1, "w"))), end=False)
+        self.assertTrue(c.until(lambda: messages(c.response(s).data)))
+        for _ in range(500):
+            writer.call(KV + "Put", message(field(1, "w") + field(2, bytes(1500))))
+        ends = [":%04X" % port for port in (self.server.port, c.socket.getsockname()[1])]
+        with open("/proc/net/tcp") as table:
+            queues, = [row[4] for row in map(str.split, table) if [row[1][-5:], row[2][-5:]] == ends]
+        self.assertLess(int(queues.split(":")[0], 16), 200_000)
+        self.assertEqual(self.watched_revisions(c, s, 500), list(range(3, 503)))
+
+    def watched_revisions(self, c, s, n):
         revisions = []
         at = [0]
 
@@ -733,10 +751,10 @@ class StalledReaders(BadInput):
                 for event in fields(data[at[0] + 5:at[0] + 5 + size]).get(11, []):
                     revisions.append(fields(fields(event)[2][0])[3][0])
                 at[0] += 5 + size
-            return len(revisions) >= 100
+            return len(revisions) >= n
 
         self.assertTrue(c.until(collect))
-        self.assertEqual(revisions, list(range(3, 103)))
+        return revisions
 
 
 if __name__ == "__main__":
