@@ -302,6 +302,39 @@ static enum err confirm(struct backup *b, struct err_ctx *ec)
                          err_text(e));
 }
 
+struct opening {
+    struct backup *b;
+    struct engine_snapshot **out;
+    struct snapshot_info *info;
+    struct err_ctx *ec;
+    enum err result;
+};
+
+static void *run_opening(void *arg)
+{
+    struct opening *o = arg;
+    o->result = engine_snapshot_open(member_engine(o->b->member), o->out, o->info, o->ec);
+    return NULL;
+}
+
+/* Opening walks the whole store, on all members at once. The archive must not stand still so long. */
+static enum err open_store(struct backup *b, struct engine_snapshot **out,
+                           struct snapshot_info *info, struct err_ctx *ec)
+{
+    struct opening opening = {b, out, info, ec, OK};
+    pthread_t thread;
+    ASSERT(pthread_create(&thread, NULL, run_opening, &opening) == 0);
+    for (;;) {
+        struct timespec until;
+        clock_gettime(CLOCK_REALTIME, &until);
+        until.tv_sec += BACKUP_TICK_MS / 1000;
+        if (pthread_timedjoin_np(thread, NULL, &until) == 0) {
+            return opening.result;
+        }
+        archive_if_open(b);
+    }
+}
+
 /* Compresses the store without writing it. */
 static enum err measure_store(struct backup *b, uint64_t *bytes, struct err_ctx *ec)
 {
@@ -309,7 +342,7 @@ static enum err measure_store(struct backup *b, uint64_t *bytes, struct err_ctx 
     struct snapshot_info info;
     uint8_t *piece = xalloc(PIECE_BYTES);
     *bytes = 0;
-    enum err e = engine_snapshot_open(member_engine(b->member), &snapshot, &info, ec);
+    enum err e = open_store(b, &snapshot, &info, ec);
     for (size_t n = 1; e == OK && n > 0;) {
         e = keep_pace(b) ? engine_snapshot_read(snapshot, piece, PIECE_BYTES, &n, ec) : ERR_STOPPED;
         *bytes += e == OK ? archive_frame_bytes(slice_of(piece, n)) : 0;
@@ -371,7 +404,7 @@ static enum err copy_store(struct backup *b, FILE *file, struct backup_label lab
     uint8_t *piece = xalloc(PIECE_BYTES);
     EVP_MD_CTX *sum = EVP_MD_CTX_new();
     ASSERT(sum != NULL && EVP_DigestInit_ex(sum, EVP_sha256(), NULL) == 1);
-    enum err e = engine_snapshot_open(member_engine(b->member), &snapshot, &info, ec);
+    enum err e = open_store(b, &snapshot, &info, ec);
     label.index = info.index;
     label.revision = engine_revision(member_engine(b->member));
     b->saving.index = label.index;
