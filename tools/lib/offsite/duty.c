@@ -61,7 +61,7 @@ uint64_t duty_lag_ms(struct duty_lag *lag, uint64_t applied, uint64_t safe, uint
     memmove(lag->marks, lag->marks + n_safe, lag->n * sizeof(*lag->marks));
     if (applied > (lag->n > 0 ? lag->marks[lag->n - 1].index : safe)) {
         if (lag->n < DUTY_LAG_MARKS) {
-            lag->marks[lag->n++].since_ms = lag->noted_ms != 0 ? lag->noted_ms : now_ms;
+            lag->marks[lag->n++].since_ms = lag->noted_ms != 0 ? lag->noted_ms : now_ms - 1;
         }
         lag->marks[lag->n - 1].index = applied;
     }

@@ -149,6 +149,7 @@ void uploader_start(struct uploader *u, struct member *member)
 {
     if (u != NULL && u->member == NULL) {
         u->member = member;
+        (void)uploader_tick(u); /* a gauge of 0 would say that the bucket has everything */
         ASSERT(pthread_create(&u->pieces.thread, NULL, upload_pieces, u) == 0);
         ASSERT(pthread_create(&u->snapshots.thread, NULL, upload_snapshots, u) == 0);
         (void)pthread_setname_np(u->pieces.thread, "upload-log");

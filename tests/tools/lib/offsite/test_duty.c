@@ -131,6 +131,7 @@ static void snapshots_are_uploaded_when_due_or_needed(void **state)
 static void the_lag_is_never_understated_and_ends(void **state)
 {
     (void)state;
+    assert_true(duty_lag_ms(&(struct duty_lag){0}, 5, 0, 1000) > 0);
     for (uint64_t seed = first_seed(); seed - first_seed() < SEEDS; seed++) {
         uint64_t random = seed;
         uint64_t applied_ms[1000];
