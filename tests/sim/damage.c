@@ -48,7 +48,8 @@ bool damage_allowed(struct node *victim)
             voters++;
             bool apart = n == NULL || n->history != victim->history;
             unfit += apart || n == victim || !damage_is_whole(n) ? 1u : 0u;
-            complete = complete && (apart || n->shadow.base + n->shadow.n >= model->n);
+            bool lacks = !apart && n != victim && n->shadow.base + n->shadow.n < model->n;
+            complete = complete && !lacks;
         }
     }
     /* Just after a removal, one of two may lack what the three have committed: a known limit. */
