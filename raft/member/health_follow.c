@@ -145,6 +145,9 @@ static void create_gauges(struct member *m)
             metrics_gauge(m->cfg.metrics, "pintle_member_unfit",
                           "1 while this member is unfit to serve clients for this cause.", labels);
     }
+    gauge_set(metrics_gauge(m->cfg.metrics, "pintle_leader_priority",
+                            "This member's --leader-priority; 0 is a witness.", NULL),
+              m->cfg.preference + LEAD_PRIORITY_DEFAULT);
 }
 
 static void publish(struct member *m, enum unfit cause)

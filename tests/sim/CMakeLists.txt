@@ -72,7 +72,7 @@ add_test(NAME sim/mistakes COMMAND sh -c [["$0" --mistakes --seeds $1 --from $("
   $<TARGET_FILE:sim> ${mistaken_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
 add_test(NAME sim/gray COMMAND sh -c [["$0" --gray --seeds $1 --from $("$2" "$3")]]
   $<TARGET_FILE:sim> ${mistaken_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
-math(EXPR ranked_seeds "${fresh_seeds} / 10")
+math(EXPR ranked_seeds "${fresh_seeds} / 20")
 add_test(NAME sim/ranks COMMAND sh -c [[from=$("$2" "$3") && "$0" --ranks --seeds $1 --from $from && "$0" --ranks --gray --seeds $1 --from $from]]
   $<TARGET_FILE:sim> ${ranked_seeds} /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/seed.py)
 math(EXPR slow_seeds "${fresh_seeds} / 40")

@@ -21,6 +21,7 @@ NOT_OURS = re.compile("go_")
 ONLY_OURS = {
     "pintle_repair_active": "etcd does not heal itself",
     "pintle_history_info": "etcd does not name its histories",
+    "pintle_leader_priority": "etcd has no priorities",
     "pintle_member_unfit": "etcd does not judge a member's fitness",
     "pintle_log_dropped_lines_total": "etcd waits for its log",
     "pintle_digest_confirmed_revision": "etcd has no running digest",

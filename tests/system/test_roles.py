@@ -133,6 +133,7 @@ class Priority(Case):
         primary, standby, witness = cluster.members
         wait_for("the primary to lead", lambda: leads(primary))
         put(witness)
+        self.assertEqual([m.metric("pintle_leader_priority") for m in cluster.members], [2, 1, 0])
         refused = ctl(primary, "move-leader", "%x" % witness.id())
         self.assertIn("bad leader transferee", refused.stderr)
         handovers = standby.log().count("has a higher priority")
