@@ -149,7 +149,8 @@ pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
        pintle_kube_identity pintle_kube_request pintle_kube_jws pintle_kube_serve pintle_frame pintle_manager
        pintle_scheduler pintle_kube_client pintle_kube_proxy pintle_kube_dns pintle_kubelet
        pintle_kubelet_pod pintle_fetch pintle_raft_member pintle_kube_inspect pintle_kube_schema
-       pintle_srv pintle_wal pintle_etcd pintle_client pintle_proto pintle_migrate pintle_backup pintle_utl)
+       pintle_srv pintle_wal pintle_etcd pintle_client pintle_proto pintle_migrate pintle_backup pintle_utl
+       pintle_offsite pintle_s3 pintle_age)
 add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)

@@ -13,6 +13,7 @@
 #include "base/ip.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
+#include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/cluster/keeper.h"
 #include "tools/pintle-kube/cluster/keys.h"
@@ -66,6 +67,7 @@ struct guest {
     const struct plane_member *member;
     struct store_port *port;
     struct keeper keeper;
+    struct bucket_watch bucket;
     void (*stopped)(void *host);
     void *host;
 };
@@ -185,6 +187,13 @@ static enum err attach_keys(void *arg, struct bytes *out, struct err_ctx *ec)
     return e;
 }
 
+static bool on_bucket_tick(void *arg, uint64_t lag_ms)
+{
+    struct guest *guest = arg;
+    guest->keeper.bucket_lag_ms = lag_ms;
+    return guest->keeper.started && bucket_wants_backup(&guest->bucket, guest->program);
+}
+
 /* The API stays on the loopback address until a flag names another address. */
 static void choose_addresses(struct program *p, const struct plane_member *member)
 {
@@ -217,6 +226,8 @@ static void prepare_files(struct program *p, const struct plane_member *member)
 static void host(struct program *p)
 {
     program_end_with(option_number(p->flags, "end-with", 0, INT32_MAX));
+    bucket_check_flags(p);
+    bool uploads = option_text(p->flags, "backup-url") != NULL;
     const struct plane_member member = plane_member_of(p);
     bool only_authority = option_on(p->flags, "create-authority");
     int argc = 0;
@@ -241,7 +252,8 @@ static void host(struct program *p)
         .stop = on_stop,
         .destroy = on_destroy,
         .arg = &guest,
-        .attach = member.enrolled_name != NULL ? attach_keys : NULL,
+        .attach = member.enrolled_name != NULL || uploads ? attach_keys : NULL,
+        .bucket_tick = uploads ? on_bucket_tick : NULL,
         .stop_ms = option_duration_ms(p->flags, "shutdown-delay-duration") +
                    option_duration_ms(p->flags, "request-timeout") + PROGRAM_DRAIN_MS,
     };

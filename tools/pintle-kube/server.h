@@ -23,7 +23,7 @@ void server_read_flag_files(struct flag_set *set);
 /* All groups of `server`, which `up` takes too. */
 #define SERVER_OPTIONS                                                                             \
     &server_options, &record_options, &apiserver_options, &listener_options, &controller_options,  \
-        &election_options, &server_node_options
+        &election_options, &server_node_options, &bucket_upload_options
 
 /* This host's place in the store's cluster. */
 struct plane_member {

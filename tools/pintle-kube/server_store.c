@@ -147,6 +147,7 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
     struct arena *a = p->arena;
     const struct client_urls clients = client_urls_of(p, member);
     bool enrolled = member->enrolled_name != NULL;
+    const char *bucket = option_text(p->flags, "backup-url");
     const char *listen_url = binds_own_host(a, member)
                                  ? member->peer_url
                                  : str_printf(a, SCHEME "0.0.0.0:%s", member->port);
@@ -170,7 +171,9 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         /* Only servers have such certificates, and their packets may leave by another card. */
         {"peer-skip-client-san-verification", enrolled ? "true" : NULL},
         {"max-learners", enrolled ? str_printf(a, "%u", PLANE_SERVERS_MAX) : NULL},
-        {"snapshot-schedule", enrolled ? BACKUP_SCHEDULE : NULL},
+        {"snapshot-schedule", enrolled || bucket != NULL ? BACKUP_SCHEDULE : NULL},
+        {"snapshot-url", bucket},
+        {"snapshot-recipients", bucket != NULL ? option_text(p->flags, "backup-recipients") : NULL},
         {"snapshot-dir", enrolled ? plane_path(p, HOME_BACKUPS) : NULL},
         {"quota-backend-bytes", QUOTA_BYTES},
         {"io-loops", "1"},

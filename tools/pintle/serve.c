@@ -63,7 +63,11 @@ static void on_backup_tick(struct loop *l, struct loop_timer *t)
 {
     struct server *s = CONTAINER_OF(t, struct server, backup_tick);
     backup_tick(s->backup);
-    uploader_tick(s->uploader);
+    uint64_t lag_ms = uploader_tick(s->uploader);
+    if (s->guest != NULL && s->guest->bucket_tick != NULL &&
+        s->guest->bucket_tick(s->guest->arg, lag_ms)) {
+        backup_request(s->backup);
+    }
     loop_timer_set(l, t, loop_now_ms(l) + BACKUP_TICK_MS);
 }
 
@@ -206,6 +210,9 @@ static void create_uploader(struct server *s)
     };
     if (config.url[0] != '\0' && flag_get(flags, "snapshot-schedule")->text[0] == '\0') {
         server_die(s, ERR_INVALID, "--snapshot-url needs --snapshot-schedule, such as 6h");
+    }
+    if (config.url[0] != '\0' && s->guest != NULL && s->guest->bucket_tick == NULL) {
+        server_die(s, ERR_INVALID, "a cluster's backups hold its keys: name the bucket in --backup-url");
     }
     enum err e = uploader_create(&config, &s->uploader, &ec);
     if (e != OK) {

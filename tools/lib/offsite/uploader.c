@@ -157,13 +157,15 @@ void uploader_start(struct uploader *u, struct member *member)
     }
 }
 
-void uploader_tick(struct uploader *u)
+uint64_t uploader_tick(struct uploader *u)
 {
-    if (u != NULL) {
-        uint64_t lag_ms = duty_lag_ms(&u->lag, engine_applied_index(member_engine(u->member)),
-                                      uploader_known(u).progress.safe, clock_now_ms(clock_real()));
-        gauge_set(u->lag_seconds, (double)lag_ms / 1e3);
+    if (u == NULL) {
+        return 0;
     }
+    uint64_t lag_ms = duty_lag_ms(&u->lag, engine_applied_index(member_engine(u->member)),
+                                  uploader_known(u).progress.safe, clock_now_ms(clock_real()));
+    gauge_set(u->lag_seconds, (double)lag_ms / 1e3);
+    return lag_ms;
 }
 
 void uploader_stop(struct uploader *u)

@@ -34,8 +34,9 @@ MUST_CHECK enum err uploader_create(const struct uploader_config *config, struct
 struct spool *uploader_spool(const struct uploader *u);
 /* A second call does nothing. */
 void uploader_start(struct uploader *u, struct member *member);
-/* About once a second after uploader_start: update the gauge, also while a request hangs. */
-void uploader_tick(struct uploader *u);
+/* About once a second after uploader_start: update the gauge, also while a request hangs.
+ * Returns its value in milliseconds. */
+uint64_t uploader_tick(struct uploader *u);
 /* After backup_stop. */
 void uploader_stop(struct uploader *u);
 /* After member_close and backup_destroy. */

@@ -32,6 +32,7 @@ struct keeper {
     struct store_port *port;
 
     struct val *settings;      /* the record that this server runs by */
+    uint64_t bucket_lag_ms;    /* the age of the oldest write that the bucket lacks */
     bool started;              /* the clients work */
     struct kube_client api;    /* to this server */
     struct kube_client others; /* to any server, as the administrator; from its first use */

@@ -8,6 +8,7 @@
 #include "tools/cli/flags.h"
 #include "tools/lib/migrate/files.h"
 #include "tools/lib/migrate/layout.h"
+#include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/cluster/keys.h"
@@ -19,8 +20,9 @@
 #define CLEANUP_MS 180000u
 
 static const char *const own_files[] = {
-    HOME_RESTORING, "authority", "pki",     "admin.kubeconfig", "node", HOME_FLAGS,
-    HOME_RECORD,    HOME_HOST,   "up.lock", HOME_SERVED,        NULL};
+    HOME_RESTORING,  "authority",     "pki",     "admin.kubeconfig", "node",
+    HOME_FLAGS,      HOME_RECORD,     HOME_HOST, "up.lock",          HOME_SERVED,
+    BUCKET_KEYS_SUM, BUCKET_DOWNLOAD, NULL};
 
 /* Returns NULL once the host is gone. `proof` shows that the name is still the caller's. */
 static const char *remove_host(struct program *p, const char *name, const struct val *proof)

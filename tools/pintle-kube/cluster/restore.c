@@ -1,4 +1,4 @@
-/* restore.c - the command `restore`: this host becomes the only server, from a file or its own store.
+/* restore.c - the command `restore`: this host becomes the only server, from a backup or its store.
  *
  * The record gets a later epoch. Other servers that see it set their data aside and join again
  * (history.h), and nodes restart. The revision jumps, so that all watches list again.
@@ -8,9 +8,11 @@
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
+#include "base/timestamp.h"
 #include "controllers/kubelet/host/files.h"
 #include "tools/lib/backup/attachment.h"
 #include "tools/lib/migrate/layout.h"
+#include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/cluster/keys.h"
@@ -31,12 +33,14 @@ static const struct flag flags[] = {
     {0},
 };
 
-/* Flags that describe one host, or name a file that went into authority/. */
-static const char *const local_flags[] = {"name", "advertise-address", "bind-address",
-                                          "encryption-provider-config", NULL};
+/* Flags that describe one host, or name a file that went into authority/. A copy of the cluster
+ * must not write into the original's bucket either. */
+static const char *const local_flags[] = {
+    "name", "advertise-address", "bind-address", "encryption-provider-config", BUCKET_FLAGS, NULL};
 
 struct source {
-    const char *file; /* NULL: this host's store */
+    const char *file;                      /* or URL; NULL: this host's store */
+    const struct offsite_result *download; /* of a URL, else NULL */
     struct val *record;
     const struct val *keys, *flags; /* NULL: this host's */
     struct slice authority;
@@ -46,10 +50,12 @@ static struct source read_source(struct program *p)
 {
     struct arena *a = p->arena;
     struct source source = {.file = options_argument(p->flags), .record = home_record(a, p)};
+    source.download = bucket_download(p);
+    const char *path = source.download != NULL ? source.download->snapshot.text : source.file;
     source.authority = host_read_bytes(a, home_path(a, p, "authority/ca.crt"));
     struct bytes text = {0};
     struct err_ctx ec = {{0}};
-    enum err e = source.file != NULL ? attachment_read(source.file, &text, &ec) : ERR_NOT_FOUND;
+    enum err e = path != NULL ? attachment_read(path, &text, &ec) : ERR_NOT_FOUND;
     options_require(e == ERR_NOT_FOUND ? OK : e, &ec);
     const struct val *attached = kube_json_parse(a, slice_str(str_take_bytes(a, &text)), NULL);
     struct val *record = record_parse(a, kube_json_encode(a, val_at(attached, "record"), NULL));
@@ -71,7 +77,11 @@ static struct source read_source(struct program *p)
             "this host belongs to another cluster than %s; `pintle-kube reset` takes it out",
             source.file);
     }
-    return (struct source){source.file, record, val_at(attached, "keys"), val_at(attached, "flags"),
+    return (struct source){source.file,
+                           source.download,
+                           record,
+                           val_at(attached, "keys"),
+                           val_at(attached, "flags"),
                            keys_authority(a, val_at(attached, "keys"))};
 }
 
@@ -103,9 +113,21 @@ static void check_others_are_down(struct program *p, const struct source *source
     kube_client_deinit(&client);
 }
 
-static bool restore_file(struct program *p, const char *file, uint64_t bump)
+static const char *describe(struct arena *a, const struct source *source)
+{
+    if (source->download == NULL) {
+        return source->file;
+    }
+    char when[TIMESTAMP_BYTES];
+    (void)timestamp_format((int64_t)source->download->time_ms * 1000, TIMESTAMP_SECONDS, when);
+    return str_printf(a, "revision %" PRId64 " of %s from the bucket", source->download->revision,
+                      when);
+}
+
+static bool restore_file(struct program *p, const struct source *source, uint64_t bump)
 {
     struct arena *a = p->arena;
+    const char *file = source->download != NULL ? source->download->store.text : source->file;
     const char *const words[] = {
         file[0] == '-' ? str_printf(a, "./%s", file) : file,
         str_printf(a, "--data-dir=%s", home_path(a, p, "store")),
@@ -115,6 +137,7 @@ static bool restore_file(struct program *p, const char *file, uint64_t bump)
                    clock_wall_ns(clock_real()), getpid()),
         str_printf(a, "--bump-revision=%" PRIu64, bump),
         "--mark-compacted",
+        source->download != NULL ? "--skip-hash-check=true" : "--skip-hash-check=false",
     };
     struct utl *utl = xarena_calloc(a, 1, sizeof(*utl));
     struct err_ctx ec = {{0}};
@@ -127,7 +150,7 @@ static bool restore_file(struct program *p, const char *file, uint64_t bump)
     bool restored = restore_run(utl) == 0;
     log_destroy(&utl->log);
     if (restored) {
-        printf("Restored %s.%s\n", file,
+        printf("Restored %s.%s\n", describe(a, source),
                aside != NULL ? str_printf(a, " The former store is in %s.", aside) : "");
     } else if (aside != NULL) {
         options_require(files_move(aside, home_path(a, p, "store/" LAYOUT_MEMBER), &ec), &ec);
@@ -164,11 +187,11 @@ static void end_restore(struct program *p)
                     &ec);
 }
 
-static void restore_store(struct program *p, const char *file, uint64_t bump)
+static void restore_store(struct program *p, const struct source *source, uint64_t bump)
 {
     bool repeats = home_has(p->arena, p, HOME_RESTORING);
     options_check(home_write(p->arena, p, HOME_RESTORING, slice_str("")));
-    if (file != NULL ? restore_file(p, file, bump) : restore_survivor(p, bump)) {
+    if (source->file != NULL ? restore_file(p, source, bump) : restore_survivor(p, bump)) {
         return;
     }
     if (!repeats) {
@@ -193,6 +216,10 @@ static void take_flags(struct program *p, const struct val *attached)
         }
     }
     val_put(a, saved, "node-flag", node_flags->len > 0 ? node_flags : NULL);
+    if (val_str(saved, "backup-url")[0] != '\0') {
+        printf("This host uploads no backups until `pintle-kube up` is given --backup-url and "
+               "--backup-recipients.\n");
+    }
     STRINGS_EACH (name, local_flags) {
         val_remove(saved, *name);
     }
@@ -248,7 +275,7 @@ static void run_restore(struct program *p)
     (void)plane_lock(p);
     int64_t parent = known_epoch(p, source.record);
     int64_t epoch = parent < pki_now_s() ? pki_now_s() : parent + 1; /* whatever the clock says */
-    restore_store(p, source.file, bump_for(&source, epoch));
+    restore_store(p, &source, bump_for(&source, epoch));
     options_check(source.keys != NULL ? keys_unpack(a, p, source.keys) : NULL);
     take_flags(p, source.flags);
     (void)unlink(
@@ -269,12 +296,13 @@ static void run_restore(struct program *p)
 }
 
 static const struct option_group own_options = {.flags = flags};
-static const struct option_group *const groups[] = {&own_options, &home_options, NULL};
+static const struct option_group *const groups[] = {&own_options, &bucket_download_options,
+                                                    &home_options, NULL};
 
 const struct kube_command restore_command = {
     .name = "restore",
     .summary = "Bring the cluster back from a backup or, without one, from this surviving server.",
-    .argument = "[FILE]",
+    .argument = "[FILE|URL]",
     .options = groups,
     .run = run_restore,
     .brief = true,

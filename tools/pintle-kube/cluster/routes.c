@@ -100,6 +100,9 @@ static struct kube_status *describe(struct keeper_pass *s, struct val *answer)
     int64_t last_s = last_backup_s(a, p, k->member->enrolled_name != NULL);
     val_set_int(a, answer, "lastBackup", last_s);
     val_set_int(a, answer, "secondBackupDue", second_due_s(a, p, last_s));
+    if (option_text(p->flags, "backup-url") != NULL) {
+        val_set_int(a, answer, "bucketLagSeconds", (int64_t)(k->bucket_lag_ms / 1000));
+    }
     if (plane_has_default_backups(p, k->member)) {
         val_set_int(a, answer, "backupsSince", changed_at_s(home_path(a, p, HOME_HOST)));
     }

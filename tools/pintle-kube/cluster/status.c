@@ -13,6 +13,7 @@
 
 #define BACKUP_AGE_MAX_S (25 * INT64_C(3600)) /* two scheduled ones are missing */
 #define BACKUP_GRACE_S 3600                   /* for a backup that is under way */
+#define BUCKET_LAG_MAX_S 60
 #define BACKUP_FIX "look for \"scheduled backup\" in its log, which gives the cause"
 #define EXPIRY_NOTICE_S (30 * PKI_DAY_S)
 #define NODES_PATH "/api/v1/nodes"
@@ -90,6 +91,10 @@ static void check_server(struct report *r, const struct val *server, const struc
     if (due_s != 0 && due_s < pki_now_s() - BACKUP_GRACE_S) {
         add_fault(r, name, "the server has missed two scheduled backups", BACKUP_FIX);
     }
+    if (val_int(status, "bucketLagSeconds") > BUCKET_LAG_MAX_S) {
+        add_fault(r, name, "the bucket lacks writes that are more than a minute old",
+                  "look for \"bucket\" in its log; a first upload may just take that long");
+    }
     check_expiry(r, name, val_int(status, "certificateExpiry"), "its certificate",
                  "restart the server");
     check_expiry(
@@ -115,6 +120,7 @@ static void add_server(struct report *r, const struct val *server, const struct 
     val_carry(a, host, server, "url");
     val_carry(a, host, server, "version");
     set_time(r, host, "lastBackup", val_int(status, "lastBackup"));
+    val_carry(r->arena, host, status, "bucketLagSeconds");
     set_time(r, host, "certificateExpiry", val_int(status, "certificateExpiry"));
     set_time(r, host, "authorityExpiry", val_int(status, "authorityExpiry"));
     if (val_bool(server, "leaving")) {

@@ -9,6 +9,7 @@
 #include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
+#include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/cluster/ranges.h"
 #include "tools/pintle-kube/cluster/record.h"
@@ -82,6 +83,7 @@ static bool is_installed(struct arena *a, const char *program)
 static void check_host(struct program *p)
 {
     home_check_restore(p);
+    bucket_check_flags(p);
     if (plane_store_flag(p, "--wal-dir=") != NULL || plane_store_flag(p, "--data-dir=") != NULL) {
         options_fail("restores and joins need the whole store in %s: mount a disk there instead",
                      home_path(p->arena, p, "store"));
@@ -136,6 +138,9 @@ static void check_flags_fit_role(struct program *p, bool is_server)
             options_fail("--%s changes the whole cluster: give it on a server", *name);
         }
     }
+    options_check(!is_server && option_text(p->flags, "backup-url") != NULL
+                      ? "a worker has nothing to back up: give --backup-url on the servers"
+                      : NULL);
     options_check(!is_server && !option_on(p->flags, "node") ? "a worker has to run pods" : NULL);
 }
 

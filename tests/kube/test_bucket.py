@@ -1,0 +1,133 @@
+"""A cluster's backups in a bucket: `up --backup-url` and `restore URL`, with a real server."""
+import base64
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import time
+import unittest
+import unittest.mock
+
+from harness import isolate, wait_for
+from fixtures.bucket import SECRET, FaultyProxy, S3Server, age_keygen, error_reply
+from test_hosts import MAPS, SECRETS, Case
+
+ENCRYPTION = """apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources: [{resources: [secrets], providers: [{secretbox: {keys: [{name: %s, secret: %s}]}}]}]
+"""
+
+
+class Bucket(Case):
+
+    @classmethod
+    def setUpClass(cls):
+        cls.s3 = cls.enterClassContext(S3Server())
+        cls.enterClassContext(unittest.mock.patch.dict(os.environ, cls.s3.env(), clear=True))
+
+    def setUp(self):
+        super().setUp()
+        self.prefix = self._testMethodName
+        self.url = self.s3.url(self.prefix)
+        self.identity, self.recipient = age_keygen(self.plane.dir)
+
+    def await_upload(self, made):
+        """The name of a snapshot or a piece holds its last revision."""
+        revision = int(made["metadata"]["resourceVersion"])
+        wait_for(lambda: self.snapshots() and revision <= max(
+            int(re.search(r"-r(\d+)-", name)[1]) for name in self.s3.names(self.prefix)))
+
+    def snapshots(self):
+        return [name for name in self.s3.names(self.prefix) if ".db." in name]
+
+    def test_a_new_host_gets_the_cluster_from_the_bucket_alone(self):
+        proxy = self.enterContext(FaultyProxy(self.s3))
+        a = self.a.up(f"--backup-url={proxy.url(self.prefix)}",
+                      f"--backup-recipients={self.recipient}")
+        wait_for(self.snapshots)
+        secret = a.ok("POST", SECRETS, {"metadata": {"name": "s"}, "stringData": {"key": "value"}})
+        first = a.ok("POST", MAPS, {"metadata": {"name": "first"}})
+        self.await_upload(first)
+        moment = int(time.time()) + 1
+        wait_for(lambda: time.time() > moment)
+        self.await_upload(a.ok("POST", MAPS, {"metadata": {"name": "second"}}))
+        new = self.host("new", 1)
+        self.assertIn("still works", new.run("restore", self.url, f"--identity={self.identity}",
+                                             status=1))
+        self.assertEqual(os.listdir(new.dir), [])
+        proxy.fault = lambda request: error_reply(403, "AccessDenied")
+        a.ok("POST", MAPS, {"metadata": {"name": "lost"}})
+        a.process.wait_said("AccessDenied")
+        wait_for(lambda: a.status()["hosts"][0]["bucketLagSeconds"] > 0)
+        a.crash()
+        self.assertNotIn(SECRET, a.process.log())
+        shutil.rmtree(a.dir)
+        proxy.fault, names = None, self.s3.names(self.prefix)
+        for name in names:
+            self.assertTrue(self.s3.get(name).startswith(b"age-encryption.org/"), name)
+
+        stranger, _ = age_keygen(self.plane.dir, "stranger")
+        self.assertIn("--identity", new.run("restore", self.url, status=1))
+        self.assertIn("another key", new.run("restore", self.url, "--identity", stranger, status=1))
+        self.assertEqual(os.listdir(new.dir), [])
+        when = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
+        for flags, maps in (([], {"first", "second"}), (["--to-time", when], {"first"}),
+                            (["--to-revision", secret["metadata"]["resourceVersion"]], set())):
+            new.start("restore", self.url, "--identity", self.identity, "--name=new", *flags)
+            new.ready()
+            self.assertEqual(new.maps(), maps)
+            self.assertEqual(new.ok("GET", f"{SECRETS}/s")["data"], secret["data"])
+            self.assertNotIn("bucketLagSeconds", new.status()["hosts"][0])
+            self.assertNotIn("download", os.listdir(new.dir))
+            new.process.stop()
+        self.assertNotIn("backup", pathlib.Path(new.dir, "flags.yaml").read_text())
+        self.assertEqual(self.s3.names(self.prefix), names)
+
+    def test_nothing_goes_out_in_the_clear_unasked(self):
+        url = f"--backup-url={self.url}"
+        for command in "up", "server":
+            for flags, message in (([url], "--backup-unencrypted"),
+                                   ([url, "--backup-recipients="], "--backup-unencrypted"),
+                                   ([url, f"--backup-recipients={self.identity}"], "secret key"),
+                                   ([f"--store-flag=--snapshot-url={self.url}"], "--backup-url"),
+                                   (["--backup-url=/mnt", "--backup-unencrypted"], "s3://")):
+                self.assertIn(message, self.a.run(command, *self.a.flags, *flags, status=1))
+        config = pathlib.Path(self.plane.dir, "store.yaml")
+        config.write_text(f"snapshot-url: {self.url}\nsnapshot-schedule: 1s\n"
+                          f"data-dir: {self.plane.dir}/other\n")
+        self.assertIn("--backup-url", self.a.run(
+            "server", *self.a.flags, f"--store-flag=--config-file={config}", status=1))
+        self.assertEqual(self.s3.names(self.prefix), [])
+        self.assertIn("needs the URL", self.a.run("restore", "file", "--to-revision=5", status=1))
+
+    def test_a_plain_server_uploads_its_keys_again_when_they_change(self):
+        def save_key(name):
+            config.write_text(ENCRYPTION % (name, base64.b64encode(os.urandom(32)).decode()))
+
+        config = pathlib.Path(self.plane.dir, "encryption.yaml")
+        flags = [*self.a.flags, f"--backup-url={self.url}", "--backup-unencrypted",
+                 f"--encryption-provider-config={config}"]
+        save_key("old")
+        a = self.a.start("server", *flags)
+        wait_for(lambda: self.snapshots() and os.path.exists(f"{a.dir}/backup-keys.sum"))
+        a.process.stop()
+        save_key("new")
+        before = self.snapshots()
+        a.start("server", *flags)
+        wait_for(lambda: set(self.snapshots()) - set(before))
+        secret = a.ok("POST", SECRETS, {"metadata": {"name": "s"}, "stringData": {"key": "value"}})
+        self.await_upload(secret)
+        a.process.kill()
+        config.unlink()
+        new = self.host("new", 1)
+        new.run("restore", self.url)
+        new.start("server", *self.a.flags)
+        found = wait_for(lambda: new.ok("GET", f"{SECRETS}/s"), despite=(OSError, AssertionError))
+        self.assertEqual(found["data"], secret["data"])
+
+
+if __name__ == "__main__":
+    isolate()
+    subprocess.run(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"], check=True)
+    unittest.main()
