@@ -30,13 +30,12 @@ static bool is_printable(uint32_t code, locale_t *unicode)
     return *unicode == NULL || iswprint_l((wint_t)code, *unicode) != 0;
 }
 
-void quote_go(struct bytes *out, struct slice s)
+void quote_text(struct bytes *out, struct slice s)
 {
     static const char letters[256] = {
         ['\a'] = 'a', ['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r',
         ['\t'] = 't', ['\v'] = 'v', ['"'] = '"',  ['\\'] = '\\'};
     locale_t unicode = NULL;
-    bytes_add_str(out, "\"");
     for (size_t at = 0, len = 0; at<s.len; at += len> 0 ? len : 1) {
         uint32_t code = 0;
         len = utf8_first(slice_of(s.data + at, s.len - at), &code);
@@ -50,10 +49,16 @@ void quote_go(struct bytes *out, struct slice s)
             bytes_printf(out, code < 0x10000 ? "\\u%04x" : "\\U%08x", code);
         }
     }
-    bytes_add_str(out, "\"");
     if (unicode != NULL) {
         freelocale(unicode);
     }
+}
+
+void quote_go(struct bytes *out, struct slice s)
+{
+    bytes_add_str(out, "\"");
+    quote_text(out, s);
+    bytes_add_str(out, "\"");
 }
 
 void quote_json(struct bytes *out, struct slice s)

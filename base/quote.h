@@ -10,6 +10,8 @@
 #include "base/slice.h"
 
 void quote_go(struct bytes *out, struct slice s);
+/* As quote_go without the outer quotes: printable UTF-8 on one line, whatever `s` holds. */
+void quote_text(struct bytes *out, struct slice s);
 /* Bytes that are not UTF-8 become U+FFFD. */
 void quote_json(struct bytes *out, struct slice s);
 

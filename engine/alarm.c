@@ -2,6 +2,7 @@
 #include "engine/alarm.h"
 
 #include "base/wire.h"
+#include "engine/own_alarm.h"
 
 #define RESPONSE_ALARMS 2u
 #define MEMBER_ID 1u
@@ -87,11 +88,34 @@ static void add_to(struct bytes *body, struct alarm a)
     }
 }
 
+/* Before a request for this member's NOSPACE alarm is applied. An alarm that stands already does
+ * not become the member's own. */
+static void note_owner(struct engine *e, const Etcdserverpb__AlarmRequest *r, struct alarm a)
+{
+    bool stands;
+    (void)place_of(e, a, &stands);
+    bool was_own = atomic_load(&e->has_own_alarm);
+    bool is_own = r->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE &&
+                  r->base.n_unknown_fields == 1 && r->base.unknown_fields[0].tag == ALARM_FIELD_OWN &&
+                  (stands ? was_own : e->n_alarms < ENGINE_ALARMS_MAX);
+    if (is_own) {
+        rows_add(&e->entry_rows, BUCKET_PINTLE, slice_str(ROW_OWN_ALARM), slice_str("1"));
+    } else if (was_own) {
+        rows_add_delete(&e->entry_rows, BUCKET_PINTLE, slice_str(ROW_OWN_ALARM));
+    }
+    atomic_store(&e->has_own_alarm, is_own);
+}
+
 enum err alarm_apply(struct engine *e, const Etcdserverpb__AlarmRequest *r, struct bytes *body)
 {
     struct alarm a = {r->memberid, (int)r->alarm};
     struct bytes row = {0};
     enum err err = OK;
+    bool changes = r->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE ||
+                   r->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
+    if (changes && a.member_id == e->member_id && a.type == ALARM_NOSPACE) {
+        note_owner(e, r, a);
+    }
     switch ((int)r->action) {
     case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET:
         for (size_t i = 0; i < e->n_alarms; i++) {
@@ -154,4 +178,15 @@ bool engine_alarm_active(const struct engine *e, int type)
 {
     ASSERT(type >= 0 && type < ALARM_TYPES_MAX);
     return (atomic_load_explicit(&e->alarm_types, memory_order_acquire) >> type & 1u) != 0;
+}
+
+bool engine_has_own_alarm(const struct engine *e)
+{
+    bool stands = false; /* an older release may have cleared the alarm and left the row */
+    if (atomic_load(&e->has_own_alarm)) {
+        lock_read(e);
+        (void)place_of(e, (struct alarm){e->member_id, ALARM_NOSPACE}, &stands);
+        unlock(e);
+    }
+    return stands;
 }

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "engine/engine_internal.h"
+#include "engine/usage.h"
 
 #define ROW_STORAGE_VERSION "storageVersion"
 
@@ -129,7 +130,7 @@ static enum err read_all(const struct bolt_source *src, struct reading *r, struc
     return e == ERR_END ? OK : e;
 }
 
-enum err bolt_store_status(const struct bolt_source *src, struct bolt_store_status *out, struct err_ctx *ec)
+enum err bolt_store_usage(const struct bolt_source *src, struct usage *usage, struct bolt_store_status *out, struct err_ctx *ec)
 {
     struct reading r;
     struct bolt_info info;
@@ -138,9 +139,15 @@ enum err bolt_store_status(const struct bolt_source *src, struct bolt_store_stat
         *out = (struct bolt_store_status){.hash = r.crc, .revision = r.last.main, .bytes = info.n_pages * info.page_bytes};
         out->n_keys = (uint64_t)index_live_keys(r.keys);
         memcpy(out->version, r.version, sizeof(out->version));
+        ASSERT(usage == NULL || !usage_step(usage, r.keys, SIZE_MAX));
     }
     index_destroy(&r.keys);
     return e;
+}
+
+enum err bolt_store_status(const struct bolt_source *src, struct bolt_store_status *out, struct err_ctx *ec)
+{
+    return bolt_store_usage(src, NULL, out, ec);
 }
 
 /* --- HashKV --------------------------------------------------------------------------------------- */

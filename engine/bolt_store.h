@@ -23,6 +23,9 @@ struct bolt_store_status {
 
 /* The file is sound (bolt_check) as far as the caller needs it to be. ERR_CORRUPT, with bucket and reason; else as bolt_next. */
 MUST_CHECK enum err bolt_store_status(const struct bolt_source *src, struct bolt_store_status *out, struct err_ctx *ec);
+/* The same, and all steps of `usage` (engine/usage.h). */
+struct usage;
+MUST_CHECK enum err bolt_store_usage(const struct bolt_source *src, struct usage *usage, struct bolt_store_status *out, struct err_ctx *ec);
 /* As engine_hash_kv of an engine over this store. ERR_FUTURE_REV, ERR_COMPACTED; else as above. */
 MUST_CHECK enum err bolt_store_hash_kv(const struct bolt_source *src, int64_t revision, struct hash_kv *out, struct err_ctx *ec);
 

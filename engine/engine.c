@@ -218,6 +218,7 @@ static void create_metrics(struct engine *e, struct metrics *m)
 static struct engine *create(const struct engine_config *cfg, struct home *home)
 {
     struct engine *e = xcalloc(1, sizeof(*e));
+    e->member_id = cfg->member_id;
     e->durable_index = UINT64_MAX;
     pthread_rwlockattr_t attr;
     int rc = pthread_rwlockattr_init(&attr);

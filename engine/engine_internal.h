@@ -150,6 +150,7 @@ struct engine_metrics {
 };
 
 struct engine {
+    uint64_t member_id;
     int64_t quota_bytes;
     uint32_t compaction_batch_limit;
     uint64_t compaction_pause_ms;
@@ -196,6 +197,7 @@ struct engine {
     _Atomic int64_t file_bytes;       /* of the backend, as of the last commit */
     _Atomic uint64_t now_ms;          /* latest time heard of */
     _Atomic unsigned alarm_types;     /* bit t: some alarm of type t is active */
+    _Atomic bool has_own_alarm;       /* engine/own_alarm.h */
     _Atomic int64_t compact_finished; /* physically, committed */
     _Atomic unsigned n_snapshots;     /* open */
     _Atomic uint64_t generation;      /* how often a snapshot took the place of everything; changed

@@ -11,6 +11,7 @@
 #include "engine/engine_internal.h"
 #include "engine/index_build.h"
 #include "engine/membership.h"
+#include "engine/own_alarm.h"
 
 #define THREADED_BYTES_MIN (INT64_C(8) << 20) /* a smaller store is indexed by the scan itself */
 #define SAMPLE_KEYS 64
@@ -164,6 +165,9 @@ static enum err restore_row(struct engine *e, enum bucket b, struct slice key, s
     }
     if (b == BUCKET_ALARM) {
         return alarm_restore(e, key);
+    }
+    if (b == BUCKET_PINTLE && slice_eq(key, slice_str(ROW_OWN_ALARM))) {
+        atomic_store(&e->has_own_alarm, true);
     }
     if (b == BUCKET_AUTH || b == BUCKET_AUTH_ROLES || b == BUCKET_AUTH_USERS) {
         return auth_restore_row(e->auth, b, key, value);

@@ -342,6 +342,7 @@ static void swap_shared(struct engine *e, struct engine *s)
     atomic_store(&e->pending_bytes, 0);
     atomic_store(&e->file_bytes, atomic_load(&s->file_bytes));
     atomic_store(&e->alarm_types, atomic_load(&s->alarm_types));
+    atomic_store(&e->has_own_alarm, false);
     atomic_store(&e->applied_term, atomic_load(&s->applied_term));
     atomic_store(&e->applied_index, atomic_load(&s->applied_index));
     pins_lose(&e->pins);

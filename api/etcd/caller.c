@@ -79,6 +79,15 @@ enum err caller_identify(struct grpc_call *c, struct auth_who *out)
     return identify_now(server_of(c), &ev, out);
 }
 
+struct slice caller_name(struct grpc_call *c, struct auth_who *who)
+{
+    if (is_anonymous(server_of(c), who)) {
+        return slice_str("");
+    }
+    const struct auth_evidence ev = evidence_of(c);
+    return slice_str(identify(server_of(c), &ev, who, NULL) == OK ? who->user : "");
+}
+
 enum err caller_identify_token(struct etcd_server *s, struct slice token, struct auth_who *out)
 {
     const struct auth_evidence ev = {.token = token};

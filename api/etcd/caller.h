@@ -24,7 +24,9 @@ bool caller_is_ahead(struct grpc_call *c);
 
 /* Nobody (revision 0) while authentication is off, or when the call brings nothing. ERR_AUTH_TOKEN, the log has the reason. */
 MUST_CHECK enum err caller_identify(struct grpc_call *c, struct auth_who *out);
-/* The same for a token that comes without a call, over the peer port. Any thread. */
+/* For statistics: the user's name, borrowed from `who`. Empty for nobody and for a bad token, which is not logged. */
+struct slice caller_name(struct grpc_call *c, struct auth_who *who);
+/* As caller_identify, for a token that comes without a call, over the peer port. Any thread. */
 MUST_CHECK enum err caller_identify_token(struct etcd_server *s, struct slice token, struct auth_who *out);
 
 /* Who a long call's token stood for. The call goes on as that user when the token has expired, until the user is deleted or gets a new password.

@@ -99,6 +99,8 @@ struct etcd_server {
     } corrupt; /* the first loop's */
     _Atomic bool digests_decide; /* etcd_server_leave_to_digests */
     _Atomic(enum etcd_access) access;
+    struct top_recorder *top;   /* owned; insight.h */
+    _Atomic unsigned n_surveys; /* Usage calls under way */
 };
 
 /* For a member that is not ready. false: the call has been refused. */

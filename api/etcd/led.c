@@ -84,6 +84,8 @@ static const struct {
     {"/etcdserverpb.Maintenance/Status", LEARNER_SERVES},
     {"/etcdserverpb.Maintenance/Snapshot", LEARNER_SERVES},
     {"/etcdserverpb.Maintenance/Defragment", LEARNER_SERVES},
+    {"/pintlepb.Insight/Usage", LEARNER_SERVES},
+    {"/pintlepb.Insight/Top", LEARNER_SERVES},
     {"/etcdserverpb.KV/Range", LEARNER_SERVES_SERIALIZABLE},
 };
 

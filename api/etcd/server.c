@@ -1,5 +1,6 @@
 /* server.c - the server, its loops and its table of methods. */
 #include "api/etcd/caller.h"
+#include "api/etcd/insight.h"
 #include "api/etcd/waiter.h"
 
 #include <stdlib.h>
@@ -19,7 +20,8 @@ static void on_loop_stopped(struct loop *loop, void *arg)
 
 static const struct grpc_method *const all_tables[] = {kv_methods,      watch_methods,       lease_methods,
                                                        cluster_methods, maintenance_methods, health_methods,
-                                                       lock_methods,    election_methods,    auth_methods};
+                                                       lock_methods,    election_methods,    auth_methods,
+                                                       insight_methods};
 
 static void collect_methods(struct etcd_server *s)
 {
@@ -65,6 +67,7 @@ struct etcd_server *etcd_server_create(const struct etcd_server_config *cfg, str
     store_port_init(&s->peer_loop.port);
     s->peer_loop.stop_hook = (struct loop_hook){.run = on_loop_stopped, .arg = &s->peer_loop};
     s->ports[n_loops] = &s->peer_loop.port.member_port;
+    s->top = top_recorder_create(n_loops);
     collect_methods(s);
     return s;
 }
@@ -112,6 +115,7 @@ void etcd_server_destroy(struct etcd_server **sp)
     }
     store_port_deinit(&s->peer_loop.port);
     bytes_deinit(&s->header_start);
+    top_recorder_destroy(&s->top);
     free(s->loops);
     free(s->ports);
     free(s->methods);

@@ -70,6 +70,7 @@ void etcd_server_destroy(struct etcd_server **s);                     /* loops h
 /* For grpc_server_config: the method tables, what every call passes first, and the handler of plain HTTP requests. */
 bool etcd_server_admit(void *server, struct grpc_call *c);
 void etcd_server_ended(void *server, struct grpc_call *c, const struct grpc_end *how); /* grpc_server_config.ended */
+const struct grpc_tap *etcd_server_tap(const struct etcd_server *s);
 const struct grpc_method *const *etcd_server_tables(struct etcd_server *s);
 struct http_handler etcd_server_http(struct etcd_server *s);
 /* What members ask each other beside raft's own traffic (peer_transport_config.other): runs on the peer loop. */

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "api/etcd/auth_method.h"
 #include "api/etcd/internal.h"
 #include "api/proto/raft_internal.pb-c.h"
 #include "engine/describe.h"
@@ -88,6 +89,9 @@ void etcd_server_ended(void *server, struct grpc_call *c, const struct grpc_end 
     struct etcd_server *s = server;
     static const char msg[] = "request stats";
     enum log_level level = how->took_ns > s->cfg.slow_unary_ns ? LOG_WARN : LOG_DEBUG;
+    if (level == LOG_WARN && strcmp(grpc_call_method(c)->path, auth_path_insight_top) == 0) {
+        level = LOG_DEBUG; /* it takes as long as its caller asked for */
+    }
     if (!log_take(s->cfg.log, level, msg)) {
         return;
     }

@@ -410,12 +410,15 @@ static void respond(struct grpc_call *c)
     }
 }
 
-static void count_sent(struct grpc_call *c, uint64_t len)
+static void count_sent(struct grpc_call *c, const struct slice *pieces, size_t n, uint64_t len)
 {
     if (!c->inner) {
         c->home->sent_bytes += len;
         c->sent_bytes += len;
         tally_one(&c->home->tallies[TALLY_SENT], c->row->sent);
+        if (call_is_tapped(c)) {
+            c->home->tap->sent(c, pieces, n, len);
+        }
     }
 }
 
@@ -469,7 +472,7 @@ void grpc_send(struct grpc_call *c, const struct slice *pieces, size_t n)
             p += pieces[i].len;
         }
     }
-    count_sent(c, len);
+    count_sent(c, pieces, n, len);
     account(c);
     respond(c);
 }
@@ -489,7 +492,7 @@ void grpc_send_source(struct grpc_call *c, uint64_t len, struct grpc_source *s)
     put_frame_head(p, (uint32_t)len);
     c->source = s;
     c->source_left = len;
-    count_sent(c, len);
+    count_sent(c, NULL, 0, len);
     account(c);
     respond(c);
     if (!c->in_process) {
@@ -681,6 +684,11 @@ void grpc_call_remote(const struct grpc_call *c, char out[GRPC_REMOTE_BYTES])
     }
 }
 
+struct slice grpc_call_host(const struct grpc_call *c)
+{
+    return slice_str(c->in_process ? "gateway" : h2_host(&c->stream));
+}
+
 uint64_t grpc_call_began_ns(const struct grpc_call *c)
 {
     return c->began_ns;
@@ -709,4 +717,9 @@ struct grpc_server *grpc_call_server(const struct grpc_call *c)
 void **grpc_call_state(struct grpc_call *c)
 {
     return &c->state;
+}
+
+void **grpc_call_tap_state(struct grpc_call *c)
+{
+    return &c->tap_state;
 }

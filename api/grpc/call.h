@@ -91,6 +91,7 @@ struct grpc_call {
     bool told_ended; /* `ended` was called */
     bool pulling;    /* inside a source's pull */
     void *state;
+    void *tap_state;
 };
 
 /* Increments that are not yet added to their counter. This avoids an atomic addition for each message. */
@@ -133,7 +134,13 @@ struct call_home {
     uint64_t received_bytes; /* of messages, since the last flush of the tallies */
     uint64_t sent_bytes;
     struct tally tallies[N_TALLIES]; /* flushed before a write and when a turn ends */
+    const struct grpc_tap *tap;      /* may be NULL */
 };
+
+static inline bool call_is_tapped(const struct grpc_call *c)
+{
+    return c->home->tap != NULL && c->home->tap->listeners != 0;
+}
 
 struct method_row {
     const struct grpc_method *method;

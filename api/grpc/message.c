@@ -72,6 +72,9 @@ void call_message(struct grpc_call *c, struct slice message)
         c->home->received_bytes += message.len;
         c->received_bytes += message.len;
         tally_one(&c->home->tallies[TALLY_RECEIVED], c->row->received);
+        if (call_is_tapped(c)) {
+            c->home->tap->received(c, message);
+        }
     }
     c->running = true;
     c->method->message(c, message);

@@ -146,6 +146,7 @@ static void *on_attach(void *arg, struct loop *l)
     struct call_home *h = xcalloc(1, sizeof(*h));
     h->loop = l;
     h->server = s;
+    h->tap = s->cfg.tap;
     call_slow_attach(h);
     (void)pthread_mutex_lock(&s->lock);
     h->next = s->homes;

@@ -93,11 +93,13 @@ struct slice grpc_call_common_name(const struct grpc_call *c);
 /* The client's "host:port"; "" when it is not known, or the call is made in this process. */
 #define GRPC_REMOTE_BYTES 64u
 void grpc_call_remote(const struct grpc_call *c, char out[GRPC_REMOTE_BYTES]);
+struct slice grpc_call_host(const struct grpc_call *c); /* without the port; "unix"; "gateway" in this process */
 uint64_t grpc_call_began_ns(const struct grpc_call *c); /* of the real clock; 0: not admitted yet, or nobody is told of ended calls */
 uint64_t grpc_call_began_ms(const struct grpc_call *c); /* of loop_now_ms; 0: not admitted yet */
 uint64_t grpc_call_deadline_ms(const struct grpc_call *c); /* of loop_now_ms; UINT64_MAX: none */
 bool grpc_call_ended(const struct grpc_call *c);
 void **grpc_call_state(struct grpc_call *c); /* the service's own pointer, NULL at first */
+void **grpc_call_tap_state(struct grpc_call *c); /* the same for the tap */
 struct grpc_call *grpc_call_ref(struct grpc_call *c); /* loop thread only, not atomic */
 void grpc_call_unref(struct grpc_call **c);
 
@@ -152,6 +154,13 @@ struct grpc_end {
     enum grpc_code code;
 };
 
+/* Sees the messages of all calls while `listeners` is not 0, but not those of a call within another. */
+struct grpc_tap {
+    _Atomic unsigned listeners;
+    void (*received)(struct grpc_call *c, struct slice message);
+    void (*sent)(struct grpc_call *c, const struct slice *pieces, size_t n, uint64_t len); /* a source has no pieces */
+};
+
 struct grpc_server_config {
     struct grpc_limits limits;
     const struct grpc_method *const *tables; /* NULL-terminated list of tables, each ending with a row of path NULL */
@@ -166,6 +175,7 @@ struct grpc_server_config {
     bool handling_seconds; /* grpc_server_handling_seconds too, of every method (--metrics=extensive) */
     /* A unary call has ended; with admit_arg. May be NULL. */
     void (*ended)(void *arg, struct grpc_call *c, const struct grpc_end *how);
+    const struct grpc_tap *tap; /* may be NULL */
 };
 
 /* `cfg` is copied, what it points to is borrowed. */

@@ -609,3 +609,15 @@ uint64_t hub_body_bytes_max(const struct hub *h)
 {
     return h->cfg->body_bytes_max != 0 ? h->cfg->body_bytes_max : H1_BODY_BYTES_MAX;
 }
+
+const char *conn_host(struct conn *c)
+{
+    if (c->host[0] == '\0' && c->io->remote != NULL) {
+        char remote[sizeof(c->host) + sizeof(":65535")] = "";
+        c->io->remote(c, remote, sizeof(remote));
+        const char *port = strrchr(remote, ':');
+        struct slice host = port != NULL ? slice_of(remote, (size_t)(port - remote)) : slice_str("unix");
+        memcpy(c->host, host.data, host.len < sizeof(c->host) ? host.len : sizeof(c->host) - 1);
+    }
+    return c->host;
+}

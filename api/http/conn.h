@@ -76,7 +76,11 @@ struct conn {
     struct h2 *h2;           /* owned; H2 */
     struct loop_timer timer; /* when it fires: on_timer decides by state */
     uint64_t due_ms;         /* conn_timer_at */
+    char host[48];           /* conn_host; "" until it is asked for */
 };
+
+/* The peer's address without its port, or "unix". Only the first call asks the system. */
+const char *conn_host(struct conn *c);
 
 /* One loop's connections. */
 struct hub {

@@ -723,6 +723,11 @@ void h2_remote(const struct h2_stream *s, char *out, size_t room)
     }
 }
 
+const char *h2_host(const struct h2_stream *s)
+{
+    return s->conn != NULL ? conn_host(s->conn) : "";
+}
+
 bool h2_is_secure(const struct h2_stream *s)
 {
     return s->conn != NULL && s->conn->secure;

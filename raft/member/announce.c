@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/size.h"
 #include "base/wire.h"
+#include "engine/own_alarm.h"
 #include "raft/member/internal.h"
 
 #define MESSAGE_BYTES 128u
@@ -77,6 +78,10 @@ static const char *alarm_next_step(const struct member *m, int type)
     if (type == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
         return "compare `pintlectl endpoint hashkv --cluster`, replace a member that still "
                "differs, then run `pintlectl alarm disarm`";
+    }
+    if (m->cfg.quota_alarm_clears && engine_has_own_alarm(m->engine)) {
+        return "delete keys and run `pintlectl compaction REVISION`, or raise "
+               "--quota-backend-bytes; the alarm clears itself below 80% of the quota";
     }
     if (engine_backend_stats(m->engine).file_bytes < engine_quota_bytes(m->engine)) {
         return "once every member has room below --quota-backend-bytes and on its disk, run "

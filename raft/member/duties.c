@@ -9,7 +9,6 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "base/size.h"
 #include "engine/auth.h"
 
 struct duty {
@@ -61,36 +60,15 @@ void duty_forget(struct member_op *op)
 
 /* --- alarms -------------------------------------------------------------------------------------------------- */
 
-static void on_alarm(struct member_op *op)
-{
-    duty_member(op)->alarm_proposed = false;
-    duty_forget(op);
-}
-
-static void raise_alarm(struct member *m, Etcdserverpb__AlarmType type, uint64_t id, void (*done)(struct member_op *op))
+void member_raise_corrupt(struct member *m, uint64_t id)
 {
     Etcdserverpb__AlarmRequest alarm = ETCDSERVERPB__ALARM_REQUEST__INIT;
     alarm.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
     alarm.memberid = id;
-    alarm.alarm = type;
+    alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     r.alarm = &alarm;
-    duty_propose(m, &r, done);
-}
-
-void member_raise_corrupt(struct member *m, uint64_t id)
-{
-    raise_alarm(m, ETCDSERVERPB__ALARM_TYPE__CORRUPT, id, duty_forget);
-}
-
-void member_raise_nospace(struct member *m)
-{
-    if (m->alarm_proposed || engine_alarm_active(m->engine, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
-        return;
-    }
-    log_warn(m->cfg.log, "message exceeded backend quota; raising alarm", F_SIZE("quota-size", engine_quota_bytes(m->engine)));
-    m->alarm_proposed = true;
-    raise_alarm(m, ETCDSERVERPB__ALARM_TYPE__NOSPACE, m->cfg.member_id, on_alarm);
+    duty_propose(m, &r, duty_forget);
 }
 
 /* --- turns ----------------------------------------------------------------------------------------------------- */

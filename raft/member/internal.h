@@ -24,6 +24,7 @@
 #include "raft/member/history.h"
 #include "raft/member/limits.h"
 #include "raft/member/member.h"
+#include "raft/member/quota.h"
 #include "raft/member/renew.h"
 #include "raft/member/rewrite.h"
 #include "raft/member/step.h"
@@ -197,7 +198,7 @@ struct member {
     uint64_t version_at_ms;
     uint64_t version_look_ms;
     char version_seen[16]; /* the cluster's, as the log was told last */
-    bool alarm_proposed;
+    struct member_quota quota;
     struct auto_compact auto_compact; /* begins with the first turn */
     int64_t auto_compact_target;      /* of the proposal under way */
     uint64_t auto_compact_since_ms;

@@ -216,6 +216,7 @@ bool member_turn(struct member *m)
     publish_status(m);
     transfer_turn(m);
     disk_turn(m);
+    bool surveys = quota_turn(m);
     duties_turn(m);
     act_flush_sends(m);
     ops_hand_on(m);
@@ -230,7 +231,7 @@ bool member_turn(struct member *m)
     /* Duties may have proposed, a round of reads may have ended with others waiting, a campaign may have begun. */
     bool proposals = m->n_batch > 0 && !m->batch_waits;
     bool reads = m->reads.first == NULL ? m->reads_next.first != NULL : m->read_again;
-    return busy || proposals || reads || act_may(m) || apply_may(m);
+    return busy || surveys || proposals || reads || act_may(m) || apply_may(m);
 }
 
 uint64_t member_wake_at_ms(const struct member *m)

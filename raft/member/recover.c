@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "engine/own_alarm.h"
 #include "engine/lease.h"
 
 struct replay {
@@ -420,6 +421,7 @@ enum err member_open(const struct member_config *cfg, struct member **out, struc
     if (e == OK) {
         engine_set_max_learners(m->engine, cfg->max_learners);
         m->compacted_to = engine_physical_compact_revision(m->engine);
+        m->rewrite.compacted = cfg->quota_alarm_clears && engine_has_own_alarm(m->engine); /* the last run may have ended before its rewrite */
         e = history_open(m, ec);
     }
     if (e == OK) {
@@ -511,5 +513,6 @@ void member_close(struct member **mp)
     free(m->turn_batches);
     auto_compact_deinit(&m->auto_compact);
     measure_destroy(&m->measure);
+    quota_deinit(&m->quota);
     free(m);
 }

@@ -8,8 +8,13 @@ static bool is_worthwhile(const struct member *m)
     struct backend_stats store = engine_backend_stats(m->engine);
     int64_t gain = store.file_bytes - store.in_use_bytes;
     gain = m->rewrite.removed_bytes > gain ? m->rewrite.removed_bytes : gain;
-    if (gain < REWRITE_GAIN_BYTES_MIN || store.file_bytes < REWRITE_GAIN_BYTES_MIN ||
-        gain < store.file_bytes / REWRITE_GAIN_PARTS) {
+    bool is_large = gain >= REWRITE_GAIN_BYTES_MIN && store.file_bytes >= REWRITE_GAIN_BYTES_MIN &&
+                    gain >= store.file_bytes / REWRITE_GAIN_PARTS;
+    bool is_alarmed = engine_alarm_active(m->engine, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    bool is_needed =
+        m->cfg.quota_alarm_clears &&
+        quota_wants_rewrite(store.file_bytes, gain, engine_quota_bytes(m->engine), is_alarmed);
+    if (!is_large && !is_needed) {
         return false;
     }
     uint64_t room = 0;

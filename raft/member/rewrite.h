@@ -5,7 +5,8 @@
  *             writes go on meanwhile; applied writes wait in the tail.
  * Callers     store.c.
  * Thread      the store's.
- * Cost        At most four bytes are copied for each byte that was removed.
+ * Cost        At most four bytes are copied for each byte that was removed. Near the quota it
+ *             may be more (quota.h).
  */
 #ifndef RAFT_MEMBER_REWRITE_H
 #define RAFT_MEMBER_REWRITE_H

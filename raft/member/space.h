@@ -22,7 +22,7 @@
 #define SPACE_WATCH_MS 1000u                 /* between two measurements of an idle disk */
 #define SPACE_RESERVE_NAME "reserve"
 /* The member id of the NOSPACE alarm for full disks: "disk" in ASCII. A quota alarm carries a real
- * member's id, and only an operator clears it. */
+ * member's id (quota.h). */
 #define SPACE_ALARM_ID UINT64_C(0x6469736b)
 
 enum space_level { SPACE_AMPLE, SPACE_LOW, SPACE_FULL };

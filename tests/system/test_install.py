@@ -93,6 +93,30 @@ class Prefix(unittest.TestCase):
             self.assertEqual(run("bash", "-c", script, self.prefix, *line.split()), expected + "\n")
 
 
+@unittest.skipUnless(os.geteuid() == 0, "a mount namespace needs the superuser")
+class MaintainerScripts(unittest.TestCase):
+    def settings_after(self, script, package="pintle"):
+        """The scripts see empty directories, no systemd, and a user that exists."""
+        return run("unshare", "--mount", "sh", "-ec", f"""
+            for folder in /etc /var/lib /run; do mount -t tmpfs tmpfs $folder; done
+            echo root:x:0:0::/:/bin/sh >/etc/passwd; echo {package}:x:1:1::/:/bin/sh >>/etc/passwd
+            echo {package}:x:1: >/etc/group
+            script() {{ name=$1; shift; sh {BINARY_DIR}/install/debian-{package}/$name "$@" >/dev/null; }}
+            {script}
+            find /etc -name '*.conf' -exec grep -h ^Environment {{}} +""")
+
+    def test_only_a_new_store_clears_its_quota_alarm(self):
+        clears = "Environment=ETCD_QUOTA_ALARM_CLEARS=true\n"
+        for script, expected in (("script postinst configure", clears),
+                                 ("script postinst configure; script postrm upgrade 0.1.0; "
+                                  "script postinst configure 0.1.0", clears),
+                                 ("script postinst configure 0.1.0", ""),
+                                 ("mkdir /var/lib/pintle; script postinst configure", ""),
+                                 ("script postinst configure; script postrm purge", "")):
+            self.assertEqual(self.settings_after(script), expected, script)
+        self.assertEqual(self.settings_after("script postinst configure", "pintle-kube"), "")
+
+
 @unittest.skipUnless(os.geteuid() == 0, "a root directory of its own needs the superuser")
 class Packages(unittest.TestCase):
     @classmethod

@@ -4,6 +4,7 @@ Unlike a time, the count hardly depends on the machine's load: one client calls 
 server's timers are set far apart. The store thread works by the clock, so it is not counted.
 After a deliberate change, write the new counts with --update.
 """
+import contextlib
 import json
 import platform
 import re
@@ -14,6 +15,7 @@ import unittest
 from pathlib import Path
 
 import harness
+from fixtures.waiting import wait_for
 
 RECORDED = Path(__file__).with_name("instructions.json")
 TOLERANCE = 0.15
@@ -49,37 +51,61 @@ class CountedServer(harness.Server):
         profile = Path(f"{self.output}.{self.dumps}").read_text()
         return int(re.search(r"^totals: (\d+)", profile, re.MULTILINE)[1])
 
+    def cost(self, words):
+        harness.etcdctl(self, "defrag", "--command-timeout=100s", timeout=120)  # commits
+        self.instructions()
+        subprocess.run([harness.PINTLE + "-bench", "--endpoint", self.endpoint,
+                        "--connections=1", "--depth=1", *words.split()],
+                       check=True, stdout=subprocess.DEVNULL)
+        return self.instructions()
 
-def counts():
+
+@contextlib.contextmanager
+def counted_server():
     with tempfile.TemporaryDirectory() as folder:
         server = CountedServer(f"{folder}/profile")
         try:
-            server.start()
-            for name, words in MIXES.items():
-                harness.etcdctl(server, "defrag", "--command-timeout=100s", timeout=120)  # commits
-                server.instructions()
-                subprocess.run([harness.PINTLE + "-bench", "--endpoint", server.endpoint,
-                                "--connections=1", "--depth=1", *words.split()],
-                               check=True, stdout=subprocess.DEVNULL)
-                yield name, server.instructions()
+            yield server.start()
         finally:
             server.close()
+
+
+def counts(server):
+    return {name: server.cost(words) for name, words in MIXES.items()}
 
 
 @unittest.skipUnless(platform.machine() == "x86_64" and Path(harness.BINARY_DIR).name == "release",
                      "the counts are those of the release build on x86-64")
 class Instructions(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(counted_server())
+        cls.counts = counts(cls.server)
+
     def test_no_mix_costs_more_than_recorded(self):
         recorded = json.loads(RECORDED.read_text())
-        for name, count in counts():
+        for name, count in self.counts.items():
             print(f"{name}: {count:,} instructions, {count / recorded[name]:.1%} of the record")
             with self.subTest(name):
                 self.assertLess(count, recorded[name] * (1 + TOLERANCE))
                 self.assertGreater(count, recorded[name] / 2, "record the gain with --update")
 
+    def test_top_adds_under_three_percent_to_a_put(self):
+        self.server.cost(MIXES["put"])  # the first overwrite of a key costs more
+        alone = self.server.cost(MIXES["put"])
+        top = self.enterContext(subprocess.Popen(
+            [harness.PINTLE + "ctl", "--endpoints", self.server.endpoint, "top", "--duration=1m"]))
+        self.addCleanup(top.kill)
+        wait_for(lambda: re.search(r'_started_total{.*"Top".*} 1', self.server.fetch("/metrics")))
+        watched = self.server.cost(MIXES["put"])
+        self.assertIsNone(top.poll())
+        print(f"put under top: {watched:,} instructions, {watched / alone:.1%} of {alone:,}")
+        self.assertLess(watched, alone * 1.03)
+
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["--update"]:
-        RECORDED.write_text(json.dumps(dict(counts()), indent=2) + "\n")
+        with counted_server() as counted:
+            RECORDED.write_text(json.dumps(counts(counted), indent=2) + "\n")
     else:
         unittest.main()

@@ -29,6 +29,7 @@ def version_of(program):
 
 
 VERSION = version_of(THEIRS)
+OWN_COMMANDS = {"usage", "top"}
 NEW = VERSION.startswith("3.7")
 
 
@@ -325,7 +326,7 @@ class Twins(unittest.TestCase):
                 offered.append({w for w in lines if w.startswith(words[-1])})
             if NEW:
                 self.assertLessEqual(offered[0] - {"-h"}, offered[1], words)
-                self.assertEqual([w for w in offered[1] - offered[0] if not w.startswith("--")], [], words)
+                self.assertEqual([w for w in offered[1] - offered[0] - OWN_COMMANDS if not w.startswith("--")], [], words)
 
     def test_help_is_no_error(self):
         for words in ([], ["help"], ["--help"], ["get", "-h"], ["member"], ["lease", "--help"]):

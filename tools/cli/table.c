@@ -90,3 +90,26 @@ void table_print(const char *const *head, size_t n_columns, const char *const *c
     }
     line(widths, n_columns, "└", "┴", "┘", out);
 }
+
+void table_print_plain(const char *const *head, size_t n_columns, size_t n_left,
+                       const char *const *cells, size_t n_rows, FILE *out)
+{
+    size_t widths[TABLE_COLUMNS_MAX] = {0};
+    ASSERT(n_columns <= TABLE_COLUMNS_MAX);
+    widen(widths, head, n_columns);
+    for (size_t r = 0; r < n_rows; r++) {
+        widen(widths, cells + r * n_columns, n_columns);
+    }
+    for (size_t r = 0; r <= n_rows; r++) {
+        const char *const *row = r == 0 ? head : cells + (r - 1) * n_columns;
+        for (size_t i = 0; i < n_columns; i++) {
+            size_t free = widths[i] - width_of(row[i]);
+            spaces(i < n_left ? 0 : free, out);
+            for (const char *p = row[i]; *p != '\0'; p++) {
+                (void)fputc(r == 0 ? toupper((unsigned char)*p) : *p, out);
+            }
+            spaces(i < n_left ? free : 0, out);
+            (void)fputs(i + 1 < n_columns ? "  " : "\n", out);
+        }
+    }
+}

@@ -16,5 +16,8 @@
  * blanks for underlines. Cells are of one line. */
 void table_print(const char *const *head, size_t n_columns, const char *const *cells, size_t n_rows,
                  FILE *out);
+/* The same without lines. The first `n_left` columns stand to the left. */
+void table_print_plain(const char *const *head, size_t n_columns, size_t n_left,
+                       const char *const *cells, size_t n_rows, FILE *out);
 
 #endif

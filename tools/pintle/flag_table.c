@@ -25,6 +25,7 @@ const struct flag flag_table[] = {
     {"max-wals", FLAG_UINT, "5", FLAG_ACCEPTED, NULL, "Log files to keep."},
     {"memory-mlock", FLAG_BOOL, "false", FLAG_ACCEPTED, NULL, "Lock the process's memory."},
     {"quota-backend-bytes", FLAG_INT, "0", FLAG_WORKS, NULL, "Size of the store at which writes are refused (0: 2 GiB; negative: never)."},
+    {"quota-alarm-clears", FLAG_BOOL, "false", FLAG_WORKS, NULL, "Clear this member's own quota alarm once its store is below 80% of the quota."},
     {"auto-defrag", FLAG_BOOL, "true", FLAG_WORKS, NULL, "Defragment when compactions have removed a fifth of the store, and at least 32 MiB."},
     {"backend-bbolt-freelist-type", FLAG_STRING, "", FLAG_ACCEPTED, NULL, "Has no meaning for this store."},
     {"backend-batch-interval", FLAG_DURATION, "0s", FLAG_ACCEPTED, NULL, "Has no meaning for this store."},

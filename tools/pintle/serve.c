@@ -137,6 +137,7 @@ static void create_grpc(struct server *s)
         .admit_arg = s->etcd,
         .handling_seconds = s->operations.extensive_metrics,
         .ended = etcd_server_ended,
+        .tap = etcd_server_tap(s->etcd),
     };
     s->grpc = grpc_server_create(&gc);
     struct flag_set *flags = &s->config.flags;
@@ -333,6 +334,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .preference = (int)flag_get(&s->config.flags, "leader-priority")->u - LEAD_PRIORITY_DEFAULT,
         .catch_up_entries = c->catch_up_entries,
         .quota_bytes = c->quota_flag == 0 ? QUOTA_DEFAULT : c->quota_flag < 0 ? INT64_MAX : c->quota_flag,
+        .quota_alarm_clears = flag_get(&s->config.flags, "quota-alarm-clears")->b,
         .compaction_batch_limit = c->compaction_batch_limit,
         .compaction_pause_ms = c->compaction_pause_ms,
         .max_request_bytes = c->max_request_bytes,

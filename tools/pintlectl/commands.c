@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-extern const struct flag restore_flags[]; /* pintleutl's */
+extern const struct flag restore_flags[], usage_query_flags[]; /* pintleutl's */
 
 const struct flag global_flags[] = {
     {"auth-jwt-token", 0, FLAG_STRING, NULL,
@@ -148,6 +148,10 @@ const struct command commands[] = {
      downgrade_enable_run, GROUP_CLUSTER, false},
     {"downgrade cancel", "", "Cancels a downgrade", NULL, downgrade_cancel_run, GROUP_CLUSTER,
      false},
+    {"usage", "[options] [prefix]", "Shows keys, bytes and history by prefix", usage_query_flags,
+     usage_run, GROUP_INSPECT, false},
+    {"top", "[options]", "Shows calls and bytes by client, method and prefix", top_flags, top_run,
+     GROUP_INSPECT, false},
     {"options", "", "Lists the flags that every command takes", NULL, options_run, GROUP_UTILITY,
      false},
     {"help", "[command]", "Shows the help of a command", NULL, help_run, GROUP_UTILITY, false},
@@ -180,7 +184,7 @@ const struct command *command_child(const struct command *parent, const char *wo
         if (strcmp(command_name(c), word) == 0) {
             return c;
         }
-        if (strncmp(command_name(c), word, strlen(word)) == 0) {
+        if (c->group != GROUP_INSPECT && strncmp(command_name(c), word, strlen(word)) == 0) {
             found = c;
             n_found++;
         }

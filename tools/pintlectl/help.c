@@ -15,6 +15,7 @@ static const char *const group_titles[N_GROUPS] = {
     [GROUP_CLUSTER] = "Cluster maintenance commands",
     [GROUP_CONCURRENCY] = "Concurrency commands",
     [GROUP_AUTH] = "Authentication commands",
+    [GROUP_INSPECT] = "Inspection commands",
     [GROUP_UTILITY] = "Utility commands",
 };
 

@@ -77,7 +77,7 @@ static int unknown_command(const char *program, const char *word)
     }
     bool any = false;
     for (const struct command *c = commands; c->path != NULL; c++) {
-        bool near = text_distance(word, c->path) <= SUGGEST_DISTANCE ||
+        bool near = text_distance(word, c->path) <= (c->group == GROUP_INSPECT ? 1 : SUGGEST_DISTANCE) ||
                     strncasecmp(c->path, word, strlen(word)) == 0;
         if (command_is_child(NULL, c) && near) {
             (void)fprintf(stderr, "%s\t%s\n", any ? "" : "\nDid you mean this?\n", c->path);

@@ -1,6 +1,7 @@
 /* commands.c - the table of commands. */
 #include <string.h>
 
+#include "tools/pintleutl/usage_report.h"
 #include "tools/pintleutl/utl.h"
 
 const struct flag utl_global_flags[] = {
@@ -93,6 +94,11 @@ const struct utl_command utl_commands[] = {
      .flags = verify_flags,
      .run = verify_run,
      .one_word = true},
+    {.path = "usage",
+     .use = "<data directory or file> [prefix] [flags]",
+     .text = "Shows keys, bytes and history by prefix in a store, snapshot or backup",
+     .flags = usage_query_flags,
+     .run = usage_file_run},
     {.path = "version",
      .use = "[flags]",
      .text = "Shows the matching etcdutl version; --version shows Pintle's",

@@ -57,6 +57,8 @@ struct fixture {
     const struct store_place *place; /* member_config's */
     const struct member_transport *transport; /* member_config's */
     uint32_t max_request_bytes; /* member_config's */
+    bool quota_alarm_clears; /* member_config's */
+    int64_t quota_bytes; /* 0: none */
     uint64_t member_id;
     uint32_t heartbeat_ms, election_ms; /* member_config's */
     const struct member_port *ports[2];
