@@ -108,7 +108,14 @@ if(NOT CMAKE_C_FLAGS MATCHES "-fsanitize") # a sanitizer brings its own allocato
 endif()
 pintle_program(pintlectl      DIR tools/pintlectl
   DEPS pintle_proto pintle_srv pintle_client pintle_cli pintle_migrate pintle_member_settings pintle_utl
-       PkgConfig::CURL m)
+       pintle_http pintle_fetch pintle_raft_member PkgConfig::CRYPTO PkgConfig::CURL m)
+set(page_folder ${PROJECT_SOURCE_DIR}/tools/pintlectl/page)
+set(page_source ${PROJECT_BINARY_DIR}/generated/dashboard_files.c)
+file(GLOB page_files CONFIGURE_DEPENDS ${page_folder}/*)
+add_custom_command(OUTPUT ${page_source} DEPENDS ${page_files} cmake/embed.cmake VERBATIM
+  COMMAND ${CMAKE_COMMAND} -DFOLDER=${page_folder} -DOUTPUT=${page_source}
+          -P ${PROJECT_SOURCE_DIR}/cmake/embed.cmake)
+target_sources(pintlectl PRIVATE ${page_source})
 pintle_library(utl            DIR tools/pintleutl
   DEPS pintle_proto pintle_wal pintle_engine pintle_raft_member pintle_cli pintle_migrate pintle_backup
        pintle_s3 pintle_offsite pintle_member_settings PkgConfig::CRYPTO)

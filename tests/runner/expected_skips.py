@@ -60,6 +60,7 @@ EXPECTED = [
     # What tools/setup-upstream downloads or builds.
     (r"no kubectl-debian|no etcd 3\.4|no etcd( to be had|:| is there)|oracle_3\.4: ",
      download_with("apt-get")),
+    (r"no Chromium: run tools/setup browser", download_with("apt-get")),
     (r"no etcd 3\.7|no bbolt|oracle_3\.7: ", download_with("go")),
     (r"no Go |no go-informer|^raft/core/test_vectors: ", download_with("go")),
     (r"no (kube[\w-]+|helm|weed): run tools/setup-upstream", download_with("micromamba")),

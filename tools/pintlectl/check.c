@@ -14,13 +14,13 @@
 #include "tools/cli/text.h"
 #include "tools/pintlectl/commands.h"
 #include "tools/pintlectl/load.h"
+#include "tools/pintlectl/metrics_page.h"
 
 #define NS_PER_S UINT64_C(1000000000)
 #define PERF_S 60u
 #define CLEANUP_S 30u /* longest that deleting, compacting and defragmenting may each take */
 #define DATASCALE_CLEANUP_S 600u
-#define METRICS_S 30L
-#define METRICS_MAX (16u * 1024u * 1024u) /* bytes of a page of metrics */
+#define METRICS_MS 30000u
 #define LEAST_RATE 0.9                    /* of the wanted one */
 #define SLOWEST_MAX_S 0.5
 #define DEVIATION_MAX_S 0.1
@@ -256,39 +256,13 @@ int check_perf_run(struct ctl *ctl)
 
 /* ---- check datascale ---- */
 
-static size_t take_page(char *data, size_t size, size_t n, void *arg)
-{
-    struct bytes *page = arg;
-    if (page->len + size * n > METRICS_MAX) {
-        return 0; /* ends the transfer */
-    }
-    bytes_add(page, data, size * n);
-    return size * n;
-}
-
 static CURLcode get_page(const struct ctl *ctl, const char *url, struct bytes *page)
 {
-    const struct client_tls *t = &ctl->options.client.tls;
     CURL *c = curl_easy_init();
     if (c == NULL) {
         return CURLE_OUT_OF_MEMORY;
     }
-    (void)curl_easy_setopt(c, CURLOPT_URL, url);
-    (void)curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
-    (void)curl_easy_setopt(c, CURLOPT_TIMEOUT, METRICS_S);
-    (void)curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
-    (void)curl_easy_setopt(c, CURLOPT_SSLCERT, t->cert_file);
-    (void)curl_easy_setopt(c, CURLOPT_SSLKEY, t->key_file);
-    if (t->ca_file != NULL) {
-        (void)curl_easy_setopt(c, CURLOPT_CAINFO, t->ca_file);
-    }
-    if (t->insecure_skip_verify) {
-        (void)curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
-        (void)curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
-    }
-    (void)curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, take_page);
-    (void)curl_easy_setopt(c, CURLOPT_WRITEDATA, page);
-    CURLcode code = curl_easy_perform(c);
+    CURLcode code = metrics_page_get(c, &ctl->options.client.tls, url, METRICS_MS, page);
     curl_easy_cleanup(c);
     return code;
 }

@@ -79,6 +79,7 @@ COMMAND(snapshot_save_run);
 COMMAND(snapshot_restore_run);
 COMMAND(snapshot_status_run);
 COMMAND(make_mirror_run);
+COMMAND(dashboard_run);
 COMMAND(lock_run);
 COMMAND(elect_run);
 COMMAND(auth_enable_run);
@@ -112,6 +113,6 @@ extern const struct flag check_perf_flags[], check_datascale_flags[], get_flags[
     endpoint_hashkv_flags[], watch_flags[], lease_timetolive_flags[], lease_keepalive_flags[],
     member_add_flags[], member_update_flags[], member_list_flags[], make_mirror_flags[],
     lock_flags[], elect_flags[], user_add_flags[], user_get_flags[], user_passwd_flags[],
-    role_permission_flags[], top_flags[];
+    role_permission_flags[], top_flags[], dashboard_flags[];
 
 #endif

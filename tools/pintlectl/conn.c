@@ -152,11 +152,14 @@ static void explain(struct conn *c)
     }
 }
 
-static bool connect_one(struct conn *c, uint32_t timeout_ms, bool first_round)
+static bool connect_one(struct conn *c, uint32_t timeout_ms, bool first_round, struct failure *f)
 {
     struct err_ctx ec = {{0}};
     if (client_connect_ready(c->targets[c->at], &c->o.client, timeout_ms, &c->client, &ec) != OK) {
-        if (first_round && !c->explained) {
+        if (c->o.connects_once) {
+            *f = (struct failure){.code = CLIENT_CODE_UNAVAILABLE};
+            (void)snprintf(f->text, sizeof(f->text), "%s", ec.text);
+        } else if (first_round && !c->explained) {
             bytes_printf(&c->reasons, "%s%s", c->reasons.len > 0 ? "; " : "", ec.text);
         }
         return false;
@@ -185,8 +188,11 @@ bool conn_client(struct conn *c, deadline_ns deadline, struct client **out, stru
             failure_deadline(f);
             return false;
         }
-        if (connect_one(c, left, round == 1)) {
+        if (connect_one(c, left, round == 1, f)) {
             break;
+        }
+        if (c->o.connects_once) {
+            return false;
         }
         c->at = (c->at + 1) % c->o.n_endpoints;
         uint32_t pause_ms = tried / c->o.n_endpoints < PAUSES ? PAUSE_MS : PAUSE_LONG_MS;

@@ -43,6 +43,7 @@ struct conn_options {
     uint64_t dial_timeout_ns, max_send_bytes, max_receive_bytes;
     bool send_given;                     /* max_send_bytes was asked for */
     const char *user, *password, *token; /* NULL: none */
+    bool connects_once; /* a call fails with the reason when one attempt to connect does */
 };
 
 struct conn;

@@ -1,0 +1,10 @@
+# Writes the table of tools/pintlectl/dashboard_files.h to OUTPUT, with each file of FOLDER.
+file(GLOB names RELATIVE ${FOLDER} ${FOLDER}/*)
+set(source "#include \"tools/pintlectl/dashboard_files.h\"\n\nconst struct dashboard_file dashboard_files[] = {\n")
+foreach(name ${names})
+  file(SIZE ${FOLDER}/${name} size)
+  file(READ ${FOLDER}/${name} hex HEX)
+  string(REGEX REPLACE "(..)" "0x\\1," bytes "${hex}")
+  string(APPEND source "    {\"${name}\", {(const uint8_t[]){${bytes}0}, ${size}}},\n")
+endforeach()
+file(WRITE ${OUTPUT} "${source}    {0}};\n")

@@ -1,0 +1,425 @@
+"""pintlectl dashboard: its server, and its page in Chromium.
+
+With PINTLE_KILLS=N, N leaders are killed, and each must show within 3 s.
+"""
+import http.client
+import json
+import os
+import re
+import signal
+import subprocess
+import time
+import unittest
+import urllib.parse
+
+import browser
+import certs
+import oracle_server
+from harness import BINARY_DIR, Member, Process, free_port, wait_for
+from fixtures import Cluster, Refused, b64
+
+CTL = f"{BINARY_DIR}/bin/pintlectl"
+KILLS = int(os.environ.get("PINTLE_KILLS", 0))
+SHOWN_WITHIN_S = 3
+MARKUP = "<img src=x onerror=window.ran=1>"
+SECRET = "the-value-of-a-key"
+
+
+def ctl(member, *words):
+    return subprocess.run([CTL, "--endpoints", member.url, *words], check=True, text=True,
+                          stdout=subprocess.PIPE).stdout
+
+
+def put(member, key, value=SECRET):
+    return member.call("kv/put", key=b64(key), value=b64(value))
+
+
+def source(url, member=None, cluster="c", leader="a", term=2, commits=((7, 100),), errors=(),
+           gauges=(), answered_ms=9000):
+    """A Source of page/state.js."""
+    member = member or url
+    reply = {"header": {"cluster_id": cluster, "member_id": member}, "raftTerm": term,
+             "raftAppliedIndex": commits[0][1], "errors": errors}
+    answers = {"status": {"leader_id": leader, "round": commits[0][0], "commits": commits,
+                          "reply": reply},
+               "metrics": {"gauges": {f'etcd_server_id{{server_id="{member}"}}': 1, **dict(gauges)},
+                           "points": []},
+               "members": None, "top": None, "usage": None}
+    return {"target": url, "advertised": url, "is_given": True, "since_ms": 0,
+            **{name: {"answer": answer, "answered_ms": answered_ms}
+               for name, answer in answers.items()}}
+
+
+class Dashboard:
+    def __init__(self, log_path, *flags, **options):
+        self.process = Process([CTL, "dashboard", *flags], log_path, **options)
+        self.url = self.process.wait_until(
+            lambda: re.search(r"^http://\S+/$", self.process.said(), re.M))[0]
+        self.parts = urllib.parse.urlsplit(self.url)
+
+    def request(self, path, method="GET", **headers):
+        connection = http.client.HTTPConnection("127.0.0.1", self.parts.port, timeout=60)
+        connection.request(method, path, headers=headers)
+        answer = connection.getresponse()
+        answer.text = answer.read().decode()
+        connection.close()
+        return answer
+
+    def state(self):
+        return json.loads(self.request(f"{self.parts.path}state").text)
+
+    def close(self):
+        self.process.send_signal(signal.SIGCONT)
+        self.process.stop(good=(-signal.SIGTERM,))
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.cluster = Cluster()
+        self.addCleanup(self.cluster.close)
+
+    def start(self, size, *flags):
+        members = self.cluster.found(size)
+        for member in members:
+            member.flags = list(flags)
+        self.cluster.start()
+        return members
+
+    def serve(self, *flags, **options):
+        dashboard = Dashboard(self.cluster.root / "dashboard.log", *flags, **options)
+        self.addCleanup(dashboard.close)
+        return dashboard
+
+
+class Server(Case):
+    def test_only_the_printed_address_is_served(self):
+        dashboard = self.serve("--endpoints", f"127.0.0.1:{free_port()}")
+        root, port = dashboard.parts.path, dashboard.parts.port
+        self.assertRegex(root, r"^/[0-9a-f]{32}/$")
+        other = self.serve("--endpoints", f"127.0.0.1:{free_port()}").parts.path
+        for status, path, headers in [
+                (200, root, {}), (200, f"{root}state", {}),
+                (200, root, {"Host": "localhost:9"}), (200, root, {"Host": "[::1]:9"}),
+                (200, root, {"Origin": f"http://127.0.0.1:{port}"}),
+                (403, "/", {}), (403, "/state", {}), (403, "/page.js", {}), (403, other, {}),
+                (403, f"{root[:-2]}/state", {}),
+                (403, f"{root}state", {"Host": f"site.example:{port}"}),
+                (403, f"{root}state", {"Host": f"localhost.example:{port}"}),
+                (403, f"{root}state", {"Host": f"127.0.0.1.example:{port}"}),
+                (403, f"{root}state", {"Origin": "http://127.0.0.1:9"}),
+                (403, f"{root}state", {"Origin": "null"}),
+                (404, f"{root}../dashboard.c", {})]:
+            with self.subTest(path=path, headers=headers):
+                answer = dashboard.request(path, **headers)
+                self.assertEqual(answer.status, status)
+                self.assertIn("default-src 'none'", answer.headers["Content-Security-Policy"])
+                self.assertEqual(answer.headers["Cache-Control"], "no-store")
+                self.assertNotIn(root, answer.text)
+        self.assertEqual(dashboard.request(f"{root}state", "POST").status, 405)
+        listening = subprocess.check_output(["ss", "-Hltn", f"sport = :{port}"], text=True)
+        self.assertEqual([row.split()[3] for row in listening.splitlines()], [f"127.0.0.1:{port}"])
+
+    def test_bad_flags_are_named(self):
+        nowhere = ["--endpoints", f"127.0.0.1:{free_port()}"]
+        taken = self.serve(*nowhere).parts.port
+        for words, text in [(["--port", "65536"], "at most 65535"), (["x"], "no arguments"),
+                            (["--port", str(taken)], "address already in use")]:
+            done = subprocess.run([CTL, "dashboard", *nowhere, *words], capture_output=True,
+                                  text=True, timeout=60)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn(text, done.stderr)
+
+    def test_it_writes_nothing_and_reads_no_value(self):
+        member, = self.start(1)
+        put(member, "/a/key")
+
+        def calls():
+            return set(re.findall(r'^grpc_server_started_total{grpc_method="(\w+)".*} [1-9]',
+                                  member.fetch("/metrics"), re.M))
+
+        dashboard = self.serve("--endpoints", member.url)
+        wait_for(lambda: all(dashboard.state()["sources"][0][question]["answered_ms"]
+                             for question in ("status", "members", "metrics", "top", "usage")))
+        state = json.dumps(dashboard.state())
+        self.assertIn("/a/", state)
+        self.assertNotIn(SECRET, state)
+        self.assertNotIn(b64(SECRET)[:-2], state)
+        self.assertEqual(calls() - {"Usage", "Top"}, {"Put", "Status", "MemberList"})
+        self.assertRegex(member.fetch("/metrics"), r"\netcd_mvcc_put_total 1\n")
+
+    def test_tls_from_a_pipe_and_no_step_down_to_http(self):
+        authority = certs.Authority(str(self.cluster.root), "ca")
+        cert, key = authority.make("member")
+        member, = self.cluster.found(1)
+        secure = f"https://127.0.0.1:{free_port()}"
+        member.flags = ["--listen-client-urls", f"{secure},{member.url}", "--cert-file", cert,
+                        "--key-file", key, "--trusted-ca-file", authority.cert,
+                        "--client-cert-auth"]
+        self.cluster.start()
+        with subprocess.Popen(["cat", key], stdout=subprocess.PIPE) as cat:
+            dashboard = self.serve("--endpoints", secure, "--cacert", authority.cert,
+                                   "--cert", cert, "--key", "/dev/stdin", stdin=cat.stdout)
+        wait_for(lambda: len(dashboard.state()["sources"]) == 2)
+        wait_for(lambda: all(dashboard.state()["sources"][0][question]["answer"]
+                             for question in ("status", "metrics")))
+        self.assertEqual(dashboard.state()["sources"][1]["target"],
+                         member.url.replace("http:", "https:"))
+
+    def test_an_advertised_https_url_stays_one(self):
+        member, = self.cluster.found(1)
+        secure = f"https://127.0.0.1:{free_port()}"
+        member.flags = ["--advertise-client-urls", secure]
+        self.cluster.start()
+        dashboard = self.serve("--endpoints", member.url)
+        wait_for(lambda: len(dashboard.state()["sources"]) == 2)
+        self.assertEqual(dashboard.state()["sources"][1]["target"], secure)
+
+    def test_a_unix_socket(self):
+        member, = self.cluster.found(1)
+        path = self.cluster.root / "socket"
+        member.flags = ["--listen-client-urls", f"unix://{path}"]
+        self.cluster.start()
+        dashboard = self.serve("--endpoints", f"unix://{path}")
+        wait_for(lambda: all(dashboard.state()["sources"][0][question]["answer"]
+                             for question in ("status", "metrics")))
+
+
+class Page(Case):
+    @classmethod
+    def setUpClass(cls):
+        cls.browser = browser.Browser()
+        cls.addClassCleanup(cls.browser.close)
+
+    def open(self, member, *flags):
+        self.dashboard = self.serve("--endpoints", member.url, *flags)
+        self.browser.look(1280)
+        self.browser.open(self.dashboard.url)
+        self.addCleanup(self.check_the_browser)
+
+    def check_the_browser(self):
+        """Whatever a test has shown, it came from the command alone, and without an error."""
+        urls = {event["request"]["url"] for event in self.browser.seen("Network.requestWillBeSent")}
+        self.assertEqual([url for url in urls if not url.startswith(self.dashboard.url)], [])
+        self.assertEqual(self.browser.seen("Runtime.exceptionThrown"), [])
+        self.assertEqual([event for event in self.browser.seen("Log.entryAdded")
+                          if event["entry"]["source"] != "network"], [])
+
+    def rows(self):
+        """{name: {column: text}} of the members."""
+        return self.browser.evaluate("""Object.fromEntries(
+            [...document.querySelectorAll('#members tbody tr')].map(row => [
+                row.querySelector('.name').textContent,
+                Object.fromEntries([...row.cells].map(c => [c.dataset.title, c.textContent]))]))""")
+
+    def wait(self, condition, what):
+        try:
+            return wait_for(condition, what, despite=KeyError)
+        except AssertionError as failure:
+            raise AssertionError(f"{failure}\n{self.browser.evaluate('document.body.innerText')}")
+
+    def wait_text(self, selector, text):
+        self.wait(lambda: text in self.browser.text(selector), f"{text!r} in {selector}")
+
+    def wait_cell(self, member, column, text):
+        self.wait(lambda: self.rows()[member.name][column] == text, f"{member.name}: {text}")
+
+    def leader(self):
+        return self.wait(lambda: next((member for member in self.cluster.members
+                                       if self.rows()[member.name]["Role"] == "Leader"), None),
+                         "a leader")
+
+    def kill_the_leader(self):
+        leader = self.leader()
+        start = time.monotonic()
+        leader.kill()
+        self.wait_cell(leader, "Fitness", "Unreachable")
+        shown_s = time.monotonic() - start
+        row = self.rows()[leader.name]
+        self.assertEqual([row[column] for column in ("Role", "Lag", "Store", "Memory")], ["–"] * 4)
+        self.assertIsNot(self.leader(), leader)
+        print(f"the killed leader showed after {shown_s:.2f} s, "
+              f"its successor after {time.monotonic() - start:.2f} s", flush=True)
+        self.wait_text("#faults", f"{leader.name} is unreachable")
+        return leader, shown_s
+
+    def test_a_killed_leader_shows(self):
+        members = self.start(3)
+        status = members[0].call("maintenance/status")
+        # The only given endpoint dies first.
+        self.open(next(member for member in members if status["leader"]
+                       == member.call("maintenance/status")["header"]["member_id"]))
+        self.wait_text("#verdict", "Healthy")
+        for member in members:
+            self.wait_cell(member, "Fitness", "Fit")
+            self.wait_cell(member, "Lag", "0")
+        for _ in range(KILLS):
+            leader, shown_s = self.kill_the_leader()
+            self.assertLess(shown_s, SHOWN_WITHIN_S)
+            leader.launch()
+            self.wait_text("#verdict", "Healthy")
+        self.kill_the_leader()
+        self.leader().kill()
+        self.wait_text("#faults", "The cluster has no leader")
+        self.wait_text("#members", "Unfit: no-leader")
+
+    def test_a_hung_member_holds_up_nothing_and_old_data_goes(self):
+        members = self.start(3)
+        self.open(members[0], "--command-timeout", "1h")
+        self.wait_text("#verdict", "Healthy")
+        leader = self.leader()
+        hung = next(member for member in members if member is not leader)
+        hung.process.send_signal(signal.SIGSTOP)
+        self.wait_cell(hung, "Fitness", "No answer")
+        self.assertEqual(self.rows()[hung.name]["Role"], "–")
+        revision = wait_for(lambda: put(leader, "key"), despite=Refused)["header"]["revision"]
+        self.wait_text("#summary", f"revision {revision}")
+        hung.process.send_signal(signal.SIGCONT)
+        self.wait_text("#verdict", "Healthy")
+
+        self.dashboard.process.send_signal(signal.SIGSTOP)
+        self.wait_text("#verdict", "Disconnected")
+        self.assertEqual(self.browser.texts(".card"), [])
+        self.dashboard.process.send_signal(signal.SIGCONT)
+        self.wait_text("#verdict", "Healthy")
+
+    def test_keys_and_names_stay_text(self):
+        name = "<img src onerror>"
+        member, = self.cluster.found(1, lambda _: Member(self.cluster.root / "m", name))
+        self.cluster.start()
+        for key in f"/{MARKUP}/a/b", f"/{'long' * 40}/a/b", "/\u202e\0/a/b":
+            put(member, key)
+        ctl(member, "user", "add", f"{MARKUP}:pw")
+        ctl(member, "user", "add", "root:pw")
+        for user in "root", MARKUP:
+            ctl(member, "user", "grant-role", user, "root")
+        ctl(member, "auth", "enable")
+        member.headers["Authorization"] = member.call(
+            "auth/authenticate", name=MARKUP, password="pw")["token"]
+        self.open(member, "--user", "root:pw")
+        self.wait_text("#space .key", MARKUP)
+        self.assertIn(r"/\u202e\x00/", self.browser.text("#space .key"))
+        self.wait(lambda: put(member, f"/{MARKUP}/a/b") and all(
+            MARKUP in self.browser.text(f"#clients {part}") for part in (".who", ".key")), "a row")
+        self.wait(lambda: put(member, "a") and len(self.browser.texts(".plot:has(path.line)")) == 3,
+                  "a line in each plot")
+        self.assertEqual(list(self.rows()), [name])
+        self.assertEqual(self.browser.texts("main img"), [])
+        self.assertIsNone(self.browser.evaluate("window.ran"))
+        self.assertNotIn(SECRET, self.browser.text("body"))
+        for width in 320, 760, 1280:
+            self.browser.look(width)
+            self.assertEqual(self.browser.evaluate("document.documentElement.scrollWidth"), width)
+
+    def test_what_the_credentials_do_not_allow_is_said(self):
+        member, other = self.start(2, "--bcrypt-cost", "4")
+        for words in ("user add root:pw", "user grant-role root root", "user add kim:pw",
+                      "auth enable"):
+            ctl(member, *words.split())
+        self.open(member, "--user", "kim:wrong")
+        self.wait_text("#faults", "authentication failed")
+        self.open(member, "--user", "kim:pw")
+        self.wait_text("#gaps", "need a user with the role root")
+        self.wait_text("#verdict", "Healthy")
+        other.kill()
+        self.open(member, "--user", "kim:pw", "--dial-timeout", "500ms")
+        self.wait_text("#faults", "runs, but gives no status")
+
+    def test_faults_come_with_a_fix_that_works(self):
+        member, = self.start(1, "--quota-backend-bytes", "1000000", "--snapshot-schedule", "1s")
+        self.open(member)
+        self.wait_text("#backups", "Saved")
+        with self.assertRaisesRegex(Refused, "database space exceeded"):
+            while True:
+                put(member, "/big/a/b", "x" * 100000)
+        self.wait_text("#faults", "Alarm NOSPACE: the store has reached its quota")
+        self.wait_text("#alarms", "Raised")
+        for command in self.browser.texts("#faults code"):
+            ctl(member, *command.split()[1:])
+        self.wait_text("#verdict", "Healthy")
+        put(member, "a")
+
+        folder = member.data_dir / "backups"
+        folder.rename(member.data_dir / "moved")
+        folder.touch()
+        self.wait_text("#faults", "Backups fail on m0")
+
+        ctl(member, "member", "add", "new", "--learner",
+            f"--peer-urls=http://127.0.0.1:{free_port()}")
+        self.wait_text("#faults", "has never started")
+        ctl(member, *next(command for command in self.browser.texts("#faults code")
+                          if "member remove" in command).split()[1:])
+        self.wait(lambda: list(self.rows()) == ["m0"], "the removal")
+
+    def test_states_that_are_hard_to_bring_about(self):
+        self.open(Member(None))
+        self.wait_text("#faults", "is unreachable")
+
+        def judge(*sources):
+            members = [{"ID": id, "name": id, "clientURLs": [id]} for id in "ab"]
+            state = {"now_ms": 9000, "wall_s": 0, "causes": [], "sources": sources,
+                     "list": {"header": {"cluster_id": "c"}, "members": members}}
+            return self.browser.evaluate("""(async () => {
+                const {clusterOf, lagOf} = await import('./model.js');
+                const {faultsOf} = await import('./faults.js');
+                const cluster = clusterOf(%s, 0);
+                return [cluster.leader?.name, lagOf(cluster.members[1], cluster),
+                        ...faultsOf(cluster).map(fault => fault.title)];
+            })()""" % json.dumps(state))
+
+        a, b = source("a"), source("b")
+        lagging = {"pintle_backup_last_success_timestamp_seconds": 1,
+                   "pintle_backup_offsite_lag_seconds": 600}
+        for claim, sources, wanted in [
+                ("all is well", [a, b], ["a", 0]),
+                ("the newer term wins", [a, source("b", leader="b", term=3)], ["b", 0]),
+                ("lag is that of one round",
+                 [source("a", commits=[[8, 9000], [7, 130]]), b], ["a", 30]),
+                ("much lag is a fault", [source("a", commits=[[7, 9100]]), b],
+                 ["a", 9000, "b is 9,000 entries behind"]),
+                ("an old answer is none", [a, source("b", answered_ms=6000)],
+                 ["a", None, "b does not answer"]),
+                ("a URL that leads to another member", [a, source("b", member="a")],
+                 ["a", None, "Another member answers at the address of b"]),
+                ("a tunnel stands in for it",
+                 [a, source("b", member="a"), source("tunnel", member="b")], ["a", 0]),
+                ("a stranger", [a, b, source("x", member="b", cluster="d")],
+                 ["a", 0, "x belongs to another cluster"]),
+                ("a follower's old alarm", [a, source("b", errors=["memberID:10 alarm:NOSPACE "])],
+                 ["a", 0]),
+                ("full disks", [source("a", errors=["memberID:1684632427  alarm:NOSPACE"]), b],
+                 ["a", 0, "Alarm NOSPACE: too many disks are full"]),
+                ("a repair", [a, source("b", errors=["self-healing: log"])],
+                 ["a", 0, "b is under repair"]),
+                ("a bucket that is behind",
+                 [source("a", gauges=lagging), source("b", gauges=dict.fromkeys(lagging, 1))],
+                 ["a", 0, "Writes of the last 10 min are not in the bucket"])]:
+            with self.subTest(claim):
+                self.assertEqual(judge(*sources), wanted)
+
+    def test_what_etcd_does_not_report_is_said(self):
+        programs = oracle_server.programs()
+        if "3.7" not in programs:
+            self.skipTest("no etcd 3.7")
+        ours, etcd = self.cluster.found(2)
+        etcd.program = programs["3.7"]
+        self.cluster.start()
+        self.open(etcd)
+        self.wait_text("#gaps", "m1: etcd does not report fitness, clients, space by prefix")
+        self.wait_cell(etcd, "Fitness", "Not reported")
+        self.wait_cell(ours, "Fitness", "Fit")
+        self.assertRegex(self.rows()["m1"]["Server"], r"^etcd 3\.7")
+        self.wait(lambda: put(etcd, "a") and len(self.browser.texts(".plot:has(.line.c1)")) == 3,
+                  "etcd's line in each plot")
+        self.wait_text("#space header", "on m0")
+        self.assertNotIn("m0", self.browser.text("#gaps"))
+        header = etcd.call("maintenance/status")["header"]
+        etcd.call("maintenance/alarm", action="ACTIVATE", alarm="CORRUPT",
+                  memberID=header["member_id"])
+        ours.kill()
+        self.wait_cell(ours, "Fitness", "Unreachable")
+        self.wait_text("#faults", "Alarm CORRUPT: the data of m1 differs")
+
+
+if __name__ == "__main__":
+    browser.leave_the_network()
+    unittest.main()

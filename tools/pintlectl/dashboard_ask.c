@@ -1,0 +1,211 @@
+/* dashboard_ask.c - see dashboard_ask.h. */
+#include "tools/pintlectl/dashboard_ask.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "base/quote.h"
+#include "base/text.h"
+#include "tools/pintlectl/dashboard_metrics.h"
+#include "tools/pintlectl/insight.h"
+#include "tools/pintlectl/metrics_page.h"
+#include "tools/pintlectl/print.h"
+
+#define NS_PER_MS UINT64_C(1000000)
+#define ANSWER_BYTES_MAX (1024U * 1024U) /* of a gRPC reply; over: the question fails */
+#define COMMITS_KEPT 12U
+#define TOP_MS 2000U
+#define TOP_ROWS 20U
+#define USAGE_ROWS 7U
+#define USAGE_MS 60000U /* beyond the timeout: it walks all keys */
+
+/* A member's commit index in one round. Lag compares indexes of the same round. */
+struct commit {
+    uint64_t round, index;
+};
+
+struct asker {
+    struct conn_options options;
+    const char *target;
+    uint64_t timeout_ns;
+    struct conn *conn;                   /* owned; NULL before a login has succeeded */
+    CURL *curl;                          /* owned; NULL before the first ASK_METRICS */
+    struct trends *trends;               /* owned; likewise */
+    struct commit commits[COMMITS_KEPT]; /* newest first */
+};
+
+void answer_deinit(struct answer *a)
+{
+    bytes_deinit(&a->json);
+    bytes_deinit(&a->urls);
+}
+
+struct asker *asker_create(const struct conn_options *options, const char *target,
+                           uint64_t timeout_ns)
+{
+    struct asker *a = xalloc(sizeof(*a));
+    *a = (struct asker){.options = *options, .target = target, .timeout_ns = timeout_ns};
+    a->options.endpoints = &a->target;
+    a->options.n_endpoints = 1;
+    a->options.connects_once = true;
+    a->options.max_receive_bytes = ANSWER_BYTES_MAX;
+    return a;
+}
+
+void asker_destroy(struct asker **a)
+{
+    if (*a != NULL) {
+        conn_close(&(*a)->conn);
+        curl_easy_cleanup((*a)->curl);
+        trends_destroy(&(*a)->trends);
+        free(*a);
+        *a = NULL;
+    }
+}
+
+static void add_commits(struct asker *a, struct commit newest, struct bytes *out)
+{
+    memmove(&a->commits[1], &a->commits[0], sizeof(a->commits) - sizeof(a->commits[0]));
+    a->commits[0] = newest;
+    bytes_printf(out, "\"round\":%" PRIu64 ",\"commits\":[", newest.round);
+    for (size_t i = 0; i < COMMITS_KEPT && a->commits[i].round != 0; i++) {
+        bytes_printf(out, "%s[%" PRIu64 ",%" PRIu64 "]", i > 0 ? "," : "", a->commits[i].round,
+                     a->commits[i].index);
+    }
+    bytes_add_str(out, "]");
+}
+
+static bool ask_status(struct asker *a, struct answer *out, struct failure *f)
+{
+    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    Etcdserverpb__StatusResponse *r = NULL;
+    uint64_t round = now_ns() / NS_PER_MS / ASK_STATUS_EVERY_MS;
+    if (!conn_call(a->conn, "/etcdserverpb.Maintenance/Status", &request.base, false,
+                   &etcdserverpb__status_response__descriptor, now_ns() + a->timeout_ns, &r, f)) {
+        return false;
+    }
+    bytes_printf(&out->json, "{\"leader_id\":\"%" PRIx64 "\",", r->leader);
+    add_commits(a, (struct commit){round, r->raftindex}, &out->json);
+    bytes_add_str(&out->json, ",\"reply\":");
+    json_message(&out->json, &r->base, true);
+    bytes_add_str(&out->json, "}");
+    out->member_id = r->header != NULL ? r->header->member_id : 0;
+    out->applied_index = r->raftappliedindex;
+    etcdserverpb__status_response__free_unpacked(r, NULL);
+    return true;
+}
+
+/* The list is the member's own, so that it comes without a quorum too. */
+static bool ask_members(struct asker *a, struct answer *out, struct failure *f)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    Etcdserverpb__MemberListResponse *r = NULL;
+    if (!conn_call(a->conn, "/etcdserverpb.Cluster/MemberList", &request.base, false,
+                   &etcdserverpb__member_list_response__descriptor, now_ns() + a->timeout_ns, &r,
+                   f)) {
+        return false;
+    }
+    json_message(&out->json, &r->base, true);
+    out->cluster_id = r->header != NULL ? r->header->cluster_id : 0;
+    size_t n_urls = 0;
+    for (size_t i = 0; i < r->n_members; i++) {
+        for (size_t k = 0; k < r->members[i]->n_clienturls && n_urls < ASK_URLS_MAX; k++) {
+            const char *url = r->members[i]->clienturls[k];
+            bytes_add(&out->urls, url, strlen(url) + 1);
+            n_urls++;
+        }
+    }
+    etcdserverpb__member_list_response__free_unpacked(r, NULL);
+    return true;
+}
+
+/* The URL of /metrics, with the socket or proxy that gRPC calls take. The caller frees it. */
+static char *route_metrics(struct asker *a)
+{
+    bool is_secure = str_starts(a->target, "https:") || str_starts(a->target, "unixs:");
+    if (str_starts(a->target, "unix")) {
+        const char *path = strchr(a->target, ':') + 1;
+        const char *slash = strrchr(path, '/');
+        const char *file = slash != NULL ? slash + 1 : path;
+        (void)curl_easy_setopt(a->curl, CURLOPT_UNIX_SOCKET_PATH, path);
+        (void)curl_easy_setopt(a->curl, CURLOPT_PROXY, "");
+        return is_secure ? xasprintf("https://%.*s/metrics", (int)strcspn(file, ":"), file)
+                         : xstrdup("http://localhost/metrics");
+    }
+    if (a->options.client.proxy != CLIENT_PROXY_USED) {
+        (void)curl_easy_setopt(a->curl, CURLOPT_PROXY, "");
+    }
+    return xasprintf("%s/metrics", a->target);
+}
+
+static bool ask_metrics(struct asker *a, struct answer *out, struct failure *f)
+{
+    if (a->curl == NULL) {
+        a->curl = curl_easy_init();
+        ASSERT(a->curl != NULL);
+        a->trends = trends_create();
+    }
+    char *url = route_metrics(a);
+    struct bytes page = {0};
+    CURLcode code = metrics_page_get(a->curl, &a->options.client.tls, url,
+                                     left_ms(now_ns() + a->timeout_ns, INT32_MAX), &page);
+    bool is_read =
+        code == CURLE_OK && trends_add(a->trends, bytes_slice(&page), now_ns() / NS_PER_MS);
+    if (is_read) {
+        trends_json(a->trends, &out->json);
+    } else {
+        *f = (struct failure){.code = CLIENT_CODE_UNAVAILABLE};
+        (void)snprintf(f->text, sizeof(f->text), "%s: %s", url,
+                       code != CURLE_OK ? curl_easy_strerror(code) : "not the metrics of a member");
+    }
+    bytes_deinit(&page);
+    free(url);
+    return is_read;
+}
+
+static bool ask_top(struct asker *a, struct answer *out, struct failure *f)
+{
+    Pintlepb__TopRequest request = PINTLEPB__TOP_REQUEST__INIT;
+    Pintlepb__TopResponse *r = NULL;
+    request.duration_ms = TOP_MS;
+    request.limit = TOP_ROWS;
+    if (!insight_top(a->conn, &request, now_ns() + TOP_MS * NS_PER_MS + a->timeout_ns, &r, f)) {
+        return false;
+    }
+    insight_top_json(&out->json, r);
+    pintlepb__top_response__free_unpacked(r, NULL);
+    return true;
+}
+
+static bool ask_usage(struct asker *a, struct answer *out, struct failure *f)
+{
+    Pintlepb__UsageRequest request = PINTLEPB__USAGE_REQUEST__INIT;
+    Pintlepb__UsageResponse *r = NULL;
+    request.limit = USAGE_ROWS;
+    if (!insight_usage(a->conn, &request, now_ns() + USAGE_MS * NS_PER_MS + a->timeout_ns, &r, f)) {
+        return false;
+    }
+    insight_usage_json(&out->json, r);
+    pintlepb__usage_response__free_unpacked(r, NULL);
+    return true;
+}
+
+bool asker_ask(struct asker *a, enum question question, struct answer *out, struct failure *f)
+{
+    static bool (*const asks[N_QUESTIONS])(struct asker *, struct answer *, struct failure *) = {
+        [ASK_STATUS] = ask_status, [ASK_MEMBERS] = ask_members, [ASK_METRICS] = ask_metrics,
+        [ASK_TOP] = ask_top,       [ASK_USAGE] = ask_usage,
+    };
+    if (question != ASK_METRICS && a->conn == NULL && !conn_open(&a->options, &a->conn, f)) {
+        return false;
+    }
+    if (asks[question](a, out, f)) {
+        return true;
+    }
+    if (f->context && a->conn != NULL) {
+        conn_drop(a->conn); /* the host may have lost the connection without a word */
+    }
+    return false;
+}

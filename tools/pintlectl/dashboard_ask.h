@@ -1,0 +1,39 @@
+/* dashboard_ask.h - the questions that the dashboard asks one endpoint.
+ *
+ * What        Blocking calls whose answers are JSON for the page; page/state.js has their types.
+ * Callers     dashboard_poll.c.
+ * Thread      an asker belongs to one.
+ * Invariants  No question reads a value, and only a login writes to the log. Alarms come from
+ *             Status, because Maintenance/Alarm is a proposal even when it only lists them.
+ */
+#ifndef TOOLS_PINTLECTL_DASHBOARD_ASK_H
+#define TOOLS_PINTLECTL_DASHBOARD_ASK_H
+
+#include "tools/pintlectl/conn.h"
+
+#define ASK_STATUS_EVERY_MS 500U
+#define ASK_URLS_MAX 32U /* client URLs of one member list; further ones are left out */
+
+enum question { ASK_STATUS, ASK_MEMBERS, ASK_METRICS, ASK_TOP, ASK_USAGE, N_QUESTIONS };
+
+struct answer {
+    struct bytes json;
+    uint64_t cluster_id;    /* ASK_MEMBERS */
+    struct bytes urls;      /* ASK_MEMBERS: the members' client URLs, each with its NUL */
+    uint64_t member_id;     /* ASK_STATUS */
+    uint64_t applied_index; /* ASK_STATUS */
+};
+void answer_deinit(struct answer *a);
+
+struct asker;
+
+/* `target` is a result of conn_target. It and the texts of `options` are borrowed until destroy. */
+struct asker *asker_create(const struct conn_options *options, const char *target,
+                           uint64_t timeout_ns);
+void asker_destroy(struct asker **a);
+
+/* Connect and log in if needed, and ask. `out` starts empty, and is the caller's in any case. */
+MUST_CHECK bool asker_ask(struct asker *a, enum question question, struct answer *out,
+                          struct failure *f);
+
+#endif

@@ -1,0 +1,366 @@
+/* dashboard_poll.c - see dashboard_poll.h.
+ *
+ * A source is an endpoint, and a probe is one question to one source. Probes wake at multiples of
+ * their period, so all members are asked for their status at the same moment.
+ */
+#include "tools/pintlectl/dashboard_poll.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "base/quote.h"
+#include "base/text.h"
+#include "tools/pintlectl/ctl.h"
+#include "tools/pintlectl/dashboard_ask.h"
+#include "tools/pintlectl/failure_texts.h"
+#include "tools/pintlectl/print.h"
+
+#define WATCHED_MS 5000U        /* after the page's last request */
+#define LIST_CURRENT_MS 3000U   /* an older member list yields to any newer one */
+#define REFUSED_PAUSE_MS 10000U /* a refused login costs the member a password hash */
+#define COSTLY_PAUSE_MS 2000U   /* after any other failure of such a question */
+#define USAGE_EVERY_MS 10000U
+#define USAGE_REST_FACTOR 20U /* a member spends at most one part in so many on the walk */
+
+static const struct {
+    const char *name;
+    unsigned period_ms;
+    bool is_costly; /* for the member */
+} questions[N_QUESTIONS] = {
+    [ASK_STATUS] = {"status", ASK_STATUS_EVERY_MS, false},
+    [ASK_MEMBERS] = {"members", 1000, false},
+    [ASK_METRICS] = {"metrics", 1000, false},
+    [ASK_TOP] = {"top", 250, true}, /* the call itself lasts longer */
+    [ASK_USAGE] = {"usage", 250, true},
+};
+
+struct probe {
+    struct source *source;
+    enum question question;
+    struct answer answer; /* the last good one */
+    uint64_t answered_ms; /* 0: never */
+    bool has_failed;      /* since then */
+    struct failure failure;
+};
+
+struct source {
+    struct poller *poller;
+    char *target;     /* owned; NULL: the slot is free */
+    char *advertised; /* owned: the URL in the member list; NULL: it is not listed */
+    bool is_given;
+    bool is_retired; /* its threads are ending */
+    unsigned n_threads;
+    uint64_t since_ms;
+    struct probe probes[N_QUESTIONS];
+};
+
+struct poller {
+    struct conn_options options;
+    uint64_t timeout_ns;
+    pthread_mutex_t lock; /* guards all that follows */
+    uint64_t watched_until_ms;
+    uint64_t usage_due_ms;                     /* then the first source that is ready asks */
+    struct source sources[POLLER_SOURCES_MAX]; /* the given ones first */
+};
+
+static uint64_t now_ms(void)
+{
+    return now_ns() / 1000000;
+}
+
+static bool is_answering(const struct probe *probe, uint64_t now)
+{
+    return probe->answered_ms != 0 && !probe->has_failed &&
+           now - probe->answered_ms <= LIST_CURRENT_MS;
+}
+
+/* ---- a probe's thread; the lock is held unless it asks or sleeps ---- */
+
+/* Of the endpoints that answer as one member, the page shows the first advertised one. */
+static bool speaks_for_its_member(const struct poller *p, const struct source *s, uint64_t now)
+{
+    const struct probe *status = &s->probes[ASK_STATUS];
+    for (const struct source *other = p->sources; other < p->sources + POLLER_SOURCES_MAX;
+         other++) {
+        bool is_alike = (other->advertised != NULL) == (s->advertised != NULL);
+        if ((is_alike ? other < s : other->advertised != NULL) &&
+            is_answering(&other->probes[ASK_STATUS], now) &&
+            other->probes[ASK_STATUS].answer.member_id == status->answer.member_id) {
+            return false;
+        }
+    }
+    return is_answering(status, now);
+}
+
+static bool take_turn(struct poller *p, const struct probe *probe, uint64_t now)
+{
+    if (questions[probe->question].is_costly &&
+        (now >= p->watched_until_ms || !speaks_for_its_member(p, probe->source, now))) {
+        return false;
+    }
+    if (probe->question == ASK_USAGE) {
+        if (now < p->usage_due_ms) {
+            return false;
+        }
+        p->usage_due_ms = now + USAGE_EVERY_MS; /* should this member hang */
+    }
+    return true;
+}
+
+/* Whether asking again soon would get the same refusal. */
+static bool is_refusal(const struct failure *f)
+{
+    return !f->context && f->code != CLIENT_CODE_UNAVAILABLE;
+}
+
+/* Returns the time before which the question is not asked again. */
+static uint64_t ask(struct poller *p, struct probe *probe, struct asker *asker)
+{
+    struct answer answer = {0};
+    struct failure failure = {0};
+    uint64_t start = now_ms();
+    pthread_mutex_unlock(&p->lock);
+    bool is_answered = asker_ask(asker, probe->question, &answer, &failure);
+    pthread_mutex_lock(&p->lock);
+    uint64_t now = now_ms();
+    probe->has_failed = !is_answered;
+    probe->failure = failure;
+    answer_deinit(is_answered ? &probe->answer : &answer);
+    if (is_answered) {
+        probe->answer = answer;
+        probe->answered_ms = now;
+    }
+    if (probe->question == ASK_USAGE && is_answered) {
+        uint64_t rest_ms = (now - start) * USAGE_REST_FACTOR;
+        p->usage_due_ms = now + (rest_ms > USAGE_EVERY_MS ? rest_ms : USAGE_EVERY_MS);
+    } else if (probe->question == ASK_USAGE && !failure.context) {
+        p->usage_due_ms = now; /* another member may answer */
+    }
+    if (is_answered) {
+        return now;
+    }
+    return now + (is_refusal(&failure)                   ? REFUSED_PAUSE_MS
+                  : questions[probe->question].is_costly ? COSTLY_PAUSE_MS
+                                                         : 0);
+}
+
+static void free_source(struct source *s)
+{
+    for (enum question q = 0; q < N_QUESTIONS; q++) {
+        answer_deinit(&s->probes[q].answer);
+    }
+    free(s->target);
+    free(s->advertised);
+    *s = (struct source){0};
+}
+
+static void *run_probe(void *arg)
+{
+    struct probe *probe = arg;
+    struct source *s = probe->source;
+    struct poller *p = s->poller;
+    struct asker *asker = asker_create(&p->options, s->target, p->timeout_ns);
+    unsigned period_ms = questions[probe->question].period_ms;
+    uint64_t due_ms = 0;
+    pthread_mutex_lock(&p->lock);
+    while (!s->is_retired) {
+        if (now_ms() >= due_ms && take_turn(p, probe, now_ms())) {
+            due_ms = ask(p, probe, asker);
+        }
+        pthread_mutex_unlock(&p->lock);
+        sleep_ms(period_ms - (unsigned)(now_ms() % period_ms));
+        pthread_mutex_lock(&p->lock);
+    }
+    pthread_mutex_unlock(&p->lock);
+    asker_destroy(&asker);
+    pthread_mutex_lock(&p->lock);
+    if (--s->n_threads == 0) {
+        free_source(s);
+    }
+    pthread_mutex_unlock(&p->lock);
+    return NULL;
+}
+
+/* ---- sources; the lock is held ---- */
+
+static bool is_live(const struct source *s)
+{
+    return s->target != NULL && !s->is_retired;
+}
+
+static void start_source(struct poller *p, struct source *s, const char *target)
+{
+    *s = (struct source){
+        .poller = p, .target = xstrdup(target), .n_threads = N_QUESTIONS, .since_ms = now_ms()};
+    for (enum question q = 0; q < N_QUESTIONS; q++) {
+        s->probes[q] = (struct probe){.source = s, .question = q};
+        pthread_t thread;
+        if (pthread_create(&thread, NULL, run_probe, &s->probes[q]) != 0) {
+            ctl_fail(EXIT_ERROR, "no thread for endpoint %s", target);
+        }
+        (void)pthread_detach(thread);
+    }
+}
+
+/* The source of an endpoint, started if it is new; NULL if there is no room. It uses TLS if
+ * its own scheme or the first given endpoint does, so that no password goes out in the clear. */
+static struct source *source_of(struct poller *p, const char *endpoint)
+{
+    bool is_secure = str_starts(endpoint, "https:") || str_starts(endpoint, "unixs:");
+    char *target = conn_target(is_secure ? endpoint : p->options.endpoints[0], endpoint,
+                               p->options.client.secure);
+    struct source *found = NULL;
+    struct source *vacant = NULL;
+    for (struct source *s = p->sources; s < p->sources + POLLER_SOURCES_MAX; s++) {
+        if (is_live(s) && str_eq(s->target, target)) {
+            found = s;
+        } else if (s->target == NULL && vacant == NULL) {
+            vacant = s;
+        }
+    }
+    if (found == NULL && vacant != NULL) {
+        start_source(p, vacant, target);
+        found = vacant;
+    }
+    free(target);
+    return found;
+}
+
+static bool has_newer_list(const struct source *s, const struct source *than, uint64_t now)
+{
+    const struct probe *list = &s->probes[ASK_MEMBERS];
+    const struct probe *other = &than->probes[ASK_MEMBERS];
+    if (!is_answering(list, now) || !is_answering(other, now)) {
+        return is_answering(list, now) ||
+               (!is_answering(other, now) && list->answered_ms > other->answered_ms);
+    }
+    return s->probes[ASK_STATUS].answer.applied_index >
+           than->probes[ASK_STATUS].answer.applied_index;
+}
+
+/* The newest member list of the cluster that the first given endpoint with a list belongs to. */
+static const struct answer *best_list(const struct poller *p)
+{
+    const struct source *best = NULL;
+    uint64_t now = now_ms();
+    for (const struct source *s = p->sources; s < p->sources + POLLER_SOURCES_MAX; s++) {
+        const struct probe *list = &s->probes[ASK_MEMBERS];
+        if (!is_live(s) || list->answered_ms == 0) {
+            continue;
+        }
+        if (best == NULL ||
+            (list->answer.cluster_id == best->probes[ASK_MEMBERS].answer.cluster_id &&
+             has_newer_list(s, best, now))) {
+            best = s;
+        }
+    }
+    return best != NULL ? &best->probes[ASK_MEMBERS].answer : NULL;
+}
+
+struct poller *poller_start(const struct conn_options *options, uint64_t timeout_ns)
+{
+    ASSERT(options->n_endpoints <= POLLER_GIVEN_MAX);
+    struct poller *p = xcalloc(1, sizeof(*p));
+    p->options = *options;
+    p->timeout_ns = timeout_ns;
+    pthread_mutex_init(&p->lock, NULL);
+    pthread_mutex_lock(&p->lock);
+    for (size_t i = 0; i < options->n_endpoints; i++) {
+        source_of(p, options->endpoints[i])->is_given = true;
+    }
+    pthread_mutex_unlock(&p->lock);
+    return p;
+}
+
+static void follow_list(struct poller *p, struct slice urls)
+{
+    bool is_listed[POLLER_SOURCES_MAX] = {0};
+    for (size_t at = 0; at < urls.len;) {
+        const char *url = (const char *)urls.data + at;
+        at += strlen(url) + 1;
+        struct source *s = source_of(p, url);
+        if (s != NULL) {
+            is_listed[s - p->sources] = true;
+            free(s->advertised);
+            s->advertised = xstrdup(url);
+        }
+    }
+    for (size_t i = 0; i < POLLER_SOURCES_MAX; i++) {
+        struct source *s = &p->sources[i];
+        if (is_live(s) && !is_listed[i]) {
+            s->is_retired = !s->is_given;
+            free(s->advertised);
+            s->advertised = NULL;
+        }
+    }
+}
+
+void poller_follow_members(struct poller *p)
+{
+    pthread_mutex_lock(&p->lock);
+    const struct answer *list = best_list(p);
+    if (list != NULL) {
+        follow_list(p, bytes_slice(&list->urls));
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
+/* ---- JSON; the lock is held ---- */
+
+static void add_answer(struct bytes *out, const struct answer *answer)
+{
+    if (answer != NULL && answer->json.len > 0) {
+        bytes_add(out, answer->json.data, answer->json.len);
+    } else {
+        bytes_add_str(out, "null");
+    }
+}
+
+static void add_probe(struct bytes *out, const struct probe *probe)
+{
+    bytes_printf(out, ",\"%s\":{\"answered_ms\":%" PRIu64 ",\"answer\":",
+                 questions[probe->question].name, probe->answered_ms);
+    add_answer(out, probe->question != ASK_MEMBERS ? &probe->answer : NULL);
+    if (probe->has_failed) {
+        bytes_printf(
+            out, ",\"failure\":{\"code\":\"%s\",\"text\":", failure_code_name(probe->failure.code));
+        quote_json(out, slice_str(probe->failure.text));
+        bytes_add_str(out, "}");
+    }
+    bytes_add_str(out, "}");
+}
+
+static void add_source(struct bytes *out, const struct source *s)
+{
+    bytes_add_str(out, "{\"target\":");
+    quote_json(out, slice_str(s->target));
+    bytes_add_str(out, ",\"advertised\":");
+    quote_json(out, slice_str(str_or(s->advertised, "")));
+    bytes_printf(out, ",\"is_given\":%s,\"since_ms\":%" PRIu64, yes_no(s->is_given), s->since_ms);
+    for (enum question q = 0; q < N_QUESTIONS; q++) {
+        add_probe(out, &s->probes[q]);
+    }
+    bytes_add_str(out, "}");
+}
+
+void poller_json(struct poller *p, struct bytes *out)
+{
+    pthread_mutex_lock(&p->lock);
+    uint64_t now = now_ms();
+    p->watched_until_ms = now + WATCHED_MS;
+    bytes_printf(out, "\"now_ms\":%" PRIu64 ",\"list\":", now);
+    add_answer(out, best_list(p));
+    bytes_add_str(out, ",\"sources\":[");
+    const char *separator = "";
+    for (const struct source *s = p->sources; s < p->sources + POLLER_SOURCES_MAX; s++) {
+        if (is_live(s)) {
+            bytes_add_str(out, separator);
+            add_source(out, s);
+            separator = ",";
+        }
+    }
+    bytes_add_str(out, "]");
+    pthread_mutex_unlock(&p->lock);
+}

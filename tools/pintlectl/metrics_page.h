@@ -1,0 +1,20 @@
+/* metrics_page.h - fetch /metrics with the TLS settings of the command line.
+ *
+ * What        One blocking GET through libcurl.
+ * Callers     check.c, dashboard_ask.c.
+ * Thread      the owner of the handle.
+ */
+#ifndef TOOLS_PINTLECTL_METRICS_PAGE_H
+#define TOOLS_PINTLECTL_METRICS_PAGE_H
+
+#include <curl/curl.h>
+
+#include "api/client/client.h"
+
+#define METRICS_PAGE_BYTES_MAX (16U * 1024U * 1024U) /* over: CURLE_WRITE_ERROR */
+
+/* Append the body at `url` to `page`. The handle keeps its connection for the next call. */
+CURLcode metrics_page_get(CURL *curl, const struct client_tls *tls, const char *url,
+                          uint32_t timeout_ms, struct bytes *page);
+
+#endif

@@ -1,0 +1,285 @@
+// The sections of the page, other than the plots.
+import {el, fill, having} from './dom.js';
+import {UNKNOWN, bytes, count, duration, names, orUnknown, percent, rate} from './format.js';
+import {backupOf, fullnessOf, lagOf, latest, repairsOf, termOf} from './model.js';
+
+/** @typedef {import('./dom.js').Child} Child */
+/** @typedef {import('./faults.js').Fault} Fault */
+/** @typedef {import('./model.js').Cluster} Cluster */
+/** @typedef {import('./model.js').Member} Member */
+
+const CLIENTS_SHOWN = 8;
+
+/**
+ * @param {string} id
+ * @param {string} title
+ * @param {string} note
+ * @param {(Child | Child[])[]} children
+ */
+function card(id, title, note, ...children) {
+    return having(el('section.card', el('header', el('h2', title), el('p', note)), ...children), {id});
+}
+
+/**
+ * @param {string[]} columns titles; one that begins with "#" is that of a number
+ * @param {(Child | Child[])[][]} rows
+ */
+function table(columns, rows) {
+    const kinds = columns.map(title => title.startsWith('#') ? '.number' : '');
+    const titles = columns.map(title => title.replace('#', ''));
+    return el('table',
+        el('thead', el('tr', titles.map((title, i) => el(`th${kinds[i]}`, title)))),
+        el('tbody', rows.map(row => el('tr', row.map(
+            (cell, i) => having(el(`td${kinds[i]}`, cell), {'data-title': titles[i]}))))));
+}
+
+/**
+ * @param {string} level
+ * @param {string} text
+ */
+export function badge(level, text) {
+    return el(`span.badge.${level}`, text);
+}
+
+/**
+ * Keeps a line from breaking inside a flag.
+ * @param {string} text
+ */
+function withFlags(text) {
+    return text.split(/(--[\w-]+)/).map((part, i) => i % 2 === 1 ? el('span.flag', part) : part);
+}
+
+/** @param {Fault[]} faults */
+export function faultList(faults) {
+    return having(el('div', faults.map(fault => el(`article.fault.${fault.level}`,
+        el('div', el('h2', fault.title), fault.detail ? el('p.detail', fault.detail) : null),
+        el('div', el('p', el('b', 'Fix '), withFlags(fault.fix)),
+            (fault.commands ?? []).map(command => el('code', command)))))), {id: 'faults'});
+}
+
+/**
+ * @param {string} title
+ * @param {string} value
+ * @param {string} note
+ */
+function tile(title, value, note) {
+    return el('div.tile', el('dt', title), el('dd.value', el('bdi', value)), el('dd.note', note));
+}
+
+/**
+ * @param {number} n the members whose rates were added up
+ * @param {Cluster} cluster
+ */
+function perSecond(n, {members}) {
+    return n === members.length ? 'per second' : `per second, on ${n} of ${members.length}`;
+}
+
+/** @param {Cluster} cluster */
+export function summary(cluster) {
+    const {members, up, leader, fullest, now} = cluster;
+    const voters = members.filter(member => !member.isLearner);
+    const rates = members.flatMap(member => latest(member, 1, now) ?? []);
+    const witness = leader ?? up[0];
+    const revision = witness?.status?.reply.header?.revision;
+    return having(el('dl.card',
+        tile('Leader', leader?.name ?? UNKNOWN, leader ? `term ${termOf(leader)}` : 'none answers'),
+        tile('Voters answering', `${voters.filter(m => m.status).length} of ${voters.length}`,
+            cluster.isListed ? `a quorum is ${Math.floor(voters.length / 2) + 1}` : 'of the given endpoints'),
+        tile('Requests', rates.length > 0 ? rate(rates.reduce((a, b) => a + b)) : UNKNOWN,
+            perSecond(rates.length, cluster)),
+        tile('Keys', orUnknown(witness?.metrics?.gauges['etcd_debugging_mvcc_keys_total'], count),
+            `revision ${orUnknown(revision, count)}`),
+        tile('Store', orUnknown(fullest?.status?.reply.dbSize, bytes),
+            fullest?.quota ? `${percent(fullnessOf(fullest))} of the quota` : 'no known quota'),
+    ), {id: 'summary'});
+}
+
+/**
+ * @param {Member} member
+ * @param {Cluster} cluster
+ */
+function role(member, {leader}) {
+    if (member === leader) {
+        return el('span.leader', 'Leader');
+    }
+    if (!member.status) {
+        return UNKNOWN;
+    }
+    if (member.isLearner) {
+        return 'Learner';
+    }
+    return member.status.leader_id === member.id ? 'Deposed' : 'Follower';
+}
+
+/** @param {Member} member */
+function fitness(member) {
+    if (member.reach !== 'up') {
+        const [level, text] = {
+            asking: ['idle', 'Asking'], down: ['bad', 'Unreachable'], silent: ['bad', 'No answer'],
+            refuses: ['bad', 'Refuses'], misplaced: ['warn', 'Wrong address'],
+            running: ['bad', 'No status'], unstarted: ['warn', 'Not started'],
+        }[member.reach];
+        return badge(level, text);
+    }
+    if (member.unfit) {
+        return badge('warn', `Unfit: ${member.unfit.name}`);
+    }
+    if (member.status?.leader_id === '0') {
+        return badge('warn', 'No leader');
+    }
+    if (repairsOf(member).length > 0) {
+        return badge('warn', 'Under repair');
+    }
+    return member.reportsFitness ? badge('good', 'Fit') : badge('idle', 'Not reported');
+}
+
+/** @param {Member} member */
+function nameOf({color, name}) {
+    return el(`span.name.c${color}`, el('i.swatch'), el('bdi', name));
+}
+
+/** @param {Member} member */
+function version({status, product}) {
+    if (!status) {
+        return UNKNOWN;
+    }
+    return product === 'Pintle' ? product : `${product ?? ''} ${status.reply.version ?? ''}`;
+}
+
+/** @param {Cluster} cluster */
+export function memberTable(cluster) {
+    const columns = ['Member', 'Role', 'Fitness', '#Lag', '#Store', '#Memory', '#Watchers', 'Server'];
+    return card('members', 'Members', 'lag in log entries', table(columns, cluster.members.map(member => [
+        [having(nameOf(member), {title: member.id}), el('bdi.address', member.address)],
+        role(member, cluster),
+        fitness(member),
+        orUnknown(lagOf(member, cluster), count),
+        orUnknown(member.status?.reply.dbSize, bytes),
+        orUnknown(member.metrics?.gauges['process_resident_memory_bytes'], bytes),
+        orUnknown(member.metrics?.gauges['etcd_debugging_mvcc_watcher_total'], count),
+        version(member),
+    ])));
+}
+
+/**
+ * @param {string} kind
+ * @param {string} text
+ */
+function key(kind, text) {
+    return el('li', el(`i.swatch.${kind}`), text);
+}
+
+/** @param {Member} member */
+function quotaMeter(member) {
+    const size = member.status?.reply.dbSize ?? 0;
+    const used = Math.min(member.status?.reply.dbSizeInUse ?? size, size);
+    const whole = Math.max(member.quota ?? 0, size);
+    return el('div.quota',
+        el('p', el('b', bytes(size)), member.quota ? ` of ${bytes(member.quota)} on ` : ' on ',
+            el('bdi', member.name)),
+        el('ul.legend', key('used', `in use ${bytes(used)}`), key('spare', `reusable ${bytes(size - used)}`)),
+        el('div.bar.large', fill('used', used / whole), fill('spare', (size - used) / whole)));
+}
+
+/**
+ * Why a table that only Pintle can fill is empty.
+ * @param {Cluster} cluster
+ * @param {'usage' | 'top'} question
+ */
+function absence({up}, question) {
+    if (up.some(member => !member.source?.[question].failure)) {
+        return el('p.empty', 'Counting…');
+    }
+    return el('p.empty', up.length > 0 ? 'No member reports this. See "Not shown" below.' : 'No member answers.');
+}
+
+/**
+ * @param {import('./state.js').UsageRow[]} rows
+ * @param {number | null | undefined} quota
+ */
+function prefixTable(rows, quota) {
+    if (rows.length === 0) {
+        return el('p.empty', 'The store is empty.');
+    }
+    const largest = Math.max(...rows.map(row => row.live_bytes + row.history_bytes));
+    return table(['Prefix', '#Keys', '#Live', '#History', '#Of quota'], rows.map(row => [
+        [el('div.clip', row.prefix !== '' && having(el('bdi.key', row.prefix), {title: row.prefix}),
+            (row.prefix === '' || row.is_rest) && el('span.rest', 'other keys')),
+        el('div.bar', fill('live', row.live_bytes / largest), fill('history', row.history_bytes / largest))],
+        count(row.keys),
+        bytes(row.live_bytes),
+        bytes(row.history_bytes),
+        quota ? percent((row.live_bytes + row.history_bytes) / quota) : UNKNOWN,
+    ]));
+}
+
+/** @param {Cluster} cluster */
+export function space(cluster) {
+    const {usage, fullest} = cluster;
+    return card('space', 'Space',
+        usage ? `counted ${duration(usage.ageMs / 1000)} ago on ${usage.member.name}` : '',
+        fullest && quotaMeter(fullest),
+        usage ? prefixTable(usage.answer.rows, fullest?.quota) : absence(cluster, 'usage'));
+}
+
+/** @param {import('./state.js').TopRow} row */
+function clientName({other_clients, user, address}) {
+    return other_clients ? 'other clients' : [user, address].filter(Boolean).join(' at ') || 'no address';
+}
+
+/** @param {Cluster} cluster */
+export function clients(cluster) {
+    const shown = cluster.clients?.slice(0, CLIENTS_SHOWN);
+    const note = shown ? perSecond(cluster.nCounting, cluster) : '';
+    const most = Math.max(...(shown ?? []).map(client => client.calls));
+    return card('clients', 'Heaviest clients', note,
+        !shown ? absence(cluster, 'top') : table(['Client', '#Calls', '#Traffic'], shown.map(client => [
+            [el('div.clip', el('bdi.who', clientName(client.row)), el('span.method', client.row.method),
+                client.row.other_prefixes ? el('span.rest', 'other keys')
+                    : having(el('bdi.key', client.row.prefix), {title: client.row.prefix})),
+            el('div.bar', fill('live', client.calls / most))],
+            rate(client.calls),
+            bytes(client.bytes),
+        ])));
+}
+
+/** @param {Cluster} cluster */
+export function alarms({alarms, up}) {
+    return card('alarms', 'Alarms', '', el('ul.rows', [
+        ['NOSPACE', 'the quota or the disks are full'], ['CORRUPT', 'a member\'s data differs'],
+    ].map(([type, meaning]) => el('li', el('span.name', type), el('span.meaning', meaning),
+        up.length === 0 ? badge('idle', 'Unknown')
+            : alarms.some(alarm => alarm.type === type) ? badge('bad', 'Raised') : badge('good', 'Clear')))));
+}
+
+/**
+ * @param {Member} member
+ * @param {NonNullable<ReturnType<typeof backupOf>>} backup
+ */
+function backupRow(member, {ageS, fails, failures, offsiteLagS}) {
+    const facts = [
+        ageS !== null && `last ${duration(ageS)} ago`,
+        offsiteLagS !== null && `the bucket is ${duration(offsiteLagS)} behind`,
+        failures > 0 && `${count(failures)} failed since its start`,
+    ];
+    return el('li', nameOf(member), el('span.meaning', facts.filter(Boolean).join(', ')),
+        fails ? badge('warn', 'Failing') : ageS === null ? badge('idle', 'None yet') : badge('good', 'Saved'));
+}
+
+/** @param {Cluster} cluster */
+export function backups(cluster) {
+    const rows = cluster.members.flatMap(member => {
+        const backup = backupOf(member, cluster);
+        return backup ? [backupRow(member, backup)] : [];
+    });
+    const unknown = cluster.members.filter(member => !member.metrics || member.product !== 'Pintle');
+    return card('backups', 'Backups', unknown.length > 0 ? `not known of ${names(unknown)}` : '',
+        rows.length > 0 ? el('ul.rows', rows) : el('p.empty', unknown.length > 0
+            ? 'No member reports scheduled backups.'
+            : 'None are scheduled. Start a member with --snapshot-schedule 6h.'));
+}
+
+/** @param {string[]} gaps */
+export function gapList(gaps) {
+    return gaps.length > 0 && card('gaps', 'Not shown', '', el('ul', gaps.map(gap => el('li', gap))));
+}
