@@ -175,11 +175,28 @@ bool lead_is_sound(const struct lead_view *v, size_t i)
            voter->trail_ms <= v->election_ms / 2 && !is_troubled(v, voter) && !is_slower(v, voter);
 }
 
+/* A member that has just restarted checks its links before the others have found it. If it keeps
+ * falling, a witness gives a steadier one the time to answer. */
+static bool has_steadier_rival(const struct lead_view *v, const struct lead_voter *voter)
+{
+    bool waits =
+        voter->n_falls > 1 && voter->sound_ms < (uint64_t)PROBATION_ELECTIONS * v->election_ms;
+    for (size_t i = 0; waits && i < v->n_voters; i++) {
+        const struct lead_voter *rival = &v->voters[i];
+        if (rival->preference != LEAD_WITNESS && rival->n_falls < voter->n_falls &&
+            lead_is_sound(v, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool lead_is_heir(const struct lead_view *v, size_t i)
 {
     int own = v->voters[v->self].preference;
     return v->voters[i].preference > own && lead_is_sound(v, i) &&
-           (own == LEAD_WITNESS || has_passed_probation(v, &v->voters[i]));
+           (own == LEAD_WITNESS ? !has_steadier_rival(v, &v->voters[i])
+                                : has_passed_probation(v, &v->voters[i]));
 }
 
 uint64_t lead_served(const struct lead_view *v)

@@ -11,8 +11,9 @@
 #define AFTERMATH_ELECTIONS 5u /* in which a leader may still give way for a fault that is over */
 #define STEADY_ELECTIONS 10u
 #define RELAPSE_ELECTIONS 100u
-/* Probations of 3, 6, 12, 24 and 48 timeouts fit into that time, after the lead that it begins with. */
-#define RELAPSES_MAX 6u
+/* The lead that it begins with; one after each probation of 6, 12, 24 and 48 timeouts; and some from
+ * witnesses, which need two falls to doubt it, and a few more to find another member steadier. */
+#define RELAPSES_MAX 8u
 
 static uint64_t elections(const struct sim *s, unsigned n)
 {
