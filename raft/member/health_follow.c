@@ -49,7 +49,10 @@ uint64_t health_starved_ms(const struct member *m)
 {
     const struct health *h = &m->health;
     uint64_t waited_ms = stuck_ms(m) > h->lag_ms ? stuck_ms(m) : h->lag_ms;
-    uint64_t disk_ms = 2 * (uint64_t)health_sync_ms(m);
+    /* A disk that hangs would explain any wait, and so hide a link that loses messages. */
+    uint64_t sync_ms = health_sync_ms(m);
+    uint64_t disk_ms =
+        sync_ms < LEAD_HUNG_ELECTIONS * (uint64_t)m->cfg.election_ms ? 2 * sync_ms : 0;
     if (h->lost_since_ms != 0) {
         return m->cfg.election_ms + since(h, h->lost_since_ms); /* the leader has waited so long */
     }
