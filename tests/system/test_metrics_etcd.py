@@ -135,6 +135,7 @@ def work(s):
     ctl("lease", "keep-alive", "--once", lease)
     ctl("lease", "timetolive", lease, "--keys")
     ctl("lease", "revoke", lease)
+    ctl("lease", "revoke", lease)  # fails; on a busy machine etcd has that series anyway, from a repeated expiry
     ctl("lease", "grant", "1")
     ctl("lock", "x", "true")
     ctl("compact", "8", "--physical")
