@@ -151,7 +151,8 @@ bool etcd_server_admit(void *server, struct grpc_call *c)
     }
     server_count_request(l, stream, version);
     if (slice_eq(grpc_call_metadata(c, GRPC_KEY_HASLEADER), slice_str("true"))) {
-        if (st.leader == 0 || (stream && led_stream_must_end(c, st.unfit))) {
+        /* Clients of a dead leader reconnect during the quick election, and a refusal would end their watches. */
+        if ((st.leader == 0 && !st.expects_leader) || (stream && led_stream_must_end(c, st.unfit))) {
             status_finish(c, ERR_NO_LEADER);
             return false;
         }

@@ -221,6 +221,9 @@ static void on_soft_state(struct member *m, const struct raft_actions *a)
     uint64_t before = atomic_load_explicit(&m->leader, memory_order_relaxed);
     bool led = atomic_load_explicit(&m->is_leader, memory_order_relaxed);
     bool leads = a->role == RAFT_LEADER;
+    if (a->leader == RAFT_NONE && before != RAFT_NONE && health_silence_ms(m) < m->cfg.election_ms) {
+        atomic_store(&m->successor_due_ms, m->now_ms + m->cfg.election_ms - health_silence_ms(m));
+    }
     atomic_store_explicit(&m->leader, a->leader, memory_order_release);
     atomic_store_explicit(&m->is_leader, leads, memory_order_release);
     if (a->leader == RAFT_NONE && before != RAFT_NONE) {

@@ -99,6 +99,7 @@ struct member {
     _Atomic uint64_t leader;
     _Atomic uint64_t committed_index;
     _Atomic uint64_t no_leader_since_ms;
+    _Atomic uint64_t successor_due_ms; /* an election timeout after the last leader was heard */
     _Atomic uint32_t n_messages; /* in the inbox */
     _Atomic bool is_leader;
     _Atomic bool is_learner;

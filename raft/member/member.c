@@ -168,6 +168,7 @@ struct member_status member_status(const struct member *m)
         .no_leader_since_ms = atomic_load_explicit(&m->no_leader_since_ms, memory_order_acquire),
     };
     uint64_t committed = atomic_load_explicit(&m->committed_index, memory_order_acquire);
+    s.expects_leader = s.leader == RAFT_NONE && clock_now_ms(m->cfg.clock) < atomic_load(&m->successor_due_ms);
     s.committed_index = committed > s.applied_index ? committed : s.applied_index;
     if (atomic_load(&m->disk.stalled) && !s.is_leader) {
         s.leader = RAFT_NONE; /* so that health checks fail and watchers move to another member */

@@ -255,6 +255,7 @@ struct member_status {
     uint64_t applied_index;
     bool is_leader;
     bool is_learner;
+    bool expects_leader; /* it has none, but heard one within the election timeout */
     enum unfit unfit;
     uint64_t no_leader_since_ms; /* on the member's clock; 0: there is one */
 };

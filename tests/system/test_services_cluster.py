@@ -298,6 +298,7 @@ class NoLeader(ClusterCase):
         self.until("no leader", lambda: 4 not in self.call(alone, STATUS))
         no_leader = ("UNAVAILABLE", "etcdserver: no leader")
         self.assertIn(b"etcdserver: no leader", self.call(alone, STATUS)[8])
+        time.sleep(ELECTION_SECONDS)  # for so long, the member expects a successor
         self.assertEqual(self.error(alone, RANGE, field(1, "k"), LED), no_leader)
         self.assertEqual(self.error(alone, RANGE, field(1, "k") + field(7, 1), LED), no_leader)
         e = Stream(self.channel(alone), WATCH, LED).get()
@@ -324,6 +325,27 @@ class NoLeader(ClusterCase):
         self.assertRegex(text, r"\[-]linearizable_read failed: (etcdserver: request timed out|this member is unfit: it has no contact with a leader)\n")
         self.assertIn("[+]serializable_read ok\n", text)
         self.assertEqual(self.error(alone, PUT, field(1, "k"), timeout=1)[0], "DEADLINE_EXCEEDED")
+
+
+class QuickElection(ClusterCase):
+    more = ["--heartbeat-interval", "1000", "--election-timeout", "10000"]
+
+    def test_calls_that_require_a_leader_are_not_refused(self):
+        """etcd's member would still believe in the dead leader. A refusal ends a watch of its Go client for good."""
+        alone, voter = self.followers
+        channel = self.channel(alone)
+        voter.server.process.send_signal(signal.SIGSTOP)  # keeps the election open
+        try:
+            self.led.server.kill()
+            self.until("no leader", lambda: 4 not in self.call(alone, STATUS))
+            put = channel.unary_unary(PUT).future(field(1, "k"), metadata=LED, timeout=60)
+            watch = Stream(channel, WATCH, LED)
+            watch.send(field(1, field(1, "k") + field(3, 1)))
+            self.assertIsInstance(watch.get(), dict)
+        finally:
+            voter.server.process.send_signal(signal.SIGCONT)
+        put.result()
+        self.assertIn(11, watch.get(60))
 
 
 class Restored(ClusterCase):
