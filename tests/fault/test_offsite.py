@@ -305,6 +305,22 @@ class SlowAlone(Case):
         self.s3.delete(self.names("snapshots")[-1])
         self.assertEqual(self.verify("--identity", identity)["revision"], last)
 
+    def test_the_archive_of_writes_that_a_reset_undid_is_not_uploaded(self):
+        elsewhere = f"--snapshot-dir={self.root / 'backups'}"
+        self.start(self.member, elsewhere)
+        self.wait_uploaded(self.put())
+        history = field(self.names("log")[0], "history")
+        image = shutil.copytree(self.member.data_dir, self.root / "image", symlinks=True)  # idle
+        self.wait_uploaded([self.put("undone") for _ in range(20)][-1])
+        self.member.stop()
+        shutil.rmtree(self.member.data_dir)
+        image.rename(self.member.data_dir)
+        self.start(self.member, elsewhere)
+        self.wait_uploaded(last := self.put("kept"), "-1")
+        self.cluster.until("no lag", lambda: metric(self.member, LAG) == 0)
+        found = self.verify("--history", f"{history}-1")
+        self.assertEqual((found["revision"], found["hash"]), (last, hash_of(self.member, last)))
+
     def test_an_emptied_bucket_is_filled_again(self):
         self.start(self.member, "--snapshot-schedule=5s")
         self.wait_uploaded(self.put())

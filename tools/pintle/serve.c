@@ -291,8 +291,8 @@ void server_create_services(struct server *s)
 static void on_applied(void *arg, const struct raft_entry *entry)
 {
     const struct server *s = arg;
-    if (s->backup != NULL) { /* the member is unknown while it opens; later entries give the revision */
-        backup_applied(s->backup, entry, s->member != NULL ? engine_revision(member_engine(s->member)) : 0);
+    if (s->backup != NULL) {
+        backup_applied(s->backup, entry, engine_revision(member_engine(s->member)));
     }
 }
 
@@ -402,6 +402,7 @@ void server_open_member(struct server *s)
         log_error(c->log, "bootstrap failed", F_STR("error", ec.text[0] != '\0' ? ec.text : err_text(e)));
         server_die(s, e, ec.text);
     }
+    backup_store_opened(s->backup, engine_applied_index(member_engine(s->member)));
     auth_set_events(engine_auth(member_engine(s->member)), &auth_tokens_events, s->tokens);
     peer_transport_attach(s->peers, s->member);
     etcd_server_attach(s->etcd, s->member);

@@ -56,6 +56,7 @@ struct backup {
     struct gauge *last_success;
     struct counter *failures;
     struct member *member; /* NULL: not started */
+    uint64_t opened_index; /* of the store, before this run applied anything */
     pthread_t thread;
     int64_t n_idle_ticks; /* of backup_tick, since `n_steps` last changed */
     uint64_t n_steps_seen;
@@ -538,13 +539,14 @@ static void back_up(struct backup *b, struct debt *debt)
     }
 }
 
-/* The last run may have archived entries that it did not upload. */
+/* The last run may have archived entries that it did not upload. Those beyond the store may be
+ * writes that a reset of its disk undid. If they are not, this run applies and archives them again. */
 static void load_spool(struct backup *b)
 {
     struct file_path logs[LOGS_LOADED];
     for (size_t i = retention_newest_logs(&b->retention, logs, LOGS_LOADED); i-- > 0;) {
-        spool_load(b->config.spool, logs[i].text, (struct packed_pace){keep_pace, b},
-                   clock_now_ms(clock_real()));
+        spool_load(b->config.spool, logs[i].text, b->opened_index,
+                   (struct packed_pace){keep_pace, b}, clock_now_ms(clock_real()));
     }
 }
 
@@ -642,6 +644,13 @@ enum err backup_create(const struct backup_config *config, struct backup **out, 
     backup_drop_unfinished(&config->folder); /* the member may need their room to start */
     *out = b;
     return OK;
+}
+
+void backup_store_opened(struct backup *b, uint64_t index)
+{
+    if (b != NULL) {
+        b->opened_index = index;
+    }
 }
 
 void backup_start(struct backup *b, struct member *member)

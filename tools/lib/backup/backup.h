@@ -38,6 +38,8 @@ struct backup_config {
 /* *out is NULL without a schedule. ERR_INVALID names the flag that is wrong. */
 MUST_CHECK enum err backup_create(const struct backup_config *config, struct backup **out,
                                   struct err_ctx *ec);
+/* Between member_open and member_start, with the store's applied index. */
+void backup_store_opened(struct backup *b, uint64_t index);
 /* Once the member serves, or has found no quorum. A second call does nothing. */
 void backup_start(struct backup *b, struct member *member);
 /* Every BACKUP_TICK_MS after backup_start: report a backup that hangs. */

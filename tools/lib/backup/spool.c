@@ -132,7 +132,8 @@ void spool_add(struct spool *s, const char *path, uint64_t offset, const struct 
     pthread_mutex_unlock(&s->lock);
 }
 
-void spool_load(struct spool *s, const char *path, struct packed_pace pace, uint64_t now_ms)
+void spool_load(struct spool *s, const char *path, uint64_t index_max, struct packed_pace pace,
+                uint64_t now_ms)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) {
@@ -147,7 +148,7 @@ void spool_load(struct spool *s, const char *path, struct packed_pace pace, uint
          backup_stamp_decode(slice_of(bytes, sizeof(bytes)), &stamp);
          at = end) {
         end = at + (off_t)(sizeof(bytes) + stamp.frame_bytes);
-        if (end <= size) {
+        if (end <= size && stamp.last <= index_max) {
             spool_add(s, path, (uint64_t)at, &stamp, now_ms);
         }
     }

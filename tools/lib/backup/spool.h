@@ -36,8 +36,9 @@ void spool_destroy(struct spool **s);
 /* A stamp and its frame are durable at `offset` of the log `path`. */
 void spool_add(struct spool *s, const char *path, uint64_t offset, const struct backup_stamp *stamp,
                uint64_t now_ms);
-/* Add the frames that an earlier run of this member wrote to the log `path`. */
-void spool_load(struct spool *s, const char *path, struct packed_pace pace, uint64_t now_ms);
+/* Add the frames that an earlier run of this member wrote to the log `path`, up to `index_max`. */
+void spool_load(struct spool *s, const char *path, uint64_t index_max, struct packed_pace pace,
+                uint64_t now_ms);
 /* Forget what is not needed or was removed. Call it about once a second. */
 void spool_sweep(struct spool *s, uint64_t now_ms);
 /* A snapshot outside the schedule takes over the due time of the one that it replaces. */

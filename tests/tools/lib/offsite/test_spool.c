@@ -55,7 +55,7 @@ static off_t add_log(struct fixture *f, const char *name, uint64_t first, size_t
     off_t size = ftello(file);
     assert_int_equal(fclose(file), 0);
     bytes_deinit(&packed);
-    spool_load(f->spool, path.text, (struct packed_pace){0}, 0);
+    spool_load(f->spool, path.text, UINT64_MAX, (struct packed_pace){0}, 0);
     return size;
 }
 
@@ -87,6 +87,17 @@ static void overlapping_logs_give_each_entry_and_its_mark(void **state)
         assert_int_equal(spool_mark(f->spool, index), backup_mark(index, TERM, slice_str("")));
     }
     assert_int_equal(spool_mark(f->spool, 1026), 0);
+}
+
+static void no_frame_with_an_entry_beyond_the_store_is_loaded(void **state)
+{
+    struct fixture *f = *state;
+    add_log(f, "a", 1, 3);
+    spool_destroy(&f->spool);
+    f->spool = spool_create();
+    spool_load(f->spool, files_join(f->dir, "a").text, 20, (struct packed_pace){0}, 0);
+    assert_int_equal(first_after(f, 19), 11);
+    assert_int_equal(first_after(f, 20), 0);
 }
 
 static void a_damaged_frame_is_not_offered(void **state)
@@ -138,6 +149,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(overlapping_logs_give_each_entry_and_its_mark),
+        TEST(no_frame_with_an_entry_beyond_the_store_is_loaded),
         TEST(a_damaged_frame_is_not_offered),
         TEST(a_removed_log_is_readable_and_then_frees_its_space),
         TEST(only_sent_frames_are_forgotten_within_the_bounds),
