@@ -193,6 +193,9 @@ class OneMember(Case):
         self.assertEqual((listed["lastRevision"], listed["encrypted"]), (third, False))
         self.assertIn(f"can reach is {third},", self.refusal("--to-revision", third + 1))
         self.assertIn("oldest snapshot is later", self.refusal("--to-time=2001-01-01T00:00:00Z"))
+        for moment, is_beyond in (between, False), ("2999-01-01T00:00:00Z", True):
+            said = self.tool("verify", self.url, "--to-time", moment).stderr
+            self.assertEqual("ends before that time" in said, is_beyond)
         self.assertIn("with its zone", self.refusal("--to-time=yesterday"))
         self.check_damage(first, second)
 

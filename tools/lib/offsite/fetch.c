@@ -355,6 +355,12 @@ static enum err explain_end(const struct fetch *f, struct err_ctx *ec)
     uint64_t applied = engine_applied_index(f->engine);
     const struct offsite_object *beyond = chain_beyond(f->set, applied);
     if (beyond == NULL && f->target.revision == INT64_MAX) {
+        if (f->target.time_ms != UINT64_MAX && f->result.time_ms < f->target.time_ms) {
+            log_warn(f->request->log,
+                     "the log ends before that time: the cluster was idle, or later writes did not "
+                     "reach the bucket",
+                     F_STR("end", time_text(f->result.time_ms).text));
+        }
         return OK;
     }
     if (beyond == NULL) {
