@@ -2,7 +2,7 @@
  *
  * What        Usage walks the key index on a worker. Top counts the messages of all loops, and
  *             only while one of its calls waits.
- * Callers     api/etcd/server.c.
+ * Callers     api/etcd/server.c, api/etcd/slow.c.
  * Thread      the call's loop. Each loop counts into tables of its own, under a lock that others
  *             take only when a Top call ends.
  */
@@ -24,6 +24,8 @@ void insight_reply(struct grpc_call *call, int64_t revision, const ProtobufCMess
 /* insight_top.c */
 struct top_recorder *top_recorder_create(unsigned n_loops);
 void top_recorder_destroy(struct top_recorder **recorder);
+void top_count_unary(const struct etcd_server *server, struct grpc_call *call,
+                     const struct grpc_end *end);
 void top_on_message(struct grpc_call *call, struct slice bytes);
 void top_on_draining(struct grpc_call *call);
 void top_on_ended(struct grpc_call *call);

@@ -1,7 +1,7 @@
 /* insight_top.c - Top: count every message for a while, then answer.
  *
  * A waiting call holds one slot, which is a bit of the tap's `listeners` and one table on each loop.
- * Without such a call, the tap costs a message one load.
+ * Without such a call, the tap costs a message one load. A unary call counts once, at its end.
  */
 #include <pthread.h>
 #include <stdatomic.h>
@@ -66,8 +66,11 @@ static void count(struct grpc_call *call, const struct top_label *label,
 static void on_received(struct grpc_call *call, struct slice message)
 {
     struct top_label *label = label_of(call);
-    if (label != NULL) {
-        top_label_set_key(label, top_request_key(label->method, message));
+    if (label == NULL) {
+        return;
+    }
+    top_label_set_key(label, top_request_key(label->method, message));
+    if (grpc_call_method(call)->kind != GRPC_UNARY) {
         count(call, label, &(struct top_counts){.calls = 1, .received_bytes = message.len});
     }
 }
@@ -75,14 +78,24 @@ static void on_received(struct grpc_call *call, struct slice message)
 /* The watches of one stream have different prefixes, so a response counts by its first event. */
 static void on_sent(struct grpc_call *call, const struct slice *pieces, size_t n, uint64_t len)
 {
-    struct top_label *label = label_of(call);
+    enum grpc_kind kind = grpc_call_method(call)->kind;
+    struct top_label *label = kind == GRPC_UNARY ? NULL : label_of(call);
     if (label == NULL) {
         return;
     }
-    if (n > 1 && grpc_call_method(call)->kind == GRPC_BIDI) {
+    if (n > 1 && kind == GRPC_BIDI) {
         top_label_set_key(label, top_event_key(pieces[1]));
     }
     count(call, label, &(struct top_counts){.sent_bytes = len});
+}
+
+void top_count_unary(const struct etcd_server *server, struct grpc_call *call,
+                     const struct grpc_end *end)
+{
+    const struct top_label *label = server->top->tap.listeners != 0 ? label_of(call) : NULL;
+    if (label != NULL) {
+        count(call, label, &(struct top_counts){1, end->received_bytes, end->sent_bytes});
+    }
 }
 
 /* --- the call --- */

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "api/etcd/auth_method.h"
-#include "api/etcd/internal.h"
+#include "api/etcd/insight.h"
 #include "api/proto/raft_internal.pb-c.h"
 #include "engine/describe.h"
 
@@ -87,6 +87,7 @@ static void format_time(uint64_t wall_ns, char out[48])
 void etcd_server_ended(void *server, struct grpc_call *c, const struct grpc_end *how)
 {
     struct etcd_server *s = server;
+    top_count_unary(s, c, how);
     static const char msg[] = "request stats";
     enum log_level level = how->took_ns > s->cfg.slow_unary_ns ? LOG_WARN : LOG_DEBUG;
     if (level == LOG_WARN && strcmp(grpc_call_method(c)->path, auth_path_insight_top) == 0) {

@@ -73,13 +73,19 @@ void announce_election(struct member *m, const struct raft_actions *a, uint64_t 
 
 /* --- alarms --- */
 
+static bool clears_itself(const struct member *m, int type)
+{
+    return type == ETCDSERVERPB__ALARM_TYPE__NOSPACE && m->cfg.quota_alarm_clears &&
+           engine_has_own_alarm(m->engine);
+}
+
 static const char *alarm_next_step(const struct member *m, int type)
 {
     if (type == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
         return "compare `pintlectl endpoint hashkv --cluster`, replace a member that still "
                "differs, then run `pintlectl alarm disarm`";
     }
-    if (m->cfg.quota_alarm_clears && engine_has_own_alarm(m->engine)) {
+    if (clears_itself(m, type)) {
         return "delete keys and run `pintlectl compaction REVISION`, or raise "
                "--quota-backend-bytes; the alarm clears itself below 80% of the quota";
     }
@@ -103,7 +109,10 @@ static const char *alarm_name(int type)
 static void remind_of_alarm(struct member *m, int type)
 {
     if (engine_alarm_active(m->engine, type)) {
-        log_warn(m->cfg.log, "an alarm is still active; writes are refused until `alarm disarm`",
+        log_warn(m->cfg.log,
+                 clears_itself(m, type)
+                     ? "an alarm is still active; writes are refused until there is room"
+                     : "an alarm is still active; writes are refused until `alarm disarm`",
                  F_STR("alarm", alarm_name(type)),
                  F_INT("current-db-size-bytes", engine_backend_stats(m->engine).file_bytes),
                  F_INT("quota-size-bytes", engine_quota_bytes(m->engine)),

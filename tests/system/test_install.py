@@ -101,7 +101,8 @@ class MaintainerScripts(unittest.TestCase):
             for folder in /etc /var/lib /run; do mount -t tmpfs tmpfs $folder; done
             echo root:x:0:0::/:/bin/sh >/etc/passwd; echo {package}:x:1:1::/:/bin/sh >>/etc/passwd
             echo {package}:x:1: >/etc/group
-            script() {{ name=$1; shift; sh {BINARY_DIR}/install/debian-{package}/$name "$@" >/dev/null; }}
+            cd {BINARY_DIR}/install/debian-{package}
+            script() {{ sh "$@" >/dev/null; }}
             {script}
             find /etc -name '*.conf' -exec grep -h ^Environment {{}} +""")
 

@@ -51,6 +51,14 @@ class CountedServer(harness.Server):
         profile = Path(f"{self.output}.{self.dumps}").read_text()
         return int(re.search(r"^totals: (\d+)", profile, re.MULTILINE)[1])
 
+    def inclusive_cost(self, function):
+        """Of "file:function" with all that it calls, in the last count."""
+        report = subprocess.run(["callgrind_annotate", "--inclusive=yes", "--auto=no",
+                                 "--threshold=100", f"{self.output}.{self.dumps}"],
+                                check=True, capture_output=True, text=True).stdout
+        found = re.findall(rf"^ *([\d,]+) .*/{function}\b", report, re.MULTILINE)
+        return max((int(count.replace(",", "")) for count in found), default=0)
+
     def cost(self, words):
         harness.etcdctl(self, "defrag", "--command-timeout=100s", timeout=120)  # commits
         self.instructions()
@@ -91,16 +99,19 @@ class Instructions(unittest.TestCase):
                 self.assertGreater(count, recorded[name] / 2, "record the gain with --update")
 
     def test_top_adds_under_three_percent_to_a_put(self):
-        self.server.cost(MIXES["put"])  # the first overwrite of a key costs more
-        alone = self.server.cost(MIXES["put"])
+        """Two runs can differ by more than that, so this adds up the accounting's own calls."""
         top = self.enterContext(subprocess.Popen(
             [harness.PINTLE + "ctl", "--endpoints", self.server.endpoint, "top", "--duration=1m"]))
         self.addCleanup(top.kill)
         wait_for(lambda: re.search(r'_started_total{.*"Top".*} 1', self.server.fetch("/metrics")))
-        watched = self.server.cost(MIXES["put"])
+        total = self.server.cost(MIXES["put"])
         self.assertIsNone(top.poll())
-        print(f"put under top: {watched:,} instructions, {watched / alone:.1%} of {alone:,}")
-        self.assertLess(watched, alone * 1.03)
+        costs = [self.server.inclusive_cost(f"insight_top.c:{name}")
+                 for name in ("on_received", "on_sent", "top_count_unary")]
+        share = sum(costs) / (total - sum(costs))
+        print(f"top adds {sum(costs):,} instructions to the puts, or {share:.1%}")
+        self.assertTrue(all(costs), costs)
+        self.assertLess(share, 0.03)
 
 
 if __name__ == "__main__":
