@@ -3,7 +3,7 @@
  *     sim --seed S              one world
  *     sim --seeds N --from S    N of them, one after the other
  *     sim --seconds T           fresh ones for T seconds; the first seed is printed
- *     sim --file PATH           those listed there, one a line, perhaps followed by a kind of world; # begins a comment
+ *     sim --file PATH           those listed there, one a line, perhaps followed by a kind of world and --ranks; # begins a comment
  *     --trace                   everything that happens, line by line
  *     --long                    worlds of 100 seconds with every kind of fault, and fewer requests
  *     --hours                   worlds of two or three hours at a slow pace, with long leases
@@ -136,6 +136,8 @@ static bool run_file(const struct options *o, struct totals *t)
         uint64_t seed = strtoull(line, &end, 10);
         struct options own = *o;
         own.kind = o->kind != NULL ? o->kind : world_kind(end + strspn(end, " "));
+        const char *ranks = strstr(end, "--ranks");
+        own.ranks = o->ranks || (ranks != NULL && ranks < end + strcspn(end, "#"));
         ok = end == line || run_seed(&own, seed, t);
     }
     (void)fclose(f);
