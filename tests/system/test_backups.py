@@ -230,6 +230,7 @@ class Schedule(Case):
     def test_a_hung_backup_is_reported_while_the_member_serves(self):
         self.start(OFTEN)
         self.wait_saved()
+        self.assertIn("\npintle_backup_failing 0\n", self.member.fetch("/metrics"))
         self.member.stop()
         note = self.member.data_dir / "member/snap/BACKUP-SERIES"
         note.unlink()
@@ -237,6 +238,7 @@ class Schedule(Case):
         self.start(OFTEN)
         self.cluster.until("a report", lambda: "it has hung" in self.member.said())
         self.assertIn("pintle_backup_failures_total 1", self.member.fetch("/metrics"))
+        self.assertIn("\npintle_backup_failing 1\n", self.member.fetch("/metrics"))
         self.put(1)
 
 

@@ -9,6 +9,7 @@ import re
 import signal
 import subprocess
 import time
+import types
 import unittest
 import urllib.parse
 
@@ -17,6 +18,7 @@ import certs
 import oracle_server
 from harness import BINARY_DIR, Member, Process, free_port, wait_for
 from fixtures import Cluster, Refused, b64
+from test_client_connections import CLEAN, Tunnels
 
 CTL = f"{BINARY_DIR}/bin/pintlectl"
 KILLS = int(os.environ.get("PINTLE_KILLS", 0))
@@ -173,6 +175,32 @@ class Server(Case):
         dashboard = self.serve("--endpoints", member.url)
         wait_for(lambda: len(dashboard.state()["sources"]) == 2)
         self.assertEqual(dashboard.state()["sources"][1]["target"], secure)
+
+    def test_a_backup_that_failed_before_the_start_shows(self):
+        member, = self.start(1, "--snapshot-schedule", "1s")
+        wait_for(lambda: re.search(r"^pintle_backup_last_success\w+ [1-9]",
+                                   member.fetch("/metrics"), re.M))
+        folder = member.data_dir / "backups"
+        folder.rename(member.data_dir / "moved")
+        folder.touch()
+        wait_for(lambda: "scheduled backup failed" in member.said())
+        dashboard = self.serve("--endpoints", member.url)
+        metrics = wait_for(lambda: dashboard.state()["sources"][0]["metrics"]["answer"])
+        self.assertTrue(metrics["backup_fails"])
+
+    def test_metrics_take_the_proxy_that_calls_take(self):
+        member, = self.start(1)
+        tunnels = Tunnels()
+        self.addCleanup(tunnels.server_close)
+        self.addCleanup(tunnels.shutdown)
+        proxies = {"http_proxy": f"http://127.0.0.1:{free_port()}", "HTTPS_PROXY": tunnels.address}
+        dashboard = self.serve("--endpoints", member.url.replace("127.0.0.1", "store.invalid"),
+                               "--use-https-proxy", env={**CLEAN, **proxies})
+        wait_for(lambda: len(dashboard.state()["sources"]) == 2)
+        wait_for(lambda: all(source["metrics"]["answer"]
+                             for source in dashboard.state()["sources"]))
+        self.assertEqual({head[0].split()[1].split(":")[0] for head in tunnels.heads},
+                         {"store.invalid"})
 
     def test_a_unix_socket(self):
         member, = self.cluster.found(1)
@@ -349,6 +377,18 @@ class Page(Case):
         ctl(member, *next(command for command in self.browser.texts("#faults code")
                           if "member remove" in command).split()[1:])
         self.wait(lambda: list(self.rows()) == ["m0"], "the removal")
+
+    def test_without_metrics_the_cluster_is_not_called_healthy(self):
+        member, = self.cluster.found(1)
+        grpc_url = f"http://127.0.0.1:{free_port()}"
+        member.flags = ["--listen-client-urls", grpc_url, "--advertise-client-urls", grpc_url,
+                        "--listen-client-http-urls", member.url]
+        self.cluster.start()
+        self.open(types.SimpleNamespace(url=grpc_url))
+        self.wait_text("#gaps", "no plots or backups without its metrics")
+        self.wait_text("#members", "Leader")
+        self.wait_text("#clients", "Status")
+        self.assertEqual(self.browser.texts("#verdict"), ["Not all is known"])
 
     def test_states_that_are_hard_to_bring_about(self):
         self.open(Member(None))

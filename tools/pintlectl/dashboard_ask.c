@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/fetch/proxy.h"
 #include "base/mem.h"
 #include "base/quote.h"
 #include "base/text.h"
@@ -121,22 +122,39 @@ static bool ask_members(struct asker *a, struct answer *out, struct failure *f)
     return true;
 }
 
+/* libcurl's own rules differ from gRPC's: it follows http_proxy, and also for loopback. */
+static void choose_proxy(struct asker *a)
+{
+    const char *host = strstr(a->target, "://");
+    struct fetch_url server = {.secure = true};
+    struct fetch_proxy proxy;
+    if (a->options.client.proxy != CLIENT_PROXY_USED || host == NULL ||
+        !fetch_address_parse(slice_str(host + strlen("://")), 0, &server.address) ||
+        fetch_proxy_from_environment(&server, &proxy) != NULL || !fetch_proxy_is_set(&proxy)) {
+        return;
+    }
+    const char *setting = getenv("HTTPS_PROXY");
+    (void)curl_easy_setopt(a->curl, CURLOPT_PROXY,
+                           setting != NULL && *setting != '\0' ? setting : getenv("https_proxy"));
+    (void)curl_easy_setopt(a->curl, CURLOPT_PROXYPORT, (long)proxy.address.port);
+    (void)curl_easy_setopt(a->curl, CURLOPT_NOPROXY, "");
+    (void)curl_easy_setopt(a->curl, CURLOPT_HTTPPROXYTUNNEL, 1L);
+}
+
 /* The URL of /metrics, with the socket or proxy that gRPC calls take. The caller frees it. */
 static char *route_metrics(struct asker *a)
 {
     bool is_secure = str_starts(a->target, "https:") || str_starts(a->target, "unixs:");
+    (void)curl_easy_setopt(a->curl, CURLOPT_PROXY, "");
     if (str_starts(a->target, "unix")) {
         const char *path = strchr(a->target, ':') + 1;
         const char *slash = strrchr(path, '/');
         const char *file = slash != NULL ? slash + 1 : path;
         (void)curl_easy_setopt(a->curl, CURLOPT_UNIX_SOCKET_PATH, path);
-        (void)curl_easy_setopt(a->curl, CURLOPT_PROXY, "");
         return is_secure ? xasprintf("https://%.*s/metrics", (int)strcspn(file, ":"), file)
                          : xstrdup("http://localhost/metrics");
     }
-    if (a->options.client.proxy != CLIENT_PROXY_USED) {
-        (void)curl_easy_setopt(a->curl, CURLOPT_PROXY, "");
-    }
+    choose_proxy(a);
     return xasprintf("%s/metrics", a->target);
 }
 

@@ -22,6 +22,7 @@ enum total {
     SYNC_SUM,
     SYNC_COUNT,
     STARTED,
+    BACKUP_FAILING,
     BACKUP_FAILURES,
     BACKUP_TIME,
     N_TOTALS
@@ -37,6 +38,7 @@ static const struct {
     [SYNC_SUM] = {"etcd_disk_wal_fsync_duration_seconds_sum", ""},
     [SYNC_COUNT] = {"etcd_disk_wal_fsync_duration_seconds_count", ""},
     [STARTED] = {"process_start_time_seconds", ""},
+    [BACKUP_FAILING] = {"pintle_backup_failing", ""},
     [BACKUP_FAILURES] = {"pintle_backup_failures_total", ""},
     [BACKUP_TIME] = {"pintle_backup_last_success_timestamp_seconds", ""},
 };
@@ -182,9 +184,13 @@ static void add_point(struct trends *t, const struct reading *now)
     };
 }
 
-/* A failure stands until the next success. */
+/* A failure stands until the next success. Of a member without that gauge, a failure shows only if
+ * its counter grows between two pages, or if no backup has ever worked. */
 static bool backup_fails(const struct trends *t, const struct reading *now, bool continues)
 {
+    if (!isnan(now->totals[BACKUP_FAILING])) {
+        return now->totals[BACKUP_FAILING] > 0;
+    }
     if (!continues) {
         return now->totals[BACKUP_FAILURES] > 0 && now->totals[BACKUP_TIME] == 0;
     }

@@ -53,7 +53,7 @@ struct backup {
     struct backup_config config;
     struct arena *arena; /* of the schedule */
     struct cron schedule;
-    struct gauge *last_success;
+    struct gauge *last_success, *failing;
     struct counter *failures;
     struct member *member; /* NULL: not started */
     uint64_t opened_index; /* of the store, before this run applied anything */
@@ -82,9 +82,15 @@ static uint64_t wall_ms(void)
     return clock_wall_ns(clock_real()) / 1000000u;
 }
 
+static void count_failure(struct backup *b)
+{
+    gauge_set(b->failing, 1);
+    counter_add(b->failures, 1);
+}
+
 static void report_failure(struct backup *b, const struct err_ctx *ec)
 {
-    counter_add(b->failures, 1);
+    count_failure(b);
     log_error(b->config.log, "scheduled backup failed", F_STR("error", ec->text));
 }
 
@@ -391,7 +397,7 @@ static enum err attach(struct backup *b, FILE *file, struct err_ctx *ec)
     if (!b->lacks_attachment) {
         return e;
     }
-    counter_add(b->failures, 1);
+    count_failure(b);
     log_error(b->config.log, "scheduled backup holds only the store", F_STR("error", ec->text));
     return OK;
 }
@@ -486,6 +492,7 @@ static enum err save(struct backup *b, enum backup_kind kind, uint64_t began_ms,
     }
     struct file_path path = backup_file(stem.text, ARCHIVE_SNAPSHOT);
     if (kind != BACKUP_UNCONFIRMED && !b->lacks_attachment) {
+        gauge_set(b->failing, 0);
         gauge_set(b->last_success, (double)began_ms / 1e3);
         b->saving.path = path;
         if (b->config.spool != NULL) {
@@ -626,6 +633,9 @@ enum err backup_create(const struct backup_config *config, struct backup **out, 
         .last_success =
             metrics_gauge(config->metrics, "pintle_backup_last_success_timestamp_seconds",
                           "When the last confirmed snapshot was begun; 0: there is none.", NULL),
+        .failing =
+            metrics_gauge(config->metrics, "pintle_backup_failing",
+                          "1 from a failure of a backup until the next confirmed snapshot.", NULL),
         .failures = metrics_counter(
             config->metrics, "pintle_backup_failures_total",
             "Snapshots and archive writes that failed, hung or were not confirmed.", NULL),

@@ -43,7 +43,9 @@ function blankView(verdict, faults) {
  */
 function clusterView(cluster) {
     const faults = faultsOf(cluster);
-    const isSettled = cluster.leader && cluster.isListed && cluster.up.length === cluster.members.length;
+    // Only the metrics show failed backups and slow disks.
+    const isSettled = cluster.leader && cluster.isListed &&
+        cluster.members.every(member => member.status && member.metrics);
     const [level, verdict] = faults.length > 0
         ? [faults[0].level, faults.length === 1 ? '1 fault' : `${faults.length} faults`]
         : isSettled ? ['good', 'Healthy'] : ['idle', 'Not all is known'];
