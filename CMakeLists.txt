@@ -70,7 +70,7 @@ pintle_library(fetch          DIR api/fetch    DEPS pintle_base pintle_tls pintl
 pintle_library(grpc           DIR api/grpc     DEPS pintle_base pintle_proto pintle_http PkgConfig::ZLIB)
 pintle_library(peer           DIR api/peer
   DEPS pintle_base pintle_raft_peer pintle_engine pintle_raft_member pintle_tls pintle_srv pintle_http
-       PkgConfig::CURL)
+       PkgConfig::CURL PkgConfig::ZSTD)
 pintle_library(client         DIR api/client   DEPS pintle_base pintle_tls pintle_srv pintle_fetch pintle_h2 PkgConfig::NGHTTP2)
 pintle_library(channel        DIR api/channel  DEPS pintle_http pintle_client)
 pintle_library(store          DIR api/store

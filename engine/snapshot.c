@@ -13,6 +13,7 @@
 #include "engine/bolt.h"
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
+#include "engine/snapshot.h"
 
 #define ROW_STORAGE_VERSION "storageVersion"
 
@@ -33,6 +34,7 @@ struct engine_snapshot {
     struct store_read read; /* owned */
     bool has_version;          /* the store names its schema itself */
     struct history history;
+    struct bolt_layout layout;
     struct feed feed;
     struct bytes out; /* what the writer gave and nobody took, from out_at on */
     size_t out_at;
@@ -187,6 +189,15 @@ static enum err collect(void *arg, struct slice bytes)
     return OK;
 }
 
+void engine_snapshot_rewind(struct engine_snapshot *s)
+{
+    feed_close(s);
+    bytes_reset(&s->out);
+    s->out_at = 0;
+    s->feed = (struct feed){.writer = bolt_writer_create(&s->layout, collect, s)};
+    bolt_add_sum(s->feed.writer);
+}
+
 /* Walk once to measure, and stand at the beginning again. */
 static enum err prepare(struct engine_snapshot *s, struct snapshot_info *info, struct err_ctx *ec)
 {
@@ -214,11 +225,9 @@ static enum err prepare(struct engine_snapshot *s, struct snapshot_info *info, s
         e = get_conf(s, &info->conf, ec);
     }
     if (e == OK) {
-        struct bolt_layout layout = s->feed.layout;
-        info->bytes = layout.n_pages * BOLT_PAGE_BYTES;
-        feed_close(s);
-        s->feed = (struct feed){.writer = bolt_writer_create(&layout, collect, s)};
-        bolt_add_sum(s->feed.writer);
+        s->layout = s->feed.layout;
+        info->bytes = s->layout.n_pages * BOLT_PAGE_BYTES;
+        engine_snapshot_rewind(s);
     }
     return e;
 }

@@ -44,6 +44,7 @@ struct peer {
     uint64_t id;
     char id_text[PEER_ID_TEXT_BYTES];
     bool stranger;
+    unsigned extras;          /* the level that a stream agreed on last */
     uint64_t foreign_history; /* whose removal of this member was logged last */
     struct link *link;  /* owned */
     char **urls;        /* owned, one allocation; NULL-terminated, at most LINK_URLS_MAX */
@@ -94,6 +95,7 @@ struct peer_transport {
     struct stream_out *dirty; /* have something to write this turn */
     struct bytes scratch;     /* of one stream's writing */
     struct spool *spool;      /* a database is coming in; NULL: none */
+    uint64_t installed_transfer; /* the id of the last packed one that was taken */
     struct ask *asks;
     unsigned n_asks;
     struct version_round *round; /* NULL: none is under way */
@@ -164,7 +166,7 @@ void serve_verdict(struct peer_transport *t, struct http_exchange *x, const stru
 
 /* --- spool.c */
 void spool_clean(struct peer_transport *t); /* leftovers of an earlier run */
-void spool_begin(struct peer_transport *t, struct http_exchange *x, const struct peer_verdict *v);
+void spool_begin(struct peer_transport *t, struct http_exchange *x, const struct http_request *r, const struct peer_verdict *v);
 void spool_stop(struct peer_transport *t);
 
 /* --- ask.c */

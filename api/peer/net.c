@@ -345,7 +345,7 @@ static size_t read_callback(char *at, size_t size, size_t n_items, void *arg)
     struct net_call *c = arg;
     note_fresh(c);
     size_t n = c->ops->pull(c, (uint8_t *)at, size * n_items);
-    return n == 0 ? CURL_READFUNC_PAUSE : n;
+    return n == 0 && !c->pulled_all ? CURL_READFUNC_PAUSE : n;
 }
 
 static void set_connection(CURL *easy, const struct net_request *r)

@@ -29,6 +29,8 @@ struct net_ops {
     void (*ended)(struct net_call *c, enum peer_outcome outcome, const char *reason);
 };
 
+#define NET_BYTES_UNKNOWN UINT64_MAX /* as pulled_bytes: the body goes in chunks */
+
 struct net_request {
     const char *method; /* "GET" or "POST" */
     const char *url;    /* of a member: http://HOST:PORT or unix://FILE, with or without an s */
@@ -45,6 +47,7 @@ struct net_request {
 struct net_call {
     unsigned status;
     bool timed_out;
+    bool pulled_all;                  /* the owner sets it: a body of NET_BYTES_UNKNOWN ends when `pull` gives 0 */
     char version[32];                 /* X-Server-Version */
     char cluster[PEER_ID_TEXT_BYTES]; /* X-Etcd-Cluster-ID */
     char history[24];                 /* X-Pintle-History */

@@ -4,6 +4,8 @@
  *
  * The message that raft gave stands for "what your store holds"; index, term and configuration are those of the database that goes out. Two
  * pieces stand in memory, however slow the other side is.
+ *
+ * A packed transfer (packed.h) that breaks keeps its database: asking ──► seeking (worker) ──► sending. The link hears only of its end.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,9 +13,12 @@
 
 #include "api/peer/internal.h"
 #include "api/peer/old_store.h"
+#include "api/peer/packed.h"
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "engine/snapshot.h"
 
 struct snapshot_send {
     struct peer_conn conn;
@@ -36,10 +41,22 @@ struct snapshot_send {
     struct bytes front;
     size_t front_at;
     struct bytes refusal;
+    struct bytes head; /* the encoded message */
+    struct transfer transfer;
+    struct loop_timer again;
+    uint64_t broken_ms;  /* when a packed transfer broke last */
+    unsigned n_futile;   /* attempts in a row that got no further */
+    uint64_t sent_bytes; /* on all connections */
+    uint64_t sent_at_sign;
+    unsigned n_still_signs;
     /* ---- worker or loop, by turns: the worker has them while `away` */
     struct engine_snapshot *snapshot; /* owned */
     struct snapshot_info info;
     uint64_t unread;
+    bool packs;
+    uint64_t skip; /* bytes that the other side has, and that are still to be passed over */
+    ZSTD_CCtx *packer;
+    struct bytes plain;
     struct bytes back; /* empty: to be filled */
     enum err err;
     struct err_ctx ec;
@@ -57,6 +74,9 @@ static void send_free(struct snapshot_send *s)
     bytes_deinit(&s->front);
     bytes_deinit(&s->back);
     bytes_deinit(&s->refusal);
+    bytes_deinit(&s->head);
+    bytes_deinit(&s->plain);
+    (void)ZSTD_freeCCtx(s->packer);
     free(s);
 }
 
@@ -70,6 +90,7 @@ static void let_go(struct snapshot_send *s)
     peer_conn_remove(&s->conn);
     net_cancel(&s->call);
     loop_timer_clear(s->t->cfg.loop, &s->sign);
+    loop_timer_clear(s->t->cfg.loop, &s->again);
     s->closed = true;
 }
 
@@ -94,9 +115,9 @@ static void end(struct snapshot_send *s, enum peer_outcome outcome, const char *
     struct link_event ev = {.kind = LINK_EV_POSTED, .conn = s->conn.id, .outcome = outcome, .reason = text};
     if (outcome == PEER_OK) {
         log_info(log, "sent database snapshot", F_UINT("snapshot-index", s->info.index), F_HEX("remote-peer-id", p->id),
-                 F_UINT("bytes", s->info.bytes), F_NS("took", took_ns));
+                 F_UINT("bytes", s->info.bytes), F_UINT("sent-bytes", s->sent_bytes), F_NS("took", took_ns));
         metrics_count(p->metrics.snapshots_sent, 1);
-        metrics_count(p->metrics.sent_bytes, s->info.bytes);
+        metrics_count(p->metrics.sent_bytes, s->sent_bytes);
         if (p->metrics.snapshot_seconds != NULL) {
             histogram_observe_ns(p->metrics.snapshot_seconds, took_ns);
         }
@@ -114,6 +135,17 @@ static void end(struct snapshot_send *s, enum peer_outcome outcome, const char *
 
 /* --- on a worker ---------------------------------------------------------------------------------------------- */
 
+static enum err read_piece(struct snapshot_send *s, size_t room, struct bytes *out)
+{
+    bytes_reset(out);
+    enum err e = engine_snapshot_read(s->snapshot, bytes_reserve(out, room), room, &out->len, &s->ec);
+    if (e == OK && (out->len > s->unread || (out->len < room && out->len != s->unread))) {
+        e = err_set(&s->ec, ERR_CORRUPT, "the database is not as long as was measured");
+    }
+    s->unread -= e == OK ? out->len : 0;
+    return e;
+}
+
 static void work_run(uv_work_t *work)
 {
     struct snapshot_send *s = work->data;
@@ -121,15 +153,15 @@ static void work_run(uv_work_t *work)
         s->err = engine_snapshot_open(member_engine(s->t->member), &s->snapshot, &s->info, &s->ec);
         s->unread = s->info.bytes;
     }
-    if (s->err == OK) {
-        uint8_t *at = bytes_reserve(&s->back, SNAPSHOT_PIECE_BYTES);
-        size_t n = 0;
-        s->err = engine_snapshot_read(s->snapshot, at, SNAPSHOT_PIECE_BYTES, &n, &s->ec);
-        s->back.len = n;
-        if (s->err == OK && (n > s->unread || (n < SNAPSHOT_PIECE_BYTES && n != s->unread))) {
-            s->err = err_set(&s->ec, ERR_CORRUPT, "the database is not as long as was measured");
-        }
-        s->unread -= s->err == OK ? n : 0;
+    for (unsigned i = 0; s->err == OK && s->skip > 0 && i < SNAPSHOT_SKIP_PIECES; i++) {
+        s->err = read_piece(s, s->skip < SNAPSHOT_PIECE_BYTES ? s->skip : SNAPSHOT_PIECE_BYTES, &s->plain);
+        s->skip -= s->plain.len;
+    }
+    if (s->err == OK && s->skip == 0) {
+        s->err = read_piece(s, SNAPSHOT_PIECE_BYTES, s->packs ? &s->plain : &s->back);
+    }
+    if (s->err == OK && s->skip == 0 && s->packs) {
+        s->err = packed_encode(&s->packer, bytes_slice(&s->plain), &s->back, &s->ec);
     }
 }
 
@@ -205,6 +237,7 @@ static size_t on_pull(struct net_call *c, uint8_t *dst, size_t room)
     if (s->front_at == s->front.len) {
         if (s->away || s->back.len == 0) {
             s->starved = true;
+            c->pulled_all = s->packs && !s->away && s->unread == 0;
             return 0;
         }
         struct bytes empty = s->front;
@@ -217,6 +250,7 @@ static size_t on_pull(struct net_call *c, uint8_t *dst, size_t room)
     n = n < room ? n : room;
     memcpy(dst, s->front.data + s->front_at, n);
     s->front_at += n;
+    s->sent_bytes += n;
     s->moved = true;
     return n;
 }
@@ -233,7 +267,7 @@ static void on_settled(struct net_call *c)
     struct snapshot_send *s = of_call(c);
     struct peer *p = s->conn.peer;
     uint64_t id = s->conn.id;
-    if (!s->away && s->back.len == 0 && s->unread > 0) {
+    if (s->started && !s->away && s->back.len == 0 && s->unread > 0) {
         work_start(s);
     }
     if (s->moved) {
@@ -243,11 +277,60 @@ static void on_settled(struct net_call *c)
     }
 }
 
+/* The connection is gone. A packed transfer asks how far it has come. */
+static void on_broken(struct snapshot_send *s, enum peer_outcome outcome, const char *reason)
+{
+    uint64_t now_ms = loop_now_ms(s->t->cfg.loop);
+    if (s->packs && s->started) {
+        log_warn(s->t->cfg.log, "a database snapshot was interrupted; trying to resume", F_HEX("remote-peer-id", s->conn.peer->id),
+                 F_STR("error", reason != NULL ? reason : peer_outcome_text(outcome)));
+    }
+    s->broken_ms = s->started ? now_ms : s->broken_ms;
+    if (!s->packs || now_ms - s->broken_ms >= (outcome == PEER_REFUSED_CONNECTION ? SNAPSHOT_REFUSED_MS : SNAPSHOT_RESUME_MS)) {
+        end(s, outcome, reason);
+        return;
+    }
+    s->started = false;
+    s->starved = false;
+    s->transfer.asks = true;
+    loop_timer_set(s->t->cfg.loop, &s->again, now_ms + SNAPSHOT_ASK_MS);
+}
+
+/* false: the answer to the question is a refusal, or says that everything has arrived. */
+static bool take_offset(struct snapshot_send *s, unsigned status)
+{
+    uint64_t offset = 0;
+    if (status == PACKED_STATUS_LATER) {
+        s->broken_ms = loop_now_ms(s->t->cfg.loop); /* it is still writing or checking what it has */
+        on_broken(s, PEER_FAILED, NULL);
+        return true;
+    }
+    if (status != PACKED_STATUS_OFFSET || peer_id_parse(bytes_slice(&s->refusal), &offset) != OK || offset > s->info.bytes) {
+        return false;
+    }
+    s->n_futile = offset > s->transfer.offset ? 0 : s->n_futile + 1;
+    if (s->n_futile > SNAPSHOT_FUTILE_MAX) {
+        return false;
+    }
+    log_info(s->t->cfg.log, "resuming database snapshot", F_HEX("remote-peer-id", s->conn.peer->id), F_UINT("offset", offset),
+             F_UINT("bytes", s->info.bytes));
+    s->transfer.asks = false;
+    s->transfer.offset = s->skip = offset;
+    s->unread = s->info.bytes;
+    engine_snapshot_rewind(s->snapshot);
+    bytes_reset(&s->back);
+    work_start(s);
+    return true;
+}
+
 static void on_ended(struct net_call *c, enum peer_outcome outcome, const char *reason)
 {
     struct snapshot_send *s = of_call(c);
     if (outcome != PEER_OK) {
-        end(s, outcome, reason);
+        on_broken(s, outcome, reason);
+        return;
+    }
+    if (s->transfer.asks && take_offset(s, c->status)) {
         return;
     }
     const struct peer_answer answer = {.status = c->status, .body = bytes_slice(&s->refusal)};
@@ -259,9 +342,46 @@ static void on_ended(struct net_call *c, enum peer_outcome outcome, const char *
     end(s, outcome, outcome == PEER_REFUSED ? text : NULL);
 }
 
+/* The database from the transfer's offset on, or the question for that offset. */
+static void post(struct snapshot_send *s)
+{
+    static const struct net_ops sends = {.data = on_data, .pull = on_pull, .settled = on_settled, .ended = on_ended};
+    static const struct net_ops asks = {.data = on_data, .ended = on_ended};
+    struct peer_header headers[PEER_HEADERS_MAX + PACKED_HEADERS_MAX];
+    struct transfer_text text;
+    memcpy(headers, s->ask.headers, sizeof(s->ask.headers));
+    const struct net_request r = {
+        .method = s->ask.method,
+        .url = s->url,
+        .path = s->ask.path,
+        .headers = headers,
+        .n_headers = s->ask.n_headers + transfer_headers(&s->transfer, &text, headers + s->ask.n_headers),
+        .own_connection = true,
+        .pulled_bytes = s->packs ? NET_BYTES_UNKNOWN : s->head.len + s->info.bytes,
+        .timeout_ms = s->transfer.asks ? SNAPSHOT_REFUSED_MS : 0,
+    };
+    bytes_reset(&s->refusal);
+    bytes_reset(&s->front);
+    bytes_add(&s->front, s->head.data, s->head.len);
+    s->front_at = 0;
+    s->n_still_signs = 0;
+    s->started = !s->transfer.asks;
+    net_start(s->t->net, &s->call, s->transfer.asks ? &asks : &sends, &r);
+}
+
+/* The answer rewinds the database, so no worker may have it. */
+static void on_again(struct loop *l, struct loop_timer *timer)
+{
+    struct snapshot_send *s = CONTAINER_OF(timer, struct snapshot_send, again);
+    if (s->away) {
+        loop_timer_set(l, timer, loop_now_ms(l) + SNAPSHOT_ASK_MS);
+    } else {
+        post(s);
+    }
+}
+
 static void begin(struct snapshot_send *s)
 {
-    static const struct net_ops ops = {.data = on_data, .pull = on_pull, .settled = on_settled, .ended = on_ended};
     struct peer *p = s->conn.peer;
     struct peer_encoder encoder;
     rewrite_message(s);
@@ -270,21 +390,13 @@ static void begin(struct snapshot_send *s)
         return;
     }
     peer_encoder_init(&encoder, PEER_STREAM_SNAPSHOT, s->t->identity.member, p->id);
-    peer_encode(&encoder, s->message, &s->front);
+    peer_encode(&encoder, s->message, &s->head);
     peer_ask_post(&s->t->identity, true, &s->ask);
     log_info(s->t->cfg.log, "sending database snapshot", F_UINT("snapshot-index", s->info.index), F_HEX("remote-peer-id", p->id),
              F_UINT("bytes", s->info.bytes));
-    const struct net_request r = {
-        .method = s->ask.method,
-        .url = s->url,
-        .path = s->ask.path,
-        .headers = s->ask.headers,
-        .n_headers = s->ask.n_headers,
-        .own_connection = true,
-        .pulled_bytes = s->front.len + s->info.bytes,
-    };
-    s->started = true;
-    net_start(s->t->net, &s->call, &ops, &r);
+    const uint64_t parts[] = {s->t->identity.member, s->info.index, s->started_ns, clock_wall_ns(s->t->cfg.clock)};
+    s->transfer = (struct transfer){.id = s->packs ? hash64(parts, sizeof(parts)) | 1 : 0, .bytes = s->info.bytes};
+    post(s);
 }
 
 static void work_done(uv_work_t *work, int status)
@@ -298,8 +410,12 @@ static void work_done(uv_work_t *work, int status)
         end(s, PEER_FAILED, s->ec.text[0] != '\0' ? s->ec.text : err_text(s->err));
     } else if (!s->started && s->info.conf.n_voters == 0) {
         end(s, PEER_FAILED, "the database has no configuration");
-    } else if (!s->started) {
+    } else if (s->head.len == 0) {
         begin(s);
+    } else if (s->skip > 0) {
+        work_start(s);
+    } else if (!s->started && !s->transfer.asks) {
+        post(s);
     } else if (s->starved) {
         s->starved = false;
         net_resume(&s->call);
@@ -321,10 +437,17 @@ static void on_sign(struct loop *l, struct loop_timer *timer)
 {
     struct snapshot_send *s = CONTAINER_OF(timer, struct snapshot_send, sign);
     bool sent = !s->away && s->started && s->unread == 0 && s->back.len == 0 && s->front_at == s->front.len;
+    bool still = s->sent_bytes == s->sent_at_sign;
+    s->sent_at_sign = s->sent_bytes;
+    s->n_signs = still ? s->n_signs : 0;
+    s->n_still_signs = still && s->started && !sent && !s->away ? s->n_still_signs + 1 : 0;
     if (++s->n_signs < SNAPSHOT_SIGNS_MAX) {
         loop_timer_set(l, &s->sign, loop_now_ms(l) + SNAPSHOT_SIGN_MS);
     }
-    if (!s->started || sent) {
+    if (s->packs && s->n_still_signs >= SNAPSHOT_STILL_SIGNS) {
+        net_cancel(&s->call);
+        on_broken(s, PEER_FAILED, "no progress");
+    } else if (!s->started || sent) {
         struct link_event ev = {.kind = LINK_EV_PROGRESS, .conn = s->conn.id};
         peer_step(s->conn.peer, &ev);
     }
@@ -370,6 +493,8 @@ void send_snapshot_start(struct peer *p, const struct link_action *a)
     }
     s->item.run = flush_run;
     s->sign.fire = on_sign;
+    s->again.fire = on_again;
+    s->packs = p->extras >= PEER_EXTRAS_SNAPSHOTS;
     loop_timer_set(p->t->cfg.loop, &s->sign, loop_now_ms(p->t->cfg.loop) + SNAPSHOT_SIGN_MS);
     s->op = (struct member_op){.kind = MEMBER_FLUSH, .done = on_flushed};
     s->away = true;

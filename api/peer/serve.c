@@ -162,7 +162,7 @@ void serve_handle(void *arg, struct http_exchange *x, const struct http_request 
         take_post(t, x, r, &v);
         break;
     case PEER_ENDPOINT_SNAPSHOT:
-        spool_begin(t, x, &v);
+        spool_begin(t, x, r, &v);
         break;
     case PEER_ENDPOINT_NONE:
         refuse(t, x, r, &v); /* has been refused above */

@@ -5,6 +5,9 @@
  *
  * Bytes gather in `pending` on the loop; a worker writes `writing`. Above SPOOL_PENDING_BYTES the sender waits. Nothing of the member's state
  * is touched before everything was checked. One database at a time.
+ *
+ * A packed transfer (packed.h) that is cut off is PARKED with its file. It goes back to HEAD if its sender resumes within SPOOL_LOOK_MS, and
+ * gives way to any other. Staging checks the sum of the whole file, so it also covers the seams.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,6 +15,7 @@
 #include <uv.h>
 
 #include "api/peer/internal.h"
+#include "api/peer/packed.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/vfs.h"
@@ -20,7 +24,7 @@
 #define NAME_BYTES 64u
 #define BODY_BYTES 640u
 
-enum spool_state { SPOOL_HEAD, SPOOL_BODY, SPOOL_STAGING, SPOOL_INSTALLING, SPOOL_REMOVING };
+enum spool_state { SPOOL_HEAD, SPOOL_BODY, SPOOL_PARKED, SPOOL_STAGING, SPOOL_INSTALLING, SPOOL_REMOVING };
 
 struct spool {
     struct peer_transport *t;
@@ -33,7 +37,7 @@ struct spool {
     uint64_t index;
     uint64_t started_ns;
     struct bytes pending;
-    uint64_t received; /* bytes of the database */
+    uint64_t received; /* bytes of the database, as they came */
     uint64_t came;     /* bytes of the body since the last look; also those of its head */
     bool waited;       /* the sender had to wait since then */
     struct loop_timer look;
@@ -50,6 +54,8 @@ struct spool {
     struct vfs_file *file;        /* owned; NULL: not open */
     struct bytes writing;
     uint64_t written;
+    uint64_t transfer_id, transfer_bytes; /* id 0: it is not packed */
+    ZSTD_DCtx *unpacker;
     bool last;             /* after this nothing is to be written: stage */
     struct staged *staged; /* owned */
     enum err err;
@@ -115,6 +121,18 @@ static enum err read_at(void *arg, uint64_t offset, uint8_t *dst, size_t n, stru
     return e;
 }
 
+static enum err write_plain(void *arg, struct slice plain)
+{
+    struct spool *s = arg;
+    if (s->transfer_id != 0 && plain.len > s->transfer_bytes - s->written) {
+        return err_set(&s->ec, ERR_CORRUPT, "more than the %" PRIu64 " bytes that were announced", s->transfer_bytes);
+    }
+    const struct iovec iov = {(void *)(uintptr_t)plain.data, plain.len};
+    enum err e = s->file->ops->pwritev(s->file, &iov, 1, s->written, &s->ec);
+    s->written += plain.len;
+    return e;
+}
+
 static void write_piece(struct spool *s)
 {
     struct vfs *v = vfs_real();
@@ -125,9 +143,11 @@ static void write_piece(struct spool *s)
         }
     }
     if (s->err == OK && s->writing.len > 0) {
-        const struct iovec iov = {s->writing.data, s->writing.len};
-        s->err = s->file->ops->pwritev(s->file, &iov, 1, s->written, &s->ec);
-        s->written += s->writing.len;
+        struct slice piece = bytes_slice(&s->writing);
+        s->err = s->transfer_id != 0 ? packed_decode(&s->unpacker, piece, write_plain, s, &s->ec) : write_plain(s, piece);
+    }
+    if (s->err == OK && s->last && s->transfer_id != 0 && s->written != s->transfer_bytes) {
+        s->err = err_set(&s->ec, ERR_CORRUPT, "%" PRIu64 " bytes instead of %" PRIu64, s->written, s->transfer_bytes);
     }
 }
 
@@ -172,6 +192,7 @@ static void spool_free(struct spool *s)
     peer_decoder_deinit(&s->decoder);
     bytes_deinit(&s->pending);
     bytes_deinit(&s->writing);
+    (void)ZSTD_freeDCtx(s->unpacker);
     free(s->path);
     free(s);
 }
@@ -215,7 +236,7 @@ static void write_start(struct spool *s)
 
 static void write_if_due(struct spool *s)
 {
-    if (!s->working && (s->complete || s->pending.len >= SNAPSHOT_PIECE_BYTES)) {
+    if (!s->working && (s->complete || s->pending.len >= (s->state == SPOOL_PARKED ? 1 : SNAPSHOT_PIECE_BYTES))) {
         write_start(s);
     }
     bool pause = s->pending.len > SPOOL_PENDING_BYTES;
@@ -238,12 +259,13 @@ static void installed_run(struct loop *l, struct loop_item *item)
         fail(s, "failed to process Raft message", err_text(s->op.err));
     } else {
         log_info(t->cfg.log, "received and saved database snapshot", F_HEX("local-member-id", t->identity.member),
-                 F_HEX("remote-snapshot-sender-id", s->from), F_UINT("incoming-snapshot-index", s->index), F_UINT("bytes", s->received),
+                 F_HEX("remote-snapshot-sender-id", s->from), F_UINT("incoming-snapshot-index", s->index), F_UINT("bytes", s->written),
                  F_NS("took", clock_now_ns(t->cfg.clock) - s->started_ns));
         const struct peer *p = peer_find(t, s->sender);
         if (p != NULL) {
             metrics_count(p->metrics.received_bytes, s->received);
         }
+        t->installed_transfer = s->transfer_id;
         s->verdict.status = 204;
         finish(s, true);
     }
@@ -307,7 +329,7 @@ static bool take_head(struct spool *s)
     s->from = s->message->from;
     s->index = s->message->snapshot == NULL ? 0 : s->message->snapshot->index;
     (void)snprintf(name, sizeof(name), "%" PRIx64 "-%016" PRIx64 SUFFIX, s->from, s->index);
-    s->path = xasprintf("%s/%s", t->cfg.spool_dir, name);
+    s->path = s->path != NULL ? s->path : xasprintf("%s/%s", t->cfg.spool_dir, name);
     s->state = SPOOL_BODY;
     log_info(t->cfg.log, "receiving database snapshot", F_HEX("local-member-id", t->identity.member),
              F_HEX("remote-snapshot-sender-id", s->from), F_UINT("incoming-snapshot-index", s->index), F_STR("path", s->path));
@@ -355,13 +377,27 @@ static void on_end(void *arg)
     }
 }
 
+/* The connection is gone, and the rest may come on another. */
+static void park(struct spool *s)
+{
+    s->state = SPOOL_PARKED;
+    s->paused = false;
+    loop_timer_set(s->t->cfg.loop, &s->look, loop_now_ms(s->t->cfg.loop) + SPOOL_LOOK_MS);
+    write_if_due(s);
+}
+
 /* The sender left. When its bytes are complete, what they are good for goes on without an answer. */
 static void on_gone(void *arg)
 {
     struct spool *s = arg;
     http_exchange_kill(s->exchange);
     s->exchange = NULL;
-    if (!s->complete && s->state != SPOOL_REMOVING) {
+    if (s->complete || s->state == SPOOL_REMOVING) {
+        return;
+    }
+    if (s->transfer_id != 0) {
+        park(s);
+    } else {
         fail(s, "failed to save KV snapshot", "unexpected EOF");
     }
 }
@@ -371,6 +407,10 @@ static void on_look(struct loop *l, struct loop_timer *timer)
 {
     struct spool *s = CONTAINER_OF(timer, struct spool, look);
     if (s->complete) {
+        return;
+    }
+    if (s->state == SPOOL_PARKED) {
+        fail(s, "failed to save KV snapshot", "unexpected EOF");
         return;
     }
     if (!s->paused && !s->waited && s->came < SPOOL_SLOWEST_BYTES) {
@@ -384,32 +424,89 @@ static void on_look(struct loop *l, struct loop_timer *timer)
     loop_timer_set(l, &s->look, loop_now_ms(l) + SPOOL_LOOK_MS);
 }
 
-void spool_begin(struct peer_transport *t, struct http_exchange *x, const struct peer_verdict *v)
+static void answer_text(struct peer_transport *t, struct http_exchange *x, const struct peer_verdict *v, unsigned status, const char *body)
 {
-    if (t->spool != NULL) {
-        struct peer_verdict busy = *v;
-        busy.status = 500;
-        busy.body = "failed to save KV snapshot (another snapshot is being received)\n";
-        busy.content_type = "text/plain; charset=utf-8";
-        log_warn(t->cfg.log, "failed to save KV snapshot", F_HEX("local-member-id", t->identity.member), F_HEX("remote-snapshot-sender-id", v->from),
-                 F_STR("error", "another snapshot is being received"));
-        serve_verdict(t, x, &busy);
-        return;
+    struct peer_verdict answer = *v;
+    answer.status = status;
+    answer.body = body;
+    answer.content_type = status == 204 ? NULL : "text/plain; charset=utf-8";
+    serve_verdict(t, x, &answer);
+}
+
+/* `s`: the spool of this transfer, or NULL. */
+static void tell_offset(struct peer_transport *t, struct spool *s, struct http_exchange *x, const struct peer_verdict *v, uint64_t id)
+{
+    char offset[PEER_ID_TEXT_BYTES];
+    if (s != NULL && s->exchange != NULL) {
+        on_gone(s); /* its sender has noticed first */
     }
-    struct spool *s = xcalloc(1, sizeof(*s));
-    s->t = t;
+    if (t->installed_transfer == id) {
+        answer_text(t, x, v, 204, "");
+    } else if (s != NULL && (s->state != SPOOL_PARKED || s->working)) {
+        answer_text(t, x, v, PACKED_STATUS_LATER, "the snapshot is being written\n");
+    } else {
+        peer_id_format(s != NULL ? s->written : 0, offset);
+        answer_text(t, x, v, PACKED_STATUS_OFFSET, offset);
+    }
+}
+
+static void take_body(struct spool *s, struct http_exchange *x, const struct peer_verdict *v)
+{
+    struct peer_transport *t = s->t;
+    s->state = SPOOL_HEAD;
     s->exchange = x;
     s->verdict = *v;
-    s->sender = v->from;
-    s->from = v->from;
-    s->started_ns = clock_now_ns(t->cfg.clock);
+    s->came = 0;
     peer_decoder_init(&s->decoder, PEER_STREAM_SNAPSHOT, t->identity.member, v->from, false);
-    t->spool = s;
-    s->look.fire = on_look;
     loop_timer_set(t->cfg.loop, &s->look, loop_now_ms(t->cfg.loop) + SPOOL_LOOK_MS);
-    metrics_spool_change(t, s->sender, 1);
     http_exchange_on_gone(x, on_gone, s);
     http_body_to(x, on_piece, on_end, s);
+}
+
+static struct spool *spool_create(struct peer_transport *t, uint64_t sender, const struct transfer *transfer)
+{
+    struct spool *s = xcalloc(1, sizeof(*s));
+    s->t = t;
+    s->sender = sender;
+    s->from = sender;
+    s->transfer_id = transfer->id;
+    s->transfer_bytes = transfer->bytes;
+    s->started_ns = clock_now_ns(t->cfg.clock);
+    s->look.fire = on_look;
+    t->spool = s;
+    metrics_spool_change(t, s->sender, 1);
+    return s;
+}
+
+void spool_begin(struct peer_transport *t, struct http_exchange *x, const struct http_request *r, const struct peer_verdict *v)
+{
+    struct transfer transfer;
+    if (transfer_of_request(r, &transfer) != OK) {
+        answer_text(t, x, v, 400, "malformed X-Pintle-Snapshot headers\n");
+        return;
+    }
+    struct spool *s = t->spool;
+    bool same = s != NULL && transfer.id != 0 && s->transfer_id == transfer.id && s->sender == v->from;
+    if (transfer.asks) {
+        tell_offset(t, same ? s : NULL, x, v, transfer.id);
+    } else if (same && s->state == SPOOL_PARKED && !s->working && s->written == transfer.offset) {
+        raft_message_destroy(&s->message);
+        peer_decoder_deinit(&s->decoder);
+        (void)ZSTD_freeDCtx(s->unpacker); /* it may stand in the middle of a frame */
+        s->unpacker = NULL;
+        take_body(s, x, v);
+    } else if (s != NULL) {
+        log_warn(t->cfg.log, "failed to save KV snapshot", F_HEX("local-member-id", t->identity.member), F_HEX("remote-snapshot-sender-id", v->from),
+                 F_STR("error", "another snapshot is being received"));
+        answer_text(t, x, v, 500, "failed to save KV snapshot (another snapshot is being received)\n");
+        if (s->state == SPOOL_PARKED) { /* the next attempt finds the place free */
+            fail(s, "failed to save KV snapshot", "unexpected EOF");
+        }
+    } else if (transfer.offset != 0) {
+        answer_text(t, x, v, 500, "failed to save KV snapshot (its beginning is gone)\n");
+    } else {
+        take_body(spool_create(t, v->from, &transfer), x, v);
+    }
 }
 
 void spool_stop(struct peer_transport *t)
@@ -423,7 +520,7 @@ void spool_stop(struct peer_transport *t)
         s->exchange = NULL;
     }
     /* What is staged or installed ends by itself: the member refuses it or has it. */
-    if (s->state == SPOOL_HEAD || s->state == SPOOL_BODY) {
+    if (s->state == SPOOL_HEAD || s->state == SPOOL_BODY || s->state == SPOOL_PARKED) {
         fail(s, "failed to save KV snapshot", "stopping");
     }
 }

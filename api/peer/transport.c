@@ -98,6 +98,10 @@ void transport_set_active(struct peer_transport *t, uint64_t id, uint64_t since_
 /* Only etcd sends no level. Its raft has always ignored a message of an earlier term. */
 void transport_set_extras(struct peer_transport *t, uint64_t id, unsigned level)
 {
+    struct peer *p = peer_find(t, id);
+    if (p != NULL) {
+        p->extras = level;
+    }
     (void)pthread_mutex_lock(&t->lock);
     struct peer_activity *a = activity_of(t, id, true);
     if (a != NULL) {

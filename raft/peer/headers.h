@@ -28,10 +28,12 @@
 /* Ours: the highest level of extra messages that the speaker understands, as a decimal number. Both
  * sides use the lower of the two; without the header it is 0 and none are sent. Level 1: extra
  * frames are read, and those of a kind that is not known are passed over. Level 2: a MsgProp may
- * have a term, and may be sent twice (raft/core/bound.h). */
+ * have a term, and may be sent twice (raft/core/bound.h). Level 3: a snapshot may be
+ * compressed, and may resume (api/peer/packed.h). */
 #define PEER_HEADER_EXTRAS "X-Pintle-Extras"
-#define PEER_EXTRAS_LEVEL 2u
+#define PEER_EXTRAS_LEVEL 3u
 #define PEER_EXTRAS_PROPOSALS 2u
+#define PEER_EXTRAS_SNAPSHOTS 3u
 
 #define PEER_PATH_PIPELINE "/raft"
 #define PEER_PATH_APPEND "/raft/stream/msgapp"

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "api/peer/internal.h"
+#include "api/peer/packed.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "raft/peer/frame.h"
@@ -257,6 +258,121 @@ static void test_too_slow(void **state)
     assert_clean(w);
 }
 
+/* --- packed ---------------------------------------------------------------------------------------------------------- */
+
+/* A post with these headers of a transfer. `frames` NULL: it has no body. `cut`: the connection ends before the body does. */
+static const char *post_packed(struct world *w, const char *headers, const struct bytes *frames, bool cut, const char *until, struct bytes *got)
+{
+    struct bytes body = {0};
+    char head[512];
+    if (frames != NULL) {
+        struct peer_encoder e;
+        struct raft_message *m = message(w, 0, 1, RAFT_MSG_SNAP, 0, 0);
+        m->snapshot = xcalloc(1, sizeof(*m->snapshot));
+        m->snapshot->index = 9;
+        peer_encoder_init(&e, PEER_STREAM_SNAPSHOT, 0xa0, 0xa1);
+        peer_encode(&e, m, &body);
+        raft_message_destroy(&m);
+        bytes_add(&body, frames->data, frames->len);
+    }
+    (void)snprintf(head, sizeof(head),
+                   "POST /raft/snapshot HTTP/1.1\r\nHost: h\r\nX-Server-From: a0\r\nX-Server-Version: 3.7.0\r\nX-Etcd-Cluster-ID: c1\r\n"
+                   "%sContent-Length: %zu\r\n\r\n",
+                   headers, body.len + cut);
+    (void)ask_raw(&w->nodes[1], head, bytes_slice(&body), until, got);
+    bytes_deinit(&body);
+    return got->len == 0 ? "" : (const char *)got->data;
+}
+
+#define TRANSFER "X-Pintle-Snapshot: 7\r\nX-Pintle-Snapshot-Bytes: 2000\r\n"
+#define AT(offset) TRANSFER "X-Pintle-Snapshot-Offset: " offset "\r\n"
+
+static void pack_page(struct bytes *frames)
+{
+    static const uint8_t page[0x1000] = {1, 2, 3};
+    ZSTD_CCtx *packer = NULL;
+    assert_int_equal(packed_encode(&packer, slice_of(page, sizeof(page)), frames, NULL), OK);
+    (void)ZSTD_freeCCtx(packer);
+}
+
+static void test_packed_bodies_that_are_wrong(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *headers;
+        size_t n_pages;
+        bool damaged;
+        const char *answer;
+    } rows[] = {
+        {AT("0"), 1, false, "4096 bytes instead of 8192)\n"},
+        {AT("0"), 3, false, "more than the 8192 bytes that were announced)\n"},
+        {AT("0"), 2, true, "checksum)\n"},
+        {AT("1000"), 0, false, "its beginning is gone)\n"},
+        {AT("2001"), 0, false, "malformed X-Pintle-Snapshot headers\n"},
+        {"X-Pintle-Snapshot: x\r\n", 0, false, "malformed X-Pintle-Snapshot headers\n"},
+    };
+    struct world *w = open_pair(0x2000);
+    struct bytes frame = {0};
+    pack_page(&frame);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct bytes frames = {0};
+        struct bytes got = {0};
+        for (size_t k = 0; k < rows[i].n_pages; k++) {
+            bytes_add(&frames, frame.data, frame.len);
+        }
+        if (rows[i].damaged) {
+            frames.data[frames.len - 1] ^= 1;
+        }
+        assert_non_null(strstr(post_packed(w, rows[i].headers, &frames, false, rows[i].answer, &got), rows[i].answer));
+        bytes_deinit(&frames);
+        bytes_deinit(&got);
+    }
+    assert_int_equal(w->nodes[1].m.n_staged, 0);
+    bytes_deinit(&frame);
+    assert_clean(w);
+}
+
+/* The member refuses the whole, because these pages are not its database. */
+static void test_a_resumed_one_is_checked_whole(void **state)
+{
+    (void)state;
+    struct world *w = open_pair(0x2000);
+    struct bytes frame = {0};
+    struct bytes got = {0};
+    pack_page(&frame);
+    (void)post_packed(w, AT("0"), &frame, true, NULL, &got);
+    while (strstr(post_packed(w, TRANSFER, NULL, false, NULL, &got), " 503 ") != NULL) {
+    }
+    assert_non_null(strstr((const char *)got.data, " 409 "));
+    assert_non_null(strstr((const char *)got.data, "\r\n\r\n1000"));
+    assert_non_null(strstr(post_packed(w, AT("1000"), &frame, false, "differs)\n", &got), "(byte 0 differs)"));
+    assert_int_equal(w->nodes[1].m.n_installed, 0);
+    bytes_deinit(&frame);
+    bytes_deinit(&got);
+    assert_clean(w);
+}
+
+static void test_a_parked_one_gives_way(void **state)
+{
+    (void)state;
+    struct world *w = open_pair(0x2000);
+    struct bytes frame = {0};
+    struct bytes got = {0};
+    pack_page(&frame);
+    (void)post_packed(w, AT("0"), &frame, true, NULL, &got);
+    size_t failed = 0;
+    order_snapshot(w);
+    while (news_count(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_DELIVERED) == 0) {
+        if (news_count(&w->nodes[0], 1, LINK_NEWS_SNAPSHOT_FAILED) > failed) {
+            assert_true(++failed < 1000);
+            order_snapshot(w);
+        }
+    }
+    bytes_deinit(&frame);
+    bytes_deinit(&got);
+    assert_clean(w);
+}
+
 static void test_head_that_is_wrong(void **state)
 {
     (void)state;
@@ -330,6 +446,9 @@ int main(void)
         cmocka_unit_test(test_too_short),
         cmocka_unit_test(test_cut_off),
         cmocka_unit_test(test_too_slow),
+        cmocka_unit_test(test_packed_bodies_that_are_wrong),
+        cmocka_unit_test(test_a_resumed_one_is_checked_whole),
+        cmocka_unit_test(test_a_parked_one_gives_way),
         cmocka_unit_test(test_head_that_is_wrong),
         cmocka_unit_test(test_stop_of_the_sender),
         cmocka_unit_test(test_stop_of_the_receiver),

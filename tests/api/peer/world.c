@@ -22,6 +22,7 @@
 #include "api/peer/internal.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "engine/snapshot.h"
 #include "raft/member/borrow.h"
 
 /* --- the fake member -------------------------------------------------------------------------------------------- */
@@ -250,6 +251,11 @@ enum err engine_snapshot_read(struct engine_snapshot *s, uint8_t *dst, size_t ro
         return err_set(ec, ERR_IO, "a page is rotten");
     }
     return OK;
+}
+
+void engine_snapshot_rewind(struct engine_snapshot *s)
+{
+    s->at = 0;
 }
 
 void engine_snapshot_close(struct engine_snapshot **s)
