@@ -11,6 +11,7 @@
 #include "engine/alarm.h"
 #include "engine/auth.h"
 #include "engine/auth_touch.h"
+#include "engine/cold_find.h"
 #include "engine/engine_internal.h"
 #include "engine/membership.h"
 #include "engine/txn.h"
@@ -73,6 +74,12 @@ static enum err apply_put(struct entry *x, const Etcdserverpb__PutRequest *p)
     if (err != OK || x->out->err != OK) {
         return err;
     }
+    if (p->prev_kv && x->body != NULL && x->e->cold != NULL) {
+        cold_find_keys(x->e, p->key, (ProtobufCBinaryData){0});
+    }
+    if (cold_found(x->e)) {
+        return ERR_BUSY;
+    }
     struct mvcc_txn w;
     struct buf *prev = NULL;
     enum err read_err = OK;
@@ -93,6 +100,12 @@ static enum err apply_delete(struct entry *x, const Etcdserverpb__DeleteRangeReq
     struct mvcc_txn w;
     struct bytes prev_kvs = {0};
     struct span s = span_of(d->key, d->range_end);
+    if (d->prev_kv && x->body != NULL && x->e->cold != NULL) {
+        cold_find_keys(x->e, d->key, d->range_end);
+    }
+    if (cold_found(x->e)) {
+        return ERR_BUSY;
+    }
     mvcc_begin(&w, x->e);
     int64_t n = mvcc_delete_span(&w, &s, x->body != NULL && d->prev_kv ? &prev_kvs : NULL,
                                  DELETE_PREV_KVS, &x->out->err);
@@ -471,18 +484,19 @@ static void take_body(struct apply_result *out, struct bytes *body)
     }
 }
 
-void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type, struct slice data,
-                  bool want_reply, uint64_t now_ms, struct apply_result *out)
+bool engine_apply_try(struct engine *e, uint64_t index, uint64_t term, uint32_t type,
+                      struct slice data, bool want_reply, uint64_t now_ms, struct cold *cold,
+                      struct apply_result *out)
 {
     *out = (struct apply_result){.err = OK};
     engine_note_time(e, now_ms);
     if (e->halted) {
         out->err = ERR_IO;
-        return;
+        return true;
     }
     if (index <= e->mark.index) {
         out->revision = e->mark.revision;
-        return;
+        return true;
     }
     ASSERT(index == e->mark.index + 1 || e->mark.index == 0);
     struct err_ctx ec;
@@ -495,6 +509,7 @@ void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type
                       .out = out};
     enum err err = OK;
     arena_reset(e->scratch);
+    e->cold = cold;
     if (type == RAFTPB__ENTRY_TYPE__EntryNormal) {
         err = data.len == 0 ? OK : apply_request(&x, data);
     } else if (type == RAFTPB__ENTRY_TYPE__EntryConfChange ||
@@ -503,6 +518,11 @@ void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type
     } else {
         out->err = ERR_INVALID;
     }
+    e->cold = NULL;
+    if (err == ERR_BUSY && cold != NULL) {
+        ASSERT(e->tail.end == e->tail.published && e->reply.len == 0);
+        return false;
+    }
     if (err != OK) {
         halt(&x, err);
     } else {
@@ -510,6 +530,13 @@ void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type
     }
     take_body(out, &e->reply);
     out->revision = e->mark.revision;
+    return true;
+}
+
+void engine_apply(struct engine *e, uint64_t index, uint64_t term, uint32_t type, struct slice data,
+                  bool want_reply, uint64_t now_ms, struct apply_result *out)
+{
+    (void)engine_apply_try(e, index, term, type, data, want_reply, now_ms, NULL, out);
 }
 
 /* --- compaction of the index

@@ -50,6 +50,12 @@ struct backend_stats {
     int64_t open_reads;
 };
 
+enum backend_find {
+    FIND_NEIGHBOURS = 1, /* a hint that the keys ascend and lie close together */
+    FIND_NO_WAIT = 2,    /* give up at a page that is not in memory */
+    FIND_AHEAD = 4,      /* what lies behind them is wanted next: let the disk read ahead */
+};
+
 struct backend_ops {
     void (*close)(struct backend **b);
     /* One write transaction at a time, from begin to commit or abort. */
@@ -65,9 +71,9 @@ struct backend_ops {
     /* ERR_NOT_FOUND. *value is valid until read_end. */
     enum err (*get)(struct backend_read *r, enum bucket k, struct slice key, struct slice *value);
     /* A quicker get for several keys of BUCKET_KEY. Where a value's data stays NULL, get has the answer.
-     * `neighbours` is a hint that the keys ascend and lie close together.
+     * `how` is a set of enum backend_find. false: it gave up, and `values` must not be read.
      * The caller zeroes `values`. They are valid until read_end. This function may be NULL. */
-    void (*find_records)(struct backend_read *r, const struct slice *keys, size_t n, bool neighbours, struct slice *values);
+    bool (*find_records)(struct backend_read *r, const struct slice *keys, size_t n, unsigned how, struct slice *values);
     /* A cursor at the first key >= from. */
     enum err (*cursor_open)(struct backend_read *r, enum bucket k, struct slice from, struct backend_cursor **out, struct err_ctx *ec);
     /* ERR_END after the last. Slices valid until read_end. */

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -118,24 +119,43 @@ enum err lmdb_locate_map(struct lmdb_env *env, struct err_ctx *ec)
     e = e == OK ? first_name(read, &name, ec) : e;
     if (e == OK) {
         env->map = (const uint8_t *)name.mv_data - offset;
+        env->resident = resident_create(env->map);
+        /* Every read begins at a meta page. Without the right to lock them, it may wait there. */
+        (void)mlock(env->map, (size_t)LMDB_META_PAGES * env->page_bytes);
     }
     mdb_txn_abort(read);
     return e;
 }
 
-void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n, bool neighbours,
+/* The main tree is one leaf. Its number is read from the file, because a commit may be rewriting the
+ * meta page in the map. A wrong number only costs a page fault. */
+static bool admits_names(const struct backend_read *r, struct gate *gate)
+{
+    const struct lmdb_env *env = r->env;
+    struct lmdb_commit commit;
+    return read_at(env, mdb_txn_id(r->txn) % LMDB_META_PAGES, LMDB_COMMIT_AT, &commit,
+                   sizeof(commit), NULL) != OK ||
+           commit.names.root >= page_count(env) ||
+           gate_admits(gate, commit.names.root * env->page_bytes, env->page_bytes);
+}
+
+bool lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n, unsigned how,
                        struct slice *values)
 {
+    struct gate gate = gate_open(r->env->resident, (how & FIND_NO_WAIT) == 0);
     if (r->commit != mdb_txn_id(r->txn)) {
-        const uint8_t *row = records_row(r->txn);
+        const uint8_t *row = admits_names(r, &gate) ? records_row(r->txn) : NULL;
         if (row == NULL) {
-            return;
+            return !gate.refused;
         }
         r->commit = mdb_txn_id(r->txn);
         memcpy(&r->tree, row, sizeof(r->tree));
-        r->map = (struct lmdb_map){r->env->map, page_count(r->env), r->env->page_bytes};
+        r->map = (struct lmdb_map){r->env->map, page_count(r->env), r->env->page_bytes, NULL};
     }
-    (neighbours ? lmdb_search_run : lmdb_search)(&r->map, &r->tree, keys, n, values);
+    struct lmdb_map map = r->map;
+    map.gate = gate.waits && (how & FIND_AHEAD) != 0 ? NULL : &gate;
+    ((how & FIND_NEIGHBOURS) != 0 ? lmdb_search_run : lmdb_search)(&map, &r->tree, keys, n, values);
+    return !gate.refused;
 }
 
 static enum err stored_sums(MDB_txn *read, struct lmdb_sums *out)

@@ -143,6 +143,7 @@ void lmdb_env_close(struct lmdb_env **env)
     if (x->mdb != NULL) {
         mdb_env_close(x->mdb);
     }
+    free(x->resident);
     free(x);
     *env = NULL;
 }

@@ -11,6 +11,7 @@
 #include <lmdb.h>
 
 #include "engine/lmdb_page.h"
+#include "engine/resident.h"
 
 #if MDB_VERSION_MAJOR != 0 || MDB_VERSION_MINOR != 9
 #error "the store has the file format of LMDB 0.9"
@@ -59,6 +60,7 @@ enum err lmdb_fail(struct err_ctx *ec, int rc, const char *what);
 struct lmdb_env {
     MDB_env *mdb;
     const uint8_t *map; /* of the file */
+    struct resident *resident; /* owned */
     uint32_t page_bytes;
     MDB_dbi dbis[N_BUCKETS];
     size_t refs;    /* one of the backend's while it is the current one, one of each open read */
@@ -76,10 +78,10 @@ struct backend_read {
     struct backend_read *next_idle;
 };
 
-/* Fill in `map` and `page_bytes`. */
+/* Fill in `map`, `resident` and `page_bytes`. */
 MUST_CHECK enum err lmdb_locate_map(struct lmdb_env *env, struct err_ctx *ec);
-void lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
-                       bool neighbours, struct slice *values);
+bool lmdb_find_records(struct backend_read *r, const struct slice *keys, size_t n,
+                       unsigned how, struct slice *values);
 
 /* `create`: make the buckets; without it each must be there (ERR_CORRUPT). */
 MUST_CHECK enum err lmdb_env_open(const char *path, uint64_t map_bytes, bool no_sync, bool create,

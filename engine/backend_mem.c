@@ -554,7 +554,7 @@ struct backend *backend_mem_create(void)
 
 void backend_mem_crash(struct backend *b, bool undo_last)
 {
-    ASSERT(b->ops == &mem_ops);
+    ASSERT(b->ops->close == mem_ops.close);
     struct mem *m = mem_of(b);
     version_unref(&m->working);
     if (undo_last && m->before != NULL) {

@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "engine/cold.h"
 #include "engine/digest.h"
 #include "engine/engine.h"
 #include "engine/history_name.h"
@@ -210,6 +211,7 @@ struct engine {
     struct lease_table *leases; /* owned */
     struct arena *scratch;      /* of one entry */
     struct bytes reply;         /* of one entry */
+    struct cold *cold;          /* of one entry, from engine_apply_try; NULL: it may wait */
     struct rows entry_rows;
     size_t entry_bytes;
     struct change *changes; /* owned; of one entry */
@@ -288,6 +290,8 @@ struct span {
     bool empty; /* nothing can match */
 };
 struct span span_of(ProtobufCBinaryData key, ProtobufCBinaryData range_end);
+/* How many of the first keys of its span a range may read. */
+int64_t range_reach(const Etcdserverpb__RangeRequest *r);
 
 static inline struct slice slice_pb(ProtobufCBinaryData d)
 {

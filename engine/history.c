@@ -96,12 +96,21 @@ enum err engine_history(struct engine *e, int64_t from, int64_t to, size_t n_rev
     return err;
 }
 
-enum err engine_kv_at(struct engine *e, struct slice key, int64_t at, struct buf **out,
-                      struct err_ctx *ec)
+bool engine_history_is_recent(struct engine *e, int64_t revision)
+{
+    lock_read(e);
+    bool recent = revision > e->tail.stored.main;
+    unlock(e);
+    return recent;
+}
+
+enum err engine_kv_try(struct engine *e, struct slice key, int64_t at, struct cold *cold,
+                       struct buf **out, struct err_ctx *ec)
 {
     struct fetch f;
     struct key_version v;
     fetch_init(&f, e);
+    f.no_wait = cold != NULL;
     *out = NULL;
     enum err err = OK;
     lock_read(e);
@@ -117,6 +126,15 @@ enum err engine_kv_at(struct engine *e, struct slice key, int64_t at, struct buf
     if (err == OK && f.n > 0) {
         *out = f.holds[0] != NULL ? buf_ref(f.holds[0]) : buf_copy(f.kvs[0]);
     }
+    if (err == ERR_BUSY && cold != NULL) {
+        cold_add(cold, f.revs, f.n);
+    }
     fetch_release(&f);
     return store_expect(e, err, ec);
+}
+
+enum err engine_kv_at(struct engine *e, struct slice key, int64_t at, struct buf **out,
+                      struct err_ctx *ec)
+{
+    return engine_kv_try(e, key, at, NULL, out, ec);
 }

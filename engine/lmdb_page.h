@@ -72,6 +72,7 @@ struct lmdb_map {
     const uint8_t *data;
     uint64_t n_pages;
     uint32_t page_bytes;
+    struct gate *gate; /* resident.h; NULL: every page may be read */
 };
 
 struct lmdb_node {

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/prefetch.h"
 #include "engine/record.h"
+#include "engine/resident.h"
 
 #define NODE_COMPARED_BYTES 39u   /* a node's head and the vector that memcmp loads behind it */
 #define BRANCH_OFFSETS_BYTES 320u /* the head and offsets of a full branch of record keys */
@@ -20,6 +21,14 @@ struct lookup {
 static const uint8_t *page_at(const struct lmdb_map *map, uint64_t number)
 {
     return number < map->n_pages ? map->data + number * map->page_bytes : NULL;
+}
+
+/* `page`, or NULL if it may not be read now. */
+static inline const uint8_t *admitted(const struct lmdb_map *map, const uint8_t *page)
+{
+    bool may =
+        page != NULL && gate_admits(map->gate, (uint64_t)(page - map->data), map->page_bytes);
+    return may ? page : NULL;
 }
 
 /* The key of node `i`. Its data is NULL if it leaves the page. */
@@ -148,7 +157,26 @@ static inline struct slice value_of(const struct lookup *l, const struct lmdb_ma
                                                             : none;
 }
 
-/* All lookups go down one level together. */
+/* Sorted keys share their upper pages, so a page is often that of the lookup before. */
+static void admit_pages(struct lookup *lookups, size_t n, const struct lmdb_map *map)
+{
+    const uint8_t *last = NULL;
+    for (size_t i = 0; i < n; i++) {
+        if (lookups[i].page != last) {
+            last = lookups[i].page = admitted(map, lookups[i].page);
+        }
+    }
+}
+
+/* Only a value of more than a quarter of a page can lie outside its leaf. */
+static inline struct slice admitted_value(const struct lmdb_map *map, struct slice value)
+{
+    bool may = value.len <= LMDB_PAGE_BYTES_MIN / 4 ||
+               gate_admits(map->gate, (uint64_t)(value.data - map->data), value.len);
+    return may ? value : (struct slice){0};
+}
+
+/* All lookups go down one level together, so the disk reads their pages together too. */
 void lmdb_search(const struct lmdb_map *map, const struct lmdb_tree *tree, const struct slice *keys,
                  size_t n, struct slice *values)
 {
@@ -158,6 +186,7 @@ void lmdb_search(const struct lmdb_map *map, const struct lmdb_tree *tree, const
         lookups[i].page = page_at(map, tree->root);
     }
     for (unsigned depth = tree->depth;; depth--) {
+        admit_pages(lookups, n, map);
         for (size_t i = 0; i < n; i++) {
             enter(&lookups[i], map->page_bytes, depth > 1 ? LMDB_BRANCH : LMDB_LEAF);
         }
@@ -170,7 +199,7 @@ void lmdb_search(const struct lmdb_map *map, const struct lmdb_tree *tree, const
         }
     }
     for (size_t i = 0; i < n; i++) {
-        values[i] = value_of(&lookups[i], map, keys[i]);
+        values[i] = admitted_value(map, value_of(&lookups[i], map, keys[i]));
     }
 }
 
@@ -194,6 +223,7 @@ static void run_seek(struct run *r, const struct lmdb_map *map, const struct lmd
 {
     *r = (struct run){.leaf.page = page_at(map, tree->root)};
     for (unsigned depth = tree->depth;; depth--) {
+        r->leaf.page = admitted(map, r->leaf.page);
         enter(&r->leaf, map->page_bytes, depth > 1 ? LMDB_BRANCH : LMDB_LEAF);
         size_t n_nodes = r->leaf.high;
         search_pages(&r->leaf, map->page_bytes, &key, 1);
@@ -218,6 +248,7 @@ static inline bool run_step(struct run *r, const struct lmdb_map *map)
     }
     r->leaf = r->parent;
     descend(&r->leaf, map, 0);
+    r->leaf.page = admitted(map, r->leaf.page);
     enter(&r->leaf, map->page_bytes, LMDB_LEAF);
     prefetch_next_leaf(r, map);
     return r->leaf.page != NULL;
@@ -236,6 +267,6 @@ void lmdb_search_run(const struct lmdb_map *map, const struct lmdb_tree *tree,
             run_seek(&r, map, tree, keys[i]);
             value = value_of(&r.leaf, map, keys[i]);
         }
-        values[i] = value;
+        values[i] = admitted_value(map, value);
     }
 }

@@ -60,6 +60,18 @@ static int64_t survivors_wanted(const Etcdserverpb__RangeRequest *r)
     return all || sorts_all ? INT64_MAX : r->limit + 1;
 }
 
+int64_t range_reach(const Etcdserverpb__RangeRequest *r)
+{
+    return has_filters(r) ? INT64_MAX : survivors_wanted(r);
+}
+
+static void fetch_init_for(struct fetch *f, const struct range_read *rr)
+{
+    fetch_init(f, rr->e);
+    f->no_wait = rr->no_wait;
+    f->previous = rr->previous;
+}
+
 static bool pin_lost(const struct range_read *rr)
 {
     return rr->pinned && atomic_load_explicit(&rr->pin.lost, memory_order_acquire);
@@ -172,9 +184,16 @@ static void walk_step(struct range_read *rr, struct tally *t, struct fetch *f)
 
 static enum err walk_gather(struct range_read *rr, struct fetch *f, size_t target)
 {
-    struct tally t = {0};
+    for (size_t i = 0; i < rr->passed.n; i++) {
+        fetch_add(f, rr->passed.revs[i]);
+    }
+    rr->passed.n = 0;
+    if (f->n > 0 && (rr->no_wait || f->n >= ENGINE_STEP_KEYS)) {
+        return OK;
+    }
+    struct tally t = {.n_kvs = (int64_t)f->n};
     struct step s;
-    s.budget = ENGINE_STEP_KEYS;
+    s.budget = ENGINE_STEP_KEYS - f->n;
     if (!rr->walking) {
         cursor_open(rr);
     }
@@ -188,10 +207,10 @@ static enum err walk_gather(struct range_read *rr, struct fetch *f, size_t targe
     return OK;
 }
 
-static void refs_gather(struct range_read *rr, struct fetch *f)
+static void refs_gather(struct range_read *rr, struct fetch *f, size_t target)
 {
     size_t bytes = 0;
-    while (rr->ref_at + f->n < rr->n_refs && f->n < FETCH_MAX && bytes < RANGE_CHUNK_BYTES) {
+    while (rr->ref_at + f->n < rr->n_refs && f->n < FETCH_MAX && bytes < target) {
         const struct range_ref *ref = &rr->refs[rr->ref_at + f->n];
         bytes += range_field_bytes(ref->kv_bytes);
         fetch_add(f, ref->rev);
@@ -212,21 +231,22 @@ static enum err refs_chunk_of_values(struct range_read *rr)
 }
 
 /* Read the next kvs into `room`, and into the chunk what does not fit there. */
-static enum err next_kvs(struct range_read *rr, struct range_room *room, struct err_ctx *ec)
+static enum err next_kvs(struct range_read *rr, struct range_room *room, size_t target,
+                         struct err_ctx *ec)
 {
     if (rr->mode == RANGE_REFS && rr->refs[rr->ref_at].kv != NULL) {
         return refs_chunk_of_values(rr);
     }
     struct fetch f;
-    fetch_init(&f, rr->e);
+    fetch_init_for(&f, rr);
     lock_read(rr->e);
     enum err err = still_valid(rr, ec);
     if (err == OK && rr->mode == RANGE_WALK) {
         bool direct = !rr->r->keys_only && room->len >= RANGE_DIRECT_BYTES_MIN &&
                       room->len < RANGE_CHUNK_BYTES;
-        err = walk_gather(rr, &f, direct ? room->len : RANGE_CHUNK_BYTES);
+        err = walk_gather(rr, &f, direct ? room->len : target);
     } else if (err == OK) {
-        refs_gather(rr, &f);
+        refs_gather(rr, &f, target);
     }
     if (err == OK) {
         err = fetch_hold(&f, ec);
@@ -239,7 +259,10 @@ static enum err next_kvs(struct range_read *rr, struct range_room *room, struct 
     }
     if (err == OK) {
         rr->ref_at += f.n;
+        rr->previous = f.n > 0 ? f.revs[f.n - 1].main : rr->previous;
         range_encode_into(rr, room, f.kvs, f.n);
+    } else if (err == ERR_BUSY && rr->mode == RANGE_WALK) {
+        cold_add(&rr->passed, f.revs, f.n);
     }
     fetch_release(&f);
     return missing(rr, err, ec);
@@ -247,7 +270,7 @@ static enum err next_kvs(struct range_read *rr, struct range_room *room, struct 
 
 static enum err next_chunk(struct range_read *rr, struct err_ctx *ec)
 {
-    return next_kvs(rr, &(struct range_room){0}, ec);
+    return next_kvs(rr, &(struct range_room){0}, RANGE_CHUNK_BYTES, ec);
 }
 
 /* --- opening
@@ -280,11 +303,13 @@ static int64_t count_keys(const struct engine *e, const struct span *s, int64_t 
 
 /* One key, the most frequent of all requests: one allocation, nothing walked. */
 static enum err open_one(struct engine *e, const Etcdserverpb__RangeRequest *r, int64_t at,
-                         struct range_read **out, struct range_info *info, struct err_ctx *ec)
+                         bool no_wait, struct range_read **out, struct range_info *info,
+                         struct err_ctx *ec)
 {
     struct fetch f;
     struct key_version v;
     fetch_init(&f, e);
+    f.no_wait = no_wait;
     bool found = index_get(e->index, slice_pb(r->key), at, &v);
     info->count = found;
     enum err err = OK;
@@ -358,7 +383,7 @@ static enum err open_walk(struct range_read *rr, bool pin, uint64_t now_ms, stru
 {
     struct tally t = {0};
     struct fetch f;
-    fetch_init(&f, rr->e);
+    fetch_init_for(&f, rr);
     cursor_open(rr);
     walk_step(rr, &t, &f);
     if (t.ended && t.bytes <= RANGE_WHOLE_BYTES) {
@@ -463,10 +488,11 @@ static enum err load_values(struct range_read *rr, struct err_ctx *ec)
     enum err err = OK;
     for (size_t i = 0; err == OK && i < rr->n_refs;) {
         struct fetch f;
-        fetch_init(&f, rr->e);
+        fetch_init_for(&f, rr);
         lock_read(rr->e);
         rr->ref_at = i;
-        refs_gather(rr, &f);
+        refs_gather(rr, &f, RANGE_CHUNK_BYTES);
+        rr->previous = f.revs[f.n - 1].main;
         err = still_valid(rr, ec);
         if (err == OK) {
             err = fetch_hold(&f, ec);
@@ -585,19 +611,21 @@ static enum err open_sorted(struct range_read *rr, bool pin, uint64_t now_ms,
     return err;
 }
 
-enum err range_open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, int64_t at, bool pin,
-                       uint64_t now_ms, struct range_read **out, struct range_info *info,
-                       struct err_ctx *ec)
+static enum err open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, int64_t at,
+                        unsigned way, uint64_t now_ms, struct range_read **out,
+                        struct range_info *info, struct err_ctx *ec)
 {
-    count(e->metrics.ranges, 1);
+    bool pin = (way & RANGE_PIN) != 0;
+    bool no_wait = (way & RANGE_NO_WAIT) != 0;
     info->count = 0;
     info->more = false;
     info->n_kvs = 0;
     info->kvs_bytes = 0;
     if (r->range_end.len == 0) {
-        return open_one(e, r, at, out, info, ec);
+        return open_one(e, r, at, no_wait, out, info, ec);
     }
     struct range_read *rr = create(e, r, at, 0);
+    rr->no_wait = no_wait;
     info->count = count_keys(e, &rr->span, at);
     if (r->count_only || rr->span.empty) {
         unlock(e);
@@ -614,8 +642,20 @@ enum err range_open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, in
     return OK;
 }
 
-enum err engine_range_open(struct engine *e, const Etcdserverpb__RangeRequest *r, uint64_t now_ms,
-                           struct range_read **out, struct range_info *info, struct err_ctx *ec)
+enum err range_open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, int64_t at,
+                       unsigned way, uint64_t now_ms, struct range_read **out,
+                       struct range_info *info, struct err_ctx *ec)
+{
+    enum err err = open_at(e, r, at, way, now_ms, out, info, ec);
+    if (err != ERR_BUSY) { /* else it is opened again */
+        count(e->metrics.ranges, 1);
+    }
+    return err;
+}
+
+static enum err open_live(struct engine *e, const Etcdserverpb__RangeRequest *r, unsigned way,
+                          uint64_t now_ms, struct range_read **out, struct range_info *info,
+                          struct err_ctx *ec)
 {
     engine_note_time(e, now_ms);
     lock_read(e);
@@ -630,7 +670,33 @@ enum err engine_range_open(struct engine *e, const Etcdserverpb__RangeRequest *r
                          : err_set(ec, ERR_COMPACTED, "revision %lld, compacted %lld",
                                    (long long)at, (long long)compacted);
     }
-    return range_open_at(e, r, at, true, now_ms, out, info, ec);
+    return range_open_at(e, r, at, way, now_ms, out, info, ec);
+}
+
+enum err engine_range_open(struct engine *e, const Etcdserverpb__RangeRequest *r, uint64_t now_ms,
+                           struct range_read **out, struct range_info *info, struct err_ctx *ec)
+{
+    return open_live(e, r, RANGE_PIN, now_ms, out, info, ec);
+}
+
+enum err engine_range_try(struct engine *e, const Etcdserverpb__RangeRequest *r, uint64_t now_ms,
+                          struct range_read **out, struct range_info *info, struct err_ctx *ec)
+{
+    return open_live(e, r, RANGE_PIN | RANGE_NO_WAIT, now_ms, out, info, ec);
+}
+
+void engine_range_stop_waiting(struct range_read *rr)
+{
+    rr->no_wait = true;
+}
+
+enum err engine_range_fill(struct range_read *rr)
+{
+    ASSERT(rr->chunk_at == rr->chunk_len && rr->left > 0);
+    rr->no_wait = false;
+    enum err err = next_kvs(rr, &(struct range_room){0}, RANGE_FILL_BYTES, NULL);
+    rr->no_wait = true;
+    return err;
 }
 
 /* --- pulling
@@ -647,9 +713,9 @@ size_t engine_range_pull(struct range_read *rr, uint8_t *dst, size_t room, enum 
             }
             rr->chunk_len = 0;
             rr->chunk_at = 0;
-            *err = next_kvs(rr, &rest, NULL);
+            *err = next_kvs(rr, &rest, RANGE_CHUNK_BYTES, NULL);
             if (*err != OK) {
-                return 0;
+                return *err == ERR_BUSY && rr->no_wait ? room - rest.len : 0;
             }
             continue;
         }
@@ -712,6 +778,7 @@ void engine_range_close(struct range_read **rrp)
         buf_unref(&rr->refs[i].kv);
     }
     free(rr->refs);
+    free(rr->passed.revs);
     if (rr->chunk != rr->room) {
         free(rr->chunk);
     }

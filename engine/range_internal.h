@@ -13,6 +13,7 @@
 #define RANGE_WHOLE_BYTES (64u << 10) /* replies up to this size are collected at open */
 #define RANGE_CHUNK_BYTES                                                                          \
     (64u << 10) /* read at a time for larger ones, or one record if that is larger */
+#define RANGE_FILL_BYTES (512u << 10) /* read at a time by a worker, when records are cold */
 #define RANGE_DIRECT_BYTES_MIN 4096u /* a smaller pull is served from a whole chunk */
 #define RANGE_REFS_MAX (16u << 20)   /* keys that a sorted range can order; more: ERR_LIMIT */
 #define RANGE_SORT_BYTES_MAX                                                                       \
@@ -44,6 +45,9 @@ struct range_read {
     enum range_mode mode;
     bool pinned;
     bool walking; /* cursor is open */
+    bool no_wait; /* see cold.h */
+    struct cold passed; /* by the cursor, and not read because they were cold */
+    int64_t previous;   /* for struct fetch */
     struct pin pin;
     struct index_cursor cursor;
     struct range_ref *refs; /* owned */
@@ -57,11 +61,15 @@ struct range_read {
     uint8_t room[];
 };
 
+enum range_way {
+    RANGE_PIN = 1,     /* compaction may begin before the range is closed */
+    RANGE_NO_WAIT = 2, /* as engine_range_try */
+};
+
 /* Open a range with the engine's lock held for reading; returns with it released. `at` is not
- * compacted; INDEX_LATEST is for the member loop only. `pin`: compaction may begin before the range
- * is closed. */
+ * compacted; INDEX_LATEST is for the member loop only. `way` is a set of enum range_way. */
 MUST_CHECK enum err range_open_at(struct engine *e, const Etcdserverpb__RangeRequest *r, int64_t at,
-                                  bool pin, uint64_t now_ms, struct range_read **out,
+                                  unsigned way, uint64_t now_ms, struct range_read **out,
                                   struct range_info *info, struct err_ctx *ec);
 
 /* A single kvs field on the wire. */

@@ -11,6 +11,7 @@
 /* Records looked up before the first of them is checked, so that memory delivers meanwhile. */
 #define FETCH_AHEAD BACKEND_FIND_MAX
 #define SCATTERED_REVISIONS 4 /* records that are so far apart on average share no pages */
+#define READ_AHEAD_RECORDS 16u /* so many neighbours are taken for part of a longer run */
 
 /* --- tail
  * ------------------------------------------------------------------------------------------- */
@@ -268,6 +269,9 @@ void fetch_init(struct fetch *f, struct engine *e)
     f->read = (struct store_read){0};
     f->n = 0;
     f->n_backend = 0;
+    f->no_wait = false;
+    f->previous = 0;
+    f->cold = NULL;
 }
 
 enum err fetch_hold(struct fetch *f, struct err_ctx *ec)
@@ -307,6 +311,18 @@ static int order_cmp(const void *a, const void *b, void *arg)
     return rev_cmp(f->revs[*(const uint16_t *)a], f->revs[*(const uint16_t *)b]);
 }
 
+/* The enum backend_find for `n` records between these main revisions. */
+static unsigned way_to_find(const struct fetch *f, int64_t first, int64_t last, size_t n)
+{
+    bool neighbours = last - first < SCATTERED_REVISIONS * (int64_t)(n - 1);
+    if (f->no_wait) {
+        return FIND_NO_WAIT | (neighbours ? FIND_NEIGHBOURS : 0u);
+    }
+    bool continues = f->previous != 0 && llabs(first - f->previous) <= SCATTERED_REVISIONS;
+    bool ahead = neighbours ? continues || n >= READ_AHEAD_RECORDS : continues && n == 1;
+    return (neighbours ? FIND_NEIGHBOURS : 0u) | (ahead ? FIND_AHEAD : 0u);
+}
+
 /* Read at most FETCH_AHEAD records, given in revision order. */
 static enum err read_batch(struct fetch *f, const uint16_t *order, size_t n, struct err_ctx *ec)
 {
@@ -318,12 +334,15 @@ static enum err read_batch(struct fetch *f, const uint16_t *order, size_t n, str
         values[i] = (struct slice){0};
         keys[i] = slice_of(bytes[i], record_key_encode(bytes[i], f->revs[order[i]], false));
     }
-    int64_t span = f->revs[order[n - 1]].main - f->revs[order[0]].main;
-    bool neighbours = span < SCATTERED_REVISIONS * (int64_t)(n - 1);
-    if (ops->find_records != NULL) {
-        ops->find_records(f->read.read, keys, n, neighbours, values);
+    unsigned how = way_to_find(f, f->revs[order[0]].main, f->revs[order[n - 1]].main, n);
+    bool resident = ops->find_records == NULL || ops->find_records(f->read.read, keys, n, how, values);
+    for (size_t i = 0; !resident && f->cold != NULL && i < n; i++) {
+        cold_add(f->cold, &f->revs[order[i]], 1);
     }
-    for (size_t i = 0; !neighbours && i < n; i++) {
+    if (!resident || f->cold != NULL) {
+        return f->cold != NULL ? OK : ERR_BUSY;
+    }
+    for (size_t i = 0; (how & FIND_NEIGHBOURS) == 0 && i < n; i++) {
         size_t len = values[i].len;
         prefetch_bytes(values[i].data, len < RECORD_PREFETCH_BYTES ? len : RECORD_PREFETCH_BYTES);
     }
@@ -368,6 +387,20 @@ void fetch_release(struct fetch *f)
     store_read_end(&f->read);
     f->n = 0;
     f->n_backend = 0;
+}
+
+void fetch_find_cold(struct fetch *f, struct cold *cold)
+{
+    f->no_wait = true;
+    f->cold = cold;
+    lock_read(f->e);
+    enum err err = fetch_hold(f, NULL);
+    unlock(f->e);
+    if (err == OK) {
+        err = fetch_read(f, NULL);
+    }
+    (void)err; /* the read that follows meets it again */
+    fetch_release(f);
 }
 
 enum err store_read_one(struct engine *e, struct rev rev, struct buf **out, struct err_ctx *ec)

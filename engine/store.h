@@ -24,6 +24,7 @@
 #include "engine/backend.h"
 #include "engine/record.h"
 
+struct cold;
 struct engine;
 
 #define TAIL_CHUNK_RECORDS 512u
@@ -138,6 +139,9 @@ struct fetch {
     struct store_read read; /* owned */
     size_t n;
     size_t n_backend; /* how many are to be read from the backend */
+    bool no_wait;     /* a cold record ends fetch_read with ERR_BUSY (cold.h) */
+    int64_t previous; /* main revision of the record that this reader fetched last; 0: none */
+    struct cold *cold; /* set by fetch_find_cold */
     struct rev revs[FETCH_MAX];
     struct slice kvs[FETCH_MAX];  /* valid until release */
     struct buf *holds[FETCH_MAX]; /* refs */
@@ -152,6 +156,8 @@ MUST_CHECK enum err fetch_hold(struct fetch *f, struct err_ctx *ec);
 /* Errors: ERR_NOT_FOUND when a record is in neither place; ERR_CORRUPT; ERR_IO. */
 MUST_CHECK enum err fetch_read(struct fetch *f, struct err_ctx *ec);
 void fetch_release(struct fetch *f);
+/* Instead of hold, read and release: add the cold records, and some beside them, to `cold`. */
+void fetch_find_cold(struct fetch *f, struct cold *cold);
 
 /* One record, by the engine's own locking. `*out` is a reference or, for a record of the backend, a
  * copy. */

@@ -8,6 +8,7 @@
 #include "engine/txn.h"
 
 #include "base/wire.h"
+#include "engine/cold_find.h"
 #include "engine/range_internal.h"
 
 /* Field numbers of the replies. */
@@ -33,6 +34,7 @@ struct run {
     struct bytes path;  /* owned; one byte for each txn in order of execution: its compares hold */
     size_t path_at;
     enum err reply_err; /* first failure in building the reply */
+    bool finds_cold;    /* the checks list the cold records that the reply needs */
 };
 
 struct branch {
@@ -76,12 +78,30 @@ static enum err check_revision(const struct view *v, const Etcdserverpb__RangeRe
                                         : OK;
 }
 
+static void find_cold(const struct run *run, const Etcdserverpb__RequestOp *op)
+{
+    struct engine *e = run->view.e;
+    int kind = (int)op->request_case;
+    if (kind == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT && op->request_put->prev_kv) {
+        cold_find_keys(e, op->request_put->key, (ProtobufCBinaryData){0});
+    } else if (kind == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE &&
+               op->request_delete_range->prev_kv) {
+        cold_find_keys(e, op->request_delete_range->key, op->request_delete_range->range_end);
+    } else if (kind == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE &&
+               check_revision(&run->view, op->request_range) == OK) {
+        cold_find_range(e, op->request_range);
+    }
+}
+
 static enum err check(struct run *run, const Etcdserverpb__TxnRequest *t, enum err *answer,
                       struct err_ctx *ec)
 {
     struct branch b = branch_of(t, run->path.data[run->path_at++] != 0);
     enum err err = OK;
     for (size_t i = 0; err == OK && *answer == OK && i < b.n; i++) {
+        if (run->finds_cold) {
+            find_cold(run, b.ops[i]);
+        }
         switch ((int)b.ops[i]->request_case) {
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
             *answer = check_revision(&run->view, b.ops[i]->request_range);
@@ -120,6 +140,12 @@ enum err put_check(struct engine *e, const Etcdserverpb__PutRequest *p, enum err
     }
     if (!p->ignore_value) {
         return OK;
+    }
+    if (e->cold != NULL) {
+        cold_find_keys(e, p->key, (ProtobufCBinaryData){0});
+    }
+    if (cold_found(e)) {
+        return OK; /* the entry is put off, and checked again */
     }
     /* The old value becomes part of the new state, so that it can be read must be known before
      * anything is written. */
@@ -248,7 +274,8 @@ static void do_range(struct run *run, const Etcdserverpb__RangeRequest *r, struc
         return;
     }
     int64_t at = r->revision <= 0 ? v->at : r->revision;
-    err = range_open_at(v->e, r, at, v->pin != NULL, v->now_ms, &rr, &info, NULL);
+    unsigned way = (v->pin != NULL ? RANGE_PIN : 0u) | (v->no_wait ? RANGE_NO_WAIT : 0u);
+    err = range_open_at(v->e, r, at, way, v->now_ms, &rr, &info, NULL);
     if (err != OK) {
         run->reply_err = err;
         return;
@@ -347,14 +374,23 @@ enum err txn_apply(struct engine *e, const Etcdserverpb__TxnRequest *r, struct b
         .view = {.e = e,
                  .at = INDEX_LATEST,
                  .revision = w.begin_revision,
-                 .compacted = atomic_load_explicit(&e->compact_revision, memory_order_relaxed)},
+                 .compacted = atomic_load_explicit(&e->compact_revision, memory_order_relaxed),
+                 .no_wait = e->cold != NULL},
         .w = &w,
+        .finds_cold = e->cold != NULL && body != NULL,
     };
     *answer = OK;
     enum err err = decide(&run, r, ec);
+    if (err == ERR_BUSY && e->cold != NULL) {
+        cold_find_compares(e, r);
+    }
     if (err == OK) {
         err = check(&run, r, answer, ec);
     }
+    if (err == OK && cold_found(e)) {
+        err = ERR_BUSY;
+    }
+    run.view.no_wait = false; /* from the first change on, there is no way back */
     if (err == OK && *answer == OK) {
         run.path_at = 0;
         do_branch(&run, r, body);
@@ -365,8 +401,8 @@ enum err txn_apply(struct engine *e, const Etcdserverpb__TxnRequest *r, struct b
     return err;
 }
 
-enum err engine_txn_read(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
-                         struct bytes *body, int64_t *revision, struct err_ctx *ec)
+static enum err read_txn(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
+                         bool no_wait, struct bytes *body, int64_t *revision, struct err_ctx *ec)
 {
     struct pin pin;
     bool serializable;
@@ -389,7 +425,8 @@ enum err engine_txn_read(struct engine *e, const Etcdserverpb__TxnRequest *r, ui
                  .compacted = compacted,
                  .pin = &pin,
                  .generation = generation,
-                 .now_ms = now_ms},
+                 .now_ms = now_ms,
+                 .no_wait = no_wait},
     };
     enum err answer = OK;
     enum err err = decide(&run, r, ec);
@@ -413,4 +450,16 @@ enum err engine_txn_read(struct engine *e, const Etcdserverpb__TxnRequest *r, ui
     pins_remove(&e->pins, &pin);
     bytes_deinit(&run.path);
     return err;
+}
+
+enum err engine_txn_read(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
+                         struct bytes *body, int64_t *revision, struct err_ctx *ec)
+{
+    return read_txn(e, r, now_ms, false, body, revision, ec);
+}
+
+enum err engine_txn_try(struct engine *e, const Etcdserverpb__TxnRequest *r, uint64_t now_ms,
+                        struct bytes *body, int64_t *revision, struct err_ctx *ec)
+{
+    return read_txn(e, r, now_ms, true, body, revision, ec);
 }

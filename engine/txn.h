@@ -24,7 +24,8 @@ void put_execute(struct mvcc_txn *w, const Etcdserverpb__PutRequest *p, struct b
 
 /* Check and execute; `body` (may be NULL) receives the TxnResponse's fields behind the header.
  * *answer: the txn's result; with an error either nothing was changed, or (ERR_CORRUPT, ERR_IO,
- * ERR_LIMIT) all was and the reply could not be built. */
+ * ERR_LIMIT) all was and the reply could not be built. ERR_BUSY while engine.cold is set: it needs
+ * cold records, and nothing was changed. */
 MUST_CHECK enum err txn_apply(struct engine *e, const Etcdserverpb__TxnRequest *r,
                               struct bytes *body, enum err *answer, struct err_ctx *ec);
 
@@ -44,6 +45,7 @@ struct view {
     struct pin *pin; /* NULL on the member loop */
     uint64_t generation; /* the engine's when it was pinned */
     uint64_t now_ms;
+    bool no_wait; /* a cold record ends the read with ERR_BUSY */
 };
 /* Under the lock: ERR_LEADER_CHANGED when a snapshot has replaced the state, ERR_COMPACTED when the
  * read was too slow. */

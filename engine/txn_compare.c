@@ -105,6 +105,7 @@ static enum err read_step(const struct view *v, const Etcdserverpb__Compare *c,
                           struct step *st, struct err_ctx *ec)
 {
     fetch_init(&st->fetch, v->e);
+    st->fetch.no_wait = v->no_wait;
     st->n = 0;
     st->ended = false;
     lock_read(v->e);

@@ -31,6 +31,7 @@
 #include "base/mem.h"
 #include "engine/watch_dispatch.h"
 #include "engine/watch_match.h"
+#include "engine/watch_slice.h"
 
 enum watcher_state { WAITING, CATCHING, LIVE, DEAD, N_STATES };
 
@@ -78,6 +79,12 @@ struct watch_hub {
     struct gauge *watchers_gauge, *slow_gauge; /* NULL without metrics */
     struct counter *events_counter;
     uint64_t n_delivered; /* events of this dispatch, for the counter */
+    void (*start_worker)(void *arg); /* NULL: the hub waits for the disk itself */
+    void *worker_arg;
+    struct cold cold; /* previous values that this dispatch has missed */
+    bool may_wait;    /* in this dispatch */
+    bool working;     /* a worker has the slice */
+    struct watch_slice slice;
 };
 
 /* --- lists and states
@@ -229,7 +236,9 @@ static void offer(struct watch_hub *h, struct watcher *w, int64_t done)
     struct watch_delivery d;
     int64_t first = 0;
     int64_t last = 0;
-    watch_dispatch_events(h->dispatch, w->filters, w->prev_kv, w->next, &d, &first, &last);
+    struct cold *cold = h->start_worker == NULL || h->may_wait ? NULL : &h->cold;
+    bool whole = watch_dispatch_events(h->dispatch, w->filters, w->prev_kv, w->next, cold, &d,
+                                       &first, &last);
     if (d.n_events == 0) {
         w->next = done;
         return;
@@ -237,8 +246,8 @@ static void offer(struct watch_hub *h, struct watcher *w, int64_t done)
     d.header_revision = h->revision;
     check_delivery(w, &d, first, last);
     ASSERT(last < done);
-    w->resumed = false;
-    bool taken = w->owner->deliver(w->arg, w, &d);
+    w->resumed = !whole; /* then it catches up, once a worker has loaded the values */
+    bool taken = whole && w->owner->deliver(w->arg, w, &d);
     if (taken) {
         w->next = done;
         h->n_delivered += d.n_events;
@@ -283,6 +292,7 @@ void watch_hub_feed(struct watch_hub *h, struct event_batch *b)
         }
     }
     end_dispatch(h);
+    h->cold.n = 0; /* catching up finds them again */
     event_batch_unref(&b);
 }
 
@@ -395,18 +405,23 @@ static void serve(struct watch_hub *h, int64_t from, int64_t to)
     }
 }
 
-bool watch_hub_step(struct watch_hub *h)
+static void start_worker(struct watch_hub *h)
 {
-    ASSERT(!h->dispatching);
-    if (h->n_catchers == 0) {
-        return false;
-    }
-    int64_t from = choose_slice(h);
+    h->working = true;
+    h->start_worker(h->worker_arg);
+}
+
+/* Serve the revisions from `from` on: those of the slice, or those that the engine gives now. */
+static bool step_from(struct watch_hub *h, int64_t from)
+{
     int64_t next = from;
     struct err_ctx ec;
-    enum err e = engine_history(h->engine, from, h->revision, WATCH_SLICE_REVISIONS,
-                                WATCH_SLICE_BYTES, collect, h, &next, &ec);
+    enum err e = h->slice.from != 0
+                     ? watch_slice_visit(&h->slice, h->engine, collect, h, &next)
+                     : engine_history(h->engine, from, h->revision, WATCH_SLICE_REVISIONS,
+                                      WATCH_SLICE_BYTES, collect, h, &next, &ec);
     if (e != OK) {
+        watch_slice_reset(&h->slice);
         watch_dispatch_reset(h->dispatch);
         if (e == ERR_COMPACTED) {
             kill_compacted(h);
@@ -421,10 +436,52 @@ bool watch_hub_step(struct watch_hub *h)
     if (from == h->scan_from) {
         h->scan_from = next;
     }
+    h->may_wait = h->slice.warmed; /* so a slice is served even if memory cannot hold its values */
     begin_dispatch(h);
     serve(h, from, next);
     end_dispatch(h);
-    return h->n_catchers > 0;
+    h->may_wait = false;
+    if (h->cold.n == 0) {
+        watch_slice_reset(&h->slice);
+        return h->n_catchers > 0;
+    }
+    watch_slice_want(&h->slice, from, next - 1, &h->cold);
+    start_worker(h);
+    return false;
+}
+
+bool watch_hub_step(struct watch_hub *h)
+{
+    ASSERT(!h->dispatching);
+    if (h->working || (h->n_catchers == 0 && h->slice.from == 0)) {
+        return false;
+    }
+    if (h->slice.from != 0) {
+        return step_from(h, h->slice.from);
+    }
+    int64_t from = choose_slice(h);
+    if (h->start_worker == NULL || engine_history_is_recent(h->engine, from)) {
+        return step_from(h, from);
+    }
+    watch_slice_want(&h->slice, from, h->revision, &h->cold);
+    start_worker(h);
+    return false;
+}
+
+void watch_hub_use_worker(struct watch_hub *h, void (*start)(void *arg), void *arg)
+{
+    h->start_worker = start;
+    h->worker_arg = arg;
+}
+
+void watch_hub_work(struct watch_hub *h)
+{
+    watch_slice_load(&h->slice, h->engine);
+}
+
+void watch_hub_worked(struct watch_hub *h)
+{
+    h->working = false;
 }
 
 /* --- the hub and its watchers
@@ -475,6 +532,8 @@ void watch_hub_destroy(struct watch_hub **hp)
     watch_matcher_clear(h->matcher, free_group_watchers, h);
     watch_matcher_destroy(&h->matcher);
     watch_dispatch_destroy(&h->dispatch);
+    watch_slice_reset(&h->slice);
+    cold_deinit(&h->cold);
     free(h->catchers);
     free(h->deferred);
     free(h);

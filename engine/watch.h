@@ -90,6 +90,12 @@ void watch_hub_restored(struct watch_hub *h, int64_t revision);
 /* One slice of history for those who catch up. true: more to do (call again next turn). */
 bool watch_hub_step(struct watch_hub *h);
 
+/* From now on the hub does not wait for the disk. Instead it calls `start`, whose owner runs watch_hub_work on a worker, and after that
+ * watch_hub_worked and watch_hub_step on the loop. Nobody catches up meanwhile, and the hub must not be destroyed. */
+void watch_hub_use_worker(struct watch_hub *h, void (*start)(void *arg), void *arg);
+void watch_hub_work(struct watch_hub *h);
+void watch_hub_worked(struct watch_hub *h);
+
 /* Live, with nothing undelivered up to the hub's revision, and that is not before its start revision. */
 bool watcher_synced(const struct watch_hub *h, const struct watcher *w);
 int64_t watch_hub_revision(const struct watch_hub *h); /* of the last batch seen, or live at creation */

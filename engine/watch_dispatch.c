@@ -39,6 +39,7 @@ struct hit {
 /* The events of the chosen group for one kind of watcher, in order. */
 struct variant {
     bool made;
+    bool cold; /* some previous value is missing */
     size_t n;
     size_t cap;
     struct slice *events; /* owned */
@@ -98,6 +99,7 @@ static void drop_variants(struct watch_dispatch *d)
     for (size_t i = 0; i < N_VARIANTS; i++) {
         struct variant *v = &d->variants[i];
         v->made = false;
+        v->cold = false;
         v->n = 0;
         v->bytes = 0;
         if (v->cap > KEEP_MAX) {
@@ -273,7 +275,8 @@ static struct slice plain_event(struct watch_dispatch *d, struct item *it)
 
 /* The previous value may be compacted or unreadable; then the event goes without, as etcd does it:
  * the change itself must not be held back. */
-static struct slice prev_event(struct watch_dispatch *d, struct item *it)
+static struct slice prev_event(struct watch_dispatch *d, struct item *it, struct variant *v,
+                               struct cold *cold)
 {
     if (it->encoded[1].data != NULL) {
         return it->encoded[1];
@@ -281,8 +284,13 @@ static struct slice prev_event(struct watch_dispatch *d, struct item *it)
     struct buf *prev = NULL;
     if (!it->change.created) {
         struct err_ctx ec;
-        enum err e = engine_kv_at(d->engine, it->change.key, it->change.rev.main - 1, &prev, &ec);
+        enum err e =
+            engine_kv_try(d->engine, it->change.key, it->change.rev.main - 1, cold, &prev, &ec);
         ASSERT(e == OK || prev == NULL);
+        if (e == ERR_BUSY && cold != NULL) {
+            v->cold = true;
+            return (struct slice){0};
+        }
     }
     it->encoded[1] = prev == NULL ? plain_event(d, it) : encode(d->arena, &it->change, prev);
     buf_unref(&prev);
@@ -305,13 +313,14 @@ static void add_event(struct variant *v, struct slice event, int64_t revision)
 }
 
 static void make_variant(struct watch_dispatch *d, struct variant *v, unsigned filters,
-                         bool prev_kv)
+                         bool prev_kv, struct cold *cold)
 {
     for (uint32_t at = d->chosen->first_hit; at != NO_HIT; at = d->hits[at].next) {
         struct item *it = &d->items[d->hits[at].item];
         unsigned dropped_by = it->change.deleted ? WATCH_NO_DELETE : WATCH_NO_PUT;
         if ((filters & dropped_by) == 0) {
-            add_event(v, prev_kv ? prev_event(d, it) : plain_event(d, it), it->change.rev.main);
+            add_event(v, prev_kv ? prev_event(d, it, v, cold) : plain_event(d, it),
+                      it->change.rev.main);
         }
     }
     v->made = true;
@@ -333,14 +342,15 @@ static size_t lower_bound(const struct variant *v, int64_t from)
     return low;
 }
 
-void watch_dispatch_events(struct watch_dispatch *d, unsigned filters, bool prev_kv, int64_t from,
-                           struct watch_delivery *out, int64_t *first, int64_t *last)
+bool watch_dispatch_events(struct watch_dispatch *d, unsigned filters, bool prev_kv, int64_t from,
+                           struct cold *cold, struct watch_delivery *out, int64_t *first,
+                           int64_t *last)
 {
     ASSERT(d->chosen != NULL);
     filters &= WATCH_NO_PUT | WATCH_NO_DELETE;
     struct variant *v = &d->variants[filters | (prev_kv ? 4u : 0u)];
     if (!v->made) {
-        make_variant(d, v, filters, prev_kv);
+        make_variant(d, v, filters, prev_kv, cold);
     }
     size_t at = lower_bound(v, from);
     *out = (struct watch_delivery){.last_of_revision = true};
@@ -351,4 +361,5 @@ void watch_dispatch_events(struct watch_dispatch *d, unsigned filters, bool prev
         *first = v->revisions[at];
         *last = v->revisions[v->n - 1];
     }
+    return !v->cold;
 }

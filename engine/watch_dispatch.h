@@ -8,6 +8,7 @@
 #ifndef ENGINE_WATCH_DISPATCH_H
 #define ENGINE_WATCH_DISPATCH_H
 
+#include "engine/cold.h"
 #include "engine/watch.h"
 #include "engine/watch_match.h"
 
@@ -28,8 +29,10 @@ struct watch_group *watch_dispatch_group(struct watch_dispatch *d, size_t i);
 
 /* The chosen group's events at or after revision `from` for watchers of this kind; n_events 0 when
  * there are none. *first is the revision of the first event, *last of the last. header_revision is
- * left to the caller. */
-void watch_dispatch_events(struct watch_dispatch *d, unsigned filters, bool prev_kv, int64_t from,
-                           struct watch_delivery *out, int64_t *first, int64_t *last);
+ * left to the caller. With `cold`, previous values that are cold are added to it; then the result is
+ * false, and the events must not be delivered. */
+bool watch_dispatch_events(struct watch_dispatch *d, unsigned filters, bool prev_kv, int64_t from,
+                           struct cold *cold, struct watch_delivery *out, int64_t *first,
+                           int64_t *last);
 
 #endif

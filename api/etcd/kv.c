@@ -1,7 +1,7 @@
 /* kv.c - the KV service.
  *
  * Reads are answered on the loop: the engine says how long the reply will be, small ones are assembled at once, large ones are a source that
- * the socket pulls from, so that no huge range ever stands in memory whole. Writes are checked, wrapped and proposed; the request's own
+ * the socket pulls from, so that no huge range ever stands in memory whole. A worker reads what is cold. Writes are checked, wrapped and proposed; the request's own
  * bytes go into the log entry as they came.
  */
 #include "api/etcd/caller.h"
@@ -10,8 +10,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/etcd/cold.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "engine/cold.h"
 
 enum { FIELD_PUT = 4, FIELD_DELETE_RANGE = 5 };                                      /* of InternalRaftRequest */
 enum { RESULT = 2 };                                                                 /* of DeleteRangeResponse and TxnResponse */
@@ -57,6 +59,9 @@ struct range_source {
     struct grpc_call *call; /* borrowed: the call releases the source before it goes */
     struct range_read *read; /* owned */
     uint64_t kvs_left;
+    bool filling;  /* a worker has `read` */
+    bool released; /* meanwhile */
+    enum err err;  /* of the worker */
     size_t head_len, head_at, tail_len, tail_at;
     uint8_t head[REPLY_HEADER_MAX];
     uint8_t tail[RANGE_TAIL_MAX];
@@ -70,6 +75,33 @@ static size_t copy_part(const uint8_t *part, size_t len, size_t *at, uint8_t *ds
     return n;
 }
 
+static void range_release(struct grpc_source *source)
+{
+    struct range_source *s = CONTAINER_OF(source, struct range_source, source);
+    s->released = true;
+    if (!s->filling) {
+        engine_range_close(&s->read);
+        free(s);
+    }
+}
+
+static enum err range_fill(void *arg)
+{
+    return engine_range_fill(((struct range_source *)arg)->read);
+}
+
+static void range_filled(void *arg, enum err e)
+{
+    struct range_source *s = arg;
+    s->filling = false;
+    s->err = e;
+    if (s->released) {
+        range_release(&s->source);
+    } else {
+        grpc_source_resume(s->call);
+    }
+}
+
 static size_t range_pull(struct grpc_source *source, uint8_t *dst, size_t room)
 {
     struct range_source *s = CONTAINER_OF(source, struct range_source, source);
@@ -77,10 +109,13 @@ static size_t range_pull(struct grpc_source *source, uint8_t *dst, size_t room)
         return copy_part(s->head, s->head_len, &s->head_at, dst, room);
     }
     if (s->kvs_left > 0) {
-        enum err e = OK;
+        enum err e = s->err;
         size_t want = s->kvs_left < room ? (size_t)s->kvs_left : room;
-        size_t n = engine_range_pull(s->read, dst, want, &e);
-        if (n == 0) {
+        size_t n = e == OK ? engine_range_pull(s->read, dst, want, &e) : 0;
+        if (e == ERR_BUSY && s->err == OK) {
+            s->filling = source->waiting = true;
+            cold_work(s->call, range_fill, range_filled, s);
+        } else if (n == 0) {
             grpc_abort(s->call, status_of(e).code);
             return 0;
         }
@@ -88,13 +123,6 @@ static size_t range_pull(struct grpc_source *source, uint8_t *dst, size_t room)
         return n;
     }
     return copy_part(s->tail, s->tail_len, &s->tail_at, dst, room);
-}
-
-static void range_release(struct grpc_source *source)
-{
-    struct range_source *s = CONTAINER_OF(source, struct range_source, source);
-    engine_range_close(&s->read);
-    free(s);
 }
 
 /* Takes `read`. */
@@ -118,35 +146,46 @@ static void range_send_large(struct grpc_call *c, struct range_read *read, const
     grpc_finish(c, GRPC_OK, NULL);
 }
 
-static void range_send_small(struct grpc_call *c, struct range_read *read, const struct range_info *info)
-{
-    struct etcd_server *server = server_of(c);
-    struct slice kvs = engine_range_ready(read);
-    if (kvs.len < info->kvs_bytes) {
-        struct bytes *b = &loop_of(server, grpc_call_loop(c))->scratch;
-        enum err e = OK;
-        bytes_reset(b);
-        uint8_t *dst = bytes_reserve(b, (size_t)info->kvs_bytes);
-        kvs = slice_of(dst, engine_range_pull(read, dst, (size_t)info->kvs_bytes, &e));
-        if (e != OK) {
-            status_finish(c, e);
-            return;
-        }
-    }
-    uint8_t head[REPLY_HEADER_MAX];
-    uint8_t tail[RANGE_TAIL_MAX];
-    struct slice pieces[] = {{head, reply_header(server, info->header_revision, head)}, kvs, {tail, range_tail(info, tail)}};
-    grpc_reply(c, pieces, ARRAY_LEN(pieces));
-}
-
 /* A range being opened on the caller's behalf. */
 struct range_opening {
+    struct grpc_call *call;
+    struct engine *engine;
     const Etcdserverpb__RangeRequest *request;
+    /* Takes `read`, unless `err` has ended the call. What is read later is of the revision that was opened for `who`. */
+    void (*serve)(struct range_opening *o, const struct auth_who *who);
+    bool streams;
+    bool worked; /* a worker has opened it, with `err` */
     struct range_read *read;
     struct range_info info;
-    uint64_t began_ns, opened_ns;
+    struct slice small; /* all kvs of a small reply: ready in `read`, or in `pulled` */
+    struct bytes pulled;
+    uint64_t now_ms, began_ns, opened_ns;
     enum err err;
 };
+
+static void range_undo(void *arg)
+{
+    struct range_opening *o = arg;
+    engine_range_close(&o->read);
+    bytes_deinit(&o->pulled);
+}
+
+static enum err range_collect(struct range_opening *o, bool waits, struct err_ctx *ec)
+{
+    enum err e = (waits ? engine_range_open : engine_range_try)(o->engine, o->request, o->now_ms, &o->read, &o->info, ec);
+    if (e != OK || o->streams || o->info.kvs_bytes > GRPC_COPY_MAX) {
+        return e;
+    }
+    o->small = engine_range_ready(o->read);
+    if (o->small.len < o->info.kvs_bytes) {
+        uint8_t *dst = bytes_reserve(&o->pulled, (size_t)o->info.kvs_bytes);
+        o->small = slice_of(dst, engine_range_pull(o->read, dst, (size_t)o->info.kvs_bytes, &e));
+    }
+    if (e != OK) {
+        range_undo(o);
+    }
+    return e;
+}
 
 static enum err range_open(struct grpc_call *c, void *arg)
 {
@@ -154,7 +193,11 @@ static enum err range_open(struct grpc_call *c, void *arg)
     struct err_ctx ec;
     ec.text[0] = '\0'; /* clearing all of it would be slow */
     struct etcd_server *s = server_of(c);
-    enum err e = engine_range_open(s->engine, o->request, loop_now_ms(grpc_call_loop(c)), &o->read, &o->info, &ec);
+    enum err e = o->worked ? o->err : range_collect(o, false, &ec);
+    o->worked = false;
+    if (e == ERR_BUSY) {
+        return e;
+    }
     o->opened_ns = clock_now_ns(clock_real());
     histogram_observe_ns(s->range_seconds[e == OK ? 1 : 0], o->opened_ns - o->began_ns);
     if (e != OK && ec.text[0] != '\0') {
@@ -163,46 +206,92 @@ static enum err range_open(struct grpc_call *c, void *arg)
     return e;
 }
 
-static void range_undo(void *arg)
+static enum err range_work(void *arg)
 {
     struct range_opening *o = arg;
-    engine_range_close(&o->read);
+    struct err_ctx ec;
+    enum err e = range_collect(o, true, &ec);
+    if (e == OK) {
+        engine_range_stop_waiting(o->read);
+    }
+    return e == ERR_BUSY ? ERR_TOO_MANY_REQUESTS : e;
 }
 
-/* false: the call has been ended. What is read later is of the revision that was opened for `who`. */
-static bool range_open_for_caller(struct grpc_call *c, const Etcdserverpb__RangeRequest *request, uint64_t now_ns, struct range_opening *o,
-                                  struct auth_who *who)
+static void range_open_for_caller(struct range_opening *o);
+
+/* The caller's permission is checked again. */
+static void range_worked(void *arg, enum err e)
 {
-    const struct demand_request demands = {.kind = DEMAND_OF_RANGE, .of.range = request};
-    const struct caller_read r = {.demands = &demands, .read = range_open, .undo = range_undo, .arg = o};
-    *o = (struct range_opening){.request = request, .began_ns = now_ns, .opened_ns = now_ns};
-    o->err = caller_read(c, &r, who);
-    if (o->err != OK) {
-        status_finish(c, o->err);
+    struct range_opening *o = arg;
+    o->worked = true;
+    o->err = e;
+    if (grpc_call_ended(o->call)) {
+        range_undo(o);
+    } else {
+        range_open_for_caller(o);
     }
-    return o->err == OK;
+    free(o);
+}
+
+static void range_open_for_caller(struct range_opening *o)
+{
+    const struct demand_request demands = {.kind = DEMAND_OF_RANGE, .of.range = o->request};
+    const struct caller_read r = {.demands = &demands, .read = range_open, .undo = range_undo, .arg = o};
+    struct auth_who who;
+    o->err = caller_read(o->call, &r, &who);
+    if (o->err == ERR_BUSY) {
+        struct range_opening *kept = xalloc(sizeof(*kept));
+        *kept = *o;
+        cold_work(o->call, range_work, range_worked, kept);
+        return;
+    }
+    if (o->err != OK) {
+        range_undo(o);
+        status_finish(o->call, o->err);
+    }
+    o->serve(o, &who);
+}
+
+static struct range_opening range_opening_of(struct grpc_call *c, const Etcdserverpb__RangeRequest *request, uint64_t now_ns)
+{
+    return (struct range_opening){.call = c,
+                                  .engine = server_of(c)->engine,
+                                  .request = request,
+                                  .now_ms = loop_now_ms(grpc_call_loop(c)),
+                                  .began_ns = now_ns,
+                                  .opened_ns = now_ns};
+}
+
+static void range_reply(struct range_opening *o, const struct auth_who *who)
+{
+    (void)who;
+    struct grpc_call *c = o->call;
+    struct etcd_server *server = server_of(c);
+    slow_read(c, &o->request->base, o->opened_ns, o->info.n_kvs, o->info.kvs_bytes, o->err);
+    uint64_t took_ms = loop_now_ms(grpc_call_loop(c)) - grpc_call_began_ms(c);
+    histogram_observe(server->range_request_seconds[o->err == OK ? 1 : 0], (double)took_ms / 1e3);
+    if (o->err != OK) {
+        return;
+    }
+    if (note_of(c) != NULL) {
+        note_of(c)->response_count = o->info.count;
+    }
+    if (o->info.kvs_bytes > GRPC_COPY_MAX) {
+        range_send_large(c, o->read, &o->info);
+        return;
+    }
+    uint8_t head[REPLY_HEADER_MAX];
+    uint8_t tail[RANGE_TAIL_MAX];
+    struct slice pieces[] = {{head, reply_header(server, o->info.header_revision, head)}, o->small, {tail, range_tail(&o->info, tail)}};
+    grpc_reply(c, pieces, ARRAY_LEN(pieces));
+    range_undo(o);
 }
 
 static void range_serve(struct grpc_call *c, void *message, uint64_t now_ns)
 {
-    struct range_opening o;
-    struct auth_who who;
-    bool ok = range_open_for_caller(c, message, now_ns, &o, &who);
-    slow_read(c, message, o.opened_ns, o.info.n_kvs, o.info.kvs_bytes, o.err);
-    uint64_t took_ms = loop_now_ms(grpc_call_loop(c)) - grpc_call_began_ms(c);
-    histogram_observe(server_of(c)->range_request_seconds[ok ? 1 : 0], (double)took_ms / 1e3);
-    if (!ok) {
-        return;
-    }
-    if (note_of(c) != NULL) {
-        note_of(c)->response_count = o.info.count;
-    }
-    if (o.info.kvs_bytes > GRPC_COPY_MAX) {
-        range_send_large(c, o.read, &o.info);
-        return;
-    }
-    range_send_small(c, o.read, &o.info);
-    engine_range_close(&o.read);
+    struct range_opening o = range_opening_of(c, message, now_ns);
+    o.serve = range_reply;
+    range_open_for_caller(&o);
 }
 
 static void range_serve_later(struct grpc_call *c, void *message)
@@ -231,6 +320,8 @@ static void on_range(struct grpc_call *c, struct slice bytes)
 /* --- RangeStream --------------------------------------------------------------------------------------------- */
 
 struct range_stream {
+    struct grpc_call *call;  /* NULL: it ended while a worker had `read` */
+    bool filling;            /* a worker has `read` */
     struct range_read *read; /* owned */
     struct range_info info;
     size_t kvs_per_chunk;
@@ -254,6 +345,33 @@ static void stream_send(struct grpc_call *c, struct range_stream *s, bool last)
     bytes_reset(&s->chunk);
 }
 
+static void stream_free(struct range_stream *s)
+{
+    engine_range_close(&s->read);
+    bytes_deinit(&s->chunk);
+    free(s);
+}
+
+static enum err stream_fill(void *arg)
+{
+    return engine_range_fill(((struct range_stream *)arg)->read);
+}
+
+static void stream_go_on(struct grpc_call *c);
+
+static void stream_filled(void *arg, enum err e)
+{
+    struct range_stream *s = arg;
+    s->filling = false;
+    if (s->call == NULL) {
+        stream_free(s);
+    } else if (e != OK) {
+        status_finish(s->call, e);
+    } else {
+        stream_go_on(s->call);
+    }
+}
+
 static void stream_go_on(struct grpc_call *c)
 {
     struct range_stream *s = *grpc_call_state(c);
@@ -265,7 +383,12 @@ static void stream_go_on(struct grpc_call *c)
         }
         size_t n = 0;
         enum err e = engine_range_chunk(s->read, s->kvs_per_chunk, STREAM_CHUNK_BYTES, &next, &n);
-        if (e != OK) {
+        if (e == ERR_BUSY && n == 0) {
+            s->filling = true;
+            cold_work(c, stream_fill, stream_filled, s);
+            break;
+        }
+        if (e != OK && e != ERR_BUSY) {
             status_finish(c, e);
             break;
         }
@@ -297,26 +420,34 @@ static void stream_ended(struct grpc_call *c)
     struct range_stream *s = *grpc_call_state(c);
     if (s != NULL) {
         *grpc_call_state(c) = NULL;
-        engine_range_close(&s->read);
-        bytes_deinit(&s->chunk);
-        free(s);
+        s->call = NULL;
+        if (!s->filling) {
+            stream_free(s);
+        }
     }
+}
+
+static void stream_begin(struct range_opening *o, const struct auth_who *who)
+{
+    if (o->err != OK) {
+        return;
+    }
+    struct range_stream *s = xcalloc(1, sizeof(*s));
+    s->call = o->call;
+    s->read = o->read;
+    s->info = o->info;
+    s->auth_revision = who->revision;
+    s->kvs_per_chunk = 10; /* as etcd begins */
+    *grpc_call_state(o->call) = s;
+    stream_go_on(o->call);
 }
 
 static void stream_serve(struct grpc_call *c, void *message)
 {
-    struct range_opening o;
-    struct auth_who who;
-    if (!range_open_for_caller(c, message, clock_now_ns(clock_real()), &o, &who)) {
-        return;
-    }
-    struct range_stream *s = xcalloc(1, sizeof(*s));
-    s->read = o.read;
-    s->info = o.info;
-    s->auth_revision = who.revision;
-    s->kvs_per_chunk = 10; /* as etcd begins */
-    *grpc_call_state(c) = s;
-    stream_go_on(c);
+    struct range_opening o = range_opening_of(c, message, clock_now_ns(clock_real()));
+    o.serve = stream_begin;
+    o.streams = true;
+    range_open_for_caller(&o);
 }
 
 static void on_range_stream(struct grpc_call *c, struct slice bytes)
@@ -430,35 +561,80 @@ static void on_delete_range(struct grpc_call *c, struct slice bytes)
 }
 
 struct txn_reading {
+    struct grpc_call *call;
+    struct engine *engine;
     const Etcdserverpb__TxnRequest *request;
-    struct bytes *reply; /* borrowed */
+    uint64_t now_ms;
+    struct bytes *reply; /* the loop's scratch, or `own` */
+    struct bytes own;
     int64_t revision;
+    bool worked; /* a worker has read it, with `err` */
+    enum err err;
 };
 
 static enum err txn_read(struct grpc_call *c, void *arg)
 {
+    (void)c;
     struct txn_reading *t = arg;
     struct err_ctx ec = {{0}};
+    if (t->worked) {
+        t->worked = false;
+        return t->err;
+    }
     bytes_reset(t->reply);
-    return engine_txn_read(server_of(c)->engine, t->request, loop_now_ms(grpc_call_loop(c)), t->reply, &t->revision, &ec);
+    return engine_txn_try(t->engine, t->request, t->now_ms, t->reply, &t->revision, &ec);
+}
+
+static enum err txn_work(void *arg)
+{
+    struct txn_reading *t = arg;
+    struct err_ctx ec = {{0}};
+    enum err e = engine_txn_read(t->engine, t->request, t->now_ms, t->reply, &t->revision, &ec);
+    return e == ERR_BUSY ? ERR_TOO_MANY_REQUESTS : e;
+}
+
+static void txn_read_for_caller(struct txn_reading *t);
+
+static void txn_worked(void *arg, enum err e)
+{
+    struct txn_reading *t = arg;
+    t->worked = true;
+    t->err = e;
+    if (!grpc_call_ended(t->call)) {
+        txn_read_for_caller(t);
+    }
+    bytes_deinit(&t->own);
+    free(t);
+}
+
+static void txn_read_for_caller(struct txn_reading *t)
+{
+    struct grpc_call *c = t->call;
+    const struct demand_request demands = {.kind = DEMAND_OF_TXN, .of.txn = t->request};
+    const struct caller_read r = {.demands = &demands, .read = txn_read, .arg = t};
+    struct auth_who who;
+    enum err e = caller_read(c, &r, &who);
+    if (e == ERR_BUSY) {
+        struct txn_reading *kept = xalloc(sizeof(*kept));
+        *kept = (struct txn_reading){.call = c, .engine = t->engine, .request = t->request, .now_ms = t->now_ms, .reply = &kept->own};
+        cold_work(c, txn_work, txn_worked, kept);
+        return;
+    }
+    slow_read(c, &t->request->base, clock_now_ns(clock_real()), -1, t->reply->len, e);
+    if (e == OK) {
+        note_result(c, bytes_slice(t->reply));
+        reply_send(c, t->revision, bytes_slice(t->reply));
+    } else {
+        status_finish(c, e);
+    }
 }
 
 static void txn_serve(struct grpc_call *c, void *message)
 {
     struct etcd_server *s = server_of(c);
     struct bytes *b = &loop_of(s, grpc_call_loop(c))->scratch;
-    struct txn_reading t = {.request = message, .reply = b};
-    const struct demand_request demands = {.kind = DEMAND_OF_TXN, .of.txn = message};
-    const struct caller_read r = {.demands = &demands, .read = txn_read, .arg = &t};
-    struct auth_who who;
-    enum err e = caller_read(c, &r, &who);
-    slow_read(c, message, clock_now_ns(clock_real()), -1, b->len, e);
-    if (e == OK) {
-        note_result(c, bytes_slice(b));
-        reply_send(c, t.revision, bytes_slice(b));
-    } else {
-        status_finish(c, e);
-    }
+    struct txn_reading t = {.call = c, .engine = s->engine, .request = message, .now_ms = loop_now_ms(grpc_call_loop(c)), .reply = b};
+    txn_read_for_caller(&t);
     if (b->cap > (4u << 20)) {
         bytes_deinit(b); /* one huge reply, or one that grew too large, does not keep its memory */
     }

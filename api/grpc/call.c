@@ -500,6 +500,12 @@ void grpc_send_source(struct grpc_call *c, uint64_t len, struct grpc_source *s)
     }
 }
 
+void grpc_source_resume(struct grpc_call *c)
+{
+    c->source->waiting = false;
+    respond(c);
+}
+
 void grpc_reply(struct grpc_call *c, const struct slice *pieces, size_t n)
 {
     grpc_send(c, pieces, n);
@@ -570,11 +576,11 @@ int64_t call_pull(struct grpc_call *c, uint8_t *dst, size_t room, bool *last)
     size_t n = 0;
     while (n < room) {
         n += take_out(c, dst + n, room - n);
-        if (c->source == NULL || c->out_at < c->out.len || n == room) {
+        if (c->source == NULL || c->source->waiting || c->out_at < c->out.len || n == room) {
             break;
         }
         size_t got = take_source(c, dst + n, room - n);
-        if (got == 0) {
+        if (got == 0 && !(c->source != NULL && c->source->waiting)) {
             if (!c->finished) {
                 finish(c, GRPC_INTERNAL, NULL);
             } else if (c->in_process && c->code == GRPC_OK) {

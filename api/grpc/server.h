@@ -115,7 +115,9 @@ void grpc_send(struct grpc_call *c, const struct slice *pieces, size_t n);
 struct grpc_source {
     size_t (*pull)(struct grpc_source *s, uint8_t *dst, size_t room);
     void (*release)(struct grpc_source *s);
+    bool waiting; /* set by `pull`: there is no more for now, and 0 is no failure. It ends with grpc_source_resume */
 };
+void grpc_source_resume(struct grpc_call *c);
 void grpc_send_source(struct grpc_call *c, uint64_t len, struct grpc_source *s);
 #define GRPC_COPY_MAX (64u * 1024u)
 

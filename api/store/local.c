@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/wire.h"
+#include "engine/cold.h"
 
 #define SCRATCH_BYTES 16384u
 #define LEADER_CHECK_MS 1000u
@@ -79,40 +80,99 @@ static void fail(struct store_request *request, enum err e)
     }
 }
 
-static void read_range(struct store_request *request)
+/* One read of a range. If it meets a cold record, a worker repeats it with a request of its own. */
+struct reading {
+    struct attempt attempt;
+    uv_work_t work;
+    struct engine *engine;
+    Etcdserverpb__RangeRequest *range;
+    size_t bytes_max;
+    uint64_t now_ms;
+    struct bytes kvs;
+    struct range_info info;
+    enum err err;
+};
+
+static enum err collect(struct reading *r, bool waits, struct bytes *kvs)
 {
-    struct store_call *call = request->call;
-    const Etcdserverpb__RangeRequest *range =
-        decode(request, &etcdserverpb__range_request__descriptor);
     struct range_read *read = NULL;
-    struct range_info info = {0};
     struct err_ctx ec;
     ec.text[0] = '\0';
-    enum err e = engine_check_range(range);
-    if (e == OK) {
-        e = engine_range_open(local_of(request->store)->engine, range,
-                              loop_now_ms(request->store->loop), &read, &info, &ec);
-    }
-    bool cut = e == OK && request->bytes_max != 0 && info.kvs_bytes > request->bytes_max;
+    enum err e = (waits ? engine_range_open : engine_range_try)(r->engine, r->range, r->now_ms,
+                                                                &read, &r->info, &ec);
+    bool cut = e == OK && r->bytes_max != 0 && r->info.kvs_bytes > r->bytes_max;
     if (cut) {
         size_t n_kvs = 0;
-        e = engine_range_chunk(read, SIZE_MAX, request->bytes_max, &call->memory, &n_kvs);
+        e = engine_range_chunk(read, SIZE_MAX, r->bytes_max, kvs, &n_kvs);
     }
-    while (e == OK && !cut && call->memory.len < info.kvs_bytes) {
-        size_t left = info.kvs_bytes - call->memory.len;
-        uint8_t *place = bytes_reserve(&call->memory, left);
-        call->memory.len += engine_range_pull(read, place, left, &e);
+    while (e == OK && !cut && kvs->len < r->info.kvs_bytes) {
+        size_t left = r->info.kvs_bytes - kvs->len;
+        uint8_t *place = bytes_reserve(kvs, left);
+        kvs->len += engine_range_pull(read, place, left, &e);
     }
     engine_range_close(&read);
-    if (e != OK) {
+    return e;
+}
+
+static void answer_range(struct store_request *request, const struct reading *r)
+{
+    struct store_call *call = request->call;
+    if (r->err != OK) {
         store_call_deinit(call);
-        fail(request, e);
+        fail(request, r->err);
         return;
     }
-    call->revision = info.header_revision;
-    call->count = info.count;
-    call->more = info.more || call->memory.len < info.kvs_bytes;
+    call->revision = r->info.header_revision;
+    call->count = r->info.count;
+    call->more = r->info.more || call->memory.len < r->info.kvs_bytes;
     store_request_answered(request);
+}
+
+static void read_cold(uv_work_t *work)
+{
+    struct reading *r = CONTAINER_OF(work, struct reading, work);
+    r->err = collect(r, true, &r->kvs);
+}
+
+static void on_read_cold(uv_work_t *work, int status)
+{
+    struct reading *r = CONTAINER_OF(work, struct reading, work);
+    struct store_request *request = r->attempt.request;
+    if (request != NULL) {
+        bytes_deinit(&request->call->memory);
+        request->call->memory = r->kvs;
+        r->err = status == 0 ? r->err : ERR_STOPPED;
+        answer_range(request, r);
+    } else {
+        bytes_deinit(&r->kvs);
+    }
+    etcdserverpb__range_request__free_unpacked(r->range, NULL);
+    free(r);
+}
+
+static void read_range(struct store_request *request)
+{
+    struct reading r = {.engine = local_of(request->store)->engine,
+                        .range = decode(request, &etcdserverpb__range_request__descriptor),
+                        .bytes_max = request->bytes_max,
+                        .now_ms = loop_now_ms(request->store->loop)};
+    r.err = engine_check_range(r.range);
+    if (r.err == OK) {
+        r.err = collect(&r, false, &request->call->memory);
+    }
+    if (r.err != ERR_BUSY) {
+        answer_range(request, &r);
+        return;
+    }
+    bytes_reset(&request->call->memory);
+    struct reading *kept = xalloc(sizeof(*kept));
+    *kept = r;
+    kept->range =
+        etcdserverpb__range_request__unpack(NULL, request->message.len, request->message.data);
+    ASSERT(kept->range != NULL);
+    kept->attempt.request = request;
+    request->attempt = &kept->attempt;
+    loop_queue_work(request->store->loop, &kept->work, read_cold, on_read_cold);
 }
 
 static void take_answer(struct store_request *request, const struct member_op *op)

@@ -121,6 +121,26 @@ static void step_hub(struct loop *loop, void *hub)
     }
 }
 
+static void work_for_hub(uv_work_t *work)
+{
+    watch_hub_work(CONTAINER_OF(work, struct store_port, hub_work)->hub);
+}
+
+static void worked_for_hub(uv_work_t *work, int status)
+{
+    struct store_port *port = CONTAINER_OF(work, struct store_port, hub_work);
+    if (status == 0) { /* else the loop is stopping */
+        watch_hub_worked(port->hub);
+        store_port_wake(port);
+    }
+}
+
+static void start_hub_work(void *arg)
+{
+    struct store_port *port = arg;
+    loop_queue_work(port->loop, &port->hub_work, work_for_hub, worked_for_hub);
+}
+
 /* --- from the loop to the member --- */
 
 void store_port_flush(struct store_port *port)
@@ -240,6 +260,7 @@ void store_port_attach(struct store_port *port, struct loop *loop, struct member
 void store_port_watch(struct store_port *port, struct metrics *metrics)
 {
     port->hub = watch_hub_create(member_engine(port->member), metrics);
+    watch_hub_use_worker(port->hub, start_hub_work, port);
     port->member_port.changed = on_changed;
     port->member_port.restored = on_restored;
     port->step_hook = (struct loop_hook){.run = step_hub, .arg = port->hub};

@@ -10,6 +10,7 @@
 #define API_STORE_PORT_H
 
 #include "api/http/loop.h"
+#include "api/http/work.h"
 #include "engine/auth.h"
 #include "raft/member/member.h"
 
@@ -26,6 +27,7 @@ struct store_port {
     struct member_op *first, *last; /* gathered in this turn */
     struct loop_hook submit_hook, step_hook;
     struct loop_timer wake_timer;
+    uv_work_t hub_work;
     struct bytes header; /* of the entry being proposed */
 };
 

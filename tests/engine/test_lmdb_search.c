@@ -101,7 +101,7 @@ static void test_damage_leads_nowhere_outside_the_map(void **state)
     assert_int_equal(store_read_begin(f.e, &read, NULL), OK);
     uint32_t page_bytes = read.read->env->page_bytes;
     store_read_end(&read);
-    const struct lmdb_map mapped = {map, file.len / page_bytes, page_bytes};
+    const struct lmdb_map mapped = {map, file.len / page_bytes, page_bytes, NULL};
     size_t n_found = 0;
     for (unsigned round = 0; round < 3000; round++) {
         memcpy(map, file.data, file.len);

@@ -34,7 +34,7 @@ static void create_store(const char *dir)
 
 static void search_from_each_page(struct slice file, uint32_t page_bytes)
 {
-    const struct lmdb_map map = {file.data, file.len / page_bytes, page_bytes};
+    const struct lmdb_map map = {file.data, file.len / page_bytes, page_bytes, NULL};
     for (uint64_t root = 0; root <= map.n_pages; root++) {
         for (int64_t i = 0; i < 100; i += 33) {
             uint8_t name[RECORD_KEY_BYTES_MAX];

@@ -110,7 +110,7 @@ static void bulk_release(struct grpc_source *s)
 static void send_bulk(struct grpc_call *c, size_t fail_at)
 {
     struct bulk *b = xcalloc(1, sizeof(*b));
-    b->source = (struct grpc_source){bulk_pull, bulk_release};
+    b->source = (struct grpc_source){.pull = bulk_pull, .release = bulk_release};
     b->w = world_of(c);
     b->call = c;
     b->fail_at = fail_at;

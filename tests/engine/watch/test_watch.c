@@ -41,6 +41,8 @@ struct client {
 struct fixture {
     struct engine *e;
     struct watch_hub *hub;
+    bool working;
+    size_t n_works;
     int64_t fed;
     uint64_t rng;
     unsigned chaos; /* of 100 deliveries, how many are refused or do mischief */
@@ -292,6 +294,26 @@ static void resume_all(struct fixture *f)
     }
 }
 
+static void on_start_worker(void *arg)
+{
+    struct fixture *f = arg;
+    assert_false(f->working);
+    f->working = true;
+}
+
+/* Returns whether there was any. */
+static bool finish_work(struct fixture *f)
+{
+    if (!f->working) {
+        return false;
+    }
+    f->working = false;
+    f->n_works++;
+    watch_hub_work(f->hub);
+    watch_hub_worked(f->hub);
+    return true;
+}
+
 /* Nobody refuses any more: everybody alive must have everything. */
 static void assert_all_arrives(struct fixture *f)
 {
@@ -299,7 +321,7 @@ static void assert_all_arrives(struct fixture *f)
     feed_all(f);
     resume_all(f);
     size_t n = 0;
-    while (watch_hub_step(f->hub)) {
+    while (watch_hub_step(f->hub) || finish_work(f)) {
         n++;
         assert_true(n < 10 * N_REVISIONS_MAX);
     }
@@ -401,6 +423,8 @@ static void random_step(struct fixture *f)
         feed_one(f);
         break;
     case 6:
+        (void)finish_work(f);
+        /* fall through */
     case 7:
         (void)watch_hub_step(f->hub);
         break;
@@ -432,11 +456,14 @@ static void everybody_gets_what_the_model_says(void **state)
         unsigned steps;
     } rows[] = {{"patient clients", 0, 8000}, {"some are slow", 10, 8000}, {"mayhem", 60, 12000}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        for (uint64_t seed = 1; seed <= 4; seed++) {
+        for (uint64_t seed = 1; seed <= 6; seed++) {
             assert_int_equal(set_up(state), 0);
             struct fixture *f = *state;
             f->rng = seed * 7919;
             f->chaos = rows[i].chaos;
+            if (seed > 4) {
+                watch_hub_use_worker(f->hub, on_start_worker, f);
+            }
             for (unsigned n = 0; n < rows[i].steps; n++) {
                 random_step(f);
             }
@@ -444,6 +471,7 @@ static void everybody_gets_what_the_model_says(void **state)
             print_message("%s, seed %llu: %zu events, %zu refused, %zu compacted\n", rows[i].name,
                           (unsigned long long)seed, f->n_events, f->n_refused, f->n_compacted);
             assert_true(f->n_events > 0);
+            assert_int_equal(f->n_works > 0, seed > 4);
             assert_int_equal(tear_down(state), 0);
         }
     }

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "engine/cold.h"
 
 struct model_key model_key(unsigned i)
 {
@@ -75,6 +76,29 @@ enum err engine_kv_at(struct engine *e, struct slice key, int64_t at, struct buf
     struct buf *b = at < e->compact ? NULL : model_kv_at(e, key, at);
     *out = b == NULL ? NULL : buf_ref(b);
     return OK;
+}
+
+/* The last three revisions are in the tail, and every third previous value is cold for ever. */
+bool engine_history_is_recent(struct engine *e, int64_t revision)
+{
+    return revision > e->live - 3;
+}
+
+enum err engine_kv_try(struct engine *e, struct slice key, int64_t at, struct cold *cold,
+                       struct buf **out, struct err_ctx *ec)
+{
+    if (cold != NULL && at % 3 == 0) {
+        cold_add(cold, &(struct rev){at, 0}, 1);
+        return ERR_BUSY;
+    }
+    return engine_kv_at(e, key, at, out, ec);
+}
+
+void engine_warm(struct engine *e, const struct cold *cold, const _Atomic bool *stop)
+{
+    (void)e;
+    (void)cold;
+    (void)stop;
 }
 
 uint64_t next_random(uint64_t *s)

@@ -1,0 +1,60 @@
+/* cold.h - reading and applying on a thread that must not wait for the disk.
+ *
+ * What        A record is cold if a page on the way to it is not in memory. The `try` functions
+ *             answer ERR_BUSY instead of waiting for one. Their caller has a worker either repeat
+ *             the read with the function of engine.h, or load the records that were listed.
+ * Callers     api/etcd, api/store, raft/member; engine/watch*.c.
+ * Thread      any, unless marked. One thread at a time uses a list or a range.
+ * Invariants  Whether a record is cold never changes a result.
+ * Source      docs/decisions/0056-cold-reads.md
+ */
+#ifndef ENGINE_COLD_H
+#define ENGINE_COLD_H
+
+#include <stdatomic.h>
+
+#include "engine/engine.h"
+
+#define COLD_RECORDS_MAX (4u << 20) /* of one list; further ones are left out, and waited for */
+
+/* Records to be loaded. Zero: none. */
+struct cold {
+    struct rev *revs; /* owned */
+    size_t n, cap;
+};
+void cold_add(struct cold *cold, const struct rev *revs, size_t n);
+void cold_deinit(struct cold *cold);
+
+/* Bring the records into memory. Those that are gone are skipped. It ends early once *stop is true;
+ * `stop` may be NULL. */
+void engine_warm(struct engine *e, const struct cold *cold, const _Atomic bool *stop);
+
+/* As engine_range_open, or ERR_BUSY. The range does not wait later either. */
+MUST_CHECK enum err engine_range_try(struct engine *e, const Etcdserverpb__RangeRequest *r,
+                                     uint64_t now_ms, struct range_read **out,
+                                     struct range_info *info, struct err_ctx *ec);
+/* From now on, engine_range_pull and engine_range_chunk stop before a cold record. They give what
+ * precedes it, together with ERR_BUSY. The range stays usable. */
+void engine_range_stop_waiting(struct range_read *rr);
+/* After ERR_BUSY: wait for the next records, and make them ready. Errors as of a pull. */
+MUST_CHECK enum err engine_range_fill(struct range_read *rr);
+
+/* As engine_txn_read, or ERR_BUSY. */
+MUST_CHECK enum err engine_txn_try(struct engine *e, const Etcdserverpb__TxnRequest *r,
+                                   uint64_t now_ms, struct bytes *body, int64_t *revision,
+                                   struct err_ctx *ec);
+
+/* As engine_kv_at. With `cold`, a cold record is added to it, and the answer is ERR_BUSY. */
+MUST_CHECK enum err engine_kv_try(struct engine *e, struct slice key, int64_t at, struct cold *cold,
+                                  struct buf **out, struct err_ctx *ec);
+
+/* Whether all changes from `revision` on are in memory. */
+bool engine_history_is_recent(struct engine *e, int64_t revision);
+
+/* As engine_apply. With `cold`, an entry that would read cold records is not applied: they are added
+ * to it, and the result is false. [member] */
+bool engine_apply_try(struct engine *e, uint64_t index, uint64_t term, uint32_t type,
+                      struct slice data, bool want_reply, uint64_t now_ms, struct cold *cold,
+                      struct apply_result *out);
+
+#endif

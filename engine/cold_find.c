@@ -1,0 +1,89 @@
+/* cold_find.c - finding cold records, and loading them. */
+#include "engine/cold_find.h"
+
+/* The first `n_max` keys of the span. The walk ends at the size of the largest reply. */
+static void find_span(struct engine *e, struct span span, int64_t at, int64_t n_max)
+{
+    struct fetch f;
+    struct key_version v;
+    if (span.empty) {
+        return;
+    }
+    fetch_init(&f, e);
+    if (span.single) {
+        if (index_get(e->index, span.from, at, &v)) {
+            fetch_add(&f, v.mod);
+            fetch_find_cold(&f, e->cold);
+        }
+        return;
+    }
+    struct index_cursor cursor;
+    struct slice key;
+    uint64_t bytes = 0;
+    index_cursor_init(&cursor, e->index, span.from, span.to, at);
+    for (; n_max > 0 && bytes < ENGINE_REPLY_BYTES_MAX && index_cursor_next(&cursor, &key, &v);
+         n_max--) {
+        bytes += v.kv_bytes;
+        fetch_add(&f, v.mod);
+        if (f.n == FETCH_MAX) {
+            fetch_find_cold(&f, e->cold);
+        }
+    }
+    index_cursor_deinit(&cursor);
+    fetch_find_cold(&f, e->cold);
+}
+
+void cold_find_keys(struct engine *e, ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+{
+    find_span(e, span_of(key, range_end), INDEX_LATEST, INT64_MAX);
+}
+
+void cold_find_range(struct engine *e, const Etcdserverpb__RangeRequest *r)
+{
+    if (!r->count_only) {
+        find_span(e, span_of(r->key, r->range_end), r->revision > 0 ? r->revision : INDEX_LATEST,
+                  range_reach(r));
+    }
+}
+
+static void find_nested(struct engine *e, Etcdserverpb__RequestOp *const *ops, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            cold_find_compares(e, ops[i]->request_txn);
+        }
+    }
+}
+
+void cold_find_compares(struct engine *e, const Etcdserverpb__TxnRequest *t)
+{
+    for (size_t i = 0; i < t->n_compare; i++) {
+        const Etcdserverpb__Compare *c = t->compare[i];
+        if (c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE ||
+            c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE) {
+            cold_find_keys(e, c->key, c->range_end);
+        }
+    }
+    find_nested(e, t->success, t->n_success);
+    find_nested(e, t->failure, t->n_failure);
+}
+
+void engine_warm(struct engine *e, const struct cold *cold, const _Atomic bool *stop)
+{
+    for (size_t at = 0; at < cold->n && (stop == NULL || !atomic_load(stop));) {
+        struct fetch f;
+        fetch_init(&f, e);
+        f.previous = at > 0 ? cold->revs[at - 1].main : 0;
+        while (at < cold->n && f.n < BACKEND_FIND_MAX) {
+            fetch_add(&f, cold->revs[at++]);
+        }
+        lock_read(e);
+        enum err err = fetch_hold(&f, NULL);
+        unlock(e);
+        if (err == OK) {
+            err = fetch_read(&f, NULL);
+        }
+        (void)err; /* the read that needs the record meets the same error */
+        fetch_release(&f);
+    }
+}
