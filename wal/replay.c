@@ -253,6 +253,10 @@ static enum err replay_batches(struct wal_replay *r, const struct wal_replay_seg
         }
         r->last_batch = offset;
         offset += bytes;
+        if (args->enough != NULL && args->enough(r->visit->arg)) {
+            *end = offset;
+            return OK;
+        }
     }
     if (sealed && offset != limit) {
         return corrupt(ec, args->name, offset, "the segment head that follows names another end");

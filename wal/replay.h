@@ -32,6 +32,8 @@ struct wal_replay_segment_args {
     uint64_t from; /* offset of the first batch to read; 0: the segment's first */
     uint64_t
         sealed_end; /* where the next segment's head says that this one ends; 0: this is the last */
+    /* Asked with the visitor's `arg` after each batch; true: stop there. May be NULL. */
+    bool (*enough)(void *arg);
 };
 
 /* On OK *end is where the sound records end. ERR_CORRUPT with name, offset and reason; ERR_IO;

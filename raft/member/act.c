@@ -14,7 +14,7 @@
 
 /* --- messages to others ------------------------------------------------------------------------------- */
 
-void act_send(struct member *m, struct raft_message *message)
+void act_queue(struct member *m, struct raft_message *message)
 {
     health_stamp(m, message);
     history_stamp(m, message);
@@ -22,10 +22,17 @@ void act_send(struct member *m, struct raft_message *message)
         m->out_cap = m->out_cap == 0 ? 64 : 2 * m->out_cap;
         m->out = xrealloc(m->out, m->out_cap * sizeof(struct raft_message *));
     }
+    m->out[m->n_out++] = message;
+}
+
+void act_send(struct member *m, struct raft_message *message)
+{
     if (message->type == RAFT_MSG_SNAP) {
         m->hold_log_until_ms = UINT64_MAX; /* until its fate is known */
     }
-    m->out[m->n_out++] = message;
+    if (message->type != RAFT_MSG_SNAP || !catch_up_begin(m, message)) {
+        act_queue(m, message);
+    }
 }
 
 void act_flush_sends(struct member *m)
@@ -197,6 +204,7 @@ static struct log_batch *make_batch(struct member *m, const struct raft_actions 
 void act_submit(struct member *m, struct log_batch *b)
 {
     health_log_submitted(m);
+    catch_up_logged(&m->catch_up, &b->request);
     if (m->last_batch != NULL) {
         m->last_batch->next = b;
     } else {

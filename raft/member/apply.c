@@ -1,6 +1,6 @@
 /* apply.c - committed entries into the engine.
  *
- * Raft hands out a bounded number of bytes; they wait here when the store is too far behind, so that the rest of the loop
+ * Raft hands out a bounded number of bytes; they wait here when the store is too far behind or an entry needs cold records, so that the rest of the loop
  * (heartbeats, votes) goes on.
  */
 #include "raft/member/internal.h"
@@ -56,7 +56,14 @@ void apply_drop(struct member *m, uint64_t up_to)
 
 bool apply_may(const struct member *m)
 {
-    return m->apply.n > 0 && !m->installing && engine_pending_bytes(m->engine) < ENGINE_TAIL_BYTES_MAX;
+    return m->apply.n > 0 && !m->installing && !m->apply.warming && engine_pending_bytes(m->engine) < ENGINE_TAIL_BYTES_MAX;
+}
+
+void apply_warmed(struct member *m)
+{
+    cold_deinit(&m->apply.cold);
+    m->apply.warming = false;
+    m->apply.n_warmed++;
 }
 
 static bool is_listed(const struct raft_conf_state *c, uint64_t id)
@@ -144,7 +151,8 @@ static void answer_applied(struct member *m, struct apply_result *r)
     member_complete(m, op, r->err);
 }
 
-static void apply_one(struct member *m, const struct raft_entry *e)
+/* false: the entry waits for ERRAND_WARM. */
+static bool apply_one(struct member *m, const struct raft_entry *e)
 {
     struct apply_result r;
     uint64_t before = m->recent_ns;
@@ -155,7 +163,13 @@ static void apply_one(struct member *m, const struct raft_entry *e)
     bool names = e->index == m->history.first_index && e->type == RAFT_ENTRY_NORMAL;
     struct slice data = buf_slice(names ? NULL : e->data);
     /* Whether somebody here waits for the answer is known only after decoding; no waiters at all is the cheap case. */
-    engine_apply(m->engine, e->index, e->term, (uint32_t)e->type, data, m->n_waiters > 0, m->now_ms, &r);
+    struct cold *cold = m->errands.start != NULL && m->apply.n_warmed < MEMBER_WARM_ROUNDS ? &m->apply.cold : NULL;
+    if (!engine_apply_try(m->engine, e->index, e->term, (uint32_t)e->type, data, m->n_waiters > 0, m->now_ms, cold, &r)) {
+        m->apply.warming = true;
+        m->errands.start(m->errands.arg, ERRAND_WARM);
+        return false;
+    }
+    m->apply.n_warmed = 0;
     m->recent_ns = clock_now_ns(m->cfg.clock);
     if (!names) {
         measure_apply(m, e, &r, m->recent_ns - before);
@@ -167,6 +181,7 @@ static void apply_one(struct member *m, const struct raft_entry *e)
         m->cfg.applied(m->cfg.arg, e);
     }
     answer_applied(m, &r);
+    return true;
 }
 
 /* The newest position that is durable and applied: what the store remembers of the log. */
@@ -188,7 +203,7 @@ static void set_witness(struct member *m)
     m->n_positions -= n - 1;
 }
 
-static bool snapshot_wanted(const struct member *m)
+bool apply_snapshot_wanted(const struct member *m)
 {
     struct raft_peer peers[RAFT_MEMBERS_MAX];
     size_t n = raft_peers(m->raft, peers, ARRAY_LEN(peers));
@@ -215,7 +230,7 @@ static void compact_log(struct member *m)
     if (rs.applied <= keep || rs.applied - keep <= rs.first_index + 100) {
         return;
     }
-    if (m->hold_log_until_ms == UINT64_MAX && !(rs.role == RAFT_LEADER && snapshot_wanted(m))) {
+    if (m->hold_log_until_ms == UINT64_MAX && !(rs.role == RAFT_LEADER && apply_snapshot_wanted(m))) {
         m->hold_log_until_ms = m->now_ms + MEMBER_SNAPSHOT_HOLD_MS;
     }
     if (m->now_ms < m->hold_log_until_ms && rs.log_bytes < MEMBER_HELD_BYTES_MAX) {
@@ -245,7 +260,11 @@ void apply_some(struct member *m)
         q->first++;
         q->n--;
         prefetch_entries(q);
-        apply_one(m, &e);
+        if (!apply_one(m, &e)) {
+            q->first--;
+            q->n++;
+            break;
+        }
         last = e.index;
         /* A publication is the evidence that a member has run, should it lose its directory. */
         members = members || e.type != RAFT_ENTRY_NORMAL ||

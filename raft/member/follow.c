@@ -15,6 +15,9 @@ static enum err receive(struct member *m, const struct raft_message *message)
         history_received(m, message);
         health_received(m, message);
     }
+    if (e == OK && m->catch_up.n_feeds > 0 && message->type == RAFT_MSG_APP_RESP) {
+        catch_up_heard(m, message);
+    }
     return e;
 }
 
@@ -28,7 +31,7 @@ void follow_message(struct member *m, struct raft_message *message)
     if (message->type == RAFT_MSG_PRE_VOTE && !m->failover.running) {
         failover_meet_rival(m);
     }
-    if (!history_admits(m, message) || (m->failover.running && !failover_admits(m, message))) {
+    if (!history_admits(m, message) || (m->failover.running && !failover_admits(m, message)) || !catch_up_admits(m, message)) {
         raft_message_destroy(&message);
         return;
     }
@@ -117,12 +120,13 @@ void follow_link(struct member *m, uint64_t id, enum link_news news)
     switch (news) {
     case LINK_NEWS_UNREACHABLE:
         raft_report_unreachable(m->raft, id);
+        catch_up_unreachable(m, id);
         note_loss(m, id);
         return;
     case LINK_NEWS_SNAPSHOT_DELIVERED:
         forget_failures(m, id);
         raft_report_snapshot(m->raft, id, true);
-        m->hold_log_until_ms = m->now_ms + MEMBER_SNAPSHOT_HOLD_MS;
+        m->hold_log_until_ms = apply_snapshot_wanted(m) ? UINT64_MAX : m->now_ms + MEMBER_SNAPSHOT_HOLD_MS;
         return;
     case LINK_NEWS_SNAPSHOT_FAILED:
         snapshot_failed(m, id);
@@ -180,6 +184,9 @@ void follow_turn(struct member *m)
         retry_held(m);
     }
     report_failures(m);
+    if (m->catch_up.n_feeds > 0) {
+        catch_up_turn(m);
+    }
     suspect_turn(m);
     history_turn(m);
     failover_turn(m);

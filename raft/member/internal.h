@@ -14,9 +14,12 @@
 #include <pthread.h>
 
 #include "api/proto/raft_internal.pb-c.h"
+#include "engine/cold.h"
 #include "raft/core/raft.h"
 #include "raft/member/announce.h"
+#include "raft/member/catch_up.h"
 #include "raft/member/disk.h"
+#include "raft/member/errand.h"
 #include "raft/member/failover.h"
 #include "raft/member/flight.h"
 #include "raft/member/force.h"
@@ -61,6 +64,7 @@ struct news {
     struct raft_message *message; /* MESSAGE; owned */
     uint64_t id;                  /* LINK */
     enum link_news link;
+    enum errand errand;
     char version[16];             /* VERSIONS: the lowest of those that answered */
     bool all;                     /* VERSIONS: everybody did */
 };
@@ -75,6 +79,9 @@ struct news {
 struct apply_queue {
     struct raft_entry *v; /* owned, with a reference to each data */
     size_t first, n, cap;
+    struct cold cold;   /* records that the first entry needs; the errand's while `warming` */
+    bool warming;
+    unsigned n_warmed;  /* errands for the first entry */
 };
 
 struct threads; /* threads.c */
@@ -87,6 +94,7 @@ struct member {
     struct wal *wal;       /* owned until somebody takes it */
     struct member_log log;
     struct member_store store;
+    struct member_errands errands;
     struct threads *threads; /* owned; NULL: not started, or moved on by calls (step.h) */
     struct member_disk disk;
     struct health health;
@@ -142,6 +150,7 @@ struct member {
     struct wal_position positions[MEMBER_POSITIONS_MAX]; /* durable, ascending; the last one is the log's end */
     size_t n_positions;
     struct apply_queue apply;
+    struct catch_up catch_up;
     uint64_t hold_log_until_ms; /* a follower takes a snapshot, or just did */
 
     struct member_op *install;    /* the snapshot under way; NULL: none */
@@ -256,6 +265,7 @@ void act_on_durable(struct member *m, struct log_batch *b);
 void act_submit(struct member *m, struct log_batch *b);
 void act_write_held(struct member *m); /* a hard state that waits for the next batch waits no longer */
 void act_send(struct member *m, struct raft_message *message); /* taken; goes out at the end of the turn */
+void act_queue(struct member *m, struct raft_message *message); /* the same, and a MsgSnap is not held back */
 void act_flush_sends(struct member *m);
 void log_batch_free(struct log_batch *b);
 
@@ -263,6 +273,8 @@ void log_batch_free(struct log_batch *b);
 void apply_push(struct member *m, const struct raft_entry *entries, size_t n);
 void apply_some(struct member *m); /* as many as the tail takes */
 bool apply_may(const struct member *m);
+bool apply_snapshot_wanted(const struct member *m); /* raft waits for some follower's snapshot */
+void apply_warmed(struct member *m); /* ERRAND_WARM has ended */
 void apply_drop(struct member *m, uint64_t up_to); /* superseded by a snapshot */
 
 /* --- install.c --- */

@@ -17,6 +17,7 @@
  * and a leader that hears of it begins again. Of small entries the payload, which counts here, is less than half of what is encoded: so a quarter. */
 #define MEMBER_INFLIGHT_BYTES_MAX 16777216u
 #define MEMBER_CATCH_UP_BYTES 16777216u  /* of entries kept behind the applied index, however many --snapshot-catchup-entries allows */
+#define MEMBER_CATCH_UP_STORE_BYTES 33554432u /* a smaller store is sent whole to a follower that needs more than that */
 #define MEMBER_HELD_BYTES_MAX 268435456u /* kept in memory for a follower that takes a snapshot; over: compacted all the same */
 #define MEMBER_SNAPSHOT_RETRY_MS 200u    /* after a refused snapshot; twice that after the next, ... */
 #define MEMBER_SNAPSHOT_RETRY_MAX_MS 10000u /* ... and so on up to this */
@@ -34,6 +35,7 @@
 #define MEMBER_FORWARD_MAX_MS 5000u     /* ... and for how long, as etcd */
 #define MEMBER_FAILOVER_STEP_MS 10u     /* between the attempts of the voters that saw the leader's process go */
 #define MEMBER_REMOVAL_WAIT_MS 10000u  /* a removed member stays so long for those who stay to hear of it; then it goes all the same */
+#define MEMBER_WARM_ROUNDS 2u           /* errands for one entry: its compares, then its reply; after them the member loop waits for the disk */
 #define MEMBER_STEP_BUDGET 64u          /* pieces of background work per idle turn */
 
 #endif

@@ -92,6 +92,7 @@ static void take_op(struct member *m, struct member_op *op)
     case MEMBER_NEWS_INSTALLED:
     case MEMBER_NEWS_MESSAGE:
     case MEMBER_NEWS_LINK:
+    case MEMBER_NEWS_ERRAND:
     case MEMBER_NEWS_VERSIONS:
         break;
     }
@@ -105,7 +106,7 @@ static void take_news(struct member *m, struct news *n)
         /* Up to what the last but one commit holds, without its last entry: that is where the commit's witness is, nearly
          * always, and as long as it is in the log the two can be compared. */
         if (n->index_before > 1) {
-            m->log.release(m->log.arg, n->index_before - 1);
+            catch_up_stored(m, n->index_before - 1);
         }
         break;
     case MEMBER_NEWS_COMPACTED:
@@ -124,6 +125,9 @@ static void take_news(struct member *m, struct news *n)
         break;
     case MEMBER_NEWS_LINK:
         follow_link(m, n->id, n->link);
+        break;
+    case MEMBER_NEWS_ERRAND:
+        (n->errand == ERRAND_WARM ? apply_warmed : catch_up_was_read)(m);
         break;
     case MEMBER_NEWS_VERSIONS:
         duties_versions(m, n->version, n->all);
@@ -194,6 +198,7 @@ static void tick(struct member *m)
     engine_note_time(m->engine, m->now_ms); /* abandoned reads grow old also when nothing else happens */
     ops_expire(m);
     flight_tick(m);
+    catch_up_release(m);
 }
 
 bool member_turn(struct member *m)

@@ -71,6 +71,7 @@ enum member_op_kind {
     MEMBER_NEWS_INSTALLED,
     MEMBER_NEWS_MESSAGE,
     MEMBER_NEWS_LINK,
+    MEMBER_NEWS_ERRAND,
     MEMBER_NEWS_VERSIONS
 };
 
@@ -180,6 +181,7 @@ struct member_config {
     bool pre_vote;
     int preference; /* --leader-priority less LEAD_PRIORITY_DEFAULT (lead.h), so 0 is the default */
     uint64_t catch_up_entries; /* kept in memory behind the applied index */
+    uint64_t catch_up_store_bytes_min; /* from this size of the store on, older entries come from the log's files; 0: never */
     int64_t quota_bytes;       /* > 0 */
     bool quota_alarm_clears;   /* quota.h */
     uint32_t compaction_batch_limit;

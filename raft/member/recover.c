@@ -26,6 +26,7 @@ struct replay {
     uint64_t base_term;  /* term of the entry at `base` */
     struct wal_hard_state hs;
     uint64_t first_index;
+    uint64_t last_index, rewritten_to; /* for struct catch_up */
     uint64_t witness_index, witness_chain;
     bool witness_seen, witness_differs;
     uint64_t installed_index, installed_term; /* the store came as a snapshot of these, and the log may not follow yet */
@@ -47,6 +48,10 @@ static enum err on_entry(void *arg, const struct wal_entry *e, uint64_t chain)
         r->any = true;
         r->first_index = e->index;
     }
+    if (e->index <= r->last_index && r->last_index > r->rewritten_to) {
+        r->rewritten_to = r->last_index;
+    }
+    r->last_index = e->index;
     if (e->index == r->witness_index) {
         /* An overwritten entry shows up again later; the last one counts. */
         r->witness_seen = true;
@@ -356,6 +361,9 @@ static enum err open_log(struct member *m, struct err_ctx *ec)
         }
         m->positions[0] = wal_last(m->wal);
         m->durable_index = m->positions[0].index;
+        m->catch_up.vfs = wc.vfs;
+        m->catch_up.log_end = m->durable_index;
+        m->catch_up.rewritten_to = r.rewritten_to;
         engine_log_durable(m->engine, m->durable_index);
         m->n_positions = m->positions[0].term != 0 ? 1 : 0;
         find_base(m, &r, applied);
@@ -501,11 +509,13 @@ void member_close(struct member **mp)
     ASSERT(m->threads == NULL);
     drain(m);
     free_waiting(m);
+    catch_up_deinit(&m->catch_up);
     raft_destroy(&m->raft);
     wal_close(&m->wal);
     engine_close(&m->engine);
     queue_deinit(&m->inbox);
     free(m->apply.v);
+    cold_deinit(&m->apply.cold);
     free(m->out);
     free(m->held_proposals);
     free(m->batch);

@@ -20,6 +20,7 @@ struct threads {
     pthread_t loop;
     struct wal_writer *writer;
     pthread_t store;
+    struct errand_threads *errands; /* owned */
     pthread_mutex_t lock; /* guards the fields below; never held across a flush */
     pthread_cond_t cond;
     bool kicked; /* something is pending */
@@ -319,6 +320,7 @@ void member_start(struct member *m)
     const struct member_log log = {log_submit, log_release, t};
     const struct member_store store = {store_kick, store_request, store_retry, t};
     member_connect(m, &log, &store);
+    t->errands = errand_threads_start(m);
     member_store_watch(m);
     start_thread(&t->store, store_main, t, "store");
     start_thread(&t->loop, loop_main, t, "member");
@@ -344,6 +346,7 @@ void member_stop(struct member *m)
     pthread_cond_signal(&t->cond);
     pthread_mutex_unlock(&t->lock);
     pthread_join(t->store, NULL);
+    errand_threads_stop(&t->errands);
     ASSERT(t->requests == NULL);
     pthread_cond_destroy(&t->cond);
     pthread_mutex_destroy(&t->lock);

@@ -147,6 +147,7 @@ static void make_put(struct sim *s, struct put_parts *p, uint32_t key)
     p->put = (Etcdserverpb__PutRequest)ETCDSERVERPB__PUT_REQUEST__INIT;
     p->put.key = (ProtobufCBinaryData){3, (uint8_t *)p->name};
     p->put.value = (ProtobufCBinaryData){p->value->len, p->value->data};
+    p->put.prev_kv = key % 2 == 1; /* so that entries meet cold records */
 }
 
 static int64_t some_lease(const struct node *n)

@@ -155,6 +155,7 @@ static void report(const struct totals *t, uint64_t ns)
            x->watch_events, x->stranded);
     printf("%" PRIu64 " losses of data healed, %" PRIu64 " after the directory was emptied\n",
            x->healed, x->emptied);
+    printf("%" PRIu64 " waits for cold records, %" PRIu64 " reads of old entries\n", x->errands[ERRAND_WARM], x->errands[ERRAND_READ_LOG]);
     printf("%" PRIu64 " renewals, %" PRIu64 " expiries, %" PRIu64 " writes refused by unfit members; %" PRIu64 " worlds with lasting faults, %" PRIu64
            " of them with a sound majority\n", x->renewals, x->expiries, x->shed, x->gray_worlds, x->gray_majorities);
     printf("%" PRIu64 " promotions by a leader, %" PRIu64 " failures of a preferred leader in a row\n", x->promotions, x->relapses);

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "tests/sim/directory.h"
+#include "tests/sim/errands.h"
 #include "tests/sim/leases.h"
 #include "tests/sim/lineage.h"
 #include "tests/sim/misplace.h"
@@ -572,7 +573,7 @@ void node_configure(struct node *n)
         .repairs = n->repairs,
         .wal_dir = "wal",
         .segment_bytes = WAL_SEGMENT_BYTES_MIN,
-        .backend = backend_mem_disk_open(n->store),
+        .backend = errands_make_cold(n, backend_mem_disk_open(n->store)),
         .place = &n->place,
         .transport = &n->transport,
         .heartbeat_ms = set->heartbeat_ms,
@@ -580,6 +581,7 @@ void node_configure(struct node *n)
         .pre_vote = set->pre_vote,
         .preference = ranks_preference(n),
         .catch_up_entries = set->catch_up,
+        .catch_up_store_bytes_min = set->catch_up % 2, /* the other worlds take more snapshots */
         .quota_bytes = INT64_MAX / 2,
         .compaction_batch_limit = set->compaction_batch,
         .max_request_bytes = 1536u * 1024u,
@@ -699,6 +701,7 @@ void node_start(struct node *n)
     n->up_since = s->now;
     n->maybe_valid = false;
     member_connect(n->m, &(struct member_log){on_submit, on_release, n}, &(struct member_store){on_kick, on_request, on_retry, n});
+    member_connect_errands(n->m, &(struct member_errands){errands_start, n});
     n->wal = member_take_wal(n->m);
     n->hub = watch_hub_create(member_engine(n->m), NULL);
     s->stats.restarts++;

@@ -26,6 +26,7 @@
 #include "engine/engine.h"
 #include "engine/install.h"
 #include "engine/watch.h"
+#include "raft/member/errand.h"
 #include "raft/member/step.h"
 #include "tests/sim/random.h"
 
@@ -372,6 +373,7 @@ struct stats {
     uint64_t renewals, expiries, shed, gray_worlds, gray_majorities;
     uint64_t healed, emptied;
     uint64_t promotions, relapses;
+    uint64_t errands[N_ERRANDS];
     /* Mistakes that took effect, and what came of them. */
     uint64_t empty_starts, empty_majorities, refoundings, mounts, returns, roll_backs;
     uint64_t restores_of_all, restores_of_some, restores_mixed, restores_repeated, restored_histories;
@@ -394,6 +396,7 @@ struct sim {
     enum plant plant;
     struct settings set;
     struct stats stats;
+    struct backend_ops cold_ops; /* of every member's store */
     struct node nodes[SIM_SLOTS];
     struct wire wires[SIM_SLOTS][SIM_SLOTS];
     uint32_t snapshot_damage; /* of a thousand: cut off or altered on the way */

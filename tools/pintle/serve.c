@@ -16,6 +16,7 @@
 #include "base/process.h"
 #include "engine/auth_password.h"
 #include "raft/member/lead.h"
+#include "raft/member/limits.h"
 #include "tools/lib/backup/backup.h"
 #include "tools/lib/offsite/uploader.h"
 #include "tools/lib/migrate/layout.h"
@@ -333,6 +334,7 @@ static struct member_config member_config_of(struct server *s, struct backend *b
         .pre_vote = c->pre_vote,
         .preference = (int)flag_get(&s->config.flags, "leader-priority")->u - LEAD_PRIORITY_DEFAULT,
         .catch_up_entries = c->catch_up_entries,
+        .catch_up_store_bytes_min = MEMBER_CATCH_UP_STORE_BYTES,
         .quota_bytes = c->quota_flag == 0 ? QUOTA_DEFAULT : c->quota_flag < 0 ? INT64_MAX : c->quota_flag,
         .quota_alarm_clears = flag_get(&s->config.flags, "quota-alarm-clears")->b,
         .compaction_batch_limit = c->compaction_batch_limit,

@@ -1,0 +1,105 @@
+/* catch_up_keep.c - how much of the log's files a leader keeps for its followers.
+ *
+ * Beyond the size of the store a snapshot is cheaper, so a follower that lacks more holds nothing.
+ */
+#include <string.h>
+
+#include "raft/member/internal.h"
+#include "wal/format.h"
+
+uint64_t catch_up_store_bytes(const struct member *m)
+{
+    uint64_t least = m->cfg.catch_up_store_bytes_min;
+    uint64_t bytes = (uint64_t)engine_backend_stats(m->engine).in_use_bytes;
+    return least != 0 && bytes >= least ? bytes : 0;
+}
+
+void catch_up_logged(struct catch_up *c, const struct wal_request *request)
+{
+    if (request->restart_at != 0) {
+        c->rewritten_to = c->log_end > c->rewritten_to ? c->log_end : c->rewritten_to;
+        c->log_end = request->restart_at - 1;
+        c->rewritten_to = c->log_end > c->rewritten_to ? c->log_end : c->rewritten_to;
+    }
+    for (size_t i = 0; i < request->n_entries; i++) {
+        const struct wal_entry *e = &request->entries[i];
+        if (e->index <= c->log_end && c->log_end > c->rewritten_to) {
+            c->rewritten_to = c->log_end;
+        }
+        c->log_end = e->index;
+        c->log_bytes += WAL_RECORD_HEAD_BYTES + buf_slice(e->data).len;
+    }
+    c->log_bytes += WAL_BATCH_HEAD_BYTES;
+}
+
+static uint64_t budget_bytes(const struct member *m)
+{
+    uint64_t store = catch_up_store_bytes(m);
+    if (!atomic_load(&m->disk.measured)) {
+        return store;
+    }
+    int64_t room = atomic_load(&m->disk.disk_bytes) - SPACE_LOW_BYTES - SPACE_RESERVE_BYTES;
+    uint64_t share = room > 0 ? (uint64_t)(room / CATCH_UP_DISK_SHARE) : 0;
+    return share < store ? share : store;
+}
+
+/* The follower needs the entries above the result. */
+static uint64_t needed_above(const struct member *m, const struct raft_peer *p)
+{
+    uint64_t kept = m->catch_up.marks[0].index;
+    if (p->state == RAFT_SNAPSHOT && catch_up_feeds(m, p->id)) {
+        return p->match > kept ? p->match : kept;
+    }
+    return p->state == RAFT_REPLICATE ? p->match : p->next - 1;
+}
+
+/* The newest mark that leaves every follower within the budget what it needs. */
+static size_t mark_to_release(const struct member *m)
+{
+    const struct catch_up *c = &m->catch_up;
+    size_t chosen = c->n_marks - 1;
+    if (!atomic_load_explicit(&m->is_leader, memory_order_relaxed)) {
+        return chosen;
+    }
+    struct raft_peer peers[RAFT_MEMBERS_MAX];
+    size_t n = raft_peers(m->raft, peers, RAFT_MEMBERS_MAX);
+    for (size_t i = 0; i < n; i++) {
+        uint64_t needed = needed_above(m, &peers[i]);
+        size_t at = chosen;
+        while (at > 0 && c->marks[at].index > needed) {
+            at--;
+        }
+        if (peers[i].id != m->cfg.member_id && at < chosen && c->marks[at].index <= needed &&
+            c->log_bytes - c->marks[at].bytes <= budget_bytes(m)) {
+            chosen = at;
+        }
+    }
+    return chosen;
+}
+
+void catch_up_release(struct member *m)
+{
+    struct catch_up *c = &m->catch_up;
+    size_t at = c->n_marks > 1 ? mark_to_release(m) : 0;
+    if (at > 0) {
+        m->log.release(m->log.arg, c->marks[at].index);
+        c->n_marks -= at;
+        memmove(c->marks, c->marks + at, c->n_marks * sizeof(c->marks[0]));
+    }
+}
+
+void catch_up_stored(struct member *m, uint64_t index)
+{
+    struct catch_up *c = &m->catch_up;
+    if (c->n_marks == CATCH_UP_MARKS_MAX) {
+        c->n_marks /= 2;
+        for (size_t i = 0; i < c->n_marks; i++) {
+            c->marks[i] = c->marks[2 * i];
+        }
+    }
+    if (c->n_marks == 0) {
+        c->marks[c->n_marks++] = (struct log_mark){0, 0};
+    }
+    c->marks[c->n_marks++] = (struct log_mark){index, c->log_bytes};
+    catch_up_release(m);
+}
