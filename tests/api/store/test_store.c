@@ -432,7 +432,7 @@ int main(void)
                     NULL};
     char *environment[] = {NULL};
     struct world w = {.failures = 1, .call = {.done = on_done, .arg = &w}};
-    const struct server_guest guest = {start, stop, destroy, &w, NULL};
+    const struct server_guest guest = {.start = start, .stop = stop, .destroy = destroy, .arg = &w};
     (void)server_main((int)ARRAY_LEN(argv) - 1, argv, environment, &guest);
     (void)nftw(folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
     return w.failures;

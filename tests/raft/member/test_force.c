@@ -14,7 +14,7 @@ struct state {
 static void change(struct fixture *f, enum member_change_kind kind, uint64_t id)
 {
     static const char *const urls[] = {"http://127.0.0.1:2381", NULL};
-    const struct member_change what = {kind, id, urls};
+    const struct member_change what = {.kind = kind, .id = id, .peer_urls = urls};
     struct ask a = {.op = {.kind = MEMBER_CHANGE, .change = &what}};
     assert_int_equal(ask_submit(f, &a), OK);
     assert_int_equal(ask_wait(&a), OK);
