@@ -106,14 +106,23 @@ class Bucket(Case):
             config.write_text(ENCRYPTION % (name, base64.b64encode(os.urandom(32)).decode()))
 
         config = pathlib.Path(self.plane.dir, "encryption.yaml")
-        flags = [*self.a.flags, f"--backup-url={self.url}", "--backup-unencrypted",
+        proxy = self.enterContext(FaultyProxy(self.s3))
+        flags = [*self.a.flags, f"--backup-url={proxy.url(self.prefix)}", "--backup-unencrypted",
                  f"--encryption-provider-config={config}"]
         save_key("old")
         a = self.a.start("server", *flags)
-        wait_for(lambda: self.snapshots() and os.path.exists(f"{a.dir}/backup-keys.sum"))
+        note = pathlib.Path(a.dir, "backup-keys.sum")
+        wait_for(lambda: self.snapshots() and note.exists())
         a.process.stop()
+        noted = note.read_text()
         save_key("new")
         before = self.snapshots()
+        proxy.fault = lambda request: error_reply(403, "AccessDenied")
+        a.start("server", *flags).process.wait_said("API server is ready")
+        time.sleep(4)  # the keys are compared every 3 s
+        a.process.stop()
+        self.assertEqual(note.read_text(), noted, "the new keys have not reached the bucket")
+        proxy.fault = None
         a.start("server", *flags)
         wait_for(lambda: set(self.snapshots()) - set(before))
         secret = a.ok("POST", SECRETS, {"metadata": {"name": "s"}, "stringData": {"key": "value"}})

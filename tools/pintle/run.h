@@ -20,9 +20,9 @@ struct server_guest {
     void *arg;
     /* As in struct backup_config, on the thread of scheduled backups. May be NULL. */
     enum err (*attach)(void *arg, struct bytes *out, struct err_ctx *ec);
-    /* Every second, with the age of the oldest write that the bucket lacks. Returning true asks for
-     * a backup now, because the attachment has changed. NULL: a bucket is refused. */
-    bool (*bucket_tick)(void *arg, uint64_t lag_ms);
+    /* Every second, with the results of uploader_tick and uploader_newest_due_s. Returning true asks
+     * for a backup now, because the attachment has changed. NULL: a bucket is refused. */
+    bool (*bucket_tick)(void *arg, uint64_t lag_ms, int64_t newest_due_s);
     uint64_t stop_ms; /* from `stop` to `stopped`; over: the process exits with status 1 */
 };
 

@@ -66,7 +66,7 @@ static void on_backup_tick(struct loop *l, struct loop_timer *t)
     backup_tick(s->backup);
     uint64_t lag_ms = uploader_tick(s->uploader);
     if (s->guest != NULL && s->guest->bucket_tick != NULL &&
-        s->guest->bucket_tick(s->guest->arg, lag_ms)) {
+        s->guest->bucket_tick(s->guest->arg, lag_ms, uploader_newest_due_s(s->uploader))) {
         backup_request(s->backup);
     }
     loop_timer_set(l, t, loop_now_ms(l) + BACKUP_TICK_MS);

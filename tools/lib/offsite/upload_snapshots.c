@@ -301,6 +301,7 @@ static enum err work(struct snapshots *s, struct err_ctx *ec)
         e = send_snapshot(s, &offer, &inventory, ec);
         e = e == OK ? expire(s, inventory_set(&inventory), ec) : e;
     }
+    s->u->bucket_due_s = s->bucket_due_s;
     inventory_deinit(&inventory);
     return e;
 }

@@ -157,6 +157,11 @@ void uploader_start(struct uploader *u, struct member *member)
     }
 }
 
+int64_t uploader_newest_due_s(const struct uploader *u)
+{
+    return u->bucket_due_s;
+}
+
 uint64_t uploader_tick(struct uploader *u)
 {
     if (u == NULL) {

@@ -37,6 +37,8 @@ void uploader_start(struct uploader *u, struct member *member);
 /* About once a second after uploader_start: update the gauge, also while a request hangs.
  * Returns its value in milliseconds. */
 uint64_t uploader_tick(struct uploader *u);
+/* The bucket is known to have a snapshot that was due or requested at this Unix time. */
+int64_t uploader_newest_due_s(const struct uploader *u);
 /* After backup_stop. */
 void uploader_stop(struct uploader *u);
 /* After member_close and backup_destroy. */

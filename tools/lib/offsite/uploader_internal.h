@@ -45,6 +45,7 @@ struct uploader {
     struct member_op barrier; /* the snapshot thread's */
     /* Shared. Flags are set before `news` is signalled under the lock. */
     atomic_bool stopping, answered;
+    _Atomic int64_t bucket_due_s; /* as in struct duty_view */
     pthread_mutex_t lock;
     pthread_cond_t news;
     struct uploader_known known;

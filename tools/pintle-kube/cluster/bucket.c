@@ -11,6 +11,7 @@
 #include "api/age/age.h"
 #include "api/kube/object/json.h"
 #include "api/s3/s3.h"
+#include "base/clock.h"
 #include "base/hash.h"
 #include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
@@ -71,7 +72,7 @@ void bucket_check_flags(const struct program *p)
     options_require(err_wrap(&ec, e, "--backup-recipients"), &ec);
 }
 
-bool bucket_wants_backup(struct bucket_watch *watch, const struct program *p)
+bool bucket_wants_backup(struct bucket_watch *watch, const struct program *p, int64_t newest_due_s)
 {
     if (watch->n_ticks++ % WATCH_TICKS != 0) {
         return false;
@@ -88,8 +89,14 @@ bool bucket_wants_backup(struct bucket_watch *watch, const struct program *p)
     }
     bool has_changed = sum != watch->keys_sum;
     watch->keys_sum = sum;
+    /* Noted only after the upload, so that a restart before it asks again. */
+    bool has_arrived =
+        !has_changed && watch->requested_s != 0 && newest_due_s >= watch->requested_s;
+    if (has_changed || has_arrived) {
+        watch->requested_s = has_changed ? (int64_t)(clock_wall_ns(clock_real()) / 1000000000u) : 0;
+    }
     const char *fault =
-        has_changed ? home_write(a, p, BUCKET_KEYS_SUM, slice_str(str_printf(a, "%" PRIx64, sum)))
+        has_arrived ? home_write(a, p, BUCKET_KEYS_SUM, slice_str(str_printf(a, "%" PRIx64, sum)))
                     : NULL;
     if (fault != NULL) {
         log_warn(p->log, "cannot note which keys are backed up", F_STR("error", fault));
