@@ -5,7 +5,9 @@
  */
 #include "api/store/port.h"
 
+#include <pthread.h>
 #include <stdlib.h>
+#include <uv.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -121,24 +123,48 @@ static void step_hub(struct loop *loop, void *hub)
     }
 }
 
-static void work_for_hub(uv_work_t *work)
+/* A thread for one slice. In libuv's pool, watchers would wait behind passwords and hashes. */
+struct hub_work {
+    uv_async_t done; /* makes loop_destroy wait for the thread */
+    pthread_t thread;
+    bool has_thread;
+    struct watch_hub *hub;
+};
+
+static void *work_for_hub(void *arg)
 {
-    watch_hub_work(CONTAINER_OF(work, struct store_port, hub_work)->hub);
+    struct hub_work *work = arg;
+    watch_hub_work(work->hub);
+    ASSERT(uv_async_send(&work->done) == 0);
+    return NULL;
 }
 
-static void worked_for_hub(uv_work_t *work, int status)
+static void free_hub_work(uv_handle_t *done)
 {
-    struct store_port *port = CONTAINER_OF(work, struct store_port, hub_work);
-    if (status == 0) { /* else the loop is stopping */
-        watch_hub_worked(port->hub);
-        store_port_wake(port);
+    free(CONTAINER_OF(done, struct hub_work, done));
+}
+
+/* The hub steps at the end of this turn. */
+static void worked_for_hub(uv_async_t *done)
+{
+    struct hub_work *work = CONTAINER_OF(done, struct hub_work, done);
+    if (work->has_thread) {
+        ASSERT(pthread_join(work->thread, NULL) == 0);
     }
+    watch_hub_worked(work->hub);
+    uv_close((uv_handle_t *)done, free_hub_work);
 }
 
 static void start_hub_work(void *arg)
 {
     struct store_port *port = arg;
-    loop_queue_work(port->loop, &port->hub_work, work_for_hub, worked_for_hub);
+    struct hub_work *work = xalloc(sizeof(*work));
+    work->hub = port->hub;
+    ASSERT(uv_async_init(loop_uv(port->loop), &work->done, worked_for_hub) == 0);
+    work->has_thread = pthread_create(&work->thread, NULL, work_for_hub, work) == 0;
+    if (!work->has_thread) {
+        (void)work_for_hub(work); /* at the limit of threads, the loop has to wait */
+    }
 }
 
 /* --- from the loop to the member --- */

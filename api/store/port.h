@@ -27,7 +27,6 @@ struct store_port {
     struct member_op *first, *last; /* gathered in this turn */
     struct loop_hook submit_hook, step_hook;
     struct loop_timer wake_timer;
-    uv_work_t hub_work;
     struct bytes header; /* of the entry being proposed */
 };
 

@@ -161,5 +161,23 @@ class ColdStore(unittest.TestCase):
                 self.assertEqual(next(events)["prev_kv"]["value"], b64(value(i)))
 
 
+class BusyWorkers(unittest.TestCase):
+    def test_a_watch_catches_up_while_all_workers_hash_passwords(self):
+        server = Server(["--bcrypt-cost=24"], environment={"UV_THREADPOOL_SIZE": "1"}).start()
+        self.addCleanup(server.close)
+        self.addCleanup(server.kill)  # the hash takes a quarter of an hour
+        for i in range(3):
+            server.call("kv/put", key=b64("k"), value=b64(str(i)))
+        server.call("maintenance/hash")  # commits what is pending
+        adding, watching = (self.enterContext(contextlib.closing(server.connect())) for _ in "12")
+        adding.request("POST", "/v3/auth/user/add", json.dumps({"name": "u", "password": "p"}))
+        server.call("kv/range", key=b64("k"))  # by now the worker has the password
+        watching.request("POST", "/v3/watch",
+                         json.dumps({"create_request": {"key": b64("k"), "start_revision": 1}}))
+        lines = watching.getresponse()
+        lines.readline()
+        self.assertEqual(len(json.loads(lines.readline())["result"]["events"]), 3)
+
+
 if __name__ == "__main__":
     unittest.main()
