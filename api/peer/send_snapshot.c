@@ -349,6 +349,10 @@ static void post(struct snapshot_send *s)
     static const struct net_ops asks = {.data = on_data, .ended = on_ended};
     struct peer_header headers[PEER_HEADERS_MAX + PACKED_HEADERS_MAX];
     struct transfer_text text;
+    if (s->packs && s->conn.peer->extras < PEER_EXTRAS_SNAPSHOTS) {
+        end(s, PEER_FAILED, "the member was replaced by a server that takes no compressed snapshot");
+        return;
+    }
     memcpy(headers, s->ask.headers, sizeof(s->ask.headers));
     const struct net_request r = {
         .method = s->ask.method,
