@@ -15,8 +15,8 @@ static char *const urls_a[] = {(char *)(uintptr_t) "http://n1:1", (char *)(uintp
 static char *const urls_b[] = {(char *)(uintptr_t) "http://m:1", NULL};
 
 static const struct member_info founders[] = {
-    {0x5, (char *)(uintptr_t) "a", (char **)(uintptr_t)urls_a, (char **)(uintptr_t)no_urls, false},
-    {0xabcdef0123456789, (char *)(uintptr_t) "b", (char **)(uintptr_t)urls_b, (char **)(uintptr_t)no_urls, false},
+    {0x5, (char *)(uintptr_t) "a", (char **)(uintptr_t)urls_a, (char **)(uintptr_t)no_urls, false, false},
+    {0xabcdef0123456789, (char *)(uintptr_t) "b", (char **)(uintptr_t)urls_b, (char **)(uintptr_t)no_urls, false, false},
 };
 
 static void fill(struct fixture *f, int64_t compact, struct bytes *file)
