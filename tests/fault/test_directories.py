@@ -86,7 +86,8 @@ class Case(unittest.TestCase):
 
     def assert_names(self, member, owner):
         self.assertIn(f"{BELONGS} {int(self.ids[owner]):x}", member.said())
-        self.assertIn("--initial-cluster-state=existing", member.said().splitlines()[-1])
+        fatal, = (line for line in member.said().splitlines() if '"level":"fatal"' in line)
+        self.assertIn("--initial-cluster-state=existing", fatal)
 
     def assert_refused(self, member, owner, *flags):
         before = files(member.data_dir)
