@@ -1,6 +1,6 @@
 /* input_file.c - a copy is a memfd named "input:DESCRIPTOR:PATH_HASH:INODE", found through /proc.
  *
- * DESCRIPTOR is the N of /dev/fd/N, or -1. A regular file behind such a path is read anew each
+ * DESCRIPTOR is the N of /dev/fd/N, or -1. A regular file behind such a path is read again each
  * time. It gets an empty copy, which only records its descriptor.
  */
 #include "base/input_file.h"

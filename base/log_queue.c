@@ -212,7 +212,7 @@ static bool enqueue(struct log_queue *q, enum log_level level, struct slice text
 
 void log_queue_add(struct log_queue *queue, enum log_level level, struct slice line)
 {
-    if (!has_writer(queue)) { /* a child must not rotate: the file's lock may be held for ever */
+    if (!has_writer(queue)) { /* a child must not rotate: the file's lock may be held forever */
         bool is_journal = queue->output->kind == LOG_OUT_JOURNAL;
         const struct log_output plain = {.kind = is_journal ? LOG_OUT_JOURNAL : LOG_OUT_FD,
                                          .fd = queue->output->fd};

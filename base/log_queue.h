@@ -5,7 +5,7 @@
  *             line is therefore out when the call returns, and survives a kill. A full queue drops
  *             its oldest lines, and the writer reports their number where they are missing.
  *             See docs/decisions/0046-log-writer.md.
- * Callers     base/log.c; whoever ends or replaces the process without exit().
+ * Callers     base/log.c; code that ends or replaces the process without exit().
  * Thread      any. The child of a fork has no writers, and writes by itself.
  */
 #ifndef BASE_LOG_QUEUE_H

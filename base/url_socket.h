@@ -3,7 +3,7 @@
  * What        For a client URL it is all that follows the scheme. For peer and metrics URLs etcd
  *             takes only the host part, so unix://a/b is the file "a". That holds here too, unless
  *             the host part is empty or a directory and therefore cannot be a socket.
- * Callers     whoever listens on or connects to a member's URL.
+ * Callers     code that listens on or connects to a member's URL.
  * Thread      any.
  */
 #ifndef BASE_URL_SOCKET_H

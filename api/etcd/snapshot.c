@@ -216,7 +216,7 @@ void snapshot_on_message(struct grpc_call *c, struct slice bytes)
     if (request_decode(c, &etcdserverpb__snapshot_request__descriptor, bytes) == NULL) {
         return;
     }
-    if (server_is_bypassed(server_of(c))) { /* a flush might wait for its disk for ever */
+    if (server_is_bypassed(server_of(c))) { /* a flush might wait for its disk forever */
         finish_flush(&(struct request){.call = c});
         return;
     }

@@ -1,6 +1,6 @@
 /* keepalive.h - a lease that is renewed again and again.
  *
- * What        One LeaseKeepAlive stream, opened anew when it fails. The lease is certain to live
+ * What        One LeaseKeepAlive stream, reopened when it fails. The lease is certain to live
  *             for its TTL from the sending of the last renewal that was answered: that is the
  *             promise. Beyond it the lease may be gone, or may have been extended by a new leader.
  * Callers     lease.c, session.c.   Thread  one.

@@ -72,7 +72,7 @@ static bool has_left(const struct uploader *u, struct offsite_set set)
     return false;
 }
 
-/* Fill `inventory` anew. ERR_FOREIGN: the store has left that branch. */
+/* Refill `inventory`. ERR_FOREIGN: the store has left that branch. */
 static enum err examine(struct uploader *u, struct offsite_history history,
                         struct inventory *inventory, struct err_ctx *ec)
 {
