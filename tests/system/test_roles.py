@@ -44,6 +44,13 @@ def put(member):
     wait_for("a write", attempt)
 
 
+def await_heartbeats(member, n):
+    """For an idle member with one peer."""
+    series = r'etcd_network_peer_sent_bytes_total\{[^}]*\}'
+    sent = member.metric(series)
+    wait_for("heartbeats", lambda: member.metric(series) > sent + n * 80)
+
+
 class Case(unittest.TestCase):
     def cluster(self, *arguments, flags=(), **options):
         cluster = Cluster(*arguments, flags=[*FLAGS, *flags], **options)
@@ -62,6 +69,7 @@ class Promotion(Case):
     def test_the_wish_outlives_leaders_and_restarts(self):
         cluster = self.cluster(2, 4, flags=["--max-learners=2"]).start()
         first, second, plain, new = cluster.all
+        await_heartbeats(first, 10)  # they tell the members what each other can do
         self.add(first, plain, "--learner")
         plain.start().wait_ready()
         self.assertEqual(self.add(first, new),
@@ -93,9 +101,7 @@ class Promotion(Case):
         new.flags = ["--listen-peer-urls", listened]
         new.start().wait_ready()  # it catches up over the connections that it opens
         wait_for("the cause", lambda: "its links to the voters" in first.log())
-        heartbeats = r'etcd_network_peer_sent_bytes_total\{[^}]*\}'
-        sent = first.metric(heartbeats)
-        wait_for("six election timeouts", lambda: first.metric(heartbeats) > sent + 60 * 80)
+        await_heartbeats(first, 60)  # six election timeouts
         self.assertEqual(roles(first)[new.peer_url], PENDING)
 
         new_id = ctl(first, "member", "list").stdout.split(f", started, {new.name},")[0].split()[-1]
