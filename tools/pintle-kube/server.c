@@ -191,7 +191,8 @@ static bool on_bucket_tick(void *arg, uint64_t lag_ms, int64_t newest_due_s)
 {
     struct guest *guest = arg;
     guest->keeper.bucket_lag_ms = lag_ms;
-    return guest->keeper.started && bucket_wants_backup(&guest->bucket, guest->program, newest_due_s);
+    return guest->keeper.started &&
+           bucket_wants_backup(&guest->bucket, guest->program, newest_due_s);
 }
 
 /* The API stays on the loopback address until a flag names another address. */
