@@ -140,9 +140,16 @@ pintle_library(kube_dns       DIR controllers/dns    SUBDIRS plugins
 pintle_library(kubelet_pod    DIR controllers/kubelet/pod DEPS pintle_kube_object pintle_kube_rules pintle_frame)
 
 pkg_check_modules(SYSTEMD REQUIRED libsystemd) # for its headers; the kubelet loads it when needed
-pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS cri run host cluster volume device serve upkeep builtin
+pintle_library(kubelet        DIR controllers/kubelet   SUBDIRS cri run host cluster network volume device serve upkeep builtin
   DEPS pintle_srv pintle_http pintle_grpc pintle_task pintle_fetch pintle_kube_rpc pintle_kube_schema pintle_kube_object
        pintle_kube_identity pintle_frame pintle_kube_client pintle_kubelet_pod pintle_kube_netpol PkgConfig::ZLIB)
+
+pintle_library(hosts          DIR controllers/hosts DEPS pintle_kube_object)
+
+pintle_library(host           DIR tools/lib/host SUBDIRS server
+  DEPS pintle_tls pintle_http pintle_task pintle_fetch pintle_srv pintle_store pintle_wal pintle_etcd pintle_raft_member
+       pintle_kube_schema pintle_kube_object pintle_kube_identity pintle_kube_request pintle_kube_serve pintle_frame
+       pintle_kube_client pintle_kubelet pintle_hosts pintle_migrate pintle_backup)
 
 pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
   DEPS pintle_tls pintle_http pintle_task pintle_store pintle_cli pintle_member_settings pintle_server pintle_kube_object
@@ -150,7 +157,9 @@ pintle_library(kube_commands  DIR tools/pintle-kube SUBDIRS cluster
        pintle_scheduler pintle_kube_client pintle_kube_proxy pintle_kube_dns pintle_kubelet
        pintle_kubelet_pod pintle_fetch pintle_raft_member pintle_kube_inspect pintle_kube_schema
        pintle_srv pintle_wal pintle_etcd pintle_client pintle_proto pintle_migrate pintle_backup pintle_utl
-       pintle_offsite pintle_s3 pintle_age)
+       pintle_offsite pintle_s3 pintle_age pintle_hosts pintle_host)
+# TRANSITION: files of tools/lib/host may still call the commands' code.
+target_link_libraries(pintle_host PUBLIC pintle_kube_commands)
 add_executable(pintle-kube tools/pintle-kube/main.c)
 pintle_settings(pintle-kube)
 target_link_libraries(pintle-kube PRIVATE pintle_kube_commands)

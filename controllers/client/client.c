@@ -6,6 +6,7 @@
 
 #include "api/kube/object/json.h"
 #include "base/mem.h"
+#include "controllers/frame/action.h"
 #include "controllers/frame/records.h"
 
 #define TOKEN_FILE_AGE_MS 60000u /* the kubelet replaces a pod's token long before it expires */
@@ -193,4 +194,20 @@ int kube_client_wait(struct kube_client *client, struct task *task, const struct
     *reply = val_new_map(a);
     val_set_str(a, *reply, "message", str_or(fault, "the answer is no JSON object"));
     return result.err == OK && fault != NULL ? result.status : 0;
+}
+
+struct api_reply kube_client_call(struct kube_client *client, struct task *task, struct arena *a,
+                                  const char *method, const char *path, const struct val *body)
+{
+    const struct kube_call call = {
+        .method = method,
+        .path = path,
+        .content_type = str_eq(method, "PATCH") ? ACTION_STRATEGIC_PATCH : NULL,
+        .body = slice_str(body != NULL ? kube_json_text(a, body) : ""),
+        .timeout_ms = KUBE_CLIENT_CALL_MS,
+    };
+    struct val *answer = NULL;
+    int code = kube_client_wait(client, task, &call, a, &answer);
+    return code / 100 == 2 ? (struct api_reply){.code = code, .object = answer}
+                           : (struct api_reply){.code = code, .fault = val_str(answer, "message")};
 }

@@ -14,6 +14,7 @@
 #include "controllers/client/servers.h"
 
 #define KUBE_CLIENT_TIMEOUT_MS 70000u /* of a call that sets none: beyond the server's own limit */
+#define KUBE_CLIENT_CALL_MS 10000u
 #define KUBE_CLIENT_REPLY_BYTES_MAX ((size_t)1 << 30) /* a page of the largest objects */
 
 struct kube_client {
@@ -42,6 +43,12 @@ struct kube_call {
     uint64_t timeout_ms, head_timeout_ms;
 };
 
+struct api_reply {
+    struct val *object; /* in the arena; NULL on failure */
+    const char *fault;  /* NULL on success: `configmap "x" not found` */
+    int code;           /* 404: it does not exist; 0: no answer */
+};
+
 /* The caller zeroes the client and sets `loop`, `log` and `agent` first. `config` is borrowed. */
 MUST_CHECK enum err kube_client_connect(struct kube_client *client, const struct kubeconfig *config,
                                         struct err_ctx *ec);
@@ -56,6 +63,9 @@ struct fetch_call *kube_client_start(struct kube_client *client, const struct ku
  * *reply is its JSON; a failure always has a "message". */
 int kube_client_wait(struct kube_client *client, struct task *task, const struct kube_call *call,
                      struct arena *a, struct val **reply);
+/* The same for a small object. `body` may be NULL. A PATCH is a strategic merge. */
+struct api_reply kube_client_call(struct kube_client *client, struct task *task, struct arena *a,
+                                  const char *method, const char *path, const struct val *body);
 /* For the metrics: count an ended call, or also its duration. A status of 0 is no answer.
  * The second also moves on from a server that fails. */
 void kube_client_count(struct kube_client *client, const char *method, int status);

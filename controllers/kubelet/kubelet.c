@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "api/task/periodic.h"
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/node_object.h"
 #include "controllers/kubelet/cluster/objects.h"
@@ -10,7 +11,6 @@
 #include "controllers/kubelet/device/cpus.h"
 #include "controllers/kubelet/device/devices.h"
 #include "controllers/kubelet/host/cgroups.h"
-#include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/host/timing.h"
 #include "controllers/kubelet/run/pods.h"
@@ -65,7 +65,7 @@ static bool await_runtime(struct kubelet *k, struct task *task, const bool *stop
             return true;
         }
         task_await_for(task, stopping,
-                       node_back_off(&pause_ms, RUNTIME_RETRY_FIRST_MS, RUNTIME_RETRY_MAX_MS));
+                       task_back_off(&pause_ms, RUNTIME_RETRY_FIRST_MS, RUNTIME_RETRY_MAX_MS));
     }
     return false;
 }
@@ -102,8 +102,8 @@ static const char *check_for_foreign_pods(struct kubelet *k, struct task *task, 
     if (listed.code != 0) {
         return str_printf(a, "cannot list the runtime's pods: %s", listed.error);
     }
-    const char *path = host_join(a, k->settings->root_dir, TAKEN_OVER_FILE);
-    const char *known = host_read(a, path);
+    const char *path = path_join(a, k->settings->root_dir, TAKEN_OVER_FILE);
+    const char *known = file_read(a, path);
     const char *taken = "";
     LINKED_EACH (sandbox, cri_items_of(a, listed.reply)) {
         if (sandbox->labels.pod_uid[0] == '\0' ||
@@ -119,7 +119,7 @@ static const char *check_for_foreign_pods(struct kubelet *k, struct task *task, 
         }
         taken = str_printf(a, "%s%s", taken, line);
     }
-    return str_eq(taken, known) ? NULL : host_write(a, path, slice_str(taken), 0600);
+    return str_eq(taken, known) ? NULL : file_write(a, path, slice_str(taken), 0600);
 }
 
 const char *kubelet_start(struct kubelet *k, struct task *task, struct arena *a,

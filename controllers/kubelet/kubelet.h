@@ -36,7 +36,7 @@ struct kubelet {
     struct node_upkeep *upkeep;
     struct node_pods *pods;
 
-    struct node_turn *turns; /* the queue of node_turn_begin */
+    struct task_turn *turns; /* the queue of task_turn_begin */
 };
 
 /* The caller zeroes `k` and sets the borrowed fields. `a` lives as long as the kubelet.

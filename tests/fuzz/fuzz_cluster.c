@@ -1,9 +1,9 @@
 /* fuzz_cluster.c - a join token, a record, the end of a backup, and a host's request. */
 #include "api/kube/object/json.h"
+#include "controllers/hosts/report.h"
+#include "controllers/hosts/token.h"
 #include "tools/lib/backup/attachment.h"
-#include "tools/pintle-kube/cluster/call.h"
-#include "tools/pintle-kube/cluster/record.h"
-#include "tools/pintle-kube/cluster/token.h"
+#include "tools/lib/host/credentials.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -17,13 +17,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ASSERT(join_token_parse(a, *form, &token) != NULL || token.urls[0] != NULL);
     }
 
-    const struct val *record = record_parse(a, input);
+    const struct cluster_record *record = record_parse(a, input);
     if (record != NULL) {
         ASSERT(!record_is_newer(record, record) && record_same_settings(record, record));
+        ASSERT(shape_equal(a, record_shape, record, record_copy(a, record)));
         for (const char *const *url = record_urls(a, record, NULL); *url != NULL; url++) {
             ASSERT(strchr(*url, ' ') == NULL); /* the list of a client is split there */
         }
     }
+    (void)report_decode(a, kube_json_parse(a, input, NULL));
     struct slice content;
     if (attachment_find(input, &content)) {
         ASSERT(content.data > data && content.data + content.len < data + size);

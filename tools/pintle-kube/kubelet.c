@@ -6,10 +6,10 @@
 #include <sys/file.h>
 
 #include "api/kube/object/words.h"
+#include "base/files.h"
 #include "base/process.h"
 #include "controllers/client/plain_port.h"
 #include "controllers/kubelet/host/facts.h"
-#include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/kubelet_certificates.h"
 #include "tools/pintle-kube/listener.h"
@@ -26,7 +26,7 @@ static void prepare_process(struct program *p, const struct node_config *setting
     process_connections_max();
     mallopt(M_ARENA_MAX, 1); /* short-lived threads need no heaps of their own */
     const char *score = str_printf(p->arena, "%d", (int)val_int(settings->config, "oomScoreAdj"));
-    const char *fault = host_write(p->arena, "/proc/self/oom_score_adj", slice_str(score), 0644);
+    const char *fault = file_write(p->arena, "/proc/self/oom_score_adj", slice_str(score), 0644);
     if (fault != NULL) {
         log_warn(p->log, "cannot apply oomScoreAdj", F_STR("error", fault));
     }

@@ -14,14 +14,14 @@
 #include "api/kube/identity/cache.h"
 #include "api/kube/object/well_known.h"
 #include "api/kube/object/yaml.h"
+#include "api/task/periodic.h"
+#include "base/files.h"
 #include "base/hash.h"
 #include "base/replace.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/cluster/objects.h"
-#include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/facts.h"
-#include "controllers/kubelet/host/files.h"
 
 #define ASK_FIRST_MS 100u
 #define ASK_MAX_MS 10000u
@@ -29,7 +29,7 @@
 
 struct renewal {
     struct program *program;
-    struct node_duty duty;
+    struct periodic periodic;
     struct kube_client *client;
     struct pki_certificate wanted; /* its stem is that of the next key */
     const char *file;
@@ -88,14 +88,14 @@ static enum err advance(const struct renewal *r, struct kube_client *client, str
         return e;
     }
     const char *key_file = str_printf(a, "%s.key", r->wanted.stem);
-    const char *key = host_read(a, key_file);
+    const char *key = file_read(a, key_file);
     struct credential_digest digest = credential_digest(slice_str(key));
     const char *name = str_printf(a, "csr-%" PRIx64, hash64(&digest, sizeof(digest)));
-    struct node_reply reply =
-        node_call_as(client, task, a, "GET", kube_path_of(a, requests, "", name), NULL);
+    struct api_reply reply =
+        kube_client_call(client, task, a, "GET", kube_path_of(a, requests, "", name), NULL);
     if (reply.code == 404) {
-        reply = node_call_as(client, task, a, "POST", kube_path_of(a, requests, "", ""),
-                             signing_request(r, a, name));
+        reply = kube_client_call(client, task, a, "POST", kube_path_of(a, requests, "", ""),
+                                 signing_request(r, a, name));
     }
     if (reply.fault != NULL) {
         return err_set(ec, ERR_IO, "%s", reply.fault);
@@ -120,7 +120,7 @@ static enum err advance(const struct renewal *r, struct kube_client *client, str
 static uint64_t renew(void *arg, struct task *task, struct arena *a)
 {
     struct renewal *r = arg;
-    struct slice pem = host_read_bytes(a, r->file);
+    struct slice pem = file_read_bytes(a, r->file);
     struct pki_validity life = r->life = pki_validity_of(pem);
     int64_t percent = r->rotates ? 70 + (int64_t)(hash64(pem.data, pem.len) % 21) : 100;
     int64_t wait_s = life.from_s + (life.until_s - life.from_s) * percent / 100 - now_s();
@@ -141,7 +141,7 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
     } else {
         log_warn(r->program->log, "waiting for a certificate", F_STR("reason", ec.text));
     }
-    return node_back_off(&r->pause_ms, ASK_FIRST_MS, ASK_MAX_MS);
+    return task_back_off(&r->pause_ms, ASK_FIRST_MS, ASK_MAX_MS);
 }
 
 static double seconds_left(void *arg)
@@ -166,7 +166,7 @@ struct counter *kubelet_certificate_metrics(struct metrics *metrics, bool servin
 static void start_renewal(struct renewal *r)
 {
     r->failures = kubelet_certificate_metrics(r->program->metrics, is_serving(r), &r->life);
-    node_duty_start(&r->duty, r->program->tasks, renew, r);
+    periodic_start(&r->periodic, r->program->tasks, renew, r);
 }
 
 static struct renewal *new_renewal(struct program *p, const char *node, const char *use,
@@ -174,8 +174,8 @@ static struct renewal *new_renewal(struct program *p, const char *node, const ch
 {
     const char *given = option_text(p->flags, "cert-dir");
     char folder[PATH_MAX];
-    options_check(host_make_dirs(p->arena, given, 0700));
-    options_check(realpath(given, folder) == NULL ? host_fault(p->arena, "resolve", given) : NULL);
+    options_check(file_make_dirs(p->arena, given, 0700));
+    options_check(realpath(given, folder) == NULL ? file_fault(p->arena, "resolve", given) : NULL);
     struct renewal *r = xarena_alloc(p->arena, sizeof(*r));
     *r = (struct renewal){
         .program = p,
@@ -227,7 +227,7 @@ static void use_newer_certificate(const struct renewal *r, struct kubeconfig *co
     struct arena *a = r->program->arena;
     struct slice given = slice_str(str_printf(a, "%s\n%s", str_of_slice(a, config->tls.cert_pem),
                                               str_of_slice(a, config->tls.key_pem)));
-    struct slice stored = host_read_bytes(a, r->file);
+    struct slice stored = file_read_bytes(a, r->file);
     struct err_ctx ec = {{0}};
     if (pki_validity_of(given).from_s > pki_validity_of(stored).from_s) {
         options_require(replace_file(r->file, given, 0600, &ec), &ec);

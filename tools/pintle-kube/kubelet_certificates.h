@@ -1,7 +1,7 @@
 /* kubelet_certificates.h - certificates that the cluster signs for a kubelet.
  *
  * What        TLS bootstrap and rotation. A certificate and its key are one file in --cert-dir:
- *             kubelet-client-current.pem or kubelet-server-current.pem. A duty replaces the file
+ *             kubelet-client-current.pem or kubelet-server-current.pem. A periodic task replaces the file
  *             after 70 to 90 percent of the certificate's life.
  * Callers     kubelet.c, in the main task; cluster/link.c, for the metrics.
  * Thread      main. These functions end the program with a message when they fail.
@@ -9,8 +9,8 @@
 #ifndef TOOLS_PINTLE_KUBE_KUBELET_CERTIFICATES_H
 #define TOOLS_PINTLE_KUBE_KUBELET_CERTIFICATES_H
 
+#include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/kubelet.h"
-#include "tools/pintle-kube/pki.h"
 
 /* Connect by --kubeconfig. It does not wait for a first certificate, so static pods can start. */
 void kubelet_connect(struct program *p, const struct node_config *settings,

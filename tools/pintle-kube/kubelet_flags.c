@@ -179,7 +179,7 @@ static void merge_file(struct arena *a, struct val *config, const char *path)
         options_fail("%s: %s", path, fault);
     }
     if (path[0] != '/' && getcwd(whole, sizeof(whole)) != NULL) {
-        path = host_join(a, whole, path);
+        path = path_join(a, whole, path);
     }
     for (size_t i = 0; i < ARRAY_LEN(path_fields); i++) {
         const char *name = val_str(config, path_fields[i]);
@@ -192,9 +192,9 @@ static void merge_file(struct arena *a, struct val *config, const char *path)
 
 static void merge_folder(struct arena *a, struct val *config, const char *folder)
 {
-    options_check(access(folder, R_OK | X_OK) != 0 ? host_fault(a, "read", folder) : NULL);
+    options_check(access(folder, R_OK | X_OK) != 0 ? file_fault(a, "read", folder) : NULL);
     VAL_EACH (name, host_list(a, folder)) {
-        const char *path = host_join(a, folder, name->string);
+        const char *path = path_join(a, folder, name->string);
         struct stat status;
         if (lstat(path, &status) == 0 && S_ISDIR(status.st_mode)) {
             merge_folder(a, config, path);
@@ -297,7 +297,7 @@ static const struct image_provider *image_providers(struct program *p)
     VAL_EACH (name, host_list(a, path)) {
         if (str_ends(name->string, ".json") || str_ends(name->string, ".yaml") ||
             str_ends(name->string, ".yml")) {
-            add_providers(a, host_join(a, path, name->string), programs, &list);
+            add_providers(a, path_join(a, path, name->string), programs, &list);
         }
     }
     if (list == NULL) {
@@ -306,7 +306,7 @@ static const struct image_provider *image_providers(struct program *p)
     LINKED_EACH (provider, list) {
         const char *program = provider->words[0];
         options_check(access(program, X_OK) != 0
-                          ? host_fault(a, "run the credential provider", program)
+                          ? file_fault(a, "run the credential provider", program)
                           : NULL);
     }
     return list;
@@ -320,15 +320,15 @@ static const char *make_root(struct program *p)
     char here[PATH_MAX];
     options_check(root[0] == '\0' ? "--root-dir must not be empty" : NULL);
     if (root[0] != '/' && getcwd(here, sizeof(here)) != NULL) {
-        root = host_join(a, here, root);
+        root = path_join(a, here, root);
     }
     umask(022); /* the modes within volumes must not depend on the caller */
     for (const char *const *name = STRINGS("pods", "plugins", "plugins_registry"); *name != NULL;
          name++) {
-        options_check(host_make_dirs(a, host_join(a, root, *name), 0750));
+        options_check(file_make_dirs(a, path_join(a, root, *name), 0750));
     }
     if (option_text(p->flags, "cert-dir") == NULL) {
-        option_default(p->flags, "cert-dir", host_join(a, root, "pki"));
+        option_default(p->flags, "cert-dir", path_join(a, root, "pki"));
         options_check(option_text(p->flags, "cert-dir") == NULL ? "--cert-dir must not be empty"
                                                                 : NULL);
     }

@@ -8,7 +8,7 @@
 #include "base/ip.h"
 #include "base/process.h"
 #include "tools/cli/flags.h"
-#include "tools/pintle-kube/pki.h"
+#include "tools/lib/host/pki.h"
 
 #define HEAD_BYTES_MAX (1u << 20) /* of URL and headers, as upstream */
 #define STREAMS_DEFAULT 1000u

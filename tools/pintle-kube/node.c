@@ -7,9 +7,9 @@
 #include "controllers/dns/dns.h"
 #include "controllers/kubelet/builtin/built_ins.h"
 #include "controllers/kubelet/cluster/objects.h"
-#include "controllers/kubelet/cluster/pod_network.h"
 #include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/network/pod_network.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/volume/volumes.h"
 #include "controllers/proxy/proxy.h"
@@ -77,7 +77,7 @@ static const char *name_server_of(const char *const *ranges)
 static bool has_name_servers(const struct val *config)
 {
     struct arena *a = xarena_create(0);
-    const char *text = host_read(a, val_str(config, "resolvConf"));
+    const char *text = file_read(a, val_str(config, "resolvConf"));
     bool found = strstr(str_printf(a, "\n%s", text), "\nnameserver") != NULL;
     arena_destroy(&a);
     return found;
@@ -107,7 +107,7 @@ static const char *corefile(struct program *p, const struct val *config, bool fo
 
 static void warn_of_loopback_api(struct program *p, struct kube_client *admin)
 {
-    const struct val *api = node_call_as(admin, p->task, p->arena, "GET", "/api", NULL).object;
+    const struct val *api = kube_client_call(admin, p->task, p->arena, "GET", "/api", NULL).object;
     const char *address =
         val_str(val_first(val_get(api, "serverAddressByClientCIDRs")), "serverAddress");
     if (str_starts(address, "127.") || str_starts(address, "[::1]")) {
@@ -183,7 +183,7 @@ static void serve(struct program *p, struct node_link *link, const struct node_c
     const struct val *name_servers = val_get(settings->config, "clusterDNS");
     network_config.offers_dns = (val_contains(name_servers, POD_NETWORK_DNS) ||
                                  val_contains(name_servers, POD_NETWORK_DNS6)) &&
-                                (link->record == NULL || record_has(link->record, "kube-dns"));
+                                (link->record == NULL || tree_record_has(link->record, "kube-dns"));
     struct pod_network *network = pod_network_start(&network_config, &kubelet->kubelet);
     options_require(service_proxy_start(p->task, &proxy_config, &proxy, &ec), &ec);
     service_proxy_tune_conntrack(p);

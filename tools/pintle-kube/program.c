@@ -64,6 +64,19 @@ static void run_main_task(struct task *task, void *arg)
     loop_stop(p->loop);
 }
 
+void program_start_task(struct program *program, void (*run)(struct task *task, void *arg),
+                        void *arg)
+{
+    program->host.loop = program->loop;
+    program->host.tasks = program->tasks;
+    program->host.task = program->task = task_start(program->tasks, run, arg);
+}
+
+static void restart_host(struct host *host, const char *reason)
+{
+    program_restart(CONTAINER_OF(host, struct program, host), reason);
+}
+
 static void run_own_loop(struct launch *launch)
 {
     struct program *p = &launch->program;
@@ -72,7 +85,7 @@ static void run_own_loop(struct launch *launch)
     if (!launch->command->brief) {
         loop_watch(p->loop, launch->command->name, p->log, p->metrics);
     }
-    p->task = task_start(p->tasks, run_main_task, launch);
+    program_start_task(p, run_main_task, launch);
     loop_run(p->loop);
 
     task_pool_destroy(&p->tasks);
@@ -112,6 +125,11 @@ int program_run(const char *name, const struct kube_command *command, char **wor
     if (ignored[0] != NULL) {
         log_info(p->log, "these flags have no effect", F_STRS("ignored", ignored));
     }
+    p->host = (struct host){.config = host_config_of(p),
+                            .arena = p->arena,
+                            .log = p->log,
+                            .stopping = &p->stopping,
+                            .restart = restart_host};
     (void)signal(SIGPIPE, SIG_IGN);
     p->metrics = metrics_create();
     process_metrics_register(p->metrics);

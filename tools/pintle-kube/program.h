@@ -13,6 +13,7 @@
 #include "api/task/task.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "tools/lib/host/host.h"
 #include "tools/pintle-kube/options.h"
 
 #define PROGRAM_DRAIN_MS 60000u /* for tasks to return at shutdown; over: exit with status 1 */
@@ -28,6 +29,7 @@ struct program {
     struct task *task; /* the main task */
     bool stopping;     /* set by SIGTERM, SIGINT and program_stop; a second signal kills */
     int exit_status;   /* PROGRAM_AGAIN: the process starts over with the same arguments */
+    struct host host;  /* the same for tools/lib/host */
     struct program_cleanup *cleanups; /* private */
 };
 
@@ -45,6 +47,11 @@ struct kube_command {
 
 /* Parse `words`, run the command, and return the exit status. `name` is the program's. */
 int program_run(const char *name, const struct kube_command *command, char **words);
+/* cluster/config.c. A flag that the command lacks counts as not given. */
+struct host_config host_config_of(const struct program *p);
+/* Start the main task, once `loop` and `tasks` are set. */
+void program_start_task(struct program *program, void (*run)(struct task *task, void *arg),
+                        void *arg);
 /* Set `stopping` and wake the main task. */
 void program_stop(struct program *program);
 /* The same, and then start over, unless a signal comes first. */

@@ -12,11 +12,11 @@
 #include "api/store/local.h"
 #include "base/ip.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/keys.h"
+#include "tools/lib/host/server/keeper.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/cluster/keeper.h"
-#include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/node.h"
@@ -158,7 +158,7 @@ static void on_start(void *arg, struct store_port *port)
     p->loop = port->loop;
     p->tasks = task_pool_create(p->loop);
     loop_watch(p->loop, "apiserver", p->log, p->metrics);
-    p->task = task_start(p->tasks, run_main_task, guest);
+    program_start_task(p, run_main_task, guest);
 }
 
 static void on_stop(void *arg, void (*stopped)(void *host), void *host)
@@ -181,7 +181,7 @@ static void on_destroy(void *arg)
 static enum err attach_keys(void *arg, struct bytes *out, struct err_ctx *ec)
 {
     struct arena *a = xarena_create(0);
-    const char *fault = keys_attachment(a, ((const struct guest *)arg)->program, out);
+    const char *fault = keys_attachment(a, &((const struct guest *)arg)->program->host, out);
     enum err e = fault != NULL ? err_set(ec, ERR_IO, "%s", fault) : OK;
     arena_destroy(&a);
     return e;
@@ -271,7 +271,7 @@ void server_read_flag_files(struct flag_set *set)
     if (option_text(set, "config") != NULL) {
         options_read_file(set, option_text(set, "config"));
     }
-    const char *saved = str_printf(set->arena, "%s/" HOME_FLAGS, flag_text(set, "data-dir"));
+    const char *saved = str_printf(set->arena, "%s/" DATADIR_FLAGS, flag_text(set, "data-dir"));
     if (access(saved, F_OK) == 0) {
         options_read_file(set, saved);
     }

@@ -9,10 +9,8 @@
 #define TOOLS_PINTLE_KUBE_SERVER_H
 
 #include "api/http/exchange.h"
-#include "api/kube/object/val.h"
+#include "controllers/hosts/record.h"
 #include "tools/pintle-kube/program.h"
-
-#define PLANE_SERVERS_MAX 9u /* that can join */
 
 struct member; /* raft/member/member.h */
 
@@ -63,8 +61,6 @@ const char *plane_unused_encryption(struct program *p);
 void plane_ensure_certificates(struct program *p, const struct plane_member *member,
                                const struct val *record, const char *service);
 bool plane_credentials_are_due(struct arena *a, const struct program *p);
-/* Only pki/admin, which the commands need before the server has run. */
-void plane_ensure_administrator(struct arena *a, const struct program *p);
 /* The text of a kubeconfig for this cluster. */
 const char *plane_kubeconfig(struct program *p, const char *url, const char *user,
                              struct slice certificate, struct slice key);

@@ -12,12 +12,12 @@
 #include "api/kube/identity/cache.h"
 #include "api/kube/object/names.h"
 #include "api/tls/pem.h"
+#include "base/files.h"
 #include "base/ip.h"
-#include "controllers/kubelet/host/files.h"
+#include "tools/lib/host/call.h"
+#include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/apiserver.h"
-#include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/pki.h"
 #include "tools/pintle-kube/server.h"
 
 #define SERVICE_ADDRESS_FILE "pki/service-address"
@@ -35,15 +35,16 @@ static struct slice read_file(struct program *p, const char *name)
 
 static void write_file(struct program *p, const char *name, const char *content)
 {
-    options_check(home_write(p->arena, p, name, slice_str(content)));
+    options_check(datadir_write(p->arena, &p->host, name, slice_str(content)));
 }
 
 static void issue(struct arena *a, const struct program *p, struct pki_certificate wanted,
                   bool again)
 {
     struct err_ctx ec = {{0}};
-    wanted.stem = home_path(a, p, wanted.stem);
-    wanted.issuer_stem = wanted.issuer_stem != NULL ? home_path(a, p, wanted.issuer_stem) : NULL;
+    wanted.stem = datadir_path(a, &p->host, wanted.stem);
+    wanted.issuer_stem =
+        wanted.issuer_stem != NULL ? datadir_path(a, &p->host, wanted.issuer_stem) : NULL;
     options_require((again ? pki_issue_certificate : pki_ensure_certificate)(a, &wanted, &ec), &ec);
 }
 
@@ -52,7 +53,7 @@ static void issue(struct arena *a, const struct program *p, struct pki_certifica
 static void ensure_kubelet_authority(struct program *p, bool again)
 {
     struct arena *a = p->arena;
-    if (!again && home_has(a, p, "pki/kubelet-bundle.crt")) {
+    if (!again && datadir_has(a, &p->host, "pki/kubelet-bundle.crt")) {
         return;
     }
     EVP_PKEY *root = tls_pem_private_key(read_file(p, "authority/ca.key"));
@@ -89,11 +90,6 @@ static void issue_certificates(struct program *p, const char *const *api_hosts,
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         issue(p->arena, p, rows[i], again);
     }
-}
-
-void plane_ensure_administrator(struct arena *a, const struct program *p)
-{
-    issue(a, p, administrator, false);
 }
 
 const char *plane_kubeconfig(struct program *p, const char *url, const char *user,
@@ -153,14 +149,14 @@ static const char *names_of(struct program *p, const struct kube_settings *setti
     return str_printf(a, "%s,%s,kubernetes.default.svc.%s,%s,%s", str_join(a, usual, ","),
                       name_is_valid(NAME_DNS_SUBDOMAIN, name) ? name : "",
                       val_str(record, "domain"), val_str(record, "names"),
-                      str_trim(a, host_read(a, plane_path(p, SERVICE_ADDRESS_FILE))));
+                      str_trim(a, file_read(a, plane_path(p, SERVICE_ADDRESS_FILE))));
 }
 
 bool plane_credentials_are_due(struct arena *a, const struct program *p)
 {
-    const struct pki_certificate authority = {.stem = home_path(a, p, "authority/ca"),
+    const struct pki_certificate authority = {.stem = datadir_path(a, &p->host, "authority/ca"),
                                               .common_name = "kubernetes-ca"};
-    return pki_is_due(pki_validity_of_files(a, home_path(a, p, "pki/admin"))) ||
+    return pki_is_due(pki_validity_of_files(a, datadir_path(a, &p->host, "pki/admin"))) ||
            pki_authority_is_due(a, &authority);
 }
 
@@ -177,13 +173,13 @@ void plane_ensure_certificates(struct program *p, const struct plane_member *mem
         str_printf(a, "%s\n%s\n%s%s%s", url, hosts, read_file(p, "authority/ca.crt").data,
                    read_file(p, "authority/store-ca.crt").data,
                    read_file(p, "authority/front-proxy-ca.crt").data);
-    bool changed = !str_eq(host_read(a, plane_path(p, "pki/issued-for")), basis) ||
+    bool changed = !str_eq(file_read(a, plane_path(p, "pki/issued-for")), basis) ||
                    plane_credentials_are_due(a, p);
     issue_certificates(p, str_split(a, hosts, ','), member->host, changed);
     if (val_has(record, "podRanges")) {
         ensure_kubelet_authority(p, changed);
     }
-    if (changed || !home_has(a, p, "admin.kubeconfig")) {
+    if (changed || !datadir_has(a, &p->host, "admin.kubeconfig")) {
         write_file(p, "admin.kubeconfig",
                    plane_kubeconfig(p, url, "pintle-admin", read_file(p, "pki/admin.crt"),
                                     read_file(p, "pki/admin.key")));

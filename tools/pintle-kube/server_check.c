@@ -16,9 +16,10 @@
 static void check_store_is_there(struct program *p)
 {
     struct arena *a = p->arena;
-    bool has_run = home_has(a, p, HOME_RECORD) ||
-                   (home_has(a, p, "pki/issued-for") && !home_has(a, p, "store"));
-    if (has_run && !home_has_store(a, p)) {
+    bool has_run =
+        datadir_has(a, &p->host, DATADIR_RECORD) ||
+        (datadir_has(a, &p->host, "pki/issued-for") && !datadir_has(a, &p->host, "store"));
+    if (has_run && !datadir_has_store(a, &p->host)) {
         options_fail("%s has the keys of a cluster, but no store. Mount its volume, or run "
                      "`pintle-kube restore FILE`. To give the cluster up, run `pintle-kube reset "
                      "--force`.",

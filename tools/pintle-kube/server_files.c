@@ -12,12 +12,12 @@
 #include <unistd.h>
 
 #include "api/tls/pem.h"
-#include "controllers/kubelet/host/files.h"
+#include "base/files.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/keys.h"
+#include "tools/lib/host/pki.h"
 #include "tools/lib/migrate/files.h"
 #include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/cluster/keys.h"
-#include "tools/pintle-kube/pki.h"
 #include "tools/pintle-kube/server.h"
 #include "tools/pintle/dirs.h"
 
@@ -54,7 +54,7 @@ static const char *const default_values[][2] = {
 
 const char *plane_path(struct program *p, const char *name)
 {
-    return home_path(p->arena, p, name);
+    return datadir_path(p->arena, &p->host, name);
 }
 
 static bool exists(struct program *p, const char *name)
@@ -91,7 +91,7 @@ static void create_encryption_key(struct program *p)
                                   "      - {name: pintle, secret: \"%s\"}\n"
                                   "  - identity: {}\n",
                                   str_base64(a, slice_of(key, sizeof(key)), BASE64_PADDED));
-    options_check(home_write(a, p, ENCRYPTION, slice_str(text)));
+    options_check(datadir_write(a, &p->host, ENCRYPTION, slice_str(text)));
 }
 
 /* A CA that this program has made is signed again with its key, so all that it has issued holds. */
@@ -141,7 +141,7 @@ void plane_ensure_authority(struct program *p, bool may_create)
 /* Only certificates, in case the file holds a key too. */
 const char *plane_public_authority(struct arena *a, const struct program *p)
 {
-    struct slice rest = host_read_bytes(a, home_path(a, p, "authority/ca.crt"));
+    struct slice rest = file_read_bytes(a, datadir_path(a, &p->host, "authority/ca.crt"));
     const char *text = "";
     for (X509 *next; (next = tls_pem_next_certificate(&rest)) != NULL; X509_free(next)) {
         text = str_printf(a, "%s%s", text, tls_pem_of_certificate(a, next).data);
@@ -156,8 +156,8 @@ static void use_encryption(struct program *p)
     const char *given = option_text(p->flags, "encryption-provider-config");
     char path[PATH_MAX];
     const char *noted = given != NULL && realpath(given, path) != NULL ? path : "";
-    if (!str_eq(noted, host_read(a, plane_path(p, KEYS_ENCRYPTION_PATH)))) {
-        options_check(home_write(a, p, KEYS_ENCRYPTION_PATH, slice_str(noted)));
+    if (!str_eq(noted, file_read(a, plane_path(p, KEYS_ENCRYPTION_PATH)))) {
+        options_check(datadir_write(a, &p->host, KEYS_ENCRYPTION_PATH, slice_str(noted)));
     }
     STRINGS_EACH (name, STRINGS(ENCRYPTION, "authority/" KEYS_ENCRYPTION_GIVEN)) {
         if (exists(p, *name)) {

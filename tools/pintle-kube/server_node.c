@@ -5,9 +5,9 @@
 #include <unistd.h>
 
 #include "api/task/child.h"
+#include "api/task/periodic.h"
 #include "base/ip.h"
 #include "controllers/kubelet/host/address.h"
-#include "controllers/kubelet/host/duty.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/node.h"
 
@@ -24,7 +24,7 @@ const struct option_group server_node_options = {.flags = flags};
 
 struct server_node {
     struct program *program;
-    struct node_duty duty;
+    struct periodic periodic;
     char self[PATH_MAX];
     const char **words;
     pid_t pid; /* 0: not running */
@@ -138,7 +138,7 @@ struct server_node *server_node_start(struct program *p)
         }
     }
     *end = node_ip_flag(p);
-    node_duty_start(&node->duty, p->tasks, supervise, node);
+    periodic_start(&node->periodic, p->tasks, supervise, node);
     return node;
 }
 

@@ -7,8 +7,8 @@
 #include "base/url.h"
 #include "controllers/kubelet/host/address.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/call.h"
 #include "tools/lib/migrate/layout.h"
-#include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/server.h"
 
@@ -49,8 +49,9 @@ const char *plane_backup_folder(struct arena *a, const struct program *p)
     const char *given = plane_store_flag(p, "--snapshot-dir=");
     return given != NULL
                ? given
-               : home_path(a, p,
-                           home_has(a, p, HOME_HOST) ? HOME_BACKUPS : "store/" LAYOUT_BACKUPS);
+               : datadir_path(a, &p->host,
+                              datadir_has(a, &p->host, DATADIR_HOST) ? DATADIR_BACKUPS
+                                                                     : "store/" LAYOUT_BACKUPS);
 }
 
 bool plane_has_default_backups(const struct program *p, const struct plane_member *member)
@@ -170,11 +171,11 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
         {"peer-key-file", plane_path(p, "pki/store.key")},
         /* Only servers have such certificates, and their packets may leave by another card. */
         {"peer-skip-client-san-verification", enrolled ? "true" : NULL},
-        {"max-learners", enrolled ? str_printf(a, "%u", PLANE_SERVERS_MAX) : NULL},
+        {"max-learners", enrolled ? str_printf(a, "%u", CLUSTER_SERVERS_MAX) : NULL},
         {"snapshot-schedule", enrolled || bucket != NULL ? BACKUP_SCHEDULE : NULL},
         {"snapshot-url", bucket},
         {"snapshot-recipients", bucket != NULL ? option_text(p->flags, "backup-recipients") : NULL},
-        {"snapshot-dir", enrolled ? plane_path(p, HOME_BACKUPS) : NULL},
+        {"snapshot-dir", enrolled ? plane_path(p, DATADIR_BACKUPS) : NULL},
         {"quota-backend-bytes", QUOTA_BYTES},
         {"io-loops", "1"},
         {"log-level", log_enabled(p->log, LOG_DEBUG) ? "info" : "warn"},

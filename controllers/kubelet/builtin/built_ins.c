@@ -1,4 +1,4 @@
-/* built_ins.c - three watches wake three duties, each of which ends with a patch of the Node. */
+/* built_ins.c - three watches wake three periodic tasks, each of which ends with a patch of the Node. */
 #include <stdlib.h>
 
 #include "base/mem.h"
@@ -57,7 +57,7 @@ uint64_t built_ins_answer(struct chore *chore, struct task *task, struct arena *
         }
     }
     if (failed) {
-        return node_back_off(&chore->pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+        return task_back_off(&chore->pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     }
     chore->pause_ms = 0;
     return pause_ms;
@@ -67,7 +67,7 @@ static void wake(void *arg)
 {
     struct node_built_ins *all = arg;
     for (size_t i = 0; i < N_CHORES; i++) {
-        node_duty_wake(&all->chores[i].duty);
+        periodic_wake(&all->chores[i].periodic);
     }
 }
 
@@ -87,8 +87,8 @@ static void on_volume(void *arg, const struct val *before, const struct val *aft
     (void)before;
     (void)after;
     struct node_built_ins *all = arg;
-    node_duty_wake(&all->chores[CHORE_MAKE].duty);
-    node_duty_wake(&all->chores[CHORE_REMOVE].duty);
+    periodic_wake(&all->chores[CHORE_MAKE].periodic);
+    periodic_wake(&all->chores[CHORE_REMOVE].periodic);
 }
 
 static void on_service(void *arg, const struct val *before, const struct val *after)
@@ -96,7 +96,7 @@ static void on_service(void *arg, const struct val *before, const struct val *af
     struct node_built_ins *all = arg;
     if (!val_equal(val_at(before, "spec"), val_at(after, "spec")) ||
         !val_equal(val_at(before, "status"), val_at(after, "status"))) {
-        node_duty_wake(&all->chores[CHORE_PORTS].duty);
+        periodic_wake(&all->chores[CHORE_PORTS].periodic);
     }
 }
 
@@ -104,13 +104,13 @@ const char *node_built_ins_check(const char *storage_dir)
 {
     const char *below = storage_dir != NULL ? storage_dir + strspn(storage_dir, "/") : NULL;
     bool usable =
-        below == NULL || (below != storage_dir && below[0] != '\0' && host_path_stays_below(below));
+        below == NULL || (below != storage_dir && below[0] != '\0' && path_stays_below(below));
     return usable ? NULL : "--local-storage-dir must be an absolute path below /, without \"..\"";
 }
 
 struct node_built_ins *node_built_ins_start(struct kubelet *k, const char *storage_dir)
 {
-    static duty_fn *const duties[N_CHORES] = {folders_make, folders_remove, ports_check};
+    static periodic_fn *const passes[N_CHORES] = {folders_make, folders_remove, ports_check};
     struct node_built_ins *all = xcalloc(1, sizeof(*all));
     struct arena *a = xarena_create(0);
     const char *name = k->settings->name;
@@ -142,7 +142,7 @@ struct node_built_ins *node_built_ins_start(struct kubelet *k, const char *stora
     all->services = follower_start(k->client, &services);
     for (size_t i = 0; i < N_CHORES; i++) {
         all->chores[i].all = all;
-        node_duty_start(&all->chores[i].duty, k->tasks, duties[i], &all->chores[i]);
+        periodic_start(&all->chores[i].periodic, k->tasks, passes[i], &all->chores[i]);
     }
     arena_destroy(&a);
     return all;

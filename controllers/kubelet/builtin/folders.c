@@ -29,12 +29,12 @@ static const char *folder_with_order(struct arena *a, const char *directory,
 {
     const struct val *annotations = val_at(volume, "metadata.annotations");
     const char *name = meta_name(volume);
-    const char *path = host_join(a, directory, name);
+    const char *path = path_join(a, directory, name);
     bool agrees = val_str_is(val_get(annotations, LOCAL_ORDER_ANNOTATION), "", order) &&
                   val_str_is(val_get(annotations, ANNOTATION_PROVISIONED_BY), "", LOCAL_STORAGE) &&
                   str_starts(name, "pvc-") && name_is_valid(NAME_DNS_SUBDOMAIN, name) &&
                   str_in(val_str(volume, "spec.local.path"),
-                         STRINGS(path, host_join(a, path, LOCAL_CONTENT_FOLDER)));
+                         STRINGS(path, path_join(a, path, LOCAL_CONTENT_FOLDER)));
     return agrees ? path : NULL;
 }
 
@@ -60,7 +60,7 @@ static int ensure_folder(int parent, const char *name, mode_t mode, struct stat 
     bool exists = parent >= 0 && (mkdirat(parent, name, mode) == 0 || errno == EEXIST);
     int fd = exists ? openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
     if (fd >= 0 && (fstat(fd, status) != 0 || fsync(parent) != 0)) {
-        host_close(fd);
+        file_close(fd);
         return -1;
     }
     return fd;
@@ -73,7 +73,7 @@ static bool make_content(int folder)
     int fd = ensure_folder(folder, LOCAL_CONTENT_FOLDER, 0, &status);
     bool made = fd >= 0 && ((status.st_mode & ACCESSPERMS) != 0 || fchmod(fd, ACCESSPERMS) == 0) &&
                 fsync(fd) == 0;
-    host_close(fd);
+    file_close(fd);
     return made;
 }
 
@@ -81,7 +81,7 @@ static bool make_content(int folder)
 const char *folder_make(struct arena *a, const char *path)
 {
     const char *directory = dirname(str_copy(a, path));
-    const char *fault = host_make_dirs(a, directory, S_IRWXU);
+    const char *fault = file_make_dirs(a, directory, S_IRWXU);
     if (fault != NULL) {
         return fault;
     }
@@ -92,10 +92,10 @@ const char *folder_make(struct arena *a, const char *path)
         (status.st_uid != geteuid() || (status.st_mode & (S_IRWXG | S_IRWXO)) != 0)) {
         fault = str_printf(a, "%s is open to other users of the host", path);
     } else if (folder < 0 || !make_content(folder)) {
-        fault = host_fault(a, "create", path);
+        fault = file_fault(a, "create", path);
     }
-    host_close(folder);
-    host_close(parent);
+    file_close(folder);
+    file_close(parent);
     return fault;
 }
 
@@ -114,7 +114,7 @@ static const char *remove_confirmed(struct node_built_ins *all, struct task *tas
                                    "/api/v1/persistentvolumes?labelSelector=" LOCAL_NODE_LABEL
                                    "%%3D%s&fieldSelector=metadata.name%%3D%s",
                                    k->settings->name, meta_name(volume));
-    struct node_reply reply = node_call(k, task, a, "GET", query, NULL);
+    struct api_reply reply = node_call(k, task, a, "GET", query, NULL);
     const struct val *current =
         val_find(val_get(reply.object, "items"), "metadata.uid", meta_uid(volume));
     const char *path = folder_to_remove(a, all->directory, current);
@@ -165,7 +165,7 @@ uint64_t folders_make(void *arg, struct task *task, struct arena *a)
     struct chore *chore = arg;
     struct node_built_ins *all = chore->all;
     if (!is_loaded(all)) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     bool failed = false;
     struct val *patch = val_new_map(a);
@@ -173,18 +173,18 @@ uint64_t folders_make(void *arg, struct task *task, struct arena *a)
     built_ins_set(a, patch, "annotations", LOCAL_DIRECTORY_ANNOTATION, all->directory);
     built_ins_set(a, patch, "annotations", LOCAL_MADE_ANNOTATION,
                   obey(all, task, a, folder_to_make, make, &failed));
-    return built_ins_answer(chore, task, a, patch, failed, DUTY_WHEN_WOKEN);
+    return built_ins_answer(chore, task, a, patch, failed, PERIODIC_WHEN_WOKEN);
 }
 
 uint64_t folders_remove(void *arg, struct task *task, struct arena *a)
 {
     struct chore *chore = arg;
     if (!is_loaded(chore->all)) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     bool failed = false;
     struct val *patch = val_new_map(a);
     built_ins_set(a, patch, "annotations", LOCAL_REMOVED_ANNOTATION,
                   obey(chore->all, task, a, folder_to_remove, remove_confirmed, &failed));
-    return built_ins_answer(chore, task, a, patch, failed, DUTY_WHEN_WOKEN);
+    return built_ins_answer(chore, task, a, patch, failed, PERIODIC_WHEN_WOKEN);
 }

@@ -1,6 +1,6 @@
 /* internal.h - what the files of this folder share.
  *
- * What        built_ins.c: watches and duties; folders.c: volumes; ports.c: the host's sockets.
+ * What        built_ins.c: watches and periodic tasks; folders.c: volumes; ports.c: the host's sockets.
  * Callers     controllers/kubelet/builtin and its tests.
  * Thread      the loop's.
  */
@@ -8,17 +8,17 @@
 #define CONTROLLERS_KUBELET_BUILTIN_INTERNAL_H
 
 #include "api/kube/object/built_ins.h"
+#include "api/task/periodic.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/builtin/built_ins.h"
 #include "controllers/kubelet/cluster/follow.h"
-#include "controllers/kubelet/host/duty.h"
 
-/* Each has a duty of its own, because a removal can take long. */
+/* Each has a periodic task of its own, because a removal can take long. */
 enum chore_kind { CHORE_MAKE, CHORE_REMOVE, CHORE_PORTS, N_CHORES };
 
 struct chore {
     struct node_built_ins *all;
-    struct node_duty duty;
+    struct periodic periodic;
     uint64_t pause_ms;
 };
 
@@ -41,8 +41,8 @@ void built_ins_set(struct arena *a, struct val *patch, const char *map, const ch
 uint64_t built_ins_answer(struct chore *chore, struct task *task, struct arena *a,
                           const struct val *patch, bool failed, uint64_t pause_ms);
 
-/* folders.c; the argument of a duty is its chore */
-duty_fn folders_make, folders_remove;
+/* folders.c; the argument of a periodic task is its chore */
+periodic_fn folders_make, folders_remove;
 /* The volume's folder if it has such an order, and all else about it agrees; else NULL. */
 const char *folder_to_make(struct arena *a, const char *directory, const struct val *volume);
 const char *folder_to_remove(struct arena *a, const char *directory, const struct val *volume);
@@ -50,7 +50,7 @@ const char *folder_to_remove(struct arena *a, const char *directory, const struc
 const char *folder_make(struct arena *a, const char *path);
 
 /* ports.c */
-duty_fn ports_check;
+periodic_fn ports_check;
 /* Add "PROTOCOL/PORT" to the set `taken` for each socket in a table such as /proc/net/tcp that
  * waits for packets to one of the Node's `addresses`. False when it cannot be read. */
 bool ports_read_table(struct arena *a, const char *path, const char *protocol,

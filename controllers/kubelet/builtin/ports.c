@@ -124,7 +124,7 @@ uint64_t ports_check(void *arg, struct task *task, struct arena *a)
                                             {"/proc/net/udp6", "UDP"}};
     struct chore *chore = arg;
     if (!follower_is_loaded(chore->all->services) || built_ins_node(chore->all) == NULL) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     struct dict wanted = wanted_ports(chore->all, a);
     struct dict taken = {.arena = a};
@@ -148,5 +148,5 @@ uint64_t ports_check(void *arg, struct task *task, struct arena *a)
     built_ins_set(a, patch, "annotations", BALANCER_TAKEN_ANNOTATION,
                   taken_ports.len > 0 ? str_take_bytes(a, &taken_ports) : NULL);
     return built_ins_answer(chore, task, a, patch, false,
-                            wanted.n > 0 ? PERIOD_MS : DUTY_WHEN_WOKEN);
+                            wanted.n > 0 ? PERIOD_MS : PERIODIC_WHEN_WOKEN);
 }

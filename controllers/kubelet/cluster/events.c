@@ -39,7 +39,7 @@ static void send_next(struct kubelet *k)
             .path = e->sending->path,
             .content_type = e->sending->content_type,
             .body = e->sending->json,
-            .timeout_ms = NODE_CALL_TIMEOUT_MS,
+            .timeout_ms = KUBE_CLIENT_CALL_MS,
         };
         e->call = kube_client_start(k->client, &call, &callbacks, k);
     }

@@ -13,7 +13,7 @@
 
 #define LOAD_WAIT_MS 5000u /* then the caller gets a failure, and is woken by the first list */
 
-static const struct node_reply standalone = {.fault = "this kubelet has no API server"};
+static const struct api_reply standalone = {.fault = "this kubelet has no API server"};
 
 struct watched {
     struct kubelet *kubelet;
@@ -109,9 +109,9 @@ static struct watched *watch(struct kubelet *k, const char *key, struct follower
     return w;
 }
 
-struct node_reply node_object_get(struct kubelet *k, struct task *task, struct arena *a,
-                                  const struct val *pod, const struct kube_resource *resource,
-                                  const char *name)
+struct api_reply node_object_get(struct kubelet *k, struct task *task, struct arena *a,
+                                 const struct val *pod, const struct kube_resource *resource,
+                                 const char *name)
 {
     if (k->client == NULL) {
         return standalone;
@@ -134,20 +134,20 @@ struct node_reply node_object_get(struct kubelet *k, struct task *task, struct a
         w = dict_get(&k->objects->watched, slice_str(key));
     }
     if (w == NULL) {
-        return (struct node_reply){.fault = "the pod has ended"};
+        return (struct api_reply){.fault = "the pod has ended"};
     }
     if (!follower_is_loaded(w->follower)) {
         w->was_missed = true;
-        return (struct node_reply){
+        return (struct api_reply){
             .fault = str_printf(a, "failed to sync %s cache: timed out waiting for the condition",
                                 kind)};
     }
     const struct val *object = follower_get(w->follower, what.namespace, name);
     if (object == NULL) {
-        return (struct node_reply){
+        return (struct api_reply){
             .code = 404, .fault = str_printf(a, "%s %s not found", kind, str_quote(a, name))};
     }
-    return (struct node_reply){.code = 200, .object = val_copy(a, object)};
+    return (struct api_reply){.code = 200, .object = val_copy(a, object)};
 }
 
 void node_objects_release(struct kubelet *k, const char *uid)
@@ -161,40 +161,22 @@ void node_objects_release(struct kubelet *k, const char *uid)
     }
 }
 
-struct node_reply node_call_as(struct kube_client *client, struct task *task, struct arena *a,
-                               const char *method, const char *path, const struct val *body)
+struct api_reply node_call(struct kubelet *k, struct task *task, struct arena *a,
+                           const char *method, const char *path, const struct val *body)
 {
-    if (client == NULL) {
-        return standalone;
-    }
-    const struct kube_call call = {
-        .method = method,
-        .path = path,
-        .content_type = str_eq(method, "PATCH") ? ACTION_STRATEGIC_PATCH : NULL,
-        .body = slice_str(body != NULL ? kube_json_text(a, body) : ""),
-        .timeout_ms = NODE_CALL_TIMEOUT_MS,
-    };
-    struct val *answer = NULL;
-    int code = kube_client_wait(client, task, &call, a, &answer);
-    return code / 100 == 2 ? (struct node_reply){.code = code, .object = answer}
-                           : (struct node_reply){.code = code, .fault = val_str(answer, "message")};
+    return k->client != NULL ? kube_client_call(k->client, task, a, method, path, body)
+                             : standalone;
 }
 
-struct node_reply node_call(struct kubelet *k, struct task *task, struct arena *a,
-                            const char *method, const char *path, const struct val *body)
-{
-    return node_call_as(k->client, task, a, method, path, body);
-}
-
-struct node_reply node_read(struct kubelet *k, struct task *task, struct arena *a,
-                            const struct kube_resource *resource, const char *namespace,
-                            const char *name)
+struct api_reply node_read(struct kubelet *k, struct task *task, struct arena *a,
+                           const struct kube_resource *resource, const char *namespace,
+                           const char *name)
 {
     return node_call(k, task, a, "GET", kube_path_of(a, resource, namespace, name), NULL);
 }
 
-struct node_reply node_write(struct kubelet *k, struct task *task, struct arena *a,
-                             const struct kube_resource *resource, struct val *object)
+struct api_reply node_write(struct kubelet *k, struct task *task, struct arena *a,
+                            const struct kube_resource *resource, struct val *object)
 {
     bool exists = val_has(object, "metadata.resourceVersion");
     val_set_str(a, object, "kind", resource->kind);

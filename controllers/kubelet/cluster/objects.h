@@ -11,39 +11,29 @@
 #include "api/kube/object/val.h"
 #include "api/kube/schema/resource.h"
 #include "api/task/task.h"
+#include "controllers/client/client.h"
 
-#define NODE_CALL_TIMEOUT_MS 10000u
-
-struct kube_client;
 struct kubelet;
-
-struct node_reply {
-    struct val *object; /* in the arena; NULL on failure */
-    const char *fault;  /* NULL on success: `configmap "x" not found` */
-    int code;           /* 404: it does not exist; 0: no answer */
-};
 
 void node_objects_start(struct kubelet *k);
 void node_objects_destroy(struct kubelet *k);
 
 /* An object of the pod's namespace. `resource` is KUBE_RESOURCE(configmaps) or (secrets). */
-struct node_reply node_object_get(struct kubelet *k, struct task *task, struct arena *a,
-                                  const struct val *pod, const struct kube_resource *resource,
-                                  const char *name);
+struct api_reply node_object_get(struct kubelet *k, struct task *task, struct arena *a,
+                                 const struct val *pod, const struct kube_resource *resource,
+                                 const char *name);
 /* Forget a pod. node_volumes_tear_down does this. */
 void node_objects_release(struct kubelet *k, const char *uid);
 
 /* One uncached request. `body` may be NULL. A PATCH is a strategic merge. */
-struct node_reply node_call(struct kubelet *k, struct task *task, struct arena *a,
-                            const char *method, const char *path, const struct val *body);
-struct node_reply node_call_as(struct kube_client *client, struct task *task, struct arena *a,
-                               const char *method, const char *path, const struct val *body);
+struct api_reply node_call(struct kubelet *k, struct task *task, struct arena *a,
+                           const char *method, const char *path, const struct val *body);
 /* GET one object. */
-struct node_reply node_read(struct kubelet *k, struct task *task, struct arena *a,
-                            const struct kube_resource *resource, const char *namespace,
-                            const char *name);
+struct api_reply node_read(struct kubelet *k, struct task *task, struct arena *a,
+                           const struct kube_resource *resource, const char *namespace,
+                           const char *name);
 /* Replace an object that has a resourceVersion, or create one that has none. */
-struct node_reply node_write(struct kubelet *k, struct task *task, struct arena *a,
-                             const struct kube_resource *resource, struct val *object);
+struct api_reply node_write(struct kubelet *k, struct task *task, struct arena *a,
+                            const struct kube_resource *resource, struct val *object);
 
 #endif

@@ -1,4 +1,4 @@
-/* problem.c - a duty patches the Node's status until it shows the fault. */
+/* problem.c - a periodic task patches the Node's status until it shows the fault. */
 #include "controllers/kubelet/cluster/problem.h"
 
 #include <stdlib.h>
@@ -21,7 +21,7 @@ static uint64_t report(void *arg, struct task *task, struct arena *a)
     struct node_problem *p = arg;
     struct kubelet *k = p->k;
     if (!p->is_known) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     if (!k->facts->node_is_known) {
         return RETRY_MS;
@@ -45,7 +45,7 @@ static uint64_t report(void *arg, struct task *task, struct arena *a)
     if (fault != NULL) {
         log_warn(k->log, "cannot report a condition of the node", F_STR("type", p->type),
                  F_STR("error", fault));
-        return node_back_off(&p->pause_ms, RETRY_MS, RETRY_MAX_MS);
+        return task_back_off(&p->pause_ms, RETRY_MS, RETRY_MAX_MS);
     }
     p->pause_ms = 0;
     return 0;
@@ -55,7 +55,7 @@ void node_problem_start(struct node_problem *problem, struct kubelet *k, const c
                         const char *reason)
 {
     *problem = (struct node_problem){.k = k, .type = type, .reason = reason};
-    node_duty_start(&problem->duty, k->tasks, report, problem);
+    periodic_start(&problem->periodic, k->tasks, report, problem);
 }
 
 void node_problem_deinit(struct node_problem *problem)
@@ -72,5 +72,5 @@ void node_problem_set(struct node_problem *problem, const char *fault)
     free(problem->fault);
     problem->fault = fault != NULL ? xstrdup(fault) : NULL;
     problem->is_known = true;
-    node_duty_wake(&problem->duty);
+    periodic_wake(&problem->periodic);
 }

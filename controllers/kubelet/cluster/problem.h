@@ -9,7 +9,7 @@
 #ifndef CONTROLLERS_KUBELET_CLUSTER_PROBLEM_H
 #define CONTROLLERS_KUBELET_CLUSTER_PROBLEM_H
 
-#include "controllers/kubelet/host/duty.h"
+#include "api/task/periodic.h"
 
 struct kubelet;
 
@@ -20,7 +20,7 @@ struct node_problem {
     char *fault;       /* owned; NULL: none */
     bool is_known;     /* until then the condition of an earlier process stays */
     uint64_t pause_ms; /* after a refused patch */
-    struct node_duty duty;
+    struct periodic periodic;
 };
 
 /* The texts are borrowed. */

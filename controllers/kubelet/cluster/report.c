@@ -1,9 +1,10 @@
-/* report.c - the duties behind the Node. Each waits by itself, so none delays the Lease. */
+/* report.c - the periodic tasks behind the Node. Each waits by itself, so none delays the Lease. */
 #include "controllers/kubelet/cluster/report.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/task/periodic.h"
 #include "base/mem.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/meta.h"
@@ -12,7 +13,6 @@
 #include "controllers/kubelet/cluster/node_object.h"
 #include "controllers/kubelet/cluster/objects.h"
 #include "controllers/kubelet/host/address.h"
-#include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/run/pods.h"
 #include "controllers/kubelet/volume/volumes.h"
 
@@ -27,19 +27,19 @@ struct node_report {
     struct follower *follower; /* owned */
     struct val *node;          /* owned: facts->node */
 
-    struct node_duty runtime_duty;
+    struct periodic runtime_task;
     struct arena *runtime_arena; /* owned: for facts->runtime */
     char *version;               /* owned */
     struct val *images;          /* owned */
     uint64_t runtime_ready_until_ms, inventory_at_ms, runtime_pause_ms;
     uint64_t ranges_hash; /* of the pod ranges that the runtime was told */
 
-    struct node_duty status_duty;
+    struct periodic status_task;
     bool registered;
     uint64_t sent_hash, sent_at_ms, status_pause_ms;
     const char *announced[NODE_CONDITION_READY + 1]; /* the last event of each condition */
 
-    struct node_duty lease_duty;
+    struct periodic lease_task;
     struct val *lease; /* owned; NULL: read it first */
     uint64_t lease_pause_ms;
 };
@@ -90,7 +90,7 @@ static uint64_t watch_runtime(void *arg, struct task *task, struct arena *a)
     tell_pod_ranges(k, task, a);
     const struct val *reply = rpc_call(k->runtime, task, a, &cri_status, NULL).reply;
     if (reply == NULL) {
-        return node_back_off(&r->runtime_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+        return task_back_off(&r->runtime_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     }
     arena_reset(r->runtime_arena);
     k->facts->runtime = cri_runtime_of(r->runtime_arena, reply);
@@ -104,7 +104,7 @@ static uint64_t watch_runtime(void *arg, struct task *task, struct arena *a)
     if (k->facts->runtime->network_fault != NULL) {
         (void)snprintf(k->facts->network_fault, sizeof(k->facts->network_fault), "%s",
                        k->facts->runtime->network_fault);
-        return node_back_off(&r->runtime_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+        return task_back_off(&r->runtime_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     }
     k->facts->network_fault[0] = '\0';
     r->runtime_pause_ms = 0;
@@ -156,7 +156,7 @@ static const char *register_node(struct kubelet *k, struct task *task, struct ar
 {
     struct val *node = node_object_initial(a, k->settings, k->facts);
     node_object_stamp(a, val_add(node, "status", current_status(k, a)), NULL, kubelet_now_us());
-    struct node_reply reply = node_write(k, task, a, KUBE_RESOURCE(nodes), node);
+    struct api_reply reply = node_write(k, task, a, KUBE_RESOURCE(nodes), node);
     /* A node that may not create its Node may still update one that was made for it. */
     if (reply.code == 409 || (reply.code == 403 && k->facts->node_is_known)) {
         reply = node_call(k, task, a, "PATCH", status_path(k, a),
@@ -215,7 +215,7 @@ static uint64_t report_status(void *arg, struct task *task, struct arena *a)
         log_warn(k->log, "cannot report the node", F_STR("error", fault));
     }
     if (fault != NULL || why_not_ready(k, a) != NULL) {
-        return node_back_off(&r->status_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+        return task_back_off(&r->status_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     }
     r->status_pause_ms = 0;
     return setting_ms(k->settings, "nodeStatusUpdateFrequency");
@@ -236,11 +236,11 @@ static void on_node_change(void *arg, const struct val *before, const struct val
             node_event(k, "Warning", "Rebooted", "Node %s has been rebooted, boot id: %s",
                        k->settings->name, boot);
         }
-        node_duty_wake(&r->lease_duty);
+        periodic_wake(&r->lease_task);
     }
     if (!val_equal(val_at(before, "spec.podCIDRs"), val_at(after, "spec.podCIDRs"))) {
         r->runtime_pause_ms = 0;
-        node_duty_wake(&r->runtime_duty);
+        periodic_wake(&r->runtime_task);
     }
     node_volumes_see_node(k, before, after);
     node_report_wake(k);
@@ -253,10 +253,10 @@ static uint64_t renew_lease(void *arg, struct task *task, struct arena *a)
     struct kubelet *k = arg;
     struct node_report *r = k->report;
     if (follower_get(r->follower, "", k->settings->name) == NULL) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     int64_t duration_s = val_int(k->settings->config, "nodeLeaseDurationSeconds");
-    struct node_reply reply = {.object = val_copy(a, r->lease)};
+    struct api_reply reply = {.object = val_copy(a, r->lease)};
     if (reply.object == NULL) {
         reply = node_read(k, task, a, KUBE_RESOURCE(leases), "kube-node-lease", k->settings->name);
     }
@@ -272,7 +272,7 @@ static uint64_t renew_lease(void *arg, struct task *task, struct arena *a)
     }
     if (keep(&r->lease, reply.object) == NULL) {
         log_warn(k->log, "cannot renew the node's lease", F_STR("error", reply.fault));
-        return node_back_off(&r->lease_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+        return task_back_off(&r->lease_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     }
     r->lease_pause_ms = 0;
     return (uint64_t)duration_s * 1000u / RENEWALS_PER_LEASE;
@@ -286,7 +286,7 @@ void node_report_start(struct kubelet *k, struct task *task, struct arena *a)
     r->registered = !val_bool(k->settings->config, "registerNode");
     r->announced[NODE_CONDITION_READY] = node_condition_event(NODE_CONDITION_READY, false);
     watch_runtime(k, task, a);
-    node_duty_start(&r->runtime_duty, k->tasks, watch_runtime, k);
+    periodic_start(&r->runtime_task, k->tasks, watch_runtime, k);
     if (k->client != NULL) {
         const struct follower_config own = {
             .resource = KUBE_RESOURCE(nodes),
@@ -295,8 +295,8 @@ void node_report_start(struct kubelet *k, struct task *task, struct arena *a)
             .arg = k,
         };
         r->follower = follower_start(k->client, &own);
-        node_duty_start(&r->status_duty, k->tasks, report_status, k);
-        node_duty_start(&r->lease_duty, k->tasks, renew_lease, k);
+        periodic_start(&r->status_task, k->tasks, report_status, k);
+        periodic_start(&r->lease_task, k->tasks, renew_lease, k);
     }
 }
 
@@ -318,6 +318,6 @@ void node_report_destroy(struct kubelet *k)
 void node_report_wake(struct kubelet *k)
 {
     if (k->report != NULL) {
-        node_duty_wake(&k->report->status_duty);
+        periodic_wake(&k->report->status_task);
     }
 }

@@ -1,6 +1,6 @@
 /* report.h - the Node, its status and its Lease.
  *
- * What        Three duties: ask the runtime how it is, register and update the Node, renew the
+ * What        Three periodic tasks: ask the runtime how it is, register and update the Node, renew the
  *             Lease. They keep the changing fields of node_facts up to date.
  * Callers     kubelet.c; eviction and volumes wake it.
  * Thread      the loop's.

@@ -145,10 +145,10 @@ static const char *meet(struct device_job *job, const struct device_resource *r,
 static const char *meet_in_turn(struct device_job *job, const struct device_resource *r,
                                 const struct device_need *need)
 {
-    struct node_turn turn;
-    node_turn_begin(&job->k->turns, &turn, job->task, r->name);
+    struct task_turn turn;
+    task_turn_begin(&job->k->turns, &turn, job->task, r->name);
     const char *fault = meet(job, r, need);
-    node_turn_end(&job->k->turns, &turn);
+    task_turn_end(&job->k->turns, &turn);
     return fault;
 }
 

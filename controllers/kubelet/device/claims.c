@@ -12,13 +12,13 @@
 
 static const char *checkpoint(const struct kubelet *k, struct arena *a)
 {
-    return host_join(a, k->settings->root_dir, "dra_manager_state");
+    return path_join(a, k->settings->root_dir, "dra_manager_state");
 }
 
 const char *claims_load(struct kubelet *k, struct arena *a)
 {
     const char *path = checkpoint(k, a);
-    const struct val *list = claim_list_decode(a, host_read_bytes(a, path));
+    const struct val *list = claim_list_decode(a, file_read_bytes(a, path));
     if (list != NULL) {
         devices_keep(&k->devices->claims, list);
     }
@@ -30,14 +30,14 @@ static const char *save(struct device_job *job)
     struct node_devices *d = job->k->devices;
     const char *path = checkpoint(job->k, job->a);
     const char *fault = NULL;
-    struct node_turn turn;
-    node_turn_begin(&job->k->turns, &turn, job->task, path);
+    struct task_turn turn;
+    task_turn_begin(&job->k->turns, &turn, job->task, path);
     if (!d->claims_are_saved) {
         d->claims_are_saved = true;
         fault = host_save(job->task, job->a, path, claim_list_encode(job->a, d->claims));
         d->claims_are_saved &= fault == NULL;
     }
-    node_turn_end(&job->k->turns, &turn);
+    task_turn_end(&job->k->turns, &turn);
     return fault;
 }
 
@@ -60,10 +60,10 @@ static const char *store(struct device_job *job, const struct val *record)
 }
 
 /* Waits for the claim's turn, and returns a copy of its record or NULL. */
-static struct val *begin_turn(struct device_job *job, struct node_turn *turn, const char *namespace,
+static struct val *begin_turn(struct device_job *job, struct task_turn *turn, const char *namespace,
                               const char *name)
 {
-    node_turn_begin(&job->k->turns, turn, job->task,
+    task_turn_begin(&job->k->turns, turn, job->task,
                     str_printf(job->a, "claim %s/%s", namespace, name));
     return val_copy(job->a, claim_list_find(job->k->devices->claims, namespace, name));
 }
@@ -151,7 +151,7 @@ static const char *prepare(struct device_job *job, const char *name, bool must_o
 {
     struct arena *a = job->a;
     const char *namespace = meta_namespace(job->pod);
-    struct node_reply reply =
+    struct api_reply reply =
         node_read(job->k, job->task, a, KUBE_RESOURCE(resourceclaims), namespace, name);
     const char *fault = reply.object != NULL
                             ? check_claim(a, job->pod, reply.object, must_own)
@@ -159,11 +159,11 @@ static const char *prepare(struct device_job *job, const char *name, bool must_o
     if (fault != NULL) {
         return fault;
     }
-    struct node_turn turn;
+    struct task_turn turn;
     struct val *record = begin_turn(job, &turn, namespace, name);
     fault = prepare_in_turn(job, reply.object,
                             record != NULL ? record : claim_record_of(a, reply.object));
-    node_turn_end(&job->k->turns, &turn);
+    task_turn_end(&job->k->turns, &turn);
     return fault;
 }
 
@@ -234,11 +234,11 @@ const char *claims_release(struct kubelet *k, struct task *task, struct arena *a
     const char *fault = NULL;
     VAL_EACH (seen, val_copy(a, k->devices->claims)) {
         if (val_get(val_get(seen, "PodUIDs"), uid) != NULL) {
-            struct node_turn turn;
+            struct task_turn turn;
             struct val *record =
                 begin_turn(&job, &turn, val_str(seen, "Namespace"), val_str(seen, "ClaimName"));
             const char *own = release_in_turn(&job, record, uid);
-            node_turn_end(&k->turns, &turn);
+            task_turn_end(&k->turns, &turn);
             fault = fault != NULL ? fault : own;
         }
     }

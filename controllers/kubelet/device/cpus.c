@@ -23,7 +23,7 @@ struct node_cpus {
     struct val *entries; /* owned */
     bool is_saved;
     struct val *applied; /* owned: the set that each running container was last given, by its ID */
-    struct node_duty duty;
+    struct periodic periodic;
 };
 
 static bool has_option(const struct kubelet *k, const char *name)
@@ -162,11 +162,11 @@ static const char *enforce(struct kubelet *k, struct task *task, struct arena *a
 {
     struct node_cpus *c = k->cpus;
     const char *fault = NULL;
-    struct node_turn turn;
-    node_turn_begin(&k->turns, &turn, task, STATE_FILE);
+    struct task_turn turn;
+    task_turn_begin(&k->turns, &turn, task, STATE_FILE);
     if (!c->is_saved) {
         c->is_saved = true;
-        fault = host_save(task, a, host_join(a, k->settings->root_dir, STATE_FILE), encode(k, a));
+        fault = host_save(task, a, path_join(a, k->settings->root_dir, STATE_FILE), encode(k, a));
         c->is_saved &= fault == NULL;
     }
     struct val *wanted = wanted_sets(k, a);
@@ -177,7 +177,7 @@ static const char *enforce(struct kubelet *k, struct task *task, struct arena *a
         }
     }
     devices_keep(&c->applied, wanted);
-    node_turn_end(&k->turns, &turn);
+    task_turn_end(&k->turns, &turn);
     return fault;
 }
 
@@ -187,12 +187,12 @@ static void retry(struct kubelet *k, struct task *task, struct arena *a, const c
 {
     const char *set = val_get_str(wanted_sets(k, a), id);
     if (set != NULL && move(k, task, a, id, set)) {
-        struct node_turn turn;
-        node_turn_begin(&k->turns, &turn, task, STATE_FILE);
+        struct task_turn turn;
+        task_turn_begin(&k->turns, &turn, task, STATE_FILE);
         struct val *applied = val_clone(a, k->cpus->applied);
         val_put(a, applied, id, val_new_str(a, set));
         devices_keep(&k->cpus->applied, applied);
-        node_turn_end(&k->turns, &turn);
+        task_turn_end(&k->turns, &turn);
     }
 }
 
@@ -271,21 +271,21 @@ const char *cpus_allocate(struct device_job *job)
 static struct cpu_place place_of(struct arena *a, const char *sysfs, unsigned id)
 {
     const char *folder = str_printf(a, "%s/cpu%u", sysfs, id);
-    const char *siblings = host_read(a, host_join(a, folder, "topology/thread_siblings_list"));
+    const char *siblings = file_read(a, path_join(a, folder, "topology/thread_siblings_list"));
     int64_t domain =
-        host_number_in(host_read(a, host_join(a, folder, "topology/physical_package_id")), "");
+        file_number_in(file_read(a, path_join(a, folder, "topology/physical_package_id")), "");
     VAL_EACH (name, host_list(a, folder)) {
-        domain = str_starts(name->string, "node") ? host_number_in(name->string, "node") : domain;
+        domain = str_starts(name->string, "node") ? file_number_in(name->string, "node") : domain;
     }
-    int64_t core = siblings[0] != '\0' ? host_number_in(siblings, "") : id;
+    int64_t core = siblings[0] != '\0' ? file_number_in(siblings, "") : id;
     return (struct cpu_place){id, (unsigned)core % CPUS_MAX, (unsigned)domain % CPUS_MAX};
 }
 
 /* An assignment does not outlast a change of the reserved CPUs that touches it. */
 static struct val *load(const struct kubelet *k, struct arena *a)
 {
-    const char *path = host_join(a, k->settings->root_dir, STATE_FILE);
-    const struct val *file = kube_json_parse(a, host_read_bytes(a, path), NULL);
+    const char *path = path_join(a, k->settings->root_dir, STATE_FILE);
+    const struct val *file = kube_json_parse(a, file_read_bytes(a, path), NULL);
     const struct val *stored = val_get(file, "entries");
     struct cpu_set usable = cpu_set_minus(k->cpus->all, k->cpus->reserved);
     struct val *entries = val_new_map(a);
@@ -310,11 +310,11 @@ const char *node_cpus_start(struct kubelet *k, struct arena *a, const char *sysf
     const struct val *config = k->settings->config;
     if (!val_str_is(config, "cpuManagerPolicy", "static")) {
         /* Upstream's kubelet would refuse to take over beside it. Mostly there is none. */
-        (void)unlink(host_join(a, k->settings->root_dir, STATE_FILE));
+        (void)unlink(path_join(a, k->settings->root_dir, STATE_FILE));
         return NULL;
     }
     struct node_cpus *c = k->cpus = xcalloc(1, sizeof(*c));
-    c->all = cpu_set_of(a, host_read(a, host_join(a, sysfs, "online")));
+    c->all = cpu_set_of(a, file_read(a, path_join(a, sysfs, "online")));
     c->topology.cpus = xcalloc((size_t)cpu_set_count(c->all) + 1, sizeof(*c->topology.cpus));
     for (unsigned id = 0; id < CPUS_MAX; id++) {
         if (cpu_set_has(&c->all, id)) {
@@ -335,7 +335,7 @@ const char *node_cpus_start(struct kubelet *k, struct arena *a, const char *sysf
                           cpu_set_text(a, c->all));
     }
     devices_keep(&c->entries, load(k, a));
-    node_duty_start(&c->duty, k->tasks, reconcile, k);
+    periodic_start(&c->periodic, k->tasks, reconcile, k);
     return NULL;
 }
 
@@ -353,6 +353,6 @@ void node_cpus_destroy(struct kubelet *k)
 void node_cpus_wake(struct kubelet *k)
 {
     if (k->cpus != NULL) {
-        node_duty_wake(&k->cpus->duty);
+        periodic_wake(&k->cpus->periodic);
     }
 }

@@ -96,9 +96,9 @@ static void count(struct kubelet *k, struct arena *a)
 const char *device_ledger_save(struct kubelet *k, struct task *task, struct arena *a)
 {
     struct node_devices *d = k->devices;
-    struct node_turn turn;
+    struct task_turn turn;
     const char *fault = NULL;
-    node_turn_begin(&k->turns, &turn, task, CHECKPOINT);
+    task_turn_begin(&k->turns, &turn, task, CHECKPOINT);
     if (!d->ledger_is_saved) {
         struct val *registered = val_new_map(a);
         DICT_EACH_VALUE (const struct device_resource, r, &d->resources) {
@@ -113,7 +113,7 @@ const char *device_ledger_save(struct kubelet *k, struct task *task, struct aren
         fault = host_save(task, a, CHECKPOINT, ledger_encode(a, d->ledger, registered));
         d->ledger_is_saved &= fault == NULL;
     }
-    node_turn_end(&k->turns, &turn);
+    task_turn_end(&k->turns, &turn);
     return fault;
 }
 
@@ -214,7 +214,7 @@ static const char *on_register(void *arg, struct task *task, struct arena *a,
     struct kubelet *k = arg;
     const struct plugin plugin = {
         .name = val_str(request, "resource_name"),
-        .endpoint = host_join(a, DEVICE_PLUGIN_DIR, val_str(request, "endpoint"))};
+        .endpoint = path_join(a, DEVICE_PLUGIN_DIR, val_str(request, "endpoint"))};
     const char *fault =
         val_str_is(request, "version", VERSION)
             ? connect_plugin(k, task, a, &plugin)
@@ -272,14 +272,14 @@ static uint64_t review_doubts(struct kubelet *k, struct arena *a)
     for (size_t i = 0; i < pods.n; i++) {
         pods_wake(k, meta_uid(pods.items[i].object));
     }
-    return d->doubts_until_ms != 0 ? LOOK_AGAIN_MS : DUTY_WHEN_WOKEN;
+    return d->doubts_until_ms != 0 ? LOOK_AGAIN_MS : PERIODIC_WHEN_WOKEN;
 }
 
 static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bool changed)
 {
     struct node_devices *d = k->devices;
     struct plugin_list registered = plugins_of(k, a, &device_plugin_kind);
-    uint64_t wait_ms = d->doubts_until_ms != 0 ? review_doubts(k, a) : DUTY_WHEN_WOKEN;
+    uint64_t wait_ms = d->doubts_until_ms != 0 ? review_doubts(k, a) : PERIODIC_WHEN_WOKEN;
     (void)changed;
     for (size_t i = d->resources.n; i > 0; i--) { /* a removal moves the last entry */
         struct device_resource *r = d->resources.entries[i - 1].value;
@@ -311,7 +311,7 @@ const struct plugin_kind device_plugin_kind = {"DevicePlugin", versions, greet, 
 static void load(struct kubelet *k, struct arena *a)
 {
     const struct val *registered = NULL;
-    const struct val *ledger = ledger_decode(a, host_read_bytes(a, CHECKPOINT), &registered);
+    const struct val *ledger = ledger_decode(a, file_read_bytes(a, CHECKPOINT), &registered);
     if (ledger != NULL) {
         devices_keep(&k->devices->ledger, ledger);
     } else {
@@ -343,13 +343,13 @@ const char *device_plugins_start(struct kubelet *k, struct task *task, struct ar
     load(k, a);
     /* A plugin registers again when its socket is gone, or when that of the kubelet is new. */
     VAL_EACH (name, host_list(a, DEVICE_PLUGIN_DIR)) {
-        const char *path = host_join(a, DEVICE_PLUGIN_DIR, name->string);
+        const char *path = path_join(a, DEVICE_PLUGIN_DIR, name->string);
         struct stat status;
         if (lstat(path, &status) == 0 && S_ISSOCK(status.st_mode)) {
             (void)unlink(path); /* the new socket tells that plugin too */
         }
     }
     const struct rpc_server_config config = {k->loop, k->tasks, SOCKET, handlers, k};
-    const char *fault = host_make_dirs(a, DEVICE_PLUGIN_DIR, 0750);
+    const char *fault = file_make_dirs(a, DEVICE_PLUGIN_DIR, 0750);
     return fault != NULL ? fault : rpc_server_open(a, &config, &k->devices->registration);
 }

@@ -28,8 +28,8 @@ struct plugin_list dra_drivers(struct kubelet *k, struct task *task, struct aren
 }
 
 /* A request for this node's slices, or with a `driver` for those of that one. */
-static struct node_reply call_on_slices(struct kubelet *k, struct task *task, struct arena *a,
-                                        const char *method, const char *driver)
+static struct api_reply call_on_slices(struct kubelet *k, struct task *task, struct arena *a,
+                                       const char *method, const char *driver)
 {
     struct bytes path = {0};
     bytes_printf(&path, "%s?fieldSelector=spec.nodeName%%3D%s",
@@ -38,7 +38,7 @@ static struct node_reply call_on_slices(struct kubelet *k, struct task *task, st
         bytes_add_str(&path, ",spec.driver%3D");
         url_escape(&path, slice_str(driver), URL_QUERY);
     }
-    struct node_reply reply = node_call(k, task, a, method, str_take_bytes(a, &path), NULL);
+    struct api_reply reply = node_call(k, task, a, method, str_take_bytes(a, &path), NULL);
     reply.fault = reply.code == 404 ? NULL : reply.fault; /* the server lacks that API */
     return reply;
 }
@@ -47,7 +47,7 @@ static struct node_reply call_on_slices(struct kubelet *k, struct task *task, st
 static const char *add_old_drivers(struct kubelet *k, struct task *task, struct arena *a,
                                    struct val *drivers)
 {
-    struct node_reply reply = call_on_slices(k, task, a, "GET", NULL);
+    struct api_reply reply = call_on_slices(k, task, a, "GET", NULL);
     VAL_EACH (slice, val_get(reply.object, "items")) {
         const char *name = val_str(slice, "spec.driver");
         if (val_get(drivers, name) == NULL) {
@@ -65,7 +65,7 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
         devices_wake_pods(k, a, NULL);
     }
     if (!k->facts->node_is_known || !plugins_are_known(k)) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     struct val *drivers = val_copy(a, d->drivers);
     const char *fault = d->slices_are_listed ? NULL : add_old_drivers(k, task, a, drivers);
@@ -92,11 +92,11 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
     if (fault != NULL) {
         log_warn(k->log, "cannot remove old ResourceSlices", F_STR("error", fault));
         /* The health reports of present drivers must still expire. */
-        return node_back_off(&d->slice_pause_ms, RETRY_FIRST_MS,
+        return task_back_off(&d->slice_pause_ms, RETRY_FIRST_MS,
                              present.n > 0 ? LOOK_MS : RETRY_MAX_MS);
     }
     d->slice_pause_ms = 0;
-    return drivers->len > 0 ? LOOK_MS : DUTY_WHEN_WOKEN;
+    return drivers->len > 0 ? LOOK_MS : PERIODIC_WHEN_WOKEN;
 }
 
 /* In the order of dra_prepare. */

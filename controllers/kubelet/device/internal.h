@@ -11,12 +11,12 @@
 #include <stdlib.h>
 
 #include "api/kube/object/pod.h"
+#include "api/task/periodic.h"
 #include "base/mem.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/device/calls.h"
 #include "controllers/kubelet/device/devices.h"
 #include "controllers/kubelet/device/rpc_server.h"
-#include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/pod/resources.h"
 #include "controllers/kubelet/run/pods.h"

@@ -100,9 +100,9 @@ const char *pod_resources_start(struct kubelet *k, struct arena *a)
                                                   {&pod_resources_get, on_get},
                                                   {&pod_resources_allocatable, on_allocatable},
                                                   {0}};
-    const char *directory = host_join(a, k->settings->root_dir, "pod-resources");
+    const char *directory = path_join(a, k->settings->root_dir, "pod-resources");
     const struct rpc_server_config config = {k->loop, k->tasks,
-                                             host_join(a, directory, "kubelet.sock"), handlers, k};
-    const char *fault = host_make_dirs(a, directory, 0750);
+                                             path_join(a, directory, "kubelet.sock"), handlers, k};
+    const char *fault = file_make_dirs(a, directory, 0750);
     return fault != NULL ? fault : rpc_server_open(a, &config, &k->devices->lister);
 }

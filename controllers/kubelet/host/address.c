@@ -55,7 +55,7 @@ static const struct address *addresses(struct arena *a)
     if (getifaddrs(&all) != 0) {
         return NULL;
     }
-    const char *ipv6_table = host_read(a, "/proc/net/if_inet6");
+    const char *ipv6_table = file_read(a, "/proc/net/if_inet6");
     for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
         int family = i->ifa_addr != NULL ? i->ifa_addr->sa_family : AF_UNSPEC;
         if ((family != AF_INET && family != AF_INET6) || (i->ifa_flags & IFF_UP) == 0) {
@@ -81,14 +81,14 @@ static const struct address *addresses(struct arena *a)
  * See proc_net(5). */
 static const char *default_interface(struct arena *a)
 {
-    for (const char **line = str_split(a, host_read(a, "/proc/net/route"), '\n'); *line != NULL;
+    for (const char **line = str_split(a, file_read(a, "/proc/net/route"), '\n'); *line != NULL;
          line++) {
         const char **cells = str_split(a, *line, '\t');
         if (cells[0] != NULL && cells[1] != NULL && str_eq(cells[1], "00000000")) {
             return cells[0];
         }
     }
-    for (const char **line = str_split(a, host_read(a, "/proc/net/ipv6_route"), '\n');
+    for (const char **line = str_split(a, file_read(a, "/proc/net/ipv6_route"), '\n');
          *line != NULL; line++) {
         if (str_starts(*line, NO_IPV6_DESTINATION) &&
             !str_ends(*line, " lo")) { /* lo: "unreachable" */
@@ -193,7 +193,7 @@ static struct ip route_address(const char *cell)
 
 static void add_routes(struct arena *a, struct host_use **uses)
 {
-    const char **lines = str_split(a, host_read(a, "/proc/net/route"), '\n');
+    const char **lines = str_split(a, file_read(a, "/proc/net/route"), '\n');
     STRINGS_EACH (line, lines[0] != NULL ? lines + 1 : lines) {
         char target[9];
         char router[9];
@@ -214,7 +214,7 @@ static void add_routes(struct arena *a, struct host_use **uses)
 
 static void add_name_servers(struct arena *a, struct host_use **uses, const char *path)
 {
-    STRINGS_EACH (line, str_split(a, host_read(a, path), '\n')) {
+    STRINGS_EACH (line, str_split(a, file_read(a, path), '\n')) {
         char text[INET6_ADDRSTRLEN];
         struct ip ip;
         if (sscanf(*line, " nameserver %45s", text) == 1 && ip_parse(slice_str(text), &ip)) {
@@ -280,7 +280,7 @@ static int mtu_of(const char *interface)
     (void)snprintf(request.ifr_name, sizeof(request.ifr_name), "%s", interface);
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     int mtu = fd >= 0 && ioctl(fd, SIOCGIFMTU, &request) == 0 ? request.ifr_mtu : 0;
-    host_close(fd);
+    file_close(fd);
     return mtu;
 }
 

@@ -7,7 +7,7 @@
 static const char *read_file(const struct kubelet *k, struct arena *a, const char *group,
                              const char *file)
 {
-    return host_read(a, host_join(a, cgroups_directory(k, a, group, file), file));
+    return file_read(a, path_join(a, cgroups_directory(k, a, group, file), file));
 }
 
 struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, const char *group)
@@ -17,17 +17,17 @@ struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, cons
     const char *used = read_file(k, a, group, v2 ? "memory.current" : "memory.usage_in_bytes");
     const char *memory = read_file(k, a, group, "memory.stat");
     struct cgroup_usage usage = {
-        .cpu_ns = v2 ? host_number_in(cpu, "usage_usec ") * 1000 : host_number_in(cpu, ""),
-        .memory_bytes = host_number_in(used, ""),
-        .rss_bytes = host_number_in(memory, v2 ? "anon " : "total_rss "),
-        .n_faults = host_number_in(memory, v2 ? "pgfault " : "total_pgfault "),
-        .n_major_faults = host_number_in(memory, v2 ? "pgmajfault " : "total_pgmajfault "),
-        .n_processes = host_number_in(read_file(k, a, group, "pids.current"), ""),
+        .cpu_ns = v2 ? file_number_in(cpu, "usage_usec ") * 1000 : file_number_in(cpu, ""),
+        .memory_bytes = file_number_in(used, ""),
+        .rss_bytes = file_number_in(memory, v2 ? "anon " : "total_rss "),
+        .n_faults = file_number_in(memory, v2 ? "pgfault " : "total_pgfault "),
+        .n_major_faults = file_number_in(memory, v2 ? "pgmajfault " : "total_pgmajfault "),
+        .n_processes = file_number_in(read_file(k, a, group, "pids.current"), ""),
     };
     if (used[0] == '\0') { /* the top of v2 has no memory.current */
-        usage.memory_bytes = usage.rss_bytes + host_number_in(memory, "file ");
+        usage.memory_bytes = usage.rss_bytes + file_number_in(memory, "file ");
     }
-    int64_t inactive = host_number_in(memory, v2 ? "inactive_file " : "total_inactive_file ");
+    int64_t inactive = file_number_in(memory, v2 ? "inactive_file " : "total_inactive_file ");
     usage.working_set_bytes = usage.memory_bytes > inactive ? usage.memory_bytes - inactive : 0;
     return usage;
 }
@@ -35,7 +35,7 @@ struct cgroup_usage cgroups_usage(const struct kubelet *k, struct arena *a, cons
 /* `number` is "MAJOR:MINOR". It stands for a device that the kernel does not name. */
 static const char *device_path(struct arena *a, const char *number)
 {
-    const char *facts = host_read(a, str_printf(a, "/sys/dev/block/%s/uevent", number));
+    const char *facts = file_read(a, str_printf(a, "/sys/dev/block/%s/uevent", number));
     const char *name = strstr(facts, "DEVNAME=");
     if (name == NULL) {
         return number;
@@ -55,10 +55,10 @@ static struct cgroup_io *io_of_v2(struct arena *a, const char *text)
             const char *numbers = str_join(a, words, "\n");
             LINKED_APPEND(io, a, tail);
             *io = (struct cgroup_io){.device = device_path(a, words[0]),
-                                     .read_bytes = host_number_in(numbers, "rbytes="),
-                                     .written_bytes = host_number_in(numbers, "wbytes="),
-                                     .n_reads = host_number_in(numbers, "rios="),
-                                     .n_writes = host_number_in(numbers, "wios=")};
+                                     .read_bytes = file_number_in(numbers, "rbytes="),
+                                     .written_bytes = file_number_in(numbers, "wbytes="),
+                                     .n_reads = file_number_in(numbers, "rios="),
+                                     .n_writes = file_number_in(numbers, "wios=")};
         }
     }
     return first;
@@ -76,10 +76,10 @@ static struct cgroup_io *io_of_v1(struct arena *a, const char *bytes, const char
             const char *writes = str_printf(a, "%s Write ", number);
             LINKED_APPEND(io, a, tail);
             *io = (struct cgroup_io){.device = device_path(a, number),
-                                     .read_bytes = host_number_in(bytes, reads),
-                                     .written_bytes = host_number_in(bytes, writes),
-                                     .n_reads = host_number_in(calls, reads),
-                                     .n_writes = host_number_in(calls, writes)};
+                                     .read_bytes = file_number_in(bytes, reads),
+                                     .written_bytes = file_number_in(bytes, writes),
+                                     .n_reads = file_number_in(calls, reads),
+                                     .n_writes = file_number_in(calls, writes)};
         }
     }
     return first;
@@ -92,7 +92,7 @@ static const char *container_group(const struct kubelet *k, struct arena *a, con
 {
     VAL_EACH (name, host_list(a, cgroups_directory(k, a, pod_group, "memory"))) {
         if (strstr(name->string, id) != NULL && strstr(name->string, "conmon") == NULL) {
-            return host_join(a, pod_group, name->string);
+            return path_join(a, pod_group, name->string);
         }
     }
     return NULL;
@@ -110,11 +110,11 @@ struct cgroup_details cgroups_container_details(const struct kubelet *k, struct 
     const char *memory = read_file(k, a, group, "memory.stat");
     return (struct cgroup_details){
         .measured = true,
-        .n_periods = host_number_in(cpu, "nr_periods "),
-        .n_throttled_periods = host_number_in(cpu, "nr_throttled "),
-        .cache_bytes = host_number_in(memory, v2 ? "file " : "total_cache "),
-        .swap_bytes = v2 ? host_number_in(read_file(k, a, group, "memory.swap.current"), "")
-                         : host_number_in(memory, "total_swap "),
+        .n_periods = file_number_in(cpu, "nr_periods "),
+        .n_throttled_periods = file_number_in(cpu, "nr_throttled "),
+        .cache_bytes = file_number_in(memory, v2 ? "file " : "total_cache "),
+        .swap_bytes = v2 ? file_number_in(read_file(k, a, group, "memory.swap.current"), "")
+                         : file_number_in(memory, "total_swap "),
         .io = v2 ? io_of_v2(a, read_file(k, a, group, "io.stat"))
                  : io_of_v1(a, read_file(k, a, group, "blkio.throttle.io_service_bytes"),
                             read_file(k, a, group, "blkio.throttle.io_serviced")),

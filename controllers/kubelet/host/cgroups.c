@@ -56,7 +56,7 @@ const char *cgroups_directory(const struct kubelet *k, struct arena *a, const ch
 static const char *path_of(const struct kubelet *k, struct arena *a, const char *group,
                            const char *file)
 {
-    return host_join(a, cgroups_directory(k, a, group, file), file);
+    return path_join(a, cgroups_directory(k, a, group, file), file);
 }
 
 static const char *systemctl(struct task *task, struct arena *a, const char *verb,
@@ -74,7 +74,7 @@ static const char *pass_controllers_down(const struct kubelet *k, struct arena *
     for (const char *end = group; fault == NULL && end != NULL; end = strchr(end + 1, '/')) {
         const char *above = str_of_slice(a, slice_of(group, (size_t)(end - group)));
         fault =
-            host_write(a, path_of(k, a, above, "cgroup.subtree_control"), slice_str(names), 0644);
+            file_write(a, path_of(k, a, above, "cgroup.subtree_control"), slice_str(names), 0644);
     }
     return fault;
 }
@@ -96,7 +96,7 @@ static const char *write_limits(struct kubelet *k, struct arena *a, const char *
     VAL_EACH (file, cgroup_files(a, &limits, k->facts->cgroup_v2)) {
         fault = fault != NULL
                     ? fault
-                    : host_write(a, path_of(k, a, group, file->key), slice_str(file->string), 0644);
+                    : file_write(a, path_of(k, a, group, file->key), slice_str(file->string), 0644);
     }
     return fault;
 }
@@ -109,7 +109,7 @@ static const char *apply(struct kubelet *k, struct task *task, struct arena *a, 
         fault = systemctl(task, a, "start", group, "");
     }
     for (size_t i = 0; fault == NULL && i < ARRAY_LEN(controllers); i++) {
-        fault = host_make_dirs(a, cgroups_directory(k, a, group, controllers[i]), 0755);
+        fault = file_make_dirs(a, cgroups_directory(k, a, group, controllers[i]), 0755);
     }
     return fault != NULL ? fault : write_limits(k, a, group, limits);
 }
@@ -122,7 +122,7 @@ static struct cgroup_limits limits_of_all_pods(const struct kubelet *k, struct a
         config = NULL; /* nothing is held back */
     }
     struct quantity pids = quantity_of_int(
-        host_number_in(host_read(a, "/proc/sys/kernel/pid_max"), ""), QUANTITY_DECIMAL);
+        file_number_in(file_read(a, "/proc/sys/kernel/pid_max"), ""), QUANTITY_DECIMAL);
     return (struct cgroup_limits){
         .cpu_request_milli =
             quantity_milli(node_unreserved(config, "cpu", quantities_get(capacity, "cpu"))),
@@ -143,7 +143,7 @@ static const char *reserve(struct kubelet *k, struct task *task, struct arena *a
     }
     const struct val *amounts = val_get(config, str_printf(a, "%sReserved", owner));
     const char *name = val_get_str(config, str_printf(a, "%sReservedCgroup", owner));
-    const char *group = name[0] == '/' ? name : host_join(a, "", name);
+    const char *group = name[0] == '/' ? name : path_join(a, "", name);
     if (k->cgroups->systemd && strchr(basename(group), '.') == NULL) {
         group = cgroup_slice_path(a, group);
     }
@@ -210,7 +210,7 @@ const char *cgroups_of_all_pods(const struct kubelet *k, struct arena *a)
 const char *cgroups_pod_parent(const struct kubelet *k, struct arena *a, const struct val *pod)
 {
     const char *class = pod_qos_class(pod);
-    class = str_eq(class, "Guaranteed") ? "" : host_join(a, "", str_lower(a, class));
+    class = str_eq(class, "Guaranteed") ? "" : path_join(a, "", str_lower(a, class));
     return group_of(k, a, str_printf(a, "%s/pod%s", class, meta_uid(pod)));
 }
 
@@ -231,7 +231,7 @@ static const char *weigh_burstable(struct kubelet *k, struct task *task, struct 
 static bool has_hugetlb(const struct kubelet *k, struct arena *a)
 {
     return k->facts->cgroup_v2
-               ? strstr(host_read(a, path_of(k, a, "", "cgroup.controllers")), "hugetlb") != NULL
+               ? strstr(file_read(a, path_of(k, a, "", "cgroup.controllers")), "hugetlb") != NULL
                : access(cgroups_directory(k, a, "", "hugetlb"), F_OK) == 0;
 }
 
@@ -246,9 +246,9 @@ static const char *limit_page_size(struct kubelet *k, struct arena *a, const cha
     const char *reserved = path_of(k, a, group, str_printf(a, "hugetlb.%s.rsvd.%s", size, ending));
     struct slice text = slice_str(str_printf(a, "%" PRId64, bytes));
     const char *fault = v2 ? pass_controllers_down(k, a, group, "+hugetlb")
-                           : host_make_dirs(a, cgroups_directory(k, a, group, file), 0755);
-    fault = fault != NULL ? fault : host_write(a, path_of(k, a, group, file), text, 0644);
-    return fault == NULL && access(reserved, F_OK) == 0 ? host_write(a, reserved, text, 0644)
+                           : file_make_dirs(a, cgroups_directory(k, a, group, file), 0755);
+    fault = fault != NULL ? fault : file_write(a, path_of(k, a, group, file), text, 0644);
+    return fault == NULL && access(reserved, F_OK) == 0 ? file_write(a, reserved, text, 0644)
                                                         : fault;
 }
 
@@ -323,7 +323,7 @@ static const char *remove_group(struct arena *a, const char *directory)
     if (rmdir(directory) == 0 || errno == ENOENT || errno == ENOTDIR) {
         return NULL;
     }
-    const char *members = host_read(a, host_join(a, directory, "cgroup.procs"));
+    const char *members = file_read(a, path_join(a, directory, "cgroup.procs"));
     for (const char **line = str_split(a, members, '\n'); *line != NULL; line++) {
         int64_t pid = 0;
         if (str_to_int(*line, &pid) && pid > 1) {
@@ -331,9 +331,9 @@ static const char *remove_group(struct arena *a, const char *directory)
         }
     }
     VAL_EACH (name, host_list(a, directory)) {
-        (void)remove_group(a, host_join(a, directory, name->string)); /* its parent reports it */
+        (void)remove_group(a, path_join(a, directory, name->string)); /* its parent reports it */
     }
-    return rmdir(directory) == 0 ? NULL : host_fault(a, "remove", directory);
+    return rmdir(directory) == 0 ? NULL : file_fault(a, "remove", directory);
 }
 
 static const char *remove_everywhere(struct kubelet *k, struct task *task, struct arena *a,

@@ -29,7 +29,7 @@ static const char *const identifiers[][2] = {
 
 static const char *os_image(struct arena *a)
 {
-    const char *at = strstr(host_read(a, "/etc/os-release"), "PRETTY_NAME=");
+    const char *at = strstr(file_read(a, "/etc/os-release"), "PRETTY_NAME=");
     if (at == NULL) {
         return "Linux";
     }
@@ -42,7 +42,7 @@ static struct val *node_info(struct arena *a, const struct node_config *settings
 {
     struct val *info = val_new_map(a);
     for (size_t i = 0; i < ARRAY_LEN(identifiers); i++) {
-        val_set_str(a, info, identifiers[i][0], str_trim(a, host_read(a, identifiers[i][1])));
+        val_set_str(a, info, identifiers[i][0], str_trim(a, file_read(a, identifiers[i][1])));
     }
     struct utsname kernel;
     ASSERT(uname(&kernel) == 0);
@@ -80,11 +80,11 @@ static struct val *capacity(struct arena *a, const struct node_config *settings,
         quantities_put(a, all, "ephemeral-storage", bytes((int64_t)disk.f_blocks * disk.f_frsize));
     }
     VAL_EACH (name, host_list(a, HUGE_PAGES)) {
-        int64_t page = host_number_in(name->string, "hugepages-") * KIB;
+        int64_t page = file_number_in(name->string, "hugepages-") * KIB;
         const char *count =
-            host_read(a, str_printf(a, HUGE_PAGES "/%s/nr_hugepages", name->string));
+            file_read(a, str_printf(a, HUGE_PAGES "/%s/nr_hugepages", name->string));
         quantities_put(a, all, str_printf(a, "hugepages-%s", quantity_text(a, bytes(page))),
-                       bytes(page * host_number_in(count, "")));
+                       bytes(page * file_number_in(count, "")));
     }
     val_sort_keys(all);
     return all;
@@ -203,12 +203,12 @@ bool node_facts_follow_address(struct arena *a, const struct node_config *settin
 const char *node_facts_read(struct arena *a, const struct node_config *settings,
                             struct node_facts *facts)
 {
-    const char *memory = host_read(a, "/proc/meminfo");
+    const char *memory = file_read(a, "/proc/meminfo");
     struct statfs cgroups;
-    facts->memory_bytes = host_number_in(memory, "MemTotal:") * KIB;
-    facts->swap_bytes = host_number_in(memory, "SwapTotal:") * KIB;
+    facts->memory_bytes = file_number_in(memory, "MemTotal:") * KIB;
+    facts->swap_bytes = file_number_in(memory, "SwapTotal:") * KIB;
     facts->n_cpus = sysconf(_SC_NPROCESSORS_ONLN);
-    facts->boot_time_us = host_number_in(host_read(a, "/proc/stat"), "btime ") * TIMESTAMP_SECOND;
+    facts->boot_time_us = file_number_in(file_read(a, "/proc/stat"), "btime ") * TIMESTAMP_SECOND;
     facts->cgroup_mount = CGROUPS;
     facts->cgroup_v2 = statfs(CGROUPS, &cgroups) == 0 && cgroups.f_type == CGROUP2_SUPER_MAGIC;
     facts->info = node_info(a, settings);

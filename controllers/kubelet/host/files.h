@@ -1,4 +1,4 @@
-/* files.h - files, directory trees and mounts of the host.
+/* files.h - directory trees and mounts of the host.
  *
  * What        Blocking calls. A function that returns a text returns NULL on success.
  *             Run those that walk a tree of a pod's size through host_offload.
@@ -13,30 +13,8 @@
 
 #include "api/kube/object/val.h"
 #include "api/task/task.h"
+#include "base/files.h"
 
-#define HOST_READ_BYTES_MAX ((size_t)16 << 20) /* of host_read; the rest is left out */
-
-/* "VERB PATH: reason", from errno. */
-const char *host_fault(struct arena *a, const char *verb, const char *path);
-const char *host_join(struct arena *a, const char *directory, const char *name);
-/* Whether a path is relative and has no "..". */
-bool host_path_stays_below(const char *path);
-/* `inner` relative to `outer`, by their names alone; NULL unless it is below it. */
-const char *host_path_below(struct arena *a, const char *outer, const char *inner);
-/* openat2(2) of a path that cannot lead out of `directory`. `resolve` adds restrictions. */
-int host_open_below(int directory, const char *path, int flags, uint64_t resolve);
-/* Accepts a negative descriptor, and keeps errno. */
-void host_close(int fd);
-/* A whole file with a final NUL, also from /proc and /sys; "" when it cannot be read. */
-const char *host_read(struct arena *a, const char *path);
-struct slice host_read_bytes(struct arena *a, const char *path);
-/* The number behind `key` at the start of a line of `text`; 0 when there is none. */
-int64_t host_number_in(const char *text, const char *key);
-/* Create or overwrite a file in place. A new file gets exactly `mode`. */
-MUST_CHECK const char *host_write(struct arena *a, const char *path, struct slice content,
-                                  mode_t mode);
-/* Create a directory and its parents. New ones get `mode`, less the umask. */
-MUST_CHECK const char *host_make_dirs(struct arena *a, const char *path, mode_t mode);
 /* The sorted names in a directory; an empty list, with errno set, when it cannot be opened. */
 struct val *host_list(struct arena *a, const char *path);
 bool host_is_mount(const char *path);

@@ -1,6 +1,6 @@
-/* plugins.c - a duty compares the sockets with the records whenever the directory changes.
+/* plugins.c - a periodic task compares the sockets with the records whenever the directory changes.
  *
- * That duty never waits. Each new socket is greeted in a task, and each kind settles in a duty. */
+ * That periodic task never waits. Each new socket is greeted in a task, and each kind settles in a periodic task. */
 #include "controllers/kubelet/host/plugins.h"
 
 #include <stdlib.h>
@@ -9,9 +9,9 @@
 #include <uv.h>
 
 #include "api/kube/object/timestamp.h"
+#include "api/task/periodic.h"
 #include "base/mem.h"
 #include "controllers/kubelet/host/config.h"
-#include "controllers/kubelet/host/duty.h"
 
 #define CALL_TIMEOUT_MS 120000u
 #define GREETING_TIMEOUT_MS 10000u
@@ -57,7 +57,7 @@ struct greeting {
 struct settler {
     struct kubelet *k;
     const struct plugin_kind *kind;
-    struct node_duty duty;
+    struct periodic periodic;
     bool changed;
 };
 
@@ -68,7 +68,7 @@ struct node_plugins {
     struct arena *arena; /* owned: for `records` */
     bool stopped, are_known;
     uint64_t known_by_ms;
-    struct node_duty duty;
+    struct periodic periodic;
     uv_fs_event_t watch;
     LIST_HEAD(calls, call) calls;
     LIST_HEAD(greetings, greeting) greetings;
@@ -201,7 +201,7 @@ static int oldest_first(const void *left, const void *right)
 
 static const char *registry(const struct kubelet *k, struct arena *a)
 {
-    return host_join(a, k->settings->root_dir, "plugins_registry");
+    return path_join(a, k->settings->root_dir, "plugins_registry");
 }
 
 static struct plugin_list list_sockets(const struct kubelet *k, struct arena *a)
@@ -209,7 +209,7 @@ static struct plugin_list list_sockets(const struct kubelet *k, struct arena *a)
     const struct val *names = host_list(a, registry(k, a));
     struct plugin_list found = {.items = xarena_calloc(a, names->len + 1, sizeof(*found.items))};
     VAL_EACH (name, names) {
-        const char *path = host_join(a, registry(k, a), name->string);
+        const char *path = path_join(a, registry(k, a), name->string);
         struct stat status;
         if (name->string[0] != '.' && stat(path, &status) == 0 && S_ISSOCK(status.st_mode)) {
             found.items[found.n++] =
@@ -267,10 +267,10 @@ static void keep_greeting(struct task *task, void *arg)
             replace_records(p, p->records, &record);
         }
         arena_destroy(&a);
-        node_duty_wake(&p->duty);
+        periodic_wake(&p->periodic);
     } while (g->has_failed &&
              task_sleep_unless(task, &g->is_gone,
-                               node_back_off(&pause_ms, RETRY_FIRST_MS, LOOK_PERIOD_MS)) &&
+                               task_back_off(&pause_ms, RETRY_FIRST_MS, LOOK_PERIOD_MS)) &&
              !g->is_gone);
     LIST_REMOVE(g, link);
     p->n_greetings--;
@@ -322,7 +322,7 @@ static uint64_t look(void *arg, struct task *task, struct arena *a)
     uint64_t now_ms = loop_now_ms(k->loop);
     p->are_known |= !greet_all(k, sockets) || now_ms >= p->known_by_ms;
     for (struct settler *s = p->settlers; s->kind != NULL; s++) {
-        node_duty_wake(&s->duty);
+        periodic_wake(&s->periodic);
     }
     return p->are_known ? LOOK_PERIOD_MS : p->known_by_ms - now_ms;
 }
@@ -332,7 +332,7 @@ static uint64_t settle(void *arg, struct task *task, struct arena *a)
     struct settler *s = arg;
     bool changed = s->changed;
     s->changed = false;
-    return s->k->plugins->stopped ? DUTY_WHEN_WOKEN : s->kind->settle(s->k, task, a, changed);
+    return s->k->plugins->stopped ? PERIODIC_WHEN_WOKEN : s->kind->settle(s->k, task, a, changed);
 }
 
 static void on_registry_change(uv_fs_event_t *watch, const char *name, int events, int status)
@@ -340,7 +340,7 @@ static void on_registry_change(uv_fs_event_t *watch, const char *name, int event
     (void)name;
     (void)events;
     (void)status;
-    node_duty_wake(&((struct node_plugins *)watch->data)->duty);
+    periodic_wake(&((struct node_plugins *)watch->data)->periodic);
 }
 
 void plugins_start(struct kubelet *k, struct arena *a, const struct plugin_kind *const *kinds)
@@ -354,7 +354,7 @@ void plugins_start(struct kubelet *k, struct arena *a, const struct plugin_kind 
         log_warn(k->log, "new plugins are noticed late", F_STR("error", uv_strerror(error)));
     }
     p->known_by_ms = loop_now_ms(k->loop) + GREETING_TIMEOUT_MS;
-    node_duty_start(&p->duty, k->tasks, look, k);
+    periodic_start(&p->periodic, k->tasks, look, k);
     size_t n = 0;
     while (kinds[n] != NULL) {
         n++;
@@ -362,7 +362,7 @@ void plugins_start(struct kubelet *k, struct arena *a, const struct plugin_kind 
     p->settlers = xcalloc(n + 1, sizeof(*p->settlers));
     for (size_t i = 0; i < n; i++) {
         p->settlers[i] = (struct settler){.k = k, .kind = kinds[i], .changed = true};
-        node_duty_start(&p->settlers[i].duty, k->tasks, settle, &p->settlers[i]);
+        periodic_start(&p->settlers[i].periodic, k->tasks, settle, &p->settlers[i]);
     }
 }
 
@@ -390,5 +390,5 @@ void plugins_destroy(struct kubelet *k)
 
 void plugins_wake(struct kubelet *k)
 {
-    node_duty_wake(&k->plugins->duty);
+    periodic_wake(&k->plugins->periodic);
 }

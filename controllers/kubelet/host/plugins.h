@@ -1,7 +1,7 @@
 /* plugins.h - the plugins that have registered with this kubelet.
  *
  * What        A plugin registers by a socket in ROOT/plugins_registry, and leaves by removing it.
- *             Plugins are greeted side by side, and each kind acts on changes in its own duty.
+ *             Plugins are greeted side by side, and each kind acts on changes in its own periodic task.
  * Callers     kubelet.c; CSI, device plugins and dynamic resources.
  * Thread      the loop's.
  */

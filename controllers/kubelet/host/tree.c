@@ -53,12 +53,12 @@ static void walk_children(struct walk *w, const struct entry *e)
     DIR *directory = fd >= 0 ? fdopendir(fd) : NULL;
     if (directory == NULL) {
         note_error(w);
-        host_close(fd);
+        file_close(fd);
         return;
     }
     for (const struct dirent *child; (child = readdir(directory)) != NULL;) {
         if (!str_in(child->d_name, STRINGS(".", ".."))) {
-            int opened = host_open_below(fd, child->d_name, O_PATH | O_NOFOLLOW, RESOLVE_NO_XDEV);
+            int opened = file_open_below(fd, child->d_name, O_PATH | O_NOFOLLOW, RESOLVE_NO_XDEV);
             walk_entry(w, (struct entry){fd, child->d_name, opened, .depth = e->depth + 1});
         }
     }
@@ -75,7 +75,7 @@ static void walk_entry(struct walk *w, struct entry e)
     if (!opened || !w->visit(w, &e)) {
         note_error(w);
     }
-    host_close(e.fd);
+    file_close(e.fd);
 }
 
 static void walk(struct walk *w, const char *path)
@@ -109,7 +109,7 @@ const char *host_remove_tree(struct arena *a, const char *path)
     if (w.met_mount) {
         return str_printf(a, "remove %s: something is still mounted there", path);
     }
-    return w.error != 0 ? host_fault(a, "remove", path) : NULL;
+    return w.error != 0 ? file_fault(a, "remove", path) : NULL;
 }
 
 /* Each name of a file counts for its share of the blocks. */
@@ -143,5 +143,5 @@ const char *host_share_tree(struct arena *a, const char *path, gid_t group, bool
 {
     struct walk w = {.visit = share_entry, .group = group, .bits = read_only ? 0440 : 0660};
     walk(&w, path);
-    return w.error != 0 ? host_fault(a, "apply fsGroup to", path) : NULL;
+    return w.error != 0 ? file_fault(a, "apply fsGroup to", path) : NULL;
 }

@@ -8,7 +8,7 @@
 
 static const char *log_directory(const struct pod_job *job, const char *name)
 {
-    return host_join(job->a, pod_log_directory(job->a, job->k->settings->config, job->pod), name);
+    return path_join(job->a, pod_log_directory(job->a, job->k->settings->config, job->pod), name);
 }
 
 static const char *log_link(const struct pod_job *job, const char *name, const char *id)
@@ -56,7 +56,7 @@ static const char *configure(struct pod_job *job, const struct cri_image *image,
     fault = fault != NULL ? fault : pod_job_mounts(job, variables, request);
     fault = fault != NULL ? fault : pod_job_map_users(job, config);
     return fault != NULL ? fault
-                         : host_make_dirs(a, log_directory(job, job->action.container), 0755);
+                         : file_make_dirs(a, log_directory(job, job->action.container), 0755);
 }
 
 static const char *create(struct pod_job *job, const char **id)
@@ -89,7 +89,7 @@ static void link_log(struct pod_job *job, const char *id)
     const char *name = job->action.container;
     const char *log =
         str_printf(job->a, "%s/%" PRId64 ".log", log_directory(job, name), job->action.number);
-    if (host_make_dirs(job->a, CONTAINER_LINKS_DIR, 0755) != NULL ||
+    if (file_make_dirs(job->a, CONTAINER_LINKS_DIR, 0755) != NULL ||
         symlink(log, log_link(job, name, id)) != 0) {
         log_warn(job->k->log, "cannot link a container's log", F_STR("path", log));
     }
@@ -175,10 +175,10 @@ static void remove_files(struct pod_job *job, const struct cri_item *run)
     (void)unlink(log_link(job, name, job->action.id));
     VAL_EACH (file, host_list(a, log_directory(job, name))) {
         if (str_starts(file->string, stem)) {
-            (void)unlink(host_join(a, log_directory(job, name), file->string));
+            (void)unlink(path_join(a, log_directory(job, name), file->string));
         }
     }
-    const char *messages = host_join(a, node_pod_dir(job->k, a, job->record->uid), "containers/");
+    const char *messages = path_join(a, node_pod_dir(job->k, a, job->record->uid), "containers/");
     if (str_starts(run->message_path, messages)) {
         (void)unlink(run->message_path);
     }

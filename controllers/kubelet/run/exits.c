@@ -41,7 +41,7 @@ static struct exit_watch *add_watch(struct pod_record *r, struct arena *a,
     watch->print = pod_item_print(item);
     watch->fd = pid > 0 ? (int)syscall(SYS_pidfd_open, (pid_t)pid, 0) : -1;
     /* The number may have been reused, or come from another PID namespace. */
-    const char *groups = host_read(a, str_printf(a, "/proc/%" PRId64 "/cgroup", pid));
+    const char *groups = file_read(a, str_printf(a, "/proc/%" PRId64 "/cgroup", pid));
     watch->armed = watch->fd >= 0 && strstr(groups, item->id) != NULL &&
                    uv_poll_init(loop_uv(r->pods->k->loop), &watch->poll, watch->fd) == 0;
     if (watch->armed) {
@@ -111,7 +111,7 @@ void pod_exits_update(struct pod_record *r, struct arena *a)
     blind |= watch_all(r, a, r->machine.seen.containers);
     sweep(r);
     if (blind) {
-        pod_observe_after(r, node_back_off(&r->look_pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS));
+        pod_observe_after(r, task_back_off(&r->look_pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS));
     }
 }
 

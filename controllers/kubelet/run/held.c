@@ -10,11 +10,11 @@
 void pod_note_manifest(const struct pod_record *r, struct arena *a)
 {
     const char *directory = node_pod_dir(r->pods->k, a, r->uid);
-    const char *note = host_join(a, directory, NOTE);
+    const char *note = path_join(a, directory, NOTE);
     const char *name = basename(r->file);
-    if (!r->gone && !str_eq(host_read(a, note), name) &&
-        host_make_dirs(a, directory, 0750) == NULL) {
-        (void)!host_write(a, note, slice_str(name), 0600); /* a pod without a note is held too */
+    if (!r->gone && !str_eq(file_read(a, note), name) &&
+        file_make_dirs(a, directory, 0750) == NULL) {
+        (void)!file_write(a, note, slice_str(name), 0600); /* a pod without a note is held too */
     }
 }
 
@@ -29,7 +29,7 @@ void pods_hold(struct node_pods *pods, struct arena *a, const struct cri_item *s
             continue;
         }
         struct slice file =
-            host_read_bytes(a, host_join(a, node_pod_dir(pods->k, a, sandbox->uid), NOTE));
+            file_read_bytes(a, path_join(a, node_pod_dir(pods->k, a, sandbox->uid), NOTE));
         if (file.len == 0 || dict_get(unusable, file) != NULL) {
             log_warn(pods->k->log, "keeping a static pod until its manifest is repaired or removed",
                      F_STR("pod", key));
@@ -40,7 +40,7 @@ void pods_hold(struct node_pods *pods, struct arena *a, const struct cri_item *s
     }
     LINKED_EACH (old, pods->held) {
         if (cri_with_id(held, old->id) == NULL) {
-            node_duty_wake(&pods->relister);
+            periodic_wake(&pods->relister);
             pods->static_known = pods->all_known = false; /* until the released pod has a record */
         }
     }

@@ -16,7 +16,7 @@
 static struct variable_source get_object(void *arg, bool secret, const char *name)
 {
     struct pod_job *job = arg;
-    struct node_reply reply =
+    struct api_reply reply =
         node_object_get(job->k, job->task, job->a, job->pod,
                         secret ? KUBE_RESOURCE(secrets) : KUBE_RESOURCE(configmaps), name);
     return (struct variable_source){reply.object, reply.fault, reply.code == 404};
@@ -55,7 +55,7 @@ static struct variable_source get_file(void *arg, const char *volume, const char
         close(fd);
     } else {
         source.absent = errno == ENOENT;
-        source.fault = host_fault(job->a, "open", path);
+        source.fault = file_fault(job->a, "open", path);
     }
     if (root >= 0) {
         close(root);
@@ -162,20 +162,20 @@ static const char *mount_own_files(struct pod_job *job, struct val *request)
     struct arena *a = job->a;
     const char *root = node_pod_dir(job->k, a, job->record->uid);
     const char *directory = str_printf(a, "%s/containers/%s", root, job->action.container);
-    const char *fault = host_make_dirs(a, directory, 0750);
+    const char *fault = file_make_dirs(a, directory, 0750);
     if (fault == NULL &&
         val_find(val_at(request, "config.mounts"), "container_path", "/etc/hosts") == NULL) {
-        const char *path = host_join(a, root, "etc-hosts");
+        const char *path = path_join(a, root, "etc-hosts");
         const char *text =
-            pod_hosts_file(a, &job->k->pods->host, job->pod, host_read(a, "/etc/hosts"));
-        if (!str_eq(text, host_read(a, path))) { /* other containers may be reading it */
-            fault = host_write(a, path, slice_str(text), 0644);
+            pod_hosts_file(a, &job->k->pods->host, job->pod, file_read(a, "/etc/hosts"));
+        if (!str_eq(text, file_read(a, path))) { /* other containers may be reading it */
+            fault = file_write(a, path, slice_str(text), 0644);
         }
         mount_file(a, request, "/etc/hosts", path);
     }
     if (fault == NULL && val_has(job->container, "terminationMessagePath")) {
         const char *path = str_printf(a, "%s/%08" PRIx64, directory, (uint64_t)job->action.number);
-        fault = host_write(a, path, slice_str(""), 0666);
+        fault = file_write(a, path, slice_str(""), 0666);
         mount_file(a, request, val_str(job->container, "terminationMessagePath"), path);
     }
     return fault;
@@ -187,8 +187,8 @@ static const char *make_mount_points(struct pod_job *job, const struct val *oute
 {
     const char *fault = NULL;
     VAL_EACH (inner, val_at(request, "config.mounts")) {
-        const char *path = host_path_below(job->a, val_str(outer, "container_path"),
-                                           val_str(inner, "container_path"));
+        const char *path = path_relative(job->a, val_str(outer, "container_path"),
+                                         val_str(inner, "container_path"));
         if (fault == NULL && path != NULL) {
             fault = node_volumes_nest(job->task, job->a, val_str(outer, "host_path"), path,
                                       val_str(inner, "host_path"));

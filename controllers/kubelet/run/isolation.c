@@ -71,7 +71,7 @@ const char *pod_job_await_policies(struct pod_job *job)
         if (ticket != 0 && netpol_covers(k->pods->netpol, job->record->machine.pod, ticket)) {
             return NULL;
         }
-    } while (task_sleep(job->task, node_back_off(&pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS)) &&
+    } while (task_sleep(job->task, task_back_off(&pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS)) &&
              !job->canceled && loop_now_ms(k->loop) < deadline_ms);
     job->outcome.reason = POD_CONFIG_ERROR;
     return "the pod's network policies are not in force yet: see the conditions of its Node";

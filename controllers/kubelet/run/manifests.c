@@ -27,7 +27,7 @@ static void on_change(uv_fs_event_t *watch, const char *name, int events, int st
     (void)name;
     (void)events;
     (void)status;
-    node_duty_wake(watch->data);
+    periodic_wake(watch->data);
 }
 
 static void free_handle(uv_handle_t *handle)
@@ -92,7 +92,7 @@ static const char *read_manifest(struct reading *in, const char *path)
 {
     struct stat file;
     if (stat(path, &file) != 0) {
-        return errno == ENOENT ? NULL : host_fault(in->a, "stat", path);
+        return errno == ENOENT ? NULL : file_fault(in->a, "stat", path);
     }
     if (!S_ISREG(file.st_mode)) {
         return NULL;
@@ -139,14 +139,14 @@ static bool read_all(struct reading *in, const char *path)
     struct dirent **files = NULL;
     int n_files = scandir(path, &files, NULL, alphasort);
     if (n_files < 0 && errno != ENOENT && errno != ENOTDIR) {
-        const char *fault = host_fault(in->a, "open", path);
+        const char *fault = file_fault(in->a, "open", path);
         log_warn(in->pods->k->log, "cannot read the manifests", F_STR("error", fault));
         return false;
     }
     consider(in, path);
     for (int i = 0; i < n_files; i++) {
         if (files[i]->d_name[0] != '.') {
-            consider(in, host_join(in->a, path, files[i]->d_name));
+            consider(in, path_join(in->a, path, files[i]->d_name));
         }
         free(files[i]);
     }
@@ -170,7 +170,7 @@ uint64_t pods_read_manifests(void *arg, struct task *task, struct arena *a)
         .pods = pods, .a = a, .kept.arena = a, .names.arena = a, .unusable.arena = a};
     if (path[0] == '\0') {
         pods->manifests_read = true;
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     if (pods->manifests_read) {
         task_sleep(task, SETTLE_MS);
@@ -182,10 +182,10 @@ uint64_t pods_read_manifests(void *arg, struct task *task, struct arena *a)
             return RETRY_MS;
         }
         in.sandboxes = cri_items_of(a, listed.reply);
-        node_duty_wake(&pods->relister);
+        periodic_wake(&pods->relister);
     }
     bool watched = watch(pods, path);
     pods->manifests_read |= read_all(&in, path);
-    node_duty_wake(&pods->mirror_keeper);
+    periodic_wake(&pods->mirror_keeper);
     return watched ? setting_ms(k->settings, "fileCheckFrequency") : RETRY_MS;
 }

@@ -72,7 +72,7 @@ static bool read_status(struct pod_record *r, struct task *task, struct arena *a
     }
     const struct val *container = pod_container_named(r->machine.pod, listed->name);
     const char *path = val_str(container, "terminationMessagePath");
-    *out = cri_item_of(a, result.reply, path[0] == '/' ? path : host_join(a, "", path));
+    *out = cri_item_of(a, result.reply, path[0] == '/' ? path : path_join(a, "", path));
     if (*out == NULL) {
         return result.code == RPC_NOT_FOUND;
     }
@@ -157,7 +157,7 @@ void pod_observe(struct pod_record *r, struct task *task)
 {
     uint64_t pause_ms = 0;
     while (!r->pods->stopping && !observe_once(r, task)) {
-        task_sleep(task, node_back_off(&pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS));
+        task_sleep(task, task_back_off(&pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS));
     }
 }
 

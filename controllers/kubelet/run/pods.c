@@ -21,7 +21,7 @@ static struct val *thermal_paths(struct arena *a)
 
 static void on_runtime_lost(void *arg)
 {
-    node_duty_wake(arg);
+    periodic_wake(arg);
 }
 
 void pods_start(struct kubelet *k)
@@ -39,21 +39,21 @@ void pods_start(struct kubelet *k)
         .swap_bytes = k->facts->swap_bytes,
         .cgroup_v2 = k->facts->cgroup_v2,
         .swap_accounting = k->facts->swap_accounting,
-        .apparmor = host_read(a, "/sys/module/apparmor/parameters/enabled")[0] == 'Y',
+        .apparmor = file_read(a, "/sys/module/apparmor/parameters/enabled")[0] == 'Y',
         .masked_paths = thermal_paths(a),
         .runtime_name = k->facts->runtime_name,
         .network_fault = k->facts->network_fault,
     };
     pods->started_ms = pods->relisted_ms = loop_now_ms(k->loop);
     task_semaphore_init(&pods->pulls);
-    node_duty_start(&pods->manifest_reader, k->tasks, pods_read_manifests, pods);
-    node_duty_start(&pods->relister, k->tasks, pods_relist, pods);
+    periodic_start(&pods->manifest_reader, k->tasks, pods_read_manifests, pods);
+    periodic_start(&pods->relister, k->tasks, pods_relist, pods);
     rpc_channel_on_loss(k->runtime, on_runtime_lost, &pods->relister);
     if (k->client != NULL) {
         pods_follow_api(pods);
-        node_duty_start(&pods->mirror_keeper, k->tasks, pods_keep_mirrors, pods);
+        periodic_start(&pods->mirror_keeper, k->tasks, pods_keep_mirrors, pods);
         for (size_t i = 0; i < STATUS_WRITERS; i++) {
-            node_duty_start(&pods->writers[i], k->tasks, pods_write_status, pods);
+            periodic_start(&pods->writers[i], k->tasks, pods_write_status, pods);
         }
     }
 }

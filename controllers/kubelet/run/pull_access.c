@@ -72,8 +72,8 @@ struct pull_credential *pod_job_credentials(struct pod_job *job, const char *nam
                       val_str(reference, "name"));
         }
     }
-    const char *path = host_join(a, job->k->settings->root_dir, "config.json");
-    path = access(path, F_OK) == 0 ? path : host_join(a, job->k->settings->root_dir, ".dockercfg");
+    const char *path = path_join(a, job->k->settings->root_dir, "config.json");
+    path = access(path, F_OK) == 0 ? path : path_join(a, job->k->settings->root_dir, ".dockercfg");
     struct err_ctx ec = {0};
     if (access(path, F_OK) == 0 && (str_read_file(a, path, &text, &ec) != OK ||
                                     !add_credentials(a, &list, name, text, NULL))) {
@@ -101,7 +101,7 @@ static const char *directory_of(const struct pod_job *job, const struct cri_imag
 
 static const char *proof_of(struct arena *a, const char *directory, const struct val *part)
 {
-    return host_join(a, directory, sha256_text(a, kube_json_text(a, part)));
+    return path_join(a, directory, sha256_text(a, kube_json_text(a, part)));
 }
 
 /* Upstream's kubelet keeps its own records. NULL when it has none for the image. */
@@ -109,7 +109,7 @@ static const struct val *upstream_record(const struct pod_job *job, const struct
 {
     const char *path = str_printf(job->a, "%s/image_manager/pulled/sha256-%s",
                                   job->k->settings->root_dir, sha256_text(job->a, image->id));
-    return kube_json_parse(job->a, slice_str(host_read(job->a, path)), NULL);
+    return kube_json_parse(job->a, slice_str(file_read(job->a, path)), NULL);
 }
 
 static bool upstream_allows(const struct val *record, const struct pull_credential *credentials)
@@ -161,13 +161,13 @@ static bool is_named_by(struct arena *a, const char *intent, const char *const *
 static bool has_intent(const struct pod_job *job, const struct cri_image *image)
 {
     struct arena *a = job->a;
-    const char *directory = host_join(a, job->k->settings->root_dir, INTENTS);
+    const char *directory = path_join(a, job->k->settings->root_dir, INTENTS);
     VAL_EACH (file, host_list(a, directory)) {
-        const char *path = host_join(a, directory, file->string);
+        const char *path = path_join(a, directory, file->string);
         if (!str_ends(path, ".tmp") &&
             (is_named_by(a, file->string, image->tags) ||
              is_named_by(a, file->string, image->digests)) &&
-            strstr(host_read(a, path), image->id) == NULL) {
+            strstr(file_read(a, path), image->id) == NULL) {
             return true;
         }
     }
@@ -181,7 +181,7 @@ bool pod_job_may_use(struct pod_job *job, const struct cri_image *image,
         val_str(job->k->settings->config, "imagePullCredentialsVerificationPolicy");
     const char *directory = directory_of(job, image);
     if (str_eq(policy, "NeverVerify") ||
-        access(host_join(job->a, directory, ALL_PODS), F_OK) == 0) {
+        access(path_join(job->a, directory, ALL_PODS), F_OK) == 0) {
         return true;
     }
     LINKED_EACH (credential, credentials) {
@@ -214,7 +214,7 @@ static void write_intent(void *arg)
 const char *pod_job_note_intent(struct pod_job *job, const char *name, const char **intent)
 {
     struct arena *a = job->a;
-    const char *directory = host_join(a, job->k->settings->root_dir, INTENTS);
+    const char *directory = path_join(a, job->k->settings->root_dir, INTENTS);
     const char *path = str_printf(a, "%s/%s-%s-%s", directory, intent_prefix(a, name),
                                   job->record->uid, job->action.container);
     if (access(path, F_OK) == 0) {
@@ -222,7 +222,7 @@ const char *pod_job_note_intent(struct pod_job *job, const char *name, const cha
     }
     struct rpc_result listed = rpc_call(job->k->images, job->task, a, &cri_list_images, NULL);
     job->outcome.undecided = listed.code == RPC_UNAVAILABLE;
-    const char *fault = listed.code != 0 ? listed.error : host_make_dirs(a, directory, 0700);
+    const char *fault = listed.code != 0 ? listed.error : file_make_dirs(a, directory, 0700);
     if (fault != NULL) {
         return fault;
     }
@@ -241,15 +241,15 @@ const char *pod_job_note_pull(struct pod_job *job, const struct cri_image *image
 {
     struct arena *a = job->a;
     const char *directory = directory_of(job, image);
-    const char *fault = host_make_dirs(a, directory, 0700);
+    const char *fault = file_make_dirs(a, directory, 0700);
     if (fault == NULL && (credential == NULL || credential->secret_uid[0] == '\0')) {
-        return host_write(a, host_join(a, directory, ALL_PODS), slice_str(""), 0600);
+        return file_write(a, path_join(a, directory, ALL_PODS), slice_str(""), 0600);
     }
     fault = fault != NULL
                 ? fault
-                : host_write(a, proof_of(a, directory, credential->auth), slice_str(""), 0600);
+                : file_write(a, proof_of(a, directory, credential->auth), slice_str(""), 0600);
     return fault != NULL
                ? fault
-               : host_write(a, proof_of(a, directory, val_new_str(a, credential->secret_uid)),
+               : file_write(a, proof_of(a, directory, val_new_str(a, credential->secret_uid)),
                             slice_str(""), 0600);
 }

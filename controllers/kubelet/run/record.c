@@ -38,7 +38,7 @@ static void retire(struct pod_record *r)
     struct node_pods *pods = r->pods;
     const struct val *returned = pods_stored(pods, r->machine.pod);
     if (pod_uid_is_static(r->uid)) {
-        node_duty_wake(&pods->manifest_reader);
+        periodic_wake(&pods->manifest_reader);
     }
     pod_record_free(r);
     if (returned != NULL) {
@@ -89,7 +89,7 @@ static void step(struct pod_record *r, struct arena *a)
         node_cpus_wake(k);
     }
     if (r->gone && m->stage >= POD_STOPPED && pod_uid_is_static(r->uid)) {
-        node_duty_wake(&r->pods->mirror_keeper);
+        periodic_wake(&r->pods->mirror_keeper);
     }
 }
 

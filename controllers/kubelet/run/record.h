@@ -14,6 +14,7 @@
 #include <sys/queue.h>
 
 #include "api/kube/object/pod.h"
+#include "api/task/periodic.h"
 #include "api/task/semaphore.h"
 #include "base/dict.h"
 #include "base/mem.h"
@@ -21,7 +22,6 @@
 #include "controllers/kubelet/cluster/events.h"
 #include "controllers/kubelet/cluster/follow.h"
 #include "controllers/kubelet/cluster/objects.h"
-#include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/facts.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/host/timing.h"
@@ -81,15 +81,15 @@ struct node_pods {
 
     struct follower *bound, *services; /* owned; NULL without an API server */
     bool api_was_asked;                /* the first list has ended or failed */
-    struct node_duty writers[STATUS_WRITERS];
+    struct periodic writers[STATUS_WRITERS];
     size_t write_cursor;
 
-    struct node_duty relister;
+    struct periodic relister;
     uint64_t started_ms, relisted_ms;
     uint64_t relist_began_ns;     /* 0 before the first */
     bool static_known, all_known; /* every such pod in the runtime has a record */
 
-    struct node_duty manifest_reader, mirror_keeper;
+    struct periodic manifest_reader, mirror_keeper;
     struct uv_fs_event_s *manifest_watch; /* owned; may be NULL */
     bool manifests_read;
     const struct cri_item *held; /* the sandboxes of the pods that held.c keeps */
@@ -159,7 +159,7 @@ void pods_hold(struct node_pods *pods, struct arena *a, const struct cri_item *s
 /* manifests.c */
 void pods_unwatch_manifests(struct node_pods *pods);
 
-/* The duties. Their argument is the struct node_pods. */
-duty_fn pods_write_status, pods_relist, pods_read_manifests, pods_keep_mirrors;
+/* The periodic tasks. Their argument is the struct node_pods. */
+periodic_fn pods_write_status, pods_relist, pods_read_manifests, pods_keep_mirrors;
 
 #endif

@@ -64,11 +64,11 @@ static void remove_stale_logs(struct node_pods *pods, struct task *task, struct 
         const char *mark = strrchr(name->string, '_'); /* NAMESPACE_NAME_UID */
         if (mark != strchr(name->string, '_') && pod_record_find(pods, mark + 1) == NULL &&
             !pods_is_held(pods->k, mark + 1)) {
-            (void)!host_remove_tree_aside(task, a, host_join(a, root, name->string));
+            (void)!host_remove_tree_aside(task, a, path_join(a, root, name->string));
         }
     }
     VAL_EACH (name, host_list(a, CONTAINER_LINKS_DIR)) {
-        const char *link = host_join(a, CONTAINER_LINKS_DIR, name->string);
+        const char *link = path_join(a, CONTAINER_LINKS_DIR, name->string);
         if (access(link, F_OK) != 0 && errno == ENOENT) {
             (void)unlink(link);
         }

@@ -75,7 +75,7 @@ static const char *run_sandbox(struct pod_job *job)
     struct val *request = val_new_map(a);
     const char *class = val_str(job->pod, "spec.runtimeClassName");
     if (class[0] != '\0') {
-        struct node_reply reply =
+        struct api_reply reply =
             node_read(job->k, job->task, a, KUBE_RESOURCE(runtimeclasses), "", class);
         if (reply.object == NULL) {
             return reply.fault;
@@ -85,7 +85,7 @@ static const char *run_sandbox(struct pod_job *job)
     struct val *config = val_add(request, "config", val_new_map(a));
     const char *fault = pod_job_reserve_users(job, val_str(request, "runtime_handler"));
     fault = fault != NULL ? fault : pod_job_sandbox_config(job, job->action.number, config);
-    fault = fault != NULL ? fault : host_make_dirs(a, val_str(config, "log_directory"), 0755);
+    fault = fault != NULL ? fault : file_make_dirs(a, val_str(config, "log_directory"), 0755);
     return fault != NULL ? fault
                          : pod_job_call(job, &cri_run_pod_sandbox, request, SANDBOX_EXTRA_S).error;
 }

@@ -47,7 +47,7 @@ static void on_pod(void *arg, const struct val *before, const struct val *after)
     const struct val *pod = after != NULL ? after : before;
     struct pod_record *r = pod_record_find(pods, uid_behind(pod));
     if (pod_is_mirror(pod)) {
-        node_duty_wake(&pods->mirror_keeper);
+        periodic_wake(&pods->mirror_keeper);
     } else if (after != NULL) {
         pods_offer(pods, after);
     } else if (r != NULL) {
@@ -66,14 +66,14 @@ static void on_pods_listed(void *arg)
     struct node_pods *pods = arg;
     if (!pods->api_was_asked) {
         pods->api_was_asked = true;
-        node_duty_wake(&pods->manifest_reader);
+        periodic_wake(&pods->manifest_reader);
     }
     DICT_EACH (entry, &pods->records) { /* a restored server has older revisions */
         pod_status_forget_reply(entry->value);
     }
     if (!pods->all_known && follower_is_loaded(pods->bound)) {
-        node_duty_wake(&pods->relister);
-        node_duty_wake(&pods->mirror_keeper);
+        periodic_wake(&pods->relister);
+        periodic_wake(&pods->mirror_keeper);
     }
 }
 

@@ -9,12 +9,12 @@
 
 static const char *path_of(const struct pod_job *job, const char *uid)
 {
-    return host_join(job->a, node_pod_dir(job->k, job->a, uid), FILE_NAME);
+    return path_join(job->a, node_pod_dir(job->k, job->a, uid), FILE_NAME);
 }
 
 static struct id_range range_of(const struct pod_job *job, const char *uid)
 {
-    return id_range_decode(job->a, host_read_bytes(job->a, path_of(job, uid)));
+    return id_range_decode(job->a, file_read_bytes(job->a, path_of(job, uid)));
 }
 
 static const char *take_range(struct pod_job *job)
@@ -23,7 +23,7 @@ static const char *take_range(struct pod_job *job)
     int64_t per_pod = val_int(job->k->settings->config, "userNamespaces.idsPerPod");
     struct id_range pool;
     const char *fault =
-        id_pool_of(a, host_read(a, "/etc/subuid"), host_read(a, "/etc/subgid"), per_pod, &pool);
+        id_pool_of(a, file_read(a, "/etc/subuid"), file_read(a, "/etc/subgid"), per_pod, &pool);
     if (fault != NULL) {
         return fault;
     }
@@ -68,10 +68,10 @@ const char *pod_job_reserve_users(struct pod_job *job, const char *handler)
     }
     const char *fault = check_handler(job, handler);
     if (fault == NULL && range_of(job, job->record->uid).n == 0) {
-        struct node_turn turn;
-        node_turn_begin(&job->k->turns, &turn, job->task, FILE_NAME);
+        struct task_turn turn;
+        task_turn_begin(&job->k->turns, &turn, job->task, FILE_NAME);
         fault = take_range(job);
-        node_turn_end(&job->k->turns, &turn);
+        task_turn_end(&job->k->turns, &turn);
     }
     return fault;
 }

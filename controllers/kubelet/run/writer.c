@@ -19,14 +19,14 @@ static const char *delete_now(struct kubelet *k, struct task *task, struct arena
     struct val *options = val_new_map(a);
     val_set_int(a, options, "gracePeriodSeconds", 0);
     val_set_str(a, options, "preconditions.uid", meta_uid(stored));
-    struct node_reply reply = node_call(k, task, a, "DELETE", path_of(a, stored), options);
+    struct api_reply reply = node_call(k, task, a, "DELETE", path_of(a, stored), options);
     return reply.code == 404 || reply.code == 409 ? NULL : reply.fault;
 }
 
 static const char *send_status(struct pod_record *r, struct task *task, struct arena *a,
                                const struct val *stored, uint64_t digest)
 {
-    struct node_reply reply =
+    struct api_reply reply =
         node_call(r->pods->k, task, a, "PATCH", str_printf(a, "%s/status", path_of(a, stored)),
                   pod_status_patch(a, stored, r->machine.status));
     if (reply.object == NULL) {
@@ -91,7 +91,7 @@ static void write_one(struct pod_record *r, struct task *task, struct arena *a)
                  F_STR("error", fault));
         r->sync.dirty = true;
         r->sync.retry_at_ms =
-            loop_now_ms(k->loop) + node_back_off(&r->sync.pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+            loop_now_ms(k->loop) + task_back_off(&r->sync.pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     }
 }
 
@@ -99,7 +99,7 @@ uint64_t pods_write_status(void *arg, struct task *task, struct arena *a)
 {
     struct node_pods *pods = arg;
     uint64_t now_ms = loop_now_ms(pods->k->loop);
-    uint64_t wait_ms = DUTY_WHEN_WOKEN;
+    uint64_t wait_ms = PERIODIC_WHEN_WOKEN;
     for (size_t i = 0; i < pods->records.n && !pods->stopping; i++) {
         struct pod_record *r = pods->records.entries[pods->write_cursor++ % pods->records.n].value;
         if (!r->sync.dirty || r->sync.writing) {
@@ -118,7 +118,7 @@ void pod_status_touch(struct pod_record *r)
 {
     r->sync.dirty = r->stepped && !r->gone;
     for (size_t i = 0; i < STATUS_WRITERS && r->sync.dirty; i++) {
-        node_duty_wake(&r->pods->writers[i]);
+        periodic_wake(&r->pods->writers[i]);
     }
 }
 
@@ -169,7 +169,7 @@ uint64_t pods_keep_mirrors(void *arg, struct task *task, struct arena *a)
     struct node_pods *pods = arg;
     struct kubelet *k = pods->k;
     if (!pods->manifests_read || !follower_is_loaded(pods->bound)) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     if (!k->facts->node_is_known) {
         return RETRY_FIRST_MS;
@@ -186,8 +186,8 @@ uint64_t pods_keep_mirrors(void *arg, struct task *task, struct arena *a)
         failed |= fault != NULL;
     }
     if (failed) {
-        return node_back_off(&pods->mirror_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+        return task_back_off(&pods->mirror_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     }
     pods->mirror_pause_ms = 0;
-    return DUTY_WHEN_WOKEN;
+    return PERIODIC_WHEN_WOKEN;
 }

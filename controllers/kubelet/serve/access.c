@@ -13,21 +13,21 @@
 #define BEARER "Bearer "
 
 /* The reply's object is the review's status. */
-static struct node_reply review(struct node_visit *v, const struct kube_resource *resource,
-                                const struct val *spec)
+static struct api_reply review(struct node_visit *v, const struct kube_resource *resource,
+                               const struct val *spec)
 {
     struct kubelet *k = v->kubelet;
     struct arena *a = v->arena;
     bool is_token = resource == KUBE_RESOURCE(tokenreviews);
     struct node_reviews *reviews = is_token ? &v->server->tokens : &v->server->permissions;
     struct credential_digest key = credential_digest(slice_str(kube_json_text(a, spec)));
-    struct node_reply reply = {
+    struct api_reply reply = {
         .object = val_copy(a, credential_cache_get(&reviews->answers, key, loop_now_ms(k->loop)))};
     if (reply.object != NULL) {
         return reply;
     }
     if (reviews->n_waiting == NODE_REVIEWS_MAX) {
-        return (struct node_reply){.code = 429};
+        return (struct api_reply){.code = 429};
     }
     struct val *question = val_new_map(a);
     val_add(question, "spec", val_clone(a, spec));
@@ -48,14 +48,14 @@ static struct node_reply review(struct node_visit *v, const struct kube_resource
 }
 
 /* The reply's object is a UserInfo, or NULL. */
-static struct node_reply authenticate(struct node_visit *v)
+static struct api_reply authenticate(struct node_visit *v)
 {
     struct arena *a = v->arena;
     const struct val *config = val_get(v->kubelet->settings->config, "authentication");
     const char *header = http_fields_get(v->fields, "authorization");
     bool presented = false;
-    struct node_reply reply = {.object = client_authority_user(v->server->authority, a, v->exchange,
-                                                               clock_real(), &presented)};
+    struct api_reply reply = {.object = client_authority_user(v->server->authority, a, v->exchange,
+                                                              clock_real(), &presented)};
     if (reply.object == NULL && val_bool(config, "webhook.enabled") &&
         strncasecmp(header, BEARER, strlen(BEARER)) == 0) {
         struct val *spec = val_new_map(a);
@@ -74,7 +74,7 @@ static struct node_reply authenticate(struct node_visit *v)
 bool visit_is_admitted(struct node_visit *v, const char *verb, const char *subresources)
 {
     struct arena *a = v->arena;
-    struct node_reply reply = authenticate(v);
+    struct api_reply reply = authenticate(v);
     const char *user = val_str(reply.object, "username");
     if (user[0] == '\0') {
         visit_reply(v, reply.code == 429 ? 429 : 401, "Unauthorized");

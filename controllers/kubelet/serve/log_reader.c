@@ -112,6 +112,6 @@ const char *container_log_tail(struct arena *a, const char *path, size_t n_lines
             text.len = bytes_max;
         }
     }
-    host_close(fd);
+    file_close(fd);
     return str_take_bytes(a, &text);
 }

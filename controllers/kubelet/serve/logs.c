@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "api/kube/object/pod.h"
+#include "api/task/periodic.h"
 #include "base/url_escape.h"
 #include "controllers/frame/meta.h"
-#include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/serve/log_reader.h"
 #include "controllers/kubelet/serve/visit.h"
@@ -86,16 +86,16 @@ static void follow(struct reading *r)
         goes_on = send_rest(r);
         pause_ms = r->at != before ? 0 : pause_ms;
         if (moved_on) {
-            host_close(r->fd);
+            file_close(r->fd);
             r->fd = next;
             r->at = 0;
             next = -1;
         } else {
             goes_on = goes_on && runs &&
-                      visit_pause(r->visit, node_back_off(&pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS));
+                      visit_pause(r->visit, task_back_off(&pause_ms, LOOK_FIRST_MS, LOOK_MAX_MS));
         }
     }
-    host_close(next);
+    file_close(next);
 }
 
 /* Closes the file. */
@@ -110,7 +110,7 @@ static void stream(struct reading *r, bool follows)
         send_rest(r);
     }
     http_stream_end(x);
-    host_close(r->fd);
+    file_close(r->fd);
 }
 
 static bool is_on(const struct node_visit *v, const char *option)
@@ -226,10 +226,10 @@ static void list_directory(struct node_visit *v, const char *path)
         struct bytes encoded = {0};
         struct stat status;
         bool is_directory =
-            lstat(host_join(a, path, name->string), &status) == 0 && S_ISDIR(status.st_mode);
+            lstat(path_join(a, path, name->string), &status) == 0 && S_ISDIR(status.st_mode);
         url_escape(&encoded, slice_str(name->string), URL_QUERY);
         const char *link = str_join(a, str_split(a, str_take_bytes(a, &encoded), '+'), "%20");
-        link = is_directory ? host_join(a, link, "") : link;
+        link = is_directory ? path_join(a, link, "") : link;
         bytes_printf(&page, "<a href=\"%s\">%s</a>\n", link, link);
     }
     bytes_add_str(&page, "</pre>\n");
@@ -244,7 +244,7 @@ void visit_system_logs(struct node_visit *v)
         return;
     }
     int root = open(SYSTEM_LOGS, O_PATH | O_CLOEXEC);
-    int found = host_open_below(root, host_join(v->arena, ".", str_join(v->arena, v->parts, "/")),
+    int found = file_open_below(root, path_join(v->arena, ".", str_join(v->arena, v->parts, "/")),
                                 O_PATH, 0);
     const char *path = str_printf(v->arena, "/proc/self/fd/%d", found);
     struct stat status;
@@ -257,6 +257,6 @@ void visit_system_logs(struct node_visit *v)
     } else {
         visit_reply(v, 404, "404 page not found\n");
     }
-    host_close(found);
-    host_close(root);
+    file_close(found);
+    file_close(root);
 }

@@ -175,7 +175,7 @@ static const struct threshold *measure(struct kubelet *k, struct arena *a,
 static void await_cleanup(struct kubelet *k, struct task *task, struct arena *a, const char *uid,
                           int64_t grace_s)
 {
-    const char *scratch = host_join(a, node_pod_dir(k, a, uid), "volumes/kubernetes.io~empty-dir");
+    const char *scratch = path_join(a, node_pod_dir(k, a, uid), "volumes/kubernetes.io~empty-dir");
     struct pod_view pod;
     int n_looks_released = 0;
     for (int64_t i = -CLEANUP_WAIT_S; i < grace_s && task_sleep(task, 1000); i++) {
@@ -302,7 +302,7 @@ uint64_t upkeep_storage_limits(void *arg, struct task *task, struct arena *a)
 {
     struct kubelet *k = arg;
     if (!val_bool(k->settings->config, "localStorageCapacityIsolation")) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     struct pod_views pods = pods_list(k, a);
     bool needed = false;

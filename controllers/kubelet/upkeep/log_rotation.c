@@ -24,11 +24,11 @@ static const char *compress_file(struct arena *a, const char *path)
     for (ssize_t n; good && (n = read(from, piece, sizeof(piece))) != 0;) {
         good = n > 0 && gzwrite(to, piece, (unsigned)n) == n;
     }
-    host_close(from);
-    host_close(to == NULL ? fd : -1);
+    file_close(from);
+    file_close(to == NULL ? fd : -1);
     good = gzclose(to) == Z_OK && good && rename(unfinished, str_printf(a, "%s.gz", path)) == 0 &&
            unlink(path) == 0;
-    return good ? NULL : host_fault(a, "compress", path);
+    return good ? NULL : file_fault(a, "compress", path);
 }
 
 /* The newest old file stays as it is, because a log shipper may still be reading it. */
@@ -39,7 +39,7 @@ static const char *thin_out(struct kubelet *k, struct task *task, struct arena *
     struct val *newest_first = val_new_list(a);
     VAL_EACH (name, host_list(a, directory)) {
         if (str_starts(name->string, prefix)) {
-            val_insert(newest_first, NULL, val_new_str(a, host_join(a, directory, name->string)));
+            val_insert(newest_first, NULL, val_new_str(a, path_join(a, directory, name->string)));
         }
     }
     const char *fault = NULL;
@@ -68,7 +68,7 @@ static const char *rotate(struct kubelet *k, struct task *task, struct arena *a,
         return NULL;
     }
     if (rename(log, old) != 0 && errno != ENOENT) {
-        return host_fault(a, "rename", log);
+        return file_fault(a, "rename", log);
     }
     struct val *request = val_new_map(a);
     val_set_str(a, request, "container_id", id);

@@ -122,10 +122,10 @@ static const char *lengthen_delay(struct logind *logind, struct task *task, stru
     const char *text = str_printf(
         a, "# Written by the kubelet, for its pods.\n[Login]\nInhibitDelayMaxSec=%" PRIu64 "\n",
         needed_s);
-    fault = host_make_dirs(a, LOGIND_CONFIG_DIR, 0755);
+    fault = file_make_dirs(a, LOGIND_CONFIG_DIR, 0755);
     fault = fault != NULL
                 ? fault
-                : host_write(a, LOGIND_CONFIG_DIR "/99-kubelet.conf", slice_str(text), 0644);
+                : file_write(a, LOGIND_CONFIG_DIR "/99-kubelet.conf", slice_str(text), 0644);
     fault = fault != NULL ? fault : logind_reload(logind);
     for (unsigned i = 0; fault == NULL && i < RELOAD_LOOKS && task_sleep(task, LOOK_MS); i++) {
         fault = logind_delay_max(logind, &allowed_us);
@@ -159,7 +159,7 @@ static const char *guard(struct kubelet *k, struct task *task, struct arena *a,
                         loop_now_ms(k->loop) + (uint64_t)val_int(stage, SECONDS) * 1000);
         }
     }
-    host_close(lock);
+    file_close(lock);
     fault = fault != NULL ? fault : logind_await(logind, false);
     if (fault == NULL) {
         set_shutting_down(k, false);
@@ -176,7 +176,7 @@ uint64_t upkeep_shutdown(void *arg, struct task *task, struct arena *a)
         needed_s += (uint64_t)val_int(stage, SECONDS);
     }
     if (needed_s == 0) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     struct logind *logind = NULL;
     const char *fault = logind_open(task, a, &logind);
@@ -190,5 +190,5 @@ uint64_t upkeep_shutdown(void *arg, struct task *task, struct arena *a)
         return 0;
     }
     log_warn(k->log, "cannot watch for a shutdown of the host", F_STR("error", fault));
-    return node_back_off(&k->upkeep->logind_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+    return task_back_off(&k->upkeep->logind_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
 }

@@ -9,8 +9,8 @@
 #define CONTROLLERS_KUBELET_UPKEEP_SHUTDOWN_H
 
 #include "api/kube/object/val.h"
+#include "api/task/periodic.h"
 #include "controllers/kubelet/host/config.h"
-#include "controllers/kubelet/host/duty.h"
 
 /* The stages in their order, as the elements of shutdownGracePeriodByPodPriority. */
 struct val *shutdown_stages(struct arena *a, const struct node_config *settings);
@@ -18,6 +18,6 @@ struct val *shutdown_stages(struct arena *a, const struct node_config *settings)
 const struct val *shutdown_stage_of(const struct val *stages, const struct val *pod);
 
 /* The argument is the kubelet. */
-duty_fn upkeep_shutdown;
+periodic_fn upkeep_shutdown;
 
 #endif

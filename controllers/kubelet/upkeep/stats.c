@@ -56,11 +56,11 @@ static void disk_levels(const char *path, struct signal_level *bytes, struct sig
 
 static struct signal_level pid_level(struct arena *a)
 {
-    int64_t pids = host_number_in(host_read(a, "/proc/sys/kernel/pid_max"), "");
-    int64_t threads = host_number_in(host_read(a, "/proc/sys/kernel/threads-max"), "");
+    int64_t pids = file_number_in(file_read(a, "/proc/sys/kernel/pid_max"), "");
+    int64_t threads = file_number_in(file_read(a, "/proc/sys/kernel/threads-max"), "");
     int64_t limit = pids < threads ? pids : threads;
     return (struct signal_level){
-        limit - host_number_in(strchrnul(host_read(a, "/proc/loadavg"), '/'), "/"), limit};
+        limit - file_number_in(strchrnul(file_read(a, "/proc/loadavg"), '/'), "/"), limit};
 }
 
 static int64_t memory_for_pods(const struct kubelet *k)
@@ -135,7 +135,7 @@ static struct network_stats network_of(struct arena *a, const char *process)
 {
     struct network_stats network = {.measured = true};
     struct link_stats **tail = &network.links;
-    const char *table = host_read(a, str_printf(a, "/proc/%s/net/dev", process));
+    const char *table = file_read(a, str_printf(a, "/proc/%s/net/dev", process));
     for (const char **line = str_split(a, table, '\n'); *line != NULL; line++) {
         char *numbers = str_trim(a, *line);
         const char *name = strsep(&numbers, ":");
@@ -285,8 +285,8 @@ static void describe_pod(struct survey *s, const struct pod_view *view, struct p
                         cgroup_limits_of_pod(a, view->object, 0).memory_bytes);
     if ((s->parts & STATS_DISK) != 0) {
         const char *directory = node_pod_dir(s->kubelet, a, pod->uid);
-        const char *messages = host_join(a, directory, "containers");
-        add_used(&pod->storage, host_tree_usage(host_join(a, directory, "etc-hosts")));
+        const char *messages = path_join(a, directory, "containers");
+        add_used(&pod->storage, host_tree_usage(path_join(a, directory, "etc-hosts")));
         ask_disk(s, directory, &pod->storage, false, NULL);
         ask_disk(s, messages, NULL, true, &pod->storage);
     }

@@ -1,4 +1,4 @@
-/* upkeep.c - start the duties, and remove the directories and cgroups of pods that are gone. */
+/* upkeep.c - start the periodic tasks, and remove the directories and cgroups of pods that are gone. */
 #include "controllers/kubelet/upkeep/upkeep.h"
 
 #include <malloc.h>
@@ -50,7 +50,7 @@ static uint64_t sweep(void *arg, struct task *task, struct arena *a)
     node_devices_sweep(k, task, a);
     malloc_trim(0); /* the memory of a burst of pods goes back to the system */
     if (failed) {   /* another node may be waiting for the volume */
-        return node_back_off(&k->upkeep->sweep_pause_ms, SWEEP_RETRY_MS, SWEEP_PERIOD_MS);
+        return task_back_off(&k->upkeep->sweep_pause_ms, SWEEP_RETRY_MS, SWEEP_PERIOD_MS);
     }
     k->upkeep->sweep_pause_ms = 0;
     return SWEEP_PERIOD_MS;
@@ -58,18 +58,18 @@ static uint64_t sweep(void *arg, struct task *task, struct arena *a)
 
 void node_upkeep_sweep_soon(struct kubelet *k)
 {
-    node_duty_wake(&k->upkeep->duties[UPKEEP_DUTIES - 1]); /* the sweep is the last */
+    periodic_wake(&k->upkeep->tasks[UPKEEP_TASKS - 1]); /* the sweep is the last */
 }
 
 void node_upkeep_start(struct kubelet *k)
 {
-    static duty_fn *const duties[UPKEEP_DUTIES] = {
+    static periodic_fn *const passes[UPKEEP_TASKS] = {
         upkeep_pressure, upkeep_storage_limits, upkeep_images, upkeep_logs, upkeep_shutdown, sweep};
     k->upkeep = xcalloc(1, sizeof(*k->upkeep));
     k->upkeep->thresholds = thresholds_of(k->settings->config);
     upkeep_declare_evictions(k);
-    for (size_t i = 0; i < UPKEEP_DUTIES; i++) {
-        node_duty_start(&k->upkeep->duties[i], k->tasks, duties[i], k);
+    for (size_t i = 0; i < UPKEEP_TASKS; i++) {
+        periodic_start(&k->upkeep->tasks[i], k->tasks, passes[i], k);
     }
 }
 

@@ -1,4 +1,4 @@
-/* upkeep.h - the duties that keep a node usable.
+/* upkeep.h - the periodic tasks that keep a node usable.
  *
  * What        Eviction, removal of unused images, rotation of logs, removal of what pods left,
  *             and the end of all pods at a shutdown.
@@ -8,16 +8,16 @@
 #ifndef CONTROLLERS_KUBELET_UPKEEP_UPKEEP_H
 #define CONTROLLERS_KUBELET_UPKEEP_UPKEEP_H
 
+#include "api/task/periodic.h"
 #include "base/dict.h"
-#include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/kubelet.h"
 #include "controllers/kubelet/upkeep/stats.h"
 #include "controllers/kubelet/volume/volumes.h"
 
-#define UPKEEP_DUTIES 6u
+#define UPKEEP_TASKS 6u
 
 struct node_upkeep {
-    struct node_duty duties[UPKEEP_DUTIES];
+    struct periodic tasks[UPKEEP_TASKS];
     struct thresholds thresholds;
     struct dict image_uses;   /* by ID; its arena is owned, and NULL before the first look */
     struct dict cpu_samples;  /* owned: by group or container, for rates */
@@ -31,10 +31,10 @@ void node_upkeep_destroy(struct kubelet *k);
 /* Clean up after pods that are gone, without waiting for the next round. */
 void node_upkeep_sweep_soon(struct kubelet *k);
 
-/* The argument of a duty is the kubelet. */
-duty_fn upkeep_pressure, upkeep_storage_limits; /* eviction.c */
-duty_fn upkeep_images;                          /* images.c */
-duty_fn upkeep_logs;                            /* log_rotation.c */
+/* The argument of a periodic task is the kubelet. */
+periodic_fn upkeep_pressure, upkeep_storage_limits; /* eviction.c */
+periodic_fn upkeep_images;                          /* images.c */
+periodic_fn upkeep_logs;                            /* log_rotation.c */
 
 /* Remove unused images, the longest unused first, until `bytes` are free. Returns their size. */
 int64_t upkeep_free_images(struct kubelet *k, struct task *task, struct arena *a, int64_t bytes);

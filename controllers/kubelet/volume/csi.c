@@ -93,7 +93,7 @@ static const char *attachment_name(const struct session *s)
 static const struct note *read_note(struct arena *a, const char *directory)
 {
     const struct val *file =
-        kube_json_parse(a, host_read_bytes(a, host_join(a, directory, NOTE)), NULL);
+        kube_json_parse(a, file_read_bytes(a, path_join(a, directory, NOTE)), NULL);
     const struct note note = {
         .name = val_str(file, "specVolID"),
         .driver = val_str(file, "driverName"),
@@ -152,15 +152,15 @@ static struct val *noted_volumes(const struct kubelet *k, struct arena *a, const
 {
     struct val *names = val_new_list(a);
     VAL_EACH (uid, list_folder(a, node_pod_dir(k, a, ""), unreadable)) {
-        const char *folder = host_join(a, node_pod_dir(k, a, uid->string), "volumes/" CSI_FOLDER);
+        const char *folder = path_join(a, node_pod_dir(k, a, uid->string), "volumes/" CSI_FOLDER);
         VAL_EACH (volume, list_folder(a, folder, unreadable)) {
-            const char *directory = host_join(a, folder, volume->string);
+            const char *directory = path_join(a, folder, volume->string);
             if (str_eq(directory, except)) {
                 continue;
             }
             const struct note *note = read_note(a, directory);
             if (note == NULL && list_folder(a, directory, unreadable)->len > 0) {
-                *unreadable = host_join(a, directory, NOTE);
+                *unreadable = path_join(a, directory, NOTE);
             }
             if (note != NULL && note->persistent && !val_contains(names, unique_name(a, note))) {
                 val_push(names, val_new_str(a, unique_name(a, note)));
@@ -222,10 +222,10 @@ static const char *write_note(const struct session *s, struct volume_job *job)
     if (access(s->directory, F_OK) != 0) { /* else it may be a mounted volume's damaged note */
         dict_ensure(&s->kubelet->volumes->untouched, slice_str(s->directory), 1);
     }
-    const char *fault = host_make_dirs(a, s->directory, 0750);
+    const char *fault = file_make_dirs(a, s->directory, 0750);
     fault = fault != NULL
                 ? fault
-                : host_write(a, host_join(a, s->directory, NOTE), slice_str(note_text(s)), 0644);
+                : file_write(a, path_join(a, s->directory, NOTE), slice_str(note_text(s)), 0644);
     csi_count_in_use(s->kubelet, a);
     return fault;
 }
@@ -257,7 +257,7 @@ static const char *session_locate(struct session *s)
         return str_printf(a, "driver name %s not found in the list of registered CSI drivers",
                           driver);
     }
-    const char *target = host_join(a, s->directory, "mount");
+    const char *target = path_join(a, s->directory, "mount");
     if (s->note->block_pod != NULL) {
         target = str_printf(a, "%s" PLUGIN_DIR "/volumeDevices/publish/%s/%s",
                             s->kubelet->settings->root_dir, s->note->name, s->note->block_pod);
@@ -322,7 +322,7 @@ static const char *load_secret(const struct session *s, const struct volume_job 
     const struct val *reference = val_probe(job->source, field);
     const char *namespace =
         job->pv != NULL ? val_str(reference, "namespace") : meta_namespace(job->pod);
-    struct node_reply reply = {0};
+    struct api_reply reply = {0};
     if (reference != NULL) {
         reply = node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(secrets), namespace,
                           val_str(reference, "name"));
@@ -333,7 +333,7 @@ static const char *load_secret(const struct session *s, const struct volume_job 
 
 static const char *read_policy(struct session *s)
 {
-    struct node_reply reply =
+    struct api_reply reply =
         node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(csidrivers), "", s->note->driver);
     const char *mode = lifecycle_mode(s->note);
     s->policy = val_get(reply.object, "spec");
@@ -351,8 +351,8 @@ static const char *read_policy(struct session *s)
 /* A driver whose limit changes may find the node full. The pod fails, to be replaced elsewhere. */
 static void give_up_if_full(const struct session *s, const struct volume_job *job)
 {
-    struct node_reply reply = node_read(s->kubelet, s->task, s->arena,
-                                        KUBE_RESOURCE(volumeattachments), "", attachment_name(s));
+    struct api_reply reply = node_read(s->kubelet, s->task, s->arena,
+                                       KUBE_RESOURCE(volumeattachments), "", attachment_name(s));
     if (!val_bool(reply.object, "status.attached") &&
         val_int(reply.object, "status.attachError.errorCode") == RPC_RESOURCE_EXHAUSTED) {
         const struct pod_eviction full = {.reason = "VolumeAttachmentLimitExceeded",
@@ -371,7 +371,7 @@ static const char *check_attachment(const struct session *s, struct volume_job *
     }
     const char *name = unique_name(s->arena, s->note);
     const struct val *status = val_get(s->kubelet->facts->node, "status");
-    struct node_reply reply = {0};
+    struct api_reply reply = {0};
     if (val_contains(val_get(status, "volumesInUse"), name) &&
         val_find(val_get(status, "volumesAttached"), "name", name) != NULL) {
         reply = node_read(s->kubelet, s->task, s->arena, KUBE_RESOURCE(volumeattachments), "",
@@ -417,7 +417,7 @@ static const char *stage(const struct session *s, const struct volume_job *job)
         return NULL;
     }
     const char *fault = load_secret(s, job, "nodeStageSecretRef");
-    fault = fault != NULL ? fault : host_make_dirs(s->arena, path, 0750);
+    fault = fault != NULL ? fault : file_make_dirs(s->arena, path, 0750);
     return fault != NULL ? fault : call_to_mount(s, &csi_stage, path);
 }
 
@@ -459,7 +459,7 @@ static const char *publish(const struct session *s, struct volume_job *job)
                 "csi.storage.k8s.io/serviceAccount.tokens",
                 val_new_str(a, kube_json_text(a, tokens)));
     }
-    fault = fault != NULL ? fault : host_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
+    fault = fault != NULL ? fault : file_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
     if (fault == NULL) {
         fault = call_to_mount(s, &csi_publish, job->path);
         if (fault != NULL || job->state->path == NULL) {
@@ -497,8 +497,8 @@ static bool takes_labels(struct arena *a, const char *path)
 {
     char parent[PATH_MAX];
     return host_has_selinux() && realpath(dirname(str_copy(a, path)), parent) != NULL &&
-           host_mount_has_option(a, host_read(a, "/proc/self/mountinfo"),
-                                 host_join(a, parent, strrchr(path, '/') + 1), "seclabel");
+           host_mount_has_option(a, file_read(a, "/proc/self/mountinfo"),
+                                 path_join(a, parent, strrchr(path, '/') + 1), "seclabel");
 }
 
 const char *volume_csi(struct volume_job *job)
@@ -554,7 +554,7 @@ static const char *release(const struct session *s, const struct rpc_method *met
         return result.error;
     }
     if (remove(path) != 0 && errno != ENOENT) {
-        return host_fault(s->arena, "remove", path);
+        return file_fault(s->arena, "remove", path);
     }
     (void)rmdir(dirname(str_copy(s->arena, path))); /* unless it is still in use */
     return NULL;
@@ -566,7 +566,7 @@ static bool leave_to_sweep(const struct session *s, const char *fault)
 {
     struct arena *a = s->arena;
     const char *directory = orphan_directory(s);
-    if (str_eq(directory, s->directory) || host_make_dirs(a, directory, 0750) != NULL ||
+    if (str_eq(directory, s->directory) || file_make_dirs(a, directory, 0750) != NULL ||
         rename(s->directory, directory) != 0) {
         return false;
     }
@@ -594,17 +594,17 @@ static const char *unstage_if_unused(const struct session *s)
 static const char *remove_note(struct kubelet *k, struct arena *a, const char *directory)
 {
     free(dict_remove(&k->volumes->untouched, slice_str(directory)));
-    (void)unlink(host_join(a, directory, NOTE)); /* rmdir reports what is left */
-    (void)rmdir(host_join(a, directory, "mount"));
+    (void)unlink(path_join(a, directory, NOTE)); /* rmdir reports what is left */
+    (void)rmdir(path_join(a, directory, "mount"));
     csi_count_in_use(k, a);
-    return rmdir(directory) == 0 || errno == ENOENT ? NULL : host_fault(a, "remove", directory);
+    return rmdir(directory) == 0 || errno == ENOENT ? NULL : file_fault(a, "remove", directory);
 }
 
 const char *csi_tear_down(struct kubelet *k, struct task *task, struct arena *a, const char *path)
 {
     struct session s = {k, task, a, path, .note = read_note(a, path)};
     if (s.note == NULL) {
-        return host_is_mount(host_join(a, path, "mount"))
+        return host_is_mount(path_join(a, path, "mount"))
                    ? str_printf(a, "%s is mounted, and its " NOTE " cannot be read", path)
                    : remove_note(k, a, path);
     }

@@ -5,10 +5,10 @@
 #include <sys/param.h>
 
 #include "api/kube/object/json.h"
+#include "api/task/periodic.h"
 #include "controllers/frame/action.h"
 #include "controllers/frame/in_tree.h"
 #include "controllers/kubelet/cluster/node_object.h"
-#include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/volume/csi_calls.h"
 #include "controllers/kubelet/volume/internal.h"
 
@@ -51,7 +51,7 @@ static const char *greet(struct kubelet *k, struct task *task, struct arena *a,
  * the next look at it is planned. */
 static bool plan_refresh(struct kubelet *k, struct task *task, struct arena *a, const char *driver)
 {
-    struct node_reply reply = node_read(k, task, a, KUBE_RESOURCE(csidrivers), "", driver);
+    struct api_reply reply = node_read(k, task, a, KUBE_RESOURCE(csidrivers), "", driver);
     int64_t period_s = val_int(reply.object, "spec." CSI_REFRESH_PERIOD);
     if (reply.fault != NULL && reply.code != 404) {
         period_s = RETRY_MAX_MS / 1000u;
@@ -116,21 +116,21 @@ static struct val *describe_all(struct kubelet *k, struct task *task, struct are
 
 /* --- publishing; a driver whose description is refused must not hold up the others --- */
 
-static struct node_reply patch_node(struct kubelet *k, struct task *task, struct arena *a,
-                                    const struct val *patch)
+static struct api_reply patch_node(struct kubelet *k, struct task *task, struct arena *a,
+                                   const struct val *patch)
 {
     return node_call(k, task, a, "PATCH",
                      kube_path_of(a, KUBE_RESOURCE(nodes), "", k->settings->name), patch);
 }
 
-static struct node_reply label_node(struct kubelet *k, struct task *task, struct arena *a,
-                                    const struct plugin *driver)
+static struct api_reply label_node(struct kubelet *k, struct task *task, struct arena *a,
+                                   const struct plugin *driver)
 {
     struct val *patch = val_new_map(a);
     VAL_EACH (segment, val_at(driver->details, "accessible_topology.segments")) {
         meta_set_label(a, patch, segment->key, segment->string);
     }
-    return patch->len > 0 ? patch_node(k, task, a, patch) : (struct node_reply){0};
+    return patch->len > 0 ? patch_node(k, task, a, patch) : (struct api_reply){0};
 }
 
 static const char *annotate_node(struct kubelet *k, struct task *task, struct arena *a,
@@ -149,8 +149,8 @@ static const char *annotate_node(struct kubelet *k, struct task *task, struct ar
     return patch_node(k, task, a, patch).fault;
 }
 
-static struct node_reply write_entries(struct kubelet *k, struct task *task, struct arena *a,
-                                       const struct val *csi_node, const struct val *entries)
+static struct api_reply write_entries(struct kubelet *k, struct task *task, struct arena *a,
+                                      const struct val *csi_node, const struct val *entries)
 {
     struct val *object = val_clone(a, csi_node);
     node_object_own(a, k->facts->node, object);
@@ -171,14 +171,14 @@ static const char *write_one_by_one(struct kubelet *k, struct task *task, struct
             val_push(kept, val_clone(a, entry));
         }
     }
-    struct node_reply reply = write_entries(k, task, a, csi_node, kept);
+    struct api_reply reply = write_entries(k, task, a, csi_node, kept);
     const char *fault = reply.fault;
     VAL_EACH (entry, fault == NULL ? entries : NULL) {
         struct val *more = val_clone(a, val_at(reply.object, "spec.drivers"));
         more = more != NULL ? more : val_new_list(a);
         if (val_find(more, "name", val_str(entry, "name")) == NULL) {
             val_push(more, val_clone(a, entry));
-            struct node_reply next = write_entries(k, task, a, reply.object, more);
+            struct api_reply next = write_entries(k, task, a, reply.object, more);
             reply = next.fault == NULL ? next : reply;
             fault = fault != NULL ? fault : next.fault;
         }
@@ -189,7 +189,7 @@ static const char *write_one_by_one(struct kubelet *k, struct task *task, struct
 static const char *write_csi_node(struct kubelet *k, struct task *task, struct arena *a,
                                   const struct val *entries)
 {
-    struct node_reply reply = node_read(k, task, a, KUBE_RESOURCE(csinodes), "", k->settings->name);
+    struct api_reply reply = node_read(k, task, a, KUBE_RESOURCE(csinodes), "", k->settings->name);
     const struct val *csi_node = reply.code == 404 ? val_new_map(a) : reply.object;
     if (csi_node != NULL) {
         reply = write_entries(k, task, a, csi_node, entries);
@@ -203,7 +203,7 @@ static const char *publish(struct kubelet *k, struct task *task, struct arena *a
     const char *refusal = NULL;
     struct val *labeled = val_new_list(a);
     VAL_EACH (entry, entries) {
-        struct node_reply reply =
+        struct api_reply reply =
             label_node(k, task, a, plugin_named(drivers, val_str(entry, "name")));
         if (reply.fault == NULL) {
             val_push(labeled, val_clone(a, entry));
@@ -222,7 +222,7 @@ static uint64_t ms_until_refresh(const struct kubelet *k)
 {
     uint64_t at_ms = k->volumes->refresh_at_ms;
     uint64_t now_ms = loop_now_ms(k->loop);
-    return at_ms == 0 ? DUTY_WHEN_WOKEN : at_ms > now_ms ? at_ms - now_ms : 0;
+    return at_ms == 0 ? PERIODIC_WHEN_WOKEN : at_ms > now_ms ? at_ms - now_ms : 0;
 }
 
 void csi_drivers_refresh(struct kubelet *k)
@@ -240,7 +240,7 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
         volumes_retry_all(k);
     }
     if (!k->facts->node_is_known || !plugins_are_known(k)) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     bool was_published = v->drivers_are_published;
     if (was_published && ms_until_refresh(k) > 0) {
@@ -259,7 +259,7 @@ static uint64_t settle(struct kubelet *k, struct task *task, struct arena *a, bo
     }
     log_warn(k->log, "cannot update the CSINode", F_STR("error", fault));
     v->drivers_are_published = false;
-    uint64_t pause_ms = node_back_off(&v->publish_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+    uint64_t pause_ms = task_back_off(&v->publish_pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     return v->refresh_at_ms > loop_now_ms(k->loop) ? MIN(pause_ms, ms_until_refresh(k)) : pause_ms;
 }
 

@@ -60,9 +60,9 @@ static void inspect(void *arg)
     errno = fd < 0 ? errno : EIO;
     if (fd < 0 || read(fd, head, END_BYTES) != END_BYTES || lseek(fd, -END_BYTES, SEEK_END) < 0 ||
         read(fd, head + END_BYTES, END_BYTES) != END_BYTES) {
-        look->fault = host_fault(look->arena, "read", look->device);
+        look->fault = file_fault(look->arena, "read", look->device);
     }
-    host_close(fd);
+    file_close(fd);
     for (size_t i = 0; i < ARRAY_LEN(signatures); i++) {
         look->has_signature |= str_starts(head + signatures[i].offset, signatures[i].bytes);
     }

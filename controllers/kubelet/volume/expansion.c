@@ -28,8 +28,8 @@ static const char *patch_claim(struct volume_job *job, struct val *patch)
     const char *path = kube_path_of(a, KUBE_RESOURCE(persistentvolumeclaims),
                                     meta_namespace(job->claim), meta_name(job->claim));
     val_carry(a, patch, job->claim, "metadata.resourceVersion");
-    struct node_reply reply =
-        node_call(job->kubelet, job->task, a, "PATCH", host_join(a, path, "status"), patch);
+    struct api_reply reply =
+        node_call(job->kubelet, job->task, a, "PATCH", path_join(a, path, "status"), patch);
     job->claim = reply.fault == NULL ? reply.object : job->claim;
     return reply.fault;
 }

@@ -72,7 +72,7 @@ static const char *mount_memory(struct volume_job *job, const char *medium, int6
         int64_t size = quantity_value(quantities_get(job->kubelet->facts->allocatable, "memory"));
         size = lower_limit(lower_limit(size, bytes_max),
                            cgroup_limits_of_pod(a, job->pod, 0).memory_bytes);
-        return mount_tmpfs(job, size) ? NULL : host_fault(a, "mount", job->path);
+        return mount_tmpfs(job, size) ? NULL : file_fault(a, "mount", job->path);
     }
     int64_t page_bytes = huge_page_bytes(job, medium);
     if (page_bytes == 0) {
@@ -82,15 +82,15 @@ static const char *mount_memory(struct volume_job *job, const char *medium, int6
     const char *options = str_printf(a, "mode=0,pagesize=%" PRId64, page_bytes);
     return mount("nodev", job->path, "hugetlbfs", 0, options) == 0
                ? NULL
-               : host_fault(a, "mount", job->path);
+               : file_fault(a, "mount", job->path);
 }
 
 /* The mode 0 marks an unfinished directory. A finished one keeps what the pod has made of it. */
 const char *volume_make_directory(struct volume_job *job, const char *medium, int64_t bytes_max)
 {
     struct arena *a = job->arena;
-    const char *fault = host_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
-    fault = fault != NULL ? fault : host_make_dirs(a, job->path, 0);
+    const char *fault = file_make_dirs(a, dirname(str_copy(a, job->path)), 0750);
+    fault = fault != NULL ? fault : file_make_dirs(a, job->path, 0);
     if (fault == NULL && medium[0] != '\0' && !host_is_mount(job->path)) {
         fault = mount_memory(job, medium, bytes_max);
     }
@@ -101,7 +101,7 @@ const char *volume_make_directory(struct volume_job *job, const char *medium, in
     mode_t mode =
         ACCESSPERMS | (job->group >= 0 ? S_ISGID : 0u) | (str_eq(medium, "Memory") ? S_ISVTX : 0u);
     bool ready = chown(job->path, (uid_t)-1, (gid_t)job->group) == 0 && chmod(job->path, mode) == 0;
-    return ready ? NULL : host_fault(a, "set the mode of", job->path);
+    return ready ? NULL : file_fault(a, "set the mode of", job->path);
 }
 
 const char *volume_empty_dir(struct volume_job *job)
@@ -118,8 +118,8 @@ static void check_host_path(void *arg)
     const char *type = val_str(job->source, "type");
     const char *fault = NULL;
     if (str_ends(type, "OrCreate") && access(job->path, F_OK) != 0 && errno == ENOENT) {
-        fault = str_starts(type, "File") ? host_write(a, job->path, (struct slice){0}, 0644)
-                                         : host_make_dirs(a, job->path, 0755);
+        fault = str_starts(type, "File") ? file_write(a, job->path, (struct slice){0}, 0644)
+                                         : file_make_dirs(a, job->path, 0755);
     }
     for (size_t i = 0; fault == NULL && i < ARRAY_LEN(host_path_types); i++) {
         struct stat status;
@@ -162,7 +162,7 @@ static const char *mount_once(struct volume_job *job, const char *type, const ch
         return NULL;
     }
     const char *options = volume_mount_options(job, str_eq(type, "none") ? "bind" : "defaults");
-    const char *fault = host_make_dirs(a, job->path, 0750);
+    const char *fault = file_make_dirs(a, job->path, 0750);
     return fault != NULL
                ? fault
                : host_run(job->task, a,
@@ -176,8 +176,8 @@ static bool is_in_use(const struct volume_job *job)
     const char *within_pod = job->path + strlen(node_pod_dir(job->kubelet, a, meta_uid(job->pod)));
     VAL_EACH (uid, host_list(a, node_pod_dir(job->kubelet, a, ""))) {
         const char *pod_dir = node_pod_dir(job->kubelet, a, uid->string);
-        if (host_is_mount(host_join(a, pod_dir, within_pod)) &&
-            access(host_join(a, pod_dir, "containers"), F_OK) == 0) {
+        if (host_is_mount(path_join(a, pod_dir, within_pod)) &&
+            access(path_join(a, pod_dir, "containers"), F_OK) == 0) {
             return true;
         }
     }
@@ -190,7 +190,7 @@ static void check_local_path(void *arg)
     const char *path = val_str(errand->job->source, "path");
     struct stat status;
     if (stat(path, &status) != 0) {
-        errand->fault = host_fault(errand->job->arena, "stat", path);
+        errand->fault = file_fault(errand->job->arena, "stat", path);
     } else {
         errand->is_device = S_ISBLK(status.st_mode);
     }
@@ -262,7 +262,7 @@ const char *volume_share(struct volume_job *job)
     const char *marker = str_printf(
         a, "%s/shared-%s", node_pod_dir(job->kubelet, a, meta_uid(job->pod)), job->state->name);
     const char *boot = str_printf(a, "%s\n", val_str(job->kubelet->facts->info, "bootID"));
-    if (job->group < 0 || job->read_only || str_eq(host_read(a, marker), boot)) {
+    if (job->group < 0 || job->read_only || str_eq(file_read(a, marker), boot)) {
         return NULL;
     }
     struct errand s = {.job = job};
@@ -271,5 +271,5 @@ const char *volume_share(struct volume_job *job)
         pod_event(job->kubelet, job->pod, NULL, "Warning", "VolumePermissionChangeFailed", "%s",
                   s.fault);
     }
-    return host_write(a, marker, slice_str(boot), 0600);
+    return file_write(a, marker, slice_str(boot), 0600);
 }

@@ -40,7 +40,7 @@ static const char *add_object(struct volume_job *job, struct files *files, const
     bool optional = val_bool(source, "optional");
     const char *name =
         val_str(source, val_probe(source, "secretName") != NULL ? "secretName" : "name");
-    struct node_reply reply =
+    struct api_reply reply =
         node_object_get(job->kubelet, job->task, a, job->pod,
                         is_secret ? KUBE_RESOURCE(secrets) : KUBE_RESOURCE(configmaps), name);
     if (reply.fault != NULL) {

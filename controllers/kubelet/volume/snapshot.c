@@ -23,15 +23,14 @@ static const char *clean_path(struct arena *a, const char *path)
         }
     }
     const char *clean = str_take_bytes(a, &parts);
-    return host_path_stays_below(path) && clean[0] != '\0' && !str_starts(clean, "..") ? clean
-                                                                                       : NULL;
+    return path_stays_below(path) && clean[0] != '\0' && !str_starts(clean, "..") ? clean : NULL;
 }
 
 static size_t count_files(struct arena *a, const char *directory)
 {
     size_t n = 0;
     VAL_EACH (name, host_list(a, directory)) {
-        const char *path = host_join(a, directory, name->string);
+        const char *path = path_join(a, directory, name->string);
         struct stat status;
         n += lstat(path, &status) == 0 && S_ISDIR(status.st_mode) ? count_files(a, path) : 1;
     }
@@ -42,8 +41,8 @@ static bool is_current(struct arena *a, const char *data, const struct dict *fil
 {
     DICT_EACH (entry, files) {
         const struct snapshot_file *file = entry->value;
-        const char *path = host_join(a, data, (const char *)entry->key.data);
-        if (access(path, F_OK) != 0 || !slice_eq(host_read_bytes(a, path), file->data)) {
+        const char *path = path_join(a, data, (const char *)entry->key.data);
+        if (access(path, F_OK) != 0 || !slice_eq(file_read_bytes(a, path), file->data)) {
             return false;
         }
     }
@@ -54,18 +53,18 @@ static const char *fill(struct arena *a, const char *directory, const struct dic
 {
     DICT_EACH (entry, files) {
         const struct snapshot_file *file = entry->value;
-        const char *path = host_join(a, directory, (const char *)entry->key.data);
+        const char *path = path_join(a, directory, (const char *)entry->key.data);
         mode_t mode = (mode_t)file->mode & ACCESSPERMS;
-        const char *fault = host_make_dirs(a, dirname(str_copy(a, path)), 0755);
-        fault = fault != NULL ? fault : host_write(a, path, file->data, mode);
+        const char *fault = file_make_dirs(a, dirname(str_copy(a, path)), 0755);
+        fault = fault != NULL ? fault : file_write(a, path, file->data, mode);
         if (fault != NULL) {
             return fault;
         }
         if (file->owner >= 0 && lchown(path, (uid_t)file->owner, (gid_t)-1) != 0) {
-            return host_fault(a, "chown", path);
+            return file_fault(a, "chown", path);
         }
     }
-    return chmod(directory, 0755) == 0 ? NULL : host_fault(a, "chmod", directory);
+    return chmod(directory, 0755) == 0 ? NULL : file_fault(a, "chmod", directory);
 }
 
 static const char *replace(struct arena *a, const char *directory, const struct dict *files,
@@ -75,17 +74,17 @@ static const char *replace(struct arena *a, const char *directory, const struct 
     char *fresh = str_printf(a, "%s/..%04d_%02d_%02d_%02d_%02d_%02d.XXXXXX", directory, t.year,
                              t.month, t.day, t.hour, t.minute, t.second);
     if (mkdtemp(fresh) == NULL) {
-        return host_fault(a, "mkdir", fresh);
+        return file_fault(a, "mkdir", fresh);
     }
     const char *fault = fill(a, fresh, files);
     if (fault == NULL && group >= 0) {
         fault = host_share_tree(a, fresh, (gid_t)group, true);
     }
-    const char *link = host_join(a, directory, "..data_tmp");
+    const char *link = path_join(a, directory, "..data_tmp");
     (void)unlink(link); /* usually absent */
     if (fault == NULL && (symlink(strrchr(fresh, '/') + 1, link) != 0 ||
-                          rename(link, host_join(a, directory, "..data")) != 0)) {
-        fault = host_fault(a, "link", link);
+                          rename(link, path_join(a, directory, "..data")) != 0)) {
+        fault = file_fault(a, "link", link);
     }
     if (fault != NULL) {
         (void)!host_remove_tree(a, fresh); /* or else the next success removes it */
@@ -96,20 +95,20 @@ static const char *replace(struct arena *a, const char *directory, const struct 
 /* Other names stay: the runtime makes mount points here for nested volumes. */
 static const char *tidy(struct arena *a, const char *directory)
 {
-    const char *data = host_join(a, directory, "..data");
+    const char *data = path_join(a, directory, "..data");
     char current[NAME_MAX + 1] = "";
     if (readlink(data, current, NAME_MAX) <= 0) {
-        return host_fault(a, "readlink", data);
+        return file_fault(a, "readlink", data);
     }
     VAL_EACH (name, host_list(a, data)) {
-        const char *link = host_join(a, directory, name->string);
-        if (symlink(host_join(a, "..data", name->string), link) != 0 && errno != EEXIST) {
-            return host_fault(a, "link", link);
+        const char *link = path_join(a, directory, name->string);
+        if (symlink(path_join(a, "..data", name->string), link) != 0 && errno != EEXIST) {
+            return file_fault(a, "link", link);
         }
     }
     const char *fault = NULL;
     VAL_EACH (name, host_list(a, directory)) {
-        const char *path = host_join(a, directory, name->string);
+        const char *path = path_join(a, directory, name->string);
         bool is_old = str_starts(name->string, "..")
                           ? !str_in(name->string, STRINGS("..data", current))
                           : access(path, F_OK) != 0;
@@ -129,7 +128,7 @@ const char *volume_snapshot_write(struct arena *a, const char *directory,
         }
         dict_put(&by_path, slice_str(path), file);
     }
-    const char *fault = is_current(a, host_join(a, directory, "..data"), &by_path)
+    const char *fault = is_current(a, path_join(a, directory, "..data"), &by_path)
                             ? NULL
                             : replace(a, directory, &by_path, group, now_us);
     return fault != NULL ? fault : tidy(a, directory);

@@ -27,7 +27,7 @@ static int make_directory(int parent, const char *name, mode_t mode)
 /* `path` is cut at its slashes on the way up. */
 static int open_or_make(int root, char *path, mode_t mode)
 {
-    int fd = host_open_below(root, path, O_PATH, 0);
+    int fd = file_open_below(root, path, O_PATH, 0);
     if (fd >= 0 || errno != ENOENT) {
         return fd;
     }
@@ -41,13 +41,13 @@ static int open_or_make(int root, char *path, mode_t mode)
         return parent;
     }
     fd = make_directory(parent, slash + 1, mode);
-    host_close(parent);
+    file_close(parent);
     return fd;
 }
 
 int sub_path_open(struct arena *a, const char *volume, const char *path)
 {
-    if (!host_path_stays_below(path)) {
+    if (!path_stays_below(path)) {
         errno = EXDEV;
         return -1;
     }
@@ -56,7 +56,7 @@ int sub_path_open(struct arena *a, const char *volume, const char *path)
     int fd = root >= 0 && fstat(root, &status) == 0
                  ? open_or_make(root, str_copy(a, path), status.st_mode & ALLPERMS)
                  : -1;
-    host_close(root);
+    file_close(root);
     return fd;
 }
 
@@ -65,7 +65,7 @@ static const char *bind_to(struct arena *a, int fd, const char *target)
     struct stat wanted;
     struct stat bound;
     if (fstat(fd, &wanted) != 0) {
-        return host_fault(a, "stat the source of", target);
+        return file_fault(a, "stat the source of", target);
     }
     if (lstat(target, &bound) == 0 && bound.st_dev == wanted.st_dev &&
         bound.st_ino == wanted.st_ino) {
@@ -75,14 +75,14 @@ static const char *bind_to(struct arena *a, int fd, const char *target)
     fault = fault != NULL ? fault : host_remove_tree(a, target);
     fault = fault != NULL
                 ? fault
-                : host_make_dirs(a, S_ISDIR(wanted.st_mode) ? target : dirname(str_copy(a, target)),
+                : file_make_dirs(a, S_ISDIR(wanted.st_mode) ? target : dirname(str_copy(a, target)),
                                  0750);
     if (fault == NULL && !S_ISDIR(wanted.st_mode)) {
-        fault = host_write(a, target, (struct slice){0}, 0640);
+        fault = file_write(a, target, (struct slice){0}, 0640);
     }
     if (fault == NULL &&
         mount(str_printf(a, "/proc/self/fd/%d", fd), target, NULL, MS_BIND, NULL) != 0) {
-        fault = host_fault(a, "bind", target);
+        fault = file_fault(a, "bind", target);
     }
     return fault;
 }
@@ -96,9 +96,9 @@ void sub_path_bind(void *job)
     } else if (errno == EXDEV) {
         s->fault = "the path is absolute, has \"..\" or leads out of the volume";
     } else {
-        s->fault = host_fault(s->arena, "open", s->path);
+        s->fault = file_fault(s->arena, "open", s->path);
     }
-    host_close(fd);
+    file_close(fd);
 }
 
 void sub_path_make_mount_point(void *job)
@@ -108,18 +108,18 @@ void sub_path_make_mount_point(void *job)
     struct stat source;
     bool is_file = stat(s->target, &source) == 0 && !S_ISDIR(source.st_mode);
     int fd = sub_path_open(a, s->volume, is_file ? dirname(str_copy(a, s->path)) : s->path);
-    const char *name = strrchr(host_join(a, ".", s->path), '/') + 1;
+    const char *name = strrchr(path_join(a, ".", s->path), '/') + 1;
     bool made =
         fd >= 0 && (!is_file || mknodat(fd, name, S_IFREG | 0644, 0) == 0 || errno == EEXIST);
-    s->fault = made ? NULL : host_fault(a, "make the mount point", s->path);
-    host_close(fd);
+    s->fault = made ? NULL : file_fault(a, "make the mount point", s->path);
+    file_close(fd);
 }
 
 static const char *unbind(struct arena *a, const char *path, unsigned depth)
 {
     const char *fault = depth == TARGET_DEPTH ? host_unmount(a, path) : NULL;
     VAL_EACH (name, depth < TARGET_DEPTH ? host_list(a, path) : NULL) {
-        fault = fault != NULL ? fault : unbind(a, host_join(a, path, name->string), depth + 1);
+        fault = fault != NULL ? fault : unbind(a, path_join(a, path, name->string), depth + 1);
     }
     return fault;
 }

@@ -24,20 +24,20 @@ struct volume_token {
 };
 
 /* A burst of pods shares a few connections. Each new one costs a handshake and memory. */
-static struct node_reply post_in_turn(const struct volume_job *job, const char *path,
-                                      const struct val *request)
+static struct api_reply post_in_turn(const struct volume_job *job, const char *path,
+                                     const struct val *request)
 {
     unsigned *n_open = &job->kubelet->volumes->n_token_requests;
     for (unsigned ms = 0; *n_open >= REQUESTS_AT_ONCE && ms < WAIT_MAX_MS; ms += WAIT_STEP_MS) {
         (void)task_sleep(job->task, WAIT_STEP_MS); /* at shutdown it returns at once */
     }
     ++*n_open;
-    struct node_reply reply = node_call(job->kubelet, job->task, job->arena, "POST", path, request);
+    struct api_reply reply = node_call(job->kubelet, job->task, job->arena, "POST", path, request);
     --*n_open;
     return reply;
 }
 
-static struct node_reply request_token(const struct volume_job *job, const struct val *wish)
+static struct api_reply request_token(const struct volume_job *job, const struct val *wish)
 {
     struct arena *a = job->arena;
     struct val *request = val_new_map(a);
@@ -52,7 +52,7 @@ static struct node_reply request_token(const struct volume_job *job, const struc
     val_set_str(a, spec, "boundObjectRef.uid", meta_uid(job->pod));
     const char *account = kube_path_of(a, KUBE_RESOURCE(serviceaccounts), meta_namespace(job->pod),
                                        val_str(job->pod, "spec.serviceAccountName"));
-    return post_in_turn(job, host_join(a, account, "token"), request);
+    return post_in_turn(job, path_join(a, account, "token"), request);
 }
 
 const char *volume_token(struct volume_job *job, const struct val *wish, const struct val **out)
@@ -68,7 +68,7 @@ const char *volume_token(struct volume_job *job, const struct val *wish, const s
     struct volume_token *token = *place;
     int64_t now_us = kubelet_now_us();
     if (token->renew_at_us <= now_us) {
-        struct node_reply reply = request_token(job, wish);
+        struct api_reply reply = request_token(job, wish);
         int64_t age_us = RETRY_US;
         if (reply.fault == NULL) {
             free(token->status);

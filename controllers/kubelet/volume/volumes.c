@@ -8,10 +8,10 @@
 
 #include "api/kube/object/pod.h"
 #include "api/task/child.h"
+#include "api/task/periodic.h"
 #include "base/mem.h"
 #include "controllers/frame/in_tree.h"
 #include "controllers/kubelet/cluster/events.h"
-#include "controllers/kubelet/host/duty.h"
 #include "controllers/kubelet/host/plugins.h"
 #include "controllers/kubelet/host/timing.h"
 #include "controllers/kubelet/run/pods.h"
@@ -189,7 +189,7 @@ static const char *follow_claim(struct volume_job *job, const struct val *volume
     const char *name = generated
                            ? str_printf(a, "%s-%s", meta_name(job->pod), val_str(volume, "name"))
                            : val_str(volume, "persistentVolumeClaim.claimName");
-    struct node_reply claim =
+    struct api_reply claim =
         node_read(job->kubelet, job->task, a, KUBE_RESOURCE(persistentvolumeclaims),
                   meta_namespace(job->pod), name);
     if (claim.fault != NULL) {
@@ -201,8 +201,8 @@ static const char *follow_claim(struct volume_job *job, const struct val *volume
     if (!val_str_is(claim.object, "status.phase", "Bound")) {
         return str_printf(a, "PVC %s is not bound", name);
     }
-    struct node_reply pv = node_read(job->kubelet, job->task, a, KUBE_RESOURCE(persistentvolumes),
-                                     "", val_str(claim.object, "spec.volumeName"));
+    struct api_reply pv = node_read(job->kubelet, job->task, a, KUBE_RESOURCE(persistentvolumes),
+                                    "", val_str(claim.object, "spec.volumeName"));
     if (pv.fault != NULL) {
         return pv.fault;
     }
@@ -317,7 +317,7 @@ static void schedule(struct pod_volumes *record, bool failed, int64_t renew_at_u
     wait_us = wait_us < RENEWAL_WAIT_MAX_US ? wait_us : RENEWAL_WAIT_MAX_US;
     uint64_t wait_ms = RETRY_FIRST_MS + (wait_us > 0 ? (uint64_t)wait_us / 1000u : 0);
     if (failed) {
-        wait_ms = node_back_off(&record->pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
+        wait_ms = task_back_off(&record->pause_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     } else {
         record->pause_ms = 0;
     }
@@ -333,7 +333,7 @@ const char *node_volumes_set_up(struct kubelet *k, struct task *task, struct are
         return "the pod's UID is no file name";
     }
     struct pod_volumes *record = record_of(k, meta_uid(pod));
-    const char *obstacle = host_make_dirs(a, node_pod_dir(k, a, record->uid), 0750);
+    const char *obstacle = file_make_dirs(a, node_pod_dir(k, a, record->uid), 0750);
     bool failed = obstacle != NULL;
     int64_t renew_at_us = INT64_MAX;
     VAL_EACH (volume, val_at(pod, "spec.volumes")) {
@@ -422,20 +422,20 @@ static const char *remove_volume(struct arena *a, const char *folder, const char
             return host_remove_tree(a, path);
         }
     }
-    return fault != NULL || rmdir(path) == 0 ? fault : host_fault(a, "remove", path);
+    return fault != NULL || rmdir(path) == 0 ? fault : file_fault(a, "remove", path);
 }
 
 /* Everything but CSI and NFS volumes. */
 static const char *remove_volumes(struct arena *a, const char *pod_dir)
 {
-    const char *fault = sub_paths_release(a, host_join(a, pod_dir, "volume-subpaths"));
-    const char *top = host_join(a, pod_dir, "volumes");
+    const char *fault = sub_paths_release(a, path_join(a, pod_dir, "volume-subpaths"));
+    const char *top = path_join(a, pod_dir, "volumes");
     VAL_EACH (folder, fault == NULL ? host_list(a, top) : NULL) {
-        const char *directory = host_join(a, top, folder->string);
+        const char *directory = path_join(a, top, folder->string);
         bool is_remote = str_in(folder->string, STRINGS(CSI_FOLDER, NFS_FOLDER));
         VAL_EACH (name, is_remote ? NULL : host_list(a, directory)) {
             const char *failure =
-                remove_volume(a, folder->string, host_join(a, directory, name->string));
+                remove_volume(a, folder->string, path_join(a, directory, name->string));
             fault = fault != NULL ? fault : failure;
         }
     }
@@ -456,7 +456,7 @@ static const char *nfs_tear_down(struct kubelet *k, struct task *task, struct ar
                     ? str_copy(a, ec.text)
                     : host_run(task, a, STRINGS("umount", "-c", "-f", path));
     }
-    return fault != NULL || rmdir(path) == 0 ? fault : host_fault(a, "remove", path);
+    return fault != NULL || rmdir(path) == 0 ? fault : file_fault(a, "remove", path);
 }
 
 typedef const char *tear_down_fn(struct kubelet *k, struct task *task, struct arena *a,
@@ -467,7 +467,7 @@ static const char *tear_down_each(struct kubelet *k, struct task *task, struct a
 {
     const char *fault = NULL;
     VAL_EACH (name, host_list(a, folder)) {
-        const char *failure = tear_down(k, task, a, host_join(a, folder, name->string));
+        const char *failure = tear_down(k, task, a, path_join(a, folder, name->string));
         fault = fault != NULL ? fault : failure;
     }
     return fault;
@@ -487,9 +487,9 @@ const char *node_volumes_tear_down(struct kubelet *k, struct task *task, struct 
         return fault; /* a mount that is left may be a copy of a disk's */
     }
     /* NFS comes last, so that a dead server keeps no disk from moving to another node. */
-    fault = tear_down_each(k, task, a, host_join(a, pod_dir, "volumes/" CSI_FOLDER), csi_tear_down);
+    fault = tear_down_each(k, task, a, path_join(a, pod_dir, "volumes/" CSI_FOLDER), csi_tear_down);
     const char *failure =
-        tear_down_each(k, task, a, host_join(a, pod_dir, "volumes/" NFS_FOLDER), nfs_tear_down);
+        tear_down_each(k, task, a, path_join(a, pod_dir, "volumes/" NFS_FOLDER), nfs_tear_down);
     fault = fault != NULL ? fault : failure;
     return fault == NULL && whole ? host_remove_tree_aside(task, a, pod_dir) : fault;
 }
@@ -507,12 +507,12 @@ const struct volume_state *node_volumes_of(const struct kubelet *k, const char *
 
 struct val *node_volumes_on_disk(const struct kubelet *k, struct arena *a, const char *uid)
 {
-    const char *top = host_join(a, node_pod_dir(k, a, uid), "volumes");
+    const char *top = path_join(a, node_pod_dir(k, a, uid), "volumes");
     struct val *paths = val_new_map(a);
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-        const char *folder = host_join(a, top, kinds[i].folder);
+        const char *folder = path_join(a, top, kinds[i].folder);
         VAL_EACH (name, kinds[i].own ? host_list(a, folder) : NULL) {
-            val_put(a, paths, name->string, val_new_str(a, host_join(a, folder, name->string)));
+            val_put(a, paths, name->string, val_new_str(a, path_join(a, folder, name->string)));
         }
     }
     return paths;

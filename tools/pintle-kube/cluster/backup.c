@@ -11,10 +11,10 @@
 #include "tools/lib/backup/archive.h"
 #include "tools/lib/backup/attachment.h"
 #include "tools/lib/backup/label.h"
+#include "tools/lib/host/call.h"
+#include "tools/lib/host/keys.h"
 #include "tools/lib/migrate/files.h"
-#include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
-#include "tools/pintle-kube/cluster/keys.h"
 
 #define CONNECT_MS 10000u /* a server that starts without a quorum is silent at first */
 #define BARRIER_MS 10000u
@@ -105,9 +105,10 @@ static const char *store_url(struct program *p)
 static struct client *connect_store(struct program *p)
 {
     struct arena *a = p->arena;
-    const struct client_options options = {.tls = {.ca_file = home_path(a, p, STORE_CA),
-                                                   .cert_file = home_path(a, p, STORE_CERT),
-                                                   .key_file = home_path(a, p, STORE_KEY)}};
+    const struct client_options options = {
+        .tls = {.ca_file = datadir_path(a, &p->host, STORE_CA),
+                .cert_file = datadir_path(a, &p->host, STORE_CERT),
+                .key_file = datadir_path(a, &p->host, STORE_KEY)}};
     struct client *store = NULL;
     struct err_ctx ec = {{0}};
     if (client_connect_ready(store_url(p), &options, CONNECT_MS, &store, &ec) != OK) {
@@ -124,9 +125,10 @@ static bool is_current(struct program *p)
     struct fetch_config config = {0};
     struct fetch_client *client = NULL;
     struct err_ctx ec = {{0}};
-    enum err e = str_read_file(a, home_path(a, p, STORE_CA), &config.ca_pem, &ec);
-    e = e == OK ? str_read_file(a, home_path(a, p, STORE_CERT), &config.cert_pem, &ec) : e;
-    e = e == OK ? str_read_file(a, home_path(a, p, STORE_KEY), &config.key_pem, &ec) : e;
+    enum err e = str_read_file(a, datadir_path(a, &p->host, STORE_CA), &config.ca_pem, &ec);
+    e = e == OK ? str_read_file(a, datadir_path(a, &p->host, STORE_CERT), &config.cert_pem, &ec)
+                : e;
+    e = e == OK ? str_read_file(a, datadir_path(a, &p->host, STORE_KEY), &config.key_pem, &ec) : e;
     options_require(e == OK ? fetch_client_create(p->loop, &config, &client, &ec) : e, &ec);
     const struct fetch_request request = {
         .url = str_printf(a, "%s/readyz/linearizable_read", store_url(p)),
@@ -170,12 +172,12 @@ static void run_backup(struct program *p)
     if (lstat(path, &status) == 0 && !S_ISREG(status.st_mode)) {
         options_fail("%s is no plain file", path);
     }
-    if (!home_has(a, p, "authority")) {
+    if (!datadir_has(a, &p->host, "authority")) {
         options_fail("%s holds no server's data: run this on a server, as root",
                      flag_text(p->flags, "data-dir"));
     }
     struct bytes keys = {0};
-    options_check(keys_attachment(a, p, &keys));
+    options_check(keys_attachment(a, &p->host, &keys));
     struct client *store = connect_store(p);
     bool confirmed = is_current(p);
     if (!confirmed && files_exist(path)) { /* it may be a better backup */

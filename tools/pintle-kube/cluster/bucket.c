@@ -12,11 +12,11 @@
 #include "api/kube/object/json.h"
 #include "api/s3/s3.h"
 #include "base/clock.h"
+#include "base/files.h"
 #include "base/hash.h"
-#include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/keys.h"
 #include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/server.h"
 #include "tools/pintle/dirs.h"
 
@@ -79,11 +79,12 @@ bool bucket_wants_backup(struct bucket_watch *watch, const struct program *p, in
     }
     struct arena *a = xarena_create(0);
     if (watch->keys_sum == 0) {
-        watch->keys_sum = strtoull(host_read(a, home_path(a, p, BUCKET_KEYS_SUM)), NULL, 16);
+        watch->keys_sum =
+            strtoull(file_read(a, datadir_path(a, &p->host, BUCKET_KEYS_SUM)), NULL, 16);
     }
     struct val *keys = NULL;
     uint64_t sum = watch->keys_sum;
-    if (keys_pack(a, p, &keys) == NULL) { /* the next scheduled backup reports a fault */
+    if (keys_pack(a, &p->host, &keys) == NULL) { /* the next scheduled backup reports a fault */
         struct slice text = kube_json_encode(a, keys, NULL);
         sum = hash64(text.data, text.len);
     }
@@ -95,9 +96,9 @@ bool bucket_wants_backup(struct bucket_watch *watch, const struct program *p, in
     if (has_changed || has_arrived) {
         watch->requested_s = has_changed ? (int64_t)(clock_wall_ns(clock_real()) / 1000000000u) : 0;
     }
-    const char *fault =
-        has_arrived ? home_write(a, p, BUCKET_KEYS_SUM, slice_str(str_printf(a, "%" PRIx64, sum)))
-                    : NULL;
+    const char *fault = has_arrived ? datadir_write(a, &p->host, BUCKET_KEYS_SUM,
+                                                    slice_str(str_printf(a, "%" PRIx64, sum)))
+                                    : NULL;
     if (fault != NULL) {
         log_warn(p->log, "cannot note which keys are backed up", F_STR("error", fault));
     }
@@ -119,13 +120,13 @@ static enum err hold_open(struct file_path *path, struct err_ctx *ec)
 /* The lock lasts until the program ends. A restore that was killed may have left files. */
 static void take_folder(struct program *p)
 {
-    const char *folder = home_path(p->arena, p, BUCKET_DOWNLOAD);
+    const char *folder = datadir_path(p->arena, &p->host, BUCKET_DOWNLOAD);
     struct err_ctx ec = {{0}};
     options_require(dirs_make(vfs_real(), folder, NULL, &ec), &ec);
     int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     options_require(fd >= 0 ? OK : files_fail("open", folder, &ec), &ec);
     options_check(flock(fd, LOCK_EX | LOCK_NB) != 0 ? "another restore is running here" : NULL);
-    files_remove(home_path(p->arena, p, SCRATCH));
+    files_remove(datadir_path(p->arena, &p->host, SCRATCH));
 }
 
 const struct offsite_result *bucket_download(struct program *p)
@@ -148,10 +149,10 @@ const struct offsite_result *bucket_download(struct program *p)
                                             .log = p->log};
     struct offsite_result *result = xarena_calloc(p->arena, 1, sizeof(*result));
     struct err_ctx ec = {{0}};
-    enum err e = offsite_fetch(&request, home_path(p->arena, p, SCRATCH), result, &ec);
+    enum err e = offsite_fetch(&request, datadir_path(p->arena, &p->host, SCRATCH), result, &ec);
     e = e == OK ? hold_open(&result->snapshot, &ec) : e;
     e = e == OK ? hold_open(&result->store, &ec) : e;
-    files_remove(home_path(p->arena, p, BUCKET_DOWNLOAD));
+    files_remove(datadir_path(p->arena, &p->host, BUCKET_DOWNLOAD));
     options_require(e, &ec);
     return result;
 }

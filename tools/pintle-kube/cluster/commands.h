@@ -10,8 +10,8 @@
 
 #include <sys/types.h>
 
+#include "controllers/hosts/token.h"
 #include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/cluster/token.h"
 
 extern const struct kube_command up_command, invite_command, status_command, backup_command,
     restore_command, remove_command, reset_command;

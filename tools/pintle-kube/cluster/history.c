@@ -4,28 +4,29 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "controllers/kubelet/host/files.h"
+#include "base/files.h"
+#include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/pki.h"
 
 #define ROUNDING_S 2      /* of two ages in whole seconds */
 #define ONE_ATTEMPT_S 600 /* restores that are this close are one, repeated on several hosts */
 
 const char *history_note_service(struct arena *a, const struct program *p)
 {
-    const char *path = home_path(a, p, HOME_SERVED);
-    const char *fault =
-        home_has(a, p, HOME_SERVED) ? NULL : home_write(a, p, HOME_SERVED, slice_str(""));
+    const char *path = datadir_path(a, &p->host, DATADIR_SERVED);
+    const char *fault = datadir_has(a, &p->host, DATADIR_SERVED)
+                            ? NULL
+                            : datadir_write(a, &p->host, DATADIR_SERVED, slice_str(""));
     const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = pki_now_s()}};
     return fault != NULL || utimensat(AT_FDCWD, path, times, 0) == 0 ? fault
-                                                                     : host_fault(a, "touch", path);
+                                                                     : file_fault(a, "touch", path);
 }
 
 void history_describe(struct arena *a, const struct program *p, struct val *status)
 {
     struct stat served;
     val_set_int(a, status, "time", pki_now_s());
-    if (stat(home_path(a, p, HOME_SERVED), &served) == 0) {
+    if (stat(datadir_path(a, &p->host, DATADIR_SERVED), &served) == 0) {
         val_set_int(a, status, "idle", pki_now_s() - served.st_mtime);
     }
 }

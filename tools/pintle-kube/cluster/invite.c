@@ -7,13 +7,13 @@
 #include "api/kube/object/well_known.h"
 #include "api/tls/issue.h"
 #include "controllers/frame/action.h"
+#include "controllers/hosts/token.h"
 #include "tools/cli/flags.h"
-#include "tools/pintle-kube/cluster/call.h"
+#include "tools/lib/host/call.h"
+#include "tools/lib/host/keys.h"
+#include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/cluster/commands.h"
-#include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/cluster/record.h"
-#include "tools/pintle-kube/cluster/token.h"
-#include "tools/pintle-kube/pki.h"
 #include "tools/pintle-kube/server.h"
 
 #define ALPHABET "abcdefghijklmnopqrstuvwxyz0123456789"
@@ -37,12 +37,12 @@ struct invitation {
     const char *const *urls; /* at which other hosts reach the servers */
 };
 
-static struct node_reply call(struct invitation *i, const char *method, const char *path,
-                              const struct val *body)
+static struct api_reply call(struct invitation *i, const char *method, const char *path,
+                             const struct val *body)
 {
     struct program *p = i->program;
-    return cluster_call(&i->client, p->task, p->arena, cluster_urls(p->arena, p), method, path,
-                        body);
+    return cluster_call(&i->client, p->task, p->arena, cluster_urls(p->arena, &p->host), method,
+                        path, body);
 }
 
 static int64_t life_s(const struct program *p, int64_t usual_s)
@@ -73,7 +73,7 @@ static void invite_host(struct invitation *i, const char *role)
     const struct join_token token = {
         .role = role,
         .secret = str_printf(a, "%s.%s", id, secret),
-        .proof = str_eq(role, "server") ? keys_proof(a, p, id) : "-",
+        .proof = str_eq(role, "server") ? keys_proof(a, &p->host, id) : "-",
         .expires_s = pki_now_s() + life_s(p, str_eq(role, "server") ? HOUR_S : PKI_DAY_S),
         .fingerprint = pki_fingerprint(a, slice_str(plane_public_authority(a, p))),
         .urls = i->urls,
@@ -119,7 +119,7 @@ static void grant(struct invitation *i, const char *user, const char *role)
     struct val *subject = val_push(val_ensure(a, binding, "subjects", VAL_LIST), val_new_map(a));
     val_set_str(a, subject, "kind", "User");
     val_set_str(a, subject, "name", user);
-    const struct node_reply reply =
+    const struct api_reply reply =
         call(i, "POST", kube_path_of(a, KUBE_RESOURCE(clusterrolebindings), "", ""), binding);
     options_check(reply.code == 409 ? NULL : reply.fault);
     (void)fprintf(stderr, "To take the role away: kubectl delete clusterrolebinding %s\n", name);
@@ -138,7 +138,7 @@ static void invite_person(struct invitation *i, const char *user)
     }
     const struct pki_certificate terms = {
         .stem = user,
-        .issuer_stem = home_path(a, p, "authority/ca"),
+        .issuer_stem = datadir_path(a, &p->host, "authority/ca"),
         .usage = "clientAuth",
         .days = (int)((life_s(p, 365 * PKI_DAY_S) + PKI_DAY_S - 1) / PKI_DAY_S),
     };
@@ -147,7 +147,7 @@ static void invite_person(struct invitation *i, const char *user)
     struct err_ctx ec = {{0}};
     options_require(pki_sign(a, &terms, &subject, &certificate, &ec), &ec);
     grant(i, user, role);
-    const char *url = i->urls[0] != NULL ? i->urls[0] : cluster_urls(a, p)[0];
+    const char *url = i->urls[0] != NULL ? i->urls[0] : cluster_urls(a, &p->host)[0];
     printf("%s", plane_kubeconfig(p, url, str_quote(a, user), certificate,
                                   tls_pem_of_key(a, subject.key)));
     tls_subject_deinit(&subject);
@@ -162,12 +162,12 @@ static void run_invite(struct program *p)
                      : option_given(p->flags, "role") || option_given(p->flags, "user")) {
         options_fail("give --server, or --user with a name and perhaps --role");
     }
-    cluster_connect(p->arena, p, &i.client);
-    options_check(!home_has(a, p, "authority/sa.key") ? "run this on a server" : NULL);
-    const struct node_reply status = call(&i, "GET", ROUTE_STATUS, NULL);
+    options_check(cluster_connect(p->arena, &p->host, &i.client));
+    options_check(!datadir_has(a, &p->host, "authority/sa.key") ? "run this on a server" : NULL);
+    const struct api_reply status = call(&i, "GET", ROUTE_STATUS, NULL);
     options_check(status.fault);
     const struct val *record = val_at(status.object, "record");
-    i.urls = record_urls(a, record, NULL);
+    i.urls = tree_record_urls(a, record, NULL);
     if (user != NULL) {
         invite_person(&i, user);
     } else if (i.urls[0] == NULL || !val_has(record, "podRanges")) {

@@ -9,30 +9,30 @@
 #include "api/kube/object/timestamp.h"
 #include "api/srv/resolve.h"
 #include "api/tls/pem.h"
+#include "base/files.h"
 #include "controllers/client/interfaces.h"
+#include "controllers/hosts/token.h"
 #include "controllers/kubelet/host/address.h"
-#include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
-#include "tools/pintle-kube/cluster/call.h"
+#include "tools/lib/host/call.h"
+#include "tools/lib/host/keys.h"
+#include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/cluster/commands.h"
-#include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/cluster/ranges.h"
 #include "tools/pintle-kube/cluster/record.h"
-#include "tools/pintle-kube/cluster/token.h"
-#include "tools/pintle-kube/pki.h"
 #include "tools/pintle-kube/server.h"
 
 #define PATIENCE_MS 20000u /* with a server that is starting, or has no leader */
 #define RETRY_MS 200u
 
-static struct node_reply call(struct program *p, struct kubeconfig config, const char *path,
-                              const struct val *body)
+static struct api_reply call(struct program *p, struct kubeconfig config, const char *path,
+                             const struct val *body)
 {
     struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "pintle-kube"};
     struct err_ctx ec = {{0}};
     options_require(kube_client_connect(&client, &config, &ec), &ec);
-    const struct node_reply reply = cluster_call(&client, p->task, p->arena, STRINGS(config.server),
-                                                 body != NULL ? "POST" : "GET", path, body);
+    const struct api_reply reply = cluster_call(&client, p->task, p->arena, STRINGS(config.server),
+                                                body != NULL ? "POST" : "GET", path, body);
     kube_client_deinit(&client);
     return reply;
 }
@@ -55,7 +55,7 @@ static const char *trust(struct program *p, const struct join_token *token,
                          struct kubeconfig *config)
 {
     const struct kubeconfig stranger = {.server = config->server, .tls.insecure = true};
-    const struct node_reply reply = call(p, stranger, ROUTE_CA, NULL);
+    const struct api_reply reply = call(p, stranger, ROUTE_CA, NULL);
     config->tls.ca_pem =
         find_authority(p->arena, val_slice(reply.object, "authority"), token->fingerprint);
     return reply.fault != NULL           ? reply.fault
@@ -87,10 +87,10 @@ static void choose_address(struct program *p, const char *url)
             option_give(p->flags, "advertise-address", address);
         }
     }
-    host_close(fd);
+    file_close(fd);
 }
 
-static const char *explain(struct arena *a, const struct join_token *token, struct node_reply reply)
+static const char *explain(struct arena *a, const struct join_token *token, struct api_reply reply)
 {
     if (reply.code != 401) {
         return reply.fault;
@@ -110,10 +110,10 @@ static const char *apply(struct program *p, const struct join_token *token, cons
     const char *faults = "";
     for (const char *const *url = token->urls; *url != NULL && !p->stopping; url++) {
         struct kubeconfig config = {.server = *url, .token = token->secret};
-        struct node_reply reply = {.fault = trust(p, token, &config)};
+        struct api_reply reply = {.fault = trust(p, token, &config)};
         if (reply.fault == NULL) {
             choose_address(p, *url);
-            *request = credentials_request(a, p, name, token->role, plane_own_address(a, p, NULL));
+            *request = request_or_fail(a, p, name, token->role, plane_own_address(a, p, NULL));
             val_set_str(a, *request, "proof", token->proof);
             uint64_t end_ms = loop_now_ms(p->loop) + PATIENCE_MS;
             do {
@@ -134,13 +134,15 @@ static void check_directory(struct program *p, const struct join_token *token,
                             struct enrolment host)
 {
     struct arena *a = p->arena;
-    const char *own = home_has(a, p, "authority/ca.crt") ? "authority/ca.crt" : HOME_CA;
-    struct slice bundle = host_read_bytes(a, home_path(a, p, own));
-    if ((bundle.len > 0 || home_has_store(a, p)) &&
+    const char *own =
+        datadir_has(a, &p->host, "authority/ca.crt") ? "authority/ca.crt" : DATADIR_CA;
+    struct slice bundle = file_read_bytes(a, datadir_path(a, &p->host, own));
+    if ((bundle.len > 0 || datadir_has_store(a, &p->host)) &&
         find_authority(a, bundle, token->fingerprint).len == 0) {
         options_fail("this host belongs to another cluster; `pintle-kube reset` takes it out");
     }
-    if (str_eq(token->role, "worker") && (host.is_server || home_has(a, p, "authority"))) {
+    if (str_eq(token->role, "worker") &&
+        (host.is_server || datadir_has(a, &p->host, "authority"))) {
         options_fail(
             "this host is a server, and the token is for a worker; run `pintle-kube reset` first");
     }
@@ -160,13 +162,14 @@ const struct join_token *join_take_token(struct program *p)
 void join_follow_record(struct arena *a, struct program *p, const struct val *record)
 {
     const struct val *copy = home_record(a, p);
-    if (copy != NULL && val_int(record, "epoch") > val_int(copy, "epoch") && home_has_store(a, p)) {
+    if (copy != NULL && val_int(record, "epoch") > val_int(copy, "epoch") &&
+        datadir_has_store(a, &p->host)) {
         log_warn(p->log,
                  "the cluster was restored; this server keeps its data aside and joins again",
                  F_STR("path", home_set_store_aside(a, p)));
     }
-    if (copy == NULL || record_is_newer(record, copy)) {
-        options_check(record_save(a, home_path(a, p, HOME_RECORD), record));
+    if (copy == NULL || tree_record_is_newer(record, copy)) {
+        options_check(tree_record_save(a, datadir_path(a, &p->host, DATADIR_RECORD), record));
     }
 }
 
@@ -193,13 +196,14 @@ void join_cluster(struct program *p, const struct join_token *token)
                                          : "");
     }
     options_check(val_has(answer, "record.id") ? NULL : "the server's answer lacks the record");
-    if (before.name == NULL && !home_has_store(a, p)) {
+    if (before.name == NULL && !datadir_has_store(a, &p->host)) {
         ranges_check_cluster(p, val_at(answer, "record"));
     }
-    options_check(credentials_keep(a, p, request, answer));
+    options_check(credentials_keep(a, &p->host, request, answer));
     join_follow_record(a, p, val_at(answer, "record"));
-    options_check(host.is_server && !before.is_server ? keys_unpack(a, p, val_at(answer, "keys"))
-                                                      : NULL);
+    options_check(host.is_server && !before.is_server
+                      ? keys_unpack(a, &p->host, val_at(answer, "keys"))
+                      : NULL);
     home_enrol(p, host);
     log_info(p->log, "joined the cluster", F_STR("name", host.name), F_STR("role", token->role));
 }

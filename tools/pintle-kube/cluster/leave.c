@@ -6,12 +6,12 @@
 #include "api/task/child.h"
 #include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/call.h"
+#include "tools/lib/host/keys.h"
 #include "tools/lib/migrate/files.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/cluster/bucket.h"
-#include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
-#include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/server.h"
 
@@ -20,20 +20,20 @@
 #define CLEANUP_MS 180000u
 
 static const char *const own_files[] = {
-    HOME_RESTORING,  "authority",     "pki",     "admin.kubeconfig", "node",
-    HOME_FLAGS,      HOME_RECORD,     HOME_HOST, "up.lock",          HOME_SERVED,
-    BUCKET_KEYS_SUM, BUCKET_DOWNLOAD, NULL};
+    DATADIR_RESTORING, "authority",     "pki",        "admin.kubeconfig", "node",
+    DATADIR_FLAGS,     DATADIR_RECORD,  DATADIR_HOST, "up.lock",          DATADIR_SERVED,
+    BUCKET_KEYS_SUM,   BUCKET_DOWNLOAD, NULL};
 
 /* Returns NULL once the host is gone. `proof` shows that the name is still the caller's. */
 static const char *remove_host(struct program *p, const char *name, const struct val *proof)
 {
     struct arena *a = p->arena;
     struct kube_client client = {0};
-    cluster_connect(p->arena, p, &client);
-    const char *const *urls = cluster_urls(a, p);
+    options_check(cluster_connect(p->arena, &p->host, &client));
+    const char *const *urls = cluster_urls(a, &p->host);
     const char *path = str_printf(a, ROUTE_HOSTS "%s", name);
     uint64_t end_ms = loop_now_ms(p->loop) + PATIENCE_MS;
-    struct node_reply reply = cluster_call(&client, p->task, a, urls, "DELETE", path, proof);
+    struct api_reply reply = cluster_call(&client, p->task, a, urls, "DELETE", path, proof);
     for (bool marked = false; (marked || reply.code == 200 || reply.code == 503) &&
                               reply.code / 100 != 4 && !val_bool(reply.object, "gone") &&
                               loop_now_ms(p->loop) < end_ms &&
@@ -66,11 +66,12 @@ static void leave(struct program *p, struct enrolment host, const struct val *re
     struct arena *a = p->arena;
     const char *fault = NULL;
     if (host.name == NULL || (host.is_server && val_count(record, "servers") < 2 &&
-                              (record == NULL || record_server(record, host.name) != NULL))) {
-        fault = home_has_store(a, p) || record != NULL ? "this may be the only copy of the cluster"
-                                                       : NULL;
+                              (record == NULL || tree_record_server(record, host.name) != NULL))) {
+        fault = datadir_has_store(a, &p->host) || record != NULL
+                    ? "this may be the only copy of the cluster"
+                    : NULL;
     } else {
-        fault = remove_host(p, host.name, credentials_request(a, p, host.name, "", ""));
+        fault = remove_host(p, host.name, request_or_fail(a, p, host.name, "", ""));
     }
     if (fault != NULL && !option_on(p->flags, "force")) {
         options_fail("nothing was reset: %s. Add --force to go on.", fault);
@@ -91,19 +92,19 @@ static void clean_node(struct program *p, const struct val *saved_flags)
 static void remove_files(struct program *p)
 {
     struct arena *a = p->arena;
-    const char *store = home_path(a, p, "store");
+    const char *store = datadir_path(a, &p->host, "store");
     VAL_EACH (name, host_list(a, store)) {
         if (!str_starts(name->string, LAYOUT_BACKUPS)) {
-            files_remove(host_join(a, store, name->string));
+            files_remove(path_join(a, store, name->string));
         }
     }
     (void)rmdir(store); /* unless it has backups, or is a mount point */
     STRINGS_EACH (name, own_files) {
-        files_remove(home_path(a, p, *name));
+        files_remove(datadir_path(a, &p->host, *name));
     }
-    VAL_EACH (name, host_list(a, home_path(a, p, ""))) {
+    VAL_EACH (name, host_list(a, datadir_path(a, &p->host, ""))) {
         if (str_starts(name->string, KEYS_REPLACED)) {
-            files_remove(home_path(a, p, name->string));
+            files_remove(datadir_path(a, &p->host, name->string));
         }
     }
 }
@@ -115,8 +116,9 @@ static void run_reset(struct program *p)
     const struct enrolment host = home_enrolment(a, p);
     const struct val *record = home_record(a, p);
     const struct val *saved_flags = home_flags(a, p);
-    if (host.name == NULL && record == NULL && !home_has(a, p, "authority/ca.crt") &&
-        !home_has(a, p, HOME_KEY ".key") && !home_has(a, p, HOME_RESTORING)) {
+    if (host.name == NULL && record == NULL && !datadir_has(a, &p->host, "authority/ca.crt") &&
+        !datadir_has(a, &p->host, DATADIR_KEY ".key") &&
+        !datadir_has(a, &p->host, DATADIR_RESTORING)) {
         options_fail("%s belongs to no cluster, or needs sudo", directory);
     }
     leave(p, host, record);

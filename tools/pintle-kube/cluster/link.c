@@ -4,15 +4,15 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/files.h"
 #include "base/hash.h"
 #include "base/ip.h"
 #include "controllers/kubelet/cluster/follow.h"
 #include "controllers/kubelet/host/address.h"
 #include "controllers/kubelet/host/facts.h"
-#include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/kubelet.h"
 #include "tools/cli/flags.h"
-#include "tools/pintle-kube/cluster/call.h"
+#include "tools/lib/host/call.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/kubelet_certificates.h"
 
@@ -27,8 +27,8 @@
 static const char *absolute_path(struct program *p, const char *name)
 {
     char *here = get_current_dir_name();
-    const char *path = home_path(p->arena, p, name);
-    path = path[0] == '/' || here == NULL ? path : host_join(p->arena, here, path);
+    const char *path = datadir_path(p->arena, &p->host, name);
+    path = path[0] == '/' || here == NULL ? path : path_join(p->arena, here, path);
     free(here);
     return path;
 }
@@ -37,8 +37,8 @@ static const char *cluster_of(struct arena *a, const struct node_link *link)
 {
     return link->record != NULL
                ? val_str(link->record, "id")
-               : pki_fingerprint(
-                     a, host_read_bytes(a, home_path(a, link->program, "authority/ca.crt")));
+               : pki_fingerprint(a, file_read_bytes(a, datadir_path(a, &link->program->host,
+                                                                    "authority/ca.crt")));
 }
 
 const char *node_link_cluster(const struct node_link *link)
@@ -63,16 +63,16 @@ static void give_defaults(const struct node_link *link, struct val *config)
     val_set_str(p->arena, config, "clusterDomain",
                 record != NULL ? val_str(record, "domain") : "cluster.local");
     STRINGS_EACH (name, STRINGS("network-policy", "vxlan")) {
-        option_default(p->flags, *name, record_has(record, *name) ? "true" : "false");
+        option_default(p->flags, *name, tree_record_has(record, *name) ? "true" : "false");
     }
     if (link->host.name != NULL && option_on(p->flags, "network-policy") &&
-        !record_has(record, "network-policy") && !option_on(p->flags, "cleanup")) {
+        !tree_record_has(record, "network-policy") && !option_on(p->flags, "cleanup")) {
         options_fail("--network-policy needs the right to read all pods, which this cluster does "
                      "not give its nodes. Leave the flag out, and start a server with "
                      "--enable=network-policy.");
     }
     option_default(p->flags, "local-storage-dir",
-                   record_has(record, "local-storage") ? VOLUMES_FOLDER : "");
+                   tree_record_has(record, "local-storage") ? VOLUMES_FOLDER : "");
 }
 
 void node_link_open(struct node_link *link, struct program *p, struct val *config)
@@ -80,26 +80,26 @@ void node_link_open(struct node_link *link, struct program *p, struct val *confi
     struct arena *a = p->arena;
     *link =
         (struct node_link){.program = p, .host = home_enrolment(a, p), .record = home_record(a, p)};
-    link->copy = host_join(a, flag_text(p->flags, "root-dir"), COPY_FILE);
+    link->copy = path_join(a, flag_text(p->flags, "root-dir"), COPY_FILE);
     const char *id = node_link_cluster(link);
-    const struct val *own = record_parse(a, host_read_bytes(a, link->copy));
-    if (id != NULL && val_str_is(own, "id", id) && !record_is_newer(link->record, own)) {
+    const struct val *own = tree_record_parse(a, file_read_bytes(a, link->copy));
+    if (id != NULL && val_str_is(own, "id", id) && !tree_record_is_newer(link->record, own)) {
         link->record = own;
     }
     give_defaults(link, config);
     val_set_str(a, config, "authentication.x509.clientCAFile",
-                absolute_path(p, link->host.name != NULL ? HOME_CA : "authority/ca.crt"));
+                absolute_path(p, link->host.name != NULL ? DATADIR_CA : "authority/ca.crt"));
     if (link->host.name != NULL) {
         option_default(p->flags, "hostname-override", link->host.name);
-        val_set_str(a, config, "tlsCertFile", absolute_path(p, HOME_SERVING));
-        val_set_str(a, config, "tlsPrivateKeyFile", absolute_path(p, HOME_KEY ".key"));
+        val_set_str(a, config, "tlsCertFile", absolute_path(p, DATADIR_SERVING));
+        val_set_str(a, config, "tlsPrivateKeyFile", absolute_path(p, DATADIR_KEY ".key"));
     }
 }
 
 /* A server's own API comes first. Workers spread over the servers by their names. */
 static void set_servers(struct node_link *link, struct arena *a, const struct val *record)
 {
-    const char *const *urls = record_urls(a, record, link->first_url);
+    const char *const *urls = tree_record_urls(a, record, link->first_url);
     const char *name = link->host.name;
     if (urls[0] != NULL) {
         kube_servers_set(&link->servers, urls,
@@ -113,26 +113,26 @@ static const char *certify(struct node_link *link, struct task *task, struct are
                            struct kube_client *client, const char *addresses)
 {
     struct program *p = link->program;
-    const struct val *request = credentials_request(a, p, link->host.name, "worker", addresses);
+    const struct val *request = request_or_fail(a, p, link->host.name, "worker", addresses);
     const char *const *urls =
         str_split(a, str_join(a, link->servers.urls, " "), ' '); /* the list may change */
-    const struct node_reply reply =
-        cluster_call(client, task, a, urls, "POST", ROUTE_JOIN, request);
-    return reply.fault != NULL ? reply.fault : credentials_keep(a, p, request, reply.object);
+    const struct api_reply reply = cluster_call(client, task, a, urls, "POST", ROUTE_JOIN, request);
+    return reply.fault != NULL ? reply.fault : credentials_keep(a, &p->host, request, reply.object);
 }
 
 /* Only a server can certify its node without a valid certificate. */
 static bool await_certificate(struct node_link *link)
 {
     struct program *p = link->program;
-    if (pki_validity_of_files(p->arena, home_path(p->arena, p, HOME_KEY)).until_s > pki_now_s()) {
+    if (pki_validity_of_files(p->arena, datadir_path(p->arena, &p->host, DATADIR_KEY)).until_s >
+        pki_now_s()) {
         return true;
     }
     options_check(!link->host.is_server ? "this host's certificate has expired or is lost: run "
                                           "`pintle-kube up --join` with a new token"
                                         : NULL);
     struct kube_client client = {0};
-    cluster_connect(p->arena, p, &client);
+    options_check(cluster_connect(p->arena, &p->host, &client));
     bool certified = false;
     uint64_t pause_ms = 0;
     do {
@@ -144,7 +144,7 @@ static bool await_certificate(struct node_link *link)
         }
         arena_destroy(&a);
     } while (!certified && !task_await_for(p->task, &p->stopping,
-                                           node_back_off(&pause_ms, LOOK_MS, RENEWAL_LOOK_MS)));
+                                           task_back_off(&pause_ms, LOOK_MS, RENEWAL_LOOK_MS)));
     kube_client_deinit(&client);
     return certified;
 }
@@ -156,27 +156,27 @@ static void connect_with_authority(struct node_link *link, const char *node)
     struct arena *a = p->arena;
     struct kubeconfig config;
     struct err_ctx ec = {{0}};
-    options_require(kubeconfig_load(a, home_path(a, p, "admin.kubeconfig"), NULL, &config, &ec),
-                    &ec);
+    options_require(
+        kubeconfig_load(a, datadir_path(a, &p->host, "admin.kubeconfig"), NULL, &config, &ec), &ec);
     options_require(kube_client_connect(&link->reader, &config, &ec), &ec);
     link->first_url = config.server;
     const struct pki_certificate wanted = {
-        .stem = host_join(a, option_text(p->flags, "cert-dir"), "node"),
-        .issuer_stem = home_path(a, p, "authority/ca"),
+        .stem = path_join(a, option_text(p->flags, "cert-dir"), "node"),
+        .issuer_stem = datadir_path(a, &p->host, "authority/ca"),
         .common_name = str_printf(a, "system:node:%s", node),
         .organization = "system:nodes",
         .usage = "clientAuth",
     };
     options_require(pki_issue_certificate(a, &wanted, &ec), &ec);
     config = (struct kubeconfig){.server = config.server, .tls = config.tls};
-    config.tls.cert_pem = host_read_bytes(a, str_printf(a, "%s.crt", wanted.stem));
-    config.tls.key_pem = host_read_bytes(a, str_printf(a, "%s.key", wanted.stem));
+    config.tls.cert_pem = file_read_bytes(a, str_printf(a, "%s.crt", wanted.stem));
+    config.tls.key_pem = file_read_bytes(a, str_printf(a, "%s.key", wanted.stem));
     options_require(kube_client_connect(&link->kubelet_client, &config, &ec), &ec);
 }
 
 static bool await_server(struct program *p)
 {
-    const char *path = home_path(p->arena, p, "admin.kubeconfig");
+    const char *path = datadir_path(p->arena, &p->host, "admin.kubeconfig");
     if (access(path, F_OK) != 0) {
         log_info(p->log, "waiting for the server's first start", F_STR("path", path));
     }
@@ -199,20 +199,21 @@ bool node_link_connect(struct node_link *link, const char *node)
         .loop = p->loop, .log = p->log, .agent = "pintle-node", .servers = &link->servers};
     link->kubelet_client = link->reader;
     link->kubelet_client.agent = "kubelet";
-    if ((!enrolled || (link->host.is_server && !home_has(p->arena, p, HOME_KEY ".crt"))) &&
+    if ((!enrolled ||
+         (link->host.is_server && !datadir_has(p->arena, &p->host, DATADIR_KEY ".crt"))) &&
         !await_server(p)) {
         return false;
     }
     if (enrolled) {
-        link->first_url = cluster_own_url(p->arena, p);
+        link->first_url = cluster_own_url(p->arena, &p->host);
     } else {
         connect_with_authority(link, node);
     }
     set_servers(link, p->arena, link->record);
     options_check(link->servers.n == 0 ? "no server's address is known: join again" : NULL);
     if (enrolled && await_certificate(link)) {
-        cluster_connect_node(p, &link->reader);
-        cluster_connect_node(p, &link->kubelet_client);
+        options_check(cluster_connect_node(p->arena, &p->host, &link->reader));
+        options_check(cluster_connect_node(p->arena, &p->host, &link->kubelet_client));
     }
     return !p->stopping;
 }
@@ -224,9 +225,9 @@ static void on_published(void *arg, const struct val *before, const struct val *
     struct node_link *link = arg;
     struct arena *a = xarena_create(0);
     struct slice text = val_slice(val_get(val_at(after, "data"), RECORD_CONFIG_KEY), "");
-    link->published_generation = val_int(record_parse(a, text), "generation");
+    link->published_generation = val_int(tree_record_parse(a, text), "generation");
     link->looks_left = RECORD_LOOKS_MAX;
-    node_duty_wake(&link->record_duty);
+    periodic_wake(&link->record_task);
     arena_destroy(&a);
 }
 
@@ -235,13 +236,14 @@ static void take_record(struct node_link *link, struct arena *a, const struct va
 {
     struct program *p = link->program;
     set_servers(link, a, record);
-    const char *fault = record_save(a, link->copy, record);
+    const char *fault = tree_record_save(a, link->copy, record);
     if (fault == NULL && link->host.name != NULL && !link->host.is_server) {
-        fault = record_save(a, home_path(a, p, HOME_RECORD), record); /* for the commands */
+        fault = tree_record_save(a, datadir_path(a, &p->host, DATADIR_RECORD),
+                                 record); /* for the commands */
     }
     if (fault != NULL) {
         log_warn(p->log, "cannot save the cluster's record", F_STR("error", fault));
-    } else if (!record_same_settings(record, link->record)) {
+    } else if (!tree_record_same_settings(record, link->record)) {
         program_restart(p, "the cluster's settings have changed");
     }
 }
@@ -251,14 +253,14 @@ static uint64_t fetch_record(void *arg, struct task *task, struct arena *a)
 {
     struct node_link *link = arg;
     if (link->looks_left == 0) {
-        return DUTY_WHEN_WOKEN;
+        return PERIODIC_WHEN_WOKEN;
     }
     const struct val *status =
-        node_call_as(&link->reader, task, a, "GET", ROUTE_STATUS, NULL).object;
+        kube_client_call(&link->reader, task, a, "GET", ROUTE_STATUS, NULL).object;
     const struct val *record = val_at(status, "record");
     const char *id = cluster_of(a, link);
     if (id != NULL && val_str_is(record, "id", id) &&
-        (link->record == NULL || record_is_newer(record, link->record))) {
+        (link->record == NULL || tree_record_is_newer(record, link->record))) {
         take_record(link, a, record);
     }
     bool has_arrived =
@@ -290,7 +292,7 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
     const struct fetch_config *tls = &link->reader.config.tls;
     const char *addresses = addresses_of(a, link->kubelet->facts);
     bool is_due = pki_is_due(link->life);
-    if (!is_due && str_eq(addresses, host_read(a, home_path(a, p, HOME_ADDRESSES)))) {
+    if (!is_due && str_eq(addresses, file_read(a, datadir_path(a, &p->host, DATADIR_ADDRESSES)))) {
         return RENEWAL_LOOK_MS;
     }
     struct kube_client client = {.loop = p->loop, .log = p->log, .agent = "pintle-node"};
@@ -302,11 +304,12 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
     if (fault != NULL) {
         counter_add(link->failed_renewals, 1);
         log_warn(p->log, "cannot renew the node's certificates", F_STR("error", fault));
-        return node_back_off(&link->pause_ms, RENEWAL_LOOK_MS / 8, RETRY_MAX_MS);
+        return task_back_off(&link->pause_ms, RENEWAL_LOOK_MS / 8, RETRY_MAX_MS);
     }
     link->pause_ms = 0;
-    bool trusts_others = !slice_eq(tls->ca_pem, host_read_bytes(a, home_path(a, p, HOME_CA)));
-    bool is_fresh = !pki_is_due(pki_validity_of_files(a, home_path(a, p, HOME_KEY)));
+    bool trusts_others =
+        !slice_eq(tls->ca_pem, file_read_bytes(a, datadir_path(a, &p->host, DATADIR_CA)));
+    bool is_fresh = !pki_is_due(pki_validity_of_files(a, datadir_path(a, &p->host, DATADIR_KEY)));
     if (is_fresh && (is_due || trusts_others)) {
         program_restart(p, "the node has a new certificate");
     }
@@ -322,12 +325,12 @@ void node_link_follow(struct node_link *link, const struct kubelet *kubelet)
                                            .changed = on_published,
                                            .arg = link};
     link->kubelet = kubelet;
-    node_duty_start(&link->record_duty, p->tasks, fetch_record, link);
+    periodic_start(&link->record_task, p->tasks, fetch_record, link);
     link->follower = follower_start(&link->reader, &config);
     if (link->host.name != NULL) {
-        link->life = pki_validity_of_files(p->arena, home_path(p->arena, p, HOME_KEY));
+        link->life = pki_validity_of_files(p->arena, datadir_path(p->arena, &p->host, DATADIR_KEY));
         link->failed_renewals = kubelet_certificate_metrics(p->metrics, false, &link->life);
-        node_duty_start(&link->renewal_duty, p->tasks, renew, link);
+        periodic_start(&link->renewal_task, p->tasks, renew, link);
     }
 }
 

@@ -8,10 +8,10 @@
 #ifndef TOOLS_PINTLE_KUBE_CLUSTER_LINK_H
 #define TOOLS_PINTLE_KUBE_CLUSTER_LINK_H
 
+#include "api/task/periodic.h"
 #include "controllers/client/client.h"
-#include "controllers/kubelet/host/duty.h"
+#include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/pki.h"
 
 struct follower;
 struct kubelet;
@@ -29,7 +29,7 @@ struct node_link {
     struct kube_servers servers;
     struct follower *follower;
     const struct kubelet *kubelet;
-    struct node_duty record_duty, renewal_duty;
+    struct periodic record_task, renewal_task;
     int64_t published_generation;
     unsigned looks_left;      /* for a record of that generation */
     struct pki_validity life; /* of the certificate that the clients have */

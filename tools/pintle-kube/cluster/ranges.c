@@ -3,8 +3,8 @@
 
 #include "base/assert.h"
 #include "base/linked.h"
-#include "controllers/kubelet/cluster/pod_network.h"
 #include "controllers/kubelet/host/address.h"
+#include "controllers/kubelet/network/pod_network.h"
 #include "tools/cli/flags.h"
 
 /* A chosen range avoids all that the host knows. A given one is refused only for uses up to

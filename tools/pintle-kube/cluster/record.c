@@ -3,10 +3,10 @@
 
 #include "api/fetch/url.h"
 #include "api/kube/object/json.h"
+#include "base/files.h"
 #include "base/replace.h"
-#include "controllers/kubelet/host/files.h"
 
-struct val *record_parse(struct arena *a, struct slice json)
+struct val *tree_record_parse(struct arena *a, struct slice json)
 {
     struct val *record = kube_json_parse(a, json, NULL);
     bool whole = val_str(record, "id")[0] != '\0' && val_str(record, "serviceRanges")[0] != '\0' &&
@@ -17,7 +17,7 @@ struct val *record_parse(struct arena *a, struct slice json)
     return whole ? record : NULL;
 }
 
-struct val *record_load(struct arena *a, const char *path)
+struct val *tree_record_load(struct arena *a, const char *path)
 {
     struct slice text;
     struct err_ctx ec = {{0}};
@@ -26,38 +26,38 @@ struct val *record_load(struct arena *a, const char *path)
         return NULL;
     }
     options_require(e, &ec);
-    struct val *record = record_parse(a, text);
+    struct val *record = tree_record_parse(a, text);
     if (record == NULL) {
         options_fail("%s is damaged. Remove it; on a worker, then join again.", path);
     }
     return record;
 }
 
-const char *record_save(struct arena *a, const char *path, const struct val *record)
+const char *tree_record_save(struct arena *a, const char *path, const struct val *record)
 {
     struct bytes indented = {0};
     kube_json_indent(&indented, kube_json_encode(a, record, NULL), 0);
     bytes_add_str(&indented, "\n");
     const char *text = str_take_bytes(a, &indented);
     struct err_ctx ec = {{0}};
-    return str_eq(host_read(a, path), text) || replace_file(path, slice_str(text), 0600, &ec) == OK
+    return str_eq(file_read(a, path), text) || replace_file(path, slice_str(text), 0600, &ec) == OK
                ? NULL
                : str_copy(a, ec.text);
 }
 
-bool record_has(const struct val *record, const char *feature)
+bool tree_record_has(const struct val *record, const char *feature)
 {
     return val_contains(val_at(record, "features"), feature);
 }
 
-bool record_is_newer(const struct val *x, const struct val *y)
+bool tree_record_is_newer(const struct val *x, const struct val *y)
 {
     const char *order = val_int(x, "epoch") != val_int(y, "epoch") ? "epoch" : "generation";
     return x != NULL && str_eq(val_str(x, "id"), val_str(y, "id")) &&
            val_int(x, order) > val_int(y, order);
 }
 
-bool record_same_settings(const struct val *x, const struct val *y)
+bool tree_record_same_settings(const struct val *x, const struct val *y)
 {
     static const char *const settings[] = {"epoch",  "serviceRanges", "podRanges",
                                            "domain", "names",         "features"};
@@ -68,12 +68,12 @@ bool record_same_settings(const struct val *x, const struct val *y)
     return same;
 }
 
-struct val *record_server(const struct val *record, const char *name)
+struct val *tree_record_server(const struct val *record, const char *name)
 {
     return val_find(val_at(record, "servers"), "name", name);
 }
 
-const char *const *record_urls(struct arena *a, const struct val *record, const char *first)
+const char *const *tree_record_urls(struct arena *a, const struct val *record, const char *first)
 {
     const char **urls = xarena_calloc(a, val_count(record, "servers") + 2, sizeof(*urls));
     size_t n = first != NULL ? 1 : 0;

@@ -1,48 +1,31 @@
 /* record.h - what a cluster is, whatever the flags of one start say.
  *
- * What        A JSON object in the store, of which each host keeps a copy. Members that this
- *             version does not know are kept.
- *
- *               id             never changes; the label of the cluster's sandboxes
- *               founded        when the record was made, in seconds since 1970
- *               epoch          the time of the last restore; it only rises
- *               unforced       of the last restore without --force: its epoch, its time, and the
- *                              epoch before it (parent)
- *               generation     rises with each change
- *               serviceRanges, podRanges, names    texts with commas; no podRanges: no nodes
- *               domain         of Services
- *               features       the built-ins that are on
- *               servers        name, url, member (its id), version, nodeUID, nodeRanges,
- *                              enrolled (it runs under `up`), leaving
- *               restored       only in a copy: its epoch has yet to reach the store
+ * What        TRANSITION: the record as a tree. controllers/hosts/record.h replaces it.
  * Callers     the commands `server`, `node`, and those of this folder.
  * Thread      the arena's owner.
  */
 #ifndef TOOLS_PINTLE_KUBE_CLUSTER_RECORD_H
 #define TOOLS_PINTLE_KUBE_CLUSTER_RECORD_H
 
-#include "api/kube/object/val.h"
+#include "controllers/hosts/record.h"
 #include "tools/pintle-kube/program.h"
 
-/* Nodes follow the record in this ConfigMap of kube-system. */
-#define RECORD_CONFIG_MAP "pintle-cluster"
-#define RECORD_CONFIG_KEY "record"
-
 /* NULL unless it is a record. */
-struct val *record_parse(struct arena *a, struct slice json);
+struct val *tree_record_parse(struct arena *a, struct slice json);
 /* NULL when the file is absent. A file that is no record ends the program. */
-struct val *record_load(struct arena *a, const char *path);
+struct val *tree_record_load(struct arena *a, const char *path);
 /* Returns NULL, or the fault. A file with the same content is left alone. */
-MUST_CHECK const char *record_save(struct arena *a, const char *path, const struct val *record);
+MUST_CHECK const char *tree_record_save(struct arena *a, const char *path,
+                                        const struct val *record);
 
-bool record_has(const struct val *record, const char *feature);
+bool tree_record_has(const struct val *record, const char *feature);
 /* Whether `x` is a later state of the cluster of `y`. */
-bool record_is_newer(const struct val *x, const struct val *y);
+bool tree_record_is_newer(const struct val *x, const struct val *y);
 /* Whether a program that has started with one of them runs as the other one says. */
-bool record_same_settings(const struct val *x, const struct val *y);
-struct val *record_server(const struct val *record, const char *name);
+bool tree_record_same_settings(const struct val *x, const struct val *y);
+struct val *tree_record_server(const struct val *record, const char *name);
 /* `first`, which may be NULL, and the URLs of the servers. The list ends with NULL. */
-const char *const *record_urls(struct arena *a, const struct val *record, const char *first);
+const char *const *tree_record_urls(struct arena *a, const struct val *record, const char *first);
 
 /* record_flags.c, for `server`. A wrong flag ends the program with a message. */
 

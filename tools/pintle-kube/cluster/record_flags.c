@@ -1,12 +1,12 @@
 /* record_flags.c - flags seed the record, and afterwards the record fills in for flags. */
 #include "api/kube/object/names.h"
 #include "base/ip.h"
-#include "controllers/kubelet/cluster/pod_network.h"
+#include "controllers/kubelet/network/pod_network.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/cluster/record.h"
-#include "tools/pintle-kube/pki.h"
 #include "tools/pintle-kube/server.h"
 
 #define BUILT_INS "kube-dns,load-balancer,local-storage,metrics,network-policy,vxlan"
@@ -35,9 +35,9 @@ struct val *record_seed(struct program *p, const char *id, bool is_new)
     val_set_str(a, record, "id", id);
     val_set_int(a, record, "founded", pki_now_s());
     struct val *features = val_ensure(a, record, "features", VAL_LIST);
-    const char *on = !is_new || !has_nodes(p)    ? "kube-dns"
-                     : home_has(a, p, HOME_HOST) ? FEATURES
-                                                 : BUILT_INS;
+    const char *on = !is_new || !has_nodes(p)                 ? "kube-dns"
+                     : datadir_has(a, &p->host, DATADIR_HOST) ? FEATURES
+                                                              : BUILT_INS;
     STRINGS_EACH (name, str_split(a, on, ',')) {
         val_push(features, val_new_str(a, *name));
     }
@@ -149,16 +149,16 @@ void record_meet_flags(struct program *p, struct val *record)
 
 void record_switch_features(struct program *p, const struct val *record)
 {
-    if (record_has(record, "metrics")) {
+    if (tree_record_has(record, "metrics")) {
         option_default(p->flags, "resource-metrics", "true");
     }
-    if (record_has(record, "local-storage")) {
+    if (tree_record_has(record, "local-storage")) {
         option_append(p->flags, "controllers", "local-storage");
     }
-    if (record_has(record, "load-balancer")) {
+    if (tree_record_has(record, "load-balancer")) {
         option_append(p->flags, "controllers", "node-load-balancer");
     }
-    if (record_has(record, "kubelet-verification")) {
+    if (tree_record_has(record, "kubelet-verification")) {
         option_default(p->flags, "kubelet-certificate-authority",
                        plane_path(p, "pki/kubelet-bundle.crt"));
     }

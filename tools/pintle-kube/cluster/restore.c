@@ -8,16 +8,16 @@
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
+#include "base/files.h"
 #include "base/timestamp.h"
-#include "controllers/kubelet/host/files.h"
 #include "tools/lib/backup/attachment.h"
+#include "tools/lib/host/call.h"
+#include "tools/lib/host/keys.h"
+#include "tools/lib/host/pki.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/cluster/bucket.h"
-#include "tools/pintle-kube/cluster/call.h"
 #include "tools/pintle-kube/cluster/commands.h"
-#include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/cluster/record.h"
-#include "tools/pintle-kube/pki.h"
 #include "tools/pintle-kube/server.h"
 #include "tools/pintleutl/survivor.h"
 #include "tools/pintleutl/utl.h"
@@ -52,13 +52,14 @@ static struct source read_source(struct program *p)
     struct source source = {.file = options_argument(p->flags), .record = home_record(a, p)};
     source.download = bucket_download(p);
     const char *path = source.download != NULL ? source.download->snapshot.text : source.file;
-    source.authority = host_read_bytes(a, home_path(a, p, "authority/ca.crt"));
+    source.authority = file_read_bytes(a, datadir_path(a, &p->host, "authority/ca.crt"));
     struct bytes text = {0};
     struct err_ctx ec = {{0}};
     enum err e = path != NULL ? attachment_read(path, &text, &ec) : ERR_NOT_FOUND;
     options_require(e == ERR_NOT_FOUND ? OK : e, &ec);
     const struct val *attached = kube_json_parse(a, slice_str(str_take_bytes(a, &text)), NULL);
-    struct val *record = record_parse(a, kube_json_encode(a, val_at(attached, "record"), NULL));
+    struct val *record =
+        tree_record_parse(a, kube_json_encode(a, val_at(attached, "record"), NULL));
     if (record == NULL && (source.record == NULL || source.authority.len == 0)) {
         options_fail(source.file != NULL
                          ? "%s holds no keys, and this host is no server: it is cut short, or is a "
@@ -71,7 +72,7 @@ static struct source read_source(struct program *p)
     }
     if (source.record != NULL
             ? !str_eq(val_str(record, "id"), val_str(source.record, "id"))
-            : home_has_store(a, p) && !home_has(a, p, HOME_RESTORING) &&
+            : datadir_has_store(a, &p->host) && !datadir_has(a, &p->host, DATADIR_RESTORING) &&
                   !slice_eq(source.authority, keys_authority(a, val_at(attached, "keys")))) {
         options_fail(
             "this host belongs to another cluster than %s; `pintle-kube reset` takes it out",
@@ -130,7 +131,7 @@ static bool restore_file(struct program *p, const struct source *source, uint64_
     const char *file = source->download != NULL ? source->download->store.text : source->file;
     const char *const words[] = {
         file[0] == '-' ? str_printf(a, "./%s", file) : file,
-        str_printf(a, "--data-dir=%s", home_path(a, p, "store")),
+        str_printf(a, "--data-dir=%s", datadir_path(a, &p->host, "store")),
         "--initial-cluster=default=" LONE_PEER,
         "--initial-advertise-peer-urls=" LONE_PEER,
         str_printf(a, "--initial-cluster-token=restored-%" PRIu64 "-%d",
@@ -153,7 +154,8 @@ static bool restore_file(struct program *p, const struct source *source, uint64_
         printf("Restored %s.%s\n", describe(a, source),
                aside != NULL ? str_printf(a, " The former store is in %s.", aside) : "");
     } else if (aside != NULL) {
-        options_require(files_move(aside, home_path(a, p, "store/" LAYOUT_MEMBER), &ec), &ec);
+        options_require(files_move(aside, datadir_path(a, &p->host, "store/" LAYOUT_MEMBER), &ec),
+                        &ec);
     }
     return restored;
 }
@@ -163,7 +165,7 @@ static bool restore_survivor(struct program *p, uint64_t bump)
     struct survivor *survivor = xarena_calloc(p->arena, 1, sizeof(*survivor));
     struct err_ctx ec = {{0}};
     uint64_t cluster_id = 0;
-    enum err e = survivor_open(survivor, home_path(p->arena, p, "store"), "", &ec);
+    enum err e = survivor_open(survivor, datadir_path(p->arena, &p->host, "store"), "", &ec);
     e = e == OK ? survivor_found_cluster(survivor, bump, &cluster_id, &ec) : e;
     if (e == OK) {
         printf("The cluster goes on from this host's store, at revision %" PRId64
@@ -180,7 +182,7 @@ static bool restore_survivor(struct program *p, uint64_t bump)
 
 static void end_restore(struct program *p)
 {
-    const char *marker = home_path(p->arena, p, HOME_RESTORING);
+    const char *marker = datadir_path(p->arena, &p->host, DATADIR_RESTORING);
     struct err_ctx ec = {{0}};
     options_require(unlink(marker) == 0 ? files_sync_parent(marker, &ec)
                                         : files_fail("remove", marker, &ec),
@@ -189,8 +191,8 @@ static void end_restore(struct program *p)
 
 static void restore_store(struct program *p, const struct source *source, uint64_t bump)
 {
-    bool repeats = home_has(p->arena, p, HOME_RESTORING);
-    options_check(home_write(p->arena, p, HOME_RESTORING, slice_str("")));
+    bool repeats = datadir_has(p->arena, &p->host, DATADIR_RESTORING);
+    options_check(datadir_write(p->arena, &p->host, DATADIR_RESTORING, slice_str("")));
     if (source->file != NULL ? restore_file(p, source, bump) : restore_survivor(p, bump)) {
         return;
     }
@@ -204,7 +206,7 @@ static void restore_store(struct program *p, const struct source *source, uint64
 static void take_flags(struct program *p, const struct val *attached)
 {
     struct arena *a = p->arena;
-    if (!val_is(attached, VAL_MAP) || home_has(a, p, HOME_FLAGS)) {
+    if (!val_is(attached, VAL_MAP) || datadir_has(a, &p->host, DATADIR_FLAGS)) {
         return;
     }
     struct val *saved = val_clone(a, attached);
@@ -276,12 +278,12 @@ static void run_restore(struct program *p)
     int64_t parent = known_epoch(p, source.record);
     int64_t epoch = parent < pki_now_s() ? pki_now_s() : parent + 1; /* whatever the clock says */
     restore_store(p, &source, bump_for(&source, epoch));
-    options_check(source.keys != NULL ? keys_unpack(a, p, source.keys) : NULL);
+    options_check(source.keys != NULL ? keys_unpack(a, &p->host, source.keys) : NULL);
     take_flags(p, source.flags);
-    (void)unlink(
-        home_path(a, p, HOME_KEY ".crt")); /* the node claims its name in the restored store */
+    (void)unlink(datadir_path(
+        a, &p->host, DATADIR_KEY ".crt")); /* the node claims its name in the restored store */
     mark_restored(p, source.record, parent, epoch);
-    options_check(record_save(a, home_path(a, p, HOME_RECORD), source.record));
+    options_check(tree_record_save(a, datadir_path(a, &p->host, DATADIR_RECORD), source.record));
     if (runs_up) {
         home_enrol(p, (struct enrolment){host.name, true});
     }

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "api/task/child.h"
-#include "controllers/kubelet/host/files.h"
+#include "base/files.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/cluster/commands.h"
 
@@ -26,7 +26,7 @@ static const char *systemctl(struct program *p, const char *const *words)
 
 bool service_is_installed(struct program *p)
 {
-    return str_in(flag_text(p->flags, "data-dir"), STRINGS(HOME_DEFAULT, HOME_DEFAULT "/")) &&
+    return str_in(flag_text(p->flags, "data-dir"), STRINGS(DATADIR_DEFAULT, DATADIR_DEFAULT "/")) &&
            access("/run/systemd/system", F_OK) == 0 &&
            systemctl(p, STRINGS("systemctl", "cat", UNIT)) == NULL;
 }
@@ -39,7 +39,7 @@ static bool is_taken(uint16_t port)
     bool taken = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0 &&
                  bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0 &&
                  errno == EADDRINUSE;
-    host_close(fd);
+    file_close(fd);
     return taken;
 }
 
@@ -74,7 +74,7 @@ void service_stop(struct program *p, bool disables)
         options_check(systemctl(p, disables ? STRINGS("systemctl", "disable", "--now", UNIT)
                                             : STRINGS("systemctl", "stop", UNIT)));
     }
-    int fd = open(home_path(p->arena, p, LOCK_FILE), O_RDWR | O_CLOEXEC);
+    int fd = open(datadir_path(p->arena, &p->host, LOCK_FILE), O_RDWR | O_CLOEXEC);
     if (fd < 0) {
         return;
     }
@@ -93,7 +93,7 @@ void service_stop(struct program *p, bool disables)
 
 int service_lock(struct program *p)
 {
-    const char *path = home_path(p->arena, p, LOCK_FILE);
+    const char *path = datadir_path(p->arena, &p->host, LOCK_FILE);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) {
         options_fail("open %s: %s", path, strerror(errno));

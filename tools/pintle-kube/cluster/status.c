@@ -5,11 +5,11 @@
 #include "api/kube/object/timestamp.h"
 #include "controllers/frame/meta.h"
 #include "tools/cli/flags.h"
-#include "tools/pintle-kube/cluster/call.h"
+#include "tools/lib/host/call.h"
+#include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/cluster/history.h"
 #include "tools/pintle-kube/cluster/record.h"
-#include "tools/pintle-kube/pki.h"
 
 #define BACKUP_AGE_MAX_S (25 * INT64_C(3600)) /* two scheduled ones are missing */
 #define BACKUP_GRACE_S 3600                   /* for a backup that is under way */
@@ -158,8 +158,8 @@ static struct val *ask_servers(struct report *r)
     struct arena *a = r->arena;
     struct val *answers = val_new_map(a);
     struct val *asked = val_new_list(a);
-    const char *own_url = cluster_own_url(a, p);
-    for (const char *const *url = record_urls(a, r->record, own_url); *url != NULL;) {
+    const char *own_url = cluster_own_url(a, &p->host);
+    for (const char *const *url = tree_record_urls(a, r->record, own_url); *url != NULL;) {
         if (val_contains(asked, *url)) {
             url++;
             continue;
@@ -177,9 +177,9 @@ static struct val *ask_servers(struct report *r)
             r->members = val_bool(status, "leads") || r->members == NULL ? val_at(status, "members")
                                                                          : r->members;
         }
-        if (record_is_newer(record, r->record)) {
+        if (tree_record_is_newer(record, r->record)) {
             r->record = record;
-            url = record_urls(a, record, own_url);
+            url = tree_record_urls(a, record, own_url);
         }
     }
     return answers;
@@ -233,8 +233,8 @@ static void check_network(struct report *r, const struct val *node)
 static void add_nodes(struct report *r)
 {
     struct arena *a = r->arena;
-    const struct node_reply nodes =
-        node_call_as(&r->client, r->program->task, a, "GET", NODES_PATH, NULL);
+    const struct api_reply nodes =
+        kube_client_call(&r->client, r->program->task, a, "GET", NODES_PATH, NULL);
     if (nodes.fault != NULL) {
         add_fault(r, "", str_printf(a, "the nodes cannot be listed: %s", nodes.fault),
                   "read the servers' logs");
@@ -276,7 +276,7 @@ static void check_own_node(struct report *r)
     if (own.name == NULL || !val_bool_or(home_flags(a, p), "node", true)) {
         return;
     }
-    int64_t until_s = pki_validity_of_files(a, home_path(a, p, HOME_KEY)).until_s;
+    int64_t until_s = pki_validity_of_files(a, datadir_path(a, &p->host, DATADIR_KEY)).until_s;
     set_time(r, r->tree, "nodeCertificateExpiry", until_s);
     check_expiry(r, own.name, until_s, "the node's certificate",
                  "run `pintle-kube up --join` with a new token");
@@ -352,7 +352,7 @@ static void run_status(struct program *p)
     options_check(!str_in(format, STRINGS("text", "json")) ? "--output must be text or json"
                                                            : NULL);
     struct report r = {.program = p, .arena = a, .tree = val_new_map(a), .split = val_new_map(a)};
-    cluster_connect(p->arena, p, &r.client);
+    options_check(cluster_connect(p->arena, &p->host, &r.client));
     r.record = home_record(a, p);
     options_check(r.record == NULL ? "this host has no record of its cluster yet: start its server"
                                    : NULL);

@@ -12,13 +12,13 @@
 #include <unistd.h>
 
 #include "api/task/child.h"
+#include "api/task/periodic.h"
 #include "controllers/kubelet/host/address.h"
-#include "controllers/kubelet/host/duty.h"
 #include "tools/cli/flags.h"
-#include "tools/pintle-kube/cluster/call.h"
+#include "tools/lib/host/call.h"
+#include "tools/lib/host/keys.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/cluster/history.h"
-#include "tools/pintle-kube/cluster/keys.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/server.h"
 #include "tools/pintle/sd_notify.h"
@@ -94,7 +94,7 @@ static const char *end_with_us(struct arena *a)
 
 static void postpone(const struct supervisor *s, struct child *child)
 {
-    child->due_ms = now_ms(s) + node_back_off(&child->pause_ms, PAUSE_FIRST_MS, PAUSE_MAX_MS);
+    child->due_ms = now_ms(s) + task_back_off(&child->pause_ms, PAUSE_FIRST_MS, PAUSE_MAX_MS);
 }
 
 /* The exit status of a child that has ended since the last call, or -1. */
@@ -136,7 +136,7 @@ static void give_up(struct supervisor *s, int status, const char *reason)
 static struct kube_client *client_of(struct supervisor *s, struct arena *a)
 {
     if (s->client.loop == NULL) {
-        cluster_connect(a, s->program, &s->client);
+        options_check(cluster_connect(a, &s->program->host, &s->client));
     }
     return &s->client;
 }
@@ -151,14 +151,16 @@ static void warn(struct supervisor *s, const char *message, const char *key, con
 
 static bool has_other_servers(const struct supervisor *s, const struct val *record)
 {
-    return val_count(record, "servers") > (record_server(record, s->host.name) != NULL ? 1u : 0u);
+    return val_count(record, "servers") >
+           (tree_record_server(record, s->host.name) != NULL ? 1u : 0u);
 }
 
 static bool has_leader(struct supervisor *s, struct arena *a)
 {
     struct program *p = s->program;
-    const char *url =
-        s->server.pid != 0 && home_has(a, p, HOME_RECORD) ? cluster_own_url(a, p) : NULL;
+    const char *url = s->server.pid != 0 && datadir_has(a, &p->host, DATADIR_RECORD)
+                          ? cluster_own_url(a, &p->host)
+                          : NULL;
     return url != NULL &&
            val_bool(cluster_status_of(client_of(s, a), p->task, a, url), "hasLeader");
 }
@@ -185,7 +187,7 @@ static struct val *ask_servers(struct supervisor *s, struct arena *a, const stru
     }
     val_set_int(a, own, "record.epoch", val_int(copy, "epoch"));
     val_set_bool(a, own, "hasLeader", serves);
-    if (home_has_store(a, p)) {
+    if (datadir_has_store(a, &p->host)) {
         history_describe(a, p, own);
     }
     return statuses;
@@ -232,11 +234,11 @@ static const char *become_member(struct supervisor *s, struct arena *a, const st
     const struct val *newest = NULL;
     const char *url = survey(s, a, copy, &newest);
     const char *peer_url = plane_peer_url(a, p, s->address);
-    struct node_reply reply = {
+    struct api_reply reply = {
         .fault = "no other server has a leader; if all are lost, run `pintle-kube restore`"};
     if (url != NULL && !str_in(s->address, STRINGS("127.0.0.1", "::1"))) {
         join_follow_record(a, p, newest);
-        struct val *request = credentials_request(a, p, s->host.name, "server", "");
+        struct val *request = request_or_fail(a, p, s->host.name, "server", "");
         val_set_str(a, request, "url",
                     cluster_url_of(a, s->address, flag_number(p->flags, "secure-port")));
         val_set_str(a, request, "peerURL", peer_url);
@@ -248,7 +250,8 @@ static const char *become_member(struct supervisor *s, struct arena *a, const st
     } else if (reply.fault != NULL) {
         warn(s, "this server has no store, and waits to be let in", "reason", reply.fault);
     }
-    options_check(reply.object != NULL ? keys_unpack(a, p, val_at(reply.object, "keys")) : NULL);
+    options_check(reply.object != NULL ? keys_unpack(a, &p->host, val_at(reply.object, "keys"))
+                                       : NULL);
     const char *own =
         option_text(p->flags, "name") != NULL ? option_text(p->flags, "name") : s->host.name;
     const char *list = NULL;
@@ -265,9 +268,10 @@ static const char *become_member(struct supervisor *s, struct arena *a, const st
 static void look_before_first_start(struct supervisor *s, struct arena *a)
 {
     struct program *p = s->program;
-    const struct val *restored = home_has_store(a, p) && home_has(a, p, "authority/sa.key")
-                                     ? find_restore(s, a, home_record(a, p))
-                                     : NULL;
+    const struct val *restored =
+        datadir_has_store(a, &p->host) && datadir_has(a, &p->host, "authority/sa.key")
+            ? find_restore(s, a, home_record(a, p))
+            : NULL;
     if (restored != NULL) {
         join_follow_record(a, p, restored);
     }
@@ -281,7 +285,7 @@ static void start_server(struct supervisor *s, struct arena *a)
     }
     const struct val *copy = home_record(a, p);
     (void)snprintf(s->address, sizeof(s->address), "%s", plane_own_address(a, p, copy));
-    bool joins = !home_has_store(a, p) && has_other_servers(s, copy);
+    bool joins = !datadir_has_store(a, &p->host) && has_other_servers(s, copy);
     const char *members = joins ? become_member(s, a, copy) : NULL;
     if (joins && members == NULL) {
         s->server.due_ms = now_ms(s) + LOOK_MS;
@@ -292,7 +296,7 @@ static void start_server(struct supervisor *s, struct arena *a)
                                   str_printf(a, "--data-dir=%s", flag_text(p->flags, "data-dir")),
                                   members, "--initial-cluster-state=existing"));
     s->server.started_ms = now_ms(s);
-    s->survey_ms = now_ms(s) + (home_has_store(a, p) && s->ready ? 0 : SURVEY_MS);
+    s->survey_ms = now_ms(s) + (datadir_has_store(a, &p->host) && s->ready ? 0 : SURVEY_MS);
 }
 
 static void watch_server(struct supervisor *s, struct arena *a)
@@ -321,7 +325,7 @@ static void tend_server(struct supervisor *s, struct arena *a)
         give_up(s, status,
                 "this server was removed from its cluster; `pintle-kube reset` cleans the host");
     } else if (status > 0 && status < 128 && !s->ready &&
-               (home_has_store(a, s->program) || s->server.pause_ms == PAUSE_MAX_MS ||
+               (datadir_has_store(a, &s->program->host) || s->server.pause_ms == PAUSE_MAX_MS ||
                 !has_other_servers(s, home_record(a, s->program)))) {
         s->failed = true;
         give_up(s, status, "the server has not started");
@@ -336,7 +340,8 @@ static void tend_node(struct supervisor *s, struct arena *a)
 {
     struct program *p = s->program;
     (void)reap(s, &s->node, "node");
-    if (s->node.pid == 0 && now_ms(s) >= s->node.due_ms && home_has(a, p, HOME_RECORD)) {
+    if (s->node.pid == 0 && now_ms(s) >= s->node.due_ms &&
+        datadir_has(a, &p->host, DATADIR_RECORD)) {
         s->node.pid = supervise_spawn_node(a, p, home_flags(a, p), end_with_us(a));
         s->node.started_ms = now_ms(s);
     }

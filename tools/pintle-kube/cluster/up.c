@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "api/kube/object/names.h"
+#include "base/files.h"
 #include "base/ip.h"
-#include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
@@ -23,7 +23,7 @@
 
 static const struct flag flags[] = {
     {"join", 0, FLAG_STRING, NULL, "token from `pintle-kube invite`; needed only once"},
-    {"data-dir", 0, FLAG_STRING, HOME_DEFAULT, "directory for data, keys and admin.kubeconfig"},
+    {"data-dir", 0, FLAG_STRING, DATADIR_DEFAULT, "directory for data, keys and admin.kubeconfig"},
     {"name", 0, FLAG_STRING, NULL, "this host's name in the cluster, if not its host name"},
     {"node", 0, FLAG_BOOL, "true", "run pods on this host; needs root and containerd"},
     {"foreground", 0, FLAG_BOOL, NULL, "run here, although the systemd service is installed"},
@@ -73,7 +73,7 @@ static bool is_installed(struct arena *a, const char *program)
 {
     const char *path = getenv("PATH");
     STRINGS_EACH (folder, str_split(a, path != NULL ? path : "", ':')) {
-        if (access(host_join(a, *folder, program), X_OK) == 0) {
+        if (access(path_join(a, *folder, program), X_OK) == 0) {
             return true;
         }
     }
@@ -86,7 +86,7 @@ static void check_host(struct program *p)
     bucket_check_flags(p);
     if (plane_store_flag(p, "--wal-dir=") != NULL || plane_store_flag(p, "--data-dir=") != NULL) {
         options_fail("restores and joins need the whole store in %s: mount a disk there instead",
-                     home_path(p->arena, p, "store"));
+                     datadir_path(p->arena, &p->host, "store"));
     }
     if (!option_on(p->flags, "node")) {
         return;
@@ -105,16 +105,16 @@ static void check_host(struct program *p)
 
 static bool has_cluster(struct program *p)
 {
-    return home_has_store(p->arena, p) || home_has(p->arena, p, HOME_RECORD);
+    return datadir_has_store(p->arena, &p->host) || datadir_has(p->arena, &p->host, DATADIR_RECORD);
 }
 
 /* The data of `server` becomes that of `up`. Its Node keeps its name, whatever --name says. */
 static void found_or_adopt(struct program *p)
 {
     struct arena *a = p->arena;
-    bool adopts = home_has_store(a, p);
+    bool adopts = datadir_has_store(a, &p->host);
     if (!adopts &&
-        (option_given(p->flags, "initial-cluster") || home_has(a, p, "pki/issued-for"))) {
+        (option_given(p->flags, "initial-cluster") || datadir_has(a, &p->host, "pki/issued-for"))) {
         options_fail(
             "%s has no store. To enter a running cluster, use --join with a token from "
             "`pintle-kube invite --server`; else restore a backup, or run `pintle-kube reset`.",
@@ -150,7 +150,7 @@ static void enrol(struct program *p, const struct join_token *token)
     int lock = plane_lock(p);
     if (token != NULL) {
         join_cluster(p, token);
-    } else if (!home_has(p->arena, p, HOME_HOST)) {
+    } else if (!datadir_has(p->arena, &p->host, DATADIR_HOST)) {
         found_or_adopt(p);
     }
 
@@ -173,7 +173,7 @@ static void run_service(struct program *p, const struct val *before)
     if (host.is_server) {
         printf("  export KUBECONFIG=%s\n"
                "  pintle-kube invite [--server]    adds a host\n",
-               home_path(p->arena, p, "admin.kubeconfig"));
+               datadir_path(p->arena, &p->host, "admin.kubeconfig"));
     }
     printf("  pintle-kube status               shows the cluster\n");
 }
@@ -186,7 +186,7 @@ static void run_up(struct program *p)
                       ? "--create-authority is a flag of `server`"
                       : NULL);
     check_host(p);
-    options_require(dirs_make(vfs_real(), home_path(a, p, ""), NULL, &ec), &ec);
+    options_require(dirs_make(vfs_real(), datadir_path(a, &p->host, ""), NULL, &ec), &ec);
     const struct join_token *token = option_given(p->flags, "join") ? join_take_token(p) : NULL;
     const struct enrolment host = home_enrolment(a, p);
     check_flags_fit_role(p, token != NULL ? str_eq(token->role, "server")

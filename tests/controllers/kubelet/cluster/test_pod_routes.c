@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "controllers/kubelet/cluster/pod_routes.h"
+#include "controllers/kubelet/network/pod_routes.h"
 #include "tests/controllers/kubelet/host/scratch.h"
 
 #define OWN "m 10.244.0.0/24 fd00:244::/64 203.0.113.201 2001:db8:e::1"

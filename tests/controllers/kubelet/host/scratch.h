@@ -45,8 +45,8 @@ static inline struct val *yaml(struct arena *a, const char *text)
 
 static inline void put_file(struct arena *a, const char *path, const char *text)
 {
-    ASSERT(host_make_dirs(a, dirname(str_copy(a, path)), 0755) == NULL);
-    ASSERT(host_write(a, path, slice_str(text), 0644) == NULL);
+    ASSERT(file_make_dirs(a, dirname(str_copy(a, path)), 0755) == NULL);
+    ASSERT(file_write(a, path, slice_str(text), 0644) == NULL);
 }
 
 #endif

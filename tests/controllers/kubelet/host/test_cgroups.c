@@ -40,7 +40,7 @@ static void v2_groups_are_limited_and_measured(void **state)
     assert_null(cgroups_start(&k, NULL, a, "cgroupfs"));
     assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, pod)));
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
-        assert_string_equal(host_read(a, files[i][0]), files[i][1]);
+        assert_string_equal(file_read(a, files[i][0]), files[i][1]);
     }
     assert_string_equal(kube_json_text(a, cgroups_pod_uids(&k, a)), "[\"a-b\"]");
 
@@ -74,19 +74,19 @@ static void the_huge_pages_of_a_pod_are_limited_where_the_kernel_can(void **stat
     put_file(a, "cgroup.procs", "");
     assert_null(cgroups_start(&k, NULL, a, "cgroupfs"));
     assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, str_printf(a, text, "a"))));
-    assert_string_equal(host_read(a, "kubepods/besteffort/poda/hugetlb.2MB.max"), "");
+    assert_string_equal(file_read(a, "kubepods/besteffort/poda/hugetlb.2MB.max"), "");
     put_file(a, "cgroup.controllers", "cpu memory hugetlb pids\n");
     assert_null(cgroups_pod_apply(&k, NULL, a, yaml(a, str_printf(a, text, "b"))));
-    assert_string_equal(host_read(a, "kubepods/besteffort/podb/hugetlb.2MB.max"), "4194304");
-    assert_string_equal(host_read(a, "kubepods/besteffort/podb/hugetlb.1GB.max"), "");
-    assert_string_equal(host_read(a, "kubepods/besteffort/cgroup.subtree_control"), "+hugetlb");
+    assert_string_equal(file_read(a, "kubepods/besteffort/podb/hugetlb.2MB.max"), "4194304");
+    assert_string_equal(file_read(a, "kubepods/besteffort/podb/hugetlb.1GB.max"), "");
+    assert_string_equal(file_read(a, "kubepods/besteffort/cgroup.subtree_control"), "+hugetlb");
     put_file(a, "kubepods/besteffort/podc/hugetlb.2MB.rsvd.max", "max");
     assert_null(cgroups_pod_apply(
         &k, NULL, a,
         yaml(a, "{metadata: {uid: c}, spec: {overhead: {cpu: 1}, containers: [{}]}}")));
-    assert_string_equal(host_read(a, "kubepods/besteffort/podc/hugetlb.2MB.max"), "0");
-    assert_string_equal(host_read(a, "kubepods/besteffort/podc/hugetlb.2MB.rsvd.max"), "0");
-    assert_string_equal(host_read(a, "kubepods/besteffort/podc/cpu.weight"), "1");
+    assert_string_equal(file_read(a, "kubepods/besteffort/podc/hugetlb.2MB.max"), "0");
+    assert_string_equal(file_read(a, "kubepods/besteffort/podc/hugetlb.2MB.rsvd.max"), "0");
+    assert_string_equal(file_read(a, "kubepods/besteffort/podc/cpu.weight"), "1");
     cgroups_destroy(&k);
     metrics_destroy(&k.metrics);
 }
@@ -144,10 +144,10 @@ static void a_reserved_group_is_limited_only_in_what_is_reserved(void **state)
     put_file(a, "kube/memory.max", "5000");
     assert_null(cgroups_start(&k, NULL, a, "cgroupfs"));
     cgroups_destroy(&k);
-    assert_string_equal(host_read(a, "host/memory.max"), "1000");
-    assert_string_equal(host_read(a, "host/cpu.weight"), "100");
-    assert_string_equal(host_read(a, "kube/memory.max"), "5000");
-    assert_string_equal(host_read(a, "kube/cpu.weight"), "39");
+    assert_string_equal(file_read(a, "host/memory.max"), "1000");
+    assert_string_equal(file_read(a, "host/cpu.weight"), "100");
+    assert_string_equal(file_read(a, "kube/memory.max"), "5000");
+    assert_string_equal(file_read(a, "kube/cpu.weight"), "39");
     assert_string_equal(
         cgroup_properties(a, &(struct cgroup_limits){.memory_bytes = 9, .partial = true}, true),
         "MemoryMax=9");

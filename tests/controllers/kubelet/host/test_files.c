@@ -43,7 +43,7 @@ static void a_snapshot_changes_wholly_or_not_at_all(void **state)
         assert_non_null(snapshot(a, *bad));
     }
     assert_string_equal(listing(a), before);
-    assert_string_equal(host_read(a, "d/b"), "two");
+    assert_string_equal(file_read(a, "d/b"), "two");
 
     put_file(a, "..left_by_a_crash/a", "");
     put_file(a, "mount-point", "");
@@ -58,7 +58,7 @@ static void a_path_is_below_another_by_whole_names(void **state)
         {"/etc/app/", "/etc//app/./tls/", "tls"}, {"/", "/a/b", "a/b"}, {"/a", "/b/../a/c", "c"},
         {"/etc/app", "/etc/apple", "-"},          {"/a", "/a/", "-"},   {"/a", "/a/../../b", "-"}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const char *below = host_path_below(*state, rows[i][0], rows[i][1]);
+        const char *below = path_relative(*state, rows[i][0], rows[i][1]);
         assert_string_equal(below != NULL ? below : "-", rows[i][2]);
     }
 }
@@ -101,7 +101,7 @@ static void a_sub_path_stays_in_its_volume(void **state)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         int fd = sub_path_open(a, "v", rows[i].path);
         assert_int_equal(fd < 0 ? errno : 0, rows[i].error);
-        host_close(fd);
+        file_close(fd);
     }
     struct stat made;
     assert_int_equal(stat("v/new/more", &made), 0);
@@ -119,7 +119,7 @@ static void a_walk_follows_no_link_and_removes_any_depth(void **state)
     assert_null(host_share_tree(a, "tree", getgid(), false));
     const char *deep = "tree";
     for (int i = 0; i < 600; i++) {
-        deep = host_join(a, deep, "d");
+        deep = path_join(a, deep, "d");
     }
     put_file(a, deep, "");
     assert_null(host_remove_tree(a, "tree"));

@@ -126,7 +126,7 @@ static void watch(struct rig *r, struct http_exchange *x, const struct kube_reso
 {
     const char *version = strstr(query, "resourceVersion=");
     ASSERT(version != NULL);
-    int64_t after = host_number_in(version, "resourceVersion=");
+    int64_t after = file_number_in(version, "resourceVersion=");
     http_stream_begin(x, 200, "application/json", NULL);
     VAL_EACH (change, r->api->changes[resource->id]) {
         if (meta_revision(val_get(change, "object")) > after) {

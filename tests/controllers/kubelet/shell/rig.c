@@ -27,9 +27,9 @@ void rig_isolate(void)
     const char *groups = str_printf(a, "0 %u 1", getegid());
     bool isolated = unshare(CLONE_NEWNS | CLONE_NEWNET) == 0 ||
                     (unshare(CLONE_NEWUSER | CLONE_NEWNS | CLONE_NEWNET) == 0 &&
-                     host_write(a, "/proc/self/setgroups", slice_str("deny"), 0) == NULL &&
-                     host_write(a, "/proc/self/uid_map", slice_str(users), 0) == NULL &&
-                     host_write(a, "/proc/self/gid_map", slice_str(groups), 0) == NULL);
+                     file_write(a, "/proc/self/setgroups", slice_str("deny"), 0) == NULL &&
+                     file_write(a, "/proc/self/uid_map", slice_str(users), 0) == NULL &&
+                     file_write(a, "/proc/self/gid_map", slice_str(groups), 0) == NULL);
     arena_destroy(&a);
     if (!isolated || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
         puts("skipped: this system allows no mount namespaces");
@@ -73,7 +73,7 @@ int rig_join(pthread_t thread, void **result)
 static void empty_cgroups(struct arena *a, const char *group)
 {
     VAL_EACH (name, host_list(a, group)) {
-        const char *path = host_join(a, group, name->string);
+        const char *path = path_join(a, group, name->string);
         if (unlink(path) != 0) {
             empty_cgroups(a, path);
         }
@@ -190,7 +190,7 @@ int rig_open(void **state)
     }
     put_file(r->a, CGROUPS "/cgroup.procs", "");
     put_file(r->a, "/sys/devices/system/cpu/online", "0-3\n");
-    ASSERT(host_make_dirs(r->a, RIG_REGISTRY, 0750) == NULL);
+    ASSERT(file_make_dirs(r->a, RIG_REGISTRY, 0750) == NULL);
     enum log_level level = getenv("PINTLE_TEST_LOG") != NULL ? LOG_DEBUG : LOG_FATAL;
     r->log = log_create(STDERR_FILENO, level, LOG_CONSOLE, clock_real());
     r->metrics = metrics_create();

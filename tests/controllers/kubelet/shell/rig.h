@@ -19,9 +19,9 @@
 #include <cmocka.h>
 
 #include "api/kube/object/json.h"
+#include "base/files.h"
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/host/config.h"
-#include "controllers/kubelet/host/files.h"
 #include "controllers/kubelet/kubelet.h"
 
 #define RIG_ROOT "/var/lib/kubelet"

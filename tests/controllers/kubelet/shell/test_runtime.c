@@ -274,7 +274,7 @@ static void a_termination_message_is_found_at_a_relative_path(void **state)
     RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
     const struct val *mount =
         val_find(val_at(runtime_running(r, "p"), "config.mounts"), "container_path", "/tmp/end");
-    assert_null(host_write(r->a, val_str(mount, "host_path"), slice_str("bye"), 0644));
+    assert_null(file_write(r->a, val_str(mount, "host_path"), slice_str("bye"), 0644));
     runtime_end_container(r, "p");
     RIG_AWAIT(r, 70, rig_phase_is(r, "p", "Succeeded"));
     const struct val *pod = api_get(r, KUBE_RESOURCE(pods), "p");

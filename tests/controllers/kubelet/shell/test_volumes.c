@@ -308,10 +308,10 @@ static void a_volume_that_was_never_attached_is_released_without_its_driver(void
 /* A mount of the given kind in the directory of the running pod "p". */
 static const char *add_mount(struct rig *r, const char *below_volumes)
 {
-    const char *path = host_join(r->a, RIG_ROOT "/pods/p/volumes", below_volumes);
+    const char *path = path_join(r->a, RIG_ROOT "/pods/p/volumes", below_volumes);
     add_pod(r, "p", "data");
     RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
-    assert_null(host_make_dirs(r->a, path, 0750));
+    assert_null(file_make_dirs(r->a, path, 0750));
     assert_int_equal(mount("none", path, "tmpfs", 0, NULL), 0);
     return path;
 }
@@ -337,13 +337,13 @@ static void an_nfs_mount_keeps_no_disk_and_is_forced_off_only_when_it_hangs(void
     const char *path = str_copy(r->a, getenv("PATH"));
     struct fake *driver = start_with_driver(r);
     const char *mounted = add_mount(r, "kubernetes.io~nfs/n");
-    assert_null(host_write(r->a, "/run/umount", slice_str(program), 0755));
+    assert_null(file_write(r->a, "/run/umount", slice_str(program), 0755));
     assert_int_equal(setenv("PATH", "/run", 1), 0);
     rig_delete_pod(r, "p");
     RIG_AWAIT(r, 60, driver_has(driver, 0, 0) && count_in_use(r) == 0);
     rig_pass(r, 20);
     assert_true(host_is_mount(mounted));
-    assert_null(host_write(r->a, "/run/dead", slice_str(""), 0644));
+    assert_null(file_write(r->a, "/run/dead", slice_str(""), 0644));
     RIG_AWAIT(r, 3000, is_released(r, driver, "p"));
     assert_int_equal(setenv("PATH", path, 1), 0);
 }
@@ -354,11 +354,11 @@ static void a_damaged_note_does_not_hide_that_the_volume_is_published(void **sta
     struct fake *driver = start_with_driver(r);
     add_pod(r, "p", "data");
     RIG_AWAIT(r, 10, rig_phase_is(r, "p", "Running"));
-    assert_null(host_write(r->a, NOTE, slice_str("{"), 0644));
+    assert_null(file_write(r->a, NOTE, slice_str("{"), 0644));
     assert_null(host_remove_tree(r->a, RIG_ROOT "/plugins/kubernetes.io")); /* no sign of staging */
     api_patch(r, KUBE_RESOURCE(csidrivers), "disks", rig_yaml(r, "{spec: {attachRequired: true}}"));
     fake_restart_client(driver);
-    RIG_AWAIT(r, 10, strlen(host_read(r->a, NOTE)) > 1);
+    RIG_AWAIT(r, 10, strlen(file_read(r->a, NOTE)) > 1);
     rig_delete_pod(r, "p");
     RIG_AWAIT(r, 30, is_released(r, driver, "p"));
 }
@@ -436,7 +436,7 @@ static void a_limit_that_changes_is_followed_and_a_pod_over_it_fails(void **stat
     assert_int_equal(val_int(entry_of(r, "disks"), "allocatable.count"), 1);
     assert_true(rig_phase_is(r, "p", "Pending"));
 
-    const struct val *file = kube_json_parse(r->a, host_read_bytes(r->a, NOTE), NULL);
+    const struct val *file = kube_json_parse(r->a, file_read_bytes(r->a, NOTE), NULL);
     api_put(r, KUBE_RESOURCE(volumeattachments),
             rig_yaml(r, "{metadata: {name: %s}, status: {attachError: {errorCode: 8}}}",
                      val_str(file, "attachmentID")));

@@ -1,0 +1,64 @@
+/* periodic.c - the loop of a recurring task, and the queue of turns. */
+#include "api/task/periodic.h"
+
+#include "base/text.h"
+
+static void repeat(struct task *task, void *arg)
+{
+    struct periodic *periodic = arg;
+    uint64_t pause_ms = 0;
+    while (task_sleep_unless(task, &periodic->woken, pause_ms)) {
+        struct arena *a = xarena_create(0);
+        periodic->woken = false;
+        pause_ms = periodic->run(periodic->arg, task, a);
+        arena_destroy(&a);
+    }
+    periodic->task = NULL;
+}
+
+void periodic_start(struct periodic *periodic, struct task_pool *pool, periodic_fn *run, void *arg)
+{
+    *periodic = (struct periodic){.run = run, .arg = arg, .woken = true};
+    periodic->task = task_start(pool, repeat, periodic);
+}
+
+void periodic_wake(struct periodic *periodic)
+{
+    periodic->woken = true;
+    if (periodic->task != NULL) {
+        task_wake(periodic->task);
+    }
+}
+
+uint64_t task_back_off(uint64_t *pause_ms, uint64_t first_ms, uint64_t max_ms)
+{
+    uint64_t doubled = *pause_ms == 0 ? first_ms : *pause_ms * 2;
+    *pause_ms = doubled < max_ms ? doubled : max_ms;
+    return *pause_ms;
+}
+
+void task_turn_begin(struct task_turn **queue, struct task_turn *turn, struct task *task,
+                     const char *key)
+{
+    *turn = (struct task_turn){.key = key, .task = task, .due = true};
+    for (; *queue != NULL; queue = &(*queue)->next) {
+        turn->due &= !str_eq((*queue)->key, key);
+    }
+    *queue = turn;
+    task_await(task, &turn->due);
+}
+
+void task_turn_end(struct task_turn **queue, struct task_turn *turn)
+{
+    while (*queue != turn) {
+        queue = &(*queue)->next;
+    }
+    struct task_turn *later = *queue = turn->next;
+    while (later != NULL && !str_eq(later->key, turn->key)) {
+        later = later->next;
+    }
+    if (later != NULL) {
+        later->due = true;
+        task_wake(later->task);
+    }
+}

@@ -1,0 +1,160 @@
+/* record.c - the record's JSON, and questions about it. */
+#include "controllers/hosts/record.h"
+
+#include "api/kube/object/json.h"
+#include "base/url.h"
+
+#define SCHEME "https://"
+
+static const struct shape_member server_shape[] = {
+    {SHAPE(struct server_entry, name, "name", SHAPE_TEXT), .always = true},
+    {SHAPE(struct server_entry, url, "url", SHAPE_TEXT), .always = true},
+    {SHAPE(struct server_entry, member, "member", SHAPE_TEXT)},
+    {SHAPE(struct server_entry, version, "version", SHAPE_TEXT)},
+    {SHAPE(struct server_entry, node_uid, "nodeUID", SHAPE_TEXT)},
+    {SHAPE(struct server_entry, node_ranges, "nodeRanges", SHAPE_TEXT)},
+    {SHAPE(struct server_entry, enrolled, "enrolled", SHAPE_BOOL), .always = true},
+    {SHAPE(struct server_entry, leaving, "leaving", SHAPE_BOOL)},
+    {0},
+};
+
+static const struct shape_member unforced_shape[] = {
+    {SHAPE(struct unforced_restore, epoch, "epoch", SHAPE_INT)},
+    {SHAPE(struct unforced_restore, parent, "parent", SHAPE_INT)},
+    {SHAPE(struct unforced_restore, time_s, "time", SHAPE_INT)},
+    {0},
+};
+
+const struct shape_member record_shape[] = {
+    {SHAPE(struct cluster_record, id, "id", SHAPE_TEXT)},
+    {SHAPE(struct cluster_record, founded_s, "founded", SHAPE_INT)},
+    {SHAPE(struct cluster_record, generation, "generation", SHAPE_INT)},
+    {SHAPE(struct cluster_record, epoch, "epoch", SHAPE_INT)},
+    {SHAPE_OF(struct cluster_record, unforced, "unforced", unforced_shape)},
+    {SHAPE(struct cluster_record, restored, "restored", SHAPE_BOOL)},
+    {SHAPE(struct cluster_record, service_ranges, "serviceRanges", SHAPE_TEXT)},
+    {SHAPE(struct cluster_record, pod_ranges, "podRanges", SHAPE_TEXT)},
+    {SHAPE(struct cluster_record, names, "names", SHAPE_TEXT), .always = true},
+    {SHAPE(struct cluster_record, domain, "domain", SHAPE_TEXT)},
+    {SHAPE(struct cluster_record, features, "features", SHAPE_TEXTS), .always = true},
+    {SHAPE_LIST_OF(struct cluster_record, servers, "servers", server_shape)},
+    {0},
+};
+
+struct cluster_record *record_decode(struct arena *a, const struct val *tree)
+{
+    struct cluster_record *record = xarena_calloc(a, 1, sizeof(*record));
+    bool whole = shape_decode(a, record_shape, tree, record) && record->id[0] != '\0' &&
+                 record->service_ranges[0] != '\0' && record->domain[0] != '\0';
+    return whole ? record : NULL;
+}
+
+struct cluster_record *record_parse(struct arena *a, struct slice json)
+{
+    return record_decode(a, kube_json_parse(a, json, NULL));
+}
+
+struct val *record_encode(struct arena *a, const struct cluster_record *record)
+{
+    return shape_encode(a, record_shape, record);
+}
+
+struct cluster_record *record_copy(struct arena *a, const struct cluster_record *record)
+{
+    if (record == NULL) {
+        return NULL;
+    }
+    struct cluster_record *copy = xarena_calloc(a, 1, sizeof(*copy));
+    ASSERT(shape_decode(a, record_shape, val_copy(a, record_encode(a, record)), copy));
+    return copy;
+}
+
+bool record_has(const struct cluster_record *record, const char *feature)
+{
+    return record != NULL && str_in(feature, record->features);
+}
+
+bool record_is_newer(const struct cluster_record *x, const struct cluster_record *y)
+{
+    return x != NULL && y != NULL && str_eq(x->id, y->id) &&
+           (x->epoch != y->epoch ? x->epoch > y->epoch : x->generation > y->generation);
+}
+
+static bool has_features_of(const struct cluster_record *x, const struct cluster_record *y)
+{
+    bool has = true;
+    STRINGS_EACH (feature, y->features) {
+        has = has && record_has(x, *feature);
+    }
+    return has;
+}
+
+bool record_same_settings(const struct cluster_record *x, const struct cluster_record *y)
+{
+    return x != NULL && y != NULL && x->epoch == y->epoch &&
+           str_eq(x->service_ranges, y->service_ranges) && str_eq(x->pod_ranges, y->pod_ranges) &&
+           str_eq(x->domain, y->domain) && str_eq(x->names, y->names) && has_features_of(x, y) &&
+           has_features_of(y, x);
+}
+
+static struct server_entry *find(const struct cluster_record *record, const char *text,
+                                 bool by_name)
+{
+    for (size_t i = 0; record != NULL && i < record->n_servers; i++) {
+        const struct server_entry *server = &record->servers[i];
+        if (str_eq(by_name ? server->name : server->member, text)) {
+            return (struct server_entry *)(uintptr_t)server;
+        }
+    }
+    return NULL;
+}
+
+struct server_entry *record_server(const struct cluster_record *record, const char *name)
+{
+    return find(record, name, true);
+}
+
+struct server_entry *record_server_of(const struct cluster_record *record, const char *member)
+{
+    return find(record, member, false);
+}
+
+static bool is_origin(const char *url)
+{
+    const char *host = str_starts(url, SCHEME) ? url + strlen(SCHEME) : "";
+    return url_split_host(slice_str(host)).name.len > 0 && strpbrk(host, "/?#@ ") == NULL;
+}
+
+const char *const *record_urls(struct arena *a, const struct cluster_record *record,
+                               const char *first)
+{
+    const char **urls = xarena_calloc(a, RECORD_SERVERS_MAX + 2, sizeof(*urls));
+    size_t n = first != NULL ? 1 : 0;
+    urls[0] = first;
+    for (size_t i = 0; record != NULL && i < record->n_servers; i++) {
+        const char *url = record->servers[i].url;
+        if (is_origin(url) && !str_in(url, urls)) {
+            urls[n++] = url;
+        }
+    }
+    return urls;
+}
+
+struct server_entry *record_add_server(struct arena *a, struct cluster_record *record)
+{
+    if (record->n_servers == RECORD_SERVERS_MAX) {
+        return NULL;
+    }
+    struct server_entry *server = &record->servers[record->n_servers++];
+    *server = (struct server_entry){0};
+    ASSERT(shape_decode(a, server_shape, NULL, server));
+    return server;
+}
+
+void record_drop_server(struct cluster_record *record, const struct server_entry *server)
+{
+    record->n_servers--;
+    for (size_t i = (size_t)(server - record->servers); i < record->n_servers; i++) {
+        record->servers[i] = record->servers[i + 1];
+    }
+}

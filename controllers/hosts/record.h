@@ -1,0 +1,87 @@
+/* record.h - what a cluster is, whatever the flags of one start say.
+ *
+ * What        A JSON object in the store, of which each host keeps a copy. Workers and readers of
+ *             the ConfigMap see all of it, so it holds no secret.
+ * Callers     this folder, and tools/lib/host.
+ * Thread      the arena's owner.
+ * Invariants  Members that this release does not know are kept (shape.h). Earlier releases keep ours
+ *             too, also while they change those that they know.
+ */
+#ifndef CONTROLLERS_HOSTS_RECORD_H
+#define CONTROLLERS_HOSTS_RECORD_H
+
+#include "controllers/hosts/shape.h"
+
+/* Nodes follow the record in this ConfigMap of kube-system. */
+#define RECORD_CONFIG_MAP "pintle-cluster"
+#define RECORD_CONFIG_KEY "record"
+
+#define RECORD_SERVERS_MAX 32u /* with stale entries; a record with more counts as damaged */
+#define CLUSTER_SERVERS_MAX 9u /* that can join; then a join is refused */
+
+struct server_entry {
+    const struct val *source;
+    const char *name;
+    const char *url;    /* of its API; "" unless other hosts can reach it */
+    const char *member; /* the id of its store member */
+    const char *version;
+    const char *node_uid;    /* of the Node that the leader has last seen; may be "" */
+    const char *node_ranges; /* the cluster's pod ranges at that time */
+    bool enrolled;           /* it runs under `up` */
+    bool leaving;
+};
+
+/* The last restore without --force. It counts only while `epoch` is the record's. */
+struct unforced_restore {
+    const struct val *source;
+    int64_t epoch, parent, time_s;
+};
+
+struct cluster_record {
+    const struct val *source;
+    const char *id;     /* never changes; the label of the cluster's sandboxes */
+    int64_t founded_s;  /* since 1970 */
+    int64_t generation; /* rises with each change */
+
+    int64_t epoch; /* the time of the last restore; it only rises */
+    struct unforced_restore unforced;
+    bool restored; /* only in a copy: its epoch has yet to reach the store */
+
+    const char *service_ranges;  /* with commas, as the next two */
+    const char *pod_ranges;      /* "": the cluster has no nodes */
+    const char *names;           /* in the API's certificate */
+    const char *domain;          /* of Services */
+    const char *const *features; /* the built-ins that are on */
+
+    struct server_entry servers[RECORD_SERVERS_MAX];
+    size_t n_servers;
+};
+
+extern const struct shape_member record_shape[];
+
+/* NULL unless it is a record. The result borrows `tree`. */
+struct cluster_record *record_decode(struct arena *a, const struct val *tree);
+struct cluster_record *record_parse(struct arena *a, struct slice json);
+struct val *record_encode(struct arena *a, const struct cluster_record *record);
+/* A copy that shares nothing with `record`. NULL gives NULL. */
+struct cluster_record *record_copy(struct arena *a, const struct cluster_record *record);
+
+/* The functions below take NULL for a record without servers and features. */
+bool record_has(const struct cluster_record *record, const char *feature);
+/* Whether `x` is a later state of the cluster of `y`. */
+bool record_is_newer(const struct cluster_record *x, const struct cluster_record *y);
+/* Whether a program that has started with one of them runs as the other one says. */
+bool record_same_settings(const struct cluster_record *x, const struct cluster_record *y);
+/* NULL when there is none. As with strchr, the result is as writable as the argument was. */
+struct server_entry *record_server(const struct cluster_record *record, const char *name);
+struct server_entry *record_server_of(const struct cluster_record *record, const char *member);
+/* `first`, which may be NULL, and the URLs of the servers. The list ends with NULL. */
+const char *const *record_urls(struct arena *a, const struct cluster_record *record,
+                               const char *first);
+
+/* An entry with empty strings; NULL when the record is full. */
+struct server_entry *record_add_server(struct arena *a, struct cluster_record *record);
+/* Later entries move up. */
+void record_drop_server(struct cluster_record *record, const struct server_entry *server);
+
+#endif

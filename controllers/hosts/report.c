@@ -1,0 +1,45 @@
+/* report.c - the JSON of a server's report. */
+#include "controllers/hosts/report.h"
+
+const struct shape_member store_member_shape[] = {
+    {SHAPE(struct store_member, id, "id", SHAPE_TEXT)},
+    {SHAPE(struct store_member, name, "name", SHAPE_TEXT), .always = true},
+    {SHAPE(struct store_member, peer_url, "peerURL", SHAPE_TEXT)},
+    {SHAPE(struct store_member, learner, "learner", SHAPE_BOOL), .always = true},
+    {0},
+};
+
+const struct shape_member report_shape[] = {
+    {SHAPE(struct server_report, member, "member", SHAPE_TEXT)},
+    {SHAPE(struct server_report, has_leader, "hasLeader", SHAPE_BOOL), .always = true},
+    {SHAPE(struct server_report, leads, "leads", SHAPE_BOOL), .always = true},
+    {SHAPE_LIST_OF(struct server_report, members, "members", store_member_shape)},
+    {SHAPE_OF(struct server_report, record, "record", record_shape)},
+    {SHAPE(struct server_report, outdated, "outdated", SHAPE_BOOL)},
+    {SHAPE(struct server_report, refusal, "refusal", SHAPE_TEXT)},
+    {SHAPE(struct server_report, time_s, "time", SHAPE_INT)},
+    {SHAPE(struct server_report, last_backup_s, "lastBackup", SHAPE_INT)},
+    {SHAPE(struct server_report, second_backup_due_s, "secondBackupDue", SHAPE_INT)},
+    {SHAPE(struct server_report, backups_since_s, "backupsSince", SHAPE_INT)},
+    {SHAPE(struct server_report, bucket_lag_s, "bucketLagSeconds", SHAPE_INT)},
+    {SHAPE(struct server_report, certificate_expiry_s, "certificateExpiry", SHAPE_INT)},
+    {SHAPE(struct server_report, authority_expiry_s, "authorityExpiry", SHAPE_INT)},
+    {0},
+};
+
+struct server_report *report_decode(struct arena *a, const struct val *tree)
+{
+    struct server_report *report = xarena_calloc(a, 1, sizeof(*report));
+    return shape_decode(a, report_shape, tree, report) && report->member[0] != '\0' ? report : NULL;
+}
+
+const struct store_member *store_member_find(const struct store_member *members, size_t n,
+                                             const char *id)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (str_eq(members[i].id, id)) {
+            return &members[i];
+        }
+    }
+    return NULL;
+}

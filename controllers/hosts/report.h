@@ -1,0 +1,67 @@
+/* report.h - what a server says about itself, and what became of asking it.
+ *
+ * What        The answer of ROUTE_STATUS. It needs no quorum, and holds facts, not judgements.
+ *             An earlier release leaves out what it does not know, which then reads as empty.
+ * Callers     this folder decides by it; tools/lib/host fills it and asks for it.
+ * Thread      the arena's owner.
+ */
+#ifndef CONTROLLERS_HOSTS_REPORT_H
+#define CONTROLLERS_HOSTS_REPORT_H
+
+#include "controllers/hosts/record.h"
+
+struct store_member {
+    const struct val *source;
+    const char *id;
+    const char *name; /* "" until the member has run */
+    const char *peer_url;
+    bool learner;
+};
+
+struct server_report {
+    const struct val *source;
+    const char *member; /* its id */
+    bool has_leader, leads;
+    struct store_member members[RECORD_SERVERS_MAX]; /* as this member knows them */
+    size_t n_members;
+    struct cluster_record record; /* its copy; without one, the id is "" */
+    bool outdated;                /* it runs by other settings than the record's */
+    const char *refusal;          /* why the store takes no writes; else "" */
+
+    /* Times are seconds since 1970 by that server's clock, or 0. */
+    int64_t time_s;
+    int64_t last_backup_s, second_backup_due_s;
+    int64_t backups_since_s; /* of the default schedule */
+    int64_t bucket_lag_s;    /* a duration */
+    int64_t certificate_expiry_s, authority_expiry_s;
+};
+
+extern const struct shape_member report_shape[], store_member_shape[];
+
+/* How a call to a server has ended. */
+enum call_outcome {
+    CALL_ANSWERED,
+    CALL_SILENT,        /* no route or no answer: the host may be down, or only out of reach */
+    CALL_PORT_CLOSED,   /* the host runs, but no server listens */
+    CALL_UNTRUSTED,     /* TLS has failed, as with another cluster's server or a wrong clock */
+    CALL_UNAUTHORIZED,  /* the server does not take this host's credentials */
+    CALL_REMOVED,       /* the cluster has removed or replaced this host */
+    CALL_OTHER_HISTORY, /* the server belongs to another history of the cluster */
+    CALL_REFUSED,       /* any other answer below 500: nothing was changed */
+    CALL_FAILED,        /* an answer from 500 on: a change may or may not have been made */
+};
+
+struct server_probe {
+    const char *url;
+    enum call_outcome outcome;
+    const char *error;                  /* "" for CALL_ANSWERED */
+    const struct server_report *report; /* only for CALL_ANSWERED, else NULL */
+};
+
+/* NULL unless it is a report. The result borrows `tree`. */
+struct server_report *report_decode(struct arena *a, const struct val *tree);
+/* NULL when there is none. */
+const struct store_member *store_member_find(const struct store_member *members, size_t n,
+                                             const char *id);
+
+#endif

@@ -1,0 +1,376 @@
+/* pod_network.c - a periodic task turns the Nodes into rules, routes and one CNI file. */
+#include "controllers/kubelet/network/pod_network.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "api/task/periodic.h"
+#include "base/ip.h"
+#include "base/mem.h"
+#include "base/replace.h"
+#include "controllers/frame/action.h"
+#include "controllers/frame/meta.h"
+#include "controllers/kubelet/cluster/follow.h"
+#include "controllers/kubelet/cluster/objects.h"
+#include "controllers/kubelet/cluster/problem.h"
+#include "controllers/kubelet/host/config.h"
+#include "controllers/kubelet/host/files.h"
+#include "controllers/kubelet/network/dns_service.h"
+#include "controllers/kubelet/network/host_ports.h"
+#include "controllers/kubelet/network/pod_routes.h"
+#include "controllers/kubelet/run/isolation.h"
+
+#define CNI_FILE "10-pintle.conflist"
+#define IPAM_DIR "/run/pintle-ipam"
+#define POD_LINKS "veth*" /* as ptp names them */
+#define TABLE "inet pintle-node"
+#define REPAIR_PERIOD_MS 60000u /* a restarted firewall or link loses rules and routes */
+#define RETRY_FIRST_MS 500u
+#define DNS_PRIORITY "-102" /* before the service proxy, and before the host ports of pods */
+#define ALLOCATOR_WAIT_MS 2000u
+#define IPV6_SETTINGS "/proc/sys/net/ipv6/conf"
+#define BRIDGE_FILTER "/proc/sys/net/bridge/bridge-nf-call-iptables"
+
+struct pod_network {
+    struct pod_network_config config;
+    struct kubelet *k;
+    struct follower *nodes, *dns_service; /* owned; may be NULL */
+    struct periodic periodic;
+    uint64_t pause_ms;
+    uint64_t ranges_due_ms; /* of a joined node; 0 while it does not wait for any */
+    struct netpol *netpol;  /* owned; may be NULL */
+    bool policies_removed;  /* those that an earlier process may have left */
+    bool policies_fail;
+    struct node_problem network_problem, policy_problem;
+};
+
+static const char *const *const node_paths = CACHE_KEEP("spec.podCIDRs", "status.addresses");
+
+static bool is_ipv6(const char *text)
+{
+    return strchr(text, ':') != NULL;
+}
+
+bool pod_network_has_ipv6(const char *const *ranges)
+{
+    return is_ipv6(ranges[0]) || ranges[1] != NULL;
+}
+
+static void lead_to_name_server(const struct pod_network *n, struct bytes *script,
+                                const char *address)
+{
+    const char *family = is_ipv6(address) ? "ip6" : "ip";
+    if (is_ipv6(address) && !pod_network_has_ipv6(n->config.ranges)) {
+        return;
+    }
+    bytes_printf(script,
+                 "; add rule " TABLE " names %s daddr %s meta l4proto { tcp, udp } th dport 53 "
+                 "dnat %s to %s:%u",
+                 family, address, family,
+                 is_ipv6(address) ? "[" POD_NETWORK_DNS6 "]" : POD_NETWORK_DNS, n->config.dns_port);
+}
+
+static const char *write_rules(const struct pod_network *n, struct task *task, struct arena *a)
+{
+    struct bytes script = {0};
+    bytes_add_str(
+        &script,
+        "add table " TABLE "; add chain " TABLE " names"
+        "; add chain " TABLE " from-pods { type nat hook prerouting priority " DNS_PRIORITY "; }"
+        "; add chain " TABLE " from-host { type nat hook output priority " DNS_PRIORITY "; }"
+        "; add chain " TABLE " out { type nat hook postrouting priority 110; }; flush table " TABLE
+        "; add rule " TABLE " from-pods jump names; add rule " TABLE " from-host jump names");
+    lead_to_name_server(n, &script, POD_NETWORK_DNS);
+    lead_to_name_server(n, &script, POD_NETWORK_DNS6);
+    const char *service = dns_service_address(
+        a, follower_get(n->dns_service, DNS_SERVICE_NAMESPACE, DNS_SERVICE_NAME));
+    if (service != NULL) {
+        lead_to_name_server(n, &script, service);
+    }
+    for (const char *const *range = n->config.ranges; n->config.cni_dir != NULL && *range != NULL;
+         range++) {
+        const char *family = is_ipv6(*range) ? "ip6" : "ip";
+        bytes_printf(&script, "; add rule " TABLE " out %s saddr %s %s daddr != %s masquerade",
+                     family, *range, family, *range);
+    }
+    return host_run(task, a, STRINGS("nft", str_take_bytes(a, &script)));
+}
+
+/* The runtime loads the folder again at each change. */
+static const char *write_cni_file(const struct pod_network *n, struct arena *a, const char *ranges,
+                                  const char *routes, int mtu)
+{
+    const char *path = path_join(a, n->config.cni_dir, CNI_FILE);
+    const char *text =
+        str_printf(a,
+                   "{\"cniVersion\": \"1.0.0\", \"name\": \"pintle\", \"plugins\": [\n"
+                   "  {\"type\": \"ptp\", \"mtu\": %d,\n"
+                   "   \"ipam\": {\"type\": \"host-local\", \"dataDir\": \"" IPAM_DIR "\",\n"
+                   "            \"ranges\": [%s], \"routes\": [%s]}},\n"
+                   "  {\"type\": \"portmap\", \"capabilities\": {\"portMappings\": true}}]}\n",
+                   mtu, ranges, routes);
+    if (str_eq(file_read(a, path), text)) {
+        return NULL;
+    }
+    const char *fault = file_make_dirs(a, n->config.cni_dir, 0755);
+    struct err_ctx ec = {{0}};
+    return fault != NULL || replace_file(path, slice_str(text), 0644, &ec) == OK
+               ? fault
+               : str_copy(a, ec.text);
+}
+
+/* A host that forwards ignores router advertisements, and drops the routes that it has from them,
+ * unless accept_ra is 2. Pods must not be able to announce routes. */
+static void keep_router_advertisements(struct arena *a)
+{
+    VAL_EACH (link, host_list(a, IPV6_SETTINGS)) {
+        const char *path = str_printf(a, IPV6_SETTINGS "/%s/accept_ra", link->string);
+        if (!str_in(link->string, STRINGS("all", "default", "lo")) &&
+            fnmatch(POD_LINKS, link->string, 0) != 0 && str_starts(file_read(a, path), "1")) {
+            (void)!file_write(a, path, slice_str("2"), 0644); /* the link may have gone */
+        }
+    }
+}
+
+/* ptp does this only for the first pod, but a node without pods forwards its node ports. */
+static const char *allow_forwarding(struct arena *a, bool ipv6)
+{
+    const char *path = ipv6 ? IPV6_SETTINGS "/all/forwarding" : "/proc/sys/net/ipv4/ip_forward";
+    if (!str_starts(file_read(a, path), "0")) {
+        return NULL;
+    }
+    if (ipv6) {
+        keep_router_advertisements(a);
+    }
+    return file_write(a, path, slice_str("1"), 0644);
+}
+
+static const char *configure_runtime(const struct pod_network *n, struct arena *a,
+                                     const struct pod_routes *plan)
+{
+    const char *ranges = "";
+    const char *routes = "";
+    const char *fault = NULL;
+    VAL_EACH (range, plan->own_ranges) {
+        const char *comma = range->next != NULL ? ", " : "";
+        ranges = str_printf(a, "%s[{\"subnet\": \"%s\"}]%s", ranges, range->string, comma);
+        routes = str_printf(a, "%s{\"dst\": \"%s\"}%s", routes,
+                            is_ipv6(range->string) ? "::/0" : "0.0.0.0/0", comma);
+        fault = fault != NULL ? fault : allow_forwarding(a, is_ipv6(range->string));
+    }
+    const char *failure = write_cni_file(n, a, ranges, routes, plan->mtu);
+    return failure != NULL ? failure : fault;
+}
+
+/* An only node needs no allocator: it takes what the allocator would give first. */
+static const char *claim_first_ranges(const struct pod_network *n, struct task *task,
+                                      struct arena *a)
+{
+    if (follower_list(n->nodes, a, "").n > 1) {
+        return "the Node has no pod range: start the server with --expect-nodes";
+    }
+    struct val *patch = val_new_map(a);
+    struct val *ranges = val_ensure(a, patch, "spec.podCIDRs", VAL_LIST);
+    for (const char *const *all = n->config.ranges; *all != NULL; all++) {
+        struct cidr range;
+        ASSERT(cidr_parse(slice_str(*all), &range));
+        unsigned bits = is_ipv6(*all) ? 64 : 24;
+        range.prefix_bits = range.prefix_bits > bits ? range.prefix_bits : bits;
+        val_push(ranges, val_new_str(a, cidr_text(a, &range)));
+    }
+    val_set_str(a, patch, "spec.podCIDR", val_str(val_first(ranges), ""));
+    const char *path = kube_path_of(a, KUBE_RESOURCE(nodes), "", n->config.node_name);
+    return kube_client_call(n->config.client, task, a, "PATCH", path, patch).fault;
+}
+
+static const char *prepare_host(struct pod_network *n, struct task *task, struct arena *a)
+{
+    const char *fault = host_run(
+        task, a,
+        STRINGS("ip", "address", "replace", POD_NETWORK_DNS, "dev", "lo", "scope", "host"));
+    if (fault == NULL && pod_network_has_ipv6(n->config.ranges)) {
+        /* Deprecated, so that it is neither the source of a connection nor the host's address. */
+        const char *failure = host_run(task, a,
+                                       STRINGS("ip", "address", "replace", POD_NETWORK_DNS6, "dev",
+                                               "lo", "preferred_lft", "0"));
+        fault = is_ipv6(n->config.ranges[0]) ? failure : NULL; /* else the host may have IPv6 off */
+    }
+    if (n->netpol == NULL && !n->policies_removed) {
+        n->policies_removed = netpol_remove(task, &(struct err_ctx){{0}}) == OK;
+    }
+    return fault != NULL ? fault : write_rules(n, task, a);
+}
+
+static const char *connect_pods(const struct pod_network *n, struct task *task, struct arena *a,
+                                const struct val *own)
+{
+    struct pod_routes plan = pod_routes_plan(a, &n->config, own, follower_list(n->nodes, a, ""));
+    if (plan.own_ranges->len == 0) {
+        return plan.fault;
+    }
+    const char *fault = configure_runtime(n, a, &plan);
+    const char *failure = pod_routes_apply(&plan, task, a);
+    return fault != NULL ? fault : failure != NULL ? failure : plan.fault;
+}
+
+/* NULL, or why policies may miss the traffic between the pods of an add-on. */
+static const char *bridge_fault(const struct pod_network *n, struct arena *a)
+{
+    if (n->netpol == NULL || n->config.cni_dir != NULL ||
+        str_starts(file_read(a, BRIDGE_FILTER), "1")) {
+        return NULL;
+    }
+    return "pods on one bridge bypass all policies: load the module br_netfilter, and set "
+           "net.bridge.bridge-nf-call-iptables to 1";
+}
+
+static uint64_t reconcile(void *arg, struct task *task, struct arena *a)
+{
+    struct pod_network *n = arg;
+    if (!n->policies_fail) {
+        node_problem_set(&n->policy_problem, bridge_fault(n, a));
+    }
+    const char *fault = prepare_host(n, task, a);
+    const struct val *own = follower_get(n->nodes, "", n->config.node_name);
+    bool knows_nodes = follower_is_loaded(n->nodes); /* until then the last process's routes stay */
+    if (fault == NULL && knows_nodes && val_count(own, "spec.podCIDRs") > 0) {
+        n->ranges_due_ms = 0;
+        fault = connect_pods(n, task, a, own);
+    } else if (fault == NULL && knows_nodes && own != NULL && n->config.has_joined) {
+        uint64_t now_ms = loop_now_ms(n->config.client->loop);
+        n->ranges_due_ms = n->ranges_due_ms != 0 ? n->ranges_due_ms : now_ms + REPAIR_PERIOD_MS;
+        if (now_ms < n->ranges_due_ms) {
+            return ALLOCATOR_WAIT_MS;
+        }
+        n->pause_ms = REPAIR_PERIOD_MS; /* the ranges wake the periodic task */
+        fault = "the servers have given the Node no pod range: --cluster-cidr may be used up";
+    } else if (fault == NULL && knows_nodes && own != NULL) {
+        if (n->pause_ms < ALLOCATOR_WAIT_MS) {
+            return task_back_off(&n->pause_ms, RETRY_FIRST_MS, ALLOCATOR_WAIT_MS);
+        }
+        fault = claim_first_ranges(n, task, a);
+    }
+    if (n->nodes == NULL || knows_nodes) {
+        node_problem_set(&n->network_problem, fault);
+    }
+    if (follower_is_loaded(n->dns_service) &&
+        follower_get(n->dns_service, DNS_SERVICE_NAMESPACE, DNS_SERVICE_NAME) == NULL) {
+        const char *failure = dns_service_create(n->config.client, task, a);
+        fault = fault != NULL ? fault : failure;
+    }
+    if (fault != NULL) {
+        log_warn(n->config.client->log, "cannot set up the pod network", F_STR("error", fault));
+        return task_back_off(&n->pause_ms, RETRY_FIRST_MS, REPAIR_PERIOD_MS);
+    }
+    n->pause_ms = 0;
+    return REPAIR_PERIOD_MS;
+}
+
+static void on_node_change(void *arg, const struct val *before, const struct val *after)
+{
+    struct pod_network *n = arg;
+    if (!val_equal(val_at(before, "spec.podCIDRs"), val_at(after, "spec.podCIDRs")) ||
+        !val_equal(val_at(before, "status.addresses"), val_at(after, "status.addresses"))) {
+        periodic_wake(&n->periodic);
+    }
+}
+
+static void wake(void *arg)
+{
+    periodic_wake(&((struct pod_network *)arg)->periodic);
+}
+
+static void on_service_change(void *arg, const struct val *before, const struct val *after)
+{
+    (void)before;
+    (void)after;
+    wake(arg);
+}
+
+static bool list_pods(void *arg, struct arena *a, struct objects *out)
+{
+    return pods_with_network(((struct pod_network *)arg)->k, a, out);
+}
+
+static void on_policy_fault(void *arg, const char *fault)
+{
+    struct pod_network *n = arg;
+    n->policies_fail = fault != NULL;
+    node_problem_set(&n->policy_problem, fault);
+    wake(n);
+}
+
+static void start_policies(struct pod_network *n)
+{
+    const struct netpol_config config = {
+        .client = n->config.client,
+        .tasks = n->config.tasks,
+        .settings = {.node_name = n->config.node_name,
+                     .dns_addresses = {POD_NETWORK_DNS, POD_NETWORK_DNS6},
+                     .dns_port = n->config.dns_port,
+                     .pod_links = n->config.cni_dir != NULL ? POD_LINKS : NULL},
+        .list_pods = list_pods,
+        .report = on_policy_fault,
+        .damaged = wake, /* a flush takes all tables */
+        .arg = n,
+    };
+    n->netpol = netpol_start(&config);
+    pods_isolate_by(n->k, n->netpol);
+}
+
+struct pod_network *pod_network_start(const struct pod_network_config *config, struct kubelet *k)
+{
+    struct pod_network *n = xcalloc(1, sizeof(*n));
+    const struct follower_config nodes = {.resource = KUBE_RESOURCE(nodes),
+                                          .kept_paths = node_paths,
+                                          .changed = on_node_change,
+                                          .listed = wake,
+                                          .arg = n};
+    const struct follower_config service = {.resource = KUBE_RESOURCE(services),
+                                            .namespace = DNS_SERVICE_NAMESPACE,
+                                            .fields = "metadata.name=" DNS_SERVICE_NAME,
+                                            .changed = on_service_change,
+                                            .listed = wake,
+                                            .arg = n};
+    n->config = *config;
+    n->k = k;
+    n->dns_service = config->offers_dns ? follower_start(config->client, &service) : NULL;
+    n->nodes = config->cni_dir != NULL ? follower_start(config->client, &nodes) : NULL;
+    node_problem_start(&n->network_problem, k, "PodNetworkProblem", "FailedPodNetwork");
+    node_problem_start(&n->policy_problem, k, "NetworkPolicyProblem", "FailedNetworkPolicy");
+    if (k->settings->enforces_policies) {
+        start_policies(n);
+    }
+    periodic_start(&n->periodic, config->tasks, reconcile, n);
+    return n;
+}
+
+void pod_network_destroy(struct pod_network **network)
+{
+    struct pod_network *n = *network;
+    *network = NULL;
+    follower_stop(&n->nodes);
+    follower_stop(&n->dns_service);
+    netpol_destroy(&n->netpol);
+    node_problem_deinit(&n->network_problem);
+    node_problem_deinit(&n->policy_problem);
+    free(n);
+}
+
+/* Each part may be absent, so failures are no news. */
+void pod_network_remove(const struct pod_network_config *config, struct task *task, struct arena *a)
+{
+    struct err_ctx ec = {{0}};
+    STRINGS_EACH (address, STRINGS(POD_NETWORK_DNS "/32", POD_NETWORK_DNS6 "/128")) {
+        (void)!host_run(task, a, STRINGS("ip", "address", "delete", *address, "dev", "lo"));
+    }
+    (void)!host_run(task, a, STRINGS("nft", "delete table " TABLE));
+    (void)!netpol_remove(task, &ec);
+    pod_routes_remove(task, a);
+    if (config->cni_dir != NULL) {
+        (void)unlink(path_join(a, config->cni_dir, CNI_FILE));
+        (void)!host_remove_tree(a, IPAM_DIR);
+        host_ports_remove_chains(task, a);
+    }
+}

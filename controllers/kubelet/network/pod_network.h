@@ -1,0 +1,48 @@
+/* pod_network.h - a plain network for pods, for clusters without a network add-on.
+ *
+ * What        Each pod has a routed link (CNI's ptp) and an address of its Node's range.
+ *             pod_routes.h leads to the ranges of other nodes. Traffic that leaves the cluster's
+ *             ranges is masqueraded. It also runs controllers/netpol, if the kubelet's settings
+ *             ask for that. A fault becomes a condition of the Node.
+ * Callers     the command `node`.
+ * Thread      the loop's.
+ * Invariants  Stopping leaves the network as it is.
+ */
+#ifndef CONTROLLERS_KUBELET_NETWORK_POD_NETWORK_H
+#define CONTROLLERS_KUBELET_NETWORK_POD_NETWORK_H
+
+#include "controllers/client/client.h"
+
+#define POD_NETWORK_RANGE "10.244.0.0/16"
+#define POD_NETWORK_DNS "169.254.20.10" /* each host's name server, as with NodeLocal DNSCache */
+/* Its second address, if a range is IPv6. Pods could not route to a link-local one. */
+#define POD_NETWORK_DNS6 "fd69:254:20::10"
+
+/* What it points to is borrowed until pod_network_destroy. */
+struct pod_network_config {
+    struct kube_client *client; /* an administrator's */
+    struct task_pool *tasks;
+    const char *node_name;
+    const char *const *ranges; /* valid CIDRs of all pods, one for each IP family */
+    const char *cni_dir; /* NULL: an add-on connects the pods, and only DNS gets its address */
+    uint16_t dns_port;   /* where that server listens; questions to port 53 are led there */
+    bool offers_dns;     /* pods use that server, so it gets the Service kube-dns */
+    bool vxlan;          /* tunnel to the nodes outside this host's subnet */
+    bool has_joined;     /* only the servers may give this Node its ranges */
+};
+
+struct kubelet;
+struct pod_network; /* opaque */
+
+/* Of ranges as in the configuration. */
+bool pod_network_has_ipv6(const char *const *ranges);
+
+/* `k` has been started. It is used until the pool's tasks have returned. */
+struct pod_network *pod_network_start(const struct pod_network_config *config, struct kubelet *k);
+/* After the pool's tasks have returned. */
+void pod_network_destroy(struct pod_network **network);
+/* Remove configuration, links, addresses, routes and rules, as far as they exist. */
+void pod_network_remove(const struct pod_network_config *config, struct task *task,
+                        struct arena *a);
+
+#endif

@@ -1,0 +1,48 @@
+/* call.h - calls to the servers of this host's cluster.
+ *
+ * What        The routes of server/routes.c and those of the API, with the best credentials that
+ *             the data directory has.
+ * Callers     this folder, and the commands.
+ * Thread      the loop's, in a task.
+ */
+#ifndef TOOLS_LIB_HOST_CALL_H
+#define TOOLS_LIB_HOST_CALL_H
+
+#include "controllers/client/client.h"
+#include "controllers/hosts/report.h"
+#include "tools/lib/host/host.h"
+
+#define ROUTE_PREFIX "/pintle/v1/"
+#define ROUTE_CA ROUTE_PREFIX "ca"
+#define ROUTE_STATUS ROUTE_PREFIX "status"
+#define ROUTE_JOIN ROUTE_PREFIX "join"
+#define ROUTE_MEMBERS ROUTE_PREFIX "members"
+#define ROUTE_HOSTS ROUTE_PREFIX "hosts/"
+
+#define CALL_GET_MS 2000u /* then a server counts as silent */
+
+/* As the administrator on a server, and else as the node. `client` is zeroed, and borrows from `a`. */
+MUST_CHECK const char *cluster_connect(struct arena *a, const struct host *host,
+                                       struct kube_client *client);
+MUST_CHECK const char *cluster_connect_node(struct arena *a, const struct host *host,
+                                            struct kube_client *client);
+/* The URL in admin.kubeconfig; NULL before this host's server has run. */
+const char *cluster_own_url(struct arena *a, const struct host *host);
+/* That one, and those of the copy of the record. */
+const char *const *cluster_urls(struct arena *a, const struct host *host);
+/* "https://ADDRESS:PORT". */
+const char *cluster_url_of(struct arena *a, const char *address, int64_t port);
+
+/* Ask each server in turn, until one answers with a status below 500. `body` may be NULL. */
+struct api_reply cluster_call(struct kube_client *client, struct task *task, struct arena *a,
+                              const char *const *urls, const char *method, const char *path,
+                              const struct val *body);
+enum call_outcome call_outcome_of(struct api_reply reply);
+/* Ask one server for its report. */
+struct server_probe cluster_probe(struct kube_client *client, struct task *task, struct arena *a,
+                                  const char *url);
+/* TRANSITION: the same as a tree, or NULL. Its last user deletes it. */
+struct val *cluster_status_of(struct kube_client *client, struct task *task, struct arena *a,
+                              const char *url);
+
+#endif

@@ -1,0 +1,26 @@
+/* credentials.h - this host's key, which never leaves it, and the certificates for that key.
+ *
+ * Callers     joins, the node's renewals, and the server that certifies them.
+ * Thread      the arena's owner.
+ */
+#ifndef TOOLS_LIB_HOST_CREDENTIALS_H
+#define TOOLS_LIB_HOST_CREDENTIALS_H
+
+#include "api/kube/object/val.h"
+#include "tools/lib/host/host.h"
+
+#define HOST_ADDRESSES_MAX 8u /* in a serving certificate */
+
+/* The body for ROUTE_JOIN. The key is made at the first call. `addresses` has commas. */
+MUST_CHECK const char *credentials_request(struct arena *a, const struct host *host,
+                                           const char *name, const char *role,
+                                           const char *addresses, struct val **out);
+/* Keep the certificates of the answer. */
+MUST_CHECK const char *credentials_keep(struct arena *a, const struct host *host,
+                                        const struct val *request, const struct val *answer);
+/* On a server: pki/admin, which the commands need before the server has run. */
+MUST_CHECK const char *credentials_ensure_administrator(struct arena *a, const struct host *host);
+/* The fingerprint of the key that has signed a request; NULL for a malformed one. */
+const char *credentials_fingerprint(struct arena *a, const struct val *request);
+
+#endif

@@ -1,0 +1,76 @@
+/* datadir.c - see datadir.h. */
+#include "tools/lib/host/datadir.h"
+
+#include "api/kube/object/json.h"
+#include "base/files.h"
+#include "base/replace.h"
+#include "tools/lib/migrate/files.h"
+#include "tools/lib/migrate/layout.h"
+#include "wal/wal.h"
+
+const char *datadir_path(struct arena *a, const struct host *host, const char *name)
+{
+    return path_join(a, host->config.data_dir, name);
+}
+
+bool datadir_has(struct arena *a, const struct host *host, const char *name)
+{
+    return files_exist(datadir_path(a, host, name));
+}
+
+struct slice datadir_read(struct arena *a, const struct host *host, const char *name)
+{
+    return datadir_read(a, host, name);
+}
+
+static const char *replace(struct arena *a, const char *path, struct slice content)
+{
+    struct err_ctx ec = {{0}};
+    return replace_file(path, content, 0600, &ec) == OK ? NULL : str_copy(a, ec.text);
+}
+
+const char *datadir_write(struct arena *a, const struct host *host, const char *name,
+                          struct slice content)
+{
+    return replace(a, datadir_path(a, host, name), content);
+}
+
+/* A start that fails early leaves folders, but neither a log nor a store. */
+bool datadir_has_store(struct arena *a, const struct host *host)
+{
+    bool has_log = false;
+    struct err_ctx ec = {{0}};
+    enum err e = wal_exists(vfs_real(), datadir_path(a, host, "store/" LAYOUT_WAL), &has_log, &ec);
+    return has_log || (e != OK && e != ERR_NOT_FOUND) ||
+           datadir_has(a, host, "store/" LAYOUT_SNAP "/" LAYOUT_STORE) ||
+           files_kind(datadir_path(a, host, "store/" LAYOUT_SNAP "/" LAYOUT_ETCD_STORE)) ==
+               FILE_BBOLT;
+}
+
+const char *record_load(struct arena *a, const char *path, struct cluster_record **out)
+{
+    struct slice text;
+    struct err_ctx ec = {{0}};
+    enum err e = str_read_file(a, path, &text, &ec);
+    *out = e == OK ? record_parse(a, text) : NULL;
+    if (e != OK) {
+        return e == ERR_NOT_FOUND ? NULL : str_copy(a, ec.text);
+    }
+    return *out != NULL
+               ? NULL
+               : str_printf(a, "%s is damaged. Remove it; on a worker, then join again.", path);
+}
+
+const char *record_save(struct arena *a, const char *path, const struct cluster_record *record)
+{
+    struct bytes indented = {0};
+    kube_json_indent(&indented, kube_json_encode(a, record_encode(a, record), NULL), 0);
+    bytes_add_str(&indented, "\n");
+    const char *text = str_take_bytes(a, &indented);
+    return str_eq(file_read(a, path), text) ? NULL : replace(a, path, slice_str(text));
+}
+
+struct cluster_record *datadir_record(struct arena *a, const struct host *host)
+{
+    return record_parse(a, datadir_read(a, host, DATADIR_RECORD));
+}

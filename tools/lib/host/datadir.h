@@ -1,0 +1,53 @@
+/* datadir.h - the files of a host's data directory.
+ *
+ * What        Each is private, and is replaced whole or not at all. A worker lacks the first four.
+ *
+ *               authority/      the keys that all servers share
+ *               pki/            this server's certificates
+ *               store/          its member's files
+ *               backups/
+ *               node/           this host's key, its two certificates, and the CA's
+ *               cluster.json    the copy of the record
+ *               flags.yaml      the flags that `up` was given
+ *               host.json       name and role. It is written last: without it, the host has not joined.
+ *               served          empty; its time is when the server was last seen with a leader
+ * Callers     this folder, and tools/pintle-kube.
+ * Thread      the arena's owner.
+ */
+#ifndef TOOLS_LIB_HOST_DATADIR_H
+#define TOOLS_LIB_HOST_DATADIR_H
+
+#include "controllers/hosts/record.h"
+#include "tools/lib/host/host.h"
+
+#define DATADIR_DEFAULT "/var/lib/pintle-kube"
+#define DATADIR_RECORD "cluster.json"
+#define DATADIR_HOST "host.json"
+#define DATADIR_FLAGS "flags.yaml"
+#define DATADIR_RESTORING "restoring" /* while store, keys and record may not fit together */
+#define DATADIR_SERVED "served"
+#define DATADIR_BACKUPS "backups"
+#define DATADIR_KEY "node/host" /* a stem: .key, and .crt for clients */
+#define DATADIR_SERVING "node/serving.crt"
+#define DATADIR_CA "node/ca.crt"
+#define DATADIR_ADDRESSES "node/issued-for"
+
+const char *datadir_path(struct arena *a, const struct host *host, const char *name);
+bool datadir_has(struct arena *a, const struct host *host, const char *name);
+/* With a final NUL; empty when the file cannot be read. */
+struct slice datadir_read(struct arena *a, const struct host *host, const char *name);
+/* Durable when it returns. Missing folders are made. */
+MUST_CHECK const char *datadir_write(struct arena *a, const struct host *host, const char *name,
+                                     struct slice content);
+/* Whether a member has stored anything here. */
+bool datadir_has_store(struct arena *a, const struct host *host);
+
+/* *out is NULL when the file is absent. One that is no record is a fault. */
+MUST_CHECK const char *record_load(struct arena *a, const char *path, struct cluster_record **out);
+/* A file with the same content is left alone. */
+MUST_CHECK const char *record_save(struct arena *a, const char *path,
+                                   const struct cluster_record *record);
+/* This host's copy; NULL when it is absent or damaged. */
+struct cluster_record *datadir_record(struct arena *a, const struct host *host);
+
+#endif

@@ -1,0 +1,127 @@
+/* keys.c - see keys.h. */
+#include "tools/lib/host/keys.h"
+
+#include <inttypes.h>
+#include <openssl/hmac.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/kube/object/json.h"
+#include "api/kube/object/names.h"
+#include "api/kube/object/yaml.h"
+#include "base/files.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/pki.h"
+
+#define LAST_KEY "sa.key" /* it stands for the whole folder */
+
+static const char *pack_file(struct arena *a, struct val *keys, const char *name, const char *path)
+{
+    struct slice text;
+    struct err_ctx ec = {{0}};
+    if (str_read_file(a, path, &text, &ec) != OK) {
+        return str_copy(a, ec.text);
+    }
+    val_put(a, keys, name, val_new_str(a, str_base64(a, text, BASE64_PADDED)));
+    return NULL;
+}
+
+const char *keys_pack(struct arena *a, const struct host *host, struct val **out)
+{
+    const char *folder = datadir_path(a, host, "authority");
+    const char *fault = NULL;
+    *out = val_new_map(a);
+    STRINGS_EACH (name, file_list(a, folder)) {
+        const char *path = path_join(a, folder, *name);
+        struct stat status;
+        if (fault == NULL && name_is_valid(NAME_CONFIG_KEY, *name) && stat(path, &status) == 0 &&
+            S_ISREG(status.st_mode)) {
+            fault = pack_file(a, *out, *name, path);
+        }
+    }
+    const char *encryption = file_read(a, datadir_path(a, host, KEYS_ENCRYPTION_PATH));
+    if (fault == NULL && encryption[0] != '\0') {
+        fault = pack_file(a, *out, KEYS_ENCRYPTION_GIVEN, encryption);
+    }
+    return fault != NULL || val_get(*out, LAST_KEY) != NULL
+               ? fault
+               : str_printf(a, "%s lacks the cluster's keys", folder);
+}
+
+/* A store that was set aside may need the old content. */
+static const char *keep_old(struct arena *a, const struct host *host, const char *name,
+                            struct slice next)
+{
+    struct slice old = file_read_bytes(a, datadir_path(a, host, path_join(a, "authority", name)));
+    return old.len == 0 || slice_eq(old, next)
+               ? NULL
+               : datadir_write(a, host,
+                               str_printf(a, KEYS_REPLACED "%" PRId64 "/%s", pki_now_s(), name),
+                               old);
+}
+
+static const char *unpack_file(struct arena *a, const struct host *host, const struct val *file)
+{
+    struct slice text;
+    if (file == NULL || !name_is_valid(NAME_CONFIG_KEY, file->key) ||
+        !str_unbase64(a, val_slice(file, ""), BASE64_PADDED, &text)) {
+        return "the cluster's keys are malformed";
+    }
+    const char *fault = keep_old(a, host, file->key, text);
+    return fault != NULL ? fault
+                         : datadir_write(a, host, path_join(a, "authority", file->key), text);
+}
+
+const char *keys_unpack(struct arena *a, const struct host *host, const struct val *keys)
+{
+    const char *fault = NULL;
+    if (val_get(keys, LAST_KEY) != NULL && val_get(keys, KEYS_ENCRYPTION_GIVEN) == NULL) {
+        fault = keep_old(a, host, KEYS_ENCRYPTION_GIVEN, slice_str(""));
+        if (fault == NULL) {
+            (void)unlink(
+                datadir_path(a, host, "authority/" KEYS_ENCRYPTION_GIVEN)); /* mostly absent */
+        }
+    }
+    VAL_EACH (file, val_is(keys, VAL_MAP) ? keys : NULL) {
+        fault = fault != NULL || str_eq(file->key, LAST_KEY) ? fault : unpack_file(a, host, file);
+    }
+    return fault != NULL ? fault : unpack_file(a, host, val_get(keys, LAST_KEY));
+}
+
+const char *keys_proof(struct arena *a, const struct host *host, const char *id)
+{
+    struct slice key = slice_str("");
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    if (str_read_file(a, datadir_path(a, host, "authority/ca.key"), &key, NULL) != OK) {
+        return NULL;
+    }
+    ASSERT(HMAC(EVP_sha256(), key.data, (int)key.len, (const uint8_t *)id, strlen(id), sum, &len) !=
+           NULL);
+    return str_hex(a, slice_of(sum, len / 2));
+}
+
+struct slice keys_authority(struct arena *a, const struct val *keys)
+{
+    struct slice text;
+    bool decoded = str_unbase64(a, val_slice(val_get(keys, "ca.crt"), ""), BASE64_PADDED, &text);
+    return decoded ? text : slice_str("");
+}
+
+/* A running server must not end because of a file that someone is editing. */
+const char *keys_attachment(struct arena *a, const struct host *host, struct bytes *out)
+{
+    struct val *keys = NULL;
+    const char *fault = keys_pack(a, host, &keys);
+    const char *path = datadir_path(a, host, DATADIR_RECORD);
+    const struct cluster_record *record = record_parse(a, file_read_bytes(a, path));
+    if (fault != NULL || record == NULL) {
+        return fault != NULL ? fault : str_printf(a, "%s is missing or damaged", path);
+    }
+    struct val *whole = val_new_map(a);
+    val_add(whole, "keys", keys);
+    val_add(whole, "record", record_encode(a, record));
+    val_put(a, whole, "flags", kube_yaml_parse(a, datadir_read(a, host, DATADIR_FLAGS), &fault));
+    kube_json_write(out, whole);
+    return NULL;
+}

@@ -1,0 +1,30 @@
+/* keys.h - the keys that all servers share, on their way to a new server or into a backup.
+ *
+ * What        The files of authority/ as a map from names to base64. An encryption configuration
+ *             that the operator has given goes along.
+ * Callers     the routes, join.c, backup.c, restore.c; `server` for its scheduled backups.
+ * Thread      the arena's owner. A MUST_CHECK function returns NULL, or the fault.
+ */
+#ifndef TOOLS_LIB_HOST_KEYS_H
+#define TOOLS_LIB_HOST_KEYS_H
+
+#include "api/kube/object/val.h"
+#include "tools/lib/host/host.h"
+
+#define KEYS_ENCRYPTION_GIVEN "encryption-given.yaml" /* its name in authority/ of other hosts */
+#define KEYS_ENCRYPTION_PATH "pki/encryption-path"    /* has its path on this host */
+
+#define KEYS_REPLACED "authority." /* and a time: a folder of the files that others have replaced */
+
+MUST_CHECK const char *keys_pack(struct arena *a, const struct host *host, struct val **out);
+MUST_CHECK const char *keys_unpack(struct arena *a, const struct host *host,
+                                   const struct val *keys);
+/* A server's token needs this beside the bootstrap token `id`, so that access to Secrets does
+ * not give all keys. NULL without the CA's key. */
+const char *keys_proof(struct arena *a, const struct host *host, const char *id);
+/* The certificate of the cluster's CA among them. */
+struct slice keys_authority(struct arena *a, const struct val *keys);
+/* What a backup holds beside the store: JSON with "keys", "record" and "flags". */
+MUST_CHECK const char *keys_attachment(struct arena *a, const struct host *host, struct bytes *out);
+
+#endif

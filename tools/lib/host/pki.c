@@ -1,0 +1,141 @@
+/* pki.c - the files around api/tls/issue.h. */
+#include "tools/lib/host/pki.h"
+
+#include <unistd.h>
+
+#include "api/tls/issue.h"
+#include "base/clock.h"
+#include "base/replace.h"
+
+#define CLOCK_SKEW_S 3600 /* a certificate is valid from this long before it was made */
+
+/* Empty when it cannot be read. */
+static struct slice read_pem(struct arena *a, const char *stem, const char *extension)
+{
+    struct slice pem;
+    const char *path = str_printf(a, "%s.%s", stem, extension);
+    return str_read_file(a, path, &pem, NULL) == OK ? pem : slice_str("");
+}
+
+static struct tls_subject subject_of(struct arena *a, const struct pki_certificate *wanted)
+{
+    return tls_subject_of(tls_pem_private_key(read_pem(a, wanted->stem, "key")),
+                          wanted->organization, wanted->common_name, wanted->hosts);
+}
+
+enum err pki_ensure_key(struct arena *a, const char *stem, struct err_ctx *ec)
+{
+    const char *path = str_printf(a, "%s.key", stem);
+    if (access(path, F_OK) == 0) {
+        return OK;
+    }
+    EVP_PKEY *key = EVP_EC_gen("P-256");
+    struct slice pem = tls_pem_of_key(a, key);
+    EVP_PKEY_free(key);
+    return pem.len > 0 ? replace_file(path, pem, 0600, ec)
+                       : err_set(ec, ERR_IO, "cannot generate a key for %s", path);
+}
+
+int64_t pki_now_s(void)
+{
+    return (int64_t)(clock_wall_ns(clock_real()) / 1000000000u);
+}
+
+enum err pki_sign(struct arena *a, const struct pki_certificate *wanted,
+                  const struct tls_subject *subject, struct slice *pem, struct err_ctx *ec)
+{
+    const char *signer = wanted->issuer_stem;
+    struct tls_pair issuer = {0};
+    const char *fault = signer != NULL ? tls_pair_init(&issuer, read_pem(a, signer, "crt"),
+                                                       read_pem(a, signer, "key"))
+                                       : NULL;
+    int64_t now_s = pki_now_s();
+    const struct tls_terms terms = {
+        .from_s = now_s - CLOCK_SKEW_S,
+        .until_s = now_s + (wanted->days > 0 ? wanted->days : PKI_VALID_DAYS) * PKI_DAY_S,
+        .key_usage = signer != NULL ? "digitalSignature" : "digitalSignature,keyCertSign",
+        .extended_usage = wanted->usage,
+    };
+    *pem = fault == NULL ? tls_issue(a, subject, &terms, signer != NULL ? &issuer : NULL)
+                         : slice_str("");
+    tls_pair_deinit(&issuer);
+    if (fault != NULL) {
+        return err_set(ec, ERR_INVALID, "%s.crt and %s.key: %s", signer, signer, fault);
+    }
+    return pem->len > 0 ? OK
+                        : err_set(ec, ERR_INVALID, "a name is invalid, or %s.key has no PEM key",
+                                  wanted->stem);
+}
+
+enum err pki_ensure_certificate(struct arena *a, const struct pki_certificate *wanted,
+                                struct err_ctx *ec)
+{
+    bool exists = access(str_printf(a, "%s.crt", wanted->stem), F_OK) == 0;
+    return exists ? OK : pki_issue_certificate(a, wanted, ec);
+}
+
+enum err pki_issue_certificate(struct arena *a, const struct pki_certificate *wanted,
+                               struct err_ctx *ec)
+{
+    const char *path = str_printf(a, "%s.crt", wanted->stem);
+    struct slice pem = {0};
+    enum err e = pki_ensure_key(a, wanted->stem, ec);
+    struct tls_subject subject = subject_of(a, wanted);
+    e = e != OK ? e : err_wrap(ec, pki_sign(a, wanted, &subject, &pem, ec), "issue %s", path);
+    tls_subject_deinit(&subject);
+    return e != OK ? e : replace_file(path, pem, 0644, ec);
+}
+
+struct slice pki_signing_request(struct arena *a, const struct pki_certificate *wanted)
+{
+    struct tls_subject subject = subject_of(a, wanted);
+    struct slice pem = tls_signing_request(a, &subject);
+    tls_subject_deinit(&subject);
+    return pem;
+}
+
+struct pki_validity pki_validity_of(struct slice pem)
+{
+    struct tls_pair pair;
+    bool usable = tls_pair_init(&pair, pem, pem) == NULL;
+    struct pki_validity life = {usable ? pair.from_s : 0, usable ? pair.until_s : 0};
+    tls_pair_deinit(&pair);
+    return life;
+}
+
+struct pki_validity pki_validity_of_files(struct arena *a, const char *stem)
+{
+    return pki_validity_of(slice_str(
+        str_printf(a, "%s\n%s", read_pem(a, stem, "crt").data, read_pem(a, stem, "key").data)));
+}
+
+bool pki_is_due(struct pki_validity life)
+{
+    return life.until_s != 0 && life.until_s - pki_now_s() <= (life.until_s - life.from_s) / 3;
+}
+
+bool pki_authority_is_due(struct arena *a, const struct pki_certificate *wanted)
+{
+    struct slice rest = read_pem(a, wanted->stem, "crt");
+    X509 *first = tls_pem_next_certificate(&rest);
+    X509 *second = tls_pem_next_certificate(&rest);
+    struct tls_subject subject = subject_of(a, wanted);
+    bool is_own = first != NULL && second == NULL && subject.name != NULL &&
+                  X509_NAME_cmp(X509_get_subject_name(first), subject.name) == 0 &&
+                  X509_NAME_cmp(X509_get_issuer_name(first), subject.name) == 0;
+    tls_subject_deinit(&subject);
+    X509_free(first);
+    X509_free(second);
+    return is_own && pki_is_due(pki_validity_of_files(a, wanted->stem));
+}
+
+const char *pki_fingerprint(struct arena *a, struct slice pem)
+{
+    X509 *certificate = tls_pem_certificate(pem);
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    bool known =
+        certificate != NULL && X509_pubkey_digest(certificate, EVP_sha256(), sum, &len) == 1;
+    X509_free(certificate);
+    return known ? str_hex(a, slice_of(sum, len)) : NULL;
+}
