@@ -1,6 +1,6 @@
-/* settings.h - where a bucket is, and who asks: the URL, AWS_* variables and the shared files.
+/* settings.h - a bucket's address and credentials, from the URL, AWS_* variables and the shared files.
  *
- * What        An option of the URL goes before a variable, and a variable before a file.
+ * What        An option of the URL overrides a variable, and a variable overrides a file.
  * Callers     api/s3.
  * Thread      any.
  * Invariants  Texts are never NULL; "" means not set. No error quotes a value that may be secret.

@@ -175,7 +175,7 @@ static void prepare_reports(struct member *m, const struct lead_view *v, bool pr
     h->others_sync_ms = lead_sync_without(v, v->self);
 }
 
-/* Note who is sound, and ask those that may get the leadership whom they reach. */
+/* Record which members are healthy, and ask each candidate for the leadership which peers it reaches. */
 static void prepare_offers(struct member *m, const struct lead_view *v)
 {
     struct health *h = &m->health;
