@@ -20,7 +20,7 @@ bool datadir_has(struct arena *a, const struct host *host, const char *name)
 
 struct slice datadir_read(struct arena *a, const struct host *host, const char *name)
 {
-    return datadir_read(a, host, name);
+    return file_read_bytes(a, datadir_path(a, host, name));
 }
 
 static const char *replace(struct arena *a, const char *path, struct slice content)
