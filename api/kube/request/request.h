@@ -65,6 +65,13 @@ struct kube_request {
     bool audit_bodies;        /* the audit policy wants the next two; they live in the arena */
     struct slice request_json, reply_json;
 
+    /* Only for a request whose right is checked again while it lasts; see basis.h. */
+    struct kube_basis *basis; /* NULL for all others */
+    /* Set by the handler while it holds the exchange: end the reply, because the right has gone.
+     * `refusal` is NULL when the credential has merely expired. */
+    void (*revoke)(void *arg, const struct kube_status *refusal);
+    void *revoke_arg;
+
     unsigned holds;                         /* private */
     void (*on_end)(struct kube_request *r); /* private to serve */
     void *owner;                            /* private to serve */

@@ -40,6 +40,7 @@ struct kube_server {
     struct logger *log;
     struct metrics *metrics;
 
+    struct kube_changes *changes; /* see basis.h */
     struct kube_registry *registry;
     struct kube_storage *storage;
     struct kube_webhooks *webhooks;

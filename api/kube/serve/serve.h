@@ -32,6 +32,10 @@ struct kube_filters {
     struct kube_status *(*unauthenticated)(void *arg, struct kube_request *r); /* may be NULL */
     struct kube_status *(*authenticated)(void *arg, struct kube_request *r);   /* may be NULL */
     void *arg;
+    /* Whether the credential of r->user still counts: NULL, 401, or 503. It is called for open long
+     * requests, and must not reply. r->exchange is valid until it suspends. May be NULL. */
+    struct kube_status *(*verify)(void *arg, struct kube_request *r);
+    const char *keys; /* the prefix of the store's keys that `verify` reads; ends with a slash */
 };
 
 /* Copied. What it points to is borrowed until kube_serve_destroy. */
@@ -50,6 +54,7 @@ struct kube_serve_config {
     const char *prefix;              /* --etcd-prefix */
     int64_t event_ttl_s;             /* --event-ttl */
     uint32_t seats;                  /* the sum of the two --max-*-inflight flags; 0: no limit */
+    bool rechecks;                   /* --recheck-long-requests */
     const char *const *cors_origins; /* --cors-allowed-origins: regular expressions */
     const char *transport_security;  /* the Strict-Transport-Security header, or "" */
     const char *const *api_switches; /* --runtime-config: "batch/v1=false" */
