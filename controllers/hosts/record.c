@@ -3,6 +3,7 @@
 
 #include "api/kube/object/json.h"
 #include "base/url.h"
+#include "controllers/hosts/history.h"
 
 #define SCHEME "https://"
 
@@ -18,10 +19,15 @@ static const struct shape_member server_shape[] = {
     {0},
 };
 
-static const struct shape_member unforced_shape[] = {
-    {SHAPE(struct unforced_restore, epoch, "epoch", SHAPE_INT)},
-    {SHAPE(struct unforced_restore, parent, "parent", SHAPE_INT)},
-    {SHAPE(struct unforced_restore, time_s, "time", SHAPE_INT)},
+static const struct shape_member history_shape[] = {
+    {SHAPE(struct cluster_history, epoch, "epoch", SHAPE_INT)},
+    {SHAPE(struct cluster_history, id, "id", SHAPE_TEXT)},
+    {SHAPE(struct cluster_history, by, "by", SHAPE_TEXT)},
+    {SHAPE(struct cluster_history, time_s, "time", SHAPE_INT)},
+    {SHAPE(struct cluster_history, forced, "forced", SHAPE_BOOL)},
+    {SHAPE(struct cluster_history, ancestors, "ancestors", SHAPE_TEXTS)},
+    {SHAPE(struct cluster_history, overruled, "overruled", SHAPE_TEXTS)},
+    {SHAPE(struct cluster_history, copy_of, "copyOf", SHAPE_TEXT)},
     {0},
 };
 
@@ -30,7 +36,7 @@ const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, founded_s, "founded", SHAPE_INT)},
     {SHAPE(struct cluster_record, generation, "generation", SHAPE_INT)},
     {SHAPE(struct cluster_record, epoch, "epoch", SHAPE_INT)},
-    {SHAPE_OF(struct cluster_record, unforced, "unforced", unforced_shape)},
+    {SHAPE_OF(struct cluster_record, history, "history", history_shape)},
     {SHAPE(struct cluster_record, restored, "restored", SHAPE_BOOL)},
     {SHAPE(struct cluster_record, service_ranges, "serviceRanges", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, pod_ranges, "podRanges", SHAPE_TEXT)},
@@ -77,7 +83,7 @@ bool record_has(const struct cluster_record *record, const char *feature)
 bool record_is_newer(const struct cluster_record *x, const struct cluster_record *y)
 {
     return x != NULL && y != NULL && str_eq(x->id, y->id) &&
-           (x->epoch != y->epoch ? x->epoch > y->epoch : x->generation > y->generation);
+           (history_compare(x, y) != 0 ? history_compare(x, y) > 0 : x->generation > y->generation);
 }
 
 static bool has_features_of(const struct cluster_record *x, const struct cluster_record *y)
@@ -91,7 +97,7 @@ static bool has_features_of(const struct cluster_record *x, const struct cluster
 
 bool record_same_settings(const struct cluster_record *x, const struct cluster_record *y)
 {
-    return x != NULL && y != NULL && x->epoch == y->epoch &&
+    return x != NULL && y != NULL && history_compare(x, y) == 0 &&
            str_eq(x->service_ranges, y->service_ranges) && str_eq(x->pod_ranges, y->pod_ranges) &&
            str_eq(x->domain, y->domain) && str_eq(x->names, y->names) && has_features_of(x, y) &&
            has_features_of(y, x);

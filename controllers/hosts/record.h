@@ -31,10 +31,18 @@ struct server_entry {
     bool leaving;
 };
 
-/* The last restore without --force. It counts only while `epoch` is the record's. */
-struct unforced_restore {
+/* The last restore (history.h). An earlier release keeps this when it restores, so it describes the
+ * record's history only while the two epochs are equal. */
+struct cluster_history {
     const struct val *source;
-    int64_t epoch, parent, time_s;
+    int64_t epoch;
+    const char *id;
+    const char *by; /* the host that has restored */
+    int64_t time_s; /* by its clock */
+    bool forced;
+    const char *const *ancestors; /* names of histories, the oldest first */
+    const char *const *overruled; /* those of them that a restore with --force has replaced */
+    const char *copy_of;          /* the id of the cluster that `restore --copy` has copied */
 };
 
 struct cluster_record {
@@ -44,7 +52,7 @@ struct cluster_record {
     int64_t generation; /* rises with each change */
 
     int64_t epoch; /* the time of the last restore; it only rises */
-    struct unforced_restore unforced;
+    struct cluster_history history;
     bool restored; /* only in a copy: its epoch has yet to reach the store */
 
     const char *service_ranges;  /* with commas, as the next two */

@@ -15,6 +15,7 @@ const struct shape_member report_shape[] = {
     {SHAPE(struct server_report, leads, "leads", SHAPE_BOOL), .always = true},
     {SHAPE_LIST_OF(struct server_report, members, "members", store_member_shape)},
     {SHAPE_OF(struct server_report, record, "record", record_shape)},
+    {SHAPE_OF(struct server_report, served, "served", service_note_shape)},
     {SHAPE(struct server_report, outdated, "outdated", SHAPE_BOOL)},
     {SHAPE(struct server_report, refusal, "refusal", SHAPE_TEXT)},
     {SHAPE(struct server_report, time_s, "time", SHAPE_INT)},

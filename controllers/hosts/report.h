@@ -8,7 +8,7 @@
 #ifndef CONTROLLERS_HOSTS_REPORT_H
 #define CONTROLLERS_HOSTS_REPORT_H
 
-#include "controllers/hosts/record.h"
+#include "controllers/hosts/history.h"
 
 struct store_member {
     const struct val *source;
@@ -25,8 +25,9 @@ struct server_report {
     struct store_member members[RECORD_SERVERS_MAX]; /* as this member knows them */
     size_t n_members;
     struct cluster_record record; /* its copy; without one, the id is "" */
-    bool outdated;                /* it runs by other settings than the record's */
-    const char *refusal;          /* why the store takes no writes; else "" */
+    struct service_note served;
+    bool outdated;       /* it runs by other settings than the record's */
+    const char *refusal; /* why the store takes no writes; else "" */
 
     /* Times are seconds since 1970 by that server's clock, or 0. */
     int64_t time_s;

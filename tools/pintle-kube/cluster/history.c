@@ -32,7 +32,7 @@ void history_describe(struct arena *a, const struct program *p, struct val *stat
 }
 
 /* An earlier release keeps the mark when it restores, so the mark names its epoch. */
-bool history_is_unforced(const struct val *record)
+bool tree_is_unforced(const struct val *record)
 {
     return val_int_or(record, "unforced.epoch", -1) == val_int(record, "epoch");
 }
@@ -45,7 +45,7 @@ bool history_yields(const struct val *own, const struct val *statuses, const str
     /* Servers that meet the later restore only after a long time have writes to lose. */
     bool is_repeat = age_s < ONE_ATTEMPT_S && epoch > val_int(theirs, "unforced.parent") &&
                      val_int(theirs, "epoch") < epoch + ONE_ATTEMPT_S;
-    if (!history_is_unforced(theirs) || is_repeat) {
+    if (!tree_is_unforced(theirs) || is_repeat) {
         return true;
     }
     VAL_EACH (status, statuses) {

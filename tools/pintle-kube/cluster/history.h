@@ -21,7 +21,7 @@ MUST_CHECK const char *history_note_service(struct arena *a, const struct progra
 void history_describe(struct arena *a, const struct program *p, struct val *status);
 
 /* Whether the record's epoch stems from a restore without --force. */
-bool history_is_unforced(const struct val *record);
+bool tree_is_unforced(const struct val *record);
 /* Whether the servers with the record `own` have to follow the server that gave the status
  * `restored`. `statuses` lists all that are known, with this host's. */
 bool history_yields(const struct val *own, const struct val *statuses, const struct val *restored);

@@ -147,8 +147,8 @@ static bool is_split(const struct report *r, const struct val *status)
     const struct val *record = val_at(status, "record");
     int64_t ahead = val_int(record, "epoch") - val_int(r->record, "epoch");
     return val_bool(status, "hasLeader") && ahead != 0 &&
-           (ahead > 0 ? r->serving_url != NULL && history_is_unforced(record)
-                      : history_is_unforced(r->record));
+           (ahead > 0 ? r->serving_url != NULL && tree_is_unforced(record)
+                      : tree_is_unforced(r->record));
 }
 
 /* Returns the answers by member. A server's copy of the record may name more servers. */

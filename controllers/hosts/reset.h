@@ -1,0 +1,15 @@
+/* reset.h - the plan of `reset`: this host leaves its cluster, and keeps nothing of it.
+ *
+ * What        The cluster is asked first, so a refusal changes nothing. A reset that was cut short
+ *             goes on without asking again.
+ * Callers     the command.
+ * Thread      the arena's owner.
+ */
+#ifndef CONTROLLERS_HOSTS_RESET_H
+#define CONTROLLERS_HOSTS_RESET_H
+
+#include "controllers/hosts/action.h"
+
+struct host_plan reset_plan(const struct host_state *state, bool force);
+
+#endif
