@@ -31,6 +31,14 @@ static const struct shape_member history_shape[] = {
     {0},
 };
 
+static const struct shape_member files_shape[] = {
+    {SHAPE(struct record_files, version, "version", SHAPE_INT)},
+    {SHAPE(struct record_files, digest, "digest", SHAPE_TEXT)},
+    {SHAPE(struct record_files, restarting, "restarting", SHAPE_TEXT)},
+    {SHAPE(struct record_files, restarting_for, "restartingFor", SHAPE_INT)},
+    {0},
+};
+
 const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, id, "id", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, founded_s, "founded", SHAPE_INT)},
@@ -43,6 +51,7 @@ const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, names, "names", SHAPE_TEXT), .always = true},
     {SHAPE(struct cluster_record, domain, "domain", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, features, "features", SHAPE_TEXTS), .always = true},
+    {SHAPE_OF(struct cluster_record, files, "files", files_shape)},
     {SHAPE_LIST_OF(struct cluster_record, servers, "servers", server_shape)},
     {0},
 };

@@ -45,6 +45,15 @@ struct cluster_history {
     const char *copy_of;          /* the id of the cluster that `restore --copy` has copied */
 };
 
+/* The files that the servers share (fileset.h). Version 0: each server has its own. */
+struct record_files {
+    const struct val *source;
+    int64_t version;
+    const char *digest;
+    const char *restarting; /* the server that has the turn, or "" */
+    int64_t restarting_for; /* the version for which it has taken the turn */
+};
+
 struct cluster_record {
     const struct val *source;
     const char *id;     /* never changes; the label of the cluster's sandboxes */
@@ -60,6 +69,8 @@ struct cluster_record {
     const char *names;           /* in the API's certificate */
     const char *domain;          /* of Services */
     const char *const *features; /* the built-ins that are on */
+
+    struct record_files files;
 
     struct server_entry servers[RECORD_SERVERS_MAX];
     size_t n_servers;

@@ -9,6 +9,20 @@ const struct shape_member store_member_shape[] = {
     {0},
 };
 
+const struct shape_member files_report_shape[] = {
+    {SHAPE(struct files_report, runs, "runs", SHAPE_TEXT)},
+    {SHAPE(struct files_report, holds, "holds", SHAPE_TEXT)},
+    {SHAPE(struct files_report, version, "version", SHAPE_INT)},
+    {SHAPE(struct files_report, shares_settings, "sharesSettings", SHAPE_BOOL)},
+    {SHAPE(struct files_report, settings, "settings", SHAPE_TEXT)},
+    {SHAPE(struct files_report, key, "key", SHAPE_TEXT)},
+    {SHAPE(struct files_report, flags, "flags", SHAPE_TEXTS)},
+    {SHAPE(struct files_report, encryption, "encryption", SHAPE_TEXT)},
+    {SHAPE(struct files_report, refused_edit, "refusedEdit", SHAPE_TEXT)},
+    {SHAPE(struct files_report, error, "error", SHAPE_TEXT)},
+    {0},
+};
+
 const struct shape_member report_shape[] = {
     {SHAPE(struct server_report, member, "member", SHAPE_TEXT)},
     {SHAPE(struct server_report, has_leader, "hasLeader", SHAPE_BOOL), .always = true},
@@ -18,6 +32,7 @@ const struct shape_member report_shape[] = {
     {SHAPE_OF(struct server_report, served, "served", service_note_shape)},
     {SHAPE(struct server_report, outdated, "outdated", SHAPE_BOOL)},
     {SHAPE(struct server_report, refusal, "refusal", SHAPE_TEXT)},
+    {SHAPE_OF(struct server_report, files, "files", files_report_shape)},
     {SHAPE(struct server_report, time_s, "time", SHAPE_INT)},
     {SHAPE(struct server_report, last_backup_s, "lastBackup", SHAPE_INT)},
     {SHAPE(struct server_report, second_backup_due_s, "secondBackupDue", SHAPE_INT)},

@@ -18,6 +18,21 @@ struct store_member {
     bool learner;
 };
 
+/* Sets of shared files (fileset.h) are named by their digests. */
+struct files_report {
+    const struct val *source;
+    const char *runs;  /* the set that is in effect, or "" */
+    const char *holds; /* the record's set, if the server has it; else "" */
+    int64_t version;   /* of `runs` */
+    bool shares_settings;
+    const char *settings;     /* a keyed digest of `flags`; "": an earlier release */
+    const char *key;          /* digests with different keys cannot be compared */
+    const char *const *flags; /* "NAME=DIGEST" for each setting, with its files */
+    const char *encryption;   /* "reading" or "rewriting" while the keys change; else "" */
+    const char *refused_edit; /* why a changed file is not in effect; else "" */
+    const char *error;        /* why the last step has failed; else "" */
+};
+
 struct server_report {
     const struct val *source;
     const char *member; /* its id */
@@ -29,6 +44,8 @@ struct server_report {
     bool outdated;       /* it runs by other settings than the record's */
     const char *refusal; /* why the store takes no writes; else "" */
 
+    struct files_report files;
+
     /* Times are seconds since 1970 by that server's clock, or 0. */
     int64_t time_s;
     int64_t last_backup_s, second_backup_due_s;
@@ -37,7 +54,7 @@ struct server_report {
     int64_t certificate_expiry_s, authority_expiry_s;
 };
 
-extern const struct shape_member report_shape[], store_member_shape[];
+extern const struct shape_member report_shape[], store_member_shape[], files_report_shape[];
 
 /* How a call to a server has ended. */
 enum call_outcome {
