@@ -48,8 +48,10 @@ def upstream(program):
 class Client:
     """Requests to one API server, each on a new connection. `certificate` is a stem."""
 
-    def __init__(self, port, token="admin-token", certificate=None):
-        self.port, self.token, self.url = port, token, f"https://127.0.0.1:{port}"
+    def __init__(self, port, token="admin-token", certificate=None, host="127.0.0.1",
+                 seconds=PATIENCE_S):
+        self.port, self.token, self.url = port, token, f"https://{host}:{port}"
+        self.host, self.seconds = host, seconds
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self.context.check_hostname, self.context.verify_mode = False, ssl.CERT_NONE
         if certificate:
@@ -65,7 +67,7 @@ class Client:
             sent["Content-Type"] = f"application/{subtype}"
             body = body if isinstance(body, bytes) else json.dumps(body).encode()
         connection = http.client.HTTPSConnection(
-            "127.0.0.1", self.port, timeout=PATIENCE_S, context=self.context)
+            self.host, self.port, timeout=self.seconds, context=self.context)
         try:
             connection.request(method, path, body, {**sent, **(headers or {})})
         except (OSError, http.client.HTTPException):

@@ -1,37 +1,50 @@
-"""Hosts with containerd and a network each, behind one router, and a stand-in for their systemd.
+"""Hosts in namespaces, behind one router. lan.py puts clusters of `pintle-kube up` on them.
 
-The test's own network namespace is the router. As a program this file runs on a host: `agent`
-takes shell commands from a socket, and `systemctl` runs the one unit that `pintle-kube up` enables.
+The test's own network namespace is the router. A machine has its own network, processes, name,
+machine id, /etc, /run and /var/lib, and may have containerd and a clock. As a program this file
+runs on a machine: `agent` takes shell commands from a socket, and `systemctl` is that of units.py.
 """
-import fcntl
+import contextlib
+import itertools
 import json
 import os
+import pathlib
 import signal
 import socket
+import struct
 import subprocess
 import sys
+import threading
+import uuid
 
-from harness import HERE, PATIENCE_S, PINTLE_KUBE, Process, wait_for
+import units
+from harness import HERE, PATIENCE_S, PINTLE_KUBE, Process
 
-UNIT = f"{HERE}/../../tools/systemd/pintle-kube-host.service"
-SUBNETS = {"lan": "192.0.2", "far": "198.51.100"}
-SUBNETS6 = {"lan": "2001:db8:1:", "far": "2001:db8:2:"}
-PID_FILE = "/run/unit.pid"
+SUBNETS = {"lan": "192.0.2", "far": "198.51.100", "ten": "10.100.0"}
+SUBNETS6 = {"lan": "2001:db8:1:", "far": "2001:db8:2:", "ten": "2001:db8:3:"}
+DISKS = "pintle-kube", "pintle-volumes", "kubelet"  # in /var/lib; they outlive a power cut
+WITHOUT_CONTAINERD = "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"
+TOOLS = {  # in each machine's PATH
+    "systemctl": f'exec {sys.executable} -BS {HERE}/units.py "$HOST_HOME" "$@"',
+    "journalctl": 'cat "$HOST_HOME/unit.log"',
+    "timedatectl": '[ "$*" = "set-ntp true" ] && head -c8 /dev/zero 1<>"$HOST_HOME/clock"',
+}
+serial_numbers = itertools.count()
 
 
 def ip(line):
     subprocess.run(["ip", *line.split()], check=True)
 
 
-def make_router():
+def make_router(bridges=("lan", "far")):
     ip("link set lo up")
     subprocess.run(["sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1"],
                    check=True)
-    for number, (bridge, subnet) in enumerate(SUBNETS.items(), 1):
+    for number, bridge in enumerate(bridges, 1):
         # A bridge without an address of its own uses that of a port, and changes it when the port
         # goes. The other hosts would then lose their gateway for some seconds.
         ip(f"link add {bridge} address 02:00:00:00:00:{number:02x} type bridge")
-        ip(f"address add {subnet}.254/24 dev {bridge}")
+        ip(f"address add {SUBNETS[bridge]}.254/24 dev {bridge}")
         ip(f"address add {SUBNETS6[bridge]}:fe/64 dev {bridge} nodad")
         ip(f"link set {bridge} up")
 
@@ -40,115 +53,167 @@ class Machine:
     """`folder` is shared by all machines. A program in its `bin` is found before the built one.
 
     `images` are values for real-node's --image. `families` has 4, 6 or both, the main one first.
+    `pods` gives it containerd. `ahead_s` gives it a clock that set_clock() can move.
+    `image` is a machine whose disks are cloned, apart from its machine id.
     """
 
-    def __init__(self, folder, name, bridge, number, images=(), families="4"):
+    def __init__(self, folder, name, bridge, number, images=(), families="4", *, pods=True,
+                 ahead_s=None, image=None):
         self.name, self.bridge, self.number, self.families = name, bridge, number, families
-        self.address = f"{SUBNETS[bridge]}.{number}"
-        self.address6 = f"{SUBNETS6[bridge]}:{number}"
-        self.home = f"{folder}/{name}-{len(os.listdir(folder))}"
-        self.link = f"to-{os.path.basename(self.home)}"
-        os.makedirs(f"{self.home}/bin")
-        with open(f"{self.home}/bin/systemctl", "w", encoding="ascii") as file:
-            file.write(f'#!/bin/sh\nexec {sys.executable} {__file__} systemctl {self.home} "$@"\n')
-        os.chmod(file.name, 0o755)
+        self.images, self.pods, self.process = images, pods, None
+        serial = next(serial_numbers)
+        self.home, self.link = f"{folder}/{name}-{serial}", f"to-{name[:7]}-{serial}"
+        self.disk = f"{self.home}/disks/pintle-kube"
+        for part in "bin", "work", "enabled", "etc/cni/net.d", *(f"disks/{disk}" for disk in DISKS):
+            os.makedirs(f"{self.home}/{part}")
+        if image:
+            parts = [f"{image.home}/{part}" for part in ("disks", "enabled", "etc")]
+            subprocess.run(["cp", "-a", *parts, self.home], check=True)
+        for tool, script in TOOLS.items():
+            pathlib.Path(self.home, "bin", tool).write_text(f"#!/bin/sh\n{script}\n", "utf-8")
+            os.chmod(f"{self.home}/bin/{tool}", 0o755)
+        for file, text in {"resolv.conf": f"nameserver {SUBNETS[bridge]}.254",
+                           "hosts": "127.0.0.1 localhost\n::1 localhost"}.items():
+            pathlib.Path(self.home, "etc", file).write_text(f"{text}\n", "ascii")
+        self.machine_id = uuid.uuid4().hex
         self.install(PINTLE_KUBE)
-        self.process = Process([
-            "unshare", "--net", "--uts", sys.executable, f"{HERE}/tools/real-node",
-            *(f"--image={image}" for image in images),
-            "--host", sys.executable, __file__, "agent", self.home
-        ], f"{self.home}/host.log")
+        if ahead_s is not None:
+            self.add_clock(f"{folder}/clock.so", ahead_s)
+        self.launch()
+
+    @property
+    def address(self):
+        return f"{SUBNETS[self.bridge]}.{self.number}"
+
+    @property
+    def address6(self):
+        return f"{SUBNETS6[self.bridge]}:{self.number}"
+
+    @property
+    def machine_id(self):
+        return pathlib.Path(self.home, "etc/machine-id").read_text("ascii").strip()
+
+    @machine_id.setter
+    def machine_id(self, text):
+        pathlib.Path(self.home, "etc/machine-id").write_text(f"{text}\n", "ascii")
 
     def install(self, program):
         os.symlink(program, f"{self.home}/bin/new")
         os.replace(f"{self.home}/bin/new", f"{self.home}/bin/pintle-kube")
 
-    def boot(self):
+    def add_clock(self, library, ahead_s):
+        if not os.path.exists(library):
+            subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", f"{self.home}/built",
+                            f"{HERE}/clock.c"], check=True)
+            os.replace(f"{self.home}/built", library)
+        pathlib.Path(self.home, "clock").touch()
+        self.set_clock(ahead_s)
+
+    def set_clock(self, ahead_s):
+        with open(f"{self.home}/clock", "r+b") as file:
+            file.write(struct.pack("q", ahead_s))
+
+    def launch(self):
+        box = [sys.executable, f"{HERE}/tools/real-node",
+               *(f"--image={image}" for image in self.images), "--host"]
+        self.process = Process(
+            ["unshare", "--net", "--uts", *(box if self.pods else WITHOUT_CONTAINERD),
+             sys.executable, __file__, "agent", self.home], f"{self.home}/host.log")
+
+    def power_on(self, number=None):
+        """Enabled units start, but need not be ready yet. `number` gives a new address."""
+        self.number = number or self.number
+        if self.process.ended:
+            self.launch()
         self.process.wait_until(lambda: os.path.exists(f"{self.home}/agent"))
-        ip(f"link add {self.link} type veth peer name eth0 netns {self.process.pid}")
+        # The hardware address follows the IP address, so that no neighbour has a stale one.
+        hardware = f"02:00:00:00:{list(SUBNETS).index(self.bridge) + 1:02x}:{self.number:02x}"
+        ip(f"link add {self.link} type veth peer name eth0 address {hardware} "
+           f"netns {self.process.pid}")
         ip(f"link set {self.link} master {self.bridge} up")
         ways = {"4": (f"{self.address}/24", f"{SUBNETS[self.bridge]}.254"),
                 "6": (f"{self.address6}/64 nodad", f"{SUBNETS6[self.bridge]}:fe")}
         for address, gateway in map(ways.get, self.families):
             self.sh(f"""set -e; ip address add {address} dev eth0; ip link set eth0 up
                 ip route add default via {gateway}""")
-        self.sh(f"""set -e; hostname {self.name}
-            mkdir -p /run/systemd/system /var/lib/pintle-kube
-            echo "node-flag: [--cni-conf-dir=$CNI_DIR, --resolv-conf=, --eviction-hard=,
-              --image-gc-high-threshold=100]" >/var/lib/pintle-kube/flags.yaml""")
+        self.sh(f"set -e; hostname {self.name}; ip link set lo up; systemctl boot")
         return self
+
+    def boot(self):
+        """The first start, with saved flags that keep the real host's state from the node."""
+        self.power_on().sh("""echo "node-flag: [--cni-conf-dir=$CNI_DIR, --resolv-conf=,
+            --eviction-hard=, --image-gc-high-threshold=100]" >/var/lib/pintle-kube/flags.yaml""")
+        return self
+
+    def power_off(self):
+        """No connection is told of it. Writes that were not synced survive."""
+        if self.process.ended:
+            return
+        subprocess.run(["ip", "link", "delete", self.link], check=False, capture_output=True)
+        self.process.stop(signal.SIGTERM if self.pods else signal.SIGKILL, good=None)
+        pathlib.Path(self.home, "agent").unlink(missing_ok=True)
+        subprocess.run(["flock", "-w", str(PATIENCE_S), self.disk, "true"], check=False)
+
+    def cut(self):
+        """Takes the machine's port out of the switch. Its link stays up."""
+        ip(f"link set {self.link} nomaster")
+
+    def mend(self):
+        ip(f"link set {self.link} master {self.bridge}")
+
+    def run(self, line, seconds=PATIENCE_S):
+        """A shell command in `home`, as a CompletedProcess. It is killed after `seconds`."""
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(seconds + PATIENCE_S)
+            connection.connect(f"{self.home}/agent")
+            connection.sendall(json.dumps([line, seconds]).encode() + b"\n")
+            with connection.makefile() as answer:
+                return subprocess.CompletedProcess(
+                    line, *json.loads(answer.read() or '[255, "", "the power is off"]'))
 
     def sh(self, line, status=0):
         """The standard output of a command; with `status` None, also of one that fails."""
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(PATIENCE_S)
-            connection.connect(f"{self.home}/agent")
-            connection.sendall(json.dumps(line).encode() + b"\n")
-            code, output, errors = json.load(connection.makefile())
-        assert status in (None, code), f"{self.name}: {line}: {code}\n{output}{errors}"
-        return output
+        done = self.run(line)
+        assert status in (None, done.returncode), \
+            f"{self.name}: {line}: {done.returncode}\n{done.stdout}{done.stderr}"
+        return done.stdout
 
     def log(self):
         with open(f"{self.home}/unit.log", "a+", errors="replace", encoding="utf-8") as file:
             file.seek(0)
             return file.read()
 
-    def power_off(self):
-        """No connection is told of it."""
-        subprocess.run(["ip", "link", "delete", self.link], check=False, capture_output=True)
-        if not self.process.ended:
-            self.process.stop(good=None)
+
+def answer(connection, home):
+    with connection, contextlib.suppress(BrokenPipeError):
+        line, seconds = json.loads(connection.makefile().readline())
+        done = subprocess.run(["timeout", "-sKILL", str(seconds), "sh", "-c", line], cwd=home,
+                              capture_output=True, text=True, errors="replace", check=False)
+        connection.sendall(json.dumps([done.returncode, done.stdout, done.stderr]).encode())
 
 
 def agent(home):
-    os.environ["PATH"] = f"{home}/bin:{os.environ['PATH']}"
-    listener = socket.socket(socket.AF_UNIX)
-    listener.bind(f"{home}/starting")
-    listener.listen()
+    if os.getpid() == 1 and (child := os.fork()):
+        while os.wait()[0] != child:  # the first process reaps those that have lost their parents
+            pass
+        return
+    own = "" if "CNI_DIR" in os.environ else "mount -t tmpfs run /run; mount -t tmpfs lib /var/lib"
+    subprocess.run(["sh", "-ec", f"""{own}
+        mount -t overlay etc -o lowerdir=/etc,upperdir=etc,workdir=work /etc
+        [ -z "$CNI_DIR" ] || mount --bind "$CNI_DIR" /etc/cni/net.d
+        mkdir -p /run/systemd/system
+        for disk in {' '.join(DISKS)}; do mount --mkdir --bind disks/$disk /var/lib/$disk; done
+        """], cwd=home, check=True)
+    os.environ.update(PATH=f"{home}/bin:{os.environ['PATH']}", HOST_HOME=home)
+    if os.path.exists(f"{home}/clock"):
+        sanitizer = f"{os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"
+        os.environ.update(LD_PRELOAD=f"{os.path.dirname(home)}/clock.so",
+                          PINTLE_TEST_CLOCK=f"{home}/clock", ASAN_OPTIONS=sanitizer)
+    listener = socket.create_server(f"{home}/starting", family=socket.AF_UNIX)
     os.rename(f"{home}/starting", f"{home}/agent")
     while True:
-        with listener.accept()[0] as connection:
-            done = subprocess.run(json.loads(connection.makefile().readline()), shell=True,
-                                  cwd=home, capture_output=True, text=True, errors="replace",
-                                  check=False)
-            connection.sendall(json.dumps([done.returncode, done.stdout, done.stderr]).encode())
-
-
-def running():
-    """The unit's process, which holds a lock on the file with its id; 0 when it has ended."""
-    with open(PID_FILE, "a+", encoding="ascii") as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            return 0
-        except BlockingIOError:
-            file.seek(0)
-            return int(file.read())
-
-
-def start_unit(home):
-    with open(UNIT, encoding="utf-8") as file:
-        words = next(line for line in file if line.startswith("ExecStart=")).split()[1:]
-    notified = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-    notified.bind("")
-    notified.setblocking(False)
-    with open(PID_FILE, "w", encoding="ascii") as lock, open(f"{home}/unit.log", "ab") as log:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        unit = subprocess.Popen(["pintle-kube", *words], stdout=log, stderr=log, pass_fds=[
-            lock.fileno()
-        ], env=os.environ | {"NOTIFY_SOCKET": "@" + notified.getsockname()[1:].decode()})
-        lock.write(str(unit.pid))
-    wait_for(lambda: unit.poll() is not None or notified.recv(16), despite=BlockingIOError,
-             pause_max_s=0.01)
-    sys.exit(unit.returncode)
-
-
-def systemctl(home, verb, *_):
-    if verb in ("stop", "disable", "restart") and (pid := running()):
-        os.kill(pid, signal.SIGTERM)
-        wait_for(lambda: not running(), pause_max_s=0.01)
-    if verb in ("enable", "restart") and not running():
-        start_unit(home)
+        threading.Thread(target=answer, args=(listener.accept()[0], home), daemon=True).start()
 
 
 if __name__ == "__main__":
-    {"agent": agent, "systemctl": systemctl}[sys.argv[1]](*sys.argv[2:])
+    {"agent": agent, "systemctl": units.systemctl}[sys.argv[1]](*sys.argv[2:])

@@ -1,0 +1,219 @@
+"""Clusters of `pintle-kube up` on the machines of machines.py, for unittest.
+
+    class Failover(lan.TestCase):
+        def test_a_write_outlives_its_server(self):
+            a, b, c = self.cluster("abc")
+            a.write("kept")
+            a.power_off()
+            wait_for(lambda: b.has("kept"))
+
+    if __name__ == "__main__":
+        lan.main()
+
+`tools/soak cluster-life` also runs the cases that are marked with @lan.soak, and those in soak/.
+"""
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from harness import PATIENCE_S, SKIPPED, Client, wait_for
+from fixtures.process import SANITIZER_REPORT
+from machines import SUBNETS, Machine, make_router
+from node_host import DEFAULT, condition, require_containers
+
+HOME = "/var/lib/pintle-kube"
+UNIT = "pintle-kube-host"
+HOUR_S, DAY_S, YEAR_S = 3600, 86400, 365 * 86400
+CALL_S = 10  # then a request to the API counts as unanswered
+LOG_BYTES_SHOWN = 5000  # of each host; ctest shows them after a failure
+# These keep the real host's full disk from a node.
+NODE_FLAGS = "--node-flag=--eviction-hard= --node-flag=--image-gc-high-threshold=100"
+
+
+def at_once(act, hosts):
+    with concurrent.futures.ThreadPoolExecutor(max(len(hosts), 1)) as pool:
+        return list(pool.map(act, hosts))
+
+
+def soak(case):
+    """Leaves a test, or a class of them, to `tools/soak cluster-life`."""
+    return case if "PINTLE_SOAK" in os.environ else None
+
+
+class Host(Machine):
+    """`disk` is its data directory, as the test sees it."""
+
+    def __init__(self, folder, name, bridge, number, **how):
+        super().__init__(folder, name, bridge, number, **how)
+        self.flags = NODE_FLAGS if self.pods else "--node=false"  # for each `up`
+
+    def kube(self, line, status=0):
+        """All that `pintle-kube LINE` prints. With `status` None, it may fail."""
+        return self.sh(f"exec pintle-kube {line} 2>&1", status)
+
+    def up(self, flags="", status=0):
+        return self.kube(f"up {self.flags} {flags}", status)
+
+    def invite(self, flags=""):
+        """The flag for another host's up()."""
+        return "--join " + self.sh(f"pintle-kube invite {flags}").split("--join")[-1].split()[0]
+
+    def systemctl(self, verb, status=0):
+        return self.sh(f"systemctl {verb} {UNIT}", status).strip()
+
+    def block(self, *others, port=None):
+        """Drops all packets to and from those hosts, or those of a TCP port, until unblock()."""
+        addresses = ", ".join(other.address for other in others)
+        ports = [f"tcp dport {port}", f"tcp sport {port}"] if port else [""]
+        chains = "".join(
+            f"chain {hook} {{ type filter hook {hook} priority -400;"
+            + "".join(f" ip {side} {{ {addresses} }} {match} drop;" for match in ports) + " }\n"
+            for hook, side in (("input", "saddr"), ("output", "daddr")))
+        self.sh(f"echo 'table ip blocked {{\n{chains}}}' | nft -f -")
+
+    def unblock(self):
+        self.sh("nft delete table ip blocked")
+
+    def status(self):
+        done = self.run("pintle-kube status -o json")
+        assert done.stdout.startswith("{"), f"{self.name}: status: {done.stdout}{done.stderr}"
+        return json.loads(done.stdout)
+
+    def faults(self):
+        return [f"{fault['host']}: {fault['fault']} ({fault['fix']})".lstrip(": ")
+                for fault in self.status()["faults"]]
+
+    def voters(self):
+        """The names of those that are up, as this host sees it."""
+        return sorted(row["name"] for row in self.status()["hosts"]
+                      if row.get("store") in ("leader", "voter"))
+
+    def await_health(self):
+        def has_no_fault():
+            faults = self.faults()
+            assert not faults, faults
+            return True
+
+        wait_for(has_no_fault, f"no fault on {self.name}", despite=AssertionError, pause_max_s=1)
+
+    @property
+    def api(self):
+        """A client of this server, as its administrator."""
+        return Client(6443, None, f"{self.disk}/pki/admin", self.address, CALL_S)
+
+    def call(self, method, path, body=None):
+        """As Client.call, with the status 0 for no answer."""
+        try:
+            return self.api.call(method, path, body)
+        except (OSError, http.client.HTTPException) as error:
+            return 0, {"message": str(error)}
+
+    def get(self, path):
+        """{} for any failure."""
+        status, answer = self.call("GET", path)
+        return answer if status == 200 else {}
+
+    def create(self, path, name, **fields):
+        """Tries until the object exists."""
+        def is_made():
+            answer = self.call("POST", path, {"metadata": {"name": name}, **fields})
+            assert answer[0] in (201, 409), answer
+            return True
+
+        wait_for(is_made, f"{path}/{name}", despite=AssertionError, pause_max_s=0.5)
+
+    def write(self, name):
+        self.create(f"{DEFAULT}/configmaps", name)
+
+    def has(self, name):
+        """Whether write(name) is there. Without an answer it asks again."""
+        def answer():
+            return {200: "yes", 404: "no"}.get(self.call("GET", f"{DEFAULT}/configmaps/{name}")[0])
+
+        return wait_for(answer, f"an answer from {self.name}", pause_max_s=0.5) == "yes"
+
+    def ready(self, path="/api/v1/nodes"):
+        """The names of the Nodes, or pods, that are ready."""
+        return sorted(item["metadata"]["name"] for item in self.get(path).get("items", [])
+                      if condition(item, "Ready") == "True")
+
+    def await_heartbeat(self, name):
+        """Waits until that node renews its Lease."""
+        def renewed():
+            lease = f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}"
+            return self.get(lease).get("spec", {}).get("renewTime")
+
+        before = renewed()
+        wait_for(lambda: renewed() not in (before, None), f"a heartbeat of {name}", pause_max_s=0.5)
+
+    def containers(self):
+        """The ids of those that run, with the pods' sandboxes."""
+        rows = self.sh("ctr -n k8s.io tasks list").splitlines()
+        return {row.split()[0] for row in rows if "RUNNING" in row}
+
+
+class TestCase(unittest.TestCase):
+    """Its hosts end with each test. All of them see `folder` under that path."""
+
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory(prefix="pintle-", dir="/tmp"))
+        self.hosts = []
+        self.addCleanup(self.end_hosts)
+
+    def end_hosts(self):
+        at_once(Host.power_off, self.hosts)
+        for host in self.hosts:
+            print(f"--- {host.name}\n{host.log()[-LOG_BYTES_SHOWN:]}", file=sys.stderr)
+            with contextlib.suppress(KeyError):
+                pathlib.Path(os.environ["PINTLE_LOGS"], f"{os.path.basename(host.home)}.log") \
+                    .write_text(host.log(), "utf-8")
+        for host in self.hosts:
+            self.assertNotRegex(host.log(), SANITIZER_REPORT)
+
+    def make_host(self, name, number=None, bridge="lan", pods=False, **how):
+        """Its programs start at power_on(). For `how`, see Machine."""
+        self.hosts.append(
+            Host(self.folder, name, bridge, number or len(self.hosts) + 1, pods=pods, **how))
+        return self.hosts[-1]
+
+    def host(self, name, number=None, **how):
+        """A running host. Without `number`, the hosts of a test get the addresses 1, 2, and on."""
+        return self.make_host(name, number, **how).power_on()
+
+    def cluster(self, servers="abc", workers="", pods=False, flags="", **how):
+        """A whole cluster, with a host for each letter. `pods` and `flags` are for the servers."""
+        hosts = at_once(Host.power_on, [self.make_host(name, pods=pods or name in workers, **how)
+                                        for name in servers + workers])
+        first, others = hosts[0], hosts[1:]
+        first.up(flags)
+        for host in others:
+            host.up(first.invite() if host.name in workers
+                    else f"{first.invite('--server')} {flags}")
+        nodes = sorted(host.name for host in hosts if host.pods)
+        wait_for(lambda: first.ready() == nodes, "the nodes", pause_max_s=0.5)
+        wait_for(lambda: len(servers) < 3 or first.voters() == sorted(servers), "the voters",
+                 PATIENCE_S, AssertionError, pause_max_s=0.5)
+        return hosts
+
+
+def main(pods=False):
+    """Runs the tests in a network of their own. `pods`: some of their hosts have containerd."""
+    if "PINTLE_ROUTER" not in os.environ:
+        if pods:
+            require_containers()
+        if subprocess.run(["unshare", "--net", "--mount", "true"], check=False).returncode:
+            print("skipped: this system allows no network namespaces")
+            sys.exit(SKIPPED)
+        plain = {name: value for name, value in os.environ.items()
+                 if not name.lower().endswith("_proxy")}
+        os.execvpe("unshare", ["unshare", "--net", sys.executable, *sys.argv],
+                   plain | {"PINTLE_ROUTER": "1"})
+    make_router(SUBNETS)
+    unittest.main(buffer=True)
