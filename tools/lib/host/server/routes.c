@@ -129,5 +129,5 @@ static struct kube_status *before_authentication(void *arg, struct kube_request 
 
 struct kube_filters keeper_filters(struct keeper *k)
 {
-    return (struct kube_filters){before_authentication, after_authentication, k};
+    return (struct kube_filters){before_authentication, after_authentication, .arg = k};
 }
