@@ -47,6 +47,7 @@ const struct shape_member record_shape[] = {
     {SHAPE_OF(struct cluster_record, history, "history", history_shape)},
     {SHAPE(struct cluster_record, restored, "restored", SHAPE_BOOL)},
     {SHAPE(struct cluster_record, service_ranges, "serviceRanges", SHAPE_TEXT)},
+    {SHAPE(struct cluster_record, service_ranges_changed, "serviceRangesChanged", SHAPE_BOOL)},
     {SHAPE(struct cluster_record, pod_ranges, "podRanges", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, names, "names", SHAPE_TEXT), .always = true},
     {SHAPE(struct cluster_record, domain, "domain", SHAPE_TEXT)},

@@ -64,6 +64,7 @@ struct cluster_record {
     struct cluster_history history;
     bool restored; /* only in a copy: its epoch has yet to reach the store */
 
+    bool service_ranges_changed; /* since the founding; the ServiceCIDR then follows the record */
     const char *service_ranges;  /* with commas, as the next two */
     const char *pod_ranges;      /* "": the cluster has no nodes */
     const char *names;           /* in the API's certificate */

@@ -143,6 +143,47 @@ static enum err set_list(struct flag_set *s, struct flag_value *v, const char *t
     return OK;
 }
 
+/* Without the quotes of a CSV record. Other text is taken as it is. */
+static char *unquote(struct arena *a, const char *text)
+{
+    char *plain = cli_alloc(a, strlen(text) + 1);
+    const char *p = csv_field(text, plain);
+    while (p != NULL && *p != '\0') {
+        char *end = plain + strlen(plain);
+        *end = ',';
+        p = csv_field(p + 1, end + 1);
+    }
+    return p != NULL ? plain : cli_dup(a, text, strlen(text));
+}
+
+static enum err set_words(struct flag_set *s, struct flag_value *v, const char *text,
+                          struct err_ctx *why)
+{
+    const char **list = cli_alloc(s->arena, (FLAGS_LIST_MAX + 1) * sizeof(*list));
+    size_t n = 0;
+    for (; v->changed && n < v->n_list; n++) {
+        list[n] = v->list[n];
+    }
+    for (char *word = unquote(s->arena, text); *word != '\0';) {
+        if (*word != '-') {
+            return err_set(why, ERR_INVALID, "\"%s\" is not --NAME=VALUE", word);
+        }
+        if (n == FLAGS_LIST_MAX) {
+            return err_set(why, ERR_INVALID, "more than %u items", FLAGS_LIST_MAX);
+        }
+        list[n++] = word;
+        char *comma = strstr(word, ",-");
+        if (comma == NULL) {
+            break;
+        }
+        *comma = '\0';
+        word = comma + 1;
+    }
+    v->list = list;
+    v->n_list = n;
+    return OK;
+}
+
 static enum err set_duration(struct flag_value *v, const char *text, struct err_ctx *why)
 {
     if (go_duration_parse(text, &v->number) == OK) {
@@ -183,6 +224,9 @@ enum err flags_set(struct flag_set *s, size_t i, const char *text, struct err_ct
         break;
     case FLAG_STRINGS:
         e = set_list(s, v, text, why);
+        break;
+    case FLAG_WORDS:
+        e = set_words(s, v, text, why);
         break;
     case FLAG_DURATION:
         e = set_duration(v, text, why);

@@ -27,6 +27,7 @@ enum flag_kind {
     FLAG_UINT,
     FLAG_STRING,
     FLAG_STRINGS,
+    FLAG_WORDS, /* flags for another program; a comma separates two only before a dash */
     FLAG_DURATION
 };
 

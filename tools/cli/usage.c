@@ -20,6 +20,7 @@ static const char *kind_word(enum flag_kind k)
     case FLAG_STRING:
         return " string";
     case FLAG_STRINGS:
+    case FLAG_WORDS:
         return " strings";
     case FLAG_DURATION:
         return " duration";

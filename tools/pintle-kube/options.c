@@ -7,6 +7,7 @@
 
 #include "api/kube/object/json.h"
 #include "api/kube/request/server.h"
+#include "base/exit_note.h"
 #include "base/log_queue.h"
 #include "tools/cli/usage.h"
 
@@ -45,6 +46,7 @@ void options_fail(const char *fmt, ...)
 {
     const char *text = NULL;
     STR_FORMAT_ARGUMENTS(text, xarena_create(0), fmt);
+    exit_note_write(text);
     log_queue_last_words(str_printf(xarena_create(0), "Error: %s\n", text));
     end_program(1);
 }
@@ -288,6 +290,7 @@ struct val *option_value(struct arena *a, const struct flag_set *flags, const ch
         go_duration_format(value->number, duration, sizeof(duration));
         return val_new_str(a, duration);
     case FLAG_STRINGS:
+    case FLAG_WORDS:
         for (size_t i = 0; i < value->n_list; i++) {
             val_push(list, val_new_str(a, value->list[i]));
         }

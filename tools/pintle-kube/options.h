@@ -47,6 +47,10 @@ struct val *options_load_file(struct arena *a, const char *path);
 void options_read_file(struct flag_set *flags, const char *path);
 /* The flags that are given, as such a map. */
 struct val *options_given(struct arena *a, const struct flag_set *flags);
+/* The same as words "--NAME=VALUE", with one for each item of a list. */
+const char *const *options_words(struct arena *a, const struct flag_set *flags);
+/* A set with the flags of `model`, of which only `words` are given. `words` may be NULL. */
+struct flag_set *options_like(const struct flag_set *model, const char *const *words);
 
 /* Print "Error: ..." and end the program with status 1. */
 _Noreturn void options_fail(const char *fmt, ...) PRINTF_LIKE(1, 2);

@@ -43,7 +43,7 @@ static const struct flag flags[] = {
     {"authorization-always-allow-paths", 0, FLAG_STRINGS, CONTROL_OPEN_PATHS,
      "paths that are open on the ports of controllers and scheduler"},
     {"store-port", 0, FLAG_INT, "2379", "port for etcdctl and pintlectl"},
-    {"store-flag", 0, FLAG_STRINGS, NULL,
+    {"store-flag", 0, FLAG_WORDS, NULL,
      "any flag of pintle, as in --store-flag=--snapshot-retention=10"},
 
     /* Flags of other commands that have other defaults here. */
@@ -55,7 +55,7 @@ static const struct flag flags[] = {
      "admission plugins to run beside NodeRestriction and the default ones"},
     {"enable-bootstrap-token-auth", 0, FLAG_BOOL, "true", "accept bootstrap tokens"},
     {"allow-privileged", 0, FLAG_BOOL, "true", "allow privileged containers"},
-    {"service-cluster-ip-range", 0, FLAG_STRING, "10.96.0.0/12",
+    {"service-cluster-ip-range", 0, FLAG_STRING, WISHES_SERVICE_RANGE,
      "addresses of Services: one CIDR for each IP family"},
     {"controllers", 0, FLAG_STRINGS, "*,bootstrapsigner,tokencleaner",
      "controllers to run; * is the default set, and -NAME leaves one out"},
@@ -89,7 +89,7 @@ static struct apiserver start_api(struct guest *guest)
 {
     struct program *p = guest->program;
     const struct val *record = guest->keeper.settings;
-    record_switch_features(p, record);
+    record_switch_features(p, record_decode(p->arena, record));
     plane_ensure_certificates(p, guest->member, record, NULL);
     struct kube_serve_config config = apiserver_config(p, guest->keeper.store);
     config.admit.enable = admission_plugins(p, &config.admit);
@@ -214,14 +214,16 @@ static void choose_addresses(struct program *p, const struct plane_member *membe
 static void prepare_files(struct program *p, const struct plane_member *member)
 {
     struct err_ctx ec = {{0}};
+    (void)apiserver_settings(p); /* a malformed range is named as such */
     struct val *record = home_record(p->arena, p);
-    record = record != NULL ? record : record_seed(p, "", false);
+    record = record != NULL ? record : tree_record_seed(p, "", false);
     record_meet_flags(p, record);
     choose_addresses(p, member);
     server_node_set_defaults(p);
     options_require(dirs_make(vfs_real(), plane_path(p, "store"), NULL, &ec), &ec);
     plane_ensure_certificates(p, member, record, NULL);
     plane_use_authority(p);
+    plane_control_check(p);
 }
 
 static void host(struct program *p)

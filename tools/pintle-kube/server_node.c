@@ -16,7 +16,7 @@
 
 static const struct flag flags[] = {
     {"node", 0, FLAG_BOOL, NULL, "also run pods on this host; needs root and containerd"},
-    {"node-flag", 0, FLAG_STRINGS, NULL, "any flag of `node`, as in --node-flag=--max-pods=200"},
+    {"node-flag", 0, FLAG_WORDS, NULL, "any flag of `node`, as in --node-flag=--max-pods=200"},
     {"expect-nodes", 0, FLAG_BOOL, NULL, "listen on all addresses and give each node a pod range"},
     {0},
 };
@@ -131,11 +131,7 @@ struct server_node *server_node_start(struct program *p)
     node->words = xarena_calloc(a, ARRAY_LEN(fixed) + more->n_list + 2, sizeof(*node->words));
     const char **end = mempcpy(node->words, fixed, sizeof(fixed));
     for (size_t i = 0; i < more->n_list; i++) {
-        if (i > 0 && more->list[i][0] != '-') { /* the list was split at a comma within a value */
-            end[-1] = str_printf(a, "%s,%s", end[-1], more->list[i]);
-        } else {
-            *end++ = more->list[i];
-        }
+        *end++ = more->list[i];
     }
     *end = node_ip_flag(p);
     periodic_start(&node->periodic, p->tasks, supervise, node);

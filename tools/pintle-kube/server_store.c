@@ -96,22 +96,6 @@ struct plane_member plane_member_of(struct program *p)
     return member;
 }
 
-/* Append the words of --store-flag. The parser has split their values at commas. */
-static int add_store_flags(struct program *p, char **words, int count)
-{
-    const char *const *pieces = option_list(p->flags, "store-flag");
-    for (size_t i = 0; pieces != NULL && pieces[i] != NULL; i++) {
-        if (str_starts(pieces[i], "--")) {
-            words[count++] = str_copy(p->arena, pieces[i]);
-        } else if (i > 0 && strchr(words[count - 1], '=') != NULL) {
-            words[count - 1] = str_printf(p->arena, "%s,%s", words[count - 1], pieces[i]);
-        } else {
-            options_fail("--store-flag: \"%s\" is not --NAME=VALUE", pieces[i]);
-        }
-    }
-    return count;
-}
-
 struct client_urls {
     const char *listened, *advertised;
 };
@@ -189,6 +173,9 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
             words[n++] = str_printf(a, "--%s=%s", rows[i][0], rows[i][1]);
         }
     }
-    *count = add_store_flags(p, words, n);
+    STRINGS_EACH (word, option_list(p->flags, "store-flag")) {
+        words[n++] = str_copy(a, *word);
+    }
+    *count = n;
     return words;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/exit_note.h"
 #include "base/mem.h"
 #include "raft/member/space.h"
 #include "tools/pintle/server.h"
@@ -58,6 +59,7 @@ _Noreturn void server_die(struct server *s, enum err e, const char *text)
         restart_in_place(&s->restart, e, reason);
     }
     start_failure_log(s->config.log, reason);
+    exit_note_write(reason);
     if (e == ERR_IO) {
         drop_cached_pages(&s->config);
     }

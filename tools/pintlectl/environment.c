@@ -133,6 +133,7 @@ static void print_value(const struct flag *f, const struct flag_value *v)
         (void)fprintf(stderr, "%s\n", v->text);
         break;
     case FLAG_STRINGS:
+    case FLAG_WORDS:
         (void)fputs("[", stderr);
         for (size_t i = 0; i < v->n_list; i++) {
             (void)fprintf(stderr, "%s%s", i == 0 ? "" : ",", v->list[i]);

@@ -19,6 +19,10 @@ struct val *kube_yaml_parse_strict(struct arena *a, struct slice text, struct va
                                    const char **error);
 /* A list of all documents that are not empty. */
 struct val *kube_yaml_parse_all(struct arena *a, struct slice text, const char **error);
+/* The same, with `duplicates`. A number or boolean that would be written back with other characters
+ * than it has in `text`, such as 1.10, 007 or yes, stays a string. */
+struct val *kube_yaml_parse_verbatim(struct arena *a, struct slice text, struct val *duplicates,
+                                     const char **error);
 
 /* Append one document with sorted keys. For a reply, parse the reply's JSON without a type. */
 void kube_yaml_write(struct bytes *out, const struct val *v);

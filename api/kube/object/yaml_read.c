@@ -23,6 +23,7 @@ struct reader {
     struct dict anchors;
     struct val *duplicates;
     size_t n_values, alias_bytes;
+    bool verbatim;
     const char *error;
 };
 
@@ -100,6 +101,10 @@ static struct val *read_scalar(struct reader *r)
     }
     bool typed = str_in(tag, tags);
     struct val *v = plain || typed ? kube_yaml_resolve(r->arena, text) : NULL;
+    if (r->verbatim && plain && v != NULL && v->type != VAL_NULL &&
+        (v->type == VAL_DOUBLE || !str_eq(kube_json_text(r->arena, v), text))) {
+        v = NULL;
+    }
     const char *found = v == NULL ? "str" : tags[v->type];
     if (typed && !str_eq(tag, found) && !(val_is(v, VAL_INT) && str_eq(tag, "float"))) {
         return fail(r, "yaml: cannot decode !!%s `%s` as a !!%s", found, text, tag);
@@ -232,10 +237,9 @@ static size_t count_tag_directives(struct slice text)
 }
 
 /* A list of the first document, or of all documents. Empty ones are left out. */
-static struct val *read_documents(struct arena *a, struct slice text, bool all,
-                                  struct val *duplicates, const char **error)
+static struct val *read_documents(struct reader r, struct slice text, bool all, const char **error)
 {
-    struct reader r = {.arena = a, .duplicates = duplicates};
+    struct arena *a = r.arena;
     struct val *documents = val_new_list(a);
     text = str_to_utf8(a, text);
     if (count_tag_directives(text) > TAG_DIRECTIVES_MAX) {
@@ -272,11 +276,19 @@ struct val *kube_yaml_parse(struct arena *a, struct slice text, const char **err
 struct val *kube_yaml_parse_strict(struct arena *a, struct slice text, struct val *duplicates,
                                    const char **error)
 {
-    struct val *documents = read_documents(a, text, false, duplicates, error);
+    struct val *documents =
+        read_documents((struct reader){.arena = a, .duplicates = duplicates}, text, false, error);
     return documents != NULL && documents->len == 0 ? val_new(a, VAL_NULL) : val_first(documents);
 }
 
 struct val *kube_yaml_parse_all(struct arena *a, struct slice text, const char **error)
 {
-    return read_documents(a, text, true, NULL, error);
+    return read_documents((struct reader){.arena = a}, text, true, error);
+}
+
+struct val *kube_yaml_parse_verbatim(struct arena *a, struct slice text, struct val *duplicates,
+                                     const char **error)
+{
+    const struct reader r = {.arena = a, .duplicates = duplicates, .verbatim = true};
+    return read_documents(r, text, true, error);
 }

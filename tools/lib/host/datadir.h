@@ -10,6 +10,9 @@
  *               cluster.json    the copy of the record
  *               flags.yaml      the flags that `up` was given
  *               host.json       name and role. It is written last: without it, the host has not joined.
+ *               up.lock         locked by the running `up`, and has the time of its start
+ *               up.pending      the earlier flags.yaml, until the host has started with the new one
+ *               errors/         up, server, node: the error that ended it; empty after a good start
  *               served          empty; its time is when the server was last seen with a leader
  * Callers     this folder, and tools/pintle-kube.
  * Thread      the arena's owner.
@@ -26,6 +29,9 @@
 #define DATADIR_FLAGS "flags.yaml"
 #define DATADIR_RESTORING "restoring" /* while store, keys and record may not fit together */
 #define DATADIR_SERVED "served"
+#define DATADIR_LOCK "up.lock"
+#define DATADIR_PENDING "up.pending"
+#define DATADIR_ERRORS "errors"
 #define DATADIR_BACKUPS "backups"
 #define DATADIR_KEY "node/host" /* a stem: .key, and .crt for clients */
 #define DATADIR_SERVING "node/serving.crt"

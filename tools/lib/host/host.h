@@ -12,10 +12,14 @@
 #include "api/task/task.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "controllers/hosts/wishes.h"
 
 /* What the flags say. tools/pintle-kube/cluster/config.c fills it. */
 struct host_config {
     const char *data_dir; /* not empty */
+    struct cluster_wishes wishes;
+    bool runs_node;
+    const char *const *node_flags; /* words for the command `node`; may be NULL */
 };
 
 struct host {

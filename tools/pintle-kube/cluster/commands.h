@@ -1,7 +1,7 @@
 /* commands.h - the commands that take a host through its life in a cluster.
  *
  * What        up (with join.c and supervise.c), invite, status, backup, restore, remove and reset.
- *             service.c starts and stops a running `up`. See docs/kubernetes/clusters.md.
+ *             See docs/kubernetes/clusters.md.
  * Callers     main.c.
  * Thread      main, in the main task. These functions end the program with a message at a fault.
  */
@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "controllers/hosts/token.h"
+#include "tools/lib/host/service.h"
 #include "tools/pintle-kube/cluster/home.h"
 
 extern const struct kube_command up_command, invite_command, status_command, backup_command,
@@ -18,8 +19,6 @@ extern const struct kube_command up_command, invite_command, status_command, bac
 
 /* --- up.c --- */
 
-/* Flags that change the record. They are saved only until the server has taken them. */
-extern const char *const up_cluster_flags[];
 /* The name for a host that has none yet: --name, or else the kubelet's choice. */
 const char *up_choose_name(struct program *p, const struct val *saved_flags, bool takes_name_flag);
 
@@ -39,18 +38,5 @@ bool supervise_host(struct program *p);
 /* Start the command `node` for this host as a child, with `flag` after the saved ones. */
 pid_t supervise_spawn_node(struct arena *a, struct program *p, const struct val *saved_flags,
                            const char *flag);
-
-/* --- service.c --- */
-
-/* Whether systemd runs `up` for this data directory. */
-bool service_is_installed(struct program *p);
-/* Refuse to start a server beside the unit `pintle`, when that has the store's ports. */
-void service_check_store_unit(struct program *p);
-/* Enable and start it. Returns NULL when the host is ready, or the fault. */
-MUST_CHECK const char *service_start(struct program *p);
-/* Stop a running `up`, as a service or not. */
-void service_stop(struct program *p, bool disables);
-/* Be the one `up` of this data directory, until the descriptor is closed. */
-int service_lock(struct program *p);
 
 #endif

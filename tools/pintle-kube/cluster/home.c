@@ -7,6 +7,7 @@
 #include "api/kube/object/yaml.h"
 #include "base/replace.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/flags_file.h"
 #include "tools/lib/host/pki.h"
 #include "tools/lib/migrate/files.h"
 #include "tools/lib/migrate/layout.h"
@@ -48,37 +49,21 @@ struct val *home_record(struct arena *a, const struct program *p)
 
 struct val *home_flags(struct arena *a, const struct program *p)
 {
-    return datadir_has(a, &p->host, DATADIR_FLAGS)
-               ? options_load_file(a, datadir_path(a, &p->host, DATADIR_FLAGS))
-               : val_new_map(a);
+    struct val *flags = NULL;
+    options_check(flags_file_load(a, &p->host, &flags));
+    return flags;
 }
 
 void home_save_flags(struct arena *a, const struct program *p, const struct val *flags)
 {
-    if (!val_equal(flags, home_flags(a, p))) {
-        struct bytes text = {0};
-        kube_yaml_write(&text, flags);
-        options_check(
-            datadir_write(a, &p->host, DATADIR_FLAGS, slice_str(str_take_bytes(a, &text))));
-    }
+    options_check(flags_file_save(a, &p->host, flags));
 }
 
-/* The parser of flags splits a list at commas, also at those within a value. */
 struct val *home_node_flags(struct arena *a, const struct val *flags)
 {
     struct val *words = val_new_list(a);
-    const struct val *given = val_get(flags, "node-flag");
-    if (val_is(given, VAL_STRING)) {
-        val_push(words, val_new_str(a, given->string));
-    }
-    VAL_EACH (piece, given) {
-        const char *text = val_str(piece, "");
-        if (words->len > 0 && text[0] != '-') {
-            val_assign(words->last,
-                       val_new_str(a, str_printf(a, "%s,%s", words->last->string, text)));
-        } else {
-            val_push(words, val_new_str(a, text));
-        }
+    STRINGS_EACH (word, flags_file_node_words(a, flags)) {
+        val_push(words, val_new_str(a, *word));
     }
     return words;
 }

@@ -122,7 +122,7 @@ static void run_reset(struct program *p)
         options_fail("%s belongs to no cluster, or needs sudo", directory);
     }
     leave(p, host, record);
-    service_stop(p, true);
+    options_check(service_stop(a, &p->host, true));
     (void)plane_lock(p);
     if (host.name != NULL && record != NULL && val_bool_or(saved_flags, "node", true)) {
         clean_node(p, saved_flags);

@@ -31,13 +31,12 @@ const char *const *tree_record_urls(struct arena *a, const struct val *record, c
 
 extern const struct option_group record_options;
 
-/* Each of `ranges` is within the wider one in its place. A second IP family may follow. */
-bool record_covers(struct arena *a, const char *wider, const char *ranges);
-/* `is_new`: the cluster has no data yet, so the built-ins are on. */
-struct val *record_seed(struct program *p, const char *id, bool is_new);
-/* Change the record as the flags ask, or refuse them. Flags that are not given follow it. */
+/* TRANSITION: wishes_seed and wishes_apply for a tree. */
+struct val *tree_record_seed(struct program *p, const char *id, bool is_new);
 void record_meet_flags(struct program *p, struct val *record);
-/* Switch the server's parts of the record's features on. Once. */
-void record_switch_features(struct program *p, const struct val *record);
+/* Ranges and domain that no flag gives are the record's. */
+void record_give_defaults(struct program *p, const struct cluster_record *record);
+/* The same, and switch the server's parts of the record's features on. Once. */
+void record_switch_features(struct program *p, const struct cluster_record *record);
 
 #endif

@@ -273,7 +273,7 @@ static void run_restore(struct program *p)
     }
     bool runs_up = host.name != NULL || was_enrolled(source.record);
     host.name = host.name != NULL || !runs_up ? host.name : up_choose_name(p, NULL, true);
-    service_stop(p, false);
+    options_check(service_stop(a, &p->host, false));
     (void)plane_lock(p);
     int64_t parent = known_epoch(p, source.record);
     int64_t epoch = parent < pki_now_s() ? pki_now_s() : parent + 1; /* whatever the clock says */

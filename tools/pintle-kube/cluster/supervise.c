@@ -16,6 +16,7 @@
 #include "controllers/kubelet/host/address.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/call.h"
+#include "tools/lib/host/flags_file.h"
 #include "tools/lib/host/keys.h"
 #include "tools/pintle-kube/cluster/commands.h"
 #include "tools/pintle-kube/cluster/history.h"
@@ -354,11 +355,7 @@ static void look_for_readiness(struct supervisor *s, struct arena *a)
     if (!s->ready) {
         return;
     }
-    struct val *saved = home_flags(a, p);
-    STRINGS_EACH (name, up_cluster_flags) {
-        val_remove(saved, *name);
-    }
-    home_save_flags(a, p, saved);
+    options_check(flags_file_forget_cluster(a, &p->host));
     log_info(p->log, "this host is up", F_STR("name", s->host.name),
              F_STR("next", s->host.is_server ? "pintle-kube invite, pintle-kube status"
                                              : "pintle-kube status"));

@@ -7,11 +7,12 @@
 #include "api/kube/object/names.h"
 #include "base/files.h"
 #include "base/ip.h"
+#include "controllers/hosts/kept_flags.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/networks.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/commands.h"
-#include "tools/pintle-kube/cluster/ranges.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/controller_manager.h"
 #include "tools/pintle-kube/node.h"
@@ -29,19 +30,6 @@ static const struct flag flags[] = {
     {"foreground", 0, FLAG_BOOL, NULL, "run here, although the systemd service is installed"},
     {0},
 };
-
-const char *const up_cluster_flags[] = {"cluster-cidr",   "service-cluster-ip-range",
-                                        "cluster-domain", "tls-san",
-                                        "enable",         "disable",
-                                        "change-cluster", NULL};
-static const char *const unsaved_flags[] = {"join",
-                                            "data-dir",
-                                            "foreground",
-                                            "config",
-                                            "end-with",
-                                            "initial-cluster",
-                                            "initial-cluster-state",
-                                            NULL};
 
 const char *up_choose_name(struct program *p, const struct val *saved_flags, bool takes_name_flag)
 {
@@ -63,8 +51,10 @@ const char *up_choose_name(struct program *p, const struct val *saved_flags, boo
 static struct val *flags_to_save(struct program *p)
 {
     struct val *saved = options_given(p->arena, p->flags);
-    STRINGS_EACH (name, unsaved_flags) {
-        val_remove(saved, *name);
+    VAL_EACH (value, saved) {
+        if (flag_scope_of(value->key) == SCOPE_ONCE) {
+            val_detach(saved, value);
+        }
     }
     return saved;
 }
@@ -133,9 +123,9 @@ static void found_or_adopt(struct program *p)
 
 static void check_flags_fit_role(struct program *p, bool is_server)
 {
-    for (const char *const *name = up_cluster_flags; !is_server && *name != NULL; name++) {
-        if (option_given(p->flags, *name)) {
-            options_fail("--%s changes the whole cluster: give it on a server", *name);
+    VAL_EACH (value, flags_to_save(p)) {
+        if (!is_server && flag_scope_of(value->key) == SCOPE_CLUSTER) {
+            options_fail("--%s changes the whole cluster: give it on a server", value->key);
         }
     }
     options_check(!is_server && option_text(p->flags, "backup-url") != NULL
@@ -159,10 +149,11 @@ static void enrol(struct program *p, const struct join_token *token)
 
 static void run_service(struct program *p, const struct val *before)
 {
-    const char *fault = service_start(p);
+    const char *fault = service_start(p->arena, &p->host);
     if (fault != NULL) {
         if (!has_cluster(p)) {
-            service_stop(p, true); /* a later start would create a cluster without the flags */
+            /* A later start would create a cluster without the flags. */
+            options_check(service_stop(p->arena, &p->host, true));
         }
         home_save_flags(p->arena, p, before);
         options_fail("%s", fault);
@@ -176,6 +167,22 @@ static void run_service(struct program *p, const struct val *before)
                datadir_path(p->arena, &p->host, "admin.kubeconfig"));
     }
     printf("  pintle-kube status               shows the cluster\n");
+}
+
+static void choose_ranges(struct program *p)
+{
+    struct arena *a = p->arena;
+    struct cluster_wishes *wishes = &p->host.config.wishes;
+    const struct network_use *uses = networks_of_host(a);
+    const char *reason = ranges_choose(a, wishes, uses);
+    if (reason != NULL) {
+        log_info(p->log, "a usual range is in use here", F_STR("in-use", reason));
+    }
+    option_give(p->flags, "service-cluster-ip-range", wishes->service_ranges);
+    option_give(p->flags, "cluster-cidr", wishes->pod_ranges);
+    const struct cluster_record wanted = {.service_ranges = wishes->service_ranges,
+                                          .pod_ranges = wishes->pod_ranges};
+    options_check(ranges_check_change(a, NULL, &wanted, p->host.config.runs_node ? uses : NULL));
 }
 
 static void run_up(struct program *p)
@@ -192,21 +199,23 @@ static void run_up(struct program *p)
     check_flags_fit_role(p, token != NULL ? str_eq(token->role, "server")
                                           : host.name == NULL || host.is_server);
     struct val *before = home_flags(a, p);
-    bool by_service = !option_on(p->flags, "foreground") && service_is_installed(p);
+    bool by_service = !option_on(p->flags, "foreground") && service_is_installed(a, &p->host);
     if (token == NULL && !has_cluster(p)) {
-        ranges_choose(p);
+        choose_ranges(p);
     }
     if (by_service && !has_cluster(p) && (token == NULL || str_eq(token->role, "server"))) {
-        service_check_store_unit(p);
+        options_check(service_check_store_unit(
+            a, &p->host, (uint16_t)option_number(p->flags, "store-port", 1, UINT16_MAX - 1)));
     }
     if (by_service && host.name != NULL && token == NULL && val_equal(before, flags_to_save(p))) {
         run_service(p, before);
         return;
     }
     if (by_service) {
-        service_stop(p, false);
+        options_check(service_stop(a, &p->host, false));
     }
-    int lock = service_lock(p);
+    int lock = -1;
+    options_check(service_lock(a, &p->host, &lock));
     enrol(p, token);
     home_save_flags(a, p, flags_to_save(p));
     val_carry(a, before, flags_to_save(p), "advertise-address"); /* a join may have found it */

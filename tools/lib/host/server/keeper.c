@@ -3,6 +3,7 @@
 #include "base/ip.h"
 #include "base/version.h"
 #include "controllers/frame/meta.h"
+#include "controllers/hosts/ranges.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/pki.h"
 #include "tools/lib/host/server/internal.h"
@@ -26,7 +27,8 @@ static struct val *record_at_start(struct keeper_pass *s, const struct val *copy
     struct val *record = val_copy(a, s->record != NULL ? s->record : copy);
     if (record == NULL) {
         struct slice authority = file_read_bytes(a, plane_path(p, "authority/ca.crt"));
-        return record_seed(p, pki_fingerprint(a, authority), s->store_revision <= EMPTY_REVISION);
+        return tree_record_seed(p, pki_fingerprint(a, authority),
+                                s->store_revision <= EMPTY_REVISION);
     }
     if (copy != NULL && !str_eq(val_str(copy, "id"), val_str(record, "id"))) {
         options_fail("%s holds another cluster than this host has served. Put the right store "
@@ -53,7 +55,6 @@ bool keeper_open(struct keeper *k)
             s.record = record_at_start(&s, copy);
             record_meet_flags(p, s.record);
             if (!val_equal(stored, s.record)) {
-                plane_control_check(p);
                 fault = stored_write_record(&s);
             }
             bool goes_on = fault == NULL || ++writes > val_count(s.members, "");
@@ -167,7 +168,7 @@ static void follow_node(struct keeper_pass *s, struct val *server)
     const struct api_reply node = keeper_call_node(s, "GET", val_str(server, "name"), NULL);
     if (node.code == 404 && val_remove(server, "nodeUID") != NULL) {
         const char *ranges = val_str(s->record, "podRanges");
-        val_set_bool(a, server, "leaving", record_covers(a, ranges, val_str(server, "nodeRanges")));
+        val_set_bool(a, server, "leaving", ranges_cover(a, ranges, val_str(server, "nodeRanges")));
     } else if (node.object != NULL && !val_str_is(server, "nodeUID", meta_uid(node.object))) {
         val_set_str(a, server, "nodeUID", meta_uid(node.object));
         val_set_str(a, server, "nodeRanges", val_str(s->record, "podRanges"));

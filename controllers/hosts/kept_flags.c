@@ -1,0 +1,160 @@
+/* kept_flags.c - see kept_flags.h. */
+#include "controllers/hosts/kept_flags.h"
+
+/* Any other flag belongs to the host, and a later value replaces the earlier one. */
+static const struct kept_flag {
+    const char *name;
+    enum flag_scope scope;
+    bool keyed; /* its items are merged by their inner names */
+} table[] = {
+    {"node-flag", SCOPE_HOST, true},
+    {"store-flag", SCOPE_HOST, true},
+    {"feature-gates", SCOPE_HOST, true},
+    {"runtime-config", SCOPE_HOST, true},
+
+    {"cluster-cidr", SCOPE_CLUSTER, false},
+    {"service-cluster-ip-range", SCOPE_CLUSTER, false},
+    {"cluster-domain", SCOPE_CLUSTER, false},
+    {"tls-san", SCOPE_CLUSTER, false},
+    {"enable", SCOPE_CLUSTER, false},
+    {"disable", SCOPE_CLUSTER, false},
+    {"change-cluster", SCOPE_CLUSTER, false},
+    {"unset", SCOPE_CLUSTER, false},
+
+    {"join", SCOPE_ONCE, false},
+    {"data-dir", SCOPE_ONCE, false},
+    {"foreground", SCOPE_ONCE, false},
+    {"dry-run", SCOPE_ONCE, false},
+    {"check", SCOPE_ONCE, false},
+    {"config", SCOPE_ONCE, false},
+    {"end-with", SCOPE_ONCE, false},
+    {"initial-cluster", SCOPE_ONCE, false},
+    {"initial-cluster-state", SCOPE_ONCE, false},
+};
+
+static struct kept_flag row_of(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(table); i++) {
+        if (str_eq(table[i].name, name)) {
+            return table[i];
+        }
+    }
+    return (struct kept_flag){name, SCOPE_HOST, false};
+}
+
+enum flag_scope flag_scope_of(const char *name)
+{
+    return row_of(name).scope;
+}
+
+const char *kept_flag_name(struct arena *a, const char *word)
+{
+    word += strspn(word, "-\"");
+    return str_of_slice(a, slice_of(word, strcspn(word, "=")));
+}
+
+static const char *key_of(struct arena *a, const char *word)
+{
+    const char *name = kept_flag_name(a, word);
+    const char *value = strchr(word, '=');
+    return row_of(name).keyed && value != NULL && value[1] != '\0'
+               ? str_printf(a, "%s=%s", name, kept_flag_name(a, value + 1))
+               : name;
+}
+
+static const char **room_for(struct arena *a, const char *const *x, const char *const *y)
+{
+    size_t n = 1;
+    STRINGS_EACH (word, x) {
+        n++;
+    }
+    STRINGS_EACH (word, y) {
+        n++;
+    }
+    return xarena_calloc(a, n, sizeof(const char *));
+}
+
+static const char *const *keys_of(struct arena *a, const char *const *words)
+{
+    const char **keys = room_for(a, words, NULL);
+    size_t n = 0;
+    STRINGS_EACH (word, words) {
+        keys[n++] = key_of(a, *word);
+    }
+    return keys;
+}
+
+const char *const *kept_flags_drop(struct arena *a, const char *const *words,
+                                   const char *const *names)
+{
+    const char *const *keys = keys_of(a, names);
+    const char **rest = room_for(a, words, NULL);
+    size_t n = 0;
+    STRINGS_EACH (word, words) {
+        if (!str_in(key_of(a, *word), keys) && !str_in(kept_flag_name(a, *word), keys)) {
+            rest[n++] = *word;
+        }
+    }
+    return rest;
+}
+
+const char *const *kept_flags_merge(struct arena *a, const char *const *earlier,
+                                    const char *const *later)
+{
+    const char **all = room_for(a, earlier, later);
+    size_t n = 0;
+    STRINGS_EACH (word, kept_flags_drop(a, earlier, later)) {
+        all[n++] = *word;
+    }
+    STRINGS_EACH (word, later) {
+        all[n++] = *word;
+    }
+    return all;
+}
+
+const char *const *kept_flags_of(struct arena *a, const char *const *words, enum flag_scope scope)
+{
+    const char **chosen = room_for(a, words, NULL);
+    size_t n = 0;
+    STRINGS_EACH (word, words) {
+        if (flag_scope_of(kept_flag_name(a, *word)) == scope) {
+            chosen[n++] = *word;
+        }
+    }
+    return chosen;
+}
+
+/* Each word follows a space. */
+static const char *words_with(struct arena *a, const char *const *words, const char *const *keys,
+                              const char *key)
+{
+    struct bytes text = {0};
+    for (size_t i = 0; keys[i] != NULL; i++) {
+        if (str_eq(keys[i], key)) {
+            bytes_add_str(&text, " ");
+            bytes_add_str(&text, words[i]);
+        }
+    }
+    return str_take_bytes(a, &text);
+}
+
+const char *const *kept_flags_diff(struct arena *a, const char *const *before,
+                                   const char *const *after)
+{
+    const char *const *const keys[] = {keys_of(a, before), keys_of(a, after)};
+    const char **lines = room_for(a, before, after);
+    size_t n = 0;
+    for (size_t side = 0; side < ARRAY_LEN(keys); side++) {
+        STRINGS_EACH (key, keys[side]) {
+            const char *was = words_with(a, before, keys[0], *key);
+            const char *is = words_with(a, after, keys[1], *key);
+            const char *line = is[0] == '\0'    ? str_printf(a, "drop%s", was)
+                               : was[0] == '\0' ? str_printf(a, "set%s", is)
+                                                : str_printf(a, "set%s in place of%s", is, was);
+            if (!str_eq(was, is) && !str_in(line, lines)) {
+                lines[n++] = line;
+            }
+        }
+    }
+    return lines;
+}

@@ -1,0 +1,18 @@
+/* networks.h - the addresses that this host needs, for controllers/hosts/ranges.h.
+ *
+ * Callers     `up`.
+ * Thread      the arena's owner.
+ */
+#ifndef TOOLS_LIB_HOST_NETWORKS_H
+#define TOOLS_LIB_HOST_NETWORKS_H
+
+#include "api/kube/object/val.h"
+#include "controllers/hosts/ranges.h"
+
+/* Its subnets, routes and name servers. */
+struct network_use *networks_of_host(struct arena *a);
+/* The addresses of the record's servers and of a NodeList. Either may be NULL. */
+struct network_use *networks_of_cluster(struct arena *a, const struct cluster_record *record,
+                                        const struct val *nodes);
+
+#endif

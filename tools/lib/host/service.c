@@ -1,0 +1,160 @@
+/* service.c - see service.h. The two locks are on one file: one by fcntl, and one by flock. */
+#include "tools/lib/host/service.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <netinet/in.h>
+#include <signal.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "api/task/child.h"
+#include "base/files.h"
+#include "tools/lib/host/datadir.h"
+
+#define STORE_UNIT "pintle.service"
+#define STOP_MS 120000u
+#define POLL_MS 20u
+
+static const char *systemctl(struct arena *a, const struct host *host, const char *const *words)
+{
+    struct err_ctx ec = {{0}};
+    enum err e = task_run_program(host->task, words, slice_str(""), SERVICE_WAIT_MS, &ec);
+    return e == OK ? NULL : str_copy(a, ec.text);
+}
+
+bool service_is_installed(struct arena *a, const struct host *host)
+{
+    return str_in(host->config.data_dir, STRINGS(DATADIR_DEFAULT, DATADIR_DEFAULT "/")) &&
+           access("/run/systemd/system", F_OK) == 0 &&
+           systemctl(a, host, STRINGS("systemctl", "cat", SERVICE_UNIT)) == NULL;
+}
+
+bool service_is_active(struct arena *a, const struct host *host)
+{
+    return systemctl(a, host, STRINGS("systemctl", "is-active", SERVICE_UNIT)) == NULL;
+}
+
+bool service_is_enabled(struct arena *a, const struct host *host)
+{
+    return systemctl(a, host, STRINGS("systemctl", "is-enabled", SERVICE_UNIT)) == NULL;
+}
+
+static bool is_taken(uint16_t port)
+{
+    const struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool taken = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0 &&
+                 bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0 &&
+                 errno == EADDRINUSE;
+    file_close(fd);
+    return taken;
+}
+
+const char *service_check_store_unit(struct arena *a, const struct host *host, uint16_t port)
+{
+    return is_taken(port) &&
+                   systemctl(a, host, STRINGS("systemctl", "is-active", STORE_UNIT)) == NULL
+               ? str_printf(a,
+                            "a server has a store of its own, and its port %u is in use. If the "
+                            "unit pintle has it, run `systemctl disable --now pintle`. Or choose "
+                            "another --store-port.",
+                            port)
+               : NULL;
+}
+
+static const char *await_ready(struct arena *a, const struct host *host, const char *const *words)
+{
+    return systemctl(a, host, words) == NULL
+               ? NULL
+               : "the host has not become ready; see " SERVICE_JOURNAL;
+}
+
+const char *service_start(struct arena *a, const struct host *host)
+{
+    return await_ready(a, host, STRINGS("systemctl", "enable", "--now", SERVICE_UNIT));
+}
+
+const char *service_restart(struct arena *a, const struct host *host)
+{
+    return await_ready(a, host, STRINGS("systemctl", "restart", SERVICE_UNIT));
+}
+
+/* 0 when no other process has the lock. */
+static pid_t holder_of(int fd)
+{
+    struct flock lock = {.l_type = F_WRLCK};
+    return fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK ? lock.l_pid : 0;
+}
+
+static const char *stop_holder(struct arena *a, const struct host *host, int fd)
+{
+    pid_t pid = holder_of(fd);
+    if (pid > 0 && kill(pid, SIGTERM) != 0 && errno != ESRCH) {
+        return str_printf(a, "cannot stop `pintle-kube up` (process %d): %s", pid, strerror(errno));
+    }
+    uint64_t end_ms = loop_now_ms(host->loop) + STOP_MS;
+    while (holder_of(fd) > 0) {
+        if (task_await_for(host->task, host->stopping, POLL_MS) ||
+            loop_now_ms(host->loop) > end_ms) {
+            return str_printf(a, "`pintle-kube up` (process %d) has not stopped", pid);
+        }
+    }
+    return NULL;
+}
+
+const char *service_stop(struct arena *a, const struct host *host, bool disables)
+{
+    const char *fault =
+        !service_is_installed(a, host) ? NULL
+        : disables ? systemctl(a, host, STRINGS("systemctl", "disable", "--now", SERVICE_UNIT))
+                   : systemctl(a, host, STRINGS("systemctl", "stop", SERVICE_UNIT));
+    int fd = fault == NULL ? open(datadir_path(a, host, DATADIR_LOCK), O_RDWR | O_CLOEXEC) : -1;
+    fault = fd >= 0 ? stop_holder(a, host, fd) : fault;
+    file_close(fd);
+    return fault;
+}
+
+const char *service_lock(struct arena *a, const struct host *host, int *fd)
+{
+    const char *path = datadir_path(a, host, DATADIR_LOCK);
+    int own = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (own < 0) {
+        return file_fault(a, "open", path);
+    }
+    if (fcntl(own, F_SETLK, &(struct flock){.l_type = F_WRLCK}) != 0) {
+        pid_t pid = holder_of(own);
+        file_close(own);
+        return str_printf(a, "`pintle-kube up` already runs here, as process %d", pid);
+    }
+    const char *since = str_printf(a, "since %20" PRIu64 "\n", clock_wall_ns(clock_real()) / 1000u);
+    (void)!pwrite(own, since, strlen(since), 0); /* a host with a full disk has to start too */
+    *fd = own;
+    return NULL;
+}
+
+bool service_is_running(struct arena *a, const struct host *host, int64_t *since_us)
+{
+    const char *path = datadir_path(a, host, DATADIR_LOCK);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    bool runs = fd >= 0 && holder_of(fd) > 0;
+    file_close(fd);
+    *since_us = runs ? file_number_in(file_read(a, path), "since") : 0;
+    return runs;
+}
+
+const char *service_lock_changes(struct arena *a, const struct host *host)
+{
+    const char *path = datadir_path(a, host, DATADIR_LOCK);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return file_fault(a, "open", path);
+    }
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        file_close(fd);
+        return "another `pintle-kube up` is changing this host; try again when it has ended";
+    }
+    return NULL;
+}

@@ -1,0 +1,39 @@
+/* service.h - systemd's unit, and the lock that names the running `up`.
+ *
+ * Callers     this folder, and the commands.
+ * Thread      the main task; calls of systemctl suspend.
+ */
+#ifndef TOOLS_LIB_HOST_SERVICE_H
+#define TOOLS_LIB_HOST_SERVICE_H
+
+#include "tools/lib/host/host.h"
+
+#define SERVICE_UNIT "pintle-kube-host.service"
+#define SERVICE_JOURNAL "`journalctl -eu " SERVICE_UNIT "`"
+#define SERVICE_WAIT_MS 180000u /* for a start; the unit goes on starting afterwards */
+
+/* Whether systemd runs `up` for this data directory. */
+bool service_is_installed(struct arena *a, const struct host *host);
+/* These two mean something only if it is installed. A unit that is still starting is not active. */
+bool service_is_active(struct arena *a, const struct host *host);
+bool service_is_enabled(struct arena *a, const struct host *host);
+/* Refuse to start a server beside the unit `pintle`, when that has the store's port. */
+MUST_CHECK const char *service_check_store_unit(struct arena *a, const struct host *host,
+                                                uint16_t port);
+
+/* Enable and start it, and wait until it is ready. */
+MUST_CHECK const char *service_start(struct arena *a, const struct host *host);
+/* systemd completes a restart even if the caller is killed. */
+MUST_CHECK const char *service_restart(struct arena *a, const struct host *host);
+/* Stop a running `up`, as a service or not. */
+MUST_CHECK const char *service_stop(struct arena *a, const struct host *host, bool disables);
+
+/* Be the one `up` of this data directory, until *fd is closed. The holder must not call the
+ * functions above and below, since closing any descriptor of the file ends the lock. */
+MUST_CHECK const char *service_lock(struct arena *a, const struct host *host, int *fd);
+/* Whether another process has that lock. *since_us is when it took it; 0 for an earlier release. */
+bool service_is_running(struct arena *a, const struct host *host, int64_t *since_us);
+/* Be the one command that changes the service, until the process ends. */
+MUST_CHECK const char *service_lock_changes(struct arena *a, const struct host *host);
+
+#endif
