@@ -324,6 +324,27 @@ class SlowAlone(Case):
         found = self.verify("--history", f"{history}-1")
         self.assertEqual((found["revision"], found["hash"]), (last, hash_of(self.member, last)))
 
+    def test_a_reset_is_noticed_although_new_writes_have_passed_the_buckets_end(self):
+        self.start(self.member)
+        self.wait_uploaded(self.put())
+        image = shutil.copytree(self.member.data_dir, self.root / "image", symlinks=True)  # idle
+        self.wait_uploaded([self.put("undone") for _ in range(3)][-1])
+        self.member.stop()
+        shutil.rmtree(self.member.data_dir)
+        image.rename(self.member.data_dir)
+        written = []
+
+        def write_before_the_comparison(request):
+            """So that the new entries are applied, but in no frame of the archive yet."""
+            reply = request.forward()
+            if not written and b"/log/" in reply.body:
+                written.extend(self.put("kept") for _ in range(4))
+            return reply
+        proxy = self.enterContext(FaultyProxy(self.s3, write_before_the_comparison))
+        self.start(self.member, via=proxy)
+        self.cluster.until("the writes", lambda: len(written) == 4)
+        self.wait_uploaded(written[-1], "-1")
+
     def test_an_emptied_bucket_is_filled_again(self):
         self.start(self.member, "--snapshot-schedule=5s")
         self.wait_uploaded(self.put())

@@ -16,6 +16,7 @@
 #define SURVEY_MS 600000u       /* notices objects that someone else has removed */
 #define RETRY_MS_MAX 30000u     /* the wait doubles, since a refused snapshot may be large */
 #define MARKS_COMPARED 4u       /* of the newest pieces, which the spool may not have yet */
+#define MARKS_WAIT_MS 3000u     /* then the comparison goes on without them */
 #define UNFINISHED_AGE_S 86400u /* an upload of this age belongs to a process that was killed */
 
 struct snapshots {
@@ -72,6 +73,20 @@ static bool has_left(const struct uploader *u, struct offsite_set set)
     return false;
 }
 
+/* An applied entry has no mark until the archive's next tick. Without the wait, a reset store whose
+ * new writes have passed the bucket's end would look like its continuation. */
+static void await_marks(struct uploader *u, struct offsite_set set)
+{
+    uint64_t end = set.objects[set.n - 1].index;
+    uint64_t until_ms = clock_now_ms(clock_real()) + MARKS_WAIT_MS;
+    struct backup_stamp stamp;
+    uint64_t added_ms = 0;
+    while (end < engine_applied_index(member_engine(u->member)) && !u->stopping &&
+           !spool_next(u->spool, end, &stamp, &added_ms) && clock_now_ms(clock_real()) < until_ms) {
+        uploader_wait(u, UPLOADER_POLL_MS / 5, NULL);
+    }
+}
+
 /* Refill `inventory`. ERR_FOREIGN: the store has left that branch. */
 static enum err examine(struct uploader *u, struct offsite_history history,
                         struct inventory *inventory, struct err_ctx *ec)
@@ -79,6 +94,9 @@ static enum err examine(struct uploader *u, struct offsite_history history,
     inventory_deinit(inventory);
     enum err e = inventory_list_newest(inventory, u->snapshots.s3, history, ec);
     e = e == OK ? take_barrier(u, ec) : e;
+    if (e == OK && inventory_set(inventory).n > 0) {
+        await_marks(u, inventory_set(inventory));
+    }
     return e == OK && has_left(u, inventory_set(inventory)) ? ERR_FOREIGN : e;
 }
 
