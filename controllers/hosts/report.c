@@ -23,6 +23,16 @@ const struct shape_member files_report_shape[] = {
     {0},
 };
 
+static const struct shape_member health_shape[] = {
+    {SHAPE(struct host_health, disk, "disk", SHAPE_TEXT)},
+    {SHAPE(struct host_health, disk_bytes, "diskBytes", SHAPE_INT)},
+    {SHAPE(struct host_health, disk_free_bytes, "diskFreeBytes", SHAPE_INT)},
+    {SHAPE(struct host_health, unmounted, "unmounted", SHAPE_TEXT)},
+    {SHAPE(struct host_health, server_error, "serverError", SHAPE_TEXT)},
+    {SHAPE(struct host_health, node_error, "nodeError", SHAPE_TEXT)},
+    {0},
+};
+
 const struct shape_member report_shape[] = {
     {SHAPE(struct server_report, member, "member", SHAPE_TEXT)},
     {SHAPE(struct server_report, has_leader, "hasLeader", SHAPE_BOOL), .always = true},
@@ -33,6 +43,8 @@ const struct shape_member report_shape[] = {
     {SHAPE(struct server_report, outdated, "outdated", SHAPE_BOOL)},
     {SHAPE(struct server_report, refusal, "refusal", SHAPE_TEXT)},
     {SHAPE_OF(struct server_report, files, "files", files_report_shape)},
+    {SHAPE(struct server_report, committed_index, "committedIndex", SHAPE_INT)},
+    {SHAPE_OF(struct server_report, health, "health", health_shape)},
     {SHAPE(struct server_report, time_s, "time", SHAPE_INT)},
     {SHAPE(struct server_report, last_backup_s, "lastBackup", SHAPE_INT)},
     {SHAPE(struct server_report, second_backup_due_s, "secondBackupDue", SHAPE_INT)},

@@ -33,6 +33,15 @@ struct files_report {
     const char *error;        /* why the last step has failed; else "" */
 };
 
+/* Strings are "" for nothing. */
+struct host_health {
+    const struct val *source;
+    const char *disk; /* of the data directory and store/, the one with less room */
+    int64_t disk_bytes, disk_free_bytes;
+    const char *unmounted; /* either of them, if /etc/fstab has a volume for it that is missing */
+    const char *server_error, *node_error; /* that ended the process; until it has started again */
+};
+
 struct server_report {
     const struct val *source;
     const char *member; /* its id */
@@ -45,6 +54,8 @@ struct server_report {
     const char *refusal; /* why the store takes no writes; else "" */
 
     struct files_report files;
+    int64_t committed_index; /* of its log */
+    struct host_health health;
 
     /* Times are seconds since 1970 by that server's clock, or 0. */
     int64_t time_s;

@@ -18,12 +18,13 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
 import unittest
 
-from harness import PATIENCE_S, SKIPPED, Client, wait_for
+from harness import PATIENCE_S, SKIPPED, Client, upstream, wait_for
 from fixtures.process import SANITIZER_REPORT
 from machines import SUBNETS, Machine, make_router
 from node_host import DEFAULT, condition, require_containers
@@ -53,6 +54,7 @@ class Host(Machine):
     def __init__(self, folder, name, bridge, number, **how):
         super().__init__(folder, name, bridge, number, **how)
         self.flags = NODE_FLAGS if self.pods else "--node=false"  # for each `up`
+        self.last_faults = None
 
     def kube(self, line, status=0):
         """All that `pintle-kube LINE` prints. With `status` None, it may fail."""
@@ -81,14 +83,25 @@ class Host(Machine):
     def unblock(self):
         self.sh("nft delete table ip blocked")
 
-    def status(self):
-        done = self.run("pintle-kube status -o json")
+    def status(self, flags=""):
+        done = self.run(f"pintle-kube status -o json {flags}")
         assert done.stdout.startswith("{"), f"{self.name}: status: {done.stdout}{done.stderr}"
         return json.loads(done.stdout)
 
     def faults(self):
         return [f"{fault['host']}: {fault['fault']} ({fault['fix']})".lstrip(": ")
                 for fault in self.status()["faults"]]
+
+    def find_faults(self, kind=None, about=None, flags=""):
+        """A host that belongs to no cluster has none."""
+        done = self.run(f"pintle-kube status -o json {flags}")
+        if "belongs to no cluster" in done.stderr:
+            return []
+        assert done.stdout.startswith("{"), f"{self.name}: status: {done.stdout}{done.stderr}"
+        self.last_faults = json.loads(done.stdout)["faults"]
+        assert done.returncode == bool(self.last_faults), done
+        return [fault for fault in self.last_faults
+                if kind in (None, fault["kind"]) and about in (None, fault["host"])]
 
     def voters(self):
         """The names of those that are up, as this host sees it."""
@@ -159,6 +172,53 @@ class Host(Machine):
         return {row.split()[0] for row in rows if "RUNNING" in row}
 
 
+class Operator:
+    """Does what the text of a fix says, on the hosts that it names.
+
+    `act` gets each step that is no command. `words` has the values of placeholders such as FILE.
+    With `gone`, it takes the fix's sentence for hosts that are gone.
+    """
+
+    def __init__(self, hosts, act=None, words=None, gone=False):
+        self.hosts, self.act, self.words, self.gone = hosts, act, words or {}, gone
+
+    def named(self, text, here):
+        """Of hosts with the same name, or for a choice, it takes the one that was made last."""
+        running = [host for host in reversed(self.hosts) if not host.process.ended]
+        if text in ("this host", "a new host"):
+            return [here if text == "this host" else running[0]]
+        if text == "a server":
+            return [next(host for host in running if host is not here and host.get("/readyz"))]
+        return [next(host for host in [here, *running] if host.name == name)
+                for name in re.split(", | and ", text)]
+
+    def run(self, host, line):
+        for word, value in self.words.items():
+            line = line.replace(word, value)
+        if line.startswith("pintle-kube status"):
+            flags = line.removeprefix("pintle-kube status")
+            for fault in host.find_faults(about=None if flags else host.name, flags=flags)[:1]:
+                Operator(self.hosts, self.act, self.words).follow(fault["fix"], host)
+            return ""
+        line = line.replace("kubectl", f"{upstream('kubectl')} --kubeconfig {HOME}/admin.kubeconfig"
+                            ) if line.startswith("kubectl") else line
+        return host.sh(f"{line} {host.flags}" if " --join " in line else line)
+
+    def follow(self, fix, here):
+        first, _, if_gone = fix.partition(". Or, ")[0].partition(". If ")
+        for step in [if_gone[if_gone.index("run `"):]] if self.gone else first.split("; then "):
+            print(f"operator: {step}", file=sys.stderr)
+            command = re.fullmatch(
+                r"run `(.*)` on (.*?)(?:, and what it prints on (.*)|, with .*)?", step)
+            if not command:
+                step.startswith("wait until") or self.act(step)
+                continue
+            for host in self.named(command[2], here):
+                printed = self.run(host, command[1])
+            for host in self.named(command[3], here) if command[3] else ():
+                self.run(host, printed.strip().removeprefix("sudo "))
+
+
 class TestCase(unittest.TestCase):
     """Its hosts end with each test. All of them see `folder` under that path."""
 
@@ -186,6 +246,27 @@ class TestCase(unittest.TestCase):
     def host(self, name, number=None, **how):
         """A running host. Without `number`, the hosts of a test get the addresses 1, 2, and on."""
         return self.make_host(name, number, **how).power_on()
+
+    def await_fault(self, host, kind, about=None, flags="", seconds=PATIENCE_S):
+        """The first fault of that kind that `status` shows on the host."""
+        def find():
+            found = host.find_faults(kind, about, flags)
+            assert found, host.last_faults
+            return found[0]
+
+        return wait_for(find, f"{kind} on {host.name}", seconds, AssertionError, pause_max_s=1)
+
+    def follow(self, host, kind, act=None, about=None, flags="", **how):
+        """Waits for a fault, follows its fix as Operator does, and waits until it is gone."""
+        fault = self.await_fault(host, kind, about, flags)
+        Operator(self.hosts, act, **how).follow(fault["fix"], host)
+
+        def is_gone():
+            assert not host.find_faults(kind, about, flags), host.last_faults
+            return True
+
+        wait_for(is_gone, f"the end of {kind}", despite=AssertionError, pause_max_s=1)
+        return fault
 
     def cluster(self, servers="abc", workers="", pods=False, flags="", **how):
         """A whole cluster, with a host for each letter. `pods` and `flags` are for the servers."""

@@ -1,0 +1,244 @@
+/* diagnose_quorum.c - servers that do not serve, and whether the cluster has a majority.
+ *
+ * Any server that has not answered may belong to a majority: the members may have changed since
+ * this host last heard of them.
+ */
+#include "controllers/hosts/diagnose_internal.h"
+
+static size_t count_of(const char *const *names)
+{
+    size_t n = 0;
+    STRINGS_EACH (name, names) {
+        n++;
+    }
+    return n;
+}
+
+static bool runs(const struct diagnoser *d, const struct host_row *row)
+{
+    (void)d;
+    return row->store == STORE_WAITING || row->store == STORE_NO_LEADER ||
+           row->store >= STORE_LEARNER;
+}
+
+static bool runs_and_votes(const struct diagnoser *d, const struct host_row *row)
+{
+    const struct store_member *member =
+        d->members != NULL
+            ? store_member_find(d->members->members, d->members->n_members, row->entry->member)
+            : NULL;
+    return runs(d, row) && (d->members == NULL || (member != NULL && !member->learner));
+}
+
+static bool is_unknown(const struct diagnoser *d, const struct host_row *row)
+{
+    return row->store == STORE_UNKNOWN && !diagnosis_is_gone(d, row);
+}
+
+static bool is_stopped(const struct diagnoser *d, const struct host_row *row)
+{
+    return row->store == STORE_DOWN && !diagnosis_is_gone(d, row);
+}
+
+static bool is_stopped_elsewhere(const struct diagnoser *d, const struct host_row *row)
+{
+    return is_stopped(d, row) && !diagnosis_is_own(d, row);
+}
+
+static bool is_reached_directly(const struct diagnoser *d, const struct host_row *row)
+{
+    return row->probe != NULL && row->probe->outcome != CALL_SILENT &&
+           (str_eq(row->probe->url, row->entry->url) ||
+            str_eq(row->probe->url, str_or(d->facts->own.url, "")));
+}
+
+static struct fix connect_fix(const struct diagnoser *d)
+{
+    const char *url =
+        d->members != NULL && d->members->n_members > 0 ? d->members->members[0].peer_url : "";
+    const char *colon = strrchr(url, ':');
+    return (struct fix){FIX_CONNECT, .hosts = diagnosis_servers(d, runs),
+                        .text = colon != NULL ? colon + 1 : "2380"};
+}
+
+static void check_unknown(struct diagnoser *d, const struct host_row *row)
+{
+    struct arena *a = d->arena;
+    const char *const *host = STRINGS(row->name);
+    const struct fix if_gone = diagnosis_if_gone(d, row->name);
+    enum call_outcome outcome = row->probe != NULL ? row->probe->outcome : CALL_SILENT;
+    const char *error = row->probe == NULL         ? "its address is not known"
+                        : outcome == CALL_ANSWERED ? "another server answers at its address"
+                                                   : row->probe->error;
+    if (outcome == CALL_SILENT || outcome == CALL_ANSWERED) {
+        diagnosis_add(d, (struct fault){FAULT_SERVER_SILENT, row->name,
+                                        str_printf(a, "the server does not answer: %s", error),
+                                        .steps = {{FIX_BRING_BACK, .hosts = host}},
+                                        .if_gone = if_gone});
+        return;
+    }
+    struct fault fault = {FAULT_SERVER_REFUSES, row->name,
+                          str_printf(a, "the server runs, but gives no report: %s", error),
+                          .steps = {{FIX_STATUS, .hosts = host}}, .if_gone = if_gone};
+    const char *const *both = STRINGS(row->name, d->own);
+    if (diagnosis_is_own(d, row)) {
+        bool starts = outcome == CALL_FAILED;
+        fault.steps[0] = starts ? (struct fix){FIX_WAIT, .text = "it has started"}
+                                : (struct fix){FIX_SET_CLOCK, .hosts = host};
+        fault.steps[1] = (struct fix){starts ? FIX_NONE : FIX_RESTART, .hosts = host};
+        fault.if_gone.kind = FIX_NONE;
+    } else if (outcome == CALL_UNTRUSTED || outcome == CALL_UNAUTHORIZED) {
+        fault.steps[1] = fault.steps[0];
+        fault.steps[0] = (struct fix){FIX_SET_CLOCK, .hosts = both};
+    }
+    diagnosis_add(d, fault);
+}
+
+/* Only that host knows whether `up` would start it, do nothing, or found a new cluster. */
+static void check_stopped(struct diagnoser *d, const struct host_row *row)
+{
+    const char *const *host = STRINGS(row->name);
+    struct fault fault = {FAULT_SERVER_STOPPED, row->name,
+                          "the server does not answer: its host runs, but nothing listens there",
+                          .steps = {{FIX_STATUS, .hosts = host}},
+                          .if_gone = diagnosis_if_gone(d, row->name)};
+    if (diagnosis_is_own(d, row)) {
+        bool has_joined = host_has_joined(d->facts->own.state);
+        if ((has_joined && !d->facts->own.runs) || diagnosis_has(d, FAULT_STORE_LOST, d->own) ||
+            diagnosis_has(d, FAULT_PROCESS_FAILS, d->own)) {
+            return;
+        }
+        fault.text = "the server does not answer: it has not started";
+        fault.steps[0] =
+            has_joined ? (struct fix){FIX_WAIT, .text = "it has; the log says what it does"}
+                       : (struct fix){FIX_ACT, .hosts = host, .text = "start the command `server`"};
+        fault.if_gone.kind = FIX_NONE;
+    }
+    diagnosis_add(d, fault);
+}
+
+static void check_server(struct diagnoser *d, const struct host_row *row, bool is_behind_nat)
+{
+    bool serves = d->serving != NULL;
+    if (row->entry->leaving && serves) {
+        diagnosis_add(
+            d,
+            (struct fault){FAULT_SERVER_LEAVING, row->name, "the server is being removed",
+                           .steps = {{FIX_WAIT, .text = "the others have a majority without it"}}});
+    } else if (is_unknown(d, row) && !is_behind_nat) {
+        check_unknown(d, row);
+    } else if (is_stopped(d, row)) {
+        check_stopped(d, row);
+    } else if ((row->store == STORE_NO_LEADER || row->store == STORE_WAITING) && serves &&
+               !diagnosis_has(d, FAULT_DISK_FULL, row->name)) {
+        bool waits = row->store == STORE_WAITING;
+        diagnosis_add(
+            d, (struct fault){
+                   FAULT_SERVER_CUT_OFF, row->name,
+                   waits ? "the server waits for the others: it is starting, or cut off from them"
+                         : "the server is cut off from the others",
+                   .steps = {connect_fix(d),
+                             {waits && !diagnosis_is_own(d, row) ? FIX_STATUS : FIX_NONE,
+                              STRINGS(row->name)}}});
+    }
+}
+
+static void count_voters(struct diagnoser *d)
+{
+    for (size_t i = 0; d->members != NULL && i < d->members->n_members; i++) {
+        const struct store_member *member = &d->members->members[i];
+        const struct server_entry *entry = record_server_of(d->out.record, member->id);
+        d->out.n_voters += !member->learner;
+        d->out.n_voters_up += !member->learner && entry != NULL &&
+                              d->out.hosts[entry - d->out.record->servers].store >= STORE_LEARNER;
+        if (entry == NULL && d->serving != NULL) {
+            diagnosis_add(
+                d, (struct fault){
+                       FAULT_MEMBER_UNREPORTED, member->name,
+                       str_printf(d->arena, "the member at %s has not reported", member->peer_url),
+                       .steps = {{FIX_ACT, .text = "start it, or upgrade it if it runs an earlier "
+                                                   "release"}}});
+        }
+    }
+    if (d->out.n_voters == 2 && d->serving != NULL) {
+        diagnosis_add(
+            d, (struct fault){FAULT_TWO_VOTERS, "",
+                              "the cluster has two voters, and stops when either fails",
+                              .steps = {{FIX_JOIN_SERVER, .names = STRINGS(d->serving_name)}}});
+    }
+}
+
+/* The one that has received the most, as far as the reports tell; else this host, or any. */
+static const char *best_survivor(const struct diagnoser *d)
+{
+    const struct host_row *best = NULL;
+    int64_t best_rank = -1;
+    for (const struct host_row *row = d->out.hosts; row < d->out.hosts + d->out.n_servers; row++) {
+        int64_t rank = row->report != NULL && row->report->committed_index > 0
+                           ? row->report->committed_index
+                           : diagnosis_is_own(d, row);
+        if (runs(d, row) && rank > best_rank) {
+            best = row;
+            best_rank = rank;
+        }
+    }
+    return best != NULL ? best->name : NULL;
+}
+
+static void check_majority(struct diagnoser *d)
+{
+    struct arena *a = d->arena;
+    const char *const *unknown = diagnosis_servers(d, is_unknown);
+    const char *const *stopped = diagnosis_servers(d, is_stopped_elsewhere);
+    const char *const *survivor = STRINGS(best_survivor(d));
+    size_t n_voters = d->members != NULL ? d->out.n_voters : d->out.n_servers;
+    struct fault fault = {FAULT_NO_QUORUM, .text = "the cluster has no quorum"};
+    d->out.quorum = unknown[0] == NULL ? QUORUM_NO : QUORUM_UNKNOWN;
+    if (count_of(diagnosis_servers(d, runs_and_votes)) > n_voters / 2) {
+        fault.text = "the cluster has no quorum, although most of its servers run";
+        fault.steps[0] = n_voters > 1 && !diagnosis_has(d, FAULT_DISK_FULL, NULL)
+                             ? connect_fix(d)
+                             : (struct fix){FIX_WAIT, .text = "they have started, and can write"};
+    } else if (unknown[0] != NULL) {
+        fault.kind = FAULT_QUORUM_UNKNOWN;
+        fault.text =
+            "it is unknown whether the cluster has no quorum, or only this host is cut off";
+        fault.steps[0] = (struct fix){FIX_BRING_BACK, .hosts = unknown};
+        fault.if_gone = diagnosis_if_gone(d, str_join(a, unknown, ","));
+    } else if (stopped[0] != NULL) {
+        fault.steps[0] = (struct fix){FIX_STATUS, .hosts = stopped};
+        fault.if_gone = diagnosis_if_gone(d, str_join(a, stopped, ","));
+    } else if (diagnosis_servers(d, is_stopped)[0] != NULL) {
+        fault.steps[0] = (struct fix){FIX_WAIT, .text = "this host's server runs; see above"};
+    } else {
+        fault.kind = FAULT_QUORUM_LOST;
+        fault.text = survivor[0] != NULL
+                         ? "the cluster has no quorum, and cannot regain it. Writes that the "
+                           "survivor has not received are lost"
+                         : "the cluster has no quorum, and no server is left";
+        fault.steps[0] =
+            (struct fix){survivor[0] != NULL ? FIX_RESTORE : FIX_RESTORE_FILE, .hosts = survivor};
+    }
+    diagnosis_add(d, fault);
+}
+
+void diagnose_quorum(struct diagnoser *d)
+{
+    /* Such a host reaches only the cluster's endpoint, so the servers' silence means nothing. */
+    bool is_behind_nat = d->serving != NULL && diagnosis_servers(d, is_reached_directly)[0] == NULL;
+    for (size_t i = 0; i < d->out.n_servers; i++) {
+        check_server(d, &d->out.hosts[i], is_behind_nat);
+    }
+    for (size_t i = 0; d->serving != NULL && i < d->out.n_hosts; i++) {
+        const struct host_row *row = &d->out.hosts[i];
+        if (diagnosis_is_gone(d, row)) {
+            diagnosis_add(d, (struct fault){FAULT_HOST_GONE, row->name,
+                                            "the host is gone, but still part of the cluster",
+                                            .steps = {diagnosis_if_gone(d, row->name)}});
+        }
+    }
+    count_voters(d);
+    if (d->serving == NULL && d->out.n_servers > 0 && !diagnosis_has(d, FAULT_SPLIT, NULL)) {
+        check_majority(d);
+    }
+}

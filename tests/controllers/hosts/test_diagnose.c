@@ -1,0 +1,175 @@
+/* test_diagnose.c - what `status` on the server a advises, for each thing that a call can show. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "controllers/hosts/diagnose.h"
+
+#define NOW_S 1800000000
+#define RECORD                                                                                     \
+    "{\"id\":\"x\",\"serviceRanges\":\"10.96.0.0/16\",\"domain\":\"d\",\"servers\":["              \
+    "{\"name\":\"a\",\"url\":\"https://a:1\",\"member\":\"a\",\"enrolled\":true},"                 \
+    "{\"name\":\"b\",\"url\":\"https://b:1\",\"member\":\"b\",\"enrolled\":true},"                 \
+    "{\"name\":\"c\",\"url\":\"https://c:1\",\"member\":\"c\",\"enrolled\":true}]}"
+/* Serves, no leader, waits, closed port, silent, untrusted, failed, and gone by the operator's word. */
+#define SIGHTS "SnwcxufG"
+
+static const char *const names[] = {"a", "b", "c"};
+
+static struct server_report *report_of(struct arena *a, const struct cluster_record *record,
+                                       size_t i, bool serves)
+{
+    struct server_report *report = xarena_calloc(a, 1, sizeof(*report));
+    assert_true(shape_decode(a, report_shape, NULL, report));
+    report->member = names[i];
+    report->has_leader = serves;
+    report->record = *record;
+    report->time_s = NOW_S;
+    report->committed_index = 100 + (int64_t)i;
+    for (; report->n_members < ARRAY_LEN(names); report->n_members++) {
+        const char *name = names[report->n_members];
+        report->members[report->n_members] =
+            (struct store_member){.id = name, .name = name, .peer_url = "https://x:2380"};
+    }
+    return report;
+}
+
+/* `sights` has a letter of SIGHTS for each server. */
+static struct cluster_facts *facts_of(struct arena *a, const char *own, const char *sights)
+{
+    struct host_state *state = xarena_alloc(a, sizeof(*state));
+    *state = host_state_empty(a);
+    state->has_store = str_eq(own, "a");
+    state->identity =
+        (struct host_identity){.name = own, .role = state->has_store ? "server" : "worker"};
+    state->record = record_parse(a, slice_str(RECORD));
+    state->runs_node = false;
+    struct cluster_facts *facts = xarena_calloc(a, 1, sizeof(*facts));
+    const char **gone = xarena_calloc(a, ARRAY_LEN(names) + 1, sizeof(*gone));
+    facts->own = (struct own_facts){.state = state, .runs = true, .now_s = NOW_S};
+    facts->gone = gone;
+    STRINGS_EACH (url, diagnose_unasked(a, facts)) {
+        static const enum call_outcome outcomes[] = {
+            CALL_ANSWERED, CALL_ANSWERED,  CALL_PORT_CLOSED, CALL_PORT_CLOSED,
+            CALL_SILENT,   CALL_UNTRUSTED, CALL_FAILED,      CALL_SILENT};
+        size_t i = facts->n_probes++;
+        enum call_outcome outcome = outcomes[strchr(SIGHTS, sights[i]) - SIGHTS];
+        facts->probes[i] = (struct server_probe){
+            *url, outcome, "error",
+            outcome == CALL_ANSWERED ? report_of(a, state->record, i, sights[i] == 'S') : NULL};
+        facts->checks[i].store_listens = sights[i] == 'w';
+        if (sights[i] == 'G') {
+            *gone++ = names[i];
+        }
+    }
+    assert_null(diagnose_unasked(a, facts)[0]);
+    return facts;
+}
+
+static const char *kinds_of(struct arena *a, const struct cluster_facts *facts)
+{
+    const struct diagnosis found = diagnose(a, facts);
+    const char *text = "";
+    for (size_t i = 0; i < found.n_faults; i++) {
+        text = str_printf(a, "%s%s:%s ", text, found.faults[i].host,
+                          fault_kind_name(found.faults[i].kind));
+    }
+    return text;
+}
+
+static void only_a_lost_majority_leads_to_a_restore(void **state)
+{
+    struct arena *a = *state;
+    const size_t n = strlen(SIGHTS);
+    for (size_t number = 0; number < 2 * n * n * n; number++) {
+        const char sights[] = {SIGHTS[number % n], SIGHTS[number / n % n],
+                               SIGHTS[number / n / n % n], '\0'};
+        const struct diagnosis found =
+            diagnose(a, facts_of(a, number < n * n * n ? "a" : "d", sights));
+        const char *advice = "";
+        for (size_t i = 0; i < found.n_faults; i++) {
+            advice = str_printf(a, "%s %s", advice, fault_fix_text(a, &found.faults[i]));
+        }
+        bool is_lost = strspn(sights, "nwG") == 3 && strchr(sights, 'G') != strrchr(sights, 'G');
+        if ((strstr(advice, "restore") != NULL) != is_lost || strstr(advice, "kube up") != NULL ||
+            (found.n_faults == 0) != str_eq(sights, "SSS")) {
+            fail_msg("%s:%s", sights, advice);
+        }
+        assert_int_equal(found.quorum, strchr(sights, 'S') != NULL      ? QUORUM_YES
+                                       : strpbrk(sights, "xuf") != NULL ? QUORUM_UNKNOWN
+                                                                        : QUORUM_NO);
+    }
+}
+
+static void each_sight_has_its_fault(void **state)
+{
+    static const char *const rows[][2] = {
+        {"SSx", "c:server-silent "},
+        {"SSc", "c:server-stopped "},
+        {"SSu", "c:server-refuses "},
+        {"SSw", "c:server-cut-off "},
+        {"SSG", "c:host-gone "},
+        {"nxx", "b:server-silent c:server-silent :quorum-unknown "},
+        {"wwx", "c:server-silent :no-quorum "},
+        {"wcG", "b:server-stopped :no-quorum "},
+        {"nGG", ":quorum-lost "},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        assert_string_equal(kinds_of(*state, facts_of(*state, "a", rows[i][0])), rows[i][1]);
+    }
+}
+
+static void a_worker_that_reaches_only_the_endpoint_blames_no_server(void **state)
+{
+    struct arena *a = *state;
+    struct cluster_facts *facts = facts_of(a, "d", "xxx");
+    facts->probes[facts->n_probes++] = (struct server_probe){
+        "https://endpoint:1", CALL_ANSWERED, "", report_of(a, facts->own.state->record, 1, true)};
+    assert_string_equal(kinds_of(a, facts), "");
+    assert_int_equal(diagnose(a, facts).hosts[0].store, STORE_UNKNOWN);
+}
+
+static void a_server_does_not_vouch_for_another_at_its_address(void **state)
+{
+    struct arena *a = *state;
+    struct cluster_facts *facts = facts_of(a, "a", "SSS");
+    facts->probes[2].report = facts->probes[1].report;
+    assert_string_equal(kinds_of(a, facts), "c:server-silent ");
+}
+
+static void a_slow_answer_is_no_wrong_clock(void **state)
+{
+    struct arena *a = *state;
+    struct cluster_facts *facts = facts_of(a, "a", "SSS");
+    facts->checks[1] = (struct server_checks){.asked_s = NOW_S - 90, .answered_s = NOW_S + 90};
+    facts->checks[2] = (struct server_checks){.asked_s = NOW_S + 89, .answered_s = NOW_S + 90};
+    assert_string_equal(kinds_of(a, facts), "c:clock-differs ");
+}
+
+static void each_kind_has_a_name_of_its_own(void **state)
+{
+    (void)state;
+    for (enum fault_kind x = 0; x < N_FAULT_KINDS; x++) {
+        for (enum fault_kind y = 0; y < x; y++) {
+            assert_string_not_equal(fault_kind_name(x), fault_kind_name(y));
+        }
+    }
+}
+
+int main(void)
+{
+    struct arena *a = xarena_create(0);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_prestate(only_a_lost_majority_leads_to_a_restore, a),
+        cmocka_unit_test_prestate(each_sight_has_its_fault, a),
+        cmocka_unit_test_prestate(a_worker_that_reaches_only_the_endpoint_blames_no_server, a),
+        cmocka_unit_test_prestate(a_server_does_not_vouch_for_another_at_its_address, a),
+        cmocka_unit_test_prestate(a_slow_answer_is_no_wrong_clock, a),
+        cmocka_unit_test_prestate(each_kind_has_a_name_of_its_own, a),
+    };
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_destroy(&a);
+    return failed;
+}
