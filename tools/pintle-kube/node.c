@@ -306,6 +306,7 @@ static void run_node(struct program *p)
         .has_joined = link.host.name != NULL,
     };
     settings->enforces_policies = option_on(p->flags, "network-policy");
+    settings->registers_again = network.has_joined;
     settings->refuses_foreign_pods = !option_on(p->flags, "take-over-pods");
     if (option_on(p->flags, "cleanup")) {
         settings->cluster = node_link_cluster(&link);

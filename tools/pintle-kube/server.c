@@ -12,8 +12,9 @@
 #include "api/store/local.h"
 #include "base/ip.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/call.h"
 #include "tools/lib/host/keys.h"
-#include "tools/lib/host/server/keeper.h"
+#include "tools/lib/host/server/server.h"
 #include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/bucket.h"
 #include "tools/pintle-kube/cluster/home.h"
@@ -66,7 +67,7 @@ struct guest {
     struct program *program;
     const struct plane_member *member;
     struct store_port *port;
-    struct keeper keeper;
+    struct host_server cluster;
     struct bucket_watch bucket;
     void (*stopped)(void *host);
     void *host;
@@ -88,14 +89,14 @@ static const char *const *admission_plugins(struct program *p,
 static struct apiserver start_api(struct guest *guest)
 {
     struct program *p = guest->program;
-    const struct val *record = guest->keeper.settings;
-    record_switch_features(p, record_decode(p->arena, record));
+    const struct val *record = record_encode(p->arena, guest->cluster.settings);
+    record_switch_features(p, guest->cluster.settings);
     plane_ensure_certificates(p, guest->member, record, NULL);
-    struct kube_serve_config config = apiserver_config(p, guest->keeper.store);
+    struct kube_serve_config config = apiserver_config(p, guest->cluster.store);
     config.admit.enable = admission_plugins(p, &config.admit);
     config.encryption.older_file = plane_unused_encryption(p);
     config.store_refusal = store_local_refusal;
-    config.filters = keeper_filters(&guest->keeper);
+    config.filters = host_server_filters(&guest->cluster);
     struct apiserver server = apiserver_create(&config);
     const struct http_handler api = kube_serve_handler(server.serve);
     const char *address = plane_service_address(p, api);
@@ -107,12 +108,27 @@ static struct apiserver start_api(struct guest *guest)
     return server;
 }
 
+static bool is_loopback(const char *address)
+{
+    struct ip ip;
+    return ip_parse(slice_str(address), &ip) && ip_is_loopback(&ip);
+}
+
+/* "" unless other hosts can reach the API. */
+static const char *public_url(struct program *p)
+{
+    const struct kube_settings api = apiserver_settings(p);
+    return is_loopback(api.advertise_address) || is_loopback(flag_text(p->flags, "bind-address"))
+               ? ""
+               : cluster_url_of(p->arena, api.advertise_address, api.secure_port);
+}
+
 static void serve(struct guest *guest)
 {
     struct program *p = guest->program;
     struct apiserver server = start_api(guest);
     const struct http_handler api = kube_serve_handler(server.serve);
-    keeper_start(&guest->keeper, api);
+    host_server_start(&guest->cluster, api, public_url(p));
     struct server_node *node = server_node_start(p);
     struct plane_control *control = plane_control_start(p, guest->port->member, api);
     if (!p->stopping && !option_given(p->flags, "end-with")) {
@@ -122,7 +138,7 @@ static void serve(struct guest *guest)
     plane_control_stop(control);
     server_node_stop(node);
     apiserver_stop(p, &server);
-    keeper_deinit(&guest->keeper);
+    host_server_deinit(&guest->cluster);
 }
 
 static void run_main_task(struct task *task, void *arg)
@@ -132,9 +148,19 @@ static void run_main_task(struct task *task, void *arg)
     plane_check_members(p, guest->member, guest->port->member);
     struct store *store = store_local_create(guest->port);
     store_local_keep_space(store, p->tasks, p->log);
-    guest->keeper =
-        (struct keeper){.program = p, .member = guest->member, .store = store, .port = guest->port};
-    if (keeper_open(&guest->keeper)) {
+    guest->cluster = (struct host_server){
+        .host = &p->host,
+        .store = store,
+        .port = guest->port,
+        .name = str_or(guest->member->enrolled_name, flag_text(p->flags, "name")),
+        .peer_url = guest->member->peer_url,
+        .under_up = guest->member->enrolled_name != NULL,
+        .is_alone = guest->member->alone,
+        .program = p,
+        .member = guest->member,
+    };
+    options_check(host_server_open(&guest->cluster));
+    if (guest->cluster.settings != NULL) {
         serve(guest);
     } else {
         program_drain_tasks(p);
@@ -190,8 +216,8 @@ static enum err attach_keys(void *arg, struct bytes *out, struct err_ctx *ec)
 static bool on_bucket_tick(void *arg, uint64_t lag_ms, int64_t newest_due_s)
 {
     struct guest *guest = arg;
-    guest->keeper.bucket_lag_ms = lag_ms;
-    return guest->keeper.started &&
+    guest->cluster.bucket_lag_ms = lag_ms;
+    return guest->cluster.started &&
            bucket_wants_backup(&guest->bucket, guest->program, newest_due_s);
 }
 

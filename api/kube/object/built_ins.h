@@ -10,6 +10,9 @@
 
 #define BUILT_IN_LABEL "pintle/built-in"
 
+/* A node that registers again names the pod ranges that it has had. */
+#define FORMER_RANGES_ANNOTATION "pintle/former-pod-ranges"
+
 /* Resource metrics */
 #define METRICS_GROUP "metrics.k8s.io"
 #define METRICS_VERSION "v1beta1"

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/kube/object/built_ins.h"
+#include "api/kube/object/words.h"
 #include "api/task/periodic.h"
 #include "base/mem.h"
 #include "controllers/frame/action.h"
@@ -22,6 +24,8 @@
 #define RETRY_FIRST_MS 50u
 #define RETRY_MAX_MS 5000u
 #define RENEWALS_PER_LEASE 4u
+/* After the servers have decided what a deleted Node means, and before its pods are collected. */
+#define REGISTER_AGAIN_MS 15000u
 
 struct node_report {
     struct follower *follower; /* owned */
@@ -36,6 +40,7 @@ struct node_report {
 
     struct periodic status_task;
     bool registered;
+    uint64_t register_at_ms; /* the Node was deleted, and is made again then; else 0 */
     uint64_t sent_hash, sent_at_ms, status_pause_ms;
     const char *announced[NODE_CONDITION_READY + 1]; /* the last event of each condition */
 
@@ -155,6 +160,10 @@ static const char *status_path(const struct kubelet *k, struct arena *a)
 static const char *register_node(struct kubelet *k, struct task *task, struct arena *a)
 {
     struct val *node = node_object_initial(a, k->settings, k->facts);
+    struct val *ranges = val_at(k->report->node, "spec.podCIDRs");
+    if (val_count(ranges, "") > 0) { /* running pods have addresses from them */
+        meta_set_annotation(a, node, FORMER_RANGES_ANNOTATION, words_join(a, ranges, ","));
+    }
     node_object_stamp(a, val_add(node, "status", current_status(k, a)), NULL, kubelet_now_us());
     struct api_reply reply = node_write(k, task, a, KUBE_RESOURCE(nodes), node);
     /* A node that may not create its Node may still update one that was made for it. */
@@ -207,6 +216,12 @@ static uint64_t report_status(void *arg, struct task *task, struct arena *a)
     struct kubelet *k = arg;
     struct node_report *r = k->report;
     follow_address(k, a);
+    uint64_t now_ms = loop_now_ms(k->loop);
+    if (r->register_at_ms > now_ms) {
+        return r->register_at_ms - now_ms;
+    }
+    r->registered = r->registered && r->register_at_ms == 0;
+    r->register_at_ms = 0;
     const char *fault = r->registered ? NULL : register_node(k, task, a);
     if (fault == NULL && k->facts->node_is_known) {
         fault = update_status(k, task, a);
@@ -225,7 +240,13 @@ static void on_node_change(void *arg, const struct val *before, const struct val
 {
     struct kubelet *k = arg;
     struct node_report *r = k->report;
-    if (after == NULL) {
+    r->register_at_ms = 0;
+    if (after == NULL) { /* a Node that was drained first is meant to stay away */
+        if (k->settings->registers_again && val_bool(k->settings->config, "registerNode") &&
+            !val_bool(r->node, "spec.unschedulable")) {
+            r->register_at_ms = loop_now_ms(k->loop) + REGISTER_AGAIN_MS;
+            node_report_wake(k);
+        }
         return;
     }
     k->facts->node = keep(&r->node, after);

@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "api/kube/object/built_ins.h"
 #include "api/kube/object/words.h"
 #include "base/mem.h"
 #include "controllers/frame/records.h"
@@ -32,17 +33,26 @@ struct reservation {
     uint64_t blocks[2];
 };
 
+static uint64_t first_block(const struct pool *pool, const struct cidr *range)
+{
+    uint64_t block = 0;
+    for (unsigned i = pool->range.prefix_bits; i < pool->block_bits; i++) {
+        uint64_t bit = ((unsigned)range->ip.bytes[i / 8] >> (7 - i % 8)) & 1u;
+        block = block * 2 + (i < range->prefix_bits ? bit : 0);
+    }
+    return block;
+}
+
 /* Count a range of any size for each block that it touches. */
 static void count_range(struct pool *pool, const struct cidr *range, int32_t delta)
 {
     if (!cidr_contains(&pool->range, &range->ip) && !cidr_contains(range, &pool->range.ip)) {
         return;
     }
-    uint64_t first = 0;
+    uint64_t first = first_block(pool, range);
     uint64_t last = 0;
     for (unsigned i = pool->range.prefix_bits; i < pool->block_bits; i++) {
         uint64_t bit = ((unsigned)range->ip.bytes[i / 8] >> (7 - i % 8)) & 1u;
-        first = first * 2 + (i < range->prefix_bits ? bit : 0);
         last = last * 2 + (i < range->prefix_bits ? bit : 1);
     }
     for (uint64_t block = first; block <= last && block < pool->n_blocks; block++) {
@@ -68,10 +78,24 @@ static bool seek_free(struct pool *pool)
     return pool->users[pool->next] == 0;
 }
 
-/* NULL when a pool is exhausted. */
-static struct reservation *reserve(struct ipam *ipam, const char *node)
+/* Move `next` to the first block of `text`, if that lies in the pool. */
+static void seek_range(struct pool *pool, const char *text)
+{
+    struct cidr range;
+    if (cidr_parse(slice_str(text), &range) && cidr_contains(&pool->range, &range.ip)) {
+        uint64_t block = first_block(pool, &range);
+        pool->next = block < pool->n_blocks && pool->users[block] == 0 ? block : pool->next;
+    }
+}
+
+/* NULL when a pool is exhausted. A node that registers again gets its `former` blocks back if they
+ * are free, since its pods still have addresses from them. */
+static struct reservation *reserve(struct ipam *ipam, const char *node, const char *const *former)
 {
     for (size_t i = 0; i < ipam->n_pools; i++) {
+        STRINGS_EACH (text, former) {
+            seek_range(&ipam->pools[i], *text);
+        }
         if (!seek_free(&ipam->pools[i])) {
             return NULL;
         }
@@ -116,7 +140,8 @@ static void sync_node(struct sync *s)
     const struct reservation *held = records_find(&ipam->reservations, s->name);
     if (held == NULL || !is_undisputed(ipam, held)) {
         cancel_reservation(ipam, s->name);
-        held = reserve(ipam, s->name);
+        const char *former = str_or(meta_annotation(node, FORMER_RANGES_ANNOTATION), "");
+        held = reserve(ipam, s->name, str_split(s->arena, former, ','));
     }
     if (held == NULL) {
         act_event(s, node, "Normal", "CIDRNotAvailable", "Node %s status is now: CIDRNotAvailable",

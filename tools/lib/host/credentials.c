@@ -4,6 +4,7 @@
 #include "api/tls/pem.h"
 #include "tools/lib/host/credentials.h"
 #include "tools/lib/host/datadir.h"
+#include "tools/lib/host/identity.h"
 #include "tools/lib/host/pki.h"
 
 #define FINGERPRINT_BYTES 24u /* with its prefix it fits the 64 characters of an organization */
@@ -22,6 +23,8 @@ const char *credentials_request(struct arena *a, const struct host *host, const 
     val_set_str(a, request, "role", role);
     val_set_str(a, request, "addresses", addresses);
     val_add(request, "request", val_new_slice(a, pki_signing_request(a, &wanted)));
+    const struct machine here = host_machine(a, host);
+    val_add(request, "machine", shape_encode(a, machine_shape, &here));
     *out = request;
     return NULL;
 }

@@ -36,6 +36,7 @@
 #define DATADIR_KEY "node/host" /* a stem: .key, and .crt for clients */
 #define DATADIR_SERVING "node/serving.crt"
 #define DATADIR_CA "node/ca.crt"
+#define DATADIR_IDENTITY "node/identity.json" /* the machine on which that key was last accepted */
 #define DATADIR_ADDRESSES "node/issued-for"
 
 const char *datadir_path(struct arena *a, const struct host *host, const char *name);

@@ -1,4 +1,4 @@
-/* leave.c - the commands `remove`, for another host, and `reset`, for this one. */
+/* leave.c - the command `reset`. */
 #include <stdio.h>
 #include <unistd.h>
 
@@ -6,8 +6,8 @@
 #include "api/task/child.h"
 #include "controllers/kubelet/host/files.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/call.h"
 #include "tools/lib/host/keys.h"
+#include "tools/lib/host/remove.h"
 #include "tools/lib/migrate/files.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/cluster/bucket.h"
@@ -15,51 +15,12 @@
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/server.h"
 
-#define PATIENCE_MS 30000u
-#define LOOK_MS 100u
 #define CLEANUP_MS 180000u
 
 static const char *const own_files[] = {
     DATADIR_RESTORING, "authority",     "pki",        "admin.kubeconfig", "node",
     DATADIR_FLAGS,     DATADIR_RECORD,  DATADIR_HOST, "up.lock",          DATADIR_SERVED,
     BUCKET_KEYS_SUM,   BUCKET_DOWNLOAD, NULL};
-
-/* Returns NULL once the host is gone. `proof` shows that the name is still the caller's. */
-static const char *remove_host(struct program *p, const char *name, const struct val *proof)
-{
-    struct arena *a = p->arena;
-    struct kube_client client = {0};
-    options_check(cluster_connect(p->arena, &p->host, &client));
-    const char *const *urls = cluster_urls(a, &p->host);
-    const char *path = str_printf(a, ROUTE_HOSTS "%s", name);
-    uint64_t end_ms = loop_now_ms(p->loop) + PATIENCE_MS;
-    struct api_reply reply = cluster_call(&client, p->task, a, urls, "DELETE", path, proof);
-    for (bool marked = false; (marked || reply.code == 200 || reply.code == 503) &&
-                              reply.code / 100 != 4 && !val_bool(reply.object, "gone") &&
-                              loop_now_ms(p->loop) < end_ms &&
-                              !task_await_for(p->task, &p->stopping, LOOK_MS);) {
-        marked = marked || reply.code == 200;
-        reply = cluster_call(&client, p->task, a, urls, "DELETE", path, proof);
-    }
-    kube_client_deinit(&client);
-    if (val_bool(reply.object, "gone") ||
-        (proof != NULL && (reply.code == 401 || reply.code == 404))) {
-        return NULL;
-    }
-    return reply.fault != NULL ? reply.fault
-                               : "the server is marked, and goes once the others have a majority "
-                                 "without it; see `pintle-kube status`";
-}
-
-static void run_remove(struct program *p)
-{
-    const char *name = str_lower(p->arena, options_argument(p->flags));
-    if (!name_is_valid(NAME_DNS_SUBDOMAIN, name)) {
-        options_fail("%s is no host's name", str_quote(p->arena, name));
-    }
-    options_check(remove_host(p, name, NULL));
-    printf("Removed %s. If that host still exists, run `pintle-kube reset` there.\n", name);
-}
 
 static void leave(struct program *p, struct enrolment host, const struct val *record)
 {
@@ -71,7 +32,7 @@ static void leave(struct program *p, struct enrolment host, const struct val *re
                     ? "this may be the only copy of the cluster"
                     : NULL;
     } else {
-        fault = remove_host(p, host.name, request_or_fail(a, p, host.name, "", ""));
+        fault = host_remove(a, &p->host, host.name, true);
     }
     if (fault != NULL && !option_on(p->flags, "force")) {
         options_fail("nothing was reset: %s. Add --force to go on.", fault);
@@ -137,16 +98,6 @@ static const struct flag reset_flags[] = {
 };
 static const struct option_group reset_options = {.flags = reset_flags};
 static const struct option_group *const reset_groups[] = {&reset_options, &home_options, NULL};
-static const struct option_group *const remove_groups[] = {&home_options, NULL};
-
-const struct kube_command remove_command = {
-    .name = "remove",
-    .summary = "Take a host out of the cluster, and lock it out.",
-    .argument = "HOST",
-    .options = remove_groups,
-    .run = run_remove,
-    .brief = true,
-};
 
 const struct kube_command reset_command = {
     .name = "reset",

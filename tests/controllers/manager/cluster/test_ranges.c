@@ -66,6 +66,21 @@ static void a_node_gets_a_block_of_each_family(void **state)
     assert_true(val_contains(val_at(world_get(w, "nodes/n1"), "spec.podCIDRs"), "10.0.0.64/26"));
 }
 
+static void a_node_that_registers_again_gets_its_block_back_if_that_is_free(void **state)
+{
+    struct world *w = *state;
+    add_pool(w, 0, "10.0.0.0/16", 24);
+    int number = 0;
+    STRINGS_EACH (former, STRINGS("10.0.7.0/24", "10.0.7.0/24", "10.9.0.0/24", "10.0.2.0/24,x")) {
+        world_put(
+            w, "{kind: Node, metadata: {name: n%d, annotations: {pintle/former-pod-ranges: '%s'}}}",
+            number++, *former);
+        world_advance(w, 1);
+    }
+    assert_string_equal(world_column(w, "nodes", "", "spec.podCIDR"),
+                        "10.0.7.0/24 10.0.8.0/24 10.0.9.0/24 10.0.2.0/24");
+}
+
 static void a_failed_write_keeps_its_block(void **state)
 {
     struct world *w = *state;
@@ -120,6 +135,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WORLD_TEST(blocks_avoid_services_and_existing_nodes),
         WORLD_TEST(a_node_gets_a_block_of_each_family),
+        WORLD_TEST(a_node_that_registers_again_gets_its_block_back_if_that_is_free),
         WORLD_TEST(a_failed_write_keeps_its_block),
         WORLD_TEST(the_cache_time_rises_above_100_nodes_and_falls_below_90),
         WORLD_TEST(a_service_range_stays_until_another_covers_its_addresses),

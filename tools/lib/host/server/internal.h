@@ -1,84 +1,119 @@
-/* internal.h - what the files of the keeper share.
+/* internal.h - what the files of this folder share.
  *
- * What        One pass of the periodic task, or one request, with its view of the cluster.
- * Callers     the files that keeper.h lists.
+ * What        One pass of a periodic task, or one request, with what it has read.
+ * Callers     this folder.
  * Thread      main, in a task. A function with a text for a result returns NULL, or the fault.
  */
 #ifndef TOOLS_LIB_HOST_SERVER_INTERNAL_H
 #define TOOLS_LIB_HOST_SERVER_INTERNAL_H
 
+#include "controllers/hosts/admit.h"
 #include "tools/lib/host/call.h"
-#include "tools/lib/host/server/keeper.h"
+#include "tools/lib/host/server/server.h"
 
-struct keeper_pass {
-    struct keeper *keeper;
+/* Any task makes one from the first three members. */
+struct server_pass {
+    struct host_server *server;
     struct task *task;
     struct arena *arena;
     /* From stored_read_record. */
-    struct val *record;     /* NULL: there is none yet */
-    int64_t revision;       /* of the record; 0 without one */
-    int64_t store_revision; /* of the whole store */
-    struct val *members;    /* as stored_members gives them */
+    struct cluster_record *record; /* NULL: there is none yet */
+    int64_t revision;              /* of the record; 0 without one */
+    int64_t store_revision;        /* of the whole store, at the last read */
+    bool in_doubt;                 /* a write has failed, but may yet take effect */
 };
 
-/* --- stored.c --- */
+/* --- stored.c. Its keys lie outside /registry, where no webhook or user can reach them. --- */
 
-MUST_CHECK const char *stored_read_record(struct keeper_pass *s);
-/* It fails if another server has changed the record since it was read. */
-MUST_CHECK const char *stored_write_record(struct keeper_pass *s);
+#define STORED_PREFIX "/pintle/"
+#define STORED_HOSTS STORED_PREFIX "hosts/" /* and a name */
+#define STORED_ANY_REVISION INT64_C(-1)
+#define STORED_LIST_MAX 20000 /* keys; more are a fault */
 
-/* A name belongs to the host with one key. */
-struct host_claim {
-    const char *key; /* a fingerprint; "": the host was removed; NULL: nobody has had the name */
-    int64_t revision;
+struct stored_value {
+    const char *key;
+    const char *text; /* NULL: the key is absent */
+    int64_t revision; /* of its last write; 0: absent */
 };
 
-/* `may_lag`: ask only this member. */
-MUST_CHECK const char *stored_read_claim(struct keeper_pass *s, const char *name, bool may_lag,
-                                         struct host_claim *out);
-/* It fails unless the claim has claim.revision. A negative one is any. */
-MUST_CHECK const char *stored_write_claim(struct keeper_pass *s, const char *name,
-                                          struct host_claim claim);
+struct stored_list {
+    struct stored_value *items; /* in the order of their keys */
+    size_t n;
+};
 
-/* A list with id, name, peerURL and learner. The name is "" until the member has run. */
-struct val *stored_members(struct arena *a, const struct keeper *k);
+/* Keys are given in full. `may_lag`: ask only this member, which needs no quorum. */
+MUST_CHECK const char *stored_get(struct server_pass *s, const char *key, bool may_lag,
+                                  struct stored_value *out);
+MUST_CHECK const char *stored_list(struct server_pass *s, const char *prefix, bool may_lag,
+                                   struct stored_list *out);
+/* Both fail unless the key has that revision. A put leaves the new one in *revision. */
+MUST_CHECK const char *stored_put(struct server_pass *s, const char *key, const char *text,
+                                  int64_t *revision);
+MUST_CHECK const char *stored_delete(struct server_pass *s, const char *key, int64_t revision);
+
+MUST_CHECK const char *stored_read_record(struct server_pass *s);
+/* Write s->record with its next generation. It fails if the record has changed since it was read. */
+MUST_CHECK const char *stored_write_record(struct server_pass *s);
+/* The same for a record that has that generation already. A copy becomes s->record. */
+MUST_CHECK const char *stored_replace_record(struct server_pass *s,
+                                             const struct cluster_record *record);
+
+MUST_CHECK const char *stored_read_holder(struct server_pass *s, const char *name, bool may_lag,
+                                          struct holder *out);
+/* It fails if the holder or the record has changed since it was read. */
+MUST_CHECK const char *stored_write_holder(struct server_pass *s, const char *name,
+                                           const struct holder *holder);
+
+/* As this member knows them. Returns their number. */
+size_t stored_members(struct arena *a, const struct host_server *server,
+                      struct store_member out[RECORD_SERVERS_MAX]);
+struct val *stored_members_tree(struct arena *a, const struct host_server *server);
 const char *stored_id_text(struct arena *a, uint64_t id);
 /* `peer_url` is NULL unless the change has one. */
-MUST_CHECK enum err stored_change_member(struct keeper_pass *s, enum member_change_kind kind,
-                                         const char *id, const char *peer_url);
+MUST_CHECK const char *stored_change_member(struct server_pass *s, enum member_change_kind kind,
+                                            const char *id, const char *peer_url);
 
-/* --- keeper.c --- */
+/* --- view.c --- */
 
-/* What a server of the record says about itself; NULL when it is down. */
-const struct val *keeper_ask(struct keeper_pass *s, const struct val *server);
+/* To any server, as the administrator. NULL while this host's credentials cannot be read. */
+struct kube_client *server_client(struct host_server *server);
+/* What answers at the entry's URL; NULL when nothing does. */
+const struct server_report *server_ask(struct server_pass *s, const struct server_entry *entry);
+struct node_view server_read_node(struct server_pass *s, const char *name);
+/* Of s->record, without reports, Nodes and holders. */
+struct cluster_view *server_view(struct server_pass *s);
+/* Returns the first fault. *done is the number of actions before the one that has ended the plan. */
+MUST_CHECK const char *server_execute(struct server_pass *s, const struct membership_plan *plan,
+                                      size_t *done);
 
-/* --- publish.c --- */
+/* --- membership.c, publish.c --- */
 
-MUST_CHECK const char *keeper_publish(struct keeper_pass *s);
-struct api_reply keeper_call_node(struct keeper_pass *s, const char *method, const char *name,
-                                  const struct val *body);
-/* Lock the host out, and delete its Node. */
-MUST_CHECK const char *keeper_retire(struct keeper_pass *s, const char *name);
+uint64_t server_run_membership(void *arg, struct task *task, struct arena *a);
+MUST_CHECK const char *server_publish(struct server_pass *s);
 
-/* --- report.c, remove.c --- */
+/* --- routes.c, and the handlers in its table --- */
 
-struct kube_status *route_status(struct keeper_pass *s, struct val *answer);
-struct kube_status *route_remove(struct keeper_pass *s, const char *name, const char *key,
-                                 struct val *answer);
+struct route_call {
+    struct kube_request *request; /* a handler that replies by itself sets its `code` */
+    struct caller caller;
+    const char *name;       /* behind a path that ends with a slash; else "" */
+    const struct val *body; /* NULL unless it is JSON */
+    struct val *answer;     /* an empty map, which is sent unless the handler fails */
+};
 
-/* --- admit.c --- */
+struct caller route_caller_of(const struct kube_user *user);
+/* NULL, or why this user's certificate does not count. It sends no reply. */
+struct kube_status *route_check_holder(struct server_pass *s, const struct kube_user *user);
 
-/* The fingerprint in the certificate of a node that has joined; NULL for other users. */
-const char *admit_key_of(const struct kube_user *user);
-/* ROUTE_JOIN and ROUTE_MEMBERS. The pass has read the record. */
-struct kube_status *admit_host(struct keeper_pass *s, const struct kube_user *user,
-                               const struct val *request, struct val *answer);
-struct kube_status *admit_member(struct keeper_pass *s, const struct val *request,
-                                 struct val *answer);
+struct kube_status *route_status(struct server_pass *s, struct route_call *call);
+struct kube_status *route_join(struct server_pass *s, struct route_call *call);
+struct kube_status *route_members(struct server_pass *s, struct route_call *call);
+struct kube_status *route_remove(struct server_pass *s, struct route_call *call);
+struct kube_status *route_unbar(struct server_pass *s, struct route_call *call);
+struct kube_status *route_check_in(struct server_pass *s, struct route_call *call);
 
-static inline struct kube_status *keeper_unavailable(struct arena *a, const char *fault)
-{
-    return fault != NULL ? kube_fail(a, 503, "ServiceUnavailable", "%s", fault) : NULL;
-}
+/* Both give NULL for no fault. */
+struct kube_status *route_refusal(struct arena *a, struct admit_refusal refusal);
+struct kube_status *route_unavailable(struct arena *a, const char *fault);
 
 #endif

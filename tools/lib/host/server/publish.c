@@ -6,7 +6,6 @@
 #include "controllers/frame/meta.h"
 #include "controllers/kubelet/network/dns_service.h"
 #include "tools/lib/host/server/internal.h"
-#include "tools/pintle-kube/cluster/record.h"
 
 #define REPAIR_MS 30000u
 #define ROLE_NAME "pintle:host"
@@ -28,30 +27,14 @@ static const char binding_yaml[] =
     "subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: '" KUBE_JOINED_HOSTS
     "'}]\n";
 
-static struct api_reply call(struct keeper_pass *s, const char *method, const char *path,
+static struct api_reply call(struct server_pass *s, const char *method, const char *path,
                              const struct val *body)
 {
-    return kube_client_call(&s->keeper->api, s->task, s->arena, method, path, body);
-}
-
-struct api_reply keeper_call_node(struct keeper_pass *s, const char *method, const char *name,
-                                  const struct val *body)
-{
-    return call(s, method, kube_path_of(s->arena, KUBE_RESOURCE(nodes), "", name), body);
-}
-
-const char *keeper_retire(struct keeper_pass *s, const char *name)
-{
-    const char *fault = stored_write_claim(s, name, (struct host_claim){"", -1});
-    if (fault != NULL) {
-        return fault;
-    }
-    const struct api_reply deleted = keeper_call_node(s, "DELETE", name, NULL);
-    return deleted.code == 404 ? NULL : deleted.fault;
+    return kube_client_call(&s->server->api, s->task, s->arena, method, path, body);
 }
 
 /* Create the object, or give it the member `key` of `wanted`. */
-static const char *ensure(struct keeper_pass *s, const struct kube_resource *resource,
+static const char *ensure(struct server_pass *s, const struct kube_resource *resource,
                           struct val *wanted, const char *key)
 {
     struct arena *a = s->arena;
@@ -76,40 +59,39 @@ static struct val *parse(struct arena *a, const char *yaml)
     return object;
 }
 
-static const char *ensure_name_service(struct keeper_pass *s)
+static const char *ensure_name_service(struct server_pass *s)
 {
     const char *path =
         kube_path_of(s->arena, KUBE_RESOURCE(services), DNS_SERVICE_NAMESPACE, DNS_SERVICE_NAME);
     const struct api_reply found = call(s, "GET", path, NULL);
-    return found.code == 404 ? dns_service_create(&s->keeper->api, s->task, s->arena) : found.fault;
+    return found.code == 404 ? dns_service_create(&s->server->api, s->task, s->arena) : found.fault;
 }
 
-const char *keeper_publish(struct keeper_pass *s)
+const char *server_publish(struct server_pass *s)
 {
-    struct keeper *k = s->keeper;
+    struct host_server *server = s->server;
     struct arena *a = s->arena;
-    uint64_t now_ms = loop_now_ms(k->program->loop);
-    int64_t generation = val_int(s->record, "generation");
-    if (!val_has(s->record, "podRanges") ||
-        (generation == k->published_generation && now_ms < k->published_ms + REPAIR_MS)) {
+    uint64_t now_ms = loop_now_ms(server->host->loop);
+    int64_t generation = s->record->generation;
+    if (s->record->pod_ranges[0] == '\0' ||
+        (generation == server->published_generation && now_ms < server->published_ms + REPAIR_MS)) {
         return NULL;
     }
     struct val *role =
         parse(a, str_printf(a, "%s%s", role_yaml,
-                            tree_record_has(s->record, "network-policy") ? policy_rule_yaml : ""));
+                            record_has(s->record, "network-policy") ? policy_rule_yaml : ""));
     struct val *map = parse(a, "metadata: {namespace: kube-system, name: " RECORD_CONFIG_MAP "}");
     val_put(a, val_ensure(a, map, "data", VAL_MAP), RECORD_CONFIG_KEY,
-            val_new_str(a, kube_json_text(a, s->record)));
+            val_new_str(a, kube_json_text(a, record_encode(a, s->record))));
     const char *fault = ensure(s, KUBE_RESOURCE(clusterroles), role, "rules");
     fault = fault != NULL
                 ? fault
                 : ensure(s, KUBE_RESOURCE(clusterrolebindings), parse(a, binding_yaml), "subjects");
     fault = fault != NULL ? fault : ensure(s, KUBE_RESOURCE(configmaps), map, "data");
-    if (fault == NULL && k->member->enrolled_name != NULL &&
-        tree_record_has(s->record, "kube-dns")) {
+    if (fault == NULL && server->under_up && record_has(s->record, "kube-dns")) {
         fault = ensure_name_service(s);
     }
-    k->published_generation = fault == NULL ? generation : 0;
-    k->published_ms = now_ms;
+    server->published_generation = fault == NULL ? generation : 0;
+    server->published_ms = now_ms;
     return fault;
 }

@@ -18,6 +18,7 @@
 #include "tools/pintle-kube/cluster/history.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/cluster/record.h"
+#include "tools/pintle-kube/server.h"
 
 static int64_t changed_at_s(const char *path)
 {
@@ -85,10 +86,11 @@ static int64_t second_due_s(struct arena *a, const struct program *p, int64_t la
 }
 
 /* It needs no quorum. */
-struct kube_status *route_status(struct keeper_pass *s, struct val *answer)
+struct kube_status *route_status(struct server_pass *s, struct route_call *call)
 {
+    struct val *answer = call->answer;
     struct arena *a = s->arena;
-    const struct keeper *k = s->keeper;
+    const struct host_server *k = s->server;
     const struct program *p = k->program;
     const struct member_status member = member_status(k->port->member);
     val_set_str(a, answer, "member", stored_id_text(a, member_id(k->port->member)));
@@ -111,7 +113,7 @@ struct kube_status *route_status(struct keeper_pass *s, struct val *answer)
     val_set_int(a, answer, "authorityExpiry",
                 pki_validity_of_files(a, datadir_path(a, &p->host, "authority/ca")).until_s);
     history_describe(a, p, answer);
-    val_add(answer, "members", stored_members(a, k));
+    val_add(answer, "members", stored_members_tree(a, k));
     val_put(a, answer, "record",
             tree_record_parse(a, file_read_bytes(a, datadir_path(a, &p->host, DATADIR_RECORD))));
     return NULL;

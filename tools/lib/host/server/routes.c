@@ -1,92 +1,108 @@
 /* routes.c - the paths below /pintle/v1/. They decide on access themselves: no role opens them. */
-#include <sys/stat.h>
-
 #include "api/kube/identity/identity.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/names.h"
 #include "api/kube/request/reply.h"
-#include "api/store/local.h"
 #include "controllers/hosts/token.h"
-#include "controllers/kubelet/host/files.h"
-#include "tools/lib/backup/archive.h"
-#include "tools/lib/backup/attachment.h"
-#include "tools/lib/backup/retention.h"
-#include "tools/lib/backup/schedule.h"
-#include "tools/lib/host/pki.h"
 #include "tools/lib/host/server/internal.h"
-#include "tools/lib/migrate/layout.h"
-#include "tools/pintle-kube/cluster/history.h"
-#include "tools/pintle-kube/cluster/home.h"
-#include "tools/pintle-kube/cluster/record.h"
+#include "tools/pintle-kube/server.h"
 
-#define BODY_BYTES_MAX ((size_t)64 << 10)
+#define BODY_BYTES_MAX ((size_t)64 << 10) /* a larger body counts as none */
 
-static bool is_route(const struct kube_request *r, const char *method, const char *path)
+#define NODES (1u << CALLER_JOINED_NODE)
+#define TOKENS (1u << CALLER_SERVER_TOKEN | 1u << CALLER_WORKER_TOKEN)
+
+struct route {
+    const char *method;
+    const char *path; /* after a final slash comes a host's name */
+    struct kube_status *(*handle)(struct server_pass *s, struct route_call *call);
+    unsigned callers;      /* beside administrators */
+    bool needs_record;     /* it is read with a quorum before the handler runs */
+    bool hears_removed;    /* the certificate of a removed host gets through */
+    size_t body_bytes_max; /* 0: BODY_BYTES_MAX */
+};
+
+static const struct route routes[] = {
+    {"GET", ROUTE_STATUS, route_status, .callers = NODES},
+    {"POST", ROUTE_JOIN, route_join, .callers = NODES | TOKENS, .needs_record = true},
+    {"POST", ROUTE_MEMBERS, route_members, .needs_record = true},
+    {"DELETE", ROUTE_HOSTS, route_remove, .callers = NODES, .needs_record = true},
+    {"DELETE", ROUTE_BARS, route_unbar, .needs_record = true},
+    {"POST", ROUTE_CHECK_IN, route_check_in, .callers = NODES, .needs_record = true,
+     .hears_removed = true},
+};
+
+static const struct route *route_of(const struct kube_request *r)
 {
-    return str_eq(r->method, method) && str_eq(r->path, path);
-}
-
-/* The host that a request removes, or NULL. */
-static const char *host_in_path(const struct kube_request *r)
-{
-    bool removes = str_eq(r->method, "DELETE") && str_starts(r->path, ROUTE_HOSTS) &&
-                   name_is_valid(NAME_DNS_SUBDOMAIN, r->path + strlen(ROUTE_HOSTS));
-    return removes ? r->path + strlen(ROUTE_HOSTS) : NULL;
-}
-
-static bool is_allowed(const struct kube_request *r)
-{
-    const char *node = admit_key_of(&r->user) != NULL ? kube_user_node(&r->user) : NULL;
-    bool has_token = val_contains(r->user.groups, JOIN_GROUP "server") ||
-                     val_contains(r->user.groups, JOIN_GROUP "worker");
-    return val_contains(r->user.groups, KUBE_MASTERS) ||
-           (is_route(r, "POST", ROUTE_JOIN) && (has_token || node != NULL)) ||
-           (node != NULL && (is_route(r, "GET", ROUTE_STATUS) ||
-                             (host_in_path(r) != NULL && str_eq(host_in_path(r), node))));
-}
-
-static struct kube_status *route(struct keeper_pass *s, struct kube_request *r, struct val *answer)
-{
-    struct arena *a = s->arena;
-    if (is_route(r, "GET", ROUTE_STATUS)) {
-        return route_status(s, answer);
-    }
-    const char *fault = stored_read_record(s);
-    if (fault != NULL || s->record == NULL) {
-        return keeper_unavailable(a, fault != NULL ? fault : "the cluster has no record yet");
-    }
-    const char *name = host_in_path(r);
-    if (name != NULL && tree_record_server(s->record, name) != NULL &&
-        !val_contains(r->user.groups, KUBE_MASTERS)) {
-        return kube_fail(a, 403, "Forbidden", "a node cannot remove a server");
-    }
-    const struct val *body =
-        r->body.len <= BODY_BYTES_MAX ? kube_json_parse(a, r->body, NULL) : NULL;
-    if (name != NULL) {
-        return route_remove(s, name, credentials_fingerprint(a, body), answer);
-    }
-    if (is_route(r, "POST", ROUTE_JOIN)) {
-        return admit_host(s, &r->user, body, answer);
-    }
-    return is_route(r, "POST", ROUTE_MEMBERS) ? admit_member(s, body, answer)
-                                              : kube_no_such_path(a);
-}
-
-/* A certificate cannot be revoked, but it counts only while its key has the name. */
-static struct kube_status *check_claim(struct keeper_pass *s, const struct kube_user *user)
-{
-    const char *key = admit_key_of(user);
-    for (int may_lag = 1; key != NULL && may_lag >= 0; may_lag--) {
-        struct host_claim claim;
-        const char *fault = stored_read_claim(s, kube_user_node(user), may_lag, &claim);
-        if (fault != NULL || claim.key == NULL || str_eq(claim.key, key)) {
-            return keeper_unavailable(s->arena, fault);
+    for (size_t i = 0; i < ARRAY_LEN(routes); i++) {
+        const struct route *route = &routes[i];
+        if (!str_eq(r->method, route->method) || !str_starts(r->path, route->path)) {
+            continue;
+        }
+        const char *rest = r->path + strlen(route->path);
+        if (str_ends(route->path, "/") ? name_is_valid(NAME_DNS_SUBDOMAIN, rest) : *rest == '\0') {
+            return route;
         }
     }
-    return key == NULL ? NULL
-                       : kube_fail(s->arena, 401, "Unauthorized",
-                                   "the host %s was removed or replaced; join it again",
-                                   kube_user_node(user));
+    return NULL;
+}
+
+struct kube_status *route_refusal(struct arena *a, struct admit_refusal refusal)
+{
+    static const struct {
+        int code;
+        const char *reason;
+    } reasons[] = {{401, "Unauthorized"}, {403, "Forbidden"}, {404, "NotFound"},
+                   {409, "Conflict"},     {410, "Gone"},      {503, "ServiceUnavailable"}};
+    const char *reason = "";
+    for (size_t i = 0; i < ARRAY_LEN(reasons); i++) {
+        reason = reasons[i].code == refusal.code ? reasons[i].reason : reason;
+    }
+    return refusal.code != 0 ? kube_fail(a, refusal.code, reason, "%s", refusal.message) : NULL;
+}
+
+struct kube_status *route_unavailable(struct arena *a, const char *fault)
+{
+    return route_refusal(a, (struct admit_refusal){fault != NULL ? 503 : 0, fault});
+}
+
+/* A node's name counts first, so that no further group takes its certificate past the holder. */
+struct caller route_caller_of(const struct kube_user *user)
+{
+    const char *node = kube_user_node(user);
+    if (node != NULL) {
+        VAL_EACH (group, user->groups) {
+            if (str_starts(group->string, HOST_KEY_GROUP)) {
+                return (struct caller){CALLER_JOINED_NODE, node,
+                                       .key = group->string + strlen(HOST_KEY_GROUP)};
+            }
+        }
+        return (struct caller){CALLER_PLAIN_NODE, node, .key = ""};
+    }
+    enum caller_kind kind = val_contains(user->groups, KUBE_MASTERS)          ? CALLER_ADMINISTRATOR
+                            : val_contains(user->groups, JOIN_GROUP "server") ? CALLER_SERVER_TOKEN
+                            : val_contains(user->groups, JOIN_GROUP "worker") ? CALLER_WORKER_TOKEN
+                                                                              : CALLER_OTHER;
+    return (struct caller){kind, "", .key = ""};
+}
+
+/* A certificate cannot be revoked, but it counts only while the name's holder allows it. */
+struct kube_status *route_check_holder(struct server_pass *s, const struct kube_user *user)
+{
+    if (kube_user_node(user) == NULL) {
+        return NULL;
+    }
+    const struct caller caller = route_caller_of(user);
+    struct admit_refusal refusal = {0};
+    for (int may_lag = 1; may_lag >= 0; may_lag--) {
+        struct holder holder;
+        const char *fault = stored_read_holder(s, caller.name, may_lag, &holder);
+        refusal = admit_request(s->arena, &caller, &holder);
+        if (fault != NULL || refusal.code == 0) {
+            return route_unavailable(s->arena, fault);
+        }
+    }
+    return route_refusal(s->arena, refusal);
 }
 
 static void reply(struct kube_request *r, const struct val *answer)
@@ -94,40 +110,62 @@ static void reply(struct kube_request *r, const struct val *answer)
     kube_reply_bytes(r, 200, "application/json", kube_json_encode(r->arena, answer, NULL));
 }
 
-static struct kube_status *after_authentication(void *arg, struct kube_request *r)
+static struct kube_status *serve(struct server_pass *s, const struct route *route,
+                                 struct kube_request *r)
 {
-    struct keeper_pass s = {.keeper = arg, .task = r->task, .arena = r->arena};
-    struct kube_status *failure = check_claim(&s, &r->user);
-    if (failure != NULL || !str_starts(r->path, ROUTE_PREFIX)) {
-        return failure;
+    struct arena *a = s->arena;
+    struct route_call call = {.request = r, .caller = route_caller_of(&r->user)};
+    if (call.caller.kind != CALLER_ADMINISTRATOR &&
+        (route == NULL || (route->callers & 1u << call.caller.kind) == 0)) {
+        return kube_fail(a, 403, "Forbidden", "%s may not call %s", str_quote(a, r->user.name),
+                         str_quote(a, r->path));
     }
-    if (!is_allowed(r)) {
-        return kube_fail(r->arena, 403, "Forbidden", "%s may not call %s",
-                         str_quote(r->arena, r->user.name), str_quote(r->arena, r->path));
+    if (route == NULL) {
+        return kube_no_such_path(a);
     }
-    struct val *answer = val_new_map(r->arena);
-    failure = s.keeper->started ? route(&s, r, answer)
-                                : keeper_unavailable(r->arena, "the server is starting");
-    if (failure == NULL) {
-        reply(r, answer);
+    const char *fault = s->server->started ? NULL : "the server is starting";
+    if (fault == NULL && route->needs_record) {
+        fault = stored_read_record(s);
+        fault = fault == NULL && s->record == NULL ? "the cluster has no record yet" : fault;
+    }
+    if (fault != NULL) {
+        return route_unavailable(a, fault);
+    }
+    size_t bytes_max = route->body_bytes_max != 0 ? route->body_bytes_max : BODY_BYTES_MAX;
+    call.name = r->path + strlen(route->path);
+    call.body = r->body.len <= bytes_max ? kube_json_parse(a, r->body, NULL) : NULL;
+    call.answer = val_new_map(a);
+    struct kube_status *failure = route->handle(s, &call);
+    if (failure == NULL && r->code == 0) {
+        reply(r, call.answer);
     }
     return failure;
+}
+
+static struct kube_status *after_authentication(void *arg, struct kube_request *r)
+{
+    struct server_pass s = {.server = arg, .task = r->task, .arena = r->arena};
+    bool is_ours = str_starts(r->path, ROUTE_PREFIX);
+    const struct route *route = is_ours ? route_of(r) : NULL;
+    struct kube_status *failure =
+        route != NULL && route->hears_removed ? NULL : route_check_holder(&s, &r->user);
+    return failure != NULL || !is_ours ? failure : serve(&s, route, r);
 }
 
 /* A new host has to verify the server before it shows its token. */
 static struct kube_status *before_authentication(void *arg, struct kube_request *r)
 {
-    const struct keeper *k = arg;
-    if (is_route(r, "GET", ROUTE_CA)) {
+    const struct host_server *server = arg;
+    if (str_eq(r->method, "GET") && str_eq(r->path, ROUTE_CA)) {
         struct arena *a = r->arena;
         struct val *answer = val_new_map(a);
-        val_set_str(a, answer, "authority", plane_public_authority(a, k->program));
+        val_set_str(a, answer, "authority", plane_public_authority(a, server->program));
         reply(r, answer);
     }
     return NULL;
 }
 
-struct kube_filters keeper_filters(struct keeper *k)
+struct kube_filters host_server_filters(struct host_server *server)
 {
-    return (struct kube_filters){before_authentication, after_authentication, .arg = k};
+    return (struct kube_filters){before_authentication, after_authentication, .arg = server};
 }

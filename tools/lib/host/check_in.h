@@ -1,0 +1,20 @@
+/* check_in.h - the task that asks the servers whether this host may act under its name.
+ *
+ * What        The host's side of controllers/hosts/presence.h.
+ * Callers     the supervisor.
+ * Thread      the loop's.
+ */
+#ifndef TOOLS_LIB_HOST_CHECK_IN_H
+#define TOOLS_LIB_HOST_CHECK_IN_H
+
+#include "controllers/hosts/presence.h"
+#include "tools/lib/host/host.h"
+
+struct host_check_in;
+
+/* Call it before any child starts, as it makes the host's key if there is none. It lives in the
+ * host's arena, and the task ends when the host stops. */
+struct host_check_in *check_in_start(struct host *host, const char *name, bool is_server);
+enum standing check_in_standing(const struct host_check_in *check_in);
+
+#endif

@@ -1,0 +1,24 @@
+/* identity.h - whether the data directory belongs to the machine that it is on.
+ *
+ * What        The file DATADIR_IDENTITY, and this machine. controllers/hosts/presence.h has the rules.
+ * Callers     this folder, and the commands.
+ * Thread      the arena's owner.
+ */
+#ifndef TOOLS_LIB_HOST_IDENTITY_H
+#define TOOLS_LIB_HOST_IDENTITY_H
+
+#include "controllers/hosts/presence.h"
+#include "tools/lib/host/host.h"
+
+struct machine host_machine(struct arena *a, const struct host *host);
+/* Empty when the file is absent or damaged. */
+struct identity identity_load(struct arena *a, const struct host *host);
+/* A file with the same content is left alone. */
+MUST_CHECK const char *identity_save(struct arena *a, const struct host *host,
+                                     const struct identity *identity);
+
+bool host_is_copy(struct arena *a, const struct host *host);
+/* The operator says that this is the host that has joined, and no copy of it. */
+MUST_CHECK const char *host_accept_move(struct arena *a, const struct host *host);
+
+#endif

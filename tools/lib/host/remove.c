@@ -1,0 +1,134 @@
+/* remove.c - see remove.h. Only servers with a leader get the request, so that a silent one leaves
+ * no doubt about its outcome. */
+#include "tools/lib/host/remove.h"
+
+#include "api/kube/object/timestamp.h"
+#include "controllers/hosts/membership.h"
+#include "controllers/hosts/token.h"
+#include "tools/lib/host/call.h"
+#include "tools/lib/host/credentials.h"
+#include "tools/lib/host/pki.h"
+
+#define PATIENCE_MS (MEMBERSHIP_LEAVE_MS + 15000u) /* until a mark has been withdrawn */
+#define ELECTION_MS 5000u                          /* for a server to have a leader */
+#define POLL_MS 100u
+#define TOKENS_PATH                                                                                \
+    "/api/v1/namespaces/kube-system/secrets?fieldSelector=type=bootstrap.kubernetes.io/token"
+
+struct removal {
+    const struct host *host;
+    struct kube_client client;
+    const char *path;
+    struct val *body;
+    bool is_marked; /* a server has said so */
+    bool in_doubt;  /* a call may have changed something */
+};
+
+/* Nothing is sent with a reply of 0. */
+static struct api_reply ask_servers(struct removal *r, struct arena *a)
+{
+    struct task *task = r->host->task;
+    struct api_reply reply = {.fault = "no server's address is known"};
+    STRINGS_EACH (url, cluster_urls(a, r->host)) {
+        const struct server_probe probe = cluster_probe(&r->client, task, a, *url);
+        if (probe.outcome == CALL_REMOVED) {
+            return (struct api_reply){.code = 410, .fault = probe.error};
+        }
+        if (probe.report == NULL || !probe.report->has_leader) {
+            reply.fault = reply.code != 0
+                              ? reply.fault
+                              : str_printf(a, "no server with a majority answers (%s: %s)", *url,
+                                           probe.report != NULL ? "no leader" : probe.error);
+            continue;
+        }
+        reply = cluster_call(&r->client, task, a, STRINGS(*url), "DELETE", r->path, r->body);
+        r->in_doubt = r->in_doubt || reply.code == 0 || (reply.code >= 500 && reply.code != 503);
+        if (reply.code != 0 && reply.code < 500) {
+            break;
+        }
+    }
+    return reply;
+}
+
+static struct api_reply await_outcome(struct removal *r, struct arena *a)
+{
+    const struct host *host = r->host;
+    uint64_t start_ms = loop_now_ms(host->loop);
+    for (;;) {
+        const struct api_reply reply = ask_servers(r, a);
+        if (reply.code / 100 == 4 || val_bool(reply.object, "gone")) {
+            return reply;
+        }
+        r->is_marked = r->is_marked || reply.object != NULL;
+        val_set_bool(a, r->body, "onlyWaits", r->is_marked);
+        uint64_t patience_ms = r->is_marked || reply.code == 503 ? PATIENCE_MS : ELECTION_MS;
+        if (loop_now_ms(host->loop) >= start_ms + patience_ms ||
+            task_await_for(host->task, host->stopping, POLL_MS)) {
+            return reply;
+        }
+    }
+}
+
+const char *host_remove(struct arena *a, const struct host *host, const char *name, bool is_self)
+{
+    struct removal r = {
+        .host = host, .path = str_printf(a, ROUTE_HOSTS "%s", name), .body = val_new_map(a)};
+    const char *fault = is_self ? credentials_request(a, host, name, "", "", &r.body) : NULL;
+    fault = fault != NULL ? fault : cluster_connect(a, host, &r.client);
+    const struct api_reply reply =
+        fault == NULL ? await_outcome(&r, a) : (struct api_reply){.fault = fault};
+    kube_client_deinit(&r.client);
+    if (val_bool(reply.object, "gone") ||
+        (is_self && (reply.code == 404 || call_outcome_of(reply) == CALL_REMOVED))) {
+        return NULL;
+    }
+    if (reply.code == 409 || (!r.is_marked && !r.in_doubt)) {
+        return str_printf(a, "%s was not removed: %s", name, reply.fault);
+    }
+    return str_printf(
+        a, "it is unknown whether %s will be removed: %s. It is safe to repeat this command", name,
+        str_or(reply.fault, "its removal has not ended"));
+}
+
+static struct api_reply call(struct arena *a, const struct host *host, const char *method,
+                             const char *path)
+{
+    struct kube_client client = {0};
+    struct api_reply reply = {.fault = cluster_connect(a, host, &client)};
+    if (reply.fault == NULL) {
+        reply = cluster_call(&client, host->task, a, cluster_urls(a, host), method, path, NULL);
+    }
+    kube_client_deinit(&client);
+    return reply;
+}
+
+const char *host_unbar(struct arena *a, const struct host *host, const char *name)
+{
+    return call(a, host, "DELETE", str_printf(a, ROUTE_BARS "%s", name)).fault;
+}
+
+static const char *field_of(struct arena *a, const struct val *secret, const char *key)
+{
+    struct slice text;
+    return str_unbase64(a, val_slice(val_get(val_get(secret, "data"), key), ""), BASE64_PADDED,
+                        &text)
+               ? (const char *)text.data
+               : "";
+}
+
+const char *const *host_live_tokens(struct arena *a, const struct host *host)
+{
+    const struct val *list = call(a, host, "GET", TOKENS_PATH).object;
+    const char **names = xarena_calloc(a, val_count(list, "items") + 1, sizeof(*names));
+    size_t n = 0;
+    VAL_EACH (secret, val_at(list, "items")) {
+        int64_t expiry = 0;
+        bool has_expired = timestamp_parse(slice_str(field_of(a, secret, "expiration")),
+                                           TIMESTAMP_SECONDS, &expiry) &&
+                           expiry / TIMESTAMP_SECOND <= pki_now_s();
+        if (!has_expired && strstr(field_of(a, secret, "auth-extra-groups"), JOIN_GROUP) != NULL) {
+            names[n++] = val_str(secret, "metadata.name");
+        }
+    }
+    return list != NULL ? names : NULL;
+}

@@ -1,0 +1,21 @@
+/* remove.h - have the cluster remove a host, and find out whether it has.
+ *
+ * What        The caller's side of ROUTE_HOSTS.
+ * Callers     the commands `remove`, `reset` and `up`.
+ * Thread      the main task.
+ */
+#ifndef TOOLS_LIB_HOST_REMOVE_H
+#define TOOLS_LIB_HOST_REMOVE_H
+
+#include "tools/lib/host/host.h"
+
+/* Returns NULL once the host is gone. A fault says that nothing has changed, or that the outcome is
+ * unknown and the call can be repeated. `is_self`: only if the name is still this host's. */
+MUST_CHECK const char *host_remove(struct arena *a, const struct host *host, const char *name,
+                                   bool is_self);
+/* Accept node certificates for the name that no join has made. */
+MUST_CHECK const char *host_unbar(struct arena *a, const struct host *host, const char *name);
+/* The Secrets of the tokens of `invite` that have not expired, or NULL when that is unknown. */
+const char *const *host_live_tokens(struct arena *a, const struct host *host);
+
+#endif

@@ -1,0 +1,102 @@
+/* membership.c - the periodic task of the membership controller. */
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/server/internal.h"
+#include "tools/pintle-kube/server.h"
+
+#define PASS_MS 1000u
+#define HURRY_MS 100u
+#define WARN_MS 30000u
+#define RENEWAL_POLL_MS 3600000u
+#define RESTART_TURN_MS 3000u /* between two servers that restart for new settings */
+
+static struct cluster_view *read_view(struct server_pass *s)
+{
+    struct cluster_view *view = server_view(s);
+    for (size_t i = 0; view->leads && i < s->record->n_servers; i++) {
+        const struct server_entry *entry = &s->record->servers[i];
+        if (entry->enrolled || entry->leaving) {
+            view->servers[i].node = server_read_node(s, entry->name);
+        }
+        struct holder holder;
+        if (entry->leaving && stored_read_holder(s, entry->name, false, &holder) == NULL) {
+            view->servers[i].holder = arena_dup(s->arena, &holder, sizeof(holder));
+        }
+    }
+    for (size_t i = 0; i < s->record->n_servers; i++) {
+        if (membership_needs_report(view, i)) {
+            view->servers[i].report = server_ask(s, &s->record->servers[i]);
+        }
+    }
+    return view;
+}
+
+/* A server with flags of its own might undo the change at each start, so it is left alone. */
+static void follow_settings(struct server_pass *s, const struct cluster_view *view)
+{
+    struct host_server *server = s->server;
+    uint64_t now_ms = loop_now_ms(server->host->loop);
+    if (record_same_settings(server->settings, s->record)) {
+        server->outdated_ms = 0;
+        return;
+    }
+    if (server->outdated_ms == 0) {
+        log_info(server->host->log, "the cluster's settings have changed",
+                 F_BOOL("needs-manual-restart", !server->under_up));
+        server->outdated_ms = now_ms;
+    }
+    uint64_t turn_ms = server->outdated_ms + RESTART_TURN_MS;
+    for (size_t i = 0; i < view->n_members && !str_eq(view->members[i].id, view->self.member);
+         i++) {
+        turn_ms += RESTART_TURN_MS;
+    }
+    if (server->under_up && now_ms >= turn_ms) {
+        server->host->restart(server->host, "the cluster's settings have changed");
+    }
+}
+
+static const char *reconcile(struct server_pass *s, bool *hurries)
+{
+    struct host_server *server = s->server;
+    struct arena *a = s->arena;
+    const char *fault = stored_read_record(s);
+    if (fault != NULL) {
+        return fault;
+    }
+    bool is_stored = s->record != NULL;
+    s->record = is_stored ? s->record : record_copy(a, server->settings);
+    const struct cluster_view *view = read_view(s);
+    struct membership_plan *plan = xarena_alloc(a, sizeof(*plan));
+    membership_pass(a, view, is_stored, loop_now_ms(server->host->loop), &server->memory, plan);
+    size_t done = 0;
+    fault = server_execute(s, plan, &done);
+    *hurries = plan->hurries && done == plan->n_actions;
+    /* A full store may never have taken what this server's flags ask. A restart would not help. */
+    if (done == plan->n_actions) {
+        follow_settings(s, view);
+    }
+    const char *save_fault =
+        record_save(a, datadir_path(a, server->host, DATADIR_RECORD), s->record);
+    const char *publish_fault = view->leads ? server_publish(s) : NULL;
+    return str_or(fault, str_or(save_fault, publish_fault));
+}
+
+uint64_t server_run_membership(void *arg, struct task *task, struct arena *a)
+{
+    struct host_server *server = arg;
+    struct host *host = server->host;
+    struct server_pass s = {.server = server, .task = task, .arena = a};
+    bool hurries = false;
+    const char *fault = reconcile(&s, &hurries);
+    uint64_t now_ms = loop_now_ms(host->loop);
+    if (fault != NULL && !*host->stopping && now_ms >= server->warned_ms + WARN_MS) {
+        log_warn(host->log, "cannot keep the cluster's record", F_STR("error", fault));
+        server->warned_ms = now_ms;
+    }
+    if (now_ms >= server->renewal_ms + RENEWAL_POLL_MS) {
+        server->renewal_ms = now_ms;
+        if (plane_credentials_are_due(a, server->program)) {
+            host->restart(host, "certificates are due for renewal");
+        }
+    }
+    return hurries ? HURRY_MS : PASS_MS;
+}

@@ -1,0 +1,104 @@
+/* server.c - the record at a server's start, and the tasks that follow. */
+#include "controllers/hosts/history.h"
+#include "controllers/hosts/wishes.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/pki.h"
+#include "tools/lib/host/server/internal.h"
+
+#define RETRY_MS 100u
+#define EMPTY_REVISION 1
+
+/* A store without a record is older than records, or is new. Returns NULL, or the refusal. */
+static const char *choose_record(struct server_pass *s, const struct cluster_record *copy,
+                                 struct cluster_record **out)
+{
+    const struct host *host = s->server->host;
+    struct arena *a = host->arena;
+    struct cluster_record *record = record_copy(a, s->record != NULL ? s->record : copy);
+    if (record == NULL) {
+        const struct record_seed seed = {
+            .id = pki_fingerprint(a, datadir_read(a, host, "authority/ca.crt")),
+            .now_s = pki_now_s(),
+            .is_new = s->store_revision <= EMPTY_REVISION,
+            .under_up = s->server->under_up,
+        };
+        record = wishes_seed(a, &host->config.wishes, seed);
+    }
+    if (copy != NULL && !str_eq(copy->id, record->id)) {
+        return str_printf(a,
+                          "%s holds another cluster than this host has served. Put the right store "
+                          "back, or remove %s to serve this one.",
+                          datadir_path(a, host, "store"), datadir_path(a, host, DATADIR_RECORD));
+    }
+    history_carry(record, copy);
+    *out = record;
+    return wishes_apply(a, &host->config.wishes, record);
+}
+
+/* A full store has to start too, so that objects can be deleted. Each other server can win the race
+ * for the record once, so more failures than that have another cause. */
+static const char *store_record(struct server_pass *s, struct cluster_record *record,
+                                unsigned *writes)
+{
+    struct host_server *server = s->server;
+    const char *fault = NULL;
+    if (s->record == NULL || !shape_equal(s->arena, record_shape, s->record, record)) {
+        s->record = record;
+        fault = stored_write_record(s);
+    }
+    struct store_member members[RECORD_SERVERS_MAX];
+    if (fault != NULL && ++*writes <= stored_members(s->arena, server, members)) {
+        return fault;
+    }
+    if (fault != NULL) {
+        log_warn(server->host->log, "cannot store the cluster's record", F_STR("error", fault));
+    }
+    server->settings = record;
+    return NULL;
+}
+
+const char *host_server_open(struct host_server *server)
+{
+    struct host *host = server->host;
+    const char *path = datadir_path(host->arena, host, DATADIR_RECORD);
+    struct cluster_record *copy = NULL;
+    const char *refusal = record_load(host->arena, path, &copy);
+    for (unsigned writes = 0; refusal == NULL && server->settings == NULL && !*host->stopping;) {
+        struct server_pass s = {.server = server, .task = host->task, .arena = xarena_create(0)};
+        struct cluster_record *record = NULL;
+        const char *fault = stored_read_record(&s);
+        refusal = fault == NULL ? choose_record(&s, copy, &record) : NULL;
+        fault = fault == NULL && refusal == NULL ? store_record(&s, record, &writes) : fault;
+        if (fault != NULL) {
+            log_info(host->log, "waiting for the cluster's record", F_STR("reason", fault));
+            task_await_for(host->task, host->stopping, RETRY_MS);
+        }
+        arena_destroy(&s.arena);
+    }
+    const char *fault =
+        server->settings != NULL ? record_save(host->arena, path, server->settings) : NULL;
+    if (fault != NULL) {
+        log_warn(host->log, "cannot save the cluster's record", F_STR("error", fault));
+    }
+    return refusal;
+}
+
+void host_server_start(struct host_server *server, struct http_handler api, const char *url)
+{
+    struct host *host = server->host;
+    server->url = url;
+    server->api =
+        (struct kube_client){.loop = host->loop, .log = host->log, .agent = "pintle-kube"};
+    kube_client_connect_local(&server->api, api);
+    server->started = true;
+    /* Servers that start together contend for the record, which is worth no warning. */
+    server->warned_ms = loop_now_ms(host->loop);
+    server->renewal_ms = server->warned_ms;
+    periodic_start(&server->membership, host->tasks, server_run_membership, server);
+}
+
+void host_server_deinit(struct host_server *server)
+{
+    kube_client_deinit(&server->api);
+    kube_client_deinit(&server->others);
+}

@@ -1,0 +1,64 @@
+/* server.h - the part of `server` that looks after the cluster as a whole.
+ *
+ * What        Keeps the record and its copy, lets hosts join and leave, and makes the store's
+ *             members follow the record. controllers/hosts decides; these files read and act.
+ *
+ *               server.c      the record at the start
+ *               stored.c      keys in the store, and changes of its members
+ *               view.c        what a decision reads, and the actions that it returns
+ *               membership.c  the periodic pass of the membership controller
+ *               publish.c     on the leader, the objects that nodes need
+ *               routes.c      who may call what
+ *               admit.c       joins, members, removals and check-ins
+ *               report.c      what this server says about itself
+ * Callers     tools/pintle-kube/server.c.
+ * Thread      main, in tasks.
+ */
+#ifndef TOOLS_LIB_HOST_SERVER_SERVER_H
+#define TOOLS_LIB_HOST_SERVER_SERVER_H
+
+#include "api/kube/serve/serve.h"
+#include "api/store/port.h"
+#include "api/task/periodic.h"
+#include "controllers/client/client.h"
+#include "controllers/hosts/membership.h"
+#include "tools/lib/host/host.h"
+
+#define HOST_KEY_GROUP "pintle:key:" /* and the fingerprint of the host's key */
+
+/* Set the first group, and zero the rest. */
+struct host_server {
+    struct host *host;
+    struct store *store;
+    struct store_port *port;
+    const char *name; /* in the record */
+    const char *peer_url;
+    bool under_up;
+    bool is_alone; /* the flags name no other host */
+    /* TRANSITION: for report.c. Their last user deletes them. */
+    struct program *program;
+    const struct plane_member *member;
+
+    struct cluster_record *settings; /* the record that this server runs by */
+    uint64_t bucket_lag_ms;          /* the age of the oldest write that the bucket lacks */
+    bool started;                    /* the clients work */
+    const char *url;                 /* "" unless other hosts can reach this server */
+    struct kube_client api;          /* to this server */
+    struct kube_client others;       /* see server_client */
+
+    struct periodic membership;
+    struct membership_memory memory;
+    int64_t published_generation; /* 0: none */
+    uint64_t published_ms, outdated_ms, renewal_ms, warned_ms;
+};
+
+/* Read the record, or seed it, and apply the host's wishes. Returns NULL, or why the server cannot
+ * start. `settings` stays NULL also if the process stops meanwhile. */
+MUST_CHECK const char *host_server_open(struct host_server *server);
+struct kube_filters host_server_filters(struct host_server *server);
+/* When the API serves. Periodic tasks end with the task pool. */
+void host_server_start(struct host_server *server, struct http_handler api, const char *url);
+/* After the tasks have returned. */
+void host_server_deinit(struct host_server *server);
+
+#endif
