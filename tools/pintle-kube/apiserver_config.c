@@ -141,6 +141,7 @@ struct kube_serve_config apiserver_config(struct program *p, struct store *store
         .event_ttl_s = (int64_t)option_duration_ms(f, "event-ttl") / 1000,
         .seats = (uint32_t)(option_number(f, "max-requests-inflight", 0, INFLIGHT_MAX) +
                             option_number(f, "max-mutating-requests-inflight", 0, INFLIGHT_MAX)),
+        .rechecks = option_on(f, "recheck-long-requests"),
         .cors_origins = option_list(f, "cors-allowed-origins"),
         .transport_security =
             str_join(p->arena, option_list(f, "strict-transport-security-directives"), "; "),

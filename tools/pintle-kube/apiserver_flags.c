@@ -37,6 +37,8 @@ static const struct flag flags[] = {
 
     {"request-timeout", 0, FLAG_DURATION, "1m0s",
      "timeout of a request, except watches and streams"},
+    {"recheck-long-requests", 0, FLAG_BOOL, NULL,
+     "end open watches and streams when their credential or their right ends"},
     {"min-request-timeout", 0, FLAG_INT, "1800",
      "seconds before the server may end a watch that has no timeout"},
     {"max-requests-inflight", 0, FLAG_INT, "400",

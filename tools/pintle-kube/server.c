@@ -55,6 +55,8 @@ static const struct flag flags[] = {
     {"enable-admission-plugins", 0, FLAG_STRINGS, NULL,
      "admission plugins to run beside NodeRestriction and the default ones"},
     {"enable-bootstrap-token-auth", 0, FLAG_BOOL, "true", "accept bootstrap tokens"},
+    {"recheck-long-requests", 0, FLAG_BOOL, "true",
+     "end open watches and streams when their credential or their right ends"},
     {"allow-privileged", 0, FLAG_BOOL, "true", "allow privileged containers"},
     {"service-cluster-ip-range", 0, FLAG_STRING, WISHES_SERVICE_RANGE,
      "addresses of Services: one CIDR for each IP family"},

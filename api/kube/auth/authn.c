@@ -115,6 +115,7 @@ void kube_authn_destroy(struct kube_authn **authn)
     client_authority_close(&(*authn)->clients);
     client_authority_close(&(*authn)->proxies);
     credential_cache_deinit(&(*authn)->tokens);
+    credential_cache_deinit(&(*authn)->based_tokens);
     credential_cache_deinit(&(*authn)->impersonators);
     jws_keys_deinit(&(*authn)->public_keys);
     jws_keys_deinit(&(*authn)->signing_keys);
@@ -169,6 +170,17 @@ static const char *take_token(struct kube_request *r, bool *wrong)
     return str_of_slice(r->arena, slice_of(token, strcspn(token, " ")));
 }
 
+static void note_certificate(struct kube_request *r, struct client_authority *authority)
+{
+    const struct http_identity *identity =
+        r->basis != NULL ? client_authority_identity(authority, r->exchange, r->server->clock)
+                         : NULL;
+    if (identity != NULL) {
+        r->basis->sources |= 1u << SOURCE_AUTHORITIES;
+        kube_basis_note_end(r->basis, identity->expires_s);
+    }
+}
+
 /* The user that an authenticating proxy names, or else the owner of the client certificate. */
 static const struct val *user_of_certificate(struct kube_request *r, bool *wrong)
 {
@@ -187,11 +199,13 @@ static const struct val *user_of_certificate(struct kube_request *r, bool *wrong
         if (proxy != NULL && (!has_any(config->proxy_names) ||
                               str_in(val_str(proxy, "username"), config->proxy_names))) {
             kube_user_mark_authenticated(r->arena, stated);
+            note_certificate(r, authn->proxies);
             return stated;
         }
     }
     const struct val *owner =
         client_authority_user(authn->clients, r->arena, r->exchange, r->server->clock, wrong);
+    note_certificate(r, authn->clients);
     return *val_str(owner, "username") != '\0' ? owner : NULL;
 }
 
@@ -210,7 +224,7 @@ static const struct val *user_of_token(struct kube_request *r, const char *token
         return user;
     }
     uint64_t now_ms = clock_now_ms(r->server->clock);
-    user = credential_cache_get(&authn->tokens, digest, now_ms);
+    user = r->basis == NULL ? credential_cache_get(&authn->tokens, digest, now_ms) : NULL;
     if (user != NULL) {
         return val_copy(r->arena, user);
     }
@@ -227,6 +241,58 @@ static const struct val *user_of_token(struct kube_request *r, const char *token
     }
     *failure = check.failure;
     return check.user;
+}
+
+/* For a long request. Its cache also keeps what the token depends on, so the watches of one token
+ * share a check, and none begins with a token that is known to have changed. */
+static const struct val *user_of_token_with_basis(struct kube_request *r, const char *token,
+                                                  struct kube_status **failure)
+{
+    struct credential_cache *cache = &r->server->authn->based_tokens;
+    struct credential_digest digest = credential_digest(slice_str(token));
+    uint64_t now_ms = clock_now_ms(r->server->clock);
+    const struct val *cached = credential_cache_get(cache, digest, now_ms);
+    struct kube_basis *whole = r->basis;
+    struct kube_basis own;
+    if (cached != NULL) {
+        memcpy(&own, val_slice(cached, "basis").data, sizeof(own));
+    }
+    if (cached != NULL && kube_basis_holds(&own, r->server->changes, kube_now_s(r->server))) {
+        kube_basis_merge(whole, &own);
+        return val_copy(r->arena, val_get(cached, "user"));
+    }
+    own = kube_basis_begin(r->server->changes);
+    own.earlier = whole->earlier;
+    size_t n_remarks = count_remarks(r);
+    r->basis = &own;
+    const struct val *user = user_of_token(r, token, failure);
+    r->basis = whole;
+    kube_basis_merge(whole, &own);
+    if (user != NULL && count_remarks(r) == n_remarks) {
+        struct arena *a = xarena_create(0);
+        struct val *entry = val_new_map(a);
+        val_add(entry, "user", val_clone(a, user));
+        val_add(entry, "basis", val_new_slice(a, slice_of(&own, sizeof(own))));
+        credential_cache_put(cache, digest, entry, now_ms + TOKEN_CACHE_MS);
+        arena_destroy(&a);
+    }
+    return user;
+}
+
+void kube_authn_announce_authorities(struct kube_server *server)
+{
+    struct kube_authn *authn = server->authn;
+    uint64_t sum = client_authority_changes(authn->clients, server->clock) +
+                   client_authority_changes(authn->proxies, server->clock);
+    if (sum != authn->authorities_sum) {
+        authn->authorities_sum = sum;
+        kube_changes_announce_all(server->changes, SOURCE_AUTHORITIES);
+    }
+}
+
+const char *kube_authn_client_key(const struct kube_request *r)
+{
+    return client_authority_key(r->server->authn->clients, r->arena, r->exchange, r->server->clock);
 }
 
 bool kube_authn_recognizes(const struct kube_server *server, const struct http_exchange *exchange,
@@ -266,7 +332,7 @@ struct kube_status *kube_authenticate(struct kube_request *r)
     const char *token = take_token(r, &wrong);
     const struct val *user = user_of_certificate(r, &wrong);
     if (user == NULL && *token != '\0') {
-        user = user_of_token(r, token, &failure);
+        user = (r->basis != NULL ? user_of_token_with_basis : user_of_token)(r, token, &failure);
         wrong = true;
     }
     if (user != NULL) {

@@ -12,6 +12,7 @@
 #include "api/kube/identity/cache.h"
 #include "api/kube/jws/jws.h"
 #include "api/kube/oidc/oidc.h"
+#include "api/kube/request/basis.h"
 #include "api/kube/webhook/hook.h"
 
 struct kube_authn {
@@ -24,6 +25,8 @@ struct kube_authn {
     struct client_authority *clients;      /* owned; NULL without --client-ca-file */
     struct client_authority *proxies;      /* owned; NULL without --requestheader-client-ca-file */
     struct credential_cache tokens;        /* token -> UserInfo */
+    struct credential_cache based_tokens;  /* token -> "user", and "basis" as bytes */
+    uint64_t authorities_sum;              /* of the changes of both CA files, when last announced */
     struct credential_cache impersonators; /* user name -> the mode of its last success */
     struct reload file;                    /* --authentication-config */
     const struct val *anonymous;           /* that file's AnonymousAuthConfig; may be NULL */

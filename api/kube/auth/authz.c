@@ -87,7 +87,7 @@ static struct kube_decision ask(struct kube_request *r, const struct authorizer 
         if (rbac_await(rbac, r) != NULL) {
             return (struct kube_decision){.reason = "RBAC: the roles are not loaded yet"};
         }
-        return rbac_decide(rbac, r->arena, access);
+        return rbac_decide(rbac, r, access);
     case AUTHZ_WEBHOOK:
         return authz_decide_webhook(r, authorizer, access);
     case AUTHZ_ALWAYS_DENY:

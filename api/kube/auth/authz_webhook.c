@@ -3,6 +3,7 @@
 #include "api/kube/object/json.h"
 #include "api/kube/object/selector.h"
 #include "api/kube/object/words.h"
+#include "api/kube/request/basis.h"
 
 #define SCRATCH_BYTES 8192u
 
@@ -110,9 +111,8 @@ static struct val *review_of(struct arena *a, const char *version, const struct 
     return review;
 }
 
-struct kube_decision authz_decide_webhook(struct kube_request *r,
-                                          const struct authorizer *authorizer,
-                                          const struct kube_access *access)
+static struct kube_decision ask(struct kube_request *r, const struct authorizer *authorizer,
+                                const struct kube_access *access)
 {
     struct val *spec = spec_of(r->arena, access);
     const char *error = NULL;
@@ -123,6 +123,8 @@ struct kube_decision authz_decide_webhook(struct kube_request *r,
     if (error == NULL) {
         const char *version = val_str(authorizer->webhook, "subjectAccessReviewVersion");
         error = kube_hook_review(authorizer->hook, r, review_of(r->arena, version, spec), &status);
+        kube_basis_note_webhook(r->basis, loop_now_ms(r->server->loop),
+                                kube_hook_ttl_ms(authorizer->hook));
     }
     if (error != NULL) {
         bool denies = val_str_is(authorizer->webhook, "failurePolicy", "Deny") ||
@@ -137,4 +139,20 @@ struct kube_decision authz_decide_webhook(struct kube_request *r,
         .reason = val_str(status, "reason"),
         .error = allowed && denied ? "the webhook has both allowed and denied" : NULL,
     };
+}
+
+struct kube_decision authz_decide_webhook(struct kube_request *r,
+                                          const struct authorizer *authorizer,
+                                          const struct kube_access *access)
+{
+    struct kube_basis *basis = r->basis;
+    const struct kube_decision decision =
+        basis != NULL && basis->earlier != NULL
+            ? (struct kube_decision){.allowed = basis->earlier->webhook_allowed, .reason = ""}
+            : ask(r, authorizer, access);
+    if (basis != NULL) {
+        basis->webhook_allowed |= decision.allowed;
+        basis->undecided |= decision.error != NULL;
+    }
+    return decision;
 }

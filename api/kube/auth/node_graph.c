@@ -12,10 +12,12 @@
 #include "api/kube/object/meta.h"
 #include "api/kube/object/pod.h"
 #include "api/kube/object/words.h"
+#include "api/kube/request/basis.h"
 #include "base/dict.h"
 #include "base/mem.h"
 
 struct node_graph {
+    struct kube_changes *changes;
     struct kube_view *pods;
     struct kube_view *volumes; /* only those with a claim and secrets */
     struct dict edges;         /* key -> the number of pods, owned */
@@ -25,6 +27,12 @@ static const char *edge_key(struct arena *a, const char *node, const char *plura
                             const char *namespace, const char *name)
 {
     return str_join(a, STRINGS(node, plural, namespace, name), "/");
+}
+
+/* Of an edge; of a node's name, for all its pods; or of "", for all volumes. */
+static uint32_t topic_of(const char *key)
+{
+    return kube_topic("graph", "", key);
 }
 
 static void add_edges(struct arena *a, struct val *edges, const struct val *pod, const char *plural,
@@ -84,7 +92,20 @@ static void pod_changed(void *arg, const struct val *before, const struct val *a
         size_t *n_pods = dict_get(&graph->edges, val_slice(key, ""));
         if (--*n_pods == 0) {
             free(dict_remove(&graph->edges, val_slice(key, "")));
+            kube_changes_announce(graph->changes, topic_of(key->string));
         }
+    }
+    if (before != NULL && !val_equal(before->first, val_first(after))) {
+        kube_changes_announce(graph->changes, topic_of(before->first->string));
+    }
+}
+
+static void volume_changed(void *arg, const struct val *before, const struct val *after)
+{
+    (void)after;
+    const struct node_graph *graph = arg;
+    if (before != NULL) {
+        kube_changes_announce(graph->changes, topic_of(""));
     }
 }
 
@@ -129,7 +150,10 @@ static void follow(struct node_graph *graph, struct kube_server *server)
                                .arg = graph};
     struct view_config volumes = {.resource = KUBE_RESOURCE(persistentvolumes),
                                   .paths = volume_paths,
-                                  .project = project_volume};
+                                  .project = project_volume,
+                                  .changed = volume_changed,
+                                  .arg = graph};
+    graph->changes = server->changes;
     graph->pods = view_open(server->storage, &pods);
     graph->volumes = view_open(server->storage, &volumes);
 }
@@ -151,21 +175,31 @@ void node_graph_destroy(struct node_graph **graph)
     *graph = NULL;
 }
 
-static bool reaches_claim(const struct node_graph *graph, struct arena *a, const char *node,
-                          const struct val *claim)
+static bool has_edge(const struct node_graph *graph, struct kube_request *r, const char *key)
 {
-    const char *key = edge_key(a, node, "persistentvolumeclaims", val_str(claim, "namespace"),
-                               val_str(claim, "name"));
-    return dict_get(&graph->edges, slice_str(key)) != NULL;
+    bool found = dict_get(&graph->edges, slice_str(key)) != NULL;
+    if (found && r->basis != NULL) {
+        kube_basis_note(r->basis, SOURCE_VIEWS, topic_of(key));
+    }
+    return found;
 }
 
-static bool reaches_volume_secret(const struct node_graph *graph, struct arena *a, const char *node,
+static bool reaches_claim(const struct node_graph *graph, struct kube_request *r, const char *node,
+                          const struct val *claim)
+{
+    const char *key = edge_key(r->arena, node, "persistentvolumeclaims", val_str(claim, "namespace"),
+                               val_str(claim, "name"));
+    return has_edge(graph, r, key);
+}
+
+static bool reaches_volume_secret(const struct node_graph *graph, struct kube_request *r, const char *node,
                                   const struct kube_target *target)
 {
-    const char *secret = str_printf(a, "%s/%s", target->namespace, target->name);
+    const char *secret = str_printf(r->arena, "%s/%s", target->namespace, target->name);
     VIEW_EACH (volume, graph->volumes, "") {
         if (val_contains(val_get(volume, "secrets"), secret) &&
-            reaches_claim(graph, a, node, val_get(volume, "claimRef"))) {
+            reaches_claim(graph, r, node, val_get(volume, "claimRef"))) {
+            kube_basis_note(r->basis, SOURCE_VIEWS, topic_of(""));
             return true;
         }
     }
@@ -178,17 +212,18 @@ static bool is_in_graph(const struct node_graph *graph, struct kube_request *r, 
     const char *plural = target->plural;
     if (str_eq(plural, "pods")) {
         const struct val *pod = view_get(graph->pods, target->namespace, target->name);
+        kube_basis_note(r->basis, SOURCE_VIEWS, topic_of(node));
         return pod != NULL && val_str_is(pod->first, "", node);
     }
     if (str_eq(plural, "persistentvolumes")) {
         struct val *volume = NULL;
         return kube_lookup(r, KUBE_RESOURCE(persistentvolumes), "", target->name, &volume) ==
                    NULL &&
-               reaches_claim(graph, r->arena, node, val_at(volume, "spec.claimRef"));
+               reaches_claim(graph, r, node, val_at(volume, "spec.claimRef"));
     }
     const char *key = edge_key(r->arena, node, plural, target->namespace, target->name);
-    return dict_get(&graph->edges, slice_str(key)) != NULL ||
-           (str_eq(plural, "secrets") && reaches_volume_secret(graph, r->arena, node, target));
+    return has_edge(graph, r, key) ||
+           (str_eq(plural, "secrets") && reaches_volume_secret(graph, r, node, target));
 }
 
 /* A kubelet can hear of a pod before the graph does, from this server or from another one. */

@@ -13,6 +13,7 @@
 #include "api/kube/object/meta.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/words.h"
+#include "api/kube/request/basis.h"
 #include "base/dict.h"
 #include "base/mem.h"
 
@@ -28,6 +29,7 @@ struct subject {
 };
 
 struct rbac {
+    struct kube_changes *changes;
     struct kube_view *views[N_VIEWS];
     struct dict subjects; /* key -> struct subject, owned */
 };
@@ -119,8 +121,24 @@ static void remove_grant(struct rbac *rbac, struct slice key, const struct val *
     }
 }
 
+/* Rules only allow, so a new object takes no right away. */
+static void announce(const struct rbac *rbac, const char *kind, const struct val *before)
+{
+    if (before != NULL) {
+        kube_changes_announce(rbac->changes,
+                              kube_topic(kind, meta_namespace(before), meta_name(before)));
+    }
+}
+
+static void role_changed(void *arg, const struct val *before, const struct val *after)
+{
+    (void)after;
+    announce(arg, "role", before);
+}
+
 static void binding_changed(void *arg, const struct val *before, const struct val *after)
 {
+    announce(arg, "binding", before);
     struct arena *a = xarena_create(2048);
     VAL_EACH (subject, val_get(before, "subjects")) {
         remove_grant(arg, key_of(a, before, subject), before);
@@ -141,11 +159,12 @@ struct rbac *rbac_create(struct kube_server *server)
     static const char *const role_paths[] = {"rules", NULL};
     static const char *const binding_paths[] = {"subjects", "roleRef", NULL};
     struct rbac *rbac = xcalloc(1, sizeof *rbac);
+    rbac->changes = server->changes;
     for (size_t i = 0; i < N_VIEWS; i++) {
         bool is_binding = i >= CLUSTER_BINDINGS;
         struct view_config config = {.resource = resources[i],
                                      .paths = is_binding ? binding_paths : role_paths,
-                                     .changed = is_binding ? binding_changed : NULL,
+                                     .changed = is_binding ? binding_changed : role_changed,
                                      .arg = rbac};
         rbac->views[i] = view_open(server->storage, &config);
     }
@@ -250,11 +269,24 @@ static const struct grant *walk_user(struct walk *w, const struct kube_user *use
                : grant;
 }
 
-struct kube_decision rbac_decide(const struct rbac *rbac, struct arena *a,
+static void note_grant(struct kube_basis *basis, const struct val *binding)
+{
+    const char *namespace = meta_namespace(binding);
+    bool is_local = val_str_is(binding, "roleRef.kind", "Role");
+    kube_basis_note(basis, SOURCE_VIEWS, kube_topic("binding", namespace, meta_name(binding)));
+    kube_basis_note(basis, SOURCE_VIEWS,
+                    kube_topic("role", is_local ? namespace : "", val_str(binding, "roleRef.name")));
+}
+
+struct kube_decision rbac_decide(const struct rbac *rbac, struct kube_request *r,
                                  const struct kube_access *access)
 {
+    struct arena *a = r->arena;
     struct walk w = {.rbac = rbac, .arena = a, .access = access, .errors = val_new_list(a)};
     const struct grant *grant = walk_user(&w, access->user, access->target.namespace);
+    if (grant != NULL && r->basis != NULL) {
+        note_grant(r->basis, grant->binding);
+    }
     if (grant != NULL) {
         return (struct kube_decision){.allowed = true, .reason = str_copy(a, grant->reason)};
     }

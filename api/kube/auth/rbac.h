@@ -19,8 +19,8 @@ void rbac_destroy(struct rbac **rbac);
 /* Wait for their first load, or fail with 503. */
 struct kube_status *rbac_await(struct rbac *rbac, struct kube_request *r);
 
-/* The strings of `access` are not NULL. */
-struct kube_decision rbac_decide(const struct rbac *rbac, struct arena *a,
+/* The strings of `access` are not NULL. The binding and role that allow it go into r->basis. */
+struct kube_decision rbac_decide(const struct rbac *rbac, struct kube_request *r,
                                  const struct kube_access *access);
 /* Copies of all rules of a user in a namespace ("": cluster-wide only).
  * A message for each missing role is appended to the list `errors`. */

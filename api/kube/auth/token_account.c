@@ -46,6 +46,9 @@ static const char *check_times(const struct val *claims, int64_t now_s)
 static bool is_past_deletion(const struct kube_request *r, const struct val *object)
 {
     int64_t deleted_us = timestamp_at(object, "metadata.deletionTimestamp");
+    if (deleted_us != TIMESTAMP_ZERO) {
+        kube_basis_note_end(r->basis, deleted_us / TIMESTAMP_SECOND + LEEWAY_S);
+    }
     return deleted_us != TIMESTAMP_ZERO &&
            deleted_us < kube_now_us(r->server) - LEEWAY_S * TIMESTAMP_SECOND;
 }
@@ -108,6 +111,10 @@ static const char *check_bound(struct kube_request *r, struct token_check *check
     }
     if (error != NULL) {
         return error;
+    }
+    int64_t expiry_s = val_int(claims, "exp");
+    if (expiry_s > 0 && expiry_s < INT64_MAX - LEEWAY_S) {
+        kube_basis_note_end(r->basis, expiry_s + LEEWAY_S);
     }
     int64_t warn_s = val_int(own, "warnafter");
     if (warn_s > 0 && now_s > warn_s) {

@@ -26,5 +26,8 @@ void kube_connect_destroy(struct kube_connect **connect);
 
 /* The handler of all these subresources. The caller has checked the method. */
 struct kube_status *kube_connect_handle(struct kube_request *r);
+/* The further right that the handler asks for. A WebSocket begins with GET, but the right to read
+ * must not be enough to run commands. Other requests pass. */
+struct kube_status *kube_connect_authorize(struct kube_request *r);
 
 #endif

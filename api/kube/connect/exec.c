@@ -21,18 +21,24 @@ static const struct {
     const char *for_kubelet;
 } switches[] = {{"stdin", "input"}, {"stdout", "output"}, {"stderr", "error"}, {"tty", "tty"}};
 
-/* A WebSocket begins with GET, but the right to read must not be enough to run commands. */
+struct kube_status *kube_connect_authorize(struct kube_request *r)
+{
+    const struct kube_target *t = &r->target;
+    if (str_eq(t->verb, "create") || t->group[0] != '\0' ||
+        !str_in(t->subresource, STRINGS("attach", "exec", "portforward"))) {
+        return NULL;
+    }
+    struct kube_access access = {.user = &r->user, .target = *t};
+    access.target.verb = "create";
+    struct kube_decision decision = kube_authz_decide(r, &access);
+    return decision.allowed ? NULL
+                            : kube_forbidden(r->arena, "", "pods", t->name, "%s", decision.reason);
+}
+
 static struct kube_status *admit(struct kube_request *r, struct val *options)
 {
-    struct kube_access access = {.user = &r->user, .target = r->target};
-    access.target.verb = "create";
-    if (!str_eq(r->target.verb, "create")) {
-        struct kube_decision decision = kube_authz_decide(r, &access);
-        if (!decision.allowed) {
-            return kube_forbidden(r->arena, "", "pods", r->name, "%s", decision.reason);
-        }
-    }
-    return connect_admit(r, options);
+    struct kube_status *refusal = kube_connect_authorize(r);
+    return refusal != NULL ? refusal : connect_admit(r, options);
 }
 
 static struct kube_status *locate(struct kube_request *r, const char *endpoint,

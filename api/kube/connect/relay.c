@@ -16,6 +16,7 @@ static void tell_ending(struct relay *relay)
 static void end(struct relay *relay, const struct kube_status *failure)
 {
     struct kube_request *r = relay->request;
+    r->revoke = NULL;
     fetch_cancel(&relay->call);
     tell_ending(relay);
     if (relay->begun && relay->mode->finish != NULL) {
@@ -41,6 +42,11 @@ static struct kube_status *canceled(const struct relay *relay)
 static void on_cancel(void *arg)
 {
     end(arg, canceled(arg));
+}
+
+static void on_revoked(void *arg, const struct kube_status *refusal)
+{
+    end(arg, refusal != NULL ? refusal : canceled(arg));
 }
 
 /* The client gets its answer first, so that it does not wait for a slow reader. */
@@ -69,6 +75,7 @@ static void on_client_end(void *arg)
         return;
     }
     kube_request_hold(relay->request);
+    relay->request->revoke = NULL;
     relay->ending = task_start(relay->request->server->tasks, deliver_rest, relay);
 }
 
@@ -138,6 +145,8 @@ struct kube_status *relay_start(struct relay *relay, struct fetch_client *client
         return canceled(relay);
     }
     kube_request_hold(relay->request);
+    relay->request->revoke = on_revoked;
+    relay->request->revoke_arg = relay;
     http_exchange_on_gone(exchange, on_client_end, relay);
     http_exchange_on_drain(exchange, relay->finite ? NULL : on_cancel, relay);
     http_stream_on_written(exchange, pace, relay);

@@ -7,6 +7,7 @@
 
 #include "api/kube/identity/identity.h"
 #include "api/tls/pem.h"
+#include "base/hash.h"
 #include "base/mem.h"
 
 #define UID_ATTRIBUTE "1.3.6.1.4.1.57683.2" /* Kubernetes' attribute for a user's uid */
@@ -15,6 +16,7 @@ struct client_authority {
     const char *path;
     struct http_authorities *bundle; /* owned */
     uint64_t reload_ms;
+    uint64_t content_hash, n_changes;
     struct histogram *lives; /* may be NULL */
 };
 
@@ -29,11 +31,23 @@ static enum err load(struct client_authority *authority, struct err_ctx *ec)
         e = err_wrap(ec, http_authorities_create(pem, &bundle, ec), "%s", authority->path);
     }
     if (e == OK) {
+        uint64_t hash = hash64(pem.data, pem.len);
+        authority->n_changes += authority->bundle != NULL && hash != authority->content_hash;
+        authority->content_hash = hash;
         http_authorities_destroy(&authority->bundle);
         authority->bundle = bundle;
     }
     arena_destroy(&a);
     return e;
+}
+
+static void load_if_due(struct client_authority *authority, const struct clock *clock)
+{
+    uint64_t now_ms = clock_now_ms(clock);
+    if (now_ms >= authority->reload_ms) {
+        (void)load(authority, NULL); /* the file may be half written; it is read again soon */
+        authority->reload_ms = now_ms + AUTHORITY_RELOAD_MS;
+    }
 }
 
 enum err client_authority_open(const char *path, struct client_authority **out, struct err_ctx *ec)
@@ -139,11 +153,7 @@ struct val *client_authority_user(struct client_authority *authority, struct are
     if (authority == NULL) {
         return NULL;
     }
-    uint64_t now_ms = clock_now_ms(clock);
-    if (now_ms >= authority->reload_ms) {
-        (void)load(authority, NULL); /* the file may be half written; it is read again soon */
-        authority->reload_ms = now_ms + AUTHORITY_RELOAD_MS;
-    }
+    load_if_due(authority, clock);
     const struct http_identity *identity = NULL;
     int64_t now_s = (int64_t)(clock_wall_ns(clock) / 1000000000u);
     enum err e = http_exchange_identity(exchange, authority->bundle, now_s, &identity, NULL);
@@ -159,6 +169,37 @@ struct val *client_authority_user(struct client_authority *authority, struct are
         kube_user_mark_authenticated(a, info);
     }
     return info;
+}
+
+const struct http_identity *client_authority_identity(const struct client_authority *authority,
+                                                      const struct http_exchange *exchange,
+                                                      const struct clock *clock)
+{
+    const struct http_identity *identity = NULL;
+    int64_t now_s = (int64_t)(clock_wall_ns(clock) / 1000000000u);
+    bool trusted = authority != NULL && exchange != NULL &&
+                   http_exchange_identity(exchange, authority->bundle, now_s, &identity, NULL) == OK;
+    return trusted ? identity : NULL;
+}
+
+const char *client_authority_key(const struct client_authority *authority, struct arena *a,
+                                 const struct http_exchange *exchange, const struct clock *clock)
+{
+    const struct http_identity *identity = client_authority_identity(authority, exchange, clock);
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    unsigned len = 0;
+    bool known =
+        identity != NULL && X509_pubkey_digest(identity->certificate, EVP_sha256(), sum, &len) == 1;
+    return known ? str_hex(a, slice_of(sum, len)) : NULL;
+}
+
+uint64_t client_authority_changes(struct client_authority *authority, const struct clock *clock)
+{
+    if (authority == NULL) {
+        return 0;
+    }
+    load_if_due(authority, clock);
+    return authority->n_changes;
 }
 
 struct val *certificate_request_subject(struct arena *a, const struct val *request)

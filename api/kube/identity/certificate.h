@@ -32,6 +32,15 @@ bool client_authority_files_overlap(struct arena *a, const char *path, const cha
 struct val *client_authority_user(struct client_authority *authority, struct arena *a,
                                   const struct http_exchange *exchange, const struct clock *clock,
                                   bool *presented);
+/* The next three accept a NULL authority. The trusted certificate, or NULL; see http/identity.h. */
+const struct http_identity *client_authority_identity(const struct client_authority *authority,
+                                                      const struct http_exchange *exchange,
+                                                      const struct clock *clock);
+/* The SHA-256 of that certificate's public key, in hexadecimal; or NULL. */
+const char *client_authority_key(const struct client_authority *authority, struct arena *a,
+                                 const struct http_exchange *exchange, const struct clock *clock);
+/* How often the file's content has changed since it was opened. It is read again when due. */
+uint64_t client_authority_changes(struct client_authority *authority, const struct clock *clock);
 
 /* The UserInfo that a CertificateSigningRequest asks for; NULL when spec.request is malformed. */
 struct val *certificate_request_subject(struct arena *a, const struct val *request);

@@ -45,6 +45,13 @@ const char *oidc_check_validity(struct arena *a, const struct oidc_issuer *issue
     return start_s > (double)(now_s + OIDC_EARLY_S) ? "token is not valid yet" : NULL;
 }
 
+int64_t oidc_expiry_s(struct arena *a, const struct val *claims)
+{
+    double end_s = 0;
+    bool fits = read_time(a, val_get(claims, "exp"), &end_s) && end_s < (double)(INT64_MAX / 2);
+    return fits ? (int64_t)end_s : INT64_MAX;
+}
+
 struct mapping {
     struct cel_run *run;
     struct arena *arena;

@@ -35,6 +35,8 @@ MUST_CHECK const char *oidc_compile(struct arena *a, const struct val *list,
 /* Audience and times. */
 MUST_CHECK const char *oidc_check_validity(struct arena *a, const struct oidc_issuer *issuer,
                                            const struct val *claims, int64_t now_s);
+/* Since 1970, for claims that have passed that check. */
+int64_t oidc_expiry_s(struct arena *a, const struct val *claims);
 /* Map verified claims to a UserInfo in the run's arena, and apply the validation rules. */
 MUST_CHECK const char *oidc_user_of(struct cel_run *run, const struct oidc_issuer *issuer,
                                     const struct val *claims, struct val **user);

@@ -74,6 +74,7 @@ static void end_soon(void *arg)
 static void end_now(struct api_watch *watch)
 {
     struct kube_request *r = watch->r;
+    r->revoke = NULL;
     LIST_REMOVE(watch, link);
     loop_timer_clear(watch->read->loop, &watch->timer);
     feed_close(&watch->reader);
@@ -106,6 +107,16 @@ static void on_failure(void *arg, const struct kube_status *failure)
     struct api_watch *watch = arg;
     send_frame(watch, frame_of_failure(&watch->read->frame, &watch->render, failure));
     end_soon(watch);
+}
+
+/* After an expiry it ends as at its timeout, so the client resumes without a new list. */
+static void on_revoked(void *arg, const struct kube_status *refusal)
+{
+    if (refusal != NULL) {
+        on_failure(arg, refusal);
+    } else {
+        end_soon(arg);
+    }
 }
 
 static void send_bookmark(struct api_watch *watch, int64_t revision, bool ends_initial_events)
@@ -300,6 +311,8 @@ struct kube_status *read_watch(struct kube_request *r, const struct list_options
         return failure;
     }
     kube_request_hold(r);
+    r->revoke = on_revoked;
+    r->revoke_arg = watch;
     LIST_INSERT_HEAD(&read->watches, watch, link);
     http_stream_on_written(r->exchange, on_written, watch);
     http_exchange_on_drain(r->exchange, end_soon, watch);

@@ -6,6 +6,7 @@
 #include "api/kube/serve/fairness.h"
 #include "api/kube/serve/internal.h"
 #include "api/kube/serve/measure.h"
+#include "api/kube/serve/recheck.h"
 #include "api/kube/serve/target.h"
 #include "api/task/long_work.h"
 #include "base/url_escape.h"
@@ -23,6 +24,7 @@ struct passage {
     struct seat_ticket ticket;
     struct audit_trail trail;
     struct gauge *long_running; /* counts this request; may be NULL */
+    struct recheck *recheck;    /* may be NULL */
 };
 
 static void add_pair(struct arena *a, struct val *map, struct slice key, struct slice value)
@@ -106,10 +108,20 @@ static struct kube_status *await_loaded(struct kube_request *r)
     return NULL;
 }
 
+/* An upgrade outside the resources is one of the program's own, which no flag exempts. */
+static bool is_checked_again(const struct kube_request *r)
+{
+    bool is_long = kube_target_is_long_running(&r->target);
+    return !http_exchange_is_local(r->exchange) &&
+           (is_long ? serve_of(r)->config.rechecks : r->upgrade && !r->target.is_resource);
+}
+
 static struct kube_status *authenticate(struct kube_request *r)
 {
     struct passage *p = r->owner;
+    p->recheck = is_checked_again(r) ? recheck_begin(serve_of(r)->rechecks, r) : NULL;
     struct kube_status *failure = kube_authenticate(r);
+    recheck_note_caller(p->recheck);
     if (failure == NULL && http_exchange_is_local(r->exchange)) {
         /* A controller in this process is audited as itself, as if it had credentials. */
         failure = kube_impersonate(r);
@@ -147,6 +159,7 @@ static struct kube_status *check_size(struct kube_request *r)
 
 static struct kube_status *handle(struct kube_request *r)
 {
+    recheck_note_authorized(((struct passage *)r->owner)->recheck);
     kube_measure_in_flight(serve_of(r)->measure, r, 1);
     struct kube_status *failure = serve_dispatch(r);
     kube_measure_in_flight(serve_of(r)->measure, r, -1);
@@ -203,6 +216,7 @@ static void on_end(struct kube_request *r)
     if (p->long_running != NULL) {
         gauge_add(p->long_running, -1);
     }
+    recheck_end(p->recheck);
     kube_measure_end(serve->measure, r, took_ns);
     kube_audit_stage(serve->audit, r, &p->trail, "ResponseComplete");
     const struct kube_status *failure = p->trail.failure;

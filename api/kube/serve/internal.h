@@ -22,6 +22,7 @@ struct kube_serve {
     struct kube_measure *measure;           /* owned */
     struct kube_usage *usage;               /* owned; NULL without --resource-metrics */
     struct kube_inspector *inspector;       /* owned */
+    struct rechecks *rechecks;              /* owned */
     struct arena *cors_arena;               /* owned */
     const struct kube_regex **cors_origins; /* ends with NULL */
     size_t n_requests;                      /* in tasks; see KUBE_REQUESTS_MAX */

@@ -4,10 +4,12 @@
 #include "api/kube/custom/custom.h"
 #include "api/kube/discovery/discovery.h"
 #include "api/kube/read/read.h"
+#include "api/kube/request/basis.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/serve/fairness.h"
 #include "api/kube/serve/internal.h"
 #include "api/kube/serve/measure.h"
+#include "api/kube/serve/recheck.h"
 #include "api/kube/storage/view.h"
 #include "api/kube/usage/usage.h"
 #include "api/kube/write/write.h"
@@ -58,6 +60,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     s->clock = clock_real();
     s->log = config->log;
     s->metrics = config->metrics;
+    s->changes = kube_changes_create();
     enum err e = kube_encryption_open(&config->encryption, s->loop, s->tasks, s->log,
                                       &serve->encryption, ec);
     create_storage(serve);
@@ -78,6 +81,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     serve->fairness = kube_fairness_create(s, config->seats);
     serve->measure = kube_measure_create(s->metrics);
     serve->inspector = serve_inspector_create(serve);
+    serve->rechecks = rechecks_create(s, &serve->config.filters);
     *out = serve;
     return OK;
 }
@@ -98,6 +102,7 @@ void kube_serve_destroy(struct kube_serve **serve)
     kube_write_destroy(&s->write);
     kube_read_destroy(&s->read);
     kube_connect_destroy(&s->connect);
+    rechecks_destroy(&(*serve)->rechecks);
     kube_admit_destroy(&s->admit);
     kube_authz_destroy(&s->authz);
     kube_authn_destroy(&s->authn);
@@ -105,6 +110,7 @@ void kube_serve_destroy(struct kube_serve **serve)
     storage_destroy(&s->storage);
     kube_encryption_close(&(*serve)->encryption);
     kube_registry_destroy(&s->registry);
+    kube_changes_destroy(&s->changes);
     kube_measure_destroy(&(*serve)->measure);
     kube_inspector_destroy(&(*serve)->inspector);
     kube_audit_close(&(*serve)->audit);

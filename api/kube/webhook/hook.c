@@ -141,6 +141,11 @@ void kube_hook_close(struct kube_hook **hook)
     }
 }
 
+uint64_t kube_hook_ttl_ms(const struct kube_hook *hook)
+{
+    return hook->config.yes_ttl_ms;
+}
+
 static const char *report(struct kube_hook *hook, const char *fault)
 {
     uint64_t now_ms = loop_now_ms(hook->server->loop);

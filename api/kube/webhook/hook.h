@@ -47,6 +47,8 @@ MUST_CHECK enum err kube_hook_open(struct kube_server *server,
                                    const struct kube_hook_config *config, struct kube_hook **out,
                                    struct err_ctx *ec);
 void kube_hook_close(struct kube_hook **hook);
+/* How long a verdict of yes stays in the cache. */
+uint64_t kube_hook_ttl_ms(const struct kube_hook *hook);
 
 /* These two suspend the task. They return NULL, or the failure, which they also log. */
 

@@ -1,0 +1,131 @@
+/* sources.c - see sources.h. */
+#include "api/kube/serve/sources.h"
+
+#include <stdlib.h>
+
+#include "api/kube/request/basis.h"
+#include "api/kube/schema/resource.h"
+#include "api/kube/storage/feed.h"
+#include "api/store/store.h"
+#include "base/mem.h"
+
+#define DELETION "\"deletionTimestamp\""
+
+static const struct kube_resource *const resources[] = {
+    [SOURCE_ACCOUNTS] = KUBE_RESOURCE(serviceaccounts),
+    [SOURCE_PODS] = KUBE_RESOURCE(pods),
+    [SOURCE_SECRETS] = KUBE_RESOURCE(secrets),
+    [SOURCE_NODES] = KUBE_RESOURCE(nodes),
+};
+
+struct source {
+    struct kube_changes *changes;
+    enum basis_source id;
+    struct feed_reader *reader; /* owned; of a resource */
+    struct store_watch *watch;  /* owned; of the keys */
+    bool works;
+};
+
+struct sources {
+    struct kube_server *server;
+    const char *keys;
+    struct source all[SOURCE_KEYS + 1];
+};
+
+/* A token depends on the content of a Secret. The other objects only have to exist. */
+static bool on_object(void *arg, struct feed_event *event)
+{
+    const struct source *source = arg;
+    struct slice after = event->after.json;
+    if (after.len == 0 || source->id == SOURCE_SECRETS ||
+        memmem(after.data, after.len, DELETION, strlen(DELETION)) != NULL) {
+        kube_changes_announce(source->changes,
+                              kube_topic(resources[source->id]->plural,
+                                         str_of_slice(event->scratch, event->namespace),
+                                         str_of_slice(event->scratch, event->name)));
+    }
+    return true;
+}
+
+static void on_feed_failure(void *arg, const struct kube_status *failure)
+{
+    (void)failure;
+    ((struct source *)arg)->works = false;
+}
+
+static void on_keys(void *arg, const struct store_event *events, size_t n_events)
+{
+    const struct source *source = arg;
+    for (size_t i = 0; i < n_events; i++) {
+        kube_changes_announce(source->changes, kube_topic_of_key(events[i].kv.key));
+    }
+}
+
+static void on_watch_failure(void *arg, enum err err, int64_t compact_revision)
+{
+    (void)err;
+    (void)compact_revision;
+    ((struct source *)arg)->works = false;
+}
+
+static void close_source(struct source *source)
+{
+    feed_close(&source->reader);
+    store_watch_close(&source->watch);
+}
+
+static void open_source(const struct sources *sources, struct source *source)
+{
+    struct kube_storage *storage = sources->server->storage;
+    int64_t revision = storage_revision_seen(storage);
+    source->works = true;
+    if (source->id == SOURCE_KEYS) {
+        char *end = xstrdup(sources->keys);
+        end[strlen(end) - 1]++;
+        const struct store_watch_spec spec = {.key = slice_str(sources->keys),
+                                              .end = slice_str(end),
+                                              .start_revision = revision + 1,
+                                              .events = on_keys,
+                                              .failed = on_watch_failure,
+                                              .arg = source};
+        source->watch = store_watch_open(storage_store(storage), &spec);
+        free(end);
+    } else {
+        const struct feed_spec spec = {.resource = resources[source->id],
+                                       .revision = revision,
+                                       .event = on_object,
+                                       .failed = on_feed_failure,
+                                       .arg = source};
+        source->reader = feed_open(storage, &spec);
+    }
+    kube_changes_announce_all(source->changes, source->id);
+}
+
+struct sources *sources_create(struct kube_server *server, const char *keys)
+{
+    struct sources *sources = xalloc(sizeof(*sources));
+    *sources = (struct sources){.server = server, .keys = keys};
+    for (unsigned i = 0; i < ARRAY_LEN(sources->all); i++) {
+        sources->all[i] = (struct source){.changes = server->changes, .id = (enum basis_source)i};
+    }
+    return sources;
+}
+
+void sources_destroy(struct sources **sources)
+{
+    for (size_t i = 0; *sources != NULL && i < ARRAY_LEN((*sources)->all); i++) {
+        close_source(&(*sources)->all[i]);
+    }
+    free(*sources);
+    *sources = NULL;
+}
+
+void sources_follow(struct sources *sources, unsigned wanted)
+{
+    for (unsigned i = 0; i < ARRAY_LEN(sources->all); i++) {
+        if ((wanted >> i & 1u) != 0 && !sources->all[i].works) {
+            close_source(&sources->all[i]);
+            open_source(sources, &sources->all[i]);
+        }
+    }
+}
