@@ -95,6 +95,9 @@ static void release(struct dial *d)
 static void fail(struct dial *d, enum err e)
 {
     release(d);
+    if (d->target.proxy.open != NULL && d->state == SHAKING) {
+        e = err_wrap(&d->ec, e, "through the tunnel of %s", d->target.proxy.address.host);
+    }
     d->err = talks_to_proxy(d) ? err_wrap(&d->ec, e, "proxyconnect tcp") : e;
     d->state = FAILED;
     loop_timer_set(d->loop, &d->timer, loop_now_ms(d->loop));
@@ -178,6 +181,25 @@ static size_t transmit(struct dial *d, struct slice data)
 
 /* --- opening --- */
 
+static void poll_socket(struct dial *d)
+{
+    d->poll = xalloc(sizeof(*d->poll));
+    ASSERT(uv_poll_init(loop_uv(d->loop), d->poll, d->fd) == 0);
+    d->poll->data = d;
+}
+
+static enum err take_socket(struct dial *d)
+{
+    const struct fetch_proxy *proxy = &d->target.proxy;
+    (void)snprintf(d->peer, sizeof(d->peer), "%.*s", (int)sizeof(d->peer) - 1, proxy->address.host);
+    d->fd = proxy->open(proxy->open_arg, proxy->address.host);
+    if (d->fd < 0) {
+        return system_failure(d, "dial", "tunnel", -d->fd, &d->ec);
+    }
+    poll_socket(d);
+    return OK;
+}
+
 static enum err open_socket(struct dial *d, const struct sockaddr *address, socklen_t len)
 {
     d->fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -185,9 +207,7 @@ static enum err open_socket(struct dial *d, const struct sockaddr *address, sock
         return system_failure(d, "dial", "socket", errno, &d->ec);
     }
     sock_tune_tcp(d->fd);
-    d->poll = xalloc(sizeof(*d->poll));
-    ASSERT(uv_poll_init(loop_uv(d->loop), d->poll, d->fd) == 0);
-    d->poll->data = d;
+    poll_socket(d);
     if (connect(d->fd, address, len) != 0 && errno != EINPROGRESS) {
         return system_failure(d, "dial", "connect", errno, &d->ec);
     }
@@ -293,7 +313,9 @@ static void resolve(struct dial *d)
     const char *host = first_hop(d)->host;
     uint16_t port = first_hop(d)->port;
     struct host_address literal;
-    if (talks_to_proxy(d) && d->target.proxy.socket_path != NULL) {
+    if (d->target.proxy.open != NULL) {
+        try_next_address(d, take_socket(d));
+    } else if (talks_to_proxy(d) && d->target.proxy.socket_path != NULL) {
         try_next_address(d, connect_to_path(d, d->target.proxy.socket_path));
     } else if (resolve_literal(host, port, &literal)) {
         try_addresses(d, &literal, 1);

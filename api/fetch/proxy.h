@@ -22,6 +22,11 @@ struct fetch_proxy {
     const char *server_name;             /* to verify instead of the address */
     bool always_tunnels;                 /* otherwise it is given plain requests to read */
     char lines[FETCH_PROXY_LINES_BYTES]; /* "" or the Proxy-Authorization */
+    /* In place of a proxy: returns a socket that leads to the server and does not block, or minus
+     * an errno. `name` is address.host, and address.port is 0. Calls share a connection only if
+     * they have the same name. */
+    int (*open)(void *arg, const char *name);
+    void *open_arg;
 };
 
 /* `{0}` stands for none. */

@@ -90,6 +90,8 @@ static bool same_target(const struct dial_target *x, const struct dial_target *y
     return x->address.port == y->address.port && x->tls == y->tls && x->allows == y->allows &&
            x->proxy.always_tunnels == y->proxy.always_tunnels && /* a program has one of each */
            fetch_proxy_is_set(&x->proxy) == fetch_proxy_is_set(&y->proxy) &&
+           x->proxy.open == y->proxy.open &&
+           (x->proxy.open == NULL || strcmp(x->proxy.address.host, y->proxy.address.host) == 0) &&
            strcmp(x->address.host, y->address.host) == 0 &&
            strcmp(x->server_name, y->server_name) == 0;
 }

@@ -188,7 +188,7 @@ static void finish(struct relay *relay)
     bytes_deinit(&s->status);
 }
 
-struct kube_status *connect_channels(struct kube_request *r, const char *url,
+struct kube_status *connect_channels(struct kube_request *r, struct fetch_request call,
                                      const struct val *options)
 {
     static const struct relay_mode mode = {begin,  relay_upgrade_failure, from_server, from_client,
@@ -200,11 +200,8 @@ struct kube_status *connect_channels(struct kube_request *r, const char *url,
     s->inputs = (val_bool(options, "stdin") ? BIT_OF(STDIN) : 0) | (tty ? BIT_OF(RESIZE) : 0);
     s->outputs = BIT_OF(STATUS) | (val_bool(options, "stdout") ? BIT_OF(STDOUT) : 0) |
                  (val_bool(options, "stderr") && !tty ? BIT_OF(STDERR) : 0);
-    const struct fetch_request call = {
-        .method = "POST",
-        .url = url,
-        .headers = SPDY_UPGRADE_LINES "X-Stream-Protocol-Version: v4.channel.k8s.io\r\n",
-        .repeatable = true, /* nothing runs before the streams are open */
-    };
+    call.method = "POST";
+    call.headers = SPDY_UPGRADE_LINES "X-Stream-Protocol-Version: v4.channel.k8s.io\r\n";
+    call.repeatable = true; /* nothing runs before the streams are open */
     return relay_start(&s->relay, connect_kubelet_client(r->server->connect, false), call);
 }

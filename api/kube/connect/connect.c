@@ -3,6 +3,7 @@
 
 #include "api/kube/admit/admit.h"
 #include "api/kube/connect/internal.h"
+#include "api/kube/connect/tunnel.h"
 #include "api/kube/schema/resource.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -52,6 +53,7 @@ enum err kube_connect_create(struct kube_server *server, const struct kube_conne
                      .cert_file = config->cert_file,
                      .key_file = config->key_file},
         .others = {.loop = server->loop},
+        .tunnels = kube_tunnels_create(server),
     };
     if (config->address_types == NULL || config->address_types[0] == NULL) {
         connect->config.address_types = default_address_types;
@@ -76,6 +78,7 @@ void kube_connect_destroy(struct kube_connect **connect)
     if (*connect != NULL) {
         kube_clients_deinit(&(*connect)->kubelets);
         kube_clients_deinit(&(*connect)->others);
+        kube_tunnels_destroy(&(*connect)->tunnels);
         free((*connect)->kubelet_bundle);
         free(*connect);
         *connect = NULL;

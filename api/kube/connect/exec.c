@@ -42,13 +42,13 @@ static struct kube_status *admit(struct kube_request *r, struct val *options)
 }
 
 static struct kube_status *locate(struct kube_request *r, const char *endpoint,
-                                  const char *container, const char *query, const char **url)
+                                  const char *container, const char *query, struct fetch_request *call)
 {
-    struct kube_status *failure = connect_pod_url(r, endpoint, container, query, url);
+    struct kube_status *failure = connect_pod_call(r, endpoint, container, query, call);
     if (failure != NULL) {
         return failure;
     }
-    if (*url == NULL) {
+    if (call->url == NULL) {
         return kube_bad_request(r->arena, "pod %s does not have a host assigned", r->name);
     }
     return r->upgrade ? NULL : kube_bad_request(r->arena, "Upgrade request required");
@@ -59,11 +59,11 @@ static bool offers(struct kube_request *r, const char *protocol)
     return kube_socket_asked(r) && val_contains(kube_socket_protocols(r), protocol);
 }
 
-static struct kube_status *pass_through(struct kube_request *r, const char *url)
+static struct kube_status *pass_through(struct kube_request *r, struct fetch_request call)
 {
     const struct kube_forward to = {
         .client = connect_kubelet_client(r->server->connect, false),
-        .call.url = url,
+        .call = call,
     };
     return kube_forward(r, &to);
 }
@@ -107,16 +107,16 @@ static const char *exec_query(struct arena *a, const struct val *options)
 struct kube_status *connect_exec(struct kube_request *r)
 {
     struct val *options = exec_options(r);
-    const char *url = NULL;
+    struct fetch_request call = {0};
     struct kube_status *failure = admit(r, options);
     if (failure == NULL) {
         failure = locate(r, r->subresource->name, val_str(options, "container"),
-                         exec_query(r->arena, options), &url);
+                         exec_query(r->arena, options), &call);
     }
     if (failure != NULL) {
         return failure;
     }
-    return offers(r, CHANNELS_PROTOCOL) ? connect_channels(r, url, options) : pass_through(r, url);
+    return offers(r, CHANNELS_PROTOCOL) ? connect_channels(r, call, options) : pass_through(r, call);
 }
 
 /* --- portforward --- */
@@ -153,33 +153,30 @@ static struct kube_status *begin_tunnel(struct relay *relay, int status, struct 
     return status == 101 ? relay_begin_socket(relay, TUNNEL_PROTOCOL) : NULL;
 }
 
-static struct kube_status *tunnel(struct kube_request *r, const char *url)
+static struct kube_status *tunnel(struct kube_request *r, struct fetch_request call)
 {
     static const struct relay_mode mode = {.begin = begin_tunnel, .failure = relay_upgrade_failure};
     struct relay *relay = xarena_alloc(r->arena, sizeof(*relay));
     *relay = (struct relay){.mode = &mode, .request = r};
-    const struct fetch_request call = {
-        .method = "POST",
-        .url = url,
-        .headers = SPDY_UPGRADE_LINES "X-Stream-Protocol-Version: " PORT_FORWARD_PROTOCOL "\r\n",
-        .repeatable = true,
-    };
+    call.method = "POST";
+    call.headers = SPDY_UPGRADE_LINES "X-Stream-Protocol-Version: " PORT_FORWARD_PROTOCOL "\r\n";
+    call.repeatable = true;
     return relay_start(relay, connect_kubelet_client(r->server->connect, false), call);
 }
 
 struct kube_status *connect_port_forward(struct kube_request *r)
 {
     struct val *options = val_new_map(r->arena);
-    const char *url = NULL;
+    struct fetch_request call = {0};
     struct kube_status *failure = read_ports(r, options);
     if (failure == NULL) {
         failure = admit(r, options);
     }
     if (failure == NULL) {
-        failure = locate(r, "portForward", NULL, ports_query(r->arena, options), &url);
+        failure = locate(r, "portForward", NULL, ports_query(r->arena, options), &call);
     }
     if (failure != NULL) {
         return failure;
     }
-    return offers(r, TUNNEL_PROTOCOL) ? tunnel(r, url) : pass_through(r, url);
+    return offers(r, TUNNEL_PROTOCOL) ? tunnel(r, call) : pass_through(r, call);
 }

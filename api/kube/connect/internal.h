@@ -20,11 +20,13 @@ struct kube_connect {
     char *kubelet_bundle;              /* owned; base64; NULL: kubelets are not verified */
     struct kube_clients kubelets;
     struct kube_clients others; /* pods and services get no client certificate */
+    struct kube_tunnels *tunnels; /* owned */
 };
 
 struct kubelet_address {
     const char *host;
     int64_t port;
+    const struct fetch_proxy *proxy; /* the node's tunnel, or the cluster's proxy; may be NULL */
 };
 
 /* Give `options` their kind and run admission. */
@@ -32,10 +34,11 @@ struct kube_status *connect_admit(struct kube_request *r, struct val *options);
 
 struct kube_status *connect_find_kubelet(struct kube_request *r, const char *node_name,
                                          struct kubelet_address *out);
-/* The URL of `endpoint` for the request's pod, or NULL when it has no node. `container` is NULL
- * for an endpoint that takes none, and "" for the only one. */
-struct kube_status *connect_pod_url(struct kube_request *r, const char *endpoint,
-                                    const char *container, const char *query, const char **out);
+/* The URL and proxy of `endpoint` for the request's pod. The URL is NULL when it has no node.
+ * `container` is NULL for an endpoint that takes none, and "" for the only one. */
+struct kube_status *connect_pod_call(struct kube_request *r, const char *endpoint,
+                                     const char *container, const char *query,
+                                     struct fetch_request *out);
 /* Borrowed until the next suspension. */
 struct fetch_client *connect_kubelet_client(struct kube_connect *connect, bool skip_verify);
 
@@ -43,8 +46,8 @@ struct kube_status *connect_log(struct kube_request *r);
 struct kube_status *connect_exec(struct kube_request *r); /* and attach */
 struct kube_status *connect_port_forward(struct kube_request *r);
 struct kube_status *connect_proxy(struct kube_request *r);
-/* Serve CHANNELS_PROTOCOL from the kubelet's SPDY endpoint at `url`. */
-struct kube_status *connect_channels(struct kube_request *r, const char *url,
+/* Serve CHANNELS_PROTOCOL from the kubelet's SPDY endpoint of `call`. */
+struct kube_status *connect_channels(struct kube_request *r, struct fetch_request call,
                                      const struct val *options);
 
 /* Whether the proxy may connect to this address: it has to be a global unicast address. */

@@ -3,9 +3,11 @@
 
 #include "api/fetch/url.h"
 #include "api/kube/connect/internal.h"
+#include "api/kube/connect/tunnel.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/storage.h"
 #include "api/kube/webhook/service.h"
+#include "api/kube/webhook/webhook.h"
 #include "base/assert.h"
 
 static const char *const container_lists[] = {"spec.initContainers", "spec.containers",
@@ -35,7 +37,10 @@ static struct kube_status *address_of(struct kube_request *r, const struct val *
         return no_address(r->arena, addresses);
     }
     int64_t port = val_int(node, "status.daemonEndpoints.kubeletEndpoint.Port");
-    *out = (struct kubelet_address){val_str(address, "address"), port > 0 ? port : config->port};
+    const struct fetch_proxy *tunnel =
+        kube_tunnel_to(r->server->connect->tunnels, r->arena, val_str(node, "metadata.name"));
+    *out = (struct kubelet_address){val_str(address, "address"), port > 0 ? port : config->port,
+        tunnel != NULL ? tunnel : kube_webhooks_cluster_proxy(r->server->webhooks)};
     /* A node writes its own address, which must not bring a path into the URL. */
     const char *authority = str_host_port(r->arena, out->host, out->port);
     if (!fetch_address_parse(slice_str(authority), 0, &(struct fetch_address){0})) {
@@ -55,13 +60,13 @@ struct kube_status *connect_find_kubelet(struct kube_request *r, const char *nod
 }
 
 struct kube_status *kube_kubelet_route(struct kube_request *r, const struct val *node,
-                                       const char **origin, struct fetch_client **client)
+                                       const char *path, struct fetch_request *call, struct fetch_client **client)
 {
     struct kubelet_address kubelet = {0};
     struct kube_status *failure = address_of(r, node, &kubelet);
     if (failure == NULL) {
-        *origin =
-            str_printf(r->arena, "https://%s", str_host_port(r->arena, kubelet.host, kubelet.port));
+        call->url = str_printf(r->arena, "https://%s%s", str_host_port(r->arena, kubelet.host, kubelet.port), path);
+        call->proxy = kubelet.proxy;
         *client = connect_kubelet_client(r->server->connect, false);
     }
     return failure;
@@ -92,8 +97,8 @@ static struct kube_status *choose_container(struct kube_request *r, const struct
                             r->name, str_take_bytes(r->arena, &names));
 }
 
-struct kube_status *connect_pod_url(struct kube_request *r, const char *endpoint,
-                                    const char *container, const char *query, const char **out)
+struct kube_status *connect_pod_call(struct kube_request *r, const char *endpoint,
+                                    const char *container, const char *query, struct fetch_request *out)
 {
     struct val *pod = NULL;
     struct kube_status *failure =
@@ -101,7 +106,7 @@ struct kube_status *connect_pod_url(struct kube_request *r, const char *endpoint
     if (failure == NULL && container != NULL) {
         failure = choose_container(r, pod, &container);
     }
-    *out = NULL;
+    out->url = NULL;
     if (failure != NULL || !val_has(pod, "spec.nodeName")) {
         return failure;
     }
@@ -119,7 +124,8 @@ struct kube_status *connect_pod_url(struct kube_request *r, const char *endpoint
     if (query[0] != '\0') {
         bytes_printf(&url, "?%s", query);
     }
-    *out = str_take_bytes(r->arena, &url);
+    out->url = str_take_bytes(r->arena, &url);
+    out->proxy = kubelet.proxy;
     return NULL;
 }
 

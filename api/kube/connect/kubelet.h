@@ -10,9 +10,9 @@
 #include "api/fetch/fetch.h"
 #include "api/kube/request/request.h"
 
-/* Where to call the kubelet of a Node: "https://HOST:PORT", and a client that is borrowed until the
- * next suspension. Fails with 500 for a Node without a usable address. */
+/* Set the URL and the proxy of a call of `path` at a Node's kubelet. The client is borrowed until
+ * the next suspension. Fails with 500 for a Node without a usable address. */
 struct kube_status *kube_kubelet_route(struct kube_request *r, const struct val *node,
-                                       const char **origin, struct fetch_client **client);
+                                       const char *path, struct fetch_request *call, struct fetch_client **client);
 
 #endif

@@ -174,13 +174,15 @@ struct kube_status *connect_log(struct kube_request *r)
     struct log_stream *log = xarena_alloc(r->arena, sizeof(*log));
     *log = (struct log_stream){.relay = {.mode = &mode, .request = r}};
     const char *query = NULL;
+    struct fetch_request call = {0};
     struct kube_status *failure = kubelet_query(r, &query);
     if (failure == NULL && kube_socket_asked(r)) {
         failure = choose_protocol(r, &log->protocol);
     }
     if (failure == NULL) {
         const char *container = val_str(r->query, "container");
-        failure = connect_pod_url(r, "containerLogs", container, query, &log->url);
+        failure = connect_pod_call(r, "containerLogs", container, query, &call);
+        log->url = call.url;
     }
     if (failure != NULL) {
         return failure;
@@ -191,5 +193,5 @@ struct kube_status *connect_log(struct kube_request *r)
     }
     bool skip_verify = kube_param_bool(r, "insecureSkipTLSVerifyBackend");
     return relay_start(&log->relay, connect_kubelet_client(r->server->connect, skip_verify),
-                       (struct fetch_request){.url = log->url});
+                       call);
 }

@@ -19,6 +19,7 @@ struct destination {
     const char *host;
     int64_t port; /* 0: the scheme's */
     bool is_kubelet;
+    const struct fetch_proxy *proxy; /* may be NULL */
 };
 
 bool connect_ip_allowed(const struct ip *ip)
@@ -84,6 +85,7 @@ static struct kube_status *locate_node(struct kube_request *r, struct destinatio
     if (to->is_kubelet) {
         to->scheme = "https";
         to->port = kubelet.port;
+        to->proxy = kubelet.proxy;
     }
     return failure;
 }
@@ -238,6 +240,7 @@ struct kube_status *connect_proxy(struct kube_request *r)
                                 : kube_clients_unverified(&connect->others),
         .call.url = str_printf(a, "%s://%s/%s%s", to.scheme, authority,
                                escaped(a, path + strspn(path, "/")), query),
+        .call.proxy = to.proxy,
         .call.allows = allows,
         .rewrite = {proxy_prefix(r), authority},
         .uncompressed = !to.is_kubelet,

@@ -151,7 +151,9 @@ struct kube_status *relay_start(struct relay *relay, struct fetch_client *client
     http_exchange_on_drain(exchange, relay->finite ? NULL : on_cancel, relay);
     http_stream_on_written(exchange, pace, relay);
     http_exchange_holds(exchange, arena_used(relay->request->arena) + call.body.len);
-    call.proxy = kube_webhooks_cluster_proxy(relay->request->server->webhooks);
+    if (call.proxy == NULL) {
+        call.proxy = kube_webhooks_cluster_proxy(relay->request->server->webhooks);
+    }
     call.body_bytes_max = RELAY_REFUSAL_BYTES;
     relay->call = fetch_start(client, &call, &callbacks, relay);
     return NULL;

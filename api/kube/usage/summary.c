@@ -5,7 +5,6 @@
 #include "api/kube/object/meta.h"
 #include "api/kube/schema/resource.h"
 #include "api/kube/storage/storage.h"
-#include "api/kube/webhook/webhook.h"
 
 #define SUMMARY_PATH "/stats/summary?only_cpu_and_memory=true"
 
@@ -38,20 +37,16 @@ const char *summary_read(struct kube_request *r, const char *node,
     static const struct fetch_callbacks callbacks = {.done = on_answer};
     struct val *object = NULL;
     struct fetch_client *client = NULL;
-    const char *origin = NULL;
+    struct fetch_request request = {.timeout_ms = SUMMARY_CALL_MS, .body_bytes_max = SUMMARY_BYTES_MAX};
     const struct kube_status *failure =
         storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(nodes), "", node, &object);
-    failure = failure != NULL ? failure : kube_kubelet_route(r, object, &origin, &client);
+    failure = failure != NULL ? failure : kube_kubelet_route(r, object, SUMMARY_PATH, &request, &client);
     if (failure != NULL) {
         return failure->message;
     }
     if (meta_condition_is(object, "Ready", "Unknown")) {
         return "the kubelet has stopped posting its status";
     }
-    const struct fetch_request request = {.url = str_printf(r->arena, "%s" SUMMARY_PATH, origin),
-                                          .proxy = kube_webhooks_cluster_proxy(r->server->webhooks),
-                                          .timeout_ms = SUMMARY_CALL_MS,
-                                          .body_bytes_max = SUMMARY_BYTES_MAX};
     struct question q = {.r = r, .previous = previous, .reading = out};
     struct fetch_call *call = fetch_start(client, &request, &callbacks, &q);
     (void)task_sleep_unless(r->task, &q.done, UINT64_MAX); /* `done` tells why it ended */
