@@ -58,7 +58,9 @@ class Case(unittest.TestCase):
 
     def open(self, token, path=WATCH, headers=None, certificate=None, status=200, api=None):
         client = Client((api or self.api).port, token, certificate)
-        response = self.enterContext(client.open("GET", path, headers=headers))
+        connection = client.send("GET", path, headers=headers)
+        self.addCleanup(connection.close)
+        response = self.enterContext(connection.getresponse())
         self.assertEqual(response.status, status)
         return response
 
@@ -104,6 +106,7 @@ class Rights(Case):
         self.api.ok("DELETE", f"{RBAC}/rolebindings/also")
         self.assertEqual(last_words(viewer), 403)
 
+    @lan.soak
     def test_without_the_flag_a_watch_goes_on_as_upstream(self):
         self.start()
         _, checking = self.plane.start_apiserver([ON])
@@ -207,6 +210,7 @@ class Credentials(Case):
         wait_for(lambda: pathlib.Path(audit).read_text().count("pintle/ended") == 5)
         self.assertEqual(len(pathlib.Path(audit).read_text().splitlines()), 8 + 5)
 
+    @lan.soak
     def test_an_expiry_ends_a_watch_without_an_error(self):
         key = Key(f"{self.plane.dir}/sa.key")
         provider = self.enterContext(Provider(self.plane, key))
@@ -234,6 +238,7 @@ class Credentials(Case):
         self.assertEqual([last_words(watch) for watch in watches], [None] * 3)
         self.assert_alive(lasting)
 
+    @lan.soak
     def test_a_certificate_ends_with_its_authority(self):
         folder, bundle = self.plane.dir, pathlib.Path(self.plane.dir, "clients.crt")
         former = make_certificate(f"{folder}/former", "/CN=former")
@@ -247,7 +252,7 @@ class Credentials(Case):
         self.assertEqual(last_words(old), 401)
         self.assert_alive(new)
 
-    @lan.soak  # a call of the store takes 20 s to fail
+    @lan.soak
     def test_a_token_that_cannot_be_checked_ends_no_watch(self):
         self.start(ON)
         self.grant("accounts", "system:serviceaccounts")
@@ -305,6 +310,7 @@ class Webhooks(Case):
         self.assertEqual(last_words(alice), 403)
         hang.set()
 
+    @lan.soak
     def test_a_change_of_roles_asks_no_webhook(self):
         hook = self.enterContext(Hook(self.plane, lambda _: {"allowed": False}))
         usual = self.plane.apiserver_flags

@@ -187,13 +187,13 @@ static bool has_edge(const struct node_graph *graph, struct kube_request *r, con
 static bool reaches_claim(const struct node_graph *graph, struct kube_request *r, const char *node,
                           const struct val *claim)
 {
-    const char *key = edge_key(r->arena, node, "persistentvolumeclaims", val_str(claim, "namespace"),
-                               val_str(claim, "name"));
+    const char *key = edge_key(r->arena, node, "persistentvolumeclaims",
+                               val_str(claim, "namespace"), val_str(claim, "name"));
     return has_edge(graph, r, key);
 }
 
-static bool reaches_volume_secret(const struct node_graph *graph, struct kube_request *r, const char *node,
-                                  const struct kube_target *target)
+static bool reaches_volume_secret(const struct node_graph *graph, struct kube_request *r,
+                                  const char *node, const struct kube_target *target)
 {
     const char *secret = str_printf(r->arena, "%s/%s", target->namespace, target->name);
     VIEW_EACH (volume, graph->volumes, "") {

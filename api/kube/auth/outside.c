@@ -132,7 +132,8 @@ void token_check_webhook(struct kube_request *r, struct token_check *check)
     const char *fault = kube_hook_review(authn->webhook, r, review, &status);
     if (r->basis != NULL) {
         r->basis->outside_token = true;
-        r->basis->undecided |= fault != NULL || (!val_bool(status, "authenticated") && val_has(status, "error"));
+        r->basis->undecided |=
+            fault != NULL || (!val_bool(status, "authenticated") && val_has(status, "error"));
         kube_basis_note_webhook(r->basis, loop_now_ms(r->server->loop),
                                 authn->config.webhook_ttl_ms);
     }

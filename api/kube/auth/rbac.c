@@ -274,8 +274,9 @@ static void note_grant(struct kube_basis *basis, const struct val *binding)
     const char *namespace = meta_namespace(binding);
     bool is_local = val_str_is(binding, "roleRef.kind", "Role");
     kube_basis_note(basis, SOURCE_VIEWS, kube_topic("binding", namespace, meta_name(binding)));
-    kube_basis_note(basis, SOURCE_VIEWS,
-                    kube_topic("role", is_local ? namespace : "", val_str(binding, "roleRef.name")));
+    kube_basis_note(
+        basis, SOURCE_VIEWS,
+        kube_topic("role", is_local ? namespace : "", val_str(binding, "roleRef.name")));
 }
 
 struct kube_decision rbac_decide(const struct rbac *rbac, struct kube_request *r,

@@ -42,7 +42,8 @@ static struct kube_status *admit(struct kube_request *r, struct val *options)
 }
 
 static struct kube_status *locate(struct kube_request *r, const char *endpoint,
-                                  const char *container, const char *query, struct fetch_request *call)
+                                  const char *container, const char *query,
+                                  struct fetch_request *call)
 {
     struct kube_status *failure = connect_pod_call(r, endpoint, container, query, call);
     if (failure != NULL) {
@@ -116,7 +117,8 @@ struct kube_status *connect_exec(struct kube_request *r)
     if (failure != NULL) {
         return failure;
     }
-    return offers(r, CHANNELS_PROTOCOL) ? connect_channels(r, call, options) : pass_through(r, call);
+    return offers(r, CHANNELS_PROTOCOL) ? connect_channels(r, call, options)
+                                        : pass_through(r, call);
 }
 
 /* --- portforward --- */

@@ -19,7 +19,7 @@ struct kube_connect {
     struct kube_connect_config config; /* with the defaults */
     char *kubelet_bundle;              /* owned; base64; NULL: kubelets are not verified */
     struct kube_clients kubelets;
-    struct kube_clients others; /* pods and services get no client certificate */
+    struct kube_clients others;   /* pods and services get no client certificate */
     struct kube_tunnels *tunnels; /* owned */
 };
 

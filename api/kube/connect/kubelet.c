@@ -39,7 +39,8 @@ static struct kube_status *address_of(struct kube_request *r, const struct val *
     int64_t port = val_int(node, "status.daemonEndpoints.kubeletEndpoint.Port");
     const struct fetch_proxy *tunnel =
         kube_tunnel_to(r->server->connect->tunnels, r->arena, val_str(node, "metadata.name"));
-    *out = (struct kubelet_address){val_str(address, "address"), port > 0 ? port : config->port,
+    *out = (struct kubelet_address){
+        val_str(address, "address"), port > 0 ? port : config->port,
         tunnel != NULL ? tunnel : kube_webhooks_cluster_proxy(r->server->webhooks)};
     /* A node writes its own address, which must not bring a path into the URL. */
     const char *authority = str_host_port(r->arena, out->host, out->port);
@@ -60,12 +61,14 @@ struct kube_status *connect_find_kubelet(struct kube_request *r, const char *nod
 }
 
 struct kube_status *kube_kubelet_route(struct kube_request *r, const struct val *node,
-                                       const char *path, struct fetch_request *call, struct fetch_client **client)
+                                       const char *path, struct fetch_request *call,
+                                       struct fetch_client **client)
 {
     struct kubelet_address kubelet = {0};
     struct kube_status *failure = address_of(r, node, &kubelet);
     if (failure == NULL) {
-        call->url = str_printf(r->arena, "https://%s%s", str_host_port(r->arena, kubelet.host, kubelet.port), path);
+        call->url = str_printf(r->arena, "https://%s%s",
+                               str_host_port(r->arena, kubelet.host, kubelet.port), path);
         call->proxy = kubelet.proxy;
         *client = connect_kubelet_client(r->server->connect, false);
     }
@@ -98,7 +101,8 @@ static struct kube_status *choose_container(struct kube_request *r, const struct
 }
 
 struct kube_status *connect_pod_call(struct kube_request *r, const char *endpoint,
-                                    const char *container, const char *query, struct fetch_request *out)
+                                     const char *container, const char *query,
+                                     struct fetch_request *out)
 {
     struct val *pod = NULL;
     struct kube_status *failure =

@@ -13,6 +13,7 @@
 /* Set the URL and the proxy of a call of `path` at a Node's kubelet. The client is borrowed until
  * the next suspension. Fails with 500 for a Node without a usable address. */
 struct kube_status *kube_kubelet_route(struct kube_request *r, const struct val *node,
-                                       const char *path, struct fetch_request *call, struct fetch_client **client);
+                                       const char *path, struct fetch_request *call,
+                                       struct fetch_client **client);
 
 #endif

@@ -192,6 +192,5 @@ struct kube_status *connect_log(struct kube_request *r)
         return NULL;
     }
     bool skip_verify = kube_param_bool(r, "insecureSkipTLSVerifyBackend");
-    return relay_start(&log->relay, connect_kubelet_client(r->server->connect, skip_verify),
-                       call);
+    return relay_start(&log->relay, connect_kubelet_client(r->server->connect, skip_verify), call);
 }

@@ -247,7 +247,8 @@ static void end_stale_spare(struct tunnel_node *node, const char *via)
     struct tunnel *stale =
         node->n_spares == TUNNEL_SPARES_MAX ? TAILQ_LAST(&node->spares, spare_list) : NULL;
     struct tunnel *t;
-    TAILQ_FOREACH (t, &node->spares, link) {
+    TAILQ_FOREACH(t, &node->spares, link)
+    {
         stale = str_eq(val_str(t->r->query, "via"), via) ? t : stale;
     }
     if (stale != NULL) {

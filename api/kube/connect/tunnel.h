@@ -17,7 +17,7 @@
 #define TUNNEL_SPARES_MAX 4u    /* of one node, by different URLs; over: the oldest is closed */
 #define TUNNEL_CALLS_MAX 256u   /* of one node, running or waiting; over: the call fails */
 #define TUNNEL_NODES_MAX 16384u /* over: 429 */
-#define TUNNEL_WAIT_MS 10000u /* for a node's next spare; then its calls dial the kubelet again */
+#define TUNNEL_WAIT_MS 10000u   /* for a node's next spare; then its calls dial the kubelet again */
 
 struct kube_tunnels; /* opaque */
 

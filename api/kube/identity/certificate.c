@@ -177,8 +177,9 @@ const struct http_identity *client_authority_identity(const struct client_author
 {
     const struct http_identity *identity = NULL;
     int64_t now_s = (int64_t)(clock_wall_ns(clock) / 1000000000u);
-    bool trusted = authority != NULL && exchange != NULL &&
-                   http_exchange_identity(exchange, authority->bundle, now_s, &identity, NULL) == OK;
+    bool trusted =
+        authority != NULL && exchange != NULL &&
+        http_exchange_identity(exchange, authority->bundle, now_s, &identity, NULL) == OK;
     return trusted ? identity : NULL;
 }
 

@@ -13,7 +13,7 @@
 
 #include "base/text.h"
 
-#define BASIS_TOPICS_MAX 10u /* of one request; over: every change counts */
+#define BASIS_TOPICS_MAX 10u   /* of one request; over: every change counts */
 #define BASIS_ASK_MS_MIN 2000u /* between two questions to a webhook about one request */
 
 /* Where changes come from. The first five are followed only once a request depends on them. */
@@ -34,12 +34,12 @@ struct kube_basis {
     uint8_t n_topics; /* BASIS_TOPICS_MAX + 1: too many */
     uint8_t sources;  /* a bit for each */
 
-    bool outside_token; /* an OpenID provider or a webhook has vouched for the token */
-    bool webhook_allowed; /* an authorization webhook has allowed something */
-    bool undecided;     /* a webhook has failed, so a refusal proves nothing */
-    int64_t until_s;    /* since 1970: a credential ends by itself; 0: never */
+    bool outside_token;     /* an OpenID provider or a webhook has vouched for the token */
+    bool webhook_allowed;   /* an authorization webhook has allowed something */
+    bool undecided;         /* a webhook has failed, so a refusal proves nothing */
+    int64_t until_s;        /* since 1970: a credential ends by itself; 0: never */
     int64_t openid_until_s; /* the same for an OpenID token */
-    uint64_t ask_ms;    /* on the loop's clock: a webhook's verdict leaves the cache; 0: none */
+    uint64_t ask_ms;        /* on the loop's clock: a webhook's verdict leaves the cache; 0: none */
     /* Set in a check that must not call a webhook. Their earlier verdicts stand. */
     const struct kube_basis *earlier;
 };

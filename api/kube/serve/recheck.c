@@ -284,8 +284,8 @@ void rechecks_destroy(struct rechecks **rechecks)
 /* Authentication removes the headers that it uses, and flags can name any header for that. */
 static struct val *keep_headers(const struct kube_request *r)
 {
-    static const char *const usual[] = {"accept",     "accept-encoding", "connection",
-                                        "content-type", "host",            "user-agent", NULL};
+    static const char *const usual[] = {"accept", "accept-encoding", "connection", "content-type",
+                                        "host",   "user-agent",      NULL};
     struct val *kept = NULL;
     VAL_EACH (header, r->headers) {
         if (!str_in(header->key, usual)) {

@@ -37,10 +37,12 @@ const char *summary_read(struct kube_request *r, const char *node,
     static const struct fetch_callbacks callbacks = {.done = on_answer};
     struct val *object = NULL;
     struct fetch_client *client = NULL;
-    struct fetch_request request = {.timeout_ms = SUMMARY_CALL_MS, .body_bytes_max = SUMMARY_BYTES_MAX};
+    struct fetch_request request = {.timeout_ms = SUMMARY_CALL_MS,
+                                    .body_bytes_max = SUMMARY_BYTES_MAX};
     const struct kube_status *failure =
         storage_get_tree(STORAGE_CALL(r), KUBE_RESOURCE(nodes), "", node, &object);
-    failure = failure != NULL ? failure : kube_kubelet_route(r, object, SUMMARY_PATH, &request, &client);
+    failure =
+        failure != NULL ? failure : kube_kubelet_route(r, object, SUMMARY_PATH, &request, &client);
     if (failure != NULL) {
         return failure->message;
     }
