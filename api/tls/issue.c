@@ -126,14 +126,15 @@ void tls_pair_deinit(struct tls_pair *pair)
 static bool add_extensions(struct arena *a, X509 *x, X509 *issuer, const struct tls_terms *terms)
 {
     bool has_usage = terms->key_usage != NULL && terms->key_usage[0] != '\0';
+    bool is_authority = x == issuer || terms->is_authority;
     const struct {
         int nid;
         const char *value;
     } rows[] = {
         {NID_key_usage, has_usage ? str_printf(a, "critical,%s", terms->key_usage) : NULL},
         {NID_ext_key_usage, terms->extended_usage},
-        {NID_basic_constraints, x == issuer ? "critical,CA:TRUE" : "critical,CA:FALSE"},
-        {NID_subject_key_identifier, x == issuer ? "hash" : NULL},
+        {NID_basic_constraints, is_authority ? "critical,CA:TRUE" : "critical,CA:FALSE"},
+        {NID_subject_key_identifier, is_authority ? "hash" : NULL},
         {NID_authority_key_identifier,
          x != issuer && X509_get0_subject_key_id(issuer) != NULL ? "keyid" : NULL},
     };

@@ -3,7 +3,7 @@
  * What        The one place that signs a certificate. Serial numbers are 128 random bits.
  * Callers     --auto-tls, the certificates of pintle-kube, the signer of the controller manager.
  * Thread      the arena's owner.
- * Invariants  A certificate is an authority if and only if it signs itself.
+ * Invariants  A certificate is an authority only if it signs itself, or its terms say so.
  */
 #ifndef API_TLS_ISSUE_H
 #define API_TLS_ISSUE_H
@@ -46,6 +46,7 @@ struct tls_terms {
     /* In OpenSSL's words, with commas between them. NULL or "": no such extension. */
     const char *key_usage, *extended_usage;
     const EVP_MD *digest; /* NULL: the key's own, which is SHA-256, or none for Ed25519 */
+    bool is_authority;
 };
 
 /* Both return PEM, which is empty on failure. With a NULL `issuer` the subject signs. */

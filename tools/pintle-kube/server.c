@@ -12,6 +12,7 @@
 #include "api/store/local.h"
 #include "base/ip.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/authority.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/server/server.h"
@@ -70,6 +71,7 @@ struct guest {
     const struct plane_member *member;
     struct store_port *port;
     struct host_server cluster;
+    struct server_certificates certificates;
     struct bucket_watch bucket;
     void (*stopped)(void *host);
     void *host;
@@ -93,7 +95,7 @@ static struct apiserver start_api(struct guest *guest)
     struct program *p = guest->program;
     const struct val *record = record_encode(p->arena, guest->cluster.settings);
     record_switch_features(p, guest->cluster.settings);
-    plane_ensure_certificates(p, guest->member, record, NULL);
+    plane_ensure_certificates(p, &guest->certificates, guest->member, record, NULL);
     struct kube_serve_config config = apiserver_config(p, guest->cluster.store);
     config.admit.enable = admission_plugins(p, &config.admit);
     config.encryption.older_file = plane_unused_encryption(p);
@@ -102,10 +104,11 @@ static struct apiserver start_api(struct guest *guest)
     struct apiserver server = apiserver_create(&config);
     const struct http_handler api = kube_serve_handler(server.serve);
     const char *address = plane_service_address(p, api);
-    plane_ensure_certificates(p, guest->member, record, address);
+    plane_ensure_certificates(p, &guest->certificates, guest->member, record, address);
     apiserver_open(p, &server);
     if (address == NULL && !p->stopping) { /* a large store may not have been loaded */
-        plane_ensure_certificates(p, guest->member, record, plane_service_address(p, api));
+        plane_ensure_certificates(p, &guest->certificates, guest->member, record,
+                                  plane_service_address(p, api));
     }
     return server;
 }
@@ -131,6 +134,7 @@ static void serve(struct guest *guest)
     struct apiserver server = start_api(guest);
     const struct http_handler api = kube_serve_handler(server.serve);
     host_server_start(&guest->cluster, api, public_url(p));
+    certificates_keep_valid(&guest->certificates);
     struct server_node *node = server_node_start(p);
     struct plane_control *control = plane_control_start(p, guest->port->member, api);
     if (!p->stopping && !option_given(p->flags, "end-with")) {
@@ -249,7 +253,7 @@ static void prepare_files(struct program *p, const struct plane_member *member)
     choose_addresses(p, member);
     server_node_set_defaults(p);
     options_require(dirs_make(vfs_real(), plane_path(p, "store"), NULL, &ec), &ec);
-    plane_ensure_certificates(p, member, record, NULL);
+    plane_ensure_certificates(p, &(struct server_certificates){0}, member, record, NULL);
     plane_use_authority(p);
     plane_control_check(p);
 }
@@ -265,7 +269,11 @@ static void host(struct program *p)
     char **argv = plane_store_arguments(p, &member, &argc);
     (void)plane_lock(p);
     plane_check_directory(p, &member);
-    plane_ensure_authority(p, member.alone || only_authority);
+    const struct authority_wishes wishes = {
+        .may_create = member.alone || only_authority,
+        .replaces_lost = only_authority,
+        .encrypts = option_text(p->flags, "encryption-provider-config") == NULL};
+    options_check(authority_ensure(p->arena, &p->host, wishes));
     if (only_authority) {
         log_info(p->log, "copy this folder to every host",
                  F_STR("path", plane_path(p, "authority")));

@@ -10,6 +10,7 @@
 
 #include "api/http/exchange.h"
 #include "controllers/hosts/record.h"
+#include "tools/lib/host/certificates.h"
 #include "tools/pintle-kube/program.h"
 
 struct member; /* raft/member/member.h */
@@ -47,23 +48,16 @@ char **plane_store_arguments(struct program *p, const struct plane_member *membe
 const char *plane_path(struct program *p, const char *name);
 /* Create the data directory, and lock it until the descriptor is closed. */
 int plane_lock(struct program *p);
-/* Create the authorities and keys that all hosts share. Unless `may_create`, they have to exist. */
-void plane_ensure_authority(struct program *p, bool may_create);
-/* The certificates of the cluster's CA. */
-const char *plane_public_authority(struct arena *a, const struct program *p);
-/* Make these keys the API server's defaults. */
+/* Make the files of authority/ and pki/ the API server's defaults. */
 void plane_use_authority(struct program *p);
 /* The cluster's own encryption configuration, if another has taken its place; else NULL. */
 const char *plane_unused_encryption(struct program *p);
 
-/* server_certificates.c. Issue this host's certificates and the kubeconfig, unless they fit the
- * flags and the record. `service` is the address of the Service `kubernetes`, or NULL. */
-void plane_ensure_certificates(struct program *p, const struct plane_member *member,
-                               const struct val *record, const char *service);
-bool plane_credentials_are_due(struct arena *a, const struct program *p);
-/* The text of a kubeconfig for this cluster. */
-const char *plane_kubeconfig(struct program *p, const char *url, const char *user,
-                             struct slice certificate, struct slice key);
+/* Fill `c` from the flags and the record, and issue this host's certificates. `service` is the
+ * address of the Service `kubernetes`, or NULL. */
+void plane_ensure_certificates(struct program *p, struct server_certificates *c,
+                               const struct plane_member *member, const struct val *record,
+                               const char *service);
 
 /* server_check.c. Refuse a snapshot that was restored beside the store's folder, and the keys of
  * a single host without its store. */

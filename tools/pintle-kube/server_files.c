@@ -1,31 +1,27 @@
-/* server_files.c - the data directory of `server`, and its folder authority/.
- *
- * That folder is the same on all hosts: three CAs, the key that signs tokens, and in clusters that
- * have always had it, encryption.yaml with the key for Secrets.
- */
+/* server_files.c - between the flags of `server` and the files of its data directory. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <openssl/rand.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "api/tls/pem.h"
+#include "api/kube/object/names.h"
 #include "base/files.h"
+#include "base/ip.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/authority.h"
+#include "tools/lib/host/call.h"
 #include "tools/lib/host/keys.h"
-#include "tools/lib/host/pki.h"
 #include "tools/lib/migrate/files.h"
+#include "tools/pintle-kube/apiserver.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/server.h"
 #include "tools/pintle/dirs.h"
 
-#define ENCRYPTION "authority/encryption.yaml"
-#define ENCRYPTION_KEY_BYTES 32
-
-static const char *const authorities[] = {"authority/ca", "authority/store-ca",
-                                          "authority/front-proxy-ca"};
+#define ENCRYPTION AUTHORITY_ENCRYPTION
+/* Of the Service `kubernetes`, if the flags do not lead to it. */
+#define SERVICE_ADDRESS_FILE "pki/service-address"
 
 /* Defaults of flags. Files are in the data directory. */
 static const char *const default_files[][2] = {
@@ -75,80 +71,6 @@ int plane_lock(struct program *p)
     return fd;
 }
 
-static void create_encryption_key(struct program *p)
-{
-    struct arena *a = p->arena;
-    uint8_t key[ENCRYPTION_KEY_BYTES];
-    ASSERT(RAND_priv_bytes(key, sizeof(key)) == 1);
-    const char *text = str_printf(a,
-                                  "apiVersion: apiserver.config.k8s.io/v1\n"
-                                  "kind: EncryptionConfiguration\n"
-                                  "resources:\n"
-                                  "- resources: [secrets]\n"
-                                  "  providers:\n"
-                                  "  - secretbox:\n"
-                                  "      keys:\n"
-                                  "      - {name: pintle, secret: \"%s\"}\n"
-                                  "  - identity: {}\n",
-                                  str_base64(a, slice_of(key, sizeof(key)), BASE64_PADDED));
-    options_check(datadir_write(a, &p->host, ENCRYPTION, slice_str(text)));
-}
-
-/* A CA that this program has made is signed again with its key, so all that it has issued holds. */
-static void ensure_authorities(struct program *p, bool creates)
-{
-    struct arena *a = p->arena;
-    for (size_t i = 0; i < ARRAY_LEN(authorities); i++) {
-        const struct pki_certificate wanted = {
-            .stem = plane_path(p, authorities[i]),
-            .common_name = str_printf(a, "kubernetes-%s", basename(authorities[i]))};
-        struct err_ctx ec = {{0}};
-        if (pki_authority_is_due(a, &wanted)) {
-            options_require(pki_issue_certificate(a, &wanted, &ec), &ec);
-        } else if (creates) {
-            options_require(pki_ensure_certificate(a, &wanted, &ec), &ec);
-        }
-    }
-}
-
-/* The key for tokens is written last, so it stands for the whole folder. */
-void plane_ensure_authority(struct program *p, bool may_create)
-{
-    struct err_ctx ec = {{0}};
-    if (exists(p, "authority/sa.key")) {
-        ensure_authorities(p, false);
-        return;
-    }
-    if (!may_create) {
-        options_fail("%s is missing. Run \"pintle-kube server --create-authority\" on one host "
-                     "and copy its folder \"authority\" to all hosts.",
-                     plane_path(p, "authority/sa.key"));
-    }
-    if (exists(p, "store") && !option_on(p->flags, "create-authority")) {
-        options_fail("%s is missing, although there is data. Restore the folder from a backup, "
-                     "or run with --create-authority to replace all credentials.",
-                     plane_path(p, "authority/sa.key"));
-    }
-    ensure_authorities(p, true);
-    if (!exists(p, "store") && !exists(p, ENCRYPTION) &&
-        option_text(p->flags, "encryption-provider-config") == NULL) {
-        create_encryption_key(p);
-    }
-    options_require(pki_ensure_key(p->arena, plane_path(p, "authority/sa"), &ec), &ec);
-    options_require(vfs_real()->ops->sync_dir(vfs_real(), plane_path(p, "authority"), &ec), &ec);
-}
-
-/* Only certificates, in case the file holds a key too. */
-const char *plane_public_authority(struct arena *a, const struct program *p)
-{
-    struct slice rest = file_read_bytes(a, datadir_path(a, &p->host, "authority/ca.crt"));
-    const char *text = "";
-    for (X509 *next; (next = tls_pem_next_certificate(&rest)) != NULL; X509_free(next)) {
-        text = str_printf(a, "%s%s", text, tls_pem_of_certificate(a, next).data);
-    }
-    return text;
-}
-
 /* Backups and new servers need the operator's file too, so its place is noted. */
 static void use_encryption(struct program *p)
 {
@@ -192,4 +114,54 @@ void plane_use_authority(struct program *p)
     const char *token_key = option_text(p->flags, "service-account-signing-key-file");
     option_default(p->flags, "service-account-private-key-file",
                    token_key != NULL ? token_key : "");
+}
+
+/* The address at which this host reaches its own API server. */
+static const char *own_address(struct program *p)
+{
+    const char *bound = option_text(p->flags, "bind-address");
+    struct ip ip;
+    if (bound == NULL || !ip_parse(slice_str(bound), &ip)) {
+        options_fail("--bind-address must be an IP address");
+    }
+    if (!ip_is_unspecified(&ip)) {
+        return bound;
+    }
+    return str_eq(ip_family(&ip), "IPv4") ? "127.0.0.1" : "::1";
+}
+
+/* With commas between them. The Service keeps its address when its range changes. */
+static const char *names_of(struct program *p, const struct kube_settings *settings,
+                            const struct val *record, const char *service)
+{
+    struct arena *a = p->arena;
+    const char *const *usual = apiserver_hosts(p, settings);
+    if (service != NULL && !str_in(service, usual)) {
+        log_warn(p->log, "the Service kubernetes keeps an address from another service range",
+                 F_STR("address", service), F_STRS("range", settings->service_ranges));
+        options_check(datadir_write(a, &p->host, SERVICE_ADDRESS_FILE, slice_str(service)));
+    }
+    char host[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(host, HOST_NAME_MAX); /* an empty name is left out */
+    const char *name = str_lower(a, host);
+    return str_printf(a, "%s,%s,kubernetes.default.svc.%s,%s,%s", str_join(a, usual, ","),
+                      name_is_valid(NAME_DNS_SUBDOMAIN, name) ? name : "",
+                      val_str(record, "domain"), val_str(record, "names"),
+                      str_trim(a, file_read(a, plane_path(p, SERVICE_ADDRESS_FILE))));
+}
+
+void plane_ensure_certificates(struct program *p, struct server_certificates *c,
+                               const struct plane_member *member, const struct val *record,
+                               const char *service)
+{
+    struct arena *a = p->arena;
+    const struct kube_settings settings = apiserver_settings(p);
+    const char *address = own_address(p);
+    c->host = &p->host;
+    c->url = cluster_url_of(a, address, settings.secure_port);
+    c->api_hosts =
+        str_printf(a, "%s,%s,%s", address, member->host, names_of(p, &settings, record, service));
+    c->store_host = member->host;
+    c->has_nodes = val_has(record, "podRanges");
+    options_check(certificates_ensure(a, c));
 }

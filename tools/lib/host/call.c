@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
-#include "tools/lib/host/credentials.h"
+#include "tools/lib/host/certificates.h"
 #include "tools/lib/host/datadir.h"
 
 #define WRITE_MS 20000u /* beyond two changes of membership */
@@ -36,7 +36,7 @@ const char *cluster_connect(struct arena *a, const struct host *host, struct kub
 {
     const char *directory = datadir_path(a, host, "");
     if (datadir_has(a, host, "authority/sa.key")) {
-        const char *fault = credentials_ensure_administrator(a, host);
+        const char *fault = certificates_ensure_administrator(a, host);
         return fault != NULL ? fault
                              : connect_with(a, host, client, "authority/ca.crt", "pki/admin");
     }

@@ -22,6 +22,7 @@ const char *credentials_request(struct arena *a, const struct host *host, const 
     val_set_str(a, request, "name", name);
     val_set_str(a, request, "role", role);
     val_set_str(a, request, "addresses", addresses);
+    val_set_bool(a, request, "backdate", true);
     val_add(request, "request", val_new_slice(a, pki_signing_request(a, &wanted)));
     const struct machine here = host_machine(a, host);
     val_add(request, "machine", shape_encode(a, machine_shape, &here));
@@ -49,17 +50,6 @@ const char *credentials_keep(struct arena *a, const struct host *host, const str
         fault = datadir_write(a, host, files[i].name, files[i].content);
     }
     return fault;
-}
-
-const char *credentials_ensure_administrator(struct arena *a, const struct host *host)
-{
-    const struct pki_certificate wanted = {.stem = datadir_path(a, host, "pki/admin"),
-                                           .issuer_stem = datadir_path(a, host, "authority/ca"),
-                                           .common_name = "kubernetes-admin",
-                                           .organization = "system:masters",
-                                           .usage = "clientAuth"};
-    struct err_ctx ec = {{0}};
-    return pki_ensure_certificate(a, &wanted, &ec) == OK ? NULL : str_copy(a, ec.text);
 }
 
 const char *credentials_fingerprint(struct arena *a, const struct val *request)

@@ -10,6 +10,7 @@
 #include "tools/lib/host/host.h"
 
 #define HOST_ADDRESSES_MAX 8u /* in a serving certificate */
+#define CREDENTIALS_DAYS 365
 
 /* The body for ROUTE_JOIN. The key is made at the first call. `addresses` has commas. */
 MUST_CHECK const char *credentials_request(struct arena *a, const struct host *host,
@@ -18,8 +19,6 @@ MUST_CHECK const char *credentials_request(struct arena *a, const struct host *h
 /* Keep the certificates of the answer. */
 MUST_CHECK const char *credentials_keep(struct arena *a, const struct host *host,
                                         const struct val *request, const struct val *answer);
-/* On a server: pki/admin, which the commands need before the server has run. */
-MUST_CHECK const char *credentials_ensure_administrator(struct arena *a, const struct host *host);
 /* The fingerprint of the key that has signed a request; NULL for a malformed one. */
 const char *credentials_fingerprint(struct arena *a, const struct val *request);
 

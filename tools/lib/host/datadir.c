@@ -35,6 +35,13 @@ const char *datadir_write(struct arena *a, const struct host *host, const char *
     return replace(a, datadir_path(a, host, name), content);
 }
 
+const char *datadir_update(struct arena *a, const struct host *host, const char *name,
+                           struct slice content)
+{
+    bool is_there = datadir_has(a, host, name) && slice_eq(datadir_read(a, host, name), content);
+    return is_there ? NULL : datadir_write(a, host, name, content);
+}
+
 /* A start that fails early leaves folders, but neither a log nor a store. */
 bool datadir_has_store(struct arena *a, const struct host *host)
 {

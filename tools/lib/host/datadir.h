@@ -46,6 +46,9 @@ struct slice datadir_read(struct arena *a, const struct host *host, const char *
 /* Durable when it returns. Missing folders are made. */
 MUST_CHECK const char *datadir_write(struct arena *a, const struct host *host, const char *name,
                                      struct slice content);
+/* The same, but a file with that content is left alone. */
+MUST_CHECK const char *datadir_update(struct arena *a, const struct host *host, const char *name,
+                                      struct slice content);
 /* Whether a member has stored anything here. */
 bool datadir_has_store(struct arena *a, const struct host *host);
 

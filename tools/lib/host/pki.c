@@ -1,13 +1,15 @@
 /* pki.c - the files around api/tls/issue.h. */
 #include "tools/lib/host/pki.h"
 
+#include <openssl/err.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "api/tls/issue.h"
 #include "base/clock.h"
 #include "base/replace.h"
 
-#define CLOCK_SKEW_S 3600 /* a certificate is valid from this long before it was made */
+#define CLOCK_SKEW_S 3600 /* with begins_now */
 
 /* Empty when it cannot be read. */
 static struct slice read_pem(struct arena *a, const char *stem, const char *extension)
@@ -41,8 +43,9 @@ int64_t pki_now_s(void)
     return (int64_t)(clock_wall_ns(clock_real()) / 1000000000u);
 }
 
-enum err pki_sign(struct arena *a, const struct pki_certificate *wanted,
-                  const struct tls_subject *subject, struct slice *pem, struct err_ctx *ec)
+static enum err sign(struct arena *a, const struct pki_certificate *wanted,
+                     const struct tls_subject *subject, int64_t until_min_s, struct slice *pem,
+                     struct err_ctx *ec)
 {
     const char *signer = wanted->issuer_stem;
     struct tls_pair issuer = {0};
@@ -50,9 +53,10 @@ enum err pki_sign(struct arena *a, const struct pki_certificate *wanted,
                                                        read_pem(a, signer, "key"))
                                        : NULL;
     int64_t now_s = pki_now_s();
+    int64_t until_s = now_s + (wanted->days > 0 ? wanted->days : PKI_VALID_DAYS) * PKI_DAY_S;
     const struct tls_terms terms = {
-        .from_s = now_s - CLOCK_SKEW_S,
-        .until_s = now_s + (wanted->days > 0 ? wanted->days : PKI_VALID_DAYS) * PKI_DAY_S,
+        .from_s = wanted->begins_now ? now_s - CLOCK_SKEW_S : PKI_START_S,
+        .until_s = MAX(until_s, until_min_s),
         .key_usage = signer != NULL ? "digitalSignature" : "digitalSignature,keyCertSign",
         .extended_usage = wanted->usage,
     };
@@ -65,6 +69,12 @@ enum err pki_sign(struct arena *a, const struct pki_certificate *wanted,
     return pem->len > 0 ? OK
                         : err_set(ec, ERR_INVALID, "a name is invalid, or %s.key has no PEM key",
                                   wanted->stem);
+}
+
+enum err pki_sign(struct arena *a, const struct pki_certificate *wanted,
+                  const struct tls_subject *subject, struct slice *pem, struct err_ctx *ec)
+{
+    return sign(a, wanted, subject, 0, pem, ec);
 }
 
 enum err pki_ensure_certificate(struct arena *a, const struct pki_certificate *wanted,
@@ -81,7 +91,8 @@ enum err pki_issue_certificate(struct arena *a, const struct pki_certificate *wa
     struct slice pem = {0};
     enum err e = pki_ensure_key(a, wanted->stem, ec);
     struct tls_subject subject = subject_of(a, wanted);
-    e = e != OK ? e : err_wrap(ec, pki_sign(a, wanted, &subject, &pem, ec), "issue %s", path);
+    int64_t until_s = pki_validity_of_files(a, wanted->stem).until_s;
+    e = e != OK ? e : err_wrap(ec, sign(a, wanted, &subject, until_s, &pem, ec), "issue %s", path);
     tls_subject_deinit(&subject);
     return e != OK ? e : replace_file(path, pem, 0644, ec);
 }
@@ -109,24 +120,42 @@ struct pki_validity pki_validity_of_files(struct arena *a, const char *stem)
         str_printf(a, "%s\n%s", read_pem(a, stem, "crt").data, read_pem(a, stem, "key").data)));
 }
 
-bool pki_is_due(struct pki_validity life)
+bool pki_is_valid(struct pki_validity life, int64_t now_s)
 {
-    return life.until_s != 0 && life.until_s - pki_now_s() <= (life.until_s - life.from_s) / 3;
+    return life.from_s <= now_s && now_s < life.until_s;
 }
 
-bool pki_authority_is_due(struct arena *a, const struct pki_certificate *wanted)
+int64_t pki_due_s(struct pki_validity life, int days)
 {
-    struct slice rest = read_pem(a, wanted->stem, "crt");
-    X509 *first = tls_pem_next_certificate(&rest);
-    X509 *second = tls_pem_next_certificate(&rest);
-    struct tls_subject subject = subject_of(a, wanted);
-    bool is_own = first != NULL && second == NULL && subject.name != NULL &&
-                  X509_NAME_cmp(X509_get_subject_name(first), subject.name) == 0 &&
-                  X509_NAME_cmp(X509_get_issuer_name(first), subject.name) == 0;
-    tls_subject_deinit(&subject);
-    X509_free(first);
-    X509_free(second);
-    return is_own && pki_is_due(pki_validity_of_files(a, wanted->stem));
+    return life.until_s - MIN(life.until_s - life.from_s, days * PKI_DAY_S) / 3;
+}
+
+bool pki_is_due(struct pki_validity life, int days)
+{
+    int64_t now_s = pki_now_s();
+    return !pki_is_valid(life, now_s) || now_s >= pki_due_s(life, days);
+}
+
+bool pki_is_signed_by(struct slice pem, struct slice issuer)
+{
+    X509 *certificate = tls_pem_certificate(pem);
+    X509 *signer = tls_pem_certificate(issuer);
+    bool is_signed = certificate != NULL && signer != NULL &&
+                     X509_verify(certificate, X509_get0_pubkey(signer)) == 1;
+    X509_free(certificate);
+    X509_free(signer);
+    ERR_clear_error();
+    return is_signed;
+}
+
+const char *const *pki_split(struct arena *a, struct slice pem)
+{
+    const char *text = "";
+    for (X509 *next; (next = tls_pem_next_certificate(&pem)) != NULL; X509_free(next)) {
+        text = str_printf(a, "%s%s%s", text, text[0] != '\0' ? "," : "",
+                          tls_pem_of_certificate(a, next).data);
+    }
+    return text[0] != '\0' ? str_split(a, text, ',') : xarena_calloc(a, 1, sizeof(text));
 }
 
 const char *pki_fingerprint(struct arena *a, struct slice pem)

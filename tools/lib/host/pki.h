@@ -2,9 +2,11 @@
  *
  * What        ECDSA P-256 keys and their certificates as STEM.key and STEM.crt. Files that exist
  *             are kept, so an operator can supply any of them.
- * Callers     listener.c, and `pintle-kube server` on its first start.
+ * Callers     this folder, listener.c and kubelet_certificates.c.
  * Thread      main.
  * Invariants  A file appears whole or not at all. Keys are readable only by their owner.
+ *             Certificates begin in 1970, so no clock is too early for them. One that is issued
+ *             again ends no sooner than its predecessor, so a slow clock spoils none.
  */
 #ifndef TOOLS_LIB_HOST_PKI_H
 #define TOOLS_LIB_HOST_PKI_H
@@ -13,6 +15,7 @@
 
 #define PKI_VALID_DAYS 3650
 #define PKI_DAY_S INT64_C(86400)
+#define PKI_START_S INT64_C(1) /* of each certificate; some programs take 0 for no time */
 
 struct tls_subject; /* api/tls/issue.h */
 
@@ -24,6 +27,7 @@ struct pki_certificate {
     const char *const *hosts; /* DNS names and IP addresses; may be NULL */
     const char *usage;        /* "serverAuth", "clientAuth", both with a comma, or NULL */
     int days;                 /* 0: PKI_VALID_DAYS */
+    bool begins_now;          /* for an earlier release, which renews by the whole span */
 };
 
 /* Both create missing directories. Errors: ERR_INVALID, and those of base/vfs.h. */
@@ -46,12 +50,17 @@ struct pki_validity {
 /* Of the first certificate in `pem`. Both are 0 unless its key is there too. */
 struct pki_validity pki_validity_of(struct slice pem);
 struct pki_validity pki_validity_of_files(struct arena *a, const char *stem);
-/* Whether less than a third of its life is left. An unknown life is not due. */
-bool pki_is_due(struct pki_validity life);
-/* The same for a CA, unless it is not the one that `wanted` makes. */
-bool pki_authority_is_due(struct arena *a, const struct pki_certificate *wanted);
+bool pki_is_valid(struct pki_validity life, int64_t now_s);
+/* From when less than a third of its life is left. The life counts as at most `days`. */
+int64_t pki_due_s(struct pki_validity life, int days);
+/* Whether it is not valid now, or due. An unknown life is not valid. */
+bool pki_is_due(struct pki_validity life, int days);
+/* Whether the first certificate of `issuer` has signed the first of `pem`. */
+bool pki_is_signed_by(struct slice pem, struct slice issuer);
 int64_t pki_now_s(void);
 
+/* Each certificate of `pem` by itself, and NULL. Keys and other text are left out. */
+const char *const *pki_split(struct arena *a, struct slice pem);
 /* The SHA-256 of the first certificate's public key, which outlasts a renewal; NULL without one. */
 const char *pki_fingerprint(struct arena *a, struct slice pem);
 

@@ -9,6 +9,7 @@
 #include "controllers/frame/action.h"
 #include "controllers/hosts/token.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/authority.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/pki.h"
@@ -75,7 +76,7 @@ static void invite_host(struct invitation *i, const char *role)
         .secret = str_printf(a, "%s.%s", id, secret),
         .proof = str_eq(role, "server") ? keys_proof(a, &p->host, id) : "-",
         .expires_s = pki_now_s() + life_s(p, str_eq(role, "server") ? HOUR_S : PKI_DAY_S),
-        .fingerprint = pki_fingerprint(a, slice_str(plane_public_authority(a, p))),
+        .fingerprint = pki_fingerprint(a, slice_str(authority_certificates(a, &p->host))),
         .urls = i->urls,
     };
     options_check(token.proof == NULL || token.fingerprint == NULL ? "authority/ lacks the CA"
@@ -148,8 +149,8 @@ static void invite_person(struct invitation *i, const char *user)
     options_require(pki_sign(a, &terms, &subject, &certificate, &ec), &ec);
     grant(i, user, role);
     const char *url = i->urls[0] != NULL ? i->urls[0] : cluster_urls(a, &p->host)[0];
-    printf("%s", plane_kubeconfig(p, url, str_quote(a, user), certificate,
-                                  tls_pem_of_key(a, subject.key)));
+    printf("%s", authority_kubeconfig(a, &p->host, url, str_quote(a, user), certificate,
+                                      tls_pem_of_key(a, subject.key)));
     tls_subject_deinit(&subject);
 }
 

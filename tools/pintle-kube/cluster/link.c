@@ -291,7 +291,7 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
     struct program *p = link->program;
     const struct fetch_config *tls = &link->reader.config.tls;
     const char *addresses = addresses_of(a, link->kubelet->facts);
-    bool is_due = pki_is_due(link->life);
+    bool is_due = pki_is_due(link->life, CREDENTIALS_DAYS);
     if (!is_due && str_eq(addresses, file_read(a, datadir_path(a, &p->host, DATADIR_ADDRESSES)))) {
         return RENEWAL_LOOK_MS;
     }
@@ -309,7 +309,8 @@ static uint64_t renew(void *arg, struct task *task, struct arena *a)
     link->pause_ms = 0;
     bool trusts_others =
         !slice_eq(tls->ca_pem, file_read_bytes(a, datadir_path(a, &p->host, DATADIR_CA)));
-    bool is_fresh = !pki_is_due(pki_validity_of_files(a, datadir_path(a, &p->host, DATADIR_KEY)));
+    bool is_fresh = !pki_is_due(pki_validity_of_files(a, datadir_path(a, &p->host, DATADIR_KEY)),
+                                CREDENTIALS_DAYS);
     if (is_fresh && (is_due || trusts_others)) {
         program_restart(p, "the node has a new certificate");
     }

@@ -8,14 +8,13 @@
 #include "base/ip.h"
 #include "controllers/frame/action.h"
 #include "controllers/hosts/presence.h"
+#include "tools/lib/host/authority.h"
 #include "tools/lib/host/credentials.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/pki.h"
 #include "tools/lib/host/server/internal.h"
-#include "tools/pintle-kube/server.h"
 
-#define CERTIFICATE_DAYS 365
 #define TOKEN_USER "system:bootstrap:"
 #define TEXT_BYTES_MAX 128u /* of each text that a host has stored in its holder */
 
@@ -96,7 +95,8 @@ static const char *certify(struct server_pass *s, const struct val *request,
         .issuer_stem =
             datadir_path(a, s->server->host, serving ? "pki/kubelet-ca" : "authority/ca"),
         .usage = serving ? "serverAuth" : "clientAuth",
-        .days = CERTIFICATE_DAYS,
+        .days = CREDENTIALS_DAYS,
+        .begins_now = !val_bool(request, "backdate"),
     };
     X509_REQ *parsed = tls_pem_request(val_slice(request, "request"));
     struct tls_subject subject =
@@ -126,7 +126,7 @@ static const char *answer_join(struct server_pass *s, struct route_call *call,
         fault = keys_pack(a, s->server->host, &keys);
         val_put(a, call->answer, "keys", keys);
     }
-    val_set_str(a, call->answer, "authority", plane_public_authority(a, s->server->program));
+    val_set_str(a, call->answer, "authority", authority_certificates(a, s->server->host));
     val_add(call->answer, "record", record_encode(a, s->record));
     return fault;
 }

@@ -1,12 +1,10 @@
 /* membership.c - the periodic task of the membership controller. */
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/server/internal.h"
-#include "tools/pintle-kube/server.h"
 
 #define PASS_MS 1000u
 #define HURRY_MS 100u
 #define WARN_MS 30000u
-#define RENEWAL_POLL_MS 3600000u
 #define RESTART_TURN_MS 3000u /* between two servers that restart for new settings */
 
 static struct cluster_view *read_view(struct server_pass *s)
@@ -91,12 +89,6 @@ uint64_t server_run_membership(void *arg, struct task *task, struct arena *a)
     if (fault != NULL && !*host->stopping && now_ms >= server->warned_ms + WARN_MS) {
         log_warn(host->log, "cannot keep the cluster's record", F_STR("error", fault));
         server->warned_ms = now_ms;
-    }
-    if (now_ms >= server->renewal_ms + RENEWAL_POLL_MS) {
-        server->renewal_ms = now_ms;
-        if (plane_credentials_are_due(a, server->program)) {
-            host->restart(host, "certificates are due for renewal");
-        }
     }
     return hurries ? HURRY_MS : PASS_MS;
 }

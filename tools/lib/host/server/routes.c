@@ -4,8 +4,8 @@
 #include "api/kube/object/names.h"
 #include "api/kube/request/reply.h"
 #include "controllers/hosts/token.h"
+#include "tools/lib/host/authority.h"
 #include "tools/lib/host/server/internal.h"
-#include "tools/pintle-kube/server.h"
 
 #define BODY_BYTES_MAX ((size_t)64 << 10) /* a larger body counts as none */
 
@@ -159,7 +159,7 @@ static struct kube_status *before_authentication(void *arg, struct kube_request 
     if (str_eq(r->method, "GET") && str_eq(r->path, ROUTE_CA)) {
         struct arena *a = r->arena;
         struct val *answer = val_new_map(a);
-        val_set_str(a, answer, "authority", plane_public_authority(a, server->program));
+        val_set_str(a, answer, "authority", authority_certificates(a, server->host));
         reply(r, answer);
     }
     return NULL;

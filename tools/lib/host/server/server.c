@@ -93,7 +93,6 @@ void host_server_start(struct host_server *server, struct http_handler api, cons
     server->started = true;
     /* Servers that start together contend for the record, which is worth no warning. */
     server->warned_ms = loop_now_ms(host->loop);
-    server->renewal_ms = server->warned_ms;
     periodic_start(&server->membership, host->tasks, server_run_membership, server);
 }
 

@@ -49,7 +49,7 @@ struct host_server {
     struct periodic membership;
     struct membership_memory memory;
     int64_t published_generation; /* 0: none */
-    uint64_t published_ms, outdated_ms, renewal_ms, warned_ms;
+    uint64_t published_ms, outdated_ms, warned_ms;
 };
 
 /* Read the record, or seed it, and apply the host's wishes. Returns NULL, or why the server cannot

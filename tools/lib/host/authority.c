@@ -1,0 +1,172 @@
+/* authority.c - see authority.h. */
+#include "tools/lib/host/authority.h"
+
+#include <openssl/rand.h>
+#include <sys/param.h>
+
+#include "api/kube/identity/cache.h"
+#include "api/tls/pem.h"
+#include "base/files.h"
+#include "base/vfs.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/pki.h"
+
+#define ENCRYPTION_KEY_BYTES 32
+
+const char *const authority_stems[] = {"ca", "store-ca", "front-proxy-ca", NULL};
+
+static const char *create_encryption_key(struct arena *a, const struct host *host)
+{
+    uint8_t key[ENCRYPTION_KEY_BYTES];
+    ASSERT(RAND_priv_bytes(key, sizeof(key)) == 1);
+    const char *text = str_printf(a,
+                                  "apiVersion: apiserver.config.k8s.io/v1\n"
+                                  "kind: EncryptionConfiguration\n"
+                                  "resources:\n"
+                                  "- resources: [secrets]\n"
+                                  "  providers:\n"
+                                  "  - secretbox:\n"
+                                  "      keys:\n"
+                                  "      - {name: pintle, secret: \"%s\"}\n"
+                                  "  - identity: {}\n",
+                                  str_base64(a, slice_of(key, sizeof(key)), BASE64_PADDED));
+    return datadir_write(a, host, AUTHORITY_ENCRYPTION, slice_str(text));
+}
+
+static struct pki_certificate authority_of(struct arena *a, const struct host *host,
+                                           const char *stem)
+{
+    return (struct pki_certificate){.stem = datadir_path(a, host, path_join(a, "authority", stem)),
+                                    .common_name = str_printf(a, AUTHORITY_NAME_PREFIX "%s", stem)};
+}
+
+/* The common name of a sole certificate that this program has made; else NULL. A rotation adds
+ * "@" and more to `usual`. */
+static const char *own_name(struct arena *a, struct slice pem, const char *usual)
+{
+    X509 *first = tls_pem_next_certificate(&pem);
+    X509 *second = tls_pem_next_certificate(&pem);
+    const X509_NAME *subject = first != NULL ? X509_get_subject_name(first) : NULL;
+    char name[ub_common_name + 1] = "";
+    if (subject != NULL && second == NULL && X509_NAME_entry_count(subject) == 1 &&
+        X509_NAME_cmp(subject, X509_get_issuer_name(first)) == 0) {
+        (void)X509_NAME_get_text_by_NID(subject, NID_commonName, name, sizeof(name)); /* or "" */
+    }
+    X509_free(first);
+    X509_free(second);
+    bool is_own = str_eq(name, usual) || str_starts(name, str_printf(a, "%s@", usual));
+    return is_own ? str_copy(a, name) : NULL;
+}
+
+const char *authority_renew(struct arena *a, const struct host *host, int64_t *due_s)
+{
+    STRINGS_EACH (stem, authority_stems) {
+        struct pki_certificate wanted = authority_of(a, host, *stem);
+        struct pki_validity life = pki_validity_of_files(a, wanted.stem);
+        wanted.common_name = own_name(a, file_read_bytes(a, str_printf(a, "%s.crt", wanted.stem)),
+                                      wanted.common_name);
+        if (wanted.common_name == NULL || life.until_s == 0) {
+            continue;
+        }
+        struct err_ctx ec = {{0}};
+        if (pki_is_due(life, PKI_VALID_DAYS)) {
+            if (pki_issue_certificate(a, &wanted, &ec) != OK) {
+                return str_copy(a, ec.text);
+            }
+            life = pki_validity_of_files(a, wanted.stem);
+        }
+        *due_s = MIN(*due_s, pki_due_s(life, PKI_VALID_DAYS));
+    }
+    return NULL;
+}
+
+static const char *create(struct arena *a, const struct host *host, bool encrypts)
+{
+    struct err_ctx ec = {{0}};
+    enum err e = OK;
+    STRINGS_EACH (stem, authority_stems) {
+        const struct pki_certificate wanted = authority_of(a, host, *stem);
+        e = e != OK ? e : pki_ensure_certificate(a, &wanted, &ec);
+    }
+    const char *fault = e == OK && encrypts ? create_encryption_key(a, host) : NULL;
+    if (fault != NULL) {
+        return fault;
+    }
+    e = e != OK ? e : pki_ensure_key(a, datadir_path(a, host, "authority/sa"), &ec);
+    e = e != OK ? e
+                : vfs_real()->ops->sync_dir(vfs_real(), datadir_path(a, host, "authority"), &ec);
+    return e == OK ? NULL : str_copy(a, ec.text);
+}
+
+const char *authority_ensure(struct arena *a, const struct host *host,
+                             struct authority_wishes wishes)
+{
+    const char *last = datadir_path(a, host, AUTHORITY_TOKEN_KEY);
+    bool has_data = datadir_has(a, host, "store");
+    const char *fault = NULL;
+    if (!datadir_has(a, host, AUTHORITY_TOKEN_KEY)) {
+        if (!wishes.may_create) {
+            return str_printf(a,
+                              "%s is missing. Run \"pintle-kube server --create-authority\" on one "
+                              "host and copy its folder \"authority\" to all hosts.",
+                              last);
+        }
+        if (has_data && !wishes.replaces_lost) {
+            return str_printf(a,
+                              "%s is missing, although there is data. Restore the folder from a "
+                              "backup, or run with --create-authority to replace all credentials.",
+                              last);
+        }
+        fault = create(a, host,
+                       wishes.encrypts && !has_data && !datadir_has(a, host, AUTHORITY_ENCRYPTION));
+    }
+    return fault != NULL ? fault : authority_renew(a, host, &(int64_t){INT64_MAX});
+}
+
+const char *authority_certificates(struct arena *a, const struct host *host)
+{
+    return str_join(a, pki_split(a, datadir_read(a, host, "authority/ca.crt")), "");
+}
+
+const char *authority_kubeconfig(struct arena *a, const struct host *host, const char *url,
+                                 const char *user, struct slice certificate, struct slice key)
+{
+    return str_printf(
+        a,
+        "apiVersion: v1\n"
+        "kind: Config\n"
+        "current-context: pintle\n"
+        "contexts:\n"
+        "- name: pintle\n"
+        "  context: {cluster: pintle, user: %s}\n"
+        "clusters:\n"
+        "- name: pintle\n"
+        "  cluster:\n"
+        "    server: %s\n"
+        "    certificate-authority-data: %s\n"
+        "users:\n"
+        "- name: %s\n"
+        "  user:\n"
+        "    client-certificate-data: %s\n"
+        "    client-key-data: %s\n",
+        user, url, str_base64(a, slice_str(authority_certificates(a, host)), BASE64_PADDED), user,
+        str_base64(a, certificate, BASE64_PADDED), str_base64(a, key, BASE64_PADDED));
+}
+
+/* A node chooses its own addresses, so the cluster's CA must not vouch for them: the node could
+ * pose as the API. All servers can derive this key, so it needs no further file. */
+struct slice authority_kubelet_key(struct arena *a, struct slice ca_key)
+{
+    EVP_PKEY *root = tls_pem_private_key(ca_key);
+    if (root == NULL) {
+        return slice_str("");
+    }
+    const struct credential_digest seed =
+        credential_digest(slice_str(str_printf(a, "kubelet-ca\n%s", tls_pem_of_key(a, root).data)));
+    EVP_PKEY *key =
+        EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed.bytes, sizeof(seed.bytes));
+    struct slice pem = tls_pem_of_key(a, key);
+    EVP_PKEY_free(key);
+    EVP_PKEY_free(root);
+    return pem;
+}

@@ -1,0 +1,208 @@
+/* certificates.c - see certificates.h. */
+#include "tools/lib/host/certificates.h"
+
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "base/files.h"
+#include "tools/lib/host/authority.h"
+#include "tools/lib/host/datadir.h"
+#include "tools/lib/host/pki.h"
+
+#define BASIS "pki/issued-for"
+#define KUBECONFIG "admin.kubeconfig"
+#define SCRATCH "pki/next" /* a stem */
+#define CLOCK_CHECK_MS 1000u
+#define RETRY_MAX_MS 60000u
+
+static const struct pki_certificate administrator = {.stem = "pki/admin",
+                                                     .issuer_stem = "authority/ca",
+                                                     .common_name = "kubernetes-admin",
+                                                     .organization = "system:masters",
+                                                     .usage = "clientAuth"};
+
+static struct slice read_of(struct arena *a, const struct host *host, const char *stem,
+                            const char *extension)
+{
+    return datadir_read(a, host, str_printf(a, "%s.%s", stem, extension));
+}
+
+static struct pki_validity life_of(struct arena *a, const struct host *host, const char *stem)
+{
+    return pki_validity_of_files(a, datadir_path(a, host, stem));
+}
+
+/* `wanted` has its stems relative to the data directory. */
+static const char *issue(struct arena *a, const struct host *host, struct pki_certificate wanted)
+{
+    struct err_ctx ec = {{0}};
+    wanted.stem = datadir_path(a, host, wanted.stem);
+    wanted.issuer_stem =
+        wanted.issuer_stem != NULL ? datadir_path(a, host, wanted.issuer_stem) : NULL;
+    return pki_issue_certificate(a, &wanted, &ec) == OK ? NULL : str_copy(a, ec.text);
+}
+
+/* Others read the pair at any time, so both files are made before either is replaced. A crash
+ * between the two leaves a pair that is not valid, which is issued again. */
+static const char *issue_with_new_key(struct arena *a, const struct host *host,
+                                      struct pki_certificate wanted)
+{
+    const char *from = datadir_path(a, host, SCRATCH);
+    const char *to = datadir_path(a, host, wanted.stem);
+    (void)remove(str_printf(a, "%s.key", from)); /* mostly absent */
+    wanted.stem = SCRATCH;
+    const char *fault = issue(a, host, wanted);
+    STRINGS_EACH (extension, STRINGS(".key", ".crt")) {
+        const char *path = str_printf(a, "%s%s", to, *extension);
+        if (fault == NULL && rename(str_printf(a, "%s%s", from, *extension), path) != 0) {
+            fault = file_fault(a, "replace", path);
+        }
+    }
+    return fault;
+}
+
+/* A certificate that the operator has supplied stays while it is valid. One of a former CA gets a
+ * new key, because the old one may be why that CA was replaced. */
+static const char *ensure_leaf(struct arena *a, struct server_certificates *c,
+                               struct pki_certificate wanted, bool changed)
+{
+    const struct host *host = c->host;
+    struct slice old = read_of(a, host, wanted.stem, "crt");
+    bool is_own = pki_is_signed_by(old, read_of(a, host, wanted.issuer_stem, "crt"));
+    struct pki_validity life = life_of(a, host, wanted.stem);
+    if (changed || !pki_is_valid(life, pki_now_s()) ||
+        (is_own && pki_is_due(life, PKI_VALID_DAYS))) {
+        const char *fault =
+            old.len > 0 && !is_own ? issue_with_new_key(a, host, wanted) : issue(a, host, wanted);
+        if (fault != NULL) {
+            return fault;
+        }
+        life = life_of(a, host, wanted.stem);
+        is_own = true;
+    }
+    c->due_s = MIN(c->due_s, is_own ? pki_due_s(life, PKI_VALID_DAYS) : life.until_s);
+    return NULL;
+}
+
+static const char *ensure_leaves(struct arena *a, struct server_certificates *c, bool changed)
+{
+    const struct pki_certificate rows[] = {
+        {.stem = "pki/apiserver",
+         .issuer_stem = "authority/ca",
+         .common_name = "kube-apiserver",
+         .hosts = str_split(a, c->api_hosts, ','),
+         .usage = "serverAuth"},
+        administrator,
+        {.stem = "pki/kubelet-client",
+         .issuer_stem = "authority/ca",
+         .common_name = "kube-apiserver-kubelet-client",
+         .organization = "system:masters",
+         .usage = "clientAuth"},
+        {.stem = "pki/front-proxy-client",
+         .issuer_stem = "authority/front-proxy-ca",
+         .common_name = "front-proxy-client",
+         .usage = "clientAuth"},
+        {.stem = "pki/store",
+         .issuer_stem = "authority/store-ca",
+         .common_name = "root",
+         .hosts = STRINGS("localhost", "127.0.0.1", c->store_host),
+         .usage = "serverAuth,clientAuth"},
+    };
+    const char *fault = NULL;
+    for (size_t i = 0; fault == NULL && i < ARRAY_LEN(rows); i++) {
+        fault = ensure_leaf(a, c, rows[i], changed);
+    }
+    return fault;
+}
+
+static const char *ensure_kubelet_authority(struct arena *a, struct server_certificates *c,
+                                            bool changed)
+{
+    const struct host *host = c->host;
+    const struct pki_certificate wanted = {.stem = "pki/kubelet-ca",
+                                           .common_name = AUTHORITY_KUBELET_NAME};
+    const char *fault = NULL;
+    if (changed || pki_is_due(life_of(a, host, wanted.stem), PKI_VALID_DAYS)) {
+        struct slice key = authority_kubelet_key(a, datadir_read(a, host, "authority/ca.key"));
+        fault = key.len == 0 ? "authority/ca.key holds no key"
+                             : datadir_update(a, host, "pki/kubelet-ca.key", key);
+        fault = fault != NULL ? fault : issue(a, host, wanted);
+    }
+    c->due_s = MIN(c->due_s, pki_due_s(life_of(a, host, wanted.stem), PKI_VALID_DAYS));
+    const char *bundle = str_printf(a, "%s%s", read_of(a, host, wanted.stem, "crt").data,
+                                    authority_certificates(a, host));
+    return fault != NULL ? fault
+                         : datadir_update(a, host, CERTIFICATES_KUBELET_BUNDLE, slice_str(bundle));
+}
+
+/* The operator may have edited the file, so it is written only with a new certificate. */
+static const char *ensure_kubeconfig(struct arena *a, const struct server_certificates *c,
+                                     bool changed)
+{
+    const struct host *host = c->host;
+    struct slice certificate = read_of(a, host, administrator.stem, "crt");
+    const char *text = (const char *)datadir_read(a, host, KUBECONFIG).data;
+    if (!changed && strstr(text, str_base64(a, certificate, BASE64_PADDED)) != NULL) {
+        return NULL;
+    }
+    text = authority_kubeconfig(a, host, c->url, "pintle-admin", certificate,
+                                read_of(a, host, administrator.stem, "key"));
+    return datadir_write(a, host, KUBECONFIG, slice_str(text));
+}
+
+static const char *ensure_all(struct arena *a, struct server_certificates *c)
+{
+    const struct host *host = c->host;
+    const char *fault = authority_renew(a, host, &c->due_s);
+    const char *basis = str_printf(a, "%s\n%s\n", c->url, c->api_hosts);
+    STRINGS_EACH (stem, authority_stems) {
+        struct slice pem = {0};
+        struct err_ctx ec = {{0}};
+        const char *path = datadir_path(a, host, str_printf(a, "authority/%s.crt", *stem));
+        if (str_read_file(a, path, &pem, &ec) != OK) {
+            return str_copy(a, ec.text);
+        }
+        basis = str_printf(a, "%s%s", basis, pem.data);
+    }
+    bool changed = !slice_eq(datadir_read(a, host, BASIS), slice_str(basis));
+    fault = fault != NULL ? fault : ensure_leaves(a, c, changed);
+    fault = fault != NULL || !c->has_nodes ? fault : ensure_kubelet_authority(a, c, changed);
+    fault = fault != NULL ? fault : ensure_kubeconfig(a, c, changed);
+    return fault != NULL ? fault : datadir_update(a, host, BASIS, slice_str(basis));
+}
+
+const char *certificates_ensure(struct arena *a, struct server_certificates *c)
+{
+    c->checked_s = pki_now_s();
+    c->due_s = INT64_MAX;
+    const char *fault = ensure_all(a, c);
+    c->due_s = fault == NULL ? c->due_s : 0;
+    return fault;
+}
+
+static uint64_t follow_clock(void *arg, struct task *task, struct arena *a)
+{
+    (void)task;
+    struct server_certificates *c = arg;
+    int64_t now_s = pki_now_s();
+    const char *fault =
+        now_s < c->checked_s || now_s >= c->due_s ? certificates_ensure(a, c) : NULL;
+    if (fault != NULL) {
+        log_warn(c->host->log, "cannot renew this server's certificates", F_STR("error", fault));
+        return task_back_off(&c->pause_ms, CLOCK_CHECK_MS, RETRY_MAX_MS);
+    }
+    c->pause_ms = 0;
+    return CLOCK_CHECK_MS;
+}
+
+void certificates_keep_valid(struct server_certificates *c)
+{
+    periodic_start(&c->periodic, c->host->tasks, follow_clock, c);
+}
+
+const char *certificates_ensure_administrator(struct arena *a, const struct host *host)
+{
+    return pki_is_valid(life_of(a, host, administrator.stem), pki_now_s())
+               ? NULL
+               : issue(a, host, administrator);
+}

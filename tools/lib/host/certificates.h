@@ -1,0 +1,40 @@
+/* certificates.h - what a server issues for its own host.
+ *
+ * What          pki/                   this host's certificates
+ *               pki/issued-for         the names and CAs behind them; a change issues them again
+ *               pki/kubelet-ca.*       signs the serving certificates of nodes that have joined
+ *               admin.kubeconfig
+ *
+ *             Their users read the files again when they change, so a renewal needs no restart.
+ * Callers     the command `server`, and this folder.
+ * Thread      the loop's.
+ */
+#ifndef TOOLS_LIB_HOST_CERTIFICATES_H
+#define TOOLS_LIB_HOST_CERTIFICATES_H
+
+#include "api/task/periodic.h"
+#include "tools/lib/host/host.h"
+
+#define CERTIFICATES_KUBELET_BUNDLE "pki/kubelet-bundle.crt" /* verifies the kubelets */
+
+/* Set the first group, and zero the rest. Its texts live as long as the process. */
+struct server_certificates {
+    const struct host *host;
+    const char *url;        /* at which this host reaches its own API */
+    const char *api_hosts;  /* with commas */
+    const char *store_host; /* of the peer URL */
+    bool has_nodes;
+
+    int64_t checked_s, due_s; /* while the clock is between them, nothing needs renewal */
+    uint64_t pause_ms;
+    struct periodic periodic;
+};
+
+/* Issue whatever is missing, due, not valid now, or made for other names or by another CA. */
+MUST_CHECK const char *certificates_ensure(struct arena *a, struct server_certificates *c);
+/* Repeat that whenever the clock asks for it, until the task pool stops. */
+void certificates_keep_valid(struct server_certificates *c);
+/* pki/admin, which the commands need before the server has run. */
+MUST_CHECK const char *certificates_ensure_administrator(struct arena *a, const struct host *host);
+
+#endif
