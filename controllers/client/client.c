@@ -10,6 +10,7 @@
 #include "controllers/frame/records.h"
 
 #define TOKEN_FILE_AGE_MS 60000u /* the kubelet replaces a pod's token long before it expires */
+#define TLS_FILES_AGE_MS 1000u
 #define SCRATCH_BYTES 2048u
 
 static enum err read_token(struct kube_client *client, struct err_ctx *ec)
@@ -26,16 +27,53 @@ static enum err read_token(struct kube_client *client, struct err_ctx *ec)
     return e;
 }
 
+static enum err connect_both(struct loop *loop, const struct kubeconfig *config,
+                             struct fetch_client **own, struct fetch_client **bare,
+                             struct err_ctx *ec)
+{
+    struct fetch_config anonymous = config->tls;
+    anonymous.cert_pem = anonymous.key_pem = (struct slice){0};
+    enum err e = kubeconfig_connect(loop, config, own, ec);
+    return e != OK ? e : fetch_client_create(loop, &anonymous, bare, ec);
+}
+
 enum err kube_client_connect(struct kube_client *client, const struct kubeconfig *config,
                              struct err_ctx *ec)
 {
     client->config = *config;
     client->token = config->token != NULL ? xstrdup(config->token) : NULL;
-    struct fetch_config bare = config->tls;
-    bare.cert_pem = bare.key_pem = (struct slice){0};
     enum err e = config->token_file != NULL ? read_token(client, ec) : OK;
-    e = e != OK ? e : kubeconfig_connect(client->loop, config, &client->own, ec);
-    return e != OK ? e : fetch_client_create(client->loop, &bare, &client->bare, ec);
+    return e != OK ? e : connect_both(client->loop, config, &client->own, &client->bare, ec);
+}
+
+void kube_client_reload(struct kube_client *client)
+{
+    struct kube_client_files *files = &client->files;
+    const struct fetch_config *old = &client->config.tls;
+    struct kubeconfig config = client->config;
+    struct arena *a = xarena_create(SCRATCH_BYTES);
+    struct err_ctx ec = {{0}};
+    struct fetch_client *own = NULL;
+    struct fetch_client *bare = NULL;
+    files->read_at_ms = loop_now_ms(client->loop);
+    bool changed =
+        str_read_file(a, files->ca, &config.tls.ca_pem, &ec) == OK && config.tls.ca_pem.len > 0 &&
+        str_read_file(a, files->certificate, &config.tls.cert_pem, &ec) == OK &&
+        str_read_file(a, files->key, &config.tls.key_pem, &ec) == OK &&
+        !(slice_eq(config.tls.ca_pem, old->ca_pem) && slice_eq(config.tls.cert_pem, old->cert_pem));
+    if (changed && connect_both(client->loop, &config, &own, &bare, &ec) == OK) {
+        fetch_client_destroy(&client->own);
+        fetch_client_destroy(&client->bare);
+        arena_destroy(&files->contents);
+        client->own = own;
+        client->bare = bare;
+        client->config = config;
+        files->contents = a;
+        return;
+    }
+    fetch_client_destroy(&own);
+    fetch_client_destroy(&bare);
+    arena_destroy(&a);
 }
 
 void kube_client_connect_local(struct kube_client *client, struct http_handler handler)
@@ -53,6 +91,7 @@ void kube_client_deinit(struct kube_client *client)
 {
     fetch_client_destroy(&client->own);
     fetch_client_destroy(&client->bare);
+    arena_destroy(&client->files.contents);
     free(client->token);
     records_clear(&client->series);
 }
@@ -60,6 +99,10 @@ void kube_client_deinit(struct kube_client *client)
 static struct fetch_request request_of(struct kube_client *client, const struct kube_call *call,
                                        struct arena *a)
 {
+    if (client->files.ca != NULL &&
+        loop_now_ms(client->loop) - client->files.read_at_ms >= TLS_FILES_AGE_MS) {
+        kube_client_reload(client);
+    }
     if (client->config.token_file != NULL &&
         loop_now_ms(client->loop) - client->token_read_at_ms > TOKEN_FILE_AGE_MS) {
         (void)read_token(client, NULL); /* the last token stays in use */

@@ -17,6 +17,14 @@
 #define KUBE_CLIENT_CALL_MS 10000u
 #define KUBE_CLIENT_REPLY_BYTES_MAX ((size_t)1 << 30) /* a page of the largest objects */
 
+/* With all three, a client reads its TLS files again within a second of a change. Running calls
+ * end as they began. */
+struct kube_client_files {
+    const char *ca, *certificate, *key; /* borrowed paths */
+    uint64_t read_at_ms;                /* private */
+    struct arena *contents;             /* private, owned: of config.tls after a change */
+};
+
 struct kube_client {
     struct loop *loop;
     struct logger *log;
@@ -28,7 +36,8 @@ struct kube_client {
     struct fetch_client *bare;    /* owned: without the client certificate; NULL in this process */
     char *token;                  /* owned; may be NULL */
     uint64_t token_read_at_ms;
-    struct dict series; /* private: the metrics of each method and status */
+    struct kube_client_files files; /* optional */
+    struct dict series;             /* private: the metrics of each method and status */
 };
 
 /* Only `path` is required. */
@@ -52,6 +61,8 @@ struct api_reply {
 /* The caller zeroes the client and sets `loop`, `log` and `agent` first. `config` is borrowed. */
 MUST_CHECK enum err kube_client_connect(struct kube_client *client, const struct kubeconfig *config,
                                         struct err_ctx *ec);
+/* Read `files` now. Unusable ones change nothing. */
+void kube_client_reload(struct kube_client *client);
 void kube_client_connect_local(struct kube_client *client, struct http_handler handler);
 /* `transport` is taken, and leads to a handler in this process. */
 void kube_client_connect_through(struct kube_client *client, struct fetch_client *transport);

@@ -81,12 +81,12 @@ struct controller_settings *control_settings(struct program *p)
     return settings;
 }
 
-void control_lead(struct program *p, struct election_config election,
-                  const struct runner_config *work)
+void control_lead(struct program *p, struct task *task, struct election_config election,
+                  const struct runner_config *work, const bool *stop)
 {
     if (!option_on(p->flags, "leader-elect")) {
         struct runner *runner = runner_start(work);
-        task_await(p->task, &p->stopping);
+        task_await(task, stop);
         runner_stop(&runner);
         return;
     }
@@ -101,7 +101,7 @@ void control_lead(struct program *p, struct election_config election,
         election.lease_ms <= election.renew_deadline_ms) {
         options_fail("leader election needs 0 < retry period < renew deadline < lease duration");
     }
-    election_run(p->task, &election, work, &p->stopping);
+    election_run(task, &election, work, stop);
 }
 
 void control_run(struct program *p, const char *name, struct runner_config work,
@@ -125,7 +125,8 @@ void control_run(struct program *p, const char *name, struct runner_config work,
     work.client = &client;
     work.metrics = p->metrics;
     const char *lease = option_text(p->flags, "leader-elect-resource-name");
-    control_lead(p, (struct election_config){.leases = {lease != NULL ? lease : name}}, &work);
+    control_lead(p, p->task, (struct election_config){.leases = {lease != NULL ? lease : name}},
+                 &work, &p->stopping);
     control_port_close(listener);
     program_drain_tasks(p);
     kube_client_deinit(&client);

@@ -21,9 +21,10 @@ extern const struct option_group control_options;  /* --kubeconfig and the like 
 struct controller_settings *control_settings(struct program *p);
 /* Set that rate again, after a configuration file has given the flags other defaults. */
 void control_read_rate(struct program *p, struct controller_settings *settings);
-/* Run the controllers until the program stops. `election` names the leases; flags set the rest. */
-void control_lead(struct program *p, struct election_config election,
-                  const struct runner_config *work);
+/* Run the controllers until *stop is set and `task`, which calls this, is woken. `election` names
+ * the leases; flags set the rest. */
+void control_lead(struct program *p, struct task *task, struct election_config election,
+                  const struct runner_config *work, const bool *stop);
 /* The whole of a command that works against a remote server. `name` is upstream's program's.
  * Of `work`, the client and the metrics are set here. `scheduler_file` may be NULL. */
 void control_run(struct program *p, const char *name, struct runner_config work,

@@ -99,6 +99,7 @@ static struct apiserver start_api(struct guest *guest)
     struct kube_serve_config config = apiserver_config(p, guest->cluster.store);
     config.admit.enable = admission_plugins(p, &config.admit);
     config.encryption.older_file = plane_unused_encryption(p);
+    config.authn.reloads_keys = plane_own_key_flag(p) == NULL;
     config.store_refusal = store_local_refusal;
     config.filters = host_server_filters(&guest->cluster);
     struct apiserver server = apiserver_create(&config);

@@ -50,6 +50,8 @@ const char *plane_path(struct program *p, const char *name);
 int plane_lock(struct program *p);
 /* Make the files of authority/ and pki/ the API server's defaults. */
 void plane_use_authority(struct program *p);
+/* A flag that names a key or a certificate in place of those; else NULL. */
+const char *plane_own_key_flag(struct program *p);
 /* The cluster's own encryption configuration, if another has taken its place; else NULL. */
 const char *plane_unused_encryption(struct program *p);
 

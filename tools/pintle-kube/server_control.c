@@ -4,6 +4,9 @@
  * the two ports. A slow step delays other controllers, but no request to the API.
  */
 #include "api/fetch/bridge.h"
+#include "api/kube/jws/jws.h"
+#include "base/files.h"
+#include "controllers/manager/access/csr.h"
 #include "raft/member/member.h"
 #include "tools/cli/flags.h"
 #include "tools/pintle-kube/apiserver.h"
@@ -13,13 +16,18 @@
 #include "tools/pintle-kube/scheduler.h"
 #include "tools/pintle-kube/server.h"
 
+#define KEYS_CHECK_MS 1000u
+
 struct plane_control {
     struct program_thread thread;
     struct fetch_bridge *bridge; /* owned */
     /* The thread's, from its start. */
     struct member *member;
     struct runner_config work;
+    struct controller_settings *settings;
     const struct val *scheduler_file;
+    bool follows_keys;
+    bool pauses, has_paused;
 };
 
 static bool leads_store(void *member)
@@ -34,6 +42,66 @@ static struct kube_listener *open_port(struct program *p, const char *flag,
     config.port = (int)option_number(p->flags, flag, 0, UINT16_MAX);
     config.optional = !option_given(p->flags, flag);
     return control_port_open(p, &config);
+}
+
+static void lead(struct task *task, void *arg)
+{
+    struct plane_control *control = arg;
+    struct program *p = &control->thread.program;
+    const struct election_config election = {
+        .leases = {CONTROLLER_MANAGER_NAME, SCHEDULER_NAME},
+        .leads_store = leads_store,
+        .arg = control->member,
+    };
+    control_lead(p, task, election, &control->work, &control->pauses);
+    control->has_paused = true;
+    task_wake(p->task);
+}
+
+/* Whether the files of authority/ have changed, and fit together again. Then *access has them. */
+static bool read_new_keys(struct program *p, struct access_settings *access)
+{
+    struct arena *a = xarena_create(0);
+    struct slice token_key =
+        file_read_bytes(a, flag_text(p->flags, "service-account-private-key-file"));
+    const struct signer_files signer = {
+        file_read_bytes(a, flag_text(p->flags, "cluster-signing-cert-file")),
+        file_read_bytes(a, flag_text(p->flags, "cluster-signing-key-file"))};
+    struct jws_keys keys = {0};
+    struct err_ctx ec = {{0}};
+    bool changed = !(slice_eq(signer.certificate, access->root_ca) &&
+                     slice_eq(token_key, access->token_key)) &&
+                   strstr((const char *)signer.certificate.data, "PRIVATE KEY-----") == NULL &&
+                   csr_check_authority(&signer) == NULL &&
+                   jws_keys_add(&keys, a, token_key, true, &ec) == OK;
+    if (changed) {
+        access->token_key = slice_str(str_of_slice(p->arena, token_key));
+        access->root_ca = slice_str(str_of_slice(p->arena, signer.certificate));
+        struct slice key = slice_str(str_of_slice(p->arena, signer.key));
+        for (size_t i = 0; i < N_SIGNERS; i++) {
+            access->signers[i] = (struct signer_files){access->root_ca, key};
+        }
+    }
+    jws_keys_deinit(&keys);
+    arena_destroy(&a);
+    return changed;
+}
+
+/* Controllers read their keys once, so they start over when a CA is renewed or replaced. */
+static void lead_until_stopped(struct program *p, struct plane_control *control)
+{
+    while (!p->stopping) {
+        struct access_settings access = control->settings->access;
+        control->pauses = control->has_paused = false;
+        struct task *leader = task_start(p->tasks, lead, control);
+        while (!task_await_for(p->task, &p->stopping, KEYS_CHECK_MS) &&
+               !(control->follows_keys && read_new_keys(p, &access))) {
+        }
+        control->pauses = true;
+        task_wake(leader);
+        task_await(p->task, &control->has_paused);
+        control->settings->access = access;
+    }
 }
 
 static void run(struct program *p, void *arg)
@@ -52,12 +120,7 @@ static void run(struct program *p, void *arg)
                                                .client = &client,
                                                .scheduler_file = control->scheduler_file}),
     };
-    const struct election_config election = {
-        .leases = {CONTROLLER_MANAGER_NAME, SCHEDULER_NAME},
-        .leads_store = leads_store,
-        .arg = control->member,
-    };
-    control_lead(p, election, &control->work);
+    lead_until_stopped(p, control);
     for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
         control_port_close(ports[i]);
     }
@@ -85,6 +148,8 @@ struct plane_control *plane_control_start(struct program *p, struct member *memb
     controller_manager_configure(own, settings);
     control->scheduler_file = scheduler_configure(own, "scheduler-config", settings);
     control->member = member;
+    control->settings = settings;
+    control->follows_keys = plane_own_key_flag(p) == NULL;
     control->work = (struct runner_config){
         .metrics = p->metrics,
         .controllers = controller_manager_select(own, &scheduler_controller),

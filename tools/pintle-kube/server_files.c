@@ -97,6 +97,25 @@ const char *plane_unused_encryption(struct program *p)
                : NULL;
 }
 
+const char *plane_own_key_flag(struct program *p)
+{
+    for (size_t i = 0; i < ARRAY_LEN(default_files); i++) {
+        if (option_given(p->flags, default_files[i][0])) {
+            return default_files[i][0];
+        }
+    }
+    STRINGS_EACH (name, STRINGS("service-account-private-key-file", "kubelet-certificate-authority",
+                                "cluster-signing-kube-apiserver-client-key-file",
+                                "cluster-signing-kubelet-client-key-file",
+                                "cluster-signing-kubelet-serving-key-file",
+                                "cluster-signing-legacy-unknown-key-file")) {
+        if (option_given(p->flags, *name)) {
+            return *name;
+        }
+    }
+    return NULL;
+}
+
 void plane_use_authority(struct program *p)
 {
     use_encryption(p);

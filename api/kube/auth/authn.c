@@ -29,39 +29,6 @@ static bool has_any(const char *const *list)
     return list != NULL && *list != NULL;
 }
 
-static enum err load_keys(struct kube_authn *authn, const char *path, bool signing,
-                          struct err_ctx *ec)
-{
-    struct slice pem;
-    enum err e = str_read_file(authn->arena, path, &pem, ec);
-    if (e == OK) {
-        e = jws_keys_add(signing ? &authn->signing_keys : &authn->public_keys, authn->arena, pem,
-                         signing, ec);
-        e = err_wrap(ec, e, "%s", path);
-    }
-    return err_wrap(ec, e, "--service-account-%skey-file", signing ? "signing-" : "");
-}
-
-static enum err load_account_keys(struct kube_authn *authn, struct err_ctx *ec)
-{
-    const struct kube_authn_config *config = &authn->config;
-    enum err e = OK;
-    for (const char *const *path = config->key_files; has_any(path) && e == OK; path++) {
-        e = load_keys(authn, *path, false, ec);
-    }
-    if (e != OK || !is_set(config->signing_key_file)) {
-        return e;
-    }
-    if (!has_any(config->issuers)) {
-        return err_set(ec, ERR_INVALID,
-                       "--service-account-signing-key-file needs --service-account-issuer");
-    }
-    e = load_keys(authn, config->signing_key_file, true, ec);
-    return e == OK && authn->public_keys.n == 0
-               ? load_keys(authn, config->signing_key_file, false, ec)
-               : e;
-}
-
 static enum err load_static_tokens(struct kube_authn *authn, const char *path, struct err_ctx *ec)
 {
     struct slice text;
@@ -81,7 +48,7 @@ enum err kube_authn_create(struct kube_server *server, const struct kube_authn_c
     authn->static_tokens.arena = authn->arena;
     authn->audiences =
         words_of(authn->arena, has_any(config->audiences) ? config->audiences : config->issuers);
-    enum err e = load_account_keys(authn, ec);
+    enum err e = account_keys_load(authn, server, ec);
     if (e == OK && is_set(config->token_file)) {
         e = load_static_tokens(authn, config->token_file, ec);
     }
@@ -117,8 +84,7 @@ void kube_authn_destroy(struct kube_authn **authn)
     credential_cache_deinit(&(*authn)->tokens);
     credential_cache_deinit(&(*authn)->based_tokens);
     credential_cache_deinit(&(*authn)->impersonators);
-    jws_keys_deinit(&(*authn)->public_keys);
-    jws_keys_deinit(&(*authn)->signing_keys);
+    account_keys_deinit(*authn);
     arena_destroy(&(*authn)->arena);
     free(*authn);
     *authn = NULL;

@@ -36,6 +36,7 @@ struct kube_authn_config {
     int64_t token_lifetime_max_s; /* --service-account-max-token-expiration; 0: no limit */
     bool extend_tokens;           /* --service-account-extend-token-expiration */
     bool lookup_legacy_tokens;    /* --service-account-lookup */
+    bool reloads_keys;            /* follow the signing key's file, and a sole one of key_files */
 
     const char *config_file;           /* --authentication-config; NULL when unset */
     bool anonymous_given;              /* that file must then leave anonymous access alone */

@@ -15,11 +15,19 @@
 #include "api/kube/request/basis.h"
 #include "api/kube/webhook/hook.h"
 
+struct account_key_file {
+    struct reload reload;
+    struct jws_keys *keys;
+    bool signs;
+    struct arena *ids; /* owned; of these keys */
+};
+
 struct kube_authn {
     struct kube_authn_config config;
     struct arena *arena;         /* owned; holds what does not change after create */
     struct dict static_tokens;   /* see token_file.h */
     const struct val *audiences; /* of this server */
+    struct account_key_file public_file, signing_file;
     struct jws_keys public_keys;
     struct jws_keys signing_keys;         /* the first one signs */
     struct client_authority *clients;     /* owned; NULL without --client-ca-file */
@@ -34,6 +42,12 @@ struct kube_authn {
     struct kube_hook *webhook;             /* owned; may be NULL */
     uint64_t log_ms;                       /* the next invalid token is logged from then on */
 };
+
+/* account_keys.c. Reload before each use, and keep no key while the task is suspended. */
+MUST_CHECK enum err account_keys_load(struct kube_authn *authn, struct kube_server *server,
+                                      struct err_ctx *ec);
+void account_keys_reload(struct kube_authn *authn);
+void account_keys_deinit(struct kube_authn *authn);
 
 /* Set `file`, `anonymous`, `oidc` and `webhook`. After a failure the caller destroys `authn`. */
 MUST_CHECK enum err authn_open_outside(struct kube_authn *authn, struct kube_server *server,

@@ -25,6 +25,7 @@ static struct kube_status *refuse(struct kube_request *r)
 
 static struct val *public_keys(struct kube_request *r)
 {
+    account_keys_reload(r->server->authn);
     const struct jws_keys *keys = &r->server->authn->public_keys;
     struct val *list = val_new_list(r->arena);
     for (size_t i = 0; i < keys->n; i++) {

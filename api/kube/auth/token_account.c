@@ -222,6 +222,7 @@ void token_check_account(struct kube_request *r, struct token_check *check)
     } else if (val_first(audiences) == NULL) {
         audiences = authn->audiences;
     }
+    account_keys_reload(r->server->authn);
     if (!jws_verify(&token, &authn->public_keys)) {
         check->error = "invalid signature";
     } else if (!token_match_audiences(a, check, audiences)) {

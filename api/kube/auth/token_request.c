@@ -1,5 +1,6 @@
 /* token_request.c - issue service account tokens: POST serviceaccounts/NAME/token. */
 #include <inttypes.h>
+#include <openssl/evp.h>
 
 #include "api/kube/auth/authn_internal.h"
 #include "api/kube/auth/lookup.h"
@@ -161,8 +162,12 @@ static const char *sign(struct kube_request *r, const struct jws_key *key, const
     if (!jws_signs_slowly(key)) {
         return jws_sign(r->arena, key, claims);
     }
-    struct signing s = {.arena = xarena_create(0), .key = key, .claims = claims};
+    struct jws_key held = *key; /* a reload may free the original meanwhile */
+    struct signing s = {.arena = xarena_create(0), .key = &held, .claims = claims};
+    held.id = str_copy(s.arena, key->id);
+    ASSERT(EVP_PKEY_up_ref(held.key) == 1);
     task_offload(r->task, run_signing, &s);
+    EVP_PKEY_free(held.key);
     const char *token = s.token != NULL ? str_copy(r->arena, s.token) : NULL;
     arena_destroy(&s.arena);
     return token;
@@ -201,6 +206,7 @@ struct kube_status *token_request_answer(struct kube_request *r, struct val *req
     val_set_str(a, claims, "iss", authn->config.issuers[0]);
     val_set_str(a, claims, "jti", kube_new_uid(r->server, a));
     val_set_str(a, claims, "sub", kube_account_user(a, r->namespace, r->name));
+    account_keys_reload(r->server->authn);
     const char *token = sign(r, &authn->signing_keys.keys[0], claims);
     if (token == NULL) {
         return kube_internal_error(a, "failed to generate token");

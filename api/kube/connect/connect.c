@@ -32,14 +32,26 @@ static enum err load_bundle(struct kube_connect *connect, const char *file, stru
     if (e == OK && pem.len == 0) {
         e = err_set(ec, ERR_INVALID, "%s is empty", file);
     }
+    const char *bundle = e == OK ? str_base64(a, pem, BASE64_PADDED) : "";
     if (e == OK) {
-        connect->kubelet_bundle = xstrdup(str_base64(a, pem, BASE64_PADDED));
-        struct slice bundle = slice_str(connect->kubelet_bundle);
-        e = err_wrap(ec, kube_clients_trusting(&connect->kubelets, bundle, &client, ec), "%s",
-                     file);
+        e = kube_clients_trusting(&connect->kubelets, slice_str(bundle), &client, ec);
+        e = err_wrap(ec, e, "%s", file);
     }
+    if (e == OK) {
+        free(connect->kubelet_bundle);
+        connect->kubelet_bundle = xstrdup(bundle);
+    }
+    connect->bundle_read_ms = loop_now_ms(connect->kubelets.loop);
     arena_destroy(&a);
     return e;
+}
+
+void connect_reload_bundle(struct kube_connect *connect)
+{
+    if (loop_now_ms(connect->kubelets.loop) - connect->bundle_read_ms >= KUBE_CLIENTS_PAIR_MS) {
+        struct err_ctx ec = {{0}};
+        (void)load_bundle(connect, connect->config.ca_file, &ec); /* the previous one stays */
+    }
 }
 
 enum err kube_connect_create(struct kube_server *server, const struct kube_connect_config *config,

@@ -18,6 +18,7 @@
 struct kube_connect {
     struct kube_connect_config config; /* with the defaults */
     char *kubelet_bundle;              /* owned; base64; NULL: kubelets are not verified */
+    uint64_t bundle_read_ms;
     struct kube_clients kubelets;
     struct kube_clients others;   /* pods and services get no client certificate */
     struct kube_tunnels *tunnels; /* owned */
@@ -28,6 +29,9 @@ struct kubelet_address {
     int64_t port;
     const struct fetch_proxy *proxy; /* the node's tunnel, or the cluster's proxy; may be NULL */
 };
+
+/* Read the kubelets' CA again, if that is due. There has to be one. */
+void connect_reload_bundle(struct kube_connect *connect);
 
 /* Give `options` their kind and run admission. */
 struct kube_status *connect_admit(struct kube_request *r, struct val *options);

@@ -139,7 +139,8 @@ struct fetch_client *connect_kubelet_client(struct kube_connect *connect, bool s
         return kube_clients_unverified(&connect->kubelets);
     }
     struct fetch_client *client = NULL;
-    struct slice bundle = slice_str(connect->kubelet_bundle); /* it was tried at the start */
+    connect_reload_bundle(connect);
+    struct slice bundle = slice_str(connect->kubelet_bundle); /* it was tried when it was read */
     ASSERT(kube_clients_trusting(&connect->kubelets, bundle, &client, NULL) == OK);
     return client;
 }

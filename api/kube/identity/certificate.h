@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 
-#define AUTHORITY_RELOAD_MS 5000u /* the file is read again after this time */
+#define AUTHORITY_RELOAD_MS 1000u /* the file is read again after this time */
 
 struct client_authority; /* opaque */
 

@@ -72,9 +72,11 @@ void kube_clients_deinit(struct kube_clients *clients)
 
 static struct fetch_config current_config(struct kube_clients *clients)
 {
-    if (loop_now_ms(clients->loop) - clients->loaded_ms >= KUBE_CLIENTS_RELOAD_MS) {
+    if (loop_now_ms(clients->loop) - clients->loaded_ms >= KUBE_CLIENTS_PAIR_MS) {
         struct err_ctx ec = {{0}};
-        if (kube_clients_load(clients, &ec) != OK) {
+        bool had_failed = clients->has_failed;
+        clients->has_failed = kube_clients_load(clients, &ec) != OK;
+        if (clients->has_failed && !had_failed) {
             log_warn(clients->log, "keeping the previous client certificate",
                      F_STR("error", ec.text));
         }

@@ -14,6 +14,7 @@
 
 #define KUBE_CLIENTS_MAX 256u         /* over: all are closed and made again when needed */
 #define KUBE_CLIENTS_RELOAD_MS 60000u /* files that are unusable by then change nothing */
+#define KUBE_CLIENTS_PAIR_MS 1000u    /* the same for cert_file and key_file */
 
 /* Set the first four members and zero the rest. */
 struct kube_clients {
@@ -24,6 +25,7 @@ struct kube_clients {
     struct arena *pair; /* owned; holds the next two */
     struct slice cert_pem, key_pem;
     uint64_t loaded_ms;
+    bool has_failed; /* the last reload, which the log has */
     struct dict by_bundle;
     struct fetch_client *unverified; /* owned */
 };

@@ -27,6 +27,7 @@ struct node_volumes {
     bool stopped;               /* failures from now on are caused by the shutdown */
     bool lacks_noswap;          /* the kernel's tmpfs */
     unsigned n_token_requests;  /* that await their answer */
+    unsigned token_round;       /* tokens of an earlier one are requested again */
     bool drivers_are_published; /* in the CSINode */
     uint64_t publish_pause_ms;
     uint64_t refresh_at_ms; /* when to ask drivers for their limits again; 0: none wants that */
@@ -91,6 +92,7 @@ struct val *volume_data_of(struct arena *a, const struct val *object);
 /* token.c: the status of a TokenRequest for `audience` and `expirationSeconds` in `wish`. */
 MUST_CHECK const char *volume_token(struct volume_job *job, const struct val *wish,
                                     const struct val **out);
+bool volume_tokens_are_of(const struct volume_token *tokens, unsigned round);
 void volume_tokens_free(struct volume_token *tokens);
 
 /* csi.c: undo volume_csi for the volume whose job had this path. */

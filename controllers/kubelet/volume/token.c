@@ -21,6 +21,7 @@ struct volume_token {
     struct val *wish;   /* owned */
     struct val *status; /* owned: of the TokenRequest; NULL before the first */
     int64_t renew_at_us;
+    unsigned round; /* in which the API has last answered for it */
 };
 
 /* A burst of pods shares a few connections. Each new one costs a handshake and memory. */
@@ -67,8 +68,11 @@ const char *volume_token(struct volume_job *job, const struct val *wish, const s
     }
     struct volume_token *token = *place;
     int64_t now_us = kubelet_now_us();
-    if (token->renew_at_us <= now_us) {
+    unsigned round = job->kubelet->volumes->token_round;
+    if (token->renew_at_us <= now_us || token->round != round) {
         struct api_reply reply = request_token(job, wish);
+        bool is_final = reply.fault == NULL || reply.code == 403 || reply.code == 404;
+        token->round = is_final ? round : token->round;
         int64_t age_us = RETRY_US;
         if (reply.fault == NULL) {
             free(token->status);
@@ -83,6 +87,14 @@ const char *volume_token(struct volume_job *job, const struct val *wish, const s
     job->renew_at_us = MIN(job->renew_at_us, token->renew_at_us);
     *out = val_copy(job->arena, token->status);
     return NULL;
+}
+
+bool volume_tokens_are_of(const struct volume_token *tokens, unsigned round)
+{
+    while (tokens != NULL && tokens->round == round) {
+        tokens = tokens->next;
+    }
+    return tokens == NULL;
 }
 
 void volume_tokens_free(struct volume_token *tokens)

@@ -146,6 +146,29 @@ void volumes_retry_all(struct kubelet *k)
     }
 }
 
+void node_volumes_renew_tokens(struct kubelet *k)
+{
+    k->volumes->token_round++;
+    DICT_EACH_VALUE (const struct pod_volumes, record, &k->volumes->pods) {
+        pods_wake(k, record->uid);
+    }
+}
+
+bool node_volumes_have_renewed_tokens(const struct kubelet *k)
+{
+    DICT_EACH_VALUE (const struct pod_volumes, record, &k->volumes->pods) {
+        struct pod_view pod;
+        bool runs = pods_find_uid(k, record->uid, &pod) && pod.active && !pod.ending;
+        for (const struct volume_state *state = runs ? record->states : NULL; state != NULL;
+             state = state->next) {
+            if (state->projected && !volume_tokens_are_of(state->tokens, k->volumes->token_round)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 void node_volumes_see_node(struct kubelet *k, const struct val *before, const struct val *after)
 {
     if (before == NULL) {

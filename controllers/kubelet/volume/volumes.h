@@ -39,6 +39,11 @@ void node_volumes_destroy(struct kubelet *k);
 /* The Node has changed, so a volume may have been attached. */
 void node_volumes_see_node(struct kubelet *k, const struct val *before, const struct val *after);
 
+/* Request the tokens of all pods again, as after a change of the key that signs them. */
+void node_volumes_renew_tokens(struct kubelet *k);
+/* Whether each pod that goes on running has had an answer since. */
+bool node_volumes_have_renewed_tokens(const struct kubelet *k);
+
 /* ROOT/pods/UID. */
 const char *node_pod_dir(const struct kubelet *k, struct arena *a, const char *uid);
 

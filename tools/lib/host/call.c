@@ -16,9 +16,13 @@ static const char *connect_with(struct arena *a, const struct host *host,
     struct kubeconfig config = {.server = ""};
     struct err_ctx ec = {{0}};
     const char *path = datadir_path(a, host, stem);
-    enum err e = str_read_file(a, datadir_path(a, host, authority), &config.tls.ca_pem, &ec);
-    e = e != OK ? e : str_read_file(a, str_printf(a, "%s.crt", path), &config.tls.cert_pem, &ec);
-    e = e != OK ? e : str_read_file(a, str_printf(a, "%s.key", path), &config.tls.key_pem, &ec);
+    const struct kube_client_files files = {.ca = datadir_path(a, host, authority),
+                                            .certificate = str_printf(a, "%s.crt", path),
+                                            .key = str_printf(a, "%s.key", path)};
+    enum err e = str_read_file(a, files.ca, &config.tls.ca_pem, &ec);
+    e = e != OK ? e : str_read_file(a, files.certificate, &config.tls.cert_pem, &ec);
+    e = e != OK ? e : str_read_file(a, files.key, &config.tls.key_pem, &ec);
+    client->files = files;
     client->loop = host->loop;
     client->log = host->log;
     client->agent = str_or(client->agent, "pintle-kube");
