@@ -193,3 +193,9 @@ enum err http_exchange_identity(const struct http_exchange *x,
     *out = &(*client)->identity;
     return OK;
 }
+
+X509 *http_exchange_certificate(const struct http_exchange *x)
+{
+    return x != NULL && x->conn != NULL && x->conn->tls != NULL ? tls_session_peer(x->conn->tls)
+                                                                : NULL;
+}

@@ -33,5 +33,8 @@ MUST_CHECK enum err http_exchange_identity(const struct http_exchange *x,
                                            const struct http_authorities *authorities,
                                            int64_t now_s, const struct http_identity **out,
                                            struct err_ctx *ec);
+/* The certificate whose key the client has proved, trusted or not; NULL without one. It belongs to
+ * the connection too. */
+struct x509_st *http_exchange_certificate(const struct http_exchange *x);
 
 #endif

@@ -91,7 +91,7 @@ void tls_subject_deinit(struct tls_subject *subject)
     *subject = (struct tls_subject){0};
 }
 
-static int64_t seconds_of(const ASN1_TIME *moment)
+int64_t tls_seconds_of(const ASN1_TIME *moment)
 {
     struct tm civil;
     return ASN1_TIME_to_tm(moment, &civil) == 1 ? timegm(&civil) : 0;
@@ -111,8 +111,8 @@ const char *tls_pair_init(struct tls_pair *pair, struct slice certificate, struc
         ERR_clear_error();
         return "the key does not match the certificate";
     }
-    pair->from_s = seconds_of(X509_get0_notBefore(pair->certificate));
-    pair->until_s = seconds_of(X509_get0_notAfter(pair->certificate));
+    pair->from_s = tls_seconds_of(X509_get0_notBefore(pair->certificate));
+    pair->until_s = tls_seconds_of(X509_get0_notAfter(pair->certificate));
     return NULL;
 }
 

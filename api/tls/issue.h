@@ -41,6 +41,9 @@ MUST_CHECK const char *tls_pair_init(struct tls_pair *pair, struct slice certifi
                                      struct slice key);
 void tls_pair_deinit(struct tls_pair *pair);
 
+/* Since 1970; 0 for a malformed time. */
+int64_t tls_seconds_of(const ASN1_TIME *moment);
+
 struct tls_terms {
     int64_t from_s, until_s;
     /* In OpenSSL's words, with commas between them. NULL or "": no such extension. */

@@ -52,18 +52,28 @@ const char *credentials_keep(struct arena *a, const struct host *host, const str
     return fault;
 }
 
+static const char *fingerprint_of(struct arena *a, const EVP_PKEY *key)
+{
+    uint8_t *der = NULL;
+    int len = key != NULL && EVP_PKEY_is_a(key, "EC") ? i2d_PUBKEY(key, &der) : 0;
+    uint8_t sum[EVP_MAX_MD_SIZE];
+    bool known = len > 0 && EVP_Digest(der, (size_t)len, sum, NULL, EVP_sha256(), NULL) == 1;
+    OPENSSL_free(der);
+    ERR_clear_error();
+    return known ? str_hex(a, slice_of(sum, FINGERPRINT_BYTES)) : NULL;
+}
+
 const char *credentials_fingerprint(struct arena *a, const struct val *request)
 {
     X509_REQ *parsed = tls_pem_request(val_slice(request, "request"));
     EVP_PKEY *key = parsed != NULL ? X509_REQ_get0_pubkey(parsed) : NULL;
-    uint8_t *der = NULL;
-    int len = key != NULL && EVP_PKEY_is_a(key, "EC") && X509_REQ_verify(parsed, key) == 1
-                  ? i2d_PUBKEY(key, &der)
-                  : 0;
-    uint8_t sum[EVP_MAX_MD_SIZE];
-    bool known = len > 0 && EVP_Digest(der, (size_t)len, sum, NULL, EVP_sha256(), NULL) == 1;
-    OPENSSL_free(der);
+    bool is_signed = key != NULL && EVP_PKEY_is_a(key, "EC") && X509_REQ_verify(parsed, key) == 1;
+    const char *fingerprint = fingerprint_of(a, is_signed ? key : NULL);
     X509_REQ_free(parsed);
-    ERR_clear_error();
-    return known ? str_hex(a, slice_of(sum, FINGERPRINT_BYTES)) : NULL;
+    return fingerprint;
+}
+
+const char *credentials_fingerprint_of(struct arena *a, const X509 *certificate)
+{
+    return fingerprint_of(a, certificate != NULL ? X509_get0_pubkey(certificate) : NULL);
 }

@@ -9,6 +9,8 @@
 #include "api/kube/object/val.h"
 #include "tools/lib/host/host.h"
 
+struct x509_st; /* OpenSSL's X509 */
+
 #define HOST_ADDRESSES_MAX 8u /* in a serving certificate */
 #define CREDENTIALS_DAYS 365
 
@@ -21,5 +23,7 @@ MUST_CHECK const char *credentials_keep(struct arena *a, const struct host *host
                                         const struct val *request, const struct val *answer);
 /* The fingerprint of the key that has signed a request; NULL for a malformed one. */
 const char *credentials_fingerprint(struct arena *a, const struct val *request);
+/* The same for the key in a certificate, which may be NULL. */
+const char *credentials_fingerprint_of(struct arena *a, const struct x509_st *certificate);
 
 #endif

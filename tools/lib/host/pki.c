@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/replace.h"
 
+#define AUTHORITY_USAGE "digitalSignature,keyCertSign"
 #define CLOCK_SKEW_S 3600 /* with begins_now */
 
 /* Empty when it cannot be read. */
@@ -57,7 +58,7 @@ static enum err sign(struct arena *a, const struct pki_certificate *wanted,
     const struct tls_terms terms = {
         .from_s = wanted->begins_now ? now_s - CLOCK_SKEW_S : PKI_START_S,
         .until_s = MAX(until_s, until_min_s),
-        .key_usage = signer != NULL ? "digitalSignature" : "digitalSignature,keyCertSign",
+        .key_usage = signer != NULL ? "digitalSignature" : AUTHORITY_USAGE,
         .extended_usage = wanted->usage,
     };
     *pem = fault == NULL ? tls_issue(a, subject, &terms, signer != NULL ? &issuer : NULL)
@@ -94,7 +95,21 @@ enum err pki_issue_certificate(struct arena *a, const struct pki_certificate *wa
     int64_t until_s = pki_validity_of_files(a, wanted->stem).until_s;
     e = e != OK ? e : err_wrap(ec, sign(a, wanted, &subject, until_s, &pem, ec), "issue %s", path);
     tls_subject_deinit(&subject);
-    return e != OK ? e : replace_file(path, pem, 0644, ec);
+    const char *text = e == OK ? str_printf(a, "%s%s", pem.data, str_or(wanted->chain, "")) : "";
+    return e != OK ? e : replace_file(path, slice_str(text), 0644, ec);
+}
+
+struct slice pki_sign_authority(struct arena *a, struct slice key, const char *common_name,
+                                const struct tls_pair *issuer)
+{
+    const struct tls_terms terms = {.from_s = PKI_START_S,
+                                    .until_s = pki_now_s() + PKI_VALID_DAYS * PKI_DAY_S,
+                                    .key_usage = AUTHORITY_USAGE,
+                                    .is_authority = true};
+    struct tls_subject subject = tls_subject_of(tls_pem_private_key(key), NULL, common_name, NULL);
+    struct slice pem = tls_issue(a, &subject, &terms, issuer);
+    tls_subject_deinit(&subject);
+    return pem;
 }
 
 struct slice pki_signing_request(struct arena *a, const struct pki_certificate *wanted)
@@ -118,6 +133,18 @@ struct pki_validity pki_validity_of_files(struct arena *a, const char *stem)
 {
     return pki_validity_of(slice_str(
         str_printf(a, "%s\n%s", read_pem(a, stem, "crt").data, read_pem(a, stem, "key").data)));
+}
+
+struct pki_validity pki_dates_of(struct slice pem)
+{
+    X509 *certificate = tls_pem_certificate(pem);
+    struct pki_validity life = {0};
+    if (certificate != NULL) {
+        life = (struct pki_validity){tls_seconds_of(X509_get0_notBefore(certificate)),
+                                     tls_seconds_of(X509_get0_notAfter(certificate))};
+    }
+    X509_free(certificate);
+    return life;
 }
 
 bool pki_is_valid(struct pki_validity life, int64_t now_s)

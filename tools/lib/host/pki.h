@@ -17,6 +17,7 @@
 #define PKI_DAY_S INT64_C(86400)
 #define PKI_START_S INT64_C(1) /* of each certificate; some programs take 0 for no time */
 
+struct tls_pair;
 struct tls_subject; /* api/tls/issue.h */
 
 struct pki_certificate {
@@ -27,6 +28,7 @@ struct pki_certificate {
     const char *const *hosts; /* DNS names and IP addresses; may be NULL */
     const char *usage;        /* "serverAuth", "clientAuth", both with a comma, or NULL */
     int days;                 /* 0: PKI_VALID_DAYS */
+    const char *chain;        /* PEM text that follows it in its file; may be NULL */
     bool begins_now;          /* for an earlier release, which renews by the whole span */
 };
 
@@ -42,6 +44,10 @@ MUST_CHECK enum err pki_sign(struct arena *a, const struct pki_certificate *want
                              const struct tls_subject *subject, struct slice *pem,
                              struct err_ctx *ec);
 
+/* A CA's certificate for the PEM `key`. With a NULL `issuer` it signs itself. Empty on failure. */
+struct slice pki_sign_authority(struct arena *a, struct slice key, const char *common_name,
+                                const struct tls_pair *issuer);
+
 /* The PEM text of a signing request for STEM.key; empty on failure. */
 struct slice pki_signing_request(struct arena *a, const struct pki_certificate *wanted);
 struct pki_validity {
@@ -50,6 +56,8 @@ struct pki_validity {
 /* Of the first certificate in `pem`. Both are 0 unless its key is there too. */
 struct pki_validity pki_validity_of(struct slice pem);
 struct pki_validity pki_validity_of_files(struct arena *a, const char *stem);
+/* The same without a key. */
+struct pki_validity pki_dates_of(struct slice pem);
 bool pki_is_valid(struct pki_validity life, int64_t now_s);
 /* From when less than a third of its life is left. The life counts as at most `days`. */
 int64_t pki_due_s(struct pki_validity life, int days);
