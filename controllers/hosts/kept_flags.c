@@ -124,6 +124,24 @@ const char *const *kept_flags_of(struct arena *a, const char *const *words, enum
     return chosen;
 }
 
+const char *const *kept_flags_lasting(struct arena *a, const char *const *words)
+{
+    const char **lasting = room_for(a, words, NULL);
+    size_t n = 0;
+    STRINGS_EACH (word, words) {
+        const char *name = kept_flag_name(a, *word);
+        if (str_eq(name, "unset")) {
+            name = kept_flag_name(a, strchr(*word, '=') + 1);
+            if (flag_scope_of(name) == SCOPE_CLUSTER) {
+                lasting[n++] = str_printf(a, "--unset=%s", name);
+            }
+        } else if (flag_scope_of(name) != SCOPE_ONCE) {
+            lasting[n++] = *word;
+        }
+    }
+    return lasting;
+}
+
 /* Each word follows a space. */
 static const char *words_with(struct arena *a, const char *const *words, const char *const *keys,
                               const char *key)

@@ -28,6 +28,8 @@ const char *const *kept_flags_merge(struct arena *a, const char *const *earlier,
 const char *const *kept_flags_drop(struct arena *a, const char *const *words,
                                    const char *const *names);
 const char *const *kept_flags_of(struct arena *a, const char *const *words, enum flag_scope scope);
+/* Those that go into flags.yaml. Of --unset, only the names of the cluster's flags do. */
+const char *const *kept_flags_lasting(struct arena *a, const char *const *words);
 /* A line for each key that differs: "set WORDS" or "drop WORDS". */
 const char *const *kept_flags_diff(struct arena *a, const char *const *before,
                                    const char *const *after);

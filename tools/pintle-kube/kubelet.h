@@ -18,6 +18,8 @@ extern const struct option_group kubelet_options;
 /* Apply files and flags over `config`, a map with the command's own defaults, and create the
  * kubelet's directories. */
 struct node_config *kubelet_settings(struct program *p, struct val *config);
+/* The same without a root directory. It changes no file. */
+struct node_config *kubelet_read_settings(struct program *p, struct val *config);
 
 struct kubelet_run {
     struct kubelet kubelet;

@@ -335,7 +335,7 @@ static const char *make_root(struct program *p)
     return root;
 }
 
-struct node_config *kubelet_settings(struct program *p, struct val *config)
+struct node_config *kubelet_read_settings(struct program *p, struct val *config)
 {
     const char *cloud = flag_text(p->flags, "cloud-provider");
     if (!str_in(cloud, STRINGS("", "external"))) {
@@ -352,6 +352,12 @@ struct node_config *kubelet_settings(struct program *p, struct val *config)
         .external_cloud = cloud[0] != '\0',
         .image_providers = image_providers(p),
     };
+    return settings;
+}
+
+struct node_config *kubelet_settings(struct program *p, struct val *config)
+{
+    struct node_config *settings = kubelet_read_settings(p, config);
     settings->root_dir = make_root(p);
     return settings;
 }

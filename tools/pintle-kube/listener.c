@@ -121,6 +121,13 @@ struct listener_config kube_listener_config(struct program *p, const char *name,
     };
 }
 
+void kube_listener_check(struct program *p)
+{
+    const struct listener_config port = kube_listener_config(p, "apiserver", NULL, 0);
+    struct tls *tls = open_tls(p, &port);
+    tls_destroy(&tls);
+}
+
 struct kube_listener *kube_listener_open_as(struct program *p, const struct listener_config *port,
                                             struct http_handler handler)
 {

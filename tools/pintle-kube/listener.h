@@ -39,5 +39,7 @@ struct kube_listener *kube_listener_open_as(struct program *p, const struct list
 void kube_listener_close(struct kube_listener *listener, uint64_t grace_ms);
 /* For further settings, before the loop runs again. */
 struct http_server *kube_listener_server(const struct kube_listener *listener);
+/* Only read the flags and the certificate. */
+void kube_listener_check(struct program *p);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "base/exit_note.h"
 #include "base/ip.h"
 #include "controllers/dns/dns.h"
 #include "controllers/kubelet/builtin/built_ins.h"
@@ -14,6 +15,7 @@
 #include "controllers/kubelet/volume/volumes.h"
 #include "controllers/proxy/proxy.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/health.h"
 #include "tools/pintle-kube/cluster/link.h"
 #include "tools/pintle-kube/cluster/record.h"
 #include "tools/pintle-kube/kubelet.h"
@@ -47,6 +49,7 @@ static const struct flag flags[] = {
      "directory for the volumes of the StorageClass local; empty: this node keeps none"},
     {"cleanup", 0, FLAG_BOOL, NULL, "remove all pods and the network from this host, and exit"},
     {"take-over-pods", 0, FLAG_BOOL, NULL, "start even if that removes another cluster's pods"},
+    {"check", 0, FLAG_BOOL, NULL, "only check the flags, and the files that they name"},
     {"end-with", 0, FLAG_INT, NULL, "stop when this parent process ends"},
     {0},
 };
@@ -187,6 +190,7 @@ static void serve(struct program *p, struct node_link *link, const struct node_c
     struct pod_network *network = pod_network_start(&network_config, &kubelet->kubelet);
     options_require(service_proxy_start(p->task, &proxy_config, &proxy, &ec), &ec);
     service_proxy_tune_conntrack(p);
+    exit_note_write("");
     if (link->host.name == NULL) {
         warn_of_loopback_api(p, &link->reader);
     }
@@ -284,15 +288,41 @@ static const char *const *node_ips(struct arena *a, const char *const *given,
     return ranges[1] == NULL ? ipv6_only : NULL; /* the default takes IPv4 when it arrives */
 }
 
+static void check_flags(struct program *p, struct val *config, const char *const *ranges)
+{
+    const struct node_config *settings = kubelet_read_settings(p, config);
+    const char *const *node_ports = option_list(p->flags, "nodeport-addresses");
+    const struct svc_settings proxy = {.node_name = settings->name,
+                                       .pod_ranges = ranges,
+                                       .node_port_ranges =
+                                           str_in("primary", node_ports) ? NULL : node_ports};
+    struct err_ctx ec = {{0}};
+    options_require(svc_settings_check(&proxy, &ec), &ec);
+    options_check(node_built_ins_check(option_text(p->flags, "local-storage-dir")));
+    options_check(option_on(p->flags, "cleanup") ? "--cleanup would remove all pods" : NULL);
+    (void)option_number(p->flags, "dns-port", 0, UINT16_MAX);
+    if (option_text(p->flags, "corefile") != NULL) {
+        struct slice text;
+        options_require(str_read_file(p->arena, flag_text(p->flags, "corefile"), &text, &ec), &ec);
+    }
+    options_exit(0);
+}
+
 static void run_node(struct program *p)
 {
     program_end_with(option_number(p->flags, "end-with", 0, INT32_MAX));
+    if (option_given(p->flags, "end-with")) {
+        health_note_errors(p->arena, &p->host, "node");
+    }
     options_check(geteuid() != 0 ? "a node has to run as root" : NULL);
     struct node_link link;
     struct val *config = default_config(p);
     node_link_open(&link, p, config);
     const char *const *ranges = pod_ranges(p);
     val_append(p->arena, config, "clusterDNS", val_new_str(p->arena, name_server_of(ranges)));
+    if (option_on(p->flags, "check")) {
+        check_flags(p, config, ranges);
+    }
     struct node_config *settings = kubelet_settings(p, config);
     if (!settings->external_cloud) {
         settings->node_ips = node_ips(p->arena, settings->node_ips, ranges);

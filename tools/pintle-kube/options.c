@@ -37,8 +37,9 @@ static const struct option_group common_options = {
 };
 
 /* Other threads may be running, so no exit handlers are. */
-static _Noreturn void end_program(int status)
+void options_exit(int status)
 {
+    log_queue_flush_all();
     _exit(fflush(NULL) == 0 ? status : 1);
 }
 
@@ -48,7 +49,7 @@ void options_fail(const char *fmt, ...)
     STR_FORMAT_ARGUMENTS(text, xarena_create(0), fmt);
     exit_note_write(text);
     log_queue_last_words(str_printf(xarena_create(0), "Error: %s\n", text));
-    end_program(1);
+    options_exit(1);
 }
 
 void options_require(enum err e, const struct err_ctx *ec)
@@ -148,7 +149,7 @@ static _Noreturn void print_help(struct flag_set *set, const struct option_usage
         print_class(set, ignored);
         print_class(set, refused);
     }
-    end_program(0);
+    options_exit(0);
 }
 
 static void refuse_unusable(const struct flag_set *set, const struct option_usage *usage)
@@ -196,7 +197,7 @@ struct flag_set *options_parse(struct arena *a, const struct option_usage *usage
     options_require(e, &ec);
     if (flag_yes(set, "version")) {
         printf("Kubernetes %s\n", KUBE_BUILD_VERSION);
-        end_program(0);
+        options_exit(0);
     }
     if (groups[0]->read_files != NULL) {
         groups[0]->read_files(set);

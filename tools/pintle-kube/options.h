@@ -52,6 +52,8 @@ const char *const *options_words(struct arena *a, const struct flag_set *flags);
 /* A set with the flags of `model`, of which only `words` are given. `words` may be NULL. */
 struct flag_set *options_like(const struct flag_set *model, const char *const *words);
 
+/* End the program without any cleanup. */
+_Noreturn void options_exit(int status);
 /* Print "Error: ..." and end the program with status 1. */
 _Noreturn void options_fail(const char *fmt, ...) PRINTF_LIKE(1, 2);
 /* options_fail, unless `e` is OK. */

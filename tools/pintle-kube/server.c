@@ -10,10 +10,12 @@
 
 #include "api/http/watchdog.h"
 #include "api/store/local.h"
+#include "base/exit_note.h"
 #include "base/ip.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/call.h"
+#include "tools/lib/host/health.h"
 #include "tools/lib/host/keys.h"
 #include "tools/lib/host/server/server.h"
 #include "tools/pintle-kube/apiserver.h"
@@ -30,6 +32,8 @@ static const struct flag flags[] = {
     {"data-dir", 0, FLAG_STRING, "pintle-kube-data",
      "directory for data, keys and admin.kubeconfig"},
     {"config", 0, FLAG_STRING, NULL, "YAML file of flags, with lines such as `node: true`"},
+    {"check", 0, FLAG_STRING, NULL,
+     "only check the flags of this YAML file, in place of kept ones"},
     {"end-with", 0, FLAG_INT, NULL, "stop when this parent process ends"},
     {"name", 0, FLAG_STRING, "default", "this host's name in --initial-cluster"},
     {"initial-cluster", 0, FLAG_STRING, NULL, "all hosts: a=https://192.0.2.1:2380,b=..."},
@@ -100,6 +104,7 @@ static struct apiserver start_api(struct guest *guest)
     config.admit.enable = admission_plugins(p, &config.admit);
     config.encryption.older_file = plane_unused_encryption(p);
     config.authn.reloads_keys = plane_own_key_flag(p) == NULL;
+    config.upkeep.replaces_service_cidr = guest->cluster.settings->service_ranges_changed;
     config.store_refusal = store_local_refusal;
     config.filters = host_server_filters(&guest->cluster);
     struct apiserver server = apiserver_create(&config);
@@ -138,6 +143,7 @@ static void serve(struct guest *guest)
     certificates_keep_valid(&guest->certificates);
     struct server_node *node = server_node_start(p);
     struct plane_control *control = plane_control_start(p, guest->port->member, api);
+    exit_note_write("");
     if (!p->stopping && !option_given(p->flags, "end-with")) {
         sd_notify_ready(p->log);
     }
@@ -253,21 +259,50 @@ static void prepare_files(struct program *p, const struct plane_member *member)
     record_meet_flags(p, record);
     choose_addresses(p, member);
     server_node_set_defaults(p);
-    options_require(dirs_make(vfs_real(), plane_path(p, "store"), NULL, &ec), &ec);
-    plane_ensure_certificates(p, &(struct server_certificates){0}, member, record, NULL);
+    if (!option_given(p->flags, "check") || !datadir_has(p->arena, &p->host, "pki/issued-for")) {
+        options_require(dirs_make(vfs_real(), plane_path(p, "store"), NULL, &ec), &ec);
+        plane_ensure_certificates(p, &(struct server_certificates){0}, member, record, NULL);
+    }
     plane_use_authority(p);
     plane_control_check(p);
+}
+
+/* A directory that a server has used stays as it is. Another one gets keys, which flags refer to. */
+static _Noreturn void check_flags(struct program *p, const struct plane_member *member, int argc,
+                                  char **argv)
+{
+    struct err_ctx ec = {{0}};
+    if (!datadir_has(p->arena, &p->host, "pki/issued-for")) {
+        plane_check_directory(p, member);
+        const struct authority_wishes wishes = {.may_create = member->alone, .encrypts = true};
+        options_check(authority_ensure(p->arena, &p->host, wishes));
+    }
+    prepare_files(p, member);
+    int status = server_check_flags(argc, argv, (char *[]){NULL});
+    p->loop = loop_create(0);
+    p->tasks = task_pool_create(p->loop);
+    struct kube_serve_config config = apiserver_config(p, NULL);
+    config.admit.enable = admission_plugins(p, &config.admit);
+    options_require(kube_serve_check(&config, &ec), &ec);
+    kube_listener_check(p);
+    options_exit(status);
 }
 
 static void host(struct program *p)
 {
     program_end_with(option_number(p->flags, "end-with", 0, INT32_MAX));
+    if (option_given(p->flags, "end-with")) {
+        health_note_errors(p->arena, &p->host, "server");
+    }
     bucket_check_flags(p);
     bool uploads = option_text(p->flags, "backup-url") != NULL;
     const struct plane_member member = plane_member_of(p);
     bool only_authority = option_on(p->flags, "create-authority");
     int argc = 0;
     char **argv = plane_store_arguments(p, &member, &argc);
+    if (option_given(p->flags, "check")) {
+        check_flags(p, &member, argc, argv);
+    }
     (void)plane_lock(p);
     plane_check_directory(p, &member);
     const struct authority_wishes wishes = {
@@ -311,7 +346,9 @@ void server_read_flag_files(struct flag_set *set)
         options_read_file(set, option_text(set, "config"));
     }
     const char *saved = str_printf(set->arena, "%s/" DATADIR_FLAGS, flag_text(set, "data-dir"));
-    if (access(saved, F_OK) == 0) {
+    if (option_given(set, "check")) {
+        options_read_file(set, flag_text(set, "check"));
+    } else if (access(saved, F_OK) == 0) {
         options_read_file(set, saved);
     }
 }

@@ -131,7 +131,12 @@ static void run(struct program *p, void *arg)
 void plane_control_check(struct program *p)
 {
     if (!option_on(p->flags, "api-only")) {
-        controller_manager_configure(p, control_settings(p));
+        struct controller_settings *settings = control_settings(p);
+        controller_manager_configure(p, settings);
+        (void)controller_manager_select(p, NULL);
+        if (option_given(p->flags, "check")) { /* it registers metrics, which can be done once */
+            (void)scheduler_configure(p, "scheduler-config", settings);
+        }
     }
 }
 

@@ -78,7 +78,8 @@ static void use_encryption(struct program *p)
     const char *given = option_text(p->flags, "encryption-provider-config");
     char path[PATH_MAX];
     const char *noted = given != NULL && realpath(given, path) != NULL ? path : "";
-    if (!str_eq(noted, file_read(a, plane_path(p, KEYS_ENCRYPTION_PATH)))) {
+    if (!option_given(p->flags, "check") &&
+        !str_eq(noted, file_read(a, plane_path(p, KEYS_ENCRYPTION_PATH)))) {
         options_check(datadir_write(a, &p->host, KEYS_ENCRYPTION_PATH, slice_str(noted)));
     }
     STRINGS_EACH (name, STRINGS(ENCRYPTION, "authority/" KEYS_ENCRYPTION_GIVEN)) {

@@ -117,6 +117,14 @@ static void note_force_flag(struct server *s)
     }
 }
 
+int server_check_flags(int argc, char **argv, char **environment)
+{
+    struct config config;
+    int status = config_load(&config, argc, argv, environment, true);
+    config_deinit(&config);
+    return status < 0 ? 0 : status > 0 ? status : 1; /* --help and --version would end a server */
+}
+
 struct server_end server_main(int argc, char **argv, char **environment,
                               const struct server_guest *guest)
 {

@@ -31,6 +31,8 @@ struct server_end {
     int signal; /* that stopped the server; 0: none */
 };
 
+/* Only read the flags, as for a guest. Returns 0, or a status after it has said what is wrong. */
+int server_check_flags(int argc, char **argv, char **environment);
 /* `guest` may be NULL. A start that fails after the flags were accepted ends the process. */
 struct server_end server_main(int argc, char **argv, char **environment,
                               const struct server_guest *guest);

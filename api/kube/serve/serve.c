@@ -48,8 +48,9 @@ static enum err create_configured(struct kube_serve *serve, struct err_ctx *ec)
     return e;
 }
 
-enum err kube_serve_create(const struct kube_serve_config *config, struct kube_serve **out,
-                           struct err_ctx *ec)
+/* Nothing has asked the store yet when it returns. */
+static enum err configure(const struct kube_serve_config *config, struct kube_serve **out,
+                          struct err_ctx *ec)
 {
     struct kube_serve *serve = xcalloc(1, sizeof(*serve));
     struct kube_server *s = &serve->server;
@@ -70,6 +71,27 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
         kube_serve_destroy(&serve);
         return e;
     }
+    *out = serve;
+    return OK;
+}
+
+enum err kube_serve_check(const struct kube_serve_config *config, struct err_ctx *ec)
+{
+    struct kube_serve_config quiet = *config;
+    quiet.audit.log_path = config->audit.log_path != NULL ? "-" : NULL;
+    struct kube_serve *serve = NULL;
+    return configure(&quiet, &serve, ec);
+}
+
+enum err kube_serve_create(const struct kube_serve_config *config, struct kube_serve **out,
+                           struct err_ctx *ec)
+{
+    struct kube_serve *serve = NULL;
+    enum err e = configure(config, &serve, ec);
+    if (e != OK) {
+        return e;
+    }
+    struct kube_server *s = &serve->server;
     kube_encryption_start(serve->encryption);
     s->read = kube_read_create(s);
     s->write = kube_write_create(s);

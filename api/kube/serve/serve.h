@@ -81,6 +81,9 @@ void kube_serve_destroy(struct kube_serve **serve);
 struct http_handler kube_serve_handler(struct kube_serve *serve);
 /* For http_server_vouch, beside that handler. */
 bool kube_serve_vouches(void *serve, const struct http_exchange *exchange, struct slice fields);
+/* The errors of kube_serve_create, without a store and without writing a file. It frees nothing, so
+ * the process has to end before its loop runs. */
+MUST_CHECK enum err kube_serve_check(const struct kube_serve_config *config, struct err_ctx *ec);
 /* The state is loaded and the bootstrap objects exist. */
 bool kube_serve_is_ready(struct kube_serve *serve);
 

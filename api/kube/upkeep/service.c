@@ -25,6 +25,18 @@ static bool merge_ranges(struct arena *a, struct val *current, const struct val 
     return true;
 }
 
+/* The API refuses this change, and a deletion would wait for each Service in the former ranges.
+ * Those keep their addresses. */
+static struct kube_status *replace_ranges(struct kube_request *r, struct val *current,
+                                          const struct val *wanted)
+{
+    int64_t revision = 0;
+    struct stored stored;
+    ASSERT(str_to_int(val_str(current, "metadata.resourceVersion"), &revision));
+    val_carry(r->arena, current, wanted, "spec.cidrs");
+    return storage_put(STORAGE_CALL(r), KUBE_RESOURCE(servicecidrs), current, revision, &stored);
+}
+
 struct kube_status *upkeep_service_cidr(const struct upkeep_pass *pass)
 {
     struct kube_request *r = pass->r;
@@ -45,6 +57,9 @@ struct kube_status *upkeep_service_cidr(const struct upkeep_pass *pass)
         return failure;
     }
     if (!val_equal(val_at(current, "spec"), val_at(wanted, "spec"))) {
+        if (pass->first && pass->config->replaces_service_cidr) {
+            return replace_ranges(r, current, wanted);
+        }
         if (pass->first) {
             log_msg(r->server->log, LOG_WARN,
                     "--service-cluster-ip-range differs from the ServiceCIDR \"kubernetes\"");

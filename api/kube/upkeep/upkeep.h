@@ -17,6 +17,7 @@ struct kube_upkeep_config {
     bool rbac;                       /* RBAC is in --authorization-mode */
     bool endpoints;                  /* --endpoint-reconciler-type is not "none" */
     bool resource_metrics;           /* --resource-metrics */
+    bool replaces_service_cidr;      /* at the start, if it has other ranges than the server */
     uint16_t service_node_port;      /* --kubernetes-service-node-port; 0: none */
     /* Published for extension API servers. */
     const char *client_ca_file;

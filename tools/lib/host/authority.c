@@ -10,6 +10,7 @@
 #include "base/vfs.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/host/pki.h"
+#include "tools/lib/migrate/files.h"
 
 #define ENCRYPTION_KEY_BYTES 32
 
@@ -102,7 +103,9 @@ const char *authority_ensure(struct arena *a, const struct host *host,
                              struct authority_wishes wishes)
 {
     const char *last = datadir_path(a, host, AUTHORITY_TOKEN_KEY);
-    bool has_data = datadir_has(a, host, "store");
+    /* The folder may be the mount point of a new disk. */
+    bool has_data =
+        files_require_empty(datadir_path(a, host, "store"), &(struct err_ctx){{0}}) != OK;
     const char *fault = NULL;
     if (!datadir_has(a, host, AUTHORITY_TOKEN_KEY)) {
         if (!wishes.may_create) {

@@ -29,6 +29,7 @@ static void add_server_flags(const struct program *p, struct host_config *config
         .names = given_list(f, "tls-san"),
         .enable = given_list(f, "enable"),
         .disable = given_list(f, "disable"),
+        .unset = given_list(f, "unset"),
         .replaces = option_on(f, "change-cluster"),
         .has_nodes = config->runs_node || option_on(f, "expect-nodes") || files_exist(identity),
     };

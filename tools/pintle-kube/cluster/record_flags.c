@@ -12,6 +12,7 @@ static const struct flag flags[] = {
     {"disable", 0, FLAG_STRINGS, NULL,
      "built-ins to turn off in the whole cluster: " WISHES_FEATURES},
     {"enable", 0, FLAG_STRINGS, NULL, "built-ins to turn on in the whole cluster"},
+    {"unset", 0, FLAG_STRINGS, NULL, "flags to take out of the cluster's record, such as tls-san"},
     {"change-cluster", 0, FLAG_BOOL, NULL,
      "let the given ranges, domain and --tls-san replace those of the cluster"},
     {0},

@@ -1,0 +1,28 @@
+/* health.h - whether this host is up: its server has a leader, and its node renews its Lease.
+ *
+ * What        A Lease has the time of the node's own clock, so other hosts' clocks do not matter.
+ * Callers     `up`, beside the supervisor's process.
+ * Thread      the main task.
+ */
+#ifndef TOOLS_LIB_HOST_HEALTH_H
+#define TOOLS_LIB_HOST_HEALTH_H
+
+#include "controllers/hosts/state.h"
+#include "tools/lib/host/host.h"
+
+#define HEALTH_WAIT_MS 45000u /* after the unit is ready; longer than a failover of the node */
+
+/* Ask once. Returns NULL, or what is missing. */
+MUST_CHECK const char *health_check(struct arena *a, const struct host *host,
+                                    const struct host_identity *identity, bool runs_node);
+/* Ask until all is well, for HEALTH_WAIT_MS. *is_certain: a process has ended with an error. */
+MUST_CHECK const char *health_await(struct arena *a, const struct host *host,
+                                    const struct host_identity *identity, bool *is_certain);
+/* The error that has last ended the server, the node or the supervisor; NULL when there is none. */
+const char *health_last_error(struct arena *a, const struct host *host);
+/* Let this process note its error as `command`. The supervisor also drops all earlier notes. */
+void health_note_errors(struct arena *a, const struct host *host, const char *command);
+/* The cluster's NodeList; NULL when no server answers. */
+struct val *health_nodes(struct arena *a, const struct host *host);
+
+#endif
