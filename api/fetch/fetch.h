@@ -33,6 +33,7 @@ struct fetch_config {
     struct slice ca_pem;            /* empty: the authorities that the system trusts */
     struct slice cert_pem, key_pem; /* empty: no client certificate */
     const char *server_name;        /* to verify; NULL or "": the URL's host */
+    const char *alternative_name;   /* a DNS name that is accepted too; may be NULL */
     bool insecure;                  /* do not verify the server */
 };
 

@@ -4,6 +4,7 @@
  * noticed. If a kept connection ends before the first byte of an answer, a repeatable request is
  * sent once more on a new one.
  */
+#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <sys/queue.h>
 
@@ -22,6 +23,7 @@ struct remote_client {
     SSL_CTX *tls;      /* owned */
     bool needs_system; /* the system's authorities are slow to load, so that waits for a need */
     char *server_name; /* owned; may be NULL */
+    char *alternative_name;                 /* owned; may be NULL */
     TAILQ_HEAD(idle_list, connection) idle; /* the most recently used first */
     size_t n_idle;
     bool closed;
@@ -297,6 +299,7 @@ static void free_client(struct fetch_client *client)
     struct remote_client *remote = (struct remote_client *)client;
     SSL_CTX_free(remote->tls);
     free(remote->server_name);
+    free(remote->alternative_name);
     free(remote);
 }
 
@@ -316,6 +319,19 @@ void fetch_client_close_idle(struct fetch_client *client)
     if (client != NULL && client->transport->close_idle != NULL) {
         client->transport->close_idle(client);
     }
+}
+
+/* A certificate for `name` need not be for the host that was dialed. */
+static int verify_with_alternative(X509_STORE_CTX *chain, void *name)
+{
+    if (X509_check_host(X509_STORE_CTX_get0_cert(chain), name, 0,
+                        X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_WILDCARDS,
+                        NULL) == 1) {
+        X509_VERIFY_PARAM *rules = X509_STORE_CTX_get0_param(chain);
+        ASSERT(X509_VERIFY_PARAM_set1_ip(rules, NULL, 0) == 1);
+        ASSERT(X509_VERIFY_PARAM_set1_host(rules, name, 0) == 1);
+    }
+    return tls_chain_verify(chain, NULL);
 }
 
 static enum err configure_tls(SSL_CTX *tls, const struct fetch_config *config, struct err_ctx *ec)
@@ -367,6 +383,11 @@ enum err fetch_client_create(struct loop *loop, const struct fetch_config *confi
     if (e != OK) {
         free_client(&remote->client);
         return e;
+    }
+    if (config->alternative_name != NULL) {
+        remote->alternative_name = xstrdup(config->alternative_name);
+        SSL_CTX_set_cert_verify_callback(remote->tls, verify_with_alternative,
+                                         remote->alternative_name);
     }
     *out = &remote->client;
     return OK;

@@ -108,6 +108,7 @@ static struct fetch_request request_of(struct kube_client *client, const struct 
         (void)read_token(client, NULL); /* the last token stays in use */
     }
     struct bytes lines = {0};
+    bytes_add_str(&lines, str_or(client->headers, ""));
     http_lines_add(&lines, "User-Agent", str_or(call->agent, client->agent));
     http_lines_add(&lines, "Accept", str_or(call->accept, "application/json"));
     if (call->body.len > 0) {
@@ -121,11 +122,10 @@ static struct fetch_request request_of(struct kube_client *client, const struct 
         http_lines_add(&lines, "Authorization", str_printf(a, "Bearer %s", token));
     }
     const struct kube_servers *servers = client->servers;
+    const char *server = servers != NULL ? servers->urls[servers->current] : client->config.server;
     return (struct fetch_request){
         .method = call->method,
-        .url = str_printf(a, "%s%s",
-                          servers != NULL ? servers->urls[servers->current] : client->config.server,
-                          call->path),
+        .url = str_printf(a, "%s%s", str_or(call->server, server), call->path),
         .headers = str_take_bytes(a, &lines),
         .body = call->body,
         .timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : KUBE_CLIENT_TIMEOUT_MS,
@@ -228,7 +228,9 @@ int kube_client_wait(struct kube_client *client, struct task *task, const struct
     struct fetch_request request = request_of(client, call, a);
     uint64_t started_ms = loop_now_ms(client->loop);
     struct fetch_result result = fetch_wait(task, transport_for(client, call), &request, a);
-    kube_client_measure(client, call->method, &result, started_ms);
+    if (call->server == NULL) {
+        kube_client_measure(client, call->method, &result, started_ms);
+    }
     const char *fault = kube_client_fault(a, &result);
     *reply = fault == NULL ? kube_json_parse(a, result.body, NULL) : NULL;
     if (val_is(*reply, VAL_MAP)) {

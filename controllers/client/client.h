@@ -30,6 +30,7 @@ struct kube_client {
     struct logger *log;
     struct metrics *metrics; /* optional: for rest_client_* */
     const char *agent;       /* the server takes it for the field manager */
+    const char *headers;     /* optional, borrowed: "Name: value\r\n" lines for each call */
     struct kubeconfig config;
     struct kube_servers *servers; /* optional, borrowed: in place of config.server */
     struct fetch_client *own;     /* owned */
@@ -49,6 +50,7 @@ struct kube_call {
     const char *token; /* instead of the client's own credentials */
     const char *user;  /* to impersonate */
     const char *agent;
+    const char *server; /* instead of the client's; the call moves no client to another one */
     uint64_t timeout_ms, head_timeout_ms;
 };
 

@@ -1,6 +1,9 @@
 /* servers.c - see servers.h. */
 #include "controllers/client/servers.h"
 
+#define UNAUTHORIZED 401
+#define MISDIRECTED 421 /* the server has another history of the cluster */
+
 /* A watch may go on without a sign on a server that has lost its cluster, so all of them move. */
 static void follow_move(struct kube_servers *servers, uint64_t now_ms)
 {
@@ -32,6 +35,22 @@ void kube_servers_set(struct kube_servers *servers, const char *const *urls, uin
     }
 }
 
+static void move(struct kube_servers *servers, size_t to, uint64_t now_ms)
+{
+    servers->current = to;
+    log_debug(servers->log, "moving to another API server", F_STR("url", servers->urls[to]));
+    follow_move(servers, now_ms);
+}
+
+void kube_servers_move_to(struct kube_servers *servers, const char *url, uint64_t now_ms)
+{
+    for (size_t i = 0; url != NULL && i < servers->n; i++) {
+        if (i != servers->current && str_eq(servers->urls[i], url)) {
+            move(servers, i, now_ms);
+        }
+    }
+}
+
 void kube_servers_deinit(struct kube_servers *servers)
 {
     arena_destroy(&servers->arena);
@@ -41,12 +60,14 @@ void kube_servers_judge(struct kube_servers *servers, int status, uint64_t start
                         uint64_t now_ms)
 {
     bool has_stayed = servers->moved_ms == 0 || now_ms >= servers->moved_ms + KUBE_SERVERS_STAY_MS;
-    bool has_failed = status == 0 || (status >= 500 && has_stayed);
-    if (!has_failed || servers->n < 2 || started_ms < servers->moved_ms) {
+    bool is_useless = status == 0 || status == MISDIRECTED;
+    if (started_ms < servers->moved_ms) {
         return;
     }
-    servers->current = (servers->current + 1) % servers->n;
-    log_debug(servers->log, "moving to another API server",
-              F_STR("url", servers->urls[servers->current]), F_INT("status", status));
-    follow_move(servers, now_ms);
+    if ((is_useless || (status >= 500 && has_stayed)) && servers->n > 1) {
+        move(servers, (servers->current + 1) % servers->n, now_ms);
+    }
+    if ((is_useless || status == UNAUTHORIZED) && servers->troubled != NULL) {
+        servers->troubled(servers);
+    }
 }

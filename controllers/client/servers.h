@@ -25,6 +25,8 @@ struct server_user {
 /* Zero it, set `log`, and call kube_servers_set. */
 struct kube_servers {
     struct logger *log;
+    /* Optional: a call got no answer, or one that refuses this client as such. */
+    void (*troubled)(struct kube_servers *servers);
     struct arena *arena; /* of `urls` */
     const char **urls;
     size_t n, current;
@@ -36,6 +38,8 @@ struct kube_servers {
  * any number, chooses. */
 void kube_servers_set(struct kube_servers *servers, const char *const *urls, uint64_t pick,
                       uint64_t now_ms);
+/* A `url` that is NULL or not listed changes nothing. */
+void kube_servers_move_to(struct kube_servers *servers, const char *url, uint64_t now_ms);
 void kube_servers_deinit(struct kube_servers *servers);
 /* A call has ended with this status, or with 0 for no answer. */
 void kube_servers_judge(struct kube_servers *servers, int status, uint64_t started_ms,

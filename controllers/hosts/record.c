@@ -51,6 +51,7 @@ const struct shape_member record_shape[] = {
     {SHAPE(struct cluster_record, pod_ranges, "podRanges", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, names, "names", SHAPE_TEXT), .always = true},
     {SHAPE(struct cluster_record, domain, "domain", SHAPE_TEXT)},
+    {SHAPE(struct cluster_record, endpoint, "endpoint", SHAPE_TEXT)},
     {SHAPE(struct cluster_record, features, "features", SHAPE_TEXTS), .always = true},
     {SHAPE_OF(struct cluster_record, files, "files", files_shape)},
     {SHAPE_LIST_OF(struct cluster_record, servers, "servers", server_shape)},

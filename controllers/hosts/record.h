@@ -69,6 +69,7 @@ struct cluster_record {
     const char *pod_ranges;      /* "": the cluster has no nodes */
     const char *names;           /* in the API's certificate */
     const char *domain;          /* of Services */
+    const char *endpoint;        /* "https://NAME:PORT", or ""; see endpoint.h */
     const char *const *features; /* the built-ins that are on */
 
     struct record_files files;

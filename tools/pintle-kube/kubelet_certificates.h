@@ -3,7 +3,7 @@
  * What        TLS bootstrap and rotation. A certificate and its key are one file in --cert-dir:
  *             kubelet-client-current.pem or kubelet-server-current.pem. A periodic task replaces the file
  *             after 70 to 90 percent of the certificate's life.
- * Callers     kubelet.c, in the main task; cluster/link.c, for the metrics.
+ * Callers     kubelet.c, in the main task; node.c, for the metrics.
  * Thread      main. These functions end the program with a message when they fail.
  */
 #ifndef TOOLS_PINTLE_KUBE_KUBELET_CERTIFICATES_H

@@ -1,6 +1,7 @@
 /* node.c - everything that a node needs, set up from a host's data directory. */
 #include "tools/pintle-kube/node.h"
 
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/exit_note.h"
@@ -15,15 +16,18 @@
 #include "controllers/kubelet/volume/volumes.h"
 #include "controllers/proxy/proxy.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/address.h"
 #include "tools/lib/host/health.h"
-#include "tools/pintle-kube/cluster/link.h"
-#include "tools/pintle-kube/cluster/record.h"
+#include "tools/lib/host/node_renewal.h"
+#include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/kubelet.h"
+#include "tools/pintle-kube/kubelet_certificates.h"
 #include "tools/pintle-kube/proxy.h"
 
 #define LOOK_MS 100u
 #define CLEANUP_MS 120000u
 #define RESOLVER_LOOK_MS 2000u
+#define VOLUMES_FOLDER "/var/lib/pintle-volumes"
 #define DNS_PORT 53
 #define DNS_SPARE_PORT 10053
 
@@ -64,6 +68,102 @@ static struct val *default_config(struct program *p)
         val_set_str(a, config, "resolvConf", HOST_RESOLVED_FILE);
     }
     return config;
+}
+
+static const char *absolute_path(struct program *p, const char *name)
+{
+    char *here = get_current_dir_name();
+    const char *path = datadir_path(p->arena, &p->host, name);
+    path = path[0] == '/' || here == NULL ? path : path_join(p->arena, here, path);
+    free(here);
+    return path;
+}
+
+static void take_record_defaults(struct program *p, const struct node_client *client,
+                                 struct val *config)
+{
+    const struct cluster_record *record = client->record;
+    if (record != NULL && record->pod_ranges[0] != '\0') {
+        const char *given = str_join(p->arena, option_list(p->flags, "cluster-cidr"), ",");
+        if (option_given(p->flags, "cluster-cidr") && !option_on(p->flags, "cleanup") &&
+            !str_eq(given, record->pod_ranges)) {
+            options_fail("--cluster-cidr is \"%s\", but the cluster has %s. Leave the flag out.",
+                         given, record->pod_ranges);
+        }
+        option_default(p->flags, "cluster-cidr", record->pod_ranges);
+    }
+    val_set_str(p->arena, config, "clusterDomain",
+                record != NULL ? record->domain : "cluster.local");
+    STRINGS_EACH (name, STRINGS("network-policy", "vxlan")) {
+        option_default(p->flags, *name, record_has(record, *name) ? "true" : "false");
+    }
+    if (client->name != NULL && option_on(p->flags, "network-policy") &&
+        !record_has(record, "network-policy") && !option_on(p->flags, "cleanup")) {
+        options_fail("--network-policy needs the right to read all pods, which this cluster does "
+                     "not give its nodes. Leave the flag out, and start a server with "
+                     "--enable=network-policy.");
+    }
+    option_default(p->flags, "local-storage-dir",
+                   record_has(record, "local-storage") ? VOLUMES_FOLDER : "");
+}
+
+/* Read the data directory, and give its defaults to the flags and to `config`, the kubelet's. */
+static void open_client(struct program *p, struct node_client *client, struct val *config)
+{
+    struct arena *a = p->arena;
+    const struct enrolment host = home_enrolment(a, p);
+    *client = (struct node_client){.host = &p->host,
+                                   .role = host.name == NULL ? FOLLOW_AS_PLAIN
+                                           : host.is_server  ? FOLLOW_AS_SERVER
+                                                             : FOLLOW_AS_WORKER,
+                                   .name = host.name,
+                                   .root_dir = flag_text(p->flags, "root-dir")};
+    options_check(node_client_open(client));
+    take_record_defaults(p, client, config);
+    val_set_str(a, config, "authentication.x509.clientCAFile",
+                absolute_path(p, client->name != NULL ? DATADIR_CA : "authority/ca.crt"));
+    if (client->name != NULL) {
+        option_default(p->flags, "hostname-override", client->name);
+        val_set_str(a, config, "tlsCertFile", absolute_path(p, DATADIR_SERVING));
+        val_set_str(a, config, "tlsPrivateKeyFile", absolute_path(p, DATADIR_KEY ".key"));
+    }
+}
+
+/* false: the program is stopping. */
+static bool connect_client(struct program *p, struct node_client *client, const char *node)
+{
+    if (client->name != NULL && !str_eq(node, client->name)) {
+        options_fail("this host has joined as %s; to rename it, reset it and join again",
+                     client->name);
+    }
+    options_check(node_client_find_servers(client));
+    if (!p->stopping && client->name != NULL) {
+        options_check(node_renewal_await(client));
+    }
+    if (!p->stopping) {
+        options_check(node_client_connect(client, node, option_text(p->flags, "cert-dir")));
+    }
+    return !p->stopping;
+}
+
+static void start_client(struct program *p, struct node_client *client,
+                         const struct kubelet *kubelet)
+{
+    node_client_start(client);
+    if (client->name != NULL) {
+        struct node_renewal *renewal = xarena_calloc(p->arena, 1, sizeof(*renewal));
+        renewal->client = client;
+        renewal->facts = kubelet->facts;
+        renewal->failures = kubelet_certificate_metrics(p->metrics, false, &renewal->life);
+        node_renewal_start(renewal);
+    }
+}
+
+static const char *address_after(void *host, struct arena *a, const char *address)
+{
+    address = host_own_address_after(a, host, address);
+    host_keep_address(a, host, address);
+    return address;
 }
 
 static bool is_ipv6(const char *text)
@@ -149,13 +249,13 @@ static void await_name_servers(struct program *p, const struct val *config, stru
     }
 }
 
-static void serve(struct program *p, struct node_link *link, const struct node_config *settings,
+static void serve(struct program *p, struct node_client *client, const struct node_config *settings,
                   struct pod_network_config network_config)
 {
-    network_config.client = &link->reader;
+    network_config.client = &client->reader;
     const char *const *ranges = option_list(p->flags, "nodeport-addresses");
     const struct service_proxy_config proxy_config = {
-        .client = &link->reader,
+        .client = &client->reader,
         .tasks = p->tasks,
         .metrics = p->metrics,
         .settings = {.node_name = settings->name,
@@ -170,7 +270,7 @@ static void serve(struct program *p, struct node_link *link, const struct node_c
         .tasks = p->tasks,
         .log = p->log,
         .metrics = p->metrics,
-        .client = &link->reader,
+        .client = &client->reader,
         .corefile_path = file,
         .corefile_text = file == NULL ? corefile(p, settings->config, forwards) : NULL,
     };
@@ -178,21 +278,21 @@ static void serve(struct program *p, struct node_link *link, const struct node_c
     struct err_ctx ec = {{0}};
     const char *storage_dir = option_text(p->flags, "local-storage-dir");
     options_check(node_built_ins_check(storage_dir));
-    struct kubelet_run *kubelet = kubelet_run_start(p, settings, &link->kubelet_client);
+    struct kubelet_run *kubelet = kubelet_run_start(p, settings, &client->kubelet);
     struct node_built_ins *built_ins = node_built_ins_start(&kubelet->kubelet, storage_dir);
-    node_link_follow(link, &kubelet->kubelet);
+    start_client(p, client, &kubelet->kubelet);
     struct dns_server *dns = start_dns(p, &dns_config);
     network_config.dns_port = dns_config.port;
     const struct val *name_servers = val_get(settings->config, "clusterDNS");
     network_config.offers_dns = (val_contains(name_servers, POD_NETWORK_DNS) ||
                                  val_contains(name_servers, POD_NETWORK_DNS6)) &&
-                                (link->record == NULL || tree_record_has(link->record, "kube-dns"));
+                                (client->record == NULL || record_has(client->record, "kube-dns"));
     struct pod_network *network = pod_network_start(&network_config, &kubelet->kubelet);
     options_require(service_proxy_start(p->task, &proxy_config, &proxy, &ec), &ec);
     service_proxy_tune_conntrack(p);
     exit_note_write("");
-    if (link->host.name == NULL) {
-        warn_of_loopback_api(p, &link->reader);
+    if (client->name == NULL) {
+        warn_of_loopback_api(p, &client->reader);
     }
     if (!forwards) {
         await_name_servers(p, settings->config, dns);
@@ -315,9 +415,9 @@ static void run_node(struct program *p)
         health_note_errors(p->arena, &p->host, "node");
     }
     options_check(geteuid() != 0 ? "a node has to run as root" : NULL);
-    struct node_link link;
+    struct node_client client;
     struct val *config = default_config(p);
-    node_link_open(&link, p, config);
+    open_client(p, &client, config);
     const char *const *ranges = pod_ranges(p);
     val_append(p->arena, config, "clusterDNS", val_new_str(p->arena, name_server_of(ranges)));
     if (option_on(p->flags, "check")) {
@@ -333,20 +433,24 @@ static void run_node(struct program *p)
         .ranges = ranges,
         .cni_dir = option_text(p->flags, "cni-conf-dir"),
         .vxlan = option_on(p->flags, "vxlan"),
-        .has_joined = link.host.name != NULL,
+        .has_joined = client.name != NULL,
     };
+    if (client.name != NULL && !option_on(p->flags, "cleanup")) {
+        settings->address_after = address_after;
+        settings->address_arg = &p->host;
+    }
     settings->enforces_policies = option_on(p->flags, "network-policy");
     settings->registers_again = network.has_joined;
     settings->refuses_foreign_pods = !option_on(p->flags, "take-over-pods");
     if (option_on(p->flags, "cleanup")) {
-        settings->cluster = node_link_cluster(&link);
+        settings->cluster = node_client_cluster(p->arena, &client);
         clean_up(p, settings, &network);
-        node_link_forget(&link);
-    } else if (node_link_connect(&link, settings->name)) {
-        settings->cluster = node_link_cluster(&link);
-        serve(p, &link, settings, network);
+        node_client_forget(&client);
+    } else if (connect_client(p, &client, settings->name)) {
+        settings->cluster = node_client_cluster(p->arena, &client);
+        serve(p, &client, settings, network);
     }
-    node_link_close(&link);
+    node_client_close(&client);
 }
 
 static const struct option_group own_options = {.flags = flags};

@@ -13,6 +13,7 @@
 #include "base/exit_note.h"
 #include "base/ip.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/address.h"
 #include "tools/lib/host/authority.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/host/health.h"
@@ -258,6 +259,7 @@ static void prepare_files(struct program *p, const struct plane_member *member)
     record = record != NULL ? record : tree_record_seed(p, "", false);
     record_meet_flags(p, record);
     choose_addresses(p, member);
+    host_keep_address(p->arena, &p->host, member->host);
     server_node_set_defaults(p);
     if (!option_given(p->flags, "check") || !datadir_has(p->arena, &p->host, "pki/issued-for")) {
         options_require(dirs_make(vfs_real(), plane_path(p, "store"), NULL, &ec), &ec);

@@ -7,6 +7,7 @@
 #include "base/url.h"
 #include "controllers/kubelet/host/address.h"
 #include "tools/cli/flags.h"
+#include "tools/lib/host/address.h"
 #include "tools/lib/host/call.h"
 #include "tools/lib/migrate/layout.h"
 #include "tools/pintle-kube/cluster/home.h"
@@ -18,16 +19,9 @@
 
 const char *plane_own_address(struct arena *a, const struct program *p, const struct val *record)
 {
-    STRINGS_EACH (name, STRINGS("advertise-address", "bind-address")) {
-        struct ip ip;
-        if (option_given(p->flags, *name) && ip_parse(slice_str(flag_text(p->flags, *name)), &ip) &&
-            !ip_is_unspecified(&ip)) {
-            return ip_text(a, &ip);
-        }
-    }
     const char *ranges = record != NULL ? val_str(record, "serviceRanges")
                                         : flag_text(p->flags, "service-cluster-ip-range");
-    return host_address(a, ranges[strcspn(ranges, ":,")] == ':');
+    return host_own_address(a, &p->host, ranges[strcspn(ranges, ":,")] == ':');
 }
 
 const char *plane_peer_url(struct arena *a, const struct program *p, const char *address)

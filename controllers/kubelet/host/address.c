@@ -83,9 +83,13 @@ static const char *default_interface(struct arena *a)
 {
     for (const char **line = str_split(a, file_read(a, "/proc/net/route"), '\n'); *line != NULL;
          line++) {
-        const char **cells = str_split(a, *line, '\t');
-        if (cells[0] != NULL && cells[1] != NULL && str_eq(cells[1], "00000000")) {
-            return cells[0];
+        char interface[IF_NAMESIZE];
+        char target[9];
+        char mask[9];
+        if (sscanf(*line, "%15s %8s %*s %*s %*s %*s %*s %8s", interface, target, mask) == 3 &&
+            str_eq(target, "00000000") && str_eq(mask, "00000000") && /* not a VPN's 0.0.0.0/1 */
+            !str_eq(interface, "*")) {                                /* not "unreachable" */
+            return str_copy(a, interface);
         }
     }
     for (const char **line = str_split(a, file_read(a, "/proc/net/ipv6_route"), '\n');
@@ -144,6 +148,18 @@ const char *host_interface_of(struct arena *a, const char *address)
 {
     const struct address *own = find_address(a, address);
     return own != NULL ? own->interface : NULL;
+}
+
+bool host_has_stable_address(struct arena *a, const char *address)
+{
+    const struct address *own = find_address(a, address);
+    return own != NULL && !own->is_unstable;
+}
+
+bool host_is_outward(struct arena *a, const char *address)
+{
+    const char *holder = host_interface_of(a, address);
+    return holder != NULL && str_eq(holder, str_or(default_interface(a), ""));
 }
 
 const char *host_address_beside(struct arena *a, const char *address)

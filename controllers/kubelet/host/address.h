@@ -20,6 +20,10 @@ const char *host_address(struct arena *a, bool ipv6);
 const char *host_address_after(struct arena *a, const char *address);
 /* The name of the interface that has an address; NULL when there is none. */
 const char *host_interface_of(struct arena *a, const char *address);
+/* Whether an interface has it, and it may be chosen. */
+bool host_has_stable_address(struct arena *a, const char *address);
+/* Whether the default route's interface has it. */
+bool host_is_outward(struct arena *a, const char *address);
 /* The address of the other family on the same interface; NULL when there is none. */
 const char *host_address_beside(struct arena *a, const char *address);
 /* Whether host_address finds more than the loopback address. */

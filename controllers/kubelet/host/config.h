@@ -23,6 +23,9 @@ struct node_config {
     bool registers_again;        /* after the Node was deleted */
     bool enforces_policies;      /* containers wait for their NetworkPolicy: run/isolation.h */
     const struct image_provider *image_providers; /* see pod/provider.h; may be NULL */
+    /* Optional: which address a node without a fixed one takes after `address`. */
+    const char *(*address_after)(void *arg, struct arena *a, const char *address);
+    void *address_arg;
 };
 
 enum setting_kind {

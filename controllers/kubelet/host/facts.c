@@ -130,14 +130,23 @@ static void set_ip(struct node_facts *facts, size_t i, const char *text)
     facts->ips[i] = facts->ip_texts[i];
 }
 
+static const char *address_after(struct arena *a, const struct node_config *settings,
+                                 const char *address)
+{
+    return settings->address_after != NULL
+               ? settings->address_after(settings->address_arg, a, address)
+               : host_address_after(a, address);
+}
+
 /* For a node that was given no address: IPv6 serves as long as the host has no IPv4. */
-static const char *in_either_family(struct arena *a, const char *address)
+static const char *in_either_family(struct arena *a, const struct node_config *settings,
+                                    const char *address)
 {
     if (strchr(address, ':') == NULL && !str_starts(address, "127.")) {
         return address;
     }
-    const char *ipv4 = host_address_after(a, "127.0.0.1");
-    const char *ipv6 = host_address_after(a, strchr(address, ':') != NULL ? address : "::1");
+    const char *ipv4 = address_after(a, settings, "127.0.0.1");
+    const char *ipv6 = address_after(a, settings, strchr(address, ':') != NULL ? address : "::1");
     return str_starts(ipv4, "127.") && !str_eq(ipv6, "::1") ? ipv6 : ipv4;
 }
 
@@ -153,10 +162,12 @@ static const char *find_ips(struct arena *a, const struct node_config *settings,
             return "--node-ip takes one IP address, or one of each family";
         }
         facts->ip_follows_host[i] = ip_is_unspecified(&ip);
-        set_ip(facts, i, ip_is_unspecified(&ip) ? host_address(a, ip.len != 4) : ip_text(a, &ip));
+        set_ip(facts, i,
+               ip_is_unspecified(&ip) ? address_after(a, settings, host_address(a, ip.len != 4))
+                                      : ip_text(a, &ip));
     }
     if (settings->node_ips == NULL) {
-        set_ip(facts, 0, in_either_family(a, str_copy(a, facts->ips[0])));
+        set_ip(facts, 0, in_either_family(a, settings, str_copy(a, facts->ips[0])));
     }
     return NULL;
 }
@@ -187,8 +198,8 @@ bool node_facts_follow_address(struct arena *a, const struct node_config *settin
     const bool is_from_cloud = now[0] != NULL;
     for (size_t i = 0; !is_from_cloud && facts->ips[i] != NULL; i++) {
         const char *old = str_copy(a, facts->ips[i]);
-        now[i] = facts->ip_follows_host[i] ? host_address_after(a, old) : old;
-        now[i] = settings->node_ips == NULL ? in_either_family(a, now[i]) : now[i];
+        now[i] = facts->ip_follows_host[i] ? address_after(a, settings, old) : old;
+        now[i] = settings->node_ips == NULL ? in_either_family(a, settings, now[i]) : now[i];
     }
     if (str_eq(str_join(a, now, ","), str_join(a, facts->ips, ","))) {
         return false;

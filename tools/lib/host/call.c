@@ -5,15 +5,28 @@
 #include <unistd.h>
 
 #include "api/kube/object/json.h"
+#include "controllers/hosts/endpoint.h"
+#include "controllers/hosts/history.h"
 #include "tools/lib/host/certificates.h"
 #include "tools/lib/host/datadir.h"
 
 #define WRITE_MS 20000u /* beyond two changes of membership */
 
+const char *cluster_headers(struct arena *a, const struct host *host,
+                            const struct cluster_record *record)
+{
+    (void)host;
+    struct bytes lines = {0};
+    if (record != NULL) {
+        http_lines_add(&lines, HISTORY_HEADER, history_name(a, record));
+    }
+    return str_take_bytes(a, &lines);
+}
+
 static const char *connect_with(struct arena *a, const struct host *host,
                                 struct kube_client *client, const char *authority, const char *stem)
 {
-    struct kubeconfig config = {.server = ""};
+    struct kubeconfig config = {.server = "", .tls.alternative_name = CLUSTER_SERVER_NAME};
     struct err_ctx ec = {{0}};
     const char *path = datadir_path(a, host, stem);
     const struct kube_client_files files = {.ca = datadir_path(a, host, authority),
@@ -26,6 +39,9 @@ static const char *connect_with(struct arena *a, const struct host *host,
     client->loop = host->loop;
     client->log = host->log;
     client->agent = str_or(client->agent, "pintle-kube");
+    if (client->headers == NULL) {
+        client->headers = cluster_headers(a, host, datadir_record(a, host));
+    }
     e = e != OK ? e : kube_client_connect(client, &config, &ec);
     return e == OK ? NULL : str_copy(a, ec.text);
 }
@@ -63,7 +79,7 @@ const char *cluster_own_url(struct arena *a, const struct host *host)
 
 const char *const *cluster_urls(struct arena *a, const struct host *host)
 {
-    return record_urls(a, datadir_record(a, host), cluster_own_url(a, host));
+    return record_search_urls(a, datadir_record(a, host), cluster_own_url(a, host));
 }
 
 const char *cluster_url_of(struct arena *a, const char *address, int64_t port)
@@ -71,11 +87,25 @@ const char *cluster_url_of(struct arena *a, const char *address, int64_t port)
     return str_printf(a, "https://%s", str_host_port(a, address, port));
 }
 
+static struct api_reply call_server(struct kube_client *client, struct task *task, struct arena *a,
+                                    const struct kube_call *call)
+{
+    struct val *answer = NULL;
+    int code = kube_client_wait(client, task, call, a, &answer);
+    return code / 100 == 2 ? (struct api_reply){.code = code, .object = answer}
+                           : (struct api_reply){.code = code, .fault = val_str(answer, "message")};
+}
+
+static bool asks_next(int code)
+{
+    return code == 0 || code == 421 || code >= 500;
+}
+
 struct api_reply cluster_call(struct kube_client *client, struct task *task, struct arena *a,
                               const char *const *urls, const char *method, const char *path,
                               const struct val *body)
 {
-    const struct kube_call call = {
+    struct kube_call call = {
         .method = method,
         .path = path,
         .body = slice_str(body != NULL ? kube_json_text(a, body) : ""),
@@ -83,17 +113,15 @@ struct api_reply cluster_call(struct kube_client *client, struct task *task, str
         .head_timeout_ms = str_eq(method, "GET") ? CALL_GET_MS : 0,
     };
     struct api_reply reply = {.fault = "no server's address is known"};
-    for (; *urls != NULL && (reply.code == 0 || reply.code >= 500); urls++) {
-        struct val *answer = NULL;
-        client->config.server = *urls; /* it is read before the task suspends */
-        int code = kube_client_wait(client, task, &call, a, &answer);
-        if (code / 100 == 2) {
-            reply = (struct api_reply){.code = code, .object = answer};
-        } else if (code != 0 || reply.code == 0) { /* a server's reason says more than a silence */
-            reply = (struct api_reply){.code = code, .fault = val_str(answer, "message")};
+    for (; *urls != NULL && asks_next(reply.code); urls++) {
+        bool is_first = call.server == NULL;
+        call.server = *urls;
+        const struct api_reply next = call_server(client, task, a, &call);
+        /* A server's reason says more than a silence, and one of this history says most. */
+        if (is_first || (next.code != 0 && (next.code != 421 || reply.code == 0))) {
+            reply = next;
         }
     }
-    client->config.server = "";
     return reply;
 }
 
@@ -115,12 +143,8 @@ enum call_outcome call_outcome_of(struct api_reply reply)
                                  : CALL_FAILED;
 }
 
-struct server_probe cluster_probe(struct kube_client *client, struct task *task, struct arena *a,
-                                  const char *url)
+static struct server_probe probe_of(struct arena *a, const char *url, struct api_reply reply)
 {
-    const struct api_reply reply =
-        cluster_call(client, task, a, STRINGS(url != NULL && url[0] != '\0' ? url : NULL), "GET",
-                     ROUTE_STATUS, NULL);
     struct server_probe probe = {url, call_outcome_of(reply), str_or(reply.fault, ""),
                                  report_decode(a, reply.object)};
     if (probe.outcome == CALL_ANSWERED && probe.report == NULL) {
@@ -128,6 +152,39 @@ struct server_probe cluster_probe(struct kube_client *client, struct task *task,
         probe.error = "its answer is no report of a server";
     }
     return probe;
+}
+
+struct server_probe cluster_probe(struct kube_client *client, struct task *task, struct arena *a,
+                                  const char *url)
+{
+    return probe_of(a, url,
+                    cluster_call(client, task, a,
+                                 STRINGS(url != NULL && url[0] != '\0' ? url : NULL), "GET",
+                                 ROUTE_STATUS, NULL));
+}
+
+struct server_probe cluster_probe_server(struct kube_client *client, struct task *task,
+                                         struct arena *a, const struct server_entry *server)
+{
+    const struct server_probe probe = cluster_probe(client, task, a, server->url);
+    const struct server_entry *other =
+        probe.report != NULL ? record_server_of(&probe.report->record, probe.report->member) : NULL;
+    return other == NULL || str_eq(other->member, server->member) ||
+                   str_eq(other->name, server->name)
+               ? probe
+               : (struct server_probe){server->url, CALL_SILENT,
+                                       str_printf(a, "the server %s has its address", other->name),
+                                       NULL};
+}
+
+struct server_probe cluster_probe_briefly(struct kube_client *client, struct task *task,
+                                          struct arena *a, const char *url, uint64_t timeout_ms)
+{
+    const struct kube_call call = {.method = "GET",
+                                   .server = url,
+                                   .path = ROUTE_STATUS "?brief=true",
+                                   .timeout_ms = timeout_ms};
+    return probe_of(a, url, call_server(client, task, a, &call));
 }
 
 struct val *cluster_status_of(struct kube_client *client, struct task *task, struct arena *a,

@@ -21,8 +21,14 @@
 #define ROUTE_BARS ROUTE_PREFIX "bars/"
 #define ROUTE_CHECK_IN ROUTE_PREFIX "check-in"
 
+/* Every server has made its certificate for this name, so it is accepted at any address. */
+#define CLUSTER_SERVER_NAME "kubernetes.default.svc"
+
 #define CALL_GET_MS 2000u /* then a server counts as silent */
 
+/* The lines that each call of this host carries, for kube_client.headers. `record` may be NULL. */
+const char *cluster_headers(struct arena *a, const struct host *host,
+                            const struct cluster_record *record);
 /* As the administrator on a server, and else as the node. `client` is zeroed, and borrows from `a`. */
 MUST_CHECK const char *cluster_connect(struct arena *a, const struct host *host,
                                        struct kube_client *client);
@@ -30,12 +36,12 @@ MUST_CHECK const char *cluster_connect_node(struct arena *a, const struct host *
                                             struct kube_client *client);
 /* The URL in admin.kubeconfig; NULL before this host's server has run. */
 const char *cluster_own_url(struct arena *a, const struct host *host);
-/* That one, and those of the copy of the record. */
+/* That one, those of the copy of the record, and last the cluster's names. */
 const char *const *cluster_urls(struct arena *a, const struct host *host);
 /* "https://ADDRESS:PORT". */
 const char *cluster_url_of(struct arena *a, const char *address, int64_t port);
 
-/* Ask each server in turn, until one answers with a status below 500. `body` may be NULL. */
+/* Ask each server in turn, until one of this history answers below 500. `body` may be NULL. */
 struct api_reply cluster_call(struct kube_client *client, struct task *task, struct arena *a,
                               const char *const *urls, const char *method, const char *path,
                               const struct val *body);
@@ -43,7 +49,13 @@ enum call_outcome call_outcome_of(struct api_reply reply);
 /* Ask one server for its report. */
 struct server_probe cluster_probe(struct kube_client *client, struct task *task, struct arena *a,
                                   const char *url);
-/* TRANSITION: the same as a tree, or NULL. Its last user deletes it. */
+/* The same for a server of the record. It is silent if another member answers at its address. */
+struct server_probe cluster_probe_server(struct kube_client *client, struct task *task,
+                                         struct arena *a, const struct server_entry *server);
+/* Ask only for the record, and for the member's state. That is cheap enough for every node. */
+struct server_probe cluster_probe_briefly(struct kube_client *client, struct task *task,
+                                          struct arena *a, const char *url, uint64_t timeout_ms);
+/* TRANSITION: a report as a tree, or NULL. Its last user deletes it. */
 struct val *cluster_status_of(struct kube_client *client, struct task *task, struct arena *a,
                               const char *url);
 

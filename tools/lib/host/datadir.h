@@ -38,6 +38,8 @@
 #define DATADIR_CA "node/ca.crt"
 #define DATADIR_IDENTITY "node/identity.json" /* the machine on which that key was last accepted */
 #define DATADIR_ADDRESSES "node/issued-for"
+#define DATADIR_KEPT_IPV4 "node/ipv4" /* the host's address; see address.h */
+#define DATADIR_KEPT_IPV6 "node/ipv6"
 
 const char *datadir_path(struct arena *a, const struct host *host, const char *name);
 bool datadir_has(struct arena *a, const struct host *host, const char *name);

@@ -20,6 +20,8 @@ struct host_config {
     struct cluster_wishes wishes;
     bool runs_node;
     const char *const *node_flags; /* words for the command `node`; may be NULL */
+    /* Of --advertise-address, --bind-address and --initial-cluster, in this order. May be NULL. */
+    const char *const *addresses;
 };
 
 struct host {

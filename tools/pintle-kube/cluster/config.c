@@ -1,5 +1,7 @@
 /* config.c - from a command's flags to what tools/lib/host takes. */
 #include "base/files.h"
+#include "base/ip.h"
+#include "base/url.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/datadir.h"
 #include "tools/lib/migrate/files.h"
@@ -15,6 +17,35 @@ static const char *const *given_list(const struct flag_set *flags, const char *n
     return option_given(flags, name) ? flag(flags, name)->list : NULL;
 }
 
+/* The host of this member's entry in --initial-cluster; "" when there is none. */
+static const char *listed_address(const struct program *p)
+{
+    const char *start = str_printf(p->arena, "%s=", flag_text(p->flags, "name"));
+    STRINGS_EACH (entry, str_split(p->arena, flag_text(p->flags, "initial-cluster"), ',')) {
+        if (str_starts(*entry, start)) {
+            return str_of_slice(p->arena, url_split(slice_str(*entry + strlen(start))).host.name);
+        }
+    }
+    return "";
+}
+
+static const char *const *fixed_addresses(const struct program *p)
+{
+    const char **addresses = xarena_calloc(p->arena, 4, sizeof(*addresses));
+    size_t n = 0;
+    struct ip ip;
+    STRINGS_EACH (name, STRINGS("advertise-address", "bind-address")) {
+        if (option_given(p->flags, *name) && ip_parse(slice_str(flag_text(p->flags, *name)), &ip) &&
+            !ip_is_unspecified(&ip)) {
+            addresses[n++] = ip_text(p->arena, &ip);
+        }
+    }
+    if (ip_parse(slice_str(listed_address(p)), &ip) && !ip_is_loopback(&ip)) {
+        addresses[n] = ip_text(p->arena, &ip);
+    }
+    return addresses;
+}
+
 /* Only `server` and `up` have these flags. */
 static void add_server_flags(const struct program *p, struct host_config *config)
 {
@@ -22,6 +53,7 @@ static void add_server_flags(const struct program *p, struct host_config *config
     const char *identity = path_join(p->arena, config->data_dir, DATADIR_HOST);
     config->runs_node = option_on(f, "node");
     config->node_flags = option_list(f, "node-flag");
+    config->addresses = fixed_addresses(p);
     config->wishes = (struct cluster_wishes){
         .service_ranges = given_text(f, "service-cluster-ip-range"),
         .pod_ranges = given_text(f, "cluster-cidr"),
