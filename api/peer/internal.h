@@ -49,6 +49,7 @@ struct peer {
     struct link *link;  /* owned */
     char **urls;        /* owned, one allocation; NULL-terminated, at most LINK_URLS_MAX */
     uint32_t n_urls;
+    char *found_url;    /* owned; where it is, if not at a listed URL; else NULL */
     struct loop_timer timer;
     struct peer_conn *conns; /* owned */
     struct probe *probe;     /* owned; NULL for strangers */
@@ -130,6 +131,10 @@ void peer_step(struct peer *p, struct link_event *ev); /* may close connections;
 void peer_conn_add(struct peer *p, struct peer_conn *c);
 void peer_conn_remove(struct peer_conn *c);
 struct peer_conn *peer_conn_find(struct peer *p, uint64_t id);
+
+/* --- moved.c */
+void moved_note(struct peer_transport *t, uint64_t id, const char *urls); /* it is at the first of these; they may be NULL */
+void moved_update(struct peer *p, const char *const *listed);            /* peer_update, with that place in front */
 
 /* --- metrics.c */
 void peer_metrics_open(struct peer *p);

@@ -293,5 +293,6 @@ void peer_destroy(struct peer *p)
         log_info(t->cfg.log, "stopped remote peer", F_HEX("remote-peer-id", p->id));
     }
     free(p->urls);
+    free(p->found_url);
     free(p);
 }

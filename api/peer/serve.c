@@ -156,6 +156,7 @@ void serve_handle(void *arg, struct http_exchange *x, const struct http_request 
         answer_probe(t, x);
         break;
     case PEER_ENDPOINT_STREAM:
+        moved_note(t, v.from, http_request_header(r, PEER_HEADER_URLS));
         attach(t, x, &v);
         break;
     case PEER_ENDPOINT_PIPELINE:

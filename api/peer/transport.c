@@ -279,7 +279,7 @@ static void look_at_members(struct peer_transport *t)
             log_info(t->cfg.log, "added remote peer", F_HEX("local-member-id", t->identity.member), F_HEX("remote-peer-id", list[i].id),
                      F_STRS("remote-peer-urls", urls));
         } else {
-            peer_update(p, urls);
+            moved_update(p, urls);
         }
     }
     free(list);

@@ -33,6 +33,7 @@ struct peer_transport_config {
     const struct peer_tls *tls; /* of our own requests; borrowed; NULL: as peer_tls_apply has it */
     /* Requests for other paths on the peer port: /members, /version, /leases, ... (api/etcd) */
     struct http_handler other;
+    bool members_move; /* a member is also dialed at the URL that it advertises, or at which it was found */
 };
 
 struct peer_transport *peer_transport_create(const struct peer_transport_config *cfg);
@@ -50,6 +51,8 @@ void peer_transport_secure(struct peer_transport *t, struct tls *tls, bool plain
 uint16_t peer_transport_port(const struct peer_transport *t, unsigned i);
 /* Begin to accept and to dial; before or while the loop runs. */
 void peer_transport_start(struct peer_transport *t);
+/* With members_move: the member `id` answers at `url`, which is copied. [any] */
+void peer_transport_found(struct peer_transport *t, uint64_t id, const char *url);
 /* Close every connection and stop accepting; then `done` on the peer loop. [any] */
 void peer_transport_stop(struct peer_transport *t, void (*done)(void *arg), void *arg);
 

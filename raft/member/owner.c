@@ -44,6 +44,16 @@ static const struct member_info *described(const struct member_info *members, si
     return owner->name[0] == '\0' || strcmp(owner->name, claim->name) == 0 ? NULL : named;
 }
 
+static bool has_name_alone(const struct member_info *members, size_t n,
+                           const struct member_info *owner, const char *name)
+{
+    size_t n_named = 0;
+    for (size_t i = 0; i < n; i++) {
+        n_named += strcmp(members[i].name, name) == 0;
+    }
+    return name[0] != '\0' && strcmp(owner->name, name) == 0 && n_named == 1;
+}
+
 static const char *first_url(const struct member_info *member)
 {
     return member->peer_urls[0] != NULL ? member->peer_urls[0] : "no address";
@@ -53,7 +63,8 @@ enum err owner_check(const struct member_info *members, size_t n, const struct o
                      struct err_ctx *ec)
 {
     const struct member_info *owner = owner_find(members, n, claim->member_id);
-    if (owner == NULL || owner_has_url(owner, claim->peer_urls)) {
+    if (owner == NULL || owner_has_url(owner, claim->peer_urls) ||
+        (claim->may_move && has_name_alone(members, n, owner, claim->name))) {
         return OK;
     }
     const struct member_info *other = described(members, n, owner, claim);

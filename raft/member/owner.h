@@ -17,6 +17,7 @@ struct owner_claim {
     uint64_t member_id; /* of the directory */
     const char *name;
     const char *const *peer_urls; /* NULL-terminated; compared as text */
+    bool may_move;                /* it follows its host's address, and the directory is no copy */
 };
 
 /* The member with this id; NULL: it is not listed. */
@@ -26,7 +27,8 @@ const struct member_info *owner_find(const struct member_info *members, size_t n
 bool owner_has_url(const struct member_info *member, const char *const *peer_urls);
 
 /* ERR_FOREIGN, with both members in the text: the flags have none of the owner's peer URLs, and
- * have a peer URL or the name of another member. A list without the owner proves nothing. */
+ * have a peer URL or the name of another member. A list without the owner proves nothing.
+ * A member that may move is known by its name alone, if no other member has that name. */
 MUST_CHECK enum err owner_check(const struct member_info *members, size_t n,
                                 const struct owner_claim *claim, struct err_ctx *ec);
 

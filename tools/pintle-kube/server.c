@@ -12,6 +12,7 @@
 #include "api/store/local.h"
 #include "base/exit_note.h"
 #include "base/ip.h"
+#include "controllers/hosts/endpoint.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/address.h"
 #include "tools/lib/host/authority.h"
@@ -333,6 +334,8 @@ static void host(struct program *p)
         .bucket_tick = uploads ? on_bucket_tick : NULL,
         .stop_ms = option_duration_ms(p->flags, "shutdown-delay-duration") +
                    option_duration_ms(p->flags, "request-timeout") + PROGRAM_DRAIN_MS,
+        .members_move = member.enrolled_name != NULL,
+        .cluster_name = endpoint_host(p->arena, datadir_record(p->arena, &p->host)),
     };
     const struct server_end end = server_main(argc, argv, environment, &hooks);
     if (end.status != 0) {

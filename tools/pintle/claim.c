@@ -117,10 +117,12 @@ static bool is_copy(const struct config *c)
            stamp != past_directory_stamp(c->wal_dir);
 }
 
+/* Whether `owner` runs at the URLs of `place`. */
 static enum err check_stopped(const struct inquiry *q, const struct member_info *owner,
-                              uint64_t timeout_ms, struct err_ctx *ec)
+                              const struct member_info *place, uint64_t timeout_ms,
+                              struct err_ctx *ec)
 {
-    for (char *const *url = owner->peer_urls; *url != NULL; url++) {
+    for (char *const *url = place->peer_urls; *url != NULL; url++) {
         if (remote_is_member(&q->config->dial, *url, q->directory->id, timeout_ms)) {
             return claim_twin(owner, *url, ec);
         }
@@ -153,7 +155,13 @@ static enum err judge(struct inquiry *q, bool advertises, struct err_ctx *ec)
     }
     /* The copy of a sole member talks to nobody. */
     if (e == OK && owner != NULL && n > 1) {
-        e = check_stopped(q, owner, as_listed && !is_copy(q->config) ? QUICK_ASK_MS : ASK_MS, ec);
+        uint64_t timeout_ms = as_listed && !is_copy(q->config) ? QUICK_ASK_MS : ASK_MS;
+        e = check_stopped(q, owner, owner, timeout_ms, ec);
+    }
+    /* An owner that has moved too may not have changed its URL yet. */
+    bool searches = q->config->members_move && !as_listed;
+    for (size_t i = 0; e == OK && owner != NULL && searches && i < n; i++) {
+        e = &members[i] != owner ? check_stopped(q, owner, &members[i], ASK_MS, ec) : OK;
     }
     return e;
 }
@@ -165,7 +173,8 @@ static enum err inquire(struct config *c, const struct directory_owner *d, struc
     char **urls = advertises ? c->advertise_peer : c->listen_peer;
     struct inquiry q = {.config = c,
                         .directory = d,
-                        .claim = {d->id.member_id, c->name, (const char *const *)urls}};
+                        .claim = {d->id.member_id, c->name, (const char *const *)urls,
+                                  c->members_move && !is_copy(c)}};
     read_named(c, &q.named);
     enum err e = judge(&q, advertises, ec);
     founders_deinit(&q.named);

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "raft/member/owner.h"
 #include "tools/pintle/claim.h"
+#include "tools/pintle/find_peers.h"
 #include "tools/pintle/own_address.h"
 #include "tools/pintle/remote.h"
 #include "tools/pintle/server.h"
@@ -20,6 +21,7 @@
 #define ROUND_MS 1000
 #define ASK_MS 1000u
 #define CLUSTER_PAUSE_ROUNDS_MAX 64u /* the pause doubles while no member answers */
+#define SEARCH_PAUSE_ROUNDS_MAX 8u   /* likewise while there is no leader */
 
 struct claim_watch {
     struct server *server;
@@ -27,7 +29,7 @@ struct claim_watch {
     int stop_fd;
     char *own_url; /* owned; known to lead to this process; NULL: none */
     bool cluster_compared;
-    unsigned n_rounds_apart;
+    unsigned n_rounds_apart, n_rounds_leaderless;
 };
 
 static void look_for_twin(struct claim_watch *w, const struct member_info *self)
@@ -67,6 +69,15 @@ static void compare_cluster(struct claim_watch *w)
     }
 }
 
+static void look_for_peers(struct claim_watch *w)
+{
+    unsigned n = member_status(w->server->member).leader == 0 ? w->n_rounds_leaderless + 1 : 0;
+    w->n_rounds_leaderless = n;
+    if (n > 1 && ((n & (n - 1)) == 0 || n % SEARCH_PAUSE_ROUNDS_MAX == 0)) {
+        find_peers(w->server);
+    }
+}
+
 static void look(struct claim_watch *w)
 {
     struct server *s = w->server;
@@ -81,6 +92,9 @@ static void look(struct claim_watch *w)
     free(members);
     if (apart && s->origin.restarting) {
         compare_cluster(w);
+    }
+    if (s->config.members_move) {
+        look_for_peers(w);
     }
 }
 

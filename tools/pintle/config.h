@@ -36,6 +36,7 @@ struct config {
     bool existing_cluster; /* --initial-cluster-state */
     bool force_new_cluster, strict_reconfig, fast_forward;
     bool embedded; /* another program chose the flags, so advice about them is left out */
+    bool members_move; /* as in struct server_guest */
     bool pre_vote, no_sync;
     bool self_heal;
     unsigned n_loops;

@@ -133,6 +133,7 @@ struct server_end server_main(int argc, char **argv, char **environment,
     memset(s, 0, sizeof(*s));
     s->guest = guest;
     int status = config_load(&s->config, argc, argv, environment, guest != NULL);
+    s->config.members_move = guest != NULL && guest->members_move;
     if (status >= 0) {
         config_deinit(&s->config);
         return (struct server_end){.status = status};

@@ -24,6 +24,10 @@ struct server_guest {
      * for a backup now, because the attachment has changed. NULL: a bucket is refused. */
     bool (*bucket_tick)(void *arg, uint64_t lag_ms, int64_t newest_due_s);
     uint64_t stop_ms; /* from `stop` to `stopped`; over: the process exits with status 1 */
+    /* Members follow their hosts' addresses, so one may start at the address of another, and they
+     * look for each other (find_peers.h). The guest then changes this member's URL. */
+    bool members_move;
+    const char *cluster_name; /* a DNS name or an address of some members; may be NULL */
 };
 
 struct server_end {

@@ -167,6 +167,7 @@ static void create_peers(struct server *s)
         .spool_dir = c->snap_dir,
         .tls = &c->dial,
         .other = heal_peer_http(s->heal),
+        .members_move = c->members_move,
     };
     s->peers = peer_transport_create(&pc);
 }

@@ -40,7 +40,37 @@ static void flags_are_compared_with_the_list(void **state)
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const char *const flag[] = {rows[i].url, NULL};
-        const struct owner_claim claim = {rows[i].id, rows[i].name, flag};
+        const struct owner_claim claim = {rows[i].id, rows[i].name, flag, false};
+        if (owner_check(members, ARRAY_LEN(members), &claim, NULL) != rows[i].want) {
+            fail_msg("%s", rows[i].claim);
+        }
+    }
+}
+
+static void a_member_that_moves_is_known_by_its_name(void **state)
+{
+    (void)state;
+    char text[][8] = {"a", "same", "url-a", "url-b", "url-c"};
+    char *urls[][2] = {{text[2], NULL}, {text[3], NULL}, {text[4], NULL}};
+    const struct member_info members[] = {
+        {.id = 1, .name = text[0], .peer_urls = urls[0]},
+        {.id = 2, .name = text[1], .peer_urls = urls[1]},
+        {.id = 3, .name = text[1], .peer_urls = urls[2]},
+    };
+    const struct {
+        const char *claim;
+        uint64_t id;
+        const char *name, *url;
+        enum err want;
+    } rows[] = {
+        {"it may take a peer's address", 1, "a", "url-b", OK},
+        {"a peer's directory is refused", 2, "a", "url-a", ERR_FOREIGN},
+        {"also at a new address", 2, "a", "url-new", ERR_FOREIGN},
+        {"a name that two members have proves nothing", 2, "same", "url-c", ERR_FOREIGN},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *const flag[] = {rows[i].url, NULL};
+        const struct owner_claim claim = {rows[i].id, rows[i].name, flag, true};
         if (owner_check(members, ARRAY_LEN(members), &claim, NULL) != rows[i].want) {
             fail_msg("%s", rows[i].claim);
         }
@@ -49,6 +79,9 @@ static void flags_are_compared_with_the_list(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(flags_are_compared_with_the_list)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(flags_are_compared_with_the_list),
+        cmocka_unit_test(a_member_that_moves_is_known_by_its_name),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
