@@ -1,6 +1,8 @@
 /* admit.c - see admit.h. */
 #include "controllers/hosts/admit.h"
 
+#include "controllers/hosts/endpoint.h"
+
 #define ADMITTED ((struct admit_refusal){0})
 
 struct admit_refusal admit_refuse(struct arena *a, int code, const char *fmt, ...)
@@ -201,7 +203,7 @@ static struct admit_refusal check_members(struct arena *a, const struct cluster_
         const struct store_member *member = &view->members[i];
         const struct server_entry *server = record_server_of(view->record, member->id);
         bool is_self = str_eq(member->id, view->self.member);
-        if (is_self && view->self.enrolled && !str_eq(member->peer_url, view->peer_url)) {
+        if (is_self && view->self.enrolled && !peer_url_same(a, member->peer_url, view->peer_url)) {
             return admit_refuse(a, 503, "the server has not published its address yet");
         }
         if (!is_replaced(view, member, request)) {

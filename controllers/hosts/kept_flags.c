@@ -16,6 +16,7 @@ static const struct kept_flag {
     {"service-cluster-ip-range", SCOPE_CLUSTER, false},
     {"cluster-domain", SCOPE_CLUSTER, false},
     {"tls-san", SCOPE_CLUSTER, false},
+    {"endpoint", SCOPE_CLUSTER, false},
     {"enable", SCOPE_CLUSTER, false},
     {"disable", SCOPE_CLUSTER, false},
     {"change-cluster", SCOPE_CLUSTER, false},

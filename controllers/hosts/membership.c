@@ -5,6 +5,7 @@
 #include "controllers/hosts/membership.h"
 
 #include "base/hash.h"
+#include "controllers/hosts/endpoint.h"
 #include "controllers/hosts/ranges.h"
 
 struct membership_action *membership_add(struct membership_plan *plan,
@@ -172,15 +173,19 @@ static void enter_self(struct arena *a, const struct cluster_view *view,
     }
 }
 
-static void publish_peer_url(const struct cluster_view *view, struct membership_plan *out)
+static void publish_peer_url(struct arena *a, const struct cluster_view *view,
+                             struct membership_plan *out)
 {
     const struct store_member *member = member_of(view, &view->self);
-    if (view->self.enrolled && view->self.url[0] != '\0' &&
-        !str_eq(member->peer_url, view->peer_url)) {
+    const char *url =
+        view->self.enrolled && view->self.url[0] != '\0'
+            ? peer_url_to_publish(a, view->members, view->n_members, member->id, view->peer_url)
+            : NULL;
+    if (url != NULL) {
         membership_add(out, (struct membership_action){.kind = MEMBERSHIP_MOVE_MEMBER,
                                                        .optional = true,
                                                        .member = member->id,
-                                                       .peer_url = view->peer_url});
+                                                       .peer_url = url});
     }
 }
 
@@ -378,7 +383,7 @@ void membership_pass(struct arena *a, const struct cluster_view *view, bool reco
     if (member_of(view, &view->self) == NULL) {
         return;
     }
-    publish_peer_url(view, out);
+    publish_peer_url(a, view, out);
     struct cluster_record *record = record_copy(a, view->record);
     enter_self(a, view, record);
     if (!record_is_stored || !shape_equal(a, record_shape, record, view->record)) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "api/kube/object/names.h"
+#include "controllers/hosts/endpoint.h"
 #include "controllers/hosts/ranges.h"
 
 struct cluster_record *wishes_seed(struct arena *a, const struct cluster_wishes *wishes,
@@ -173,6 +174,8 @@ const char *wishes_apply(struct arena *a, const struct cluster_wishes *wishes,
     refusal = refusal != NULL ? refusal : merge_ranges(a, wishes, &next);
     refusal = refusal != NULL ? refusal : merge_domain(a, wishes, &next);
     refusal = refusal != NULL ? refusal : merge_names(a, wishes, &next);
+    const char *endpoint = str_in("endpoint", wishes->unset) ? "" : wishes->endpoint;
+    refusal = refusal != NULL ? refusal : endpoint_apply(a, &next, endpoint, wishes->secure_port);
     refusal = refusal != NULL ? refusal : merge_features(a, wishes, &next);
     if (refusal == NULL) {
         *record = next;

@@ -21,6 +21,8 @@ struct cluster_wishes {
     const char *service_ranges, *pod_ranges; /* with commas */
     const char *domain;
     const char *const *names; /* --tls-san */
+    const char *endpoint;     /* "" removes it */
+    int64_t secure_port;      /* for an endpoint without a port */
     const char *const *enable, *const *disable;
     const char *const *unset; /* names of flags; those of one host do not count here */
     bool replaces;            /* --change-cluster */

@@ -2,14 +2,17 @@
 #include "api/kube/admit/webhook_review.h"
 
 #include "api/kube/admit/match.h"
+#include "api/kube/identity/identity.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/names.h"
 #include "api/kube/object/normalize.h"
+#include "api/kube/object/well_known.h"
 #include "api/kube/webhook/webhook.h"
 #include "base/assert.h"
 
 #define REVIEW_GROUP "admission.k8s.io"
 #define TIMEOUT_DEFAULT_S 10
+#define INVITED_GROUP "system:bootstrappers:pintle:" /* and the role: controllers/hosts/token.h */
 
 static const double duration_bounds_s[] = {0.005, 0.025, 0.1, 0.5, 1, 2.5, 10, 25};
 
@@ -199,15 +202,31 @@ static const char *call(struct kube_request *r, struct task *task, struct webhoo
     return fault;
 }
 
-static void apply_failure_policy(struct kube_request *r, struct webhook_review *review,
+/* A webhook may be down for lack of the hosts that `pintle-kube invite` is to let in. The caller
+ * could delete its configuration anyway. */
+static bool invites_host(const struct kube_admission *ad)
+{
+    struct slice groups = {0};
+    return ad->operation == ADMIT_CREATE && ad->group[0] == '\0' && str_eq(ad->plural, "secrets") &&
+           str_eq(ad->namespace, "kube-system") &&
+           val_contains(ad->request->user.groups, KUBE_MASTERS) &&
+           val_str_is(ad->object, "type", SECRET_TYPE_BOOTSTRAP_TOKEN) &&
+           str_unbase64(ad->arena,
+                        val_slice(val_get(val_get(ad->object, "data"), "auth-extra-groups"), ""),
+                        BASE64_PADDED, &groups) &&
+           str_skip(&groups, INVITED_GROUP);
+}
+
+static void apply_failure_policy(const struct kube_admission *ad, struct webhook_review *review,
                                  const char *fault)
 {
+    struct kube_request *r = ad->request;
     const char *name = val_str(review->hook, "name");
     if (time_left_ms(r) == 0) {
         /* A client must not skip a webhook by asking for a short timeout. */
         review->refusal = kube_fail(r->arena, 504, "Timeout",
                                     "Timeout: request did not complete within requested timeout");
-    } else if (val_str_is(review->hook, "failurePolicy", "Ignore")) {
+    } else if (val_str_is(review->hook, "failurePolicy", "Ignore") || invites_host(ad)) {
         review->failed_open = true;
         log_warn(r->server->log, "failed calling webhook, failing open", F_STR("webhook", name),
                  F_STR("error", fault));
@@ -254,7 +273,7 @@ void webhook_review_run(struct kube_admission *ad, struct task *task, struct web
     uint64_t start_ns = clock_now_ns(r->server->clock);
     const char *fault = call(r, task, review);
     if (fault != NULL) {
-        apply_failure_policy(r, review, fault);
+        apply_failure_policy(ad, review, fault);
     }
     measure(ad, review, clock_now_ns(r->server->clock) - start_ns);
 }

@@ -106,7 +106,8 @@ static struct api_reply ask_server(struct arena *a, const struct host *host, str
                                    const char *url)
 {
     const struct join_token *token = call->token;
-    struct kubeconfig config = {.server = url, .token = token->secret};
+    struct kubeconfig config = {
+        .server = url, .token = token->secret, .tls.alternative_name = CLUSTER_SERVER_NAME};
     struct api_reply reply = {.fault = trust(a, host, token, &config)};
     if (reply.fault == NULL && call->may_move) {
         choose_address(a, call, url);

@@ -59,6 +59,8 @@ static void add_server_flags(const struct program *p, struct host_config *config
         .pod_ranges = given_text(f, "cluster-cidr"),
         .domain = given_text(f, "cluster-domain"),
         .names = given_list(f, "tls-san"),
+        .endpoint = given_text(f, "endpoint"),
+        .secure_port = flag_number(f, "secure-port"),
         .enable = given_list(f, "enable"),
         .disable = given_list(f, "disable"),
         .unset = given_list(f, "unset"),

@@ -7,6 +7,7 @@
 #include "api/kube/object/well_known.h"
 #include "api/tls/issue.h"
 #include "controllers/frame/action.h"
+#include "controllers/hosts/endpoint.h"
 #include "controllers/hosts/token.h"
 #include "tools/cli/flags.h"
 #include "tools/lib/host/authority.h"
@@ -168,7 +169,9 @@ static void run_invite(struct program *p)
     const struct api_reply status = call(&i, "GET", ROUTE_STATUS, NULL);
     options_check(status.fault);
     const struct val *record = val_at(status.object, "record");
-    i.urls = tree_record_urls(a, record, NULL);
+    const struct cluster_record *typed = record_decode(a, record);
+    i.urls =
+        user != NULL ? STRINGS(record_public_url(a, typed)) : record_search_urls(a, typed, NULL);
     if (user != NULL) {
         invite_person(&i, user);
     } else if (i.urls[0] == NULL || !val_has(record, "podRanges")) {

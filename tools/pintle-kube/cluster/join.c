@@ -68,6 +68,7 @@ void join_cluster(struct program *p, const struct join_token *token)
     const struct val *answer = call.answer;
     if (call.moved) {
         option_give(p->flags, "advertise-address", call.address);
+        p->host.config.addresses = host_config_of(p).addresses;
     }
     if (fault != NULL && before.name != NULL && before.is_server == host.is_server) {
         log_warn(p->log, "going on without the token, since this host has joined before",

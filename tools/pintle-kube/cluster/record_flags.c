@@ -8,6 +8,7 @@
 
 static const struct flag flags[] = {
     {"cluster-domain", 0, FLAG_STRING, WISHES_DOMAIN, "DNS domain of Services"},
+    {"endpoint", 0, FLAG_STRING, NULL, "NAME or NAME:PORT by which hosts and users find the API"},
     {"tls-san", 0, FLAG_STRINGS, NULL, "further names and addresses for the API's certificate"},
     {"disable", 0, FLAG_STRINGS, NULL,
      "built-ins to turn off in the whole cluster: " WISHES_FEATURES},

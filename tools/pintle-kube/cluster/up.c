@@ -229,7 +229,8 @@ static void run_up(struct program *p)
 
 static const struct option_group up_options = {
     .flags = flags,
-    .first = "join name advertise-address tls-san cluster-cidr service-cluster-ip-range disable "
+    .first = "join name advertise-address endpoint tls-san cluster-cidr service-cluster-ip-range "
+             "disable "
              "node-flag config data-dir",
     .read_files = server_read_flag_files,
 };
