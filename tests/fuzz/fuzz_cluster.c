@@ -1,5 +1,6 @@
 /* fuzz_cluster.c - a join token, a record, the end of a backup, and a host's request. */
 #include "api/kube/object/json.h"
+#include "controllers/hosts/access.h"
 #include "controllers/hosts/report.h"
 #include "controllers/hosts/token.h"
 #include "tools/lib/backup/attachment.h"
@@ -26,6 +27,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
     }
     (void)report_decode(a, kube_json_parse(a, input, NULL));
+    struct access_list *list = access_list_decode(a, kube_json_parse(a, input, NULL));
+    struct access_change change = {0};
+    if (shape_decode(a, access_change_shape, list->source, &change) &&
+        access_apply(a, list, &change, 0) == NULL && change.add.id[0] != '\0') {
+        ASSERT(access_refusal(list, &(struct access_bearer){"", change.add.id, NULL}) == NULL);
+    }
     struct slice content;
     if (attachment_find(input, &content)) {
         ASSERT(content.data > data && content.data + content.len < data + size);

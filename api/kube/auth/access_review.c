@@ -1,6 +1,7 @@
 /* access_review.c - the reviews of authorization.k8s.io: may a user do this, and what may it do. */
 #include "api/kube/auth/authz_internal.h"
 #include "api/kube/auth/rbac_rule.h"
+#include "api/kube/auth/review.h"
 #include "api/kube/identity/identity.h"
 #include "api/kube/object/json.h"
 #include "api/kube/object/selector.h"
@@ -112,6 +113,25 @@ static const char *label_selector_text(struct arena *a, const struct val *select
     return valid ? selector_text(a, &parsed) : val_str(selector, "rawSelector");
 }
 
+void kube_review_verify_with(struct kube_authz *authz,
+                             struct kube_status *(*verify)(void *arg, struct kube_request *r),
+                             void *arg)
+{
+    authz->verify = verify;
+    authz->verify_arg = arg;
+}
+
+static struct kube_status *verify_named(const struct kube_request *r, const struct kube_user *named)
+{
+    const struct kube_authz *authz = r->server->authz;
+    if (authz->verify == NULL || is_about_self(r) || kube_user_node(&r->user) == NULL) {
+        return NULL;
+    }
+    struct kube_request as_named = {
+        .server = r->server, .task = r->task, .arena = r->arena, .user = *named};
+    return authz->verify(authz->verify_arg, &as_named);
+}
+
 struct kube_status *access_review_answer(struct kube_request *r, struct val *review)
 {
     const struct val *spec = val_at(review, "spec");
@@ -133,7 +153,13 @@ struct kube_status *access_review_answer(struct kube_request *r, struct val *rev
         .field_selector = field_selector_text(r->arena, val_at(resource, "fieldSelector")),
         .label_selector = label_selector_text(r->arena, val_at(resource, "labelSelector")),
     };
-    struct kube_decision decision = kube_authz_decide(r, &access);
+    struct kube_status *failure = verify_named(r, &named);
+    if (failure != NULL && failure->code >= 500) {
+        return failure;
+    }
+    struct kube_decision decision =
+        failure != NULL ? (struct kube_decision){.denied = true, .reason = failure->message}
+                        : kube_authz_decide(r, &access);
     val_set_bool(r->arena, review, "status.allowed", decision.allowed);
     struct val *status = val_get(review, "status");
     if (decision.denied) {

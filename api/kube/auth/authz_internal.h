@@ -17,6 +17,9 @@ struct kube_authz {
     struct reload file;              /* --authorization-config */
     struct rbac *rbac;               /* owned; the escalation check needs it in every mode */
     struct node_graph *graph;        /* owned */
+    /* See kube_review_verify_with. */
+    struct kube_status *(*verify)(void *arg, struct kube_request *r);
+    void *verify_arg;
 };
 
 /* Upstream's 403 for `access`. `reason` may be "". */

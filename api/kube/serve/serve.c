@@ -1,6 +1,7 @@
 /* serve.c - create and destroy the components of an API server, in order. */
 #include <stdlib.h>
 
+#include "api/kube/auth/review.h"
 #include "api/kube/custom/custom.h"
 #include "api/kube/discovery/discovery.h"
 #include "api/kube/read/read.h"
@@ -103,6 +104,7 @@ enum err kube_serve_create(const struct kube_serve_config *config, struct kube_s
     serve->fairness = kube_fairness_create(s, config->seats);
     serve->measure = kube_measure_create(s->metrics);
     serve->inspector = serve_inspector_create(serve);
+    kube_review_verify_with(s->authz, config->filters.verify, config->filters.arg);
     serve->rechecks = rechecks_create(s, &serve->config.filters);
     *out = serve;
     return OK;

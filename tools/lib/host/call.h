@@ -18,6 +18,8 @@
 #define ROUTE_JOIN ROUTE_PREFIX "join"
 #define ROUTE_MEMBERS ROUTE_PREFIX "members"
 #define ROUTE_HOSTS ROUTE_PREFIX "hosts/"
+#define ROUTE_CREDENTIALS ROUTE_PREFIX "credentials"
+#define ROUTE_TUNNEL ROUTE_PREFIX "tunnel"
 #define ROUTE_BARS ROUTE_PREFIX "bars/"
 #define ROUTE_CHECK_IN ROUTE_PREFIX "check-in"
 

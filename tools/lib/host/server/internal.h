@@ -104,7 +104,12 @@ struct route_call {
 struct caller route_caller_of(const struct kube_user *user);
 /* NULL, or why this user's certificate does not count. It sends no reply. */
 struct kube_status *route_check_holder(struct server_pass *s, const struct kube_user *user);
+/* The same for a person. */
+struct kube_status *route_check_person(struct server_pass *s, struct kube_request *r);
 
+struct kube_status *route_credentials(struct server_pass *s, struct route_call *call);
+struct kube_status *route_change_credentials(struct server_pass *s, struct route_call *call);
+struct kube_status *route_tunnel(struct server_pass *s, struct route_call *call);
 struct kube_status *route_status(struct server_pass *s, struct route_call *call);
 struct kube_status *route_join(struct server_pass *s, struct route_call *call);
 struct kube_status *route_members(struct server_pass *s, struct route_call *call);

@@ -24,6 +24,9 @@ struct route {
 
 static const struct route routes[] = {
     {"GET", ROUTE_STATUS, route_status, .callers = NODES},
+    {"GET", ROUTE_CREDENTIALS, route_credentials, .callers = 0},
+    {"POST", ROUTE_CREDENTIALS, route_change_credentials, .callers = 0},
+    {"GET", ROUTE_TUNNEL, route_tunnel, .callers = NODES},
     {"POST", ROUTE_JOIN, route_join, .callers = NODES | TOKENS, .needs_record = true},
     {"POST", ROUTE_MEMBERS, route_members, .needs_record = true},
     {"DELETE", ROUTE_HOSTS, route_remove, .callers = NODES, .needs_record = true},
@@ -142,13 +145,28 @@ static struct kube_status *serve(struct server_pass *s, const struct route *rout
     return failure;
 }
 
+static struct kube_status *verify(void *arg, struct kube_request *r)
+{
+    struct server_pass s = {.server = arg, .task = r->task, .arena = r->arena};
+    const char *node = kube_user_node(&r->user);
+    if (node == NULL) {
+        return route_check_person(&s, r);
+    }
+    if (r->basis != NULL) {
+        const char *key = str_printf(r->arena, STORED_HOSTS "%s", node);
+        kube_basis_note(r->basis, SOURCE_KEYS, kube_topic_of_key(slice_str(key)));
+    }
+    return route_check_holder(&s, &r->user);
+}
+
 static struct kube_status *after_authentication(void *arg, struct kube_request *r)
 {
     struct server_pass s = {.server = arg, .task = r->task, .arena = r->arena};
     bool is_ours = str_starts(r->path, ROUTE_PREFIX);
     const struct route *route = is_ours ? route_of(r) : NULL;
     struct kube_status *failure =
-        route != NULL && route->hears_removed ? NULL : route_check_holder(&s, &r->user);
+        route != NULL && route->hears_removed && kube_user_node(&r->user) != NULL ? NULL
+                                                                                  : verify(arg, r);
     return failure != NULL || !is_ours ? failure : serve(&s, route, r);
 }
 
@@ -167,5 +185,6 @@ static struct kube_status *before_authentication(void *arg, struct kube_request 
 
 struct kube_filters host_server_filters(struct host_server *server)
 {
-    return (struct kube_filters){before_authentication, after_authentication, .arg = server};
+    return (struct kube_filters){before_authentication, after_authentication, .arg = server,
+                                 .verify = verify, .keys = STORED_PREFIX};
 }

@@ -100,4 +100,5 @@ void host_server_deinit(struct host_server *server)
 {
     kube_client_deinit(&server->api);
     kube_client_deinit(&server->others);
+    arena_destroy(&server->access.arena);
 }

@@ -10,6 +10,7 @@
  *               publish.c     on the leader, the objects that nodes need
  *               routes.c      who may call what
  *               admit.c       joins, members, removals and check-ins
+ *               access.c      people's credentials, and nodes' tunnels
  *               report.c      what this server says about itself
  * Callers     tools/pintle-kube/server.c.
  * Thread      main, in tasks.
@@ -17,6 +18,7 @@
 #ifndef TOOLS_LIB_HOST_SERVER_SERVER_H
 #define TOOLS_LIB_HOST_SERVER_SERVER_H
 
+#include "api/kube/request/basis.h"
 #include "api/kube/serve/serve.h"
 #include "api/store/port.h"
 #include "api/task/periodic.h"
@@ -25,6 +27,15 @@
 #include "tools/lib/host/host.h"
 
 #define HOST_KEY_GROUP "pintle:key:" /* and the fingerprint of the host's key */
+
+/* The list of controllers/hosts/access.h, as it was last read. */
+struct access_copy {
+    struct arena *arena;            /* owned */
+    const struct access_list *list; /* NULL before the first read */
+    int64_t revision, store_revision;
+    struct kube_basis basis;
+    uint64_t read_ms;
+};
 
 /* Set the first group, and zero the rest. */
 struct host_server {
@@ -46,6 +57,7 @@ struct host_server {
     struct kube_client api;          /* to this server */
     struct kube_client others;       /* see server_client */
 
+    struct access_copy access;
     struct periodic membership;
     struct membership_memory memory;
     int64_t published_generation; /* 0: none */
