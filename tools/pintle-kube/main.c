@@ -13,6 +13,8 @@
 static const struct kube_command *const commands[] = {
     &up_command,
     &invite_command,
+    &credentials_command,
+    &revoke_command,
     &status_command,
     &backup_command,
     &restore_command,

@@ -132,7 +132,8 @@ const char *authority_certificates(struct arena *a, const struct host *host)
 }
 
 const char *authority_kubeconfig(struct arena *a, const struct host *host, const char *url,
-                                 const char *user, struct slice certificate, struct slice key)
+                                 const char *user, const char *namespace, struct slice certificate,
+                                 struct slice key)
 {
     return str_printf(
         a,
@@ -141,7 +142,7 @@ const char *authority_kubeconfig(struct arena *a, const struct host *host, const
         "current-context: pintle\n"
         "contexts:\n"
         "- name: pintle\n"
-        "  context: {cluster: pintle, user: %s}\n"
+        "  context: {cluster: pintle, user: %s%s}\n"
         "clusters:\n"
         "- name: pintle\n"
         "  cluster:\n"
@@ -152,7 +153,8 @@ const char *authority_kubeconfig(struct arena *a, const struct host *host, const
         "  user:\n"
         "    client-certificate-data: %s\n"
         "    client-key-data: %s\n",
-        user, url, str_base64(a, slice_str(authority_certificates(a, host)), BASE64_PADDED), user,
+        user, namespace[0] != '\0' ? str_printf(a, ", namespace: %s", str_quote(a, namespace)) : "",
+        url, str_base64(a, slice_str(authority_certificates(a, host)), BASE64_PADDED), user,
         str_base64(a, certificate, BASE64_PADDED), str_base64(a, key, BASE64_PADDED));
 }
 

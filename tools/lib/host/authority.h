@@ -33,9 +33,10 @@ MUST_CHECK const char *authority_renew(struct arena *a, const struct host *host,
 
 /* The certificates of the cluster's CA, without a key that the file may hold. */
 const char *authority_certificates(struct arena *a, const struct host *host);
-/* The text of a kubeconfig for this cluster. */
+/* The text of a kubeconfig for this cluster. `namespace` may be "". */
 const char *authority_kubeconfig(struct arena *a, const struct host *host, const char *url,
-                                 const char *user, struct slice certificate, struct slice key);
+                                 const char *user, const char *namespace, struct slice certificate,
+                                 struct slice key);
 
 /* The key of the CA for kubelets, which follows from the key of the cluster's CA. PEM; empty if
  * `ca_key` holds no key. */

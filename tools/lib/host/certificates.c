@@ -145,7 +145,7 @@ static const char *ensure_kubeconfig(struct arena *a, const struct server_certif
     if (!changed && strstr(text, str_base64(a, certificate, BASE64_PADDED)) != NULL) {
         return NULL;
     }
-    text = authority_kubeconfig(a, host, c->url, "pintle-admin", certificate,
+    text = authority_kubeconfig(a, host, c->url, "pintle-admin", "", certificate,
                                 read_of(a, host, administrator.stem, "key"));
     return datadir_write(a, host, KUBECONFIG, slice_str(text));
 }
@@ -205,4 +205,13 @@ const char *certificates_ensure_administrator(struct arena *a, const struct host
     return pki_is_valid(life_of(a, host, administrator.stem), pki_now_s())
                ? NULL
                : issue(a, host, administrator);
+}
+
+const char *certificates_replace_administrator(struct arena *a, const struct host *host,
+                                               const char *url)
+{
+    const char *fault = issue_with_new_key(a, host, administrator);
+    return fault != NULL ? fault
+                         : ensure_kubeconfig(
+                               a, &(struct server_certificates){.host = host, .url = url}, true);
 }

@@ -3,6 +3,7 @@
  * What          pki/                   this host's certificates
  *               pki/issued-for         the names and CAs behind them; a change issues them again
  *               pki/kubelet-ca.*       signs the serving certificates of nodes that have joined
+ *               pki/admin-revoked      the former keys of pki/admin; see revoke.c
  *               admin.kubeconfig
  *
  *             Their users read the files again when they change, so a renewal needs no restart.
@@ -36,5 +37,8 @@ MUST_CHECK const char *certificates_ensure(struct arena *a, struct server_certif
 void certificates_keep_valid(struct server_certificates *c);
 /* pki/admin, which the commands need before the server has run. */
 MUST_CHECK const char *certificates_ensure_administrator(struct arena *a, const struct host *host);
+/* Give it a new key, and write admin.kubeconfig for the API at `url`. */
+MUST_CHECK const char *certificates_replace_administrator(struct arena *a, const struct host *host,
+                                                          const char *url);
 
 #endif

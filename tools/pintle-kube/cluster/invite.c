@@ -1,51 +1,43 @@
-/* invite.c - the command `invite`: a token for a host, or a kubeconfig for a person. */
-#include <openssl/rand.h>
-#include <stdio.h>
+/* invite.c - the commands `invite`, `credentials` and `revoke`. */
+#include "tools/lib/host/invite.h"
 
-#include "api/kube/object/names.h"
-#include "api/kube/object/timestamp.h"
-#include "api/kube/object/well_known.h"
-#include "api/tls/issue.h"
-#include "controllers/frame/action.h"
-#include "controllers/hosts/endpoint.h"
-#include "controllers/hosts/token.h"
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "api/kube/object/json.h"
 #include "tools/cli/flags.h"
-#include "tools/lib/host/authority.h"
-#include "tools/lib/host/call.h"
-#include "tools/lib/host/keys.h"
 #include "tools/lib/host/pki.h"
 #include "tools/pintle-kube/cluster/commands.h"
-#include "tools/pintle-kube/cluster/record.h"
-#include "tools/pintle-kube/server.h"
 
-#define ALPHABET "abcdefghijklmnopqrstuvwxyz0123456789"
-#define ID_BYTES 6u
-#define SECRET_BYTES 16u
 #define HOUR_S 3600
-#define RBAC "rbac.authorization.k8s.io"
 
-static const struct flag flags[] = {
+static struct access_session *open_session(struct program *p)
+{
+    struct access_session *s = xarena_alloc(p->arena, sizeof(*s));
+    options_check(access_session_open(s, &p->host));
+    return s;
+}
+
+static void close_session(struct access_session *s, FILE *out)
+{
+    VAL_EACH (note, s->notes) {
+        (void)fprintf(out, "%s\n", note->string);
+    }
+    access_session_close(s);
+}
+
+/* --- invite --- */
+
+static const struct flag invite_flags[] = {
     {"server", 0, FLAG_BOOL, NULL, "invite servers; their token gives full access to the cluster"},
     {"user", 0, FLAG_STRING, NULL, "print a kubeconfig for this person instead"},
     {"role", 0, FLAG_STRING, "view", "the ClusterRole of --user, such as edit or cluster-admin"},
+    {"namespace", 'n', FLAG_STRING, NULL,
+     "give the role only in this namespace, and forbid privileged pods there"},
     {"ttl", 0, FLAG_DURATION, NULL,
      "how long it is valid (default 24h; 1h for servers; a year for a person, in whole days)"},
     {0},
 };
-
-struct invitation {
-    struct program *program;
-    struct kube_client client;
-    const char *const *urls; /* at which other hosts reach the servers */
-};
-
-static struct api_reply call(struct invitation *i, const char *method, const char *path,
-                             const struct val *body)
-{
-    struct program *p = i->program;
-    return cluster_call(&i->client, p->task, p->arena, cluster_urls(p->arena, &p->host), method,
-                        path, body);
-}
 
 static int64_t life_s(const struct program *p, int64_t usual_s)
 {
@@ -55,141 +47,141 @@ static int64_t life_s(const struct program *p, int64_t usual_s)
     return given_s != 0 ? given_s : usual_s;
 }
 
-static const char *random_word(struct arena *a, size_t len)
-{
-    char *word = xarena_calloc(a, len + 1, 1);
-    for (size_t i = 0; i < len; i++) {
-        uint64_t number = 0;
-        ASSERT(RAND_priv_bytes((uint8_t *)&number, sizeof(number)) == 1);
-        word[i] = ALPHABET[number % strlen(ALPHABET)];
-    }
-    return word;
-}
-
-static void invite_host(struct invitation *i, const char *role)
-{
-    struct program *p = i->program;
-    struct arena *a = p->arena;
-    const char *id = random_word(a, ID_BYTES);
-    const char *secret = random_word(a, SECRET_BYTES);
-    const struct join_token token = {
-        .role = role,
-        .secret = str_printf(a, "%s.%s", id, secret),
-        .proof = str_eq(role, "server") ? keys_proof(a, &p->host, id) : "-",
-        .expires_s = pki_now_s() + life_s(p, str_eq(role, "server") ? HOUR_S : PKI_DAY_S),
-        .fingerprint = pki_fingerprint(a, slice_str(authority_certificates(a, &p->host))),
-        .urls = i->urls,
-    };
-    options_check(token.proof == NULL || token.fingerprint == NULL ? "authority/ lacks the CA"
-                                                                   : NULL);
-    const char *expiry = timestamp_text(a, token.expires_s * TIMESTAMP_SECOND, TIMESTAMP_SECONDS);
-    const char *name = str_printf(a, "bootstrap-token-%s", id);
-    const char *const data[][2] = {
-        {"token-id", id},
-        {"token-secret", secret},
-        {"expiration", expiry},
-        {"usage-bootstrap-authentication", "true"},
-        {"auth-extra-groups", str_printf(a, JOIN_GROUP "%s", role)},
-    };
-    struct val *object = val_new_map(a);
-    val_set_str(a, object, "metadata.name", name);
-    val_set_str(a, object, "type", SECRET_TYPE_BOOTSTRAP_TOKEN);
-    for (size_t k = 0; k < ARRAY_LEN(data); k++) {
-        val_add(val_ensure(a, object, "stringData", VAL_MAP), data[k][0],
-                val_new_str(a, data[k][1]));
-    }
-    options_check(
-        call(i, "POST", kube_path_of(a, KUBE_RESOURCE(secrets), "kube-system", ""), object).fault);
-    (void)fprintf(stderr,
-                  "Run this as root on each new %s, until %s.\n"
-                  "To revoke it: kubectl -n kube-system delete secret %s\n",
-                  role, expiry, name);
-    printf("pintle-kube up --join %s\n", join_token_text(a, &token));
-}
-
-static void grant(struct invitation *i, const char *user, const char *role)
-{
-    struct arena *a = i->program->arena;
-    options_check(
-        call(i, "GET", kube_path_of(a, KUBE_RESOURCE(clusterroles), "", role), NULL).fault);
-    struct val *binding = val_new_map(a);
-    const char *name = str_printf(a, "pintle:user:%s:%s", user, role);
-    val_set_str(a, binding, "metadata.name", name);
-    val_set_str(a, binding, "roleRef.apiGroup", RBAC);
-    val_set_str(a, binding, "roleRef.kind", "ClusterRole");
-    val_set_str(a, binding, "roleRef.name", role);
-    struct val *subject = val_push(val_ensure(a, binding, "subjects", VAL_LIST), val_new_map(a));
-    val_set_str(a, subject, "kind", "User");
-    val_set_str(a, subject, "name", user);
-    const struct api_reply reply =
-        call(i, "POST", kube_path_of(a, KUBE_RESOURCE(clusterrolebindings), "", ""), binding);
-    options_check(reply.code == 409 ? NULL : reply.fault);
-    (void)fprintf(stderr, "To take the role away: kubectl delete clusterrolebinding %s\n", name);
-}
-
-static void invite_person(struct invitation *i, const char *user)
-{
-    struct program *p = i->program;
-    struct arena *a = p->arena;
-    const char *role = flag_text(p->flags, "role");
-    if (str_starts(user, "system:") || role[0] == '\0' || !name_is_valid(NAME_PATH_SEGMENT, user) ||
-        !name_is_valid(NAME_PATH_SEGMENT, role)) {
-        options_fail(
-            "--user and --role need names without \"/\" and \"%%\", and the user's must not "
-            "begin with \"system:\"");
-    }
-    const struct pki_certificate terms = {
-        .stem = user,
-        .issuer_stem = datadir_path(a, &p->host, "authority/ca"),
-        .usage = "clientAuth",
-        .days = (int)((life_s(p, 365 * PKI_DAY_S) + PKI_DAY_S - 1) / PKI_DAY_S),
-    };
-    struct tls_subject subject = tls_subject_of(EVP_EC_gen("P-256"), NULL, user, NULL);
-    struct slice certificate = {0};
-    struct err_ctx ec = {{0}};
-    options_require(pki_sign(a, &terms, &subject, &certificate, &ec), &ec);
-    grant(i, user, role);
-    const char *url = i->urls[0] != NULL ? i->urls[0] : cluster_urls(a, &p->host)[0];
-    printf("%s", authority_kubeconfig(a, &p->host, url, str_quote(a, user), certificate,
-                                      tls_pem_of_key(a, subject.key)));
-    tls_subject_deinit(&subject);
-}
-
 static void run_invite(struct program *p)
 {
-    struct arena *a = p->arena;
-    struct invitation i = {.program = p};
-    const char *user = option_text(p->flags, "user");
-    if (user != NULL ? option_on(p->flags, "server")
-                     : option_given(p->flags, "role") || option_given(p->flags, "user")) {
-        options_fail("give --server, or --user with a name and perhaps --role");
+    const struct flag_set *f = p->flags;
+    const char *user = option_text(f, "user");
+    bool as_server = option_on(f, "server");
+    if (user != NULL
+            ? as_server
+            : option_given(f, "role") || option_given(f, "user") || option_given(f, "namespace")) {
+        options_fail("give --server, or --user with a name and perhaps --role and --namespace");
     }
-    options_check(cluster_connect(p->arena, &p->host, &i.client));
-    options_check(!datadir_has(a, &p->host, "authority/sa.key") ? "run this on a server" : NULL);
-    const struct api_reply status = call(&i, "GET", ROUTE_STATUS, NULL);
-    options_check(status.fault);
-    const struct val *record = val_at(status.object, "record");
-    const struct cluster_record *typed = record_decode(a, record);
-    i.urls =
-        user != NULL ? STRINGS(record_public_url(a, typed)) : record_search_urls(a, typed, NULL);
+    if (option_given(f, "namespace") && option_text(f, "namespace") == NULL) {
+        options_fail("--namespace must not be empty");
+    }
+    struct access_session *s = open_session(p);
+    const char *text = NULL;
     if (user != NULL) {
-        invite_person(&i, user);
-    } else if (i.urls[0] == NULL || !val_has(record, "podRanges")) {
-        options_fail("other hosts cannot reach this cluster: give this host a network address, and "
-                     "start it with `pintle-kube up`");
+        const struct credential wanted = {.user = user,
+                                          .role = flag_text(f, "role"),
+                                          .namespace = str_or(option_text(f, "namespace"), "")};
+        options_check(invite_person(s, wanted, life_s(p, 365 * PKI_DAY_S), &text));
     } else {
-        invite_host(&i, option_on(p->flags, "server") ? "server" : "worker");
+        options_check(invite_host(s, as_server ? "server" : "worker",
+                                  life_s(p, as_server ? HOUR_S : PKI_DAY_S), &text));
+        text = str_printf(p->arena, "pintle-kube up --join %s\n", text);
     }
-    kube_client_deinit(&i.client);
+    close_session(s, stderr);
+    printf("%s", text);
 }
 
-static const struct option_group own_options = {.flags = flags};
-static const struct option_group *const groups[] = {&own_options, &home_options, NULL};
+static const struct option_group invite_options = {.flags = invite_flags};
+static const struct option_group *const invite_groups[] = {&invite_options, &home_options, NULL};
 
 const struct kube_command invite_command = {
     .name = "invite",
     .summary = "Print the command that adds a worker or a server, or a person's kubeconfig.",
-    .options = groups,
+    .example =
+        "  sudo pintle-kube invite --user kim --role edit --namespace shop > kim.kubeconfig\n",
+    .options = invite_groups,
     .run = run_invite,
+    .brief = true,
+};
+
+/* --- credentials --- */
+
+static const struct flag list_flags[] = {
+    {"output", 'o', FLAG_STRING, "table", "table or json"},
+    {0},
+};
+
+static void print_table(struct arena *a, const struct val *rows)
+{
+    static const char *const keys[] = {"id",        "kind",    "user", "role",
+                                       "namespace", "expires", "state"};
+    static const char *const titles[] = {"ID",        "KIND",    "USER", "ROLE",
+                                         "NAMESPACE", "EXPIRES", "STATE"};
+    struct val *all = val_clone(a, rows);
+    struct val *head = val_insert(all, NULL, val_new_map(a));
+    int widths[ARRAY_LEN(keys)] = {0};
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        val_add(head, keys[i], val_new_str(a, titles[i]));
+        VAL_EACH (row, i + 1 < ARRAY_LEN(keys) ? all : NULL) {
+            widths[i] = MAX(widths[i], (int)val_slice(row, keys[i]).len + 2);
+        }
+    }
+    VAL_EACH (row, all) {
+        for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+            const char *quoted = str_quote(a, str_or(val_get_str(row, keys[i]), "-"));
+            printf("%-*.*s", widths[i], (int)strlen(quoted) - 2, quoted + 1);
+        }
+        printf("\n");
+    }
+}
+
+static void run_credentials(struct program *p)
+{
+    const char *form = flag_text(p->flags, "output");
+    options_check(!str_in(form, STRINGS("table", "json")) ? "--output must be table or json"
+                                                          : NULL);
+    struct access_session *s = open_session(p);
+    struct val *rows = NULL;
+    options_check(access_describe(s, &rows));
+    if (str_eq(form, "json")) {
+        printf("%s\n", kube_json_text(p->arena, rows));
+    } else {
+        print_table(p->arena, rows);
+    }
+    close_session(s, stderr);
+}
+
+static const struct option_group list_options = {.flags = list_flags};
+static const struct option_group *const list_groups[] = {&list_options, &home_options, NULL};
+
+const struct kube_command credentials_command = {
+    .name = "credentials",
+    .summary = "List the kubeconfigs and join tokens that have been given out.",
+    .options = list_groups,
+    .run = run_credentials,
+    .brief = true,
+};
+
+/* --- revoke --- */
+
+static const struct flag revoke_flags[] = {
+    {"user", 0, FLAG_STRING, NULL, "revoke every certificate with this name, also without an ID"},
+    {"undo", 0, FLAG_BOOL, NULL, "with --user: accept the certificates without an ID again"},
+    {0},
+};
+
+static void run_revoke(struct program *p)
+{
+    const char *id = options_argument(p->flags);
+    const char *user = option_text(p->flags, "user");
+    bool undoes = option_on(p->flags, "undo");
+    if ((id == NULL) == (user == NULL) || (undoes && user == NULL)) {
+        options_fail("give an ID that `pintle-kube credentials` lists, or --user with a name");
+    }
+    struct access_session *s = open_session(p);
+    const char *fault = id != NULL ? revoke_id(s, id)
+                        : undoes   ? revoke_user_undo(s, user)
+                                   : revoke_user(s, user);
+    close_session(s, stdout);
+    options_check(fault);
+}
+
+static const struct option_group revoke_options = {.flags = revoke_flags};
+static const struct option_group *const revoke_groups[] = {&revoke_options, &home_options, NULL};
+
+const struct kube_command revoke_command = {
+    .name = "revoke",
+    .summary = "Revoke a kubeconfig or a join token.",
+    .argument = "[ID]",
+    .example = "  sudo pintle-kube revoke k3x9w2m7qa      one that `credentials` lists\n"
+               "  sudo pintle-kube revoke --user kim      all of a person\n"
+               "  sudo pintle-kube revoke admin           replace this server's admin.kubeconfig\n",
+    .options = revoke_groups,
+    .run = run_revoke,
     .brief = true,
 };
