@@ -19,6 +19,7 @@
 #include "tools/lib/host/address.h"
 #include "tools/lib/host/health.h"
 #include "tools/lib/host/node_renewal.h"
+#include "tools/lib/host/tunnel.h"
 #include "tools/pintle-kube/cluster/home.h"
 #include "tools/pintle-kube/kubelet.h"
 #include "tools/pintle-kube/kubelet_certificates.h"
@@ -40,6 +41,8 @@ static const struct flag flags[] = {
      "directory for the CNI configuration; empty if an add-on connects the pods"},
     {"network-policy", 0, FLAG_BOOL, NULL, "enforce NetworkPolicy with nftables"},
     {"vxlan", 0, FLAG_BOOL, NULL, "reach the pods of nodes in other subnets by UDP port 8472"},
+    {"always-tunnel", 0, FLAG_BOOL, NULL,
+     "let servers call the kubelet through this node's connections, even without NAT"},
     {"corefile", 0, FLAG_STRING, NULL, "Corefile in place of the built-in DNS configuration"},
     {"dns-port", 0, FLAG_INT, NULL,
      "port of the pods' name server (default 53, or 10053 if that is taken)"},
@@ -146,6 +149,19 @@ static bool connect_client(struct program *p, struct node_client *client, const 
     return !p->stopping;
 }
 
+static void start_tunnels(struct program *p, struct node_client *client,
+                          const struct kubelet *kubelet)
+{
+    const struct val *config = kubelet->settings->config;
+    struct node_tunnels *tunnels = xarena_alloc(p->arena, sizeof(*tunnels));
+    *tunnels = (struct node_tunnels){.client = client,
+                                     .facts = kubelet->facts,
+                                     .kubelet_address = val_str(config, "address"),
+                                     .kubelet_port = (uint16_t)val_int(config, "port"),
+                                     .always = option_on(p->flags, "always-tunnel")};
+    node_tunnels_start(tunnels);
+}
+
 static void start_client(struct program *p, struct node_client *client,
                          const struct kubelet *kubelet)
 {
@@ -156,6 +172,7 @@ static void start_client(struct program *p, struct node_client *client,
         renewal->facts = kubelet->facts;
         renewal->failures = kubelet_certificate_metrics(p->metrics, false, &renewal->life);
         node_renewal_start(renewal);
+        start_tunnels(p, client, kubelet);
     }
 }
 
